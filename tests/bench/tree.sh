@@ -1,19 +1,21 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# tree.sh - a tree of many files, beside the machine's own filesystem. Prints, asserts nothing.
+# tree.sh - a tree of many files on raftfs and on other filesystems, one after the other. Prints, asserts nothing.
 #
-#   sh tests/bench/tree.sh [FILES [BESIDE...]]      default 1,000,000; a private store of one node
+#   sh tests/bench/tree.sh [FILES [SYSTEM...]]      default: 1000000 raftfs ext4 moosefs
 #
-# A tenth of the files is in one directory, the others are in directories of 1,000. They are empty. Each BESIDE
-# is a further column: a directory, or `moosefs`, which is started for it with $SHARED/peer_moosefs.sh and needs
-# root. Eight programs make the files at a time. Compare within one run only.
+# raftfs is a private store of one node. ext4 is made in an image, so that it can be started. MooseFS is started
+# with $SHARED/peer_moosefs.sh. These two need root. Compare within one run only.
 #
-# `find -size` looks at each file, `find` at names alone. "start" is from the command to the first answer.
-# "disk" does not count the inodes that a local filesystem has made room for when it was made.
+# A tenth of the files is in one directory, the others are in directories of 1,000. They are empty. Eight programs
+# make them at a time. `find -size` looks at each file, `find` at names alone. "start" is from the command to the
+# first answer. The memory of ext4 is what the kernel keeps of its inodes and names, and would give back.
 . "$(dirname "$0")/../lib/bench.sh"
 files=${1:-1000000}
 [ $# -eq 0 ] || shift
+systems=${*:-raftfs ext4 moosefs}
 writers=8
+moose=/var/tmp/bench/moosefs
 
 fill() { # FIRST COUNT: makes so many files here
     i=$1
@@ -45,7 +47,7 @@ took() { # WHAT COMMAND...
     shift
     begin=$(now)
     "$@" >/dev/null || fail "$what in $place"
-    since "$begin" | awk -v what="$what" '{ printf "%-24s %8.1f s\n", what, $1 }'
+    since "$begin" | awk -v what="$what" '{ printf "%-24s %8.2f s\n", what, $1 }'
 }
 memory() { # PID...
     for pid; do
@@ -53,49 +55,55 @@ memory() { # PID...
     done
 }
 disk() { du -smx "$1" | awk '{ printf "%-24s %8d MB\n", "disk", $1 }'; }
-look() { # PLACE: as programs do
-    took "ls -l of $((files / 10))" ls -l "$1/many"
-    took "ls -l again" ls -l "$1/many"
-    took "find" find "$1" -type f
-    took "find -size" find "$1" -size +0
+
+# Each system can be made, stopped, started and ended, and tells its memory and its disk. It is mounted on $at.
+raftfs_make() { at=$T/mnt && raftfs_start; }
+raftfs_start() { embedded_mount "$at"; }
+raftfs_stop() { unmount "$at"; }
+raftfs_end() { raftfs_stop; }
+# shellcheck disable=SC2046
+raftfs_memory() { memory $(pgrep -f "$T/store"); }
+raftfs_disk() { disk store; }
+
+slabs() { awk '/^SReclaimable/ { print $2 }' /proc/meminfo; }
+ext4_make() {
+    at=$T/ext4 tmpfs="$tmpfs $T/ext4" # which lib.sh unmounts
+    mkdir "$at" && mkfs.ext4 -q -N $((files + files / 10)) ext4.img 8G >/dev/null && ext4_start
 }
-start() { embedded_mount mnt && ls mnt/tree; }
+ext4_start() { slabs_before=$(slabs) && mount -o loop ext4.img "$at"; }
+ext4_stop() { umount "$at"; }
+ext4_end() { ext4_stop; }
+ext4_memory() { printf '%-24s %8d MB\n' "memory of the kernel" $((($(slabs) - slabs_before) / 1024)); }
+# An inode has 256 bytes, which df(1) does not count.
+ext4_disk() { df -k --output=used,iused "$at" | awk 'END { printf "%-24s %8d MB\n", "disk", ($1 + $2 / 4) / 1024 }'; }
 
-embedded_mount mnt || fail "mount"
-mkdir mnt/tree own
-place=$T/mnt/tree
-echo "== raftfs"
-took "make $files files" make_all
+in_moose() { nsenter --net=/run/netns/benchmfs "$@" >>moosefs.log 2>&1; }
+moosefs_make() { at=$moose/mnt && "$shared/peer_moosefs.sh" up "$moose" >moosefs.log 2>&1; }
+moosefs_start() { in_moose mfsmaster -c "$moose/m/mfsmaster.cfg" start && in_moose mfsmount "$at" -H 10.254.4.1; }
+moosefs_stop() { umount "$at" && in_moose mfsmaster -c "$moose/m/mfsmaster.cfg" stop; }
+moosefs_end() { "$shared/peer_moosefs.sh" down "$moose" >>moosefs.log 2>&1; }
 # shellcheck disable=SC2046
-memory $(pgrep -f "$T/store")
-disk store
-look "$place"
-took "stop" unmount mnt
-took "start" start
-took "find -size, after that" find "$place" -size +0
-# shellcheck disable=SC2046
-memory $(pgrep -f "$T/store")
-took "rm -r" rm -r "$place"
-unmount mnt || fail "unmount"
+moosefs_memory() { memory $(pgrep -f "^mfs.*$moose"); }
+moosefs_disk() { disk "$moose"; }
 
-for beside in "$T/own" "$@"; do
-    at=$beside
-    if [ "$beside" = moosefs ]; then
-        at=/var/tmp/bench/moosefs/mnt
-        "$shared/peer_moosefs.sh" up "${at%/mnt}" >moosefs.log 2>&1 || fail "moosefs: $(tail -n 3 moosefs.log)"
-    fi
-    echo "== $beside ($(stat -f -c %T "$at"))"
+start() { "${system}_start" && ls "$place"; }
+
+for system in $systems; do
+    echo "== $system"
+    "${system}_make" || fail "cannot make $system"
     place=$at/tree
     mkdir "$place" || fail "mkdir"
     took "make $files files" make_all
-    if [ "$beside" = moosefs ]; then
-        # shellcheck disable=SC2046
-        memory $(pgrep -f "^mfs.*${at%/mnt}")
-        disk "${at%/mnt}"
-    else
-        disk "$place"
-    fi
-    look "$place"
+    "${system}_memory"
+    "${system}_disk"
+    took "ls -l of $((files / 10))" ls -l "$place/many"
+    took "ls -l again" ls -l "$place/many"
+    took "find" find "$place" -type f
+    took "find -size" find "$place" -size +0
+    took "stop" "${system}_stop"
+    took "start" start
+    took "find -size, after that" find "$place" -size +0
+    "${system}_memory"
     took "rm -r" rm -r "$place"
-    [ "$beside" != moosefs ] || "$shared/peer_moosefs.sh" down "${at%/mnt}" >>moosefs.log 2>&1
+    "${system}_end" || fail "$system does not end"
 done
