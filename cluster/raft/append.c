@@ -66,6 +66,7 @@ void raft_lead_tick(struct raft *r)
 {
     for (unsigned i = 0; i < r->n_members; i++)
         progress_tick(&r->members[i], raftlog_last(&r->log), r->election_ticks);
+    raft_thrift_tick(r);
     if (must_step_down(r)) {
         raft_become_follower(r, r->hard.term, RAFT_NONE);
         return;
@@ -101,6 +102,7 @@ void raft_add_entry(struct raft *r, enum raft_entry_type type, struct buf *data,
                            .data = data};
     raft_append(r, &e);
     r->uncommitted += buf_bytes(data).n;
+    raft_thrift_added(r, &e);
 }
 
 int raft_propose(struct raft *r, struct buf *data, uint64_t now_ns, raft_index *ret_index,
@@ -129,7 +131,7 @@ static bool log_serves(const struct raft *r, const struct progress *p)
 static bool has_work(const struct raft *r, const struct progress *p)
 {
     return p->id != r->id && p->next <= raftlog_last(&r->log) && progress_may_send(p) &&
-           (log_serves(r, p) || p->since_heard < r->election_ticks);
+           !raft_thrift_withholds(r, p) && (log_serves(r, p) || p->since_heard < r->election_ticks);
 }
 
 static void send_append(struct raft *r, struct progress *p)

@@ -84,6 +84,7 @@ int raft_create(const struct raft_config *config, const struct raft_restore *fro
     r->election_ticks = config->election_ticks;
     r->heartbeat_ticks = config->heartbeat_ticks;
     r->beats = config->beats;
+    r->thrifty = config->thrifty;
     r->apply_bytes_max = config->apply_bytes_max;
     r->rng = config->rng;
     r->lease = config->lease;
@@ -236,8 +237,10 @@ void raft_advance_commit(struct raft *r)
 {
     raft_index index = quorum_reached(&r->conf, match_of, r);
 
-    if (index > r->commit && raftlog_term_at(&r->log, index) == r->hard.term)
+    if (index > r->commit && raftlog_term_at(&r->log, index) == r->hard.term) {
         raft_set_commit(r, index);
+        raft_thrift_committed(r);
+    }
 }
 
 /* --- dispatch ------------------------------------------------------------------------------- */

@@ -73,7 +73,7 @@ struct raft {
     raft_index conf_index;
     GArray *confs; /* struct conf_at: of the log's base, and of its CONF entries */
     unsigned election_ticks, heartbeat_ticks;
-    bool beats; /* raft_config */
+    bool beats, thrifty; /* raft_config */
     uint64_t apply_bytes_max;
     struct rng *rng; /* borrowed */
 
@@ -196,6 +196,12 @@ void raft_send_heartbeat(struct raft *r, raft_id to, bool urgent);
 void raft_add_entry(struct raft *r, enum raft_entry_type type, struct buf *data, uint64_t now_ns);
 bool raft_may_compose(const struct raft *r);
 void raft_compose(struct raft *r); /* everything that may be sent to everybody, now */
+
+/* thrift.c: leader only */
+void raft_thrift_committed(struct raft *r); /* the commit index has moved */
+void raft_thrift_tick(struct raft *r);
+void raft_thrift_added(struct raft *r, const struct raft_entry *e);
+bool raft_thrift_withholds(const struct raft *r, const struct progress *p); /* what p lacks */
 
 /* persist.c */
 void raft_send(struct raft *r, struct raft_msg m);       /* at the next ready */

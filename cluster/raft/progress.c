@@ -24,6 +24,7 @@ static void move(struct progress *p, enum progress_state to, raft_index next)
     p->next = next;
     p->quiet = 0;
     p->wait_heard = false;
+    p->spare_bytes = 0;
     ring_clear(p);
 }
 
@@ -141,6 +142,27 @@ void progress_heard(struct progress *p, raft_index received, unsigned patience,
     } else if (p->state == PROGRESS_PROBE && p->quiet >= patience_idle) {
         move(p, PROGRESS_PROBE, known + 1);
     }
+}
+
+void progress_spare(struct progress *p, raft_index last)
+{
+    if (p->state == PROGRESS_REPLICATE && p->next > last)
+        p->spare_bytes = SPARE_BYTES_MAX;
+}
+
+void progress_withhold(struct progress *p, uint64_t bytes)
+{
+    p->spare_bytes -= MIN(p->spare_bytes, bytes);
+}
+
+void progress_hurry(struct progress *p)
+{
+    p->spare_bytes = 0;
+}
+
+bool progress_is_spared(const struct progress *p)
+{
+    return p->spare_bytes > 0;
 }
 
 void progress_need_snapshot(struct progress *p)

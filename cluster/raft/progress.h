@@ -45,6 +45,7 @@ struct progress {
     struct inflight ring[INFLIGHT_MSGS_MAX];
     unsigned ring_head, ring_n;
     uint64_t ring_bytes;
+    uint64_t spare_bytes;   /* so much more may be withheld from it (thrift.c); 0: nothing is */
     bool suspect;           /* says so of itself: match and rounds steer, but do not count */
     uint64_t repair_number; /* of its newest REPAIR; 0: none in this term */
     raft_index repair_goal; /* the entry that was made for it */
@@ -71,6 +72,14 @@ bool progress_rejected(struct progress *p, raft_index rejected, raft_index hint)
  * append under way (a snapshot was sent, and nothing came of it yet) `patience_idle` is granted. */
 void progress_heard(struct progress *p, raft_index received, unsigned patience,
                     unsigned patience_idle);
+
+/* thrift.c. Only a member that was sent all of the log, up to `last`, begins to be spared. That ends
+ * when SPARE_BYTES_MAX were withheld from it, and with each change of state. */
+#define SPARE_BYTES_MAX KIB(64)
+void progress_spare(struct progress *p, raft_index last);
+void progress_withhold(struct progress *p, uint64_t bytes);
+void progress_hurry(struct progress *p);
+bool progress_is_spared(const struct progress *p);
 
 void progress_need_snapshot(struct progress *p);
 /* In SNAPSHOT, and the log can serve the member from match + 1 after all. */

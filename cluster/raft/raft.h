@@ -198,6 +198,9 @@ struct raft_config {
      * its groups fall on one tick. It may keep heartbeats and their answers back until then, but
      * for urgent ones. */
     bool beats;
+    /* Members that are not needed for a majority get small entries up to a tick later, and many at
+     * once (thrift.c). */
+    bool thrifty;
     uint64_t apply_bytes_max; /* bound of one ready's `apply` */
     struct rng *rng;          /* borrowed */
     /* Reads by leader lease (dissertation 6.4.1). lease_drift_ticks: by how many ticks any two

@@ -68,14 +68,18 @@ void raft_read_answer(struct raft *r, raft_id to, uint64_t ctx, raft_index index
 {
     struct raft_read done = {.ctx = ctx, .index = index, .term = r->hard.term};
 
-    if (to == RAFT_NONE)
+    if (to == RAFT_NONE) {
         g_array_append_val(r->reads_done, done);
-    else
-        raft_send(r, (struct raft_msg){.type = RAFT_READ_RESP,
-                                       .to = to,
-                                       .term = r->hard.term,
-                                       .index = index,
-                                       .read_round = ctx});
+        return;
+    }
+    struct progress *reader = raft_member(r, to);
+    if (reader) /* it needs the entries up to the read point */
+        progress_hurry(reader);
+    raft_send(r, (struct raft_msg){.type = RAFT_READ_RESP,
+                                   .to = to,
+                                   .term = r->hard.term,
+                                   .index = index,
+                                   .read_round = ctx});
 }
 
 void raft_reads_confirm(struct raft *r)

@@ -132,6 +132,7 @@ static int open_core(struct group *g, const struct raft_restore *restore, struct
         .election_ticks = n->config.election_ticks,
         .heartbeat_ticks = n->config.heartbeat_ticks,
         .beats = true,
+        .thrifty = true,
         .apply_bytes_max = APPLY_BYTES_MAX,
         .rng = n->env.rng,
         .conf = replicas_first_conf(g),

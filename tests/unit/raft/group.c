@@ -353,6 +353,7 @@ void group_restart(struct group *g, struct member *m)
                             .conf = g->conf,
                             .election_ticks = g->election_ticks,
                             .heartbeat_ticks = g->heartbeat_ticks,
+                            .thrifty = g->thrifty,
                             .apply_bytes_max = g->apply_bytes_max,
                             .lease = g->lease,
                             .lease_drift_ticks = g->lease_drift,

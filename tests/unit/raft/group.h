@@ -96,7 +96,7 @@ struct group {
     GArray *confs;         /* struct conf_known: committed, by index; the first is conf */
     unsigned election_ticks, heartbeat_ticks;
     uint64_t apply_bytes_max;
-    bool lease;
+    bool thrifty, lease;
     unsigned lease_drift;
     uint64_t time; /* with leases clocks must run: group_catch_up */
     struct member members[GROUP_MAX];

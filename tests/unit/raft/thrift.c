@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which members a thrifty leader hurries (raft_config.thrifty). It is 2; 1 and 3 follow. */
+#include "tests/lib/t.h"
+#include "tests/unit/raft/lone.h"
+
+#define TO(id) (1u << (id))
+#define BOTH   (TO(1) | TO(3))
+
+static raft_index sent[4]; /* by member: its last entry */
+
+/* The members that get an append now. The leader's own disk has all afterwards. */
+static unsigned appends(struct raft *r)
+{
+    unsigned to = 0;
+
+    while (raft_has_ready(r)) {
+        struct raft_ready rd;
+        raft_ready(r, &rd);
+        for (const struct raft_msg *m = rd.send; m < rd.send + rd.n_send; m++)
+            if (m->type == RAFT_APPEND) {
+                to |= TO(m->to);
+                sent[m->to] = m->index + m->n_entries;
+            }
+        if (rd.n_apply > 0)
+            raft_applied(r, rd.apply[rd.n_apply - 1].index);
+        if (rd.persist.ticket)
+            raft_persisted(r, rd.persist.ticket);
+    }
+    return to;
+}
+
+static void hear(struct raft *r, struct raft_msg m)
+{
+    m.to = 2;
+    m.term = 1;
+    T_OK(raft_step(r, &m));
+}
+
+static void acknowledge(struct raft *r, raft_id from)
+{
+    hear(r, (struct raft_msg){.type = RAFT_APPEND_RESP, .from = from, .index = sent[from]});
+}
+
+static unsigned propose(struct raft *r, size_t bytes)
+{
+    g_autofree uint8_t *zeroes = g_malloc0(bytes);
+    struct buf *data = buf_copy(bytes_of(zeroes, bytes));
+    raft_index index;
+    raft_term term;
+
+    T_OK(raft_propose(r, data, 5, &index, &term));
+    buf_unref(data);
+    return appends(r);
+}
+
+/* Member 1 was the first to acknowledge the last entry. */
+static struct raft *busy_leader(void)
+{
+    const struct raft_config c = {
+        .id = 2,
+        .conf = {.n_voters = 3, .voters = {1, 2, 3}},
+        .election_ticks = 10,
+        .heartbeat_ticks = 3,
+        .thrifty = true,
+        .apply_bytes_max = MIB(1),
+        .rng = &lone_rng,
+    };
+    struct raft *r;
+
+    rng_seed(&lone_rng, 1);
+    T_OK(raft_create(&c, NULL, &r));
+    raft_campaign(r);
+    hear(r, (struct raft_msg){.type = RAFT_PREVOTE_RESP, .from = 1});
+    (void)appends(r);
+    hear(r, (struct raft_msg){.type = RAFT_VOTE_RESP, .from = 1});
+    (void)appends(r);
+    acknowledge(r, 1);
+    acknowledge(r, 3);
+    assert_int_equal(propose(r, 1), BOTH);
+    acknowledge(r, 1);
+    acknowledge(r, 3);
+    return r;
+}
+
+TEST(entries_go_only_to_the_member_that_made_the_last_majority)
+{
+    struct raft *r = busy_leader();
+    for (unsigned i = 0; i < 5; i++) {
+        assert_int_equal(propose(r, 100), TO(1));
+        acknowledge(r, 1);
+        assert_int_equal(lone_status(r).commit, sent[1]);
+    }
+    raft_destroy(r);
+}
+
+TEST(a_tick_sends_what_was_withheld_so_a_silent_member_holds_up_nothing_for_longer)
+{
+    struct raft *r = busy_leader();
+    (void)propose(r, 100);
+    (void)propose(r, 100);
+    raft_tick(r);
+    assert_int_equal(appends(r), TO(3));
+    acknowledge(r, 3);
+    assert_int_equal(lone_status(r).commit, sent[1]);
+    raft_destroy(r);
+}
+
+TEST(a_commit_right_after_the_tick_does_not_withhold_it_again)
+{
+    struct raft *r = busy_leader();
+    (void)propose(r, 100);
+    raft_tick(r);
+    acknowledge(r, 1);
+    assert_int_equal(appends(r), TO(3));
+    raft_destroy(r);
+}
+
+TEST(after_a_tick_the_faster_member_is_chosen_anew)
+{
+    struct raft *r = busy_leader();
+    raft_tick(r);
+    assert_int_equal(propose(r, 100), BOTH);
+    acknowledge(r, 3);
+    assert_int_equal(propose(r, 100), TO(3));
+    raft_destroy(r);
+}
+
+TEST(a_spared_member_that_makes_the_majority_is_hurried_again)
+{
+    struct raft *r = busy_leader();
+    raft_tick(r);
+    (void)propose(r, 100);
+    raft_index first = sent[1];
+    (void)propose(r, 100);
+    hear(r, (struct raft_msg){.type = RAFT_APPEND_RESP, .from = 1, .index = first});
+    acknowledge(r, 3);
+    assert_int_equal(propose(r, 100), TO(3));
+    raft_destroy(r);
+}
+
+TEST(no_more_than_64_kib_are_withheld)
+{
+    struct raft *r = busy_leader();
+    assert_int_equal(propose(r, KIB(40)), TO(1));
+    acknowledge(r, 1);
+    assert_int_equal(propose(r, KIB(40)), BOTH);
+    raft_destroy(r);
+}
+
+TEST(a_change_of_members_goes_to_all)
+{
+    struct raft *r = busy_leader();
+    const struct raft_conf two = {.n_voters = 2, .voters = {2, 3}};
+    raft_index index;
+    raft_term term;
+    (void)appends(r);
+    T_OK(raft_change_conf(r, &two, 5, &index, &term));
+    assert_int_equal(appends(r), BOTH);
+    raft_destroy(r);
+}
+
+TEST(nothing_is_withheld_from_the_next_leader)
+{
+    struct raft *r = busy_leader();
+    (void)propose(r, 100);
+    T_OK(raft_transfer(r, 3));
+    assert_int_equal(appends(r), TO(3));
+    raft_destroy(r);
+}
+
+TEST(a_member_that_serves_a_read_gets_the_entries_with_the_read_point)
+{
+    struct raft *r = busy_leader();
+    (void)propose(r, 100);
+    acknowledge(r, 1);
+    hear(r, (struct raft_msg){.type = RAFT_READ, .from = 3, .read_round = 9});
+    (void)appends(r);
+    hear(r, (struct raft_msg){.type = RAFT_HEARTBEAT_RESP, .from = 1, .read_round = 1});
+    assert_int_equal(appends(r), TO(3));
+    raft_destroy(r);
+}
+
+T_MAIN(T(entries_go_only_to_the_member_that_made_the_last_majority),
+       T(a_tick_sends_what_was_withheld_so_a_silent_member_holds_up_nothing_for_longer),
+       T(a_commit_right_after_the_tick_does_not_withhold_it_again),
+       T(after_a_tick_the_faster_member_is_chosen_anew),
+       T(a_spared_member_that_makes_the_majority_is_hurried_again),
+       T(no_more_than_64_kib_are_withheld), T(a_change_of_members_goes_to_all),
+       T(nothing_is_withheld_from_the_next_leader),
+       T(a_member_that_serves_a_read_gets_the_entries_with_the_read_point))
