@@ -27,6 +27,9 @@ enum {
     DISK_CREATE = 1, /* create if absent, mode 0600 */
     DISK_EXCL = 2,
     DISK_READ = 4, /* read only */
+    /* Never read, and written in whole blocks of 4096 bytes. A write may wait in this process until
+     * the sync, which then tells its error; without a sync it may be dropped at close. */
+    DISK_LOG = 8,
 };
 
 struct disk_ops {
@@ -38,7 +41,7 @@ struct disk_ops {
     int (*allocate)(struct disk_file *f, uint64_t size); /* space and length, zeroes read back */
     int (*size)(struct disk_file *f, uint64_t *ret);
     void (*sync)(struct disk_file *f, disk_done_fn *done, void *arg); /* data and length */
-    int (*rename)(struct disk *d, const char *from, const char *to); /* replaces */
+    int (*rename)(struct disk *d, const char *from, const char *to);  /* replaces */
     int (*remove)(struct disk *d, const char *path);
     int (*make_dir)(struct disk *d, const char *path); /* 0700; an existing one is fine */
     int (*sync_dir)(struct disk *d, const char *path);

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#include "cluster/base/direct_write.h"
 #include "cluster/base/err.h"
 
 #define IOV_BATCH 64
@@ -18,7 +19,14 @@
 struct posix_file {
     struct disk_file file;
     int fd;
+    bool is_log;
+    struct direct_write log;
 };
+
+static struct posix_file *posix_file_of(struct disk_file *f)
+{
+    return container_of(f, struct posix_file, file);
+}
 
 static int fd_of(const struct disk_file *f)
 {
@@ -62,7 +70,8 @@ static int posix_open(struct disk *d, const char *path, int flags, struct disk_f
         return -ERR_IO;
     }
     struct posix_file *f = g_new(struct posix_file, 1);
-    *f = (struct posix_file){.file = {.disk = d}, .fd = fd};
+    *f = (struct posix_file){
+        .file = {.disk = d}, .fd = fd, .is_log = flags & DISK_LOG, .log = {.fd = fd}};
     *ret = &f->file;
     return 0;
 }
@@ -73,7 +82,8 @@ static void posix_close(struct disk_file *f)
         return;
     /* What matters was synced; what close could still report was never promised. */
     close(fd_of(f));
-    g_free(container_of(f, struct posix_file, file));
+    direct_write_finish(&posix_file_of(f)->log);
+    g_free(posix_file_of(f));
 }
 
 static int64_t posix_read(struct disk_file *f, void *p, size_t n, uint64_t off)
@@ -103,7 +113,7 @@ static int batch_of(struct iovec *batch, const struct iovec *iov, int n, size_t 
     return k;
 }
 
-static int posix_write(struct disk_file *f, const struct iovec *iov, int n, uint64_t off)
+static int write_cached(struct disk_file *f, const struct iovec *iov, int n, uint64_t off)
 {
     size_t skip = 0; /* bytes from iov[0] on that are written */
     for (;;) {
@@ -128,6 +138,15 @@ static int posix_write(struct disk_file *f, const struct iovec *iov, int n, uint
     }
 }
 
+static int posix_write(struct disk_file *f, const struct iovec *iov, int n, uint64_t off)
+{
+    struct posix_file *p = posix_file_of(f);
+    if (!p->is_log)
+        return write_cached(f, iov, n, off);
+    int err = direct_write_add(&p->log, iov, n, off);
+    return err < 0 ? disk_err(-err) : 0;
+}
+
 static int posix_allocate(struct disk_file *f, uint64_t size)
 {
     int no;
@@ -148,11 +167,11 @@ static int posix_size(struct disk_file *f, uint64_t *ret)
 
 static void posix_sync(struct disk_file *f, disk_done_fn *done, void *arg)
 {
-    int r;
-    do
-        r = fdatasync(fd_of(f));
-    while (r < 0 && errno == EINTR);
-    done(arg, r < 0 ? disk_err(errno) : 0);
+    struct posix_file *p = posix_file_of(f);
+    int err = p->is_log ? direct_write_out(&p->log) : 0;
+    while (err == 0 && fdatasync(p->fd) < 0)
+        err = errno == EINTR ? 0 : -errno;
+    done(arg, err < 0 ? disk_err(-err) : 0);
 }
 
 static int posix_rename(struct disk *d, const char *from, const char *to)

@@ -117,7 +117,7 @@ static int allocate_file(struct segment_pool *p, struct segment *s, int flags, u
 {
     uint64_t size = MAX(p->segment_bytes, batch_length(bytes));
     char *path = segment_path(p->dir, s->seq);
-    int err = p->disk->ops->open(p->disk, path, flags, &s->file);
+    int err = p->disk->ops->open(p->disk, path, flags | DISK_LOG, &s->file);
     g_free(path);
     if (err == 0 && s->size < size) {
         err = p->disk->ops->allocate(s->file, size);

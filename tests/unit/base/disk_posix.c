@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <signal.h>
 #include <unistd.h>
+#include "cluster/base/direct_write.h"
 #include "cluster/base/disk.h"
 
 static struct disk *disk;
@@ -108,6 +109,67 @@ TEST(a_short_write_is_continued_and_its_error_reported)
     disk->ops->close(f);
 }
 
+static int sync_file(struct disk_file *f)
+{
+    int err = 1;
+    disk->ops->sync(f, store_err, &err);
+    return err;
+}
+
+/* Some blocks, in two pieces that end anywhere. */
+static void write_blocks(struct disk_file *f, struct rng *r, uint8_t *file, size_t off, size_t n)
+{
+    size_t first = (size_t)rng_below(r, n);
+    const struct iovec v[] = {{file + off, first}, {file + off + first, n - first}};
+    for (size_t i = 0; i < n; i += 509)
+        file[off + i] = (uint8_t)rng_next(r);
+    T_OK(disk->ops->write(f, v, 2, off));
+}
+
+TEST(a_log_has_after_its_sync_all_that_was_written_wherever_and_however_long)
+{
+    const size_t size = DIRECT_GATHER_MAX + 64 * DIRECT_BLOCK;
+    g_autofree uint8_t *want = g_malloc0(size);
+    g_autofree char *got = NULL;
+    struct rng r = t_rng();
+    struct disk_file *f;
+    gsize n;
+    T_OK(disk->ops->open(disk, t_path(dir, "log"), DISK_CREATE | DISK_LOG, &f));
+    write_blocks(f, &r, want, 0, size);
+    for (unsigned i = 0; i < 100; i++) {
+        if (rng_below(&r, 10) == 0)
+            T_OK(sync_file(f));
+        write_blocks(f, &r, want, rng_below(&r, 8) * DIRECT_BLOCK,
+                     (1 + rng_below(&r, 3)) * DIRECT_BLOCK);
+    }
+    T_OK(sync_file(f));
+    assert_true(g_file_get_contents(t_path(dir, "log"), &got, &n, NULL));
+    assert_int_equal(n, size);
+    assert_int_equal(memcmp(got, want, size), 0);
+    disk->ops->close(f);
+}
+
+/* The limit lies inside a block, so the kernel refuses to write up to it directly. */
+TEST(the_sync_of_a_log_writes_what_it_can_and_tells_that_the_rest_failed)
+{
+    static uint8_t data[4 * DIRECT_BLOCK];
+    struct rlimit old, tight = {5000, RLIM_INFINITY};
+    struct disk_file *f;
+    uint64_t size = 0;
+    T_OK(disk->ops->open(disk, t_path(dir, "log"), DISK_CREATE | DISK_LOG, &f));
+    T_OK(disk->ops->write(f, &(struct iovec){data, sizeof(data)}, 1, 0));
+    getrlimit(RLIMIT_FSIZE, &old);
+    tight.rlim_max = old.rlim_max;
+    (void)signal(SIGXFSZ, SIG_IGN);
+    setrlimit(RLIMIT_FSIZE, &tight);
+    int r = sync_file(f);
+    setrlimit(RLIMIT_FSIZE, &old);
+    T_ERR(ERR_IO, r);
+    T_OK(disk->ops->size(f, &size));
+    assert_int_equal(size, 5000);
+    disk->ops->close(f);
+}
+
 TEST(allocated_space_has_its_length_and_reads_zero)
 {
     struct disk_file *f = open_new(t_path(dir, "segment"));
@@ -204,6 +266,8 @@ TEST(free_space_is_known)
 T_MAIN(D(what_is_written_is_read_back_after_reopening),
        D(a_gather_write_of_many_pieces_keeps_their_order),
        D(a_short_write_is_continued_and_its_error_reported),
+       D(a_log_has_after_its_sync_all_that_was_written_wherever_and_however_long),
+       D(the_sync_of_a_log_writes_what_it_can_and_tells_that_the_rest_failed),
        D(allocated_space_has_its_length_and_reads_zero),
        D(files_and_directories_are_private_from_the_start),
        D(opening_says_what_is_missing_or_there_already),

@@ -21,6 +21,12 @@ static struct test_node *disk_owner(const struct disk *d)
     return NULL;
 }
 
+/* A real log would keep its writes until a real sync. */
+static int disk_open(struct disk *d, const char *path, int flags, struct disk_file **ret)
+{
+    return disk_owner(d)->real_disk.open(d, path, flags & ~DISK_LOG, ret);
+}
+
 static void disk_sync(struct disk_file *f, disk_done_fn *done, void *arg)
 {
     struct test_node *tn = disk_owner(f->disk);
@@ -58,6 +64,7 @@ void test_disk_make(struct test_node *tn)
     the_cluster = tn->cluster;
     tn->disk = disk_posix_create();
     tn->real_disk = tn->disk_ops = *tn->disk->ops;
+    tn->disk_ops.open = disk_open;
     tn->disk_ops.sync = disk_sync;
     tn->disk_ops.sync_dir = disk_sync_dir;
     tn->disk_ops.allocate = disk_allocate;
