@@ -183,8 +183,9 @@ static void doubt_row(struct cache *c, fs_ino ino)
         r->step = 0;
 }
 
-/* A hint does not take the place of what is sure. */
-static void put_row(struct cache *c, const struct inode *n, struct lease *l, uint64_t now_ns)
+/* A hint does not take the place of what is sure. stamp 0: a new one. */
+static void put_row(struct cache *c, const struct inode *n, struct lease *l, uint64_t now_ns,
+                    uint64_t stamp)
 {
     struct row *r = g_hash_table_lookup(c->rows, &n->ino);
     if (!l && r && lease_is_good(r->u.lease, r->step, now_ns))
@@ -196,7 +197,7 @@ static void put_row(struct cache *c, const struct inode *n, struct lease *l, uin
     unit_add(c, &r->u, n->ino, false, bytes);
     r->u.lease = l;
     r->step = l ? l->step : 0;
-    r->stamp = ++c->stamps;
+    r->stamp = stamp ? stamp : ++c->stamps;
     r->n = *n;
     if (n->target.n)
         memcpy(r->target, n->target.p, n->target.n);
@@ -204,12 +205,21 @@ static void put_row(struct cache *c, const struct inode *n, struct lease *l, uin
     cache_make_room(c);
 }
 
+/* Of the row that is here, if it is a directory with the same mode and owners as n; else 0. */
+static uint64_t stamp_of_same_rights(struct cache *c, const struct inode *n)
+{
+    const struct row *r = S_ISDIR(n->mode) ? g_hash_table_lookup(c->rows, &n->ino) : NULL;
+    return r && r->n.mode == n->mode && r->n.uid == n->uid && r->n.gid == n->gid ? r->stamp : 0;
+}
+
 void cache_put_inode(struct cache *c, struct cache_ask a, struct promise p, uint64_t now_ns,
                      const struct inode *n)
 {
     pthread_mutex_lock(&c->lock);
     struct subject what = {ROW, n->ino, 0};
-    put_row(c, n, steps_settle(&c->steps, what, a, p, now_ns, 0), now_ns);
+    struct lease *l = steps_settle(&c->steps, what, a, p, now_ns, 0);
+    /* A hint may come while this mount writes the row, which can keep its stamp all the same. */
+    put_row(c, n, l, now_ns, l ? 0 : stamp_of_same_rights(c, n));
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -365,8 +375,9 @@ void cache_write_inode(struct cache *c, uint64_t now_ns, fs_ino ino, struct aren
     *ret_was = (struct inode){0};
     if (r)
         copy_row(r, a, ret_was);
-    begin(c, (struct subject){ROW, ino, 0},
-          r && lease_is_good(r->u.lease, r->step, now_ns) ? r->u.lease : NULL, ret);
+    bool sure = r && lease_is_good(r->u.lease, r->step, now_ns);
+    begin(c, (struct subject){ROW, ino, 0}, sure ? r->u.lease : NULL, ret);
+    ret->stamp = sure ? r->stamp : 0;
     doubt_row(c, ino);
     pthread_mutex_unlock(&c->lock);
 }
@@ -377,7 +388,7 @@ void cache_written_inode(struct cache *c, const struct cache_write *w, struct pr
     pthread_mutex_lock(&c->lock);
     struct lease *l = end(c, ROW, w, p, now_ns);
     if (n)
-        put_row(c, n, l, now_ns);
+        put_row(c, n, l, now_ns, stamp_of_same_rights(c, n) == w->stamp ? w->stamp : 0);
     pthread_mutex_unlock(&c->lock);
 }
 

@@ -111,7 +111,8 @@ enum cached { CACHED_NOT, CACHED_HINT, CACHED_SURE };
 enum cached cache_inode(struct cache *c, uint64_t now_ns, fs_ino ino, struct arena *a,
                         struct inode *ret);
 /* Until when an inode's row is sure, as far as is known now; 0: it is not. *ret has no target. As
- * long as the row stays sure it has the same stamp, which no other has. */
+ * long as the row stays sure it has the same stamp, which no other has. A directory also keeps its
+ * stamp over writes of this mount that leave its mode and owners as they are. */
 uint64_t cache_sure_until(struct cache *c, uint64_t now_ns, fs_ino ino, struct inode *ret,
                           uint64_t *ret_stamp);
 /* *ret_ino 0: it is not there. */
@@ -141,6 +142,7 @@ size_t cache_listed(struct cache *c, fs_ino dir, uint64_t last);
 struct cache_write {
     struct cache_ask ask;
     struct promise base; /* of the sure value that there was; term 0: there was none */
+    uint64_t stamp;      /* of that, if it is a row */
     fs_ino ino;          /* or the directory */
     uint64_t hash;       /* of the name; 0: the inode's row */
 };

@@ -116,7 +116,8 @@ NODISCARD int volume_stat(struct volume *v, fs_ino ino, struct volume_attr *ret)
 struct volume_sure {
     struct volume_attr attr;
     uint64_t until_ns;
-    uint64_t stamp; /* the same as long as they are */
+    uint64_t
+        stamp; /* the same as long as they are; of a directory perhaps as long as its rights are */
 };
 /* No request. False: somebody would have to ask. While the caller keeps on_change from returning, the
  * answer holds. */

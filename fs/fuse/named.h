@@ -9,7 +9,8 @@
  * wait no name gets a time for REST_NS, so programs that move or remove many directories wait once.
  *
  * Names of files, and what is not there, never get a time: they change too often. Nor does the name
- * of a directory whose attributes get none (told.h): these change with all that is made in it.
+ * of a directory whose attributes get none (told.h), for the kernel would ask for these in its place; nor
+ * that of one which was just made, for many of those are moved or removed next.
  *
  * The process that asked takes the answer within TOLD_SLACK_NS. A raftfs that is stopped while it
  * writes the answer cannot take it back: for NAMED_NS after it goes on, the kernel may find a

@@ -238,6 +238,8 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
         err = volume_mknod(r.d->volume, parent, name, &r.who, mode, (uint32_t)rdev, target, &a);
     if (err == 0)
         spec_remember(r.d, parent, name, a.ino, 1);
+    if (err == 0 && S_ISDIR(mode))
+        told_made(r.d->told, &a);
     request_entry(&r, err, &a);
 }
 

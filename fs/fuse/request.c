@@ -336,7 +336,7 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
     struct volume_attr now = *a;
     struct telling what = r->lasts ? told_begin(r->d->told, &now) : (struct telling){0};
     struct naming as = {0};
-    if (r->name && S_ISDIR(now.mode) && what.seconds > 0)
+    if (r->name && S_ISDIR(now.mode) && what.settled)
         as = named_begin(r->d->named, r->d->volume, r->dir, r->name, now.ino);
     e.ino = now.ino;
     e.attr_timeout = what.seconds;

@@ -21,8 +21,10 @@
 struct place {
     fs_ino ino;
     uint64_t stamp;     /* of the attributes that were answered */
-    uint64_t looked_ns; /* the first time, then each look that counts */
+    uint64_t since_ns;  /* the first time */
+    uint64_t looked_ns; /* then, and each look that counts */
     unsigned looks;
+    bool is_dir;
     uint64_t told_ns,
         until_ns; /* when the kernel was last given time; it relies on that until then */
 };
@@ -86,14 +88,15 @@ void told_change(struct told *t, fs_ino ino)
     pthread_mutex_lock(&t->lock);
     bool told = p->ino == ino && clock_mono_ns() < p->until_ns;
     uint64_t told_ns = p->told_ns;
-    if (p->ino == ino)
-        p->stamp = 0; /* it gets no more time */
+    if (p->ino == ino && !p->is_dir) /* what is written to buffers leaves the stamp as it is */
+        p->stamp = 0;
     pthread_mutex_unlock(&t->lock);
     if (!told)
         return;
     forget(t, ino, told_ns);
     pthread_mutex_lock(&t->lock);
-    if (p->ino == ino && p->stamp == 0) /* not before: others who change it wait for that, too */
+    if (p->ino == ino &&
+        p->told_ns == told_ns) /* not before: others who change it wait for that, too */
         p->until_ns = 0;
     pthread_mutex_unlock(&t->lock);
 }
@@ -153,6 +156,19 @@ static void on_lease(void *ctx, struct promise p, uint64_t until_ns)
 
 /* --- answers ---------------------------------------------------------------------------------- */
 
+/* The place is for these attributes from now on, unless the kernel still relies on others. */
+static bool take_place(struct place *p, const struct volume_sure *s, uint64_t now_ns)
+{
+    if (now_ns < p->until_ns)
+        return false;
+    *p = (struct place){.ino = s->attr.ino,
+                        .stamp = s->stamp,
+                        .since_ns = now_ns,
+                        .looked_ns = now_ns,
+                        .is_dir = S_ISDIR(s->attr.mode)};
+    return true;
+}
+
 /* For how long the kernel may keep what is sure. The lock is held. */
 static uint64_t time_for(struct told *t, const struct volume_sure *s)
 {
@@ -160,8 +176,7 @@ static uint64_t time_for(struct told *t, const struct volume_sure *s)
     struct place *p = place_of(t, s->attr.ino);
 
     if (p->ino != s->attr.ino || p->stamp != s->stamp) {
-        if (now_ns >= p->until_ns)
-            *p = (struct place){.ino = s->attr.ino, .stamp = s->stamp, .looked_ns = now_ns};
+        (void)take_place(p, s, now_ns);
         return 0;
     }
     if (p->looks < LOOKS && now_ns >= p->looked_ns + TOLD_SLACK_NS) {
@@ -186,6 +201,7 @@ struct telling told_begin(struct told *t, struct volume_attr *a)
     pthread_mutex_lock(&t->lock);
     if (t->volume && volume_is_sure(t->volume, a->ino, &s))
         ns = time_for(t, &s);
+    what.settled = ns && what.began_ns >= place_of(t, a->ino)->since_ns + LOOKS * TOLD_SLACK_NS;
     pthread_mutex_unlock(&t->lock);
     if (ns)
         *a = s.attr;
@@ -199,6 +215,25 @@ void told_end(struct told *t, const struct telling *what)
 
     if (what->seconds > 0 && now_ns > what->began_ns + TOLD_SLACK_NS)
         forget(t, what->ino, now_ns);
+}
+
+/* Each change gives it another change time. */
+static bool is_as_made(const struct volume_attr *now, const struct volume_attr *made)
+{
+    return now->ctime_ns == made->ctime_ns && now->mode == made->mode && now->uid == made->uid &&
+           now->gid == made->gid;
+}
+
+void told_made(struct told *t, const struct volume_attr *dir)
+{
+    struct place *p = place_of(t, dir->ino);
+    struct volume_sure s;
+
+    pthread_mutex_lock(&t->lock);
+    if (t->volume && volume_is_sure(t->volume, dir->ino, &s) && is_as_made(&s.attr, dir) &&
+        take_place(p, &s, clock_mono_ns()))
+        p->looks = LOOKS;
+    pthread_mutex_unlock(&t->lock);
 }
 
 bool told_has(struct told *t, fs_ino ino)

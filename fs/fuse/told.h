@@ -12,6 +12,9 @@
  * operation. So *attributes get a time only when the kernel has them already*: when they were answered
  * before, and that was not thrown away. Nothing else is ever taken back from the kernel.
  *
+ * Of a directory such an operation uses mode and owners alone: stat(2) shows what it was answered. So
+ * a directory gets time again at once after this mount has changed its names, and after it has made it.
+ *
  * The kernel counts the time from when the process that asked takes the answer. SLACK is how long
  * that may take, and how long a request may lie unread. A raftfs that stands still in between looks
  * at the clock again when it goes on.
@@ -48,8 +51,11 @@ struct telling {
     fs_ino ino;
     uint64_t began_ns;
     double seconds; /* that the kernel may keep it */
+    bool settled;   /* it has some, and the inode was not made a moment ago */
 };
 /* Right before it is written; *a becomes what is sure now, if it gets a time. */
 struct telling told_begin(struct told *t, struct volume_attr *a);
 void told_end(struct told *t, const struct telling *what); /* right after */
+/* Before the answer to a MKDIR, which gets no time itself. */
+void told_made(struct told *t, const struct volume_attr *dir);
 bool told_has(struct told *t, fs_ino ino); /* does the kernel rely on its attributes now? */

@@ -147,6 +147,43 @@ TEST(what_a_write_made_of_a_sure_value_is_sure)
     cache_destroy(c);
 }
 
+static uint64_t stamp_of(struct cache *c, fs_ino ino)
+{
+    struct inode n;
+    uint64_t stamp = 0;
+    assert_int_equal(cache_sure_until(c, 0, ino, &n, &stamp), UNTIL);
+    return stamp;
+}
+
+/* This mount makes `after` of `before`; recalled: another mount has written in between. */
+static bool keeps_stamp(struct inode before, struct inode after, bool recalled)
+{
+    struct cache *c = begin();
+    struct cache_write w;
+    struct inode was;
+    before.ino = after.ino = DIR;
+    cache_put_inode(c, cache_ask_inode(c, DIR), ours, 0, &before);
+    uint64_t stamp = stamp_of(c, DIR);
+    if (recalled)
+        cache_recall(c, KEY(key_inode(DIR)));
+    cache_write_inode(c, 0, DIR, NULL, &was, &w);
+    cache_written_inode(c, &w, ours, 0, &after);
+    bool same = stamp_of(c, DIR) == stamp;
+    cache_destroy(c);
+    return same;
+}
+
+TEST(a_directory_keeps_its_stamp_only_over_own_writes_that_leave_its_rights)
+{
+    const struct inode dir = {.mode = S_IFDIR}, file = {.mode = S_IFREG};
+    assert_true(keeps_stamp(dir, (struct inode){.mode = S_IFDIR, .entries = 1, .mtime = 2}, false));
+    assert_false(keeps_stamp(dir, (struct inode){.mode = S_IFDIR | 0700}, false));
+    assert_false(keeps_stamp(dir, (struct inode){.mode = S_IFDIR, .uid = 1}, false));
+    assert_false(keeps_stamp(dir, (struct inode){.mode = S_IFDIR, .gid = 1}, false));
+    assert_false(keeps_stamp(dir, dir, true));
+    assert_false(keeps_stamp(file, file, false));
+}
+
 TEST(a_symlink_keeps_its_target)
 {
     struct cache *c = begin();
@@ -489,8 +526,9 @@ T_MAIN(T(a_promised_value_is_sure_while_the_lease_is_good),
        T(a_recall_is_for_what_is_here_and_for_answers_on_their_way),
        T(the_recall_of_a_shard_leaves_the_others),
        T(a_write_that_was_given_up_leaves_its_inode_in_doubt_until_it_is_settled),
-       T(what_a_write_made_of_a_sure_value_is_sure), T(a_symlink_keeps_its_target),
-       T(what_was_not_used_for_longest_goes_first),
+       T(what_a_write_made_of_a_sure_value_is_sure),
+       T(a_directory_keeps_its_stamp_only_over_own_writes_that_leave_its_rights),
+       T(a_symlink_keeps_its_target), T(what_was_not_used_for_longest_goes_first),
        T(a_directory_that_was_listed_knows_what_is_not_there),
        T(blocks_that_others_keep_are_sure_until_one_of_the_file_or_their_shard_is_recalled),
        T(when_a_write_of_a_name_is_told_nothing_is_sure_of_it),

@@ -145,6 +145,44 @@ TEST(a_change_is_told_to_the_kernel_if_it_relies_on_the_inode)
     told_destroy(t);
 }
 
+TEST(a_directory_gets_time_again_at_once_after_a_change_that_left_its_stamp)
+{
+    struct told *t = begin();
+    sure.attr.mode = S_IFDIR;
+    tell(t, FILE_1);
+    for (unsigned n = 1; n <= 3; n++) {
+        told_change(t, FILE_1);
+        assert_int_equal(notified, n);
+        assert_true(look(t, FILE_1) > 0);
+    }
+    told_change(t, FILE_1);
+    sure.stamp++;
+    assert_true(look(t, FILE_1) == 0);
+    told_destroy(t);
+}
+
+TEST(a_directory_that_was_made_here_gets_time_at_once_and_is_settled_later)
+{
+    struct told *t = begin();
+    struct volume_attr a = sure.attr = (struct volume_attr){.ino = FILE_1, .mode = S_IFDIR};
+    told_made(t, &a);
+    struct telling what = told_begin(t, &a);
+    assert_true(what.seconds > 0 && !what.settled);
+    now_ns += 2 * TOLD_SLACK_NS;
+    assert_true(told_begin(t, &a).settled);
+    told_destroy(t);
+}
+
+TEST(a_directory_that_has_changed_since_it_was_made_gets_no_time_at_once)
+{
+    struct told *t = begin();
+    struct volume_attr a = sure.attr = (struct volume_attr){.ino = FILE_1, .mode = S_IFDIR};
+    sure.attr.ctime_ns++;
+    told_made(t, &a);
+    assert_true(look(t, FILE_1) == 0);
+    told_destroy(t);
+}
+
 TEST(the_cache_hears_of_a_recall_before_the_kernel)
 {
     struct told *t = begin();
@@ -216,6 +254,9 @@ TEST(after_the_machine_has_slept_the_kernel_keeps_nothing)
 T_MAIN(T(the_kernel_gets_time_for_what_it_has_been_shown_twice_since_the_last_change),
        T(the_kernels_time_ends_before_the_lease_does),
        T(a_change_is_told_to_the_kernel_if_it_relies_on_the_inode),
+       T(a_directory_gets_time_again_at_once_after_a_change_that_left_its_stamp),
+       T(a_directory_that_was_made_here_gets_time_at_once_and_is_settled_later),
+       T(a_directory_that_has_changed_since_it_was_made_gets_no_time_at_once),
        T(the_cache_hears_of_a_recall_before_the_kernel),
        T(an_inode_that_the_kernel_does_not_have_yet_is_told_again),
        T(an_inode_that_the_kernel_will_not_have_holds_up_no_recall_for_good),
