@@ -168,6 +168,7 @@ static bool take_promise(struct client *c, struct client_call *call, struct buf 
 static int receive_frame(struct client *c, struct client_call *call, uint64_t deadline_ns,
                          struct client_cancel *cancel)
 {
+    call->ticket.polling = c->options.polls && call->kind == CALL_SMALL ? &c->polling : NULL;
     int r = mux_recv(&call->ticket, deadline_ns, cancel);
 
     if (r < 0)

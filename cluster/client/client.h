@@ -73,6 +73,8 @@ struct client_options {
     void *ctx;
     uint32_t near;                          /* a node on the same machine; 0: none */
     const struct client_listener *listener; /* it outlives the client; NULL: keeps nothing */
+    bool
+        polls; /* for small answers, before it sleeps (base/busy_poll.h): somebody waits for each */
 };
 
 /* Reads the conf; does not connect yet. -ERR_CONFIG and others with text. */

@@ -122,6 +122,7 @@ struct client {
     uint64_t next_request;     /* atomic: frame ids */
     uint64_t reads_any;        /* atomic: so many were asked of any node */
     struct client_stats stats; /* atomic each */
+    struct busy_poll polling;  /* for small answers, if options.polls */
 
     pthread_mutex_t lock;
     pthread_cond_t changed;             /* the window moved, a session was opened or lost */

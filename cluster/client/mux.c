@@ -358,9 +358,12 @@ static int read_turn(struct mux *m, struct ticket *t, uint64_t deadline_ns,
                      struct client_cancel *cancel, struct wakes *wakes)
 {
     bool left = !m->writing && queued(&m->out);
+    bool alone = m->first == m->last && !left;
     eventfd_t count;
 
     unlock_and_wake(m, wakes);
+    if (alone && t->polling)
+        wire_busy_poll(m->wire, t->polling);
     int ready = wire_poll(m->wire, left ? POLLIN | POLLOUT : POLLIN, m->kick, deadline_ns, cancel);
     if (ready == 0)
         (void)eventfd_read(m->kick, &count);

@@ -27,6 +27,8 @@ struct mux;
 
 struct ticket {
     uint64_t id; /* of the request's frame; chosen by the owner, unique on the mux */
+    struct busy_poll
+        *polling; /* the owner's account, if the answer is worth polling for; or NULL */
     unsigned type;
     struct buf *reply; /* the answer's type and body, after mux_recv: take it */
 

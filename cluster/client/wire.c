@@ -14,6 +14,8 @@
 #define READ_MIN  KIB(64)
 #define REST_MAX  KIB(256) /* buffer of an idle wire: the largest read of the kernel fits */
 #define ADDRS_MAX 4
+/* A write on a fast disk and network takes less. */
+#define BUSY_WINDOW_NS 1000000
 
 struct wire {
     int fd;
@@ -60,6 +62,14 @@ int wire_poll(struct wire *w, short events, int other, uint64_t deadline_ns,
             return (p[0].revents & input ? POLLIN : 0) | (p[0].revents & events & POLLOUT);
         return 0;
     }
+}
+
+void wire_busy_poll(struct wire *w, struct busy_poll *account)
+{
+    struct pollfd p = {.fd = w->fd, .events = w->want_input};
+
+    if (!w->more && busy_poll_take(account))
+        (void)busy_poll_wait(account, &p, 1, BUSY_WINDOW_NS);
 }
 
 static int64_t raw_result(ssize_t n)

@@ -14,6 +14,7 @@
  */
 #pragma once
 
+#include "cluster/base/busy_poll.h"
 #include "cluster/base/tls.h"
 #include "cluster/client/client.h"
 
@@ -49,6 +50,8 @@ NODISCARD int wire_next(struct wire *w, struct frame *ret);
  * has nothing. */
 NODISCARD int wire_poll(struct wire *w, short events, int other, uint64_t deadline_ns,
                         struct client_cancel *cancel);
+/* Before wire_poll, for an answer that may come within a moment: so that this need not sleep. */
+void wire_busy_poll(struct wire *w, struct busy_poll *account);
 /* The peer has ended the connection, whatever of it was read. Any thread. */
 bool wire_ended(const struct wire *w);
 /* Before it lies idle: gives back the memory of large frames. False: the peer has sent more than it

@@ -82,11 +82,12 @@ bool channel_kills_privilege(void)
     return kills_privilege;
 }
 
-static ssize_t channel_read(int fd, void *buf, size_t n, void *userdata UNUSED)
+static ssize_t channel_read(int fd UNUSED, void *buf, size_t n, void *userdata)
 {
+    const struct daemon *d = userdata;
     struct fuse_in_header *h = buf;
     const struct fuse_init_in *init = (const void *)(h + 1);
-    ssize_t got = read(fd, buf, n);
+    ssize_t got = intake_read(d->intake, buf, n);
 
     if (got >= (ssize_t)(sizeof(*h) + sizeof(*init)) && h->opcode == FUSE_INIT &&
         (init->flags & FUSE_INIT_EXT))

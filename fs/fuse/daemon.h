@@ -13,6 +13,7 @@
  *   request.c    the frame around each operation: caller, cancel, one reply
  *   caller.c     what /proc tells of the caller
  *   channel.c    what libfuse does not know of the kernel's protocol
+ *   intake.c     how workers wait for the next request
  *   about.c      the hidden directory .raftfs, which tells how the cluster is
  *   reach.c      says in the log when the cluster is out of reach
  *   synthetic.c  inodes of synthetic files; which inode is which job's spec
@@ -33,6 +34,7 @@
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
 #include <pthread.h>
+#include "fs/fuse/intake.h"
 #include "fs/fuse/named.h"
 #include "fs/fuse/pages.h"
 #include "fs/fuse/told.h"
@@ -57,6 +59,7 @@ struct daemon {
     struct told *told;   /* .. by the client */
     struct pages *pages;
     struct fuse_session *session;
+    struct intake *intake; /* of its device */
     struct synth_overlay overlays[OVERLAYS_MAX];
     unsigned n_overlays;
     struct synth_table *synthetic;

@@ -266,7 +266,8 @@ static int start_client(struct program *p, const char *conf, struct errmsg *msg)
     struct client_options co = {.conf = conf,
                                 .name = name,
                                 .on_session_lost = on_session_lost,
-                                .listener = told_listener(d->told)};
+                                .listener = told_listener(d->told),
+                                .polls = true};
     int r = client_create(&co, &d->client, msg);
 
     g_free(name);
@@ -396,7 +397,8 @@ static int mount_volume(struct program *p, struct errmsg *msg)
         return r;
     if (channel_attach(d->session) < 0)
         return errmsg_set(msg, -ERR_IO, "out of memory");
-    if (told_start(d->told, d->volume, fuse_session_fd(d->session)) < 0)
+    int device = fuse_session_fd(d->session);
+    if (intake_create(device, &d->intake) < 0 || told_start(d->told, d->volume, device) < 0)
         return errmsg_set(msg, -ERR_IO, "out of descriptors");
     return greet_kernel(p, msg);
 }
@@ -448,6 +450,7 @@ static void program_stop(struct program *p)
         told_stop(d->told);
     if (d->session)
         fuse_session_destroy(d->session);
+    intake_destroy(d->intake);
     metrics_stop(p->metrics);
     reach_destroy(p->reach);
     relay_destroy(p->relay);

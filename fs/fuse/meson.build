@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 executable('raftfs',
-  'about.c', 'caller.c', 'channel.c', 'embedded.c', 'guard.c', 'main.c', 'metrics.c', 'mount.c', 'named.c', 'ops.c', 'ops_file.c', 'ops_lock.c', 'options.c',
+  'about.c', 'caller.c', 'channel.c', 'embedded.c', 'guard.c', 'intake.c', 'main.c', 'metrics.c', 'mount.c', 'named.c', 'ops.c', 'ops_file.c', 'ops_lock.c', 'options.c',
   'pages.c', 'pairs.c', 'reach.c', 'relay.c', 'relay_kernel.c', 'relay_node.c', 'renew.c', 'request.c', 'synthetic.c', 'times.c', 'told.c',
   c_args: '-DRAFTFS_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, implicit_include_directories: false,

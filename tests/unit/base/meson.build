@@ -6,6 +6,8 @@ foreach name : ['addr', 'buf', 'codec', 'conf', 'disk_posix', 'err', 'identity',
       dependencies: t_dep),
     suite: 'unit')
 endforeach
+# With a clock of its own.
+test('base_busy_poll', executable('base_busy_poll', 'busy_poll.c', dependencies: t_dep), suite: 'unit')
 foreach name : ['tls', 'tls_files']
   test('base_' + name,
     executable('base_' + name, name + '.c', 'tls_rig.c', '../../../cluster/base/tls.c',

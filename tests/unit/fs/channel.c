@@ -26,6 +26,13 @@ int fuse_session_custom_io(struct fuse_session *s UNUSED, const struct fuse_cust
 
 /* --- the kernel --- */
 
+static int device;
+
+ssize_t intake_read(struct intake *in UNUSED, void *buf, size_t n)
+{
+    return read(device, buf, n);
+}
+
 #define UNIQUE 7 /* of each request */
 
 /* A request as channel.c hands it on. */
@@ -42,7 +49,8 @@ static struct fuse_in_header hear(uint32_t opcode, const void *in, size_t n)
     assert_int_equal(pipe(fds), 0);
     assert_int_equal(write(fds[1], &h, sizeof(h)), sizeof(h));
     assert_int_equal(write(fds[1], in, n), n);
-    assert_int_equal(io->read(fds[0], &buf, sizeof(buf), NULL), sizeof(h) + n);
+    device = fds[0];
+    assert_int_equal(io->read(device, &buf, sizeof(buf), &(struct daemon){0}), sizeof(h) + n);
     close(fds[0]);
     close(fds[1]);
     return buf.h;

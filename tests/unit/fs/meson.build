@@ -45,6 +45,9 @@ test('fs-specs', executable('test_fs_specs', 'specs.c', '../../../fs/fuse/synthe
 test('fs-channel', executable('test_fs_channel', 'channel.c', '../../../fs/fuse/channel.c', '../../../fs/fuse/times.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [http_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true)]), suite: 'unit')
+test('fs-intake', executable('test_fs_intake', 'intake.c', '../../../fs/fuse/intake.c',
+  include_directories: root, implicit_include_directories: false,
+  dependencies: [t_dep, threads]), suite: ['unit', 'threads'])
 test('fs-told', executable('test_fs_told', 'told.c', '../../../fs/fuse/told.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [fs_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true), threads]), suite: 'unit')

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Idle workers sleep in an epoll set, not in read(2), because that bell can be switched off. It rings
+ * once and is off then. The thread that has heard it, or has switched it off, switches it on again as
+ * soon as it has read. It rings at once if another request is there by then.
+ */
+#include "fs/fuse/intake.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+#include "cluster/base/busy_poll.h"
+
+/* Most programs take less from one system call to the next. */
+#define WINDOW_NS 150000
+
+struct intake {
+    int device;
+    int bell; /* the epoll set */
+    struct busy_poll polling;
+};
+
+static int set_bell(const struct intake *in, int how, bool on)
+{
+    struct epoll_event e = {.events = EPOLLONESHOT | (on ? EPOLLIN : 0)};
+
+    return epoll_ctl(in->bell, how, in->device, &e);
+}
+
+static ssize_t read_and_switch_on(struct intake *in, void *buf, size_t n)
+{
+    ssize_t got = read(in->device, buf, n);
+    int no = errno;
+
+    ASSERT(set_bell(in, EPOLL_CTL_MOD, true) == 0);
+    errno = no;
+    return got;
+}
+
+ssize_t intake_read(struct intake *in, void *buf, size_t n)
+{
+    struct pollfd device = {.fd = in->device, .events = POLLIN};
+    struct epoll_event e;
+    ssize_t got;
+
+    if (busy_poll_take(&in->polling)) {
+        ASSERT(set_bell(in, EPOLL_CTL_MOD, false) == 0);
+        (void)busy_poll_wait(&in->polling, &device, 1, WINDOW_NS);
+        got = read_and_switch_on(in, buf, n);
+    } else {
+        got = read(in->device, buf, n);
+    }
+    while (got < 0 && errno == EAGAIN)
+        got = epoll_wait(in->bell, &e, 1, -1) < 0 ? -1 : read_and_switch_on(in, buf, n);
+    return got;
+}
+
+int intake_create(int device, struct intake **ret)
+{
+    struct intake *in = g_new(struct intake, 1);
+    int flags = fcntl(device, F_GETFL);
+
+    *in = (struct intake){.device = device, .bell = epoll_create1(EPOLL_CLOEXEC)};
+    if (in->bell < 0 || flags < 0 || set_bell(in, EPOLL_CTL_ADD, true) < 0 ||
+        fcntl(device, F_SETFL, flags | O_NONBLOCK) < 0) {
+        int err = -errno;
+        intake_destroy(in);
+        return err;
+    }
+    *ret = in;
+    return 0;
+}
+
+void intake_destroy(struct intake *in)
+{
+    if (!in)
+        return;
+    if (in->bell >= 0)
+        (void)close(in->bell);
+    g_free(in);
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * intake.h - how workers wait for the kernel's next request.
+ *
+ * A program asks again some microseconds after it has its answer. So a worker that has just answered
+ * polls for a moment (cluster/base/busy_poll.h), and meanwhile no request wakes another worker. All
+ * other idle workers sleep, and each request wakes one of them. So no request waits for a worker that
+ * is at another one.
+ *
+ * Threads: any. One may be cancelled while it reads.
+ */
+#pragma once
+
+#include <sys/types.h>
+#include "cluster/base/defs.h"
+
+struct intake;
+
+/* The device is borrowed, and does not block from now on. 0 or a negative errno. */
+NODISCARD int intake_create(int device, struct intake **ret);
+void intake_destroy(struct intake *in);
+
+/* As a read(2) of the device that blocks. */
+ssize_t intake_read(struct intake *in, void *buf, size_t n);
