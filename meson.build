@@ -38,7 +38,8 @@ subdir('mr/local')
 
 # The two mains wire everything together, so they come last.
 raftfsd = executable('raftfsd', 'cluster/raftfsd/main.c', 'cluster/raftfsd/guest_service.c',
-  'cluster/raftfsd/job_service.c', 'cluster/raftfsd/metrics.c', 'cluster/raftfsd/pages.c',
+  'cluster/raftfsd/job_service.c', 'cluster/raftfsd/metrics.c', 'cluster/raftfsd/near_node.c',
+  'cluster/raftfsd/pages.c',
   c_args: ['-DRAFTFS_VERSION="' + meson.project_version() + '"'],
   include_directories: root, implicit_include_directories: false,
   dependencies: [host_dep, page_dep, node_dep, kv_dep, store_dep, mr_dep, guest_dep, fs_dep, client_dep],

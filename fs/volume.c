@@ -220,6 +220,7 @@ int volume_open(const struct volume_options *o, struct volume **ret, struct errm
     v->own_cache = !o->cache;
     v->cache = o->cache ? o->cache : cache_create(VOLUME_CACHE);
     v->texts = texts_create(TEXTS_MAX);
+    v->near = o->near;
     v->on_change = o->on_change;
     v->on_change_ctx = o->ctx;
     rc = start(v, !o->existing, msg);

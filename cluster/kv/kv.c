@@ -37,7 +37,7 @@ int kv_check(const struct kv *kv, const struct msg_txn *t)
     return txn_check(t, kv->shards);
 }
 
-int kv_read(struct kv *kv, const struct msg_txn *t, struct arena *a, struct msg_txn_reply *ret)
+int kv_may_read(struct kv *kv, const struct msg_txn *t)
 {
     int err = t->n_writes ? -ERR_INVALID : kv_check(kv, t);
     struct bytes key;
@@ -48,6 +48,13 @@ int kv_read(struct kv *kv, const struct msg_txn *t, struct arena *a, struct msg_
         err = -ERR_WRONG_GROUP;
     if (!err && locks_conflict(&kv->locks, t, &key))
         err = -ERR_BUSY;
+    return err;
+}
+
+int kv_read(struct kv *kv, const struct msg_txn *t, struct arena *a, struct msg_txn_reply *ret)
+{
+    int err = kv_may_read(kv, t);
+
     if (err)
         return err;
     overlay_reset(&kv->read_overlay);

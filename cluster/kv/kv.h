@@ -150,6 +150,8 @@ uint64_t kv_frees(struct kv *kv, const struct msg_txn *t, struct arena *a);
  * and in `t`. -ERR_INVALID, -ERR_TOO_BIG as kv_check; -ERR_IO, -ERR_CORRUPT. */
 NODISCARD int kv_read(struct kv *kv, const struct msg_txn *t, struct arena *a,
                       struct msg_txn_reply *ret);
+/* 0, or what kv_read would refuse it with before it reads anything. */
+NODISCARD int kv_may_read(struct kv *kv, const struct msg_txn *t);
 
 /* Looks for the kept result of (client, seq) so that a leader can answer a retry without logging:
  * also of a transaction over several groups, whoever of them is away. False if it must be proposed.

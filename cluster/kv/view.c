@@ -53,6 +53,27 @@ int view_rows(struct store *store, struct store_view *view, const struct view_ra
     return 0;
 }
 
+static int take_part(void *arg, struct bytes stored)
+{
+    struct near_read *read = arg;
+    struct bytes value;
+    uint64_t version;
+    int err = layout_value_decode(stored, &version, &value);
+    if (err < 0 || value.n <= read->off)
+        return err;
+    read->got = MIN(read->len, value.n - read->off);
+    memcpy(read->to, value.p + read->off, read->got);
+    return 0;
+}
+
+int view_read(struct store *store, struct store_view *view, struct near_read *read)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    read->got = 0;
+    int err = store->ops->show(store, view, layout_data_key(&a, read->key), take_part, read);
+    return err == -ERR_NOT_FOUND ? 0 : err;
+}
+
 int view_counter(struct store *store, struct store_view *view, unsigned shard, uint64_t *ret)
 {
     struct arena CLEANUP(arena_finish) a = {0};

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * view.h - clients' rows in a view of a state, in pieces of a bounded cost: for who reads a whole
- * shard as it was at one moment (cluster/node/moment.h).
+ * shard as it was at one moment (cluster/node/moment.h), and for who reads values on another thread.
  */
 #pragma once
 
 #include "cluster/base/msg.h"
+#include "cluster/base/near.h"
 #include "cluster/store/store.h"
 
 struct view_range {
@@ -21,6 +22,8 @@ struct view_range {
 NODISCARD int view_rows(struct store *store, struct store_view *view,
                         const struct view_range *range, struct arena *a, struct kv_pair **ret,
                         uint32_t *ret_n, bool *ret_end);
+/* A part of one value. Any thread. -ERR_IO, -ERR_CORRUPT. */
+NODISCARD int view_read(struct store *store, struct store_view *view, struct near_read *read);
 /* The shard's write counter; 0: nobody ever wrote to it. */
 NODISCARD int view_counter(struct store *store, struct store_view *view, unsigned shard,
                            uint64_t *ret);

@@ -4,7 +4,7 @@ node_lib = static_library('node',
   'change.c', 'check.c', 'command.c', 'fence.c', 'impl.c', 'level_raise.c', 'listen.c', 'moment.c', 'node.c', 'serve.c', 'serve_session.c', 'serve_txn.c', 'session.c', 'status.c', 'wait.c',
   'link/ask.c', 'link/conn.c', 'link/inbox.c', 'link/incarnations.c', 'link/outbox.c', 'link/peer.c', 'link/request.c',
   'link/route.c', 'link/wire.c',
-  'replica/checkpoint.c', 'replica/compact.c', 'replica/damage.c', 'replica/group.c', 'replica/kept.c', 'replica/promise.c',
+  'replica/checkpoint.c', 'replica/compact.c', 'replica/damage.c', 'replica/group.c', 'replica/kept.c', 'replica/loan.c', 'replica/promise.c',
   'replica/round.c', 'replica/snapshot_recv.c', 'replica/snapshot_send.c', 'replica/space.c',
   'replica/store_full.c', 'replica/table.c',
   'callback/callbacks.c', 'callback/listener.c', 'callback/units.c',
@@ -15,6 +15,6 @@ node_lib = static_library('node',
   'member/member_change.c', 'member/membership.c', 'member/met.c', 'member/replica_drop.c',
   'member/replica_move.c', 'member/replicas.c', 'member/revoke.c',
   include_directories: root, implicit_include_directories: false,
-  dependencies: [base_dep, raft_dep, glib])
+  dependencies: [base_dep, raft_dep, glib, threads])
 node_dep = declare_dependency(link_with: node_lib, include_directories: root,
-  dependencies: [base_dep, raft_dep, glib])
+  dependencies: [base_dep, raft_dep, glib, threads])

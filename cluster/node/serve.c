@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/replica/loan.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/check.h"
 #include "cluster/node/command.h"
@@ -148,5 +149,5 @@ void serve_read(struct group *g, struct request *r, const struct raft_read *read
     const struct request_kind *kind = find_kind(r->type);
     ASSERT(kind && kind->read); /* no other type is parked */
     arena_reset(&g->node->scratch);
-    kind->read(g, r, read);
+    (r->own ? loan_serve : kind->read)(g, r, read);
 }

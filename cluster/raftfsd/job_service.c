@@ -13,6 +13,7 @@
 #include "cluster/base/msg.h"
 #include "cluster/base/program.h"
 #include "cluster/http/exposition.h"
+#include "cluster/raftfsd/near_node.h"
 #include "mr/jobs/overview.h"
 #include "mr/service/service.h"
 
@@ -28,6 +29,7 @@ struct fetch {
 struct job_service {
     struct host *host;
     struct node *node;
+    struct near *near;
     struct mr_service *mr;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -220,6 +222,7 @@ void job_service_stop(struct job_service *s)
     if (s->has_fetch_thread)
         (void)pthread_join(s->fetch_thread, NULL);
     mr_service_destroy(s->mr);
+    near_node_destroy(s->near);
     while ((f = g_queue_pop_head(&s->fetches)))
         fetch_free(f);
     pthread_cond_destroy(&s->changed);
@@ -244,6 +247,7 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
     char *data = g_build_filename(conf->data, "mr", NULL);
     struct mr_service_options o = {.conf = conf_path,
                                    .node = conf->node,
+                                   .near = near_node_create(host, node),
                                    .data = data,
                                    .slots = conf->job_slots,
                                    .job_user = conf->job_user,
@@ -256,6 +260,7 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
 
     s->host = host;
     s->node = node;
+    s->near = o.near;
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->changed, NULL);
     g_queue_init(&s->fetches);

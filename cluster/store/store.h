@@ -29,6 +29,7 @@ struct store;
 struct store_iter;
 struct store_view; /* a consistent snapshot of all keys */
 typedef void store_done_fn(void *arg, int err);
+typedef int store_value_fn(void *arg, struct bytes value); /* borrowed */
 
 /* Long work on stores, given away with store_maker.submit. Jobs of one maker run one after another,
  * in the order in which they were submitted. */
@@ -50,6 +51,9 @@ struct store_ops {
     /* -ERR_NOT_FOUND; else the value copied into the arena. view NULL: the newest state. */
     int (*get)(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
                struct bytes *ret);
+    /* The same without a copy: returns what `take` does. Any thread, as long as the view is open. */
+    int (*show)(struct store *s, struct store_view *view, struct bytes key, store_value_fn *take,
+                void *arg);
     int (*write)(struct store *s, const struct store_write *w, size_t n);
     struct store_view *(*view_open)(struct store *s);
     void (*view_close)(struct store *s, struct store_view *v);

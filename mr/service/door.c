@@ -42,7 +42,7 @@ static int door_open(struct mr_service *s, struct door **ret, struct errmsg *msg
     }
     rc = client_probe(d->client, 2000, msg);
     if (rc == 0) {
-        struct volume_options vo = {.client = d->client, .existing = true};
+        struct volume_options vo = {.client = d->client, .near = s->o.near, .existing = true};
         int no = volume_open(&vo, &d->volume, msg);
         /* Without files there are no jobs: whoever asked does so again. */
         rc = no == -ENOENT || no == -EBUSY ? -ERR_CANCELED : no < 0 ? err_from_errno(-no) : 0;

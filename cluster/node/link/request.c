@@ -29,6 +29,8 @@ void request_destroy(struct request *r)
     struct conn *c = g_hash_table_lookup(n->conns, &r->token);
     if (r->change && n->on_unchanged)
         n->on_unchanged(r);
+    if (r->on_end)
+        r->on_end(r->own);
     if (c)
         c->n_requests--;
     if (r->time)

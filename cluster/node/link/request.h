@@ -26,6 +26,9 @@ struct request {
     struct buf *body; /* encoded message; NULL for a proposal, whose bytes are in the log */
     uint64_t began_ns;      /* when it came */
     struct histogram *time; /* where its time is counted at the end; NULL: nowhere */
+    /* Of a loan (replica/loan.h), which hears of the end by a call; else NULL. */
+    void *own;
+    void (*on_end)(void *own);
 };
 
 /* NULL: a bound is reached; answer ERR_BUSY. c is NULL for a request of the node's own. */

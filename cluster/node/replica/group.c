@@ -10,6 +10,7 @@
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/kept.h"
+#include "cluster/node/replica/loan.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
@@ -60,6 +61,7 @@ int group_open_state(struct group *g, struct errmsg *msg)
 void group_close_state(struct group *g)
 {
     kept_drop_all(g);
+    loans_recall(g);
     kv_close(g->kv);
     g->kv = NULL;
     if (g->store)
@@ -343,6 +345,7 @@ void group_house(struct group *g)
 {
     measure_load(g);
     kept_house(g);
+    loans_house(g);
     store_full_house(g);
     compact_house(g);
     PARTS_CALL(g, house);

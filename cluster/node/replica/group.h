@@ -127,6 +127,7 @@ struct group {
     struct hold *hold;  /* moment.h; NULL: none */
     uint64_t last_hold; /* so many began */
     GPtrArray *kept;    /* struct kept; or NULL (kept.h) */
+    GQueue loans;       /* struct loan (loan.h) */
 
     /* Flush and compaction. */
     bool flushing, flush_done, flush_wanted;

@@ -10,6 +10,7 @@
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/kept.h"
+#include "cluster/node/replica/loan.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 
@@ -260,6 +261,7 @@ static void snapshot_install(struct group *g)
     }
     group_fail_requests(g, -ERR_NOT_LEADER);
     kept_drop_all(g);
+    loans_recall(g);
     kv_detach(g->kv);
     g->paused = r->installing = true;
     r->in->users++;

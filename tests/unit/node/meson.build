@@ -2,7 +2,7 @@
 node_cluster = static_library('node_cluster', 'bank.c', 'cluster.c', 'mount.c', 'multi.c', 'operator.c', 'request.c', 'slow_disk.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [node_dep, store_mem_dep, kv_dep, t_dep])
-foreach name : ['bootstrap', 'budget', 'check', 'clocks', 'controller', 'coordinate', 'damage', 'disk', 'drain', 'fence', 'formats', 'export', 'groups', 'leave', 'level', 'membership', 'met', 'moment', 'leader_move', 'listen', 'outbox', 'promise', 'throttle', 'lock_queue', 'reads', 'replicate', 'replica_move', 'restart', 'serve', 'session', 'single', 'snapshot', 'space', 'leader_spread', 'import', 'twophase', 'wait', 'wire']
+foreach name : ['bootstrap', 'budget', 'check', 'clocks', 'controller', 'coordinate', 'damage', 'disk', 'drain', 'fence', 'formats', 'export', 'groups', 'leave', 'level', 'membership', 'met', 'moment', 'leader_move', 'listen', 'loan', 'outbox', 'promise', 'throttle', 'lock_queue', 'reads', 'replicate', 'replica_move', 'restart', 'serve', 'session', 'single', 'snapshot', 'space', 'leader_spread', 'import', 'twophase', 'wait', 'wire']
   exe = executable('node_' + name, name + '.c',
     c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     include_directories: root, implicit_include_directories: false,
@@ -10,7 +10,7 @@ foreach name : ['bootstrap', 'budget', 'check', 'clocks', 'controller', 'coordin
     dependencies: [node_dep, store_mem_dep, kv_dep, backup_dep, t_dep])
   test('node_' + name, exe, suite: 'unit', timeout: 120) # real log files: a busy disk's syncs
   # On the real store; its own tests run under sanitizers.
-  if name in ['check', 'damage', 'groups', 'level', 'membership', 'met', 'moment', 'restart', 'single', 'snapshot']
+  if name in ['check', 'damage', 'groups', 'level', 'loan', 'membership', 'met', 'moment', 'restart', 'single', 'snapshot']
     test('node_' + name + '_rocks', exe, suite: 'plain', env: ['NODE_STORE=rocks'], timeout: 120)
   endif
 endforeach
@@ -36,6 +36,11 @@ test('host_fair_pool',
     dependencies: [host_dep, t_dep, threads]),
   suite: ['unit', 'threads'])
 host_dir = '../../../cluster/raftfsd'
+test('host_near_node',
+  executable('host_near_node', 'near_node.c', host_dir / 'near_node.c',
+    include_directories: root, implicit_include_directories: false,
+    dependencies: [base_dep, libuv, t_dep, threads]),
+  suite: 'unit')
 test('host_net_uv_tiny_share',
   executable('host_net_uv_tiny_share', 'net_uv.c', host_dir / 'net_dial.c', host_dir / 'net_listen.c',
     host_dir / 'net_stream.c', host_dir / 'net_uv.c',
