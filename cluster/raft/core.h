@@ -73,7 +73,8 @@ struct raft {
     raft_index conf_index;
     GArray *confs; /* struct conf_at: of the log's base, and of its CONF entries */
     unsigned election_ticks, heartbeat_ticks;
-    bool beats, thrifty; /* raft_config */
+    bool beats;   /* raft_config */
+    bool thrifty; /* raft_be_thrifty */
     uint64_t apply_bytes_max;
     struct rng *rng; /* borrowed */
 

@@ -198,9 +198,6 @@ struct raft_config {
      * its groups fall on one tick. It may keep heartbeats and their answers back until then, but
      * for urgent ones. */
     bool beats;
-    /* Members that are not needed for a majority get small entries up to a tick later, and many at
-     * once (thrift.c). */
-    bool thrifty;
     uint64_t apply_bytes_max; /* bound of one ready's `apply` */
     struct rng *rng;          /* borrowed */
     /* Reads by leader lease (dissertation 6.4.1). lease_drift_ticks: by how many ticks any two
@@ -339,6 +336,9 @@ raft_id raft_transfer_choice(const struct raft *r);
 /* Others had better lead: stands for election two more time-outs later, so only if none of them
  * does. */
 void raft_hold_back(struct raft *r, bool hold_back);
+/* A thrifty leader gives small entries to the members that it does not need for a majority up to a tick
+ * later, and many at once (thrift.c). At first it is not. */
+void raft_be_thrifty(struct raft *r, bool thrifty);
 
 /* Tries to become leader now, if a majority hears no leader. For tests: an operator uses
  * raft_transfer, a core alone knows when its leader is gone. */

@@ -15,6 +15,11 @@
 
 #define ENTRY_HEAD_BYTES 64 /* about what an entry costs beside its data */
 
+void raft_be_thrifty(struct raft *r, bool thrifty)
+{
+    r->thrifty = thrifty;
+}
+
 void raft_thrift_committed(struct raft *r)
 {
     for (unsigned i = 0; r->thrifty && i < r->n_members; i++)

@@ -134,7 +134,6 @@ static int open_core(struct group *g, const struct raft_restore *restore, struct
         .election_ticks = n->config.election_ticks,
         .heartbeat_ticks = n->config.heartbeat_ticks,
         .beats = true,
-        .thrifty = true,
         .apply_bytes_max = APPLY_BYTES_MAX,
         .rng = n->env.rng,
         .conf = replicas_first_conf(g),
@@ -323,6 +322,7 @@ void group_tick(struct group *g)
         return;
     group_clock(g);
     raft_hold_back(g->raft, others_should_lead(g->node));
+    raft_be_thrifty(g->raft, jitter_is_low(&g->jitter));
     raft_tick(g->raft);
     if (beat_is_due(g->node))
         raft_beat(g->raft);
@@ -432,6 +432,8 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
         return 0;
     struct proposal *p = g_new0(struct proposal, 1);
     *p = (struct proposal){index, term, r};
+    if (g_queue_is_empty(&g->proposals) && body.n <= JITTER_ENTRY_MAX)
+        p->timed_ns = n->env.mono_ns(n->env.ctx);
     g_queue_push_tail(&g->proposals, p);
     if (r->change)
         PARTS_CALL(g, proposed, r, index);

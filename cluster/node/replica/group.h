@@ -20,6 +20,7 @@
 
 #include "cluster/kv/kv.h"
 #include "cluster/node/impl.h"
+#include "cluster/node/replica/jitter.h"
 
 struct wait_table;
 struct snap_recv;
@@ -51,6 +52,7 @@ struct proposal {
     raft_index index;
     raft_term term;
     struct request *request;
+    uint64_t timed_ns; /* when it was made, if its time counts (jitter.h); else 0 */
 };
 
 /* A point that the applied log had reached: the log in memory can be cut there. */
@@ -110,6 +112,7 @@ struct group {
     GPtrArray *new_reads; /* struct request; the next batch */
     GQueue read_batches;  /* struct read_batch, in the order of their ctx */
     uint64_t last_read_ctx;
+    struct jitter jitter;
     struct wait_table *waits;
     struct session_clock *sessions;
     struct coordinator *coordinator;

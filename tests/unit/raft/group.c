@@ -353,13 +353,13 @@ void group_restart(struct group *g, struct member *m)
                             .conf = g->conf,
                             .election_ticks = g->election_ticks,
                             .heartbeat_ticks = g->heartbeat_ticks,
-                            .thrifty = g->thrifty,
                             .apply_bytes_max = g->apply_bytes_max,
                             .lease = g->lease,
                             .lease_drift_ticks = g->lease_drift,
                             .rng = &m->rng};
     int e = raft_create(&c, &s, &m->r);
     CHECK(g, e == 0, "node %u cannot start from its disk: %s", m->id, err_name(e));
+    raft_be_thrifty(m->r, g->thrifty);
     m->applied = m->commit = m->flushed;
     m->ticks = g->time * m->rate / 1000;
     m->clock = 0;

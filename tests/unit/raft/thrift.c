@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which members a thrifty leader hurries (raft_config.thrifty). It is 2; 1 and 3 follow. */
+/* Which members a thrifty leader hurries (raft_be_thrifty). It is 2; 1 and 3 follow. */
 #include "tests/lib/t.h"
 #include "tests/unit/raft/lone.h"
 
@@ -61,7 +61,6 @@ static struct raft *busy_leader(void)
         .conf = {.n_voters = 3, .voters = {1, 2, 3}},
         .election_ticks = 10,
         .heartbeat_ticks = 3,
-        .thrifty = true,
         .apply_bytes_max = MIB(1),
         .rng = &lone_rng,
     };
@@ -69,6 +68,7 @@ static struct raft *busy_leader(void)
 
     rng_seed(&lone_rng, 1);
     T_OK(raft_create(&c, NULL, &r));
+    raft_be_thrifty(r, true);
     raft_campaign(r);
     hear(r, (struct raft_msg){.type = RAFT_PREVOTE_RESP, .from = 1});
     (void)appends(r);
