@@ -8,8 +8,10 @@
 #define TICKS(ms) (((uint64_t)(ms) + TICK_MS - 1) / TICK_MS)
 /* All mounts beyond the first 63 share the last bit. */
 #define SHARED 63
-/* So many units are taken back at once when the table is full. */
-#define ROOM 64
+/* So many units are taken back at once when fewer than ROOM_LEFT places are free. Their holders must
+ * acknowledge that first, and meanwhile these places are promised. */
+#define ROOM      256
+#define ROOM_LEFT 4096
 
 /* These recalls of one mount belong to a change. */
 struct need {
@@ -339,11 +341,10 @@ bool callbacks_promise(struct callbacks *c, uint64_t client, uint64_t as_of,
     if (!l || l->gone || c->now < l->muted || as_of < c->applied || c->loose ||
         c->applied < c->loose_index)
         return false;
-    if (g_hash_table_size(c->units.table) + n > CALLBACK_UNITS) {
-        if (c->n_making == 0)
-            make_room(c);
+    if (g_hash_table_size(c->units.table) + ROOM_LEFT > CALLBACK_UNITS && c->n_making == 0)
+        make_room(c);
+    if (g_hash_table_size(c->units.table) + n > CALLBACK_UNITS)
         return false;
-    }
     for (size_t i = 0; i < n; i++)
         if (!may_promise(c, client, keys[i]))
             return false;

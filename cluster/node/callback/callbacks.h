@@ -47,7 +47,7 @@
 
 #define CALLBACK_UNIT  11         /* bytes of a key: shard, tag, id */
 #define CALLBACK_SHARD 2          /* a "key" of so many bytes: all units of the shard */
-#define CALLBACK_UNITS (1u << 18) /* some 30 MB; beyond it the oldest promises are taken back */
+#define CALLBACK_UNITS (1u << 18) /* some 30 MB; near it the oldest promises are taken back */
 
 #define CALLBACK_PARK_MS 300
 /* The lease as a leader counts it. Two clocks may run apart by 18 %, while chronyd corrects them in

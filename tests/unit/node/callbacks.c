@@ -619,6 +619,26 @@ TEST(a_full_table_takes_back_what_was_promised_longest_ago)
     callbacks_destroy(c);
 }
 
+/* As find(1) does: many rows at a time. The mount hears of recalls while it reads the next ones. */
+TEST(a_mount_that_reads_more_than_the_table_holds_is_promised_each_read)
+{
+    struct callbacks *c = begin();
+    uint8_t keys[64][CALLBACK_UNIT] = {{0}};
+    struct bytes views[ARRAY_LEN(keys)];
+    join(c, B);
+    for (uint64_t next = 0; next < CALLBACK_UNITS + 20000;) {
+        for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+            put_be64(keys[i] + 3, next++);
+            views[i] = bytes_of(keys[i], CALLBACK_UNIT);
+        }
+        listen(c, B, told.last);
+        assert_true(callbacks_promise(c, B, UINT64_MAX, views, ARRAY_LEN(views)));
+        callbacks_run(c);
+    }
+    assert_false(told.all);
+    callbacks_destroy(c);
+}
+
 T_MAIN(T(a_change_waits_until_its_holder_knows), T(a_key_that_one_change_writes_twice_is_told_once),
        T(a_change_of_what_nobody_else_holds_goes_on_at_once),
        T(a_holder_who_is_silent_is_waited_for_until_his_lease_ends),
@@ -648,4 +668,5 @@ T_MAIN(T(a_change_waits_until_its_holder_knows), T(a_key_that_one_change_writes_
        T(nobody_waits_for_a_mount_that_leaves),
        T(a_mount_that_acknowledges_slowly_again_and_again_gets_no_promises_for_a_while),
        T(mounts_that_share_a_slot_are_all_told),
+       T(a_mount_that_reads_more_than_the_table_holds_is_promised_each_read),
        T(a_full_table_takes_back_what_was_promised_longest_ago))
