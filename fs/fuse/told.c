@@ -25,6 +25,7 @@ struct place {
     uint64_t looked_ns; /* then, and each look that counts */
     unsigned looks;
     bool is_dir;
+    bool forgetting; /* a thread is telling the kernel */
     uint64_t told_ns,
         until_ns; /* when the kernel was last given time; it relies on that until then */
 };
@@ -33,6 +34,7 @@ struct told {
     struct client_listener listener;
     const struct client_listener *inner;
     pthread_mutex_t lock;
+    pthread_cond_t forgotten;
     struct volume *volume; /* NULL: nothing is told */
     int device;            /* a descriptor of our own: the session's may be closed under us */
     unsigned users;        /* of the device; the last one closes it */
@@ -86,7 +88,11 @@ void told_change(struct told *t, fs_ino ino)
     struct place *p = place_of(t, ino);
 
     pthread_mutex_lock(&t->lock);
+    /* A notification that came after this change would throw away an answer that shows it. */
+    while (p->ino == ino && p->forgetting)
+        pthread_cond_wait(&t->forgotten, &t->lock);
     bool told = p->ino == ino && clock_mono_ns() < p->until_ns;
+    p->forgetting |= told;
     uint64_t told_ns = p->told_ns;
     if (p->ino == ino && !p->is_dir) /* what is written to buffers leaves the stamp as it is */
         p->stamp = 0;
@@ -95,9 +101,10 @@ void told_change(struct told *t, fs_ino ino)
         return;
     forget(t, ino, told_ns);
     pthread_mutex_lock(&t->lock);
-    if (p->ino == ino &&
-        p->told_ns == told_ns) /* not before: others who change it wait for that, too */
+    if (p->told_ns == told_ns)
         p->until_ns = 0;
+    p->forgetting = false;
+    pthread_cond_broadcast(&t->forgotten);
     pthread_mutex_unlock(&t->lock);
 }
 
@@ -159,7 +166,7 @@ static void on_lease(void *ctx, struct promise p, uint64_t until_ns)
 /* The place is for these attributes from now on, unless the kernel still relies on others. */
 static bool take_place(struct place *p, const struct volume_sure *s, uint64_t now_ns)
 {
-    if (now_ns < p->until_ns)
+    if (now_ns < p->until_ns || p->forgetting)
         return false;
     *p = (struct place){.ino = s->attr.ino,
                         .stamp = s->stamp,
@@ -253,6 +260,7 @@ struct told *told_create(const struct client_listener *inner)
     struct told *t = g_new0(struct told, 1);
 
     pthread_mutex_init(&t->lock, NULL);
+    pthread_cond_init(&t->forgotten, NULL);
     t->inner = inner;
     t->listener = (struct client_listener){on_forget, on_recall, on_lease, t};
     return t;
@@ -263,6 +271,7 @@ void told_destroy(struct told *t)
     if (!t)
         return;
     told_stop(t);
+    pthread_cond_destroy(&t->forgotten);
     pthread_mutex_destroy(&t->lock);
     g_free(t);
 }
