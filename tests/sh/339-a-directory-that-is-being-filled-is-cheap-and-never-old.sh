@@ -36,22 +36,23 @@ try:
         assert os.fstat(here).st_nlink == 3 + i, "a subdirectory is not counted"
         os.mknod(f"h{i}", dir_fd=here)
         assert os.fstat(here).st_mtime_ns >= os.stat(f"h{i}", dir_fd=here).st_mtime_ns, "the time is old"
-
-    print("-- rights")
-    for mount in "a", "b", "a":
-        for mode in 0o700, 0o755:
-            end = time.monotonic() + 20
-            while not kept(here):
-                assert time.monotonic() < end, "the kernel does not keep the directory"
-            os.chmod(f"{mount}/{n}", mode)
-            os.seteuid(65534)
-            may = os.access("f0", os.F_OK, dir_fd=here, effective_ids=True)
-            os.seteuid(0)
-            assert may == (mode == 0o755), f"mode {mode:o}, set on {mount}, does not count"
 finally:
-    os.seteuid(0)
     os.kill(filler, 9)
     os.waitpid(filler, 0)
+
+print("-- rights")
+more = itertools.count()
+for mount in "a", "b", "a":
+    for mode in 0o700, 0o755:
+        os.mknod(f"k{next(more)}", dir_fd=here)
+        end = time.monotonic() + 20
+        while not kept(here):
+            assert time.monotonic() < end, "the kernel does not keep the directory"
+        os.chmod(f"{mount}/{n}", mode)
+        os.seteuid(65534)
+        may = os.access("f0", os.F_OK, dir_fd=here, effective_ids=True)
+        os.seteuid(0)
+        assert may == (mode == 0o755), f"mode {mode:o}, set on {mount}, does not count"
 PY
 python3 "$T/fill.py" || fail "fill.py"
 unmount "$T/a" && unmount "$T/b" || fail "unmount"
