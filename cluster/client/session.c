@@ -32,15 +32,15 @@ static void tell_changed(struct client *c)
 
 /* The keeper has not run for so long that the session may have ended. It stays so until the
  * cluster has been asked, whichever thread runs first when all go on. */
-static bool has_slept(struct client *c)
+static bool has_slept(struct client *c, uint64_t boot_ns)
 {
-    return clock_boot_ns() - __atomic_load_n(&c->awake_ns, __ATOMIC_RELAXED) >
-           SESSION_TIMEOUT_MS / 2 * UINT64_C(1000000);
+    return boot_ns > __atomic_load_n(&c->awake_ns, __ATOMIC_ACQUIRE) +
+                         SESSION_TIMEOUT_MS / 2 * UINT64_C(1000000);
 }
 
 static void was_awake(struct client *c, uint64_t boot_ns)
 {
-    __atomic_store_n(&c->awake_ns, boot_ns, __ATOMIC_RELAXED);
+    __atomic_store_n(&c->awake_ns, boot_ns, __ATOMIC_RELEASE);
 }
 
 /* True if the cluster has heard it. */
@@ -85,12 +85,13 @@ static void *keeper_main(void *arg)
     while (!c->stopping) {
         struct client_call *call = g_queue_pop_head(&c->abandoned);
         uint64_t now = clock_mono_ns();
+        uint64_t boot_ns = clock_boot_ns(); /* once: a sleep may begin between two readings */
         uint64_t session = c->session_lost ? 0 : c->session;
 
-        if (session && has_slept(c))
+        if (session && has_slept(c, boot_ns))
             due = now;
         else
-            was_awake(c, clock_boot_ns());
+            was_awake(c, boot_ns);
         if (!call && now < due) {
             wait_moment(c, &c->keeper_work, (unsigned)((due - now) / 1000000) + 1);
             continue;
@@ -220,9 +221,11 @@ uint64_t client_session(struct client *c)
 
 uint64_t client_awake_session(struct client *c)
 {
+    /* In this order: the keeper may lose the session and end the sleep in between. */
+    bool slept = has_slept(c, clock_boot_ns());
     uint64_t session = client_session(c);
 
-    if (!session || !has_slept(c))
+    if (!session || !slept)
         return session;
     (void)keep_alive(c, session, UNASKED_MS, NULL);
     return client_session(c);

@@ -52,17 +52,30 @@ TEST(an_expired_session_is_told_once_and_writes_fail_until_there_is_a_new_one)
     assert_int_equal(lost(), 1);
 }
 
-TEST(after_a_sleep_the_cluster_is_asked_whether_the_session_lives)
+/* Once in a test: the keeper may wake from it first, and would take a second one back. */
+static void sleep_long(void)
+{
+    pthread_mutex_lock(&x.client->lock);
+    __atomic_store_n(&x.client->awake_ns, 1, __ATOMIC_RELAXED);
+    pthread_mutex_unlock(&x.client->lock);
+}
+
+TEST(a_session_that_has_outlived_a_sleep_goes_on)
 {
     T_OK(put_key(x.client, 0, NULL));
     uint64_t session = client_session(x.client);
+    sleep_long();
     assert_int_equal(client_awake_session(x.client), session);
-    __atomic_store_n(&x.client->awake_ns, 1, __ATOMIC_RELAXED);
-    assert_int_equal(client_awake_session(x.client), session);
+    assert_int_not_equal(fake_count(x.fake, MSG_keepalive), 0);
+}
+
+TEST(a_session_that_has_ended_during_a_sleep_is_not_used)
+{
+    T_OK(put_key(x.client, 0, NULL));
     fake_expire(x.fake);
-    __atomic_store_n(&x.client->awake_ns, 1, __ATOMIC_RELAXED);
+    sleep_long();
     assert_int_equal(client_awake_session(x.client), 0);
-    assert_int_equal(lost(), 1);
+    T_EVENTUALLY(lost() == 1);
 }
 
 /* Its caller runs it again under the next one: not if it may have been done. */
@@ -251,7 +264,8 @@ TEST(a_client_can_be_destroyed_with_cancelled_writes_and_idle_connections)
 #define S(fn) cmocka_unit_test_setup_teardown(fn, one_node, tear_down)
 T_MAIN(S(the_first_write_opens_it_and_destroy_closes_it), S(threads_that_write_first_share_one),
        S(an_expired_session_is_told_once_and_writes_fail_until_there_is_a_new_one),
-       S(after_a_sleep_the_cluster_is_asked_whether_the_session_lives),
+       S(a_session_that_has_outlived_a_sleep_goes_on),
+       S(a_session_that_has_ended_during_a_sleep_is_not_used),
        S(a_write_that_met_no_session_says_whether_it_may_have_been_executed),
        S(a_new_session_while_one_lives_is_the_same), S(no_session_said_to_a_read_loses_nothing),
        S(a_late_no_session_of_an_old_session_does_not_end_the_new_one), S(live_sessions_are_listed),
