@@ -86,8 +86,9 @@ END
     jq -r '"\(.duration | round) \($of):\(.name)"' --arg of "$label" "$dir/meson-logs/testlog.json" >>"$build/seconds"
     [ -s "$dir/meson-logs/testlog.json" ] || count "$label:meson" 1
     grep -q '^Fail: *[1-9]\|^Timeout: *[1-9]' "$dir.test.log" || return 0
-    grep -E '^(FAILED|replay)' "$dir.test.log" | head -n 20 # these lines first: the output may be cut
-    tail -n 80 "$dir.test.log"
+    # The reasons first, for the output may be cut; and none of the tests that passed.
+    grep -E '^(FAILED|replay|SUMMARY|\[ +(ERROR|LINE|FAILED) +\])|runtime error' "$dir.test.log" | head -n 20
+    grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$dir.test.log" | tail -n 80
 }
 
 # The programs with threads of our own, under ThreadSanitizer. Its memory map wants little
