@@ -4,9 +4,6 @@
  * one. What this mount writes the pages have already, so its own steps count as shown; but only from the
  * version that is shown, for another mount may have made one in between.
  *
- * For a new size or time the kernel drops its pages by itself. A program that sets the time back, as tar(1) and
- * rsync(1) do, hides the change from it.
- *
  * A read and a write of this mount can cross. The kernel has the new bytes in its pages before it sends
  * the WRITE. If it drops a page right then, another thread may read that, and have the old bytes before the
  * WRITE is done here. They stay in the page when write(2) has returned. Nobody is told when the kernel drops
@@ -36,8 +33,7 @@ bool volume_is_renewed(struct volume *v, fs_ino ino, struct volume_renewed *ret)
         (vn->known && vn->last.data_version > vn->shown) || vn->crossed > vn->crossed_shown;
     *ret = (struct volume_renewed){.version = vn->last.data_version,
                                    .crossed = vn->crossed,
-                                   .size = vnode_size(vn, vn->last.size),
-                                   .hidden = vn->written_ns || vn->appended || vn->set_back};
+                                   .size = vnode_size(vn, vn->last.size)};
     pthread_mutex_unlock(&vn->lock);
     return renewed;
 }

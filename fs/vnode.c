@@ -128,8 +128,6 @@ void vnode_learn(struct vnode *vn, const struct inode *n)
     if (!vn->known || n->data_version > vn->last.data_version ||
         (n->data_version == vn->last.data_version && n->ctime >= vn->last.ctime)) {
         uint64_t hi = MAX(vn->known ? vn->last.hi : 0, n->hi);
-        bool same = vn->last.data_version == n->data_version && vn->last.mtime == n->mtime;
-        vn->set_back |= vn->known && !same && (int64_t)n->mtime <= (int64_t)vn->last.mtime;
         vn->last = *n;
         vn->last.hi = hi;
         vn->last.target = BYTES_NONE;

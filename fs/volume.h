@@ -131,8 +131,6 @@ bool volume_is_sure(struct volume *v, fs_ino ino, struct volume_sure *ret);
 struct volume_renewed {
     uint64_t version, size; /* by now */
     uint64_t crossed;
-    /* The kernel may not see it by the file's time: this mount has written, too, or the time was set back. */
-    bool hidden;
 };
 bool volume_is_renewed(struct volume *v, fs_ino ino, struct volume_renewed *ret);
 /* The kernel's pages show that, or something newer. */

@@ -3,9 +3,9 @@
  * renew.c - pages of an open file that another mount has changed.
  *
  * Before each read(2) the kernel asks for the file's size and time, and drops its pages if these are new.
- * But if a process of this mount writes to the file at that moment, it throws the answer away and reads on
- * in the old pages, up to the old end. So it is told. So it is when it may have pages that are older than a
- * write of this mount (fs/shown.c).
+ * But it throws the answer away if another process of this mount writes to the file at that moment, or takes
+ * an answer of its own, which may be older. Then it reads on in the old pages, up to the old end. So it is
+ * told. So it is when it may have pages that are older than a write of this mount (fs/shown.c).
  *
  * That waits for pages which are being read, and so for other workers. RENEWING_MAX leaves enough of them.
  */
@@ -14,27 +14,14 @@
 
 #define RENEWING_MAX 100
 
-static void renew(struct daemon *d, fs_ino ino, const struct volume_renewed *now)
-{
-    static _Atomic unsigned renewing;
-
-    if (++renewing <= RENEWING_MAX && guard_renew(d->session, ino, now->size))
-        volume_shows(d->volume, ino, now);
-    renewing--;
-}
-
 void renew_pages(struct daemon *d, fs_ino ino)
 {
+    static _Atomic unsigned renewing;
     struct volume_renewed now;
 
-    if (volume_is_renewed(d->volume, ino, &now))
-        renew(d, ino, &now);
-}
-
-void renew_read(struct daemon *d, fs_ino ino)
-{
-    struct volume_renewed now;
-
-    if (volume_is_renewed(d->volume, ino, &now) && now.hidden)
-        renew(d, ino, &now);
+    if (!volume_is_renewed(d->volume, ino, &now))
+        return;
+    if (++renewing <= RENEWING_MAX && guard_renew(d->session, ino, now.size))
+        volume_shows(d->volume, ino, &now);
+    renewing--;
 }

@@ -56,24 +56,6 @@ TEST(what_another_mount_writes_is_shown_once_the_kernel_was_told)
     pair_end(&w);
 }
 
-/* The kernel sees by itself that a file has a new time. */
-TEST(a_change_with_the_old_time_is_told_to_the_kernel)
-{
-    struct pair w = pair_with_file(O_RDWR);
-    struct volume_file *f = open_file(w.b.v, w.ino, O_RDONLY);
-    struct volume_attr old = attr_of(w.b.v, w.ino), a;
-    struct volume_renewed now;
-    put(w.f, "text", 0);
-    T_OK(volume_flush(w.f));
-    (void)attr_of(w.b.v, w.ino);
-    assert_true(volume_is_renewed(w.b.v, w.ino, &now) && !now.hidden);
-    T_OK(volume_setattr(w.a.v, w.ino, &root, VOLUME_MTIME, &old, &a));
-    (void)attr_of(w.b.v, w.ino);
-    assert_true(volume_is_renewed(w.b.v, w.ino, &now) && now.hidden);
-    volume_file_close(f);
-    pair_end(&w);
-}
-
 TEST(what_this_mount_writes_later_hides_no_others_change)
 {
     struct pair w = pair_with_file(O_RDWR);
@@ -129,6 +111,5 @@ TEST(a_write_crosses_what_other_threads_have_read_there_since_the_last_one)
 T_MAIN(T(what_this_mount_writes_is_shown),
        T(a_write_crosses_what_other_threads_have_read_there_since_the_last_one),
        T(what_another_mount_writes_is_shown_once_the_kernel_was_told),
-       T(a_change_with_the_old_time_is_told_to_the_kernel),
        T(what_this_mount_writes_later_hides_no_others_change),
        T(a_lock_tells_what_others_have_written))
