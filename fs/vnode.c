@@ -170,6 +170,12 @@ unsigned vnode_opens(struct vnode *vn)
     return opens;
 }
 
+bool volume_is_open(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    return vn && vnode_opens(vn);
+}
+
 void vnode_held(struct vnode *vn, uint64_t session)
 {
     pthread_mutex_lock(&vn->lock);

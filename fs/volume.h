@@ -204,6 +204,7 @@ NODISCARD int volume_tmpfile(struct volume *v, fs_ino dir, const struct volume_c
                              struct volume_attr *ret_attr);
 NODISCARD int volume_file_open(struct volume *v, fs_ino ino, int flags,
                                const struct volume_caller *who, struct volume_file **ret);
+bool volume_is_open(struct volume *v, fs_ino ino); /* on this mount */
 NODISCARD int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t off);
 /* fcntl(2) changes O_APPEND and O_DIRECT of an open file: those of now, before a write. */
 void volume_file_set_flags(struct volume_file *f, int flags);
@@ -270,5 +271,5 @@ NODISCARD int volume_statfs(struct volume *v, struct statvfs *ret);
 NODISCARD int volume_resolve(struct volume *v, const struct volume_caller *who, const char *path,
                              bool nofollow, struct volume_attr *ret);
 /* Whether `who` may do `mask` (R_OK W_OK X_OK) on an inode with these attributes: the kernel's
- * rule, for callers that have no kernel in front (mr/). */
+ * rule, for callers that have no kernel in front (mr/) or check after it. */
 bool volume_access(const struct volume_attr *a, const struct volume_caller *who, int mask);

@@ -79,6 +79,21 @@ bool caller_is_exiting(pid_t pid)
     return false;
 }
 
+bool caller_acts_as(pid_t pid, uid_t uid)
+{
+    char line[256];
+    bool gone, same = false;
+    unsigned for_files;
+    FILE *f = proc_open(pid, "status", &gone);
+
+    while (f && fgets(line, sizeof(line), f))
+        if (sscanf(line, "Uid: %*u %*u %*u %u", &for_files) == 1)
+            same = for_files == uid;
+    if (f)
+        (void)fclose(f);
+    return same;
+}
+
 bool caller_capable(pid_t pid, uid_t uid, int capability)
 {
     uint64_t effective = uid == 0 ? UINT64_MAX : 0; /* if nobody can tell */

@@ -22,6 +22,7 @@
  *   pages.c      whether it may keep a file's pages when that is opened again
  *   metrics.c    the figures that Prometheus reads, with times.c
  *   renew.c      drops those of an open file that another mount has changed
+ *   rights.c     checks rights again where the kernel may have gone by old ones
  *   relay*.c     the mount of a guest, instead of all operations (README.md)
  *   guard.c      lets the kernel go if raftfs ends while that is done
  *
@@ -125,6 +126,13 @@ void pair_forget(struct request *r); /* this thread asks for something else */
  * before a lock is, for its owner then reads what others have written; and after the answer to a write that has
  * crossed a read, for a mapping and sendfile(2) ask for no attributes first. */
 void renew_pages(struct daemon *d, fs_ino ino);
+
+/* --- rights.c --- */
+
+/* Before the volume is asked to do it. 0, or the errno that the kernel should have given. */
+NODISCARD int rights_check_open(struct request *r, fs_ino ino, int flags);
+NODISCARD int rights_check_truncate(struct request *r, fs_ino ino); /* by name */
+NODISCARD int rights_check_chmod(struct request *r, fs_ino ino, uint32_t mode);
 
 /* --- synthetic.c --- */
 

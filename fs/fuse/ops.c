@@ -188,6 +188,10 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     if (fi && (which & VOLUME_SIZE)) { /* ftruncate(2) */
         err = handle_usable(fi);
         which |= VOLUME_BUFFERED;
+    } else if (which & VOLUME_SIZE) {
+        err = rights_check_truncate(&r, ino);
+    } else if (which & VOLUME_MODE) {
+        err = rights_check_chmod(&r, ino, in.mode);
     }
     if (err == 0)
         err = volume_setattr(r.d->volume, ino, &r.who, which, &in, &out);
