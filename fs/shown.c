@@ -49,6 +49,18 @@ void volume_shows(struct volume *v, fs_ino ino, const struct volume_renewed *now
     pthread_mutex_unlock(&vn->lock);
 }
 
+bool volume_take_shrunk(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    if (!vn)
+        return false;
+    pthread_mutex_lock(&vn->lock);
+    bool shrunk = vn->shrunk && buffer_empty(&vn->dirty) && buffer_empty(&vn->flushing);
+    vn->shrunk = false;
+    pthread_mutex_unlock(&vn->lock);
+    return shrunk;
+}
+
 /* A bit for each block of a range. Blocks that lie 64 apart share one. */
 static uint64_t blocks(uint64_t off, uint64_t n)
 {

@@ -135,6 +135,8 @@ struct volume_renewed {
 bool volume_is_renewed(struct volume *v, fs_ino ino, struct volume_renewed *ret);
 /* The kernel's pages show that, or something newer. */
 void volume_shows(struct volume *v, fs_ino ino, const struct volume_renewed *now);
+/* Whether another mount has made the file shorter since the last call, and nobody is writing to it here. */
+bool volume_take_shrunk(struct volume *v, fs_ino ino);
 /* The file also counts as renewed when a write has crossed a read of another thread, so that a page may be
  * older than that write. So tell of each read before it begins, and of each write when it is done and not
  * answered yet: true if it has. thread: 0 if nobody knows. */

@@ -147,6 +147,7 @@ struct vnode {
     bool known;             /* `last` holds something */
     struct inode last;      /* the newest state seen of the cluster's inode (no target) */
     uint64_t shown;         /* the data version that the kernel's pages show (shown.c) */
+    bool shrunk;            /* another mount has cut it, and the kernel was not asked to see that */
     uint64_t read;          /* blocks that the kernel has read since the last write (shown.c) */
     uint32_t reader;        /* the thread that it was for; 0: several */
     uint64_t crossed;       /* writes that crossed reads; */

@@ -122,10 +122,12 @@ void pair_forget(struct request *r); /* this thread asks for something else */
 
 /* --- renew.c --- */
 
-/* The kernel drops pages that may be old. To be called before a read's question for attributes is answered;
- * before a lock is, for its owner then reads what others have written; and after the answer to a write that has
- * crossed a read, for a mapping and sendfile(2) ask for no attributes first. */
+/* The kernel drops pages that may be old. To be called before a lock is answered, for its owner then reads what
+ * others have written; and after the answer to a write that has crossed a read, for a mapping and sendfile(2) ask
+ * for no attributes first. */
 void renew_pages(struct daemon *d, fs_ino ino);
+/* Before a read's question for attributes is answered. */
+void renew_read(struct daemon *d, fs_ino ino);
 
 /* --- rights.c --- */
 

@@ -115,7 +115,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         else
             err = fi ? volume_getattr(r.d->volume, ino, &a) : volume_stat(r.d->volume, ino, &a);
         if (fi && err == 0)
-            renew_pages(r.d, ino);
+            renew_read(r.d, ino);
         r.lasts = !old;
         request_attr(&r, err, &a);
         return;

@@ -25,3 +25,11 @@ void renew_pages(struct daemon *d, fs_ino ino)
         volume_shows(d->volume, ino, &now);
     renewing--;
 }
+
+/* A message makes the kernel throw the answer away, and none tells it a smaller size. So that is left to the
+ * answer, for which the kernel drops the pages by itself. */
+void renew_read(struct daemon *d, fs_ino ino)
+{
+    if (!volume_take_shrunk(d->volume, ino))
+        renew_pages(d, ino);
+}

@@ -82,6 +82,19 @@ def look_set_back():
     print(f"with the old time: {old} of {ROUNDS} are old")
     return old
 
+def look_cut(how, change):
+    """The other mount cuts the file, and lseek(2) finds the new end."""
+    a = os.open("a/h", os.O_RDWR | os.O_CREAT)
+    old = 0
+    for i in range(1, ROUNDS):
+        os.truncate("b/h", 2 * PAGE)
+        change(a, PAGE, i)
+        os.truncate("b/h", i)
+        old += os.lseek(a, 0, os.SEEK_END) != i
+    os.close(a)
+    print(f"{how}: {old} of {ROUNDS} are old")
+    return old
+
 old = look("with flock", under_lock(fcntl.flock), within)
 old += look("with fcntl", under_lock(fcntl.lockf), within)
 old += look("mapped", mapped, within)
@@ -89,6 +102,8 @@ old += look("at the end, with flock", under_lock(fcntl.flock), grows)
 old += look("without a lock", without, within)
 old += look("at the end, without a lock", without, grows)
 old += look_set_back()
+old += look_cut("the end after a read", lambda f, at, i: without(f, at))
+old += look_cut("the end after a write", write)
 sys.exit(old > 0)
 PY
 python3 look.py || fail "look.py"
