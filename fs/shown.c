@@ -61,6 +61,17 @@ bool volume_take_shrunk(struct volume *v, fs_ino ino)
     return shrunk;
 }
 
+bool volume_shrunk_under_writer(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    if (!vn)
+        return false;
+    pthread_mutex_lock(&vn->lock);
+    bool both = vn->ever_shrunk && (vn->written_ns || vn->appended);
+    pthread_mutex_unlock(&vn->lock);
+    return both;
+}
+
 /* A bit for each block of a range. Blocks that lie 64 apart share one. */
 static uint64_t blocks(uint64_t off, uint64_t n)
 {

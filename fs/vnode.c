@@ -128,7 +128,8 @@ void vnode_learn(struct vnode *vn, const struct inode *n)
     if (!vn->known || n->data_version > vn->last.data_version ||
         (n->data_version == vn->last.data_version && n->ctime >= vn->last.ctime)) {
         uint64_t hi = MAX(vn->known ? vn->last.hi : 0, n->hi);
-        vn->shrunk |= n->data_version > vn->shown && n->size < vn->last.size;
+        if (n->data_version > vn->shown && n->size < vn->last.size)
+            vn->shrunk = vn->ever_shrunk = true;
         vn->last = *n;
         vn->last.hi = hi;
         vn->last.target = BYTES_NONE;

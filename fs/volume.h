@@ -137,6 +137,8 @@ bool volume_is_renewed(struct volume *v, fs_ino ino, struct volume_renewed *ret)
 void volume_shows(struct volume *v, fs_ino ino, const struct volume_renewed *now);
 /* Whether another mount has made the file shorter since the last call, and nobody is writing to it here. */
 bool volume_take_shrunk(struct volume *v, fs_ino ino);
+/* Whether that has ever happened to a file that is written here, too. Its kernel may have missed the new size. */
+bool volume_shrunk_under_writer(struct volume *v, fs_ino ino);
 /* The file also counts as renewed when a write has crossed a read of another thread, so that a page may be
  * older than that write. So tell of each read before it begins, and of each write when it is done and not
  * answered yet: true if it has. thread: 0 if nobody knows. */

@@ -140,18 +140,18 @@ struct vnode {
     uint64_t dirty_since; /* volume.lock; 0: due at once, or not in volume.dirty */
 
     pthread_mutex_t lock;
-    pthread_cond_t changed; /* the flush slot became free, or an unlock ended */
-    bool claimed;           /* a thread has the flush slot */
-    bool streams;           /* a flusher has it, and will take what fills the buffer meanwhile */
-    unsigned claimants;     /* threads that wait for it */
-    bool known;             /* `last` holds something */
-    struct inode last;      /* the newest state seen of the cluster's inode (no target) */
-    uint64_t shown;         /* the data version that the kernel's pages show (shown.c) */
-    bool shrunk;            /* another mount has cut it, and the kernel was not asked to see that */
-    uint64_t read;          /* blocks that the kernel has read since the last write (shown.c) */
-    uint32_t reader;        /* the thread that it was for; 0: several */
-    uint64_t crossed;       /* writes that crossed reads; */
-    uint64_t crossed_shown; /* and how many of them the pages show */
+    pthread_cond_t changed;   /* the flush slot became free, or an unlock ended */
+    bool claimed;             /* a thread has the flush slot */
+    bool streams;             /* a flusher has it, and will take what fills the buffer meanwhile */
+    unsigned claimants;       /* threads that wait for it */
+    bool known;               /* `last` holds something */
+    struct inode last;        /* the newest state seen of the cluster's inode (no target) */
+    uint64_t shown;           /* the data version that the kernel's pages show (shown.c) */
+    bool shrunk, ever_shrunk; /* another mount has cut it: since the kernel last asked; ever */
+    uint64_t read;            /* blocks that the kernel has read since the last write (shown.c) */
+    uint32_t reader;          /* the thread that it was for; 0: several */
+    uint64_t crossed;         /* writes that crossed reads; */
+    uint64_t crossed_shown;   /* and how many of them the pages show */
     struct buffer dirty, flushing;
     struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
     uint64_t cut_size, cut_version; /* the file's, when it was emptied here */

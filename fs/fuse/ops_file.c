@@ -122,7 +122,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
                 h->spec.overlay->ops->opening(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino);
         if (err == 0)
             err = volume_file_open(r.d->volume, ino, fi->flags, &r.who, &h->file);
-        fi->direct_io = uncached(fi->flags);
+        /* Through its pages the kernel would read zeros up to the end that it knows. */
+        fi->direct_io = uncached(fi->flags) || volume_shrunk_under_writer(r.d->volume, ino);
         if (err == 0 && !fi->direct_io && (fi->flags & O_ACCMODE) != O_WRONLY)
             fi->keep_cache = open_pages(&r, h, ino);
     }

@@ -95,6 +95,28 @@ def look_cut(how, change):
     print(f"{how}: {old} of {ROUNDS} are old")
     return old
 
+def look_anew_after_cut():
+    """As when a log is rotated: the other mount cuts the file, and a program opens it while the writer goes on."""
+    with open("a/log", "wb") as new:
+        new.write(bytes(2 * PAGE))
+    a = os.open("a/log", os.O_WRONLY)
+    writer = os.fork()
+    while writer == 0:
+        os.pwrite(a, b"x", 0)
+    old = 0
+    try:
+        for i in range(1, ROUNDS):
+            os.truncate("b/log", 2 * PAGE - i)
+            f = os.open("a/log", os.O_RDONLY)
+            old += len(os.read(f, 2 * PAGE)) != 2 * PAGE - i
+            os.close(f)
+    finally:
+        os.kill(writer, signal.SIGKILL)
+        os.waitpid(writer, 0)
+    os.close(a)
+    print(f"opened after a cut: {old} of {ROUNDS} are old")
+    return old
+
 old = look("with flock", under_lock(fcntl.flock), within)
 old += look("with fcntl", under_lock(fcntl.lockf), within)
 old += look("mapped", mapped, within)
@@ -104,6 +126,7 @@ old += look("at the end, without a lock", without, grows)
 old += look_set_back()
 old += look_cut("the end after a read", lambda f, at, i: without(f, at))
 old += look_cut("the end after a write", write)
+old += look_anew_after_cut()
 sys.exit(old > 0)
 PY
 python3 look.py || fail "look.py"
