@@ -42,6 +42,7 @@ struct relay {
     struct relay_nodes *nodes;
     struct fuse_session *session;
     int device;
+    bool direct; /* for kernel_answer */
     bool debug;
     int over;       /* eventfd: the kernel has unmounted */
     sigset_t usual; /* the main thread's, while it waits */
@@ -82,7 +83,7 @@ int relay_greet(struct relay *r, struct fuse_session *session, struct errmsg *ms
     do
         n = read(r->device, h, KERNEL_REQUEST_MAX);
     while (n < 0 && errno == EINTR && !fuse_session_exited(session));
-    int error = n < 0 ? errno : kernel_greet(r->device, h, (size_t)n);
+    int error = n < 0 ? errno : kernel_greet(r->device, h, (size_t)n, &r->direct);
     g_free(h);
     return error ? errmsg_set(msg, -ERR_IO, "the kernel's first request: %s", strerror(error)) : 0;
 }
@@ -124,7 +125,7 @@ static void pass_on(struct worker *w)
                       (unsigned long long)w->h->nodeid, err ? err_text(err) : "answered", answer.n);
     if (err < 0)
         answer_error(r, w->h->unique, errno_of(err));
-    else if (!fits(w->h, answer) || write(r->device, answer.p, answer.n) < 0)
+    else if (!fits(w->h, answer) || !kernel_answer(r->device, w->h, answer, r->direct))
         answer_error(r, w->h->unique, EIO);
     buf_unref(reply);
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
+#include <sys/uio.h>
 #include <unistd.h>
 #include "fs/fuse/relay_kernel.h"
 
@@ -62,7 +64,21 @@ bool kernel_asks_small(const struct fuse_in_header *h)
     return h->len < SMALL;
 }
 
-static int answer_init(int device, const struct fuse_in_header *h)
+bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct)
+{
+    struct fuse_open_out opened; /* ends each answer that opens a file */
+    bool opens = h->opcode == FUSE_OPEN || h->opcode == FUSE_CREATE || h->opcode == FUSE_TMPFILE;
+
+    if (!direct || !opens || answer.n < sizeof(struct fuse_out_header) + sizeof(opened))
+        return write(device, answer.p, answer.n) >= 0;
+    const struct iovec parts[] = {{(void *)answer.p, answer.n - sizeof(opened)},
+                                  {&opened, sizeof(opened)}};
+    memcpy(&opened, answer.p + parts[0].iov_len, sizeof(opened));
+    opened.open_flags |= FOPEN_DIRECT_IO;
+    return writev(device, parts, 2) >= 0;
+}
+
+static int answer_init(int device, const struct fuse_in_header *h, bool *ret_direct)
 {
     const struct fuse_init_in *in = (const void *)(h + 1);
     uint64_t offered = in->flags;
@@ -84,10 +100,13 @@ static int answer_init(int device, const struct fuse_in_header *h)
                                    .max_write = KERNEL_WRITE_MAX,
                                    .max_pages = PAGES_MAX,
                                    .time_gran = 1};
-    return write(device, &a, sizeof(a)) < 0 ? errno : 0;
+    if (write(device, &a, sizeof(a)) < 0)
+        return errno;
+    *ret_direct = taken & FUSE_DIRECT_IO_ALLOW_MMAP;
+    return 0;
 }
 
-int kernel_greet(int device, const struct fuse_in_header *h, size_t n)
+int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool *ret_direct)
 {
     const struct fuse_init_in *in = (const void *)(h + 1);
 
@@ -95,5 +114,5 @@ int kernel_greet(int device, const struct fuse_in_header *h, size_t n)
         return EPROTO;
     if (in->major != FUSE_KERNEL_VERSION || in->minor < MINOR_MIN)
         return EPROTONOSUPPORT;
-    return answer_init(device, h);
+    return answer_init(device, h, ret_direct);
 }

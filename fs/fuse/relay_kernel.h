@@ -5,13 +5,18 @@
 #pragma once
 
 #include <linux/fuse.h>
+#include "cluster/base/bytes.h"
 #include "cluster/base/defs.h"
 
 #define KERNEL_WRITE_MAX   MIB(1)
 #define KERNEL_REQUEST_MAX (KERNEL_WRITE_MAX + KIB(8)) /* with headers and names */
 
-/* Answers the first request, n bytes. 0 or an errno: EPROTONOSUPPORT for a kernel before Linux 5.4. */
-NODISCARD int kernel_greet(int device, const struct fuse_in_header *h, size_t n);
+/* Answers the first request, n bytes. 0 or an errno: EPROTONOSUPPORT for a kernel before Linux 5.4.
+ * *ret_direct: it can map files that it reads past its page cache. */
+NODISCARD int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool *ret_direct);
+/* Writes a node's answer to request h; false: the kernel does not take it. direct: a file that it opens is read
+ * and written past the page cache. Nobody tells a guest when its pages are old, and size and time may not show it. */
+bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct);
 
 bool kernel_wants_no_answer(unsigned opcode);
 /* Done twice, it is as if it were done once. */

@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # One program does things at random to a few files, through descriptors that it keeps open on two mounts, and does
-# the same on a local disk. It syncs each write. Every call gives the same on both. ROUNDS: how many.
+# the same on a local disk. It syncs each write. Every call gives the same on both. Then again, with
+# the mount of a guest for the second one. ROUNDS: how many calls.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
@@ -9,7 +10,6 @@ groups=0
 cluster_start 1
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
-mkdir local
 cat >turns.py <<'PY'
 import errno, fcntl, mmap, os, random, sys, time, zlib
 
@@ -96,7 +96,7 @@ for _ in range(rounds):
             os.close(fd)
         files[i] = opened(mount, name, flags)
         continue
-    if rnd.randrange(400) == 0:
+    if rnd.randrange(400) == 0 and mount not in sys.argv[3:]:
         story.append(f"{mount} {i}: kept")
         let_the_kernel_keep(fds[0])
     deed, args = rnd.choice(DEEDS), (amount(), amount(), rnd.randrange(1, 256))
@@ -106,6 +106,17 @@ for _ in range(rounds):
     if got != wanted:
         sys.exit("\n".join(story[-25:]) + f"\nbut a local disk gives {wanted}")
 PY
-seed=${RAFTFS_SEED:-1}
-python3 turns.py "$seed" "${ROUNDS:-4000}" || fail "replay: RAFTFS_SEED=$seed sh $0"
+seed=${RAFTFS_SEED:-2}
+turns() { # [MOUNT that keeps nothing]
+    rm -rf local a/f a/g && mkdir local || fail "mkdir"
+    python3 turns.py "$seed" "${ROUNDS:-3000}" "$@" || fail "replay: RAFTFS_SEED=$seed sh $0"
+}
+say "two mounts"
+turns
+if [ "$(printf '6.6\n%s\n' "$(uname -r)" | sort -V | head -n 1)" = 6.6 ]; then
+    say "a mount and a guest"
+    unmount "$T/b" && ctl cert add guest --subtree / >/dev/null || fail "a certificate"
+    raftfs -o conf="$T/cluster/guest.conf" "$T/b" || fail "mount the guest"
+    turns b
+fi
 unmount "$T/a" && unmount "$T/b" || fail "unmount"
