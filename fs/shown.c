@@ -55,7 +55,7 @@ bool volume_take_shrunk(struct volume *v, fs_ino ino)
     if (!vn)
         return false;
     pthread_mutex_lock(&vn->lock);
-    bool shrunk = vn->shrunk && buffer_empty(&vn->dirty) && buffer_empty(&vn->flushing);
+    bool shrunk = vn->shrunk;
     vn->shrunk = false;
     pthread_mutex_unlock(&vn->lock);
     return shrunk;

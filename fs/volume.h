@@ -135,7 +135,7 @@ struct volume_renewed {
 bool volume_is_renewed(struct volume *v, fs_ino ino, struct volume_renewed *ret);
 /* The kernel's pages show that, or something newer. */
 void volume_shows(struct volume *v, fs_ino ino, const struct volume_renewed *now);
-/* Whether another mount has made the file shorter since the last call, and nobody is writing to it here. */
+/* Whether another mount has made the file shorter since the last call. */
 bool volume_take_shrunk(struct volume *v, fs_ino ino);
 /* Whether that has ever happened to a file that is written here, too. Its kernel may have missed the new size. */
 bool volume_shrunk_under_writer(struct volume *v, fs_ino ino);

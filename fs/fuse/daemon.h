@@ -126,8 +126,9 @@ void pair_forget(struct request *r); /* this thread asks for something else */
  * others have written; and after the answer to a write that has crossed a read, for a mapping and sendfile(2) ask
  * for no attributes first. */
 void renew_pages(struct daemon *d, fs_ino ino);
-/* Before a read's question for attributes is answered. */
-void renew_read(struct daemon *d, fs_ino ino);
+/* Before a read's question for attributes is answered with *a. False: *a was changed for this read, and the kernel
+ * must not keep it. */
+NODISCARD bool renew_read(struct daemon *d, struct volume_attr *a);
 
 /* --- rights.c --- */
 

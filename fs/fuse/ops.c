@@ -114,9 +114,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
             err = about_root(r.d, &a, &old);
         else
             err = fi ? volume_getattr(r.d->volume, ino, &a) : volume_stat(r.d->volume, ino, &a);
-        if (fi && err == 0)
-            renew_read(r.d, ino);
-        r.lasts = !old;
+        r.lasts = fi && err == 0 ? renew_read(r.d, &a) : !old;
         request_attr(&r, err, &a);
         return;
     }

@@ -9,6 +9,7 @@
  *
  * That waits for pages which are being read, and so for other workers. RENEWING_MAX leaves enough of them.
  */
+#include "cluster/base/clock.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/guard.h"
 
@@ -27,9 +28,13 @@ void renew_pages(struct daemon *d, fs_ino ino)
 }
 
 /* A message makes the kernel throw the answer away, and none tells it a smaller size. So that is left to the
- * answer, for which the kernel drops the pages by itself. */
-void renew_read(struct daemon *d, fs_ino ino)
+ * answer. A time that the kernel cannot have yet makes it drop the pages, also if it knows the size. */
+bool renew_read(struct daemon *d, struct volume_attr *a)
 {
-    if (!volume_take_shrunk(d->volume, ino))
-        renew_pages(d, ino);
+    if (!volume_take_shrunk(d->volume, a->ino)) {
+        renew_pages(d, a->ino);
+        return true;
+    }
+    a->mtime_ns = clock_wall_ns();
+    return false;
 }

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # One program does things at random to a few files, through descriptors that it keeps open on two mounts, and does
-# the same on a local disk. It syncs each write. Every call gives the same on both. Then again, with
-# the mount of a guest for the second one. ROUNDS: how many calls.
+# the same on a local disk. It syncs its files before it turns to the other mount. Every call gives the same on
+# both. Then again, with the mount of a guest for the second one. ROUNDS: how many calls.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
@@ -11,12 +11,15 @@ cluster_start 1
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
 cat >turns.py <<'PY'
-import errno, fcntl, mmap, os, random, sys, time, zlib
+import collections, ctypes, errno, fcntl, mmap, os, random, sys, time, zlib
 
-seed, rounds = int(sys.argv[1]), int(sys.argv[2])
+seed, rounds, keep_nothing = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3:]
 rnd = random.Random(seed)
+libc = ctypes.CDLL(None, use_errno=True)
 NAMES = "f", "g"
 FLAGS = (os.O_RDONLY, os.O_RDWR, os.O_RDWR, os.O_RDWR | os.O_APPEND, os.O_RDWR | os.O_TRUNC)
+PUNCH_HOLE = 3
+Call = collections.namedtuple("Call", "fd path other at n byte")
 
 def amount():
     return rnd.choice((0, 1, 4096, 65536, rnd.randrange(9000), rnd.randrange(9000), rnd.randrange(3 << 19)))
@@ -25,88 +28,97 @@ def digest(data):
     return len(data), zlib.crc32(data)
 
 def shown(st):
-    return st.st_size, st.st_mode, st.st_nlink
+    return st.st_size, st.st_mode, st.st_nlink, st.st_mtime == 1
 
-def synced(fd, result):
-    os.fsync(fd)
-    return result
-
-def locked(fd, deed):
-    fcntl.flock(fd, fcntl.LOCK_SH)
+def through_mapping(c, store):
+    fcntl.flock(c.fd, fcntl.LOCK_SH)
     try:
-        return deed()
+        size = os.fstat(c.fd).st_size
+        if size:
+            with mmap.mmap(c.fd, size, mmap.MAP_SHARED, mmap.PROT_READ | store * mmap.PROT_WRITE) as m:
+                if store:
+                    m[c.at % size] = c.byte
+                    m.flush()
+                    os.utime(c.fd)
+                return digest(m[:])
     finally:
-        fcntl.flock(fd, fcntl.LOCK_UN)
+        fcntl.flock(c.fd, fcntl.LOCK_UN)
 
-def mapped(fd):
-    size = os.fstat(fd).st_size
-    if size == 0:
-        return None
-    with mmap.mmap(fd, size, mmap.MAP_SHARED, mmap.PROT_READ) as m:
-        return digest(m[:])
-
-def whole(path):
-    with open(path, "rb") as f:
+def read_by_name(c):
+    with open(c.path, "rb") as f:
         return digest(f.read())
 
-def write(fd, path, other, at, n, byte): return synced(fd, os.pwrite(fd, bytes([byte]) * n, at))
-def cut(fd, path, other, at, n, byte): return synced(fd, os.ftruncate(fd, at))
-def cut_by_name(fd, path, other, at, n, byte): return os.truncate(path, at)
-def allocate(fd, path, other, at, n, byte): return synced(fd, os.posix_fallocate(fd, at, n + 1))
-def set_back(fd, path, other, at, n, byte): return synced(fd, os.utime(fd, (1, 1)))
-def chmod(fd, path, other, at, n, byte): return synced(fd, os.fchmod(fd, 0o600 | byte & 0o77))
-def read(fd, path, other, at, n, byte): return digest(os.pread(fd, n, at))
-def read_all(fd, path, other, at, n, byte): return digest(os.pread(fd, 1 << 23, 0))
-def read_by_name(fd, path, other, at, n, byte): return whole(path)
-def map_locked(fd, path, other, at, n, byte): return locked(fd, lambda: mapped(fd))
-def end(fd, path, other, at, n, byte): return os.lseek(fd, 0, os.SEEK_END)
-def fstat(fd, path, other, at, n, byte): return shown(os.fstat(fd))
-def stat(fd, path, other, at, n, byte): return shown(os.stat(path))
-def link(fd, path, other, at, n, byte): return os.link(path, other)
-def rename(fd, path, other, at, n, byte): return os.rename(path, other)
-def unlink(fd, path, other, at, n, byte): return os.unlink(path)
+def punch(c):
+    if c.at + c.n < os.fstat(c.fd).st_size:
+        return libc.fallocate(c.fd, PUNCH_HOLE, ctypes.c_long(c.at), ctypes.c_long(c.n + 1)) and ctypes.get_errno()
 
-DEEDS = (write, read, read_all, end) * 6 + (cut, set_back, fstat, stat, read_by_name, map_locked) * 2 + (
-    cut_by_name, allocate, chmod, link, rename, unlink)
+def touching(deed):
+    """For what changes the time on some filesystems only."""
+    return lambda c: (deed(c), os.utime(c.fd))
 
-def outcome(deed, *args):
+DEEDS = {  # how often, and what
+    "write": (8, lambda c: os.pwrite(c.fd, bytes([c.byte]) * c.n, c.at)),
+    "read": (6, lambda c: digest(os.pread(c.fd, c.n, c.at))),
+    "read all": (6, lambda c: digest(os.pread(c.fd, 1 << 24, 0))),
+    "end": (6, lambda c: os.lseek(c.fd, 0, os.SEEK_END)),
+    "cut": (2, touching(lambda c: os.ftruncate(c.fd, c.at))),
+    "set back": (2, lambda c: os.utime(c.fd, (1, 1))),
+    "fstat": (2, lambda c: shown(os.fstat(c.fd))),
+    "stat": (2, lambda c: shown(os.stat(c.path))),
+    "read by name": (2, read_by_name),
+    "map": (2, lambda c: through_mapping(c, False)),
+    "store": (1, lambda c: through_mapping(c, True)),
+    "cut by name": (1, lambda c: (os.truncate(c.path, c.at), os.utime(c.path))),
+    "allocate": (1, touching(lambda c: os.posix_fallocate(c.fd, c.at, c.n + 1))),
+    "punch": (1, touching(punch)),
+    "chmod": (1, lambda c: os.fchmod(c.fd, 0o600 | c.byte & 0o44)),
+    "link": (1, lambda c: os.link(c.path, c.other)),
+    "rename": (1, lambda c: os.rename(c.path, c.other)),
+    "unlink": (1, lambda c: os.unlink(c.path)),
+}
+
+def outcome(deed, call):
     try:
-        return deed(*args)
+        return deed(call)
     except OSError as e:
         return errno.errorcode[e.errno]
 
 def opened(mount, name, flags):
-    fds = [os.open(f"{top}/{name}", flags | os.O_CREAT, 0o644) for top in (mount, "local")]
-    os.fsync(fds[0])
-    return mount, fds
+    return [os.open(f"{top}/{name}", flags | os.O_CREAT, 0o644) for top in (mount, "local")]
 
 def let_the_kernel_keep(fd):
     until = time.monotonic() + 2
     while os.fstat(fd).st_nlink and os.getxattr(fd, "raftfs.kept") != b"1" and time.monotonic() < until:
         pass
 
-files, story = [opened(mount, "f", os.O_RDWR) for mount in "abab"], []
+files = {mount: [opened(mount, "f", os.O_RDWR) for _ in range(2)] for mount in "ab"}
+mount, story = "a", []
 for _ in range(rounds):
-    i, (name, other) = rnd.randrange(len(files)), rnd.sample(NAMES, 2)
-    mount, fds = files[i]
+    if rnd.randrange(3) == 0:
+        for fd, _ in files[mount]:
+            os.fsync(fd)
+        mount = "b" if mount == "a" else "a"
+    i, (name, other) = rnd.randrange(2), rnd.sample(NAMES, 2)
+    fds = files[mount][i]
     if rnd.randrange(15) == 0:
         flags = rnd.choice(FLAGS)
-        story.append(f"{mount} {i}: open {name} {flags:o}")
+        story.append(f"{mount}{i}: open {name} {flags:o}")
         for fd in fds:
             os.close(fd)
-        files[i] = opened(mount, name, flags)
+        files[mount][i] = opened(mount, name, flags)
         continue
-    if rnd.randrange(400) == 0 and mount not in sys.argv[3:]:
-        story.append(f"{mount} {i}: kept")
+    if rnd.randrange(400) == 0 and mount not in keep_nothing:
+        story.append(f"{mount}{i}: kept")
         let_the_kernel_keep(fds[0])
-    deed, args = rnd.choice(DEEDS), (amount(), amount(), rnd.randrange(1, 256))
-    got, wanted = (outcome(deed, fd, f"{top}/{name}", f"{top}/{other}", *args)
+    what, = rnd.choices(list(DEEDS), [often for often, _ in DEEDS.values()])
+    args = amount(), amount(), rnd.randrange(1, 256)
+    got, wanted = (outcome(DEEDS[what][1], Call(fd, f"{top}/{name}", f"{top}/{other}", *args))
                    for fd, top in zip(fds, (mount, "local")))
-    story.append(f"{mount} {i} (inode {os.fstat(fds[1]).st_ino}): {deed.__name__} {name} {args}: {got}")
+    story.append(f"{mount}{i} (inode {os.fstat(fds[1]).st_ino}): {what} {name} {args}: {got}")
     if got != wanted:
-        sys.exit("\n".join(story[-25:]) + f"\nbut a local disk gives {wanted}")
+        sys.exit("\n".join(story[-30:]) + f"\nbut a local disk gives {wanted}")
 PY
-seed=${RAFTFS_SEED:-2}
+seed=${RAFTFS_SEED:-22}
 turns() { # [MOUNT that keeps nothing]
     rm -rf local a/f a/g && mkdir local || fail "mkdir"
     python3 turns.py "$seed" "${ROUNDS:-3000}" "$@" || fail "replay: RAFTFS_SEED=$seed sh $0"
