@@ -130,5 +130,11 @@ if [ "$(printf '6.6\n%s\n' "$(uname -r)" | sort -V | head -n 1)" = 6.6 ]; then
     unmount "$T/b" && ctl cert add guest --subtree / >/dev/null || fail "a certificate"
     raftfs -o conf="$T/cluster/guest.conf" "$T/b" || fail "mount the guest"
     turns b
+    say "the guest reads a change that size and time do not show"
+    echo one-two >a/h && touch -d @1 a/h && exec 3<b/h || fail "open"
+    same "$(head -c 4 <&3)" one- "the first half"
+    echo ONE-TWO 1<>a/h && touch -d @1 a/h || fail "overwrite"
+    same "$(cat <&3)" TWO "the second half"
+    exec 3<&-
 fi
 unmount "$T/a" && unmount "$T/b" || fail "unmount"
