@@ -22,7 +22,7 @@
  *   pages.c      whether it may keep a file's pages when that is opened again
  *   metrics.c    the figures that Prometheus reads, with times.c
  *   renew.c      drops those of an open file that another mount has changed
- *   rights.c     checks rights again where the kernel may have gone by old ones
+ *   recheck.c    checks rights again where the kernel may have gone by old ones
  *   relay*.c     the mount of a guest, instead of all operations (README.md)
  *   guard.c      lets the kernel go if raftfs ends while that is done
  *
@@ -130,12 +130,12 @@ void renew_pages(struct daemon *d, fs_ino ino);
  * must not keep it. */
 NODISCARD bool renew_read(struct daemon *d, struct volume_attr *a);
 
-/* --- rights.c --- */
+/* --- recheck.c --- */
 
 /* Before the volume is asked to do it. 0, or the errno that the kernel should have given. */
-NODISCARD int rights_check_open(struct request *r, fs_ino ino, int flags);
-NODISCARD int rights_check_truncate(struct request *r, fs_ino ino); /* by name */
-NODISCARD int rights_check_chmod(struct request *r, fs_ino ino, uint32_t mode);
+NODISCARD int recheck_open(struct request *r, fs_ino ino, int flags);
+NODISCARD int recheck_truncate(struct request *r, fs_ino ino); /* by name */
+NODISCARD int recheck_chmod(struct request *r, fs_ino ino, uint32_t mode);
 
 /* --- synthetic.c --- */
 

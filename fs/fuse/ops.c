@@ -187,9 +187,9 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
         err = handle_usable(fi);
         which |= VOLUME_BUFFERED;
     } else if (which & VOLUME_SIZE) {
-        err = rights_check_truncate(&r, ino);
+        err = recheck_truncate(&r, ino);
     } else if (which & VOLUME_MODE) {
-        err = rights_check_chmod(&r, ino, in.mode);
+        err = recheck_chmod(&r, ino, in.mode);
     }
     if (err == 0)
         err = volume_setattr(r.d->volume, ino, &r.who, which, &in, &out);

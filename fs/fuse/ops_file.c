@@ -116,7 +116,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         fi->direct_io = 1; /* the size is the snapshot's, not the kernel's */
         fi->nonseekable = 0;
     } else {
-        err = rights_check_open(&r, ino, fi->flags);
+        err = recheck_open(&r, ino, fi->flags);
         if (err == 0 && h->is_spec && (fi->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY)
             err =
                 h->spec.overlay->ops->opening(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino);

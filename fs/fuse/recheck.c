@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rights.c - a second check of the rights to a file that is open on this mount.
+ * recheck.c - a second check of the rights to a file that is open on this mount.
  *
  * The kernel asks for a file's attributes before it checks a right. But it throws the answer away if a process
  * writes to the file meanwhile, and goes by what it had. Beside a busy writer it never learns that another mount
@@ -46,7 +46,7 @@ static int check_access(struct request *r, fs_ino ino, int mask)
     return refused ? -EACCES : 0;
 }
 
-int rights_check_open(struct request *r, fs_ino ino, int flags)
+int recheck_open(struct request *r, fs_ino ino, int flags)
 {
     int how = flags & O_ACCMODE;
 
@@ -56,12 +56,12 @@ int rights_check_open(struct request *r, fs_ino ino, int flags)
         r, ino, (how != O_WRONLY ? R_OK : 0) | (how != O_RDONLY || (flags & O_TRUNC) ? W_OK : 0));
 }
 
-int rights_check_truncate(struct request *r, fs_ino ino)
+int recheck_truncate(struct request *r, fs_ino ino)
 {
     return check_access(r, ino, W_OK);
 }
 
-int rights_check_chmod(struct request *r, fs_ino ino, uint32_t mode)
+int recheck_chmod(struct request *r, fs_ino ino, uint32_t mode)
 {
     struct volume_attr a;
 
