@@ -516,6 +516,8 @@ static void keep_memory(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, MIB(4));
     (void)mallopt(M_TRIM_THRESHOLD, MIB(8));
+    /* Workers take turns at filling the cache, and each arena would keep the room that it once had. */
+    (void)mallopt(M_ARENA_MAX, 2);
 }
 
 int main(int argc, char **argv)
