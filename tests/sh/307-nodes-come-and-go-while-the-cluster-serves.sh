@@ -70,7 +70,7 @@ node_start 3
 voters_are "3 4 5" || fail "voters: $(voters)"
 
 say "the mount follows a leader that its configuration does not name"
-ctl leader move n5 >/dev/null || fail "move the leader to n5"
+wait_for 20 ctl leader move n5 || fail "move the leader to n5"
 echo after >>mnt/file || fail "append"
 same "$(cat mnt/file)" "before
 after" "the file"

@@ -20,7 +20,9 @@ is_more() { [ "$(counter "$1" "$2")" -gt "$3" ]; }
 
 in_groups() { [ "$(ctl config --json | jq '[.owners[] | select(. == 0)] | length')" = 0 ]; }
 wait_for 60 in_groups || fail "group 0 keeps shards" # its replica would have all at once
-for gid in 1 2 3; do ctl leader move --group $gid "n$from" || fail "n$from does not lead group $gid"; done
+for gid in 1 2 3; do
+    wait_for 20 ctl leader move --group $gid "n$from" || fail "n$from does not lead group $gid"
+done
 say "n$away is away while some 200 MB are written"
 node_kill "$away"
 kvbench "$T/cluster/client.conf" put 16 6 200000 >filled || fail "fill"
