@@ -2,7 +2,10 @@
 /* raftfsctl leader move: asks the leader to hand over. */
 #include <stdio.h>
 #include <string.h>
+#include "cluster/base/clock.h"
 #include "cluster/ctl/commands.h"
+
+#define RETRY_US 100000
 
 struct asked {
     uint32_t status, leader;
@@ -59,6 +62,17 @@ static int leader_ask(struct ctl *ctl, struct client *c, const struct msg_leader
     return without == n ? -ERR_WRONG_GROUP : -ERR_NOT_LEADER;
 }
 
+/* The same until the time is over, for the group may be in an election. */
+static int leader_await(struct ctl *ctl, struct client *c, const struct msg_leader_move *m,
+                        struct asked *ret)
+{
+    const uint64_t until = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
+    int err;
+    while ((err = leader_ask(ctl, c, m, ret)) == -ERR_NOT_LEADER && clock_mono_ns() < until)
+        g_usleep(RETRY_US);
+    return err;
+}
+
 static bool parse_node(const char *text, uint32_t *ret)
 {
     guint64 v;
@@ -91,15 +105,15 @@ int cmd_leader(struct ctl *ctl, const struct ctl_command *self, int argc, char *
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c)
         return CTL_FAILED;
-    int err = leader_ask(ctl, c, &m, &got);
+    int err = leader_await(ctl, c, &m, &got);
     if (err == -ERR_WRONG_GROUP)
         return ctl_error("leader move: no node has a replica of group %d: raftfsctl status lists "
                          "the groups",
                          gid);
     if (err < 0)
-        return ctl_error("leader move: no node says that it leads group %d (raftfsctl status shows "
+        return ctl_error("leader move: group %d has had no leader for %u s (raftfsctl status shows "
                          "more)",
-                         gid);
+                         gid, ctl->timeout_s);
     if (got.status != 0)
         return ctl_error("leader move: %s",
                          got.detail[0] ? got.detail : err_text(-(int)got.status));

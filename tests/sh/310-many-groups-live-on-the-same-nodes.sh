@@ -34,6 +34,7 @@ same "$(grep -c '^group [0-9]*: 3 replicas agree' said)" 64 "groups that were co
 
 say "n2 is killed: every group is led by another one"
 node_kill 2
+expect_fail ctl --timeout 30 leader move --group 5 n9 -- "n9 is no member" # it waits for one that knows
 led() { json 'all(.groups[]; .leader != null and .leader != 2 and .quorum) | select(.)'; }
 wait_for 30 led || fail "without a leader: $(ctl status)"
 
