@@ -130,28 +130,33 @@ void literals_finish(struct literals *l)
 #if defined(__x86_64__)
 #define AVX2 __attribute__((target("avx2")))
 
-AVX2 static inline uint32_t equal_bytes(const uint8_t *p, __m256i to)
+AVX2 static inline __m256i equal_bytes(const uint8_t *p, uint8_t to)
 {
     __m256i v = _mm256_loadu_si256((const __m256i *)(const void *)p);
-    return (uint32_t)_mm256_movemask_epi8(_mm256_cmpeq_epi8(v, to));
+    return _mm256_cmpeq_epi8(v, _mm256_set1_epi8((char)to));
 }
 
-/* Three bytes of the literal at 32 places at a time. Goes up to where so many are not left. */
-AVX2 static bool seek_fast(struct bytes b, const uint8_t **p, const uint8_t *end)
+/* A bit for each of 32 places: three bytes of the literal are there. */
+AVX2 static inline uint64_t likely_places(struct bytes b, const uint8_t *p)
 {
-    const __m256i first = _mm256_set1_epi8((char)b.p[0]), next = _mm256_set1_epi8((char)b.p[1]),
-                  last = _mm256_set1_epi8((char)b.p[b.n - 1]);
-    for (; (size_t)(end - *p) >= b.n + 31; *p += 32) {
-        uint32_t at =
-            equal_bytes(*p, first) & equal_bytes(*p + 1, next) & equal_bytes(*p + b.n - 1, last);
-        for (; at; at &= at - 1) {
-            const uint8_t *hit = *p + __builtin_ctz(at);
-            if (memcmp(hit, b.p, b.n) != 0)
-                continue;
-            *p = hit;
-            return true;
+    __m256i all = equal_bytes(p, b.p[0]) & equal_bytes(p + 1, b.p[1]) &
+                  equal_bytes(p + b.n - 1, b.p[b.n - 1]);
+    return (uint32_t)_mm256_movemask_epi8(all);
+}
+
+/* Looks at 64 places at a time, and goes up to where so many are not left. */
+AVX2 static bool seek_fast(struct bytes b, const uint8_t **at, const uint8_t *end)
+{
+    const uint8_t *p = *at;
+    for (; (size_t)(end - p) >= b.n + 63; p += 64) {
+        uint64_t places = likely_places(b, p) | likely_places(b, p + 32) << 32;
+        for (; places; places &= places - 1) {
+            *at = p + __builtin_ctzll(places);
+            if (memcmp(*at, b.p, b.n) == 0)
+                return true;
         }
     }
+    *at = p;
     return false;
 }
 
@@ -164,7 +169,7 @@ static bool have_avx2(void)
 {
     return false;
 }
-static bool seek_fast(struct bytes b, const uint8_t **p, const uint8_t *end)
+static bool seek_fast(struct bytes b, const uint8_t **at, const uint8_t *end)
 {
     return false;
 }
