@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Blocks of data to and from the cluster, several requests under way at once. */
-#include "cluster/base/near.h"
 #include "fs/volume_impl.h"
-
-#define BLOCKS_NEAR 16 /* that are read at once from the node in this process */
 
 /* A request of consecutive blocks of one shard. */
 struct piece {
@@ -102,10 +99,7 @@ static int take_blocks(void *arg, struct piece *piece)
 static uint64_t piece_end(uint64_t off, uint64_t end, unsigned blocks)
 {
     uint64_t block = off / FS_BLOCK;
-    uint64_t border = block < BLOCKS_WITH_INODE
-                          ? BLOCKS_WITH_INODE
-                          : (block / BLOCKS_PER_STRIPE + 1) * BLOCKS_PER_STRIPE;
-    border = MIN(border, block + blocks);
+    uint64_t border = MIN(schema_stripe_end(block), block + blocks);
     return MIN(end, border * FS_BLOCK);
 }
 
@@ -161,32 +155,6 @@ int data_read_small(struct volume *v, fs_ino ino, fs_ino text, void *p, size_t n
     return 0;
 }
 
-/* The next piece from the node in this process. Returns where it ends; off: it could not be read so. */
-static uint64_t read_near(struct volume *v, fs_ino text, uint64_t off, uint64_t end,
-                          struct reading *r)
-{
-    struct near_read reads[BLOCKS_NEAR];
-    struct key keys[BLOCKS_NEAR];
-    unsigned n = 0;
-    end = piece_end(off, end, BLOCKS_NEAR);
-    for (uint64_t at = off; at < end; at += reads[n++].len) {
-        uint64_t block = at / FS_BLOCK;
-        keys[n] = key_block(schema_block_shard(text, block, v->shards), text, (uint32_t)block);
-        reads[n] = (struct near_read){.key = key_view(&keys[n]),
-                                      .off = at % FS_BLOCK,
-                                      .len = MIN(end, (block + 1) * FS_BLOCK) - at,
-                                      .to = r->p + (at - r->off)};
-    }
-    if (!v->near->read(v->near, reads, n))
-        return off;
-    for (const struct near_read *b = reads; b < reads + n; b++) {
-        memset(b->to + b->got, 0, b->len - b->got);
-        r->holes |= b->got < b->len;
-    }
-    r->near += end - off;
-    return end;
-}
-
 int data_read(struct volume *v, fs_ino text, void *p, size_t n, uint64_t off, uint64_t *near)
 {
     struct reading reading = {.p = p, .off = off};
@@ -194,10 +162,6 @@ int data_read(struct volume *v, fs_ino text, void *p, size_t n, uint64_t off, ui
         .v = v, .session = volume_session(v), .done = take_blocks, .arg = &reading};
     uint64_t end = off + n;
     int rc = 0;
-    for (uint64_t was = end; v->near && off < end && off != was;) {
-        was = off;
-        off = read_near(v, text, off, end, &reading);
-    }
     while (off < end && rc == 0) {
         struct piece *piece;
         rc = pipeline_next(&q, true, &piece);

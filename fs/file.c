@@ -124,6 +124,7 @@ void volume_file_close(struct volume_file *f)
     (void)!vnode_flush_soon(vn, may_write(f));
     if (f->cut)
         former_done(vn);
+    pinned_destroy(vn->v, f->pinned);
     pthread_mutex_lock(&vn->v->lock);
     vn->opens--;
     pthread_mutex_unlock(&vn->v->lock);

@@ -388,6 +388,13 @@ unsigned schema_block_shard(fs_ino text, uint64_t block, unsigned shards)
     return (unsigned)(mix(mix(text) + block / BLOCKS_PER_STRIPE) % shards);
 }
 
+uint64_t schema_stripe_end(uint64_t block)
+{
+    if (block < BLOCKS_WITH_INODE)
+        return BLOCKS_WITH_INODE;
+    return (block / BLOCKS_PER_STRIPE + 1) * BLOCKS_PER_STRIPE;
+}
+
 unsigned schema_dir_shard(uint64_t mount, uint64_t counter, unsigned shards)
 {
     return (unsigned)(mix(mix(mount) + counter) % shards);

@@ -186,6 +186,8 @@ uint64_t schema_name_hash(const struct siphash_key *key, const char *name);
 #define BLOCKS_PER_STRIPE (FS_STRIPE / FS_BLOCK)
 #define BLOCKS_MAX        (FS_FILE_MAX / FS_BLOCK)
 unsigned schema_block_shard(fs_ino text, uint64_t block, unsigned shards);
+/* The first block behind this one that may lie in another shard. */
+uint64_t schema_stripe_end(uint64_t block);
 /* The shard for a new directory (or a file of a large one); nothing but its number depends on it.
  */
 unsigned schema_dir_shard(uint64_t mount, uint64_t counter, unsigned shards);

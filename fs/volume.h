@@ -74,7 +74,7 @@ struct volume_options {
     struct client *client;     /* borrowed */
     struct cache *cache;       /* borrowed: fs/cache.h; whose listener the client has. NULL: none
                                   does, and the volume keeps hints alone */
-    struct near *near;         /* borrowed: cluster/base/near.h, for large reads; or NULL */
+    struct near *near;         /* borrowed: cluster/base/near.h, for pinned files; or NULL */
     uint64_t buffer_inode_max; /* 0: 8 MiB */
     uint64_t buffer_total_max; /* 0: 32 MiB */
     uint64_t flush_after_ns;   /* what nobody flushes is written after so long; 0: 1 s */
@@ -210,6 +210,10 @@ NODISCARD int volume_file_open(struct volume *v, fs_ino ino, int flags,
                                const struct volume_caller *who, struct volume_file **ret);
 bool volume_is_open(struct volume *v, fs_ino ino); /* on this mount */
 NODISCARD int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t off);
+/* The same, and much faster with `near`, for a caller that has pinned the file: it looks at the data
+ * version before the first read and after the last. If the file changed in between, reads may give any
+ * mix of its old bytes, its new ones and zeros. One thread at a time for each f. */
+NODISCARD int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t off);
 /* fcntl(2) changes O_APPEND and O_DIRECT of an open file: those of now, before a write. */
 void volume_file_set_flags(struct volume_file *f, int flags);
 /* who NULL: a page of a mapping comes back, which belongs at `off` under O_APPEND, too. */

@@ -178,9 +178,10 @@ struct vnode {
 struct volume_file {
     struct vnode *vn;
     _Atomic int flags;
-    uint64_t errors_seen; /* vnode.lock */
-    uint64_t cut;         /* that f made: up to this one of vnode.cuts; 0: none */
-    uint64_t read_near;   /* atomic: bytes */
+    uint64_t errors_seen;  /* vnode.lock */
+    uint64_t cut;          /* that f made: up to this one of vnode.cuts; 0: none */
+    uint64_t read_near;    /* atomic: bytes */
+    struct pinned *pinned; /* or NULL; of the one thread that calls volume_read_pinned */
 };
 
 /* With vnode.lock held. Of so many bytes of the file in the cluster those that show here; and its
@@ -379,6 +380,9 @@ NODISCARD int kept_attr(struct volume *v, fs_ino ino, int rc, struct volume_attr
 /* For one that is gone; -ESTALE: it is not kept. */
 NODISCARD int kept_setattr(struct volume *v, fs_ino ino, unsigned which,
                            const struct volume_attr *a, struct volume_attr *ret);
+
+/* --- pinned.c --- */
+void pinned_destroy(struct volume *v, struct pinned *p); /* NULL is fine */
 
 /* --- data.c --- */
 /* Blocks of [off, off + n) as the cluster has them. 0; 1: with zeros for what is not there; or an

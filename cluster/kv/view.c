@@ -53,25 +53,48 @@ int view_rows(struct store *store, struct store_view *view, const struct view_ra
     return 0;
 }
 
-static int take_part(void *arg, struct bytes stored)
+void view_walk_init(struct view_walk *w, struct store *store, struct store_view *view,
+                    struct bytes lo, struct bytes hi)
 {
-    struct near_read *read = arg;
-    struct bytes value;
-    uint64_t version;
-    int err = layout_value_decode(stored, &version, &value);
-    if (err < 0 || value.n <= read->off)
-        return err;
-    read->got = MIN(read->len, value.n - read->off);
-    memcpy(read->to, value.p + read->off, read->got);
-    return 0;
+    *w = (struct view_walk){.store = store, .view = view};
+    layout_data_range(&w->memory, lo, hi, &w->lo, &w->hi);
 }
 
-int view_read(struct store *store, struct store_view *view, struct near_read *read)
+void view_walk_finish(struct view_walk *w)
+{
+    if (w->it)
+        (void)w->store->ops->iter_close(w->it); /* no read has met an error */
+    arena_finish(&w->memory);
+}
+
+/* To the first row that is not below the key. */
+static int walk_to(struct view_walk *w, struct bytes key)
+{
+    const struct store_ops *ops = w->store->ops;
+    if (!w->it && !w->over)
+        w->it = ops->iter_open(w->store, w->view, w->lo, w->hi);
+    while (!w->over && bytes_cmp(w->key, key) < 0) {
+        w->over = !ops->iter_next(w->it, &w->key, &w->stored);
+        if (w->over)
+            w->err = ops->iter_close(TAKE(w->it));
+    }
+    return w->err;
+}
+
+int view_walk_read(struct view_walk *w, struct near_read *read)
 {
     struct arena CLEANUP(arena_finish) a = {0};
-    read->got = 0;
-    int err = store->ops->show(store, view, layout_data_key(&a, read->key), take_part, read);
-    return err == -ERR_NOT_FOUND ? 0 : err;
+    struct bytes key = layout_data_key(&a, read->key), value = BYTES_NONE;
+    uint64_t version;
+    int err = walk_to(w, key);
+    if (err == 0 && !w->over && bytes_eq(w->key, key))
+        err = layout_value_decode(w->stored, &version, &value);
+    if (err < 0)
+        return err;
+    read->got = value.n > read->off ? MIN(read->len, value.n - read->off) : 0;
+    if (read->got)
+        memcpy(read->to, value.p + read->off, read->got);
+    return 0;
 }
 
 int view_counter(struct store *store, struct store_view *view, unsigned shard, uint64_t *ret)

@@ -22,8 +22,25 @@ struct view_range {
 NODISCARD int view_rows(struct store *store, struct store_view *view,
                         const struct view_range *range, struct arena *a, struct kv_pair **ret,
                         uint32_t *ret_n, bool *ret_end);
-/* A part of one value. Any thread. -ERR_IO, -ERR_CORRUPT. */
-NODISCARD int view_read(struct store *store, struct store_view *view, struct near_read *read);
+
+/* Goes through the rows of a range. That is much cheaper than to look each one up. Any thread, one at a time. */
+struct view_walk {
+    struct store *store;
+    struct store_view *view;
+    struct arena memory;
+    struct bytes lo, hi;
+    struct store_iter *it;    /* NULL: not begun, or over */
+    struct bytes key, stored; /* of the row at which it stands */
+    bool over;
+    int err;
+};
+/* [lo, hi): client keys of one shard; copied. Reads nothing yet. */
+void view_walk_init(struct view_walk *w, struct store *store, struct store_view *view,
+                    struct bytes lo, struct bytes hi);
+/* A part of one value, whose key is not below that of the last call. -ERR_IO, -ERR_CORRUPT. */
+NODISCARD int view_walk_read(struct view_walk *w, struct near_read *read);
+void view_walk_finish(struct view_walk *w); /* before the view is closed */
+
 /* The shard's write counter; 0: nobody ever wrote to it. */
 NODISCARD int view_counter(struct store *store, struct store_view *view, unsigned shard,
                            uint64_t *ret);

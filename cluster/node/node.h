@@ -134,15 +134,15 @@ void node_tell_status(struct node *n, struct enc *ret);
 uint64_t node_conn_token(struct node *n, struct net_conn *c);
 void node_answer(struct node *n, uint64_t conn_token, struct bytes frame);
 
-/* Lends the state of a shard to another thread, which reads values there itself (base/near.h). txn: the
- * body of a TXN with the GETs that it will do; borrowed. The loan shows what that would read. `lent` is
- * called once, on the node's thread, perhaps before this returns. Its loan is NULL if this node has no
- * replica that serves the shard, if the replica gets no read point, or if a key is locked. */
+/* Lends the keys [lo, hi) of one shard to another thread, which reads their values itself (base/near.h).
+ * The loan shows what a transaction would read now. `lent` is called once, on the node's thread, perhaps
+ * before this returns. Its loan is NULL if this node has no replica that serves the shard, if the replica
+ * gets no read point, or if a key is locked. */
 struct loan;
 struct near_read;
 typedef void node_lend_fn(void *arg, struct loan *loan);
-void node_lend(struct node *n, unsigned shard, struct bytes txn, node_lend_fn *lent, void *arg);
-/* These two on any thread, also after the node's end. -ERR_CLOSED: the replica has needed its store back.
+void node_lend(struct node *n, struct bytes lo, struct bytes hi, node_lend_fn *lent, void *arg);
+/* These two on any thread, also after the node's end. -ERR_CLOSED: the node has recalled the loan.
  * -ERR_IO, -ERR_CORRUPT. */
 NODISCARD int loan_read(struct loan *l, struct near_read *read);
 void loan_end(struct loan *l); /* NULL is fine */

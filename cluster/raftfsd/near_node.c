@@ -2,8 +2,8 @@
 #include "cluster/raftfsd/near_node.h"
 
 #include <pthread.h>
+#include "cluster/base/arena.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/msg.h"
 
 #define PATIENCE_NS UINT64_C(500000000)
 #define REST_NS     UINT64_C(3000000000)
@@ -18,8 +18,8 @@ struct near_node {
 /* A reader's question to the loop. The later one of the two frees it, for the reader may give up. */
 struct asking {
     struct node *node;
-    unsigned shard;
-    struct enc txn;
+    struct arena memory;
+    struct bytes lo, hi;
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;
@@ -27,17 +27,14 @@ struct asking {
     bool answered, given_up;
 };
 
-static struct asking *asking_create(struct node *node, const struct near_read *reads, unsigned n)
+static struct asking *asking_create(struct node *node, struct bytes lo, struct bytes hi)
 {
     struct asking *a = g_new0(struct asking, 1);
-    struct kv_read gets[TXN_READS_MAX];
 
-    ASSERT(n > 0 && n <= TXN_READS_MAX && reads[0].key.n >= 2);
-    for (unsigned i = 0; i < n; i++)
-        gets[i] = (struct kv_read){.op = KV_GET, .key = reads[i].key};
-    enc_txn(&a->txn, &(struct msg_txn){.reads = gets, .n_reads = n});
+    ASSERT(lo.n >= 2);
     a->node = node;
-    a->shard = get_be16(reads[0].key.p);
+    a->lo = arena_copy(&a->memory, lo);
+    a->hi = arena_copy(&a->memory, hi);
     pthread_mutex_init(&a->lock, NULL);
     pthread_cond_init(&a->changed, NULL);
     return a;
@@ -46,7 +43,7 @@ static struct asking *asking_create(struct node *node, const struct near_read *r
 static void asking_destroy(struct asking *a)
 {
     loan_end(a->loan);
-    enc_finish(&a->txn);
+    arena_finish(&a->memory);
     pthread_cond_destroy(&a->changed);
     pthread_mutex_destroy(&a->lock);
     g_free(a);
@@ -72,7 +69,7 @@ static void ask(void *arg)
 {
     struct asking *a = arg;
 
-    node_lend(a->node, a->shard, enc_view(&a->txn), on_lent, a);
+    node_lend(a->node, a->lo, a->hi, on_lent, a);
 }
 
 /* --- a reader's thread ------------------------------------------------------------------------ */
@@ -92,30 +89,28 @@ static bool await_answer(struct asking *a)
     return answered;
 }
 
-static bool read_near(struct near *near, struct near_read *reads, unsigned n)
+static struct loan *borrow(struct near *near, struct bytes lo, struct bytes hi)
 {
     struct near_node *s = container_of(near, struct near_node, near);
 
     if (clock_mono_ns() < s->rests_until_ns)
-        return false;
-    struct asking *a = asking_create(s->node, reads, n);
+        return NULL;
+    struct asking *a = asking_create(s->node, lo, hi);
     host_post(s->host, ask, a);
     if (!await_answer(a)) {
         s->rests_until_ns = clock_mono_ns() + REST_NS;
-        return false;
+        return NULL;
     }
-    bool done = a->loan != NULL;
-    for (unsigned i = 0; done && i < n; i++)
-        done = loan_read(a->loan, &reads[i]) == 0;
+    struct loan *l = TAKE(a->loan);
     asking_destroy(a);
-    return done;
+    return l;
 }
 
 struct near *near_node_create(struct host *host, struct node *node)
 {
     struct near_node *s = g_new(struct near_node, 1);
 
-    *s = (struct near_node){.near = {read_near}, .host = host, .node = node};
+    *s = (struct near_node){.near = {borrow, loan_read, loan_end}, .host = host, .node = node};
     return &s->near;
 }
 

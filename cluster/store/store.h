@@ -29,7 +29,6 @@ struct store;
 struct store_iter;
 struct store_view; /* a consistent snapshot of all keys */
 typedef void store_done_fn(void *arg, int err);
-typedef int store_value_fn(void *arg, struct bytes value); /* borrowed */
 
 /* Long work on stores, given away with store_maker.submit. Jobs of one maker run one after another,
  * in the order in which they were submitted. */
@@ -51,13 +50,11 @@ struct store_ops {
     /* -ERR_NOT_FOUND; else the value copied into the arena. view NULL: the newest state. */
     int (*get)(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
                struct bytes *ret);
-    /* The same without a copy: returns what `take` does. Any thread, as long as the view is open. */
-    int (*show)(struct store *s, struct store_view *view, struct bytes key, store_value_fn *take,
-                void *arg);
     int (*write)(struct store *s, const struct store_write *w, size_t n);
     struct store_view *(*view_open)(struct store *s);
     void (*view_close)(struct store *s, struct store_view *v);
-    /* Iterates [lo, hi) in order; hi empty: to the end. key and value are borrowed until next. */
+    /* Iterates [lo, hi) in order; hi empty: to the end. key and value are borrowed until next.
+     * One over a view may be used by any thread, as long as the view is open. */
     struct store_iter *(*iter_open)(struct store *s, struct store_view *view, struct bytes lo,
                                     struct bytes hi);
     bool (*iter_next)(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value);

@@ -74,11 +74,13 @@ static const char *chars(struct bytes b)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-static int rocks_show(struct store *s, struct store_view *view, struct bytes key,
-                      store_value_fn *take, void *arg)
+static int rocks_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
+                     struct bytes *ret)
 {
     struct rocks *r = rocks_of(s);
     char *text = NULL;
+    if (r->failed < 0 && r->failed != -ERR_NO_SPACE)
+        return r->failed;
     rocksdb_pinnableslice_t *v =
         rocksdb_get_pinned(r->db, view ? view->read : r->read, chars(key), key.n, &text);
     if (text)
@@ -87,30 +89,9 @@ static int rocks_show(struct store *s, struct store_view *view, struct bytes key
         return -ERR_NOT_FOUND;
     size_t n = 0;
     const char *p = rocksdb_pinnableslice_value(v, &n);
-    int err = take(arg, bytes_of(p, n));
+    *ret = arena_copy(a, bytes_of(p, n));
     rocksdb_pinnableslice_destroy(v);
-    return err;
-}
-
-struct getting {
-    struct arena *a;
-    struct bytes *ret;
-};
-
-static int copy_value(void *arg, struct bytes value)
-{
-    struct getting *g = arg;
-    *g->ret = arena_copy(g->a, value);
     return 0;
-}
-
-static int rocks_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
-                     struct bytes *ret)
-{
-    struct rocks *r = rocks_of(s);
-    if (r->failed < 0 && r->failed != -ERR_NO_SPACE)
-        return r->failed;
-    return rocks_show(s, view, key, copy_value, &(struct getting){a, ret});
 }
 
 static struct store_view *rocks_view_open(struct store *s)
@@ -376,7 +357,6 @@ static void rocks_close(struct store *s)
 
 static const struct store_ops rocks_ops = {
     .get = rocks_get,
-    .show = rocks_show,
     .write = rocks_write,
     .view_open = rocks_view_open,
     .view_close = rocks_view_close,

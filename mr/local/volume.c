@@ -124,6 +124,11 @@ int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t off)
     return k < 0 ? -errno : k;
 }
 
+int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t off)
+{
+    return volume_read(f, p, n, off);
+}
+
 uint64_t volume_file_read_near(const struct volume_file *f UNUSED)
 {
     return 0;

@@ -84,7 +84,7 @@ static int feed_read(struct feeder *f, struct volume_file *file, const struct sp
 {
     size_t most = CHUNK - at % FS_BLOCK;
     *ret = f->tray ? tray_piece(f->tray, f->fd) : f->buf;
-    int64_t k = *ret ? volume_read(file, *ret, MIN(n, most), at) : 0;
+    int64_t k = *ret ? volume_read_pinned(file, *ret, MIN(n, most), at) : 0;
     if (k < 0)
         return input_error(f, s, (int)-k);
     *ret_n = (size_t)k;

@@ -8,7 +8,8 @@ int members_next(struct volume_file *f, enum packing p, uint64_t at, uint64_t en
 {
     *ret = end;
     while (at < end) {
-        int64_t k = volume_read(f, buf, MIN(MEMBERS_BUFFER, end - at + PACKING_MARK - 1), at);
+        int64_t k =
+            volume_read_pinned(f, buf, MIN(MEMBERS_BUFFER, end - at + PACKING_MARK - 1), at);
         if (k < PACKING_MARK) /* the file ends here, and no member is so short */
             return (int)MIN(k, 0);
         size_t found = packing_member(p, bytes_of(buf, (size_t)k));

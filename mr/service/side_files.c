@@ -45,7 +45,7 @@ static int copy_bytes(struct attempt *a, struct volume_file *from, int to, uint6
     int64_t k = 1;
     int rc = 0;
     for (uint64_t at = 0; rc == 0 && k > 0 && at < size; at += (uint64_t)k) {
-        k = attempt_stopped(a) ? -EINTR : volume_read(from, buf, MIN(CHUNK, size - at), at);
+        k = attempt_stopped(a) ? -EINTR : volume_read_pinned(from, buf, MIN(CHUNK, size - at), at);
         if (k < 0)
             rc = err_from_errno((int)-k);
         else if (!attempt_has_room(a, size - at))

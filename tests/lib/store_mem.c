@@ -115,13 +115,6 @@ static int mem_get(struct store *s, struct store_view *view, struct bytes key, s
     return 0;
 }
 
-static int mem_show(struct store *s, struct store_view *view, struct bytes key,
-                    store_value_fn *take, void *arg)
-{
-    struct bytes value;
-    return tree_get(root_of(s, view), key, &value) ? take(arg, value) : -ERR_NOT_FOUND;
-}
-
 static int mem_write(struct store *s, const struct store_write *w, size_t n)
 {
     struct mem *m = mem_of(s);
@@ -239,7 +232,6 @@ static void mem_close(struct store *s)
 
 static const struct store_ops mem_ops = {
     .get = mem_get,
-    .show = mem_show,
     .write = mem_write,
     .view_open = mem_view_open,
     .view_close = mem_view_close,

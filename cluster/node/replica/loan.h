@@ -4,7 +4,8 @@
  *
  * A loan waits for a read point and is checked as a transaction that reads is. Only the values are not
  * read by the node's thread. That thread alone opens and closes views: those of loans that have ended
- * with the next loan or within a second, all others before the store is closed.
+ * with the next loan or within a second, all others after ten seconds, or before the store is closed. So a
+ * slow borrower does not keep deleted values on the disk.
  */
 #pragma once
 

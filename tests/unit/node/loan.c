@@ -15,12 +15,13 @@ static void on_lent(void *arg, struct loan *loan)
     *b = (struct borrower){true, loan};
 }
 
+/* For the key, and those that begin with it. */
 static void ask(struct cluster *c, unsigned id, struct bytes key, struct borrower *b)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
-    struct kv_read get = {.op = KV_GET, .key = key};
-    enc_txn(&e, &(struct msg_txn){.reads = &get, .n_reads = 1});
-    node_lend(c->nodes[id - 1].node, get_be16(key.p), enc_view(&e), on_lent, b);
+    uint8_t *hi = arena_zalloc(&c->arena, key.n + 1);
+    memcpy(hi, key.p, key.n);
+    hi[key.n] = 0xff;
+    node_lend(c->nodes[id - 1].node, key, bytes_of(hi, key.n + 1), on_lent, b);
 }
 
 static struct loan *borrow(struct cluster *c, unsigned id, struct bytes key)
@@ -70,7 +71,33 @@ TEST(a_loan_shows_parts_of_values_as_they_were_when_it_was_given)
     assert_string_equal(text_in(r.c, l, "a", 0), "first");
     assert_string_equal(text_in(r.c, l, "a", 3), "st");
     assert_string_equal(text_in(r.c, l, "a", 9), "");
-    assert_string_equal(text_in(r.c, l, "b", 0), "");
+    assert_string_equal(text_in(r.c, l, "ab", 0), "");
+    loan_end(l);
+    cluster_destroy(r.c);
+}
+
+TEST(a_borrower_may_pass_over_values_and_ask_for_keys_that_are_not_there)
+{
+    struct rig r = rig_open();
+    assert_int_equal(client_put(r.k, r.me, 2, "a2", "second"), 0);
+    assert_int_equal(client_put(r.k, r.me, 3, "a4", "fourth"), 0);
+    struct loan *l = borrow(r.c, r.leader, test_key(r.c, "a"));
+    assert_string_equal(text_in(r.c, l, "a3", 0), "");
+    assert_string_equal(text_in(r.c, l, "a4", 0), "fourth");
+    assert_string_equal(text_in(r.c, l, "a5", 0), "");
+    loan_end(l);
+    cluster_destroy(r.c);
+}
+
+TEST(a_loan_that_does_not_end_is_recalled_after_ten_seconds)
+{
+    struct rig r = rig_open();
+    struct near_read read = {test_key(r.c, "a")};
+    struct loan *l = borrow(r.c, r.leader, read.key);
+    cluster_run(r.c, 9000 / TICK_MS);
+    T_OK(loan_read(l, &read));
+    cluster_run(r.c, 3000 / TICK_MS);
+    T_ERR(ERR_CLOSED, loan_read(l, &read));
     loan_end(l);
     cluster_destroy(r.c);
 }
@@ -163,6 +190,8 @@ TEST(a_key_that_a_transaction_has_locked_is_not_lent)
 }
 
 T_MAIN(T(a_loan_shows_parts_of_values_as_they_were_when_it_was_given),
+       T(a_borrower_may_pass_over_values_and_ask_for_keys_that_are_not_there),
+       T(a_loan_that_does_not_end_is_recalled_after_ten_seconds),
        T(a_follower_that_lags_lends_only_a_state_with_all_that_was_acknowledged),
        T(a_leader_that_is_cut_off_lends_nothing),
        T(a_node_that_ends_refuses_what_waits_and_recalls_what_it_has_lent),

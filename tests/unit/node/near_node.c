@@ -5,7 +5,6 @@
 #include "tests/lib/t.h"
 
 struct loan {
-    int err; /* of each read */
     unsigned ended;
 };
 
@@ -27,16 +26,15 @@ void host_post(struct host *h, host_fn *fn, void *arg)
     loop.arg = arg;
 }
 
-void node_lend(struct node *n, unsigned shard, struct bytes txn, node_lend_fn *lent, void *arg)
+void node_lend(struct node *n, struct bytes lo, struct bytes hi, node_lend_fn *lent, void *arg)
 {
-    assert_int_equal(shard, 5);
+    assert_true(bytes_eq(lo, bytes_str("from")) && bytes_eq(hi, bytes_str("to")));
     lent(arg, loop.loan);
 }
 
 int loan_read(struct loan *l, struct near_read *read)
 {
-    read->got = read->len;
-    return l->err;
+    return -ERR_CLOSED;
 }
 
 void loan_end(struct loan *l)
@@ -45,23 +43,22 @@ void loan_end(struct loan *l)
         l->ended++;
 }
 
-static bool read_two(struct near *near)
+/* The keys are gone before a late loop looks at them. */
+static struct loan *borrow(struct near *near)
 {
-    struct near_read reads[] = {{bytes_of("\0\5a", 3), .len = 1}, {bytes_of("\0\5b", 3), .len = 2}};
-    return near->read(near, reads, 2) && reads[0].got == 1 && reads[1].got == 2;
+    g_autofree char *lo = g_strdup("from"), *hi = g_strdup("to");
+    return near->borrow(near, bytes_str(lo), bytes_str(hi));
 }
 
-TEST(values_are_read_only_if_the_node_lends_them_and_the_loan_ends_in_any_case)
+TEST(a_reader_gets_the_loan_that_the_node_gives)
 {
     struct near *near = near_node_create(NULL, NULL);
     struct loan loan = {0};
     loop.loan = NULL;
-    assert_false(read_two(near));
+    assert_null(borrow(near));
     loop.loan = &loan;
-    assert_true(read_two(near));
-    loan.err = -ERR_CLOSED;
-    assert_false(read_two(near));
-    assert_int_equal(loan.ended, 2);
+    assert_ptr_equal(borrow(near), &loan);
+    assert_int_equal(loan.ended, 0);
     near_node_destroy(near);
 }
 
@@ -71,13 +68,13 @@ TEST(a_loop_that_does_not_answer_is_left_alone_and_its_late_loan_ends)
     struct loan loan = {0};
     loop.loan = &loan;
     loop.stands_still = true;
-    assert_false(read_two(near));
-    assert_false(read_two(near)); /* and posts nothing */
+    assert_null(borrow(near));
+    assert_null(borrow(near)); /* and posts nothing */
     near_node_destroy(near);
     loop.stands_still = false;
     TAKE(loop.posted)(loop.arg);
     assert_int_equal(loan.ended, 1);
 }
 
-T_MAIN(T(values_are_read_only_if_the_node_lends_them_and_the_loan_ends_in_any_case),
+T_MAIN(T(a_reader_gets_the_loan_that_the_node_gives),
        T(a_loop_that_does_not_answer_is_left_alone_and_its_late_loan_ends))

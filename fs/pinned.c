@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Large files that the reader has pinned, out of the node in this process. volume_read asks for the inode
+ * each time, and would need a new loan, too. Both are answers of the node's one thread, and a reader
+ * waited for them a quarter of its time. Here the inode is read once, and a loan serves a whole stripe.
+ */
+#include "cluster/base/near.h"
+#include "fs/volume_impl.h"
+
+struct pinned {
+    fs_ino text;
+    uint64_t size;
+    struct loan *loan; /* NULL: it was refused */
+    uint64_t at, end;  /* the block that was read last; the first one that the loan has not */
+};
+
+static int pinned_create(struct vnode *vn, struct pinned **ret)
+{
+    struct inode n;
+    int rc = vnode_newest(vn, &n);
+    if (rc)
+        return rc;
+    *ret = g_new(struct pinned, 1);
+    **ret = (struct pinned){.text = inode_text(&n), .size = n.size};
+    return 0;
+}
+
+void pinned_destroy(struct volume *v, struct pinned *p)
+{
+    if (p)
+        v->near->end(p->loan);
+    g_free(p);
+}
+
+/* From this block on, as many as lie in its shard. */
+static void borrow(struct volume *v, struct pinned *p, uint64_t block)
+{
+    struct key lo, hi;
+    p->end = schema_stripe_end(block);
+    range_blocks(schema_block_shard(p->text, block, v->shards), p->text, block, p->end, &lo, &hi);
+    v->near->end(p->loan);
+    p->loan = v->near->borrow(v->near, key_view(&lo), key_view(&hi));
+}
+
+/* n bytes within one block. False: the node does not give them. */
+static bool read_block(struct volume *v, struct pinned *p, uint8_t *to, size_t n, uint64_t off)
+{
+    uint64_t block = off / FS_BLOCK;
+    unsigned shard = schema_block_shard(p->text, block, v->shards);
+    struct key key = key_block(shard, p->text, (uint32_t)block);
+    struct near_read read = {.key = key_view(&key), .off = off % FS_BLOCK, .len = n, .to = to};
+    if (block >= p->end || (p->loan && block != p->at && block != p->at + 1))
+        borrow(v, p, block);
+    p->at = block;
+    int err = p->loan ? v->near->read(p->loan, &read) : -ERR_NOT_FOUND;
+    if (err == -ERR_CLOSED) {
+        borrow(v, p, block);
+        err = p->loan ? v->near->read(p->loan, &read) : -ERR_NOT_FOUND;
+    }
+    if (err == 0)
+        memset(to + read.got, 0, n - read.got);
+    return err == 0;
+}
+
+/* Returns how many of the first bytes the node has given. */
+static size_t read_blocks(struct volume *v, struct pinned *p, uint8_t *to, size_t n, uint64_t off)
+{
+    size_t done = 0, most = off < p->size ? MIN(n, p->size - off) : 0;
+    while (done < most) {
+        size_t k = MIN(most - done, FS_BLOCK - (off + done) % FS_BLOCK);
+        if (!read_block(v, p, to + done, k, off + done))
+            break;
+        done += k;
+    }
+    return done;
+}
+
+int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t off)
+{
+    struct volume *v = f->vn->v;
+    if (!v->near || off + n <= FS_INODE_STRIPE) /* one request reads these with the inode */
+        return volume_read(f, p, n, off);
+    int rc = f->pinned ? 0 : pinned_create(f->vn, &f->pinned);
+    if (rc)
+        return rc;
+    size_t done = read_blocks(v, f->pinned, p, n, off);
+    int64_t rest = done < n ? volume_read(f, (uint8_t *)p + done, n - done, off + done) : 0;
+    if (rest < 0)
+        return rest;
+    __atomic_fetch_add(&f->read_near, done, __ATOMIC_RELAXED);
+    return (int64_t)done + rest;
+}
