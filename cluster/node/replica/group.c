@@ -322,7 +322,8 @@ void group_tick(struct group *g)
         return;
     group_clock(g);
     raft_hold_back(g->raft, others_should_lead(g->node));
-    raft_be_thrifty(g->raft, jitter_is_low(&g->jitter));
+    thrift_trial_tick(&g->trial);
+    raft_be_thrifty(g->raft, thrift_trial_way(&g->trial));
     raft_tick(g->raft);
     if (beat_is_due(g->node))
         raft_beat(g->raft);
@@ -431,9 +432,7 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
     if (!r)
         return 0;
     struct proposal *p = g_new0(struct proposal, 1);
-    *p = (struct proposal){index, term, r};
-    if (g_queue_is_empty(&g->proposals) && body.n <= JITTER_ENTRY_MAX)
-        p->timed_ns = n->env.mono_ns(n->env.ctx);
+    *p = (struct proposal){index, term, r, n->env.mono_ns(n->env.ctx), thrift_trial_way(&g->trial)};
     g_queue_push_tail(&g->proposals, p);
     if (r->change)
         PARTS_CALL(g, proposed, r, index);

@@ -20,7 +20,7 @@
 
 #include "cluster/kv/kv.h"
 #include "cluster/node/impl.h"
-#include "cluster/node/replica/jitter.h"
+#include "cluster/node/replica/thrift_trial.h"
 
 struct wait_table;
 struct snap_recv;
@@ -52,7 +52,8 @@ struct proposal {
     raft_index index;
     raft_term term;
     struct request *request;
-    uint64_t timed_ns; /* when it was made, if its time counts (jitter.h); else 0 */
+    uint64_t made_ns;
+    bool thrifty; /* the leader, then */
 };
 
 /* A point that the applied log had reached: the log in memory can be cut there. */
@@ -112,7 +113,7 @@ struct group {
     GPtrArray *new_reads; /* struct request; the next batch */
     GQueue read_batches;  /* struct read_batch, in the order of their ctx */
     uint64_t last_read_ctx;
-    struct jitter jitter;
+    struct thrift_trial trial;
     struct wait_table *waits;
     struct session_clock *sessions;
     struct coordinator *coordinator;

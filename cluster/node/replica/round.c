@@ -213,8 +213,8 @@ static void on_reply(void *ctx, uint64_t index, unsigned type, struct bytes body
         const struct raft_entry *e = &g->to_apply[index - g->to_apply[0].index];
         const struct entry_result result = {index, buf_bytes(e->data), type, body, kept};
         g_queue_pop_head(&g->proposals);
-        if (p->timed_ns)
-            jitter_add(&g->jitter, g->node->env.mono_ns(g->node->env.ctx) - p->timed_ns);
+        thrift_trial_add(&g->trial, p->thrifty,
+                         g->node->env.mono_ns(g->node->env.ctx) - p->made_ns);
         if (p->index != index || p->term != e->term) {
             request_fail(p->request, -ERR_NOT_LEADER, group_hint(g), NULL);
         } else if (!PARTS_ANY(g, answered, p->request, &result)) {
