@@ -57,7 +57,7 @@ needed() { # SUITE...
 # sanitizers alone.
 others() { # SUITE...
     jq -r --arg dir "$(jq -r .directories.build "$build/gcc/meson-info/meson-info.json")/" \
-        '.[] | select(.type == "executable") | .filename[0] | ltrimstr($dir)' "$build/gcc/meson-info/intro-targets.json" |
+        '.[] | select(.type == "executable" or .type == "shared module") | .filename[0] | ltrimstr($dir)' "$build/gcc/meson-info/intro-targets.json" |
         grep -vxF "$(pattern= && needed "$@" | grep '^tests/')"
 }
 
