@@ -12,7 +12,6 @@
 
 #define SEARCHES_MAX 8
 #define SEARCH_MS    600000
-#define SOON_MS      50 /* most searches end within it, and their jobs begin in the same turn */
 
 struct search {
     char *name;
@@ -154,7 +153,7 @@ const struct search_result *search_inputs(struct coord *c, const struct coord_jo
 {
     bool busy;
     struct search *x = search_find(c, j, &busy);
-    unsigned wait = x ? 0 : SOON_MS;
+    unsigned wait = x ? 0 : SEARCH_SOON_MS;
     if (!x && !busy)
         x = search_begin(c, j, who);
     if (!x)

@@ -9,6 +9,9 @@
 
 #include "mr/service/coord_impl.h"
 
+/* Most searches end within it, and their jobs begin in the same turn. The others are looked at so often. */
+#define SEARCH_SOON_MS 50u
+
 struct search_result {
     uint64_t began_ns; /* what was written before, it has found */
     int rc;            /* as of glob_inputs */
