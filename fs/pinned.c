@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Large files that the reader has pinned, out of the node in this process. volume_read asks for the inode
- * each time, and would need a new loan, too. Both are answers of the node's one thread, and a reader
- * waited for them a quarter of its time. Here the inode is read once, and a loan serves a whole stripe.
+ * Reads with few requests, for jobs, which have pinned their files and check that themselves.
+ *
+ * Large files come out of the node in this process. Only that node's one thread can tell an inode or give a
+ * loan, and a reader waits for it. So the inode is read once, and a loan serves a whole stripe.
  */
 #include "cluster/base/near.h"
 #include "fs/volume_impl.h"
@@ -89,4 +90,19 @@ int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t of
         return rest;
     __atomic_fetch_add(&f->read_near, done, __ATOMIC_RELAXED);
     return (int64_t)done + rest;
+}
+
+int volume_read_beginning(struct volume *v, fs_ino ino, void *p, size_t n,
+                          struct volume_attr *ret_attr, bool *ret_near)
+{
+    struct inode now;
+    uint64_t near = 0;
+    int rc = data_read_small(v, ino, ino, p, n, 0, &now, &near);
+    if (rc)
+        return rc;
+    if (now.nlink == 0) /* its blocks may be gone */
+        return -ESTALE;
+    inode_to_attr(&now, ret_attr);
+    *ret_near = near > 0;
+    return 0;
 }

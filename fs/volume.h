@@ -214,6 +214,11 @@ NODISCARD int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t
  * version before the first read and after the last. If the file changed in between, reads may give any
  * mix of its old bytes, its new ones and zeros. One thread at a time for each f. */
 NODISCARD int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t off);
+/* The first n bytes of a file that is not open, and its attributes, as the cluster has both at one moment:
+ * one request. n <= FS_INODE_STRIPE. Bytes behind the size mean nothing. *ret_near: as volume_file_read_near.
+ * The caller checks the rights. -ESTALE: the file has no name any more. */
+NODISCARD int volume_read_beginning(struct volume *v, fs_ino ino, void *p, size_t n,
+                                    struct volume_attr *ret_attr, bool *ret_near);
 /* fcntl(2) changes O_APPEND and O_DIRECT of an open file: those of now, before a write. */
 void volume_file_set_flags(struct volume_file *f, int flags);
 /* who NULL: a page of a mapping comes back, which belongs at `off` under O_APPEND, too. */

@@ -129,6 +129,13 @@ int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t of
     return volume_read(f, p, n, off);
 }
 
+/* The feeder opens the file then. */
+int volume_read_beginning(struct volume *v, fs_ino ino, void *p, size_t n,
+                          struct volume_attr *ret_attr, bool *ret_near)
+{
+    return -EOPNOTSUPP;
+}
+
 uint64_t volume_file_read_near(const struct volume_file *f UNUSED)
 {
     return 0;

@@ -136,6 +136,7 @@ struct feeder {
     GArray *runs;      /* or NULL */
     struct tray *tray; /* or NULL; then fd is a pipe */
     uint8_t *buf;
+    uint8_t *small; /* the file that is being fed, if it was read whole */
     pthread_t thread;
     struct client_cancel cancel; /* of its reads */
     _Atomic bool stop;           /* the task has ended: nobody wants the rest */

@@ -78,13 +78,20 @@ static int feed_data(struct feeder *f, const uint8_t *p, size_t n)
 }
 
 /* Reads up to n bytes to *ret, for feed_data. 0 bytes: the file is over, or the reader went away. Reads end
- * where blocks do, for a part of a block costs as much as all of it. */
+ * where blocks do, for a part of a block costs as much as all of it. file NULL: it is in f->small. */
 static int feed_read(struct feeder *f, struct volume_file *file, const struct split_record *s,
                      size_t n, uint64_t at, uint8_t **ret, size_t *ret_n)
 {
     size_t most = CHUNK - at % FS_BLOCK;
     *ret = f->tray ? tray_piece(f->tray, f->fd) : f->buf;
-    int64_t k = *ret ? volume_read_pinned(file, *ret, MIN(n, most), at) : 0;
+    int64_t k = 0;
+    if (*ret && file) {
+        k = volume_read_pinned(file, *ret, MIN(n, most), at);
+    } else if (*ret) {
+        ASSERT(at + n <= s->size);
+        memcpy(*ret, f->small + at, n);
+        k = (int64_t)n;
+    }
     if (k < 0)
         return input_error(f, s, (int)-k);
     *ret_n = (size_t)k;
@@ -202,7 +209,27 @@ static int feed_segment_head(struct feeder *f, const struct split_record *s)
     return feed_frame(f, TASK_SEGMENT, head.p, head.n);
 }
 
-static int feed_segment(struct feeder *f, uint32_t i)
+/* Reads a small file whole into f->small, with one request in place of four. False: the split is something
+ * else, or something is wrong with the file; feed_opened tells what. */
+static bool read_small(struct feeder *f, const struct split_record *s)
+{
+    struct volume_attr attr;
+    bool near;
+    if (s->start > 0 || s->end != s->size || s->size > FS_INODE_STRIPE ||
+        volume_read_beginning(f->a->door->volume, s->ino, f->small, s->size, &attr, &near) < 0 ||
+        !attempt_has_pinned(f->a, s, &attr) || !volume_access(&attr, &f->a->who.reads, R_OK))
+        return false;
+    f->read_near += near ? s->size : 0;
+    return true;
+}
+
+static int feed_file(struct feeder *f, struct volume_file *file, uint32_t i)
+{
+    int rc = goes_on(f, i) ? 0 : feed_segment_head(f, &f->splits[i]);
+    return rc ? rc : feed_split(f, file, &f->splits[i]);
+}
+
+static int feed_opened(struct feeder *f, uint32_t i)
 {
     const struct split_record *s = &f->splits[i];
     struct volume_file *file;
@@ -212,14 +239,15 @@ static int feed_segment(struct feeder *f, uint32_t i)
     int no = volume_file_open(f->a->door->volume, s->ino, O_RDONLY, &f->a->who.reads, &file);
     if (no < 0)
         return input_error(f, s, -no);
-    if (!goes_on(f, i))
-        rc = feed_segment_head(f, s);
-    if (rc == 0)
-        rc = feed_split(f, file, s);
+    rc = feed_file(f, file, i);
     f->read_near += volume_file_read_near(file);
     volume_file_close(file);
-    if (rc == 0) /* nothing else may have been read in between */
-        rc = check_input(f, s);
+    return rc ? rc : check_input(f, s); /* nothing else may have been read in between */
+}
+
+static int feed_segment(struct feeder *f, uint32_t i)
+{
+    int rc = read_small(f, &f->splits[i]) ? feed_file(f, NULL, i) : feed_opened(f, i);
     if (rc == 0 && !goes_on(f, i + 1))
         rc = feed_frame(f, TASK_SEGMENT_END, NULL, 0);
     return rc;
@@ -230,11 +258,13 @@ static int feed_all(struct feeder *f)
     struct bytes spec = f->a->rec.spec;
     int rc = feed_frame(f, TASK_SPEC, spec.p, spec.n);
     f->buf = g_malloc(CHUNK);
+    f->small = g_malloc(FS_INODE_STRIPE);
     for (uint32_t i = 0; i < f->a->bounds.n && rc == 0; i++)
         rc = feed_frame(f, TASK_BOUND, f->a->bounds.keys[i].p, f->a->bounds.keys[i].n);
     for (uint32_t i = 0; i < f->n_splits && rc == 0 && !attempt_stopped(f->a); i++)
         rc = feed_segment(f, i);
     g_free(TAKE(f->buf));
+    g_free(TAKE(f->small));
     for (guint i = 0; f->runs && i < f->runs->len && rc == 0; i++) {
         const struct fetched_run *r = &g_array_index(f->runs, struct fetched_run, i);
         uint8_t p[16];

@@ -163,9 +163,37 @@ TEST(a_reader_gets_what_was_added_to_the_file_since_its_first_read)
     rig_finish(&r);
 }
 
+TEST(a_small_file_and_its_attributes_take_one_request)
+{
+    struct pair p = pair_with_file(O_RDWR);
+    struct volume_attr a;
+    char text[5];
+    bool near;
+    put(p.f, "hello", 0);
+    T_OK(volume_flush(p.f));
+    unsigned before = fake_reads(p.b.client);
+    T_OK(volume_read_beginning(p.b.v, p.ino, text, sizeof text, &a, &near));
+    assert_int_equal(fake_reads(p.b.client) - before, 1);
+    assert_int_equal(memcmp(text, "hello", sizeof text), 0);
+    assert_int_equal(a.size, sizeof text);
+    pair_end(&p);
+}
+
+TEST(a_small_file_without_a_name_is_not_read)
+{
+    struct pair p = pair_with_file(O_RDWR);
+    struct volume_attr a;
+    bool near;
+    T_OK(volume_unlink(p.a.v, FS_ROOT, "f", &root));
+    assert_int_equal(volume_read_beginning(p.b.v, p.ino, NULL, 0, &a, &near), -ESTALE);
+    pair_end(&p);
+}
+
 T_MAIN(T(a_pinned_file_comes_from_the_node_with_one_loan_for_each_stripe),
        T(transactions_read_what_the_node_does_not_lend),
        T(transactions_read_what_the_disk_of_the_node_does_not_give),
        T(a_reader_borrows_anew_what_the_node_has_recalled),
        T(a_reader_that_jumps_gets_a_loan_from_its_new_place_on),
-       T(a_reader_gets_what_was_added_to_the_file_since_its_first_read))
+       T(a_reader_gets_what_was_added_to_the_file_since_its_first_read),
+       T(a_small_file_and_its_attributes_take_one_request),
+       T(a_small_file_without_a_name_is_not_read))

@@ -94,6 +94,40 @@ TEST(a_log_that_was_emptied_fails_the_job_though_it_is_longer_now)
     rig_end(&g);
 }
 
+/* It is so long that the task has not got all of it while its command waits. */
+TEST(a_file_that_changes_while_it_is_read_fails_the_job)
+{
+    struct rig g;
+    g_autofree char *text = g_strnfill(MIB(8), '\n');
+    begin(&g, "/log", text, MIB(8));
+    const char *dir = t_tmpdir(), *reads = t_path(dir, "reads");
+    T_OK(chmod(dir, 0777));
+    g_autofree char *spec = g_strdup_printf(
+        "input: /log\nmap: read line; : >%s; while [ ! -e %s ]; do sleep 0.05; done; wc -l\n",
+        reads, go);
+    T_OK(rig_submit(&g, "x", spec));
+    T_EVENTUALLY(g_file_test(reads, G_FILE_TEST_EXISTS));
+    struct volume_file *f = open_file(g.v, find(g.v, FS_ROOT, "log"), O_WRONLY);
+    put(f, "x", MIB(8) - 2);
+    T_OK(volume_flush(f));
+    volume_file_close(f);
+    assert_string_equal(finish(&g), "failed");
+    T_CONTAINS(rig_cat(&g, "x", "error"), "input changed: /log");
+    rig_end(&g);
+}
+
+TEST(a_log_that_its_user_may_read_no_more_fails_the_job)
+{
+    struct rig g;
+    struct volume_attr a = {.mode = 0};
+    begin(&g, "/log", "one\n", 4);
+    submit(&g, "input: /log");
+    T_OK(volume_setattr(g.v, find(g.v, FS_ROOT, "log"), &g.who, VOLUME_MODE, &a, &a));
+    assert_string_equal(finish(&g), "failed");
+    T_CONTAINS(rig_cat(&g, "x", "error"), "reading /log: Permission denied");
+    rig_end(&g);
+}
+
 TEST(a_log_that_grows_fails_the_job_while_mounts_do_not_note_that_they_empty_files)
 {
     struct rig g;
@@ -110,4 +144,6 @@ T_MAIN(T(a_log_that_grows_is_read_up_to_its_length_at_the_start),
        T(so_are_small_logs_that_share_a_task),
        T(a_compressed_log_that_grows_by_whole_members_is_read_as_it_was),
        T(a_log_that_was_emptied_fails_the_job_though_it_is_longer_now),
+       T(a_file_that_changes_while_it_is_read_fails_the_job),
+       T(a_log_that_its_user_may_read_no_more_fails_the_job),
        T(a_log_that_grows_fails_the_job_while_mounts_do_not_note_that_they_empty_files))
