@@ -21,8 +21,11 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "fs/fuse/daemon.h"
+
+#define LOOK_NS 100000000
 
 enum { DEVICE, ALIVE, RAFTFS, GUARD_FDS }; /* the guard's descriptors */
 
@@ -139,6 +142,28 @@ static void *tell(void *arg)
     return NULL;
 }
 
+/* With the lock. */
+static void take_over(void)
+{
+    started = true;
+    if (alive >= 0)
+        (void)close(alive);
+    alive = -1;
+    pthread_cond_broadcast(&told);
+}
+
+/* With the lock. After a signal libfuse waits for this worker, but no other one answers the reads that
+ * the message waits for. Nothing tells of that signal, so the worker looks. */
+static void await(struct fuse_session *session, const struct message *m)
+{
+    while (!m->told && !m->failed && alive >= 0) {
+        struct timespec until = clock_timespec(clock_mono_ns() + LOOK_NS);
+        (void)pthread_cond_clockwait(&told, &lock, CLOCK_MONOTONIC, &until);
+        if (fuse_session_exited(session))
+            take_over();
+    }
+}
+
 bool guard_renew(struct fuse_session *session, fuse_ino_t ino, uint64_t size)
 {
     struct message *m = g_new0(struct message, 1);
@@ -152,8 +177,7 @@ bool guard_renew(struct fuse_session *session, fuse_ino_t ino, uint64_t size)
     m->failed = alive < 0 || pthread_create(&thread, NULL, tell, m) != 0;
     if (!m->failed)
         (void)pthread_detach(thread);
-    while (!m->told && !m->failed && alive >= 0)
-        (void)pthread_cond_wait(&told, &lock);
+    await(session, m);
     bool done = m->told;
     m->left = !done && !m->failed;
     bool left = m->left;
@@ -166,10 +190,6 @@ bool guard_renew(struct fuse_session *session, fuse_ino_t ino, uint64_t size)
 void guard_takes_over(void)
 {
     pthread_mutex_lock(&lock);
-    started = true;
-    if (alive >= 0)
-        (void)close(alive);
-    alive = -1;
-    pthread_cond_broadcast(&told);
+    take_over();
     pthread_mutex_unlock(&lock);
 }

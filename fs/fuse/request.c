@@ -16,7 +16,6 @@
 #include "cluster/base/clock.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/daemon.h"
-#include "fs/fuse/guard.h"
 
 #define PATIENCE_NS 1000000000u
 #define HIDDEN_NS   UINT64_C(10000000000) /* longer than it takes to replace a leader */
@@ -140,8 +139,6 @@ static void *watch_main(void *arg)
             struct request *r = w->running->pdata[i];
             interrupted |= r->interrupted || r->fired_ns;
             look_at(r);
-            if (fuse_session_exited(r->d->session)) /* it may wait for a read that nobody answers */
-                guard_takes_over();
         }
         watch_wait(w, interrupted ? LOOK_MS : IDLE_MS);
     }
