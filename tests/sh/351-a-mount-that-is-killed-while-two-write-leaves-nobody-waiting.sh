@@ -32,7 +32,6 @@ def write_there():
 for work in write, read, read, lock, lock, write_there:
     if os.fork() == 0:
         try:
-            open("busy", "a").write("x")
             while os.path.exists("busy"):
                 work()
         except OSError:
@@ -48,6 +47,7 @@ ended() { ! kill -0 "$load"; }
 for signal in KILL TERM KILL TERM KILL KILL; do
     cluster_mount "$T/a" || fail "mount a"
     raftfs=$(pgrep -f -- "client.conf.* $T/a\$") || fail "no raftfs"
+    : >busy
     python3 load.py 2>/dev/null &
     load=$!
     wait_for 20 guarded || fail "no pages are dropped"
