@@ -17,7 +17,8 @@ case $status in
 0) echo "ok   sh:$name ($seconds s)" ;;
 77) echo "skip sh:$name: $(tail -n 1 "$log")" ;;
 *)
+    # What the test said comes before the logs of its daemons.
     echo "FAIL sh:$name (exit $status); its output ends:
-$(tail -n 40 "$log" | sed 's/^/    /')"
+$({ sed '/^== /,$d' "$log" | tail -n 15; sed -n '/^== /,$p' "$log" | tail -n 25; } | sed 's/^/    /')"
     ;;
 esac
