@@ -8,7 +8,11 @@ build=$1 file=$2
 name=$(basename "$file" .sh)
 log=$build/sh/$name.log
 began=$(date +%s)
-RAFTFS_BIN=$build/gcc timeout -k 20 "${RAFTFS_SH_TIMEOUT:-240}" sh "$file" >"$log" 2>&1
+# A mount namespace that is made meanwhile, by `ip netns exec` or for a new Debian, has copies of the mounts around
+# it, and a raftfs lives as long as one of these. So each test keeps its mounts to itself.
+set -- sh "$file"
+! unshare -m true 2>/dev/null || set -- sh "$(dirname "$0")/own_mounts.sh" "$@"
+RAFTFS_BIN=$build/gcc timeout -k 20 "${RAFTFS_SH_TIMEOUT:-240}" "$@" >"$log" 2>&1
 status=$?
 echo $status >"$build/sh/$name.status"
 seconds=$(($(date +%s) - began))
