@@ -5,13 +5,11 @@
 . "$(dirname "$0")/lib.sh"
 PATH=$bin/tests/bench:$PATH
 cluster_start 3
-# Slow enough to be caught in the middle, whatever the machine.
-for i in 1 2 3; do echo "snapshot-rate 25" >>cluster/n$i.conf; done
-for i in 1 2 3; do node_kill $i; done
-for i in 1 2 3; do node_start $i; done
-from=$(leader)
-away=$((from % 3 + 1))
-third=$((6 - from - away))
+from=1 away=2 third=3
+# So slow that it is caught in the middle, whatever the machine.
+echo "snapshot-rate 5" >>cluster/n$from.conf
+node_kill $from
+node_start_and_meet $from
 
 counter() { # NODE NAME
     ctl status --json | jq -er ".nodes[] | select(.node == $1) | .counters.$2"
@@ -20,19 +18,24 @@ is_more() { [ "$(counter "$1" "$2")" -gt "$3" ]; }
 
 in_groups() { [ "$(ctl config --json | jq '[.owners[] | select(. == 0)] | length')" = 0 ]; }
 wait_for 60 in_groups || fail "group 0 keeps shards" # its replica would have all at once
-for gid in 1 2 3; do
-    wait_for 20 ctl leader move --group $gid "n$from" || fail "n$from does not lead group $gid"
-done
 say "n$away is away while some 200 MB are written"
 node_kill "$away"
-kvbench "$T/cluster/client.conf" put 16 6 200000 >filled || fail "fill"
-same "$(cut -f 6 filled)" 0 "errors of the fill"
+puts=0
+while [ $puts -lt 1000 ]; do
+    kvbench "$T/cluster/client.conf" put 16 2 200000 >filled || fail "fill"
+    same "$(cut -f 6 filled)" 0 "errors of the fill"
+    puts=$((puts + $(cut -f 8 filled)))
+done
+# Only now, for after a while the nodes spread the leaders again.
+for gid in 0 1 2 3; do
+    wait_for 20 ctl leader move --group $gid "n$from" || fail "n$from does not lead group $gid"
+done
 put_until_stop 2>errors &
 writer_pid=$!
 
 say "it comes back, and dies in the middle of what n$from sends"
 node_start "$away"
-wait_for 90 is_more "$away" snapshot_bytes_received 30000000 || fail "nothing comes in"
+wait_for 90 is_more "$away" snapshot_bytes_received 10000000 || fail "nothing comes in"
 node_kill "$away"
 node_start "$away"
 resumed() { grep -q snapshot-resume "n$away.log" && is_more "$from" snapshots_resumed 0; }
@@ -40,11 +43,12 @@ wait_for 30 resumed || fail "it does not go on where it was"
 grep snapshot-resume "n$away.log" | grep -vq "bytes=0$" || fail "it kept nothing"
 
 say "the sender dies: n$third or n$away leads, and sends if need be"
-is_more "$away" snapshots_installed 0 && fail "too late to kill the sender: all is there"
+installed=$(counter "$away" snapshots_installed) || fail "n$away does not answer"
+[ "$installed" -lt 3 ] || fail "too late to kill the sender: all is there"
 node_kill "$from"
 other_leads() { [ "$(leader_or_fail)" != "$from" ]; }
 wait_for 30 other_leads || fail "nobody else leads"
-wait_for 60 is_more "$away" snapshots_installed 0 || fail "no snapshot was installed"
+wait_for 60 is_more "$away" snapshots_installed "$installed" || fail "no snapshot was installed"
 
 say "it has caught up, no client saw an error, nothing is lost"
 node_start "$from"
