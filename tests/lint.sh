@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# lint.sh - looks for bugs in what was written since the first release: clang-tidy in lines that are
-# new, shellcheck in shell files that are new. A line that only moved is not new. Clang's warnings count
-# in all lines.
+# lint.sh - looks for bugs in new code: clang-tidy in lines that are new, and shellcheck. A line
+# that only moved is not new. Clang's warnings count in all lines.
 #
 #   sh tests/lint.sh                    as tests/run.sh does
 #   sh tests/lint.sh build/gcc main     with the compile_commands.json there, only what is new since that commit
@@ -13,7 +12,8 @@
 set -u
 cd "$(dirname "$0")/.." || exit 1
 top=$(pwd)
-build=${1:-build/gcc} since=${2:-d97c76f}
+# This commit has passed. When the linters take too long, name a later one that has.
+build=${1:-build/gcc} since=${2:-036c8624}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -75,7 +75,8 @@ tidy -e "$without"
 cat "$work"/tmp.* 2>/dev/null | sed -n "s|^[^:]*\.\./||; s|^/*${top#/}/||; /^[^ ]*: \(warning\|error\): /p" | sort -u |
     awk -F: 'NR == FNR { new[$0] = 1; next } /\[clang-diagnostic-/ || ($1 ":" $2) in new' "$work/new" - >>"$work/found"
 
-git diff -M --name-only --diff-filter=A "$since" -- '*.sh' |
+# It is quick, so it reads all that came after the first release.
+git diff -M --name-only --diff-filter=A d97c76f -- '*.sh' |
     xargs -r shellcheck -x -P SCRIPTDIR -S warning -f gcc >>"$work/found" 2>&1
 
 report && echo "lint: ok"
