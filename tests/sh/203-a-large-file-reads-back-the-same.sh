@@ -8,11 +8,12 @@ embedded_mount "$T/mnt" || fail "mount"
 # Fast, incompressible enough and the same each time: a keystream.
 stream() { openssl enc -aes-128-ctr -K 00112233445566778899aabbccddeeff -iv 0 -in /dev/zero 2>/dev/null |
     head -c 1073741824; }
-want=$(stream | sha256sum)
+digest() { openssl dgst -sha256; } # five times as fast as sha256sum
+want=$(stream | digest)
 stream >mnt/big || fail "write"
 same "$(stat -c %s mnt/big)" 1073741824 "size"
-same "$(sha256sum <mnt/big)" "$want" "SHA-256"
+same "$(digest <mnt/big)" "$want" "SHA-256"
 unmount "$T/mnt" && embedded_mount "$T/mnt" || fail "remount"
-same "$(sha256sum <mnt/big)" "$want" "SHA-256 after remount"
+same "$(digest <mnt/big)" "$want" "SHA-256 after remount"
 rm mnt/big || fail "rm"
 unmount "$T/mnt" || fail "unmount"
