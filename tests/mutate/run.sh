@@ -13,9 +13,9 @@
 #   bug:  what is wrong now
 #   file: where
 #   edit: perl substitutions s/// over the whole file; each must find its text once, with /g at least once
-#   by:   the tests that may find it, in this order: names of meson tests, sim:N for N seeds,
-#         groups:N for N seeds with several groups, keepers:N for N whose clients keep what was promised,
-#         or sh:NAME for a shell test whose file begins so
+#   by:   the tests that may find it, in this order: names of meson tests, NAME/TEST for one test of such a
+#         program, sim:N for N seeds, groups:N for N seeds with several groups, keepers:N for N whose clients
+#         keep what was promised, or sh:NAME for a shell test whose file begins so
 #
 # A test that has found a bug must pass without any, or it has found nothing; nor has one that was
 # stopped because it took too long.
@@ -98,7 +98,7 @@ build_for() { # TEST
     case $1 in
     sim:* | groups:* | keepers:* | seed:*) target=tests/sim/sim ;;
     sh:*) target=all ;;
-    *) target=$(sed -n "s|^$1 ||p" tests.list) ;;
+    *) target=$(sed -n "s|^${1%/*} ||p" tests.list) ;;
     esac
     [ -n "$target" ] || {
         echo "no test $1" >build.log
@@ -115,6 +115,7 @@ run() { # TEST, built: its status; 124: it took too long; over 128: a signal end
     keepers:*) timeout 600 build/tests/sim/sim --seed $((1 << 46)) --seeds "${1#keepers:}" ;;
     seed:*) timeout 600 build/tests/sim/sim --seed "${1#seed:}" ;;
     sh:*) RAFTFS_BIN=$T/build timeout 600 sh tests/sh/"${1#sh:}"-*.sh ;;
+    */*) timeout 600 meson test -C build --no-rebuild --timeout-multiplier 0 "${1%/*}" --test-args "${1#*/}" ;;
     *) timeout 600 meson test -C build --no-rebuild --timeout-multiplier 0 "$1" ;;
     esac >test.log 2>&1
 }
