@@ -259,6 +259,12 @@ TEST(a_clients_certificate_for_one_uid_is_refused)
 
 /* --- data ------------------------------------------------------------------------------------- */
 
+static size_t some_of(struct rng *r, size_t left)
+{
+    size_t n = (size_t)rng_between(r, 1, 100000); /* MIN would draw twice */
+    return MIN(n, left);
+}
+
 TEST(bytes_arrive_whole_and_in_order_however_they_are_cut)
 {
     struct pair p;
@@ -273,8 +279,7 @@ TEST(bytes_arrive_whole_and_in_order_however_they_are_cut)
     bool blocked = false;
     while (in < total) {
         while (out < total) {
-            int64_t n = tls_write(p.conn[0], sent + out,
-                                  MIN((size_t)rng_between(&r, 1, 100000), total - out));
+            int64_t n = tls_write(p.conn[0], sent + out, some_of(&r, total - out));
             if (n == -ERR_BUSY) {
                 assert_int_equal(tls_want(p.conn[0]), POLLOUT);
                 blocked = true;
@@ -287,8 +292,7 @@ TEST(bytes_arrive_whole_and_in_order_however_they_are_cut)
             }
             out += (size_t)T_COUNT(n);
         }
-        int64_t n =
-            tls_read(p.conn[1], got + in, MIN((size_t)rng_between(&r, 1, 100000), total - in));
+        int64_t n = tls_read(p.conn[1], got + in, some_of(&r, total - in));
         if (n == -ERR_BUSY)
             assert_int_equal(tls_want(p.conn[1]), POLLIN);
         else
