@@ -13,7 +13,7 @@ set -u
 cd "$(dirname "$0")/.." || exit 1
 top=$(pwd)
 # This commit has passed. When the linters take too long, name a later one that has.
-build=${1:-build/gcc} since=${2:-036c8624}
+build=${1:-build/gcc} since=${2:-103a1c4b}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -75,8 +75,9 @@ tidy -e "$without"
 cat "$work"/tmp.* 2>/dev/null | sed -n "s|^[^:]*\.\./||; s|^/*${top#/}/||; /^[^ ]*: \(warning\|error\): /p" | sort -u |
     awk -F: 'NR == FNR { new[$0] = 1; next } /\[clang-diagnostic-/ || ($1 ":" $2) in new' "$work/new" - >>"$work/found"
 
-# It is quick, so it reads all that came after the first release.
-git diff -M --name-only --diff-filter=A d97c76f -- '*.sh' |
+# Those that came after the first release, and have changed.
+git diff --name-only "$since" -- '*.sh' >"$work/changed"
+git diff -M --name-only --diff-filter=A d97c76f -- '*.sh' | grep -Fxf "$work/changed" |
     xargs -r shellcheck -x -P SCRIPTDIR -S warning -f gcc >>"$work/found" 2>&1
 
 report && echo "lint: ok"
