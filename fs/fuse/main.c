@@ -103,7 +103,8 @@ static int parse(struct program *p, struct errmsg *msg)
 
 /* --- what it says --- */
 
-static char libfuse_said[200]; /* first: the cause, if it does not mount */
+static char libfuse_said[200];  /* its first line: the cause, if it does not mount */
+static bool libfuse_line_ended; /* a line may come in several calls */
 
 static void on_libfuse_log(enum fuse_log_level level, const char *fmt, va_list ap)
     __attribute__((format(printf, 2, 0)));
@@ -117,10 +118,14 @@ static void on_libfuse_log(enum fuse_log_level level, const char *fmt, va_list a
         return;
     }
     (void)vsnprintf(text, sizeof(text), fmt, ap);
-    g_strchomp(text);
+    char *end = strchr(text, '\n');
+    if (end)
+        *end = '\0';
     log_limited(LOG_WARN, "libfuse", "libfuse says \"%s\"", text);
-    if (!libfuse_said[0])
-        (void)g_strlcpy(libfuse_said, text, sizeof(libfuse_said));
+    if (!libfuse_line_ended) {
+        (void)g_strlcat(libfuse_said, text, sizeof(libfuse_said));
+        libfuse_line_ended = end != NULL;
+    }
 }
 
 /* To the person who waits, and to the log. */

@@ -195,13 +195,14 @@ int options_parse(struct fuse_args *args, struct options *o, struct errmsg *msg)
 
 void options_for_libfuse(const struct options *o, struct fuse_args *args)
 {
+    /* Only what every libfuse from 3.14 on takes: 3.15 dropped "atime", which is the default. */
     static const struct {
         unsigned long flag;
         const char *set, *clear;
     } known[] = {
         {MS_RDONLY, "ro", "rw"},           {MS_NOSUID, "nosuid", "suid"},
         {MS_NODEV, "nodev", "dev"},        {MS_NOEXEC, "noexec", "exec"},
-        {MS_SYNCHRONOUS, "sync", "async"}, {MS_NOATIME, "noatime", "atime"},
+        {MS_SYNCHRONOUS, "sync", "async"}, {MS_NOATIME, "noatime", NULL},
         {MS_DIRSYNC, "dirsync", NULL},
     };
     char *text = NULL, *fsname = g_strdup_printf("fsname=%s", o->fsname ? o->fsname : "raftfs");
