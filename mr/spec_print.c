@@ -84,7 +84,7 @@ void spec_print(const struct spec *s, GString *out)
     if (s->own_sort)
         print_block(out, "sort", s->sort_text);
     if (s->own_parts || s->range)
-        print_block(out, "partition", s->partition_text);
+        print_block(out, "partition", s->partition_text ? s->partition_text : "hash");
     g_string_append(out, "ok-exit   ");
     for (int i = 0; i < 256; i++)
         if (spec_exit_ok(s, i))

@@ -113,6 +113,15 @@ TEST(line_numbers_need_whole_files_but_not_a_task_for_each)
     g_string_free(plan, TRUE);
 }
 
+TEST(a_separator_of_sort_changes_the_default_partition_and_the_plan_shows_it)
+{
+    struct spec *s CLEANUP(spec_destroy) = good("input: /a\nsort: -t, -k2,2n\nreduce: cat\n");
+    GString *plan = g_string_new(NULL);
+    spec_print(s, plan);
+    T_CONTAINS(plan->str, "sort       -t, -k2,2n\npartition  hash\n");
+    g_string_free(plan, TRUE);
+}
+
 TEST(errors_name_file_line_key_and_what_to_do)
 {
     bad("input: /a\n\nreducer: x\n", "wc.job:3: reducer: unknown key (did you mean \"reduce\"?)");
@@ -420,6 +429,7 @@ T_MAIN(T(some_bad_records_may_be_left_out),
        T(indented_lines_continue_a_value_verbatim_minus_their_common_indent),
        T(every_key_of_this_version_takes_its_value), T(errors_name_file_line_key_and_what_to_do),
        T(line_numbers_need_whole_files_but_not_a_task_for_each),
+       T(a_separator_of_sort_changes_the_default_partition_and_the_plan_shows_it),
        T(a_spec_may_come_from_any_editor_once_all_nodes_can_read_it),
        T(the_order_of_keys_needs_no_newer_nodes_and_any_other_does),
        T(tasks_get_backups_unless_the_spec_says_off),
