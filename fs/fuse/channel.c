@@ -82,16 +82,23 @@ bool channel_kills_privilege(void)
     return kills_privilege;
 }
 
+/* The flags of an INIT of `n` bytes. Before Linux 5.17 the request ends where flags2 would begin. */
+static uint64_t init_flags(const struct fuse_init_in *init, size_t n)
+{
+    if (n < offsetof(struct fuse_init_in, flags2))
+        return 0;
+    bool extended = n >= sizeof(*init) && (init->flags & FUSE_INIT_EXT);
+    return init->flags | (extended ? (uint64_t)init->flags2 << 32 : 0);
+}
+
 static ssize_t channel_read(int fd UNUSED, void *buf, size_t n, void *userdata)
 {
     const struct daemon *d = userdata;
     struct fuse_in_header *h = buf;
-    const struct fuse_init_in *init = (const void *)(h + 1);
     ssize_t got = intake_read(d->intake, buf, n);
 
-    if (got >= (ssize_t)(sizeof(*h) + sizeof(*init)) && h->opcode == FUSE_INIT &&
-        (init->flags & FUSE_INIT_EXT))
-        offered = (uint64_t)init->flags2 << 32 | init->flags;
+    if (got >= (ssize_t)sizeof(*h) && h->opcode == FUSE_INIT)
+        offered = init_flags((const void *)(h + 1), (size_t)got - sizeof(*h));
     if (got >= (ssize_t)sizeof(*h) && h->opcode == FUSE_TMPFILE)
         h->opcode = FUSE_CREATE; /* the same, with UNNAMED for a name */
     kills_privilege = got >= (ssize_t)sizeof(*h) && says_kill(h);

@@ -100,6 +100,17 @@ TEST(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer)
     assert_int_equal(out.flags2, 0);
 }
 
+TEST(the_short_init_of_linux_5_15_gets_our_flags_too)
+{
+    struct fuse_init_in in = {.flags = FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS};
+
+    T_OK(channel_attach(NULL));
+    hear(FUSE_INIT, &in, offsetof(struct fuse_init_in, flags2));
+    struct fuse_init_out out = answer(FUSE_ASYNC_READ);
+    assert_int_equal(out.flags, FUSE_ASYNC_READ | FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS);
+    assert_int_equal(out.flags2, 0);
+}
+
 TEST(the_kernel_says_who_may_not_leave_suid_on_what_he_changes)
 {
     struct fuse_write_in write = {.write_flags = FUSE_WRITE_KILL_SUIDGID};
@@ -161,5 +172,6 @@ TEST(an_answer_counts_with_the_request_that_its_thread_has_read)
 T_MAIN(T(an_answer_counts_with_the_request_that_its_thread_has_read),
        T(the_kernel_hears_of_what_libfuse_does_not_know),
        T(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer),
+       T(the_short_init_of_linux_5_15_gets_our_flags_too),
        T(the_kernel_says_who_may_not_leave_suid_on_what_he_changes),
        T(a_file_without_a_name_comes_as_a_create))
