@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# Not by `languages: 'cpp'`: every program would be linked by the C++ compiler.
+# As sources of the library, the .cc files would have every program linked by the C++ compiler.
+# RocksDB's headers need C++20 from 10.7 on.
+add_languages('cpp', native: false)
+cxx = meson.get_compiler('cpp').cmd_array() + ['-std=c++20', '-O2', '-g', '-fPIC', '-Wall', '-Wextra']
+cxx += get_option('cpp_args') + (get_option('werror') ? ['-Werror'] : [])
 rocks_cc = []
 foreach name : ['rocks_blobs', 'rocks_names']
-  rocks_cc += custom_target(name + '.o', input: name + '.cc', output: name + '.o', depend_files: name + '.h',
-    command: [find_program('c++'), '-std=c++17', '-O2', '-g', '-fPIC', '-Wall', '-Wextra', '-Werror',
-      '-I' + meson.project_source_root(), '-c', '@INPUT@', '-o', '@OUTPUT@'])
+  rocks_cc += custom_target(name + '.o', input: name + '.cc', output: name + '.o', depfile: name + '.d',
+    command: [cxx, '-I' + meson.project_source_root(), '-MD', '-MF', '@DEPFILE@', '-c', '@INPUT@', '-o', '@OUTPUT@'])
 endforeach
 stdcxx = cc.find_library('stdc++')
 store_lib = static_library('store',
