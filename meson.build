@@ -7,6 +7,9 @@ project('raftfs', 'c',
 
 cc = meson.get_compiler('c')
 add_project_arguments('-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', language: 'c')
+if cc.sizeof('void *') < 8
+  error('raftfs needs a 64-bit system')
+endif
 add_project_arguments(cc.get_supported_arguments(
   '-Wconversion', '-Wshadow', '-Wcast-align', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wformat=2', '-Wimplicit-fallthrough', '-Wvla', '-Wundef', '-Wpointer-arith',
