@@ -11,7 +11,8 @@ set -u
 . "$(dirname "$0")/lib/prepare.sh"
 build=${RAFTFS_BUILD:-$top/build}
 echo "== building"
-install_packages || exit 1
+# shellcheck disable=SC2046 # they are several
+install_packages $(build_packages) jq procps || exit 1 # these two find the leader, and what to clean up
 targets='raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task' # the tests can wait
 build_into "$build/gcc" || exit 1
 RAFTFS_BIN=$build/gcc

@@ -134,11 +134,12 @@ shell_tests() {
     done
 }
 
-install_packages || exit 1
+# shellcheck disable=SC2046 # they are several
+install_packages $(build_packages) $(test_packages) || exit 1
 mkdir -p "$build"
 : >"$build/seconds"
 targets=build.ninja # which names the programs
-build_into "$build/gcc" -Dwerror=true || exit 1
+build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled || exit 1
 targets="$(others unit trace) $(needed plain)"
 build_into "$build/gcc" || exit 1
 took build

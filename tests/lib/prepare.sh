@@ -1,17 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-# prepare.sh - sourced by tests/run.sh and tests/demo.sh: installs what is missing, builds.
+# prepare.sh - sourced by the scripts in tests/: installs what is missing, builds.
 #
 # Sets nothing but: top (the checkout), targets (nothing). Functions:
-#   install_packages        the packages of tests/packages that are not installed, by apt-get
-#   build_into DIR ARGS...  meson setup (once) and ninja, of $targets or all; the log only if it fails.
-#                           mold links the hundreds of test programs in a tenth of the time
+#   build_packages            prints the packages that building and running need: those of cluster/debian/control
+#   test_packages             prints what the tests need besides: those of tests/packages
+#   install_packages NAME...  those that are not installed, by apt-get
+#   build_into DIR OPTION...  meson setup with these options, and ninja of $targets or all. The log, DIR.log, is shown
+#                             only if it fails. mold, where installed, links the test programs in a tenth of the time
+#   no_warnings LOG           fails, and prints them, if a compiler warned in this log of a build
 
 top=$(cd "$(dirname "$0")/.." && pwd)
 targets=
 
+build_packages() {
+    sed -n '/^Build-Depends:/,/^$/s/^ \([a-z0-9+.-]*\).*/\1/p' "$top/cluster/debian/control" | grep -v '^debhelper\|^dh-'
+    echo fuse3
+}
+
+test_packages() { grep -v '^#' "$top/tests/packages"; }
+
 install_packages() {
     missing=
-    for package in $(grep -v '^#' "$top/tests/packages"); do
+    for package; do
         dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q 'ok installed' ||
             missing="$missing $package"
     done
@@ -19,7 +29,7 @@ install_packages() {
     sudo=
     if [ "$(id -u)" != 0 ]; then
         command -v sudo >/dev/null || {
-            echo "run.sh: missing packages:$missing; run as root or install them" >&2
+            echo "${0##*/}: missing packages:$missing; run as root or install them" >&2
             return 1
         }
         sudo=sudo
@@ -37,17 +47,29 @@ install_packages() {
     fi
 }
 
+# A directory that is there may have been set up by hand, with other options or before packages were installed.
+set_up() { # OPTION...
+    if [ ! -f "$dir/build.ninja" ]; then
+        linker=
+        ! command -v mold >/dev/null || linker=CC_LD=mold
+        env $linker meson setup "$dir" "$top" "$@"
+    elif [ $# -gt 0 ]; then
+        meson setup --reconfigure "$dir" "$top" "$@"
+    fi
+}
+
 # shellcheck disable=SC2086 # $targets are several
 build_into() {
     dir=$1
     shift
     log=$dir.log
     mkdir -p "$(dirname "$dir")"
-    if { [ -f "$dir/build.ninja" ] || CC_LD=mold meson setup "$dir" "$top" "$@"; } >"$log" 2>&1 &&
-        ninja -C "$dir" $targets >>"$log" 2>&1; then
+    if set_up "$@" >"$log" 2>&1 && ninja -C "$dir" $targets >>"$log" 2>&1; then
         return 0
     fi
     echo "build failed: $dir" >&2
-    grep -E -A5 'error|ERROR|FAILED' "$log" | head -n 60 >&2
+    { grep -E -A5 'error|ERROR|FAILED' "$log" || tail -n 20 "$log"; } | head -n 60 >&2
     return 1
 }
+
+no_warnings() { [ -s "$1" ] && ! grep -E -A4 '^[^ ]+:[0-9]+:[0-9]+: warning: ' "$1"; }
