@@ -4,25 +4,28 @@
 #include <bzlib.h>
 #include <glib.h>
 #include <isa-l/igzip_lib.h>
+#include <lz4.h>
 #include <lz4frame.h>
 #include <lzma.h>
 #include <string.h>
 #include <zstd.h>
 #include <zstd_errors.h>
+#include "cluster/base/codec.h"
 
 struct unpacker {
     struct unpack_source from;
     const struct format *format;
     struct bytes in;
     bool in_ended;
-    bool open;  /* the present member is not complete */
-    bool again; /* a member is complete */
+    bool open;    /* the present member is not complete */
+    bool again;   /* a member is complete */
+    bool padding; /* zeros have followed a member, and nothing else may come */
     union {
-        struct inflate_state *gz;
+        struct gz_decoder *gz;
         ZSTD_DStream *zst;
         bz_stream bz2;
         lzma_stream xz;
-        LZ4F_dctx *lz4;
+        struct lz4_decoder *lz4;
     };
 };
 
@@ -40,6 +43,7 @@ struct format {
     void (*begin)(struct unpacker *u);
     enum finding (*run)(struct unpacker *u, uint8_t *p, size_t n, size_t *ret_n);
     void (*end)(struct unpacker *u);
+    bool padded; /* zeros may follow the last member, as tapes and dd conv=sync add them */
 };
 
 static void took(struct unpacker *u, size_t n)
@@ -56,24 +60,45 @@ static unsigned at_most(size_t n)
 
 /* --- gzip ------------------------------------------------------------------------------------- */
 
+/* isal_inflate can read a header itself, but ISA-L 2.30 then keeps the header's flags on its stack and
+ * loses them between two pieces of input. */
+struct gz_decoder {
+    struct inflate_state state;
+    struct isal_gzip_header header;
+    bool in_header;
+};
+
+static void gz_begin_member(struct gz_decoder *d)
+{
+    isal_inflate_reset(&d->state);
+    d->state.crc_flag = ISAL_GZIP_NO_HDR_VER; /* it still verifies the trailer */
+    d->header = (struct isal_gzip_header){0};
+    isal_gzip_header_init(&d->header);
+    d->in_header = true;
+}
+
 static void gz_begin(struct unpacker *u)
 {
-    u->gz = g_new(struct inflate_state, 1);
-    isal_inflate_init(u->gz);
-    u->gz->crc_flag = ISAL_GZIP;
+    u->gz = g_new(struct gz_decoder, 1);
+    isal_inflate_init(&u->gz->state);
+    gz_begin_member(u->gz);
 }
 
 static enum finding gz_run(struct unpacker *u, uint8_t *p, size_t n, size_t *ret_n)
 {
-    struct inflate_state *s = u->gz;
+    struct gz_decoder *d = u->gz;
+    struct inflate_state *s = &d->state;
     unsigned in = at_most(u->in.n), out = at_most(n);
     if (!u->open)
-        isal_inflate_reset(s);
+        gz_begin_member(d);
     s->next_in = (uint8_t *)(uintptr_t)u->in.p;
     s->avail_in = in;
     s->next_out = p;
     s->avail_out = out;
-    int rc = isal_inflate(s);
+    int rc = d->in_header ? isal_read_gzip_header(s, &d->header) : ISAL_DECOMP_OK;
+    d->in_header = rc != ISAL_DECOMP_OK;
+    if (!d->in_header)
+        rc = isal_inflate(s);
     took(u, in - s->avail_in);
     *ret_n = out - s->avail_out;
     u->open = s->block_state != ISAL_BLOCK_FINISH;
@@ -182,37 +207,123 @@ static void xz_end(struct unpacker *u)
 
 /* --- LZ4 -------------------------------------------------------------------------------------- */
 
+/* The legacy format of `lz4 -l`, which liblz4 leaves to the tool: a magic number, then blocks that each
+ * begin with their compressed size. A size that no block can have is the next frame's magic number. */
+#define LEGACY_MAGIC     0x184c2102
+#define LEGACY_BLOCK_MAX (8 << 20)
+#define LZ4_WORD         4
+
+struct lz4_decoder {
+    LZ4F_dctx *frames;
+    bool in_frame, legacy;
+    GByteArray *held;     /* outside of a frame: a magic number, or a size and its block */
+    char *block;          /* LEGACY_BLOCK_MAX bytes; NULL until the first legacy block */
+    struct bytes pending; /* of block: not handed out yet */
+};
+
 static void lz4_begin(struct unpacker *u)
 {
-    if (LZ4F_isError(LZ4F_createDecompressionContext(&u->lz4, LZ4F_VERSION)))
+    u->lz4 = g_new0(struct lz4_decoder, 1);
+    u->lz4->held = g_byte_array_new();
+    if (LZ4F_isError(LZ4F_createDecompressionContext(&u->lz4->frames, LZ4F_VERSION)))
         g_error("no memory to unpack LZ4");
+    u->open = false; /* unlike the other tools, lz4 accepts an empty file */
+}
+
+/* Consumes from *in. */
+static enum finding lz4_frame(struct lz4_decoder *d, struct bytes *in, uint8_t *p, size_t n,
+                              size_t *ret_n)
+{
+    size_t used = in->n;
+    size_t rc = LZ4F_decompress(d->frames, p, &n, in->p, &used, NULL);
+    if (LZ4F_isError(rc))
+        return strcmp(LZ4F_getErrorName(rc), "ERROR_frameType_unknown") == 0 ? STRANGE : DAMAGED;
+    *in = bytes_of(in->p + used, in->n - used);
+    *ret_n = n;
+    d->in_frame = rc != 0;
+    return FINE;
+}
+
+/* Moves input to `held`. True: it has at least n bytes now. */
+static bool lz4_hold(struct unpacker *u, size_t n)
+{
+    GByteArray *held = u->lz4->held;
+    if (held->len < n && u->in.n) {
+        size_t more = MIN(n - held->len, u->in.n);
+        g_byte_array_append(held, u->in.p, (guint)more);
+        took(u, more);
+    }
+    return held->len >= n;
+}
+
+static enum finding lz4_legacy_block(struct lz4_decoder *d)
+{
+    if (!d->block)
+        d->block = g_malloc(LEGACY_BLOCK_MAX);
+    int n = LZ4_decompress_safe((const char *)d->held->data + LZ4_WORD, d->block,
+                                (int)d->held->len - LZ4_WORD, LEGACY_BLOCK_MAX);
+    if (n < 0)
+        return DAMAGED;
+    d->pending = bytes_of(d->block, (size_t)n);
+    return FINE;
+}
+
+/* Begins a frame or decompresses a legacy block, once the input for that is there. */
+static enum finding lz4_next(struct unpacker *u, uint8_t *p)
+{
+    struct lz4_decoder *d = u->lz4;
+    enum finding f = FINE;
+    if (!lz4_hold(u, LZ4_WORD))
+        return FINE;
+    uint32_t word = get_le32(d->held->data);
+    if (d->legacy && word <= LZ4_COMPRESSBOUND(LEGACY_BLOCK_MAX)) {
+        if (!lz4_hold(u, LZ4_WORD + word))
+            return FINE;
+        f = lz4_legacy_block(d);
+    } else {
+        struct bytes magic = bytes_of(d->held->data, LZ4_WORD);
+        size_t none;
+        d->legacy = word == LEGACY_MAGIC;
+        if (!d->legacy)
+            f = lz4_frame(d, &magic, p, 0, &none);
+    }
+    g_byte_array_set_size(d->held, 0);
+    return f;
 }
 
 static enum finding lz4_run(struct unpacker *u, uint8_t *p, size_t n, size_t *ret_n)
 {
-    size_t in = u->in.n, out = n;
-    size_t rc = LZ4F_decompress(u->lz4, p, &out, u->in.p, &in, NULL);
-    if (LZ4F_isError(rc))
-        return strcmp(LZ4F_getErrorName(rc), "ERROR_frameType_unknown") == 0 ? STRANGE : DAMAGED;
-    took(u, in);
-    *ret_n = out;
-    u->open = rc != 0;
-    return FINE;
+    struct lz4_decoder *d = u->lz4;
+    enum finding f = FINE;
+    if (d->in_frame)
+        f = lz4_frame(d, &u->in, p, n, ret_n);
+    else if (!d->pending.n)
+        f = lz4_next(u, p);
+    if (d->pending.n) {
+        *ret_n = MIN(n, d->pending.n);
+        memcpy(p, d->pending.p, *ret_n);
+        d->pending = bytes_of(d->pending.p + *ret_n, d->pending.n - *ret_n);
+    }
+    u->open = d->in_frame || d->held->len || d->pending.n;
+    return f;
 }
 
 static void lz4_end(struct unpacker *u)
 {
-    LZ4F_freeDecompressionContext(u->lz4);
+    LZ4F_freeDecompressionContext(u->lz4->frames);
+    g_byte_array_unref(u->lz4->held);
+    g_free(u->lz4->block);
+    g_free(u->lz4);
 }
 
 /* --- all -------------------------------------------------------------------------------------- */
 
 static const struct format formats[] = {
-    [PACKING_GZ] = {"gzip", gz_begin, gz_run, gz_end},
-    [PACKING_ZST] = {"zstd", zst_begin, zst_run, zst_end},
-    [PACKING_BZ2] = {"bzip2", bz2_begin, bz2_run, bz2_end},
-    [PACKING_XZ] = {"xz", xz_begin, xz_run, xz_end},
-    [PACKING_LZ4] = {"lz4", lz4_begin, lz4_run, lz4_end},
+    [PACKING_GZ] = {"gzip", gz_begin, gz_run, gz_end, .padded = true},
+    [PACKING_ZST] = {"zstd", zst_begin, zst_run, zst_end, .padded = false},
+    [PACKING_BZ2] = {"bzip2", bz2_begin, bz2_run, bz2_end, .padded = true},
+    [PACKING_XZ] = {"xz", xz_begin, xz_run, xz_end, .padded = false},
+    [PACKING_LZ4] = {"lz4", lz4_begin, lz4_run, lz4_end, .padded = false},
 };
 
 struct unpacker *unpacker_create(const struct unpack_source *s)
@@ -258,6 +369,13 @@ static int refill(struct unpacker *u)
     return MIN(rc, 0);
 }
 
+static enum finding skip_padding(struct unpacker *u)
+{
+    while (u->in.n && !*u->in.p)
+        took(u, 1);
+    return u->in.n ? STRANGE : FINE;
+}
+
 int unpacker_read(struct unpacker *u, uint8_t *p, size_t n, size_t *ret_n, struct errmsg *msg)
 {
     for (;;) {
@@ -267,7 +385,8 @@ int unpacker_read(struct unpacker *u, uint8_t *p, size_t n, size_t *ret_n, struc
             return rc;
         if (!u->in.n && !u->open)
             return 0;
-        enum finding f = u->format->run(u, p, n, &got);
+        u->padding |= u->format->padded && u->again && !u->open && !*u->in.p;
+        enum finding f = u->padding ? skip_padding(u) : u->format->run(u, p, n, &got);
         if (f != FINE)
             return refuse(u, f, msg);
         u->again |= !u->open;

@@ -9,6 +9,9 @@
  * Several members, frames or streams one after another are one text, as for zcat and its kin. A file
  * of another format, a damaged one and one that ends too early are errors that name it: no part of a
  * text is taken for all of it. Memory is bounded, whatever the file asks for.
+ *
+ * Within that bound a file is accepted if the format's own tool reads it without a warning, and so are
+ * zeros after bzip2 data. Other trailing data is an error, for it may be a member with a damaged header.
  */
 #pragma once
 

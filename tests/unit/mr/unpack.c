@@ -2,6 +2,7 @@
 #include "tests/lib/t.h"
 #include "mr/task/unpack.h"
 
+#include <isa-l/crc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -44,22 +45,21 @@ static GByteArray *packed(unsigned i, const char *text_command)
 struct source {
     const GByteArray *from;
     guint at, step;
+    guint cut; /* no piece goes across this offset */
 };
 
 static int next(void *ctx, struct bytes *ret)
 {
     struct source *s = ctx;
-    guint n = MIN(s->step, s->from->len - s->at);
+    guint n = MIN(s->step, (s->at < s->cut ? s->cut : s->from->len) - s->at);
     *ret = bytes_of(s->from->data + s->at, n);
     s->at += n;
     return n > 0;
 }
 
-/* Gives it `in` bytes at a time and takes `out`. */
-static int unpack(unsigned i, const GByteArray *from, guint in, guint out, bool part,
-                  GByteArray *text, struct errmsg *msg)
+static int unpack_source(unsigned i, struct source s, guint out, bool part, GByteArray *text,
+                         struct errmsg *msg)
 {
-    struct source s = {from, 0, in};
     struct unpack_source source = {formats[i].packing, "/logs/a", part, false, next, &s};
     struct unpacker *u = unpacker_create(&source);
     uint8_t *p = g_malloc(out);
@@ -72,6 +72,13 @@ static int unpack(unsigned i, const GByteArray *from, guint in, guint out, bool 
     unpacker_destroy(u);
     g_free(p);
     return rc;
+}
+
+/* Gives it `in` bytes at a time and takes `out`. */
+static int unpack(unsigned i, const GByteArray *from, guint in, guint out, bool part,
+                  GByteArray *text, struct errmsg *msg)
+{
+    return unpack_source(i, (struct source){.from = from, .step = in}, out, part, text, msg);
 }
 
 static void expect(unsigned i, const GByteArray *from, guint in, guint out, const GByteArray *want)
@@ -132,7 +139,7 @@ TEST(a_file_that_ends_anywhere_too_early_is_an_error)
     for (unsigned i = 0; i < ARRAY_LEN(formats); i++) {
         GByteArray *b = packed(i, "seq 100"), *text = g_byte_array_new();
         struct errmsg msg;
-        while (b->len) {
+        while (b->len > 1) {
             g_byte_array_set_size(b, b->len - 1);
             expect_error(i, b, ERR_CORRUPT, "ends too early");
             T_OK_MSG(unpack(i, b, 1000, 1000, true, text, &msg), &msg);
@@ -246,6 +253,156 @@ TEST(members_that_were_made_for_several_processors_are_found)
     g_byte_array_unref(want);
 }
 
+/* --- compared with the format's own tool ------------------------------------------------------ */
+
+/* What the tool decompresses without an error or a warning; else NULL. */
+static GByteArray *tool_output(unsigned i, const GByteArray *from)
+{
+    static const char *dir;
+    if (!dir)
+        dir = t_tmpdir();
+    g_autofree char *in = g_build_filename(dir, "in", NULL);
+    g_autofree char *out = g_build_filename(dir, "out", NULL);
+    g_autofree char *command =
+        g_strdup_printf("%s -dc <%s 2>&1 >%s || echo failed", formats[i].name, in, out);
+    char *contents;
+    gsize n;
+    t_write_file(in, from->data, from->len);
+    g_autoptr(GByteArray) complaint = output_of(command);
+    assert_true(g_file_get_contents(out, &contents, &n, NULL));
+    g_autoptr(GByteArray) result = g_byte_array_new_take((uint8_t *)contents, n);
+    return complaint->len ? NULL : TAKE(result);
+}
+
+/* want NULL: it must be refused. */
+static void expect_source(unsigned i, struct source s, guint out, const GByteArray *want,
+                          const char *what)
+{
+    struct errmsg msg = {0};
+    g_autoptr(GByteArray) got = g_byte_array_new();
+    int rc = unpack_source(i, s, out, false, got, &msg);
+    bool same =
+        want && rc == 0 && bytes_eq(bytes_of(got->data, got->len), bytes_of(want->data, want->len));
+    if (want ? !same : rc == 0)
+        fail_msg("%s %s `%s`; with its first %u bytes, cut at %u, in pieces of %u, we say: %s",
+                 formats[i].name, want ? "accepts" : "refuses", what, s.from->len, s.cut, s.step,
+                 rc < 0 ? msg.text
+                 : want ? "other contents"
+                        : "fine");
+}
+
+static void expect_at_every_cut(unsigned i, const GByteArray *b, const GByteArray *want,
+                                const char *what)
+{
+    for (guint cut = 0; cut < b->len; cut++)
+        expect_source(i, (struct source){.from = b, .step = b->len, .cut = cut}, 4096, want, what);
+    for (guint step = 1; step <= 9; step++)
+        expect_source(i, (struct source){.from = b, .step = step}, step, want, what);
+}
+
+/* `z N [OPTION]` compresses `seq N`. */
+static GByteArray *sample(unsigned i, const char *script)
+{
+    g_autofree char *command =
+        g_strdup_printf("z() { seq $1 | %s $2; }; zeros() { head -c $1 /dev/zero; }; "
+                        "skip() { printf 'P*M\\030\\3\\0\\0\\0abc'; }; %s",
+                        formats[i].tool, script);
+    return output_of(command);
+}
+
+static void compare_with_tool(unsigned i, const char *script)
+{
+    g_autoptr(GByteArray) b = sample(i, script);
+    g_autoptr(GByteArray) want = tool_output(i, b);
+    /* bzip2 succeeds, but warns of padding as of any other trailing data. */
+    if (formats[i].packing == PACKING_BZ2 &&
+        g_regex_match_simple("^z 9; zeros \\d+$", script, 0, 0))
+        want = output_of("seq 9");
+    expect_at_every_cut(i, b, want, script);
+}
+
+TEST(each_format_agrees_with_its_tool_wherever_the_input_is_cut)
+{
+    static const char *const scripts[] = {
+        "true",
+        "z 0",
+        "z 200",
+        "z 9; z 0; z 0; z 150; z 1",
+        "z 9; zeros 1",
+        "z 9; zeros 4",
+        "z 9; zeros 30",
+        "z 9; zeros 8; z 5",
+        "zeros 8",
+        "zeros 8; z 9",
+        "z 9; echo extra",
+        "z 9; zeros 8; echo extra",
+        "skip",
+        "skip; z 9; skip; skip; z 5; skip",
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(formats); i++)
+        for (unsigned k = 0; k < ARRAY_LEN(scripts); k++)
+            compare_with_tool(i, scripts[k]);
+}
+
+TEST(the_options_of_each_tool_make_files_that_can_be_cut_anywhere)
+{
+    static const char *const scripts[] = {
+        "z 300 -1; z 300 -9; z 9 --rsyncable",
+        "z 99 --no-check; z 99 --fast; seq 99 | pzstd -qc; z 99 --stream-size=288",
+        "z 99 -1; z 99 -9",
+        "z 9 '-0 -Cnone'; z 9 '-0 -Csha256'; z 99 '-0 -T2 --block-size=99'; z 9 '--x86 "
+        "--lzma2=preset=0'",
+        "z 99 -BX; z 99 --no-frame-crc; z 99 '-BD -B32'; z 99 -l; z 0 -l; z 9 -l; skip; z 9; z 9 "
+        "-l",
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(formats); i++) {
+        g_autoptr(GByteArray) b = sample(i, scripts[i]);
+        g_autoptr(GByteArray) want = tool_output(i, b);
+        assert_non_null(want);
+        expect_at_every_cut(i, b, want, scripts[i]);
+    }
+}
+
+/* A gzip member with the optional header fields that `flags` names (RFC 1952). */
+static void add_gzip_member(GByteArray *to, const GByteArray *plain, uint8_t flags)
+{
+    const guint start = to->len, fixed = 10;
+    g_byte_array_append(to, plain->data, fixed);
+    to->data[start + 3] = flags;
+    if (flags & 4)
+        g_byte_array_append(to, (const uint8_t *)"\x06\0BC\x02\0xx", 8);
+    if (flags & 8)
+        g_byte_array_append(to, (const uint8_t *)"name", 5);
+    if (flags & 16)
+        g_byte_array_append(to, (const uint8_t *)"comment", 8);
+    if (flags & 2) {
+        uint32_t crc = crc32_gzip_refl(0, to->data + start, to->len - start);
+        g_byte_array_append(to, (const uint8_t[]){(uint8_t)crc, (uint8_t)(crc >> 8)}, 2);
+    }
+    g_byte_array_append(to, plain->data + fixed, plain->len - fixed);
+}
+
+TEST(a_gzip_header_with_any_fields_can_be_cut_anywhere)
+{
+    g_autoptr(GByteArray) plain = packed(0, "seq 3");
+    g_autoptr(GByteArray) b = g_byte_array_new();
+    for (uint8_t flags = 0; flags < 32; flags++)
+        add_gzip_member(b, plain, flags);
+    g_autoptr(GByteArray) want = tool_output(0, b);
+    assert_non_null(want);
+    expect_at_every_cut(0, b, want, "members with all header fields");
+}
+
+/* It has no checksum and no end mark, and its blocks have 8 MiB. */
+TEST(the_legacy_format_of_lz4_is_read_block_by_block)
+{
+    g_autoptr(GByteArray) want = output_of("yes abcdefg | head -c 9000000");
+    g_autoptr(GByteArray) b = output_of("yes abcdefg | head -c 9000000 | lz4 -qcl");
+    expect(4, b, 1000, 100000, want);
+    g_byte_array_set_size(b, b->len - 1);
+    expect_error(4, b, ERR_CORRUPT, "ends too early");
+}
+
 TEST(the_name_tells_the_format)
 {
     for (unsigned i = 0; i < ARRAY_LEN(formats); i++) {
@@ -262,4 +419,8 @@ T_MAIN(T(each_format_gives_the_text_however_it_comes), T(members_one_after_anoth
        T(a_file_that_is_something_else_is_an_error), T(a_changed_byte_of_the_text_is_an_error),
        T(damage_anywhere_gives_an_error_or_the_whole_text),
        T(a_window_that_is_too_large_is_refused_and_that_of_the_best_levels_is_not),
-       T(members_that_were_made_for_several_processors_are_found), T(the_name_tells_the_format))
+       T(members_that_were_made_for_several_processors_are_found),
+       T(each_format_agrees_with_its_tool_wherever_the_input_is_cut),
+       T(the_options_of_each_tool_make_files_that_can_be_cut_anywhere),
+       T(a_gzip_header_with_any_fields_can_be_cut_anywhere),
+       T(the_legacy_format_of_lz4_is_read_block_by_block), T(the_name_tells_the_format))
