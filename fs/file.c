@@ -3,6 +3,7 @@
 #include "fs/volume_impl.h"
 
 #include "cluster/base/clock.h"
+#include "fs/refs.h"
 
 bool file_bypasses(int flags)
 {
@@ -92,7 +93,8 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
         return rc;
     if (S_ISDIR(n.mode))
         return -EISDIR;
-    if (n.nlink > 0)
+    if (n.nlink > 0 ||
+        (ref_protects(v, ino, session) && !__atomic_load_n(&vn->lost, __ATOMIC_RELAXED)))
         vnode_held(vn, session);
     else if (!vnode_opens(vn) || vnode_hold(vn, session))
         return -ESTALE;

@@ -21,6 +21,7 @@ struct keeper {
     struct group_set silent; /* in this step */
     struct group_set heard;  /* the same: these answer */
     uint64_t holds_for;      /* the session under which all open files are held */
+    uint64_t scans_for;      /* the same of the last scan that references needed */
     bool unscanned[SHARDS_MAX];
 };
 

@@ -12,7 +12,6 @@
 
 struct kept {
     fs_ino ino;
-    uint64_t times; /* that it was kept and not let go */
     uint64_t changed_ns;
     uint32_t mode, uid, gid;
 };
@@ -31,31 +30,28 @@ static void learn(struct kept *k, const struct volume_attr *a)
     k->gid = a->gid;
 }
 
-void volume_dir_keep(struct volume *v, const struct volume_attr *a)
+void kept_add(struct volume *v, const struct volume_attr *a)
 {
-    pthread_mutex_lock(&v->lock);
     struct kept *k = find(v, a->ino);
     if (!k) {
         k = g_new0(struct kept, 1);
         k->ino = a->ino;
         if (!v->kept)
-            v->kept = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
-        g_hash_table_insert(v->kept, &k->ino, k);
+            v->kept = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+        g_hash_table_add(v->kept, k);
     }
-    k->times++;
     learn(k, a);
-    pthread_mutex_unlock(&v->lock);
 }
 
-void volume_dir_let_go(struct volume *v, fs_ino ino, uint64_t times)
+void kept_remove(struct volume *v, fs_ino ino)
 {
-    pthread_mutex_lock(&v->lock);
-    struct kept *k = find(v, ino);
-    if (k && k->times > times)
-        k->times -= times;
-    else if (k)
+    if (v->kept)
         g_hash_table_remove(v->kept, &ino);
-    pthread_mutex_unlock(&v->lock);
+}
+
+bool kept_has(struct volume *v, fs_ino ino)
+{
+    return find(v, ino) != NULL;
 }
 
 int kept_attr(struct volume *v, fs_ino ino, int rc, struct volume_attr *ret)

@@ -382,10 +382,15 @@ int volume_link(struct volume *v, fs_ino ino, fs_ino dir, const char *name,
         txn_bytes_at(&t, key, INODE_NLINK, bytes_of(nlink, 8)); /* not 0 meanwhile */
         txn_add64(&t, key, INODE_NLINK, 1);
         txn_time64(&t, key, INODE_CTIME);
-        if (n.nlink == 0)
+        if (n.nlink == 0) {
             txn_delete(&t, KEY(key_orphan(ino)));
+            /* An answer that nobody uses it must not be from a time when it has a name. */
+            orphan_remove(v, ino);
+        }
         put_dentry(v, &t, dir, name, &n);
         rc = volume_run_under(v, &t, session);
+        if (rc && n.nlink == 0)
+            orphan_add(v, ino);
         if (rc == 0) {
             n.nlink++;
             n.ctime = t.reply.time;

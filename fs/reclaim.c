@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Unlinked inodes: when no mount has them open any more, they are deleted, with their blocks,
- * attributes and locks. Until then they are called orphans.
+ * Unlinked inodes: when no mount has them open or referenced (refs.c) any more, they are deleted, with
+ * their blocks, attributes and locks. Until then they are called orphans.
  *
  * Opens are not recorded in the cluster. Instead the mount that reclaims asks the others: it writes
  * a question (a round number and inode numbers), each other mount answers with those that are in use
@@ -21,6 +21,7 @@
 
 #include <time.h>
 #include "cluster/base/clock.h"
+#include "fs/refs.h"
 
 #define QUESTION_MAX 1024 /* inodes per round */
 #define ASKING_NS    UINT64_C(100000000)
@@ -145,10 +146,19 @@ static int other_members(struct volume *v, GHashTable **ret)
 /* --- answering -------------------------------------------------------------------------------- */
 
 /* A lost one gives EIO to its readers, whatever becomes of it. volume.lock is held. */
-static bool is_held(struct volume *v, const fs_ino *ino)
+static bool is_open(struct volume *v, const fs_ino *ino)
 {
     const struct vnode *vn = g_hash_table_lookup(v->nodes, ino);
     return vn && !__atomic_load_n(&vn->lost, __ATOMIC_RELAXED);
+}
+
+/* A reclaimer relies on a "no". volume.lock is held. */
+static bool is_held(struct volume *v, const fs_ino *ino)
+{
+    bool held = is_open(v, ino) || ref_holds(v, *ino);
+    if (!held)
+        refs_gave_up(v);
+    return held;
 }
 
 static bool in_use(struct volume *v, fs_ino ino)
@@ -168,11 +178,16 @@ static int answer(struct keeper *k, uint64_t asker, struct bytes question)
         return 0;
     struct enc e CLEANUP(enc_finish) = {0};
     enc_u64(&e, round);
+    GArray *inos = g_array_new(FALSE, FALSE, sizeof(fs_ino));
     while (d.n >= 8) {
         fs_ino ino = dec_u64(&d);
-        if (in_use(k->v, ino))
-            enc_u64(&e, ino);
+        g_array_append_val(inos, ino);
     }
+    refs_evict(k->v, inos, true);
+    for (guint i = 0; i < inos->len; i++)
+        if (in_use(k->v, g_array_index(inos, fs_ino, i)))
+            enc_u64(&e, g_array_index(inos, fs_ino, i));
+    g_array_free(inos, TRUE);
     struct txn t CLEANUP(txn_finish) = {0};
     uint64_t own = volume_session(k->v);
     txn_exists(&t, KEY(key_question(asker)));
@@ -222,18 +237,20 @@ void keeper_answer(struct keeper *k)
 static void collect(struct keeper *k)
 {
     struct volume *v = k->v;
+    GArray *held = g_array_new(FALSE, FALSE, sizeof(fs_ino));
     guint n, i;
     pthread_mutex_lock(&v->lock);
     void **all = g_hash_table_get_keys_as_array(v->orphans, &n);
     for (i = 0; i < n && k->asked->len < QUESTION_MAX; i++) {
         void *ino = all[k->turn++ % n];
-        if (!is_held(v, ino))
-            g_array_append_vals(k->asked, ino, 1);
+        g_array_append_vals(is_held(v, ino) ? held : k->asked, ino, 1);
     }
     k->seen = i;
     v->let_go = false;
     pthread_mutex_unlock(&v->lock);
     g_free(all);
+    refs_evict(v, held, false); /* volume_unref wakes the keeper */
+    g_array_free(held, TRUE);
 }
 
 static int ask(struct keeper *k, GHashTable *others)
@@ -395,8 +412,16 @@ void orphan_add(struct volume *v, fs_ino ino)
     pthread_mutex_unlock(&v->lock);
 }
 
+void orphan_remove(struct volume *v, fs_ino ino)
+{
+    pthread_mutex_lock(&v->lock);
+    v->let_go |= g_hash_table_remove(v->orphans, &ino); /* the keeper counts them again */
+    pthread_mutex_unlock(&v->lock);
+}
+
 static int scan_shard(struct keeper *k, unsigned shard)
 {
+    uint64_t session = volume_ref_begin(k->v).session;
     struct key lo, hi;
     range_orphans(shard, &lo, &hi);
     for (bool more = true; more;) {
@@ -410,11 +435,13 @@ static int scan_shard(struct keeper *k, unsigned shard)
             fs_ino ino;
             if (key_parse_ino(r->pairs[i].key, 'O', &ino))
                 return -EIO;
+            ref_orphaned(k->v, ino);
             orphan_add(k->v, ino);
             lo = key_orphan(ino + 1);
         }
         more = r->more && r->n_pairs > 0;
     }
+    refs_scanned(k->v, shard, session);
     return 0;
 }
 
@@ -458,11 +485,13 @@ static void keeper_step(struct keeper *k)
     pthread_mutex_unlock(&v->lock);
     /* An error is the cluster's or the session's: the next step tries again. */
     k->silent = k->heard = (struct group_set){0};
-    if (scan)
-        memset(k->unscanned, true, sizeof(k->unscanned));
-    scan_all(k);
-    if (volume_need_session(v, NULL) == 0)
+    uint64_t session = k->scans_for;
+    if (volume_need_session(v, &session) == 0)
         hold_open_files(k);
+    if (scan || (session != k->scans_for && refs_any(v)))
+        memset(k->unscanned, true, sizeof(k->unscanned));
+    k->scans_for = session;
+    scan_all(k);
     (void)!answer_all(k);
     if (k->awaited && k->session != volume_session(v))
         end_question(k); /* asked by a session that ended */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/restoring.h"
+#include "fs/refs.h"
 
 #define BUFFER_INODE_MAX MIB(8)
 #define BUFFER_TOTAL_MAX MIB(32)
@@ -171,6 +172,7 @@ static void destroy(struct volume *v)
     ASSERT(g_hash_table_size(v->nodes) == 0); /* the caller closed its files */
     g_hash_table_destroy(v->nodes);
     g_hash_table_destroy(v->orphans);
+    refs_destroy(v->refs);
     if (v->kept)
         g_hash_table_destroy(v->kept);
     client_cancel_finish(&v->keeper_cancel);
@@ -209,6 +211,7 @@ int volume_open(const struct volume_options *o, struct volume **ret, struct errm
     v->keeper_ns = KEEPER_NS;
     v->nodes = g_hash_table_new(g_int64_hash, g_int64_equal);
     v->orphans = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+    v->refs = refs_create();
     v->counter = 1;
     v->scan_orphans = true;
     pthread_mutex_init(&v->lock, NULL);

@@ -192,13 +192,32 @@ typedef bool volume_entry_fn(void *arg, const char *name, fs_ino ino, uint32_t t
 NODISCARD int volume_readdir(struct volume *v, fs_ino dir, uint64_t cookie, bool with_attr,
                              volume_entry_fn *each, void *arg);
 
-/* For a kernel, which keeps directories that are open, or current somewhere, by their inode. While
- * one is kept it has attributes though it was removed, here or elsewhere: no links, no entries. */
-void volume_dir_keep(struct volume *v, const struct volume_attr *a);
-void volume_dir_let_go(struct volume *v, fs_ino ino, uint64_t times);
+/* References of a kernel, which holds inodes by number without opening them: in its caches, for a call that is
+ * under way, as a working directory, a bind mount or an O_PATH descriptor. Count one before the answer that gives it
+ * the inode is sent. Until the last one is dropped a file is not reclaimed, and works as ever when it has lost its
+ * last name, here or elsewhere; it can be opened, too. A removed directory keeps its attributes, with no links and no
+ * entries. Not so for the files of a read-only volume, and for those that lost their name while the volume had no
+ * session: -ESTALE. */
+NODISCARD int volume_lookup_ref(struct volume *v, fs_ino dir, const char *name,
+                                struct volume_attr *ret);
+/* For an inode that was made, linked or found in another way. Take the ticket before that operation begins; {0} if it
+ * is too late, which may cost a request for a file. The reference counts in any case. False: the file has no name, and
+ * may be reclaimed in spite of it. */
+struct volume_ticket {
+    uint64_t ticket, session;
+};
+struct volume_ticket volume_ref_begin(struct volume *v);
+bool volume_ref(struct volume *v, struct volume_ticket since, const struct volume_attr *a);
+void volume_unref(struct volume *v, fs_ino ino, uint64_t count);
+/* These files have no name any more, and only references keep their space: the kernel should forget them if no
+ * program uses them. It is called again every few seconds while they stay. On a thread of the volume, which it must
+ * not hold up; it may call volume_unref. */
+typedef void volume_evict_fn(void *ctx, const fs_ino *inos, size_t n);
+/* One for each volume. fn NULL: none, from the moment this returns. */
+void volume_on_evict(struct volume *v, volume_evict_fn *fn, void *ctx);
 
 /* Files. flags: O_ACCMODE, O_APPEND, O_TRUNC, O_SYNC, O_DIRECT count. create: *ret_attr is the new
- * file's; a name that exists: -EEXIST. -ESTALE: unlinked and not open here (4.1). */
+ * file's; a name that exists: -EEXIST. -ESTALE: unlinked, and neither open nor referenced here. */
 NODISCARD int volume_create(struct volume *v, fs_ino dir, const char *name,
                             const struct volume_caller *who, uint32_t mode, int flags,
                             struct volume_file **ret, struct volume_attr *ret_attr);

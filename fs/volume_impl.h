@@ -89,6 +89,7 @@ struct volume {
     bool registered;         /* the session is asked before orphans are reclaimed */
     GPtrArray *in_doubt;     /* lock; struct written: writes that may still happen */
     uint64_t mount, counter; /* the next inode number's parts */
+    struct refs *refs;       /* a kernel's (refs.c) */
     GHashTable *kept;        /* lock; directories that a kernel keeps (kept.c); NULL: none yet */
     GHashTable *nodes;       /* ino -> vnode, every one with refs > 0 */
     GQueue dirty;            /* vnodes, each with a reference, by dirty_since */
@@ -374,6 +375,10 @@ GPtrArray *vnodes_all(struct volume *v); /* each with a reference that it drops 
 void vnodes_end_session(struct volume *v);
 
 /* --- kept.c --- */
+/* With volume.lock held: a directory is referenced, with these attributes; it is not any more; is it? */
+void kept_add(struct volume *v, const struct volume_attr *a);
+void kept_remove(struct volume *v, fs_ino ino);
+bool kept_has(struct volume *v, fs_ino ino);
 /* The outcome of asking for an inode's attributes. One that is gone but kept here still has some.
  */
 NODISCARD int kept_attr(struct volume *v, fs_ino ino, int rc, struct volume_attr *ret);
@@ -578,7 +583,8 @@ bool volume_room(struct volume *v, struct room *ret);
 
 /* --- reclaim.c --- */
 void orphan_add(struct volume *v, fs_ino ino);
-void orphans_look(struct volume *v); /* there may be some that no mount knows of */
+void orphan_remove(struct volume *v, fs_ino ino); /* it is about to get a name */
+void orphans_look(struct volume *v);              /* there may be some that no mount knows of */
 void *keeper_main(void *arg);
 NODISCARD int member_register(struct volume *v, uint64_t session);
 NODISCARD int member_leave(struct volume *v);

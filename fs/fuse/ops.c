@@ -81,7 +81,7 @@ static void forget_one(struct daemon *d, fuse_ino_t ino, uint64_t n)
         synth_forget(d, ino, n);
     else
         spec_forget(d, ino, n);
-    volume_dir_let_go(d->volume, ino, n);
+    volume_unref(d->volume, ino, n);
 }
 
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t n)

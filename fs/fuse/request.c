@@ -329,7 +329,7 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
         return;
     }
     if (S_ISDIR(a->mode)) /* before its FORGET can come */
-        volume_dir_keep(r->d->volume, a);
+        (void)volume_ref(r->d->volume, (struct volume_ticket){0}, a);
     struct volume_attr now = *a;
     struct telling what = r->lasts ? told_begin(r->d->told, &now) : (struct telling){0};
     struct naming as = {0};
@@ -340,7 +340,7 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
     e.entry_timeout = (double)as.ns / 1e9;
     attr_to_stat(&now, &e.attr);
     if ((!request_end(r) || fuse_reply_entry(r->req, &e) == -ENOENT) && S_ISDIR(a->mode))
-        volume_dir_let_go(r->d->volume, a->ino, 1);
+        volume_unref(r->d->volume, a->ino, 1);
     named_end(r->d->named, &as);
     told_end(r->d->told, &what);
 }

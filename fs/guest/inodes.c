@@ -32,7 +32,7 @@ static gboolean drop(gpointer key UNUSED, gpointer value, gpointer guest)
     const struct known *k = value;
 
     if (k->is_directory)
-        volume_dir_let_go(g->all->volume, k->ino, 1);
+        volume_unref(g->all->volume, k->ino, 1);
     return TRUE;
 }
 
@@ -72,7 +72,7 @@ static void add(struct guest *g, const struct volume_attr *a, uint64_t lookups)
         k->is_directory = S_ISDIR(a->mode);
         g_hash_table_insert(g->inodes, &k->ino, k);
         if (k->is_directory)
-            volume_dir_keep(g->all->volume, a);
+            (void)volume_ref(g->all->volume, (struct volume_ticket){0}, a);
     }
     k->lookups += lookups;
     pthread_mutex_unlock(&g->all->lock);

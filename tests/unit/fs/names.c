@@ -149,20 +149,20 @@ TEST(a_removed_directory_that_is_kept_has_no_links_and_no_entries)
     struct volume_attr a = attr_of(w.a.v, d), in = {.mode = 0700};
     struct volume *mounts[] = {w.a.v, w.b.v};
     for (unsigned i = 0; i < 2; i++) {
-        volume_dir_keep(mounts[i], &a);
-        volume_dir_keep(mounts[i], &a);
+        assert_true(volume_ref(mounts[i], (struct volume_ticket){0}, &a));
+        assert_true(volume_ref(mounts[i], (struct volume_ticket){0}, &a));
     }
     T_OK(volume_rmdir(w.a.v, FS_ROOT, "d", &root));
     for (unsigned i = 0; i < 2; i++) {
         struct volume *v = mounts[i];
-        volume_dir_let_go(v, d, 1);
+        volume_unref(v, d, 1);
         assert_int_equal(attr_of(v, d).nlink, 0);
         assert_int_equal(attr_of(v, d).mode, S_IFDIR | 0755);
         assert_string_equal(names_in(v, d), "");
         T_OK(volume_setattr(v, d, &root, VOLUME_MODE, &in, &a));
         assert_int_equal(attr_of(v, d).mode, S_IFDIR | 0700);
         T_ERRNO(ENOENT, volume_mkdir(v, d, "x", &root, 0755, &a));
-        volume_dir_let_go(v, d, 1);
+        volume_unref(v, d, 1);
         T_ERRNO(ESTALE, volume_getattr(v, d, &a));
     }
     pair_end(&w);
