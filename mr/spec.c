@@ -103,10 +103,20 @@ static void take_continuation(char **lines, unsigned *at, GString *value)
     *at = last;
 }
 
+static bool is_continued(char *const *lines, unsigned at)
+{
+    do
+        at++;
+    while (lines[at] && blank_line(lines[at]));
+    return lines[at] && (*lines[at] == ' ' || *lines[at] == '\t');
+}
+
 /* YAML has a mark before a block of lines, which needs none here. `>` would join them. */
-static int take_mark(struct parser *p, const char *key, GString *value)
+static int take_mark(struct parser *p, const char *key, GString *value, bool continued)
 {
     static const char *const marks[] = {"|", "|-", "|+", NULL};
+    if (!continued && g_ascii_strcasecmp(key, "sep") == 0) /* any byte may be the separator */
+        return 0;
     if (strcmp(value->str, ">") == 0 || strcmp(value->str, ">-") == 0)
         return fail_key(p, key, "lines of a value stay lines (leave the %s out)", value->str);
     if (g_strv_contains(marks, value->str)) {
@@ -135,7 +145,7 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
     GString *value = g_string_new(colon + 1);
     g_strstrip(value->str);
     g_string_truncate(value, strlen(value->str));
-    int rc = take_mark(p, key, value);
+    int rc = take_mark(p, key, value, is_continued(lines, *at));
     take_continuation(lines, at, value);
     if (rc == 0)
         rc = set_key(p, key, value->str);

@@ -57,7 +57,8 @@ static char *read_format(char ***word, struct format *ret)
     ++*word;
     if (ret->kind != FORMAT_FIXED)
         return NULL;
-    if (!**word || spec_read_number(**word, 1, RECORD_MAX, &ret->bytes))
+    g_autofree char *why = spec_read_number(**word ? **word : "", 1, RECORD_MAX, &ret->bytes);
+    if (why)
         return g_strdup_printf("fixed needs a number of bytes from 1 to %d (write for example "
                                "fixed 100)",
                                (int)RECORD_MAX);

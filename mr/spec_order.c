@@ -84,6 +84,7 @@ static char *use_format(struct spec *s)
     }
     if (csv && s->reduce.text && !spec_adds_up(s) && !s->whole_lines && !s->own_sort) {
         s->own_sort = true; /* a key is not what its record begins with */
+        g_free(s->sort_text);
         s->sort_text = g_strdup("-k1,1");
     }
     return NULL;

@@ -62,11 +62,12 @@ void spec_print(const struct spec *s, GString *out)
     if (s->in_order && !s->stage)
         g_string_append(out, "mode       local\n");
     for (unsigned i = 0; i < s->inputs->len; i++)
-        g_string_append_printf(out, "input      %s\n", (const char *)s->inputs->pdata[i]);
+        print_block(out, "input", s->inputs->pdata[i]);
     for (unsigned i = 0; i < s->files->len; i++) {
         const struct spec_file *f = s->files->pdata[i];
+        g_autofree char *value = g_strconcat(f->path, "=", f->name, NULL);
         if (!f->in_command)
-            g_string_append_printf(out, "files      %s=%s\n", f->path, f->name);
+            print_block(out, "files", value);
     }
     print_block(out, "map", s->map.text);
     print_block(out, "reduce", s->reduce.text ? s->reduce.text : "none");
@@ -81,9 +82,9 @@ void spec_print(const struct spec *s, GString *out)
         g_string_append(out, "sep        TAB\n");
     else
         g_string_append_printf(out, "sep        %c\n", s->sep);
-    if (s->own_sort)
+    if (s->own_sort || (s->sort_text && s->reduce.builtin == BUILTIN_SORT))
         print_block(out, "sort", s->sort_text);
-    if (s->own_parts || s->range)
+    if (s->own_parts || s->range || s->reduce.builtin == BUILTIN_SORT)
         print_block(out, "partition", s->partition_text ? s->partition_text : "hash");
     g_string_append(out, "ok-exit   ");
     for (int i = 0; i < 256; i++)

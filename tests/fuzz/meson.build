@@ -8,11 +8,11 @@ if get_option('c_args').contains('-fsanitize=fuzzer-no-link')
     'commands': [[], [kv_dep, store_mem_dep]],
     'raft': [['../../cluster/node/link/wire.c'], [raft_dep]],
     'log': [['no_crc.c'], [store_dep]],
-    'spec': [[], [mr_base_dep]],
     'pattern': [[], [mr_base_dep]],
     'glob': [['../../mr/glob.c'], [mr_base_dep]],
     'rows': [['../../fs/schema.c', '../../fs/siphash.c', '../../mr/schema.c'], [base_dep]],
     # They read a file of mr/ in whole, whose other half wants what is not linked.
+    'spec': [['../../mr/after.c', '../../mr/jobs/jobs_file.c', '../../mr/jobs/text.c', '../../mr/schema.c'], [specs_dep]],
     'task': [[], [base_dep]],
     'stderr': [[], [base_dep]],
     'spill': [['no_crc.c'], [mr_base_dep]],
@@ -25,7 +25,7 @@ if get_option('c_args').contains('-fsanitize=fuzzer-no-link')
   foreach name, with : fuzz_targets
     executable('fuzz_' + name, name + '.c', 'fuzz.c', with[0],
       include_directories: root, implicit_include_directories: false,
-      link_args: ['-fsanitize=fuzzer'] + (name in ['task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),
+      link_args: ['-fsanitize=fuzzer'] + (name in ['spec', 'task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),
       dependencies: with[1] + [glib, threads])
   endforeach
 endif

@@ -1,10 +1,78 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Job specs, with the patterns of @grep in them. */
-#include "mr/spec.h"
+/*
+ * Job specs, with the patterns of @grep in them. Of each accepted one the plan is parsed again, and the
+ * mount's own code renders all files of its job, from records that are made up here.
+ */
+#include "mr/jobs/jobs_impl.h"
+#include "mr/jobs/text.h"
 #include "mr/pattern.h"
+#include "mr/stage.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/specs.h"
 
-#include <stdlib.h>
+/* --- a cluster with one job, which has one task of each kind ---------------------------------- */
+
+static struct job_record job;
+static struct state_task task = {.rec = {.kind = TASK_MAP, .input_bytes = 10, .n_near = 1}};
+
+int state_job(struct state *s UNUSED, struct arena *a UNUSED, struct bytes name UNUSED,
+              struct job_record *ret, uint64_t *ret_version)
+{
+    *ret = job;
+    *ret_version = 1;
+    return 0;
+}
+
+int state_tasks(struct state *s UNUSED, struct arena *a UNUSED, struct bytes name UNUSED,
+                const struct job_record *j UNUSED, struct state_task **ret_maps,
+                struct state_task **ret_reduces)
+{
+    *ret_maps = *ret_reduces = &task;
+    return 0;
+}
+
+int state_some_tasks(struct state *s UNUSED, struct arena *a UNUSED, struct bytes name UNUSED,
+                     uint64_t epoch UNUSED, enum task_kind kind UNUSED, uint32_t first UNUSED,
+                     uint32_t most UNUSED, struct state_task **ret, size_t *ret_n)
+{
+    *ret = &task;
+    *ret_n = 1;
+    return 0;
+}
+
+int state_scan(struct state *s UNUSED, struct arena *a UNUSED, struct bytes lo UNUSED,
+               struct bytes hi UNUSED, struct state_pair **ret, size_t *ret_n)
+{
+    *ret = NULL;
+    *ret_n = 0;
+    return 0;
+}
+
+/* --- the target ------------------------------------------------------------------------------- */
+
+static void render_files(struct bytes spec, enum job_state state, unsigned stage)
+{
+    g_autoptr(GString) out = g_string_new(NULL);
+    struct counter counter = {.name = spec, .value = 1};
+    struct state st = {0};
+    bool begun = state >= JOB_RUNNING;
+
+    task.rec.input = spec; /* any bytes will do for what users name */
+    job = (struct job_record){.state = state,
+                              .epoch = epoch_at(1, stage),
+                              .started_ns = begun,
+                              .ended_ns = job_ended(state) ? 2 : 0,
+                              .maps = begun,
+                              .reduces = begun,
+                              .spec = spec,
+                              .error = spec,
+                              .n_counters = 1,
+                              .counters = &counter};
+    for (enum jobs_file f = JOBS_STATUS; f < JOBS_WAIT; f++)
+        ASSERT(jobs_text(&st, f, bytes_str("fuzz"), 1, out) == 0);
+    text_end(out, bytes_str("fuzz"), &job);
+    ASSERT(g_utf8_validate(out->str, (gssize)out->len, NULL));
+}
 
 void fuzz_one(struct bytes in)
 {
@@ -20,28 +88,23 @@ void fuzz_one(struct bytes in)
     order_add(&spec->sort, in, key); /* any line will do */
     (void)order_hash(&spec->parts, in);
     g_byte_array_unref(key);
-    GString *out = g_string_new(NULL);
-    spec_print(spec, out);
-    for (unsigned i = 1; i < spec->stages; i++) { /* the first one was checked with all others */
-        struct spec *stage CLEANUP(spec_destroy) = NULL;
-        if (spec_parse_stage("fuzz.job", (const char *)in.p, in.n, i, &stage, &msg) < 0)
-            abort();
-        spec_print(stage, out);
-    }
-    g_string_free(out, TRUE);
+    char *why = specs_round_trip(in);
+    if (why)
+        g_error("%s", why);
+    render_files(in, JOB_QUEUED, 0);
+    render_files(in, (enum job_state)(JOB_SUBMITTED + in.n % JOB_KILLED), spec->stages - 1);
+}
+
+static void seed(const char *spec, const char *plan UNUSED)
+{
+    fuzz_seed_text(spec);
 }
 
 void fuzz_seeds(void)
 {
-    fuzz_seed_text("input: /books/*.txt\n  /more/**/x\nmap: tr -cs A-Za-z '\\n'\nreduce: @count\n"
-                   "reduces: 3\nsplit: 1M\nenv: A=1\n  B=2\n");
-    fuzz_seed_text(
-        "# a comment\ninput: /logs\nmap: @grep -i -n (a|b+)[[:alpha:]]{2,3}$\nreduces: 0\n"
-        "tries: 4\ntimeout: 1m\nmemory: 1G\ncpu: 10s\nok-exit: 0 1\nseparator: ,\n");
-    fuzz_seed_text(
-        "input: /visits\nsep: ,\nsort: -k1,1 -k2.2b,3.1nr -t '|' -f\npartition: hash -k1,1\n"
-        "reduce: @identity\n");
-    fuzz_seed_text(
-        "input: /logs\nmap: @words\nreduce: @count\nthen:\nreduce: @top 3 @sum\noutput: /x\n");
+    specs_of_release("d97c76f", seed);
+    specs_of_release("1709617a", seed);
+    fuzz_seed_text("input: /a\nmap: @grep -i -n '(a|b+)[[:alpha:]]{2,3}$'\n");
+    fuzz_seed_text("input: /a\nsort: -t, -k2,2n\nreduce: cat\n");
     fuzz_seed_text("((a*){3})+");
 }

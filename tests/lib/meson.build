@@ -13,5 +13,10 @@ store_mem_dep = declare_dependency(
   link_with: static_library('store_mem', 'store_mem.c', 'tree.c',
     include_directories: root, implicit_include_directories: false, dependencies: store_dep),
   dependencies: store_dep)
+specs_dep = declare_dependency(
+  link_with: static_library('specs', 'specs.c',
+    c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
+    dependencies: mr_base_dep),
+  dependencies: mr_base_dep)
 # For tests/sh.
 executable('mirror', 'mirror.c', dependencies: fuse)

@@ -4,6 +4,7 @@ foreach name : ['command', 'decimal', 'keeper', 'literals', 'order', 'reasons', 
     executable('test_mr_' + name, name + '.c', dependencies: [mr_task_dep, t_dep]),
     suite: 'unit', timeout: 120)
 endforeach
+test('mr-plan', executable('test_mr_plan', 'plan.c', dependencies: [specs_dep, t_dep]), suite: 'unit', timeout: 120)
 
 # What jobs call: good functions, none, and those of a later release.
 libraries = []
