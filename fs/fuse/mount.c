@@ -213,7 +213,6 @@ int background_begin(int *ret_fd, struct errmsg *msg)
     if (pid == 0) {
         end_with(self);
         (void)close(fds[0]);
-        (void)setsid();
         *ret_fd = fds[1];
         return 0;
     }
@@ -253,6 +252,9 @@ void background_ready(int fd, int log_fd)
 {
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
+    /* Only now: under x-systemd.automount, autofs holds up every process outside our caller's
+     * process group at the mount point, until that is mounted. */
+    (void)setsid();
     if (null >= 0) {
         (void)dup2(null, STDIN_FILENO);
         (void)dup2(null, STDOUT_FILENO);

@@ -26,7 +26,7 @@ void mount_read_ahead(const char *at);
  * Going to the background: the parent waits until the child says how it went, prints the error if
  * there is one, and exits with 0 or 1. In the child background_begin returns a descriptor to report
  * through; background_ready detaches from the terminal and releases the parent. Until one of the
- * two reports the child ends by SIGTERM when the parent does.
+ * two reports the child stays in the parent's process group, and ends by SIGTERM when the parent does.
  */
 NODISCARD int background_begin(int *ret_fd, struct errmsg *msg);
 void background_ready(int fd, int log_fd); /* stderr is the log's from now on; -1: nobody's */
