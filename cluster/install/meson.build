@@ -18,3 +18,7 @@ completions = get_option('datadir') / 'bash-completion/completions'
 install_data('completion.bash', rename: 'raftfs', install_dir: completions)
 install_symlink('raftfsd', pointing_to: 'raftfs', install_dir: completions)
 install_symlink('raftfsctl', pointing_to: 'raftfs', install_dir: completions)
+
+# umount(8) looks for its helpers in /sbin alone. Another prefix than the system's may be a user's.
+install_symlink('umount.fuse.raftfs', pointing_to: prefix / get_option('bindir') / 'raftfs',
+  install_dir: prefix == '/usr/local' ? '/sbin' : get_option('sbindir'))

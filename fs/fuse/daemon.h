@@ -5,6 +5,7 @@
  *   main.c       options, start-up, shut-down
  *   options.c    the command line, as a person or mount(8) writes it
  *   mount.c      the mount point: checks, stale mounts, going to the background
+ *   umount_helper.c  umount.fuse.raftfs: umount(8) waits for the daemon
  *   embedded.c   the private store: its directory, its raftfsd processes
  *   ops.c        the table of low-level operations; names and attributes, extended ones too
  *   ops_file.c   open files and directories

@@ -30,6 +30,7 @@
 #include "fs/fuse/options.h"
 #include "fs/fuse/reach.h"
 #include "fs/fuse/relay.h"
+#include "fs/fuse/umount_helper.h"
 #include "mr/jobs/jobs.h"
 
 #define SILENT_MS  3000 /* then it is said what is waited for */
@@ -76,7 +77,7 @@ static void usage(void)
         "  -h, --help       this text\n"
         "  -V, --version    the version\n"
         "\n"
-        "unmount with: fusermount3 -u MOUNTPOINT\n");
+        "unmount with: umount MOUNTPOINT, or fusermount3 -u MOUNTPOINT\n");
 }
 
 /* 0 to go on; else the exit status plus one. */
@@ -420,9 +421,11 @@ static int start_mount(struct program *p, struct errmsg *msg)
 {
     int r = p->relay ? mount_relay(p, msg) : mount_volume(p, msg);
 
-    if (r == 0)
-        mount_read_ahead(p->mount_point);
-    if (r == 0 && p->options.flags & NOT_OF_LIBFUSE)
+    if (r < 0)
+        return r;
+    mount_read_ahead(p->mount_point);
+    umount_helper_register(p->mount_point, fuse_session_fd(p->daemon.session));
+    if (p->options.flags & NOT_OF_LIBFUSE)
         r = mount_set_flags(p->mount_point, p->options.flags, msg);
     return r;
 }
@@ -532,6 +535,8 @@ int main(int argc, char **argv)
 
     if (argc == 1 && strcmp(argv[0], GUARD_NAME) == 0)
         return guard_main();
+    if (strcmp(program_invocation_short_name, UMOUNT_HELPER_NAME) == 0)
+        return umount_helper_main(argc, argv);
     int r = parse(&p, &msg);
 
     if (r) {

@@ -2,7 +2,8 @@
 executable('raftfs',
   'about.c', 'caller.c', 'channel.c', 'embedded.c', 'guard.c', 'intake.c', 'main.c', 'metrics.c', 'mount.c', 'named.c', 'ops.c', 'ops_file.c', 'ops_lock.c', 'options.c',
   'pages.c', 'pairs.c', 'reach.c', 'recheck.c', 'relay.c', 'relay_kernel.c', 'relay_node.c', 'renew.c', 'request.c', 'synthetic.c', 'times.c', 'told.c',
+  'umount_helper.c',
   c_args: '-DRAFTFS_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, implicit_include_directories: false,
-  dependencies: [fs_dep, mr_dep, setup_dep, survey_dep, client_dep, http_dep, base_dep, fuse, threads],
+  dependencies: [fs_dep, mr_dep, setup_dep, survey_dep, client_dep, http_dep, base_dep, fuse, libmount, threads],
   install: true)

@@ -13,6 +13,8 @@ DESTDIR=$T/system meson install -C "$bin" --no-rebuild >install.log 2>&1 || fail
 mount --bind system/usr/local /usr/local || fail "bind mount"
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
+same "$(readlink system/sbin/umount.fuse.raftfs)" /usr/local/bin/raftfs "the helper of umount"
+
 say "systemd takes what is meant for it"
 systemd-analyze verify --man=no --recursive-errors=no raftfsd@n1.service >verified 2>&1 && [ ! -s verified ] ||
     fail "the unit: $(cat verified)"

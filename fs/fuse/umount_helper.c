@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/umount_helper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glib.h>
+#include <libmount/libmount.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/log.h"
+
+#define TYPE      "fuse.raftfs"
+#define UMOUNT    "/bin/umount"
+#define UTAB      "/run/mount/utab"
+#define SILENT_MS 3000  /* then the helper says what it waits for */
+#define UNSURE_MS 15000 /* the longest wait for a daemon that may still serve other mounts */
+
+/*
+ * The offset of a daemon's lock: the minor device number of its mount, then the milliseconds since
+ * boot at which it mounted. The kernel reuses a device number at once, while the previous daemon may
+ * still run, so the latest lock counts.
+ */
+#define TIME_BITS 42
+
+static off_t first_offset(unsigned minor)
+{
+    return (off_t)minor << TIME_BITS;
+}
+
+/* --- the daemon's side ------------------------------------------------------------------------ */
+
+static int lock_device(const char *mount_point, int device)
+{
+    struct statx st;
+
+    /* Sends no request: nobody would answer yet. */
+    if (statx(AT_FDCWD, mount_point, AT_STATX_DONT_SYNC, 0, &st) < 0)
+        return -errno;
+    struct flock lock = {.l_type = F_RDLCK,
+                         .l_whence = SEEK_SET,
+                         .l_start =
+                             first_offset(st.stx_dev_minor) + (off_t)(clock_boot_ns() / 1000000),
+                         .l_len = 1};
+    return fcntl(device, F_SETLK, &lock) < 0 ? -errno : 0;
+}
+
+static bool is_in_utab(const char *mount_point)
+{
+    struct libmnt_table *utab = mnt_new_table_from_file(UTAB);
+    bool found = utab && mnt_table_find_target(utab, mount_point, MNT_ITER_BACKWARD);
+
+    mnt_unref_table(utab);
+    return found;
+}
+
+/*
+ * For root, umount(8) takes the type of an absolute path from statfs(2), which says "fuse", and so
+ * misses the helper. It reads the mount table only if libmount's utab has an entry for the path.
+ * Ours has a source of its own, or mount(8) would leave out the one with the options from fstab.
+ * umount(8) removes the entry; one that fusermount3 leaves does no harm, and is used again.
+ */
+static int add_to_utab(const char *mount_point)
+{
+    struct libmnt_fs *fs = mnt_new_fs();
+    struct libmnt_update *update = mnt_new_update();
+    int r = fs && update ? mnt_fs_set_source(fs, UMOUNT_HELPER_NAME) : -ENOMEM;
+
+    if (r == 0)
+        r = mnt_fs_set_target(fs, mount_point);
+    if (r == 0)
+        r = mnt_fs_set_options(fs, "x-raftfs");
+    if (r == 0)
+        r = mnt_update_set_fs(update, 0, NULL, fs);
+    if (r == 0)
+        r = mnt_update_table(update, NULL);
+    mnt_free_update(update);
+    mnt_unref_fs(fs);
+    return r;
+}
+
+void umount_helper_register(const char *mount_point, int device)
+{
+    int r = lock_device(mount_point, device);
+
+    if (r < 0)
+        log_event(LOG_WARN, "umount will not wait for raftfs: lock of /dev/fuse: %s", strerror(-r));
+    if (geteuid() != 0 || access("/sbin/" UMOUNT_HELPER_NAME, X_OK) < 0 || is_in_utab(mount_point))
+        return;
+    r = add_to_utab(mount_point);
+    if (r < 0)
+        log_event(LOG_WARN, "only `umount -c` will wait for raftfs: " UTAB ": %s", strerror(-r));
+}
+
+/* --- finding the daemon ----------------------------------------------------------------------- */
+
+struct mounted {
+    unsigned minor;
+    uid_t owner;
+};
+
+/* False: the mount on top at `target` is no raftfs. */
+static bool find_mount(const char *target, struct mounted *ret)
+{
+    struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
+    struct libmnt_fs *fs = table ? mnt_table_find_target(table, target, MNT_ITER_BACKWARD) : NULL;
+    char *owner = NULL;
+    size_t n;
+    bool found = fs && g_strcmp0(mnt_fs_get_fstype(fs), TYPE) == 0 &&
+                 mnt_fs_get_option(fs, "user_id", &owner, &n) == 0 && owner;
+
+    if (found)
+        *ret = (struct mounted){minor(mnt_fs_get_devno(fs)), (uid_t)strtoul(owner, NULL, 10)};
+    mnt_unref_table(table);
+    return found;
+}
+
+static bool runs_as(pid_t pid, uid_t uid)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/status", (int)pid);
+    g_autofree char *line = g_strdup_printf("\nUid:\t%u\t", (unsigned)uid);
+    g_autofree char *status = NULL;
+
+    return g_file_get_contents(path, &status, NULL, NULL) && strstr(status, line);
+}
+
+/* 0: there is none. Any user can lock /dev/fuse, so only processes of the mount's owner count. */
+static pid_t find_daemon(const struct mounted *m)
+{
+    int device = open("/dev/fuse", O_RDONLY | O_CLOEXEC);
+    off_t from = first_offset(m->minor), end = first_offset(m->minor + 1);
+    pid_t found = 0;
+
+    if (device < 0)
+        return 0;
+    while (from < end) {
+        struct flock lock = {
+            .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = from, .l_len = end - from};
+        if (fcntl(device, F_GETLK, &lock) < 0 || lock.l_type == F_UNLCK || lock.l_len != 1)
+            break;
+        if (runs_as(lock.l_pid, m->owner))
+            found = lock.l_pid;
+        from = lock.l_start + 1;
+    }
+    (void)close(device);
+    return found;
+}
+
+/* --- the helper ------------------------------------------------------------------------------- */
+
+/* umount(8) itself knows all the options, the messages and who may unmount what. */
+static int run_umount(int argc, char **argv)
+{
+    g_autofree char **args = g_new0(char *, (size_t)argc + 2);
+    pid_t pid;
+    int status;
+
+    args[0] = (char *)"umount";
+    args[1] = (char *)"--internal-only";
+    memcpy(args + 2, argv + 1, (size_t)(argc - 1) * sizeof(*args));
+    (void)signal(SIGCHLD, SIG_DFL);
+    int err = posix_spawn(&pid, UMOUNT, NULL, NULL, args, environ);
+    if (err == 0 && waitpid(pid, &status, 0) < 0)
+        err = errno;
+    if (err) {
+        (void)fprintf(stderr, UMOUNT_HELPER_NAME ": " UMOUNT ": %s\n", strerror(err));
+        return MNT_EX_SYSERR;
+    }
+    return WIFEXITED(status) ? WEXITSTATUS(status) : MNT_EX_FAIL;
+}
+
+/* -l and -f are for mounts that hang; with -N the mount is not in our table. */
+static bool may_wait(int argc, char **argv)
+{
+    for (int i = 2; i < argc; i++)
+        if (g_strv_contains((const char *const[]){"-l", "-f", "-N", NULL}, argv[i]))
+            return false;
+    return true;
+}
+
+/* The kernel removes this directory with the last mount of the file system. -1: there is no /sys. */
+static int open_backing_device(const struct mounted *m)
+{
+    g_autofree char *path = g_strdup_printf("/sys/class/bdi/0:%u", m->minor);
+
+    return open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* `ms` is negative for no limit. */
+static void await_exit(int pidfd, pid_t pid, const char *target, int ms)
+{
+    struct pollfd ended = {.fd = pidfd, .events = POLLIN};
+
+    if (poll(&ended, 1, SILENT_MS) > 0)
+        return;
+    (void)fprintf(stderr, "umount: %s: unmounted; waiting for raftfs (process %d) to finish\n",
+                  target, (int)pid);
+    (void)poll(&ended, 1, ms);
+}
+
+int umount_helper_main(int argc, char **argv)
+{
+    struct mounted m;
+
+    if (argc < 2 || argv[1][0] == '-') {
+        (void)fprintf(stderr, "usage: umount MOUNTPOINT, which runs " UMOUNT_HELPER_NAME "\n");
+        return MNT_EX_USAGE;
+    }
+    pid_t pid = may_wait(argc, argv) && find_mount(argv[1], &m) ? find_daemon(&m) : 0;
+    int pidfd = pid ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+    if (pidfd < 0)
+        return run_umount(argc, argv);
+
+    int backing = open_backing_device(&m), status = run_umount(argc, argv);
+    /* After a bind mount, or in another mount namespace, the daemon goes on serving. */
+    bool serves = backing >= 0 && faccessat(backing, "read_ahead_kb", F_OK, 0) == 0;
+    if (status == 0 && !serves)
+        await_exit(pidfd, pid, argv[1], backing >= 0 ? -1 : UNSURE_MS);
+    if (backing >= 0)
+        (void)close(backing);
+    (void)close(pidfd);
+    return status;
+}
