@@ -70,13 +70,15 @@ const struct range *ranges_conflict(const GArray *list, const struct range *want
     const struct range *d = find_delegated(list); /* the others may be old then */
     if (d && d->session != want->session)
         return d;
+    const struct range *lowest = NULL;
     for (unsigned i = 0; i < list->len; i++) {
         const struct range *r = at(list, i);
         if (!r->delegated && r->flock == want->flock && !same_owner(r, want) &&
-            (r->write || want->write) && r->start <= want->end && want->start <= r->end)
-            return r;
+            (r->write || want->write) && r->start <= want->end && want->start <= r->end &&
+            (!lowest || r->start < lowest->start))
+            lowest = r;
     }
-    return NULL;
+    return lowest;
 }
 
 /* Whether two ranges of one owner and type become one: they overlap or touch. */

@@ -25,7 +25,7 @@ struct range {
 
 NODISCARD int ranges_decode(struct bytes value, GArray *ret); /* struct range; -EIO */
 void ranges_encode(const GArray *list, struct enc *e);
-/* The first lock that stands against `want`; NULL: none. */
+/* Of the locks that conflict with `want`, the one with the lowest offset, for F_GETLK; NULL: none. */
 const struct range *ranges_conflict(const GArray *list, const struct range *want);
 /* Gives the owner of `set` its range: with `unlock` nothing there, else a lock of set's type. */
 void ranges_set(GArray *list, const struct range *set, bool unlock);

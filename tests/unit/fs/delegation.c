@@ -96,6 +96,32 @@ TEST(what_a_look_says_of_a_file_that_nobody_locks_is_true)
     pair_end(&w);
 }
 
+/* Taken from the last to the first, and the first one is in nobody's way. */
+static void expect_lowest_conflict(struct pair *w)
+{
+    for (int start = 30; start >= 0; start -= 10) {
+        const struct volume_lock l = {.owner = 1 + (start == 30),
+                                      .start = (uint64_t)start,
+                                      .end = (uint64_t)start + 4,
+                                      .type = start ? F_WRLCK : F_RDLCK};
+        T_OK(volume_setlk(w->a.v, w->ino, &l, false));
+    }
+    struct volume_lock here = whole(F_RDLCK, 9), there = here;
+    T_OK(volume_getlk(w->a.v, w->ino, &here));
+    T_OK(volume_getlk(w->b.v, w->ino, &there));
+    assert_true(here.start == 10 && here.end == 14);
+    assert_true(there.start == 10 && there.end == 14);
+    pair_end(w);
+}
+
+TEST(getlk_reports_the_conflicting_lock_with_the_lowest_offset)
+{
+    struct pair w = pair_with_file(O_RDWR);
+    expect_lowest_conflict(&w);
+    w = pair_delegated();
+    expect_lowest_conflict(&w);
+}
+
 TEST(what_was_written_under_such_a_lock_is_there_for_the_next_holder)
 {
     struct pair w = pair_delegated();
@@ -401,6 +427,7 @@ T_MAIN(T(a_mount_that_locks_alone_asks_nothing),
        T(a_program_that_locks_once_leaves_the_list_in_the_row),
        T(a_lock_given_out_here_excludes_the_other_mount),
        T(what_a_look_says_of_a_file_that_nobody_locks_is_true),
+       T(getlk_reports_the_conflicting_lock_with_the_lowest_offset),
        T(what_was_written_under_such_a_lock_is_there_for_the_next_holder),
        T(a_process_here_that_waits_gets_the_lock),
        T(a_process_of_another_mount_that_waits_gets_the_lock),
