@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -47,11 +48,13 @@ struct tls_ctx {
 
 struct tls_conn {
     SSL *ssl;
+    int fd;           /* the caller's */
     uint64_t cluster; /* ours, which must be theirs */
     short want;
     uint32_t n_sent; /* records under the present key */
     int broken;      /* the error that every later call repeats, or 0 */
     bool ready;
+    bool eof;  /* the last read found the end of the stream */
     bool more; /* behind the record that is being written comes another one */
     struct tls_peer peer;
     const char *refused; /* why verify_peer refused it, or NULL */
@@ -60,16 +63,14 @@ struct tls_conn {
 
 /* --- context ---------------------------------------------------------------------------------- */
 
-/* OpenSSL's socket, but a peer that is gone is an error and not a SIGPIPE, and the records of one
- * write leave together: each by itself would wake the peer. */
+/* Like OpenSSL's socket, but a peer that is gone is an error and not a SIGPIPE, and the records of
+ * one write leave together: each by itself would wake the peer. */
 static int socket_write(BIO *b, const char *p, int n)
 {
-    const struct tls_conn *c = BIO_get_app_data(b);
-    int fd = -1;
-    BIO_get_fd(b, &fd);
+    const struct tls_conn *c = BIO_get_data(b);
     ssize_t w;
     do
-        w = send(fd, p, (size_t)n, MSG_NOSIGNAL | (c->more ? MSG_MORE : 0));
+        w = send(c->fd, p, (size_t)n, MSG_NOSIGNAL | (c->more ? MSG_MORE : 0));
     while (w < 0 && errno == EINTR);
     BIO_clear_retry_flags(b);
     if (w < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
@@ -77,19 +78,32 @@ static int socket_write(BIO *b, const char *p, int n)
     return (int)w;
 }
 
+static int socket_read(BIO *b, char *p, int n)
+{
+    struct tls_conn *c = BIO_get_data(b);
+    ssize_t got = read(c->fd, p, (size_t)n);
+    BIO_clear_retry_flags(b);
+    if (got < 0 && BIO_sock_non_fatal_error(errno))
+        BIO_set_retry_read(b);
+    c->eof = got == 0;
+    return (int)got;
+}
+
+/* Nothing is buffered here, so a flush succeeds; 0 declines all else, such as kernel TLS. */
+static long socket_control(BIO *b, int command, long number UNUSED, void *pointer UNUSED)
+{
+    const struct tls_conn *c = BIO_get_data(b);
+    return command == BIO_CTRL_FLUSH || (command == BIO_CTRL_EOF && c->eof);
+}
+
 /* One for all connections, which may outlive what made them; it stays until the process ends. */
 static BIO_METHOD *socket_method;
 
 static void make_socket_method(void)
 {
-    const BIO_METHOD *base = BIO_s_socket();
-    BIO_METHOD *m = BIO_meth_new(BIO_TYPE_SOCKET, "socket without SIGPIPE");
-    bool ok = m && BIO_meth_set_write(m, socket_write) &&
-              BIO_meth_set_read(m, BIO_meth_get_read(base)) &&
-              BIO_meth_set_puts(m, BIO_meth_get_puts(base)) &&
-              BIO_meth_set_ctrl(m, BIO_meth_get_ctrl(base)) &&
-              BIO_meth_set_create(m, BIO_meth_get_create(base)) &&
-              BIO_meth_set_destroy(m, BIO_meth_get_destroy(base));
+    BIO_METHOD *m = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "socket without SIGPIPE");
+    bool ok = m && BIO_meth_set_write(m, socket_write) && BIO_meth_set_read(m, socket_read) &&
+              BIO_meth_set_ctrl(m, socket_control);
     ASSERT(ok); /* they fail for want of memory only */
     socket_method = m;
 }
@@ -306,8 +320,9 @@ struct tls_conn *tls_conn_create(struct tls_ctx *ctx, int fd, bool server)
     pthread_mutex_unlock(&ctx->lock);
     BIO *bio = BIO_new(socket_method);
     ASSERT(c->ssl && bio); /* they fail for want of memory only */
-    BIO_set_fd(bio, fd, BIO_NOCLOSE);
-    BIO_set_app_data(bio, c);
+    c->fd = fd;
+    BIO_set_data(bio, c);
+    BIO_set_init(bio, 1);
     SSL_set_bio(c->ssl, bio, bio);
     SSL_set_app_data(c->ssl, c);
     if (server)
