@@ -45,7 +45,8 @@ void rocks_names(rocksdb_t *db, const char *lo, size_t lo_n, size_t most, rocks_
     const rocksdb::KeyVersion *last = nullptr;
     uint64_t length;
 
-    rocksdb::GetAllKeyVersions(db->rep, rocksdb::Slice(lo, lo_n), rocksdb::Slice(), most, &found);
+    /* {} is "no end" in every release; from 10.1 on an empty Slice is an end before all keys. */
+    rocksdb::GetAllKeyVersions(db->rep, rocksdb::Slice(lo, lo_n), {}, most, &found);
     for (const rocksdb::KeyVersion &v : found) {
         /* Of one key the newest comes first, and is what counts. */
         if (last && last->user_key == v.user_key)
