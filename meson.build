@@ -7,6 +7,9 @@ project('raftfs', 'c',
 
 cc = meson.get_compiler('c')
 add_project_arguments('-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', language: 'c')
+# The GLib of the oldest supported system: newer ones neither deprecate its functions nor offer later ones.
+add_project_arguments('-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74', '-DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74',
+  language: 'c')
 if cc.sizeof('void *') < 8
   error('raftfs needs a 64-bit system')
 endif
@@ -20,7 +23,7 @@ add_project_arguments(cc.get_supported_arguments(
 root = include_directories('.')
 
 threads = dependency('threads')
-glib = dependency('glib-2.0')
+glib = dependency('glib-2.0', version: '>=2.74')
 openssl = dependency('openssl', version: '>=3.0')
 libuv = dependency('libuv')
 rocksdb = cc.find_library('rocksdb')
