@@ -30,7 +30,7 @@ static void learn(struct kept *k, const struct volume_attr *a)
     k->gid = a->gid;
 }
 
-void kept_add(struct volume *v, const struct volume_attr *a)
+void kept_dir_add(struct volume *v, const struct volume_attr *a)
 {
     struct kept *k = find(v, a->ino);
     if (!k) {
@@ -43,13 +43,13 @@ void kept_add(struct volume *v, const struct volume_attr *a)
     learn(k, a);
 }
 
-void kept_remove(struct volume *v, fs_ino ino)
+void kept_dir_remove(struct volume *v, fs_ino ino)
 {
     if (v->kept)
         g_hash_table_remove(v->kept, &ino);
 }
 
-bool kept_has(struct volume *v, fs_ino ino)
+bool kept_dir_has(struct volume *v, fs_ino ino)
 {
     return find(v, ino) != NULL;
 }

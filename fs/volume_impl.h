@@ -376,9 +376,9 @@ void vnodes_end_session(struct volume *v);
 
 /* --- kept.c --- */
 /* With volume.lock held: a directory is referenced, with these attributes; it is not any more; is it? */
-void kept_add(struct volume *v, const struct volume_attr *a);
-void kept_remove(struct volume *v, fs_ino ino);
-bool kept_has(struct volume *v, fs_ino ino);
+void kept_dir_add(struct volume *v, const struct volume_attr *a);
+void kept_dir_remove(struct volume *v, fs_ino ino);
+bool kept_dir_has(struct volume *v, fs_ino ino);
 /* The outcome of asking for an inode's attributes. One that is gone but kept here still has some.
  */
 NODISCARD int kept_attr(struct volume *v, fs_ino ino, int rc, struct volume_attr *ret);
