@@ -44,6 +44,8 @@
 #define SESSION_WINDOW 64
 /* Mounts at once; further ones are told BUSY. One SESSION_REPLY lists them all. */
 #define SESSIONS_MAX 4096
+/* Read-only mounts and guests that one node lists. */
+#define SESSIONLESS_MAX 1024
 
 /* Recalls that a mount has not acknowledged (cluster/node/callback/callbacks.h): with more it forgets
  * all. All of them go with each answer. Those that it may say are late are few: one row each. */

@@ -117,6 +117,9 @@ enum member_roles { MEMBER_VOTER = 1, MEMBER_LEAVING = 2, MEMBER_LEARNER = 4 };
  * write counters. */
 #define MOMENT_VIEW_FIELDS(F, L)                                                                   \
     F(U32, gid) F(U16, status) F(U64, time) L(kv_version, shards, SHARDS_MAX)
+/* A mount without a session. since: the time of day; directory: of a guest, else empty. */
+#define MOUNT_STATE_FIELDS(F, L)                                                                   \
+    F(U64, mount) F(U64, since) F(BYTES, name) F(BYTES, from) F(BYTES, directory)
 
 #define MSG_PARTS(X)                                                                               \
     X(kv_compare, KV_COMPARE_FIELDS)                                                               \
@@ -142,6 +145,7 @@ enum member_roles { MEMBER_VOTER = 1, MEMBER_LEAVING = 2, MEMBER_LEARNER = 4 };
     X(shard_from, SHARD_FROM_FIELDS)                                                               \
     X(shard_row, SHARD_ROW_FIELDS)                                                                 \
     X(session_state, SESSION_STATE_FIELDS)                                                         \
+    X(mount_state, MOUNT_STATE_FIELDS)                                                             \
     X(client_id, CLIENT_ID_FIELDS)                                                                 \
     X(recall_number, RECALL_NUMBER_FIELDS)                                                         \
     X(recalled_key, RECALLED_KEY_FIELDS)                                                           \
@@ -202,6 +206,13 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define SESSION_STATES_FIELDS(F, L)       F(U8, unused)
 #define SESSION_STATES_REPLY_FIELDS(F, L) F(U16, status) L(session_state, all, SESSIONS_MAX)
 
+/* Mounts without a session (cluster/node/sessionless.h). ANNOUNCE: a read-only mount, named by a random
+ * number, is there or gone; answered by STATUS. LIST: those that this node knows, guests included. No
+ * feature level has these: nothing is stored, and a node that does not know them answers INVALID. */
+#define MOUNT_ANNOUNCE_FIELDS(F, L)   F(U64, mount) F(U8, gone) F(BYTES, name)
+#define MOUNT_LIST_FIELDS(F, L)       F(U8, unused)
+#define MOUNT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(mount_state, all, SESSIONLESS_MAX)
+
 /* The client has the answers to all its requests below acked_below: the group that has `shard` keeps
  * their results no longer, in none of its shards. Answered with those that the client wrote to. */
 #define SESSION_RELEASE_FIELDS(F, L)  F(U64, client) F(U64, acked_below) F(U16, shard)
@@ -239,7 +250,7 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
     F(BYTES, job) F(U64, epoch) F(U32, task) F(U32, attempt) F(U32, partition) F(U64, off) F(U32, len)
 #define FETCH_REPLY_FIELDS(F, L) F(U16, status) F(U64, size) F(BYTES, data) F(BYTES, detail)
 
-/* A request of a guest's kernel, whole, as linux/fuse.h has it; mount: a random number that names the
+/* A request of a guest's kernel, whole (fs/guest/protocol.h); mount: a random number that names the
  * mount. An empty request only says that the mount is still there. Answered by FILES_REPLY; the answer
  * is empty where the kernel wants none. No feature level has these: only a guest sends FILES, and a
  * node that does not know it refuses a guest's certificate. */
@@ -454,6 +465,9 @@ enum listen_want {
     X(fetch_reply, 41, FETCH_REPLY_FIELDS)                                                         \
     X(files, 42, FILES_FIELDS)                                                                     \
     X(files_reply, 43, FILES_REPLY_FIELDS)                                                         \
+    X(mount_announce, 44, MOUNT_ANNOUNCE_FIELDS)                                                   \
+    X(mount_list, 45, MOUNT_LIST_FIELDS)                                                           \
+    X(mount_list_reply, 46, MOUNT_LIST_REPLY_FIELDS)                                               \
     X(check, 50, CHECK_FIELDS)                                                                     \
     X(check_started, 51, CHECK_STARTED_FIELDS)                                                     \
     X(check_ask, 52, CHECK_ASK_FIELDS)                                                             \

@@ -24,6 +24,7 @@ struct guest_rights {
     bool one_user;         /* all is done as uid and gid, and checked as such */
     uint32_t uid, gid;
     bool read_only;
+    bool privileged; /* may make setuid programs, devices and the like (fs/guest/privilege.c) */
 };
 
 /* Who is at the other end: from its certificate, or (Unix socket, mode 0600) its owner's trust:

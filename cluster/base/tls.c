@@ -267,9 +267,9 @@ void tls_ctx_destroy(struct tls_ctx *ctx)
 static bool is_same_holder(const struct tls_peer *a, const struct tls_peer *b)
 {
     return a->cluster == b->cluster && a->role == b->role && a->node == b->node &&
-           a->read_only == b->read_only && a->one_user == b->one_user && a->uid == b->uid &&
-           a->gid == b->gid && strcmp(a->name, b->name) == 0 &&
-           strcmp(a->directory, b->directory) == 0;
+           a->read_only == b->read_only && a->privileged == b->privileged &&
+           a->one_user == b->one_user && a->uid == b->uid && a->gid == b->gid &&
+           strcmp(a->name, b->name) == 0 && strcmp(a->directory, b->directory) == 0;
 }
 
 int tls_ctx_refresh(struct tls_ctx *ctx, struct errmsg *msg)

@@ -7,6 +7,7 @@
  *   OU=node | client | admin | guest               the role, first of the OUs
  *   OU=read-only                                   optional, client and guest: may not write
  *   OU=uid-<n>, OU=gid-<n>                         optional, guest only, both: all is done as these
+ *   OU=privileged                                  optional, guest only: may make setuid programs
  *   description=<path>                             guest only: the directory that it may use
  *   CN=n<node id> for a node, else a name of 1..64 letters, digits, '-', '_', '.', '@'
  * A subject with anything else in it is refused: it could be a restriction we do not know (a client
@@ -35,6 +36,7 @@ struct tls_peer {
     enum role role;
     uint32_t node; /* role node: its id, from 1; else 0 */
     bool read_only;
+    bool privileged; /* role guest: see guest_rights */
     bool one_user; /* role guest: all is done as uid and gid */
     uint32_t uid, gid;
     uint64_t key; /* of the certificate: the first 64 bits of its hash, which its renewal keeps */
@@ -46,7 +48,8 @@ struct tls_peer {
 /* Of a guest; the directory is borrowed from p. */
 static inline struct guest_rights tls_guest_rights(const struct tls_peer *p)
 {
-    return (struct guest_rights){p->directory, p->one_user, p->uid, p->gid, p->read_only};
+    return (struct guest_rights){p->directory, p->one_user,  p->uid,
+                                 p->gid,       p->read_only, p->privileged};
 }
 
 struct tls_ctx;

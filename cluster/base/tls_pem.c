@@ -124,6 +124,7 @@ static const struct {
 #define UID_PREFIX "uid-"
 #define GID_PREFIX "gid-"
 #define READ_ONLY  "read-only"
+#define PRIVILEGED "privileged"
 #define ID_MAX     (UINT32_MAX - 1) /* the last one means "none" to chown(2) */
 
 /* The text of an entry if it fits. A zero byte is refused rather than cut, or "admin\0x" would read
@@ -238,6 +239,8 @@ static bool parse_unit(const char *s, struct subject *is)
     }
     if (strcmp(s, READ_ONLY) == 0 && !peer->read_only)
         return peer->read_only = peer->role == ROLE_CLIENT || peer->role == ROLE_GUEST;
+    if (strcmp(s, PRIVILEGED) == 0 && !peer->privileged)
+        return peer->privileged = peer->role == ROLE_GUEST;
     return peer->role == ROLE_GUEST && (parse_id(s, UID_PREFIX, &is->has_uid, &peer->uid) ||
                                         parse_id(s, GID_PREFIX, &is->has_gid, &peer->gid));
 }
@@ -338,6 +341,8 @@ static bool add_rights(X509_NAME *name, const struct tls_peer *who)
         return false;
     if (who->role != ROLE_GUEST)
         return true;
+    if (who->privileged && !add(name, "OU", PRIVILEGED))
+        return false;
     if (who->one_user &&
         (!add_id(name, UID_PREFIX, who->uid) || !add_id(name, GID_PREFIX, who->gid)))
         return false;

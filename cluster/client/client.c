@@ -41,6 +41,7 @@ void client_destroy(struct client *c)
 {
     if (!c)
         return;
+    announce_finish(c);
     listen_finish(c);
     session_finish(c);
     pool_finish(c);
@@ -440,6 +441,11 @@ int client_ask_once(struct client *c, struct client_once *o, unsigned *ret_type,
 bool client_reads_only(const struct client *c)
 {
     return c->tls && tls_ctx_self(c->tls)->read_only;
+}
+
+const char *client_name(const struct client *c)
+{
+    return c->name;
 }
 
 bool client_guest(const struct client *c, struct guest_rights *ret)

@@ -90,8 +90,13 @@ NODISCARD int client_probe(struct client *c, unsigned timeout_ms, struct errmsg 
 /* Its certificate is a read-only one. Then no node gives it a session or promises it anything: every
  * write fails, and a listener hears nothing. */
 bool client_reads_only(const struct client *c);
-/* Its certificate is a guest's (base/net.h): nodes answer nothing but FILES. What it may use; the
- * directory is borrowed. */
+/* For a mount with such a certificate, after each client_probe and at least every few seconds: tells the
+ * leader that it is there, for the session list, until client_destroy. Errors are ignored. One thread at a
+ * time. */
+void client_announce(struct client *c);
+const char *client_name(const struct client *c);
+/* Its certificate is a guest's (base/net.h): nodes answer nothing but FILES and client_learn_nodes.
+ * What it may use; the directory is borrowed. */
 struct guest_rights;
 bool client_guest(const struct client *c, struct guest_rights *ret);
 
@@ -217,6 +222,9 @@ NODISCARD int client_ask_once(struct client *c, struct client_once *o, unsigned 
                               struct buf **ret, struct errmsg *msg);
 /* The nodes of the conf, in its order, then members that were added since and heard of. */
 unsigned client_nodes(struct client *c, uint32_t *ret_ids, unsigned max);
+/* Asks this node for the members and their addresses. Other requests do so by themselves when they look for
+ * a leader; client_ask_once does not. */
+NODISCARD int client_learn_nodes(struct client *c, uint32_t node, struct client_cancel *cancel);
 const char *client_node_address(struct client *c, uint32_t node);
 uint64_t client_cluster(struct client *c);
 /* The cluster's feature level (base/level.h), as last heard from a node; LEVEL_1 until then. It

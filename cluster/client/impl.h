@@ -123,6 +123,8 @@ struct client {
     uint64_t reads_any;        /* atomic: so many were asked of any node */
     struct client_stats stats; /* atomic each */
     struct busy_poll polling;  /* for small answers, if options.polls */
+    uint64_t announced_as;     /* announce.c: the mount's random number */
+    uint32_t announced_to;     /* .. the node that was told last; 0: none */
 
     pthread_mutex_t lock;
     pthread_cond_t changed;             /* the window moved, a session was opened or lost */
@@ -348,3 +350,6 @@ static inline bool deadline_over(uint64_t deadline_ns)
 {
     return deadline_ns && clock_mono_ns() >= deadline_ns;
 }
+
+/* announce.c: withdraws what client_announce has said. */
+void announce_finish(struct client *c);

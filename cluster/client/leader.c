@@ -126,6 +126,16 @@ static int locate(struct client *c, unsigned node, uint16_t shard, uint64_t dead
     return 0;
 }
 
+int client_learn_nodes(struct client *c, uint32_t node, struct client_cancel *cancel)
+{
+    struct place place;
+    int at = pool_find(c, node);
+
+    if (at < 0)
+        return -ERR_NOT_FOUND;
+    return locate(c, (unsigned)at, LOCATE_GROUP_0, deadline_in(CONNECT_MS), cancel, &place, NULL);
+}
+
 int leader_named(struct client *c, uint32_t id, unsigned node, uint64_t deadline_ns,
                  struct client_cancel *cancel)
 {

@@ -25,8 +25,9 @@ static char *limits_of(const struct tls_peer *p)
 {
     if (p->role != ROLE_GUEST)
         return g_strdup("");
-    return p->one_user ? g_strdup_printf("  %s as %u:%u", p->directory, p->uid, p->gid)
-                       : g_strdup_printf("  %s", p->directory);
+    g_autofree char *user = p->one_user ? g_strdup_printf(" as %u:%u", p->uid, p->gid) : NULL;
+    return g_strdup_printf("  %s%s%s", p->directory, user ? user : "",
+                           p->privileged ? ", privileged" : "");
 }
 
 static int list(const char *dir)
@@ -77,7 +78,7 @@ static char *tidy_path(const char *path)
 }
 
 struct limits {
-    gboolean read_only;
+    gboolean read_only, privileged;
     char *directory, *user; /* NULL: none */
 };
 
@@ -91,7 +92,11 @@ static void limits_clear_p(struct limits *l)
 static int apply_limits(const struct limits *l, struct tls_peer *ret)
 {
     *ret = (struct tls_peer){.role = l->directory || l->user ? ROLE_GUEST : ROLE_CLIENT,
-                             .read_only = l->read_only};
+                             .read_only = l->read_only,
+                             .privileged = l->privileged};
+    if (l->privileged && (ret->role != ROLE_GUEST || l->read_only))
+        return ctl_usage("cert add: --privileged is for a guest that may write: give it with "
+                         "--subtree or --uid, and without --read-only");
     g_autofree char *path = tidy_path(l->directory ? l->directory : "/");
     if (l->user && !parse_user(l->user, ret))
         return ctl_usage("cert add: --uid: expected numbers such as 1000 or 1000:100, not \"%s\"",
@@ -184,6 +189,8 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "add: it may use this directory only, named as in raftfs: /home/ann", "DIR"},
         {"uid", 0, 0, G_OPTION_ARG_STRING, &l.user,
          "add: all that it does is done as this user, and group", "UID[:GID]"},
+        {"privileged", 0, 0, G_OPTION_ARG_NONE, &l.privileged,
+         "add: the guest may make setuid programs, devices and file capabilities", NULL},
         {"finish", 0, 0, G_OPTION_ARG_NONE, &finish, "rotate: the former authority counts no more",
          NULL},
         {NULL},
@@ -194,7 +201,7 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         return ctl_usage("cert: give the cluster's admin.conf with -c");
     g_autofree char *dir = g_path_get_dirname(ctl->conf);
     const char *verb = argv[1];
-    if ((l.read_only || l.directory || l.user) && strcmp(verb, "add") != 0)
+    if ((l.read_only || l.privileged || l.directory || l.user) && strcmp(verb, "add") != 0)
         return ctl_usage("cert %s: what a certificate opens is said when it is made: cert add",
                          verb);
     if (strcmp(verb, "list") == 0 && argc == 2)

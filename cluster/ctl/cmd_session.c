@@ -24,10 +24,18 @@ static int list(const struct session_list *s, bool as_json)
     return CTL_OK;
 }
 
-static bool is_called(const struct session_seen *s, const char *name)
+static bool is_called(const char *full, const char *name)
 {
-    return strcmp(s->name, name) == 0 ||
-           (g_str_has_prefix(s->name, "raftfs ") && strcmp(s->name + strlen("raftfs "), name) == 0);
+    return strcmp(full, name) == 0 ||
+           (g_str_has_prefix(full, "raftfs ") && strcmp(full + strlen("raftfs "), name) == 0);
+}
+
+static bool is_sessionless(const struct session_list *s, const char *name)
+{
+    for (size_t i = 0; i < s->n_mounts; i++)
+        if (is_called(s->mounts[i].name, name))
+            return true;
+    return false;
 }
 
 /* By its number or its name. NULL: the error was printed. */
@@ -42,7 +50,7 @@ static const struct session_seen *find(const struct session_list *s, const char 
         return found;
     }
     for (size_t i = 0; i < s->n; i++) {
-        if (!is_called(&s->all[i], which))
+        if (!is_called(s->all[i].name, which))
             continue;
         if (found) {
             (void)ctl_error("session evict: several are called %s: give the number of one, which "
@@ -52,7 +60,11 @@ static const struct session_seen *find(const struct session_list *s, const char 
         }
         found = &s->all[i];
     }
-    if (!found)
+    if (!found && is_sessionless(s, which))
+        (void)ctl_error("session evict: %s is a guest or a read-only mount, and has no session; "
+                        "raftfsctl cert revoke shuts it out",
+                        which);
+    else if (!found)
         (void)ctl_error("session evict: none is called %s; raftfsctl session list tells the names",
                         which);
     return found;

@@ -148,6 +148,7 @@ struct node {
     GHashTable *conns; /* token -> struct conn */
     GQueue conn_list;  /* the same, in the order in which they came */
     uint64_t last_token;
+    GPtrArray *sessionless; /* sessionless.c; NULL: none yet */
 
     unsigned n_sends;    /* snapshot transfers of all groups that have begun */
     int64_t send_budget; /* bytes of snapshots that may go now; below 0: of the next ticks, too */

@@ -31,6 +31,7 @@
 #include "cluster/node/replica/table.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
+#include "cluster/node/sessionless.h"
 #include "cluster/node/shard/bootstrap.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/shard/import.h"
@@ -232,6 +233,7 @@ void node_destroy(struct node *n)
         n->env.disk->ops->close(n->members_file);
     conns_finish(n);
     asks_finish(n);
+    sessionless_finish(n);
     g_array_free(n->gathered, TRUE);
     g_array_free(n->submitted, TRUE);
     enc_finish(&n->out);

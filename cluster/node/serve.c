@@ -16,6 +16,7 @@
 #include "cluster/node/moment.h"
 #include "cluster/node/member/revoke.h"
 #include "cluster/node/replica/snapshot.h"
+#include "cluster/node/sessionless.h"
 #include "cluster/node/shard/controller.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/txn/coordinate.h"
@@ -45,7 +46,9 @@ static const struct request_kind kinds[] = {
     {MSG_session_evict, MAY(ROLE_ADMIN), false, serve_session_evict},
     {MSG_session_states, ANYONE, false, serve_session_states},
     {MSG_session_release, ANYONE, false, serve_session_release},
-    {MSG_locate, ANYONE, false, serve_locate},
+    {MSG_mount_announce, MAY(ROLE_CLIENT), false, serve_mount_announce},
+    {MSG_mount_list, ANYONE, false, serve_mount_list},
+    {MSG_locate, ANYONE | MAY(ROLE_GUEST), false, serve_locate},
     {MSG_node_status, ANYONE, false, serve_node_status},
     {MSG_check, MAY(ROLE_ADMIN), false, serve_check},
     {MSG_check_ask, MAY(ROLE_ADMIN), false, serve_check_ask},

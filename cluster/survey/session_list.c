@@ -9,6 +9,7 @@
 #include "cluster/survey/members.h"
 
 #define SECONDS_TEXT 19 /* of a time, "2026-11-22T07:47:15" */
+#define MOUNTS_MS    2000 /* a node that hangs has been waited for once already */
 
 /* Any client may call itself anything, and people read this on terminals. */
 static const char *printable(struct arena *a, struct bytes b)
@@ -78,6 +79,55 @@ static void ask_states(struct client *c, unsigned timeout_ms, struct session_lis
     }
 }
 
+/* One entry for each node that lists it: a guest that has left a node which hung still has its locks there. */
+static void ask_mounts(struct client *c, unsigned timeout_ms, struct session_list *s)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    const struct msg_mount_list m = {0};
+    g_autoptr(GArray) found = g_array_new(FALSE, FALSE, sizeof(struct mount_seen));
+    struct each all[NODES_MAX];
+    enc_mount_list(&e, &m);
+    unsigned n = each_ask(c, MSG_mount_list, enc_view(&e), MSG_mount_list_reply, timeout_ms, all);
+    for (unsigned i = 0; i < n; i++) {
+        struct arena a CLEANUP(arena_finish) = {0};
+        struct msg_mount_list_reply reply;
+        bool answers =
+            all[i].error == 0 && dec_mount_list_reply(buf_bytes(all[i].body), &a, &reply) == 0;
+        for (uint32_t k = 0; answers && k < reply.n_all; k++) {
+            const struct mount_state *is = &reply.all[k];
+            const struct mount_seen seen = {.name = printable(&s->arena, is->name),
+                                            .since_ns = is->since,
+                                            .from = printable(&s->arena, is->from),
+                                            .directory = printable(&s->arena, is->directory),
+                                            .node = all[i].node};
+            g_array_append_val(found, seen);
+        }
+        buf_unref(all[i].body);
+    }
+    s->n_mounts = found->len;
+    s->mounts = arena_array(&s->arena, s->n_mounts + 1, sizeof(*s->mounts));
+    for (guint i = 0; i < found->len; i++)
+        s->mounts[i] = g_array_index(found, struct mount_seen, i);
+}
+
+unsigned session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct arena a CLEANUP(arena_finish) = {0};
+    const struct msg_mount_list m = {0};
+    struct msg_mount_list_reply reply;
+    struct buf *b;
+    unsigned type, guests = 0;
+    enc_mount_list(&e, &m);
+    if (client_ask_node(c, node, MSG_mount_list, enc_view(&e), timeout_ms, &type, &b) < 0)
+        return 0;
+    if (type == MSG_mount_list_reply && dec_mount_list_reply(buf_bytes(b), &a, &reply) == 0)
+        for (uint32_t i = 0; i < reply.n_all; i++)
+            guests += reply.all[i].directory.n > 0;
+    buf_unref(b);
+    return guests;
+}
+
 static int by_id(const void *a, const void *b)
 {
     const struct session_seen *x = a, *y = b;
@@ -94,8 +144,10 @@ int session_list_ask(struct client *c, unsigned timeout_ms, struct session_list 
         return err;
     }
     qsort(s.all, s.n, sizeof(*s.all), by_id);
-    if (client_level(c) >= LEVEL_5)
+    if (client_level(c) >= LEVEL_5) {
         ask_states(c, timeout_ms, &s);
+        ask_mounts(c, MIN(timeout_ms, MOUNTS_MS), &s);
+    }
     *ret = s;
     return 0;
 }
@@ -120,6 +172,37 @@ static void append_since(GString *out, uint64_t ns)
     g_string_append_c(out, 'Z');
 }
 
+static void mount_text(const struct mount_seen *is, GString *out)
+{
+    g_autoptr(GString) since = g_string_new(NULL);
+    append_since(since, is->since_ns);
+    g_string_append_printf(out, "%-10s %-20s %-28s %s", "-", since->str, is->from,
+                           is->name[0] ? is->name : "raftfs");
+    if (is->directory[0])
+        g_string_append_printf(out, "  (guest of %s, served by n%u)\n", is->directory, is->node);
+    else
+        g_string_append(out, "  (read-only)\n");
+}
+
+static void mount_json(const struct mount_seen *is, struct json *j)
+{
+    g_autoptr(GString) since = g_string_new(NULL);
+    append_since(since, is->since_ns);
+    json_open(j, NULL, '{');
+    json_null(j, "session");
+    json_string(j, "name", is->name);
+    json_string(j, "since", since->str);
+    json_string(j, "from", is->from);
+    json_number(j, "listens", 0);
+    json_bool(j, "slow", false);
+    json_string(j, "kind", is->directory[0] ? "guest" : "read-only");
+    if (is->directory[0]) {
+        json_string(j, "directory", is->directory);
+        json_number(j, "node", is->node);
+    }
+    json_close(j, '}');
+}
+
 void session_list_text(const struct session_list *s, GString *out)
 {
     g_string_append_printf(out, "%-10s %-20s %-28s %s\n", "SESSION", "SINCE", "FROM", "NAME");
@@ -133,6 +216,8 @@ void session_list_text(const struct session_list *s, GString *out)
                                is->name[0] ? is->name : "(has ended)",
                                is->slow ? "  (slow: changes wait for it)" : "");
     }
+    for (size_t i = 0; i < s->n_mounts; i++)
+        mount_text(&s->mounts[i], out);
 }
 
 void session_list_json(const struct session_list *s, struct json *j)
@@ -156,7 +241,10 @@ void session_list_json(const struct session_list *s, struct json *j)
             json_null(j, "from");
         json_number(j, "listens", is->listens);
         json_bool(j, "slow", is->slow);
+        json_string(j, "kind", "session");
         json_close(j, '}');
     }
+    for (size_t i = 0; i < s->n_mounts; i++)
+        mount_json(&s->mounts[i], j);
     json_close(j, ']');
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * session_list.h - who has a session with the cluster, since when, from where, and who waits for it. Mounts
- * have one, and nodes that run jobs.
+ * have one, and nodes that run jobs. Read-only mounts and guests have none, and are listed after them.
  */
 #pragma once
 
@@ -17,9 +17,20 @@ struct session_seen {
     bool slow;         /* others wait for it again and again, when they change something */
 };
 
+/* A mount without a session. */
+struct mount_seen {
+    const char *name;  /* "": the guest of an older release, which does not say it */
+    uint64_t since_ns; /* at this node */
+    const char *from;
+    const char *directory; /* of a guest; "": it is a read-only mount */
+    uint32_t node;         /* that has heard from it */
+};
+
 struct session_list {
     struct session_seen *all; /* by id, so the oldest first */
     size_t n;
+    struct mount_seen *mounts; /* those that the nodes which answer know of */
+    size_t n_mounts;
     struct arena arena; /* of what is in it */
 };
 
@@ -33,6 +44,8 @@ static inline UNUSED void session_list_finish_p(struct session_list *s)
 }
 const struct session_seen *session_list_find(const struct session_list *s,
                                              uint64_t id); /* or NULL */
+/* How many guests a node serves; 0 also if it does not say. */
+unsigned session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms);
 
 void session_list_text(const struct session_list *s, GString *out);
 void session_list_json(const struct session_list *s, struct json *j);

@@ -304,7 +304,11 @@ static int reach_cluster(struct program *p, const char *conf,
 
 static int probe_client(void *client, unsigned ms, struct errmsg *msg)
 {
-    return client_probe(client, ms, msg);
+    int r = client_probe(client, ms, msg);
+
+    if (r == 0 && client_reads_only(client))
+        client_announce(client);
+    return r;
 }
 
 static int start_volume(struct program *p, const char *conf, struct errmsg *msg)
@@ -316,6 +320,8 @@ static int start_volume(struct program *p, const char *conf, struct errmsg *msg)
     int r = reach_cluster(p, conf, reach_volume, msg);
     if (r < 0)
         return r;
+    if (client_reads_only(d->client))
+        client_announce(d->client);
     d->n_overlays = 2;
     r = synth_table_create(d, &d->synthetic);
     if (r == 0)

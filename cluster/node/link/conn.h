@@ -10,8 +10,8 @@
  *
  * Rights: the certificate's role decides (net_peer). A hello with node != 0 makes the connection a
  * member's link, if the certificate confirms that node. Raft messages and snapshots are taken from
- * such links only. A guest may ask for files, which others serve, and for nothing else. A Unix socket
- * has no certificate (ROLE_NONE): its owner is trusted, as a member if the hello names one, else as an
+ * such links only. A guest may ask for files, which others serve, and for the nodes' addresses. A Unix
+ * socket has no certificate (ROLE_NONE): its owner is trusted, as a member if the hello names one, else as an
  * administrator.
  */
 #pragma once

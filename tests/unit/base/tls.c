@@ -77,6 +77,13 @@ TEST(a_guests_certificate_tells_what_it_may_use)
     assert_int_equal(peer.role, ROLE_GUEST);
     assert_string_equal(may.directory, home);
     assert_true(may.one_user && may.uid == 1000 && may.gid == 100 && !may.read_only);
+    assert_false(may.privileged);
+
+    who.privileged = true;
+    make("ca", "builder", who);
+    renew("builder");
+    peer = peer_of("builder");
+    assert_true(tls_guest_rights(&peer).privileged);
 
     who =
         (struct tls_peer){.role = ROLE_GUEST, .name = "kiosk", .read_only = true, .directory = "/"};

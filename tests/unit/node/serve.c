@@ -143,7 +143,7 @@ static void on_other(void *ctx, struct net_conn *c, const struct net_peer *from,
 }
 
 /* All that a client of keys may ask, and more. Requests that do not decode would be INVALID. */
-TEST(a_guest_may_ask_for_files_and_nothing_else)
+TEST(a_guest_may_ask_for_files_and_addresses_only)
 {
     struct cluster *c = one();
     const struct net_peer guest = {
@@ -156,7 +156,7 @@ TEST(a_guest_may_ask_for_files_and_nothing_else)
     client_send(k, &e);
     cluster_run(c, 3);
     for (unsigned type = 3; type < 200; type++) {
-        if (type == MSG_files)
+        if (type == MSG_files || type == MSG_locate)
             continue;
         uint64_t id = client_next_id(k);
         size_t at = frame_begin(&e);
@@ -168,7 +168,50 @@ TEST(a_guest_may_ask_for_files_and_nothing_else)
     c->nodes[0].node->env.on_other = serve_files;
     struct frame f = client_wait(k, CLIENT_ASK(k, files, &files));
     assert_int_equal(f.type, MSG_files_reply);
+    const struct msg_locate locate = {.shard = LOCATE_GROUP_0};
+    assert_int_equal(client_wait(k, CLIENT_ASK(k, locate, &locate)).type, MSG_locate_reply);
     assert_false(client_closed(k));
+    cluster_destroy(c);
+}
+
+static uint32_t mounts_listed(struct cluster *c)
+{
+    struct test_client *k = client_connect(c, 1, ROLE_ADMIN, false);
+    const struct msg_mount_list m = {0};
+    struct msg_mount_list_reply reply;
+    T_OK(dec_mount_list_reply(client_wait(k, CLIENT_ASK(k, mount_list, &m)).body, &c->arena,
+                              &reply));
+    return reply.n_all;
+}
+
+static void announce(struct test_client *k, uint64_t mount, bool gone)
+{
+    const struct msg_mount_announce m = {.mount = mount, .gone = gone, .name = bytes_str("kiosk")};
+    assert_int_equal(client_wait(k, CLIENT_ASK(k, mount_announce, &m)).type, MSG_status);
+}
+
+TEST(a_read_only_mount_is_listed_until_it_is_gone_or_silent)
+{
+    struct cluster *c = one();
+    struct test_client *k = client_connect(c, 1, ROLE_CLIENT, true);
+    announce(k, 1, false);
+    announce(k, 1, false);
+    announce(k, 2, false);
+    assert_int_equal(mounts_listed(c), 2);
+    announce(k, 1, true);
+    assert_int_equal(mounts_listed(c), 1);
+    cluster_run(c, TICKS(SESSION_TIMEOUT_MS) + 1);
+    assert_int_equal(mounts_listed(c), 0);
+    cluster_destroy(c);
+}
+
+TEST(one_certificate_fills_only_a_part_of_that_list)
+{
+    struct cluster *c = one();
+    struct test_client *k = client_connect(c, 1, ROLE_CLIENT, true);
+    for (uint64_t mount = 0; mount < SESSIONLESS_MAX / 2; mount++)
+        announce(k, mount, false);
+    assert_int_equal(mounts_listed(c), SESSIONLESS_MAX / 4);
     cluster_destroy(c);
 }
 
@@ -503,7 +546,9 @@ TEST(random_messages_of_a_member_end_no_process)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_guest_may_ask_for_files_and_nothing_else), T(only_a_guest_may_ask_for_files),
+T_MAIN(T(a_guest_may_ask_for_files_and_addresses_only), T(only_a_guest_may_ask_for_files),
+       T(a_read_only_mount_is_listed_until_it_is_gone_or_silent),
+       T(one_certificate_fills_only_a_part_of_that_list),
        T(a_hello_of_another_cluster_or_protocol_is_refused),
        T(a_node_must_be_what_its_certificate_says),
        T(a_second_process_of_a_node_is_refused_while_the_first_is_heard),
