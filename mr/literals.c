@@ -16,7 +16,7 @@ static const char *skip_bracket(const char *p)
     p += *p == ']';
     for (; *p && *p != ']'; p++) {
         if (*p == '[' && p[1] && strchr(":.=", p[1])) {
-            p = strstr(p + 2, (const char[]){p[1], ']', '\0'});
+            p = strstr(p + 2, ((const char[]){p[1], ']', '\0'})); /* strstr may be a macro */
             if (!p++)
                 return NULL;
         }
