@@ -9,6 +9,7 @@
 #                             only if it fails. mold, where installed, links the test programs in a tenth of the time
 #   no_warnings LOG           fails, and prints them, if a compiler warned in this log of a build
 
+# shellcheck shell=sh
 top=$(cd "$(dirname "$0")/.." && pwd)
 targets=
 
