@@ -1,13 +1,17 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# package.sh - makes the Debian package as a stranger would, installs it into a new Debian, and has it compute.
+# package.sh [RELEASE] - builds the Debian package in a new Debian, installs it into another, and has it compute.
 #
-# A clone of a git URL is packed by `meson dist`, and cluster/debian/build.sh makes the package of that tarball: one
-# build shows that each of the three is whole. In the new Debian are no checkout, no compiler and no network; three
-# nodes start, and an ordinary user counts words. boot.sh shows the same with systemd.
-# Exits 77 where it cannot be tried.
+# RELEASE is bookworm or trixie; by default the one that this machine does not run, so that run.sh covers both.
+# A clone of a git URL is packed by `meson dist`, and cluster/debian/build.sh makes the package of that tarball, with
+# only its build dependencies installed and without a warning: one build shows that each of the three is whole. In the
+# second Debian are no checkout, no compiler and no network; three nodes start, and an ordinary user counts words.
+# boot.sh shows the same with systemd. Exits 77 where it cannot be tried.
 set -eu
-top=$(cd "$(dirname "$0")/.." && pwd)
+. "$(dirname "$0")/lib/prepare.sh"
+release=trixie
+! grep -qx VERSION_CODENAME=trixie /etc/os-release || release=bookworm
+release=${1:-$release}
 skip() {
     echo "package: skipped: $*"
     exit 77
@@ -32,19 +36,27 @@ quietly() {
 quietly git clone "file://$top" "$T/clone"
 quietly meson setup -Dauto_features=disabled "$T/build" "$T/clone"
 quietly meson dist -C "$T/build" --no-tests --formats gztar
-mkdir "$T/source"
-tar -x -f "$T"/build/meson-dist/raftfs-*.tar.gz -C "$T/source" --strip-components 1
+mkdir -p "$T/work/source"
+tar -x -f "$T"/build/meson-dist/raftfs-*.tar.gz -C "$T/work/source" --strip-components 1
 rm -r "$T/clone" "$T/build"
-# Symbols for debuggers would take a fifth of the time, and are in no package that is installed here.
-export DEB_BUILD_OPTIONS=noautodbgsym DEB_CFLAGS_STRIP=-g DEB_CXXFLAGS_STRIP=-g
-# Tests that run beside this come first; the nodes below are no less than theirs.
-quietly nice -n 10 sh "$T/source/cluster/debian/build.sh" "$T/packages"
 
-sh "$top/tests/lib/debian.sh" "$T/debian" "$T"/packages/raftfs_*.deb || exit
+# Tests that run beside this come first; the nodes below are no less than theirs.
+nice -n 10 sh "$top/tests/lib/debian.sh" -r "$release" "$T/builder" build-essential,debhelper "$(build_packages | paste -sd ,)"
+# Symbols for debuggers would take a fifth of the time, and are in no package that is installed here.
+quietly nice -n 10 sh "$top/tests/lib/enter.sh" -n -b "$T/work:/work" "$T/builder" \
+    env DEB_BUILD_OPTIONS=noautodbgsym DEB_CFLAGS_STRIP=-g DEB_CXXFLAGS_STRIP=-g \
+    sh /work/source/cluster/debian/build.sh /work/packages
+no_warnings "$T/log" || {
+    echo "package: failed: the compiler of $release warns"
+    exit 1
+}
+rm -rf --one-file-system "$T/builder"
+
+unset RAFTFS_CCACHE
+sh "$top/tests/lib/debian.sh" -r "$release" "$T/debian" "$T"/work/packages/raftfs_*.deb
 cp "$top/tests/lib/count.sh" "$T/debian/root"
 cat >"$T/debian/root/main" <<'END'
 set -eux
-mount -t proc proc /proc
 raftfsctl init /srv/raftfs --nodes 3
 for i in 1 2 3; do raftfsd -c /srv/raftfs/n$i.conf & done
 mkdir /mnt/kv
@@ -52,8 +64,5 @@ raftfs -o conf=/srv/raftfs/client.conf /mnt/kv
 sh /root/count.sh /mnt/kv
 umount /mnt/kv
 END
-quietly timeout 120 unshare --mount --pid --net --fork --kill-child --propagation private sh -ec '
-    ip link set lo up
-    mount --bind /dev "$0/dev"
-    exec chroot "$0" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin sh /root/main' "$T/debian"
-echo "package: ok"
+quietly timeout 120 sh "$top/tests/lib/enter.sh" -n "$T/debian" sh /root/main
+echo "package: ok on $release"
