@@ -47,7 +47,8 @@ warnings() {
     (cd "$build" && jq -r --rawfile read "$work/files" '($read | split("\n")) as $read | unique_by(.file)[] |
         select(.file | sub("^(\\.\\./)*"; "") | IN($read[]) | not) | .command |
         sub("^.*? (?=-I)"; "clang -fsyntax-only -Werror ") | sub("-MD -MQ .* -o [^ ]* -c"; "")' compile_commands.json |
-        xargs -d '\n' -P "$(nproc)" -n 1 sh -c) >"$work/clang" 2>&1 || grep -A5 error "$work/clang" >>"$work/found"
+        xargs -d '\n' -P "$(nproc)" -n 1 sh -c) >"$work/clang" 2>&1 ||
+        { grep -A5 error "$work/clang" || echo "clang did not run: $(tail -n 1 "$work/clang")"; } >>"$work/found"
 }
 
 : >"$work/files"

@@ -66,11 +66,15 @@ meson_tests() { # LABEL DIR SUITE...
     label=$1 dir=$2
     shift 2
     names=$(asked "$dir" "$@" | jq -r .name)
-    [ -n "$names" ] || return 0
+    if [ -z "$names" ]; then
+        [ -n "$pattern" ] || count "$label:no-tests" 1
+        return 0
+    fi
     rm -f "$dir/meson-logs/testlog.json" # of an earlier run
     # shellcheck disable=SC2086
     $under meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes 3 --timeout-multiplier 3 \
         $names >"$dir.test.log" 2>&1
+    status=$? failed_before=$failed
     while IFS='|' read -r name result; do
         case $result in
         OK | EXPECTEDFAIL) count "$label:$name" 0 ;;
@@ -84,8 +88,8 @@ meson_tests() { # LABEL DIR SUITE...
 $(jq -r '[.name, .result] | join("|")' "$dir/meson-logs/testlog.json" 2>/dev/null)
 END
     jq -r '"\(.duration | round) \($of):\(.name)"' --arg of "$label" "$dir/meson-logs/testlog.json" >>"$build/seconds"
-    [ -s "$dir/meson-logs/testlog.json" ] || count "$label:meson" 1
-    grep -q '^Fail: *[1-9]\|^Timeout: *[1-9]' "$dir.test.log" || return 0
+    [ $status -ne 0 ] || return 0
+    [ $failed -gt $failed_before ] || count "$label:meson" 1 # it ended before its tests did
     # The reasons first, for the output may be cut; and none of the tests that passed.
     grep -E '^(FAILED|replay|SUMMARY|\[ +(ERROR|LINE|FAILED) +\])|runtime error' "$dir.test.log" | head -n 20
     grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$dir.test.log" | tail -n 80
@@ -95,7 +99,7 @@ END
 # randomness, which some containers do not let us take away.
 thread_tests() { # DIR
     dir=$1
-    [ -n "$(asked "$build/gcc" threads)" ] || return 0
+    [ -z "$pattern" ] || [ -n "$(asked "$build/gcc" threads)" ] || return 0
     targets="tests/unit/client/test_client_txn $(needed threads)"
     build_into "$dir" -Db_sanitize=thread -Db_lundef=false || return 1
     setarch -R true 2>/dev/null && under='setarch -R'
@@ -112,7 +116,11 @@ thread_tests() { # DIR
 # Runs those parsers under libFuzzer whose names were asked for.
 fuzz_tests() {
     targets=$(sh "$top/tests/fuzz/run.sh" --list "$pattern")
-    [ -n "$targets" ] || return 0
+    if [ -z "$targets" ]; then
+        [ -n "$pattern" ] || count fuzz:no-tests 1
+        return 0
+    fi
+    rm -f "$build"/fuzz/*.status
     RAFTFS_BUILD=$build sh "$top/tests/fuzz/run.sh" "$pattern"
     for name in $targets; do
         count "fuzz:$name" "$(cat "$build/fuzz/$name.status" 2>/dev/null || echo 1)"
@@ -150,7 +158,7 @@ fi
 meson_tests plain "$build/gcc" plain sim course lint
 took tests
 targets=$(needed unit trace sim)
-if [ -n "$targets" ]; then
+if [ -z "$pattern" ] || [ -n "$targets" ]; then
     # -O2 takes half as long again to compile, and runs no faster here. Where UBSan is in a conversion, gcc
     # warns of it wrongly; clang has looked at them (lint.sh).
     build_into "$build/asan" -Db_sanitize=address,undefined -Db_lundef=false -Dwerror=true -Doptimization=1 \
@@ -166,7 +174,7 @@ took fuzz
 if [ -z "$pattern" ]; then # they take what the waiting of shell tests leaves of the processors
     nice -n 19 sh "$top/tests/lint.sh" "$build/gcc" >"$build/lint.log" 2>&1 &
     lint=$!
-    timeout -k 20 1200 sh "$top/tests/package.sh" >"$build/package.log" 2>&1 &
+    timeout -k 20 2400 sh "$top/tests/package.sh" >"$build/package.log" 2>&1 &
     package=$!
 fi
 shell_tests

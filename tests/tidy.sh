@@ -98,6 +98,10 @@ allow() { # FOLDER: sets $allowed
         grep -v 'this is no wait' >"$list"
     complain_of "sleeps" <"$list"
 
+    # After a mount that failed, a test would go on with the local disk, and pass.
+    grep -HnE '^ *(cluster|embedded|net)_mount [^|&]*[^\|&]$' $(sources tests/sh tests/bench | grep '\.sh$') >"$list"
+    complain_of "a mount without || fail" <"$list"
+
     # A file is read in one sitting.
     awk 'FNR == 701 { print FILENAME }' $(sources cluster fs mr tests | grep '\.[ch]$') >"$list"
     complain_of "over 700 lines" <"$list"

@@ -32,12 +32,12 @@ beside() { # WHAT TAR
 }
 
 cluster_start 3
-cluster_mount writer
+cluster_mount writer || fail "mount"
 mkdir -p writer/data/small backups
 noise $((mib * 1048576)) >writer/data/large
 noise $((files * 4096)) | split -a 4 -b 4096 - writer/data/small/
 unmount writer || fail "umount"
-cluster_mount reader
+cluster_mount reader || fail "mount"
 rate tar-out pack
 unmount reader || fail "umount"
 rate backup ctl backup backups
@@ -45,7 +45,7 @@ rate verify raftfsctl backup verify backups
 new_cluster
 rate restore ctl restore backups
 new_cluster
-cluster_mount writer
+cluster_mount writer || fail "mount"
 rate tar-in unpack
 beside backup tar-out
 beside verify tar-out

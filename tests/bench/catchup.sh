@@ -36,7 +36,7 @@ for _ in 1 2 3; do window before; done
 began=$(date +%s.%N)
 node_start "$away"
 {
-    wait_for 600 installed
+    wait_for 600 installed || exit 1
     date +%s.%N
 } >ended &
 watch=$!

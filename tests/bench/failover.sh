@@ -22,7 +22,7 @@ for round in $(seq $((2 * rounds))); do
     wait $bench
     [ $sig = KILL ] || node_kill "$node" KILL
     node_start "$node"
-    wait_for 20 all_there
+    wait_for 20 all_there || exit 1
     awk -v sig=$sig '{ printf "%s\t%.0f\n", sig, $5 / 1000 }' out | tee -a gaps
 done
 for sig in KILL STOP; do

@@ -25,9 +25,9 @@ up() { # SYSTEM: prints nothing, mounts it on $at
     case $1 in
     raftfs)
         [ -d cluster ] || cluster_start 3
-        cluster_mount "$at"
+        cluster_mount "$at" || fail "mount"
         ;;
-    embedded) embedded_mount "$at" ;;
+    embedded) embedded_mount "$at" || fail "mount" ;;
     null)
         mkdir -p "$at"
         ./nullfs "$at" || fail "nullfs"

@@ -14,7 +14,7 @@ seconds=${2:-4}
 files=${3:-1000}
 yardstick metabench -lpthread
 cluster_start 3
-cluster_mount m
+cluster_mount m || fail "mount"
 
 cpu_ticks() { for pid in $nodes; do cut -d ' ' -f 14,15 "/proc/$pid/stat"; done | awk '{ n += $1 + $2 } END { print n }'; }
 sum() { ctl status --json | jq "[.nodes[].counters | to_entries[] | select(.key | test(\"$1\")) | .value] | add"; }

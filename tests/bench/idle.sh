@@ -35,11 +35,11 @@ measure() { # nodes
          END { printf "  each pair of nodes: %.1f frames/s, both directions\n", sum / (NR * (NR - 1) / 2) }'
 }
 echo "$all groups, 3 nodes, idle:"
-wait_for 30 ctl status
+wait_for 30 ctl status || exit 1
 timeout 60 tail -f /dev/null # leaders go where they belong after half a minute, volumes ask less often
 measure 1 2 3
 node_kill 3
-wait_for 30 ctl status
+wait_for 30 ctl status || exit 1
 timeout 60 tail -f /dev/null # elections are over
 echo "the same with n3 killed:"
 measure 1 2

@@ -32,12 +32,12 @@ straight() { stored "$lead" | while read -r file; do dd if="$file" bs=1M iflag=d
 through() { dd if=reader/file bs=1M status=none; }
 again() {
     unmount reader || fail "umount"
-    cluster_mount reader
+    cluster_mount reader || fail "mount"
 }
 
 cluster_start 3
-cluster_mount writer
-cluster_mount reader
+cluster_mount writer || fail "mount"
+cluster_mount reader || fail "mount"
 openssl enc -aes-128-ctr -pass pass:x -nosalt </dev/zero 2>/dev/null | head -c "${mib}M" >writer/file || fail "write"
 lead=$(leader)
 for _ in $(seq "$rounds"); do

@@ -35,7 +35,7 @@ rate() { # CHANGES
 }
 
 cluster_start 3
-cluster_mount writer
+cluster_mount writer || fail "mount"
 mkdir writer/files
 for i in $(seq "$files"); do echo "$i" >"writer/files/$i"; done
 others=
@@ -44,7 +44,7 @@ printf 'other mounts\tchmods/s\twrites/s\n'
 for want; do
     while [ "$count" -lt "$want" ]; do
         count=$((count + 1))
-        cluster_mount "other$count"
+        cluster_mount "other$count" || fail "mount"
         others="$others other$count"
     done
     for round in $(seq "$rounds"); do

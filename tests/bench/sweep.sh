@@ -61,7 +61,7 @@ if command -v etcd >/dev/null && gcc -O2 -o etcdload "$shared/etcdload.c" -lpthr
     at=127.0.0.1:23791,127.0.0.1:23792,127.0.0.1:23793
     bash "$shared/peer_etcd.sh" up "$T/etcd" >/dev/null 2>&1
     nodes="$nodes $(cat "$T/etcd/pids")"
-    wait_for 30 ./etcdload $at put 1 0.1 256
+    wait_for 30 ./etcdload $at put 1 0.1 256 || exit 1
     etcd() { ./etcdload $at put "$1" "$seconds" "$2" | cut -f 2-4 | tr '\t' ' ' >etcd."$1"."$2"; }
     for clients in $all_clients; do etcd "$clients" 256; done
     for bytes in $all_bytes; do

@@ -58,7 +58,7 @@ disk() { du -smx "$1" | awk '{ printf "%-24s %8d MB\n", "disk", $1 }'; }
 
 # Each system can be made, stopped, started and ended, and tells its memory and its disk. It is mounted on $at.
 raftfs_make() { at=$T/mnt && raftfs_start; }
-raftfs_start() { embedded_mount "$at"; }
+raftfs_start() { embedded_mount "$at" || fail "mount"; }
 raftfs_stop() { unmount "$at"; }
 raftfs_end() { raftfs_stop; }
 # shellcheck disable=SC2046

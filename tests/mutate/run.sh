@@ -172,4 +172,4 @@ for test in $(printf '%s\n' $finders | sort -u); do
         found=-1
     }
 done
-[ "$found" = "$planted" ]
+[ "$found" = "$planted" ] && [ "$planted" -gt 0 ]

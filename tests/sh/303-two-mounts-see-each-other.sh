@@ -45,10 +45,11 @@ fi
 
 say "O_EXCL: one winner per round"
 for i in $(seq 20); do
-    (set -C && : >a/lock) 2>/dev/null && wa=1 || wa=0 &
+    (set -C && : >a/lock) 2>/dev/null &
     pa=$!
     (set -C && : >b/lock) 2>/dev/null && wb=1 || wb=0
-    wait $pa
+    wait $pa && wa=1 || wa=0
+    same $((wa + wb)) 1 "winners"
     (set -C && : >a/lock) 2>/dev/null && fail "a third one won"
     rm a/lock || fail "nobody won"
 done

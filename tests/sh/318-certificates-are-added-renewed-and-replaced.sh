@@ -7,7 +7,7 @@ raftfsctl init "$T/cluster" --nodes 3 --port "$port" >init.log || fail "raftfsct
 http=$((port + 3))
 echo "http 0.0.0.0:$http" >>cluster/n1.conf
 nodes_start 3
-cluster_mount "$T/kv"
+cluster_mount "$T/kv" || fail "mount"
 echo before >kv/file
 metrics() { # [.revoked]: what a node answers to the laptop
     curl -sk --cert "cluster/laptop.crt$1" --key "cluster/laptop.key$1" -o /dev/null -w '%{http_code}' \

@@ -13,7 +13,7 @@ raftfsctl init "$T/cluster" --nodes 1 --port "$(free_port)" >init.log || fail "r
 port=$(free_port)
 echo "http 127.0.0.1:$port" >>cluster/n1.conf
 nodes_start 1
-cluster_mount kv
+cluster_mount kv || fail "mount"
 seq 1000 >kv/numbers
 
 say "a job that ends well, and one whose error looks like a script"

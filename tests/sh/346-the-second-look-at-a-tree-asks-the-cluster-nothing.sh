@@ -14,8 +14,8 @@ asks_nothing() { # the daemon begins to keep things some milliseconds after its 
 
 cluster_start 3
 mkdir a b
-cluster_mount a
-cluster_mount b
+cluster_mount a || fail "mount"
+cluster_mount b || fail "mount"
 mkdir a/tree a/tree/sub
 for i in 1 2 3 4 5 6 7 8 9; do
     echo "$i" >"a/tree/$i"

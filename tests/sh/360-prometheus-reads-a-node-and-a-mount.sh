@@ -42,7 +42,7 @@ raftfsctl init "$T/cluster" --nodes 1 --port "$(free_port)" >init.log || fail "r
 port=$(free_port 2)
 echo "http 127.0.0.1:$port" >>cluster/n1.conf
 nodes_start 1
-cluster_mount kv -o "http=127.0.0.1:$((port + 1))"
+cluster_mount kv -o "http=127.0.0.1:$((port + 1))" || fail "mount"
 echo text >kv/file && cat kv/file >/dev/null || fail "use the mount"
 
 say "a node"

@@ -49,7 +49,7 @@ if [ -n "$options" ]; then
     same "$(as_user cat "$about/locks" | wc -l)" 1 "what other users see of it"
 fi
 exec 5>&-
-wait $waiter
+wait $waiter || fail "the waiter got no lock"
 
 say "an administrator ends a session, and the mount goes on under a new one"
 flock b/f sh -c 'echo $$ >second; cat' <stop >got 2>&1 &

@@ -6,7 +6,7 @@ need_fuse
 need_git
 [ "$(id -u)" = 0 ] || skip "run as root, to have files of several users"
 cluster_start 3
-cluster_mount "$T/kv"
+cluster_mount "$T/kv" || fail "mount"
 mkdir -p kv/home/ann/mail kv/home/bob kv/public && chown 1000:1000 kv/home/ann kv/home/ann/mail || fail "mkdir"
 echo secret >kv/home/bob/diary && echo private >kv/home/ann/bobs && chown 1001:1001 kv/home/bob/diary kv/home/ann/bobs
 chmod 600 kv/home/bob/diary kv/home/ann/bobs && chmod 777 kv/public
@@ -83,7 +83,7 @@ mkfifo go
     cat letter && ! echo lost >&3
 ) >went 2>&1 &
 reader=$!
-wait_for 5 [ -s ready ]
+wait_for 30 [ -s ready ] || fail "the reader does not start"
 node_kill "$(sed -n 's/.*served by=n//p' ann.log)"
 same "$(timeout 10 cat ann/letters/letter)" hello "a file there"
 timeout 10 sh -c 'echo again >>ann/letters/letter' || fail "append"

@@ -36,7 +36,7 @@ node_kill 1 STOP
 in_flock() { grep -q '^73 ' "/proc/$holder/syscall"; }
 [ "$(uname -m)" = x86_64 ] && { wait_for 10 in_flock || fail "it is not in flock"; }
 kill -USR1 $holder
-wait_for 1 says unlock "let go"
+wait_for 1 says unlock "let go" 2>/dev/null || : # time for the signal to act
 node_kill 1 CONT
 wait_for 10 says unlock "let go" || fail "the unlock does not end"
 wait_for 10 flock -n mnt/f true || fail "the lock stays"

@@ -7,7 +7,7 @@ need_fuse
 command -v setfattr >/dev/null || skip "no setfattr"
 groups=3
 cluster_start 1
-cluster_mount m
+cluster_mount m || fail "mount"
 
 tree() { # what a user sees of all files; without the directories that change
     (cd "$1" && rm -f ../names && find . ! -path './jobs*' ! -path './steps*' >../names &&
@@ -39,7 +39,7 @@ is_locked() { ! flock -n m/large true; }
 wait_for 10 is_locked || fail "no lock"
 ctl backup --json backups >made || fail "backup of the changes"
 touch stop
-wait $writer
+wait $writer || fail "the writer"
 jq -e '.since != null and .bytes < 1000000' made >/dev/null || { cat made; fail "it is no smaller"; }
 tree m >before
 same "$(raftfsctl backup list backups | grep -c 'since \|all$')" 2 "backups in the list"
@@ -67,7 +67,7 @@ mv cluster old
 groups=5
 cluster_start 3
 ctl restore backups || fail "restore"
-cluster_mount m
+cluster_mount m || fail "mount"
 tree m >after
 cmp before after || { diff before after | head; fail "the trees differ"; }
 flock -n m/large true || fail "an old lock holds"

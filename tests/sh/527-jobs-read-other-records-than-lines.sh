@@ -37,7 +37,7 @@ for name in 'one', 'two':
         for i in range(5000):
             w.writerow([r.choice(names), r.randrange(1000)] + ([r.choice(names)] if r.random() < .5 else []))
 PY
-python3 make.py
+python3 make.py || fail "make the input"
 cp nul fixed one.csv mnt/
 
 say "NUL: sorted like sort -z, in pieces that are cut anywhere"

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 
-embedded_mount "$T/m"
+embedded_mount "$T/m" || fail "mount"
 mkdir m/in in
 seq 20000 | awk '{ print "line", $1, $1 % 10 == 7 ? "needle" : "hay" }' >text
 split -l 10 -a 4 -d text in/f

@@ -61,7 +61,7 @@ same "$(ls -A mnt/reports)" today "what is beside the result"
 say "the coordinator dies as it publishes, and one of the two results is there"
 round 6
 submit report
-wait_for 60 grep -q 'reduces   8 done [4-8]' mnt/jobs/report/status
+wait_for 60 grep -q 'reduces   8 done [4-8]' mnt/jobs/report/status || fail "the reduces do not get on"
 victim=$(leader)
 node_kill "$victim"
 ends report 'done'

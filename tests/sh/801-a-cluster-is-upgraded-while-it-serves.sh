@@ -126,7 +126,7 @@ expect_fail raftfsd -c "$T/cluster/n3.conf" -- "use the newer raftfsd"
 say "a private store of $release opens whole"
 embedded_mount private || fail "a private store"
 echo kept >private/file
-unmount private
+unmount private || fail "unmount"
 PATH=$present
 embedded_mount private || fail "the private store of $release"
 same "$(cat private/file)" kept "a file of the private store"

@@ -59,6 +59,7 @@ skip() {
 }
 fail() {
     echo "FAILED: $*"
+    echo "FAILED: $*" >>"$T/.failed" # in $(...), a pipe or the background, exit ends only that subshell
     exit 1
 }
 need_fuse() {
@@ -90,6 +91,7 @@ cleanup() {
     status=$?
     trap '' INT TERM
     cd / || :
+    [ $status -eq 0 ] && [ -s "$T/.failed" ] && status=1 && cat "$T/.failed"
     # A mount whose cluster is gone cannot be unmounted in order: end the daemons first.
     for pid in $nodes; do kill -CONT "$pid"; kill -KILL "$pid"; done 2>/dev/null
     for pid in $(pgrep -f -- "$T/" 2>/dev/null); do
