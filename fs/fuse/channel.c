@@ -3,13 +3,14 @@
  * channel.c - what goes over /dev/fuse that libfuse 3.14 does not know.
  *
  * The kernel offers flags with INIT, and takes those that the answer names. libfuse names only its
- * own, so ours are added on the way out. O_TMPFILE comes as a CREATE.
+ * own, so ours are added on the way out. O_TMPFILE comes as a CREATE, and STATX as a GETATTR.
  */
 #include <errno.h>
 #include <linux/fuse.h>
 #include <sys/uio.h>
 #include <unistd.h>
 #include "fs/fuse/daemon.h"
+#include "fs/fuse/statx.h"
 #include "fs/fuse/times.h"
 
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */
@@ -61,6 +62,29 @@ void channel_grow(int device, fuse_ino_t ino, uint64_t size)
 static _Thread_local uint64_t offered;
 static _Thread_local bool kills_privilege; /* the request that it has read last */
 
+/* The STATX that this thread serves as a GETATTR. */
+static _Thread_local struct {
+    uint64_t unique; /* 0: none */
+    uint64_t birth_ns;
+} pending_statx;
+
+void channel_set_birth(uint64_t birth_ns)
+{
+    pending_statx.birth_ns = birth_ns;
+}
+
+static ssize_t write_statx(int fd, const struct fuse_out_header *h,
+                           const struct fuse_attr_out *attr)
+{
+    struct {
+        struct fuse_out_header h;
+        struct statx_reply reply;
+    } m = {{.len = sizeof(m), .unique = h->unique}, statx_reply_of(attr, pending_statx.birth_ns)};
+
+    pending_statx.unique = 0;
+    return write(fd, &m, sizeof(m));
+}
+
 static bool says_kill(const struct fuse_in_header *h)
 {
     const uint32_t truncates = FATTR_SIZE | FATTR_KILL_SUIDGID; /* a chown does it for everybody */
@@ -101,6 +125,11 @@ static ssize_t channel_read(int fd UNUSED, void *buf, size_t n, void *userdata)
         offered = init_flags((const void *)(h + 1), (size_t)got - sizeof(*h));
     if (got >= (ssize_t)sizeof(*h) && h->opcode == FUSE_TMPFILE)
         h->opcode = FUSE_CREATE; /* the same, with UNNAMED for a name */
+    if (got >= (ssize_t)sizeof(*h) && h->opcode == STATX_OPCODE) {
+        h->opcode = FUSE_GETATTR;
+        pending_statx.unique = h->unique;
+        pending_statx.birth_ns = 0;
+    }
     kills_privilege = got >= (ssize_t)sizeof(*h) && says_kill(h);
     if (got >= (ssize_t)sizeof(*h))
         times_begin(h);
@@ -109,13 +138,19 @@ static ssize_t channel_read(int fd UNUSED, void *buf, size_t n, void *userdata)
 
 static ssize_t channel_writev(int fd, struct iovec *iov, int count, void *userdata UNUSED)
 {
+    const struct fuse_out_header *h = iov[0].iov_base;
+
     if (offered && count == 2 && iov[1].iov_len == sizeof(struct fuse_init_out)) {
         struct fuse_init_out *init = iov[1].iov_base;
         init->flags |= (uint32_t)(offered & WANTED);
         init->flags2 |= (uint32_t)((offered & WANTED) >> 32);
     }
     offered = 0;
-    times_end(iov[0].iov_base);
+    times_end(h);
+    if (h->unique && h->unique == pending_statx.unique && h->error == 0) {
+        ASSERT(count == 2 && iov[1].iov_len == sizeof(struct fuse_attr_out));
+        return write_statx(fd, h, iov[1].iov_base);
+    }
     return writev(fd, iov, count);
 }
 

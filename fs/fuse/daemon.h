@@ -14,6 +14,8 @@
  *   request.c    the frame around each operation: caller, cancel, one reply
  *   caller.c     what /proc tells of the caller
  *   channel.c    what libfuse does not know of the kernel's protocol
+ *   statx.c      the answer to STATX
+ *   burst.c      when the memory of ended workers is given back
  *   intake.c     how workers wait for the next request
  *   about.c      the hidden directory .raftfs, which tells how the cluster is
  *   reach.c      says in the log when the cluster is out of reach
@@ -198,6 +200,8 @@ NODISCARD int channel_attach(struct fuse_session *session);
 /* The request that this thread handles changes a file for a caller that may not leave suid and sgid
  * on it: one without CAP_FSETID, whatever its uid. */
 bool channel_kills_privilege(void);
+/* Before this thread answers a GETATTR, which may have been a STATX (statx.h). */
+void channel_set_birth(uint64_t birth_ns);
 /* The kernel forgets an inode's attributes, and no more: waits for nobody. -ENOENT: it has none. */
 int channel_forget_attr(int device, fuse_ino_t ino);
 /* The same with its pages: waits for those that are being read or written. */

@@ -13,7 +13,9 @@
  * waited for a second is ended then, too, or the INTERRUPT or unlock it needs would never be read.
  */
 #include <errno.h>
+#include <malloc.h>
 #include "cluster/base/clock.h"
+#include "fs/fuse/burst.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/daemon.h"
 
@@ -28,6 +30,7 @@ struct request_watch {
     pthread_t thread;
     bool started, stop;
     GPtrArray *running; /* struct request */
+    struct burst burst;
 };
 
 /* Each worker thread has one cancel; it lives as long as the thread. */
@@ -141,6 +144,11 @@ static void *watch_main(void *arg)
             look_at(r);
         }
         watch_wait(w, interrupted ? LOOK_MS : IDLE_MS);
+        if (burst_is_over(&w->burst, w->running->len, clock_mono_ns())) {
+            pthread_mutex_unlock(&w->lock);
+            (void)malloc_trim(0);
+            pthread_mutex_lock(&w->lock);
+        }
     }
     pthread_mutex_unlock(&w->lock);
     return NULL;
@@ -221,6 +229,7 @@ void request_begin(struct request *r, fuse_req_t req)
         client_cancel_reset(r->cancel);
     pthread_mutex_lock(&r->d->watch->lock);
     g_ptr_array_add(r->d->watch->running, r);
+    burst_note(&r->d->watch->burst, r->d->watch->running->len);
     pthread_mutex_unlock(&r->d->watch->lock);
     fuse_req_interrupt_func(req, on_interrupt, NULL);
 }
@@ -356,6 +365,7 @@ void request_attr(struct request *r, int err, const struct volume_attr *a)
     struct volume_attr now = *a;
     struct telling what = r->lasts ? told_begin(r->d->told, &now) : (struct telling){0};
     attr_to_stat(&now, &st);
+    channel_set_birth(now.btime_ns);
     if (request_end(r))
         (void)fuse_reply_attr(r->req, &st, what.seconds);
     told_end(r->d->told, &what);

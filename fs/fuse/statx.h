@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * statx.h - the request STATX, which Linux sends from 6.6 on instead of a GETATTR if a program wants the
+ * birth time. Neither libfuse 3.14 nor the kernel headers of Debian 12 know it.
+ *
+ * The request begins like a GETATTR, and the kernel caches the answer by the same rules (told.h). So it is
+ * served as a GETATTR, and only the answer is converted. Pure.
+ */
+#pragma once
+
+#include <linux/fuse.h>
+#include <sys/stat.h>
+
+#define STATX_OPCODE 52
+
+/* struct fuse_statx_out */
+struct statx_reply {
+    uint64_t attr_valid;
+    uint32_t attr_valid_nsec, flags;
+    uint64_t spare[2];
+    struct statx stat;
+};
+
+/* birth_ns: since 1970; 0: not known. */
+struct statx_reply statx_reply_of(const struct fuse_attr_out *attr, uint64_t birth_ns);
