@@ -4,9 +4,9 @@
  * mr/ provides those of /jobs.
  *
  * An overlay names files in real directories. The daemon asks it before the volume on LOOKUP and
- * mixes its listed names into READDIR. Opened, a file's content is a snapshot taken at open (or
- * made by read, for `wait`); the daemon uses direct_io and timeout 0, reports the size of the
- * snapshot, and answers unlink with 0.
+ * mixes its listed names into READDIR. Opened, a file's content is a snapshot taken at open, or
+ * pending until a read has waited for it (`wait`). The daemon lets the kernel cache nothing beyond one
+ * open file, reports the size of the snapshot, and answers unlink with 0.
  *
  * In a synthetic directory `dir` is the id that its overlay gave it, which is no inode's number. Only
  * this overlay is asked there.
@@ -18,12 +18,17 @@
 
 #include "fs/volume.h"
 
+#define SYNTH_PENDING     UINT64_MAX /* as a size */
+#define SYNTH_PENDING_MAX 4096       /* contents that were pending are shorter */
+
 struct synth_node {   /* what lookup finds */
     const char *name; /* static or owned by the overlay */
     uint64_t id;      /* the overlay's own; with the directory it names the file */
     uint32_t mode;    /* S_IFREG | permissions; S_IFDIR for a synthetic directory */
     uint32_t uid, gid;
-    bool hidden; /* found by name, not listed (wait, tasks' input) */
+    uint64_t birth_ns; /* that of the real directory in which it is */
+    bool hidden;       /* found by name, not listed (wait, tasks' input) */
+    bool slow;         /* to open: stat(2) by name does not do that, and says size 0 */
 };
 
 struct synth_file; /* an open synthetic file, the overlay's */
@@ -36,7 +41,7 @@ struct synth_ops {
                    void *arg);
     int (*open)(void *ctx, fs_ino dir, uint64_t id, int flags, const struct volume_caller *who,
                 struct synth_file **ret);
-    /* Size known after open (a `wait` says 0). */
+    /* Of the snapshot, or SYNTH_PENDING. Does not block. */
     uint64_t (*size)(struct synth_file *f);
     int64_t (*read)(struct synth_file *f, void *p, size_t n, uint64_t off);
     int64_t (*write)(struct synth_file *f, const void *p, size_t n, uint64_t off,

@@ -145,24 +145,25 @@ static const struct text {
 };
 
 struct synth_file {
-    struct daemon *d;
-    const struct text *is;
-    struct volume_caller who;
-    pthread_mutex_t lock;
-    GString *text; /* NULL: nobody has read it yet */
+    GString *text;
 };
 
 static struct synth_node node_of(uint64_t id)
 {
     const struct text *is = id == DIRECTORY ? NULL : &texts[id - 1];
 
+    pthread_mutex_lock(&root_lock);
+    uint64_t birth_ns = root_last.btime_ns;
+    pthread_mutex_unlock(&root_lock);
     return (struct synth_node){
         .name = is ? is->name : ABOUT_NAME,
         .id = id,
         .mode = is ? S_IFREG | is->mode : S_IFDIR | 0555,
         .uid = geteuid(),
         .gid = getegid(),
+        .birth_ns = birth_ns,
         .hidden = !is,
+        .slow = is && is->tell != tell_version,
     };
 }
 
@@ -202,29 +203,19 @@ static int about_open(void *ctx, fs_ino dir, uint64_t id, int flags,
     if ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC))
         return -EROFS;
     struct synth_file *f = g_new0(struct synth_file, 1);
-    *f = (struct synth_file){.d = ctx, .is = &texts[id - 1], .who = *who};
-    f->who.groups = NULL; /* the request's */
-    f->who.n_groups = 0;
-    pthread_mutex_init(&f->lock, NULL);
+    f->text = g_string_new(NULL);
+    texts[id - 1].tell(ctx, who, f->text);
     *ret = f;
     return 0;
 }
 
-/* stat(2) must not ask the cluster. As in /proc programs read on to the end. */
 static uint64_t about_size(struct synth_file *f)
 {
-    (void)f;
-    return 0;
+    return f->text->len;
 }
 
 static int64_t about_read(struct synth_file *f, void *p, size_t n, uint64_t off)
 {
-    pthread_mutex_lock(&f->lock);
-    if (!f->text) {
-        f->text = g_string_new(NULL);
-        f->is->tell(f->d, &f->who, f->text);
-    }
-    pthread_mutex_unlock(&f->lock);
     if (off >= f->text->len)
         return 0;
     n = MIN(n, f->text->len - off);
@@ -234,9 +225,7 @@ static int64_t about_read(struct synth_file *f, void *p, size_t n, uint64_t off)
 
 static void about_release(struct synth_file *f)
 {
-    if (f->text)
-        g_string_free(f->text, TRUE);
-    pthread_mutex_destroy(&f->lock);
+    g_string_free(f->text, TRUE);
     g_free(f);
 }
 

@@ -3,7 +3,7 @@
  * about.h - the directory .raftfs in the root of each mount: what raftfsctl prints of the cluster, as
  * files. It is found by name and not listed, so that programs that walk the whole mount never meet it.
  *
- * A text is made when it is first read, and takes ABOUT_MS at most to learn from each node, so it also
+ * A text is made when it is opened, and takes ABOUT_MS at most to learn from each node, so it also
  * tells of a cluster that is away. The owner of the mount and root may read everything; other users only
  * what tells nothing of other mounts and files.
  */

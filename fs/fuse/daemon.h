@@ -146,11 +146,20 @@ NODISCARD int synth_table_create(struct daemon *d, struct synth_table **ret);
 void synth_table_destroy(struct synth_table *t);
 bool synth_is(fuse_ino_t ino);
 /* An overlay's name in a real directory: -ENOENT, or its entry with one lookup counted. */
-int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct stat *ret);
+int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct fuse_entry_param *ret);
+bool synth_exists(struct daemon *d, fs_ino dir, const char *name); /* counts none */
 void synth_forget(struct daemon *d, fuse_ino_t ino, uint64_t n);
-int synth_getattr(struct daemon *d, fuse_ino_t ino, struct stat *ret);
-int synth_open(struct daemon *d, fuse_ino_t ino, int flags, const struct volume_caller *who,
-               const struct synth_ops **ret_ops, struct synth_file **ret);
+int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret);
+struct synth_handle; /* of an open file */
+/* Sets in *fi how the kernel shall cache it. */
+int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
+               struct synth_handle **ret);
+/* Bytes or a negative errno. A read waits for pending contents (fs/synth.h). */
+int64_t synth_read(struct synth_handle *h, const struct fuse_file_info *fi, void *p, size_t n,
+                   uint64_t off);
+int64_t synth_write(struct synth_handle *h, const void *p, size_t n, uint64_t off,
+                    const struct volume_caller *who);
+void synth_release(struct synth_handle *h);
 /* Listed synthetic names of a directory, in a fixed order. */
 int synth_list(struct daemon *d, fs_ino dir, GPtrArray *ret_names);
 

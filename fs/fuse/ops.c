@@ -54,9 +54,8 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
         request_entry(&r, err, &a);
         return;
     }
-    err = synth_lookup(r.d, parent, name, &e.attr);
+    err = synth_lookup(r.d, parent, name, &e);
     if (err == 0) {
-        e.ino = e.attr.st_ino;
         if (request_end(&r))
             (void)fuse_reply_entry(req, &e);
         else
@@ -118,7 +117,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         request_attr(&r, err, &a);
         return;
     }
-    err = synth_getattr(r.d, ino, &st);
+    err = synth_getattr(&r, ino, &st);
     if (err < 0) {
         request_error(&r, err);
         return;
@@ -165,7 +164,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 
     request_begin(&r, req);
     if (synth_is(ino)) { /* `echo kill > ctl` truncates first: nothing to do */
-        err = synth_getattr(r.d, ino, &synth);
+        err = synth_getattr(&r, ino, &synth);
         if (err < 0) {
             request_error(&r, err);
             return;
@@ -214,12 +213,7 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 /* A synthetic name cannot be made, renamed onto or linked over. */
 static bool taken(struct request *r, fuse_ino_t dir, const char *name)
 {
-    struct stat st;
-
-    if (synth_lookup(r->d, dir, name, &st) < 0)
-        return false;
-    synth_forget(r->d, st.st_ino, 1);
-    return true;
+    return synth_exists(r->d, dir, name);
 }
 
 static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev,

@@ -17,8 +17,7 @@
 struct handle {
     unsigned refs; /* __atomic */
     struct volume_file *file;
-    const struct synth_ops *synth_ops;
-    struct synth_file *synth;
+    struct synth_handle *synth;
     bool is_spec;
     _Atomic bool wrote;
     _Atomic uint64_t opening; /* pages.h; 0: nothing is to be told */
@@ -59,7 +58,7 @@ void handle_unref(struct handle *h)
     if (__atomic_sub_fetch(&h->refs, 1, __ATOMIC_ACQ_REL) > 0)
         return;
     if (h->synth)
-        h->synth_ops->release(h->synth);
+        synth_release(h->synth);
     if (h->file)
         volume_file_close(h->file);
     g_free((void *)h->opener.groups);
@@ -112,9 +111,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     h = handle_create(&r, ino);
     if (synth_is(ino)) {
         (void)!request_waits(&r, WAITS_FOR_TEXT);
-        err = synth_open(r.d, ino, fi->flags, &r.who, &h->synth_ops, &h->synth);
-        fi->direct_io = 1; /* the size is the snapshot's, not the kernel's */
-        fi->nonseekable = 0;
+        err = synth_open(&r, ino, fi, &h->synth);
     } else {
         err = recheck_open(&r, ino, fi->flags);
         if (err == 0 && h->is_spec && (fi->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY)
@@ -149,9 +146,8 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     request_begin(&r, req);
     if (mode & S_ISGID)
         request_groups(&r);
-    err = synth_lookup(r.d, parent, name, &e.attr) == 0 ? -EEXIST : 0;
-    if (err < 0)
-        synth_forget(r.d, e.attr.st_ino, 1);
+    if (synth_exists(r.d, parent, name))
+        err = -EEXIST;
     else if (strcmp(name, UNNAMED) == 0)
         err = volume_tmpfile(r.d->volume, parent, &r.who, mode, fi->flags, &file, &a);
     else
@@ -186,7 +182,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
     size = MIN(size, MAX_IO);
     if (h->synth) {
         /* `wait` blocks until the job ends. */
-        n = request_waits(&r, WAITS_FOR_TEXT) ? h->synth_ops->read(h->synth, p, size, (uint64_t)off)
+        n = request_waits(&r, WAITS_FOR_TEXT) ? synth_read(h->synth, fi, p, size, (uint64_t)off)
                                               : -EBUSY;
     } else {
         opened(&r, h, ino);
@@ -218,7 +214,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
 
     request_begin(&r, req);
     if (h->synth) {
-        n = h->synth_ops->write(h->synth, p, size, (uint64_t)off, &r.who);
+        n = synth_write(h->synth, p, size, (uint64_t)off, &r.who);
     } else {
         if (!fi->writepage) {
             h->wrote = true;

@@ -2,31 +2,61 @@
 /*
  * synthetic.c - inodes of synthetic files, and which inode is which spec.
  *
- * A synthetic file has an inode number of mount 0 (schema: the root's mount), handed out here at
- * its first lookup and dropped with its last forget; the pair (directory, overlay's id) names it.
+ * Each open file has a snapshot of its own, but the kernel has one size and one page cache per inode, and
+ * sendfile, splice and copy_file_range go by these even with direct_io. So every LOOKUP of a synthetic
+ * file gives a new inode, which the kernel takes for a replaced file. As names are not cached, every
+ * open(2) has an inode to itself, with the size of its snapshot. Programs see one st_ino for all of them.
+ * Only a bind mount or /proc/PID/fd leads to an inode twice; it then has the size of the newest snapshot.
+ *
+ * The numbers are those of mount 0 (schema: the root's mount).
  */
 #include <errno.h>
 #include <fcntl.h>
 #include "fs/fuse/daemon.h"
 #include "fs/schema.h"
 
-struct synth_inode {
-    fuse_ino_t ino;
+#define UNUSED_NAMES_MAX 4096
+
+/* What stays the same from one lookup to the next. */
+struct synth_name {
+    const struct synth_overlay *overlay; /* this, dir and node.id are the key */
     fs_ino dir;
-    uint64_t id;
-    const struct synth_overlay *overlay;
-    uint32_t mode, uid, gid;
-    uint64_t lookups;
+    struct synth_node node;
+    fs_ino st_ino;
     uint64_t size; /* when last asked for, and since when it is so */
     struct timespec since;
+    unsigned inodes;
+    fuse_ino_t newest; /* of these; 0: that one is forgotten */
+    GList unused;      /* its link in synth_table.unused, while it has no inode */
+};
+
+/* An inode of the kernel. */
+struct synth_inode {
+    fuse_ino_t ino;
+    struct synth_name *name;
+    uint64_t lookups;
+    unsigned readers;      /* handles that are open for reading; with any, the next two count */
+    uint64_t size;         /* or SYNTH_PENDING */
+    struct timespec mtime; /* fixed, or the kernel would invalidate the pages */
+    unsigned discards;     /* answers to GETATTR that the kernel was made to discard */
+};
+
+struct synth_handle {
+    struct synth_table *table;
+    const struct synth_ops *ops;
+    struct synth_file *file;
+    fuse_ino_t ino;
+    bool reads;
 };
 
 struct synth_table {
     pthread_mutex_t lock;
-    GHashTable *by_ino;  /* &ino -> struct synth_inode */
-    GHashTable *by_name; /* same objects, hashed by (dir, id) */
-    GHashTable *specs;   /* &ino of spec -> struct spec_entry */
-    uint64_t next;
+    GHashTable *inodes; /* &ino -> struct synth_inode */
+    GHashTable *names;  /* a set of struct synth_name */
+    /* The kernel forgets one inode of a name before it looks up the next. Oldest first. */
+    GQueue unused;
+    GHashTable *specs; /* &ino of spec -> struct spec_entry */
+    uint64_t last_ino, last_st_ino;
 };
 
 struct spec_entry {
@@ -35,19 +65,19 @@ struct spec_entry {
     struct spec_name name;
 };
 
-static guint inode_hash(gconstpointer p)
+static guint name_hash(gconstpointer p)
 {
-    const struct synth_inode *s = p;
-    uint64_t mixed = (s->dir * UINT64_C(0x9e3779b97f4a7c15)) ^ s->id;
+    const struct synth_name *n = p;
+    uint64_t mixed = (n->dir * UINT64_C(0x9e3779b97f4a7c15)) ^ n->node.id;
 
     return (guint)(mixed ^ (mixed >> 32));
 }
 
-static gboolean inode_equal(gconstpointer a, gconstpointer b)
+static gboolean name_equal(gconstpointer a, gconstpointer b)
 {
-    const struct synth_inode *x = a, *y = b;
+    const struct synth_name *x = a, *y = b;
 
-    return x->dir == y->dir && x->id == y->id && x->overlay == y->overlay;
+    return x->dir == y->dir && x->node.id == y->node.id && x->overlay == y->overlay;
 }
 
 int synth_table_create(struct daemon *d, struct synth_table **ret)
@@ -56,10 +86,10 @@ int synth_table_create(struct daemon *d, struct synth_table **ret)
 
     (void)d;
     pthread_mutex_init(&t->lock, NULL);
-    t->by_ino = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
-    t->by_name = g_hash_table_new(inode_hash, inode_equal);
+    t->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
+    t->names = g_hash_table_new_full(name_hash, name_equal, g_free, NULL);
     t->specs = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
-    t->next = FS_ROOT + 1;
+    t->last_ino = t->last_st_ino = FS_ROOT;
     *ret = t;
     return 0;
 }
@@ -68,8 +98,8 @@ void synth_table_destroy(struct synth_table *t)
 {
     if (!t)
         return;
-    g_hash_table_unref(t->by_name);
-    g_hash_table_unref(t->by_ino);
+    g_hash_table_unref(t->inodes);
+    g_hash_table_unref(t->names);
     g_hash_table_unref(t->specs);
     pthread_mutex_destroy(&t->lock);
     g_free(t);
@@ -80,57 +110,24 @@ bool synth_is(fuse_ino_t ino)
     return ino != FS_ROOT && ((ino >> INO_COUNTER_BITS) & (INO_MOUNTS - 1)) == 0;
 }
 
-/* The size a reader would find: of a snapshot taken now. Without a caller, as the daemon itself. */
-static uint64_t size_now(const struct synth_inode *s)
-{
-    struct volume_caller self = {.capable = true};
-    struct synth_file *f;
-    uint64_t size = 0;
+/* --- names and inodes --- */
 
-    if (!(s->mode & 0444) ||
-        s->overlay->ops->open(s->overlay->ctx, s->dir, s->id, O_RDONLY, &self, &f) < 0)
-        return 0;
-    size = s->overlay->ops->size(f);
-    s->overlay->ops->release(f);
-    return size;
+static uint64_t next_number(uint64_t *last)
+{
+    return *last = *last + 1 < INO_COUNTERS ? *last + 1 : FS_ROOT + 1;
 }
 
-/* When a text was changed nobody knows. It counts as changed when it has another size, not whenever
- * somebody asks, or tar says of each that it changed while it was read. */
-static void stat_now(struct synth_table *t, const struct synth_inode *s, struct stat *ret)
+/* Copies both. False: the kernel has forgotten it. */
+static bool find_inode(struct synth_table *t, fuse_ino_t ino, struct synth_inode *ret,
+                       struct synth_name *ret_name)
 {
-    uint64_t size = size_now(s);
-    struct timespec since;
-
-    (void)clock_gettime(CLOCK_REALTIME, &since);
     pthread_mutex_lock(&t->lock);
-    struct synth_inode *kept = g_hash_table_lookup(t->by_ino, &s->ino);
-    if (kept && kept->since.tv_sec && kept->size == size)
-        since = kept->since;
-    if (kept) {
-        kept->size = size;
-        kept->since = since;
+    const struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
+    if (s) {
+        *ret = *s;
+        *ret_name = *s->name;
     }
     pthread_mutex_unlock(&t->lock);
-    *ret = (struct stat){.st_ino = s->ino,
-                         .st_mode = s->mode,
-                         .st_nlink = 1,
-                         .st_uid = s->uid,
-                         .st_gid = s->gid,
-                         .st_size = (off_t)size,
-                         .st_blksize = 4096,
-                         .st_atim = since,
-                         .st_mtim = since,
-                         .st_ctim = since};
-}
-
-static bool find_inode(struct daemon *d, fuse_ino_t ino, struct synth_inode *ret)
-{
-    pthread_mutex_lock(&d->synthetic->lock);
-    struct synth_inode *s = g_hash_table_lookup(d->synthetic->by_ino, &ino);
-    if (s)
-        *ret = *s;
-    pthread_mutex_unlock(&d->synthetic->lock);
     return s != NULL;
 }
 
@@ -138,47 +135,119 @@ static bool find_inode(struct daemon *d, fuse_ino_t ino, struct synth_inode *ret
 static unsigned overlays_in(struct daemon *d, fs_ino *dir, const struct synth_overlay **ret)
 {
     struct synth_inode s;
+    struct synth_name name;
 
     *ret = d->overlays;
     if (!synth_is(*dir))
         return d->n_overlays;
-    if (!find_inode(d, *dir, &s))
+    if (!find_inode(d->synthetic, *dir, &s, &name))
         return 0;
-    *dir = s.id;
-    *ret = s.overlay;
+    *dir = name.node.id;
+    *ret = name.overlay;
     return 1;
 }
 
-int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct stat *ret)
+/* Fills in the key and the node. */
+static int ask_overlays(struct daemon *d, fs_ino dir, const char *name, struct synth_name *ret)
 {
-    struct synth_table *t = d->synthetic;
     const struct synth_overlay *o;
     struct synth_node node;
-    int r = -ENOENT;
-    unsigned i, n = overlays_in(d, &dir, &o);
+    unsigned n = overlays_in(d, &dir, &o);
 
-    for (i = 0; i < n && r == -ENOENT; i++)
-        r = o[i].ops->lookup(o[i].ctx, dir, name, &node);
+    for (unsigned i = 0; i < n; i++) {
+        int r = o[i].ops->lookup(o[i].ctx, dir, name, &node);
+        if (r == 0)
+            *ret = (struct synth_name){.overlay = &o[i], .dir = dir, .node = node};
+        if (r != -ENOENT)
+            return r;
+    }
+    return -ENOENT;
+}
+
+bool synth_exists(struct daemon *d, fs_ino dir, const char *name)
+{
+    struct synth_name found;
+
+    return ask_overlays(d, dir, name, &found) == 0;
+}
+
+/* With the lock held, as the next two. The caller gives it an inode if it has none. */
+static struct synth_name *use_name(struct synth_table *t, const struct synth_name *found)
+{
+    struct synth_name *n = g_hash_table_lookup(t->names, found);
+
+    if (!n) {
+        n = g_memdup2(found, sizeof(*found));
+        n->st_ino = next_number(&t->last_st_ino);
+        n->unused.data = n;
+        (void)clock_gettime(CLOCK_REALTIME, &n->since);
+        g_hash_table_add(t->names, n);
+    } else if (!n->inodes) {
+        g_queue_unlink(&t->unused, &n->unused);
+    }
+    n->node = found->node;
+    return n;
+}
+
+static struct synth_inode *add_inode(struct synth_table *t, struct synth_name *n)
+{
+    struct synth_inode *s = g_new0(struct synth_inode, 1);
+
+    do
+        s->ino = next_number(&t->last_ino);
+    while (g_hash_table_contains(t->inodes, &s->ino));
+    s->name = n;
+    n->inodes++;
+    n->newest = s->ino;
+    g_hash_table_insert(t->inodes, &s->ino, s);
+    return s;
+}
+
+static void remove_inode(struct synth_table *t, struct synth_inode *s)
+{
+    struct synth_name *n = s->name;
+
+    if (n->newest == s->ino)
+        n->newest = 0;
+    g_hash_table_remove(t->inodes, &s->ino);
+    if (--n->inodes == 0)
+        g_queue_push_tail_link(&t->unused, &n->unused);
+    if (t->unused.length > UNUSED_NAMES_MAX)
+        g_hash_table_remove(t->names, g_queue_pop_head_link(&t->unused)->data);
+}
+
+static struct stat stat_of(const struct synth_name *n, uint64_t size, struct timespec mtime)
+{
+    return (struct stat){.st_ino = n->st_ino,
+                         .st_mode = n->node.mode,
+                         .st_nlink = 1,
+                         .st_uid = n->node.uid,
+                         .st_gid = n->node.gid,
+                         .st_size = (off_t)size,
+                         .st_blocks = (blkcnt_t)((size + 511) / 512), /* or it looks sparse */
+                         .st_blksize = 4096,
+                         .st_atim = mtime,
+                         .st_mtim = mtime,
+                         .st_ctim = mtime};
+}
+
+/* The attributes are not cached, so stat(2) asks again, and the last known size will do here. */
+int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct fuse_entry_param *ret)
+{
+    struct synth_table *t = d->synthetic;
+    struct synth_name found;
+    int r = ask_overlays(d, dir, name, &found);
+
     if (r < 0)
         return r;
-
-    struct synth_inode key = {.dir = dir, .id = node.id, .overlay = &o[i - 1]};
     pthread_mutex_lock(&t->lock);
-    struct synth_inode *s = g_hash_table_lookup(t->by_name, &key);
-    if (!s) {
-        s = g_new0(struct synth_inode, 1);
-        *s = key;
-        s->ino = t->next++;
-        g_hash_table_insert(t->by_ino, &s->ino, s);
-        g_hash_table_add(t->by_name, s);
-    }
-    s->mode = node.mode;
-    s->uid = node.uid;
-    s->gid = node.gid;
+    struct synth_name *n = use_name(t, &found);
+    struct synth_inode *s = S_ISDIR(n->node.mode) && n->newest
+                                ? g_hash_table_lookup(t->inodes, &n->newest)
+                                : add_inode(t, n);
     s->lookups++;
-    key = *s;
+    *ret = (struct fuse_entry_param){.ino = s->ino, .attr = stat_of(n, n->size, n->since)};
     pthread_mutex_unlock(&t->lock);
-    stat_now(t, &key, ret);
     return 0;
 }
 
@@ -187,40 +256,155 @@ void synth_forget(struct daemon *d, fuse_ino_t ino, uint64_t n)
     struct synth_table *t = d->synthetic;
 
     pthread_mutex_lock(&t->lock);
-    struct synth_inode *s = g_hash_table_lookup(t->by_ino, &ino);
+    struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
     if (s) {
         s->lookups -= MIN(n, s->lookups);
-        if (s->lookups == 0) {
-            g_hash_table_remove(t->by_name, s);
-            g_hash_table_remove(t->by_ino, &ino);
-        }
+        if (s->lookups == 0)
+            remove_inode(t, s);
     }
     pthread_mutex_unlock(&t->lock);
 }
 
-int synth_getattr(struct daemon *d, fuse_ino_t ino, struct stat *ret)
-{
-    struct synth_inode s;
+/* --- attributes --- */
 
-    if (!find_inode(d, ino, &s))
+/* The size that this caller would find: of a snapshot taken now. */
+static uint64_t size_now(const struct synth_name *n, const struct volume_caller *who)
+{
+    const struct synth_overlay *o = n->overlay;
+    struct synth_file *f;
+
+    if (!S_ISREG(n->node.mode) || n->node.slow ||
+        o->ops->open(o->ctx, n->dir, n->node.id, O_RDONLY, who, &f) < 0)
+        return 0;
+    uint64_t size = o->ops->size(f);
+    o->ops->release(f);
+    return size == SYNTH_PENDING ? 0 : size;
+}
+
+/* Nobody knows when the contents changed. They count as changed when they have another size, not
+ * whenever somebody asks, or tar says of each file that it changed while it was read. */
+static void note_size(struct synth_name *n, uint64_t size)
+{
+    if (n->size != size)
+        (void)clock_gettime(CLOCK_REALTIME, &n->since);
+    n->size = size;
+}
+
+int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret)
+{
+    struct synth_table *t = r->d->synthetic;
+    struct synth_inode before;
+    struct synth_name name;
+
+    if (!find_inode(t, ino, &before, &name))
         return -ESTALE;
-    stat_now(d->synthetic, &s, ret);
+    uint64_t size = before.readers ? name.size : size_now(&name, &r->who);
+    pthread_mutex_lock(&t->lock);
+    struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
+    bool pending = s && s->readers && s->size == SYNTH_PENDING;
+    if (s && s->readers) {
+        *ret = stat_of(s->name, pending ? 0 : s->size, s->mtime);
+        s->discards += pending;
+    } else if (s) {
+        note_size(s->name, size);
+        *ret = stat_of(s->name, size, s->name->since);
+    }
+    pthread_mutex_unlock(&t->lock);
+    /* The program gets 0, for some would copy a larger size without end. The kernel must keep the size
+     * that lets sendfile read: it discards an answer that an invalidation has overtaken. */
+    if (pending)
+        (void)channel_forget_attr(fuse_session_fd(r->d->session), ino);
+    channel_set_birth(name.node.birth_ns);
+    return s ? 0 : -ESTALE;
+}
+
+/* --- open files --- */
+
+/* True: another reader is waiting for the same contents, perhaps with the page locked. */
+static bool add_reader(struct synth_table *t, fuse_ino_t ino, uint64_t size)
+{
+    pthread_mutex_lock(&t->lock);
+    struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
+    bool joins = s && s->readers && size == SYNTH_PENDING;
+    if (s) {
+        s->readers++;
+        s->size = size;
+        s->mtime = s->name->since;
+    }
+    pthread_mutex_unlock(&t->lock);
+    return joins;
+}
+
+/*
+ * The kernel's size is raised to that of the snapshot; a short read corrects one that is too large.
+ *
+ * For pending contents it becomes their limit. That leaves an empty page, which is kept: the kernel fills
+ * a page that it finds by a READ that signals interrupt, and a missing one by read-ahead, which they do not.
+ */
+int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
+               struct synth_handle **ret)
+{
+    struct synth_handle h = {
+        .table = r->d->synthetic, .ino = ino, .reads = (fi->flags & O_ACCMODE) == O_RDONLY};
+    struct synth_inode s;
+    struct synth_name name;
+
+    if (!find_inode(h.table, ino, &s, &name))
+        return -ESTALE;
+    h.ops = name.overlay->ops;
+    int err = h.ops->open(name.overlay->ctx, name.dir, name.node.id, fi->flags, &r->who, &h.file);
+    if (err < 0)
+        return err;
+    uint64_t size = h.ops->size(h.file);
+    if (h.reads && !add_reader(h.table, ino, size))
+        channel_grow(fuse_session_fd(r->d->session), ino,
+                     size == SYNTH_PENDING ? SYNTH_PENDING_MAX : size);
+    fi->direct_io = 1;
+    fi->keep_cache = size == SYNTH_PENDING;
+    *ret = g_memdup2(&h, sizeof(h));
     return 0;
 }
 
-int synth_open(struct daemon *d, fuse_ino_t ino, int flags, const struct volume_caller *who,
-               const struct synth_ops **ret_ops, struct synth_file **ret)
+int64_t synth_read(struct synth_handle *h, const struct fuse_file_info *fi, void *p, size_t n,
+                   uint64_t off)
 {
-    struct synth_inode s;
-    int r;
+    struct synth_inode before;
+    struct synth_name name;
+    bool pending = find_inode(h->table, h->ino, &before, &name) && before.size == SYNTH_PENDING;
+    int64_t got = h->ops->read(h->file, p, n, off);
 
-    if (!find_inode(d, ino, &s))
-        return -ESTALE;
-    r = s.overlay->ops->open(s.overlay->ctx, s.dir, s.id, flags, who, ret);
-    if (r == 0)
-        *ret_ops = s.overlay->ops;
-    return r;
+    if (got < 0 || !pending)
+        return got;
+    uint64_t size = h->ops->size(h->file);
+    pthread_mutex_lock(&h->table->lock);
+    struct synth_inode *s = g_hash_table_lookup(h->table->inodes, &h->ino);
+    bool crossed = s && s->discards != before.discards;
+    if (s)
+        s->size = size;
+    pthread_mutex_unlock(&h->table->lock);
+    /* After an invalidation the kernel would not take this short read for the end, and fill its page up
+     * with zeros. The program tries again. Only reads for the page cache have no owner. */
+    return crossed && !fi->lock_owner ? -EINTR : got;
 }
+
+int64_t synth_write(struct synth_handle *h, const void *p, size_t n, uint64_t off,
+                    const struct volume_caller *who)
+{
+    return h->ops->write(h->file, p, n, off, who);
+}
+
+void synth_release(struct synth_handle *h)
+{
+    pthread_mutex_lock(&h->table->lock);
+    struct synth_inode *s = g_hash_table_lookup(h->table->inodes, &h->ino);
+    if (s && h->reads)
+        s->readers--;
+    pthread_mutex_unlock(&h->table->lock);
+    h->ops->release(h->file);
+    g_free(h);
+}
+
+/* --- directories --- */
 
 static bool list_one(void *arg, const struct synth_node *n)
 {

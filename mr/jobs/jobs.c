@@ -25,7 +25,7 @@ struct synth_file {
     uint64_t epoch;
     uint32_t uid; /* of the user, for last-error */
     pthread_mutex_t lock;
-    GString *text; /* NULL: not made yet (wait) */
+    GString *_Atomic text; /* NULL: not made yet (wait) */
 };
 
 static int make_jobs_dir(struct jobs_overlay *o)
@@ -37,21 +37,25 @@ static int make_jobs_dir(struct jobs_overlay *o)
         no = volume_mkdir(o->v, FS_ROOT, "jobs", &root, 01777, &attr);
     if (no == -EEXIST)
         no = volume_lookup(o->v, FS_ROOT, "jobs", &attr);
-    if (no == 0)
+    if (no == 0) {
         o->jobs_ino = attr.ino;
+        o->jobs_birth_ns = attr.btime_ns;
+    }
     return no;
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
 
-static void fill_node(const struct name_of *n, uint32_t uid, uint32_t gid, struct synth_node *ret)
+static void fill_node(const struct name_of *n, const struct volume_attr *dir,
+                      struct synth_node *ret)
 {
     *ret = (struct synth_node){
         .name = n->name,
         .id = n->id,
         .mode = S_IFREG | n->mode,
-        .uid = uid,
-        .gid = gid,
+        .uid = dir->uid,
+        .gid = dir->gid,
+        .birth_ns = dir->btime_ns,
         .hidden = n->hidden,
     };
 }
@@ -74,7 +78,7 @@ static int jobs_lookup(void *ctx, fs_ino dir, const char *name, struct synth_nod
         return -ENOENT;
     }
     if (dir == o->jobs_ino && (n = find_name(in_jobs, ARRAY_LEN(in_jobs), name))) {
-        fill_node(n, 0, 0, ret);
+        fill_node(n, &(struct volume_attr){.btime_ns = o->jobs_birth_ns}, ret);
         return 0;
     }
     n = find_name(in_job, ARRAY_LEN(in_job), name);
@@ -88,7 +92,7 @@ static int jobs_lookup(void *ctx, fs_ino dir, const char *name, struct synth_nod
     if (no == 0)
         no = volume_getattr(o->v, dir, &attr);
     if (no == 0)
-        fill_node(n, attr.uid, attr.gid, ret);
+        fill_node(n, &attr, ret);
     return no;
 }
 
@@ -103,7 +107,7 @@ static int jobs_readdir(void *ctx, fs_ino dir, bool (*each)(void *arg, const str
         return 0;
     for (size_t i = 0; i < n; i++) {
         struct synth_node node;
-        fill_node(&t[i], 0, 0, &node);
+        fill_node(&t[i], &(struct volume_attr){0}, &node);
         if (!t[i].hidden && !each(arg, &node))
             break;
     }
@@ -135,6 +139,18 @@ static int make_text(struct synth_file *f)
     return jobs_text(&st, f->what, f->name ? bytes_str(f->name) : BYTES_NONE, f->epoch, f->text);
 }
 
+/* 0 also if the job still runs and `block` is false; there is no text then. */
+static int make_end_text(struct synth_file *f, bool block)
+{
+    GString *t = g_string_new(NULL);
+    int no = jobs_wait(f->o, bytes_str(f->name), f->epoch, block, t);
+    if (no == 0 && t->len)
+        f->text = t;
+    else
+        g_string_free(t, TRUE);
+    return no;
+}
+
 static int jobs_open(void *ctx, fs_ino dir, uint64_t id, int flags, const struct volume_caller *who,
                      struct synth_file **ret)
 {
@@ -156,7 +172,9 @@ static int jobs_open(void *ctx, fs_ino dir, uint64_t id, int flags, const struct
     f->name = g_strdup(name);
     f->epoch = epoch;
     f->uid = who->uid;
-    if (!verbs && id != JOBS_WAIT)
+    if (id == JOBS_WAIT)
+        no = make_end_text(f, false);
+    else if (!verbs)
         no = jobs_errno(make_text(f));
     if (no < 0)
         jobs_release(f);
@@ -167,21 +185,16 @@ static int jobs_open(void *ctx, fs_ino dir, uint64_t id, int flags, const struct
 
 static uint64_t jobs_size(struct synth_file *f)
 {
-    return f->text ? f->text->len : 0;
+    const GString *text = f->text;
+    return text ? text->len : f->what == JOBS_WAIT ? SYNTH_PENDING : 0;
 }
 
 static int64_t jobs_read(struct synth_file *f, void *p, size_t n, uint64_t off)
 {
     int no = 0;
     pthread_mutex_lock(&f->lock);
-    if (f->what == JOBS_WAIT && !f->text) {
-        GString *t = g_string_new(NULL);
-        no = jobs_wait(f->o, bytes_str(f->name), f->epoch, t);
-        if (no == 0)
-            f->text = t;
-        else
-            g_string_free(t, TRUE);
-    }
+    if (f->what == JOBS_WAIT && !f->text)
+        no = make_end_text(f, true);
     size_t k = 0;
     if (f->text && off < f->text->len) {
         k = MIN(n, f->text->len - (size_t)off);

@@ -275,7 +275,7 @@ int jobs_control(struct jobs_overlay *o, struct bytes name, uint64_t epoch, cons
     return jobs_errno(rc);
 }
 
-int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, GString *out)
+int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool block, GString *out)
 {
     struct state st;
     int rc = jobs_state(o, &st);
@@ -294,6 +294,8 @@ int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, GString
             text_end(out, name, &j);
             return 0;
         }
+        if (!block)
+            return 0;
         rc = wait_change(&st, name, version);
     }
     return jobs_errno(rc);

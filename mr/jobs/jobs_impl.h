@@ -10,7 +10,7 @@
 
 struct jobs_overlay {
     struct volume *v;
-    _Atomic uint64_t jobs_ino;
+    _Atomic uint64_t jobs_ino, jobs_birth_ns;
     pthread_mutex_t lock;
     GHashTable *dirs; /* under lock; &ino: directories of jobs, for listings; may lag by a second */
     uint64_t dirs_ms; /* when they were read */
@@ -62,5 +62,5 @@ NODISCARD int jobs_last_error(struct state *st, uint32_t uid, GString *out);
 /* Carries out a verb that was written to ctl. 0, -EINVAL, -EPERM, ... */
 int jobs_control(struct jobs_overlay *o, struct bytes name, uint64_t epoch, const char *verb,
                  const struct volume_caller *who);
-/* Blocks until the run has ended, then gives its last line. */
-int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, GString *out);
+/* Gives the last line of a run that has ended. Of any other nothing, unless it blocks until then. */
+int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool block, GString *out);

@@ -34,3 +34,10 @@ for size in 10 20 30; do
     same "$(stat -c '%s %.9W' - <&3)" "$size $made" "size and birth"
 done
 exec 3<&-
+
+say "a synthetic file is as old as its directory"
+printf 'input: /file.2\nmap: @words\nmode: check\n' >a/jobs/j.job
+[ "$(birth a)" != 0.000000000 ] || fail "the root has no birth time"
+same "$(birth b/jobs/j/status)" "$(birth a/jobs/j)" "a job's status"
+same "$(birth b/jobs/README)" "$(birth a/jobs)" "README"
+same "$(birth b/.raftfs) $(birth b/.raftfs/health)" "$(birth a) $(birth a)" ".raftfs"

@@ -1,7 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which inode is a job's spec, as the kernel looks names up and forgets them. */
+/* Which inode is a job's spec or a synthetic file, as the kernel looks names up and forgets them. */
 #include "fs/fuse/daemon.h"
 #include "tests/lib/t.h"
+
+/* There is no kernel here. */
+int channel_forget_attr(int device, fuse_ino_t ino)
+{
+    return 0;
+}
+
+void channel_grow(int device, fuse_ino_t ino, uint64_t size)
+{
+}
+
+void channel_set_birth(uint64_t birth_ns)
+{
+}
 
 static bool watches(void *ctx, fs_ino dir, const char *name)
 {
@@ -28,4 +42,36 @@ TEST(a_spec_is_known_until_its_last_lookup_is_forgotten)
     synth_table_destroy(d.synthetic);
 }
 
-T_MAIN(T(a_spec_is_known_until_its_last_lookup_is_forgotten))
+static int lookup(void *ctx, fs_ino dir, const char *name, struct synth_node *ret)
+{
+    *ret = (struct synth_node){.id = 1, .mode = S_IFREG};
+    return 0;
+}
+
+static struct fuse_entry_param look_and_forget(struct daemon *d, fs_ino dir)
+{
+    struct fuse_entry_param e;
+    T_OK(synth_lookup(d, dir << 32, "status", &e));
+    synth_forget(d, e.ino, 1);
+    return e;
+}
+
+/* cp compares the st_ino of stat and fstat. A mount that sees many jobs must not grow for that. */
+TEST(a_synthetic_file_keeps_its_number_between_inodes_while_it_is_in_use)
+{
+    static const struct synth_ops ops = {.lookup = lookup};
+    struct daemon d = {.overlays = {{.ops = &ops}}, .n_overlays = 1};
+    T_OK(synth_table_create(&d, &d.synthetic));
+    struct fuse_entry_param used = look_and_forget(&d, 1), unused = look_and_forget(&d, 2);
+    for (fs_ino dir = 3; dir < 10000; dir++) {
+        (void)look_and_forget(&d, dir);
+        struct fuse_entry_param again = look_and_forget(&d, 1);
+        assert_int_not_equal(again.ino, used.ino);
+        assert_int_equal(again.attr.st_ino, used.attr.st_ino);
+    }
+    assert_int_not_equal(look_and_forget(&d, 2).attr.st_ino, unused.attr.st_ino);
+    synth_table_destroy(d.synthetic);
+}
+
+T_MAIN(T(a_spec_is_known_until_its_last_lookup_is_forgotten),
+       T(a_synthetic_file_keeps_its_number_between_inodes_while_it_is_in_use))
