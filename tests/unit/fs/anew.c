@@ -444,6 +444,20 @@ TEST(what_is_appended_elsewhere_since_it_was_emptied_stays)
     pair_end(&w);
 }
 
+/* Parallel programs share an output file so: one truncates it, then each writes its own part. */
+TEST(what_another_mount_syncs_after_a_truncation_stays)
+{
+    struct pair w = emptied("the old contents");
+    struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
+    put(w.f, "one ", 0);
+    put(f, "two", 4);
+    T_OK(volume_fsync(f));
+    volume_file_close(f);
+    T_OK(volume_flush(w.f));
+    assert_string_equal(text_of(w.b.v, w.ino), "one two");
+    pair_end(&w);
+}
+
 TEST(what_was_appended_elsewhere_before_goes)
 {
     struct pair w = patient_pair();
@@ -535,6 +549,7 @@ T_MAIN(T(a_text_that_finds_no_room_leaves_the_old_one), T(so_it_does_from_level_
        T(of_two_who_save_a_file_the_last_one_is_read),
        T(a_text_saved_elsewhere_since_it_was_emptied_stays),
        T(what_is_appended_elsewhere_since_it_was_emptied_stays),
+       T(what_another_mount_syncs_after_a_truncation_stays),
        T(what_was_appended_elsewhere_before_goes),
        T(while_there_are_older_mounts_a_file_is_cut_when_it_is_opened),
        T(a_program_that_dies_before_the_first_byte_leaves_the_old_text))
