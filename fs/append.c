@@ -22,7 +22,7 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     struct bytes key = KEY(key_inode(n->ino));
     uint64_t end = buffer_end(b);
     struct tally y;
-    tally_begin(&y, v, n, false);
+    tally_begin(&y, v, n);
     txn_same_data(&t, n);
     txn_get_part(&t, key, 0, INODE_SIZE);
     for (unsigned i = 0; i < buffer_count(b); i++)
@@ -98,7 +98,7 @@ int append_claimed(struct vnode *vn, const struct buffer *b)
 static int append_now(struct vnode *vn, uint64_t session, const void *p, size_t n, bool plain)
 {
     struct buffer b CLEANUP(buffer_finish) = {.plain = plain};
-    int rc = vnode_flush_claimed(vn);
+    int rc = vnode_flush_claimed(vn, FLUSH_SYNC);
     if (rc)
         return rc;
     buffer_write(&b, p, n, 0);
@@ -114,9 +114,9 @@ static bool may_gather(const struct volume_file *f, size_t n)
     const struct vnode *vn = f->vn;
     bool alone = vn->appended && vn->known && vn->last.data_version == vn->appended &&
                  (!vn->shared_ns || clock_mono_ns() - vn->shared_ns > SHARED_NS);
-    bool empty = buffer_empty(&vn->dirty) && !vn->flushing.cut;
     return alone && !file_bypasses(f->flags) && !vn->lost && f->errors_seen == vn->errors &&
-           (empty || vn->dirty.tail) && buffer_end(&vn->dirty) + n <= FS_APPEND_MAX &&
+           (buffer_empty(&vn->dirty) || vn->dirty.tail) &&
+           buffer_end(&vn->dirty) + n <= FS_APPEND_MAX &&
            *vnode_bytes(vn) + n <= vn->v->buffer_total_max;
 }
 

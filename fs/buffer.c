@@ -137,16 +137,8 @@ uint64_t buffer_end(const struct buffer *b)
     return buffer_count(b) ? end_of(at(b, b->extents->len - 1)) : 0;
 }
 
-void buffer_cut(struct buffer *b)
-{
-    buffer_finish(b);
-    b->cut = true;
-}
-
 void buffer_merge(struct buffer *b, struct buffer *over)
 {
-    if (over->cut)
-        buffer_cut(b);
     for (unsigned i = 0; i < buffer_count(over); i++)
         buffer_write(b, at(over, i)->data, at(over, i)->len, at(over, i)->off);
     b->plain |= over->plain;

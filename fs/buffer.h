@@ -4,8 +4,7 @@
  *
  * A sorted list of extents: none crosses a block's border, none overlaps or touches another of the
  * same block. So a sequential writer has one extent per block, which grows, and a flush turns each
- * extent into one write. Before them the file may be cut to nothing (O_TRUNC): then they are all
- * that it holds. Zero-initialised is empty. Not thread safe.
+ * extent into one write. Zero-initialised is empty. Not thread safe.
  */
 #pragma once
 
@@ -20,10 +19,8 @@ struct extent {
 struct buffer {
     GArray *extents; /* struct extent; NULL: empty */
     uint64_t bytes;  /* memory held: what the limits count */
-    bool cut;        /* the file's old bytes go first; */
     bool tail;       /* appended: offsets count from the file's end, wherever that will be */
     bool waits;      /* for room, so it may take more than others */
-    bool again;      /* tried once more: only if nobody changed them since */
     bool plain;      /* somebody unprivileged wrote some of it: suid and sgid go */
     bool touch;      /* the file's change time is to be set */
 };
@@ -34,7 +31,7 @@ static inline unsigned buffer_count(const struct buffer *b)
 }
 static inline bool buffer_empty(const struct buffer *b) /* nothing to carry to the cluster */
 {
-    return buffer_count(b) == 0 && !b->cut && !b->touch;
+    return buffer_count(b) == 0 && !b->touch;
 }
 static inline const struct extent *buffer_at(const struct buffer *b, unsigned i)
 {
@@ -49,8 +46,6 @@ bool buffer_covers(const struct buffer *b, uint64_t off, uint64_t n);
 bool buffer_gap(const struct buffer *b, uint64_t off, uint64_t end, uint64_t *ret_off,
                 uint64_t *ret_end);
 uint64_t buffer_end(const struct buffer *b); /* behind the last byte; 0 without any */
-/* The file is empty, whatever was written. */
-void buffer_cut(struct buffer *b);
 /* Lays `over` on b and empties it. */
 void buffer_merge(struct buffer *b, struct buffer *over);
 void buffer_finish(struct buffer *b); /* empty again, memory freed */

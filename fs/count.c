@@ -31,9 +31,9 @@ bool inode_counts(struct volume *v, const struct inode *n)
     return n->counted || client_level(v->client) >= LEVEL_2;
 }
 
-void tally_begin(struct tally *y, struct volume *v, const struct inode *n, bool anew)
+void tally_begin(struct tally *y, struct volume *v, const struct inode *n)
 {
-    *y = (struct tally){.v = v, .last = UINT64_MAX, .anew = anew || (!n->counted && n->size == 0)};
+    *y = (struct tally){.v = v, .last = UINT64_MAX, .anew = !n->counted && n->size == 0};
     y->end = y->anew ? 0 : blocks_of(n->size);
     y->holes = inode_has_holes(n);
     y->on = y->anew ? inode_counts(v, n) : n->counted > 0;

@@ -204,13 +204,13 @@ bool data_put_extent(struct volume *v, struct txn *t, fs_ino text, const struct 
     return len > 0;
 }
 
-/* Those of the extents [i, to) that fit one request; returns the index behind them. */
-static unsigned fill_piece(fs_ino text, const struct buffer *b, unsigned i, unsigned to,
-                           struct piece *piece, struct tally *y)
+/* Those of the extents from i on that fit one request; returns the index behind them. */
+static unsigned fill_piece(fs_ino text, const struct buffer *b, unsigned i, struct piece *piece,
+                           struct tally *y)
 {
     const struct extent *first = buffer_at(b, i);
     uint64_t end = piece_end(first->off, UINT64_MAX, BLOCKS_PER_TXN);
-    for (unsigned writes = 0; i < to && writes < TXN_WRITES_MAX / 2; i++, writes++) {
+    for (unsigned writes = 0; i < buffer_count(b) && writes < TXN_WRITES_MAX / 2; i++, writes++) {
         const struct extent *e = buffer_at(b, i);
         if (e->off >= end)
             break;
@@ -226,20 +226,19 @@ static int take_holes(void *arg, struct piece *piece)
     return 0;
 }
 
-int data_write(struct volume *v, fs_ino text, const struct buffer *b, const struct part *p,
-               struct tally *y)
+int data_write(struct volume *v, fs_ino text, const struct buffer *b, struct tally *y)
 {
     struct pipeline q = {.v = v, .session = volume_session(v), .done = take_holes, .arg = y};
     int rc = 0;
-    unsigned i = p->from;
-    while (i < p->to && buffer_at(b, i)->off < FS_INODE_STRIPE)
+    unsigned i = 0;
+    while (i < buffer_count(b) && buffer_at(b, i)->off < FS_INODE_STRIPE)
         i++;
-    while (i < p->to && rc == 0) {
+    while (i < buffer_count(b) && rc == 0) {
         struct piece *piece;
         rc = pipeline_next(&q, false, &piece);
         if (rc)
             break;
-        i = fill_piece(text, b, i, p->to, piece, y);
+        i = fill_piece(text, b, i, piece, y);
         rc = pipeline_start(&q, piece);
     }
     /* Never given up: a request left behind could land on top of a later write. */

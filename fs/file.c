@@ -59,17 +59,13 @@ int volume_tmpfile(struct volume *v, fs_ino dir, const struct volume_caller *who
     return 0;
 }
 
-/* It counts as open before that, or a flusher takes the empty file for the whole new text. */
-static int empty_opened(struct volume_file *f, const struct volume_caller *who)
+/* It counts as open before that, or a flusher takes the empty file for the complete new contents. */
+static int truncate_opened(struct volume_file *f, const struct volume_caller *who)
 {
-    struct vnode *vn = f->vn;
     struct volume_attr a = {0};
-    /* A file for appending is shared with others: they begin anew with this writer. */
-    unsigned later = f->flags & O_APPEND ? 0 : VOLUME_BUFFERED | VOLUME_FRESH;
-    int rc = volume_setattr(vn->v, vn->ino, who, VOLUME_SIZE | later, &a, &a);
-    pthread_mutex_lock(&vn->lock);
-    f->cut = vn->cuts;
-    pthread_mutex_unlock(&vn->lock);
+    int rc = volume_file_setattr(f, who, VOLUME_SIZE, &a, &a);
+    if (rc == 0) /* what the flush before it has lost was written through other handles */
+        (void)file_told(f, 0);
     return rc;
 }
 
@@ -104,7 +100,7 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
         return -EROFS;
     struct volume_file *f = file_create(TAKE(vn), flags);
     if ((flags & O_TRUNC) && S_ISREG(n.mode))
-        rc = empty_opened(f, who);
+        rc = truncate_opened(f, who);
     if (rc)
         volume_file_close(f);
     else
@@ -112,10 +108,20 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
     return rc;
 }
 
-/* A reader does not know whether what others write is whole. */
-static bool may_write(const struct volume_file *f)
+/* A reader does not know whether what others write is complete. */
+static enum flush_kind close_kind(const struct volume_file *f)
 {
-    return (f->flags & O_ACCMODE) != O_RDONLY || f->cut;
+    return is_for_writing(f->flags) ? FLUSH_CLOSE : FLUSH_EARLY;
+}
+
+/* f has truncated the file, and nothing of what it wrote is left to flush. */
+static bool ends_rewrite(const struct volume_file *f)
+{
+    struct vnode *vn = f->vn;
+    pthread_mutex_lock(&vn->lock);
+    bool ends = f->truncated && buffer_empty(&vn->dirty) && buffer_empty(&vn->flushing);
+    pthread_mutex_unlock(&vn->lock);
+    return ends;
 }
 
 void volume_file_close(struct volume_file *f)
@@ -123,9 +129,9 @@ void volume_file_close(struct volume_file *f)
     if (!f)
         return;
     struct vnode *vn = f->vn;
-    (void)!vnode_flush_soon(vn, may_write(f));
-    if (f->cut)
-        former_done(vn);
+    (void)!vnode_flush_soon(vn, close_kind(f));
+    if (ends_rewrite(f))
+        rollback_discard(vn);
     pinned_destroy(vn->v, f->pinned);
     pthread_mutex_lock(&vn->v->lock);
     vn->opens--;
@@ -175,7 +181,7 @@ int volume_file_usable(struct volume_file *f)
 
 int volume_flush(struct volume_file *f)
 {
-    return file_told(f, may_write(f) ? vnode_flush_written(f->vn) : vnode_flush_early(f->vn));
+    return file_told(f, vnode_flush_as(f->vn, close_kind(f)));
 }
 
 int volume_fsync(struct volume_file *f)
@@ -189,7 +195,6 @@ struct view { /* of a file, as one read begins */
     uint64_t drops;
     uint64_t size, data_version; /* in the cluster, as last heard */
     fs_ino text;                 /* where its blocks lay by then */
-    bool cut;                    /* here nothing of that shows */
     bool buffered;               /* all of the range is in the newest buffer */
 };
 
@@ -197,8 +202,7 @@ static void look(struct vnode *vn, void *p, size_t n, uint64_t off, struct view 
 {
     pthread_mutex_lock(&vn->lock);
     ret->drops = vn->drops;
-    ret->cut = vn->dirty.cut || vn->flushing.cut;
-    ret->size = vn->known && !ret->cut ? vn->last.size : 0;
+    ret->size = vn->known ? vn->last.size : 0;
     ret->data_version = vn->last.data_version;
     ret->text = vnode_text(vn);
     ret->buffered =
@@ -215,12 +219,11 @@ static int64_t overlay(struct vnode *vn, const struct view *view, uint8_t *p, si
 {
     pthread_mutex_lock(&vn->lock);
     bool valid = vn->drops == view->drops;
-    uint64_t end = vnode_size(vn, view->size), stored = MAX(vnode_shown(vn, view->size), off);
+    uint64_t end = vnode_size(vn, view->size), stored = MAX(view->size, off);
     n = end > off ? MIN(n, end - off) : 0;
     if (stored < off + n)
         memset(p + (stored - off), 0, off + n - stored);
-    if (!vn->dirty.cut)
-        buffer_overlay(&vn->flushing, p, n, off);
+    buffer_overlay(&vn->flushing, p, n, off);
     buffer_overlay(&vn->dirty, p, n, off);
     pthread_mutex_unlock(&vn->lock);
     return valid ? (int64_t)n : -EAGAIN;
@@ -253,8 +256,6 @@ static int64_t read_once(struct vnode *vn, void *p, size_t n, uint64_t off, bool
     look(vn, p, n, off, &view);
     if (view.buffered)
         return (int64_t)n;
-    if (view.cut)
-        return overlay(vn, &view, p, n, off);
     /* It may have grown elsewhere. Or it was cut, and what lay far from the inode is not freed yet. */
     struct inode now;
     size_t done = off < FS_INODE_STRIPE ? MIN(n, FS_INODE_STRIPE - off) : 0;
@@ -348,14 +349,16 @@ static int make_room(struct vnode *vn, size_t n)
 {
     while (is_full(vn, n) && flusher_makes_room(vn))
         ;
-    int rc = is_full(vn, n) || is_crowded(vn, n) ? vnode_flush_early(vn) : 0;
+    int rc = is_full(vn, n) || is_crowded(vn, n) ? vnode_flush_as(vn, FLUSH_EARLY) : 0;
     for (unsigned tries = 0; rc == 0 && is_crowded(vn, n) && flushers_hurry(vn->v); tries++)
         rc = volume_backoff(tries);
     return rc;
 }
 
-/* plain: by somebody unprivileged. 1: appends are to be written first. An error: something was lost
- * since f last looked. */
+enum { FLUSH_APPENDS = 1, TRUNCATE_AGAIN };
+
+/* plain: by somebody unprivileged. 0; one of the above, which must come first; or an error: something
+ * was lost since f last looked. */
 static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t off, bool plain)
 {
     struct vnode *vn = f->vn;
@@ -366,11 +369,12 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
         pthread_mutex_unlock(&vn->lock);
         return rc;
     }
-    if (vn->dirty.tail) {
+    bool rolled_back = f->truncated && vn->rollback.state == ROLLBACK_RESTORED;
+    int first = vn->dirty.tail ? FLUSH_APPENDS : rolled_back ? TRUNCATE_AGAIN : 0;
+    if (first) {
         pthread_mutex_unlock(&vn->lock);
-        return 1;
+        return first;
     }
-    vnode_cut_again(f);
     uint64_t before = vn->dirty.bytes;
     buffer_write(&vn->dirty, p, n, off);
     vn->dirty.plain |= plain;
@@ -391,8 +395,10 @@ static int write_part(struct volume_file *f, const void *p, size_t n, uint64_t o
         rc = make_room(f->vn, n);
         if (rc == 0)
             rc = buffer_up(f, p, n, off, plain);
-        if (rc > 0 && vnode_flush(f->vn) == -EINTR) /* buffer_up tells of other errors */
+        if (rc == FLUSH_APPENDS && vnode_flush(f->vn) == -EINTR) /* buffer_up reports others */
             rc = -EINTR;
+        int err = rc == TRUNCATE_AGAIN ? file_truncate_again(f) : 0;
+        rc = err ? err : rc;
     } while (rc > 0);
     return rc;
 }

@@ -8,23 +8,28 @@
  * raises the size the data version, too (truncate.c says why). When it loses a race, all is done
  * again with what is then known: blocks are written by extents and hold the same bytes again.
  *
- * A file that was emptied is cut by the flush that brings the new text (anew.c). While there is no
- * room, the cut waits, with what was written so far, until the file is closed or its buffer is full.
- * When the mount's memory is short it fails instead of waiting. The cut also waits, but not for ever, while
- * another mount is writing the file anew (former.c).
+ * The first flush of a file that is being rewritten (rollback.h) decides whether the new contents lie
+ * beside the old ones or take their space. They can take it only when they are complete, so on a full
+ * disk they stay buffered until the file is closed, or until they outgrow the buffer.
  */
 #include "fs/volume_impl.h"
 
 #include "cluster/base/clock.h"
+#include "fs/overwrite.h"
 
-#define ONE_TXN_BYTES KIB(128)
+#define ONE_TXN_BYTES   KIB(128)
+#define ONE_TXN_STRIPES 4
+/* With less left on a disk, contents that overwrite_fits may not fit beside the old ones. */
+#define SPACE_AMPLE MIB(16)
 
 uint64_t hi_step(uint64_t end)
 {
     return end <= FS_INODE_STRIPE ? end : (end + FS_STRIPE - 1) / FS_STRIPE * FS_STRIPE;
 }
 
-int raise_hi(struct vnode *vn, struct inode *n, uint64_t end)
+/* Before blocks are written behind it. Steps the data version, too: a mount that knows the file's size
+ * and version knows its `hi`. 0; 1: it changed under us; or an errno. */
+static int raise_hi(struct vnode *vn, struct inode *n, uint64_t end)
 {
     if (end <= n->hi)
         return 0;
@@ -53,11 +58,11 @@ static void compare_size(struct txn *t, const struct inode *n)
 
 /* Few bytes in few shards: blocks, size and times are one transaction wherever they lie, so that a
  * database's page in a large file costs one round. */
-static bool fits_one(const struct buffer *b, const struct part *p)
+static bool fits_one(const struct buffer *b)
 {
     uint64_t bytes = 0, last = UINT64_MAX;
     unsigned stripes = 0;
-    for (unsigned i = p->from; i < p->to; i++) {
+    for (unsigned i = 0; i < buffer_count(b); i++) {
         uint64_t stripe = buffer_at(b, i)->off / FS_STRIPE;
         stripes += stripe != last;
         last = stripe;
@@ -66,7 +71,8 @@ static bool fits_one(const struct buffer *b, const struct part *p)
     return bytes <= ONE_TXN_BYTES && stripes <= ONE_TXN_STRIPES;
 }
 
-int state_after(const struct txn *t, uint64_t end, struct inode *n)
+/* The file's state after a transaction that first read it, and wrote up to `end`. */
+static int state_after(const struct txn *t, uint64_t end, struct inode *n)
 {
     struct inode before;
     int rc = t->reply.n_reads ? inode_decode(n->ino, t->reply.reads[0].value, &before) : -EIO;
@@ -81,21 +87,21 @@ int state_after(const struct txn *t, uint64_t end, struct inode *n)
     return 0;
 }
 
-/* The last transaction of a flush, with the extents of `p` that lie below `below`. On success *n is
+/* The last transaction of a flush, with the extents that lie below `below`. On success *n is
  * the state after it. */
-static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *b,
-                        const struct part *p, uint64_t below, struct tally *y)
+static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *b, uint64_t below,
+                        struct tally *y)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_inode(n->ino));
-    uint64_t end = buffer_end(b), version = n->data_version;
+    uint64_t end = buffer_end(b);
     bool raise = end > n->size;
     if (raise)
         txn_same_data(&t, n);
     else
         compare_size(&t, n);
     txn_get_part(&t, key, 0, INODE_SIZE);
-    for (unsigned i = p->from; i < p->to && buffer_at(b, i)->off < below; i++)
+    for (unsigned i = 0; i < buffer_count(b) && buffer_at(b, i)->off < below; i++)
         tally_put(y, &t, inode_text(n), buffer_at(b, i));
     if (raise)
         txn_set64(&t, key, INODE_BYTES, end);
@@ -111,35 +117,30 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
         rc = state_after(&t, end, n);
     if (rc)
         return rc;
-    if (n->data_version != version + 1) /* what another mount wrote meanwhile stays */
-        former_drop(vn);
     if (vn->along) {
         inode_take_setattr(n, vn->along, t.reply.time);
         vn->along->done = true;
     }
     tally_end(y, &t, 1, n);
-    if (p->from == 0 && p->to == buffer_count(b) && below == UINT64_MAX)
-        texts_written(vn->v->texts, n->ino, n->data_version, n->size, b, false);
+    if (below == UINT64_MAX)
+        texts_written(vn->v->texts, n->ino, n->data_version, n->size, b);
     return 0;
 }
 
-/* Writes these extents; all others are there. */
-static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b,
-                      const struct part *p)
+static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b)
 {
     struct tally y;
     uint64_t end = buffer_end(b);
     int rc = clean_tail(vn->v, n, end, b);
-    tally_begin(&y, vn->v, n, false);
-    y.delta = p->there;
-    if (rc == 0 && fits_one(b, p))
-        return finish_flush(vn, n, b, p, UINT64_MAX, &y);
+    tally_begin(&y, vn->v, n);
+    if (rc == 0 && fits_one(b))
+        return finish_flush(vn, n, b, UINT64_MAX, &y);
     if (rc == 0 && end > FS_INODE_STRIPE) {
         rc = raise_hi(vn, n, end);
         if (rc == 0)
-            rc = data_write(vn->v, inode_text(n), b, p, &y);
+            rc = data_write(vn->v, inode_text(n), b, &y);
     }
-    return rc ? rc : finish_flush(vn, n, b, p, FS_INODE_STRIPE, &y);
+    return rc ? rc : finish_flush(vn, n, b, FS_INODE_STRIPE, &y);
 }
 
 /* --- a buffer --------------------------------------------------------------------------------- */
@@ -151,10 +152,8 @@ static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b,
 static int first_state(struct vnode *vn, const struct buffer *b, struct inode *ret)
 {
     uint64_t end = buffer_end(b);
-    struct part all = part_all(b);
     int rc = vnode_known(vn, ret);
-    if (rc || (b->cut && !b->again) || end > ret->size || end <= FS_INODE_STRIPE ||
-        fits_one(b, &all))
+    if (rc || end > ret->size || end <= FS_INODE_STRIPE || fits_one(b))
         return rc;
     return vnode_refresh(vn, ret);
 }
@@ -164,64 +163,48 @@ static int look_again(struct vnode *vn, const struct buffer *b, unsigned tries, 
 {
     fs_ino text = inode_text(n);
     int rc = volume_backoff(tries);
-    former_flushed(vn, n->data_version);
     if (rc == 0)
         rc = vnode_refresh(vn, n);
-    if (rc)
-        return rc;
-    former_flushes(vn, n->data_version);
-    if (inode_text(n) != text)
-        former_clean(vn->v, text, n, b);
-    return 0;
-}
-
-/* *ret_cut: the file is still to be cut. */
-static int flush_buffer(struct vnode *vn, const struct buffer *b, bool can_wait, bool *ret_cut)
-{
-    struct inode n;
-    bool cut = b->cut;
-    struct part left = part_all(b);
-    int rc = first_state(vn, b, &n);
-    uint64_t version_before = rc ? 0 : n.data_version, began_ns = clock_mono_ns();
-    if (rc == 0)
-        former_flushes(vn, n.data_version);
-    for (unsigned tries = 0; rc == 0; tries++) {
-        if (cut)
-            rc = flush_cut(vn, &n, b, can_wait, &left);
-        if (rc == 0)
-            cut = false;
-        if (rc == 0 && (left.from < left.to || n.size < buffer_end(b)))
-            rc = flush_once(vn, &n, b, &left);
-        if (rc == -ENOSPC && !(cut && can_wait) && volume_room_comes(vn->v, began_ns))
-            rc = 1;
-        if (rc <= 0)
-            break;
-        left.from = left.there = 0; /* the others' change may have taken them */
-        left.to = buffer_count(b);
-        rc = look_again(vn, b, tries, &n);
-    }
-    if (rc == -ENOSPC && !cut)
-        cut = former_restore(vn, &n);
-    if (rc <= 0 && n.size < left.old_size)
-        free_tail(vn, &n);
-    if (rc == 0) {
-        count_anew(vn, &n, version_before);
-        vnode_learn(vn, &n);
-        former_flushed(vn, n.data_version);
-        /* Another mount gave it some meanwhile. But a chmod that went along comes after the data. */
-        bool mode = b->plain && !(vn->along && vn->along->which & VOLUME_MODE);
-        if (mode || n.flags & INODE_CAPABILITY)
-            rc = inode_drop_privilege(vn, mode);
-    }
-    *ret_cut = cut;
+    if (rc == 0 && inode_text(n) != text)
+        rollback_delete_strays(vn->v, text, n, b);
     return rc;
 }
 
-void vnode_cut_again(struct volume_file *f)
+static int flush_buffer(struct vnode *vn, const struct buffer *b)
 {
-    struct vnode *vn = f->vn;
-    if (f->cut > vn->cuts_done && !vn->dirty.cut && !vn->flushing.cut)
-        vn->dirty.cut = vn->dirty.again = true;
+    struct inode n;
+    int rc = first_state(vn, b, &n);
+    uint64_t version_before = rc ? 0 : n.data_version, began_ns = clock_mono_ns();
+    for (unsigned tries = 0; rc == 0; tries++) {
+        rc = flush_once(vn, &n, b);
+        if (rc == -ENOSPC && volume_room_comes(vn->v, began_ns))
+            rc = 1;
+        if (rc <= 0)
+            break;
+        rc = look_again(vn, b, tries, &n);
+    }
+    if (rc)
+        return rc;
+    count_anew(vn, &n, version_before);
+    vnode_learn(vn, &n);
+    return 0;
+}
+
+/* The same, without waiting for space that is about to be free. */
+static int try_flush_buffer(struct vnode *vn, const struct buffer *b)
+{
+    volume_thread_fail_fast(true);
+    int rc = flush_buffer(vn, b);
+    volume_thread_fail_fast(false);
+    return rc;
+}
+
+/* After b was flushed: another mount may have given the file privileges meanwhile. But a chmod that
+ * went along comes after the data. */
+static int drop_privilege(struct vnode *vn, const struct buffer *b)
+{
+    bool chmod = vn->along && vn->along->done && vn->along->which & VOLUME_MODE;
+    return inode_drop_privilege(vn, b->plain && !chmod);
 }
 
 /* Moves what is dirty to `flushing`; false if there is nothing. *ret_drops: vnode.drops by then. */
@@ -245,16 +228,16 @@ static void drop(struct vnode *vn, struct buffer *b)
     buffer_finish(b);
 }
 
-/* The end of a flush. cut: it should have cut the file and did not. What was written since was meant
- * for an empty file. So it goes, too, or it would lie among the old bytes. */
-static void drop_flushed(struct vnode *vn, int rc, bool cut)
+/* The end of a flush. restored: the file has its old contents again. What was written since the flush
+ * began was meant for the new ones, so it goes, too. */
+static void drop_flushed(struct vnode *vn, int rc, bool restored)
 {
     pthread_mutex_lock(&vn->lock);
-    bool told = vn->told && !(cut && buffer_count(&vn->dirty));
-    if (cut)
+    bool told = vn->told && !(restored && buffer_count(&vn->dirty));
+    if (restored) {
         drop(vn, &vn->dirty);
-    else if (vn->flushing.cut)
-        vn->cuts_done = vn->cuts;
+        rollback_restored(vn);
+    }
     drop(vn, &vn->flushing);
     vn->drops++;
     if (rc && !told) {
@@ -275,8 +258,8 @@ static bool may_wait(const struct vnode *vn)
     return fits && !flushers_crowded(vn->v);
 }
 
-/* There was no room: the cut and what was written wait for more. False: they are too much for that; or
- * the session under which they were written has ended, which drops what is dirty. */
+/* What is being flushed stays buffered instead. False: it is too much for that; or the session under
+ * which it was written has ended, which drops what is dirty. */
 static bool put_back(struct vnode *vn, uint64_t drops)
 {
     pthread_mutex_lock(&vn->lock);
@@ -296,9 +279,6 @@ static bool put_back(struct vnode *vn, uint64_t drops)
     return waits;
 }
 
-/* What may wait for room, and is no error then. */
-enum patient { NOTHING, CUT_ALONE, CUT_AND_TEXT };
-
 /* Nothing but the change time. An error is nobody's business. */
 static void touch(struct vnode *vn)
 {
@@ -309,40 +289,50 @@ static void touch(struct vnode *vn)
     (void)!volume_run(vn->v, &t);
 }
 
-static int flush_taken(struct vnode *vn, enum patient what, uint64_t drops)
+static bool is_space_short(struct volume *v)
 {
-    if (buffer_count(&vn->flushing) == 0 && !vn->flushing.cut) {
-        if (!vn->along)
-            touch(vn);
-        drop_flushed(vn, 0, false);
+    struct room room;
+    return volume_room(v, &room) && room.left < SPACE_AMPLE;
+}
+
+/* Writes data at given offsets. complete: nothing will follow it. drops: as take_dirty gave it. */
+static int flush_data(struct vnode *vn, bool complete, uint64_t drops)
+{
+    const struct buffer *b = &vn->flushing;
+    bool first = rollback_is_empty(vn);
+    bool postponable = first && !complete, reuses = first && complete && overwrite_fits(b);
+    int rc = -ENOSPC; /* until one of the attempts says otherwise */
+    if (reuses || (postponable && !is_space_short(vn->v)))
+        rc = try_flush_buffer(vn, b);
+    if (rc == -ENOSPC && postponable && put_back(vn, drops))
         return 0;
-    }
-    bool cut = false, can_wait = vn->flushing.cut && what != NOTHING &&
-                                 (what == CUT_AND_TEXT || buffer_count(&vn->flushing) == 0);
-    int rc = vn->flushing.tail ? append_claimed(vn, &vn->flushing) : -EINPROGRESS;
-    while (rc == -EINPROGRESS) {
-        rc = flush_buffer(vn, &vn->flushing, can_wait, &cut);
-        if ((rc == -EINPROGRESS || (rc == -ENOSPC && cut)) && can_wait && put_back(vn, drops))
-            return 0;
-        if (rc == -EINPROGRESS)
-            (void)!volume_backoff(UINT_MAX);
-    }
-    vn->other_ns = 0;
-    drop_flushed(vn, rc, cut);
+    if (rc == -ENOSPC && !reuses)
+        rc = flush_buffer(vn, b);
+    enum rollback_outcome outcome =
+        rc == -ENOSPC ? rollback_no_space(vn, reuses ? b : NULL) : ROLLBACK_IMPOSSIBLE;
+    if (outcome == ROLLBACK_RELEASED)
+        rc = flush_buffer(vn, b);
+    if (rc == 0 || outcome == ROLLBACK_REPLACED)
+        rc = drop_privilege(vn, b);
+    drop_flushed(vn, rc, outcome == ROLLBACK_DONE);
     return rc;
 }
 
-/* Whether a flush that ended well had all of a new text: somebody asked for it, and not for an empty
- * file that is about to be written (a shell closes a descriptor before the command writes). */
-static bool is_whole(struct vnode *vn, enum patient what)
+static int flush_taken(struct vnode *vn, enum flush_kind kind, uint64_t drops)
 {
-    pthread_mutex_lock(&vn->lock);
-    bool whole = what == NOTHING || (what == CUT_ALONE && vn->last.size > 0);
-    pthread_mutex_unlock(&vn->lock);
-    return whole;
+    const struct buffer *b = &vn->flushing;
+    int rc = 0;
+    if (buffer_count(b) && !b->tail)
+        return flush_data(vn, kind != FLUSH_EARLY, drops);
+    if (buffer_count(b))
+        rc = append_claimed(vn, b);
+    else if (!vn->along)
+        touch(vn);
+    drop_flushed(vn, rc, false);
+    return rc;
 }
 
-static int flush_claimed(struct vnode *vn, enum patient what)
+int vnode_flush_claimed(struct vnode *vn, enum flush_kind kind)
 {
     /* Read before the data is taken: a loss of the session drops what is dirty before a new one is
      * known. So what is taken was written under this session or a later one, and is sent under no
@@ -357,51 +347,37 @@ static int flush_claimed(struct vnode *vn, enum patient what)
         /* A flush that was begun ends, however long it takes: a block that was left on its way
          * could land on top of a later one. */
         volume_thread_session(session);
-        rc = flush_taken(vn, what, drops);
+        rc = flush_taken(vn, kind, drops);
         volume_thread_session(0);
     }
-    if (rc == 0 && is_whole(vn, what))
-        former_drop(vn);
+    if (rc == 0 && (kind == FLUSH_SYNC || (kind == FLUSH_CLOSE && !rollback_is_empty(vn))))
+        rollback_discard(vn);
     volume_thread_cancel(x);
     return rc;
 }
 
-int vnode_flush_claimed(struct vnode *vn)
-{
-    return flush_claimed(vn, NOTHING);
-}
-
-static int flush(struct vnode *vn, enum patient what)
+int vnode_flush_as(struct vnode *vn, enum flush_kind kind)
 {
     pthread_mutex_lock(&vn->lock);
-    bool clean = !vn->claimed && buffer_empty(&vn->dirty) && !vn->lost && !vn->former.in;
+    bool clean = !vn->claimed && buffer_empty(&vn->dirty) && !vn->lost &&
+                 vn->rollback.state != ROLLBACK_SAVED;
     pthread_mutex_unlock(&vn->lock);
     if (clean)
         return 0;
     int rc = vnode_claim(vn);
     if (rc)
         return rc;
-    rc = flush_claimed(vn, what);
+    rc = vnode_flush_claimed(vn, kind);
     vnode_release(vn);
     return rc;
 }
 
 int vnode_flush(struct vnode *vn)
 {
-    return flush(vn, NOTHING);
+    return vnode_flush_as(vn, FLUSH_SYNC);
 }
 
-int vnode_flush_written(struct vnode *vn)
-{
-    return flush(vn, CUT_ALONE);
-}
-
-int vnode_flush_early(struct vnode *vn)
-{
-    return flush(vn, CUT_AND_TEXT);
-}
-
-int vnode_flush_soon(struct vnode *vn, bool closes)
+int vnode_flush_soon(struct vnode *vn, enum flush_kind kind)
 {
     pthread_mutex_lock(&vn->lock);
     bool buffered = !buffer_empty(&vn->dirty) || !buffer_empty(&vn->flushing);
@@ -411,7 +387,7 @@ int vnode_flush_soon(struct vnode *vn, bool closes)
     int rc = vnode_claim_until(vn, clock_mono_ns() + OUTAGE_NS);
     if (rc)
         return rc;
-    rc = flush_claimed(vn, !closes ? CUT_AND_TEXT : vnode_opens(vn) > 1 ? CUT_ALONE : NOTHING);
+    rc = vnode_flush_claimed(vn, kind);
     vnode_release(vn);
     return rc;
 }

@@ -327,7 +327,7 @@ static void *flusher_main(void *arg)
         if (!aside) {
             start_spare(f->v);
             /* The error waits in the vnode for its handles. */
-            (void)!(vnode_opens(vn) ? vnode_flush_early(vn) : vnode_flush(vn));
+            (void)!vnode_flush_as(vn, vnode_opens(vn) ? FLUSH_EARLY : FLUSH_SYNC);
         }
         take_back(f);
         if (!aside) {

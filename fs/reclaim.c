@@ -518,7 +518,7 @@ void *keeper_main(void *arg)
     volume_thread_cancel(&v->keeper_cancel);
     do {
         written_settle(v);
-        formers_expire(v);
+        rollbacks_expire(v);
         keeper_step(&k);
     } while (keeper_sleep(&k, pause_ns(&k)));
     if (memchr(k.unscanned, true, sizeof(k.unscanned)))

@@ -9,6 +9,7 @@
 static __thread struct client_cancel *thread_cancel;
 static __thread unsigned thread_patience_ms;
 static __thread uint64_t thread_session; /* 0: whichever is open */
+static __thread bool thread_fails_fast;
 static __thread struct rng thread_rng;
 static __thread bool thread_rng_seeded;
 
@@ -182,12 +183,17 @@ void volume_freed(struct volume *v)
     __atomic_store_n(&v->freed_ns, clock_mono_ns(), __ATOMIC_RELAXED);
 }
 
+void volume_thread_fail_fast(bool on)
+{
+    thread_fails_fast = on;
+}
+
 /* The keeper does not wait for room, for it is the keeper that makes room. */
 bool volume_room_comes(struct volume *v, uint64_t began_ns)
 {
     uint64_t freed_ns = __atomic_load_n(&v->freed_ns, __ATOMIC_RELAXED);
     return freed_ns && clock_mono_ns() < MIN(freed_ns, began_ns) + v->room_wait_ns &&
-           thread_cancel != &v->keeper_cancel;
+           !thread_fails_fast && thread_cancel != &v->keeper_cancel;
 }
 
 static int run_once(struct volume *v, struct txn *t)
@@ -203,7 +209,7 @@ static int run_once(struct volume *v, struct txn *t)
     return rc;
 }
 
-static int run(struct volume *v, struct txn *t, bool waits)
+int volume_run(struct volume *v, struct txn *t)
 {
     uint64_t began_ns = clock_mono_ns();
     if (v->read_only && t->m.n_writes)
@@ -213,7 +219,7 @@ static int run(struct volume *v, struct txn *t, bool waits)
         int rc = run_once(v, t);
         bool again = rc == -ERR_NO_SESSION && t->undone && !thread_session;
         rc = volume_outcome(v, rc, session);
-        if (rc == -ENOSPC && t->undone && waits && volume_room_comes(v, began_ns)) {
+        if (rc == -ENOSPC && t->undone && volume_room_comes(v, began_ns)) {
             rc = volume_backoff(UINT_MAX);
             again = rc == 0;
         } else if (volume_session(v) == session) {
@@ -222,16 +228,6 @@ static int run(struct volume *v, struct txn *t, bool waits)
         if (!again)
             return rc;
     }
-}
-
-int volume_run(struct volume *v, struct txn *t)
-{
-    return run(v, t, true);
-}
-
-int volume_run_now(struct volume *v, struct txn *t)
-{
-    return run(v, t, false);
 }
 
 int volume_run_under(struct volume *v, struct txn *t, uint64_t session)

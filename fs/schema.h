@@ -28,7 +28,7 @@
  * range, in order.
  *
  * The blocks of a file lie under the number of its text. That is the inode's own number, or that of
- * another one in its shard with which it exchanged texts (former.c). No two inodes have one text.
+ * another one in its shard with which it exchanged texts (rollback.h). No two inodes have one text.
  *
  * Inode number: bit 63 is 0; 10 bits of shard; 23 bits of mount number; 30 bits of counter. Number
  * 1 is the root.

@@ -34,9 +34,7 @@ static int search_begin(struct search *s, struct vnode *vn, uint64_t *ret_size)
     if (rc)
         return rc;
     pthread_mutex_lock(&vn->lock);
-    bool cut = vn->dirty.cut || vn->flushing.cut;
-    if (!vn->dirty.cut)
-        add_buffered(s, &vn->flushing);
+    add_buffered(s, &vn->flushing);
     add_buffered(s, &vn->dirty);
     pthread_mutex_unlock(&vn->lock);
     rc = vnode_newest(vn, &s->n);
@@ -45,7 +43,7 @@ static int search_begin(struct search *s, struct vnode *vn, uint64_t *ret_size)
     pthread_mutex_lock(&vn->lock);
     *ret_size = vnode_size(vn, s->n.size);
     pthread_mutex_unlock(&vn->lock);
-    s->end = cut ? 0 : (MIN(s->n.size, s->n.hi) + FS_BLOCK - 1) / FS_BLOCK;
+    s->end = (MIN(s->n.size, s->n.hi) + FS_BLOCK - 1) / FS_BLOCK;
     s->full = s->n.counted && !inode_has_holes(&s->n);
     return 0;
 }

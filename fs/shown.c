@@ -20,6 +20,7 @@ void vnode_stepped(struct volume *v, fs_ino ino, uint64_t before, uint64_t after
     pthread_mutex_lock(&vn->lock);
     if (vn->shown == before)
         vn->shown = after;
+    rollback_stepped(vn, before, after);
     pthread_mutex_unlock(&vn->lock);
 }
 

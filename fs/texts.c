@@ -37,12 +37,12 @@ static void add(struct texts *t, struct text *x)
 }
 
 void texts_written(struct texts *t, fs_ino ino, uint64_t version, uint64_t size,
-                   const struct buffer *b, bool was_empty)
+                   const struct buffer *b)
 {
     ASSERT(!b->tail);
     pthread_mutex_lock(&t->lock);
     struct text *old = g_hash_table_lookup(t->all, &ino), *x = NULL;
-    bool whole = was_empty || buffer_covers(b, 0, size);
+    bool whole = buffer_covers(b, 0, size);
     if (size <= TEXT_MAX && (whole || (old && old->version == version - 1))) {
         x = g_malloc0(sizeof(*x) + size);
         *x = (struct text){.ino = ino, .version = version, .size = size};

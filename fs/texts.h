@@ -21,9 +21,8 @@ struct texts;
 struct texts *texts_create(size_t bytes_max);
 void texts_destroy(struct texts *t);
 
-/* A flush of b has made this data version of the one before, or of an empty file; now it has so many
- * bytes. */
+/* A flush of b has made this data version of the one before; now the file has so many bytes. */
 void texts_written(struct texts *t, fs_ino ino, uint64_t version, uint64_t size,
-                   const struct buffer *b, bool was_empty);
+                   const struct buffer *b);
 /* Copies [off, off + n) to p, with zeros behind the end. False: that version is not kept. */
 bool texts_read(struct texts *t, fs_ino ino, uint64_t version, void *p, size_t n, uint64_t off);

@@ -318,7 +318,7 @@ static int touch_data(struct vnode *vn, uint64_t went, struct inode *ret)
     return rc > 0 ? -ESTALE : rc;
 }
 
-int punch_claimed(struct vnode *vn, uint64_t off, uint64_t end)
+static int punch_claimed(struct vnode *vn, uint64_t off, uint64_t end)
 {
     struct inode n, after;
     uint64_t went;
@@ -342,7 +342,7 @@ static int punch(struct vnode *vn, uint64_t off, uint64_t end)
     /* Begun, it ends, as a flush does: what it left behind could land on later writes. */
     struct client_cancel *x = volume_cancel();
     volume_thread_cancel(NULL);
-    rc = vnode_flush_claimed(vn);
+    rc = vnode_flush_claimed(vn, FLUSH_SYNC);
     if (rc == 0) {
         volume_thread_session(session);
         rc = punch_claimed(vn, off, end);

@@ -18,7 +18,7 @@ static struct vnode *vnode_create(struct volume *v, fs_ino ino)
 static void vnode_destroy(struct vnode *vn)
 {
     ASSERT(buffer_empty(&vn->dirty) && buffer_empty(&vn->flushing));
-    former_drop(vn);
+    rollback_discard(vn);
     buffer_finish(&vn->dirty);
     vnode_free_locks(vn);
     pthread_cond_destroy(&vn->changed);
@@ -230,14 +230,14 @@ static void end_session(struct vnode *vn)
 {
     pthread_mutex_lock(&vn->lock);
     unsigned refs = vnode_forget_lockers(vn);
-    if (refs || buffer_count(&vn->dirty) || vn->dirty.cut) {
+    if (refs || buffer_count(&vn->dirty)) {
         vn->told = !buffer_empty(&vn->flushing);
         vn->error = -EIO;
         vn->errors++;
     }
     drop_dirty(vn);
     pthread_mutex_unlock(&vn->lock);
-    former_drop(vn);
+    rollback_discard(vn);
     while (refs--)
         vnode_put(vn);
 }

@@ -207,7 +207,7 @@ int volume_open(const struct volume_options *o, struct volume **ret, struct errm
     v->buffer_total_max = o->buffer_total_max ? o->buffer_total_max : BUFFER_TOTAL_MAX;
     v->flush_after_ns = o->flush_after_ns ? o->flush_after_ns : DIRTY_NS;
     v->room_wait_ns = ROOM_WAIT_NS;
-    v->former_ns = FORMER_NS;
+    v->rollback_ns = ROLLBACK_NS;
     v->keeper_ns = KEEPER_NS;
     v->nodes = g_hash_table_new(g_int64_hash, g_int64_equal);
     v->orphans = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);

@@ -155,9 +155,6 @@ enum { /* which fields of setattr count */
        VOLUME_ATIME_NOW = 64,
        VOLUME_MTIME_NOW = 128,
        VOLUME_CTIME = 256,
-       /* With VOLUME_SIZE, of who has the file open: a size of 0 is like written data, here at once
-        * and elsewhere with the next flush, together with what is written until then. */
-       VOLUME_BUFFERED = 512,
 };
 NODISCARD int volume_setattr(struct volume *v, fs_ino ino, const struct volume_caller *who,
                              unsigned which, const struct volume_attr *a, struct volume_attr *ret);
@@ -243,9 +240,12 @@ void volume_file_set_flags(struct volume_file *f, int flags);
 /* who NULL: a page of a mapping comes back, which belongs at `off` under O_APPEND, too. */
 NODISCARD int64_t volume_write(struct volume_file *f, const void *p, size_t n, uint64_t off,
                                const struct volume_caller *who);
-/* The error of f that is due (see Sessions). For a caller that then changes the file by inode, as
- * ftruncate(2) does. */
-NODISCARD int volume_file_usable(struct volume_file *f);
+NODISCARD int volume_file_usable(struct volume_file *f); /* the error of f that is due (Sessions) */
+/* volume_setattr through an open file, as ftruncate(2). After a truncation to 0, by this or by O_TRUNC, and
+ * without O_APPEND, a flush that fails with -ENOSPC restores the old contents (rollback.h). */
+NODISCARD int volume_file_setattr(struct volume_file *f, const struct volume_caller *who,
+                                  unsigned which, const struct volume_attr *a,
+                                  struct volume_attr *ret);
 NODISCARD int volume_flush(struct volume_file *f); /* FLUSH: at each close(2) of a descriptor */
 NODISCARD int volume_fsync(struct volume_file *f);
 /* mode 0, FALLOC_FL_KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE; others -EOPNOTSUPP. */

@@ -23,6 +23,7 @@
 #include "cluster/base/rng.h"
 #include "fs/buffer.h"
 #include "fs/cache.h"
+#include "fs/rollback.h"
 #include "fs/schema.h"
 #include "fs/texts.h"
 
@@ -113,22 +114,12 @@ struct volume {
     pthread_cond_t flusher_wake, keeper_wake; /* with lock */
     bool stopping;
     struct delegations *delegations;
-    GHashTable *orphans; /* ino -> itself: unlinked inodes this volume shall reclaim */
-    bool let_go;         /* lock: one is not in use here any more, and the keeper has not looked */
-    bool scan_orphans;   /* look for those that no mount knows of */
-    uint64_t round;      /* of questions asked */
-    unsigned formers;    /* atomic: vnodes that keep one */
-    uint64_t former_ns;  /* for so long at the most */
-};
-
-/* A file's text before it was emptied, as long as it may come back (former.c). */
-struct former {
-    struct vnode *in; /* the inode that has it; NULL: none is kept */
-    struct inode was; /* the file until then */
-    uint64_t session; /* under which it is kept */
-    uint64_t since_ns;
-    uint64_t cuts_done; /* the vnode's */
-    uint64_t version;   /* of the file's data after the last flush here */
+    GHashTable *orphans;  /* ino -> itself: unlinked inodes this volume shall reclaim */
+    bool let_go;          /* lock: one is not in use here any more, and the keeper has not looked */
+    bool scan_orphans;    /* look for those that no mount knows of */
+    uint64_t round;       /* of questions asked */
+    unsigned rollbacks;   /* atomic: vnodes whose old contents are saved */
+    uint64_t rollback_ns; /* atomic: for so long at the most */
 };
 
 /* An inode in use here: open, dirty, locked, or just being worked on. */
@@ -155,10 +146,7 @@ struct vnode {
     uint64_t crossed_shown;   /* and how many of them the pages show */
     struct buffer dirty, flushing;
     struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
-    uint64_t cut_size, cut_version; /* the file's, when it was emptied here */
-    uint64_t cuts, cuts_done;       /* how often it was; how many of these the cluster has */
-    struct former former;
-    uint64_t other_ns;   /* flush slot: it waits for another mount's new text since; or 0 */
+    struct rollback rollback;
     bool aside;          /* atomic: they count as laid aside; changed with the lock */
     uint64_t appended;   /* the file's data version after the last append here; 0: there was none */
     uint64_t shared_ns;  /* when it was seen that others change the file, too; 0: never */
@@ -180,22 +168,17 @@ struct volume_file {
     struct vnode *vn;
     _Atomic int flags;
     uint64_t errors_seen;  /* vnode.lock */
-    uint64_t cut;          /* that f made: up to this one of vnode.cuts; 0: none */
+    bool truncated;        /* vnode.lock: it has truncated the file to rewrite it */
     uint64_t read_near;    /* atomic: bytes */
     struct pinned *pinned; /* or NULL; of the one thread that calls volume_read_pinned */
 };
 
-/* With vnode.lock held. Of so many bytes of the file in the cluster those that show here; and its
- * size as this mount sees it. */
-static inline uint64_t vnode_shown(const struct vnode *vn, uint64_t size)
-{
-    return vn->dirty.cut || vn->flushing.cut ? 0 : size;
-}
+/* With vnode.lock held: the size that this mount shows of a file that has this one in the cluster. */
 static inline uint64_t vnode_size(const struct vnode *vn, uint64_t size)
 {
-    uint64_t flushing = vn->dirty.cut || vn->flushing.tail ? 0 : buffer_end(&vn->flushing);
+    uint64_t flushing = vn->flushing.tail ? 0 : buffer_end(&vn->flushing);
     uint64_t dirty = vn->dirty.tail ? 0 : buffer_end(&vn->dirty);
-    return MAX(vnode_shown(vn, size), MAX(flushing, dirty));
+    return MAX(size, MAX(flushing, dirty));
 }
 
 /* Where the file's blocks lie, as far as is known. */
@@ -204,8 +187,8 @@ static inline fs_ino vnode_text(const struct vnode *vn)
     return vn->known ? inode_text(&vn->last) : vn->ino;
 }
 
-/* So much may be buffered of one file. A new text that waits for room gets more: it may find it only
- * when it is whole. */
+/* So much may be buffered of one file. New contents that wait for space get more: they can reuse that
+ * of the old ones only when they are complete. */
 static inline uint64_t vnode_bytes_max(const struct vnode *vn)
 {
     return vn->dirty.waits || vn->flushing.waits ? vn->v->buffer_total_max / 2
@@ -218,8 +201,6 @@ void volume_thread_session(uint64_t session);
 /* Runs a transaction: 0; 1: a compare did not hold (t->reply.failed), look again; or an errno. If
  * the session had ended it runs under the next one, unless the thread's writes belong to one. */
 NODISCARD int volume_run(struct volume *v, struct txn *t);
-/* The same without waiting for room that was freed here and comes back soon. */
-NODISCARD int volume_run_now(struct volume *v, struct txn *t);
 /* The same for one that names its session. */
 NODISCARD int volume_run_under(struct volume *v, struct txn *t, uint64_t session);
 /* The same in two steps, and with the outcome of txn_wait and friends; session: volume_session()
@@ -240,6 +221,8 @@ void volume_freed(struct volume *v);
 /* So a write that found none is worth another try; but not for ever, for files may go on being
  * removed where that does not help it. began_ns: when it began. */
 bool volume_room_comes(struct volume *v, uint64_t began_ns);
+/* While this is on, no write of the calling thread waits for that. */
+void volume_thread_fail_fast(bool on);
 /* After a lost race, the n-th: waits a little. 0 or -EINTR. */
 NODISCARD int volume_backoff(unsigned n);
 
@@ -268,10 +251,6 @@ void written_settle(struct volume *v);
 void written_finish(struct volume *v); /* with the volume */
 
 /* --- attr.c --- */
-/* For volume_setattr, with VOLUME_SIZE: nothing is changed if the file is that large already. */
-#define VOLUME_GROW (1U << 31)
-/* With VOLUME_BUFFERED: what is known of the file was read since the caller was asked. */
-#define VOLUME_FRESH (1U << 30)
 /* The inode as the cluster has it now; no request if that is sure here. -ESTALE: none. ret->target
  * lies in `t`, which the caller finishes; t NULL: no target wanted. */
 NODISCARD int inode_get(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret);
@@ -285,27 +264,37 @@ unsigned txn_head(struct txn *t, const struct inode *n);
 void txn_touch(struct txn *t, struct bytes key);
 /* A small row anew, also on a full disk: that takes no transaction which only adds. */
 void txn_renew(struct txn *t, struct bytes key, struct bytes value);
+void txn_set64(struct txn *t, struct bytes key, uint64_t off, uint64_t value);
+bool sticky_forbids(const struct inode *dir, const struct inode *victim,
+                    const struct volume_caller *who);
+/* The inode with what is buffered here laid over it. */
+NODISCARD int getattr_settled(struct vnode *vn, struct inode *n);
+
+/* --- setattr.c --- */
+/* For volume_setattr, with VOLUME_SIZE: nothing is changed if the file is that large already. */
+#define VOLUME_GROW (1U << 31)
 /* Appends "cut to nothing" to a transaction that compares n's data version and steps it. */
 void txn_emptied(struct volume *v, struct txn *t, const struct inode *n);
-void txn_set64(struct txn *t, struct bytes key, uint64_t off, uint64_t value);
 /* A change of attributes on its way. */
 struct setattr {
     const struct volume_caller *who;
     unsigned which;
     const struct volume_attr *a;
-    uint64_t session; /* under which it is made */
-    bool done;        /* a flush took it along */
+    uint64_t session;             /* under which it is made */
+    bool done;                    /* a flush took it along */
+    struct volume_file *rewriter; /* that truncates to 0, so the old contents are saved; or NULL */
+    bool again;                   /* .. after a rollback: only if the file is unchanged since */
 };
 /* Appends it, but for the size, and "head of n unchanged"; and what it made of n, at the
  * transaction's time. */
 void txn_setattr(struct txn *t, const struct inode *n, const struct setattr *s);
 void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time);
-bool sticky_forbids(const struct inode *dir, const struct inode *victim,
-                    const struct volume_caller *who);
 /* Before a change of the data: removes file capabilities, and with `mode` (a change by somebody
  * unprivileged) suid and sgid. No request if there are none. */
 NODISCARD int inode_drop_privilege(struct vnode *vn, bool mode);
 void txn_set_flags(struct txn *t, const struct inode *n);
+/* Before a write through f, whose truncation was rolled back: repeats that (rollback.h). */
+NODISCARD int file_truncate_again(struct volume_file *f);
 
 /* --- dir.c --- */
 /* Reads a small directory whole, to keep it, and finds a name in it. 0; 1: it is not worth that; or
@@ -397,20 +386,9 @@ NODISCARD int data_read(struct volume *v, fs_ino text, void *p, size_t n, uint64
 /* The same and the inode in one request, for a range within the inode's shard. text: as last known. */
 NODISCARD int data_read_small(struct volume *v, fs_ino ino, fs_ino text, void *p, size_t n,
                               uint64_t off, struct inode *ret, uint64_t *near);
-/* What is still to be written of a buffer. */
-struct part {
-    unsigned from, to; /* the extents [from, to) */
-    unsigned there;    /* blocks of the others that are there and not counted in the inode yet */
-    uint64_t old_size; /* of a text that made way: what lies behind the new one's end is freed */
-};
-static inline struct part part_all(const struct buffer *b)
-{
-    return (struct part){.to = buffer_count(b)};
-}
-/* Writes the extents of `p` that lie outside the inode's shard, several requests at a time. */
+/* Writes the extents that lie outside the inode's shard, several requests at a time. */
 struct tally;
-NODISCARD int data_write(struct volume *v, fs_ino text, const struct buffer *b,
-                         const struct part *p, struct tally *y);
+NODISCARD int data_write(struct volume *v, fs_ino text, const struct buffer *b, struct tally *y);
 /* Appends the write of one extent. False: it makes a hole. */
 bool data_put_extent(struct volume *v, struct txn *t, fs_ino text, const struct extent *e);
 /* Deletes every key of [lo, hi), in bounded steps. *count grows by their number; or NULL. */
@@ -434,8 +412,8 @@ struct tally {
     uint64_t last; /* block that was put */
     int64_t delta;
 };
-/* n: the state that the change compares. anew: it also deletes all blocks. */
-void tally_begin(struct tally *y, struct volume *v, const struct inode *n, bool anew);
+/* n: the state that the change compares. */
+void tally_begin(struct tally *y, struct volume *v, const struct inode *n);
 /* data_put_extent, and a read that says whether the block was there if that is not known. */
 void tally_put(struct tally *y, struct txn *t, fs_ino text, const struct extent *e);
 /* So many of these reads, those from the first on, met holes. */
@@ -467,69 +445,26 @@ NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
 NODISCARD int vnode_place_appended(struct vnode *vn);
 
 /* --- flush.c --- */
-/* With vnode.lock held, before a write through f. If f emptied the file, and that was lost with an
- * error, the old bytes are there again: they go with those that f writes now. */
-void vnode_cut_again(struct volume_file *f);
-NODISCARD int vnode_flush(struct vnode *vn);
-/* The same while a writer has the file open: if all that is to flush is that it was emptied, and the
- * disk is full, that stays for later. */
-NODISCARD int vnode_flush_written(struct vnode *vn);
-/* The same when no writer has asked for it. The new text of an emptied file may not be whole then: on a
- * full disk it stays for later, too. */
-NODISCARD int vnode_flush_early(struct vnode *vn);
-NODISCARD int vnode_flush_claimed(struct vnode *vn); /* the caller has the slot */
+/* What a flush says about the new contents of a file that is being rewritten (rollback.h). */
+enum flush_kind {
+    FLUSH_SYNC, /* they are complete */
+    FLUSH_CLOSE, /* so they are, unless there are none: a shell closes a descriptor before it writes */
+    FLUSH_EARLY, /* no writer has asked for it, so more may follow; on a full disk they stay buffered */
+};
+NODISCARD int vnode_flush_as(struct vnode *vn, enum flush_kind kind);
+NODISCARD int vnode_flush(struct vnode *vn); /* FLUSH_SYNC */
+NODISCARD int vnode_flush_claimed(struct vnode *vn,
+                                  enum flush_kind kind); /* the caller has the slot */
 /* For a look at attributes, and for a file that is closed for good: does not wait for a group that is
  * out of reach, the flushers see to it later. */
-NODISCARD int vnode_flush_soon(struct vnode *vn, bool closes);
+NODISCARD int vnode_flush_soon(struct vnode *vn, enum flush_kind kind);
 NODISCARD int inode_flush(struct volume *v, fs_ino ino); /* if it is in use here */
-#define ONE_TXN_STRIPES 4                                /* whose blocks one transaction takes */
 /* `hi` of a file with data up to `end`. */
 uint64_t hi_step(uint64_t end);
-/* Before blocks are written behind it. Steps the data version, too: a mount that knows the file's size
- * and version knows its `hi`. 0; 1: it changed under us; or an errno. */
-NODISCARD int raise_hi(struct vnode *vn, struct inode *n, uint64_t end);
-/* The file's state after a transaction that first read it, and wrote up to `end`. */
-NODISCARD int state_after(const struct txn *t, uint64_t end, struct inode *n);
 
 /* --- shown.c --- */
 /* A transaction of this mount has changed the data. */
 void vnode_stepped(struct volume *v, fs_ino ino, uint64_t before, uint64_t after);
-
-/* --- former.c --- */
-#define FORMER_NS UINT64_C(600000000000)
-#define OTHER_NS  UINT64_C(10000000000)
-/* With less left on a disk a new text is not written beside the old one: more than a mount holds back
- * of a text, for that can take the old one's room. */
-#define ROOM_AMPLE MIB(16)
-/* With less a new text is not written while another mount writes one of the same file. */
-#define ROOM_FOR_TWO GIB(1)
-/* Before a transaction that empties n and brings a part of the new text. -ENOSPC: there is not ample
- * room for both. -EINPROGRESS: another mount is writing the file anew. ret->in NULL: there is nothing to
- * keep, or an older one is kept. */
-NODISCARD int former_begin(struct vnode *vn, const struct inode *n, struct former *ret);
-/* Appends "the file has a new text, and that inode its former one". */
-void txn_exchange(struct txn *t, const struct former *f);
-void former_end(struct vnode *vn, struct former *f, int rc); /* the transaction's outcome */
-/* A flush begins with, or has made, this data version. If another mount has changed the new text since
- * the last one, that stays, and the former one goes. */
-void former_flushes(struct vnode *vn, uint64_t version);
-void former_flushed(struct vnode *vn, uint64_t version);
-/* The new text found no room; *n is the file with it, and becomes the file with the former one. False:
- * there is none. */
-bool former_restore(struct vnode *vn, struct inode *n);
-void former_drop(struct vnode *vn); /* the new text is whole */
-void former_done(struct vnode *vn); /* the same if nothing of it is left to flush */
-void formers_expire(struct volume *v);
-/* Blocks of b were written to a text that n has no more. If that was reclaimed before they came, nobody
- * else finds them. */
-void former_clean(struct volume *v, fs_ino text, const struct inode *n, const struct buffer *b);
-
-/* --- anew.c --- */
-/* Cuts the file and brings as much of the new text as goes along; can_wait: only if there is ample
- * room, for it may not be whole. 0: *left is still to be written, if anything; 1: the file changed
- * under us; or an errno, and it is as it was. */
-NODISCARD int flush_cut(struct vnode *vn, struct inode *n, const struct buffer *b, bool can_wait,
-                        struct part *left);
 
 /* --- flusher.c --- */
 /* A writer that finds the buffer full: true if a flusher is about to empty it, or just has. */
@@ -553,7 +488,7 @@ NODISCARD int clean_tail(struct volume *v, struct inode *n, uint64_t end,
 /* Frees what lies behind the end of a file that was cut, as far as its groups answer soon. *n is
  * its state, before and after. */
 void free_tail(struct vnode *vn, struct inode *n);
-/* The same of a text that found no room, which makes none. */
+/* The same for what a flush has left that found no space: no writer is to wait for that. */
 void drop_tail(struct vnode *vn, struct inode *n);
 /* A block, and the version of its key. */
 struct found {
@@ -572,8 +507,6 @@ struct patience {
 };
 struct patience patience_begin(unsigned ms);
 void patience_end(struct patience before);
-/* Makes zeros of [off, end), as far as the file goes; the caller has the flush slot. */
-NODISCARD int punch_claimed(struct vnode *vn, uint64_t off, uint64_t end);
 /* Appends "size and data version are n's". */
 void txn_same_data(struct txn *t, const struct inode *n);
 

@@ -110,7 +110,7 @@ int volume_setxattr(struct volume *v, fs_ino ino, const char *name, const void *
         txn_absent(&t, key);
     if (flags & XATTR_REPLACE)
         txn_exists(&t, key);
-    txn_renew(&t, key, text); /* an empty one is not the beginning of a text (anew.c) */
+    txn_renew(&t, key, text); /* so that it can be replaced on a full disk */
     txn_time64(&t, inode, INODE_CTIME);
     rc = volume_run(v, &t);
     if (rc <= 0)

@@ -187,8 +187,8 @@ struct handle *handle_ref(const struct fuse_file_info *fi);
 void handle_unref(struct handle *h);
 DEFINE_CLEANUP(struct handle *, handle_unref)
 void ops_file_fill(struct fuse_lowlevel_ops *ops);
-int handle_usable(const struct fuse_file_info *fi); /* or its error that is due */
-const struct fuse_lowlevel_ops *daemon_ops(void);   /* ops.c; called once */
+struct volume_file *handle_file(const struct handle *h); /* NULL: a synthetic one */
+const struct fuse_lowlevel_ops *daemon_ops(void);        /* ops.c; called once */
 
 /* --- ops_lock.c --- */
 

@@ -183,13 +183,14 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     if ((which & VOLUME_MODE) && (in.mode & S_ISGID))
         request_groups(&r);
     if (fi && (which & VOLUME_SIZE)) { /* ftruncate(2) */
-        err = handle_usable(fi);
-        which |= VOLUME_BUFFERED;
-    } else if (which & VOLUME_SIZE) {
-        err = recheck_truncate(&r, ino);
-    } else if (which & VOLUME_MODE) {
-        err = recheck_chmod(&r, ino, in.mode);
+        struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
+        request_attr(&r, volume_file_setattr(handle_file(h), &r.who, which, &in, &out), &out);
+        return;
     }
+    if (which & VOLUME_SIZE)
+        err = recheck_truncate(&r, ino);
+    else if (which & VOLUME_MODE)
+        err = recheck_chmod(&r, ino, in.mode);
     if (err == 0)
         err = volume_setattr(r.d->volume, ino, &r.who, which, &in, &out);
     request_attr(&r, err, &out);

@@ -65,11 +65,9 @@ void handle_unref(struct handle *h)
     g_free(h);
 }
 
-int handle_usable(const struct fuse_file_info *fi)
+struct volume_file *handle_file(const struct handle *h)
 {
-    struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
-
-    return h->file ? volume_file_usable(h->file) : 0;
+    return h->file;
 }
 
 /* --- files --- */

@@ -93,17 +93,6 @@ static unsigned fields_of(uint32_t valid)
     return which;
 }
 
-/* ftruncate(2): through a file that is open for writing. */
-static int check_opened(struct op *r)
-{
-    struct handle *h CLEANUP(handle_unref) = NULL;
-    int rc = handle_find(r, r->in.setattr.fh, O_WRONLY, &h);
-
-    if (rc == 0)
-        rc = h->file ? volume_file_usable(h->file) : -EISDIR;
-    return rc;
-}
-
 static int may_set(struct op *r, unsigned which, struct volume_attr *want, bool opened)
 {
     struct volume_attr now;
@@ -126,8 +115,11 @@ int op_setattr(struct op *r)
                                .mtime_ns = join_time(in->mtime, in->mtimensec)};
     unsigned which = fields_of(in->valid);
     bool opened = (which & VOLUME_SIZE) && (in->valid & FATTR_FH);
-    int rc = opened ? check_opened(r) : 0;
+    struct handle *h CLEANUP(handle_unref) = NULL; /* of an ftruncate(2) */
+    int rc = opened ? handle_find(r, in->fh, O_WRONLY, &h) : 0;
 
+    if (rc == 0 && opened && !h->file)
+        rc = -EISDIR;
     if (rc == 0)
         rc = may_set(r, which, &want, opened);
     if (rc)
@@ -135,8 +127,8 @@ int op_setattr(struct op *r)
     if ((in->valid & truncates) == truncates)
         r->who.capable = false;
     struct volume_attr a;
-    rc = volume_setattr(r->volume, r->ino, &r->who, which | (opened ? VOLUME_BUFFERED : 0), &want,
-                        &a);
+    rc = opened ? volume_file_setattr(h->file, &r->who, which, &want, &a)
+                : volume_setattr(r->volume, r->ino, &r->who, which, &want, &a);
     if (rc == 0)
         answer_attr(r, &a);
     return rc;

@@ -115,7 +115,7 @@ TEST(what_was_gathered_goes_when_the_file_is_emptied)
     struct pair w = log_begun();
     struct volume_attr a = {0};
     put(w.f, "old", 0);
-    T_OK(volume_setattr(w.a.v, w.ino, &root, VOLUME_SIZE | VOLUME_BUFFERED, &a, &a));
+    T_OK(volume_file_setattr(w.f, &root, VOLUME_SIZE, &a, &a));
     put(w.f, "new", 0);
     T_OK(volume_flush(w.f));
     assert_string_equal(text_of(w.b.v, w.ino), "new");

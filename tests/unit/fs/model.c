@@ -274,7 +274,7 @@ static void step_open(struct world *w, unsigned m)
         cut_model(n, 0);
 }
 
-/* A file that is saved when there is no room stays as it was. */
+/* A file that is saved when there is no space has its old or its new contents. */
 static void step_save(struct world *w, unsigned m)
 {
     static uint8_t data[FILE_MAX];
@@ -336,9 +336,10 @@ static void step_truncate(struct world *w, unsigned m)
     struct node *n = &w->nodes[f];
     uint64_t size = rng_chance(&w->r, 300000) ? 0 : n->base + rng_below(&w->r, FILE_MAX);
     struct volume_attr a = {.size = size};
-    unsigned later = n->open[m] && rng_chance(&w->r, 500000) ? VOLUME_BUFFERED : 0;
-    say(w, "truncate %d to %zu%s", f, (size_t)size, later ? ", later" : "");
-    T_OK(volume_setattr(w->m[m].v, n->ino, &root, VOLUME_SIZE | later, &a, &a));
+    bool opened = n->open[m] && rng_chance(&w->r, 500000);
+    say(w, "truncate %d to %zu%s", f, (size_t)size, opened ? ", through a handle" : "");
+    T_OK(opened ? volume_file_setattr(n->open[m], &root, VOLUME_SIZE, &a, &a)
+                : volume_setattr(w->m[m].v, n->ino, &root, VOLUME_SIZE, &a, &a));
     SAME(w, a.size, size);
     cut_model(n, size);
 }

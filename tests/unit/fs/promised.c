@@ -364,8 +364,7 @@ TEST(a_kernel_that_keeps_attributes_hears_of_each_change_before_it_is_made)
     assert_true(h.times > 0);
     T_OK(volume_flush(f));
     wait_to_hear(&h, ino);
-    T_OK(
-        volume_setattr(v, ino, &root, VOLUME_SIZE | VOLUME_BUFFERED, &(struct volume_attr){0}, &a));
+    T_OK(volume_file_setattr(f, &root, VOLUME_SIZE, &(struct volume_attr){0}, &a));
     assert_true(h.times > 0);
     T_OK(volume_flush(f));
     wait_to_hear(&h, FS_ROOT);

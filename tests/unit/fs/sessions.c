@@ -289,7 +289,7 @@ static void lose_session_and_room(void *arg)
     fake_full(w->k, true);
 }
 
-TEST(a_text_that_found_no_room_does_not_wait_for_it_under_the_next_session)
+TEST(contents_that_found_no_space_are_not_sent_under_the_next_session)
 {
     mounts_flush_after_ns = UINT64_C(3600000000000); /* this thread flushes, nobody else */
     struct pair w = pair_with_file(O_RDWR);
@@ -302,9 +302,9 @@ TEST(a_text_that_found_no_room_does_not_wait_for_it_under_the_next_session)
     fake_before_write_by(w.a.client, pthread_self(), lose_session_and_room, &w);
     T_OK(volume_stat(w.a.v, w.ino, &a)); /* as ls(1) does before the writer is done */
     fake_full(w.k, false);
-    T_ERRNO(ENOSPC, volume_flush(f));
+    T_ERRNO(EIO, volume_flush(f));
     T_OK(volume_flush(f));
-    assert_string_equal(text_of(w.b.v, w.ino), "old");
+    assert_string_equal(text_of(w.b.v, w.ino), "");
     volume_file_close(f);
     pair_end(&w);
 }
@@ -320,4 +320,4 @@ T_MAIN(T(files_that_are_open_go_on_under_the_next_session),
        T(a_read_is_interrupted_though_another_thread_waits_for_the_next_session),
        T(a_read_ends_well_however_often_the_session_ends_meanwhile),
        T(a_change_that_is_interrupted_before_the_next_session_is_no_io_error),
-       T(a_text_that_found_no_room_does_not_wait_for_it_under_the_next_session))
+       T(contents_that_found_no_space_are_not_sent_under_the_next_session))

@@ -75,7 +75,7 @@ static void keep(struct texts *t, fs_ino ino, uint64_t version, size_t n, char c
     char *p = g_malloc(n);
     memset(p, c, n);
     buffer_write(&b, p, n, 0);
-    texts_written(t, ino, version, n, &b, true);
+    texts_written(t, ino, version, n, &b);
     g_free(p);
 }
 

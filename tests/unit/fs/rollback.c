@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A long text is written anew: the former one is kept until the new one is whole. */
+/* A file is rewritten: its old contents are saved until the new ones are complete. */
 #include <linux/falloc.h>
 #include "tests/unit/fs/volume_t.h"
 
-/* Writes so many bytes as long as there is room; how many there were. */
+/* Writes so many bytes as long as there is space; how many there were. */
 static size_t write_on(struct volume_file *f, char c, size_t n)
 {
     char *data = g_malloc(MIB(1));
@@ -15,15 +15,39 @@ static size_t write_on(struct volume_file *f, char c, size_t n)
     return off;
 }
 
-/* 2 MiB of 'o', and 8 of 'n' that may not be whole. */
+/* The same as emptied_large, before the truncation. */
+static struct pair with_old_contents(void)
+{
+    struct pair w = patient_pair();
+    w.ino = saved_large(&w.a, MIB(2), 'o');
+    w.a.v->room_wait_ns = 0;
+    return w;
+}
+
+static void truncate_it(struct pair *w)
+{
+    w->f = open_file(w->a.v, w->ino, O_WRONLY | O_TRUNC);
+}
+
+/* 2 MiB of 'o', and 8 of 'n' that may not be complete. */
 static struct pair half_written(void)
 {
     struct pair w = emptied_large(MIB(2), 'o');
-    w.a.v->room_wait_ns = 0; /* what was freed is no hope */
     assert_int_equal(write_on(w.f, 'n', MIB(8)), MIB(8));
     struct volume_attr a;
     T_OK(volume_stat(w.a.v, w.ino, &a)); /* nothing of them is left to flush */
     return w;
+}
+
+/* On a full disk, writes more than any contents here free: a write or the flush must fail. */
+static void overflow(struct volume_file *f, uint64_t off)
+{
+    char *data = memset(g_malloc(MIB(1)), 'm', MIB(1));
+    int64_t rc = 0;
+    for (unsigned i = 0; i < 10 && rc >= 0; i++)
+        rc = volume_write(f, data, MIB(1), off + i * MIB(1), &root);
+    g_free(data);
+    T_ERRNO(ENOSPC, rc < 0 ? (int)rc : volume_flush(f));
 }
 
 static void expect_nothing_left(struct pair *w, unsigned blocks)
@@ -32,12 +56,12 @@ static void expect_nothing_left(struct pair *w, unsigned blocks)
     assert_int_equal(fake_count_keys(w->k, 'C'), blocks);
 }
 
-TEST(a_text_that_outgrows_the_disk_leaves_the_old_one)
+TEST(contents_that_outgrow_the_disk_leave_the_old_ones)
 {
     struct pair w = emptied_large(MIB(2), 'o');
     fake_nearly_full(w.k, MIB(40));
     size_t n = write_on(w.f, 'n', MIB(60));
-    assert_in_range(n, MIB(30), MIB(45));
+    assert_in_range(n, MIB(30), MIB(50));
     (void)!volume_flush(w.f);
     volume_file_close(TAKE(w.f));
     assert_true(holds(w.a.v, w.ino, MIB(2), 'o'));
@@ -47,7 +71,7 @@ TEST(a_text_that_outgrows_the_disk_leaves_the_old_one)
     pair_end(&w);
 }
 
-TEST(its_room_is_free_when_the_new_one_is_whole)
+TEST(their_space_is_free_when_the_new_ones_are_complete)
 {
     struct pair w = half_written();
     assert_int_equal(fake_count_keys(w.k, 'O'), 1);
@@ -58,8 +82,8 @@ TEST(its_room_is_free_when_the_new_one_is_whole)
 }
 
 /* Two mounts may have found the same inode without a name. The first one has reclaimed it, and its
- * number is that of the new text. */
-TEST(what_was_reclaimed_already_takes_nothing_of_the_new_text_along)
+ * number is that of the new contents. */
+TEST(what_was_reclaimed_already_takes_nothing_of_the_new_contents_along)
 {
     struct pair w = half_written();
     struct inode n;
@@ -101,7 +125,7 @@ TEST(it_comes_back_though_a_reader_has_closed_the_file_meanwhile)
     pair_end(&w);
 }
 
-TEST(what_was_synced_stays_though_there_is_no_room_for_more)
+TEST(what_was_synced_stays_though_there_is_no_space_for_more)
 {
     struct pair w = half_written();
     T_OK(volume_fsync(w.f));
@@ -122,8 +146,7 @@ TEST(what_another_mount_wrote_meanwhile_stays)
     volume_file_close(f);
     (void)attr_of(w.a.v, w.ino); /* the writer's mount knows the file as it is now */
     fake_full(w.k, true);
-    put_many(w.f, 'm', KIB(64), MIB(8));
-    T_ERRNO(ENOSPC, volume_flush(w.f));
+    overflow(w.f, MIB(8));
     assert_int_equal(byte_at(w.b.v, w.ino, 0), 't');
     assert_int_equal(byte_at(w.b.v, w.ino, MIB(1)), 'n');
     pair_end(&w);
@@ -141,8 +164,7 @@ TEST(it_stays_though_the_first_one_wrote_a_little_after_that)
     put(w.f, "m", MIB(1));
     T_OK(volume_stat(w.a.v, w.ino, &a));
     fake_full(w.k, true);
-    put_many(w.f, 'm', KIB(64), MIB(8));
-    T_ERRNO(ENOSPC, volume_flush(w.f));
+    overflow(w.f, MIB(8));
     assert_int_equal(byte_at(w.b.v, w.ino, 0), 't');
     pair_end(&w);
 }
@@ -150,7 +172,7 @@ TEST(it_stays_though_the_first_one_wrote_a_little_after_that)
 TEST(a_log_that_was_written_for_long_stays)
 {
     struct pair w = half_written();
-    __atomic_store_n(&w.a.v->former_ns, 0, __ATOMIC_RELAXED);
+    __atomic_store_n(&w.a.v->rollback_ns, 0, __ATOMIC_RELAXED);
     __atomic_store_n(&w.a.v->keeper_ns, 1000000, __ATOMIC_RELAXED);
     T_EVENTUALLY(fake_count_keys(w.k, 'O') == 0);
     fake_full(w.k, true);
@@ -175,7 +197,7 @@ TEST(a_program_that_goes_on_after_that_writes_into_an_empty_file)
     pair_end(&w);
 }
 
-/* Others may have reclaimed the former text. */
+/* Others may have reclaimed the old contents. */
 TEST(it_does_not_come_back_under_another_session)
 {
     struct pair w = half_written();
@@ -193,13 +215,14 @@ TEST(it_does_not_come_back_under_another_session)
     pair_end(&w);
 }
 
-TEST(a_mount_that_reads_while_the_texts_are_exchanged_reads_one_of_them)
+TEST(a_mount_that_reads_while_the_contents_are_exchanged_reads_one_of_them)
 {
-    struct pair w = emptied_large(MIB(2), 'o');
+    struct pair w = with_old_contents();
     struct volume_file *f = open_file(w.b.v, w.ino, O_RDONLY);
     char c;
     assert_int_equal(volume_read(f, &c, 1, 0), 1);
     assert_int_equal(c, 'o');
+    truncate_it(&w);
     assert_int_equal(write_on(w.f, 'n', MIB(8)), MIB(8));
     T_EVENTUALLY(attr_of(w.b.v, w.ino).size >= MIB(4));
     for (uint64_t off = 0; off < MIB(4); off += MIB(1)) {
@@ -218,85 +241,99 @@ TEST(a_mount_that_reads_while_the_texts_are_exchanged_reads_one_of_them)
     pair_end(&w);
 }
 
-/* Opened at the other mount, which writes the file anew, too. */
-static struct volume_file *written_elsewhere(struct pair *w, size_t n)
-{
-    struct volume_file *f = open_file(w->b.v, w->ino, O_WRONLY | O_TRUNC);
-    w->b.v->room_wait_ns = 0;
-    assert_int_equal(write_on(f, 'm', n), n);
-    return f;
-}
-
-TEST(it_comes_back_when_two_mounts_write_the_file_anew_and_both_find_no_room)
+/* The second one gets back what the file held when it truncated that. */
+TEST(of_two_mounts_that_rewrite_a_file_only_the_second_one_rolls_back)
 {
     struct pair w = half_written();
-    fake_nearly_full(w.k, MIB(100));
-    struct volume_file *f = written_elsewhere(&w, MIB(11)); /* more than the other two */
+    struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY | O_TRUNC);
     fake_full(w.k, true);
-    put_many(w.f, 'n', KIB(64), MIB(8));
-    T_ERRNO(ENOSPC, volume_flush(w.f));
-    T_ERRNO(ENOSPC, volume_flush(f));
+    overflow(f, 0);
     volume_file_close(f);
-    assert_true(holds(w.a.v, w.ino, MIB(2), 'o'));
-    assert_true(holds(w.b.v, w.ino, MIB(2), 'o'));
-    expect_nothing_left(&w, MIB(2) / FS_BLOCK);
+    assert_true(holds(w.b.v, w.ino, MIB(8), 'n'));
+    overflow(w.f, MIB(8));
+    assert_int_equal(byte_at(w.b.v, w.ino, 0), 'n');
     pair_end(&w);
 }
 
-TEST(two_mounts_that_write_a_file_anew_at_once_do_so_one_after_the_other)
+static void run_out_of_space(struct pair *w)
+{
+    fake_full(w->k, true);
+    put_many(w->f, 'm', KIB(64), MIB(8));
+    T_ERRNO(ENOSPC, volume_flush(w->f));
+}
+
+TEST(a_program_that_goes_on_does_not_truncate_what_another_mount_has_synced_since)
 {
     struct pair w = half_written();
-    fake_nearly_full(w.k, MIB(100));
-    struct volume_file *f = written_elsewhere(&w, MIB(6));
+    run_out_of_space(&w);
+    fake_full(w.k, false);
+    struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
+    put(f, "theirs", KIB(1));
+    T_OK(volume_fsync(f));
+    volume_file_close(f);
+    put(w.f, "mine", 0);
     T_OK(volume_flush(w.f));
-    assert_true(holds(w.a.v, w.ino, MIB(8), 'n'));
+    assert_int_equal(byte_at(w.b.v, w.ino, 0), 'm');
+    assert_int_equal(byte_at(w.b.v, w.ino, KIB(1)), 't');
+    pair_end(&w);
+}
+
+TEST(a_program_that_opens_the_restored_file_writes_into_the_old_contents)
+{
+    struct pair w = half_written();
+    run_out_of_space(&w);
+    struct volume_file *f = open_file(w.a.v, w.ino, O_WRONLY);
+    put(f, "o", 0);
     T_OK(volume_flush(f));
     volume_file_close(f);
-    assert_true(holds(w.a.v, w.ino, MIB(6), 'm'));
-    expect_nothing_left(&w, MIB(6) / FS_BLOCK);
+    assert_true(holds(w.b.v, w.ino, MIB(2), 'o'));
     pair_end(&w);
 }
 
-/* A mount that waits for another one does so anew each time, however long ago the last time was. */
-TEST(it_comes_back_also_if_the_second_mount_has_waited_long_ago)
+/* A job takes a file that is longer and was not emptied for a log that has grown. */
+TEST(a_rollback_counts_as_a_truncation)
 {
     struct pair w = half_written();
-    fake_nearly_full(w.k, MIB(100));
-    struct volume_file *first = open_file(w.b.v, w.ino, O_WRONLY | O_TRUNC);
-    struct vnode *vn = vnode_find(w.b.v, w.ino);
-    put(first, "short", 0);
-    T_OK(vnode_flush_early(vn));
-    T_OK(volume_flush(w.f));
-    T_OK(volume_flush(first));
-    assert_int_equal(attr_of(w.a.v, w.ino).size, 5);
-    vn->other_ns -= vn->other_ns ? 2 * OTHER_NS : 0; /* time passes */
+    uint64_t version = attr_of(w.b.v, w.ino).data_version;
+    run_out_of_space(&w);
+    assert_true(attr_of(w.b.v, w.ino).emptied > version);
+    pair_end(&w);
+}
 
-    struct volume_file *again = open_file(w.a.v, w.ino, O_WRONLY | O_TRUNC);
-    assert_int_equal(write_on(again, 'n', MIB(8)), MIB(8));
-    struct volume_file *f = written_elsewhere(&w, MIB(11));
-    fake_full(w.k, true);
-    put_many(again, 'n', KIB(64), MIB(8));
-    T_ERRNO(ENOSPC, volume_flush(again));
-    T_ERRNO(ENOSPC, volume_flush(f));
-    assert_int_equal(attr_of(w.a.v, w.ino).size, 5);
-    volume_file_close(again);
-    volume_file_close(f);
-    volume_file_close(first);
-    vnode_put(vn);
+/* The other mount has written blocks into the old contents, and looks whether these are still in use. */
+TEST(old_contents_that_come_back_are_not_taken_for_stray_blocks)
+{
+    struct pair w = emptied("the first");
+    struct inode old, n;
+    struct buffer b CLEANUP(buffer_finish) = {0};
+    put_many(w.f, 'o', MIB(2), 0);
+    T_OK(volume_flush(w.f));
+    volume_file_close(TAKE(w.f));
+    expect_nothing_left(&w, MIB(2) / FS_BLOCK);
+    T_OK(inode_read(w.b.v, w.ino, NULL, &old));
+    w.f = open_file(w.a.v, w.ino, O_WRONLY | O_TRUNC);
+    assert_int_equal(write_on(w.f, 'n', MIB(8)), MIB(8));
+    T_OK(volume_stat(w.a.v, w.ino, &(struct volume_attr){0}));
+    T_OK(inode_read(w.b.v, w.ino, NULL, &n));
+    run_out_of_space(&w);
+    buffer_write(&b, "w", 1, MIB(1));
+    rollback_delete_strays(w.b.v, inode_text(&old), &n, &b);
+    assert_true(holds(w.b.v, w.ino, MIB(2), 'o'));
     pair_end(&w);
 }
 
 static void exchange_meanwhile(void *arg)
 {
     struct pair *w = arg;
+    truncate_it(w);
     assert_int_equal(write_on(w->f, 'n', MIB(8)), MIB(8));
     resize(w->a.v, w->ino, MIB(2));
 }
 
-/* Its blocks went to the former text, and the file has the same size again. */
-TEST(what_is_written_while_the_texts_are_exchanged_is_not_lost)
+/* Its blocks went to the old contents, and the file has the same size again. */
+TEST(what_is_written_while_the_contents_are_exchanged_is_not_lost)
 {
-    struct pair w = emptied_large(MIB(2), 'o');
+    struct pair w = with_old_contents();
     struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
     put_many(f, 'w', KIB(300), KIB(200));
     fake_before_write(w.b.client, 2, exchange_meanwhile, &w); /* the one after the blocks */
@@ -308,19 +345,16 @@ TEST(what_is_written_while_the_texts_are_exchanged_is_not_lost)
     pair_end(&w);
 }
 
-static void find_no_room(void *arg)
+static void find_no_space(void *arg)
 {
-    struct pair *w = arg;
-    fake_full(w->k, true);
-    put_many(w->f, 'm', KIB(64), MIB(8));
-    T_ERRNO(ENOSPC, volume_flush(w->f));
+    run_out_of_space(arg);
 }
 
-TEST(a_hole_that_is_made_while_the_texts_are_exchanged_is_there)
+TEST(a_hole_that_is_made_while_the_contents_are_exchanged_is_there)
 {
     struct pair w = half_written();
     struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
-    fake_before_write(w.b.client, 1, find_no_room, &w);
+    fake_before_write(w.b.client, 1, find_no_space, &w);
     T_OK(
         volume_fallocate(f, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, KIB(100), KIB(500), &root));
     volume_file_close(f);
@@ -330,11 +364,12 @@ TEST(a_hole_that_is_made_while_the_texts_are_exchanged_is_there)
     pair_end(&w);
 }
 
-TEST(a_mount_that_knows_of_no_exchange_finds_the_new_text_under_the_number_of_the_file)
+TEST(a_mount_that_knows_of_no_exchange_finds_the_new_contents_under_the_number_of_the_file)
 {
-    struct pair w = emptied_large(MIB(2), 'o');
+    struct pair w = with_old_contents();
     struct inode n;
     fake_level(w.k, LEVEL_3);
+    truncate_it(&w);
     assert_int_equal(write_on(w.f, 'n', MIB(8)), MIB(8));
     T_OK(volume_flush(w.f));
     T_OK(inode_read(w.b.v, w.ino, NULL, &n));
@@ -343,8 +378,8 @@ TEST(a_mount_that_knows_of_no_exchange_finds_the_new_text_under_the_number_of_th
     pair_end(&w);
 }
 
-/* A kernel that keeps pages of the new text would take them for the former one's. */
-TEST(a_former_text_that_comes_back_has_a_time_of_its_own)
+/* A kernel that keeps pages of the new contents would take them for the old ones. */
+TEST(restored_contents_have_a_time_of_their_own)
 {
     struct pair w = emptied_large(MIB(2), 'o');
     uint64_t old = attr_of(w.b.v, w.ino).mtime_ns, new;
@@ -364,10 +399,10 @@ static void expect_open(void *arg, fs_ino ino)
 {
     struct pair *w = arg;
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(w->a.v, ino);
-    assert_int_equal(vnode_opens(vn), 1);
+    assert_true(ino != w->ino || vnode_opens(vn) == 1);
 }
 
-/* Else a flusher takes the empty file for the whole new text. */
+/* Else a flusher takes the empty file for the complete new contents. */
 TEST(a_file_is_open_before_it_is_emptied)
 {
     struct pair w = patient_pair();
@@ -382,14 +417,15 @@ TEST(a_file_is_open_before_it_is_emptied)
 static void save_meanwhile(void *arg)
 {
     struct pair *w = arg;
+    truncate_it(w);
     assert_int_equal(write_on(w->f, 'n', MIB(8)), MIB(8));
     T_OK(volume_flush(w->f));
     T_EVENTUALLY(fake_count_keys(w->k, 'O') == 0);
 }
 
-TEST(what_comes_after_the_former_text_was_reclaimed_leaves_nothing_behind)
+TEST(what_comes_after_the_holder_was_reclaimed_leaves_nothing_behind)
 {
-    struct pair w = emptied_large(MIB(2), 'o');
+    struct pair w = with_old_contents();
     struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
     put_many(f, 'w', KIB(300), KIB(200));
     fake_before_write(w.b.client, 1, save_meanwhile, &w); /* that of the blocks */
@@ -400,7 +436,7 @@ TEST(what_comes_after_the_former_text_was_reclaimed_leaves_nothing_behind)
     pair_end(&w);
 }
 
-TEST(a_file_that_is_removed_takes_both_texts_along)
+TEST(a_file_that_is_removed_takes_old_and_new_contents_along)
 {
     struct pair w = half_written();
     T_OK(volume_unlink(w.b.v, FS_ROOT, "f", &root));
@@ -411,24 +447,26 @@ TEST(a_file_that_is_removed_takes_both_texts_along)
     pair_end(&w);
 }
 
-T_MAIN(T(a_text_that_outgrows_the_disk_leaves_the_old_one),
-       T(its_room_is_free_when_the_new_one_is_whole),
-       T(what_was_reclaimed_already_takes_nothing_of_the_new_text_along),
+T_MAIN(T(contents_that_outgrow_the_disk_leave_the_old_ones),
+       T(their_space_is_free_when_the_new_ones_are_complete),
+       T(what_was_reclaimed_already_takes_nothing_of_the_new_contents_along),
        T(so_it_is_when_the_file_was_only_emptied),
        T(it_comes_back_though_a_reader_has_closed_the_file_meanwhile),
-       T(what_was_synced_stays_though_there_is_no_room_for_more),
+       T(what_was_synced_stays_though_there_is_no_space_for_more),
        T(what_another_mount_wrote_meanwhile_stays),
        T(it_stays_though_the_first_one_wrote_a_little_after_that),
        T(a_log_that_was_written_for_long_stays),
        T(a_program_that_goes_on_after_that_writes_into_an_empty_file),
        T(it_does_not_come_back_under_another_session),
-       T(a_mount_that_reads_while_the_texts_are_exchanged_reads_one_of_them),
-       T(it_comes_back_when_two_mounts_write_the_file_anew_and_both_find_no_room),
-       T(two_mounts_that_write_a_file_anew_at_once_do_so_one_after_the_other),
-       T(it_comes_back_also_if_the_second_mount_has_waited_long_ago),
-       T(what_is_written_while_the_texts_are_exchanged_is_not_lost),
-       T(a_hole_that_is_made_while_the_texts_are_exchanged_is_there),
-       T(a_mount_that_knows_of_no_exchange_finds_the_new_text_under_the_number_of_the_file),
-       T(a_former_text_that_comes_back_has_a_time_of_its_own),
-       T(a_file_is_open_before_it_is_emptied), T(a_file_that_is_removed_takes_both_texts_along),
-       T(what_comes_after_the_former_text_was_reclaimed_leaves_nothing_behind))
+       T(a_mount_that_reads_while_the_contents_are_exchanged_reads_one_of_them),
+       T(of_two_mounts_that_rewrite_a_file_only_the_second_one_rolls_back),
+       T(a_program_that_goes_on_does_not_truncate_what_another_mount_has_synced_since),
+       T(a_program_that_opens_the_restored_file_writes_into_the_old_contents),
+       T(a_rollback_counts_as_a_truncation),
+       T(old_contents_that_come_back_are_not_taken_for_stray_blocks),
+       T(what_is_written_while_the_contents_are_exchanged_is_not_lost),
+       T(a_hole_that_is_made_while_the_contents_are_exchanged_is_there),
+       T(a_mount_that_knows_of_no_exchange_finds_the_new_contents_under_the_number_of_the_file),
+       T(restored_contents_have_a_time_of_their_own), T(a_file_is_open_before_it_is_emptied),
+       T(what_comes_after_the_holder_was_reclaimed_leaves_nothing_behind),
+       T(a_file_that_is_removed_takes_old_and_new_contents_along))
