@@ -10,7 +10,8 @@
 #include "cluster/base/clock.h"
 #include "mr/stage.h"
 
-#define WAIT_MS 20000
+#define WAIT_MS  20000
+#define CLEAN_MS 3000 /* that `wait` gives the coordinator to clean up; there may be none */
 
 static const char readme[] =
     "Copy a file NAME.job here and a MapReduce runs. raftfs-job(5) tells all.\n"
@@ -275,6 +276,21 @@ int jobs_control(struct jobs_overlay *o, struct bytes name, uint64_t epoch, cons
     return jobs_errno(rc);
 }
 
+/* The coordinator removes the hidden directories of an ended job and then takes it off the list. Until
+ * then `rm -r` or `cp -r` would meet files that vanish. 1: that is under way, and `block` is false. */
+static int wait_clean(struct state *st, struct bytes name, bool block)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct txn t CLEANUP(txn_finish) = {0};
+    struct bytes key = key_active(&a, name), value;
+    uint64_t version;
+    int rc = state_get(st, &a, key, &value, &version);
+    if (rc < 0 || !version)
+        return rc;
+    rc = block ? client_wait_key(st->client, &t, key, version, CLEAN_MS, st->cancel) : 1;
+    return rc == -ERR_TIMEOUT ? 0 : rc;
+}
+
 int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool block, GString *out)
 {
     struct state st;
@@ -291,8 +307,10 @@ int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool bl
             return 0;
         }
         if (job_ended(j.state) || j.ended_ns) { /* or it has a result that it keeps up to date */
-            text_end(out, name, &j);
-            return 0;
+            rc = job_ended(j.state) ? wait_clean(&st, name, block) : 0;
+            if (rc == 0)
+                text_end(out, name, &j);
+            return jobs_errno(MIN(rc, 0));
         }
         if (!block)
             return 0;
