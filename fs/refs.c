@@ -132,6 +132,14 @@ void volume_unref(struct volume *v, fs_ino ino, uint64_t count)
     pthread_mutex_unlock(&v->lock);
 }
 
+bool volume_is_referenced(struct volume *v, fs_ino ino)
+{
+    pthread_mutex_lock(&v->lock);
+    bool is = find(v, ino) != NULL;
+    pthread_mutex_unlock(&v->lock);
+    return is;
+}
+
 int volume_lookup_ref(struct volume *v, fs_ino dir, const char *name, struct volume_attr *ret)
 {
     for (;;) {

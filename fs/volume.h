@@ -206,6 +206,7 @@ struct volume_ticket {
 struct volume_ticket volume_ref_begin(struct volume *v);
 bool volume_ref(struct volume *v, struct volume_ticket since, const struct volume_attr *a);
 void volume_unref(struct volume *v, fs_ino ino, uint64_t count);
+bool volume_is_referenced(struct volume *v, fs_ino ino);
 /* These files have no name any more, and only references keep their space: the kernel should forget them if no
  * program uses them. It is called again every few seconds while they stay. On a thread of the volume, which it must
  * not hold up; it may call volume_unref. */

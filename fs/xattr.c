@@ -90,6 +90,13 @@ static int set_capability(struct volume *v, fs_ino ino, const struct bytes *valu
 
 /* --- all -------------------------------------------------------------------------------------- */
 
+/* Of an inode that has no row: whether a kernel references it as a directory. */
+static bool is_removed_directory(struct volume *v, fs_ino ino)
+{
+    struct volume_attr a;
+    return kept_attr(v, ino, -ESTALE, &a) == 0;
+}
+
 int volume_setxattr(struct volume *v, fs_ino ino, const char *name, const void *value, size_t n,
                     int flags, const struct volume_caller *who)
 {
@@ -115,8 +122,8 @@ int volume_setxattr(struct volume *v, fs_ino ino, const char *name, const void *
     rc = volume_run(v, &t);
     if (rc <= 0)
         return rc;
-    if (t.reply.failed == 0)
-        return -ESTALE;
+    if (t.reply.failed == 0) /* what is set on a removed directory is gone with it */
+        return !is_removed_directory(v, ino) ? -ESTALE : flags & XATTR_REPLACE ? -ENODATA : 0;
     return flags & XATTR_CREATE ? -EEXIST : -ENODATA;
 }
 
@@ -208,5 +215,5 @@ int volume_removexattr(struct volume *v, fs_ino ino, const char *name,
     rc = volume_run(v, &t);
     if (rc <= 0)
         return rc;
-    return t.reply.failed == 0 ? -ESTALE : -ENODATA;
+    return t.reply.failed == 0 && !is_removed_directory(v, ino) ? -ESTALE : -ENODATA;
 }

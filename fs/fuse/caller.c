@@ -3,11 +3,16 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 #include "cluster/base/defs.h"
 #include "fs/fuse/caller.h"
 
 #define PF_EXITING 0x4 /* of the flags in /proc/PID/stat */
+
+#define SLEEP_LOOKS 1000
+#define LOOK_NS     50000
 
 /* A file of /proc/PID. NULL: the thread is gone, or hidden from us: it has a PID namespace that
  * ours does not see (then pid is 0), or hidepid= keeps us out. */
@@ -107,4 +112,83 @@ bool caller_capable(pid_t pid, uid_t uid, int capability)
     if (f)
         (void)fclose(f);
     return effective >> capability & 1;
+}
+
+bool caller_is_runnable(pid_t pid)
+{
+    char line[256];
+    bool gone, runnable = false;
+    FILE *f = proc_open(pid, "status", &gone);
+
+    while (f && fgets(line, sizeof(line), f))
+        runnable |= strncmp(line, "State:\tR", 8) == 0;
+    if (f)
+        (void)fclose(f);
+    return runnable;
+}
+
+/* The number, six arguments, stack pointer and program counter. We may have got the request before its thread went
+ * to sleep, and only then the kernel tells them. */
+static bool read_call(pid_t pid, char *line, int size)
+{
+    const struct timespec pause = {.tv_nsec = LOOK_NS};
+
+    for (unsigned looks = 0; looks < SLEEP_LOOKS; looks++) {
+        bool gone;
+        FILE *f = proc_open(pid, "syscall", &gone);
+        bool got = f && fgets(line, size, f);
+        if (f)
+            (void)fclose(f);
+        if (!got || strncmp(line, "running", 7) != 0)
+            return got;
+        (void)nanosleep(&pause, NULL);
+    }
+    return false;
+}
+
+static struct caller_call call_of(long number, uint64_t id)
+{
+    switch (number) {
+#ifdef SYS_rename
+    case SYS_rename:
+#endif
+#ifdef SYS_renameat
+    case SYS_renameat:
+#endif
+    case SYS_renameat2:
+        return (struct caller_call){CALL_RENAMES, id};
+#ifdef SYS_mkdir
+    case SYS_mkdir:
+    case SYS_mknod:
+    case SYS_link:
+    case SYS_symlink:
+#endif
+    case SYS_mkdirat:
+    case SYS_mknodat:
+    case SYS_linkat:
+    case SYS_symlinkat:
+    case SYS_bind:
+        return (struct caller_call){CALL_CREATES, id};
+    default:
+        return (struct caller_call){CALL_OTHER, id};
+    }
+}
+
+struct caller_call caller_call(pid_t pid)
+{
+    char line[256], *at = line;
+    uint64_t id = 0, word = 0, stack = 0;
+
+    if (!read_call(pid, line, sizeof(line)))
+        return (struct caller_call){CALL_UNKNOWN, 0};
+    long number = strtol(line, &at, 10);
+    for (unsigned i = 0; i < 8; i++) {
+        stack = word;
+        word = strtoull(at, &at, 16);
+        id = (id ^ word ^ (uint64_t)number) * UINT64_C(0x9e3779b97f4a7c15);
+    }
+    /* The calls of 32-bit programs have other numbers, and threads of the kernel have no stack here. */
+    if (number < 0 || stack <= UINT32_MAX)
+        return (struct caller_call){CALL_UNKNOWN, 0};
+    return call_of(number, id | 1);
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 /* Does it have a pending signal that asks it to end? `hidden`: if nobody can tell. */
@@ -17,3 +18,18 @@ bool caller_is_exiting(pid_t pid);
 bool caller_acts_as(pid_t pid, uid_t uid);
 /* Does it have this capability? If nobody can tell, root has it. */
 bool caller_capable(pid_t pid, uid_t uid, int capability);
+/* Is it running, or waiting for a processor? Not if nobody can tell. */
+bool caller_is_runnable(pid_t pid);
+
+/* The system call in which it waits for our answer. */
+struct caller_call {
+    enum {
+        CALL_UNKNOWN, /* we may not trace it; it is a thread of the kernel, or of a 32-bit program */
+        CALL_RENAMES,
+        CALL_CREATES, /* mkdir, mknod, link, symlink, bind: ESTALE for their new name is not tried again */
+        CALL_OTHER,
+    } kind;
+    uint64_t
+        id; /* the same all through one call, and for another with the same arguments; 0: unknown */
+};
+struct caller_call caller_call(pid_t pid);

@@ -95,6 +95,8 @@ static bool says_kill(const struct fuse_in_header *h)
         return ((const struct fuse_write_in *)in)->write_flags & FUSE_WRITE_KILL_SUIDGID;
     case FUSE_OPEN:
         return ((const struct fuse_open_in *)in)->open_flags & FUSE_OPEN_KILL_SUIDGID;
+    case FUSE_CREATE:
+        return ((const struct fuse_create_in *)in)->open_flags & FUSE_OPEN_KILL_SUIDGID;
     case FUSE_SETATTR:
         return (((const struct fuse_setattr_in *)in)->valid & truncates) == truncates;
     }
@@ -115,6 +117,27 @@ static uint64_t init_flags(const struct fuse_init_in *init, size_t n)
     return init->flags | (extended ? (uint64_t)init->flags2 << 32 : 0);
 }
 
+static _Thread_local struct channel_nodes asked_nodes;
+
+/* Operations get the numbers of inodes. */
+static void resolve_nodes(const struct daemon *d, struct fuse_in_header *h)
+{
+    asked_nodes = (struct channel_nodes){.node = h->nodeid};
+    if (h->nodeid == 0 || h->opcode == FUSE_FORGET)
+        return;
+    h->nodeid = nodes_resolve(d->nodes, h->pid, h->nodeid);
+    if (h->opcode == FUSE_RENAME || h->opcode == FUSE_RENAME2) {
+        struct fuse_rename_in *in = (void *)(h + 1); /* both begin so */
+        asked_nodes.new_parent = in->newdir;
+        in->newdir = nodes_resolve(d->nodes, h->pid, in->newdir);
+    }
+}
+
+struct channel_nodes channel_nodes(void)
+{
+    return asked_nodes;
+}
+
 static ssize_t channel_read(int fd UNUSED, void *buf, size_t n, void *userdata)
 {
     const struct daemon *d = userdata;
@@ -131,8 +154,10 @@ static ssize_t channel_read(int fd UNUSED, void *buf, size_t n, void *userdata)
         pending_statx.birth_ns = 0;
     }
     kills_privilege = got >= (ssize_t)sizeof(*h) && says_kill(h);
-    if (got >= (ssize_t)sizeof(*h))
+    if (got >= (ssize_t)sizeof(*h)) {
+        resolve_nodes(d, h);
         times_begin(h);
+    }
     return got;
 }
 

@@ -11,6 +11,9 @@
  *   ops_file.c   open files and directories
  *   ops_lock.c   locks
  *   pairs.c      renames of one file by two mounts
+ *   links.c      link(2) of a file whose links change meanwhile
+ *   nodes.c      the kernel's IDs of inodes, and aliases for moved directories; its names, with dentries.c
+ *   evict.c      makes it forget removed files
  *   request.c    the frame around each operation: caller, cancel, one reply
  *   caller.c     what /proc tells of the caller
  *   channel.c    what libfuse does not know of the kernel's protocol
@@ -40,6 +43,7 @@
 #include <pthread.h>
 #include "fs/fuse/intake.h"
 #include "fs/fuse/named.h"
+#include "fs/fuse/nodes.h"
 #include "fs/fuse/pages.h"
 #include "fs/fuse/told.h"
 #include "fs/synth.h"
@@ -62,6 +66,7 @@ struct daemon {
     struct named *named; /* is told of changes by the next one, and tells the cache */
     struct told *told;   /* .. by the client */
     struct pages *pages;
+    struct nodes *nodes;
     struct fuse_session *session;
     struct intake *intake; /* of its device */
     struct synth_overlay overlays[OVERLAYS_MAX];
@@ -91,10 +96,12 @@ struct request {
     uint64_t began_ns;
     uint64_t fired_ns; /* the cancel, by the watch; 0: not yet */
     enum waiting waits;
-    bool flushes; /* of a close: an exiting caller is not kept waiting */
-    bool lasts;   /* attributes in the answer may have a time (told.h) */
-    fs_ino dir;   /* .. of LOOKUP: and so may this name in it (named.h) */
-    const char *name;
+    bool flushes;     /* of a close: an exiting caller is not kept waiting */
+    bool lasts;       /* attributes in the answer may have a time (told.h) */
+    fs_ino dir;       /* .. of LOOKUP: and so may the name in it (named.h) */
+    uint64_t node;    /* by which the kernel knows the inode that it asks about (nodes.h) */
+    const char *name; /* in that, of the inode in the answer; NULL: it gets none */
+    bool apart;       /* that is node_entry.apart */
     bool interrupted, answered, ending; /* watch lock */
 };
 
@@ -106,7 +113,13 @@ void request_flushes(struct request *r);
 void request_groups(struct request *r); /* fills who.groups: reads /proc, so only where needed */
 bool request_capable(const struct request *r, int capability); /* CAP_SYS_ADMIN ..; likewise */
 void request_error(struct request *r, int err);                /* 0 or negative errno */
+/* Takes over the caller's reference to the inode (volume_ref). */
 void request_entry(struct request *r, int err, const struct volume_attr *a);
+/* The same for CREATE. False: the kernel has not got the open file. */
+NODISCARD bool request_created(struct request *r, const struct volume_attr *a,
+                               const struct fuse_file_info *fi);
+/* FORGET. */
+void request_forget(struct daemon *d, uint64_t node, uint64_t lookups);
 void request_attr(struct request *r, int err, const struct volume_attr *a);
 /* Before a fuse_reply_* of one's own; false: the watch has answered already (EINTR), reply nothing
  * and take back what the reply would have given away. */
@@ -117,11 +130,26 @@ void attr_to_stat(const struct volume_attr *a, struct stat *st);
 
 /* --- pairs.c --- */
 
-/* After a LOOKUP that found `a`: -ESTALE if it is, or may be, the second one of a rename(2) whose
- * names were never both the file's, so that the kernel looks again; or an errno. *a becomes what the
- * name leads to by then. */
+/* After a LOOKUP that found `a`, and has a reference to it. If it is the second one of a rename(2) whose names were
+ * never both the file's, r->apart is set; if it may be, -ESTALE makes the kernel look again. Or another errno. *a and
+ * the reference become what the name leads to by then. */
 NODISCARD int pair_check(struct request *r, fs_ino dir, const char *name, struct volume_attr *a);
 void pair_forget(struct request *r); /* this thread asks for something else */
+
+/* --- links.c --- */
+
+void links_found(const struct request *r, fs_ino dir, const char *name,
+                 const struct volume_attr *a); /* by LOOKUP */
+/* Whether a GETATTR is part of a link(2) that has found the file by name. */
+bool links_is_linking(const struct request *r, fs_ino ino);
+/* volume_link for the kernel. *ret may be of a file that has replaced `ino`. */
+NODISCARD int links_make(struct request *r, fs_ino ino, fs_ino dir, const char *name,
+                         struct volume_attr *ret);
+/* Before a name is removed or replaced, and after the answer. */
+struct unlink *links_unlink_begin(const struct request *r, fs_ino dir, const char *name);
+void links_unlink_end(struct unlink *u);
+/* Between reading an inode's attributes and answering with them. */
+void links_await(const struct request *r, fs_ino ino);
 
 /* --- renew.c --- */
 
@@ -137,6 +165,9 @@ NODISCARD bool renew_read(struct daemon *d, struct volume_attr *a);
 
 /* Before the volume is asked to do it. 0, or the errno that the kernel should have given. */
 NODISCARD int recheck_open(struct request *r, fs_ino ino, int flags);
+/* For a CREATE that finds a file under its name: the kernel checks nothing then. -ESTALE: only it can tell. */
+NODISCARD int recheck_existing(struct request *r, fs_ino dir, const struct volume_attr *a,
+                               int flags);
 NODISCARD int recheck_truncate(struct request *r, fs_ino ino); /* by name */
 NODISCARD int recheck_chmod(struct request *r, fs_ino ino, uint32_t mode);
 
@@ -211,6 +242,11 @@ NODISCARD int channel_attach(struct fuse_session *session);
 bool channel_kills_privilege(void);
 /* Before this thread answers a GETATTR, which may have been a STATX (statx.h). */
 void channel_set_birth(uint64_t birth_ns);
+/* The node IDs that this request had before they were replaced by the numbers of their inodes (nodes.h). */
+struct channel_nodes {
+    uint64_t node, new_parent /* of a RENAME */;
+};
+struct channel_nodes channel_nodes(void);
 /* The kernel forgets an inode's attributes, and no more: waits for nobody. -ENOENT: it has none. */
 int channel_forget_attr(int device, fuse_ino_t ino);
 /* The same with its pages: waits for those that are being read or written. */

@@ -119,7 +119,19 @@ struct message {
     uint64_t size;
     bool told, failed; /* with the lock */
     bool left;         /* nobody waits for it any more */
+    size_t n;          /* bytes of ready-made ones, which are sent instead */
+    uint8_t ready[];
 };
+
+static void send_ready(const struct message *m)
+{
+    struct fuse_out_header h;
+
+    for (size_t at = 0; at < m->n; at += h.len) {
+        memcpy(&h, m->ready + at, sizeof(h));
+        (void)!write(device, m->ready + at, h.len);
+    }
+}
 
 static void *tell(void *arg)
 {
@@ -127,7 +139,9 @@ static void *tell(void *arg)
     bool alone = syscall(SYS_close_range, (unsigned)device + 1, ~0u, CLOSE_RANGE_UNSHARE) == 0 &&
                  syscall(SYS_close_range, 0u, (unsigned)device - 1, 0u) == 0;
 
-    if (alone) {
+    if (alone && m->n) {
+        send_ready(m);
+    } else if (alone) {
         (void)!channel_forget_pages(device, m->ino);
         channel_grow(device, m->ino, m->size);
     }
@@ -164,12 +178,11 @@ static void await(struct fuse_session *session, const struct message *m)
     }
 }
 
-bool guard_renew(struct fuse_session *session, fuse_ino_t ino, uint64_t size)
+/* Takes m over. */
+static bool deliver(struct fuse_session *session, struct message *m)
 {
-    struct message *m = g_new0(struct message, 1);
     pthread_t thread;
 
-    *m = (struct message){.ino = ino, .size = size};
     pthread_mutex_lock(&lock);
     if (!started)
         start(fuse_session_fd(session));
@@ -185,6 +198,24 @@ bool guard_renew(struct fuse_session *session, fuse_ino_t ino, uint64_t size)
     if (!left)
         g_free(m);
     return done;
+}
+
+bool guard_renew(struct fuse_session *session, fuse_ino_t ino, uint64_t size)
+{
+    struct message *m = g_new0(struct message, 1);
+
+    m->ino = ino;
+    m->size = size;
+    return deliver(session, m);
+}
+
+bool guard_notify(struct fuse_session *session, const void *messages, size_t n)
+{
+    struct message *m = g_malloc0(sizeof(*m) + n);
+
+    m->n = n;
+    memcpy(m->ready, messages, n);
+    return deliver(session, m);
 }
 
 void guard_takes_over(void)

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct fuse_session;
@@ -20,5 +21,7 @@ int guard_main(void); /* of the program that is started under this name */
 /* The kernel drops the pages that it has of a file, and takes that for at least so large. False: it may
  * not have been told, for there is no guard, or raftfs ends. */
 bool guard_renew(struct fuse_session *session, uint64_t ino, uint64_t size);
+/* The same for other messages that may wait for requests: n bytes, each message with its fuse_out_header. */
+bool guard_notify(struct fuse_session *session, const void *messages, size_t n);
 /* Nobody reads requests any more: the guard answers them. */
 void guard_takes_over(void);

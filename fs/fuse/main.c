@@ -24,6 +24,7 @@
 #include "fs/fuse/about.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/embedded.h"
+#include "fs/fuse/evict.h"
 #include "fs/fuse/guard.h"
 #include "fs/fuse/metrics.h"
 #include "fs/fuse/mount.h"
@@ -44,6 +45,7 @@ struct program {
     struct embedded *embedded;
     struct jobs_overlay *jobs;
     struct reach *reach;
+    struct evictor *evictor;
     struct metrics *metrics; /* NULL: nobody wants them */
     struct daemon daemon;
     struct relay *relay; /* a guest's; then the daemon has but a client and a session */
@@ -323,6 +325,7 @@ static int start_volume(struct program *p, const char *conf, struct errmsg *msg)
     if (client_reads_only(d->client))
         client_announce(d->client);
     d->n_overlays = 2;
+    d->nodes = nodes_create(d->volume);
     r = synth_table_create(d, &d->synthetic);
     if (r == 0)
         r = request_watch_create(&d->watch);
@@ -412,7 +415,10 @@ static int mount_volume(struct program *p, struct errmsg *msg)
     int device = fuse_session_fd(d->session);
     if (intake_create(device, &d->intake) < 0 || told_start(d->told, d->volume, device) < 0)
         return errmsg_set(msg, -ERR_IO, "out of descriptors");
-    return greet_kernel(p, msg);
+    r = greet_kernel(p, msg);
+    if (r == 0 && evictor_create(d, &p->evictor) < 0)
+        return errmsg_set(msg, -ERR_IO, "cannot start a thread");
+    return r;
 }
 
 static int mount_relay(struct program *p, struct errmsg *msg)
@@ -456,6 +462,7 @@ static void program_stop(struct program *p)
 {
     struct daemon *d = &p->daemon;
 
+    evictor_destroy(p->evictor);
     if (p->mounted)
         fuse_session_unmount(d->session);
     if (p->handlers)
@@ -473,6 +480,7 @@ static void program_stop(struct program *p)
     if (d->volume)
         volume_close(d->volume);
     synth_table_destroy(d->synthetic);
+    nodes_destroy(d->nodes);
     client_destroy(d->client);
     pages_destroy(d->pages);
     told_destroy(d->told);

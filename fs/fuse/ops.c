@@ -32,13 +32,38 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 
 /* From a file handle of open_by_handle_at(2) or an NFS server the kernel knows a number only, which
  * is never used twice: it asks for "." in it, and for the ".." of directories. */
-static int lookup_number(struct volume *v, fuse_ino_t ino, bool parent, struct volume_attr *ret)
+static void lookup_number(struct request *r, fuse_ino_t ino, bool parent)
 {
-    int err = volume_getattr(v, ino, ret);
+    struct volume *v = r->d->volume;
+    struct volume_ticket since = volume_ref_begin(v);
+    struct volume_attr a;
+    int err = synth_is(ino) ? -ESTALE : volume_getattr(v, ino, &a);
 
-    if (err == 0 && parent)
-        err = volume_getattr(v, ret->parent, ret);
-    return err == 0 && ret->nlink == 0 ? -ESTALE : err;
+    if (err == 0 && parent) {
+        err = volume_getattr(v, a.parent, &a);
+        r->node = 0;
+    }
+    if (err == 0 && a.nlink == 0)
+        err = -ESTALE;
+    if (err == 0)
+        (void)volume_ref(v, since, &a);
+    request_entry(r, err, &a);
+}
+
+static int lookup_name(struct request *r, struct volume_attr *ret)
+{
+    int err = volume_lookup_ref(r->d->volume, r->dir, r->name, ret);
+
+    if (err == 0) {
+        err = pair_check(r, r->dir, r->name, ret);
+        if (err)
+            volume_unref(r->d->volume, ret->ino, 1);
+    }
+    if (err == 0)
+        links_found(r, r->dir, r->name, ret);
+    if (err == -ENOENT)
+        nodes_removed(r->d->nodes, r->node, r->name);
+    return err;
 }
 
 static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -50,8 +75,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
     request_begin(&r, req);
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
-        err = synth_is(parent) ? -ESTALE : lookup_number(r.d->volume, parent, name[1] == '.', &a);
-        request_entry(&r, err, &a);
+        lookup_number(&r, parent, name[1] == '.');
         return;
     }
     err = synth_lookup(r.d, parent, name, &e);
@@ -62,37 +86,24 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
             synth_forget(r.d, e.ino, 1);
         return;
     }
-    if (err == -ENOENT && !synth_is(parent))
-        err = volume_lookup(r.d->volume, parent, name, &a);
-    if (err == 0)
-        err = pair_check(&r, parent, name, &a);
-    if (err == 0)
-        spec_remember(r.d, parent, name, a.ino, 1);
     r.lasts = true;
     r.dir = parent;
     r.name = name;
+    if (err == -ENOENT && !synth_is(parent))
+        err = lookup_name(&r, &a);
     request_entry(&r, err, &a);
-}
-
-static void forget_one(struct daemon *d, fuse_ino_t ino, uint64_t n)
-{
-    if (synth_is(ino))
-        synth_forget(d, ino, n);
-    else
-        spec_forget(d, ino, n);
-    volume_unref(d->volume, ino, n);
 }
 
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t n)
 {
-    forget_one(daemon_of(req), ino, n);
+    request_forget(daemon_of(req), ino, n);
     fuse_reply_none(req);
 }
 
 static void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
     for (size_t i = 0; i < count; i++)
-        forget_one(daemon_of(req), forgets[i].ino, forgets[i].nlookup);
+        request_forget(daemon_of(req), forgets[i].ino, forgets[i].nlookup);
     fuse_reply_none(req);
 }
 
@@ -225,8 +236,11 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
     int err = -EEXIST;
 
     request_begin(&r, req);
+    r.dir = parent;
+    r.name = name;
     if (mode & S_ISGID)
         request_groups(&r);
+    struct volume_ticket since = volume_ref_begin(r.d->volume);
     if (taken(&r, parent, name))
         err = -EEXIST;
     else if (S_ISDIR(mode))
@@ -234,7 +248,7 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
     else
         err = volume_mknod(r.d->volume, parent, name, &r.who, mode, (uint32_t)rdev, target, &a);
     if (err == 0)
-        spec_remember(r.d, parent, name, a.ino, 1);
+        (void)volume_ref(r.d->volume, since, &a);
     if (err == 0 && S_ISDIR(mode))
         told_made(r.d->told, &a);
     request_entry(&r, err, &a);
@@ -262,9 +276,13 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 
     request_begin(&r, req);
     pair_forget(&r);
+    struct unlink *u = links_unlink_begin(&r, parent, name);
     if (err == 0 && !taken(&r, parent, name))
         err = volume_unlink(r.d->volume, parent, name, &r.who);
+    if (err == 0)
+        nodes_removed(r.d->nodes, r.node, name);
     request_error(&r, err);
+    links_unlink_end(u);
 }
 
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -273,6 +291,8 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 
     request_begin(&r, req);
     int err = volume_rmdir(r.d->volume, parent, name, &r.who);
+    if (err == 0)
+        nodes_removed(r.d->nodes, r.node, name);
     request_error(&r, err == -ENOENT && taken(&r, parent, name) ? -EPERM : err);
 }
 
@@ -290,10 +310,17 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     }
     if (spec_named(r.d, new_parent, new_name))
         request_groups(&r); /* while the caller surely lives: later its pid may be another's */
+    struct unlink *u = links_unlink_begin(&r, new_parent, new_name);
     err = volume_rename(r.d->volume, parent, name, new_parent, new_name, flags, &r.who);
     if (err == 0)
         spec_renamed(r.d, parent, name, new_parent, new_name, &r.who);
-    request_error(&r, err);
+    if (request_end(&r)) {
+        if (err == 0)
+            nodes_renamed(r.d->nodes, r.node, name, channel_nodes().new_parent, new_name,
+                          flags & RENAME_EXCHANGE);
+        (void)fuse_reply_err(req, -err);
+    }
+    links_unlink_end(u);
 }
 
 static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
@@ -304,10 +331,15 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 
     request_begin(&r, req);
     pair_forget(&r);
+    r.dir = parent;
+    r.name = name;
+    struct volume_ticket since = volume_ref_begin(r.d->volume);
     if (taken(&r, parent, name))
         err = -EEXIST;
     else if (!synth_is(ino))
-        err = volume_link(r.d->volume, ino, parent, name, &r.who, &a);
+        err = links_make(&r, ino, parent, name, &a);
+    if (err == 0)
+        (void)volume_ref(r.d->volume, since, &a);
     request_entry(&r, err, &a);
 }
 

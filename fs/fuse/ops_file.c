@@ -99,6 +99,21 @@ static void opened(const struct request *r, struct handle *h, fuse_ino_t ino)
     }
 }
 
+static int open_file(struct request *r, struct handle *h, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+    int err = 0;
+
+    if (h->is_spec && (fi->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY)
+        err = h->spec.overlay->ops->opening(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino);
+    if (err == 0)
+        err = volume_file_open(r->d->volume, ino, fi->flags, &r->who, &h->file);
+    /* Through its pages the kernel would read zeros up to the end that it knows. */
+    fi->direct_io = uncached(fi->flags) || volume_shrunk_under_writer(r->d->volume, ino);
+    if (err == 0 && !fi->direct_io && (fi->flags & O_ACCMODE) != O_WRONLY)
+        fi->keep_cache = open_pages(r, h, ino);
+    return err;
+}
+
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct request r;
@@ -112,15 +127,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         err = synth_open(&r, ino, fi, &h->synth);
     } else {
         err = recheck_open(&r, ino, fi->flags);
-        if (err == 0 && h->is_spec && (fi->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY)
-            err =
-                h->spec.overlay->ops->opening(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino);
         if (err == 0)
-            err = volume_file_open(r.d->volume, ino, fi->flags, &r.who, &h->file);
-        /* Through its pages the kernel would read zeros up to the end that it knows. */
-        fi->direct_io = uncached(fi->flags) || volume_shrunk_under_writer(r.d->volume, ino);
-        if (err == 0 && !fi->direct_io && (fi->flags & O_ACCMODE) != O_WRONLY)
-            fi->keep_cache = open_pages(&r, h, ino);
+            err = open_file(&r, h, ino, fi);
     }
     if (err < 0) {
         handle_unref(h);
@@ -132,39 +140,88 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         handle_unref(h); /* the caller was killed: no RELEASE will come */
 }
 
+/* Of a file that the kernel does not know by this name yet. */
+static struct handle *handle_for_create(struct request *r, fs_ino ino)
+{
+    if (r->name)
+        spec_remember(r->d, r->dir, r->name, ino, 1);
+    return handle_create(r, ino);
+}
+
+/* *ret_attr is of a file with a reference. */
+static int create_new(struct request *r, mode_t mode, struct fuse_file_info *fi,
+                      struct handle **ret, struct volume_attr *ret_attr)
+{
+    struct volume *v = r->d->volume;
+    struct volume_ticket since = volume_ref_begin(v);
+    struct volume_file *file;
+    int err = r->name ? volume_create(v, r->dir, r->name, &r->who, mode, fi->flags, &file, ret_attr)
+                      : volume_tmpfile(v, r->dir, &r->who, mode, fi->flags, &file, ret_attr);
+
+    if (err)
+        return err;
+    (void)volume_ref(v, since, ret_attr);
+    *ret = handle_for_create(r, ret_attr->ino);
+    (*ret)->file = file;
+    fi->direct_io = uncached(fi->flags);
+    return 0;
+}
+
+/* The same for one that another mount has made since the kernel's LOOKUP. ESTALE would make the kernel look again,
+ * but only once. 1: it is gone again. */
+static int open_existing(struct request *r, struct fuse_file_info *fi, struct handle **ret,
+                         struct volume_attr *ret_attr)
+{
+    struct volume *v = r->d->volume;
+    struct volume_attr a;
+    int err = volume_lookup_ref(v, r->dir, r->name, &a);
+
+    if (err)
+        return err == -ENOENT ? 1 : err;
+    struct handle *h = handle_for_create(r, a.ino);
+    err = recheck_existing(r, r->dir, &a, fi->flags);
+    if (err == 0)
+        err = open_file(r, h, a.ino, fi);
+    if (err == 0)
+        err = volume_getattr(v, a.ino, ret_attr);
+    if (err) {
+        handle_unref(h);
+        request_forget(r->d, a.ino, 1);
+        return err;
+    }
+    *ret = h;
+    return 0;
+}
+
 static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                       struct fuse_file_info *fi)
 {
-    struct fuse_entry_param e = {0};
-    struct volume_file *file;
     struct volume_attr a;
+    struct handle *h = NULL;
     struct request r;
-    int err;
+    int err = 1;
 
     request_begin(&r, req);
+    r.dir = parent;
+    if (strcmp(name, UNNAMED) == 0)
+        r.node = 0;
+    else
+        r.name = name;
     if (mode & S_ISGID)
         request_groups(&r);
-    if (synth_exists(r.d, parent, name))
-        err = -EEXIST;
-    else if (strcmp(name, UNNAMED) == 0)
-        err = volume_tmpfile(r.d->volume, parent, &r.who, mode, fi->flags, &file, &a);
-    else
-        err = volume_create(r.d->volume, parent, name, &r.who, mode, fi->flags, &file, &a);
-    /* It appeared since the kernel's LOOKUP: let the kernel look again and check. */
-    if (err == -EEXIST && !(fi->flags & O_EXCL))
-        err = -ESTALE;
+    if (synth_exists(r.d, parent, name)) /* since the kernel's LOOKUP: let it look again */
+        err = fi->flags & O_EXCL ? -EEXIST : -ESTALE;
+    while (err == 1) {
+        err = create_new(&r, mode, fi, &h, &a);
+        if (err == -EEXIST && !(fi->flags & O_EXCL))
+            err = open_existing(&r, fi, &h, &a);
+    }
     if (err < 0) {
         request_error(&r, err);
         return;
     }
-    spec_remember(r.d, parent, name, a.ino, 1);
-    struct handle *h = handle_create(&r, a.ino);
-    h->file = file;
     fi->fh = (uintptr_t)h;
-    fi->direct_io = uncached(fi->flags);
-    e.ino = a.ino;
-    attr_to_stat(&a, &e.attr);
-    if (!request_end(&r) || fuse_reply_create(req, &e, fi) == -ENOENT)
+    if (!request_created(&r, &a, fi))
         handle_unref(h);
 }
 

@@ -4,18 +4,20 @@
  *
  * The kernel looks the old name up, then the new one, and if both lead to one inode it has nothing
  * to do: they are links of one file. But another mount may have moved the file from the one to the
- * other between the two answers, and then both mounts would be told that they moved it. So the
- * second answer is ESTALE unless both names lead there at one moment: the kernel looks both up
- * again, and finds the old one gone.
+ * other between the two answers, and then both mounts would be told that they moved it. So unless
+ * both names lead there at one moment, the second answer has an alias (nodes.h). Then the kernel sends
+ * the RENAME, and the cluster decides.
  *
- * Two LOOKUPs of one thread with nothing in between may be such a pair. If they are of two calls, as
- * the kernel may have asked for nothing else in between, looking again does no harm.
+ * Two LOOKUPs of one thread with nothing in between may be such a pair. If /proc does not tell whether
+ * the thread renames, the file may be opened next and must not get an alias. The answer is ESTALE
+ * then: the kernel looks both names up again, which does no harm to another call.
  *
  * Of a directory the kernel may have used the old name without asking (named.h). Another mount could
  * move it only TOLD_SLACK_NS later, so then the answer to the one LOOKUP takes long. A directory that
- * is found so late under a new name is looked for again. Then the kernel asks for both names.
+ * is found so late under a new name is treated in the same way.
  */
 #include "cluster/base/clock.h"
+#include "fs/fuse/caller.h"
 #include "fs/fuse/daemon.h"
 
 #define THREADS_SEEN 1024 /* by thread number: the last one at a place has it */
@@ -54,37 +56,62 @@ static bool is_second(const struct request *r, fs_ino dir, const char *name, fs_
 static bool is_late(const struct request *r, fs_ino dir, const char *name,
                     const struct volume_attr *a)
 {
+    return S_ISDIR(a->mode) && r->who.pid != 0 &&
+           clock_mono_ns() >= r->began_ns + TOLD_SLACK_NS / 2 &&
+           named_elsewhere(r->d->named, r->d->volume, dir, name, a->ino, r->began_ns);
+}
+
+/* Every other time, for the kernel looks again only once. */
+static bool looks_again(const struct request *r, fs_ino ino)
+{
     fs_ino *again = &late[r->who.pid % THREADS_SEEN];
 
-    if (!S_ISDIR(a->mode) || r->who.pid == 0 || clock_mono_ns() < r->began_ns + TOLD_SLACK_NS / 2 ||
-        !named_elsewhere(r->d->named, r->d->volume, dir, name, a->ino, r->began_ns))
-        return false;
     pthread_mutex_lock(&lock);
-    bool first = *again != a->ino;
-    *again = first ? a->ino : 0;
+    bool first = *again != ino;
+    *again = first ? ino : 0;
     pthread_mutex_unlock(&lock);
     return first;
 }
 
-int pair_check(struct request *r, fs_ino dir, const char *name, struct volume_attr *a)
+/* The two names were not the file's at one moment, and nobody knows the call. */
+static int refuse(struct request *r, fs_ino dir, const char *name, struct volume_attr *a)
 {
-    struct volume *v = r->d->volume;
+    struct volume_attr now;
     struct seen before;
+    int rc = volume_lookup_ref(r->d->volume, dir, name,
+                               &now); /* it may be this name that leads elsewhere now */
 
-    if (is_late(r, dir, name, a))
-        return -ESTALE;
-    if (!is_second(r, dir, name, a->ino, &before))
-        return 0;
-    int rc = volume_same(v, a, before.dir, before.name, dir, name);
-    if (rc <= 0)
-        return rc;
-    rc = volume_lookup(v, dir, name, a); /* it may be this name that leads elsewhere now */
     if (rc < 0)
         return rc;
+    volume_unref(r->d->volume, a->ino, 1);
+    *a = now;
     if (!is_second(r, dir, name, a->ino, &before))
         return 0;
     pair_forget(r); /* or it would be one again when the kernel looks again */
     return -ESTALE;
+}
+
+int pair_check(struct request *r, fs_ino dir, const char *name, struct volume_attr *a)
+{
+    struct seen before;
+    bool moved = is_late(r, dir, name, a);
+
+    if (!moved && !is_second(r, dir, name, a->ino, &before))
+        return 0;
+    struct caller_call call = caller_call((pid_t)r->who.pid);
+    if (call.kind != CALL_RENAMES && call.kind != CALL_UNKNOWN) {
+        pair_forget(r);
+        return 0;
+    }
+    int rc = moved ? 1 : volume_same(r->d->volume, a, before.dir, before.name, dir, name);
+    if (rc <= 0)
+        return rc;
+    r->apart = call.kind == CALL_RENAMES;
+    if (r->apart)
+        return 0;
+    if (moved)
+        return looks_again(r, a->ino) ? -ESTALE : 0;
+    return refuse(r, dir, name, a);
 }
 
 void pair_forget(struct request *r)

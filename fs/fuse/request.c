@@ -215,7 +215,9 @@ void request_begin(struct request *r, fuse_req_t req)
     __atomic_add_fetch(&r->d->running, 1, __ATOMIC_RELAXED);
     r->waits = WAITS_NOT;
     r->groups = NULL;
+    r->node = channel_nodes().node;
     r->name = NULL;
+    r->apart = false;
     r->lasts = r->flushes = r->interrupted = r->answered = r->ending = false;
     r->who = (struct volume_caller){.uid = ctx->uid,
                                     .gid = ctx->gid,
@@ -329,6 +331,39 @@ void attr_to_stat(const struct volume_attr *a, struct stat *st)
     };
 }
 
+void request_forget(struct daemon *d, uint64_t node, uint64_t lookups)
+{
+    fs_ino ino = nodes_forget(d->nodes, node, lookups);
+
+    if (synth_is(ino))
+        synth_forget(d, ino, lookups);
+    else
+        spec_forget(d, ino, lookups);
+}
+
+/* The node for the answer; it is counted before its FORGET can come. */
+static uint64_t enter(struct request *r, const struct volume_attr *a)
+{
+    const struct node_entry e = {.pid = r->who.pid,
+                                 .parent = r->node,
+                                 .name = r->name,
+                                 .ino = a->ino,
+                                 .is_dir = S_ISDIR(a->mode),
+                                 .apart = r->apart};
+    bool keeps;
+    uint64_t node = nodes_enter(r->d->nodes, &e, &keeps);
+
+    r->lasts &= keeps;
+    return node;
+}
+
+/* A file that has lost its last link since its name was read: the kernel would refuse a link(2) by itself. */
+static void show_linked(struct request *r, struct volume_attr *a)
+{
+    a->nlink = 1;
+    r->lasts = false;
+}
+
 void request_entry(struct request *r, int err, const struct volume_attr *a)
 {
     struct fuse_entry_param e = {0};
@@ -337,21 +372,36 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
         request_error(r, err);
         return;
     }
-    if (S_ISDIR(a->mode)) /* before its FORGET can come */
-        (void)volume_ref(r->d->volume, (struct volume_ticket){0}, a);
+    links_await(r, a->ino);
+    if (r->name)
+        spec_remember(r->d, r->dir, r->name, a->ino, 1);
+    e.ino = enter(r, a);
     struct volume_attr now = *a;
+    if (now.nlink == 0)
+        show_linked(r, &now);
     struct telling what = r->lasts ? told_begin(r->d->told, &now) : (struct telling){0};
     struct naming as = {0};
     if (r->name && S_ISDIR(now.mode) && what.settled)
         as = named_begin(r->d->named, r->d->volume, r->dir, r->name, now.ino);
-    e.ino = now.ino;
     e.attr_timeout = what.seconds;
     e.entry_timeout = (double)as.ns / 1e9;
     attr_to_stat(&now, &e.attr);
-    if ((!request_end(r) || fuse_reply_entry(r->req, &e) == -ENOENT) && S_ISDIR(a->mode))
-        volume_unref(r->d->volume, a->ino, 1);
+    if (!request_end(r) || fuse_reply_entry(r->req, &e) == -ENOENT)
+        request_forget(r->d, e.ino, 1);
     named_end(r->d->named, &as);
     told_end(r->d->told, &what);
+}
+
+bool request_created(struct request *r, const struct volume_attr *a,
+                     const struct fuse_file_info *fi)
+{
+    struct fuse_entry_param created = {.ino = enter(r, a)};
+
+    attr_to_stat(a, &created.attr);
+    if (request_end(r) && fuse_reply_create(r->req, &created, fi) != -ENOENT)
+        return true;
+    request_forget(r->d, created.ino, 1);
+    return false;
 }
 
 void request_attr(struct request *r, int err, const struct volume_attr *a)
@@ -362,7 +412,11 @@ void request_attr(struct request *r, int err, const struct volume_attr *a)
         request_error(r, err);
         return;
     }
+    links_await(r, a->ino);
+    r->lasts &= r->node == a->ino; /* not an alias */
     struct volume_attr now = *a;
+    if (now.nlink == 0 && links_is_linking(r, now.ino))
+        show_linked(r, &now);
     struct telling what = r->lasts ? told_begin(r->d->told, &now) : (struct telling){0};
     attr_to_stat(&now, &st);
     channel_set_birth(now.btime_ns);

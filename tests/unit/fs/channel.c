@@ -24,6 +24,11 @@ int fuse_session_custom_io(struct fuse_session *s UNUSED, const struct fuse_cust
     return 0;
 }
 
+fs_ino nodes_resolve(struct nodes *n UNUSED, uint32_t pid UNUSED, uint64_t id)
+{
+    return id;
+}
+
 /* --- the kernel --- */
 
 static int device;

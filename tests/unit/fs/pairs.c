@@ -2,6 +2,7 @@
 /* The LOOKUPs of a rename(2), as one thread sends them; the test is the volume and the clock. */
 #include <errno.h>
 #include "cluster/base/clock.h"
+#include "fs/fuse/caller.h"
 #include "fs/fuse/daemon.h"
 #include "tests/lib/t.h"
 
@@ -10,6 +11,18 @@
 static uint64_t now_ns = 1000000000;
 static bool both;  /* names lead to the inode at one moment */
 static bool moved; /* the kernel relied on another name of the directory */
+
+static struct caller_call call;
+static bool apart; /* the last answer has an alias */
+
+struct caller_call caller_call(pid_t pid UNUSED)
+{
+    return call;
+}
+
+void volume_unref(struct volume *v UNUSED, fs_ino ino UNUSED, uint64_t count UNUSED)
+{
+}
 
 uint64_t clock_mono_ns(void)
 {
@@ -29,9 +42,12 @@ int volume_same(struct volume *v UNUSED, const struct volume_attr *a UNUSED, fs_
     return !both;
 }
 
-int volume_lookup(struct volume *v UNUSED, fs_ino dir UNUSED, const char *name UNUSED,
-                  struct volume_attr *ret UNUSED)
+static struct volume_attr found;
+
+int volume_lookup_ref(struct volume *v UNUSED, fs_ino dir UNUSED, const char *name UNUSED,
+                      struct volume_attr *ret)
 {
+    *ret = found;
     return 0;
 }
 
@@ -42,7 +58,10 @@ static int look(const char *name, fs_ino ino, uint32_t type, uint64_t took_ns)
     struct request r = {.d = &d, .who = {.pid = THREAD}, .began_ns = now_ns};
     struct volume_attr a = {.ino = ino, .mode = type};
     now_ns += took_ns;
-    return pair_check(&r, FS_ROOT, name, &a);
+    found = a;
+    int rc = pair_check(&r, FS_ROOT, name, &a);
+    apart = r.apart;
+    return rc;
 }
 
 TEST(two_names_of_a_file_that_it_never_had_at_one_moment_are_looked_for_again)
@@ -76,7 +95,28 @@ TEST(a_directory_that_is_found_late_where_it_was_is_found)
     assert_int_equal(look("slow", 9, S_IFDIR, TOLD_SLACK_NS), 0);
 }
 
+TEST(a_call_that_is_known_to_rename_gets_an_alias_and_no_error)
+{
+    both = false;
+    call.kind = CALL_RENAMES;
+    assert_int_equal(look("old", 10, S_IFREG, 0), 0);
+    assert_false(apart);
+    assert_int_equal(look("new", 10, S_IFREG, 0), 0);
+    assert_true(apart);
+}
+
+TEST(a_call_that_is_known_not_to_rename_finds_the_file)
+{
+    both = false;
+    call.kind = CALL_CREATES;
+    assert_int_equal(look("old", 11, S_IFREG, 0), 0);
+    assert_int_equal(look("new", 11, S_IFREG, 0), 0);
+    assert_false(apart);
+}
+
 T_MAIN(T(two_names_of_a_file_that_it_never_had_at_one_moment_are_looked_for_again),
        T(two_links_of_a_file_are_found),
        T(a_directory_that_was_moved_and_is_found_late_is_looked_for_again_once),
-       T(a_directory_that_is_found_late_where_it_was_is_found))
+       T(a_directory_that_is_found_late_where_it_was_is_found),
+       T(a_call_that_is_known_to_rename_gets_an_alias_and_no_error),
+       T(a_call_that_is_known_not_to_rename_finds_the_file))
