@@ -25,7 +25,7 @@ def await_reclaim(what, *inos):
         while is_stored(ino):
             if time.monotonic() > end:
                 sys.exit(f"{what} is never reclaimed")
-            time.sleep(0.3)
+            time.sleep(0.3)  # this is no wait: it polls
 
 def save(path, text):
     with open(path + ".new", "w") as f:

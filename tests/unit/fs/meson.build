@@ -58,6 +58,15 @@ test('fs-named', executable('test_fs_named', 'named.c', '../../../fs/fuse/named.
 test('fs-pairs', executable('test_fs_pairs', 'pairs.c', '../../../fs/fuse/pairs.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [fs_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true), threads]), suite: 'unit')
+foreach name, parts : {'links': ['fuse/links.c'], 'nodes': ['fuse/nodes.c', 'fuse/dentries.c'], 'recheck': ['fuse/recheck.c', 'access.c']}
+  sources = [name + '.c']
+  foreach part : parts
+    sources += '../../../fs' / part
+  endforeach
+  test('fs-' + name, executable('test_fs_' + name, sources,
+    include_directories: root, implicit_include_directories: false,
+    dependencies: [base_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true), threads]), suite: 'unit')
+endforeach
 test('fs-relay', executable('test_fs_relay', 'relay.c', '../../../fs/fuse/relay.c', '../../../fs/fuse/relay_kernel.c',
   '../../../fs/fuse/relay_node.c', '../../../fs/fuse/caller.c', '../../../cluster/client/cancel.c',
   include_directories: root, implicit_include_directories: false,
