@@ -43,7 +43,7 @@ test('fs-specs', executable('test_fs_specs', 'specs.c', '../../../fs/fuse/synthe
   include_directories: root, implicit_include_directories: false,
   link_with: [fs_fixture, kv_fixture],
   dependencies: [fs_dep, client_txn_dep, kv_dep, t_dep, fuse, threads]), suite: 'unit')
-test('fs-channel', executable('test_fs_channel', 'channel.c', '../../../fs/fuse/channel.c', '../../../fs/fuse/times.c',
+test('fs-channel', executable('test_fs_channel', 'channel.c', '../../../fs/fuse/channel.c', '../../../fs/fuse/statx.c', '../../../fs/fuse/times.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [http_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true)]), suite: 'unit')
 test('fs-intake', executable('test_fs_intake', 'intake.c', '../../../fs/fuse/intake.c',
