@@ -10,28 +10,25 @@ megabytes() { awk '$1 == "RssAnon:" { print int($2 / 1024) }' "/proc/$pid/status
 head -c 1048576 /dev/urandom >mnt/file
 before=$(megabytes)
 
-say "300 threads wait for a lock, and then read at the same time"
-python3 - "$pid" <<'END' || fail "the burst"
-import fcntl, mmap, os, sys, threading, time
+say "300 threads read, and then wait for a lock"
+exec 3<mnt/file
+flock 3 || fail "flock"
+python3 - 3<&- <<'END' &
+import fcntl, mmap, os, threading
 def work(i):
     f = os.open("mnt/file", os.O_RDONLY | os.O_DIRECT)
     os.preadv(f, [mmap.mmap(-1, 1 << 20)], 0)
     fcntl.flock(f, fcntl.LOCK_SH)
     os.close(os.open("mnt/%d" % i, os.O_CREAT))
     os.close(f)
-holder = os.open("mnt/file", os.O_RDONLY)
-fcntl.flock(holder, fcntl.LOCK_EX)
-threads = [threading.Thread(target=work, args=(i,), daemon=True) for i in range(300)]
-for t in threads:
-    t.start()
-end = time.time() + 60
-while len(os.listdir("/proc/%s/task" % sys.argv[1])) < 300:
-    assert time.time() < end
-    time.sleep(0.05)
-os.close(holder)
-for t in threads:
-    t.join()
+for i in range(300):
+    threading.Thread(target=work, args=(i,)).start()
 END
+burst=$!
+all_wait() { [ "$(ls "/proc/$pid/task" | wc -l)" -ge 300 ]; }
+wait_for 60 all_wait || fail "the threads do not wait"
+exec 3<&-
+wait $burst || fail "the burst"
 echo "before: $before MB, afterwards: $(megabytes) MB"
 is_small() { [ "$(megabytes)" -lt $((before + 30)) ]; }
 wait_for 20 is_small || fail "the mount keeps $(megabytes) MB; it had $before MB"

@@ -44,7 +44,7 @@ blocks() { ls -l "/proc/$1/fd" | grep -q "/j/wait" && grep -q '^State:.[SD]' "/p
 
 say "wait blocks until the job has ended, however it is read"
 echo word >mnt/in
-{ printf 'input: /in\nmap: sleep 1000\n' && seq 500 | sed 's/^/    # a plan of several pages, line /'; } >mnt/jobs/j.job
+{ printf "input: /in\nmap: sleep 1000\n" && seq 500 | sed 's/^/    # a plan of several pages, line /'; } >mnt/jobs/j.job
 readers=
 for way in $ways; do
     python3 copy.py "$way" mnt/jobs/j/wait >"wait.$way" &
