@@ -37,7 +37,7 @@ allow() { # FOLDER: sets $allowed
     cluster/ctl) allowed="cluster/base cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
     fs) allowed="cluster/base cluster/client fs" ;;
     fs/guest) allowed="cluster/base cluster/client fs fs/guest" ;;
-    fs/fuse) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/setup fs fs/fuse" ;;
+    fs/fuse) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/setup fs fs/fuse fs/guest" ;;
     mr) allowed="cluster/base cluster/client mr fs" ;;
     mr/jobs) allowed="cluster/base cluster/client mr mr/jobs fs" ;;
     mr/service) allowed="cluster/base cluster/client mr mr/service mr/task fs" ;;
@@ -50,7 +50,7 @@ allow() { # FOLDER: sets $allowed
 {
     grep -H '^#include "' $(sources cluster fs mr | grep '\.[ch]$') | tr -d '"' >"$list"
     while IFS=': ' read -r file _ included; do
-        case $file in fs/fuse/main.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_service.* | cluster/raftfsd/job_service.*) continue ;; esac # they wire things together
+        case $file in fs/fuse/main.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.*) continue ;; esac # they wire things together
         allow "${file%/*}"
         case " $allowed " in
         *" ${included%/*} "*) ;;

@@ -16,10 +16,12 @@
 #include "cluster/ctl/homes.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"
+#include "cluster/survey/session_list.h"
 #include "cluster/setup/cluster_add.h"
 
 #define NODE_TIMEOUT_S 60
 #define PROGRESS_MS    1000
+#define GUESTS_LEAVE_NS UINT64_C(10000000000)
 #define RETRY_US       200000
 #define ASK_MS         3000
 
@@ -281,6 +283,17 @@ static int leads_any(struct client *client, uint32_t node, struct errmsg *msg)
     return errmsg_set(msg, -ERR_NOT_FOUND, "its address is not known here");
 }
 
+/* Returns how many guests the node still serves after some seconds. */
+static unsigned await_guests(struct node_cmd *c, uint32_t node)
+{
+    uint64_t until_ns = MIN(c->deadline_ns, clock_mono_ns() + GUESTS_LEAVE_NS);
+    unsigned guests;
+    while ((guests = session_list_guests(c->client, node, ASK_MS)) > 0 &&
+           clock_mono_ns() < until_ns)
+        g_usleep(RETRY_US);
+    return guests;
+}
+
 static int node_drain(struct node_cmd *c, const struct cluster_init_node *node)
 {
     struct errmsg msg = {""};
@@ -293,11 +306,17 @@ static int node_drain(struct node_cmd *c, const struct cluster_init_node *node)
         return ctl_error("node drain n%u: it is drained, but leads groups still: their other "
                          "replicas lag (raftfsctl status)",
                          node->id);
+    unsigned guests = leads == 0 ? await_guests(c, node->id) : 0;
     if (leads < 0)
         printf("n%u is drained. It does not answer: %s.\n", node->id, msg.text);
     else
         printf("n%u is drained: it leads nothing and can be stopped. It keeps its data.\n",
                node->id);
+    if (guests)
+        printf("It still serves %u mount%s of guests (raftfsctl session list), whose open files "
+               "may give "
+               "EIO when it stops.\n",
+               guests, guests == 1 ? "" : "s");
     printf("Once it runs again: raftfsctl node resume n%u\n", node->id);
     return CTL_OK;
 }

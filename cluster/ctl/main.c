@@ -59,7 +59,7 @@ static const struct ctl_command commands[] = {
     {"cert", "list | add NAME | renew NAME... | revoke NAME | rotate",
      "certificates: which there are, further ones, new ones",
      "In the directory of admin.conf, where ca.key is. NAME is that of a file: n1 is n1.crt.\n"
-     "cert add NAME [--read-only] [--subtree DIR] [--uid UID[:GID]]\n"
+     "cert add NAME [--read-only] [--subtree DIR] [--uid UID[:GID]] [--privileged]\n"
      "                               for a further mount: certificate, key and configuration\n"
      "cert renew NAME...             valid for ten years from now; the key stays\n"
      "cert revoke NAME               it opens nothing any more\n"

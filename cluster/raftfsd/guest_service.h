@@ -5,6 +5,7 @@
  * The first guest brings a client of the cluster with a volume, which all guests here share; the last
  * one takes them along. A request waits in a line of its certificate (fair_pool.h). One that was not
  * carried out is answered by BUSY, or STOPPED once this node ends: then another node may be asked.
+ * A node that is drained or ends tells its guests to move their open files to another one.
  */
 #pragma once
 

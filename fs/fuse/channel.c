@@ -10,7 +10,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 #include "fs/fuse/daemon.h"
-#include "fs/fuse/statx.h"
+#include "fs/statx.h"
 #include "fs/fuse/times.h"
 
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */

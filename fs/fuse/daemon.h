@@ -17,7 +17,6 @@
  *   request.c    the frame around each operation: caller, cancel, one reply
  *   caller.c     what /proc tells of the caller
  *   channel.c    what libfuse does not know of the kernel's protocol
- *   statx.c      the answer to STATX
  *   burst.c      when the memory of ended workers is given back
  *   intake.c     how workers wait for the next request
  *   about.c      the hidden directory .raftfs, which tells how the cluster is
@@ -240,7 +239,7 @@ NODISCARD int channel_attach(struct fuse_session *session);
 /* The request that this thread handles changes a file for a caller that may not leave suid and sgid
  * on it: one without CAP_FSETID, whatever its uid. */
 bool channel_kills_privilege(void);
-/* Before this thread answers a GETATTR, which may have been a STATX (statx.h). */
+/* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */
 void channel_set_birth(uint64_t birth_ns);
 /* The node IDs that this request had before they were replaced by the numbers of their inodes (nodes.h). */
 struct channel_nodes {

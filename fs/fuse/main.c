@@ -32,6 +32,7 @@
 #include "fs/fuse/reach.h"
 #include "fs/fuse/relay.h"
 #include "fs/fuse/umount_helper.h"
+#include "fs/guest/protocol.h"
 #include "mr/jobs/jobs.h"
 
 #define SILENT_MS  3000 /* then it is said what is waited for */
@@ -340,6 +341,9 @@ static int start_relay(struct program *p, const struct guest_rights *rights, con
     if (o->http)
         return errmsg_set(msg, -ERR_CONFIG,
                           "http=%s: the mount of a guest has no metrics; a node has them", o->http);
+    if (!GUEST_ARCHITECTURE_FITS)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "a guest cannot mount on this architecture; use a client's certificate");
     if (rights->read_only)
         o->flags |= MS_RDONLY;
     o->one_user = rights->one_user;

@@ -23,7 +23,9 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/net.h"
 #include "fs/fuse/caller.h"
+#include "fs/fuse/guard.h"
 #include "fs/fuse/relay.h"
+#include "fs/fuse/relay_files.h"
 #include "fs/fuse/relay_kernel.h"
 #include "fs/fuse/relay_node.h"
 
@@ -40,6 +42,7 @@
 struct relay {
     struct client *client;
     struct relay_nodes *nodes;
+    struct relay_files *files; /* while it runs */
     struct fuse_session *session;
     int device;
     bool direct; /* for kernel_answer */
@@ -112,12 +115,39 @@ static int errno_of(int r)
     return r == -ERR_TLS || r == -ERR_DENIED ? EACCES : err_errno(r);
 }
 
+/* The node has lost an open file, or may not serve it any more. Some calls on a descriptor name only the inode. */
+static bool is_lost_file(struct relay *r, const struct fuse_in_header *h, struct bytes answer)
+{
+    return kernel_error_of(answer) == ESTALE && h->opcode != FUSE_OPEN &&
+           relay_files_is_open(r->files, h->nodeid);
+}
+
+static bool pass_answer(struct relay *r, const struct fuse_in_header *h, struct bytes answer)
+{
+    if (!fits(h, answer) || is_lost_file(r, h, answer))
+        return false;
+    uint64_t opened = kernel_opened_by(h, answer);
+    if (opened)
+        relay_files_opened(r->files, opened);
+    if (kernel_answer(r->device, h, answer, r->direct))
+        return true;
+    if (opened)
+        relay_files_closed(r->files, opened);
+    return false;
+}
+
 /* Asks the node and answers the kernel. */
 static void pass_on(struct worker *w)
 {
     struct relay *r = w->relay;
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
+
+    if (w->h->opcode == FUSE_RELEASE)
+        relay_files_closed(r->files, w->h->nodeid);
+    if (kernel_fills_cache(w->h))
+        relay_files_cached(r->files, w->h->nodeid);
+    kernel_encode(w->h);
     int err = relay_nodes_ask(r->nodes, &w->ask, &reply, &answer);
 
     if (r->debug)
@@ -125,7 +155,7 @@ static void pass_on(struct worker *w)
                       (unsigned long long)w->h->nodeid, err ? err_text(err) : "answered", answer.n);
     if (err < 0)
         answer_error(r, w->h->unique, errno_of(err));
-    else if (!fits(w->h, answer) || !kernel_answer(r->device, w->h, answer, r->direct))
+    else if (!pass_answer(r, w->h, answer))
         answer_error(r, w->h->unique, EIO);
     buf_unref(reply);
 }
@@ -137,14 +167,11 @@ static void tell_forgets(struct relay *r, const GArray *forgets)
 {
     struct fuse_batch_forget_in in = {.count = forgets->len};
     size_t n = forgets->len * sizeof(struct fuse_forget_one);
-    struct fuse_in_header h = {.len = (uint32_t)(sizeof(h) + sizeof(in) + n),
-                               .opcode = FUSE_BATCH_FORGET};
     struct enc e CLEANUP(enc_finish) = {0};
 
-    enc_raw(&e, &h, sizeof(h));
     enc_raw(&e, &in, sizeof(in));
     enc_raw(&e, forgets->data, n);
-    relay_nodes_tell(r->nodes, 0, enc_view(&e));
+    relay_nodes_tell(r->nodes, 0, FUSE_BATCH_FORGET, enc_view(&e));
 }
 
 static GArray *forgets_new(void)
@@ -355,6 +382,7 @@ static void take_request(struct worker *w)
                                 .again = kernel_only_looks(w->h),
                                 .waits = w->h->opcode == FUSE_SETLKW,
                                 .small = kernel_asks_small(w->h),
+                                .unique = w->h->unique,
                                 .cancel = &w->cancel};
     w->began_ns = clock_mono_ns();
     w->told = 0;
@@ -496,20 +524,37 @@ static void end_threads(struct relay *r)
         (void)pthread_join(r->watch, NULL);
 }
 
+static void on_evict(void *ctx UNUSED, const uint64_t *inos UNUSED, size_t n UNUSED)
+{
+}
+
+static int start_threads(struct relay *r)
+{
+    int err = relay_files_create(r->nodes, r->session, &r->files);
+
+    if (err == 0)
+        err = relay_nodes_watch(r->nodes, on_evict, r);
+    if (err)
+        return err;
+    pthread_mutex_lock(&r->lock);
+    err = add_worker(r);
+    pthread_mutex_unlock(&r->lock);
+    r->watching = err == 0 && pthread_create(&r->watch, NULL, watch_main, r) == 0;
+    return r->watching ? 0 : -ERR_NO_MEMORY;
+}
+
 int relay_run(struct relay *r)
 {
     struct pollfd p = {.fd = r->over, .events = POLLIN};
 
     hold_signals(r);
-    pthread_mutex_lock(&r->lock);
-    int err = add_worker(r);
-    pthread_mutex_unlock(&r->lock);
-    r->watching = err == 0 && pthread_create(&r->watch, NULL, watch_main, r) == 0;
-    if (!r->watching)
-        err = -ERR_NO_MEMORY;
+    int err = start_threads(r);
     while (err == 0 && !fuse_session_exited(r->session) && ppoll(&p, 1, NULL, &r->usual) <= 0)
         ;
     end_threads(r);
+    guard_takes_over();
+    relay_files_destroy(TAKE(r->files));
+    relay_nodes_unwatch(r->nodes);
     (void)pthread_sigmask(SIG_SETMASK, &r->usual, NULL);
     return err;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay.h - a guest's mount: what the kernel asks goes to a node as it is, and the answer back.
+ * relay.h - a guest's mount: what the kernel asks goes to a node, and the answer back.
  *
  * The certificate of a guest opens files, not keys, so there is no volume here. A thread reads a
  * request from /dev/fuse, waits for the node (relay_node.h) and writes its answer. There are always

@@ -11,7 +11,6 @@
 #endif
 
 #define SMALL      KIB(60)
-#define PAGES_MAX  (KERNEL_WRITE_MAX / KIB(4))
 #define MINOR_MIN  31  /* Linux 5.4 */
 #define BACKGROUND 100 /* requests that no program waits for, at once */
 
@@ -31,6 +30,7 @@ bool kernel_only_looks(const struct fuse_in_header *h)
     switch (h->opcode) {
     case FUSE_LOOKUP:
     case FUSE_GETATTR:
+    case STATX_OPCODE:
     case FUSE_READLINK:
     case FUSE_STATFS:
     case FUSE_ACCESS:
@@ -62,6 +62,70 @@ bool kernel_asks_small(const struct fuse_in_header *h)
         return ((const struct fuse_getxattr_in *)(const void *)(h + 1))->size < SMALL;
     }
     return h->len < SMALL;
+}
+
+void kernel_encode(struct fuse_in_header *h)
+{
+    void *in = h + 1;
+    uint32_t *flags = NULL;
+
+    switch (h->opcode) {
+    case FUSE_OPEN:
+    case FUSE_OPENDIR:
+        flags = &((struct fuse_open_in *)in)->flags;
+        break;
+    case FUSE_CREATE:
+    case FUSE_TMPFILE:
+        flags = &((struct fuse_create_in *)in)->flags;
+        break;
+    case FUSE_READ:
+    case FUSE_READDIR:
+        flags = &((struct fuse_read_in *)in)->flags;
+        break;
+    case FUSE_WRITE:
+        flags = &((struct fuse_write_in *)in)->flags;
+        break;
+    case FUSE_RELEASE:
+    case FUSE_RELEASEDIR:
+        flags = &((struct fuse_release_in *)in)->flags;
+        break;
+    }
+    if (flags)
+        *flags = guest_flags_encode(*flags);
+}
+
+uint16_t kernel_pages_max(size_t page_size)
+{
+    return (uint16_t)(GUEST_IO_MAX / page_size);
+}
+
+/* A read(2) past the page cache names its lock owner. */
+bool kernel_fills_cache(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_READ &&
+           !(((const struct fuse_read_in *)(const void *)(h + 1))->read_flags &
+             FUSE_READ_LOCKOWNER);
+}
+
+int kernel_error_of(struct bytes answer)
+{
+    struct fuse_out_header out;
+
+    memcpy(&out, answer.p, sizeof(out));
+    return -out.error;
+}
+
+uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer)
+{
+    const size_t at = sizeof(struct fuse_out_header);
+    struct fuse_entry_out entry;
+
+    if (h->opcode == FUSE_OPEN)
+        return kernel_error_of(answer) ? 0 : h->nodeid;
+    if ((h->opcode != FUSE_CREATE && h->opcode != FUSE_TMPFILE) || answer.n < at + sizeof(entry))
+        return 0;
+    memcpy(&entry, answer.p + at, sizeof(entry));
+    return entry.nodeid;
 }
 
 bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct)
@@ -98,7 +162,7 @@ static int answer_init(int device, const struct fuse_in_header *h, bool *ret_dir
                                    .max_background = BACKGROUND,
                                    .congestion_threshold = BACKGROUND / 4 * 3,
                                    .max_write = KERNEL_WRITE_MAX,
-                                   .max_pages = PAGES_MAX,
+                                   .max_pages = kernel_pages_max((size_t)getpagesize()),
                                    .time_gran = 1};
     if (write(device, &a, sizeof(a)) < 0)
         return errno;

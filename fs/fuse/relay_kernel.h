@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_kernel.h - what a guest's mount must know of the kernel's requests, which it passes on as they are.
+ * relay_kernel.h - what a guest's mount must know of the kernel's requests, which it passes on.
  */
 #pragma once
 
-#include <linux/fuse.h>
 #include "cluster/base/bytes.h"
-#include "cluster/base/defs.h"
+#include "fs/guest/protocol.h"
 
-#define KERNEL_WRITE_MAX   MIB(1)
+#define KERNEL_WRITE_MAX   GUEST_IO_MAX
 #define KERNEL_REQUEST_MAX (KERNEL_WRITE_MAX + KIB(8)) /* with headers and names */
 
 /* Answers the first request, n bytes. 0 or an errno: EPROTONOSUPPORT for a kernel before Linux 5.4.
@@ -18,6 +17,17 @@ NODISCARD int kernel_greet(int device, const struct fuse_in_header *h, size_t n,
  * and written past the page cache. Nobody tells a guest when its pages are old, and size and time may not show it. */
 bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct);
 
+/* Gives a request the form that nodes of all architectures understand. */
+void kernel_encode(struct fuse_in_header *h);
+/* So many pages may one request have: the kernel bounds a READ by nothing else. */
+uint16_t kernel_pages_max(size_t page_size);
+
+/* Of an answer that has a header: its errno; the file that it opens, or 0. */
+int kernel_error_of(struct bytes answer);
+uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer);
+
+/* It reads into the page cache. */
+bool kernel_fills_cache(const struct fuse_in_header *h);
 bool kernel_wants_no_answer(unsigned opcode);
 /* Done twice, it is as if it were done once. */
 bool kernel_only_looks(const struct fuse_in_header *h);

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <errno.h>
-#include <linux/fuse.h>
 #include <poll.h>
-#include <pthread.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/limits.h"
 #include "cluster/base/log.h"
-#include "fs/fuse/relay_node.h"
+#include "fs/fuse/relay_node_impl.h"
 
-#define CHECK_MS   2500 /* for the answer of a node, which may have to open its volume first */
-#define SILENT_MS  2000 /* .. of one that was silent before: it may be busy */
+#define SILENT_MS  2000 /* for the answer of a node that was silent before: it may be busy */
 #define SLOW_NS    UINT64_C(1000000000) /* an answer that takes so long is a reason to look */
 #define LOOK_NS    UINT64_C(5000000000) /* without one; the node hears that the mount is there */
 #define PAUSE_MS   100
@@ -19,24 +15,6 @@
 /* Numbers of our own requests: the kernel's are lower. */
 #define OWN (UINT64_C(1) << 63)
 
-struct relay_nodes {
-    struct client *client;
-    uint64_t mount;
-    uint64_t asked; /* atomic: requests of our own */
-
-    pthread_mutex_t lock; /* guards what follows */
-    pthread_cond_t changed;
-    uint32_t node; /* that is asked; 0: none is known to work */
-    uint32_t last; /* that was */
-    bool served;   /* .. once */
-    bool searching;
-    int refused; /* all nodes said this, at that time */
-    uint64_t refused_ns;
-    GQueue under_way; /* struct relay_ask */
-    bool was_silent;
-    uint64_t checked_ns;
-};
-
 struct relay_nodes *relay_nodes_create(struct client *client)
 {
     struct relay_nodes *n = g_new0(struct relay_nodes, 1);
@@ -45,6 +23,7 @@ struct relay_nodes *relay_nodes_create(struct client *client)
     unsigned known = client_nodes(client, ids, NODES_MAX);
 
     n->client = client;
+    n->watch_cancel.fd = -1;
     n->mount = (uint64_t)g_random_int() << 32 | g_random_int();
     n->last = ids[n->mount % known]; /* guests spread over the nodes */
     g_queue_init(&n->under_way);
@@ -62,7 +41,7 @@ struct relay_nodes *relay_nodes_create(struct client *client)
 static void write_head(const struct relay_nodes *n, uint8_t *body, size_t len)
 {
     struct enc e CLEANUP(enc_finish) = {0};
-    const struct msg_files m = {.mount = n->mount};
+    const struct msg_files m = {.mount = __atomic_load_n(&n->mount, __ATOMIC_RELAXED)};
 
     enc_files(&e, &m); /* the request is last: its length, and no byte of it */
     ASSERT(e.n == RELAY_HEAD);
@@ -97,78 +76,99 @@ static int exchange(struct relay_nodes *n, struct client_once *o, int *ret_statu
     return 0;
 }
 
-/* A request of our own. 0 and the error of its answer, a positive errno. */
-static int say(struct relay_nodes *n, uint32_t node, struct bytes request, unsigned ms,
-               struct client_cancel *cancel, int *ret_error, struct errmsg *msg)
+/* RELAY_HEAD bytes of space, then the request. Returns its number. */
+static uint64_t encode_own(struct relay_nodes *n, unsigned opcode, struct bytes in, struct enc *ret)
 {
-    uint8_t *body = g_malloc(RELAY_HEAD + request.n);
-    struct client_once o = {.node = node,
-                            .body = bytes_of(body, RELAY_HEAD + request.n),
-                            .small = true,
-                            .timeout_ms = ms,
-                            .cancel = cancel};
+    const struct fuse_in_header h = {
+        .len = (uint32_t)(sizeof(h) + in.n),
+        .opcode = opcode,
+        .unique = OWN | __atomic_add_fetch(&n->asked, 1, __ATOMIC_RELAXED) << 1,
+        .nodeid = FUSE_ROOT_ID};
+
+    (void)enc_room(ret, RELAY_HEAD);
+    enc_raw(ret, &h, sizeof(h));
+    enc_raw(ret, in.p, in.n);
+    return h.unique;
+}
+
+/* Returns its errno. */
+static int decode_own(struct bytes answer, struct enc *ret_out)
+{
+    struct fuse_out_header h;
+
+    if (answer.n < sizeof(h))
+        return 0;
+    memcpy(&h, answer.p, sizeof(h));
+    if (answer.n > sizeof(h))
+        enc_raw(ret_out, answer.p + sizeof(h), answer.n - sizeof(h));
+    return -h.error;
+}
+
+int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct errmsg *msg)
+{
+    struct enc body CLEANUP(enc_finish) = {0};
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
-    struct fuse_out_header h = {0};
     int status = 0;
 
-    write_head(n, body, request.n);
-    memcpy(body + RELAY_HEAD, request.p, request.n);
+    q->unique = encode_own(n, q->opcode, q->in, &body);
+    write_head(n, body.p, body.n - RELAY_HEAD);
+    struct client_once o = {.node = node,
+                            .body = enc_view(&body),
+                            .waits = q->waits,
+                            .small = !q->large,
+                            .timeout_ms = q->ms,
+                            .cancel = q->cancel};
     int r = exchange(n, &o, &status, &reply, &answer, msg);
     if (r == 0 && status < 0)
         r = errmsg_set(msg, status, "node n%u: %s", node, err_text(status));
-    if (answer.n >= sizeof(h))
-        memcpy(&h, answer.p, sizeof(h));
     if (r == 0)
-        *ret_error = -h.error;
+        q->error = decode_own(answer, &q->out);
     buf_unref(reply);
-    g_free(body);
     return r;
 }
 
-static struct fuse_in_header own_header(struct relay_nodes *n, unsigned opcode, size_t len)
+/* For a request whose answer has no body. */
+static int say_briefly(struct relay_nodes *n, uint32_t node, struct relay_own *q,
+                       struct errmsg *msg)
 {
-    uint64_t number = __atomic_add_fetch(&n->asked, 1, __ATOMIC_RELAXED);
+    int r = relay_say(n, node, q, msg);
 
-    return (struct fuse_in_header){.len = (uint32_t)len,
-                                   .opcode = opcode,
-                                   .unique = OWN | number << 1,
-                                   .nodeid = FUSE_ROOT_ID};
+    enc_finish(&q->out);
+    return r;
 }
 
-void relay_nodes_tell(struct relay_nodes *n, uint32_t node, struct bytes request)
+void relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in)
 {
-    int error;
+    struct relay_own q = {.opcode = opcode, .in = in, .ms = TELL_MS};
 
     pthread_mutex_lock(&n->lock);
     node = node ? node : n->node;
     pthread_mutex_unlock(&n->lock);
     if (node)
-        (void)!say(n, node, request, TELL_MS, NULL, &error, NULL);
+        (void)say_briefly(n, node, &q, NULL);
 }
 
 void relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique)
 {
-    struct {
-        struct fuse_in_header h;
-        struct fuse_interrupt_in in;
-    } q = {own_header(n, FUSE_INTERRUPT, sizeof(q)), {unique}};
+    const struct fuse_interrupt_in in = {unique};
 
-    relay_nodes_tell(n, node, bytes_of(&q, sizeof(q)));
+    relay_nodes_tell(n, node, FUSE_INTERRUPT, bytes_of(&in, sizeof(in)));
 }
 
 /* Does it answer what needs the cluster? One that only lives may be cut off from the others. */
 static int check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client_cancel *cancel,
                  int *ret_error, struct errmsg *msg)
 {
-    struct {
-        struct fuse_in_header h;
-        struct fuse_getattr_in in;
-    } q = {own_header(n, FUSE_GETATTR, sizeof(q)), {0}};
-    int r = say(n, node, bytes_of(&q, sizeof(q)), ms, cancel, ret_error, msg);
+    const struct fuse_getattr_in in = {0};
+    struct relay_own q = {
+        .opcode = FUSE_GETATTR, .in = bytes_of(&in, sizeof(in)), .ms = ms, .cancel = cancel};
+    int r = say_briefly(n, node, &q, msg);
 
     if (r == -ERR_TIMEOUT) /* else it would go on, and so would those to come */
-        relay_nodes_interrupt(n, node, q.h.unique);
+        relay_nodes_interrupt(n, node, q.unique);
+    if (r == 0)
+        *ret_error = q.error;
     return r;
 }
 
@@ -181,77 +181,115 @@ static bool is_lasting(int err)
            err == -ERR_FORMAT || err == -ERR_REMOVED;
 }
 
-/* Asks each, the last one first, but for `except`. */
-static int search(struct relay_nodes *n, uint32_t except, struct client_cancel *cancel,
-                  uint32_t *ret, int *ret_error, struct errmsg *msg)
+/* The node that has the mount's open files, and where a search begins. */
+static uint32_t last_node(struct relay_nodes *n, bool *ret_has_files)
+{
+    pthread_mutex_lock(&n->lock);
+    uint32_t last = n->last;
+    *ret_has_files = n->served && !n->open_files;
+    pthread_mutex_unlock(&n->lock);
+    return last;
+}
+
+int relay_search(struct relay_nodes *n, uint32_t except, struct client_cancel *cancel,
+                 struct relay_choice *ret, struct errmsg *msg)
 {
     uint32_t ids[NODES_MAX];
     unsigned known = client_nodes(n->client, ids, NODES_MAX), first = 0;
-    GString *why = g_string_new(NULL);
-    int r = -ERR_UNREACHABLE, common = 0;
+    g_autoptr(GString) why = g_string_new(NULL);
+    struct relay_choice best = {.rank = RANK_STOPS};
+    bool has_files;
+    const uint32_t last = last_node(n, &has_files);
+    int common = 0;
 
     for (unsigned i = 0; i < known; i++)
-        first = ids[i] == n->last ? i : first;
-    for (unsigned i = 0; i < known; i++) {
-        uint32_t node = ids[(first + i) % known];
-        struct errmsg one = {0};
-        if (node == except)
+        first = ids[i] == last ? i : first;
+    for (unsigned i = 0; i < known && best.rank != RANK_STAYS; i++) {
+        struct relay_choice one = {.node = ids[(first + i) % known]};
+        struct errmsg failure = {0};
+        if (one.node == except)
             continue;
-        r = check(n, node, CHECK_MS, cancel, ret_error, &one);
+        int r = check(n, one.node, CHECK_MS, cancel, &one.error, &failure);
+        if (r == -ERR_CANCELED)
+            return r;
+        /* After a broken connection it goes back to its files, and leaves with them if it has to. */
+        if (r == 0 && !(one.node == last && has_files))
+            one.rank = relay_rank_of(n, one.node, cancel);
+        if (r == 0 && one.rank == RANK_STOPS)
+            r = errmsg_set(&failure, -ERR_STOPPED, "node n%u stops", one.node);
+        if (r == 0 && one.rank < best.rank)
+            best = one;
         if (r == 0)
-            *ret = node;
-        if (r == 0 || r == -ERR_CANCELED)
-            break;
-        g_string_append_printf(why, "%s%s", why->len ? "; " : "", one.text);
+            continue;
+        g_string_append_printf(why, "%s%s", why->len ? "; " : "", failure.text);
         common = common == 0 || common == r ? r : -ERR_UNREACHABLE;
-        r = is_lasting(common) ? common : -ERR_UNREACHABLE;
     }
-    if (r < 0)
-        (void)errmsg_set(msg, r, "%.500s", why->str);
-    g_string_free(why, TRUE);
-    return r;
+    if (!best.node)
+        return errmsg_set(msg, is_lasting(common) ? common : -ERR_UNREACHABLE, "%.500s", why->str);
+    *ret = best;
+    return 0;
 }
 
-static void found(struct relay_nodes *n, uint32_t node)
+/* moved: with the open files. The lock is held. */
+static void found(struct relay_nodes *n, uint32_t node, bool moved)
 {
-    if (n->served && n->last != node)
+    if (moved)
+        log_event(LOG_INFO,
+                  "served by=n%u instead=n%u: open files go on, but for those with locks or "
+                  "without a name",
+                  node, n->last);
+    else if (n->served && (n->last != node || n->open_files))
         log_event(LOG_WARN, "served by=n%u instead=n%u: files that were open give EIO", node,
                   n->last);
     else if (!n->served)
         log_event(LOG_INFO, "served by=n%u", node);
+    g_clear_pointer(&n->open_files, g_bytes_unref);
     n->served = true;
     n->node = n->last = node;
     n->refused = 0;
     n->was_silent = false;
+    if (n->watching)
+        client_cancel_fire(&n->watch_cancel);
     pthread_cond_broadcast(&n->changed);
 }
 
-static void pause_for(struct client_cancel *cancel, int ms)
+void relay_pause(struct client_cancel *cancel, int ms)
 {
     struct pollfd p = {.fd = cancel ? cancel->fd : -1, .events = POLLIN};
 
     (void)poll(&p, 1, ms);
 }
 
-/* One round, by one thread for all. The lock is held, but not meanwhile. */
-static int search_for_all(struct relay_nodes *n, struct client_cancel *cancel, int *ret_error,
-                          struct errmsg *msg)
+void relay_wait(struct relay_nodes *n, unsigned ms)
 {
-    uint32_t node = 0;
+    struct timespec until = clock_timespec(clock_mono_ns() + ms * UINT64_C(1000000));
+
+    (void)pthread_cond_timedwait(&n->changed, &n->lock, &until);
+}
+
+int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, int *ret_error,
+                         struct errmsg *msg)
+{
+    const bool has_open_files = n->open_files != NULL;
+    struct relay_choice choice;
 
     n->searching = true;
     pthread_mutex_unlock(&n->lock);
-    int r = search(n, 0, cancel, &node, ret_error, msg);
+    int r = relay_search(n, 0, cancel, &choice, msg);
+    if (r == 0 && has_open_files)
+        r = relay_reopen(n, choice.node, cancel, msg);
     if (r == -ERR_UNREACHABLE)
-        pause_for(cancel, PAUSE_MS);
+        relay_pause(cancel, PAUSE_MS);
     pthread_mutex_lock(&n->lock);
     n->searching = false;
-    if (r == 0)
-        found(n, node);
+    if (r >= 0) {
+        found(n, choice.node, has_open_files && r == 0);
+        *ret_error = choice.error;
+    }
     n->refused = is_lasting(r) ? r : 0;
     n->refused_ns = clock_mono_ns();
     pthread_cond_broadcast(&n->changed);
-    return r;
+    return MIN(r, 0);
 }
 
 int relay_nodes_find(struct relay_nodes *n, unsigned ms, int *ret_error, struct errmsg *msg)
@@ -261,7 +299,7 @@ int relay_nodes_find(struct relay_nodes *n, unsigned ms, int *ret_error, struct 
 
     pthread_mutex_lock(&n->lock);
     do
-        r = search_for_all(n, NULL, ret_error, msg);
+        r = relay_search_for_all(n, NULL, ret_error, msg);
     while (r == -ERR_UNREACHABLE && clock_mono_ns() < until_ns);
     pthread_mutex_unlock(&n->lock);
     return r;
@@ -284,10 +322,9 @@ static int need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32
         } else if (n->refused && clock_mono_ns() - n->refused_ns < REFUSED_NS) {
             r = n->refused;
         } else if (!n->searching) {
-            (void)search_for_all(n, cancel, &error, NULL);
+            (void)relay_search_for_all(n, cancel, &error, NULL);
         } else {
-            struct timespec until = clock_timespec(clock_mono_ns() + PAUSE_MS * UINT64_C(1000000));
-            (void)pthread_cond_timedwait(&n->changed, &n->lock, &until);
+            relay_wait(n, PAUSE_MS);
         }
     }
     *ret = n->node;
@@ -309,13 +346,13 @@ static void leave(struct relay_nodes *n, uint32_t node)
 static int leave_silent(struct relay_nodes *n, uint32_t node, struct errmsg *msg)
 {
     int error, r = check(n, node, SILENT_MS, NULL, &error, msg);
-    uint32_t other;
+    struct relay_choice other;
 
-    if (r == 0 || search(n, node, NULL, &other, &error, NULL) < 0)
+    if (r == 0 || relay_search(n, node, NULL, &other, NULL) < 0)
         return r;
     pthread_mutex_lock(&n->lock);
-    if (n->node == node || !n->node)
-        found(n, other);
+    if (n->node == node || (!n->node && !n->searching && !n->open_files))
+        found(n, other.node, false);
     for (GList *l = n->under_way.head; l; l = l->next) {
         struct relay_ask *a = l->data;
         if (a->node == node) {
@@ -348,7 +385,7 @@ int relay_nodes_probe(struct relay_nodes *n, unsigned ms, struct errmsg *msg)
     uint32_t node = n->node;
     bool was_silent = n->was_silent;
     if (!node && !n->searching) {
-        r = search_for_all(n, NULL, &error, msg);
+        r = relay_search_for_all(n, NULL, &error, msg);
         pthread_mutex_unlock(&n->lock);
         return r;
     }
@@ -378,7 +415,7 @@ static bool begin(struct relay_nodes *n, struct relay_ask *a, uint32_t node)
     if (there) {
         __atomic_store_n(&a->node, node, __ATOMIC_RELAXED);
         a->since_ns = clock_mono_ns();
-        a->lost = false;
+        a->lost = a->moved = false;
         a->link = (GList){.data = a};
         g_queue_push_tail_link(&n->under_way, &a->link);
     }
@@ -398,6 +435,13 @@ static bool end(struct relay_nodes *n, struct relay_ask *a)
     return a->lost;
 }
 
+static bool is_interrupted(struct bytes answer)
+{
+    struct enc none CLEANUP(enc_finish) = {0};
+
+    return decode_own(answer, &none) == EINTR;
+}
+
 /* Asks this node. -ERR_BUSY: ask again, it was not done. */
 static int ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, struct buf **ret,
                     struct bytes *ret_answer)
@@ -407,14 +451,25 @@ static int ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, s
                             .waits = a->waits,
                             .small = a->small,
                             .cancel = a->cancel};
+    struct buf *reply = NULL;
+    struct bytes answer = BYTES_NONE;
     int status = 0;
 
     if (!begin(n, a, node))
         return -ERR_BUSY;
-    int r = exchange(n, &o, &status, ret, ret_answer, NULL);
+    write_head(n, a->body, a->len);
+    int r = exchange(n, &o, &status, &reply, &answer, NULL);
     bool lost = end(n, a);
+    if (r == 0 && status == 0 && a->moved && is_interrupted(answer)) {
+        buf_unref(reply);
+        return -ERR_BUSY;
+    }
+    if (r == 0 && status == 0) {
+        *ret = reply;
+        *ret_answer = answer;
+    }
     if (r == 0 && status == -ERR_BUSY)
-        pause_for(a->cancel, PAUSE_MS);
+        relay_pause(a->cancel, PAUSE_MS);
     if (r == 0 && !err_retryable(status))
         return status;
     if (r == -ERR_CANCELED && !lost)
@@ -430,7 +485,6 @@ int relay_nodes_ask(struct relay_nodes *n, struct relay_ask *a, struct buf **ret
     uint32_t node;
     int r;
 
-    write_head(n, a->body, a->len);
     do {
         r = need_node(n, a->cancel, &node);
         if (r == 0)
@@ -439,15 +493,33 @@ int relay_nodes_ask(struct relay_nodes *n, struct relay_ask *a, struct buf **ret
     return r;
 }
 
+int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
+                      struct client_cancel *cancel, struct enc *ret)
+{
+    struct enc body CLEANUP(enc_finish) = {0};
+    struct buf *reply = NULL;
+    struct bytes answer = BYTES_NONE;
+
+    (void)encode_own(n, opcode, in, &body);
+    struct relay_ask a = {
+        .body = body.p, .len = body.n - RELAY_HEAD, .again = true, .small = true, .cancel = cancel};
+    int r = relay_nodes_ask(n, &a, &reply, &answer);
+    if (r == 0)
+        r = decode_own(answer, ret);
+    buf_unref(reply);
+    return r;
+}
+
 void relay_nodes_destroy(struct relay_nodes *n)
 {
     if (!n)
         return;
-    struct fuse_in_header h = own_header(n, FUSE_DESTROY, sizeof(h));
-    int error;
+    struct relay_own q = {.opcode = FUSE_DESTROY, .ms = PARTING_MS};
 
+    relay_nodes_unwatch(n);
     if (n->node)
-        (void)!say(n, n->node, bytes_of(&h, sizeof(h)), PARTING_MS, NULL, &error, NULL);
+        (void)say_briefly(n, n->node, &q, NULL);
+    g_clear_pointer(&n->open_files, g_bytes_unref);
     pthread_cond_destroy(&n->changed);
     pthread_mutex_destroy(&n->lock);
     g_free(n);

@@ -5,6 +5,7 @@
  * A mount asks one node at a time, because that one knows its inodes, open files and locks. When the
  * node ends, hangs or is cut off, the next one that works is asked: it finds files by their paths,
  * and knows nothing of those that were open. Nothing that changes a file is sent twice.
+ * A node that is drained or stops in order hands the open files over first (relay_move.c).
  *
  * Any thread, many at once. Errors: negative codes of err.h.
  */
@@ -27,6 +28,12 @@ NODISCARD int relay_nodes_find(struct relay_nodes *n, unsigned ms, int *ret_erro
  * it that a node which hangs is left; it asks only when there is reason to, or after some seconds. */
 NODISCARD int relay_nodes_probe(struct relay_nodes *n, unsigned ms, struct errmsg *msg);
 
+/* Starts a thread that listens to the node: it learns the cluster's addresses, and moves the mount when the node asks
+ * for that. It calls `evict`, which must not block, with removed files that the kernel should forget. */
+typedef void relay_evict_fn(void *ctx, const uint64_t *inos, size_t n);
+NODISCARD int relay_nodes_watch(struct relay_nodes *n, relay_evict_fn *evict, void *ctx);
+void relay_nodes_unwatch(struct relay_nodes *n); /* fine if there is no such thread */
+
 /* One request of the kernel, on its thread's stack. */
 struct relay_ask {
     uint8_t *body; /* RELAY_HEAD bytes of room, then the request */
@@ -34,12 +41,14 @@ struct relay_ask {
     bool again;    /* it changes nothing: if the node is gone another one gets it */
     bool waits;    /* for a lock, maybe for hours */
     bool small;    /* it and its answer take less than 64 KiB */
+    uint64_t unique; /* of one that waits */
     struct client_cancel *cancel;
 
     /* relay_node.c's */
     uint32_t node; /* atomic: that has it now; 0: none */
     uint64_t since_ns;
     bool lost;
+    bool moved; /* its wait for a lock was interrupted, to go on at the next node */
     GList link;
 };
 #define RELAY_HEAD 12
@@ -48,7 +57,11 @@ struct relay_ask {
  * empty. -ERR_CANCELED; -ERR_CLOSED: the node is gone, and may have done it; else it was not done. */
 NODISCARD int relay_nodes_ask(struct relay_nodes *n, struct relay_ask *a, struct buf **ret,
                               struct bytes *ret_answer);
+/* The same for a small request of the mount's own that changes nothing (fs/guest/protocol.h). 0 and the body of
+ * the answer; its errno, which is positive; or an error as above. */
+NODISCARD int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
+                                struct client_cancel *cancel, struct enc *ret);
 /* Says something to which there is no answer, soon or not at all. node 0: the present one. */
-void relay_nodes_tell(struct relay_nodes *n, uint32_t node, struct bytes request);
+void relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in);
 /* The node shall end a request that it has. */
 void relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique);

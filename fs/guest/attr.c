@@ -60,6 +60,12 @@ void op_answer_entry(struct op *r, const struct volume_attr *a)
     op_answer(r, &out, sizeof(out));
 }
 
+void op_answer_made(struct op *r, const struct volume_attr *a)
+{
+    (void)volume_ref(r->volume, r->since, a);
+    op_answer_entry(r, a);
+}
+
 int op_getattr(struct op *r)
 {
     bool reads = r->in.getattr.getattr_flags & FUSE_GETATTR_FH;
@@ -70,6 +76,48 @@ int op_getattr(struct op *r)
     if (rc == 0)
         answer_attr(r, &a);
     return rc;
+}
+
+int op_statx(struct op *r)
+{
+    struct volume_attr a;
+    int rc = volume_stat(r->volume, r->ino, &a);
+
+    if (rc)
+        return rc;
+    const struct fuse_attr_out attr = {.attr = attr_of(&a)};
+    const struct statx_reply out = statx_reply_of(&attr, a.btime_ns);
+    op_answer(r, &out, sizeof(out));
+    return 0;
+}
+
+/* Written data that is still buffered on this node shows in the mtime only. */
+static struct guest_stamp stamp_of(struct op *r, uint64_t nodeid)
+{
+    struct volume_attr a;
+    fs_ino ino;
+
+    r->searched = 0;
+    if (!inode_is_open(r->guest, nodeid) || inode_find(r, nodeid, &ino) < 0 ||
+        volume_getattr(r->volume, ino, &a) < 0)
+        return (struct guest_stamp){0};
+    const uint64_t state[] = {a.data_version, a.size, a.mtime_ns};
+    return (struct guest_stamp){siphash24(&r->guest->owners, bytes_of(state, sizeof(state))) | 1,
+                                a.size};
+}
+
+int op_stamps(struct op *r)
+{
+    uint64_t nodeid;
+
+    if (r->data.n % sizeof(nodeid) || r->data.n > GUEST_STAMPS_MAX * sizeof(nodeid))
+        return -EINVAL;
+    for (size_t at = 0; at < r->data.n; at += sizeof(nodeid)) {
+        memcpy(&nodeid, r->data.p + at, sizeof(nodeid));
+        const struct guest_stamp stamp = stamp_of(r, nodeid);
+        op_answer(r, &stamp, sizeof(stamp));
+    }
+    return 0;
 }
 
 /* --- setattr ------------------------------------------------------------------------------------ */
@@ -122,6 +170,10 @@ int op_setattr(struct op *r)
         rc = -EISDIR;
     if (rc == 0)
         rc = may_set(r, which, &want, opened);
+    if (rc == 0)
+        rc = privilege_may_set(r, which, &want);
+    if (rc == 0 && (which & VOLUME_SIZE))
+        rc = privilege_drop(r);
     if (rc)
         return rc;
     if ((in->valid & truncates) == truncates)
@@ -189,6 +241,8 @@ int op_setxattr(struct op *r)
     const struct fuse_setxattr_in *in = &r->in.setxattr;
     int rc = in->size == r->data.n ? may_xattr(r, true) : -EINVAL;
 
+    if (rc == 0)
+        rc = privilege_may_xattr(r, false);
     return rc ? rc
               : volume_setxattr(r->volume, r->ino, r->name, r->data.p, r->data.n, (int)in->flags,
                                 &r->who);
@@ -198,6 +252,8 @@ int op_removexattr(struct op *r)
 {
     int rc = may_xattr(r, true);
 
+    if (rc == 0)
+        rc = privilege_may_xattr(r, true);
     return rc ? rc : volume_removexattr(r->volume, r->ino, r->name, &r->who);
 }
 

@@ -4,9 +4,6 @@
 #include "fs/guest/impl.h"
 #include "fs/guest/rights.h"
 
-/* Of open(2), what the volume looks at. */
-#define FLAGS (O_ACCMODE | O_APPEND | O_TRUNC | O_SYNC | O_DSYNC | O_DIRECT)
-
 /* Past the kernel's page cache each write(2) comes whole. Through it one that begins inside a page which the
  * kernel does not hold comes as two, and another mount may append in between. */
 static bool uncached(int flags)
@@ -39,54 +36,122 @@ static int may_open(struct op *r, int flags)
     return r->rights->one_user ? rights_open(&a, &r->who, flags) : 0;
 }
 
-int op_open(struct op *r)
+static int open_file(struct op *r, int flags, bool drops_setid, struct volume_file **ret)
 {
-    int flags = (int)r->in.open.flags;
-    struct volume_file *file;
     int rc = may_open(r, flags);
 
-    if (r->in.open.open_flags & FUSE_OPEN_KILL_SUIDGID)
+    if (drops_setid)
         r->who.capable = false;
+    if (rc == 0 && (flags & O_TRUNC))
+        rc = privilege_drop(r);
+    return rc ? rc : volume_file_open(r->volume, r->ino, flags & VOLUME_OPEN_FLAGS, &r->who, ret);
+}
+
+int op_open(struct op *r)
+{
+    int flags = guest_flags_decode(r->in.open.flags);
+    struct volume_file *file;
+    int rc = open_file(r, flags, r->in.open.open_flags & FUSE_OPEN_KILL_SUIDGID, &file);
+
+    return rc ? rc : answer_opened(r, r->ino, flags & VOLUME_OPEN_FLAGS, file);
+}
+
+/* The kernel checks nothing of a file that it believes to create. -ESTALE, upon which it looks the name up again,
+ * where the answer depends on what only it knows: groups, capabilities, fs.protected_regular, running programs. */
+static int check_for_kernel(struct op *r, const struct volume_attr *a, int flags)
+{
+    const struct volume_caller plain = {.uid = r->head.uid, .gid = r->head.gid};
+    const struct volume_caller member = {.uid = r->head.uid, .gid = a->gid};
+    struct volume_attr dir;
+    int rc = volume_getattr(r->volume, r->ino, &dir);
+
+    if (rc)
+        return rc;
+    if (!S_ISREG(a->mode) || ((flags & O_TRUNC) && (a->mode & 0111)) ||
+        ((dir.mode & S_ISVTX) && a->uid != r->head.uid))
+        return -ESTALE;
+    return rights_open(a, &plain, flags) || rights_open(a, &member, flags) ? -ESTALE : 0;
+}
+
+/* Another mount has made the file since the kernel's LOOKUP. ESTALE would make the kernel look again, but only
+ * once. 1: the file is gone again. */
+static int open_existing(struct op *r, int flags)
+{
+    const fs_ino dir = r->ino;
+    struct volume_file *file = NULL;
+    struct volume_attr a;
+    int rc = volume_lookup_ref(r->volume, dir, r->name, &a);
+
+    if (rc)
+        return rc == -ENOENT ? 1 : rc;
+    const fs_ino ino = a.ino;
+    rc = check_for_kernel(r, &a, flags);
+    r->ino = ino;
     if (rc == 0)
-        rc = volume_file_open(r->volume, r->ino, flags & FLAGS, &r->who, &file);
-    return rc ? rc : answer_opened(r, r->ino, flags & FLAGS, file);
+        rc = open_file(r, flags, r->in.create.open_flags & FUSE_OPEN_KILL_SUIDGID, &file);
+    r->ino = dir;
+    if (rc == 0)
+        rc = volume_getattr(r->volume, ino, &a);
+    if (rc) {
+        volume_file_close(file);
+        volume_unref(r->volume, ino, 1);
+        return rc;
+    }
+    op_answer_entry(r, &a);
+    return answer_opened(r, ino, flags & VOLUME_OPEN_FLAGS, file);
+}
+
+static int may_create(struct op *r)
+{
+    const struct fuse_create_in *in = &r->in.create;
+    int rc = op_may_make(r, in->mode, in->umask);
+
+    return rc ? rc : privilege_may_make(r, S_IFREG | (in->mode & 07777), 0);
+}
+
+static int create_new(struct op *r, int flags)
+{
+    struct volume_file *file;
+    struct volume_attr a;
+    int rc = volume_create(r->volume, r->ino, r->name, &r->who, r->in.create.mode & 07777, flags,
+                           &file, &a);
+
+    if (rc)
+        return rc;
+    op_answer_made(r, &a);
+    return answer_opened(r, a.ino, flags, file);
 }
 
 int op_create(struct op *r)
 {
-    const struct fuse_create_in *in = &r->in.create;
-    int flags = (int)in->flags;
-    struct volume_file *file;
-    struct volume_attr a;
-    int rc = op_may_make(r, in->mode, in->umask);
+    int flags = guest_flags_decode(r->in.create.flags);
+    int rc = may_create(r);
 
-    if (rc == 0)
-        rc = volume_create(r->volume, r->ino, r->name, &r->who, in->mode & 07777, flags & FLAGS,
-                           &file, &a);
-    /* It appeared since the kernel's LOOKUP: let the kernel look again, and check. */
-    if (rc == -EEXIST && !(flags & O_EXCL))
-        rc = -ESTALE;
     if (rc)
         return rc;
-    op_answer_entry(r, &a);
-    return answer_opened(r, a.ino, flags & FLAGS, file);
+    do {
+        rc = create_new(r, flags & VOLUME_OPEN_FLAGS);
+        if (rc == -EEXIST && !(flags & O_EXCL))
+            rc = open_existing(r, flags);
+    } while (rc > 0);
+    return rc;
 }
 
 int op_tmpfile(struct op *r)
 {
     const struct fuse_create_in *in = &r->in.create;
+    int flags = guest_flags_decode(in->flags) & VOLUME_OPEN_FLAGS;
     struct volume_file *file;
     struct volume_attr a;
 
     r->name = NULL; /* it is "/" */
-    int rc = op_may_make(r, in->mode, in->umask);
+    int rc = may_create(r);
     if (rc == 0)
-        rc = volume_tmpfile(r->volume, r->ino, &r->who, in->mode & 07777, (int)in->flags & FLAGS,
-                            &file, &a);
+        rc = volume_tmpfile(r->volume, r->ino, &r->who, in->mode & 07777, flags, &file, &a);
     if (rc)
         return rc;
-    op_answer_entry(r, &a);
-    return answer_opened(r, a.ino, (int)in->flags & FLAGS, file);
+    op_answer_made(r, &a);
+    return answer_opened(r, a.ino, flags, file);
 }
 
 /* A file for the length of the request. */
@@ -113,6 +178,10 @@ int op_read(struct op *r)
         return rc;
     int64_t n = volume_read(h->file, enc_room(r->answer, size), size, in->offset);
     r->answer->n -= size - (size_t)MAX(n, 0);
+    /* An older mount with large pages asks for more than an answer holds. A read(2), which has a lock owner, may be
+     * short; but the page cache would take that for the end of the file. */
+    if (n == GUEST_IO_MAX && in->size > size && !(in->read_flags & FUSE_READ_LOCKOWNER))
+        return -EIO;
     return (int)MIN(n, 0);
 }
 
@@ -124,15 +193,21 @@ int op_write(struct op *r)
     bool mapped = in->write_flags & FUSE_WRITE_CACHE; /* a page of a mapping comes back */
     int rc = in->size == r->data.n ? find_file(r, in->fh, O_WRONLY, &h) : -EINVAL;
 
+    if (rc == 0)
+        rc = privilege_drop(r);
     if (rc)
         return rc;
     if (in->write_flags & FUSE_WRITE_KILL_SUIDGID)
         r->who.capable = false;
     if (!mapped)
-        volume_file_set_flags(h->file, (int)in->flags);
+        volume_file_set_flags(h->file, guest_flags_decode(in->flags));
     int64_t n = volume_write(h->file, r->data.p, r->data.n, in->offset, mapped ? NULL : &r->who);
     if (n < 0)
         return (int)n;
+    /* The descriptor may be closed already: then no FLUSH follows, and no program waits for RELEASE. */
+    rc = mapped ? volume_fsync(h->file) : 0;
+    if (rc)
+        return rc;
     out.size = (uint32_t)n;
     op_answer(r, &out, sizeof(out));
     return 0;
@@ -153,10 +228,7 @@ int op_flush(struct op *r)
 
 int op_release(struct op *r)
 {
-    struct handle *h CLEANUP(handle_unref) = handle_take(r, r->in.release.fh);
-
-    if (h)
-        locks_released(r, h);
+    handle_close(r, r->in.release.fh);
     return 0;
 }
 
@@ -174,6 +246,8 @@ int op_fallocate(struct op *r)
     struct handle *h CLEANUP(handle_unref) = NULL;
     int rc = find_file(r, in->fh, O_WRONLY, &h);
 
+    if (rc == 0)
+        rc = privilege_drop(r);
     return rc ? rc : volume_fallocate(h->file, (int)in->mode, in->offset, in->length, &r->who);
 }
 

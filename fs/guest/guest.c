@@ -3,6 +3,17 @@
 #include "cluster/base/clock.h"
 #include "fs/guest/impl.h"
 
+static void on_evict(void *ctx, const fs_ino *inos, size_t n)
+{
+    struct guests *all = ctx;
+
+    pthread_mutex_lock(&all->lock);
+    for (guint i = 0; i < all->mounts->len; i++)
+        for (size_t k = 0; k < n; k++)
+            inode_evict(all->mounts->pdata[i], inos[k]);
+    pthread_mutex_unlock(&all->lock);
+}
+
 int guests_create(struct volume *volume, struct guests **ret)
 {
     struct guests *g = g_new0(struct guests, 1);
@@ -13,13 +24,15 @@ int guests_create(struct volume *volume, struct guests **ret)
     g->mounts = g_ptr_array_new();
     g->running = g_ptr_array_new();
     rng_seed_os(&g->rng);
+    volume_on_evict(volume, on_evict, g);
     *ret = g;
     return 0;
 }
 
 /* --- mounts ------------------------------------------------------------------------------------- */
 
-static struct guest *guest_create(struct guests *all, uint64_t key, uint64_t mount)
+static struct guest *guest_create(struct guests *all, uint64_t key, uint64_t mount,
+                                  const struct guest_rights *rights)
 {
     struct guest *g = g_new0(struct guest, 1);
 
@@ -27,10 +40,12 @@ static struct guest *guest_create(struct guests *all, uint64_t key, uint64_t mou
     g->key = key;
     g->mount = mount;
     g->refs = 1;
+    g->rights = *rights;
+    g->rights.directory = g_strdup(rights->directory);
     g->owners = (struct siphash_key){rng_next(&all->rng), rng_next(&all->rng)};
     inodes_init(g);
     handles_init(g);
-    g->lockers = lockers_new();
+    lockers_init(g);
     g_ptr_array_add(all->mounts, g);
     return g;
 }
@@ -66,8 +81,9 @@ void guest_end(struct guest *g)
     }
 }
 
-/* A mount that is heard of; the caller has a reference. make: also a new one. */
-static int enter(struct guests *all, uint64_t key, uint64_t mount, bool make, struct guest **ret)
+/* A mount that is heard of; the caller has a reference. make: the rights of a new one, or NULL. */
+static int enter(struct guests *all, uint64_t key, uint64_t mount, const struct guest_rights *make,
+                 struct guest **ret)
 {
     int rc = 0;
 
@@ -78,7 +94,7 @@ static int enter(struct guests *all, uint64_t key, uint64_t mount, bool make, st
     else if (!g && !has_room(all, key))
         rc = -EUSERS;
     else if (!g)
-        g = guest_create(all, key, mount);
+        g = guest_create(all, key, mount, make);
     if (g) {
         g->heard_ns = clock_mono_ns();
         g->refs++;
@@ -96,6 +112,7 @@ static void op_begin(struct op *r)
     struct guests *all = r->guest->all;
 
     r->volume = all->volume;
+    r->since = volume_ref_begin(r->volume);
     r->cancels = client_cancel_init(&r->cancel) == 0; /* else out of descriptors */
     if (r->cancels)
         volume_thread_cancel(&r->cancel);
@@ -136,6 +153,7 @@ void guest_unref(struct guest *g)
     handles_free(g);
     inodes_free(g);
     op_end(&r);
+    g_free((char *)g->rights.directory);
     g_free(g);
 }
 
@@ -149,17 +167,30 @@ static void identify(struct op *r)
     r->who.capable = r->who.uid == 0;
 }
 
+static int find_inode(struct op *r)
+{
+    const uint64_t nodeid = r->head.nodeid;
+    const unsigned flags = r->kind->flags;
+
+    if (flags & OP_NO_INODE)
+        return 0;
+    if (flags & OP_FLUSHES) { /* handle_find compares it with the handle's */
+        r->ino = nodeid;
+        return 0;
+    }
+    if ((flags & OP_HANDLE) && nodeid != FUSE_ROOT_ID && !inode_is_open(r->guest, nodeid))
+        return -EIO;
+    int rc = inode_find(r, nodeid, &r->ino);
+    return rc == -ESTALE && (flags & OP_HANDLE) ? -EIO : rc;
+}
+
 static int carry_out(struct op *r)
 {
-    int rc = r->kind->flags & OP_NO_INODE ? 0 : inode_find(r, r->head.nodeid, &r->ino);
+    int rc = find_inode(r);
 
     if (rc == 0 && (r->kind->flags & OP_CHANGES) && r->rights->read_only)
         rc = -EROFS;
-    if (rc == 0)
-        rc = r->kind->run(r);
-    if (rc == -ESTALE && r->head.nodeid == FUSE_ROOT_ID)
-        inode_root_lost(r);
-    return rc;
+    return rc ? rc : r->kind->run(r);
 }
 
 static void finish_answer(struct op *r, size_t begin, int rc)
@@ -181,7 +212,7 @@ void guests_serve(struct guests *all, uint64_t key, uint64_t mount,
     struct guest *g;
 
     if (request.n == 0) {
-        if (enter(all, key, mount, false, &g) == 0)
+        if (enter(all, key, mount, NULL, &g) == 0)
             guest_unref(g);
         return;
     }
@@ -189,7 +220,7 @@ void guests_serve(struct guests *all, uint64_t key, uint64_t mount,
     int rc = op_parse(&r, request);
     bool silent = r.kind && (r.kind->flags & OP_SILENT);
     if (rc == 0)
-        rc = enter(all, key, mount, !silent, &g);
+        rc = enter(all, key, mount, silent ? NULL : rights, &g);
     if (rc == 0) {
         r.guest = g;
         identify(&r);
@@ -202,6 +233,15 @@ void guests_serve(struct guests *all, uint64_t key, uint64_t mount,
         answer->n = begin;
     else
         finish_answer(&r, begin, rc);
+}
+
+void guests_take_evictions(struct guests *all, uint64_t key, uint64_t mount, struct enc *ret)
+{
+    pthread_mutex_lock(&all->lock);
+    struct guest *g = find_guest(all, key, mount);
+    if (g)
+        inodes_take_evictions(g, ret);
+    pthread_mutex_unlock(&all->lock);
 }
 
 void op_answer(struct op *r, const void *p, size_t n)
@@ -228,6 +268,24 @@ static struct guest *take_silent(struct guests *all, uint64_t since_ns)
     return found;
 }
 
+static void sweep_all(struct guests *all, uint64_t now_ns)
+{
+    pthread_mutex_lock(&all->lock);
+    g_autoptr(GPtrArray) mounts = g_ptr_array_copy(all->mounts, NULL, NULL);
+    for (guint i = 0; i < mounts->len; i++)
+        ((struct guest *)mounts->pdata[i])->refs++;
+    pthread_mutex_unlock(&all->lock);
+    for (guint i = 0; i < mounts->len; i++) {
+        struct guest *g = mounts->pdata[i];
+        struct op r = {.guest = g, .rights = &g->rights};
+        identify(&r);
+        op_begin(&r);
+        inodes_sweep(&r, now_ns);
+        op_end(&r);
+        guest_unref(g);
+    }
+}
+
 void guests_tick(struct guests *all, uint64_t now_ns)
 {
     const uint64_t silence = GUEST_SILENCE_MS * UINT64_C(1000000);
@@ -235,6 +293,7 @@ void guests_tick(struct guests *all, uint64_t now_ns)
 
     while (now_ns > silence && (g = take_silent(all, now_ns - silence)))
         guest_unref(g);
+    sweep_all(all, now_ns);
 }
 
 int op_destroy(struct op *r)
@@ -283,6 +342,7 @@ void guests_destroy(struct guests *all)
 {
     if (!all)
         return;
+    volume_on_evict(all->volume, NULL, NULL);
     guests_tick(all, UINT64_MAX);
     ASSERT(all->mounts->len == 0 && all->running->len == 0 && all->handles == 0);
     g_ptr_array_unref(all->mounts);

@@ -50,17 +50,25 @@ static bool has_room(const struct guest *g)
            all->handles < HANDLES_ALL;
 }
 
-int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, uint64_t *ret_number)
+static uint64_t next_number(struct guest *g)
+{
+    do
+        g->last_handle++;
+    while (g_hash_table_contains(g->handles, &g->last_handle));
+    return g->last_handle;
+}
+
+int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, uint64_t *number)
 {
     struct guest *g = r->guest;
     struct guests *all = g->all;
 
     pthread_mutex_lock(&all->lock);
-    bool room = has_room(g);
-    if (room) {
+    int rc = !has_room(g) ? -ENFILE : g_hash_table_contains(g->handles, number) ? -EEXIST : 0;
+    if (rc == 0) {
         struct handle *h = g_new0(struct handle, 1);
         *h = (struct handle){.guest = g,
-                             .number = ++g->last_handle,
+                             .number = *number ? *number : next_number(g),
                              .refs = 1,
                              .ino = ino,
                              .flags = flags,
@@ -68,12 +76,33 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
         g_hash_table_insert(g->handles, &h->number, h);
         all->handles++;
         inode_opened(g, ino);
-        *ret_number = h->number;
+        *number = h->number;
     }
     pthread_mutex_unlock(&all->lock);
-    if (!room)
+    if (rc)
         volume_file_close(file);
-    return room ? 0 : -ENFILE;
+    return rc;
+}
+
+static void unref_listed(gpointer h)
+{
+    handle_unref(h);
+}
+
+GPtrArray *handles_list(struct guest *g)
+{
+    GPtrArray *list = g_ptr_array_new_with_free_func(unref_listed);
+    GHashTableIter all;
+    gpointer h;
+
+    pthread_mutex_lock(&g->all->lock);
+    g_hash_table_iter_init(&all, g->handles);
+    while (g_hash_table_iter_next(&all, NULL, &h)) {
+        ((struct handle *)h)->refs++;
+        g_ptr_array_add(list, h);
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    return list;
 }
 
 static bool allows(const struct handle *h, int access)
@@ -102,7 +131,7 @@ int handle_find(struct op *r, uint64_t number, int access, struct handle **ret)
     return rc;
 }
 
-struct handle *handle_take(struct op *r, uint64_t number)
+void handle_close(struct op *r, uint64_t number)
 {
     struct guest *g = r->guest;
 
@@ -111,5 +140,8 @@ struct handle *handle_take(struct op *r, uint64_t number)
     if (h)
         g_hash_table_remove(g->handles, &number);
     pthread_mutex_unlock(&g->all->lock);
-    return h;
+    if (!h)
+        return;
+    locks_released(r, h);
+    handle_unref(h);
 }

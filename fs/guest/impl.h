@@ -5,11 +5,14 @@
  *   guest.c     the mounts of guests, and the life of a request
  *   request.c   the table of requests: what each must look like, and what it may do
  *   inodes.c    the inodes that a mount has looked up
+ *   subtree.c   whether an inode lies below the guest's directory
  *   handles.c   its open files
+ *   handover.c  how these move to another node
  *   names.c     names: lookup, making, removing, moving, lists
  *   attr.c      attributes, extended ones too
  *   files.c     what is done with open files
  *   locks.c     flock(2) and fcntl(2)
+ *   privilege.c what would give privileges on other machines
  *   rights.c    the kernel's rules of who may do what
  *
  * Numbers that a guest's kernel keeps mean the same at every node, or nothing: an inode's is the
@@ -29,6 +32,8 @@
 #define HANDLES_MAX    8192  /* of one mount; of all of a certificate, and of all: */
 #define HANDLES_OF_KEY 16384
 #define HANDLES_ALL    65536
+/* Of open(2), what the volume looks at. */
+#define VOLUME_OPEN_FLAGS (O_ACCMODE | O_APPEND | O_TRUNC | O_SYNC | O_DSYNC | O_DIRECT)
 
 struct guests {
     struct volume *volume;
@@ -49,12 +54,14 @@ struct guest {
     unsigned refs; /* one of the list of mounts, one of each request */
     bool ended;    /* no longer listed */
     uint64_t heard_ns;
-    fs_ino root;         /* the directory; 0: not found yet */
+    struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
     GHashTable *inodes;  /* struct known */
+    bool evicts, has_evictions; /* it asks which of them to forget; there may be some */
     uint64_t looked;     /* steps with each use of one */
     GHashTable *handles; /* struct handle */
     uint64_t last_handle;
     GArray *lockers;   /* locks.c */
+    GHashTable *held;  /* locks.c */
     uint64_t releases; /* of locks, with their open files */
     unsigned waiting;
     struct siphash_key owners; /* makes names of lock owners that no other mount has */
@@ -84,6 +91,8 @@ union op_args { /* the fixed part of a request */
     struct fuse_fallocate_in fallocate;
     struct fuse_lseek_in lseek;
     struct fuse_interrupt_in interrupt;
+    uint8_t statx[24]; /* struct fuse_statx_in: nothing in it matters */
+    struct guest_leave_in leave;
 };
 
 /* One request, on its thread's stack. */
@@ -97,6 +106,9 @@ struct op {
     const char *name, *other; /* the texts that it has, in their order */
     struct bytes data;        /* what follows them */
     fs_ino ino;               /* what head.nodeid means; 0 if the request is not about an inode */
+    fs_ino root;              /* subtree.c: the guest's directory; 0: not looked up yet */
+    long searched;            /* .. the directory entries that it has read */
+    struct volume_ticket since; /* its beginning, for references */
     struct volume_caller who;
     uint32_t group; /* who.groups, if there is one */
     struct enc *answer;
@@ -109,7 +121,9 @@ struct op {
 enum {                 /* of a request */
        OP_CHANGES = 1, /* refused if the guest may only read */
        OP_NO_INODE = 2,
-       OP_SILENT = 4, /* no answer, not even an error */
+       OP_SILENT = 4,   /* no answer, not even an error */
+       OP_HANDLE = 8,   /* about an open file: -EIO where others get -ESTALE */
+       OP_FLUSHES = 16, /* .. and only completes earlier requests, wherever the file is by now */
 };
 struct op_kind {
     uint8_t fixed;     /* bytes before the texts */
@@ -121,6 +135,8 @@ struct op_kind {
 };
 /* Fills head, kind, in, the texts and data, in this order. -ENOSYS: it is not known. Texts are borrowed. */
 NODISCARD int op_parse(struct op *r, struct bytes request);
+/* Whether it is one component of a path. */
+NODISCARD int name_check(const char *s);
 
 /* --- guest.c --- */
 
@@ -131,26 +147,52 @@ void guest_end(struct guest *g);
 
 /* --- inodes.c --- */
 
-struct known {
-    fs_ino ino;
-    uint64_t lookups, used;
-    unsigned opens;
-    bool is_directory;
+/* A name of a file. dir 0: none is known. */
+struct place {
+    fs_ino dir;
+    char name[FS_NAME_MAX + 1];
 };
+struct place place_of(fs_ino dir, const char *name); /* name NULL: none */
+
 void inodes_init(struct guest *g);
 void inodes_free(struct guest *g);
-/* The kernel's number; -ESTALE: it has to look it up first. */
+/* The kernel's number, if the inode is below the guest's directory now. Else -ESTALE. */
 NODISCARD int inode_find(struct op *r, uint64_t nodeid, fs_ino *ret);
-void inode_found(struct op *r, const struct volume_attr *a); /* the answer tells of it */
+/* The same for one that was open at another node; `at` is what the guest says. */
+NODISCARD int inode_adopt(struct op *r, fs_ino ino, const struct place *at);
+/* The answer tells of it, as r->name. Takes over a reference (volume_ref). */
+void inode_found(struct op *r, const struct volume_attr *a);
+void inode_moved(struct guest *g, fs_ino ino, const struct place *to);
+struct place inode_place(struct guest *g, fs_ino ino);
+bool inode_is_open(struct guest *g, fs_ino ino);
 void inode_forget(struct guest *g, uint64_t nodeid, uint64_t lookups);
 void inode_opened(struct guest *g, fs_ino ino); /* with the lock held, both */
 void inode_closed(struct guest *g, fs_ino ino);
+/* Only references keep this file's space. With the lock held, both. */
+void inode_evict(struct guest *g, fs_ino ino);
+void inodes_take_evictions(struct guest *g, struct enc *ret);
+/* Closes open files that have left the guest's directory, so that their locks do not wait for a request. */
+void inodes_sweep(struct op *r, uint64_t now_ns);
+
+/* --- subtree.c --- */
+
 /* The guest's directory by its path, without following symlinks. */
-NODISCARD int inode_root(struct op *r, fs_ino *ret);
-/* It was removed. Another one may have its path by now: the next request looks. */
-void inode_root_lost(struct op *r);
+NODISCARD int subtree_root(struct op *r, fs_ino *ret);
+/* 0: the inode is below it, or was removed there; 1: it is not; or an errno. seen: the mount has got to it before,
+ * so it does not have to have the permissions for the way. *at: where a file is expected, and then where it is. */
+NODISCARD int subtree_check(struct op *r, fs_ino ino, bool seen, struct place *at,
+                            struct volume_attr *ret);
 /* Whether a name is not there for guests. */
 bool name_hidden(fs_ino dir, const char *name);
+
+/* --- privilege.c: each gives 0 at once for a privileged guest; -EPERM --- */
+
+NODISCARD int privilege_may_make(const struct op *r, uint32_t mode, uint32_t rdev);
+NODISCARD int privilege_may_set(struct op *r, unsigned which, const struct volume_attr *want);
+NODISCARD int privilege_may_xattr(const struct op *r, bool remove);
+NODISCARD int privilege_may_name(struct op *r, const struct volume_attr *a); /* link, rename */
+/* Before the contents of the request's file change. */
+NODISCARD int privilege_drop(struct op *r);
 
 /* --- handles.c --- */
 
@@ -164,18 +206,21 @@ struct handle {
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);
-/* Takes the file, whatever the outcome. -ENFILE: there are too many. */
+/* Takes the file, whatever the outcome. *number: 0, and it gets the next one; or that of another node.
+ * -ENFILE: there are too many; -EEXIST. */
 NODISCARD int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file,
-                         uint64_t *ret_number);
+                         uint64_t *number);
+/* All that are open, each with a reference that the array drops. */
+GPtrArray *handles_list(struct guest *g);
+/* As RELEASE does: with its locks. */
+void handle_close(struct op *r, uint64_t number);
 /* Of the request's inode, for the length of the request. -EIO: it was lost, or never was. access: O_RDONLY,
  * O_WRONLY or O_PATH, which any has; else -EBADF. */
 NODISCARD int handle_find(struct op *r, uint64_t number, int access, struct handle **ret);
-/* Takes it from the kernel's hands. NULL: it is not there. */
-struct handle *handle_take(struct op *r, uint64_t number);
 void handle_unref(struct handle *h);
 DEFINE_CLEANUP(struct handle *, handle_unref)
 
-/* --- names.c, attr.c, files.c, locks.c: the table's functions --- */
+/* --- names.c, attr.c, files.c, locks.c, handover.c: the table's functions --- */
 
 int op_lookup(struct op *r);
 int op_forget(struct op *r);
@@ -190,10 +235,11 @@ int op_rename2(struct op *r);
 int op_link(struct op *r);
 int op_opendir(struct op *r);
 int op_readdir(struct op *r);
-int op_releasedir(struct op *r);
 int op_nothing(struct op *r);
 
 int op_getattr(struct op *r);
+int op_statx(struct op *r);
+int op_stamps(struct op *r);
 int op_setattr(struct op *r);
 int op_readlink(struct op *r);
 int op_access(struct op *r);
@@ -214,7 +260,12 @@ int op_fsync(struct op *r);
 int op_fallocate(struct op *r);
 int op_lseek(struct op *r);
 
-GArray *lockers_new(void);
+int op_leave(struct op *r);
+int op_reopen(struct op *r);
+
+void lockers_init(struct guest *g);
+/* Whether the mount holds a lock of this file; ino 0: of any. */
+bool locks_held(struct guest *g, fs_ino ino);
 void lockers_free(struct op *r); /* and all locks of its mount */
 /* FLUSH: a descriptor was closed, the locks of its process go. 0 or an errno. */
 NODISCARD int locks_closed(struct op *r, uint64_t owner);
@@ -229,7 +280,8 @@ int op_interrupt(struct op *r);
 int op_destroy(struct op *r);
 
 void op_answer(struct op *r, const void *p, size_t n);
-void op_answer_entry(struct op *r, const struct volume_attr *a);
+void op_answer_entry(struct op *r, const struct volume_attr *a); /* takes over a reference */
+void op_answer_made(struct op *r, const struct volume_attr *a);  /* .. takes one */
 /* Whether the caller may do `mask` (R_OK, W_OK, X_OK) there; 0 if that is not ours to check. */
 NODISCARD int op_may(struct op *r, fs_ino ino, int mask);
 /* The caller belongs to this group, as its kernel has seen to it: keeps a setgid bit. */

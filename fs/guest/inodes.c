@@ -1,28 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The inodes that a mount has looked up: no number but these, and 1, opens anything. Of many the oldest are
- * dropped. The kernel keeps no name for longer than a moment, so it looks up the next path that leads to one
- * of them before it asks for more. A directory can be the working directory of a process, which is not
- * looked up again: it is taken if it lies below the guest's.
+ * The inodes that a mount has looked up, and where. Of many the oldest are dropped: the kernel keeps no name for
+ * longer than a moment, so it looks up the next path that leads to one of them. What it uses without a lookup,
+ * such as the working directory of a process, is found again by subtree.c.
+ *
+ * Each holds a reference in the volume, so a file that was found by name can be used after it has lost that name.
  */
-#include <unistd.h>
+#include "cluster/base/clock.h"
 #include "fs/guest/impl.h"
 
-#define DEPTH_MAX 4096
+#define SECOND_NS  UINT64_C(1000000000)
+#define SWEEP_S    3               /* an open file is checked so often, if no request does it; */
+#define SWEEP_RATE 256             /* less often if that were more files of one mount in a second */
+#define CALL_NS    (5 * SECOND_NS) /* from a lookup to the end of the call that needed it */
 
-static const char *const hidden[] = {"jobs", ".raftfs"};
+struct known {
+    fs_ino ino;
+    uint64_t lookups, used;
+    uint64_t checked_ns, data_version; /* when it was last found inside, and then */
+    unsigned opens;
+    bool is_directory;
+    bool
+        outside; /* a file that has left the subtree: no further search until it is looked up again */
+    bool removed; /* it lost its last name inside */
+    bool evict;   /* the kernel is to be asked to forget it */
+    fs_ino dir;   /* a file's place */
+    char *name;
+};
 
-bool name_hidden(fs_ino dir, const char *name)
+struct place place_of(fs_ino dir, const char *name)
 {
-    for (size_t i = 0; dir == FS_ROOT && i < ARRAY_LEN(hidden); i++)
-        if (strcmp(name, hidden[i]) == 0)
-            return true;
-    return false;
+    struct place at = {.dir = name ? dir : 0};
+
+    g_strlcpy(at.name, name ? name : "", sizeof(at.name));
+    return at;
+}
+
+static void known_destroy(gpointer p)
+{
+    struct known *k = p;
+
+    g_free(k->name);
+    g_free(k);
 }
 
 void inodes_init(struct guest *g)
 {
-    g->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
+    g->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, known_destroy);
 }
 
 /* For g_hash_table_foreach_remove. */
@@ -31,8 +55,7 @@ static gboolean drop(gpointer key UNUSED, gpointer value, gpointer guest)
     const struct guest *g = guest;
     const struct known *k = value;
 
-    if (k->is_directory)
-        volume_unref(g->all->volume, k->ino, 1);
+    volume_unref(g->all->volume, k->ino, 1);
     return TRUE;
 }
 
@@ -59,7 +82,21 @@ static struct known *find(struct guest *g, fs_ino ino)
     return k;
 }
 
-static void add(struct guest *g, const struct volume_attr *a, uint64_t lookups)
+static void set_place(struct known *k, const struct place *at)
+{
+    k->outside = false;
+    k->checked_ns = clock_mono_ns();
+    if (k->is_directory || !at->dir)
+        return;
+    k->dir = at->dir;
+    if (g_strcmp0(k->name, at->name) != 0) {
+        g_free(k->name);
+        k->name = g_strdup(at->name);
+    }
+}
+
+/* Takes over a reference. */
+static void add(struct guest *g, const struct volume_attr *a, const struct place *at)
 {
     pthread_mutex_lock(&g->all->lock);
     struct known *k = find(g, a->ino);
@@ -71,16 +108,48 @@ static void add(struct guest *g, const struct volume_attr *a, uint64_t lookups)
         k->used = ++g->looked;
         k->is_directory = S_ISDIR(a->mode);
         g_hash_table_insert(g->inodes, &k->ino, k);
-        if (k->is_directory)
-            (void)volume_ref(g->all->volume, (struct volume_ticket){0}, a);
+    } else {
+        volume_unref(g->all->volume, a->ino, 1);
     }
-    k->lookups += lookups;
+    k->removed = a->nlink == 0;
+    k->data_version = a->data_version;
+    k->lookups++;
+    set_place(k, at);
     pthread_mutex_unlock(&g->all->lock);
 }
 
 void inode_found(struct op *r, const struct volume_attr *a)
 {
-    add(r->guest, a, 1);
+    const struct place at = place_of(r->ino, r->name);
+
+    add(r->guest, a, &at);
+}
+
+void inode_moved(struct guest *g, fs_ino ino, const struct place *to)
+{
+    pthread_mutex_lock(&g->all->lock);
+    struct known *k = g_hash_table_lookup(g->inodes, &ino);
+    if (k)
+        set_place(k, to);
+    pthread_mutex_unlock(&g->all->lock);
+}
+
+struct place inode_place(struct guest *g, fs_ino ino)
+{
+    pthread_mutex_lock(&g->all->lock);
+    const struct known *k = g_hash_table_lookup(g->inodes, &ino);
+    const struct place at = place_of(k ? k->dir : 0, k ? k->name : NULL);
+    pthread_mutex_unlock(&g->all->lock);
+    return at;
+}
+
+bool inode_is_open(struct guest *g, fs_ino ino)
+{
+    pthread_mutex_lock(&g->all->lock);
+    const struct known *k = g_hash_table_lookup(g->inodes, &ino);
+    bool open = k && k->opens > 0;
+    pthread_mutex_unlock(&g->all->lock);
+    return open;
 }
 
 static void drop_unused(struct guest *g, struct known *k)
@@ -120,111 +189,150 @@ void inode_closed(struct guest *g, fs_ino ino)
     }
 }
 
-/* --- the guest's directory ---------------------------------------------------------------------- */
+/* --- whether one may be used -------------------------------------------------------------------- */
 
-static int resolve(struct op *r, struct volume_attr *ret)
+int inode_adopt(struct op *r, fs_ino ino, const struct place *at)
 {
-    char **names = g_strsplit(r->rights->directory, "/", -1);
-    int rc = volume_getattr(r->volume, FS_ROOT, ret);
-
-    for (unsigned i = 0; rc == 0 && names[i]; i++) {
-        if (names[i][0] == '\0')
-            continue;
-        rc = name_hidden(ret->ino, names[i]) ? -ENOENT
-                                             : volume_lookup(r->volume, ret->ino, names[i], ret);
-        if (rc == 0 && !S_ISDIR(ret->mode))
-            rc = -ENOTDIR;
-    }
-    g_strfreev(names);
-    return rc;
-}
-
-int inode_root(struct op *r, fs_ino *ret)
-{
-    struct guest *g = r->guest;
+    struct place found = *at;
     struct volume_attr a;
+    int rc = subtree_check(r, ino, false, &found, &a);
 
-    pthread_mutex_lock(&g->all->lock);
-    fs_ino root = g->root;
-    pthread_mutex_unlock(&g->all->lock);
-    if (!root) {
-        int rc = resolve(r, &a);
-        if (rc)
-            return rc;
-        pthread_mutex_lock(&g->all->lock);
-        g->root = g->root ? g->root : a.ino; /* another request may have found another one */
-        root = g->root;
-        pthread_mutex_unlock(&g->all->lock);
-    }
-    *ret = root;
+    if (rc)
+        return rc > 0 ? -ESTALE : rc;
+    (void)volume_ref(r->volume, r->since, &a);
+    add(r->guest, &a, &found);
     return 0;
 }
 
-void inode_root_lost(struct op *r)
+/* A file without a name does not say where its last one was. It may have been moved out, written there and then
+ * removed. That is ruled out if it has not changed, and as good as ruled out if it was inside a moment ago. */
+static bool was_removed_inside(const struct known *k, const struct volume_attr *a)
+{
+    return k->removed || k->is_directory || k->opens > 0 || k->data_version == a->data_version ||
+           clock_mono_ns() < k->checked_ns + CALL_NS;
+}
+
+/* Records a check that began with the place `was`, and returns its verdict. a NULL: it is outside. */
+static bool record(struct guest *g, fs_ino ino, const struct place *was, const struct place *is,
+                   const struct volume_attr *a)
+{
+    pthread_mutex_lock(&g->all->lock);
+    struct known *k = g_hash_table_lookup(g->inodes, &ino);
+    bool inside = a && (a->nlink > 0 || (k && was_removed_inside(k, a)));
+    /* Unless a lookup or a rename knows better by now. */
+    if (k && k->dir == was->dir && strcmp(k->name ? k->name : "", was->name) == 0) {
+        set_place(k, is);
+        k->outside = !inside && !k->is_directory;
+        k->removed = inside && a->nlink == 0;
+        k->data_version = inside ? a->data_version : 0;
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    return inside;
+}
+
+static int check(struct op *r, fs_ino ino)
 {
     struct guest *g = r->guest;
-
-    pthread_mutex_lock(&g->all->lock);
-    if (g->root == r->ino) /* else another request has found the new one */
-        g->root = 0;
-    pthread_mutex_unlock(&g->all->lock);
-}
-
-/* Whether a name that guests do not find leads to this directory. */
-static bool is_hidden(struct op *r, fs_ino parent, fs_ino ino)
-{
     struct volume_attr a;
 
-    for (size_t i = 0; parent == FS_ROOT && i < ARRAY_LEN(hidden); i++) {
-        int rc = volume_lookup(r->volume, parent, hidden[i], &a);
-        if (rc == 0 ? a.ino == ino : rc != -ENOENT)
-            return true;
-    }
-    return false;
-}
-
-/* Whether a directory lies below the guest's, and the caller gets there. */
-static int reach(struct op *r, fs_ino ino)
-{
-    struct volume_attr found, a;
-    fs_ino root, below = ino;
-    int rc = inode_root(r, &root);
-
-    if (rc == 0)
-        rc = volume_getattr(r->volume, ino, &found);
-    if (rc)
-        return rc;
-    if (!S_ISDIR(found.mode) || found.nlink == 0)
+    pthread_mutex_lock(&g->all->lock);
+    const struct known *k = find(g, ino);
+    const bool seen = k != NULL, outside = k && k->outside;
+    const struct place was = place_of(k ? k->dir : 0, k ? k->name : NULL);
+    pthread_mutex_unlock(&g->all->lock);
+    if (!seen)
+        return inode_adopt(r, ino, &was);
+    if (outside)
         return -ESTALE;
-    a = found;
-    for (unsigned depth = 0; depth < DEPTH_MAX; depth++) {
-        if (a.ino == FS_ROOT || a.parent == 0)
-            return -ESTALE;
-        below = a.ino;
-        rc = volume_getattr(r->volume, a.parent, &a);
-        if (rc)
-            return rc;
-        if (r->rights->one_user && !volume_access(&a, &r->who, X_OK))
-            return -ESTALE;
-        if (a.ino != root)
-            continue;
-        if (is_hidden(r, root, below))
-            return -ESTALE;
-        add(r->guest, &found, 1);
-        return 0;
-    }
-    return -ESTALE;
+    struct place is = was;
+    int rc = subtree_check(r, ino, true, &is, &a);
+    if (rc < 0)
+        return rc;
+    return record(g, ino, &was, &is, rc == 0 ? &a : NULL) ? 0 : -ESTALE;
 }
 
 int inode_find(struct op *r, uint64_t nodeid, fs_ino *ret)
 {
     if (nodeid == FUSE_ROOT_ID)
-        return inode_root(r, ret);
-    pthread_mutex_lock(&r->guest->all->lock);
-    bool known = find(r->guest, nodeid) != NULL;
-    pthread_mutex_unlock(&r->guest->all->lock);
-    int rc = known ? 0 : reach(r, nodeid);
+        return subtree_root(r, ret);
+    int rc = check(r, nodeid);
     if (rc == 0)
         *ret = nodeid;
     return rc;
+}
+
+static GArray *due_for_sweep(struct guest *g, uint64_t now_ns)
+{
+    GArray *due = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    GHashTableIter all;
+    gpointer value;
+
+    pthread_mutex_lock(&g->all->lock);
+    const uint64_t period_ns = MAX(SWEEP_S, g_hash_table_size(g->handles) / SWEEP_RATE) * SECOND_NS;
+    g_hash_table_iter_init(&all, g->handles);
+    while (g_hash_table_iter_next(&all, NULL, &value)) {
+        const struct handle *h = value;
+        struct known *k = h->file ? g_hash_table_lookup(g->inodes, &h->ino) : NULL;
+        if (k && (k->outside || k->checked_ns + period_ns <= now_ns)) {
+            k->checked_ns = clock_mono_ns();
+            g_array_append_val(due, k->ino);
+        }
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    return due;
+}
+
+void inodes_sweep(struct op *r, uint64_t now_ns)
+{
+    g_autoptr(GArray) due = due_for_sweep(r->guest, now_ns);
+
+    for (guint i = 0; i < due->len; i++) {
+        const fs_ino ino = g_array_index(due, fs_ino, i);
+        r->searched = 0;
+        if (check(r, ino) != -ESTALE)
+            continue;
+        g_autoptr(GPtrArray) handles = handles_list(r->guest);
+        for (guint k = 0; k < handles->len; k++) {
+            const struct handle *h = handles->pdata[k];
+            if (h->ino == ino)
+                handle_close(r, h->number);
+        }
+    }
+}
+
+/* --- files that only a kernel's cache keeps ----------------------------------------------------- */
+
+/* An older mount cannot be asked, so its reference ends with the call that needed it. */
+void inode_evict(struct guest *g, fs_ino ino)
+{
+    struct known *k = g_hash_table_lookup(g->inodes, &ino);
+
+    if (!k)
+        return;
+    if (k->outside || (!g->evicts && clock_mono_ns() >= k->checked_ns + CALL_NS)) {
+        k->lookups = 0;
+        drop_unused(g, k);
+    } else {
+        k->evict = g->has_evictions = true;
+    }
+}
+
+void inodes_take_evictions(struct guest *g, struct enc *ret)
+{
+    GHashTableIter all;
+    gpointer value;
+    unsigned n = 0;
+
+    g->evicts = true;
+    g_hash_table_iter_init(&all, g->inodes);
+    while (g->has_evictions && n < GUEST_EVICTIONS_MAX &&
+           g_hash_table_iter_next(&all, NULL, &value)) {
+        struct known *k = value;
+        if (!k->evict)
+            continue;
+        k->evict = false;
+        enc_u64(ret, k->ino);
+        n++;
+    }
+    g->has_evictions = n == GUEST_EVICTIONS_MAX;
 }

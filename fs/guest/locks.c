@@ -5,6 +5,7 @@
  */
 #include "cluster/base/clock.h"
 #include "fs/guest/impl.h"
+#include "fs/range.h"
 
 #define RELEASE_NS  UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
 #define SHM_BYTE    128                 /* of SQLite, see fs/lock.c */
@@ -22,9 +23,59 @@ struct locker {
     bool flock, ends;   /* ends: its RELEASE has come */
 };
 
-GArray *lockers_new(void)
+/* The locks that the mount was granted of one file, and has not unlocked. */
+struct held {
+    fs_ino ino;
+    GArray *ranges; /* struct range; never empty */
+};
+
+static void held_destroy(gpointer p)
 {
-    return g_array_new(FALSE, FALSE, sizeof(struct locker));
+    struct held *h = p;
+
+    g_array_unref(h->ranges);
+    g_free(h);
+}
+
+void lockers_init(struct guest *g)
+{
+    g->lockers = g_array_new(FALSE, FALSE, sizeof(struct locker));
+    g->held = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, held_destroy);
+}
+
+bool locks_held(struct guest *g, fs_ino ino)
+{
+    pthread_mutex_lock(&g->all->lock);
+    bool held = ino ? g_hash_table_contains(g->held, &ino) : g_hash_table_size(g->held) > 0;
+    pthread_mutex_unlock(&g->all->lock);
+    return held;
+}
+
+/* volume_setlk, and the mount's own record of it. */
+static int change_lock(struct op *r, fs_ino ino, const struct volume_lock *lock, bool wait)
+{
+    const struct range range = {.owner = lock->owner,
+                                .start = lock->start,
+                                .end = lock->end,
+                                .write = lock->type == F_WRLCK,
+                                .flock = lock->flock};
+    struct guest *g = r->guest;
+    int rc = volume_setlk(r->volume, ino, lock, wait);
+
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&g->all->lock);
+    struct held *h = g_hash_table_lookup(g->held, &ino);
+    if (!h) {
+        h = g_new(struct held, 1);
+        *h = (struct held){ino, g_array_new(FALSE, FALSE, sizeof(struct range))};
+        g_hash_table_insert(g->held, &h->ino, h);
+    }
+    ranges_set(h->ranges, &range, lock->type == F_UNLCK);
+    if (h->ranges->len == 0)
+        g_hash_table_remove(g->held, &ino);
+    pthread_mutex_unlock(&g->all->lock);
+    return 0;
 }
 
 static uint64_t owner_name(const struct guest *g, bool flock, uint64_t owner)
@@ -84,7 +135,7 @@ int locks_closed(struct op *r, uint64_t owner)
 {
     const struct volume_lock unlock = {
         .owner = owner_name(r->guest, false, owner), .end = UINT64_MAX, .type = F_UNLCK};
-    int rc = volume_setlk(r->volume, r->ino, &unlock, false);
+    int rc = change_lock(r, r->ino, &unlock, false);
 
     if (rc == 0) /* else RELEASE tries again */
         (void)set_locker(r, &unlock, 0);
@@ -125,7 +176,7 @@ static void release(struct op *r, uint64_t handle, bool all)
     while (take_locker(r->guest, handle, all, &l)) {
         const struct volume_lock unlock = {
             .flock = l.flock, .owner = l.owner, .end = UINT64_MAX, .type = F_UNLCK};
-        int rc = volume_setlk(r->volume, l.ino, &unlock, false);
+        int rc = change_lock(r, l.ino, &unlock, false);
         r->ino = l.ino;
         /* What was interrupted goes with the mount, and then with the session. */
         (void)set_locker(r, &unlock, rc == 0 || all ? 0 : ORPHANED);
@@ -145,6 +196,7 @@ void lockers_free(struct op *r)
 {
     release(r, 0, true);
     g_array_unref(r->guest->lockers);
+    g_hash_table_unref(r->guest->held);
 }
 
 /* --- waiting ------------------------------------------------------------------------------------ */
@@ -259,8 +311,21 @@ static int try_lock(struct op *r, const struct volume_lock *lock, bool wait)
 
     do {
         seen = releases_of(r->guest);
-        rc = volume_setlk(r->volume, r->ino, lock, wait);
+        rc = change_lock(r, r->ino, lock, wait);
     } while (rc == -EAGAIN && release_awaited(r, seen, until));
+    return rc;
+}
+
+/* A lock was granted, but the sweep may have closed the file during the wait. Then nobody would release it. */
+static int keep_if_open(struct op *r, const struct volume_lock *lock)
+{
+    const struct volume_lock unlock = {
+        .flock = lock->flock, .owner = lock->owner, .end = UINT64_MAX, .type = F_UNLCK};
+    struct handle *h CLEANUP(handle_unref) = NULL;
+    int rc = handle_find(r, r->in.lk.fh, O_PATH, &h);
+
+    if (rc)
+        (void)change_lock(r, r->ino, &unlock, false);
     return rc;
 }
 
@@ -279,7 +344,7 @@ static int set_lock(struct op *r, bool wait)
     if (r->rights->read_only) /* as a volume that only reads */
         return unlock ? 0 : -ENOLCK;
     if (unlock) {
-        rc = volume_setlk(r->volume, r->ino, &lock, false);
+        rc = change_lock(r, r->ino, &lock, false);
         if (rc == 0 && lock.flock)
             (void)set_locker(r, &lock, 0);
         return rc;
@@ -291,7 +356,7 @@ static int set_lock(struct op *r, bool wait)
     rc = try_lock(r, &lock, wait);
     if (wait)
         has_waited(r->guest);
-    return rc;
+    return rc ? rc : keep_if_open(r, &lock);
 }
 
 int op_setlk(struct op *r)

@@ -40,7 +40,8 @@ int op_lookup(struct op *r)
     int rc = op_may(r, r->ino, X_OK);
 
     if (rc == 0)
-        rc = name_hidden(r->ino, r->name) ? -ENOENT : volume_lookup(r->volume, r->ino, r->name, &a);
+        rc = name_hidden(r->ino, r->name) ? -ENOENT
+                                          : volume_lookup_ref(r->volume, r->ino, r->name, &a);
     if (rc == 0)
         op_answer_entry(r, &a);
     return rc;
@@ -80,10 +81,12 @@ int op_may_make(struct op *r, uint32_t mode, uint32_t umask)
 static int make(struct op *r, uint32_t mode, uint32_t rdev, const char *target)
 {
     struct volume_attr a;
-    int rc = volume_mknod(r->volume, r->ino, r->name, &r->who, mode, rdev, target, &a);
+    int rc = privilege_may_make(r, mode, rdev);
 
     if (rc == 0)
-        op_answer_entry(r, &a);
+        rc = volume_mknod(r->volume, r->ino, r->name, &r->who, mode, rdev, target, &a);
+    if (rc == 0)
+        op_answer_made(r, &a);
     return rc;
 }
 
@@ -151,30 +154,38 @@ int op_link(struct op *r)
 
     if (rc == 0)
         rc = op_may_make(r, 0, 0);
-    if (rc == 0 && r->rights->one_user) {
+    if (rc == 0)
         rc = volume_getattr(r->volume, ino, &a);
-        if (rc == 0)
-            rc = rights_link(&a, &r->who);
-    }
+    if (rc == 0 && r->rights->one_user)
+        rc = rights_link(&a, &r->who);
+    if (rc == 0)
+        rc = privilege_may_name(r, &a);
     if (rc == 0)
         rc = volume_link(r->volume, ino, r->ino, r->name, &r->who, &a);
     if (rc == 0)
-        op_answer_entry(r, &a);
+        op_answer_made(r, &a);
     return rc;
 }
 
 /* --- rename ------------------------------------------------------------------------------------- */
 
-/* A directory that gets another parent is written to, for its "..". */
-static int may_move(struct op *r, fs_ino dir, const char *name)
+/* What a name leads to, if the caller may move that to the directory `to`. */
+static int find_movable(struct op *r, fs_ino dir, const char *name, fs_ino to, fs_ino *ret)
 {
     struct volume_attr a;
     int rc = volume_lookup(r->volume, dir, name, &a);
 
-    return rc == 0 && S_ISDIR(a.mode) ? rights_access(&a, &r->who, W_OK) : rc;
+    /* A directory that gets another parent is written to, for its "..". */
+    if (rc == 0 && r->rights->one_user && S_ISDIR(a.mode) && to != dir)
+        rc = rights_access(&a, &r->who, W_OK);
+    if (rc == 0)
+        rc = privilege_may_name(r, &a);
+    if (rc == 0)
+        *ret = a.ino;
+    return rc;
 }
 
-static int may_rename(struct op *r, fs_ino to, unsigned flags)
+static int may_rename(struct op *r, fs_ino to)
 {
     int rc = op_may(r, r->ino, W_OK | X_OK);
 
@@ -182,22 +193,29 @@ static int may_rename(struct op *r, fs_ino to, unsigned flags)
         rc = op_may(r, to, W_OK | X_OK);
     if (rc == 0 && name_hidden(r->ino, r->name))
         rc = -ENOENT;
-    if (rc == 0 && name_hidden(to, r->other))
-        rc = -EPERM;
-    if (rc || !r->rights->one_user || to == r->ino)
-        return rc;
-    rc = may_move(r, r->ino, r->name);
-    return rc == 0 && (flags & RENAME_EXCHANGE) ? may_move(r, to, r->other) : rc;
+    return rc == 0 && name_hidden(to, r->other) ? -EPERM : rc;
 }
 
 static int move(struct op *r, uint64_t new_dir, unsigned flags)
 {
-    fs_ino to;
+    fs_ino to, moved, exchanged = 0;
     int rc = inode_find(r, new_dir, &to);
 
     if (rc == 0)
-        rc = may_rename(r, to, flags);
-    return rc ? rc : volume_rename(r->volume, r->ino, r->name, to, r->other, flags, &r->who);
+        rc = may_rename(r, to);
+    if (rc == 0)
+        rc = find_movable(r, r->ino, r->name, to, &moved);
+    if (rc == 0 && (flags & RENAME_EXCHANGE))
+        rc = find_movable(r, to, r->other, r->ino, &exchanged);
+    if (rc == 0)
+        rc = volume_rename(r->volume, r->ino, r->name, to, r->other, flags, &r->who);
+    if (rc)
+        return rc;
+    const struct place source = place_of(r->ino, r->name), target = place_of(to, r->other);
+    inode_moved(r->guest, moved, &target);
+    if (exchanged)
+        inode_moved(r->guest, exchanged, &source);
+    return 0;
 }
 
 int op_rename(struct op *r)
@@ -227,15 +245,6 @@ int op_opendir(struct op *r)
     if (rc == 0)
         op_answer(r, &out, sizeof(out));
     return rc;
-}
-
-int op_releasedir(struct op *r)
-{
-    struct handle *h = handle_take(r, r->in.release.fh);
-
-    if (h)
-        handle_unref(h);
-    return 0;
 }
 
 int op_nothing(struct op *r UNUSED)

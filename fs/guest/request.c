@@ -25,12 +25,13 @@ static const struct op_kind kinds[KINDS] = {
     [FUSE_RENAME2] = {FIXED(rename2), "nn", false, OP_CHANGES, op_rename2},
     [FUSE_LINK] = {FIXED(link), "n", false, OP_CHANGES, op_link},
     [FUSE_OPENDIR] = {FIXED(open), "", false, 0, op_opendir},
-    [FUSE_READDIR] = {FIXED(read), "", false, 0, op_readdir},
-    [FUSE_RELEASEDIR] = {FIXED(release), "", false, OP_NO_INODE, op_releasedir},
+    [FUSE_READDIR] = {FIXED(read), "", false, OP_HANDLE, op_readdir},
+    [FUSE_RELEASEDIR] = {FIXED(release), "", false, OP_NO_INODE, op_release},
     /* Every acknowledged change of a directory is durable already. */
     [FUSE_FSYNCDIR] = {FIXED(fsync), "", false, 0, op_nothing},
 
     [FUSE_GETATTR] = {FIXED(getattr), "", false, 0, op_getattr},
+    [STATX_OPCODE] = {FIXED(statx), "", false, 0, op_statx},
     [FUSE_SETATTR] = {FIXED(setattr), "", false, OP_CHANGES, op_setattr},
     [FUSE_READLINK] = {0, "", false, 0, op_readlink},
     [FUSE_ACCESS] = {FIXED(access), "", false, 0, op_access},
@@ -43,22 +44,39 @@ static const struct op_kind kinds[KINDS] = {
     [FUSE_OPEN] = {FIXED(open), "", false, 0, op_open},
     [FUSE_CREATE] = {FIXED(create), "n", false, OP_CHANGES, op_create},
     [FUSE_TMPFILE] = {FIXED(create), "t", false, OP_CHANGES, op_tmpfile},
-    [FUSE_READ] = {FIXED(read), "", false, 0, op_read},
-    [FUSE_WRITE] = {FIXED(write), "", true, OP_CHANGES, op_write},
-    [FUSE_FLUSH] = {FIXED(flush), "", false, 0, op_flush},
+    [FUSE_READ] = {FIXED(read), "", false, OP_HANDLE, op_read},
+    [FUSE_WRITE] = {FIXED(write), "", true, OP_CHANGES | OP_HANDLE, op_write},
+    [FUSE_FLUSH] = {FIXED(flush), "", false, OP_FLUSHES, op_flush},
     [FUSE_RELEASE] = {FIXED(release), "", false, OP_NO_INODE, op_release},
-    [FUSE_FSYNC] = {FIXED(fsync), "", false, 0, op_fsync},
-    [FUSE_FALLOCATE] = {FIXED(fallocate), "", false, OP_CHANGES, op_fallocate},
-    [FUSE_LSEEK] = {FIXED(lseek), "", false, 0, op_lseek},
+    [FUSE_FSYNC] = {FIXED(fsync), "", false, OP_FLUSHES, op_fsync},
+    [FUSE_FALLOCATE] = {FIXED(fallocate), "", false, OP_CHANGES | OP_HANDLE, op_fallocate},
+    [FUSE_LSEEK] = {FIXED(lseek), "", false, OP_HANDLE, op_lseek},
 
-    [FUSE_GETLK] = {FIXED(lk), "", false, 0, op_getlk},
-    [FUSE_SETLK] = {FIXED(lk), "", false, 0, op_setlk},
-    [FUSE_SETLKW] = {FIXED(lk), "", false, 0, op_setlkw},
+    [FUSE_GETLK] = {FIXED(lk), "", false, OP_HANDLE, op_getlk},
+    [FUSE_SETLK] = {FIXED(lk), "", false, OP_HANDLE, op_setlk},
+    [FUSE_SETLKW] = {FIXED(lk), "", false, OP_HANDLE, op_setlkw},
     [FUSE_INTERRUPT] = {FIXED(interrupt), "", false, OP_NO_INODE | OP_SILENT, op_interrupt},
     [FUSE_DESTROY] = {0, "", false, OP_NO_INODE, op_destroy},
 };
 
-static int check_name(const char *s)
+static const struct op_kind own_kinds[] = {
+    [GUEST_LEAVE - GUEST_WATCH] = {FIXED(leave), "", false, OP_NO_INODE, op_leave},
+    [GUEST_REOPEN - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_reopen},
+    [GUEST_STAMPS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_stamps},
+};
+
+static const struct op_kind *find_kind(uint32_t opcode)
+{
+    const struct op_kind *kind = NULL;
+
+    if (opcode < KINDS)
+        kind = &kinds[opcode];
+    else if (opcode >= GUEST_WATCH && opcode - GUEST_WATCH < ARRAY_LEN(own_kinds))
+        kind = &own_kinds[opcode - GUEST_WATCH];
+    return kind && kind->run ? kind : NULL;
+}
+
+int name_check(const char *s)
 {
     if (strlen(s) > FS_NAME_MAX)
         return -ENAMETOOLONG;
@@ -75,7 +93,7 @@ static int take_text(struct dec *d, char what, const char **ret)
     if (!end)
         return -EINVAL;
     const char *s = (const char *)dec_take(d, (size_t)(end - d->p) + 1);
-    int rc = what == 'n' ? check_name(s) : 0;
+    int rc = what == 'n' ? name_check(s) : 0;
     if (what == 'x' && strlen(s) > XATTR_NAME_MAX)
         rc = -ERANGE;
     if (rc == 0)
@@ -93,9 +111,9 @@ int op_parse(struct op *r, struct bytes request)
     memcpy(&r->head, head, sizeof(r->head));
     if (r->head.len != request.n)
         return -EINVAL;
-    if (r->head.opcode >= KINDS || !kinds[r->head.opcode].run)
+    r->kind = find_kind(r->head.opcode);
+    if (!r->kind)
         return -ENOSYS;
-    r->kind = &kinds[r->head.opcode];
     const uint8_t *fixed = dec_take(&d, r->kind->fixed);
     if (!fixed)
         return -EINVAL;

@@ -21,7 +21,7 @@ int rights_open(const struct volume_attr *a, const struct volume_caller *who, in
         [O_RDONLY] = R_OK, [O_WRONLY] = W_OK, [O_RDWR] = R_OK | W_OK, [O_ACCMODE] = R_OK | W_OK};
     int mask = masks[flags & O_ACCMODE];
 
-    if ((flags & RIGHTS_EXEC) && mask == R_OK)
+    if ((flags & GUEST_O_EXEC) && mask == R_OK)
         mask = X_OK; /* a program may be run by who may not read it */
     if (flags & O_TRUNC)
         mask |= W_OK;

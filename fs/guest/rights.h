@@ -7,12 +7,12 @@
  */
 #pragma once
 
+#include "fs/guest/protocol.h"
 #include "fs/volume.h"
 
 /* mask: R_OK, W_OK, X_OK. -EACCES. */
 NODISCARD int rights_access(const struct volume_attr *a, const struct volume_caller *who, int mask);
-/* flags: of open(2), as a kernel passes them on: those of execve(2) have RIGHTS_EXEC. */
-#define RIGHTS_EXEC 0x20
+/* flags: of open(2), as a kernel passes them on: those of execve(2) have GUEST_O_EXEC. */
 NODISCARD int rights_open(const struct volume_attr *a, const struct volume_caller *who, int flags);
 /* which, want: as volume_setattr has them. opened: through a file that is open for writing. want->mode loses
  * a setgid bit that the caller may not give. */

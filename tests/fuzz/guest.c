@@ -10,6 +10,7 @@
 #define REQUESTS_MAX 24
 #define LOCKS_MAX    4 /* one that is refused may wait for a moment */
 #define KNOWN        8
+#define OWN_KINDS    240 /* from this byte on: the mount's own requests */
 
 struct state {
     struct kernel *k;
@@ -64,6 +65,8 @@ static void ask_one(struct state *s, uint32_t opcode, uint8_t node, uint8_t hand
         memcpy(copy, body.p, body.n);
     if (handle && body.n >= 8)
         memcpy(copy, &s->handles[handle % KNOWN], 8);
+    if (opcode >= OWN_KINDS)
+        opcode += GUEST_WATCH - OWN_KINDS;
     if (opcode == FUSE_SETLKW)
         opcode = FUSE_SETLK; /* nobody would let go of it */
     s->locks += opcode == FUSE_SETLK || opcode == FUSE_GETLK;

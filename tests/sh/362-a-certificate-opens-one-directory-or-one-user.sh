@@ -10,12 +10,6 @@ cluster_mount "$T/kv" || fail "mount"
 mkdir -p kv/home/ann/mail kv/home/bob kv/public && chown 1000:1000 kv/home/ann kv/home/ann/mail || fail "mkdir"
 echo secret >kv/home/bob/diary && echo private >kv/home/ann/bobs && chown 1001:1001 kv/home/bob/diary kv/home/ann/bobs
 chmod 600 kv/home/bob/diary kv/home/ann/bobs && chmod 777 kv/public
-guest_mount() { # NAME [OPTIONS]
-    name=$1
-    shift
-    mkdir -p "$name" && mounts="$mounts $T/$name"
-    raftfs -o conf="$T/cluster/$name.conf" "$@" "$name"
-}
 
 say "a certificate for one directory"
 ctl cert add shelf --subtree /public >/dev/null || fail "add"

@@ -21,6 +21,7 @@
 #   node_start_and_meet I           the same, and all others have met it
 #   node_come I COMMAND...          runs the raftfsctl node command that makes node I, starts I meanwhile
 #   cluster_mount DIR [OPTIONS]     that cluster on DIR
+#   guest_mount NAME [OPTIONS]      the same on the directory NAME, with the certificate of that name
 #   unmount DIR
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
 #   leader                          prints the leading node's number (waits for one)
@@ -257,4 +258,10 @@ cluster_mount() {
     mkdir -p "$dir"
     mounts="$mounts $(realpath "$dir")"
     raftfs -o conf="$T/cluster/client.conf" "$@" "$dir"
+}
+guest_mount() {
+    name=$1
+    shift
+    mkdir -p "$name" && mounts="$mounts $T/$name"
+    raftfs -o conf="$T/cluster/$name.conf" "$@" "$name"
 }

@@ -34,17 +34,15 @@ TEST(its_directory_is_the_top_of_the_mount)
     node_end(&n);
 }
 
-TEST(a_number_that_was_not_looked_up_opens_nothing)
+TEST(a_number_from_outside_opens_nothing)
 {
     struct node n = node_begin();
     fs_ino inside = make_file(n.m.v, n.ann_ino, "f"), outside = make_file(n.m.v, n.bob_ino, "f");
     struct fuse_attr a;
-    T_ERRNO(ESTALE, k_getattr(&n.ann, inside, &a));
     T_ERRNO(ESTALE, k_getattr(&n.ann, outside, &a));
     T_ERRNO(ESTALE, k_getattr(&n.ann, n.bob_ino, &a));
     T_ERRNO(ESTALE, k_getattr(&n.ann, n.home, &a));
     T_ERRNO(ESTALE, (int)k_lookup(&n.ann, n.bob_ino, "f"));
-    T_COUNT(k_lookup(&n.ann, TOP, "f"));
     T_OK(k_getattr(&n.ann, inside, &a));
     node_end(&n);
 }
@@ -65,7 +63,9 @@ TEST(a_directory_below_one_that_it_may_not_search_is_not)
     struct volume_attr a = {.mode = 0700};
     fs_ino d = make_dir(n.m.v, n.ann_ino, "d"), deep = make_dir(n.m.v, d, "deep");
     T_OK(volume_setattr(n.m.v, d, &root, VOLUME_MODE, &a, &a));
-    make_file(n.m.v, deep, "f");
+    fs_ino f = make_file(n.m.v, deep, "f");
+    struct fuse_attr seen;
+    T_ERRNO(ESTALE, k_getattr(&n.ann, f, &seen));
     T_ERRNO(ESTALE, (int)k_lookup(&n.ann, deep, "f"));
     node_end(&n);
 }
@@ -139,7 +139,6 @@ TEST(its_directory_may_be_removed_and_made_anew)
     struct fuse_attr a;
     T_OK(k_getattr(&n.ann, TOP, &a));
     T_OK(volume_rmdir(n.m.v, n.home, "ann", &root));
-    T_ERRNO(ESTALE, k_getattr(&n.ann, TOP, &a)); /* upon which the kernel asks once more */
     T_ERRNO(ENOENT, k_getattr(&n.ann, TOP, &a));
     fs_ino anew = make_dir(n.m.v, n.home, "ann");
     T_OK(k_getattr(&n.ann, TOP, &a));
@@ -236,7 +235,7 @@ TEST(a_silent_mount_loses_its_files)
     guests_tick(n.guests, now + silence / 2);
     T_OK(k_write(&n.ann, (uint64_t)f, fh, "x"));
     guests_tick(n.guests, clock_mono_ns() + silence);
-    T_ERRNO(ESTALE, k_write(&n.ann, (uint64_t)f, fh, "x"));
+    T_ERRNO(EIO, k_write(&n.ann, (uint64_t)f, fh, "x"));
     assert_int_equal(k_lookup(&n.ann, TOP, "f"), f);
     T_ERRNO(EIO, k_write(&n.ann, (uint64_t)f, fh, "x"));
     assert_string_equal(text_of(n.m.v, (fs_ino)f), "x");
@@ -267,13 +266,14 @@ TEST(an_unmounted_one_loses_them_at_once)
     node_end(&n);
 }
 
-TEST(what_the_kernel_forgets_it_has_to_look_up)
+TEST(a_removed_file_stays_until_the_kernel_forgets_it)
 {
     struct node n = node_begin();
     struct fuse_attr a;
     make_file(n.m.v, n.ann_ino, "f");
     int64_t f = T_COUNT(k_lookup(&n.ann, TOP, "f"));
     assert_int_equal(k_lookup(&n.ann, TOP, "f"), f);
+    T_OK(volume_unlink(n.m.v, n.ann_ino, "f", &root));
     const struct fuse_forget_in one = {.nlookup = 1};
     T_OK(ASK(&n.ann, FUSE_FORGET, (uint64_t)f, &one, NULL));
     assert_int_equal(n.ann.out.n, 0);
@@ -291,6 +291,7 @@ TEST(an_open_file_outlives_what_the_kernel_forgets)
     struct fuse_attr a;
     uint64_t fh;
     int64_t f = T_COUNT(k_create(&n.ann, TOP, "f", 0644, &fh));
+    T_OK(volume_unlink(n.m.v, n.ann_ino, "f", &root));
     const struct fuse_forget_in one = {.nlookup = 1};
     T_OK(ASK(&n.ann, FUSE_FORGET, (uint64_t)f, &one, NULL));
     T_OK(k_write(&n.ann, (uint64_t)f, fh, "x"));
@@ -338,15 +339,14 @@ TEST(a_mount_may_end_while_it_is_used)
 }
 
 T_MAIN(T(a_guest_writes_a_file_and_reads_it), T(its_directory_is_the_top_of_the_mount),
-       T(a_number_that_was_not_looked_up_opens_nothing),
-       T(a_directory_below_its_own_is_found_by_its_number),
+       T(a_number_from_outside_opens_nothing), T(a_directory_below_its_own_is_found_by_its_number),
        T(a_directory_below_one_that_it_may_not_search_is_not),
        T(names_that_lead_elsewhere_are_refused), T(a_file_moves_within_the_mount_only),
        T(jobs_are_not_there_for_guests), T(a_directory_that_is_not_there_or_a_link_is_said_so),
        T(a_handle_of_another_mount_or_file_is_none), T(a_handle_does_what_it_was_opened_for),
        T(a_guest_that_may_only_read_changes_nothing), T(a_silent_mount_loses_its_files),
        T(an_empty_request_keeps_it_alive), T(an_unmounted_one_loses_them_at_once),
-       T(what_the_kernel_forgets_it_has_to_look_up),
+       T(a_removed_file_stays_until_the_kernel_forgets_it),
        T(an_open_file_outlives_what_the_kernel_forgets), T(a_mount_may_end_while_it_is_used),
        T(one_certificate_leaves_open_files_to_others),
        T(its_directory_may_be_removed_and_made_anew))

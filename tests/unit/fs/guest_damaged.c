@@ -109,7 +109,7 @@ TEST(one_that_is_not_known_is_said_so)
 {
     struct node n = node_begin();
     static const uint32_t others[] = {0,           FUSE_INIT,        FUSE_IOCTL, FUSE_READDIRPLUS,
-                                      FUSE_SYNCFS, FUSE_TMPFILE + 1, 64,         UINT32_MAX};
+                                      FUSE_SYNCFS, STATX_OPCODE + 1, 64,         UINT32_MAX};
     for (size_t i = 0; i < ARRAY_LEN(others); i++)
         T_ERRNO(ENOSYS, ASK_OF(&n.lab, others[i], TOP, NULL));
     node_end(&n);

@@ -145,9 +145,9 @@ TEST(a_program_runs_though_it_cannot_be_read)
     struct view w = begin();
     uint64_t x = file(&w, "x", 0711, BOB), plain = file(&w, "plain", 0644, BOB), fh;
     T_ERRNO(EACCES, k_open(&w.k, x, O_RDONLY, &fh));
-    T_OK(k_open(&w.k, x, O_RDONLY | RIGHTS_EXEC, &fh));
-    T_ERRNO(EACCES, k_open(&w.k, plain, O_RDONLY | RIGHTS_EXEC, &fh));
-    T_ERRNO(EACCES, k_open(&w.k, x, O_WRONLY | RIGHTS_EXEC, &fh));
+    T_OK(k_open(&w.k, x, O_RDONLY | GUEST_O_EXEC, &fh));
+    T_ERRNO(EACCES, k_open(&w.k, plain, O_RDONLY | GUEST_O_EXEC, &fh));
+    T_ERRNO(EACCES, k_open(&w.k, x, O_WRONLY | GUEST_O_EXEC, &fh));
     end(&w);
 }
 
@@ -193,6 +193,7 @@ TEST(mode_and_owner_are_the_owners_to_change)
 TEST(setgid_is_for_its_own_group)
 {
     struct view w = begin();
+    w.k.rights.privileged = true;
     uint64_t f = file(&w, "f", 0755, ME), d = dir(&w, "d", 0755, ME);
     set(&w, f, 0755, ME, BOB);
     set(&w, d, 0755, ME, BOB);
@@ -353,7 +354,7 @@ TEST(uid_0_is_root_in_its_directory)
     w.k.rights.uid = w.k.rights.gid = 0;
     w.k.uid = BOB;
     T_OK(k_open(&w.k, none, O_RDWR, &fh));
-    T_ERRNO(EACCES, k_open(&w.k, none, O_RDONLY | RIGHTS_EXEC, &fh));
+    T_ERRNO(EACCES, k_open(&w.k, none, O_RDONLY | GUEST_O_EXEC, &fh));
     T_OK(change(&w, none, (struct fuse_setattr_in){.valid = FATTR_UID, .uid = ME}));
     end(&w);
 }
@@ -382,6 +383,7 @@ TEST(a_setgid_bit_that_its_kernel_lets_pass_stays)
     fs_ino f = make_file(n.m.v, n.home, "f");
     T_OK(volume_setattr(n.m.v, f, &root, VOLUME_UID | VOLUME_GID, &to, &a));
     n.lab.uid = n.lab.gid = BOB;
+    n.lab.rights.privileged = true;
     assert_int_equal(k_lookup(&n.lab, TOP, "f"), f);
     T_OK(k_chmod(&n.lab, f, 02755));
     assert_int_equal(attr_of(n.m.v, f).mode & 07777, 02755);

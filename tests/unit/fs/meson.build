@@ -43,7 +43,7 @@ test('fs-specs', executable('test_fs_specs', 'specs.c', '../../../fs/fuse/synthe
   include_directories: root, implicit_include_directories: false,
   link_with: [fs_fixture, kv_fixture],
   dependencies: [fs_dep, client_txn_dep, kv_dep, t_dep, fuse, threads]), suite: 'unit')
-test('fs-channel', executable('test_fs_channel', 'channel.c', '../../../fs/fuse/channel.c', '../../../fs/fuse/statx.c', '../../../fs/fuse/times.c',
+test('fs-channel', executable('test_fs_channel', 'channel.c', '../../../fs/fuse/channel.c', '../../../fs/statx.c', '../../../fs/fuse/times.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [http_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true)]), suite: 'unit')
 test('fs-intake', executable('test_fs_intake', 'intake.c', '../../../fs/fuse/intake.c',
@@ -68,6 +68,7 @@ foreach name, parts : {'links': ['fuse/links.c'], 'nodes': ['fuse/nodes.c', 'fus
     dependencies: [base_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true), threads]), suite: 'unit')
 endforeach
 test('fs-relay', executable('test_fs_relay', 'relay.c', '../../../fs/fuse/relay.c', '../../../fs/fuse/relay_kernel.c',
+  '../../../fs/fuse/relay_files.c', '../../../fs/fuse/relay_move.c',
   '../../../fs/fuse/relay_node.c', '../../../fs/fuse/caller.c', '../../../cluster/client/cancel.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true), threads]), suite: ['unit', 'threads'])
@@ -80,7 +81,7 @@ guest_fixture_dep = declare_dependency(
     include_directories: root,
     dependencies: [guest_dep, kv_dep, t_dep]), fs_fixture, kv_fixture],
   dependencies: [guest_dep, client_txn_dep, kv_dep, t_dep, threads])
-foreach name : ['guest', 'guest_damaged', 'guest_locks', 'guest_rights']
+foreach name : ['guest', 'guest_damaged', 'guest_handover', 'guest_locks', 'guest_privilege', 'guest_rights', 'guest_subtree']
   exe = executable('test_fs_' + name, name + '.c', dependencies: guest_fixture_dep)
   test('fs-' + name, exe, suite: 'unit', timeout: 120)
   foreach pattern : {'guest': ['*while*'], 'guest_locks': ['*']}.get(name, [])

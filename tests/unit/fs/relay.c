@@ -9,10 +9,13 @@
 #include <unistd.h>
 #include "cluster/base/codec.h"
 #include "cluster/base/net.h"
+#include "fs/fuse/guard.h"
 #include "fs/fuse/relay.h"
+#include "fs/fuse/relay_kernel.h"
 #include "tests/lib/t.h"
 
 #define NODES 3
+#define OWN(opcode) (64 + (opcode)-GUEST_WATCH) /* in cluster.done */
 
 enum how {
     WORKS,
@@ -21,13 +24,16 @@ enum how {
     SILENT,
     REFUSES,
     STOPS,
-    LACKS /* the directory */
+    LACKS /* the directory */,
+    DRAINED,
+    ENDS, /* and hands over first */
+    OLDER /* release */
 };
 
 static struct {
     pthread_mutex_t lock;
     enum how how[NODES + 1];
-    unsigned done[NODES + 1][64]; /* by opcode */
+    unsigned done[NODES + 1][OWN(GUEST_STAMPS) + 1]; /* by opcode */
     uint64_t mount;
     uint64_t interrupted; /* the request that a node shall end */
     unsigned forgotten;
@@ -69,7 +75,7 @@ static void do_request(uint32_t node, const struct fuse_in_header *h)
     const void *in = h + 1;
 
     pthread_mutex_lock(&cluster.lock);
-    cluster.done[node][h->opcode]++;
+    cluster.done[node][h->opcode < GUEST_WATCH ? h->opcode : OWN(h->opcode)]++;
     if (h->opcode == FUSE_INTERRUPT)
         cluster.interrupted = ((const struct fuse_interrupt_in *)in)->unique;
     if (h->opcode == FUSE_BATCH_FORGET)
@@ -77,14 +83,37 @@ static void do_request(uint32_t node, const struct fuse_in_header *h)
     pthread_mutex_unlock(&cluster.lock);
 }
 
-static struct buf *answer(int error, uint64_t unique)
+static struct buf *answer_with(int error, uint64_t unique, struct bytes body)
 {
-    struct fuse_out_header h = {.len = sizeof(h), .error = -error, .unique = unique};
-    struct msg_files_reply m = {.answer = bytes_of(&h, sizeof(h))};
+    struct fuse_out_header h = {
+        .len = (uint32_t)(sizeof(h) + body.n), .error = -error, .unique = unique};
+    struct enc all CLEANUP(enc_finish) = {0};
     struct enc e CLEANUP(enc_finish) = {0};
 
+    enc_raw(&all, &h, sizeof(h));
+    enc_raw(&all, body.p, body.n);
+    const struct msg_files_reply m = {.answer = enc_view(&all)};
     enc_files_reply(&e, &m);
     return buf_copy(enc_view(&e));
+}
+
+static struct buf *answer(int error, uint64_t unique)
+{
+    return answer_with(error, unique, BYTES_NONE);
+}
+
+static struct buf *answer_own(enum how how, const struct fuse_in_header *h)
+{
+    const struct guest_watch_out out = {.advice = how == DRAINED ? GUEST_DRAINED
+                                                  : how == ENDS  ? GUEST_STOPPING
+                                                                 : GUEST_STAY};
+
+    if (how == OLDER)
+        return answer(ENOSYS, h->unique);
+    if (h->opcode == GUEST_REOPEN)
+        assert_memory_equal(h + 1, "files", 5);
+    return answer_with(0, h->unique,
+                       h->opcode == GUEST_WATCH ? bytes_of(&out, sizeof(out)) : bytes_str("files"));
 }
 
 static int wait_silently(const struct client_once *o)
@@ -129,6 +158,10 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
         return 0;
     }
     do_request(o->node, &q.h);
+    if (q.h.opcode >= GUEST_WATCH) {
+        *ret = answer_own(how, &q.h);
+        return 0;
+    }
     if (how == BREAKS && q.h.opcode != FUSE_GETATTR)
         return -ERR_CLOSED;
     if (q.h.opcode == FUSE_SETLKW) {
@@ -144,6 +177,17 @@ bool client_guest(const struct client *c UNUSED, struct guest_rights *ret)
 {
     *ret = (struct guest_rights){.directory = "/home/eve"};
     return true;
+}
+
+const char *client_name(const struct client *c UNUSED)
+{
+    return "raftfs laptop:/mnt";
+}
+
+int client_learn_nodes(struct client *c UNUSED, uint32_t node UNUSED,
+                       struct client_cancel *cancel UNUSED)
+{
+    return 0;
 }
 
 static void set(uint32_t node, enum how how)
@@ -185,6 +229,15 @@ int fuse_session_exited(struct fuse_session *s);
 int fuse_session_exited(struct fuse_session *s UNUSED)
 {
     return __atomic_load_n(&exited, __ATOMIC_RELAXED);
+}
+
+bool guard_renew(struct fuse_session *session UNUSED, uint64_t ino UNUSED, uint64_t size UNUSED)
+{
+    return true;
+}
+
+void guard_takes_over(void)
+{
 }
 
 static uint64_t last_unique;
@@ -419,6 +472,44 @@ TEST(the_node_hears_of_the_end_and_nobody_waits_for_a_lock_then)
     assert_int_equal(set_up(NULL), 0);
 }
 
+TEST(a_read_fits_an_answer_whatever_the_size_of_pages)
+{
+    assert_int_equal(greeting.max_pages * getpagesize(), GUEST_IO_MAX);
+    for (size_t page = KIB(4); page <= KIB(64); page *= 4)
+        assert_int_equal(kernel_pages_max(page) * page, GUEST_IO_MAX);
+}
+
+TEST(a_drained_node_is_left_with_the_open_files)
+{
+    uint32_t node = asked_now();
+    set(node, DRAINED);
+    T_EVENTUALLY(done(OWN(GUEST_REOPEN)) == 1);
+    assert_int_not_equal(asked_now(), node);
+    assert_int_equal(done(OWN(GUEST_LEAVE)), 1);
+}
+
+TEST(but_not_for_a_node_of_an_older_release)
+{
+    uint32_t node = asked_now();
+    set_all(OLDER);
+    set(node, DRAINED);
+    unsigned before = done(OWN(GUEST_WATCH));
+    T_EVENTUALLY(done(OWN(GUEST_WATCH)) >= before + 2 * NODES);
+    assert_int_equal(asked_now(), node);
+    assert_int_equal(done(OWN(GUEST_LEAVE)), 0);
+}
+
+TEST(the_files_of_a_node_that_ends_wait_for_the_next_one)
+{
+    uint32_t node = asked_now();
+    set_all(DOWN);
+    set(node, ENDS);
+    T_EVENTUALLY(done(OWN(GUEST_LEAVE)) == 1);
+    set(node, WORKS);
+    assert_int_equal(asked_now(), node);
+    assert_int_equal(done(OWN(GUEST_REOPEN)), 1);
+}
+
 #define MOUNTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 TEST(a_directory_that_is_not_there_is_named)
 {
@@ -429,6 +520,10 @@ TEST(a_directory_that_is_not_there_is_named)
 }
 
 T_MAIN(MOUNTED(the_kernel_keeps_no_written_data_back), MOUNTED(one_node_is_asked_for_all),
+       MOUNTED(a_read_fits_an_answer_whatever_the_size_of_pages),
+       MOUNTED(a_drained_node_is_left_with_the_open_files),
+       MOUNTED(but_not_for_a_node_of_an_older_release),
+       MOUNTED(the_files_of_a_node_that_ends_wait_for_the_next_one),
        MOUNTED(what_changes_something_is_not_sent_to_a_second_node),
        MOUNTED(what_only_looks_is_asked_of_another_node),
        MOUNTED(what_was_not_sent_goes_to_another_node_whatever_it_is),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "fs/fuse/statx.h"
+#include "fs/statx.h"
 
 #include <sys/sysmacros.h>
 

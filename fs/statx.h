@@ -3,7 +3,7 @@
  * statx.h - the request STATX, which Linux sends from 6.6 on instead of a GETATTR if a program wants the
  * birth time. Neither libfuse 3.14 nor the kernel headers of Debian 12 know it.
  *
- * The request begins like a GETATTR, and the kernel caches the answer by the same rules (told.h). So it is
+ * The request begins like a GETATTR, and the kernel caches the answer by the same rules (fuse/told.h). So it is
  * served as a GETATTR, and only the answer is converted. Pure.
  */
 #pragma once

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * guest_mounts.c - the mounts of guests at this node, for the log, the session list and the volume's life.
+ *
+ * A mount keeps one GUEST_WATCH parked here, which takes no thread. So it hears at once that the node stops, and
+ * within a tick that it is drained.
+ */
+#include "cluster/base/clock.h"
+#include "cluster/base/log.h"
+#include "cluster/node/sessionless.h"
+#include "cluster/raftfsd/guest_impl.h"
+
+#define WATCH_NS UINT64_C(500000000) /* a watch is answered by the first tick after so long */
+#define ALIVE_NS                                                                                   \
+    UINT64_C(3000000000) /* a mount that has not renewed it for so long is not waited for */
+
+struct mount {
+    uint64_t key, number;
+    uint64_t heard_ns;
+    char *text; /* what the log says of it; NULL: it has only asked whether this node works */
+    struct guest_request *watch; /* parked; or NULL */
+    uint64_t watched_ns;         /* when the last one came; 0: it is of an older release */
+};
+
+static void mount_free(gpointer p)
+{
+    struct mount *m = p;
+    ASSERT(!m->watch);
+    g_free(m->text);
+    g_free(m);
+}
+
+GPtrArray *guest_mounts_create(void)
+{
+    return g_ptr_array_new_with_free_func(mount_free);
+}
+
+static struct mount *find_mount(const struct guest_service *s, uint64_t key, uint64_t number)
+{
+    for (guint i = 0; i < s->mounts->len; i++) {
+        struct mount *m = s->mounts->pdata[i];
+        if (m->key == key && m->number == number)
+            return m;
+    }
+    return NULL;
+}
+
+static char *describe(const struct net_peer *from)
+{
+    const struct guest_rights *r = &from->guest;
+    g_autofree char *user = r->one_user ? g_strdup_printf(" uid=%u gid=%u", r->uid, r->gid) : NULL;
+    return g_strdup_printf("from=\"%s\" directory=\"%s\"%s%s%s", from->text, r->directory,
+                           user ? user : "", r->read_only ? " read-only" : "",
+                           r->privileged ? " privileged" : "");
+}
+
+/* A mount that looks for a node asks several whether they work: that is no visit. */
+void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
+                       const struct net_peer *from)
+{
+    struct mount *m = find_mount(s, q->key, q->mount);
+    uint64_t now = clock_mono_ns();
+    if (!m && s->mounts->len < GUESTS_MAX && !guest_request_is_farewell(q)) {
+        m = g_new0(struct mount, 1);
+        m->key = q->key;
+        m->number = q->mount;
+        g_ptr_array_add(s->mounts, m);
+    }
+    if (!m)
+        return;
+    m->heard_ns = now;
+    bool comes = !m->text && q->lane != MOUNTS;
+    if (comes) {
+        m->text = describe(from);
+        log_limited(LOG_INFO, "guest comes", "guest comes %s", m->text);
+    }
+    /* Every mount checks its node every few seconds. */
+    if (comes || (m->text && q->lane == MOUNTS))
+        sessionless_heard(s->node, from, m->number, BYTES_NONE);
+}
+
+/* --- watches ------------------------------------------------------------------------------------ */
+
+static enum guest_advice advice_of(const struct guest_service *s)
+{
+    return s->handing_over ? GUEST_STOPPING : node_drained(s->node) ? GUEST_DRAINED : GUEST_STAY;
+}
+
+static void answer_watch(struct guest_service *s, struct guest_request *q, bool with_evictions)
+{
+    const struct guest_watch_out out = {.advice = advice_of(s)};
+    struct enc e CLEANUP(enc_finish) = {0};
+    enc_raw(&e, &out, sizeof(out));
+    if (with_evictions && s->state == OPEN)
+        guests_take_evictions(s->guests, q->key, q->mount, &e);
+    guest_request_answer(q, enc_view(&e));
+}
+
+int guest_mounts_watch(struct guest_service *s, struct guest_request *q,
+                       const struct net_peer *from)
+{
+    const size_t fixed = sizeof(q->head) + sizeof(struct guest_watch_in);
+    struct guest_watch_in in;
+    if (q->wants.n < fixed)
+        return -ERR_INVALID;
+    memcpy(&in, q->wants.p + sizeof(q->head), sizeof(in));
+    /* It does not bring back a mount that has left or was unmounted a moment ago. */
+    struct mount *m = in.wait ? find_mount(s, q->key, q->mount) : NULL;
+    if (m) {
+        guest_mounts_note(s, q, from);
+        sessionless_heard(s->node, from, m->number,
+                          bytes_of(q->wants.p + fixed, q->wants.n - fixed));
+        m->watched_ns = clock_mono_ns();
+        if (m->watch)
+            answer_watch(s, TAKE(m->watch), false);
+    }
+    if (m && s->state == OPEN && advice_of(s) == GUEST_STAY)
+        m->watch = q;
+    else
+        answer_watch(s, q, m != NULL);
+    return 0;
+}
+
+void guest_mounts_advise(struct guest_service *s)
+{
+    uint64_t now = clock_mono_ns();
+    for (guint i = 0; i < s->mounts->len; i++) {
+        struct mount *m = s->mounts->pdata[i];
+        if (m->watch && (advice_of(s) != GUEST_STAY || now >= m->watched_ns + WATCH_NS))
+            answer_watch(s, TAKE(m->watch), true);
+    }
+}
+
+bool guest_mounts_may_leave(const struct guest_service *s)
+{
+    uint64_t now = clock_mono_ns();
+    for (guint i = 0; i < s->mounts->len; i++) {
+        const struct mount *m = s->mounts->pdata[i];
+        if (m->watched_ns && now < m->watched_ns + ALIVE_NS)
+            return true;
+    }
+    return false;
+}
+
+/* --- the end of mounts -------------------------------------------------------------------------- */
+
+static void drop_mount(struct guest_service *s, struct mount *m, const char *why)
+{
+    if (m->text)
+        log_limited(LOG_INFO, "guest goes", "guest goes %s why=\"%s\"", m->text, why);
+    if (m->watch)
+        answer_watch(s, TAKE(m->watch), false);
+    g_ptr_array_remove_fast(s->mounts, m);
+    if (s->handing_over)
+        pthread_cond_broadcast(&s->changed);
+}
+
+void guest_mounts_drop(struct guest_service *s, uint64_t key, uint64_t number, const char *why)
+{
+    struct mount *m = find_mount(s, key, number);
+    if (m)
+        drop_mount(s, m, why);
+}
+
+void guest_mounts_drop_silent(struct guest_service *s)
+{
+    uint64_t now = clock_mono_ns(), silence = GUEST_SILENCE_MS * UINT64_C(1000000);
+    for (guint i = s->mounts->len; i-- > 0;) {
+        struct mount *m = s->mounts->pdata[i];
+        if (m->heard_ns + silence <= now)
+            drop_mount(s, m, "it is silent");
+    }
+}
+
+bool guest_mounts_take_revoked(struct guest_service *s, uint64_t *ret_key, uint64_t *ret_number)
+{
+    for (guint i = 0; i < s->mounts->len; i++) {
+        struct mount *m = s->mounts->pdata[i];
+        if (!node_revoked(s->node, m->key))
+            continue;
+        *ret_key = m->key;
+        *ret_number = m->number;
+        drop_mount(s, m, "its certificate was revoked");
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Open files move to another node: this one flushes and lists them (GUEST_LEAVE), and the mount passes the list to
+ * the next one (GUEST_REOPEN). That trusts nothing in it, and checks each file like an open by name.
+ *
+ * A file is left out, and so gives EIO from then on, if it cannot go on as if nothing had happened: its flush has
+ * failed, it has no name, or the mount holds a lock of it. Locks do not move, since another mount may get one in
+ * between; and they belong to processes, so it does not matter through which handle one was taken.
+ */
+#include "fs/guest/impl.h"
+#include "fs/guest/rights.h"
+
+static void hand_over(struct op *r, const struct handle *h)
+{
+    if (h->file && (volume_fsync(h->file) < 0 || locks_held(r->guest, h->ino)))
+        return;
+    const struct place at = inode_place(r->guest, h->ino);
+    const struct guest_open_file file = {.handle = h->number,
+                                         .ino = h->ino,
+                                         .dir = at.dir,
+                                         .flags = guest_flags_encode((uint32_t)h->flags),
+                                         .name_len = (uint32_t)strlen(at.name)};
+    op_answer(r, &file, sizeof(file));
+    op_answer(r, at.name, file.name_len);
+}
+
+int op_leave(struct op *r)
+{
+    if (!r->in.leave.force && locks_held(r->guest, 0))
+        return -EBUSY;
+    g_autoptr(GPtrArray) handles = handles_list(r->guest);
+    for (guint i = 0; i < handles->len; i++)
+        hand_over(r, handles->pdata[i]);
+    return op_destroy(r);
+}
+
+/* The owner may have created it read-only, or changed the mode since; a chmod would allow it anyway. */
+static int may_reopen(const struct op *r, const struct volume_attr *a, int flags)
+{
+    if (!S_ISREG(a->mode) && !S_ISDIR(a->mode))
+        return -ENXIO;
+    if ((flags & O_ACCMODE) != O_RDONLY && (r->rights->read_only || S_ISDIR(a->mode)))
+        return -EROFS;
+    if (!r->rights->one_user || r->who.uid == a->uid)
+        return 0;
+    int rc = rights_open(a, &r->who, flags);
+    return rc && S_ISREG(a->mode) ? rights_open(a, &r->who, flags | GUEST_O_EXEC) : rc;
+}
+
+static int reopen(struct op *r, const struct guest_open_file *was, const struct place *at)
+{
+    const int flags = guest_flags_decode(was->flags) & VOLUME_OPEN_FLAGS & ~O_TRUNC;
+    struct volume_file *file = NULL;
+    struct volume_attr a;
+    uint64_t number = was->handle;
+    int rc = inode_adopt(r, was->ino, at);
+
+    if (rc == 0)
+        rc = volume_getattr(r->volume, was->ino, &a);
+    if (rc == 0)
+        rc = may_reopen(r, &a, flags);
+    if (rc == 0 && S_ISREG(a.mode))
+        rc = volume_file_open(r->volume, a.ino, flags, &r->who, &file);
+    return rc ? rc : handle_add(r, a.ino, flags, file, &number);
+}
+
+static bool take_file(struct dec *d, struct guest_open_file *ret, struct place *ret_at)
+{
+    struct guest_open_file file;
+    const uint8_t *p = dec_take(d, sizeof(file));
+
+    if (!p)
+        return false;
+    memcpy(&file, p, sizeof(file));
+    p = file.name_len <= FS_NAME_MAX ? dec_take(d, file.name_len) : NULL;
+    if (!p || file.handle == 0)
+        return false;
+    g_autofree char *name = g_strndup((const char *)p, file.name_len);
+    *ret = file;
+    *ret_at = place_of(file.dir, name_check(name) == 0 ? name : NULL);
+    return true;
+}
+
+int op_reopen(struct op *r)
+{
+    struct dec d = dec_of(r->data);
+    struct guest_open_file file;
+    struct place at;
+
+    for (unsigned i = 0; d.n > 0; i++) {
+        if (i == HANDLES_MAX || !take_file(&d, &file, &at))
+            return -EINVAL;
+        if (reopen(r, &file, &at) == -EINTR) /* after any other error that file is lost */
+            return -EINTR;
+    }
+    return 0;
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Other machines may mount with suid and dev, and act on trusted.* and security.* attributes. So a guest, whose
+ * root is not theirs, makes nothing of that kind unless its certificate is privileged.
+ *
+ * Of such files that others have made, it may remove the privilege or the file. Writing removes the privilege, as
+ * for an ordinary user. It may not give more users access to one: by its mode, its owner or another name.
+ */
+#include "fs/privilege.h"
+#include "fs/guest/impl.h"
+
+#define CAPABILITY "security.capability"
+
+/* Setgid counts without the group's x bit, too: a chmod -R elsewhere may add that. */
+static bool is_setid(uint32_t mode)
+{
+    return !S_ISDIR(mode) && (mode & (S_ISUID | S_ISGID));
+}
+
+/* Not the whiteout of overlayfs, which any user may make. */
+static bool is_device(uint32_t mode, uint32_t rdev)
+{
+    return S_ISBLK(mode) || (S_ISCHR(mode) && rdev != 0);
+}
+
+static int refuse_capability(struct op *r, const struct volume_attr *a)
+{
+    int64_t n =
+        S_ISREG(a->mode) ? volume_getxattr(r->volume, a->ino, CAPABILITY, NULL, 0) : -ENODATA;
+
+    return n >= 0 ? -EPERM : n == -ENODATA ? 0 : (int)n;
+}
+
+int privilege_may_make(const struct op *r, uint32_t mode, uint32_t rdev)
+{
+    return !r->rights->privileged && (is_setid(mode) || is_device(mode, rdev)) ? -EPERM : 0;
+}
+
+/* A new owner takes setuid, setgid and capabilities away by itself. */
+int privilege_may_set(struct op *r, unsigned which, const struct volume_attr *want)
+{
+    struct volume_attr now;
+
+    if (r->rights->privileged || !(which & (VOLUME_MODE | VOLUME_UID | VOLUME_GID)))
+        return 0;
+    int rc = volume_getattr(r->volume, r->ino, &now);
+    if (rc || is_device(now.mode, now.rdev))
+        return rc ? rc : -EPERM;
+    if (!(which & VOLUME_MODE))
+        return 0;
+    return is_setid((now.mode & S_IFMT) | want->mode) ? -EPERM : refuse_capability(r, &now);
+}
+
+int privilege_may_xattr(const struct op *r, bool remove)
+{
+    if (r->rights->privileged || (remove && strcmp(r->name, CAPABILITY) == 0))
+        return 0;
+    return g_str_has_prefix(r->name, "security.") || g_str_has_prefix(r->name, "trusted.") ? -EPERM
+                                                                                           : 0;
+}
+
+int privilege_may_name(struct op *r, const struct volume_attr *a)
+{
+    int rc = privilege_may_make(r, a->mode, a->rdev);
+
+    return rc || r->rights->privileged ? rc : refuse_capability(r, a);
+}
+
+int privilege_drop(struct op *r)
+{
+    if (r->rights->privileged)
+        return 0;
+    r->who.capable = false; /* the flush then drops what is set while the data is buffered */
+    return volume_drop_privilege(r->volume, r->ino);
+}

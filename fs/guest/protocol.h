@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * protocol.h - what crosses the network between a guest's mount and a node, inside FILES messages.
+ *
+ * Requests and answers are those of linux/fuse.h, as an x86-64 kernel has them. The other supported
+ * architectures differ only in some flags of open(2), which both ends translate.
+ *
+ * The mount adds requests of its own, with the same headers. An older node answers them with ENOSYS, and an
+ * older mount does not send them, so they need no feature level.
+ */
+#pragma once
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include "cluster/base/defs.h"
+#include "fs/statx.h"
+
+#define GUEST_IO_MAX MIB(1) /* of a READ or WRITE */
+
+/* Byte order, error numbers and lock types are not translated: false on s390x, MIPS, SPARC and the like. */
+#define GUEST_ARCHITECTURE_FITS                                                                    \
+    (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ && ESTALE == 116 && F_WRLCK == 1 &&                 \
+     O_APPEND == 02000)
+
+/* --- flags of open(2) --- */
+
+#define GUEST_O_EXEC   040 /* the kernel's own, for execve(2) */
+#define GUEST_O_DIRECT 040000
+/* The same on all architectures that fit. O_DIRECTORY, O_NOFOLLOW and O_LARGEFILE are not, and no node needs
+ * them. */
+#define GUEST_O_COMMON                                                                             \
+    (O_ACCMODE | O_CREAT | O_EXCL | O_TRUNC | O_APPEND | O_SYNC | O_DSYNC | O_NOATIME |            \
+     GUEST_O_EXEC)
+
+/* from, to: the value of O_DIRECT on either side. */
+static inline uint32_t guest_flags_convert(uint32_t flags, uint32_t from, uint32_t to)
+{
+    return (flags & GUEST_O_COMMON) | (flags & from ? to : 0);
+}
+
+static inline uint32_t guest_flags_encode(uint32_t flags)
+{
+    return guest_flags_convert(flags, O_DIRECT, GUEST_O_DIRECT);
+}
+
+static inline int guest_flags_decode(uint32_t flags)
+{
+    return (int)guest_flags_convert(flags, GUEST_O_DIRECT, O_DIRECT);
+}
+
+/* --- the mount's own requests --- */
+
+enum guest_opcode {
+    /* Whether the mount should look for another node. guest_watch_in and the mount's name -> guest_watch_out,
+     * and the numbers (uint64_t) of removed files that the kernel should forget */
+    GUEST_WATCH = 8192,
+    /* Flushes all files and ends the mount at this node. No other request may be under way. guest_leave_in ->
+     * a guest_open_file for each one that can go on elsewhere */
+    GUEST_LEAVE,
+    /* Opens those under the same handles, as far as this node finds that the guest may. Nothing comes back. */
+    GUEST_REOPEN,
+    /* Node ids (uint64_t), at most GUEST_STAMPS_MAX -> a guest_stamp for each */
+    GUEST_STAMPS,
+};
+
+#define GUEST_EVICTIONS_MAX 4096
+struct guest_watch_in {
+    uint32_t wait; /* GUEST_STAY is answered only after a second or two */
+    uint32_t padding;
+};
+enum guest_advice { GUEST_STAY, GUEST_DRAINED, GUEST_STOPPING };
+struct guest_watch_out {
+    uint32_t advice, padding;
+};
+
+struct guest_leave_in {
+    uint32_t force; /* else EBUSY, and nothing is done, while the mount holds a lock */
+    uint32_t padding;
+};
+struct guest_open_file {
+    uint64_t handle, ino;
+    uint64_t dir; /* where a file was last seen */
+    uint32_t flags;
+    uint32_t name_len; /* so many bytes follow: its name there */
+};
+
+#define GUEST_STAMPS_MAX 1024
+struct guest_stamp {
+    uint64_t stamp; /* changes with the contents; 0: the file cannot be used any more */
+    uint64_t size;
+};
