@@ -259,14 +259,15 @@ int client_shard_nodes(struct client *c, uint16_t shard, uint32_t ret_ids[VOTERS
                        unsigned *ret_n)
 {
     struct client_holders *h = &c->holders[shard % SHARDS_MAX];
-    uint64_t nodes = __atomic_load_n(&h->nodes, __ATOMIC_RELAXED), now = clock_mono_ns();
+    /* Acquire: the bits are places in c->nodes, which another thread may have just filled. */
+    uint64_t nodes = __atomic_load_n(&h->nodes, __ATOMIC_ACQUIRE), now = clock_mono_ns();
     unsigned n = 0;
 
     if (!nodes || now - __atomic_load_n(&h->told_ns, __ATOMIC_RELAXED) > HOLDERS_NS) {
         int r = ask_holders(c, shard, &nodes);
         if (r < 0)
             return r;
-        __atomic_store_n(&h->nodes, nodes, __ATOMIC_RELAXED);
+        __atomic_store_n(&h->nodes, nodes, __ATOMIC_RELEASE);
         __atomic_store_n(&h->told_ns, now, __ATOMIC_RELAXED);
     }
     for (unsigned i = 0; i < NODES_MAX && n < VOTERS_MAX; i++)

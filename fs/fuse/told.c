@@ -125,10 +125,10 @@ static void mind_sleep(struct told *t)
     uint64_t boot_ns = clock_boot_ns(), mono_ns = clock_mono_ns();
     uint64_t slept_ns = boot_ns > mono_ns ? boot_ns - mono_ns : 0; /* at least */
 
-    if (slept_ns < __atomic_load_n(&t->slept_ns, __ATOMIC_RELAXED) + TOLD_SLACK_NS)
+    if (slept_ns < __atomic_load_n(&t->slept_ns, __ATOMIC_ACQUIRE) + TOLD_SLACK_NS)
         return;
     change_all(t);
-    __atomic_store_n(&t->slept_ns, slept_ns, __ATOMIC_RELAXED);
+    __atomic_store_n(&t->slept_ns, slept_ns, __ATOMIC_RELEASE);
 }
 
 /* --- what other mounts change ----------------------------------------------------------------- */
