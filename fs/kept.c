@@ -8,6 +8,7 @@
 #include "fs/kept.h"
 
 #include "cluster/base/clock.h"
+#include "fs/ino_hash.h"
 #include "fs/volume_impl.h"
 
 struct kept {
@@ -37,7 +38,7 @@ void kept_dir_add(struct volume *v, const struct volume_attr *a)
         k = g_new0(struct kept, 1);
         k->ino = a->ino;
         if (!v->kept)
-            v->kept = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+            v->kept = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
         g_hash_table_add(v->kept, k);
     }
     learn(k, a);

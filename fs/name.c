@@ -138,9 +138,9 @@ int volume_lookup(struct volume *v, fs_ino dir, const char *name, struct volume_
         if (rc == 0) {
             struct vnode *busy CLEANUP(vnode_put) = vnode_find(v, n.ino);
             if (busy) /* what is buffered here is part of its size and times */
-                return volume_getattr(v, n.ino, ret);
-            inode_to_attr(&n, ret);
-            return 0;
+                rc = volume_getattr(v, n.ino, ret);
+            else
+                inode_to_attr(&n, ret);
         }
         if (rc != -ESTALE)
             return rc;

@@ -14,6 +14,7 @@
 #include "fs/refs.h"
 
 #include "cluster/base/clock.h"
+#include "fs/ino_hash.h"
 
 #define FORGET_NS UINT64_C(50000000) /* an answer to a reclaimer waits so long for the kernel */
 #define LOST      UINT64_MAX
@@ -39,7 +40,7 @@ struct refs {
 struct refs *refs_create(void)
 {
     struct refs *r = g_new0(struct refs, 1);
-    r->all = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+    r->all = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
     r->ticket = 1;
     pthread_mutex_init(&r->evict_lock, NULL);
     return r;

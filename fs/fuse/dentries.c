@@ -4,6 +4,7 @@
 #include <glib.h>
 #include <stdbool.h>
 #include <string.h>
+#include "fs/ino_hash.h"
 
 struct dentries {
     GHashTable *by_name; /* a set of all, which owns them */
@@ -14,7 +15,7 @@ static guint name_hash(const void *p)
 {
     const struct dentry *e = p;
 
-    return g_str_hash(e->name) ^ (guint)((e->parent * UINT64_C(0x9e3779b97f4a7c15)) >> 32);
+    return g_str_hash(e->name) ^ ino_hash(&e->parent);
 }
 
 static gboolean name_equal(const void *p, const void *q)
@@ -29,7 +30,7 @@ struct dentries *dentries_create(void)
     struct dentries *d = g_new(struct dentries, 1);
 
     d->by_name = g_hash_table_new_full(name_hash, name_equal, g_free, NULL);
-    d->by_id = g_hash_table_new(g_int64_hash, g_int64_equal);
+    d->by_id = g_hash_table_new(ino_hash, g_int64_equal);
     return d;
 }
 

@@ -105,7 +105,9 @@ static void start(int session)
         alive = ends[1];
         fds[DEVICE] = ends[1] = -1;
     } else {
-        log_event(LOG_WARN, "no guard, so what two mounts write at once may be read late: %s",
+        log_event(LOG_WARN,
+                  "no guard, so what two mounts write at once may be read late, and removed files "
+                  "may keep their space: %s",
                   strerror(err));
     }
     const int left[] = {fds[DEVICE], fds[ALIVE], fds[RAFTFS], ends[1]};

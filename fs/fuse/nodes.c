@@ -12,6 +12,7 @@
 #include "fs/fuse/caller.h"
 #include "fs/fuse/dentries.h"
 #include "fs/fuse/told.h"
+#include "fs/ino_hash.h"
 #include "fs/schema.h"
 
 #define ALIAS     (UINT64_C(1) << 63) /* no inode number has this bit */
@@ -28,6 +29,7 @@ struct node {
     uint32_t placer;    /* the thread which that is for */
     bool uncertain;     /* it was offered there, and may still be where it was */
     bool temporary;
+    bool dead; /* the kernel takes it for removed, and finds nothing in it any more */
 };
 
 struct thread {
@@ -54,8 +56,8 @@ struct nodes *nodes_create(struct volume *v)
 
     n->volume = v;
     pthread_mutex_init(&n->lock, NULL);
-    n->by_id = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-    n->by_ino = g_hash_table_new(g_int64_hash, g_int64_equal);
+    n->by_id = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    n->by_ino = g_hash_table_new(ino_hash, g_int64_equal);
     n->dentries = dentries_create();
     n->serial = g_random_int(); /* a file handle may have an alias of an earlier mount */
     return n;
@@ -127,6 +129,11 @@ static struct node *add_alias(struct nodes *n, fs_ino ino)
     return add(n, id, ino);
 }
 
+static struct node *add_first(struct nodes *n, fs_ino ino)
+{
+    return find(n, ino) ? add_alias(n, ino) : add(n, ino, ino);
+}
+
 static fs_ino inode_of(struct nodes *n, uint64_t id)
 {
     const struct node *node = id & ALIAS ? find(n, id) : NULL;
@@ -139,7 +146,7 @@ static struct node *preferred(struct nodes *n, fs_ino ino)
 {
     struct node *node = newest(n, ino);
 
-    while (node && node->temporary)
+    while (node && (node->temporary || node->dead))
         node = node->next;
     return node;
 }
@@ -244,19 +251,18 @@ static struct node *choose(struct nodes *n, const struct node_entry *e,
 
     if (there && there->ino != e->ino)
         there = NULL;
-    if (e->apart)
-        return alias(n, there, e, true);
     if (there && !there->temporary && !there->uncertain)
         return there;
-    if (!node)
-        return place(n, add(n, e->ino, e->ino), e);
-    if (!node->uncertain && (node->parent == e->parent || node->parent == 0))
+    if (!e->apart && !node)
+        return place(n, add_first(n, e->ino), e);
+    if (!e->apart && !node->uncertain && (node->parent == e->parent || node->parent == 0))
         return place(n, node, e); /* the kernel needs no lock for that */
     if (!call)
         return NULL;
-    if (may_offer(n, node, e, call))
+    if (!e->apart && may_offer(n, node, e, call))
         return offer(n, node, e, call, has_name && has_name != node->id);
-    return alias(n, there, e, call->kind == CALL_RENAMES || call->kind == CALL_CREATES);
+    return alias(n, there, e,
+                 !e->is_dir || call->kind == CALL_RENAMES || call->kind == CALL_CREATES);
 }
 
 /* For a file handle. NULL: a file under its own number. */
@@ -264,9 +270,9 @@ static struct node *choose_unnamed(struct nodes *n, const struct node_entry *e)
 {
     struct node *node = e->parent ? find(n, e->parent) : preferred(n, e->ino);
 
-    if (!node && (e->is_dir || (e->parent & ALIAS)))
-        node = add(n, e->parent ? e->parent : e->ino, e->ino);
-    return node;
+    if (node || (!e->is_dir && !(e->parent & ALIAS)))
+        return node;
+    return e->parent ? add(n, e->parent, e->ino) : add_first(n, e->ino);
 }
 
 uint64_t nodes_enter(struct nodes *n, const struct node_entry *e, bool *ret_keeps)
@@ -311,9 +317,27 @@ fs_ino nodes_forget(struct nodes *n, uint64_t id, uint64_t lookups)
 
 /* --- names ------------------------------------------------------------------------------------ */
 
+void nodes_absent(struct nodes *n, uint64_t parent, const char *name)
+{
+    pthread_mutex_lock(&n->lock);
+    dentries_set(n->dentries, parent, name, 0);
+    pthread_mutex_unlock(&n->lock);
+}
+
+/* The directory that the kernel has under the name may live on: another mount may have moved it away, and put the one
+ * there that was removed. */
+static void mark_dead(struct nodes *n, uint64_t id)
+{
+    struct node *node = find(n, id);
+
+    if (node)
+        node->dead = true;
+}
+
 void nodes_removed(struct nodes *n, uint64_t parent, const char *name)
 {
     pthread_mutex_lock(&n->lock);
+    mark_dead(n, dentries_find(n->dentries, parent, name));
     dentries_set(n->dentries, parent, name, 0);
     pthread_mutex_unlock(&n->lock);
 }
@@ -333,7 +357,10 @@ void nodes_renamed(struct nodes *n, uint64_t parent, const char *name, uint64_t 
 {
     pthread_mutex_lock(&n->lock);
     uint64_t moved = dentries_find(n->dentries, parent, name);
-    move(n, exchange ? dentries_find(n->dentries, new_parent, new_name) : 0, parent, name);
+    uint64_t target = dentries_find(n->dentries, new_parent, new_name);
+    if (!exchange)
+        mark_dead(n, target);
+    move(n, exchange ? target : 0, parent, name);
     move(n, moved, new_parent, new_name);
     pthread_mutex_unlock(&n->lock);
 }

@@ -9,8 +9,8 @@
  * the RENAME, and the cluster decides.
  *
  * Two LOOKUPs of one thread with nothing in between may be such a pair. If /proc does not tell whether
- * the thread renames, the file may be opened next and must not get an alias. The answer is ESTALE
- * then: the kernel looks both names up again, which does no harm to another call.
+ * the thread renames, a file may be opened next, and an alias would have pages of its own. The answer
+ * is ESTALE then: the kernel looks both names up again, which does no harm to another call.
  *
  * Of a directory the kernel may have used the old name without asking (named.h). Another mount could
  * move it only TOLD_SLACK_NS later, so then the answer to the one LOOKUP takes long. A directory that
@@ -29,7 +29,6 @@ struct seen { /* the last LOOKUP that a thread had answered */
 };
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct seen table[THREADS_SEEN];
-static fs_ino late[THREADS_SEEN]; /* the directory that a thread was told to look for again */
 
 static struct seen *place_of(const struct request *r)
 {
@@ -59,18 +58,6 @@ static bool is_late(const struct request *r, fs_ino dir, const char *name,
     return S_ISDIR(a->mode) && r->who.pid != 0 &&
            clock_mono_ns() >= r->began_ns + TOLD_SLACK_NS / 2 &&
            named_elsewhere(r->d->named, r->d->volume, dir, name, a->ino, r->began_ns);
-}
-
-/* Every other time, for the kernel looks again only once. */
-static bool looks_again(const struct request *r, fs_ino ino)
-{
-    fs_ino *again = &late[r->who.pid % THREADS_SEEN];
-
-    pthread_mutex_lock(&lock);
-    bool first = *again != ino;
-    *again = first ? ino : 0;
-    pthread_mutex_unlock(&lock);
-    return first;
 }
 
 /* The two names were not the file's at one moment, and nobody knows the call. */
@@ -106,12 +93,8 @@ int pair_check(struct request *r, fs_ino dir, const char *name, struct volume_at
     int rc = moved ? 1 : volume_same(r->d->volume, a, before.dir, before.name, dir, name);
     if (rc <= 0)
         return rc;
-    r->apart = call.kind == CALL_RENAMES;
-    if (r->apart)
-        return 0;
-    if (moved)
-        return looks_again(r, a->ino) ? -ESTALE : 0;
-    return refuse(r, dir, name, a);
+    r->apart = call.kind == CALL_RENAMES || S_ISDIR(a->mode);
+    return r->apart ? 0 : refuse(r, dir, name, a);
 }
 
 void pair_forget(struct request *r)

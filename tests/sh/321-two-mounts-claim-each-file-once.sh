@@ -8,14 +8,17 @@ cluster_start 3
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
 
-say "each of 400 files is moved once"
+say "each of 400 files, a quarter of them directories, is moved once"
 cat >claim.py <<'PY'
 import multiprocessing, os, sys
 files = range(400)
 os.mkdir("a/new")
 os.mkdir("a/cur")
 for i in files:
-    open("a/new/%d" % i, "w").close()
+    if i % 4:
+        open("a/new/%d" % i, "w").close()
+    else:
+        os.mkdir("a/new/%d" % i)
 start = multiprocessing.Barrier(2)
 won = multiprocessing.Queue()
 def claim(mount):

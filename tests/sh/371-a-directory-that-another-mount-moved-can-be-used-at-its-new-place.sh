@@ -8,7 +8,8 @@ cluster_start 1
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
 cat >moved.py <<'PY'
-import ctypes, os
+import ctypes, os, sys
+mount = sys.argv[1]
 libc = ctypes.CDLL(None, use_errno=True)
 start = os.getcwd()
 
@@ -50,7 +51,7 @@ def a_process_in_it_follows_when_the_new_place_is_looked_at(a, b):
     os.rename(f"{b}/todo/d", f"{b}/done/d")
     open("f", "w").close()
     assert os.listdir(os.path.realpath(f"{b}/done/d")) == ["f"]
-    assert os.getcwd() == f"{b}/done/d"
+    assert os.getcwd() == f"{b}/done/d" or mount == "blind"
 
 def a_former_parent_is_found_below_the_working_directory(a, b):
     os.makedirs(f"{a}/new/d/e")
@@ -66,9 +67,17 @@ for name, case in list(globals().items()):
     if name.startswith(("a_", "two_")):
         print("--", name.replace("_", " "), flush=True)
         for stage in "new", "todo", "done":
-            os.makedirs(f"{start}/a/{name}/{stage}")
-        case(f"{start}/a/{name}", f"{start}/b/{name}")
+            os.makedirs(f"{start}/a/{mount}/{name}/{stage}")
+        case(f"{start}/a/{mount}/{name}", f"{start}/{mount}/{mount}/{name}")
         os.chdir(start)
 PY
-python3 moved.py || fail "moved.py"
+python3 moved.py b || fail "moved.py"
+if [ "$(id -u)" = 0 ]; then
+    say "the same on a mount that cannot see which calls its programs make"
+    mkdir blind
+    mounts="$mounts $T/blind"
+    setpriv --bounding-set -sys_ptrace raftfs -o conf="$T/cluster/client.conf" "$T/blind" || fail "mount blind"
+    python3 moved.py blind || fail "moved.py"
+    unmount "$T/blind" || fail "unmount"
+fi
 unmount "$T/a" && unmount "$T/b" || fail "unmount"

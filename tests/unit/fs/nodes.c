@@ -143,6 +143,15 @@ TEST(a_directory_that_the_kernel_has_forgotten_needs_no_alias)
     nodes_destroy(n);
 }
 
+/* Between the LOOKUP and the RMDIR another mount moved it away, and made another one. */
+TEST(a_directory_that_the_kernel_takes_for_removed_gets_an_alias)
+{
+    struct nodes *n = tree();
+    nodes_removed(n, OLD, "d");
+    assert_alias(n, look(n, OLD, "e", MOVED), MOVED);
+    nodes_destroy(n);
+}
+
 TEST(a_node_is_not_offered_below_itself)
 {
     struct nodes *n = tree();
@@ -214,6 +223,7 @@ T_MAIN(T(a_moved_directory_keeps_its_node_if_the_kernel_takes_the_offer),
        T(the_alias_for_a_rename_gives_way_to_the_old_node),
        T(a_directory_that_this_mount_moves_needs_no_alias),
        T(a_directory_that_the_kernel_has_forgotten_needs_no_alias),
+       T(a_directory_that_the_kernel_takes_for_removed_gets_an_alias),
        T(a_node_is_not_offered_below_itself),
        T(a_node_is_not_offered_while_the_answer_with_its_old_place_may_be_on_its_way),
        T(each_alias_drops_references_to_its_inode),

@@ -79,20 +79,21 @@ TEST(two_links_of_a_file_are_found)
 }
 
 /* The kernel may have taken the old name from its memory, and this is where the directory is now. */
-TEST(a_directory_that_was_moved_and_is_found_late_is_looked_for_again_once)
+TEST(a_directory_that_was_moved_and_is_found_late_gets_an_alias)
 {
     moved = true;
     assert_int_equal(look("new", 7, S_IFDIR, 0), 0);
-    assert_int_equal(look("new", 7, S_IFDIR, TOLD_SLACK_NS), -ESTALE);
-    assert_int_equal(look("above", 8, S_IFDIR, 0), 0);
+    assert_false(apart);
     assert_int_equal(look("new", 7, S_IFDIR, TOLD_SLACK_NS), 0);
+    assert_true(apart);
 }
 
-/* ESTALE would detach what is mounted below it. */
+/* An alias would detach what is mounted below it. */
 TEST(a_directory_that_is_found_late_where_it_was_is_found)
 {
     moved = false;
     assert_int_equal(look("slow", 9, S_IFDIR, TOLD_SLACK_NS), 0);
+    assert_false(apart);
 }
 
 TEST(a_call_that_is_known_to_rename_gets_an_alias_and_no_error)
@@ -116,7 +117,7 @@ TEST(a_call_that_is_known_not_to_rename_finds_the_file)
 
 T_MAIN(T(two_names_of_a_file_that_it_never_had_at_one_moment_are_looked_for_again),
        T(two_links_of_a_file_are_found),
-       T(a_directory_that_was_moved_and_is_found_late_is_looked_for_again_once),
+       T(a_directory_that_was_moved_and_is_found_late_gets_an_alias),
        T(a_directory_that_is_found_late_where_it_was_is_found),
        T(a_call_that_is_known_to_rename_gets_an_alias_and_no_error),
        T(a_call_that_is_known_not_to_rename_finds_the_file))
