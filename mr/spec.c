@@ -160,6 +160,9 @@ static int check_text(struct parser *p, const char *text, size_t n)
         return errmsg_set(p->msg, -ERR_CONFIG,
                           "%s:1: the spec has %zu bytes, at most %d are allowed", p->file, n,
                           (int)SPEC_BYTES_MAX);
+    if (n > 1 && memchr(text, '\r', n - 1) && !memchr(text, '\n', n))
+        return errmsg_set(p->msg, -ERR_CONFIG,
+                          "%s:1: the lines end with CR alone (save it with LF or CR LF)", p->file);
     for (size_t i = 0; i < n; i++) {
         if (text[i] == '\n')
             p->line++;

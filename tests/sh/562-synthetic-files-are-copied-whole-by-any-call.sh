@@ -40,7 +40,7 @@ is_copied() { # FILE
     cp "$1" copied && cmp copied want && rm -f copied || fail "$1 by cp"
 }
 # A process sleeps in the kernel, and has the file open.
-blocks() { ls -l "/proc/$1/fd" | grep -q "/j/wait" && grep -q '^State:.[SD]' "/proc/$1/status"; }
+blocks() { readlink "/proc/$1/fd/3" | grep -q /j/wait && grep -q '^State:.[SD]' "/proc/$1/status"; }
 
 say "wait blocks until the job has ended, however it is read"
 echo word >mnt/in

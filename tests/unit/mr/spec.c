@@ -149,6 +149,8 @@ TEST(errors_name_file_line_key_and_what_to_do)
         "wc.job:3: split: \"5 apples\" is not a size (write for example 64M or 1G)");
     bad("input: /a\nmap: cat\ntimeout: soon\n",
         "wc.job:3: timeout: \"soon\" is not a time (write for example 10s or 5m)");
+    bad("input: /a\rmap: cat\r",
+        "wc.job:1: the lines end with CR alone (save it with LF or CR LF)");
     bad("just text\n", "wc.job:1: just: not a \"key: value\" line");
     bad("  input: /a\n",
         "wc.job:1: indented line: it continues nothing (a key begins in column 1)");
