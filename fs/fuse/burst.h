@@ -2,10 +2,10 @@
 /*
  * burst.h - gives the memory of a burst of requests back to the system.
  *
- * Each concurrent request has a worker with two buffers of MAX_IO. libfuse ends the workers that are idle
- * afterwards, but malloc keeps what they free unless it lies at the end of the heap. Trimming at once would
- * make a mount whose load goes up and down fault the same pages in again and again, so it waits until the
- * load has stayed lower for a few seconds.
+ * Each concurrent request has a worker with buffers for the largest request. Workers that are idle
+ * afterwards end, but malloc keeps what they free unless it lies at the end of the heap. Trimming at
+ * once would make a mount whose load goes up and down fault the same pages in again and again, so it
+ * waits until the load has stayed lower for a few seconds.
  *
  * Threads: the caller serializes. Begins zeroed.
  */

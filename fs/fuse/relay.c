@@ -12,6 +12,7 @@
  */
 #include <errno.h>
 #include <linux/fuse.h>
+#include <malloc.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -22,6 +23,7 @@
 #include <fuse_lowlevel.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/net.h"
+#include "fs/fuse/burst.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/guard.h"
 #include "fs/fuse/relay.h"
@@ -55,6 +57,7 @@ struct relay {
     pthread_cond_t changed; /* for the watch, and for the end */
     GQueue threads;         /* struct worker */
     unsigned readers, resting;
+    struct burst burst;
     bool ending;
     GArray *forgets; /* struct fuse_forget_one, which wait for company */
     pthread_t watch;
@@ -291,7 +294,10 @@ static void *watch_main(void *arg)
     pthread_mutex_lock(&r->lock);
     while (!r->ending || r->threads.length) {
         GArray *due = look_at_all(r, &soon);
+        bool trim = burst_is_over(&r->burst, r->threads.length, clock_mono_ns());
         pthread_mutex_unlock(&r->lock);
+        if (trim)
+            (void)malloc_trim(0);
         for (guint i = 0; i < due->len; i++) {
             struct due d = g_array_index(due, struct due, i);
             relay_nodes_interrupt(r->nodes, d.node, d.unique);
@@ -341,6 +347,7 @@ static int add_worker(struct relay *r)
         return -ERR_NO_MEMORY;
     }
     g_queue_push_tail_link(&r->threads, &w->link);
+    burst_note(&r->burst, r->threads.length);
     return 0;
 }
 
