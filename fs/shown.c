@@ -24,14 +24,18 @@ void vnode_stepped(struct volume *v, fs_ino ino, uint64_t before, uint64_t after
     pthread_mutex_unlock(&vn->lock);
 }
 
+bool vnode_pages_are_stale(const struct vnode *vn)
+{
+    return (vn->known && vn->last.data_version > vn->shown) || vn->crossed > vn->crossed_shown;
+}
+
 bool volume_is_renewed(struct volume *v, fs_ino ino, struct volume_renewed *ret)
 {
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
     if (!vn)
         return false;
     pthread_mutex_lock(&vn->lock);
-    bool renewed =
-        (vn->known && vn->last.data_version > vn->shown) || vn->crossed > vn->crossed_shown;
+    bool renewed = vnode_pages_are_stale(vn);
     *ret = (struct volume_renewed){.version = vn->last.data_version,
                                    .crossed = vn->crossed,
                                    .size = vnode_size(vn, vn->last.size)};
@@ -56,6 +60,9 @@ bool volume_take_shrunk(struct volume *v, fs_ino ino)
     if (!vn)
         return false;
     pthread_mutex_lock(&vn->lock);
+    /* The invalidation may make the kernel discard the answer, and read on in the pages that are left. */
+    while (vn->shrunk && vn->watch.invalidating && vnode_wait(vn) == 0)
+        ;
     bool shrunk = vn->shrunk;
     vn->shrunk = false;
     pthread_mutex_unlock(&vn->lock);

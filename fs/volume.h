@@ -144,6 +144,14 @@ bool volume_shrunk_under_writer(struct volume *v, fs_ino ino);
  * answered yet: true if it has. thread: 0 if nobody knows. */
 void volume_kernel_reads(struct volume_file *f, uint32_t thread, uint64_t off, uint64_t n);
 bool volume_kernel_wrote(struct volume_file *f, uint32_t thread, uint64_t off, uint64_t n);
+/* For a kernel that also uses its pages without asking for attributes. Say which open files it caches, and
+ * have one thread call volume_revalidate several times a second, as long as that finds some (true). It waits
+ * 0.4 s at most for each group. `invalidate` is called for each file that has been renewed since the call
+ * before, and returns whether it will see to that: then volume_invalidated follows, from any thread. */
+void volume_kernel_caches(struct volume_file *f);
+typedef bool volume_invalidate_fn(void *ctx, fs_ino ino);
+bool volume_revalidate(struct volume *v, volume_invalidate_fn *invalidate, void *ctx);
+void volume_invalidated(struct volume *v, fs_ino ino);
 
 enum { /* which fields of setattr count */
        VOLUME_MODE = 1,
@@ -238,7 +246,8 @@ NODISCARD int volume_read_beginning(struct volume *v, fs_ino ino, void *p, size_
                                     struct volume_attr *ret_attr, bool *ret_near);
 /* fcntl(2) changes O_APPEND and O_DIRECT of an open file: those of now, before a write. */
 void volume_file_set_flags(struct volume_file *f, int flags);
-/* who NULL: a page of a mapping comes back, which belongs at `off` under O_APPEND, too. */
+/* who NULL: a page of a mapping comes back. It belongs at `off` under O_APPEND, too, and is flushed at once:
+ * its descriptor may be closed already, and then only this write is waited for. */
 NODISCARD int64_t volume_write(struct volume_file *f, const void *p, size_t n, uint64_t off,
                                const struct volume_caller *who);
 NODISCARD int volume_file_usable(struct volume_file *f); /* the error of f that is due (Sessions) */

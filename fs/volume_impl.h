@@ -82,6 +82,7 @@ struct volume {
     void *on_change_ctx;
     struct volume_requests asked; /* atomic each */
     uint64_t alone_until_ns;      /* atomic: inodes are read one at a time (ahead.c) */
+    uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
 
     pthread_mutex_t session_lock; /* one thread at a time opens a new session; before `lock` */
     pthread_mutex_t lock;
@@ -122,6 +123,15 @@ struct volume {
     uint64_t rollback_ns; /* atomic: for so long at the most */
 };
 
+/* Of a file that the kernel may read through its page cache (revalidate.c). */
+struct page_watch {
+    bool on;
+    bool asked;              /* for its attributes, since the last round */
+    bool was_stale;          /* in the last round */
+    bool invalidating;       /* `changed` tells when that ends */
+    bool shrunk, had_shrunk; /* another mount made it shorter: since the last round; in that */
+};
+
 /* An inode in use here: open, dirty, locked, or just being worked on. */
 struct vnode {
     struct volume *v;
@@ -144,6 +154,7 @@ struct vnode {
     uint32_t reader;          /* the thread that it was for; 0: several */
     uint64_t crossed;         /* writes that crossed reads; */
     uint64_t crossed_shown;   /* and how many of them the pages show */
+    struct page_watch watch;
     struct buffer dirty, flushing;
     struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
     struct rollback rollback;
@@ -465,6 +476,7 @@ uint64_t hi_step(uint64_t end);
 /* --- shown.c --- */
 /* A transaction of this mount has changed the data. */
 void vnode_stepped(struct volume *v, fs_ino ino, uint64_t before, uint64_t after);
+bool vnode_pages_are_stale(const struct vnode *vn); /* vnode.lock is held */
 
 /* --- flusher.c --- */
 /* A writer that finds the buffer full: true if a flusher is about to empty it, or just has. */

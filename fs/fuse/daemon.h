@@ -27,6 +27,8 @@
  *   pages.c      whether it may keep a file's pages when that is opened again
  *   metrics.c    the figures that Prometheus reads, with times.c
  *   renew.c      drops those of an open file that another mount has changed
+ *   revalidator.c  has that done where the kernel does not ask
+ *   read_order.c  keeps readahead from giving the kernel a wrong size
  *   recheck.c    checks rights again where the kernel may have gone by old ones
  *   relay*.c     the mount of a guest, instead of all operations (README.md)
  *   guard.c      lets the kernel go if raftfs ends while that is done
@@ -44,6 +46,7 @@
 #include "fs/fuse/named.h"
 #include "fs/fuse/nodes.h"
 #include "fs/fuse/pages.h"
+#include "fs/fuse/revalidator.h"
 #include "fs/fuse/told.h"
 #include "fs/synth.h"
 #include "fs/volume.h"
@@ -66,6 +69,7 @@ struct daemon {
     struct told *told;   /* .. by the client */
     struct pages *pages;
     struct nodes *nodes;
+    struct revalidator *revalidator;
     struct fuse_session *session;
     struct intake *intake; /* of its device */
     struct synth_overlay overlays[OVERLAYS_MAX];

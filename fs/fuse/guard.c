@@ -146,6 +146,9 @@ static void *tell(void *arg)
     } else if (alone) {
         (void)!channel_forget_pages(device, m->ino);
         channel_grow(device, m->ino, m->size);
+        /* The kernel learns a smaller size from a short read, but not from one that this message has
+         * overtaken. The zeros behind the end would stay in its pages. */
+        (void)!channel_forget_pages(device, m->ino);
     }
     pthread_mutex_lock(&lock);
     m->told = alone;

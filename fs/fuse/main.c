@@ -420,7 +420,8 @@ static int mount_volume(struct program *p, struct errmsg *msg)
     if (intake_create(device, &d->intake) < 0 || told_start(d->told, d->volume, device) < 0)
         return errmsg_set(msg, -ERR_IO, "out of descriptors");
     r = greet_kernel(p, msg);
-    if (r == 0 && evictor_create(d, &p->evictor) < 0)
+    if (r == 0 &&
+        (evictor_create(d, &p->evictor) < 0 || revalidator_create(d, &d->revalidator) < 0))
         return errmsg_set(msg, -ERR_IO, "cannot start a thread");
     return r;
 }
@@ -466,6 +467,7 @@ static void program_stop(struct program *p)
 {
     struct daemon *d = &p->daemon;
 
+    revalidator_destroy(d->revalidator);
     evictor_destroy(p->evictor);
     if (p->mounted)
         fuse_session_unmount(d->session);

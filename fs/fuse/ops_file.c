@@ -13,12 +13,14 @@
 #include <fcntl.h>
 #include <linux/capability.h>
 #include "fs/fuse/daemon.h"
+#include "fs/fuse/read_order.h"
 
 struct handle {
     unsigned refs; /* __atomic */
     struct volume_file *file;
     struct synth_handle *synth;
     bool is_spec;
+    struct read_order order;
     _Atomic bool wrote;
     _Atomic uint64_t opening; /* pages.h; 0: nothing is to be told */
     struct spec_name spec;
@@ -79,6 +81,13 @@ static bool uncached(int flags)
     return (flags & O_DIRECT) || ((flags & O_APPEND) && (flags & O_ACCMODE) != O_RDONLY);
 }
 
+/* sendfile(2) reads through the page cache in spite of direct_io. */
+static void watch_pages(const struct request *r, struct volume_file *f, int flags)
+{
+    if ((flags & O_ACCMODE) != O_WRONLY)
+        revalidator_watch(r->d->revalidator, f);
+}
+
 static bool open_pages(const struct request *r, struct handle *h, fuse_ino_t ino)
 {
     uint64_t opening;
@@ -109,6 +118,8 @@ static int open_file(struct request *r, struct handle *h, fuse_ino_t ino, struct
         err = volume_file_open(r->d->volume, ino, fi->flags, &r->who, &h->file);
     /* Through its pages the kernel would read zeros up to the end that it knows. */
     fi->direct_io = uncached(fi->flags) || volume_shrunk_under_writer(r->d->volume, ino);
+    if (err == 0)
+        watch_pages(r, h->file, fi->flags);
     if (err == 0 && !fi->direct_io && (fi->flags & O_ACCMODE) != O_WRONLY)
         fi->keep_cache = open_pages(r, h, ino);
     return err;
@@ -164,6 +175,7 @@ static int create_new(struct request *r, mode_t mode, struct fuse_file_info *fi,
     *ret = handle_for_create(r, ret_attr->ino);
     (*ret)->file = file;
     fi->direct_io = uncached(fi->flags);
+    watch_pages(r, file, fi->flags);
     return 0;
 }
 
@@ -225,31 +237,47 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
         handle_unref(h);
 }
 
+/* n: a count or an errno. */
+static void reply_read(struct request *r, const void *p, int64_t n)
+{
+    if (n < 0)
+        request_error(r, (int)n);
+    else if (request_end(r))
+        (void)fuse_reply_buf(r->req, p, (size_t)n);
+}
+
+static bool is_behind_end(const struct request *r, fuse_ino_t ino, uint64_t off)
+{
+    struct volume_attr a;
+
+    return volume_getattr(r->d->volume, ino, &a) == 0 && a.size < off;
+}
+
 static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
                     struct fuse_file_info *fi)
 {
     struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
     struct request r;
-    int64_t n;
 
     request_begin(&r, req);
     void *p = request_buffer();
     size = MIN(size, MAX_IO);
-    if (h->synth) {
-        /* `wait` blocks until the job ends. */
-        n = request_waits(&r, WAITS_FOR_TEXT) ? synth_read(h->synth, fi, p, size, (uint64_t)off)
-                                              : -EBUSY;
-    } else {
-        opened(&r, h, ino);
-        volume_kernel_reads(h->file, r.who.pid, (uint64_t)off, size);
-        n = volume_read(h->file, p, size, (uint64_t)off);
-    }
-    if (n < 0) {
-        request_error(&r, (int)n);
+    if (h->synth) { /* `wait` blocks until the job ends */
+        bool may = request_waits(&r, WAITS_FOR_TEXT);
+        reply_read(&r, p, may ? synth_read(h->synth, fi, p, size, (uint64_t)off) : -EBUSY);
         return;
     }
-    if (request_end(&r))
-        (void)fuse_reply_buf(req, p, (size_t)n);
+    read_order_begin(&h->order);
+    opened(&r, h, ino);
+    volume_kernel_reads(h->file, r.who.pid, (uint64_t)off, size);
+    int64_t n = volume_read(h->file, p, size, (uint64_t)off);
+    /* Only a READ that bypasses the page cache has a lock owner. */
+    bool yields = n == 0 && !fi->lock_owner && is_behind_end(&r, ino, (uint64_t)off);
+    if (yields)
+        read_order_yield(&h->order, r.began_ns);
+    reply_read(&r, p, n);
+    if (!yields)
+        read_order_end(&h->order, n >= 0 && (size_t)n < size);
 }
 
 /* off -1: an append, which may lie elsewhere than the kernel thinks, as other mounts append, too. */
