@@ -437,7 +437,7 @@ int64_t volume_write(struct volume_file *f, const void *p, size_t n, uint64_t of
             return done ? (int64_t)done : file_told(f, rc);
         done += part;
     }
-    if (file_bypasses(f->flags)) {
+    if (file_bypasses(f->flags) || !who) {
         rc = volume_flush(f);
         if (rc)
             return rc;
