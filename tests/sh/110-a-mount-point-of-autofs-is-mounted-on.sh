@@ -10,9 +10,9 @@ mkdir mnt
 mkfifo requests
 exec 7<>requests
 mount -t autofs -o "fd=7,pgrp=$group,minproto=5,maxproto=5,direct" autofs "$T/mnt" || skip "no autofs"
-tmpfs=$T/mnt
+tmpfs="$tmpfs $T/mnt"
 
-mounts=$T/mnt
+mounts="$mounts $T/mnt"
 timeout --foreground 30 raftfs -o data="$T/store" "$T/mnt" || fail "mount"
 echo hello >mnt/file || fail "write"
 unmount "$T/mnt" || fail "unmount"
