@@ -105,7 +105,7 @@ static void *evictor_main(void *arg)
     return NULL;
 }
 
-static void on_evict(void *ctx, const fs_ino *inos, size_t n)
+void evictor_add(void *ctx, const fs_ino *inos, size_t n)
 {
     struct evictor *e = ctx;
 
@@ -136,9 +136,11 @@ int evictor_create(struct daemon *d, struct evictor **ret)
         evictor_free(e);
         return -EAGAIN;
     }
-    if (!e->prunes && !client_reads_only(d->client)) /* which keeps no file from being reclaimed */
+    /* A read-only volume keeps no file from being reclaimed. */
+    if (!e->prunes && !(d->volume && client_reads_only(d->client)))
         nodes_keep_file_names(d->nodes);
-    volume_on_evict(d->volume, on_evict, e);
+    if (d->volume)
+        volume_on_evict(d->volume, evictor_add, e);
     *ret = e;
     return 0;
 }
@@ -147,7 +149,8 @@ void evictor_destroy(struct evictor *e)
 {
     if (!e)
         return;
-    volume_on_evict(e->d->volume, NULL, NULL);
+    if (e->d->volume)
+        volume_on_evict(e->d->volume, NULL, NULL);
     pthread_mutex_lock(&e->lock);
     e->stop = true;
     pthread_cond_signal(&e->changed);

@@ -10,6 +10,8 @@
  */
 #pragma once
 
+#include <stddef.h>
+#include <stdint.h>
 #include "cluster/base/defs.h"
 
 struct daemon;
@@ -17,5 +19,7 @@ struct evictor;
 
 /* After the answer to INIT, and before any other. 0 or a negative errno. */
 NODISCARD int evictor_create(struct daemon *d, struct evictor **ret);
+/* Queues inodes, and never blocks. The volume calls it by itself; on the mount of a guest the relay does. */
+void evictor_add(void *evictor, const uint64_t *inos, size_t n);
 /* Before the session is unmounted, and after guard_takes_over if requests were served. NULL is fine. */
 void evictor_destroy(struct evictor *e);

@@ -347,6 +347,7 @@ static int start_relay(struct program *p, const struct guest_rights *rights, con
     if (rights->read_only)
         o->flags |= MS_RDONLY;
     o->one_user = rights->one_user;
+    p->daemon.nodes = nodes_create(NULL);
     int r = relay_create(p->daemon.client, o->debug, &p->relay);
     if (r == 0)
         r = reach_cluster(p, conf, reach_directory, msg);
@@ -431,7 +432,11 @@ static int mount_relay(struct program *p, struct errmsg *msg)
     const struct fuse_lowlevel_ops none = {0};
     int r = mount_session(p, &none, msg);
 
-    return r < 0 ? r : relay_greet(p->relay, p->daemon.session, msg);
+    if (r == 0)
+        r = relay_greet(p->relay, p->daemon.session, msg);
+    if (r == 0 && evictor_create(&p->daemon, &p->evictor) < 0)
+        return errmsg_set(msg, -ERR_IO, "cannot start a thread");
+    return r;
 }
 
 static int start_mount(struct program *p, struct errmsg *msg)
@@ -450,7 +455,7 @@ static int start_mount(struct program *p, struct errmsg *msg)
 static int program_run(struct program *p)
 {
     if (p->relay)
-        return relay_run(p->relay);
+        return relay_run(p->relay, p->daemon.nodes, p->evictor);
     struct fuse_loop_config *loop = fuse_loop_cfg_create();
     int r;
 

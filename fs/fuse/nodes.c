@@ -308,8 +308,9 @@ fs_ino nodes_forget(struct nodes *n, uint64_t id, uint64_t lookups)
     else if (node)
         drop(n, node);
     /* A lookup takes its reference first, and enters its name under the lock. */
-    volume_unref(n->volume, ino, lookups);
-    if (n->file_names && !volume_is_referenced(n->volume, ino))
+    if (n->volume)
+        volume_unref(n->volume, ino, lookups);
+    if (n->volume && n->file_names && !volume_is_referenced(n->volume, ino))
         dentries_drop(n->dentries, ino);
     pthread_mutex_unlock(&n->lock);
     return ino;
@@ -362,6 +363,13 @@ void nodes_renamed(struct nodes *n, uint64_t parent, const char *name, uint64_t 
         mark_dead(n, target);
     move(n, exchange ? target : 0, parent, name);
     move(n, moved, new_parent, new_name);
+    pthread_mutex_unlock(&n->lock);
+}
+
+void nodes_drop_names(struct nodes *n, fs_ino ino)
+{
+    pthread_mutex_lock(&n->lock);
+    dentries_drop(n->dentries, ino);
     pthread_mutex_unlock(&n->lock);
 }
 

@@ -22,7 +22,8 @@
 
 struct nodes;
 
-/* v is asked whether the kernel has forgotten a file (volume_is_referenced). */
+/* v is asked whether the kernel has forgotten a file (volume_is_referenced). NULL on the mount of a guest, which
+ * says so by nodes_drop_names. */
 struct nodes *nodes_create(struct volume *v);
 void nodes_destroy(struct nodes *n); /* NULL is fine */
 /* From now on the names of all files are kept for nodes_names, and not only those of directories. */
@@ -52,6 +53,8 @@ void nodes_absent(struct nodes *n, uint64_t parent, const char *name);
 void nodes_removed(struct nodes *n, uint64_t parent, const char *name);
 void nodes_renamed(struct nodes *n, uint64_t parent, const char *name, uint64_t new_parent,
                    const char *new_name, bool exchange);
+
+void nodes_drop_names(struct nodes *n, fs_ino ino);
 
 /* Calls `each` for each ID of the inode with name NULL, and for each of its known entries. It must not call here. */
 typedef void node_name_fn(void *arg, uint64_t id, uint64_t parent, const char *name);

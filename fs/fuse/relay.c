@@ -25,10 +25,12 @@
 #include "cluster/base/net.h"
 #include "fs/fuse/burst.h"
 #include "fs/fuse/caller.h"
+#include "fs/fuse/evict.h"
 #include "fs/fuse/guard.h"
 #include "fs/fuse/relay.h"
 #include "fs/fuse/relay_files.h"
 #include "fs/fuse/relay_kernel.h"
+#include "fs/fuse/relay_names.h"
 #include "fs/fuse/relay_node.h"
 
 #define READERS     2
@@ -44,7 +46,8 @@
 struct relay {
     struct client *client;
     struct relay_nodes *nodes;
-    struct relay_files *files; /* while it runs */
+    struct relay_files *files; /* while it runs, both */
+    struct relay_names *names;
     struct fuse_session *session;
     int device;
     bool direct; /* for kernel_answer */
@@ -74,6 +77,7 @@ struct worker {
 
     /* The relay's lock: */
     bool busy, interrupted;
+    bool flushes; /* its request is a FLUSH */
     unsigned told;
     uint64_t began_ns;
     struct relay_ask ask;
@@ -125,17 +129,40 @@ static bool is_lost_file(struct relay *r, const struct fuse_in_header *h, struct
            relay_files_is_open(r->files, h->nodeid);
 }
 
-static bool pass_answer(struct relay *r, const struct fuse_in_header *h, struct bytes answer)
+/* The lock is held. */
+static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
 {
+    const struct fuse_forget_one f = {relay_names_forget(r->names, id, lookups), lookups};
+
+    g_array_append_val(r->forgets, f);
+}
+
+static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct relay_original *was,
+                        struct bytes answer)
+{
+    union {
+        struct fuse_out_header h;
+        uint8_t bytes[RELAY_NAMES_ANSWER_MAX];
+    } copy;
+    uint64_t entered = 0;
+
     if (!fits(h, answer) || is_lost_file(r, h, answer))
         return false;
-    uint64_t opened = kernel_opened_by(h, answer);
+    const uint64_t opened = kernel_opened_by(h, answer);
     if (opened)
         relay_files_opened(r->files, opened);
+    if (answer.n <= sizeof(copy)) {
+        answer.p = memcpy(&copy, answer.p, answer.n);
+        entered = relay_names_answer(r->names, h, was, &copy.h);
+    }
     if (kernel_answer(r->device, h, answer, r->direct))
         return true;
     if (opened)
         relay_files_closed(r->files, opened);
+    pthread_mutex_lock(&r->lock);
+    if (entered)
+        queue_forget(r, entered, 1);
+    pthread_mutex_unlock(&r->lock);
     return false;
 }
 
@@ -146,6 +173,7 @@ static void pass_on(struct worker *w)
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
 
+    const struct relay_original was = relay_names_request(r->names, w->h);
     if (w->h->opcode == FUSE_RELEASE)
         relay_files_closed(r->files, w->h->nodeid);
     if (kernel_fills_cache(w->h))
@@ -158,7 +186,7 @@ static void pass_on(struct worker *w)
                       (unsigned long long)w->h->nodeid, err ? err_text(err) : "answered", answer.n);
     if (err < 0)
         answer_error(r, w->h->unique, errno_of(err));
-    else if (!pass_answer(r, w->h, answer))
+    else if (!pass_answer(r, w->h, &was, answer))
         answer_error(r, w->h->unique, EIO);
     buf_unref(reply);
 }
@@ -204,10 +232,11 @@ static void take_forgets(struct worker *w)
 
     pthread_mutex_lock(&r->lock);
     if (w->h->opcode == FUSE_BATCH_FORGET) {
-        g_array_append_vals(r->forgets, in + 1, in->count);
+        const struct fuse_forget_one *each = (const void *)(in + 1);
+        for (uint32_t i = 0; i < in->count; i++)
+            queue_forget(r, each[i].nodeid, each[i].nlookup);
     } else {
-        struct fuse_forget_one f = {w->h->nodeid, one->nlookup};
-        g_array_append_val(r->forgets, f);
+        queue_forget(r, w->h->nodeid, one->nlookup);
     }
     if (r->forgets->len >= FORGETS_MAX)
         send_forgets(r);
@@ -248,7 +277,7 @@ static bool to_be_ended(const struct worker *w, uint64_t now)
            (w->interrupted && caller_asked_to_end(pid, now - w->began_ns > HIDDEN_NS)) ||
            (r->threads.length >= RELAY_THREADS && r->readers == 0 &&
             caller_asked_to_end(pid, false)) ||
-           (w->h->opcode == FUSE_FLUSH && caller_is_exiting(pid));
+           (w->flushes && caller_is_exiting(pid));
 }
 
 struct due {
@@ -393,6 +422,7 @@ static void take_request(struct worker *w)
                                 .cancel = &w->cancel};
     w->began_ns = clock_mono_ns();
     w->told = 0;
+    w->flushes = w->h->opcode == FUSE_FLUSH;
     w->interrupted = false;
     w->busy = !kernel_wants_no_answer(w->h->opcode);
     if (r->readers == 0)
@@ -531,16 +561,12 @@ static void end_threads(struct relay *r)
         (void)pthread_join(r->watch, NULL);
 }
 
-static void on_evict(void *ctx UNUSED, const uint64_t *inos UNUSED, size_t n UNUSED)
-{
-}
-
-static int start_threads(struct relay *r)
+static int start_threads(struct relay *r, struct evictor *evictor)
 {
     int err = relay_files_create(r->nodes, r->session, &r->files);
 
     if (err == 0)
-        err = relay_nodes_watch(r->nodes, on_evict, r);
+        err = relay_nodes_watch(r->nodes, evictor_add, evictor);
     if (err)
         return err;
     pthread_mutex_lock(&r->lock);
@@ -550,18 +576,20 @@ static int start_threads(struct relay *r)
     return r->watching ? 0 : -ERR_NO_MEMORY;
 }
 
-int relay_run(struct relay *r)
+int relay_run(struct relay *r, struct nodes *ids, struct evictor *evictor)
 {
     struct pollfd p = {.fd = r->over, .events = POLLIN};
 
     hold_signals(r);
-    int err = start_threads(r);
+    r->names = relay_names_create(ids);
+    int err = start_threads(r, evictor);
     while (err == 0 && !fuse_session_exited(r->session) && ppoll(&p, 1, NULL, &r->usual) <= 0)
         ;
     end_threads(r);
     guard_takes_over();
     relay_files_destroy(TAKE(r->files));
     relay_nodes_unwatch(r->nodes);
+    relay_names_destroy(TAKE(r->names));
     (void)pthread_sigmask(SIG_SETMASK, &r->usual, NULL);
     return err;
 }

@@ -18,7 +18,9 @@
 #define RELAY_THREADS 1000 /* a node lets fewer wait for locks */
 
 struct relay;
+struct evictor;
 struct fuse_session;
+struct nodes;
 
 /* client is borrowed. debug: prints each request. Asks nobody yet. */
 NODISCARD int relay_create(struct client *client, bool debug, struct relay **ret);
@@ -31,7 +33,7 @@ NODISCARD int relay_probe(void *r, unsigned ms, struct errmsg *msg);
 /* Once it is mounted: answers the kernel's first request, without which there is no mount. */
 NODISCARD int relay_greet(struct relay *r, struct fuse_session *session, struct errmsg *msg);
 /* Until it is unmounted, or a signal ends the session. Then no thread is left, and what still waited
- * has got EINTR. */
-NODISCARD int relay_run(struct relay *r);
+ * has got EINTR. ids (nodes.h) and evictor are borrowed. */
+NODISCARD int relay_run(struct relay *r, struct nodes *ids, struct evictor *evictor);
 /* The node closes the files. */
 void relay_destroy(struct relay *r);

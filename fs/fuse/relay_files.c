@@ -5,6 +5,7 @@
 #include "cluster/base/clock.h"
 #include "fs/fuse/guard.h"
 #include "fs/guest/protocol.h"
+#include "fs/ino_hash.h"
 
 #define PERIOD_NS UINT64_C(400000000)
 
@@ -165,7 +166,7 @@ int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session,
     f->nodes = nodes;
     f->session = session;
     f->cancel.fd = -1;
-    f->open = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+    f->open = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
     pthread_mutex_init(&f->lock, NULL);
     pthread_cond_init(&f->changed, NULL);
     if (client_cancel_init(&f->cancel) < 0 ||

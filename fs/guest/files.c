@@ -67,7 +67,8 @@ static int check_for_kernel(struct op *r, const struct volume_attr *a, int flags
 
     if (rc)
         return rc;
-    if (!S_ISREG(a->mode) || ((flags & O_TRUNC) && (a->mode & 0111)) ||
+    if (!S_ISREG(a->mode) ||
+        ((flags & O_TRUNC) && (a->mode & 0111) && inode_is_open(r->guest, a->ino)) ||
         ((dir.mode & S_ISVTX) && a->uid != r->head.uid))
         return -ESTALE;
     return rights_open(a, &plain, flags) || rights_open(a, &member, flags) ? -ESTALE : 0;

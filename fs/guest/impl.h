@@ -233,6 +233,7 @@ int op_rmdir(struct op *r);
 int op_rename(struct op *r);
 int op_rename2(struct op *r);
 int op_link(struct op *r);
+int op_relink(struct op *r);
 int op_opendir(struct op *r);
 int op_readdir(struct op *r);
 int op_nothing(struct op *r);

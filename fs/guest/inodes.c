@@ -8,6 +8,7 @@
  */
 #include "cluster/base/clock.h"
 #include "fs/guest/impl.h"
+#include "fs/ino_hash.h"
 
 #define SECOND_NS  UINT64_C(1000000000)
 #define SWEEP_S    3               /* an open file is checked so often, if no request does it; */
@@ -46,7 +47,7 @@ static void known_destroy(gpointer p)
 
 void inodes_init(struct guest *g)
 {
-    g->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, known_destroy);
+    g->inodes = g_hash_table_new_full(ino_hash, g_int64_equal, NULL, known_destroy);
 }
 
 /* For g_hash_table_foreach_remove. */

@@ -5,6 +5,7 @@
  */
 #include "cluster/base/clock.h"
 #include "fs/guest/impl.h"
+#include "fs/ino_hash.h"
 #include "fs/range.h"
 
 #define RELEASE_NS  UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
@@ -40,7 +41,7 @@ static void held_destroy(gpointer p)
 void lockers_init(struct guest *g)
 {
     g->lockers = g_array_new(FALSE, FALSE, sizeof(struct locker));
-    g->held = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, held_destroy);
+    g->held = g_hash_table_new_full(ino_hash, g_int64_equal, NULL, held_destroy);
 }
 
 bool locks_held(struct guest *g, fs_ino ino)

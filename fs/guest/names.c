@@ -146,14 +146,11 @@ int op_rmdir(struct op *r)
     return remove_name(r, volume_rmdir);
 }
 
-int op_link(struct op *r)
+static int link_inode(struct op *r, fs_ino ino)
 {
     struct volume_attr a;
-    fs_ino ino;
-    int rc = inode_find(r, r->in.link.oldnodeid, &ino);
+    int rc = op_may_make(r, 0, 0);
 
-    if (rc == 0)
-        rc = op_may_make(r, 0, 0);
     if (rc == 0)
         rc = volume_getattr(r->volume, ino, &a);
     if (rc == 0 && r->rights->one_user)
@@ -164,6 +161,56 @@ int op_link(struct op *r)
         rc = volume_link(r->volume, ino, r->ino, r->name, &r->who, &a);
     if (rc == 0)
         op_answer_made(r, &a);
+    return rc;
+}
+
+int op_link(struct op *r)
+{
+    fs_ino ino;
+    int rc = inode_find(r, r->in.link.oldnodeid, &ino);
+
+    return rc ? rc : link_inode(r, ino);
+}
+
+/* The file that has the name of `was` by now, with a reference. The guest's kernel has checked that the caller may link
+ * the former one (fs.protected_hardlinks), and expects its type. */
+static int find_successor(struct op *r, const struct volume_attr *was, fs_ino *ret)
+{
+    const struct place at = inode_place(r->guest, was->ino);
+    struct volume_attr now;
+    fs_ino dir;
+    int rc = at.dir ? inode_find(r, at.dir == r->root ? FUSE_ROOT_ID : at.dir, &dir) : -ENOENT;
+
+    if (rc == 0)
+        rc = op_may(r, dir, X_OK);
+    if (rc == 0)
+        rc = volume_lookup_ref(r->volume, dir, at.name, &now);
+    if (rc)
+        return rc == -ESTALE ? -ENOENT : rc;
+    bool alike = now.mode == was->mode && now.uid == was->uid && now.gid == was->gid;
+    if (!alike && !(S_ISREG(now.mode) && S_ISREG(was->mode) && now.uid == r->who.uid)) {
+        volume_unref(r->volume, now.ino, 1);
+        return -ENOENT;
+    }
+    *ret = now.ino;
+    return 0;
+}
+
+int op_relink(struct op *r)
+{
+    struct volume_attr was;
+    fs_ino tried = r->in.link.oldnodeid, next;
+    int rc = op_link(r);
+
+    if (rc != -ENOENT || volume_getattr(r->volume, tried, &was) < 0 || was.nlink > 0)
+        return rc;
+    while (rc == -ENOENT && (rc = find_successor(r, &was, &next)) == 0) {
+        rc = next == tried ? -ENOENT : link_inode(r, next);
+        volume_unref(r->volume, next, 1);
+        if (next == tried)
+            break;
+        tried = next;
+    }
     return rc;
 }
 

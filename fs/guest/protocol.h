@@ -62,6 +62,8 @@ enum guest_opcode {
     GUEST_REOPEN,
     /* Node ids (uint64_t), at most GUEST_STAMPS_MAX -> a guest_stamp for each */
     GUEST_STAMPS,
+    /* As FUSE_LINK, for a call with a path: if the file has been replaced under that name, its successor is linked. */
+    GUEST_RELINK,
 };
 
 #define GUEST_EVICTIONS_MAX 4096

@@ -63,6 +63,7 @@ static const struct op_kind own_kinds[] = {
     [GUEST_LEAVE - GUEST_WATCH] = {FIXED(leave), "", false, OP_NO_INODE, op_leave},
     [GUEST_REOPEN - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_reopen},
     [GUEST_STAMPS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_stamps},
+    [GUEST_RELINK - GUEST_WATCH] = {FIXED(link), "n", false, OP_CHANGES, op_relink},
 };
 
 static const struct op_kind *find_kind(uint32_t opcode)

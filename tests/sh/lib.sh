@@ -20,7 +20,7 @@
 #   node_start I | node_kill I [SIG] | node_end I
 #   node_start_and_meet I           the same, and all others have met it
 #   node_come I COMMAND...          runs the raftfsctl node command that makes node I, starts I meanwhile
-#   cluster_mount DIR [OPTIONS]     that cluster on DIR
+#   cluster_mount DIR [OPTIONS]     that cluster on DIR; as a guest with all files if $RAFTFS_GUESTS has DIR's name
 #   guest_mount NAME [OPTIONS]      the same on the directory NAME, with the certificate of that name
 #   unmount DIR
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
@@ -257,7 +257,13 @@ cluster_mount() {
     shift
     mkdir -p "$dir"
     mounts="$mounts $(realpath "$dir")"
-    raftfs -o conf="$T/cluster/client.conf" "$@" "$dir"
+    mount_as=client
+    case " ${RAFTFS_GUESTS:-} " in *" ${dir##*/} "*)
+        mount_as=guest-of-all
+        [ -e "$T/cluster/$mount_as.conf" ] || ctl cert add $mount_as --subtree / >/dev/null || return 1
+        ;;
+    esac
+    raftfs -o conf="$T/cluster/$mount_as.conf" "$@" "$dir"
 }
 guest_mount() {
     name=$1

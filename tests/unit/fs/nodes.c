@@ -63,7 +63,7 @@ static void next_call(unsigned kind)
 /* The kernel has /old, /new and /old/d. */
 static struct nodes *tree(void)
 {
-    struct nodes *n = nodes_create(NULL);
+    struct nodes *n = nodes_create((struct volume *)&unreferenced /* only the two above see it */);
     unreferenced = 0;
     assert_int_equal(look(n, FS_ROOT, "old", OLD), OLD);
     assert_int_equal(look(n, FS_ROOT, "new", NEW), NEW);

@@ -9,7 +9,9 @@
 #include <unistd.h>
 #include "cluster/base/codec.h"
 #include "cluster/base/net.h"
+#include "fs/fuse/evict.h"
 #include "fs/fuse/guard.h"
+#include "fs/fuse/nodes.h"
 #include "fs/fuse/relay.h"
 #include "fs/fuse/relay_kernel.h"
 #include "tests/lib/t.h"
@@ -240,6 +242,22 @@ void guard_takes_over(void)
 {
 }
 
+void evictor_add(void *evictor UNUSED, const uint64_t *inos UNUSED, size_t n UNUSED)
+{
+}
+
+/* A guest's mount has no volume. */
+void volume_unref(struct volume *v UNUSED, fs_ino ino UNUSED, uint64_t count UNUSED)
+{
+    fail();
+}
+
+bool volume_is_referenced(struct volume *v UNUSED, fs_ino ino UNUSED)
+{
+    fail();
+    return false;
+}
+
 static uint64_t last_unique;
 
 static uint64_t tell(unsigned opcode, const void *in, size_t n)
@@ -291,7 +309,9 @@ static uint32_t asked_now(void)
 
 static void *run(void *arg UNUSED)
 {
-    T_OK(relay_run(relay));
+    struct nodes *ids = nodes_create(NULL);
+    T_OK(relay_run(relay, ids, NULL));
+    nodes_destroy(ids);
     return NULL;
 }
 
