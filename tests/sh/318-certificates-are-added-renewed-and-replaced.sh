@@ -52,7 +52,7 @@ expect_fail cat reader/new -- "No such file"
 [ "$(id -u)" != 0 ] || raftfs -o remount,rw "$T/reader" || fail "remount"
 expect_fail touch reader/new -- "Read-only file system"
 expect_fail dd if=/dev/null of=reader/file -- "Read-only file system"
-same "$(ctl session list | grep -c "$T/")" 1 "mounts with a session"
+same "$(ctl session list | grep -c "^[0-9].*$T/")" 1 "mounts with a session"
 
 say "a revoked certificate opens nothing, and what it has opened ends"
 ctl cert add laptop >/dev/null || fail "add"
