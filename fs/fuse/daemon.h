@@ -220,6 +220,8 @@ struct handle; /* of an open file */
 struct handle *handle_ref(const struct fuse_file_info *fi);
 void handle_unref(struct handle *h);
 DEFINE_CLEANUP(struct handle *, handle_unref)
+/* When the workers have ended. No RELEASE comes for files that are open then, or were closed a moment before. */
+void handles_close_all(void);
 void ops_file_fill(struct fuse_lowlevel_ops *ops);
 struct volume_file *handle_file(const struct handle *h); /* NULL: a synthetic one */
 const struct fuse_lowlevel_ops *daemon_ops(void);        /* ops.c; called once */

@@ -480,6 +480,7 @@ static void program_stop(struct program *p)
         fuse_remove_signal_handlers(d->session);
     if (d->told)
         told_stop(d->told);
+    handles_close_all();
     if (d->session)
         fuse_session_destroy(d->session);
     intake_destroy(d->intake);

@@ -25,7 +25,11 @@ struct handle {
     _Atomic uint64_t opening; /* pages.h; 0: nothing is to be told */
     struct spec_name spec;
     struct volume_caller opener; /* of a spec */
+    GList link;                  /* in `handles` */
 };
+
+static pthread_mutex_t handles_lock = PTHREAD_MUTEX_INITIALIZER;
+static GQueue handles = G_QUEUE_INIT;
 
 static struct handle *handle_of(const struct fuse_file_info *fi)
 {
@@ -45,6 +49,10 @@ static struct handle *handle_create(struct request *r, fuse_ino_t ino)
     struct handle *h = g_new0(struct handle, 1);
 
     h->refs = 1;
+    h->link.data = h;
+    pthread_mutex_lock(&handles_lock);
+    g_queue_push_tail_link(&handles, &h->link);
+    pthread_mutex_unlock(&handles_lock);
     h->is_spec = spec_find(r->d, ino, &h->spec);
     if (h->is_spec) {
         request_groups(r);
@@ -59,12 +67,21 @@ void handle_unref(struct handle *h)
 {
     if (__atomic_sub_fetch(&h->refs, 1, __ATOMIC_ACQ_REL) > 0)
         return;
+    pthread_mutex_lock(&handles_lock);
+    g_queue_unlink(&handles, &h->link);
+    pthread_mutex_unlock(&handles_lock);
     if (h->synth)
         synth_release(h->synth);
     if (h->file)
         volume_file_close(h->file);
     g_free((void *)h->opener.groups);
     g_free(h);
+}
+
+void handles_close_all(void)
+{
+    while (!g_queue_is_empty(&handles))
+        handle_unref(g_queue_peek_head(&handles));
 }
 
 struct volume_file *handle_file(const struct handle *h)

@@ -36,6 +36,7 @@ PY
     kill -"$signal" $daemon
     wait_for 20 has_ended $daemon || fail "raftfs does not end"
     wait_for 20 has_ended $worker || { kill $worker; fail "the process does not end"; }
-    wait $daemon $worker
+    wait $daemon || [ "$signal" = KILL ] || fail "raftfs ended with an error"
+    wait $worker
 done
 unmount "$T/a" || fail "unmount"
