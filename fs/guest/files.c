@@ -205,10 +205,6 @@ int op_write(struct op *r)
     int64_t n = volume_write(h->file, r->data.p, r->data.n, in->offset, mapped ? NULL : &r->who);
     if (n < 0)
         return (int)n;
-    /* The descriptor may be closed already: then no FLUSH follows, and no program waits for RELEASE. */
-    rc = mapped ? volume_fsync(h->file) : 0;
-    if (rc)
-        return rc;
     out.size = (uint32_t)n;
     op_answer(r, &out, sizeof(out));
     return 0;
