@@ -87,7 +87,8 @@ void sessionless_gone(struct node *n, uint64_t key, uint64_t mount)
 
 void sessionless_finish(struct node *n)
 {
-    g_clear_pointer(&n->sessionless, g_ptr_array_unref);
+    if (n->sessionless)
+        g_ptr_array_unref(TAKE(n->sessionless));
 }
 
 int serve_mount_announce(struct conn *c, uint64_t id, struct bytes body)

@@ -100,23 +100,6 @@ int relay_greet(struct relay *r, struct fuse_session *session, struct errmsg *ms
 
 /* --- answers --- */
 
-static void answer_error(struct relay *r, uint64_t unique, int error)
-{
-    const struct fuse_out_header h = {.len = sizeof(h), .error = -error, .unique = unique};
-
-    (void)!write(r->device, &h, sizeof(h)); /* ENOENT: nobody waits for it any more */
-}
-
-static bool fits(const struct fuse_in_header *h, struct bytes answer)
-{
-    struct fuse_out_header out;
-
-    if (answer.n < sizeof(out))
-        return false;
-    memcpy(&out, answer.p, sizeof(out));
-    return out.len == answer.n && out.unique == h->unique && out.error <= 0;
-}
-
 static int errno_of(int r)
 {
     return r == -ERR_TLS || r == -ERR_DENIED ? EACCES : err_errno(r);
@@ -146,11 +129,11 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
     } copy;
     uint64_t entered = 0;
 
-    if (!fits(h, answer) || is_lost_file(r, h, answer))
+    if (!kernel_answer_fits(h, answer) || is_lost_file(r, h, answer))
         return false;
     const uint64_t opened = kernel_opened_by(h, answer);
     if (opened)
-        relay_files_opened(r->files, opened);
+        relay_files_opened(r->files, opened, kernel_opens_to_read(h));
     if (answer.n <= sizeof(copy)) {
         answer.p = memcpy(&copy, answer.p, answer.n);
         entered = relay_names_answer(r->names, h, was, &copy.h);
@@ -172,22 +155,28 @@ static void pass_on(struct worker *w)
     struct relay *r = w->relay;
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
-
+    const struct fuse_read_in *read = (const void *)(w->h + 1);
     const struct relay_original was = relay_names_request(r->names, w->h);
+
     if (w->h->opcode == FUSE_RELEASE)
         relay_files_closed(r->files, w->h->nodeid);
-    if (kernel_fills_cache(w->h))
-        relay_files_cached(r->files, w->h->nodeid);
+    struct read_order *order =
+        kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
     kernel_encode(w->h);
     int err = relay_nodes_ask(r->nodes, &w->ask, &reply, &answer);
 
     if (r->debug)
         (void)fprintf(stderr, "opcode %u of inode %llu: %s, %zu bytes\n", w->h->opcode,
                       (unsigned long long)w->h->nodeid, err ? err_text(err) : "answered", answer.n);
+    if (order && answer.n == sizeof(struct fuse_out_header) &&
+        relay_files_is_behind_end(r->files, w->h->nodeid, read->offset, &w->cancel))
+        read_order_yield(TAKE(order), w->began_ns);
     if (err < 0)
-        answer_error(r, w->h->unique, errno_of(err));
+        kernel_refuse(r->device, w->h->unique, errno_of(err));
     else if (!pass_answer(r, w->h, &was, answer))
-        answer_error(r, w->h->unique, EIO);
+        kernel_refuse(r->device, w->h->unique, EIO);
+    if (order)
+        read_order_end(order, err == 0 && answer.n < sizeof(struct fuse_out_header) + read->size);
     buf_unref(reply);
 }
 
@@ -260,7 +249,7 @@ static void take_interrupt(struct worker *w)
     pthread_cond_broadcast(&r->changed);
     pthread_mutex_unlock(&r->lock);
     if (!found) /* its thread has just read it: the kernel says it again, unless it was answered */
-        answer_error(r, w->h->unique, EAGAIN);
+        kernel_refuse(r->device, w->h->unique, EAGAIN);
 }
 
 /* Shall its program be let go? The lock is held. */
@@ -400,7 +389,7 @@ static void serve(struct worker *w)
         take_forgets(w);
         break;
     case FUSE_DESTROY: /* the end of relay_nodes says it */
-        answer_error(w->relay, w->h->unique, 0);
+        kernel_refuse(w->relay->device, w->h->unique, 0);
         break;
     default:
         pass_on(w);

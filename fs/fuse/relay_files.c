@@ -7,12 +7,13 @@
 #include "fs/guest/protocol.h"
 #include "fs/ino_hash.h"
 
-#define PERIOD_NS UINT64_C(400000000)
+#define PERIOD_NS UINT64_C(300000000)
+#define ORDERS    256
 
 struct open_file {
     uint64_t ino;
     unsigned opens;
-    bool cached;    /* the kernel has read pages of it */
+    bool readable;  /* the kernel may have pages of it */
     bool stamped;   /* .. and none of them is older than the stamp */
     uint64_t stamp; /* struct guest_stamp */
 };
@@ -22,15 +23,17 @@ struct relay_files {
     struct fuse_session *session;
     struct client_cancel cancel;
     pthread_t thread;
+    /* Not part of open_file, for RELEASE may follow the answer to a READ at once. */
+    struct read_order orders[ORDERS];
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;
     GHashTable *open; /* a set of struct open_file */
-    unsigned n_cached;
-    bool ending;
+    unsigned n_readable;
+    bool sleeping, ending;
 };
 
-void relay_files_opened(struct relay_files *f, uint64_t ino)
+void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read)
 {
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
@@ -40,6 +43,12 @@ void relay_files_opened(struct relay_files *f, uint64_t ino)
         g_hash_table_add(f->open, file);
     }
     file->opens++;
+    if (to_read && !file->readable) {
+        file->readable = true;
+        f->n_readable++;
+    }
+    if (to_read && f->sleeping)
+        pthread_cond_signal(&f->changed);
     pthread_mutex_unlock(&f->lock);
 }
 
@@ -57,28 +66,36 @@ void relay_files_closed(struct relay_files *f, uint64_t ino)
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
     if (file && --file->opens == 0) {
-        f->n_cached -= file->cached;
+        f->n_readable -= file->readable;
         g_hash_table_remove(f->open, file);
     }
     pthread_mutex_unlock(&f->lock);
 }
 
-void relay_files_cached(struct relay_files *f, uint64_t ino)
+struct read_order *relay_files_read_begin(struct relay_files *f, uint64_t ino)
 {
-    pthread_mutex_lock(&f->lock);
-    struct open_file *file = g_hash_table_lookup(f->open, &ino);
-    if (file && !file->cached) {
-        file->cached = true;
-        if (f->n_cached++ == 0)
-            pthread_cond_signal(&f->changed);
-    }
-    pthread_mutex_unlock(&f->lock);
+    struct read_order *order = &f->orders[ino_hash(&ino) % ORDERS];
+
+    read_order_begin(order);
+    return order;
+}
+
+bool relay_files_is_behind_end(struct relay_files *f, uint64_t ino, uint64_t offset,
+                               struct client_cancel *cancel)
+{
+    struct enc out CLEANUP(enc_finish) = {0};
+    struct guest_stamp now = {0};
+
+    if (relay_nodes_query(f->nodes, GUEST_STAMPS, bytes_of(&ino, sizeof(ino)), cancel, &out) == 0 &&
+        out.n == sizeof(now))
+        memcpy(&now, out.p, sizeof(now));
+    return now.stamp && now.size < offset;
 }
 
 /* --- the thread --- */
 
 /* The lock is held. */
-static GArray *list_cached(struct relay_files *f)
+static GArray *list_readable(struct relay_files *f)
 {
     GArray *inos = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     GHashTableIter all;
@@ -87,7 +104,7 @@ static GArray *list_cached(struct relay_files *f)
     g_hash_table_iter_init(&all, f->open);
     while (g_hash_table_iter_next(&all, &key, NULL)) {
         const struct open_file *file = key;
-        if (file->cached)
+        if (file->readable)
             g_array_append_val(inos, file->ino);
     }
     return inos;
@@ -129,15 +146,15 @@ static void *refresher_main(void *arg)
 
     pthread_mutex_lock(&f->lock);
     while (!f->ending) {
-        if (f->n_cached == 0) {
+        f->sleeping = f->n_readable == 0;
+        if (f->sleeping)
             pthread_cond_wait(&f->changed, &f->lock);
-            continue;
-        }
+        f->sleeping = false;
         const struct timespec until = clock_timespec(clock_mono_ns() + PERIOD_NS);
         while (!f->ending &&
                pthread_cond_clockwait(&f->changed, &f->lock, CLOCK_MONOTONIC, &until) == 0)
             ;
-        g_autoptr(GArray) inos = list_cached(f);
+        g_autoptr(GArray) inos = list_readable(f);
         pthread_mutex_unlock(&f->lock);
         for (guint at = 0; at < inos->len; at += GUEST_STAMPS_MAX)
             refresh(f, &g_array_index(inos, uint64_t, at), MIN(inos->len - at, GUEST_STAMPS_MAX));

@@ -99,12 +99,36 @@ uint16_t kernel_pages_max(size_t page_size)
     return (uint16_t)(GUEST_IO_MAX / page_size);
 }
 
+bool kernel_opens_to_read(const struct fuse_in_header *h)
+{
+    const struct fuse_open_in *in = (const void *)(h + 1); /* fuse_create_in begins so, too */
+
+    return (in->flags & O_ACCMODE) != O_WRONLY;
+}
+
 /* A read(2) past the page cache names its lock owner. */
 bool kernel_fills_cache(const struct fuse_in_header *h)
 {
     return h->opcode == FUSE_READ &&
            !(((const struct fuse_read_in *)(const void *)(h + 1))->read_flags &
              FUSE_READ_LOCKOWNER);
+}
+
+void kernel_refuse(int device, uint64_t unique, int error)
+{
+    const struct fuse_out_header h = {.len = sizeof(h), .error = -error, .unique = unique};
+
+    (void)!write(device, &h, sizeof(h)); /* ENOENT: nobody waits for it any more */
+}
+
+bool kernel_answer_fits(const struct fuse_in_header *h, struct bytes answer)
+{
+    struct fuse_out_header out;
+
+    if (answer.n < sizeof(out))
+        return false;
+    memcpy(&out, answer.p, sizeof(out));
+    return out.len == answer.n && out.unique == h->unique && out.error <= 0;
 }
 
 int kernel_error_of(struct bytes answer)

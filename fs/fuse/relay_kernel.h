@@ -22,10 +22,16 @@ void kernel_encode(struct fuse_in_header *h);
 /* So many pages may one request have: the kernel bounds a READ by nothing else. */
 uint16_t kernel_pages_max(size_t page_size);
 
-/* Of an answer that has a header: its errno; the file that it opens, or 0. */
+/* Answers with an errno. */
+void kernel_refuse(int device, uint64_t unique, int error);
+/* Whether a node's answer has a header, and one that belongs to the request. */
+bool kernel_answer_fits(const struct fuse_in_header *h, struct bytes answer);
+/* Of one that does: its errno; the file that it opens, or 0. */
 int kernel_error_of(struct bytes answer);
 uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer);
 
+/* Of a request that opens a file. */
+bool kernel_opens_to_read(const struct fuse_in_header *h);
 /* It reads into the page cache. */
 bool kernel_fills_cache(const struct fuse_in_header *h);
 bool kernel_wants_no_answer(unsigned opcode);

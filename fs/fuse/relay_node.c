@@ -243,7 +243,7 @@ static void found(struct relay_nodes *n, uint32_t node, bool moved)
                   n->last);
     else if (!n->served)
         log_event(LOG_INFO, "served by=n%u", node);
-    g_clear_pointer(&n->open_files, g_bytes_unref);
+    g_bytes_unref(TAKE(n->open_files));
     n->served = true;
     n->node = n->last = node;
     n->refused = 0;
@@ -271,7 +271,7 @@ int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, in
                          struct errmsg *msg)
 {
     const bool has_open_files = n->open_files != NULL;
-    struct relay_choice choice;
+    struct relay_choice choice = {0};
 
     n->searching = true;
     pthread_mutex_unlock(&n->lock);
@@ -346,7 +346,7 @@ static void leave(struct relay_nodes *n, uint32_t node)
 static int leave_silent(struct relay_nodes *n, uint32_t node, struct errmsg *msg)
 {
     int error, r = check(n, node, SILENT_MS, NULL, &error, msg);
-    struct relay_choice other;
+    struct relay_choice other = {0};
 
     if (r == 0 || relay_search(n, node, NULL, &other, NULL) < 0)
         return r;
@@ -519,7 +519,7 @@ void relay_nodes_destroy(struct relay_nodes *n)
     relay_nodes_unwatch(n);
     if (n->node)
         (void)say_briefly(n, n->node, &q, NULL);
-    g_clear_pointer(&n->open_files, g_bytes_unref);
+    g_bytes_unref(TAKE(n->open_files));
     pthread_cond_destroy(&n->changed);
     pthread_mutex_destroy(&n->lock);
     g_free(n);

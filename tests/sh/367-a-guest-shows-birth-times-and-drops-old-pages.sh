@@ -12,12 +12,8 @@ for name in one two; do
 done
 
 say "sendfile through a descriptor that stays open comes to show each change"
-sends() { [ "$(python3 -c 'import os; os.sendfile(1, 3, 0, 100)')" = "$1" ]; }
-echo first >kv/d/page && exec 3<one/page && sends first || fail "sendfile"
-for text in other "a longer one" short; do
-    echo "$text" >kv/d/page && wait_for 20 sends "$text" || fail "sendfile does not show '$text'"
-done
-exec 3<&-
+RAFTFS_GUESTS=b sh "$top"/tests/sh/356-*.sh || fail "sh/356 with a guest"
+echo page >kv/d/page
 
 say "a mapping that is written after close is visible elsewhere once it is unmapped"
 python3 - <<'PY' || fail "mappings"

@@ -68,7 +68,7 @@ foreach name, parts : {'links': ['fuse/links.c'], 'nodes': ['fuse/nodes.c', 'fus
     dependencies: [base_dep, t_dep, fuse.partial_dependency(compile_args: true, includes: true), threads]), suite: 'unit')
 endforeach
 test('fs-relay', executable('test_fs_relay', 'relay.c', '../../../fs/fuse/relay.c', '../../../fs/fuse/relay_kernel.c',
-  '../../../fs/fuse/burst.c', '../../../fs/fuse/relay_files.c', '../../../fs/fuse/relay_move.c', '../../../fs/fuse/relay_names.c',
+  '../../../fs/fuse/burst.c', '../../../fs/fuse/read_order.c', '../../../fs/fuse/relay_files.c', '../../../fs/fuse/relay_move.c', '../../../fs/fuse/relay_names.c',
   '../../../fs/fuse/nodes.c', '../../../fs/fuse/dentries.c',
   '../../../fs/fuse/relay_node.c', '../../../fs/fuse/caller.c', '../../../cluster/client/cancel.c',
   include_directories: root, implicit_include_directories: false,
