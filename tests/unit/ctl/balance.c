@@ -92,7 +92,7 @@ TEST(nodes_that_are_away_or_have_not_caught_up_are_given_nothing)
         {.node = 3, .roles = MEMBER_LEARNER, .caught_up = 1},
         {.node = 4, .roles = MEMBER_LEARNER},
         {.node = 5},
-        {.node = 6, .roles = MEMBER_VOTER | MEMBER_DRAINED},
+        {.node = 6, .roles = MEMBER_VOTER | (unsigned)MEMBER_DRAINED},
     };
     const struct msg_members_reply r = {.n_members = ARRAY_LEN(members), .members = members};
     const struct msg_groups_reply none = {0};

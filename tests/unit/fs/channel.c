@@ -17,8 +17,13 @@ int fuse_session_fd(struct fuse_session *s UNUSED)
     return 0;
 }
 
+#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 17) /* whose header calls this one */
+int fuse_session_custom_io_317(struct fuse_session *s UNUSED, const struct fuse_custom_io *given,
+                               size_t size UNUSED, int fd UNUSED)
+#else
 int fuse_session_custom_io(struct fuse_session *s UNUSED, const struct fuse_custom_io *given,
                            int fd UNUSED)
+#endif
 {
     io = given;
     return 0;

@@ -83,7 +83,7 @@ TEST(a_drained_node_is_to_be_resumed_and_started_if_it_is_down)
 {
     struct play p;
     begin(&p);
-    p.known[0] = (struct member){.node = 3, .roles = MEMBER_VOTER | MEMBER_DRAINED};
+    p.known[0] = (struct member){.node = 3, .roles = MEMBER_VOTER | (unsigned)MEMBER_DRAINED};
     p.reply = (struct msg_members_reply){.n_members = 1, .members = p.known};
     finds(&p,
           "degraded\n"
