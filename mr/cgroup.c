@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/cgroup.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <glib.h>
@@ -12,6 +13,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/defs.h"
 
@@ -87,29 +89,67 @@ char *cgroup_make(const char *all, const char *name)
     return NULL;
 }
 
-/* The kernel starts the child in the group. If the child moved there by itself, that would take
- * some 10 ms each time, until the kernel has seen all other processes pass. */
-pid_t cgroup_fork(const char *group)
+static void write_control(const char *group, const char *file, char value)
 {
-    int fd = group ? open(group, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    if (fd < 0)
-        return fork();
+    g_autofree char *path = g_build_filename(group, file, NULL);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)!write(fd, &value, 1);
+        close(fd);
+    }
+}
+
+/* True if the child has written its byte; else it has ended, and is collected. */
+static bool has_started(pid_t child, int from)
+{
+    char byte;
+    ssize_t got;
+    while ((got = read(from, &byte, 1)) < 0 && errno == EINTR)
+        ;
+    while (got == 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR)
+        ;
+    return got != 0;
+}
+
+/* As fork(2), but the kernel starts the child in the group. Some kernels, 6.1 among them, kill that
+ * child before it runs if our own group was ever killed: that is a failure, too. */
+static pid_t clone_into(const char *group)
+{
+    int started[2];
+    if (pipe2(started, O_CLOEXEC) < 0)
+        return -1;
+    int fd = open(group, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct clone_args a = {
         .flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (unsigned)fd};
-    pid_t pid = (pid_t)syscall(SYS_clone3, &a, sizeof a);
-    close(fd);
-    return pid < 0 ? fork() : pid;
+    pid_t pid = fd < 0 ? -1 : (pid_t)syscall(SYS_clone3, &a, sizeof a);
+    if (pid == 0)
+        (void)!write(started[1], "", 1);
+    close(started[1]);
+    if (pid > 0 && !has_started(pid, started[0]))
+        pid = -1;
+    close(started[0]);
+    if (fd >= 0)
+        close(fd);
+    return pid;
+}
+
+/* A child that moves to the group by itself takes some 10 ms, until the kernel has seen all other
+ * processes pass. So that comes second. */
+pid_t cgroup_fork(const char *group)
+{
+    pid_t pid = group ? clone_into(group) : -1;
+    if (pid >= 0)
+        return pid;
+    pid = fork();
+    if (pid == 0 && group)
+        write_control(group, "cgroup.procs", '0');
+    return pid;
 }
 
 void cgroup_kill(const char *group)
 {
-    char *path = group ? g_strconcat(group, "/cgroup.kill", NULL) : NULL;
-    int fd = path ? open(path, O_WRONLY | O_CLOEXEC) : -1;
-    if (fd >= 0) {
-        (void)!write(fd, "1", 1);
-        close(fd);
-    }
-    g_free(path);
+    if (group)
+        write_control(group, "cgroup.kill", '1');
 }
 
 static int remove_one(const char *path, const struct stat *st UNUSED, int type,

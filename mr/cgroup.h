@@ -17,7 +17,7 @@ char *cgroup_begin(const char *note);
 /* A group in it for one task; g_free. */
 char *cgroup_make(const char *all, const char *name);
 
-/* fork(2), but the child is in the group from its first moment; beside it if that is refused. Not
+/* fork(2), but the child is in the group when this returns there; beside it if that is refused. Not
  * with threads. */
 pid_t cgroup_fork(const char *group);
 

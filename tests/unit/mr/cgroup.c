@@ -5,6 +5,7 @@
 #include "tests/unit/mr/rig.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -175,6 +176,38 @@ TEST(what_a_crashed_node_left_ends_when_it_starts_again)
     g_free(old);
 }
 
+/* In a process that has moved to `home`: 0 if its child runs, and does so in `task`. */
+static int fork_from(const char *home, const char *task)
+{
+    g_autofree char *procs = g_strconcat(home, "/cgroup.procs", NULL);
+    g_autofree char *own = NULL;
+    int fd = open(procs, O_WRONLY | O_CLOEXEC), status;
+    if (write(fd, "0", 1) != 1)
+        return 1;
+    pid_t pid = cgroup_fork(task);
+    if (pid == 0 && g_file_get_contents("/proc/self/cgroup", &own, NULL, NULL))
+        _exit(strstr(own, strrchr(task, '/')) ? 0 : 2);
+    return pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status)
+                                                                           : 3;
+}
+
+/* systemd kills the group of a unit, and starts the unit in it again if it could not remove it. */
+TEST(tasks_run_though_the_group_of_the_node_was_once_killed)
+{
+    int status;
+    need_groups();
+    char *all = cgroup_begin(t_path(t_tmpdir(), "cgroup"));
+    g_autofree char *home = cgroup_make(all, "node"), *task = cgroup_make(all, "x.1.m-00000.1");
+    cgroup_kill(home);
+    pid_t pid = fork();
+    if (pid == 0)
+        _exit(fork_from(home, task));
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    cgroup_remove(all);
+    assert_true(WIFEXITED(status));
+    assert_int_equal(WEXITSTATUS(status), 0);
+}
+
 TEST(without_the_right_to_make_groups_there_are_none)
 {
     const char *note = t_path(t_tmpdir(), "cgroup");
@@ -191,4 +224,5 @@ T_MAIN(T(what_forks_without_pause_ends_with_a_job_that_is_killed),
        T(a_command_that_leaves_what_forks_without_pause_succeeds_without_it),
        T(each_task_has_a_group_that_goes_with_it),
        T(what_a_crashed_node_left_ends_when_it_starts_again),
+       T(tasks_run_though_the_group_of_the_node_was_once_killed),
        T(without_the_right_to_make_groups_there_are_none))
