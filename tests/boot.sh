@@ -1,79 +1,115 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# boot.sh [PACKAGE.deb] - installs the Debian package into a new Debian, boots that, and has it compute.
+# boot.sh [PACKAGE.deb] [NUMBER...] - boots Debian's own kernel and systemd under qemu, with the package installed.
 #
-# Nothing of the checkout is there. Three nodes start with the system, which mounts their files from fstab;
-# an ordinary user counts words; at shutdown the mount ends before the nodes. Without a PACKAGE it is made
-# first (cluster/debian/build.sh). Run it as root. It takes some minutes, so run.sh has package.sh
-# instead, which boots nothing.
+# The system is of this machine's release, has no network, and has the fstab lines of the installed raftfs(1).
+# lib/booted.sh checks the units and these lines over a reboot. Then the tests that depend most on the kernel run
+# there, on the installed programs. With NUMBERs only these shell tests run: `sh tests/boot.sh 303 340`.
 #
-# systemd is the first process of namespaces of its own here, without a way to the network or to disks.
+# Without a PACKAGE it is made first (cluster/debian/build.sh). Needs root; takes some minutes, and longer without KVM.
+# KEEP=1 keeps the disk and the console's log after a failure. Exits 77 where it cannot be tried.
 set -eu
-top=$(cd "$(dirname "$0")/.." && pwd)
-if [ "${1:-}" = inside ]; then # as the first process
-    cd "$2"
-    mount --bind . .
-    cd "$2"
-    mount -t proc proc proc
-    mount --bind proc/sys proc/sys
-    mount -o remount,bind,ro proc/sys
-    mount -t sysfs -o ro sysfs sys
-    mount -t cgroup2 cgroup2 sys/fs/cgroup
-    mount -t tmpfs -o mode=755 tmpfs run
-    mount -t tmpfs -o mode=755 dev dev
-    for d in null zero full random urandom tty fuse; do cp -a "/dev/$d" dev; done
-    ln -s /proc/self/fd dev/fd
-    mkdir dev/shm old
-    pivot_root . old
-    umount -l old
-    mount --make-rshared /
-    ip link set lo up
-    exec env -i container=raftfs-test PATH=/usr/sbin:/usr/bin:/sbin:/bin \
-        setpriv --bounding-set -sys_time,-sys_module,-sys_rawio,-syslog /lib/systemd/systemd
-fi
+. "$(dirname "$0")/lib/prepare.sh"
+build=${RAFTFS_BUILD:-$top/build}
+skip() {
+    echo "boot: skipped: $*"
+    exit 77
+}
+fail() {
+    echo "boot: failed: $*"
+    exit 1
+}
+deb=
+case ${1:-} in *.deb) deb=$1 && shift ;; esac
+for number; do
+    ls "$top/tests/sh/$number"-*.sh >/dev/null 2>&1 || fail "there is no shell test with the number $number"
+done
+[ "$(id -u)" = 0 ] || skip "run as root, to make a new Debian"
+grep -qxE 'VERSION_CODENAME=(bookworm|trixie)' /etc/os-release || skip "this is neither Debian 12 nor 13"
+[ "$(dpkg --print-architecture)" = amd64 ] || skip "this is no amd64 machine"
+# shellcheck disable=SC2046 # a list of names
+install_packages $(build_packages) build-essential debhelper libcmocka-dev mmdebstrap curl e2fsprogs qemu-system-x86
 
-hierarchy=$(findmnt -n -t cgroup2 -o TARGET | head -n 1)
-[ -n "$hierarchy" ] || { echo "boot.sh: no control groups of version 2 for systemd" >&2; exit 1; }
-[ $# -gt 0 ] || sh "$top/cluster/debian/build.sh"
-package=${1:-$(find "$top/build/debian" -name 'raftfs_*.deb' -printf '%T@ %p\n' | sort -n | tail -n 1 | cut -d ' ' -f 2-)}
-root=$(mktemp -d /var/tmp/raftfs-boot.XXXXXX)
-groups=$hierarchy/$(basename "$root")
-trap 'find "$groups" -depth -type d -exec rmdir {} + 2>/dev/null; rm -rf --one-file-system "$root"' EXIT
+T=$(mktemp -d /var/tmp/raftfs-boot.XXXXXX)
+root=$T/root
+clean_up() {
+    if [ $? = 1 ] && [ "${KEEP:-}" = 1 ]; then echo "kept: $T"; else rm -rf --one-file-system "$T"; fi
+}
+trap clean_up EXIT
 trap 'exit 130' INT TERM
 
-echo "== a new Debian with $(basename "$package")"
-sh "$top/tests/lib/debian.sh" "$root" "$package" systemd-sysv,iproute2 || exit
-cp "$top/tests/lib/count.sh" "$root/root"
-cat >"$root/root/set-up" <<'END'
-set -e
-mount -t proc proc /proc
-raftfsctl init /srv/raftfs --nodes 3 >/dev/null
-systemctl enable raftfsd@n1 raftfsd@n2 raftfsd@n3 count.service
-mkdir /mnt/kv
-echo '/srv/raftfs/client.conf /mnt/kv fuse.raftfs _netdev 0 0' >>/etc/fstab
-END
-cat >"$root/etc/systemd/system/count.service" <<'END'
+echo "== building"
+if [ -z "$deb" ]; then
+    DEB_BUILD_OPTIONS=noautodbgsym sh "$top/cluster/debian/build.sh" "$build/debian" >"$T/log" 2>&1 ||
+        fail "the package: $(tail -n 30 "$T/log" | cut -c 1-200)"
+    deb=$(tail -n 1 "$T/log")
+fi
+targets=build.ninja
+build_into "$build/gcc"
+targets=$(ninja -C "$build/gcc" -t targets all |
+    sed -nE 's,^(tests/(fresh/.*|lib/.*|unit/mr/test_mr_cgroup)): c_LINKER$,\1,p')
+build_into "$build/gcc"
+
+echo "== a new Debian with $(basename "$deb")"
+sh "$top/tests/lib/debian.sh" "$root" "$deb" \
+    linux-image-cloud-amd64,systemd-sysv,udev,kmod,iproute2,procps,jq,attr,sqlite3,libcmocka0 || exit
+
+# The tests, and what they take for a build directory.
+bin=$root/opt/build/gcc
+mkdir -p "$root/opt/tests" "$bin/fs/fuse" "$bin/cluster/ctl" "$bin/mr"
+cp -a "$top/tests/sh" "$top/tests/lib" "$root/opt/tests"
+# shellcheck disable=SC2086 # several
+(cd "$build/gcc" && cp --parents $targets "$bin")
+ln -s /usr/bin/raftfs "$bin/fs/fuse"
+ln -s /usr/sbin/raftfsd "$bin"
+ln -s /usr/sbin/raftfsctl "$bin/cluster/ctl"
+ln -s /usr/libexec/raftfs/raftfs-task "$bin/mr"
+
+echo '/dev/vda / ext4 defaults 0 0' >"$root/etc/fstab"
+zgrep -E '^[^ ]+ /[^ ]+ fuse\.raftfs ' "$root/usr/share/man/man1/raftfs.1.gz" >>"$root/etc/fstab" ||
+    fail "raftfs(1) has no line for fstab"
+cat >"$root/etc/systemd/system/booted.service" <<END
 [Unit]
 After=multi-user.target remote-fs.target
+SuccessAction=reboot
+FailureAction=poweroff
 [Service]
 Type=oneshot
-ExecStart=sh -c "sh -ex /root/count >/root/said 2>&1 && touch /root/good; systemctl poweroff"
+ExecStart=sh /opt/tests/lib/booted.sh $*
+StandardOutput=tty
+TTYPath=/dev/ttyS1
 [Install]
 WantedBy=default.target
 END
-cat >"$root/root/count" <<'END'
-systemctl is-active raftfsd@n1 raftfsd@n2 raftfsd@n3 mnt-kv.mount
-sh /root/count.sh /mnt/kv
-END
-unshare --mount --propagation private chroot "$root" sh /root/set-up
+sh "$top/tests/lib/enter.sh" -n "$root" sh -ec '
+    raftfsctl init /srv/raftfs --nodes 3
+    systemctl enable raftfsd@n1 raftfsd@n2 raftfsd@n3 booted.service
+    useradd --create-home ann
+    install -d /mnt/kv
+    install -d -o ann -g ann /home/ann/kv' >"$T/log" 2>&1 || fail "setting up: $(cat "$T/log")"
+cp "$root"/boot/vmlinuz-* "$T/kernel"
+cp "$root"/boot/initrd.img-* "$T/initrd"
+mke2fs -q -t ext4 -d "$root" "$T/disk" 16G >/dev/null
+rm -rf --one-file-system "$root"
 
-echo "== it boots"
-mkdir "$groups"
-sh -c 'echo $$ >"$0/cgroup.procs"; exec "$@"' "$groups" \
-    timeout 120 unshare --cgroup --mount --pid --net --uts --ipc --fork --kill-child --propagation private \
-    sh "$0" inside "$root" </dev/null >/dev/null 2>&1 || :
-cat "$root/root/said"
-[ -e "$root/root/good" ]
-journalctl -D "$root/var/log/journal" --no-pager -o cat | grep -o '^unmounted\|^stop' | uniq | tr '\n' ' ' |
-    grep -qx 'unmounted stop ' || { echo "the nodes stopped before the mount"; exit 1; }
-echo "boot: all good"
+# AVX would be slow to emulate.
+machine() { # SECONDS OPTION...
+    seconds=$1
+    shift
+    timeout --foreground "$seconds" qemu-system-x86_64 -cpu Nehalem -m 3G -nodefaults -nic none -display none \
+        -kernel "$T/kernel" "$@" </dev/null 2>"$T/log"
+}
+# In some virtual machines /dev/kvm opens, but runs no ordinary kernel. Without a disk one panics within seconds.
+# The clock of an emulated machine counts instructions: by real time it is too slow for the time-outs of a cluster.
+accelerator='kvm -smp 2'
+machine 10 -accel kvm -no-reboot -append panic=-1 || accelerator='tcg -icount shift=0'
+# These would have an emulator translate each program again, flush its TLB at each call, and start what nobody uses.
+options='norandmaps mitigations=off systemd.mask=getty.target systemd.mask=systemd-udev-trigger.service'
+
+echo "== it boots, with ${accelerator%% *}"
+# shellcheck disable=SC2086 # it has options
+machine 7200 -accel $accelerator -initrd "$T/initrd" -append "root=/dev/vda rw console=ttyS0 quiet $options" \
+    -drive "file=$T/disk,format=raw,if=virtio,cache=unsafe" -serial "file:$T/console" -serial stdio | tee "$T/said"
+grep -q '^booted: all good' "$T/said" || fail "qemu and the console end with:
+$(tail -n 15 "$T/log" "$T/console")"
+echo "boot: ok"

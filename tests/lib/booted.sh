@@ -1,0 +1,85 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# booted.sh [NUMBER...] - what boot.sh runs in its virtual machine, at each boot. Status 0 reboots it.
+set -u
+here=$(dirname "$0")
+say() { echo "-- $*"; }
+fail() {
+    echo "FAILED: $*"
+    journalctl -b --no-pager -n 30 | cat
+    exit 1
+}
+mounted() { grep -q " $1 fuse.raftfs " /proc/self/mounts; }
+as_ann() { runuser -u ann -- "$@"; }
+await_leaders() {
+    timeout 300 sh -c 'until raftfsctl -c /srv/raftfs/admin.conf scan >/dev/null 2>&1; do :; done' || fail "no leaders"
+}
+
+automount() {
+    say "the nodes run, and the cluster is mounted at its first use"
+    for unit in raftfsd@n1 raftfsd@n2 raftfsd@n3 mnt-kv.automount; do
+        systemctl -q is-active $unit || fail "$unit is not active"
+    done
+    ! mounted /mnt/kv || fail "mounted before its first use"
+    await_leaders
+    timeout 60 ls /mnt/kv/jobs >/dev/null || fail "the first use"
+    sh "$here/count.sh" /mnt/kv >/tmp/count.log 2>&1 || fail "counting words: $(tail /tmp/count.log)"
+
+    say "umount waits for raftfs"
+    umount /mnt/kv || fail "umount"
+    ! pgrep -x -r R,S,D raftfs || fail "raftfs still runs"
+
+    say "a mount that fails with too few nodes is tried again at the next use"
+    systemctl stop raftfsd@n2 raftfsd@n3 || fail "stop"
+    ! timeout 80 ls /mnt/kv/jobs 2>/dev/null || fail "mounted without a majority"
+    systemctl start raftfsd@n2 raftfsd@n3 || fail "start"
+    await_leaders
+    echo shared >/mnt/kv/kept || fail "the next use"
+}
+
+private_store() {
+    say "a user mounts a private store, and umount waits for it"
+    as_ann mount /home/ann/kv && mounted /home/ann/kv || fail "mount"
+    as_ann sh -c 'echo private >/home/ann/kv/kept' || fail "write"
+    as_ann umount /home/ann/kv || fail "umount"
+    ! pgrep -u ann -r R,S,D raftfs || fail "raftfs or its store still runs"
+}
+
+after_reboot() {
+    say "at shutdown the mount has ended before the nodes"
+    order=$(journalctl -b -1 --no-pager -o cat | grep -o '^unmounted\|^stop' | uniq | tail -n 2 | tr '\n' ' ')
+    [ "$order" = 'unmounted stop ' ] || fail "the order was: $order"
+
+    say "the files are there after the reboot"
+    await_leaders
+    [ "$(timeout 60 cat /mnt/kv/kept)" = shared ] || fail "the cluster's file"
+    as_ann mount /home/ann/kv && [ "$(as_ann cat /home/ann/kv/kept)" = private ] || fail "the private file"
+    as_ann umount /home/ann/kv || fail "umount"
+}
+
+# None may be skipped: a kernel of Debian has all that they need.
+shell_tests() { # NUMBER...
+    systemctl stop mnt-kv.automount mnt-kv.mount 'raftfsd@*' || fail "stop"
+    mkdir -p /opt/build/sh
+    for number; do
+        RAFTFS_SH_TIMEOUT=900 sh "$here/shell_test.sh" /opt/build "$here/../sh/$number"-*.sh
+    done
+    [ "$(cat /opt/build/sh/*.status | grep -cx 0)" = $# ] || exit 1
+}
+
+say "Linux $(uname -r), $(systemctl --version | head -n 1), on $(systemd-detect-virt)"
+if [ $# -gt 0 ]; then
+    shell_tests "$@"
+elif [ ! -e /var/tmp/rebooted ]; then
+    automount
+    private_store
+    exec touch /var/tmp/rebooted
+else
+    after_reboot
+    say "control groups of tasks"
+    RAFTFS_TASK=/opt/build/gcc/mr/raftfs-task /opt/build/gcc/tests/unit/mr/test_mr_cgroup >/tmp/cgroup.log 2>&1 ||
+        fail "$(grep -v ' RUN \| OK ' /tmp/cgroup.log)"
+    shell_tests 110 111 303 320 329 349
+fi
+echo "booted: all good"
+exit 3 # anything but 0 powers off
