@@ -20,3 +20,5 @@ specs_dep = declare_dependency(
   dependencies: mr_base_dep)
 # For tests/sh.
 executable('mirror', 'mirror.c', dependencies: fuse)
+# For tests/arm64.sh.
+executable('emulated_task', 'emulated_task.c', dependencies: mr_task_dep)

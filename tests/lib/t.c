@@ -46,6 +46,22 @@ static const char *keep(char *s)
     return s;
 }
 
+/* Copies the tests to `ret`, without those that RAFTFS_SKIP names. Returns their number. */
+static size_t without_skipped(const struct CMUnitTest *tests, size_t n, struct CMUnitTest *ret)
+{
+    const char *given = getenv("RAFTFS_SKIP");
+    g_auto(GStrv) names = g_strsplit_set(given ? given : "", " \n", -1);
+    size_t kept = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        if (g_strv_contains((const char *const *)names, tests[i].name))
+            printf("[  SKIPPED ] %s\n", tests[i].name);
+        else
+            ret[kept++] = tests[i];
+    }
+    return kept;
+}
+
 int t_run(int argc, char **argv, const struct CMUnitTest *tests, size_t n)
 {
     self = argv[0];
@@ -61,7 +77,9 @@ int t_run(int argc, char **argv, const struct CMUnitTest *tests, size_t n)
     owner = getpid();
     atexit(clean_up);
     const char *slash = strrchr(self, '/');
-    int failed = _cmocka_run_group_tests(slash ? slash + 1 : self, tests, n, NULL, NULL);
+    g_autofree struct CMUnitTest *wanted = g_new(struct CMUnitTest, n);
+    n = without_skipped(tests, n, wanted);
+    int failed = _cmocka_run_group_tests(slash ? slash + 1 : self, wanted, n, NULL, NULL);
     if (failed && seed_drawn)
         fprintf(stderr, "replay: RAFTFS_SEED=%llu %s%s%s\n", (unsigned long long)seed, self,
                 pattern ? " " : "", pattern ? pattern : "");

@@ -209,7 +209,7 @@ TEST(a_library_that_cannot_be_used_is_refused_with_what_to_do)
         {"/lib/none.so", "x.job:2: files: /lib/none.so: no such file (copy it into"},
         {"/lib/../f.so", "x.job:2: map: native: /lib/../f.so is not the plain path of a library"},
         {"/in", "/in is not a shared library (make it with cc -shared -fPIC)"},
-        {"/lib/other.so", "/lib/other.so is for arm64, and this node is "},
+        {"/lib/other.so", "/lib/other.so is for 32-bit ARM, and this node is "},
         {"/lib/nothing.so", "/lib/nothing.so has no raftfs_mapreduce (define it as"},
         {"/lib/later.so", "/lib/later.so is for version 99 of <raftfs/mapreduce.h>, and this node"},
     };
@@ -219,7 +219,7 @@ TEST(a_library_that_cannot_be_used_is_refused_with_what_to_do)
     put_library(&g, "/lib/later.so", "liblater.so");
     char head[64] = "\177ELF\2\1\1";
     head[16] = 3;
-    head[18] = (char)183;
+    head[18] = 40;
     rig_write(&g, "/lib/other.so", head, sizeof head);
     for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
         char *spec = g_strdup_printf("input: /in\nmap: native: %s\n", cases[i].map);

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * emulated_task.c - stands in for a raftfs-task of another architecture (tests/arm64.sh).
+ *
+ * qemu-user refuses CLONE_PARENT, by which `raftfs-task start` makes each task. This native program
+ * does that part, and then executes the real one, which has the same path with ".emulated" after it.
+ */
+#include <glib.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+#include "mr/task/starter.h"
+
+int main(int argc, char **argv)
+{
+    g_autofree char *self = g_file_read_link("/proc/self/exe", NULL);
+    g_autofree char *real = g_strconcat(self, ".emulated", NULL);
+
+    if (argc == 2 && strcmp(argv[1], "start") == 0 && !starter_serve(&argc, &argv))
+        return 0;
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* qemu 7 refuses that, too */
+    execv(real, argv);
+    perror(real);
+    return 1;
+}
