@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# One program does things at random to a few files, through descriptors that it keeps open on two mounts, and does
-# the same on a local disk. It syncs its files before it turns to the other mount. Every call gives the same on
-# both. Then again, with the mount of a guest for the second one. ROUNDS: how many calls.
+# One program does things at random to a few files and directories, through descriptors that stay open on two
+# mounts, and does the same on a local disk. Before it turns to the other mount it syncs the descriptors that it has
+# written to, and no others. Every call gives the same on both. Then again, with the mount of a guest for the second
+# one. ROUNDS: how many calls.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
@@ -11,15 +12,17 @@ cluster_start 1
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
 cat >turns.py <<'PY'
-import collections, ctypes, errno, fcntl, mmap, os, random, sys, time, zlib
+import collections, ctypes, errno, fcntl, mmap, os, random, select, sys, time, zlib
 
 seed, rounds, keep_nothing = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3:]
 rnd = random.Random(seed)
 libc = ctypes.CDLL(None, use_errno=True)
-NAMES = "f", "g"
-FLAGS = (os.O_RDONLY, os.O_RDWR, os.O_RDWR, os.O_RDWR | os.O_APPEND, os.O_RDWR | os.O_TRUNC)
+DIRS = "d", "e", "p/d", "p/e", "d/e"
+NAMES = 4 * ["f", "g"] + [f"{d}/f" for d in DIRS]
+FLAGS = (os.O_RDONLY, os.O_RDWR, os.O_RDWR, os.O_RDWR | os.O_APPEND, os.O_RDWR | os.O_TRUNC, os.O_RDWR | os.O_TRUNC)
 PUNCH_HOLE = 3
-Call = collections.namedtuple("Call", "fd path other at n byte")
+Call = collections.namedtuple("Call", "fd path_fd dir_fd path other dir other_dir at n byte")
+sink = os.memfd_create("sink")
 
 def amount():
     return rnd.choice((0, 1, 4096, 65536, rnd.randrange(9000), rnd.randrange(9000), rnd.randrange(3 << 19)))
@@ -48,6 +51,17 @@ def read_by_name(c):
     with open(c.path, "rb") as f:
         return digest(f.read())
 
+def send(c):
+    os.ftruncate(sink, 0)
+    os.lseek(sink, 0, os.SEEK_SET)
+    size = 0
+    while n := os.sendfile(sink, c.fd, size, 1 << 24):
+        size += n
+    return digest(os.pread(sink, size, 0))
+
+def in_directory(c):
+    return sorted(os.listdir(c.dir_fd)), shown(os.stat("f", dir_fd=c.dir_fd))
+
 def punch(c):
     if c.at + c.n < os.fstat(c.fd).st_size:
         return libc.fallocate(c.fd, PUNCH_HOLE, ctypes.c_long(c.at), ctypes.c_long(c.n + 1)) and ctypes.get_errno()
@@ -61,7 +75,9 @@ DEEDS = {  # how often, and what
     "read": (6, lambda c: digest(os.pread(c.fd, c.n, c.at))),
     "read all": (6, lambda c: digest(os.pread(c.fd, 1 << 24, 0))),
     "end": (6, lambda c: os.lseek(c.fd, 0, os.SEEK_END)),
-    "cut": (2, touching(lambda c: os.ftruncate(c.fd, c.at))),
+    "send": (1, send),
+    "cut": (2, lambda c: os.ftruncate(c.fd, c.at)),
+    "empty": (2, lambda c: os.ftruncate(c.fd, 0)),
     "set back": (2, lambda c: os.utime(c.fd, (1, 1))),
     "fstat": (2, lambda c: shown(os.fstat(c.fd))),
     "stat": (2, lambda c: shown(os.stat(c.path))),
@@ -75,6 +91,13 @@ DEEDS = {  # how often, and what
     "link": (1, lambda c: os.link(c.path, c.other)),
     "rename": (1, lambda c: os.rename(c.path, c.other)),
     "unlink": (1, lambda c: os.unlink(c.path)),
+    "fstat of O_PATH": (1, lambda c: shown(os.fstat(c.path_fd))),
+    "open of O_PATH": (1, lambda c: read_by_name(c._replace(path=f"/proc/self/fd/{c.path_fd}"))),
+    "mkdir": (1, lambda c: os.mkdir(c.dir)),
+    "rmdir": (1, lambda c: os.rmdir(c.dir)),
+    "rename a directory": (3, lambda c: os.rename(c.dir, c.other_dir)),
+    "list": (1, lambda c: sorted(os.listdir(c.dir))),
+    "look into an open directory": (1, in_directory),
 }
 
 def outcome(deed, call):
@@ -83,44 +106,65 @@ def outcome(deed, call):
     except OSError as e:
         return errno.errorcode[e.errno]
 
-def opened(mount, name, flags):
-    return [os.open(f"{top}/{name}", flags | os.O_CREAT, 0o644) for top in (mount, "local")]
+def compare(what, got, wanted):
+    story.append(f"{what}: {got}")
+    if got != wanted:
+        sys.exit("\n".join(story[-30:]) + f"\nbut a local disk gives {wanted}")
+
+def reopen(mount, fds, name, flags):
+    """fds: one on the mount and one on the disk. They stay as they are if the name cannot be opened."""
+    new = [outcome(lambda top: os.open(f"{top}/{name}", flags, 0o644), top) for top in (mount, "local")]
+    compare(f"{mount}: open {name} {flags:o}", *(isinstance(fd, int) or fd for fd in new))
+    if isinstance(new[0], int):
+        for fd in fds:
+            written.discard(fd)
+            os.close(fd)
+        fds[:] = new
+    return fds
 
 def let_the_kernel_keep(fd):
     until = time.monotonic() + 2
     while os.fstat(fd).st_nlink and os.getxattr(fd, "raftfs.kept") != b"1" and time.monotonic() < until:
         pass
 
-files = {mount: [opened(mount, "f", os.O_RDWR) for _ in range(2)] for mount in "ab"}
-mount, story = "a", []
+story, written = [], set()
+for top in "a", "local":
+    os.mkdir(f"{top}/p")
+    os.mkdir(f"{top}/d")
+files = {mount: [reopen(mount, [], "f", os.O_RDWR | os.O_CREAT) for _ in range(2)] for mount in "ab"}
+paths = {mount: reopen(mount, [], "f", os.O_PATH) for mount in "ab"}
+dirs = {mount: reopen(mount, [], "d", os.O_DIRECTORY) for mount in "ab"}
+mount = "a"
 for _ in range(rounds):
     if rnd.randrange(3) == 0:
-        for fd, _ in files[mount]:
-            os.fsync(fd)
+        while written:
+            os.fsync(written.pop())
         mount = "b" if mount == "a" else "a"
-    i, (name, other) = rnd.randrange(2), rnd.sample(NAMES, 2)
+    i, names = rnd.randrange(2), rnd.sample(NAMES, 2) + rnd.sample(DIRS, 2)
     fds = files[mount][i]
-    if rnd.randrange(15) == 0:
-        flags = rnd.choice(FLAGS)
-        story.append(f"{mount}{i}: open {name} {flags:o}")
-        for fd in fds:
-            os.close(fd)
-        files[mount][i] = opened(mount, name, flags)
+    if rnd.randrange(8) == 0:
+        reopen(mount, *rnd.choice(3 * [(fds, names[0], rnd.choice(FLAGS) | os.O_CREAT)] +
+                                  [(paths[mount], names[0], os.O_PATH), (dirs[mount], names[2], os.O_DIRECTORY)]))
         continue
     if rnd.randrange(400) == 0 and mount not in keep_nothing:
         story.append(f"{mount}{i}: kept")
         let_the_kernel_keep(fds[0])
     what, = rnd.choices(list(DEEDS), [often for often, _ in DEEDS.values()])
     args = amount(), amount(), rnd.randrange(1, 256)
-    got, wanted = (outcome(DEEDS[what][1], Call(fd, f"{top}/{name}", f"{top}/{other}", *args))
-                   for fd, top in zip(fds, (mount, "local")))
-    story.append(f"{mount}{i} (inode {os.fstat(fds[1]).st_ino}): {what} {name} {args}: {got}")
-    if got != wanted:
-        sys.exit("\n".join(story[-30:]) + f"\nbut a local disk gives {wanted}")
+    here, local = (Call(fds[j], paths[mount][j], dirs[mount][j], *(f"{top}/{name}" for name in names), *args)
+                   for j, top in enumerate((mount, "local")))
+    got, wanted = outcome(DEEDS[what][1], here), outcome(DEEDS[what][1], local)
+    until = time.monotonic() + 20
+    while what == "send" and got != wanted and time.monotonic() < until:  # it may lag by a second
+        select.select([], [], [], 0.02)
+        got = outcome(send, here)
+    if what == "write":
+        written.add(fds[0])
+    compare(f"{mount}{i} (inode {os.fstat(fds[1]).st_ino}): {what} {names} {args}", got, wanted)
 PY
 seed=${RAFTFS_SEED:-22}
 turns() { # [MOUNT that keeps nothing]
-    rm -rf local a/f a/g && mkdir local || fail "mkdir"
+    rm -rf local a/f a/g a/d a/e a/p && mkdir local || fail "mkdir"
     python3 turns.py "$seed" "${ROUNDS:-3000}" "$@" || fail "replay: RAFTFS_SEED=$seed sh $0"
 }
 say "two mounts"
