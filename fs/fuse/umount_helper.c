@@ -160,7 +160,7 @@ static pid_t find_daemon(const struct mounted *m)
 /* umount(8) itself knows all the options, the messages and who may unmount what. */
 static int run_umount(int argc, char **argv)
 {
-    g_autofree char **args = g_new0(char *, (size_t)argc + 2);
+    char **args = g_new0(char *, (size_t)argc + 2);
     pid_t pid;
     int status;
 
@@ -169,6 +169,7 @@ static int run_umount(int argc, char **argv)
     memcpy(args + 2, argv + 1, (size_t)(argc - 1) * sizeof(*args));
     (void)signal(SIGCHLD, SIG_DFL);
     int err = posix_spawn(&pid, UMOUNT, NULL, NULL, args, environ);
+    g_free(args);
     if (err == 0 && waitpid(pid, &status, 0) < 0)
         err = errno;
     if (err) {
