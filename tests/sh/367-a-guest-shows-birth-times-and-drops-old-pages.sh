@@ -1,6 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # What a guest's kernel does past read and write: sendfile, mappings after close, STATX. And F_GETLK across guests.
+here=$(realpath "$(dirname "$0")")
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
@@ -12,7 +13,7 @@ for name in one two; do
 done
 
 say "sendfile through a descriptor that stays open comes to show each change"
-RAFTFS_GUESTS=b sh "$top"/tests/sh/356-*.sh || fail "sh/356 with a guest"
+RAFTFS_GUESTS=b sh "$here"/356-*.sh || fail "sh/356 with a guest"
 echo page >kv/d/page
 
 say "a mapping that is written after close is visible elsewhere once it is unmapped"
