@@ -415,8 +415,14 @@ static int mount_volume(struct program *p, struct errmsg *msg)
     int r = mount_session(p, &ops, msg);
     if (r < 0)
         return r;
-    if (channel_attach(d->session) < 0)
-        return errmsg_set(msg, -ERR_IO, "out of memory");
+    r = channel_attach(d->session);
+    if (r == -ENOTSUP)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "libfuse %s was built without custom I/O, which raftfs needs: use one "
+                          "before 3.18.3, or one built with -Denable-custom-io=true",
+                          fuse_pkgversion());
+    if (r < 0)
+        return errmsg_set(msg, -ERR_IO, "cannot attach to libfuse: %s", strerror(-r));
     int device = fuse_session_fd(d->session);
     if (intake_create(device, &d->intake) < 0 || told_start(d->told, d->volume, device) < 0)
         return errmsg_set(msg, -ERR_IO, "out of descriptors");
