@@ -6,12 +6,13 @@
  * own, so ours are added on the way out. O_TMPFILE comes as a CREATE, and STATX as a GETATTR.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <sys/uio.h>
 #include <unistd.h>
 #include "fs/fuse/daemon.h"
-#include "fs/statx.h"
 #include "fs/fuse/times.h"
+#include "fs/statx.h"
 
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */
 #define FUSE_DIRECT_IO_ALLOW_MMAP (1ULL << 36)
@@ -58,31 +59,44 @@ void channel_grow(int device, fuse_ino_t ino, uint64_t size)
         (void)!writev(device, parts, 2);
 }
 
-/* Of the INIT that this thread has read and not answered yet. */
-static _Thread_local uint64_t offered;
-static _Thread_local bool kills_privilege; /* the request that it has read last */
-
-/* The STATX that this thread serves as a GETATTR. */
+/* Of the request that this thread serves. */
+static _Thread_local bool kills_privilege;
 static _Thread_local struct {
-    uint64_t unique; /* 0: none */
+    bool asked; /* it was a STATX, and is served as a GETATTR */
     uint64_t birth_ns;
-} pending_statx;
+} statx_request;
 
 void channel_set_birth(uint64_t birth_ns)
 {
-    pending_statx.birth_ns = birth_ns;
+    statx_request.birth_ns = birth_ns;
 }
 
-static ssize_t write_statx(int fd, const struct fuse_out_header *h,
-                           const struct fuse_attr_out *attr)
+void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds)
 {
-    struct {
-        struct fuse_out_header h;
-        struct statx_reply reply;
-    } m = {{.len = sizeof(m), .unique = h->unique}, statx_reply_of(attr, pending_statx.birth_ns)};
-
-    pending_statx.unique = 0;
-    return write(fd, &m, sizeof(m));
+    if (!statx_request.asked) {
+        (void)fuse_reply_attr(req, st, seconds);
+        return;
+    }
+    const uint64_t ns = (uint64_t)(seconds * 1e9);
+    const struct fuse_attr_out out = {.attr_valid = ns / 1000000000,
+                                      .attr_valid_nsec = (uint32_t)(ns % 1000000000),
+                                      .attr = {.ino = st->st_ino,
+                                               .size = (uint64_t)st->st_size,
+                                               .blocks = (uint64_t)st->st_blocks,
+                                               .atime = (uint64_t)st->st_atim.tv_sec,
+                                               .mtime = (uint64_t)st->st_mtim.tv_sec,
+                                               .ctime = (uint64_t)st->st_ctim.tv_sec,
+                                               .atimensec = (uint32_t)st->st_atim.tv_nsec,
+                                               .mtimensec = (uint32_t)st->st_mtim.tv_nsec,
+                                               .ctimensec = (uint32_t)st->st_ctim.tv_nsec,
+                                               .mode = st->st_mode,
+                                               .nlink = (uint32_t)st->st_nlink,
+                                               .uid = st->st_uid,
+                                               .gid = st->st_gid,
+                                               .rdev = (uint32_t)st->st_rdev,
+                                               .blksize = (uint32_t)st->st_blksize}};
+    const struct statx_reply reply = statx_reply_of(&out, statx_request.birth_ns);
+    (void)fuse_reply_buf(req, (const char *)&reply, sizeof(reply));
 }
 
 static bool says_kill(const struct fuse_in_header *h)
@@ -138,50 +152,62 @@ struct channel_nodes channel_nodes(void)
     return asked_nodes;
 }
 
-static ssize_t channel_read(int fd UNUSED, void *buf, size_t n, void *userdata)
+void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n)
 {
-    const struct daemon *d = userdata;
-    struct fuse_in_header *h = buf;
-    ssize_t got = intake_read(d->intake, buf, n);
-
-    if (got >= (ssize_t)sizeof(*h) && h->opcode == FUSE_INIT)
-        offered = init_flags((const void *)(h + 1), (size_t)got - sizeof(*h));
-    if (got >= (ssize_t)sizeof(*h) && h->opcode == FUSE_TMPFILE)
-        h->opcode = FUSE_CREATE; /* the same, with UNNAMED for a name */
-    if (got >= (ssize_t)sizeof(*h) && h->opcode == STATX_OPCODE) {
+    statx_request.asked = h->opcode == STATX_OPCODE;
+    statx_request.birth_ns = 0;
+    if (statx_request.asked)
         h->opcode = FUSE_GETATTR;
-        pending_statx.unique = h->unique;
-        pending_statx.birth_ns = 0;
+    if (h->opcode == FUSE_TMPFILE)
+        h->opcode = FUSE_CREATE; /* the same, with UNNAMED for a name */
+    kills_privilege = says_kill(h);
+    resolve_nodes(d, h);
+    times_begin(h);
+    fuse_session_process_buf(d->session, &(struct fuse_buf){.mem = h, .size = n});
+    times_end();
+}
+
+/* Has libfuse write its answer to a pipe, which takes the device's place meanwhile. Returns the length,
+ * or a negative errno. */
+static ssize_t capture_answer(struct fuse_session *session, const struct fuse_buf *request,
+                              void *answer, size_t n)
+{
+    int device = fuse_session_fd(session), ends[2];
+    int saved = fcntl(device, F_DUPFD_CLOEXEC, 0);
+
+    if (saved < 0)
+        return -errno;
+    ssize_t got = pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0 ? -errno : 0;
+    if (got == 0) {
+        ASSERT(dup3(ends[1], device, O_CLOEXEC) == device);
+        fuse_session_process_buf(session, request);
+        ASSERT(dup3(saved, device, O_CLOEXEC) == device);
+        got = read(ends[0], answer, n);
+        got = got < 0 ? -errno : got;
+        (void)close(ends[0]);
+        (void)close(ends[1]);
     }
-    kills_privilege = got >= (ssize_t)sizeof(*h) && says_kill(h);
-    if (got >= (ssize_t)sizeof(*h)) {
-        resolve_nodes(d, h);
-        times_begin(h);
-    }
+    (void)close(saved);
     return got;
 }
 
-static ssize_t channel_writev(int fd, struct iovec *iov, int count, void *userdata UNUSED)
+int channel_greet(struct fuse_session *session, const struct fuse_buf *request)
 {
-    const struct fuse_out_header *h = iov[0].iov_base;
+    const struct fuse_in_header *h = request->mem;
+    struct {
+        struct fuse_out_header h;
+        struct fuse_init_out init;
+    } m;
 
-    if (offered && count == 2 && iov[1].iov_len == sizeof(struct fuse_init_out)) {
-        struct fuse_init_out *init = iov[1].iov_base;
-        init->flags |= (uint32_t)(offered & WANTED);
-        init->flags2 |= (uint32_t)((offered & WANTED) >> 32);
+    if (request->size < sizeof(*h) || h->opcode != FUSE_INIT)
+        return -EPROTO;
+    uint64_t ours = init_flags((const void *)(h + 1), request->size - sizeof(*h)) & WANTED;
+    ssize_t n = capture_answer(session, request, &m, sizeof(m));
+    if (n < 0)
+        return (int)n;
+    if (n == (ssize_t)sizeof(m)) {
+        m.init.flags |= (uint32_t)ours;
+        m.init.flags2 |= (uint32_t)(ours >> 32);
     }
-    offered = 0;
-    times_end(h);
-    if (h->unique && h->unique == pending_statx.unique && h->error == 0) {
-        ASSERT(count == 2 && iov[1].iov_len == sizeof(struct fuse_attr_out));
-        return write_statx(fd, h, iov[1].iov_base);
-    }
-    return writev(fd, iov, count);
-}
-
-int channel_attach(struct fuse_session *session)
-{
-    static const struct fuse_custom_io io = {.read = channel_read, .writev = channel_writev};
-
-    return fuse_session_custom_io(session, &io, fuse_session_fd(session));
+    return write(fuse_session_fd(session), &m, (size_t)n) < 0 ? -errno : 0;
 }

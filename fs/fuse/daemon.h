@@ -18,6 +18,7 @@
  *   caller.c     what /proc tells of the caller
  *   channel.c    what libfuse does not know of the kernel's protocol
  *   burst.c      when the memory of ended workers is given back
+ *   workers.c    the threads that serve requests
  *   intake.c     how workers wait for the next request
  *   about.c      the hidden directory .raftfs, which tells how the cluster is
  *   reach.c      says in the log when the cluster is out of reach
@@ -33,7 +34,7 @@
  *   relay*.c     the mount of a guest, instead of all operations (README.md)
  *   guard.c      lets the kernel go if raftfs ends while that is done
  *
- * A worker thread of libfuse's loop runs one operation top to bottom. libfuse starts another worker
+ * A worker thread runs one operation top to bottom. Another worker is started
  * when all are busy, so an operation that waits (no quorum, a lock, `wait`) holds only its own
  * thread; WORKERS_MAX bounds them.
  */
@@ -240,13 +241,18 @@ void locks_released(struct request *r, fuse_ino_t ino, const struct handle *h);
 
 #define UNNAMED "/" /* CREATE with this name: a file without one, for O_TMPFILE */
 
-/* After the session was mounted, before its loop. 0 or a negative errno. */
-NODISCARD int channel_attach(struct fuse_session *session);
+struct fuse_in_header;
+/* Answers the kernel's first request. No other thread may use the session's descriptor meanwhile. 0 or a
+ * negative errno. */
+NODISCARD int channel_greet(struct fuse_session *session, const struct fuse_buf *request);
+/* Serves any other one, of n bytes, and changes it. */
+void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n);
 /* The request that this thread handles changes a file for a caller that may not leave suid and sgid
  * on it: one without CAP_FSETID, whatever its uid. */
 bool channel_kills_privilege(void);
 /* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */
 void channel_set_birth(uint64_t birth_ns);
+void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds); /* that answer */
 /* The node IDs that this request had before they were replaced by the numbers of their inodes (nodes.h). */
 struct channel_nodes {
     uint64_t node, new_parent /* of a RENAME */;

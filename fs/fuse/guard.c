@@ -171,7 +171,7 @@ static void take_over(void)
     pthread_cond_broadcast(&told);
 }
 
-/* With the lock. After a signal libfuse waits for this worker, but no other one answers the reads that
+/* With the lock. After a signal raftfs waits for this worker, but no other one answers the reads that
  * the message waits for. Nothing tells of that signal, so the worker looks. */
 static void await(struct fuse_session *session, const struct message *m)
 {

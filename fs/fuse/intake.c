@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 #include "cluster/base/busy_poll.h"
 
@@ -18,12 +19,13 @@
 struct intake {
     int device;
     int bell; /* the epoll set */
+    int stop; /* an eventfd in it */
     struct busy_poll polling;
 };
 
 static int set_bell(const struct intake *in, int how, bool on)
 {
-    struct epoll_event e = {.events = EPOLLONESHOT | (on ? EPOLLIN : 0)};
+    struct epoll_event e = {.events = EPOLLONESHOT | (on ? EPOLLIN : 0), .data.fd = in->device};
 
     return epoll_ctl(in->bell, how, in->device, &e);
 }
@@ -51,9 +53,21 @@ ssize_t intake_read(struct intake *in, void *buf, size_t n)
     } else {
         got = read(in->device, buf, n);
     }
-    while (got < 0 && errno == EAGAIN)
-        got = epoll_wait(in->bell, &e, 1, -1) < 0 ? -1 : read_and_switch_on(in, buf, n);
+    while (got < 0 && errno == EAGAIN) {
+        if (epoll_wait(in->bell, &e, 1, -1) < 0)
+            return -1;
+        if (e.data.fd == in->stop) {
+            errno = ESHUTDOWN;
+            return -1;
+        }
+        got = read_and_switch_on(in, buf, n);
+    }
     return got;
+}
+
+void intake_stop(struct intake *in)
+{
+    (void)eventfd_write(in->stop, 1);
 }
 
 int intake_create(int device, struct intake **ret)
@@ -61,9 +75,12 @@ int intake_create(int device, struct intake **ret)
     struct intake *in = g_new(struct intake, 1);
     int flags = fcntl(device, F_GETFL);
 
-    *in = (struct intake){.device = device, .bell = epoll_create1(EPOLL_CLOEXEC)};
-    if (in->bell < 0 || flags < 0 || set_bell(in, EPOLL_CTL_ADD, true) < 0 ||
-        fcntl(device, F_SETFL, flags | O_NONBLOCK) < 0) {
+    *in = (struct intake){
+        .device = device, .bell = epoll_create1(EPOLL_CLOEXEC), .stop = eventfd(0, EFD_CLOEXEC)};
+    struct epoll_event stop = {.events = EPOLLIN, .data.fd = in->stop};
+    if (in->bell < 0 || in->stop < 0 || flags < 0 ||
+        epoll_ctl(in->bell, EPOLL_CTL_ADD, in->stop, &stop) < 0 ||
+        set_bell(in, EPOLL_CTL_ADD, true) < 0 || fcntl(device, F_SETFL, flags | O_NONBLOCK) < 0) {
         int err = -errno;
         intake_destroy(in);
         return err;
@@ -78,5 +95,7 @@ void intake_destroy(struct intake *in)
         return;
     if (in->bell >= 0)
         (void)close(in->bell);
+    if (in->stop >= 0)
+        (void)close(in->stop);
     g_free(in);
 }

@@ -7,7 +7,7 @@
  * other idle workers sleep, and each request wakes one of them. So no request waits for a worker that
  * is at another one.
  *
- * Threads: any. One may be cancelled while it reads.
+ * Threads: any.
  */
 #pragma once
 
@@ -22,3 +22,5 @@ void intake_destroy(struct intake *in);
 
 /* As a read(2) of the device that blocks. */
 ssize_t intake_read(struct intake *in, void *buf, size_t n);
+/* From now on a read that would block fails with ESHUTDOWN, also one that waits already. */
+void intake_stop(struct intake *in);

@@ -32,6 +32,7 @@
 #include "fs/fuse/reach.h"
 #include "fs/fuse/relay.h"
 #include "fs/fuse/umount_helper.h"
+#include "fs/fuse/workers.h"
 #include "fs/guest/protocol.h"
 #include "mr/jobs/jobs.h"
 
@@ -374,10 +375,9 @@ static int greet_kernel(struct program *p, struct errmsg *msg)
     do
         r = fuse_session_receive_buf(s, &buf);
     while (r == -EINTR && !fuse_session_exited(s));
-    if (r > 0)
-        fuse_session_process_buf(s, &buf);
+    bool greeted = r > 0 && channel_greet(s, &buf) == 0;
     free(buf.mem);
-    if (r > 0 && !fuse_session_exited(s))
+    if (greeted && !fuse_session_exited(s))
         return 0;
     return errmsg_set(msg, -ERR_IO, "cannot mount on %s: %s", p->mount_point,
                       libfuse_said[0] ? libfuse_said : "ended before it was mounted");
@@ -415,22 +415,15 @@ static int mount_volume(struct program *p, struct errmsg *msg)
     int r = mount_session(p, &ops, msg);
     if (r < 0)
         return r;
-    r = channel_attach(d->session);
-    if (r == -ENOTSUP)
-        return errmsg_set(msg, -ERR_CONFIG,
-                          "libfuse %s was built without custom I/O, which raftfs needs: use one "
-                          "before 3.18.3, or one built with -Denable-custom-io=true",
-                          fuse_pkgversion());
+    r = greet_kernel(p, msg);
     if (r < 0)
-        return errmsg_set(msg, -ERR_IO, "cannot attach to libfuse: %s", strerror(-r));
+        return r;
     int device = fuse_session_fd(d->session);
     if (intake_create(device, &d->intake) < 0 || told_start(d->told, d->volume, device) < 0)
         return errmsg_set(msg, -ERR_IO, "out of descriptors");
-    r = greet_kernel(p, msg);
-    if (r == 0 &&
-        (evictor_create(d, &p->evictor) < 0 || revalidator_create(d, &d->revalidator) < 0))
+    if (evictor_create(d, &p->evictor) < 0 || revalidator_create(d, &d->revalidator) < 0)
         return errmsg_set(msg, -ERR_IO, "cannot start a thread");
-    return r;
+    return 0;
 }
 
 static int mount_relay(struct program *p, struct errmsg *msg)
@@ -462,16 +455,10 @@ static int program_run(struct program *p)
 {
     if (p->relay)
         return relay_run(p->relay, p->daemon.nodes, p->evictor);
-    struct fuse_loop_config *loop = fuse_loop_cfg_create();
-    int r;
-
-    fuse_loop_cfg_set_max_threads(loop, WORKERS_MAX);
-    fuse_loop_cfg_set_idle_threads(loop, WORKERS_IDLE);
-    r = fuse_session_loop_mt(p->daemon.session, loop);
-    fuse_loop_cfg_destroy(loop);
+    int r = workers_run(&p->daemon);
     /* The volume may take long to close. */
     guard_takes_over();
-    return r > 0 ? 0 : r; /* a signal that asked us to end */
+    return r;
 }
 
 static void program_stop(struct program *p)

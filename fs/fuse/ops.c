@@ -134,7 +134,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         return;
     }
     if (request_end(&r))
-        (void)fuse_reply_attr(req, &st, 0);
+        channel_reply_attr(req, &st, 0);
 }
 
 /* As other filesystems do, with the nearest that can be kept: 1677 to 2262. */
@@ -181,7 +181,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
             return;
         }
         if (request_end(&r))
-            (void)fuse_reply_attr(req, &synth, 0);
+            channel_reply_attr(req, &synth, 0);
         return;
     }
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)

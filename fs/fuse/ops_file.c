@@ -14,6 +14,7 @@
 #include <linux/capability.h>
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/read_order.h"
+#include "fs/fuse/times.h"
 
 struct handle {
     unsigned refs; /* __atomic */
@@ -257,10 +258,12 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
 /* n: a count or an errno. */
 static void reply_read(struct request *r, const void *p, int64_t n)
 {
-    if (n < 0)
+    if (n < 0) {
         request_error(r, (int)n);
-    else if (request_end(r))
+    } else if (request_end(r)) {
+        times_count_read((size_t)n);
         (void)fuse_reply_buf(r->req, p, (size_t)n);
+    }
 }
 
 static bool is_behind_end(const struct request *r, fuse_ino_t ino, uint64_t off)
@@ -331,6 +334,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
         return;
     bool crossed =
         h->file && !fi->writepage && tell_written(&r, h, size, fi->flags & O_APPEND ? -1 : off);
+    times_count_written((size_t)n);
     (void)fuse_reply_write(req, (size_t)n);
     if (crossed)
         renew_pages(r.d, ino);

@@ -9,7 +9,7 @@
  * while the operation goes on, as no second INTERRUPT would come; and without one while all workers
  * wait, for then nobody reads it.
  *
- * When raftfs is told to end, libfuse reads no more requests and waits for its workers: what has
+ * When raftfs is told to end, it reads no more requests and waits for its workers: what has
  * waited for a second is ended then, too, or the INTERRUPT or unlock it needs would never be read.
  */
 #include <errno.h>
@@ -18,6 +18,7 @@
 #include "fs/fuse/burst.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/daemon.h"
+#include "fs/fuse/times.h"
 
 #define PATIENCE_NS 1000000000u
 #define HIDDEN_NS   UINT64_C(10000000000) /* longer than it takes to replace a leader */
@@ -295,6 +296,7 @@ bool request_end(struct request *r)
     (void)g_ptr_array_remove_fast(w->running, r);
     pthread_mutex_unlock(&w->lock);
     g_free(r->groups);
+    times_end();
     return !answered;
 }
 
@@ -421,6 +423,6 @@ void request_attr(struct request *r, int err, const struct volume_attr *a)
     attr_to_stat(&now, &st);
     channel_set_birth(now.btime_ns);
     if (request_end(r))
-        (void)fuse_reply_attr(r->req, &st, what.seconds);
+        channel_reply_attr(r->req, &st, what.seconds);
     told_end(r->d->told, &what);
 }

@@ -132,7 +132,7 @@ int revalidator_create(struct daemon *d, struct revalidator **ret)
     r->d = d;
     pthread_mutex_init(&r->lock, NULL);
     pthread_cond_init(&r->changed, NULL);
-    /* libfuse's loop ends only if its own thread gets the signal. */
+    /* Signals are for the main thread. */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, &before);
     int err = pthread_create(&r->thread, NULL, revalidator_main, r);

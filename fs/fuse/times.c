@@ -46,29 +46,34 @@ static uint64_t read_bytes, written_bytes; /* atomic */
 
 /* The request that this thread serves. */
 static _Thread_local struct {
-    uint64_t unique, began_ns;
-    uint32_t size;
+    bool pending;
+    uint64_t began_ns;
     enum kind kind;
 } current;
 
 void times_begin(const struct fuse_in_header *h)
 {
-    current.unique = h->unique;
+    current.pending =
+        h->opcode != FUSE_FORGET && h->opcode != FUSE_BATCH_FORGET && h->opcode != FUSE_INTERRUPT;
     current.began_ns = clock_mono_ns();
     current.kind = h->opcode < ARRAY_LEN(kinds) ? (enum kind)kinds[h->opcode] : OTHER;
-    current.size = h->opcode == FUSE_WRITE ? ((const struct fuse_write_in *)(h + 1))->size : 0;
 }
 
-void times_end(const struct fuse_out_header *h)
+void times_end(void)
 {
-    if (h->unique == 0 || h->unique != current.unique) /* 0: we tell the kernel something */
-        return;
-    current.unique = 0;
-    histogram_add(&times[current.kind], clock_mono_ns() - current.began_ns);
-    if (current.kind == READ)
-        __atomic_add_fetch(&read_bytes, h->len - sizeof(*h), __ATOMIC_RELAXED);
-    if (current.size > 0 && h->error == 0)
-        __atomic_add_fetch(&written_bytes, current.size, __ATOMIC_RELAXED);
+    if (current.pending)
+        histogram_add(&times[current.kind], clock_mono_ns() - current.began_ns);
+    current.pending = false;
+}
+
+void times_count_read(size_t bytes)
+{
+    __atomic_add_fetch(&read_bytes, bytes, __ATOMIC_RELAXED);
+}
+
+void times_count_written(size_t bytes)
+{
+    __atomic_add_fetch(&written_bytes, bytes, __ATOMIC_RELAXED);
 }
 
 void times_write(struct exposition *e)

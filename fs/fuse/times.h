@@ -9,10 +9,12 @@
 #include "cluster/http/exposition.h"
 
 struct fuse_in_header;
-struct fuse_out_header;
 
-/* The calling thread has read this request, and is about to write that answer. An answer that
- * another thread writes, because the request was interrupted, does not count. */
+/* The calling thread has read this request; and is about to answer it, or has. Only the first times_end
+ * counts, and none for a request that gets no answer. */
 void times_begin(const struct fuse_in_header *request);
-void times_end(const struct fuse_out_header *answer);
+void times_end(void);
+/* Before a READ or WRITE is answered with so many bytes. */
+void times_count_read(size_t bytes);
+void times_count_written(size_t bytes);
 void times_write(struct exposition *e);

@@ -4,28 +4,46 @@
 #include <unistd.h>
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/times.h"
+#include "fs/statx.h"
 #include "tests/lib/t.h"
 
 #define MMAP_FLAG (1U << 4) /* of flags2: FUSE_DIRECT_IO_ALLOW_MMAP */
 
 /* --- libfuse, as far as channel.c knows it --- */
 
-static const struct fuse_custom_io *io;
+static int device;          /* a pipe to the kernel */
+static uint32_t init_flags; /* with which it answers INIT */
+static struct fuse_in_header served;
+static struct statx_reply statx_sent;
+static unsigned attr_replies;
 
 int fuse_session_fd(struct fuse_session *s UNUSED)
 {
+    return device;
+}
+
+void fuse_session_process_buf(struct fuse_session *s UNUSED, const struct fuse_buf *buf)
+{
+    struct {
+        struct fuse_out_header h;
+        struct fuse_init_out init;
+    } m = {.init.flags = init_flags};
+
+    served = *(const struct fuse_in_header *)buf->mem;
+    if (served.opcode == FUSE_INIT)
+        assert_int_equal(write(device, &m, sizeof(m)), sizeof(m));
+}
+
+int fuse_reply_attr(fuse_req_t req UNUSED, const struct stat *st UNUSED, double seconds UNUSED)
+{
+    attr_replies++;
     return 0;
 }
 
-#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 17) /* whose header calls this one */
-int fuse_session_custom_io_317(struct fuse_session *s UNUSED, const struct fuse_custom_io *given,
-                               size_t size UNUSED, int fd UNUSED)
-#else
-int fuse_session_custom_io(struct fuse_session *s UNUSED, const struct fuse_custom_io *given,
-                           int fd UNUSED)
-#endif
+int fuse_reply_buf(fuse_req_t req UNUSED, const char *p, size_t n)
 {
-    io = given;
+    assert_int_equal(n, sizeof(statx_sent));
+    memcpy(&statx_sent, p, n);
     return 0;
 }
 
@@ -36,50 +54,45 @@ fs_ino nodes_resolve(struct nodes *n UNUSED, uint32_t pid UNUSED, uint64_t id)
 
 /* --- the kernel --- */
 
-static int device;
+union request_buffer {
+    struct fuse_in_header h;
+    char bytes[512];
+};
 
-ssize_t intake_read(struct intake *in UNUSED, void *buf, size_t n)
+static union request_buffer request_of(uint32_t opcode, const void *in, size_t n)
 {
-    return read(device, buf, n);
-}
+    union request_buffer r = {.h = {.opcode = opcode, .len = (uint32_t)(sizeof(r.h) + n)}};
 
-#define UNIQUE 7 /* of each request */
+    memcpy(r.bytes + sizeof(r.h), in, n);
+    return r;
+}
 
 /* A request as channel.c hands it on. */
 static struct fuse_in_header hear(uint32_t opcode, const void *in, size_t n)
 {
-    union {
-        struct fuse_in_header h;
-        char room[512];
-    } buf;
-    struct fuse_in_header h = {
-        .opcode = opcode, .unique = UNIQUE, .len = (uint32_t)(sizeof(h) + n)};
-    int fds[2];
+    union request_buffer r = request_of(opcode, in, n);
 
-    assert_int_equal(pipe(fds), 0);
-    assert_int_equal(write(fds[1], &h, sizeof(h)), sizeof(h));
-    assert_int_equal(write(fds[1], in, n), n);
-    device = fds[0];
-    assert_int_equal(io->read(device, &buf, sizeof(buf), &(struct daemon){0}), sizeof(h) + n);
-    close(fds[0]);
-    close(fds[1]);
-    return buf.h;
+    channel_serve(&(struct daemon){0}, &r.h, r.h.len);
+    return served;
 }
 
-/* What the kernel reads when libfuse answers INIT with these flags. */
-static struct fuse_init_out answer(uint32_t flags)
+/* What the kernel reads when libfuse answers the first n bytes of this INIT with these flags. */
+static struct fuse_init_out answer(const struct fuse_init_in *in, size_t n, uint32_t flags)
 {
-    struct fuse_out_header h = {0};
-    struct fuse_init_out out = {.flags = flags}, got;
-    struct iovec iov[] = {{&h, sizeof(h)}, {&out, sizeof(out)}};
+    union request_buffer r = request_of(FUSE_INIT, in, n);
+    struct fuse_out_header h;
+    struct fuse_init_out got;
     int fds[2];
 
     assert_int_equal(pipe(fds), 0);
-    assert_int_equal(io->writev(fds[1], iov, 2, NULL), sizeof(h) + sizeof(out));
+    device = fds[1];
+    init_flags = flags;
+    T_OK(channel_greet(NULL, &(struct fuse_buf){.mem = &r, .size = r.h.len}));
+    close(fds[1]);
     assert_int_equal(read(fds[0], &h, sizeof(h)), sizeof(h));
     assert_int_equal(read(fds[0], &got, sizeof(got)), sizeof(got));
+    assert_int_equal(read(fds[0], &h, sizeof(h)), 0);
     close(fds[0]);
-    close(fds[1]);
     return got;
 }
 
@@ -87,15 +100,13 @@ static struct fuse_init_out greet(uint32_t flags, uint32_t flags2)
 {
     struct fuse_init_in in = {.flags = flags, .flags2 = flags2};
 
-    hear(FUSE_INIT, &in, sizeof(in));
-    return answer(FUSE_INIT_EXT | FUSE_ASYNC_READ);
+    return answer(&in, sizeof(in), FUSE_INIT_EXT | FUSE_ASYNC_READ);
 }
 
 /* --- tests --- */
 
 TEST(the_kernel_hears_of_what_libfuse_does_not_know)
 {
-    T_OK(channel_attach(NULL));
     struct fuse_init_out out = greet(UINT32_MAX, UINT32_MAX);
     assert_int_equal(out.flags, FUSE_INIT_EXT | FUSE_ASYNC_READ | FUSE_HANDLE_KILLPRIV_V2 |
                                     FUSE_PARALLEL_DIROPS);
@@ -104,7 +115,6 @@ TEST(the_kernel_hears_of_what_libfuse_does_not_know)
 
 TEST(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer)
 {
-    T_OK(channel_attach(NULL));
     struct fuse_init_out out = greet(FUSE_INIT_EXT | FUSE_PARALLEL_DIROPS, 0);
     assert_int_equal(out.flags, FUSE_INIT_EXT | FUSE_ASYNC_READ | FUSE_PARALLEL_DIROPS);
     assert_int_equal(out.flags2, 0);
@@ -114,9 +124,7 @@ TEST(the_short_init_of_linux_5_15_gets_our_flags_too)
 {
     struct fuse_init_in in = {.flags = FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS};
 
-    T_OK(channel_attach(NULL));
-    hear(FUSE_INIT, &in, offsetof(struct fuse_init_in, flags2));
-    struct fuse_init_out out = answer(FUSE_ASYNC_READ);
+    struct fuse_init_out out = answer(&in, offsetof(struct fuse_init_in, flags2), FUSE_ASYNC_READ);
     assert_int_equal(out.flags, FUSE_ASYNC_READ | FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS);
     assert_int_equal(out.flags2, 0);
 }
@@ -128,7 +136,6 @@ TEST(the_kernel_says_who_may_not_leave_suid_on_what_he_changes)
     struct fuse_setattr_in cut = {.valid = FATTR_SIZE | FATTR_KILL_SUIDGID},
                            chown = {.valid = FATTR_UID | FATTR_KILL_SUIDGID};
 
-    T_OK(channel_attach(NULL));
     hear(FUSE_WRITE, &write, sizeof(write));
     assert_true(channel_kills_privilege());
     write.write_flags = FUSE_WRITE_LOCKOWNER;
@@ -146,40 +153,43 @@ TEST(a_file_without_a_name_comes_as_a_create)
 {
     struct fuse_create_in in = {0};
 
-    T_OK(channel_attach(NULL));
     assert_int_equal(hear(FUSE_TMPFILE, &in, sizeof(in)).opcode, FUSE_CREATE);
 }
 
-static void reply(uint64_t unique)
+TEST(a_statx_comes_as_a_getattr_and_is_answered_with_the_birth_time)
 {
-    struct fuse_out_header h = {.unique = unique, .len = sizeof(h)};
-    struct iovec iov = {&h, sizeof(h)};
-    int fds[2];
+    const struct stat st = {.st_size = 5, .st_mtim = {-1, 7}};
+    struct fuse_getattr_in in = {0};
 
-    assert_int_equal(pipe(fds), 0);
-    assert_int_equal(io->writev(fds[1], &iov, 1, NULL), sizeof(h));
-    close(fds[0]);
-    close(fds[1]);
+    assert_int_equal(hear(STATX_OPCODE, &in, sizeof(in)).opcode, FUSE_GETATTR);
+    channel_set_birth(UINT64_C(3000000004));
+    channel_reply_attr(NULL, &st, 0.5);
+    assert_int_equal(statx_sent.attr_valid_nsec, 500000000);
+    assert_int_equal(statx_sent.stat.stx_size, 5);
+    assert_int_equal(statx_sent.stat.stx_mtime.tv_sec, -1);
+    assert_int_equal(statx_sent.stat.stx_btime.tv_sec, 3);
+    assert_int_equal(attr_replies, 0);
+    hear(FUSE_GETATTR, &in, sizeof(in));
+    channel_reply_attr(NULL, &st, 0);
+    assert_int_equal(attr_replies, 1);
 }
 
-TEST(an_answer_counts_with_the_request_that_its_thread_has_read)
+TEST(a_request_counts_once_and_only_if_it_gets_an_answer)
 {
     struct fuse_write_in write = {.size = 3000};
     g_autoptr(GString) text = g_string_new(NULL);
     struct exposition e = {.out = text};
 
-    T_OK(channel_attach(NULL));
     hear(FUSE_WRITE, &write, sizeof(write));
-    reply(0); /* a message, and no answer */
-    reply(UNIQUE + 1);
-    reply(UNIQUE);
-    reply(UNIQUE);
+    times_end();
+    hear(FUSE_INTERRUPT, &write, sizeof(struct fuse_interrupt_in));
     times_write(&e);
     T_CONTAINS(text->str, "_count{operation=\"write\"} 1\n");
-    T_CONTAINS(text->str, "raftfs_written_bytes_total 3000\n");
+    T_CONTAINS(text->str, "_count{operation=\"other\"} 0\n");
 }
 
-T_MAIN(T(an_answer_counts_with_the_request_that_its_thread_has_read),
+T_MAIN(T(a_request_counts_once_and_only_if_it_gets_an_answer),
+       T(a_statx_comes_as_a_getattr_and_is_answered_with_the_birth_time),
        T(the_kernel_hears_of_what_libfuse_does_not_know),
        T(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer),
        T(the_short_init_of_linux_5_15_gets_our_flags_too),

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/workers.h"
+
+#include <errno.h>
+#include <linux/fuse.h>
+#include <semaphore.h>
+#include <signal.h>
+#include "cluster/base/clock.h"
+#include "fs/fuse/daemon.h"
+
+#define REQUEST_MAX (MAX_IO + KIB(64))
+#define LOOK_NS     UINT64_C(1000000000) /* another thread may have handled the signal */
+
+struct workers {
+    struct daemon *d;
+    sem_t over; /* unlike a condition, a signal ends the wait for it */
+    pthread_mutex_t lock;
+    pthread_cond_t gone; /* the last one */
+    unsigned count, idle;
+    int error;
+};
+
+static void *worker_main(void *arg);
+
+/* With the lock. The new thread inherits the caller's signal mask. */
+static int add_worker(struct workers *w)
+{
+    pthread_t thread;
+    int err = pthread_create(&thread, NULL, worker_main, w);
+
+    if (err)
+        return -err;
+    (void)pthread_detach(thread);
+    w->count++;
+    w->idle++;
+    return 0;
+}
+
+/* False: there are enough idle ones without this one, which does not count as idle any more. */
+static bool serve(struct workers *w, struct fuse_in_header *h, size_t n)
+{
+    /* These never wait, and come in bursts. */
+    if (h->opcode == FUSE_FORGET || h->opcode == FUSE_BATCH_FORGET) {
+        channel_serve(w->d, h, n);
+        return true;
+    }
+    pthread_mutex_lock(&w->lock);
+    if (--w->idle == 0 && w->count < WORKERS_MAX)
+        (void)add_worker(w); /* or the next request waits for this one */
+    pthread_mutex_unlock(&w->lock);
+    channel_serve(w->d, h, n);
+    pthread_mutex_lock(&w->lock);
+    bool stays = w->idle < WORKERS_IDLE;
+    w->idle += stays;
+    pthread_mutex_unlock(&w->lock);
+    return stays;
+}
+
+/* `err` is why the device cannot be read. */
+static void end_session(struct workers *w, int err)
+{
+    bool orderly = err == ENODEV || err == ECONNABORTED || err == ESHUTDOWN;
+
+    pthread_mutex_lock(&w->lock);
+    if (!orderly)
+        w->error = -err;
+    pthread_mutex_unlock(&w->lock);
+    fuse_session_exit(w->d->session);
+    (void)sem_post(&w->over);
+}
+
+static void *worker_main(void *arg)
+{
+    struct workers *w = arg;
+    struct fuse_in_header *h = g_malloc(REQUEST_MAX);
+    bool stays = true;
+
+    while (stays && !fuse_session_exited(w->d->session)) {
+        ssize_t n = intake_read(w->d->intake, h, REQUEST_MAX);
+        if (n >= (ssize_t)sizeof(*h))
+            stays = serve(w, h, (size_t)n);
+        else if (n >= 0 || (errno != EINTR && errno != ENOENT)) /* ENOENT: it was withdrawn */
+            end_session(w, n < 0 ? errno : EPROTO);
+    }
+    g_free(h);
+    pthread_mutex_lock(&w->lock);
+    if (--w->count == 0)
+        pthread_cond_signal(&w->gone);
+    pthread_mutex_unlock(&w->lock);
+    return NULL;
+}
+
+int workers_run(struct daemon *d)
+{
+    struct workers w = {
+        .d = d, .lock = PTHREAD_MUTEX_INITIALIZER, .gone = PTHREAD_COND_INITIALIZER};
+    sigset_t all, before;
+
+    (void)sem_init(&w.over, 0, 0);
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_BLOCK, &all, &before);
+    pthread_mutex_lock(&w.lock);
+    int err = add_worker(&w);
+    pthread_mutex_unlock(&w.lock);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    while (err == 0 && !fuse_session_exited(d->session)) {
+        struct timespec until = clock_timespec(clock_mono_ns() + LOOK_NS);
+        (void)sem_clockwait(&w.over, CLOCK_MONOTONIC, &until);
+    }
+    intake_stop(d->intake);
+    pthread_mutex_lock(&w.lock);
+    while (w.count)
+        pthread_cond_wait(&w.gone, &w.lock);
+    pthread_mutex_unlock(&w.lock);
+    (void)sem_destroy(&w.over);
+    return err ? err : w.error;
+}
