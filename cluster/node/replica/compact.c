@@ -18,7 +18,7 @@ void compact_applied(struct group *g, uint64_t payload)
     const struct node_config *config = &g->node->config;
     const struct log_mark *last = g_queue_peek_tail(&g->marks);
     g->bytes_applied += payload;
-    space_taken(g->node, payload);
+    space_taken(g->node, payload, true);
     /* A replica whose state says that it is alone does not start with a damaged log (damage.h). So
      * a change of the members must not stand in the log alone. */
     if (raft_conf_at(g->raft, g->flushed) != raft_conf_at(g->raft, g->applied))

@@ -325,7 +325,7 @@ static void piece_taken(struct group *g, const struct piece *p)
         return;
     }
     r->offset += p->n;
-    space_taken(g->node, p->n);
+    space_taken(g->node, p->n, false);
     g->node->counters.snapshot_bytes_received += p->n;
     r->complete = p->last;
     if (!has_room(g->node, p->size, r->offset)) {

@@ -192,9 +192,9 @@ void space_log_full(struct node *n)
     n->full_since = n->now;
 }
 
-void space_taken(struct node *n, uint64_t bytes)
+void space_taken(struct node *n, uint64_t bytes, bool logged)
 {
-    n->free_bytes -= MIN(bytes, n->free_bytes);
+    n->free_bytes -= MIN(logged ? 2 * bytes : bytes, n->free_bytes);
     if (!space_refuses(n)) /* else reuse() has counted them */
         n->freed_bytes -= MIN(bytes, n->freed_bytes);
 }

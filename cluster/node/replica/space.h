@@ -31,8 +31,8 @@ void space_begin(struct node *n); /* before anything is opened */
 void space_house(struct node *n);
 void space_log_full(struct node *n); /* the log's write found no room */
 /* Bytes were just applied. They count as used until the next look at the disk, or a fast writer
- * could use up the reserve before it. */
-void space_taken(struct node *n, uint64_t bytes);
+ * could use up the reserve before it. logged: they take space in the log, too. */
+void space_taken(struct node *n, uint64_t bytes, bool logged);
 bool space_refuses(const struct node *n); /* growth is refused */
 bool space_paused(const struct node *n);  /* the log waits for room: no write at all */
 /* Soon growth will be refused: what can be done without must go (kept.h). */
