@@ -89,6 +89,8 @@ static enum finding gz_run(struct unpacker *u, uint8_t *p, size_t n, size_t *ret
     struct gz_decoder *d = u->gz;
     struct inflate_state *s = &d->state;
     unsigned in = at_most(u->in.n), out = at_most(n);
+    if (!u->open && in > 0 && *u->in.p != 0x1f) /* ISA-L looks only when it has ten bytes */
+        return STRANGE;
     if (!u->open)
         gz_begin_member(d);
     s->next_in = (uint8_t *)(uintptr_t)u->in.p;

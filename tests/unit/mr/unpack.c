@@ -164,6 +164,14 @@ TEST(a_file_that_is_something_else_is_an_error)
     g_byte_array_unref(text);
 }
 
+TEST(a_few_bytes_behind_a_gzip_member_are_no_missing_part)
+{
+    GByteArray *b = packed(0, "seq 100");
+    g_byte_array_append(b, (const uint8_t *)"junk", 4);
+    expect_error(0, b, ERR_CORRUPT, "something else");
+    g_byte_array_unref(b);
+}
+
 /* Also where the text still looks right: checksums are compared. */
 TEST(a_changed_byte_of_the_text_is_an_error)
 {
@@ -416,7 +424,9 @@ TEST(the_name_tells_the_format)
 
 T_MAIN(T(each_format_gives_the_text_however_it_comes), T(members_one_after_another_are_one_text),
        T(a_file_that_ends_anywhere_too_early_is_an_error),
-       T(a_file_that_is_something_else_is_an_error), T(a_changed_byte_of_the_text_is_an_error),
+       T(a_file_that_is_something_else_is_an_error),
+       T(a_few_bytes_behind_a_gzip_member_are_no_missing_part),
+       T(a_changed_byte_of_the_text_is_an_error),
        T(damage_anywhere_gives_an_error_or_the_whole_text),
        T(a_window_that_is_too_large_is_refused_and_that_of_the_best_levels_is_not),
        T(members_that_were_made_for_several_processors_are_found),
