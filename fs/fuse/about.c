@@ -72,7 +72,7 @@ static char *host_of(const struct session_list *sessions, uint64_t id)
     host[strcspn(host, ":")] = '\0';
     for (char *p = host; *p; p++)
         if (!g_ascii_isgraph(*p))
-            *p = '?';
+            *p = *p == ' ' ? '-' : '?';
     return g_strdup(*host ? host : "?");
 }
 
