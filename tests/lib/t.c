@@ -192,7 +192,7 @@ void t_rmtree(const char *path)
 void t_write_file(const char *path, const void *p, size_t n)
 {
     FILE *f = fopen(path, "we");
-    if (!f || fwrite(p, 1, n, f) != n || fclose(f) != 0) {
+    if (!f || (n > 0 && fwrite(p, 1, n, f) != n) || fclose(f) != 0) {
         print_error("write %s: %s\n", path, strerror(errno));
         fail();
     }

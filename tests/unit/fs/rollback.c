@@ -224,7 +224,7 @@ TEST(a_mount_that_reads_while_the_contents_are_exchanged_reads_one_of_them)
     assert_int_equal(c, 'o');
     truncate_it(&w);
     assert_int_equal(write_on(w.f, 'n', MIB(8)), MIB(8));
-    T_EVENTUALLY(attr_of(w.b.v, w.ino).size >= MIB(4));
+    T_OK(volume_stat(w.a.v, w.ino, &(struct volume_attr){0})); /* which flushes them */
     for (uint64_t off = 0; off < MIB(4); off += MIB(1)) {
         assert_int_equal(volume_read(f, &c, 1, off), 1);
         assert_int_equal(c, 'n');

@@ -17,6 +17,15 @@ static void remove_file(struct rig *g, const char *dir, const char *name)
     T_OK(volume_unlink(g->v, a.ino, name, &g->who));
 }
 
+/* Changes a file of /in in one step. Written in place it is empty for a moment, which may cost an update. */
+static void save(struct rig *g, const char *name, const char *contents)
+{
+    struct volume_attr in;
+    rig_put(g, "/saving", contents);
+    T_OK(volume_resolve(g->v, NULL, "/in", false, &in));
+    T_OK(volume_rename(g->v, FS_ROOT, "saving", in.ino, name, 0, &g->who));
+}
+
 /* /in has three files, each a task, and the job `top` counts their words in `reduces` partitions. */
 static void begin(struct rig *g, unsigned nodes, const char *more)
 {
@@ -127,7 +136,7 @@ TEST(one_changed_file_costs_one_map_task)
     struct rig g;
     begin(&g, 2, "");
     T_EVENTUALLY(shows(&g, "ant\t1\nbee\t2\ncow\t2\ndog\t1\n"));
-    rig_put(&g, "/in/b", "fox\n");
+    save(&g, "b", "fox\n");
     T_EVENTUALLY(updates(&g) == 1);
     T_CONTAINS(rig_cat(&g, "top", "status"), "updates   1 last maps 1 reduces 1\n");
     rig_end(&g);
@@ -161,12 +170,12 @@ TEST(map_output_that_was_removed_is_not_counted_as_out_of_date)
     T_EVENTUALLY(updates(&g) == 1);
     exchange_all(&g); /* there is more that is out of date than not: all is removed */
     T_EVENTUALLY(updates(&g) == 2);
-    rig_put(&g, "/in/00", "bee\n");
+    save(&g, "00", "bee\n");
     T_EVENTUALLY(updates(&g) == 3);
     assert_int_equal(rig_counter(&g, "top", "update-maps"), MANY);
     exchange_all(&g);
     T_EVENTUALLY(updates(&g) == 4);
-    rig_put(&g, "/in/00", "cow\n");
+    save(&g, "00", "cow\n");
     T_EVENTUALLY(updates(&g) == 5);
     assert_int_equal(rig_counter(&g, "top", "update-maps"), 1);
     rig_end(&g);
@@ -188,7 +197,7 @@ TEST(an_update_of_one_key_makes_one_part_anew)
     T_EVENTUALLY(shows(&g, "ant\t1\nbee\t2\ncow\t2\ndog\t1\n"));
     for (int i = 0; i < 4; i++)
         T_OK(volume_resolve(g.v, NULL, part(i), false, &before[i]));
-    rig_put(&g, "/in/b", "bee cow cow\n");
+    save(&g, "b", "bee cow cow\n");
     T_EVENTUALLY(updates(&g) == 1);
     assert_true(shows(&g, "ant\t1\nbee\t2\ncow\t3\ndog\t1\n"));
     for (int i = 0; i < 4; i++) {
@@ -205,7 +214,7 @@ TEST(an_update_that_changes_no_result_runs_no_reduce)
     struct rig g;
     begin(&g, 1, "");
     T_EVENTUALLY(shows(&g, "ant\t1\nbee\t2\ncow\t2\ndog\t1\n"));
-    rig_put(&g, "/in/b", "bee, cow!\n");
+    save(&g, "b", "bee, cow!\n");
     T_EVENTUALLY(updates(&g) == 1);
     assert_int_equal(rig_counter(&g, "top", "update-reduces"), 0);
     rig_end(&g);
@@ -216,11 +225,11 @@ TEST(the_result_before_stays_until_the_next_update)
     struct rig g;
     begin(&g, 1, "reduces: 1\n");
     T_EVENTUALLY(shows(&g, "ant\t1\nbee\t2\ncow\t2\ndog\t1\n"));
-    rig_put(&g, "/in/b", "fox\n");
+    save(&g, "b", "fox\n");
     T_EVENTUALLY(updates(&g) == 1);
     assert_string_equal(rig_read(&g, "/jobs/top/replaced/part-00000"),
                         "ant\t1\nbee\t2\ncow\t2\ndog\t1\n");
-    rig_put(&g, "/in/b", "gnu\n");
+    save(&g, "b", "gnu\n");
     T_EVENTUALLY(updates(&g) == 2);
     assert_string_equal(rig_read(&g, "/jobs/top/replaced/part-00000"),
                         "ant\t1\nbee\t1\ncow\t1\ndog\t1\nfox\t1\n");
@@ -295,9 +304,9 @@ TEST(a_file_that_a_user_has_put_into_a_result_is_never_removed)
         rig_submit(&g, "top", "input: /in\nmap: mkdir $MR_OUT/d; tee $MR_OUT/d/x\nevery: 100ms\n"));
     assert_string_equal(rig_wait(&g, "top"), "kept");
     rig_put(&g, "/jobs/top/out/d/mine", "mine\n");
-    rig_put(&g, "/in/a", "bee\n");
+    save(&g, "a", "bee\n");
     T_EVENTUALLY(updates(&g) == 1);
-    rig_put(&g, "/in/a", "cow\n");
+    save(&g, "a", "cow\n");
     T_EVENTUALLY(updates(&g) == 2);
     assert_true(rig_exists(&g, "/jobs/top/replaced/d/mine"));
     rig_end(&g);
@@ -310,7 +319,7 @@ TEST(what_a_user_has_written_into_a_part_goes_with_the_next_update)
     assert_string_equal(rig_wait(&g, "top"), "kept");
     for (int i = 0; i < 4; i++)
         rig_put(&g, part(i), "mine\n");
-    rig_put(&g, "/in/d", "eel\n");
+    save(&g, "d", "eel\n");
     T_EVENTUALLY(updates(&g) == 1);
     assert_true(shows(&g, "ant\t1\nbee\t2\ncow\t2\ndog\t1\neel\t1\n"));
     rig_end(&g);
@@ -326,7 +335,7 @@ TEST(skipped_goes_when_no_record_is_bad_any_more)
                     "input: /in\nmap: awk '/bad/ { exit 1 } 1'\nskip-bad: 1\nevery: 100ms\n"));
     assert_string_equal(rig_wait(&g, "top"), "kept");
     T_CONTAINS(rig_read(&g, "/jobs/top/skipped"), "/in/a:4\t");
-    rig_put(&g, "/in/a", "ant\n");
+    save(&g, "a", "ant\n");
     T_EVENTUALLY(updates(&g) == 1);
     assert_false(rig_exists(&g, "/jobs/top/skipped"));
     rig_end(&g);
