@@ -48,10 +48,6 @@ gather_text() {
 }
 
 began=$(date +%s)
-echo "== gathering text"
-gather_text
-du -sh --apparent-size books | sed 's/^/   /'
-
 echo "== a cluster of three nodes, mutual TLS 1.3 on loopback"
 cluster_start 3
 show "raftfsctl -c $T/cluster/admin.conf status"
@@ -62,6 +58,11 @@ mkdir mnt || fail "mkdir"
 mounts="$mounts $T/mnt"
 show "raftfs -o conf=$T/cluster/client.conf $T/mnt"
 is_mounted "$T/mnt" || fail "nothing is mounted on mnt"
+
+echo
+echo "== gathering text"
+gather_text
+du -sh --apparent-size books | sed 's/^/   /'
 show "cp -r books mnt/ && ls -l mnt/books"
 show "df -h mnt"
 (cd books && sha256sum ./*) >sums || fail "sha256sum"

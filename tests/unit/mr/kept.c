@@ -352,7 +352,7 @@ TEST(a_file_that_fails_the_map_leaves_the_last_result)
     T_OK(rig_submit(&g, "top",
                     "input: /in\nsplit: file\nmap: grep .\nreduce: cat\ntries: 1\nevery: 100ms\n"));
     T_EVENTUALLY(shows(&g, "ant\n"));
-    rig_put(&g, "/in/b", "\n");
+    save(&g, "b", "\n");
     T_EVENTUALLY(strstr(rig_cat(&g, "top", "error"), "input:   /in/b"));
     assert_true(shows(&g, "ant\n"));
     rig_put(&g, "/in/b", "bee\n");
@@ -382,7 +382,7 @@ TEST(a_result_that_cannot_go_where_output_says_is_in_out_and_error_says_so)
     begin(&g, 1, "reduces: 1\noutput: /www/words\n");
     assert_string_equal(rig_wait(&g, "top"), "kept");
     rig_put(&g, "/www/words/mine", "mine\n");
-    rig_put(&g, "/in/b", "fox\n");
+    save(&g, "b", "fox\n");
     T_EVENTUALLY(strstr(rig_cat(&g, "top", "error"), "it has mine in it"));
     T_CONTAINS(rig_cat(&g, "top", "error"), "The result is whole, in /jobs/top/out.");
     assert_true(shows(&g, "ant\t1\nbee\t1\ncow\t1\ndog\t1\nfox\t1\n"));
