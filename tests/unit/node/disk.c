@@ -136,11 +136,11 @@ TEST(a_full_disk_takes_what_makes_room)
 
 static int little_above_the_reserve(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
 {
-    *ret = 2 * 262144 + 200000 + 100000;
+    *ret = 2 * 262144 + 200000 + 200000;
     return 0;
 }
 
-/* Housekeeping looks once a second. */
+/* Housekeeping looks once a second. Each value takes space in the log and in the store. */
 TEST(a_fast_writer_does_not_get_through_the_reserve_between_two_looks)
 {
     struct test_client *k;

@@ -70,26 +70,6 @@ TEST(what_is_removed_from_a_full_disk_can_be_written_again_at_once)
     cluster_destroy(c);
 }
 
-static int reserve_and_five_values(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
-{
-    *ret = 2 * 262144 + 200000 + 5 * VALUE_BYTES;
-    return 0;
-}
-
-/* Each value goes to the log and to the store. If they use up the reserve, no flush can free space. */
-TEST(a_burst_between_two_looks_at_the_disk_leaves_the_reserve)
-{
-    struct test_client *k;
-    uint64_t me;
-    struct cluster *c = start(&k, &me);
-    c->nodes[0].disk_ops.free_bytes = reserve_and_five_values;
-    cluster_run(c, 2 * HOUSE_TICKS);
-    for (uint64_t seq = 1; seq <= 3; seq++)
-        assert_int_equal(put(c, k, me, seq, "a"), 0);
-    assert_int_equal(put(c, k, me, 4, "b"), ERR_BUSY);
-    cluster_destroy(c);
-}
-
 TEST(on_a_full_disk_a_value_takes_the_place_of_one_of_its_size)
 {
     struct test_client *k;
@@ -133,7 +113,6 @@ TEST(a_part_that_no_node_would_send_is_refused_on_a_full_disk_too)
 }
 
 T_MAIN(T(what_is_removed_from_a_full_disk_can_be_written_again_at_once),
-       T(a_burst_between_two_looks_at_the_disk_leaves_the_reserve),
        T(on_a_full_disk_a_value_takes_the_place_of_one_of_its_size),
        T(what_is_written_again_on_a_full_disk_waits_for_a_flush_now_and_then),
        T(a_part_that_no_node_would_send_is_refused_on_a_full_disk_too))
