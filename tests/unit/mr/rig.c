@@ -16,11 +16,14 @@ static pthread_rwlock_t nodes_lock = PTHREAD_RWLOCK_INITIALIZER;
 
 static const char *keep(char *s)
 {
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* hooks run in other threads */
     static GPtrArray *kept;
+    pthread_mutex_lock(&lock);
     if (!kept)
         kept = g_ptr_array_new_with_free_func(g_free);
     if (s)
         g_ptr_array_add(kept, s);
+    pthread_mutex_unlock(&lock);
     return s;
 }
 
