@@ -6,8 +6,8 @@
  * Rows that are sure in the cache cost no request; the others are read together, group by group.
  *
  * An invalidation makes the kernel discard the answers about attributes that are under way, and only such
- * an answer can tell it a smaller size. So a file gets one round in which a read(2) may refresh it, and is
- * left to those answers as long as it has just shrunk and its attributes are being asked for.
+ * an answer can tell it a smaller size. So a file gets one round in which a read(2) may refresh it, and one
+ * that another mount has ever shortened is left to those answers as long as its attributes are asked for.
  */
 #include "fs/volume_impl.h"
 
@@ -52,10 +52,9 @@ static void check(const struct round *r, struct vnode *vn)
     struct page_watch *w = &vn->watch;
     pthread_mutex_lock(&vn->lock);
     bool stale = vnode_pages_are_stale(vn) && !w->invalidating;
-    bool starts = stale && w->was_stale && !(w->asked && (w->shrunk || w->had_shrunk));
+    bool starts = stale && w->was_stale && !(w->asked && vn->ever_shrunk);
     w->was_stale = stale && !starts;
-    w->had_shrunk = w->shrunk;
-    w->asked = w->shrunk = false;
+    w->asked = false;
     w->invalidating |= starts;
     pthread_mutex_unlock(&vn->lock);
     if (starts && !r->invalidate(r->ctx, vn->ino))

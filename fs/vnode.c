@@ -129,7 +129,7 @@ void vnode_learn(struct vnode *vn, const struct inode *n)
         (n->data_version == vn->last.data_version && n->ctime >= vn->last.ctime)) {
         uint64_t hi = MAX(vn->known ? vn->last.hi : 0, n->hi);
         if (n->data_version > vn->shown && n->size < vn->last.size)
-            vn->shrunk = vn->ever_shrunk = vn->watch.shrunk = true;
+            vn->shrunk = vn->ever_shrunk = true;
         vn->last = *n;
         vn->last.hi = hi;
         vn->last.target = BYTES_NONE;

@@ -126,10 +126,9 @@ struct volume {
 /* Of a file that the kernel may read through its page cache (revalidate.c). */
 struct page_watch {
     bool on;
-    bool asked;              /* for its attributes, since the last round */
-    bool was_stale;          /* in the last round */
-    bool invalidating;       /* `changed` tells when that ends */
-    bool shrunk, had_shrunk; /* another mount made it shorter: since the last round; in that */
+    bool asked;        /* for its attributes, since the last round */
+    bool was_stale;    /* in the last round */
+    bool invalidating; /* `changed` tells when that ends */
 };
 
 /* An inode in use here: open, dirty, locked, or just being worked on. */

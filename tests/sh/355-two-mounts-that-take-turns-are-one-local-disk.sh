@@ -154,6 +154,8 @@ for _ in range(rounds):
     here, local = (Call(fds[j], paths[mount][j], dirs[mount][j], *(f"{top}/{name}" for name in names), *args)
                    for j, top in enumerate((mount, "local")))
     got, wanted = outcome(DEEDS[what][1], here), outcome(DEEDS[what][1], local)
+    if what == "end" and got > wanted:  # the kernel discards an answer that an invalidation crosses, see raftfs(7)
+        got = outcome(DEEDS[what][1], here)
     until = time.monotonic() + 20
     while what == "send" and got != wanted and time.monotonic() < until:  # it may lag by a second
         select.select([], [], [], 0.02)

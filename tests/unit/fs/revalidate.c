@@ -67,17 +67,6 @@ TEST(a_change_by_this_mount_is_not)
     pair_end(&w);
 }
 
-TEST(a_shorter_file_gets_one_more_round_while_its_attributes_are_asked_for)
-{
-    struct pair w = cached_file();
-    resize(w.b.v, w.ino, 2);
-    for (unsigned round = 1; round <= 3; round++) {
-        (void)attr_of(w.a.v, w.ino);
-        assert_int_equal(rounds(&w, 1), round == 3);
-    }
-    pair_end(&w);
-}
-
 /* An invalidation would make the kernel discard the answer with the smaller size. */
 TEST(a_file_that_keeps_shrinking_is_left_to_those_who_ask)
 {
@@ -141,9 +130,7 @@ TEST(a_closed_file_is_not_watched)
 }
 
 T_MAIN(T(a_change_by_another_mount_is_invalidated_once_in_the_second_round),
-       T(a_change_by_this_mount_is_not),
-       T(a_shorter_file_gets_one_more_round_while_its_attributes_are_asked_for),
-       T(a_file_that_keeps_shrinking_is_left_to_those_who_ask),
+       T(a_change_by_this_mount_is_not), T(a_file_that_keeps_shrinking_is_left_to_those_who_ask),
        T(an_invalidation_that_was_refused_is_asked_for_again),
        T(files_that_have_not_changed_cost_no_request),
        T(without_promises_one_request_reads_many_files), T(a_closed_file_is_not_watched))
