@@ -358,8 +358,8 @@ TEST(the_options_of_each_tool_make_files_that_can_be_cut_anywhere)
         "z 300 -1; z 300 -9; z 9 --rsyncable",
         "z 99 --no-check; z 99 --fast; seq 99 | pzstd -qc; z 99 --stream-size=288",
         "z 99 -1; z 99 -9",
-        "z 9 '-0 -Cnone'; z 9 '-0 -Csha256'; z 99 '-0 -T2 --block-size=99'; z 9 '--x86 "
-        "--lzma2=preset=0'",
+        ("z 9 '-0 -Cnone'; z 9 '-0 -Csha256'; z 99 '-0 -T2 --block-size=99'; z 9 '--x86 "
+         "--lzma2=preset=0'"),
         /* lz4 1.10 reads no legacy frame behind an ordinary one. */
         "z 99 -l; z 0 -l; z 9 -l; skip; z 9; z 99 -BX; z 99 --no-frame-crc; z 99 '-BD -B32'",
     };
