@@ -233,7 +233,7 @@ struct relay_original relay_names_request(struct relay_names *n, struct fuse_in_
     } else if (h->opcode == FUSE_LINK) {
         struct fuse_link_in *in = (void *)(h + 1);
         in->oldnodeid = nodes_resolve(n->nodes, h->pid, in->oldnodeid);
-        h->opcode = is_second_try(n, h) ? GUEST_RELINK : FUSE_LINK;
+        h->opcode = is_second_try(n, h) ? (uint32_t)GUEST_RELINK : (uint32_t)FUSE_LINK;
     }
     if (h->opcode != FUSE_LOOKUP && h->opcode != FUSE_GETATTR) {
         pthread_mutex_lock(&n->lock);
