@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * privilege.h - for callers whose writes must never leave a file setuid, setgid or with capabilities,
- * whoever the writer is and however it writes (fs/guest).
+ * for any user and any kind of write (fs/guest).
  */
 #pragma once
 
