@@ -10,7 +10,7 @@
  * write or sync leaves the file in an unknown state: the caller must stop using it (the process
  * ends). Errors are -ERR_IO, -ERR_NO_SPACE, -ERR_NOT_FOUND, -ERR_EXISTS, -ERR_NO_MEMORY.
  *
- * One thread per disk object.
+ * One thread per disk object; but it may lend a file to another thread, which only reads it.
  */
 #pragma once
 

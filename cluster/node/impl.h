@@ -52,6 +52,8 @@ struct node_counters {
     uint64_t sent[RAFT_REPAIR_RESP + 1];  /* raft messages, by type */
     uint64_t raft_dropped, raft_received; /* messages */
     uint64_t raft_frames_sent, raft_frames_received;
+    uint64_t append_bytes_sent;                 /* payload of entries */
+    uint64_t log_bytes_read, log_reads_failed; /* for members that catch up */
     uint64_t snapshots_sent, snapshots_installed, snapshots_resumed, flushes, repairs;
     uint64_t checkpoints, snapshot_bytes_sent, snapshot_bytes_received;
 };
@@ -109,6 +111,7 @@ struct node {
     bool log_busy;     /* a submit is under way */
     bool log_done;     /* it has completed; the tickets are still to be delivered */
     int log_err;
+    GQueue fetches;           /* catchup.c: entries that leaders have asked the disk for */
     uint64_t n_logged;        /* writes that are durable */
     uint64_t logged_again;    /* compact.c: until so many are, no tail is logged again */
     uint64_t submitted_at;    /* tick */

@@ -46,8 +46,13 @@ struct node_config {
      * up to 16 times as many bytes. */
     uint64_t log_keep_bytes;
     unsigned log_keep_entries;
-    /* While a snapshot is sent, the leader also keeps what was applied since: up to an eighth of
-     * the state's size, but at least so many bytes and at most four times as many; 0: 128 MiB. */
+    /* Old log segments that a member still needs may take log_share percent of the disk, or
+     * log_share_bytes if that is more. Both 0: members are sent entries from memory only. */
+    unsigned log_share;
+    uint64_t log_share_bytes;
+    /* A member that lacks at most so many bytes gets them from the log, however small the state is.
+     * A leader without space for old segments holds as many in memory while it sends a snapshot, and
+     * up to four times as many for a large state. 0: 128 MiB. */
     uint64_t log_hold_bytes;
     /* Snapshots go in chunks of so many bytes, up to so many a tick; 0: SNAPSHOT_CHUNK,
      * SNAP_TICK_BYTES. */

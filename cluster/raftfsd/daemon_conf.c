@@ -6,6 +6,7 @@
 #include "cluster/base/identity.h"
 
 static const char *const known_keys[] = {
+    "log-share",
     "cluster",       "node",        "data",        "listen+",     "peer+",        "ca",
     "cert",          "key",         "shards",      "election-ms", "heartbeat-ms", "lease-reads",
     "read-from",     "clock-drift", "job-user",    "job-slots",   "log-level",    "join",
@@ -14,6 +15,8 @@ static const char *const known_keys[] = {
 
 /* On Debian the users below this are the system's. */
 #define JOB_MIN_UID_DEFAULT 1000
+/* Percent of the disk. On 1 TB that is a quarter of an hour of writes at 1 Gbit/s. */
+#define LOG_SHARE_DEFAULT 10
 /* Percent: more than twice the rate at which chronyd ever slews a clock (8.3 %). */
 #define CLOCK_DRIFT_DEFAULT 20
 
@@ -215,11 +218,14 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
 {
     static const char *const levels[] = {"error", "warn", "info", "debug"};
     uint64_t shards = SHARDS_DEFAULT, slots = 0, rate = 0, groups = 0;
+    uint64_t log_share = LOG_SHARE_DEFAULT;
     /* A private store has only this machine's own users: no other machine can speak for one. */
     uint64_t min_uid = c->ca ? JOB_MIN_UID_DEFAULT : 1;
     int err = conf_number(c->conf, "shards", 1, SHARDS_MAX, msg, &shards);
     if (err == 0)
         err = conf_number(c->conf, "groups", 0, GROUPS_MAX, msg, &groups);
+    if (err == 0)
+        err = conf_number(c->conf, "log-share", 0, 90, msg, &log_share);
     if (err == 0)
         err = conf_number(c->conf, "job-slots", 1, 1024, msg, &slots);
     if (err == 0)
@@ -230,6 +236,7 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
         return err;
     c->shards = (uint16_t)shards;
     c->groups = (unsigned)groups;
+    c->log_share = (unsigned)log_share;
     c->job_slots = (unsigned)slots;
     c->job_min_uid = (uint32_t)min_uid;
     c->snapshot_tick_bytes = (unsigned)(MIB(rate) * TICK_MS / 1000);

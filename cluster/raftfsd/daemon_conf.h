@@ -33,6 +33,7 @@ struct daemon_conf {
     const char *job_user;         /* NULL: nobody */
     unsigned job_slots;           /* 0: one for each processor */
     uint32_t job_min_uid;         /* users below it, but for root, run no jobs */
+    unsigned log_share;           /* percent of the disk */
     unsigned snapshot_tick_bytes; /* 0: the node's default */
     const char *http;             /* where to serve pages; NULL: nowhere */
     enum log_level log_level;

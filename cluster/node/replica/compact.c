@@ -190,6 +190,28 @@ bool compact_has_work(const struct group *g)
     return g->flush_done || flush_due(g);
 }
 
+uint64_t compact_bytes_after(const struct group *g, raft_index index)
+{
+    struct raft_status s;
+    unsigned count = 0;
+    uint64_t bytes = 0;
+    raft_get_status(g->raft, &s);
+    const struct raft_entry *e =
+        raft_entries(g->raft, MAX(index + 1, s.first), s.last, UINT64_MAX, &count);
+    if (!e)
+        return 0;
+    for (unsigned i = 0; i < count; i++)
+        bytes += sizeof(*e) + buf_bytes(e[i].data).n;
+    return bytes + bytes / count * (s.last - index - count);
+}
+
+bool compact_log_reaches(const struct group *g, raft_index index)
+{
+    struct raft_status s;
+    raft_get_status(g->raft, &s);
+    return index + 1 >= s.first;
+}
+
 void compact_reopened(struct group *g)
 {
     g->flushing = g->flush_done = false;

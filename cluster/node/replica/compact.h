@@ -26,5 +26,10 @@ void compact_reopened(struct group *g);
  * keeps these alive though all that it has applied is flushed: without a majority it can never cut
  * off what it could not commit. */
 void compact_log_again(struct group *g);
+/* About how many bytes of the group's log come after this entry: what a member lacks that has the
+ * log up to it. Extrapolated where the log does not reach back so far. */
+uint64_t compact_bytes_after(const struct group *g, raft_index index);
+/* Could a member that has the log up to this entry go on from the log, without a snapshot? */
+bool compact_log_reaches(const struct group *g, raft_index index);
 /* A snapshot replaced the state: nothing of the old log counts. */
 void compact_reset(struct group *g);
