@@ -52,9 +52,12 @@
 /* Jobs of several stages, with other records than lines, or that keep their result up to date; nodes
  * that are drained or move to another address; revoked certificates; moments for backups. */
 #define LEVEL_5 5
+/* Records of group 0; zones and healing; the scrub; snapshots that leave out the files that the follower
+ * has; more than 9 learners. */
+#define LEVEL_6 6
 
 #define LEVEL_OLDEST LEVEL_1
-#define LEVEL_NEWEST LEVEL_5
+#define LEVEL_NEWEST LEVEL_6
 #define LEVEL_MAX    9999 /* of any program */
 
 /* What a hello's `software` says: "raftfs 0.1.0 levels=1-2", of a node also " cluster=2". Words

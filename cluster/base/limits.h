@@ -47,6 +47,11 @@
 /* Read-only mounts and guests that one node lists. */
 #define SESSIONLESS_MAX 1024
 
+/* Records of group 0 (cluster/kv/records.h): a few for each node and each group. */
+#define RECORDS_MAX      1024
+#define RECORD_NAME_MAX  64
+#define RECORD_VALUE_MAX KIB(2)
+
 /* Recalls that a mount has not acknowledged (cluster/node/callback/callbacks.h): with more it forgets
  * all. All of them go with each answer. Those that it may say are late are few: one row each. */
 #define CALLBACK_RECALLS 1024
@@ -85,6 +90,8 @@ _Static_assert(TXN_BYTES_MAX + KIB(64) < FRAME_BODY_MAX, "a transaction fits a f
 _Static_assert(APPEND_BYTES_MAX + TXN_BYTES_MAX + KIB(64) < FRAME_BODY_MAX, "an append fits a frame");
 _Static_assert(SCAN_BYTES_MAX + VALUE_MAX < FRAME_BODY_MAX, "a scan fits a frame");
 _Static_assert((KEY_MAX + 4) * CALLBACK_RECALLS < FRAME_BODY_MAX / 2, "all recalls fit a frame");
+_Static_assert((RECORD_NAME_MAX + RECORD_VALUE_MAX + 16) * RECORDS_MAX < FRAME_BODY_MAX,
+               "all records fit a frame");
 _Static_assert(SNAPSHOT_CHUNK < FRAME_BODY_MAX, "a chunk fits a frame");
 _Static_assert(VALUE_MAX < TXN_BYTES_MAX, "the largest value can be put");
 _Static_assert(SESSION_KEEPALIVE_MS * 2 <= SESSION_TIMEOUT_MS / SESSION_SILENCES, "one may be late");

@@ -120,6 +120,8 @@ enum member_roles { MEMBER_VOTER = 1, MEMBER_LEAVING = 2, MEMBER_LEARNER = 4 };
 /* A mount without a session. since: the time of day; directory: of a guest, else empty. */
 #define MOUNT_STATE_FIELDS(F, L)                                                                   \
     F(U64, mount) F(U64, since) F(BYTES, name) F(BYTES, from) F(BYTES, directory)
+/* A named value of group 0 (cluster/kv/records.h). index: of the entry that last changed it. */
+#define RECORD_FIELDS(F, L) F(BYTES, name) F(U64, index) F(BYTES, value)
 
 #define MSG_PARTS(X)                                                                               \
     X(kv_compare, KV_COMPARE_FIELDS)                                                               \
@@ -146,6 +148,7 @@ enum member_roles { MEMBER_VOTER = 1, MEMBER_LEAVING = 2, MEMBER_LEARNER = 4 };
     X(shard_row, SHARD_ROW_FIELDS)                                                                 \
     X(session_state, SESSION_STATE_FIELDS)                                                         \
     X(mount_state, MOUNT_STATE_FIELDS)                                                             \
+    X(kv_record, RECORD_FIELDS)                                                                    \
     X(client_id, CLIENT_ID_FIELDS)                                                                 \
     X(recall_number, RECALL_NUMBER_FIELDS)                                                         \
     X(recalled_key, RECALLED_KEY_FIELDS)                                                           \
@@ -420,6 +423,14 @@ enum listen_want {
  * Also a KV_CMD_REVOKE's body. Answered by STATUS once it is committed. */
 #define CERT_REVOKE_FIELDS(F, L) F(U64, key) F(BYTES, name)
 
+/* Records (cluster/kv/records.h), from LEVEL_6 on. SET: to the leader of group 0, and a KV_CMD_RECORD's
+ * body; answered by STATUS once it is committed. expect: the record's index (0: it is absent), or
+ * RECORD_ANY. An empty value removes it. LIST: answered by any node from what it has applied. */
+#define RECORD_ANY UINT64_MAX
+#define RECORD_SET_FIELDS(F, L)        F(BYTES, name) F(U64, expect) F(BYTES, value)
+#define RECORD_LIST_FIELDS(F, L)       F(BYTES, prefix)
+#define RECORD_LIST_REPLY_FIELDS(F, L) F(U16, status) L(kv_record, records, RECORDS_MAX)
+
 /* A moment of all groups (cluster/node/moment.h), from LEVEL_5 on; `name` is the moment's. HOLD: the
  * group's leader logs no new change of keys from now on, or again (let_go, answered by STATUS). HELD:
  * term and number name this very hold; quiet: what was under way has ended. MARK: of that hold; the
@@ -505,6 +516,9 @@ enum listen_want {
     X(moment_read, 107, MOMENT_READ_FIELDS)                                                        \
     X(moment_rows, 108, MOMENT_ROWS_FIELDS)                                                        \
     X(cert_revoke, 110, CERT_REVOKE_FIELDS)                                                        \
+    X(record_set, 111, RECORD_SET_FIELDS)                                                          \
+    X(record_list, 112, RECORD_LIST_FIELDS)                                                        \
+    X(record_list_reply, 113, RECORD_LIST_REPLY_FIELDS)                                            \
     X(group_command, 77, GROUP_COMMAND_FIELDS)                                                     \
     X(txn_ask, 78, TXN_ASK_FIELDS)                                                                 \
     X(txn_fate, 79, TXN_FATE_FIELDS)                                                               \

@@ -50,6 +50,8 @@ static const char *table_name(enum kv_table table)
         return "silent sessions";
     case TABLE_LISTENER:
         return "sessions that listen";
+    case TABLE_RECORD:
+        return "records";
     case TABLE_REVOKED:
         return "revoked certificates";
     }

@@ -68,6 +68,8 @@ static unsigned message_of(enum kv_command command)
         return MSG_group_create;
     case KV_CMD_MET:
         return MSG_node_met;
+    case KV_CMD_RECORD:
+        return MSG_record_set;
     case KV_CMD_REVOKE:
         return MSG_cert_revoke;
     case KV_CMD_CONFIG:

@@ -290,6 +290,26 @@ static int apply_revoke(struct kv *kv, const struct kv_entry *e, struct bytes in
     return apply_status(kv, e, sink, verdict);
 }
 
+static int apply_record(struct kv *kv, const struct kv_entry *e, struct bytes in,
+                        const struct kv_sink *sink)
+{
+    struct msg_record_set m;
+    if (kv->gid != 0 || dec_record_set(in, &kv->arena, &m) < 0)
+        return apply_status(kv, e, sink, -ERR_INVALID);
+    int verdict = records_judge(&kv->records, &m);
+
+    if (verdict > 0) {
+        const struct kv_record record = {.name = m.name, .index = e->index, .value = m.value};
+        struct bytes key = layout_record_key(&kv->arena, m.name);
+        if (m.value.n > 0)
+            round_put(&kv->round, key, record_value(&kv->arena, &record));
+        else
+            round_delete(&kv->round, key);
+        records_set(&kv->records, &record);
+    }
+    return apply_status(kv, e, sink, verdict);
+}
+
 /* --- entries ---------------------------------------------------------------------------------- */
 
 /* Commands whose rows older programs do not know. */
@@ -363,6 +383,8 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
         return apply_met(kv, e, body, sink);
     case KV_CMD_REVOKE:
         return apply_revoke(kv, e, body, sink);
+    case KV_CMD_RECORD:
+        return apply_record(kv, e, body, sink);
     case KV_CMD_LEVEL:
         return apply_level(kv, e, body, sink);
     case KV_CMD_CLOCK:

@@ -188,6 +188,11 @@ const struct revoked *kv_revoked(const struct kv *kv)
     return &kv->revoked;
 }
 
+const struct records *kv_record_table(const struct kv *kv)
+{
+    return &kv->records;
+}
+
 int kv_met_check(const struct kv *kv, uint32_t id, uint64_t incarnation)
 {
     return met_judge(&kv->met, id, incarnation);

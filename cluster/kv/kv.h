@@ -38,6 +38,7 @@
 #include "cluster/kv/nodes.h"
 #include "cluster/kv/part.h"
 #include "cluster/kv/prepared.h"
+#include "cluster/kv/records.h"
 #include "cluster/kv/revoked.h"
 #include "cluster/kv/shards.h"
 #include "cluster/store/store.h"
@@ -79,6 +80,7 @@ enum kv_command {
     KV_CMD_MEMBER = 32,          /* msg_node_record; LEVEL_5; group 0 only: how a member is now */
     KV_CMD_MOMENT = 33,          /* msg_moment_entry; LEVEL_5; changes nothing (kv_sink.moment) */
     KV_CMD_REVOKE = 34,          /* msg_cert_revoke; LEVEL_5; group 0 only */
+    KV_CMD_RECORD = 35,          /* msg_record_set; LEVEL_6; group 0 only */
 };
 
 struct kv_entry {
@@ -208,6 +210,7 @@ NODISCARD int kv_met_check(const struct kv *kv, uint32_t id, uint64_t incarnatio
 
 /* The certificates that open nothing any more. */
 const struct revoked *kv_revoked(const struct kv *kv);
+const struct records *kv_record_table(const struct kv *kv);
 
 /* The date of the newest change, and by how much entry times are ahead of dates (KV_CMD_CLOCK). */
 uint64_t kv_date(const struct kv *kv);

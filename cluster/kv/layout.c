@@ -164,6 +164,14 @@ struct bytes layout_revoked_key(struct arena *a, uint64_t key)
     return key_be64(a, GROUP_SHARD, TABLE_REVOKED, key);
 }
 
+struct bytes layout_record_key(struct arena *a, struct bytes name)
+{
+    uint8_t *p = key_begin(a, GROUP_SHARD, TABLE_RECORD, name.n);
+
+    memcpy(p + 3, name.p, name.n);
+    return bytes_of(p, 3 + name.n);
+}
+
 struct bytes layout_sessions_as_of_key(struct arena *a)
 {
     return key_u8(a, GROUP_SHARD, TABLE_META, 's');

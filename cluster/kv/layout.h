@@ -41,6 +41,7 @@
  *   TABLE_SILENT   0x5c   client be64              u8 times (SESSION_SILENT), if not 0; of group 0
  *   TABLE_LISTENER 0x5d   client be64              empty: the session listens here (listeners.c)
  *   TABLE_REVOKED  0x5e   key be64                 le64 index, name of a certificate (revoked.h); of group 0
+ *   TABLE_RECORD   0x5f   name                     le64 index, value (records.h); of group 0
  *
  * Format 2 has the tables from TABLE_CONFIG on, but for TABLE_MET, and 'p', 's' and 't'. A store
  * becomes one of format 2 with the first such row: until then an older program can open it, from
@@ -83,6 +84,7 @@ enum kv_table {
     TABLE_SILENT = 0x5c,
     TABLE_LISTENER = 0x5d,
     TABLE_REVOKED = 0x5e,
+    TABLE_RECORD = 0x5f,
 };
 
 #define VALUE_INLINE 0
@@ -107,6 +109,7 @@ struct bytes layout_fencing_key(struct arena *a, uint64_t client);
 struct bytes layout_silent_key(struct arena *a, uint64_t client);
 struct bytes layout_listener_key(struct arena *a, uint64_t client);
 struct bytes layout_revoked_key(struct arena *a, uint64_t key);
+struct bytes layout_record_key(struct arena *a, struct bytes name);
 struct bytes layout_sessions_as_of_key(struct arena *a);
 struct bytes layout_time_key(struct arena *a);
 struct bytes layout_ahead_key(struct arena *a);

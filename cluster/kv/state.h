@@ -44,6 +44,7 @@ struct kv {
     struct groups groups;
     struct met met;
     struct revoked revoked;
+    struct records records;
     struct configs *configs; /* group 0's */
     struct shards owned;
     struct prepared prepared;

@@ -13,7 +13,7 @@ node_lib = static_library('node',
   'shard/throttle.c',
   'member/clocks.c', 'member/drain.c', 'member/leader_move.c', 'member/leader_spread.c', 'member/leave.c', 'member/level.c',
   'member/member_change.c', 'member/membership.c', 'member/met.c', 'member/replica_drop.c',
-  'member/replica_move.c', 'member/replicas.c', 'member/revoke.c',
+  'member/records.c', 'member/replica_move.c', 'member/replicas.c', 'member/revoke.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, raft_dep, glib, threads])
 node_dep = declare_dependency(link_with: node_lib, include_directories: root,

@@ -11,6 +11,7 @@
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/leader_move.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/records.h"
 #include "cluster/node/member/replica_move.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/moment.h"
@@ -60,6 +61,8 @@ static const struct request_kind kinds[] = {
     {MSG_members, ANYONE, false, serve_members},
     {MSG_member_change, MAY(ROLE_ADMIN), false, serve_member_change, read_member_change},
     {MSG_cert_revoke, MAY(ROLE_ADMIN), false, serve_cert_revoke},
+    {MSG_record_set, MAY(ROLE_ADMIN) | MAY(ROLE_NODE), false, serve_record_set},
+    {MSG_record_list, ANYONE, false, serve_record_list},
     {MSG_group_home, MAY(ROLE_ADMIN), false, serve_group_home, read_group_home},
     {MSG_group_create, MAY(ROLE_ADMIN), false, serve_group_create, read_group_create},
     {MSG_groups, ANYONE, false, serve_groups, read_groups},

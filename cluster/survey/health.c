@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include "cluster/survey/finding.h"
 
 #define REPLICAS       3
 #define ROOM_PERCENT   10 /* of a disk, that should be left for data */
@@ -31,8 +32,8 @@ GArray *findings_new(void)
     return a;
 }
 
-static void PRINTF_LIKE(5, 6)
-    add(GArray *to, enum health how, const char *kind, uint32_t node, const char *fmt, ...)
+void findings_add(GArray *to, enum health how, const char *kind, uint32_t node, const char *fmt,
+                  ...)
 {
     struct finding f = {.how = how, .kind = kind, .node = node};
     va_list ap;
@@ -60,14 +61,15 @@ static void judge_disk(const struct status_node *n, GArray *ret)
     if (total == 0 || room > total / 100 * ROOM_PERCENT)
         return;
     if (room == 0)
-        add(ret, leads(n) ? HEALTH_DOWN : HEALTH_DEGRADED, "disk-full", n->node,
+        findings_add(
+            ret, leads(n) ? HEALTH_DOWN : HEALTH_DEGRADED, "disk-full", n->node,
             "n%u: its disk is full, it takes no writes; remove files, or give it more room",
             n->node);
     else
-        add(ret, HEALTH_DEGRADED, "disk-nearly-full", n->node,
-            "n%u: its disk has room for %" PRIu64 " MiB more, %" PRIu64
-            "%%; remove files, give it more room, or add a node",
-            n->node, room >> 20, room * 100 / total);
+        findings_add(ret, HEALTH_DEGRADED, "disk-nearly-full", n->node,
+                     "n%u: its disk has room for %" PRIu64 " MiB more, %" PRIu64
+                     "%%; remove files, give it more room, or add a node",
+                     n->node, room >> 20, room * 100 / total);
 }
 
 static void judge_certificate(const struct status_node *n, uint64_t now_s, GArray *ret)
@@ -76,14 +78,14 @@ static void judge_certificate(const struct status_node *n, uint64_t now_s, GArra
     if (ends == 0 || ends > now_s + (uint64_t)CERT_DAYS * DAY_S)
         return;
     if (ends <= now_s)
-        add(ret, HEALTH_DEGRADED, "certificate", n->node,
-            "n%u: its certificate has ended, so no new connection is made; renew it "
-            "(raftfsctl cert)",
-            n->node);
+        findings_add(ret, HEALTH_DEGRADED, "certificate", n->node,
+                     "n%u: its certificate has ended, so no new connection is made; renew it "
+                     "(raftfsctl cert)",
+                     n->node);
     else
-        add(ret, HEALTH_DEGRADED, "certificate", n->node,
-            "n%u: its certificate ends in %" PRIu64 " days; renew it (raftfsctl cert)", n->node,
-            (ends - now_s) / DAY_S);
+        findings_add(ret, HEALTH_DEGRADED, "certificate", n->node,
+                     "n%u: its certificate ends in %" PRIu64 " days; renew it (raftfsctl cert)",
+                     n->node, (ends - now_s) / DAY_S);
 }
 
 static bool is_drained(const struct health_view *v, uint32_t node)
@@ -98,27 +100,30 @@ static void judge_node(const struct health_view *v, unsigned i, GArray *ret)
 {
     const struct status_node *n = &v->nodes[i];
     if (is_drained(v, n->node))
-        add(ret, HEALTH_DEGRADED, "drained", n->node,
+        findings_add(
+            ret, HEALTH_DEGRADED, "drained", n->node,
             "n%u is drained: it leads nothing; when its maintenance is over%s: raftfsctl node "
             "resume n%u",
             n->node, n->reply ? "" : ", start raftfsd there, then", n->node);
     else if (!n->reply)
-        add(ret, HEALTH_DEGRADED, "node-down", n->node,
+        findings_add(
+            ret, HEALTH_DEGRADED, "node-down", n->node,
             "n%u does not answer (%s); start raftfsd there, or if it is lost: raftfsctl node "
             "replace",
             n->node, v->errors[i]);
     if (!n->reply)
         return;
     if (n->reply->note.n)
-        add(ret, HEALTH_DEGRADED, "note", n->node, "n%u: %.*s", n->node,
-            (int)MIN(n->reply->note.n, 400u), (const char *)n->reply->note.p);
+        findings_add(ret, HEALTH_DEGRADED, "note", n->node, "n%u: %.*s", n->node,
+                     (int)MIN(n->reply->note.n, 400u), (const char *)n->reply->note.p);
     judge_disk(n, ret);
     judge_certificate(n, v->now_s, ret);
     uint64_t log_ms = status_counter(n->reply, "log_sync_us", 0) / 1000;
     if (log_ms >= SLOW_LOG_MS)
-        add(ret, HEALTH_DEGRADED, "slow-disk", n->node,
-            "n%u: its disk takes %" PRIu64 " ms to write a piece of the log; look at the disk",
-            n->node, log_ms);
+        findings_add(ret, HEALTH_DEGRADED, "slow-disk", n->node,
+                     "n%u: its disk takes %" PRIu64
+                     " ms to write a piece of the log; look at the disk",
+                     n->node, log_ms);
 }
 
 /* --- groups ----------------------------------------------------------------------------------- */
@@ -144,9 +149,10 @@ static void judge_behind(const struct group_view *g, GArray *ret)
         const struct member_status *m = &g->status->members[i];
         if (m->node != g->leader && m->match + BEHIND_ENTRIES < g->status->last &&
             m->heard_ms < 3000)
-            add(ret, HEALTH_DEGRADED, "behind", m->node,
-                "n%u lacks %" PRIu64 " entries of group %u; it is catching up, or too slow",
-                m->node, g->status->last - m->match, g->gid);
+            findings_add(ret, HEALTH_DEGRADED, "behind", m->node,
+                         "n%u lacks %" PRIu64
+                         " entries of group %u; it is catching up, or too slow",
+                         m->node, g->status->last - m->match, g->gid);
     }
 }
 
@@ -156,20 +162,22 @@ static void judge_group(const struct health_view *v, const struct group_view *g,
     if (!g->quorum) {
         g_autofree char *silent = list_silent(v, g);
         if (silent[0])
-            add(ret, HEALTH_DOWN, "no-quorum", 0,
-                "group %u does not serve: too few of its nodes are up; start %s", g->gid, silent);
+            findings_add(ret, HEALTH_DOWN, "no-quorum", 0,
+                         "group %u does not serve: too few of its nodes are up; start %s", g->gid,
+                         silent);
         else
-            add(ret, HEALTH_DOWN, "no-leader", 0,
-                "group %u has no leader; an election should end this in a few seconds", g->gid);
+            findings_add(ret, HEALTH_DOWN, "no-leader", 0,
+                         "group %u has no leader; an election should end this in a few seconds",
+                         g->gid);
         return;
     }
     if (g->n_up < voters && (g->n_up - 1) * 2 <= voters)
-        add(ret, HEALTH_DEGRADED, "last-majority", 0,
-            "group %u stops if one more of its nodes fails", g->gid);
+        findings_add(ret, HEALTH_DEGRADED, "last-majority", 0,
+                     "group %u stops if one more of its nodes fails", g->gid);
     if (g->gid != 0 && voters < REPLICAS && v->n >= REPLICAS)
-        add(ret, HEALTH_DEGRADED, "few-replicas", 0,
-            "group %u has %u replica%s and not %u; run: raftfsctl rebalance", g->gid, voters,
-            voters == 1 ? "" : "s", REPLICAS);
+        findings_add(ret, HEALTH_DEGRADED, "few-replicas", 0,
+                     "group %u has %u replica%s and not %u; run: raftfsctl rebalance", g->gid,
+                     voters, voters == 1 ? "" : "s", REPLICAS);
     judge_behind(g, ret);
 }
 
@@ -186,14 +194,14 @@ void health_judge(const struct health_view *v, GArray *ret)
     for (guint i = 0; i < v->groups->all->len; i++)
         judge_group(v, &g_array_index(v->groups->all, struct group_view, i), ret);
     if (v->groups->all->len == 0)
-        add(ret, HEALTH_DOWN, "no-quorum", 0, "no node answers; start raftfsd on them");
+        findings_add(ret, HEALTH_DOWN, "no-quorum", 0, "no node answers; start raftfsd on them");
     for (unsigned i = 0; i < v->n; i++)
         judge_node(v, i, ret);
     if (v->level->level < v->level->next) {
         g_autoptr(GString) line = g_string_new(NULL);
         status_level_text(v->level, line);
         g_string_truncate(line, line->len - 1);
-        add(ret, HEALTH_DEGRADED, "upgrade", 0, "an upgrade is half done: %s", line->str);
+        findings_add(ret, HEALTH_DEGRADED, "upgrade", 0, "an upgrade is half done: %s", line->str);
     }
     g_array_sort(ret, worst_first);
 }

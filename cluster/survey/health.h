@@ -21,8 +21,9 @@ struct health_view {
     unsigned n;
     const struct status_groups *groups;
     const struct status_level *level;
-    uint64_t now_s;                          /* since 1970 */
-    const struct msg_members_reply *members; /* as the leader says; or empty */
+    uint64_t now_s;                              /* since 1970 */
+    const struct msg_members_reply *members;     /* as the leader says; or empty */
+    const struct msg_record_list_reply *records; /* see record_list_find; may be NULL */
 };
 
 /* Adds findings to `ret`, the worst first. */

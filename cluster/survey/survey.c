@@ -3,6 +3,7 @@
 
 #include <time.h>
 #include "cluster/survey/places.h"
+#include "cluster/survey/records.h"
 
 /* A voter counts as up if the leader heard it within this time. If we could not reach it ourselves,
  * the leader must have heard it at the last heartbeats. */
@@ -64,8 +65,8 @@ static void status_judge(struct survey *s, unsigned timeout_ms)
         owners_finish(&s->owners);
 }
 
-/* Asks where the groups live: the leader, or without one the node that has applied most of group
- * 0. */
+/* Asks where the groups live, and for the records: the leader, or without one the node that has
+ * applied most of group 0. */
 static void ask_places(struct survey *s, unsigned timeout_ms)
 {
     const struct surveyed *best = s->leader;
@@ -76,6 +77,9 @@ static void ask_places(struct survey *s, unsigned timeout_ms)
     if (best && places_ask(s->client, best->answer->node, timeout_ms, &s->places_arena, &s->places,
                            &msg) == 0)
         status_groups_place(&s->groups, &s->places);
+    if (best) /* an older node has none */
+        (void)!record_list_ask(s->client, best->answer->node, timeout_ms, &s->places_arena,
+                               &s->records, &msg);
 }
 
 void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret)
@@ -154,7 +158,8 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .groups = &s->groups,
                             .level = &level,
                             .now_s = (uint64_t)time(NULL),
-                            .members = &s->members.reply};
+                            .members = &s->members.reply,
+                            .records = &s->records};
     for (unsigned i = 0; i < s->n; i++) {
         if (survey_has_left(s, s->nodes[i].node))
             continue;

@@ -32,7 +32,8 @@ struct survey {
     struct members members; /* as the leader says; empty if nobody does */
     struct owners owners;   /* the same; no owners if nobody does */
     struct msg_groups_reply places;
-    struct arena places_arena;
+    struct msg_record_list_reply records; /* empty if nobody lists them */
+    struct arena places_arena;            /* of both */
     struct status_node nodes[NODES_MAX];
     struct status_groups groups;
 };

@@ -122,7 +122,9 @@ void conn_answer_leader(struct node *n, uint64_t token, uint64_t id, int err, ui
 static void say_hello(struct conn *c, uint32_t protocol)
 {
     struct node *n = c->node;
-    const struct levels levels = {LEVEL_OLDEST, n->config.level_max, n->level};
+    /* Guests use nothing that goes by levels, but those of 1709617a refuse a level above theirs. */
+    unsigned level = c->role == ROLE_GUEST ? MIN(n->level, LEVEL_5) : n->level;
+    const struct levels levels = {LEVEL_OLDEST, n->config.level_max, level};
     char text[LEVELS_TEXT_MAX];
     struct msg_hello hello = {
         .protocol = protocol,

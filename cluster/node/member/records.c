@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/member/records.h"
+
+#include "cluster/base/level.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/replica/group.h"
+
+int serve_record_set(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_record_set m;
+    if (dec_record_set(body, &n->scratch, &m) < 0 || m.name.n > RECORD_NAME_MAX ||
+        m.value.n > RECORD_VALUE_MAX)
+        return MALFORMED;
+    struct group *g = group_asked(c, id, 0);
+    if (!g)
+        return 0;
+    if (!group_is_leader(g)) {
+        group_refuse(g, c, id);
+        return 0;
+    }
+    if (node_level(n) >= LEVEL_6)
+        return group_propose_for(g, c, id, KV_CMD_RECORD, body);
+    if (n->level_due >= LEVEL_6) /* the asker may have heard of the new level first */
+        return -ERR_BUSY;
+    conn_answer_status(n, c->token, id, -ERR_INVALID, 0,
+                       "this needs feature level 6: upgrade all nodes and mounts first "
+                       "(raftfsctl status names the older ones)");
+    return 0;
+}
+
+int serve_record_list(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_record_list m;
+    if (dec_record_list(body, &n->scratch, &m) < 0)
+        return MALFORMED;
+    const struct group *g = node_group(n, 0);
+    if (!g || !g->kv)
+        return -ERR_BUSY;
+    const struct kv_record *first = NULL;
+    struct msg_record_list_reply reply = {0};
+    reply.n_records = records_with_prefix(kv_record_table(g->kv), m.prefix, &first);
+    reply.records = (struct kv_record *)first;
+    CONN_ANSWER(n, c->token, record_list_reply, id, &reply);
+    return 0;
+}
