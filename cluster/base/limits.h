@@ -18,6 +18,9 @@
 #define NODES_MAX  64
 #define VOTERS_MAX 9 /* more voters only cost latency */
 #define HOME_MAX   7 /* replicas of a group: while it moves there are others, too */
+/* Group 0 has a replica on every node, and those that do not vote are its learners. Programs below
+ * LEVEL_6 cannot read a configuration with more than VOTERS_MAX of them. */
+#define LEARNERS_MAX (NODES_MAX - 1)
 
 /* A key: shard, tag and a 255-byte file name fit four times. */
 #define KEY_MAX 1024

@@ -145,7 +145,7 @@ static const char *status_note(struct node *n, const struct group *g, const stru
 
 static void fill_members(struct node *n, const struct group *g, struct group_status *ret)
 {
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     ret->n_members = MIN(count, 2 * VOTERS_MAX);
     ret->members = arena_array(&n->scratch, MAX(count, 1), sizeof(*ret->members));

@@ -35,11 +35,11 @@ struct buf *raft_conf_encode(const struct raft_conf *conf)
     return b;
 }
 
-static unsigned get_ids(struct dec *d, raft_id ret[VOTERS_MAX])
+static unsigned get_ids(struct dec *d, raft_id *ret, unsigned max)
 {
     unsigned n = dec_u8(d);
 
-    if (n > VOTERS_MAX) {
+    if (n > max) {
         d->bad = true;
         return 0;
     }
@@ -55,9 +55,9 @@ int raft_conf_decode(struct bytes in, struct raft_conf *ret)
 
     if (dec_u8(&d) != CONF_VERSION)
         return dec_ok(&d) ? -ERR_FORMAT : -ERR_INVALID;
-    conf.n_voters = get_ids(&d, conf.voters);
-    conf.n_outgoing = get_ids(&d, conf.outgoing);
-    conf.n_learners = get_ids(&d, conf.learners);
+    conf.n_voters = get_ids(&d, conf.voters, VOTERS_MAX);
+    conf.n_outgoing = get_ids(&d, conf.outgoing, VOTERS_MAX);
+    conf.n_learners = get_ids(&d, conf.learners, LEARNERS_MAX);
     if (!dec_done(&d) || quorum_check(&conf) < 0)
         return -ERR_INVALID;
     *ret = conf;

@@ -98,7 +98,7 @@ struct raft {
     GArray *writes; /* struct write, oldest first */
     GArray *held;   /* struct held, tickets rising */
 
-    struct progress members[3 * VOTERS_MAX + 1]; /* incoming, outgoing, learners; always self */
+    struct progress members[RAFT_MEMBERS_MAX]; /* incoming, outgoing, learners; always self */
     unsigned n_members;
     unsigned heartbeat_elapsed;
     raft_index term_start; /* leader: index of the own-term no-op */

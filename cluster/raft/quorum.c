@@ -36,7 +36,7 @@ static bool distinct(const raft_id *ids, unsigned n)
 int quorum_check(const struct raft_conf *conf)
 {
     if (conf->n_voters == 0 || conf->n_voters > VOTERS_MAX || conf->n_outgoing > VOTERS_MAX ||
-        conf->n_learners > VOTERS_MAX)
+        conf->n_learners > LEARNERS_MAX)
         return -ERR_INVALID;
     if (!distinct(conf->voters, conf->n_voters) || !distinct(conf->outgoing, conf->n_outgoing) ||
         !distinct(conf->learners, conf->n_learners))

@@ -64,10 +64,13 @@ struct raft_conf {
     unsigned n_voters, n_outgoing, n_learners;
     raft_id voters[VOTERS_MAX];
     raft_id outgoing[VOTERS_MAX];
-    raft_id learners[VOTERS_MAX];
+    raft_id learners[LEARNERS_MAX];
 };
 
-/* Version 1, u8; then three lists: count u8, ids u32 little-endian. At most 112 bytes. What decodes
+/* A node tracks the progress of so many at most: both halves, the learners, and itself. */
+#define RAFT_MEMBERS_MAX (2 * VOTERS_MAX + LEARNERS_MAX + 1)
+
+/* Version 1, u8; then three lists: count u8, ids u32 little-endian. At most 328 bytes. What decodes
  * is valid: voters there, nobody twice. -ERR_INVALID; -ERR_FORMAT: another version. */
 struct buf *raft_conf_encode(const struct raft_conf *conf);
 NODISCARD int raft_conf_decode(struct bytes in, struct raft_conf *ret);

@@ -167,7 +167,7 @@ int serve_clock_seen(struct conn *c, uint64_t id, struct bytes body)
 static raft_id with_right_clock(const struct group *g)
 {
     struct node *n = g->node;
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     const struct raft_progress_view *best = NULL;
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     for (unsigned i = 0; i < count; i++) {

@@ -25,7 +25,7 @@ bool node_drained(const struct node *n)
 
 raft_id drain_heir(const struct group *g)
 {
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     const struct raft_progress_view *best = NULL;
     raft_id to = raft_transfer_choice(g->raft);
     if (to == RAFT_NONE || !drain_has(g->node, to))

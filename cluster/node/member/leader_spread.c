@@ -81,7 +81,7 @@ static bool may_ask(const struct group *g)
 
 bool leader_spread_refuses(const struct group *g, uint32_t to)
 {
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     if (!g->leading || to == g->node->config.id)
         return false; /* leader_move tells it the leader */
     if (PARTS_ANY(g, keeps_leader) || raft_get_conf(g->raft)->n_outgoing > 0)

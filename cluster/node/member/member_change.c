@@ -104,7 +104,7 @@ void member_change_fail(struct group *g, int err)
  * it; -ERR_BUSY: later, by itself. */
 static int check_able(const struct group *g, raft_id id, struct errmsg *msg)
 {
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view)), i = 0;
     while (i < count && view[i].id != id)
         i++;
@@ -237,12 +237,14 @@ static int check_add(struct group *g, uint32_t id, const char *address, struct e
                           "node n%u is being removed: finish that, raftfsctl node remove n%u; then "
                           "take a new id",
                           id, id);
-    if (now->n_learners == VOTERS_MAX || (!peer_find(n, id) && n->n_peers + 1 == NODES_MAX))
-        return errmsg_set(
-            msg, -ERR_TOO_BIG,
-            "there are %u learners and %u nodes; at most %d and %d: promote or remove "
-            "some first",
-            now->n_learners, n->n_peers + 1, VOTERS_MAX, NODES_MAX);
+    if (now->n_learners >= LEARNERS_MAX || (!peer_find(n, id) && n->n_peers + 1 == NODES_MAX))
+        return errmsg_set(msg, -ERR_TOO_BIG, "a cluster has at most %d nodes: remove one first",
+                          NODES_MAX);
+    if (now->n_learners >= VOTERS_MAX && node_level(n) < LEVEL_6)
+        return errmsg_set(msg, -ERR_TOO_BIG,
+                          "there are %u learners, and more need feature level 6: upgrade all nodes "
+                          "and mounts first (raftfsctl status names the older ones)",
+                          now->n_learners);
     return 0;
 }
 

@@ -208,7 +208,7 @@ static uint8_t roles_of(const struct node *n, const struct raft_conf *conf, raft
 
 static void fill_progress(const struct group *g, struct member *m)
 {
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     for (unsigned i = 0; i < count; i++) {
         if (view[i].id != m->node)

@@ -109,7 +109,7 @@ static bool add_missing(struct group *g, const struct kv_group *row, const struc
 static void look_at(const struct group *g, const struct kv_group *row, unsigned *ret_behind,
                     unsigned *ret_unable)
 {
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     *ret_behind = *ret_unable = 0;
     for (unsigned i = 0; i < count; i++) {

@@ -75,7 +75,7 @@ static void flush_start(struct group *g)
  * snapshot, and the next one after it. */
 static raft_index members_have(const struct group *g)
 {
-    struct raft_progress_view view[VOTERS_MAX * 3 + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     raft_index least = g->applied;
     for (unsigned i = 0; i < count; i++)

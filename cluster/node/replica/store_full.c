@@ -61,7 +61,7 @@ static int apply_again(struct group *g, raft_index upto)
  * lead and wait for them. */
 static void send_again(struct group *g)
 {
-    struct raft_progress_view view[3 * VOTERS_MAX + 1];
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned n = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     for (unsigned i = 0; i < n; i++)
         if (view[i].state == 's')
