@@ -93,6 +93,30 @@ enum member_roles { MEMBER_VOTER = 1, MEMBER_LEAVING = 2, MEMBER_LEARNER = 4 };
 #define MEMBER_FIELDS(F, L)                                                                        \
     F(U32, node) F(U8, roles) F(U8, caught_up) F(U64, match) F(U64, heard_ms) F(BYTES, address)
 
+/* Whether a replica could acknowledge a new entry now, and if not why
+ * (cluster/node/replica/readiness.h). A reader takes an unknown value as "not ready". */
+enum replica_state {
+    REPLICA_READY = 0,
+    REPLICA_DOWN = 1,       /* the leader has no connection to it, or does not hear it */
+    REPLICA_CONNECTING = 2, /* it starts, or it and the leader have only just met */
+    REPLICA_SUSPECT = 3,    /* damaged, and not repaired yet */
+    REPLICA_QUEUED = 4,     /* needs a snapshot, and waits for other transfers */
+    REPLICA_SNAPSHOT = 5,   /* receives or installs one */
+    REPLICA_BEHIND = 6,     /* lacks entries that were committed an election time-out ago */
+    REPLICA_APPLYING = 7,   /* has these entries, but has not applied them */
+    REPLICA_DISK_FULL = 8,
+    REPLICA_DISK_HUNG = 9,
+};
+/* A member as its leader sees it. roles: enum member_roles. bytes_done: of a snapshot; bytes_left:
+ * of the snapshot or the log, about; rate: by so many bytes a second bytes_left shrinks, 0: it does
+ * not, or that is not known yet. */
+#define MEMBER_READINESS_FIELDS(F, L)                                                              \
+    F(U32, node) F(U8, roles) F(U8, state) F(U64, silent_ms) F(U64, bytes_done)                    \
+    F(U64, bytes_left) F(U64, rate)
+/* state: of the answering node's own replica. members: of a leader, itself included. */
+#define GROUP_READINESS_FIELDS(F, L)                                                               \
+    F(U32, gid) F(U8, state) L(member_readiness, members, NODES_MAX)
+
 #define GROUP_MEMBER_FIELDS(F, L) F(U32, node)
 /* Where a group's replicas were at first, shall be, and are; shall be nowhere: all who held it were
  * removed, it is gone. */
@@ -140,6 +164,8 @@ enum member_roles { MEMBER_VOTER = 1, MEMBER_LEAVING = 2, MEMBER_LEARNER = 4 };
     X(check_bound, CHECK_BOUND_FIELDS)                                                             \
     X(check_piece, CHECK_PIECE_FIELDS)                                                             \
     X(member, MEMBER_FIELDS)                                                                       \
+    X(member_readiness, MEMBER_READINESS_FIELDS)                                                   \
+    X(group_readiness, GROUP_READINESS_FIELDS)                                                     \
     X(group_member, GROUP_MEMBER_FIELDS)                                                           \
     X(group_place, GROUP_PLACE_FIELDS)                                                             \
     X(group_id, GROUP_ID_FIELDS)                                                                   \
@@ -234,6 +260,12 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define NODE_STATUS_REPLY_FIELDS(F, L)                                                             \
     F(U16, status) F(U32, node) F(U64, uptime_ms) F(BYTES, note) F(U64, disk_free)                 \
     L(group_status, groups, GROUPS_MAX + 1) L(counter, counters, 256)
+/* NODE_STATUS and more, as of one moment; older nodes refuse it. node_status: the body of a
+ * NODE_STATUS_REPLY. unlinked: the members to which this node has no connection. */
+#define READINESS_FIELDS(F, L) F(U8, unused)
+#define READINESS_REPLY_FIELDS(F, L)                                                               \
+    F(U16, status) F(BYTES, node_status) L(group_readiness, groups, GROUPS_MAX + 1)                \
+    L(group_member, unlinked, NODES_MAX)
 
 /* Answered by STATUS when the group is led by that node, or it is known that it will not be. */
 #define LEADER_MOVE_FIELDS(F, L) F(U32, gid) F(U32, node)
@@ -468,6 +500,8 @@ enum listen_want {
     X(locate_reply, 21, LOCATE_REPLY_FIELDS)                                                       \
     X(node_status, 22, NODE_STATUS_FIELDS)                                                         \
     X(node_status_reply, 23, NODE_STATUS_REPLY_FIELDS)                                             \
+    X(readiness, 115, READINESS_FIELDS)                                                            \
+    X(readiness_reply, 116, READINESS_REPLY_FIELDS)                                                \
     X(leader_move, 24, LEADER_MOVE_FIELDS)                                                         \
     X(snap_chunk, 31, SNAP_CHUNK_FIELDS)                                                           \
     X(snap_ack, 32, SNAP_ACK_FIELDS)                                                               \

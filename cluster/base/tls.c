@@ -28,7 +28,7 @@
 struct loaded {
     SSL_CTX *ssl;
     struct tls_peer self;
-    uint64_t ends;
+    uint64_t ends, authority_ends;
 };
 
 enum { CERT, KEY, CA, FILES };
@@ -139,7 +139,7 @@ static const char *verify_error(long err)
 
 /* What every peer would refuse is said at the start instead. */
 static int check_own_cert(SSL_CTX *ssl, X509 *cert, const char *const paths[FILES],
-                          uint64_t *ret_ends, struct errmsg *msg)
+                          uint64_t *ret_authority_ends, struct errmsg *msg)
 {
     X509_STORE_CTX *store = X509_STORE_CTX_new();
     int r = 0;
@@ -148,10 +148,10 @@ static int check_own_cert(SSL_CTX *ssl, X509 *cert, const char *const paths[FILE
     else if (X509_verify_cert(store) != 1)
         r = errmsg_set(msg, -ERR_CONFIG, "certificate %s with CA %s: %s", paths[CERT], paths[CA],
                        verify_error(X509_STORE_CTX_get_error(store)));
-    *ret_ends = UINT64_MAX;
-    for (int i = 0; r == 0 && i < sk_X509_num(X509_STORE_CTX_get0_chain(store)); i++)
-        *ret_ends =
-            MIN(*ret_ends, tls_cert_ends(sk_X509_value(X509_STORE_CTX_get0_chain(store), i)));
+    *ret_authority_ends = UINT64_MAX;
+    for (int i = 1; r == 0 && i < sk_X509_num(X509_STORE_CTX_get0_chain(store)); i++)
+        *ret_authority_ends = MIN(
+            *ret_authority_ends, tls_cert_ends(sk_X509_value(X509_STORE_CTX_get0_chain(store), i)));
     X509_STORE_CTX_free(store);
     return r;
 }
@@ -207,7 +207,8 @@ static int use_files(const char *const paths[FILES], struct loaded *l, struct er
     }
     if (SSL_CTX_use_certificate(l->ssl, own) != 1 || SSL_CTX_use_PrivateKey(l->ssl, secret) != 1)
         return tls_lib_error(msg, -ERR_CONFIG, paths[CERT]);
-    return check_own_cert(l->ssl, own, paths, &l->ends, msg);
+    l->ends = tls_cert_ends(own);
+    return check_own_cert(l->ssl, own, paths, &l->authority_ends, msg);
 }
 
 static int load(const char *const paths[FILES], struct loaded *ret, struct errmsg *msg)
@@ -288,6 +289,7 @@ int tls_ctx_refresh(struct tls_ctx *ctx, struct errmsg *msg)
         SSL_CTX *old = ctx->in_use.ssl;
         ctx->in_use.ssl = new.ssl;
         ctx->in_use.ends = new.ends;
+        ctx->in_use.authority_ends = new.authority_ends;
         new.ssl = old;
         r = 1;
     }
@@ -301,12 +303,12 @@ const struct tls_peer *tls_ctx_self(const struct tls_ctx *ctx)
     return &ctx->in_use.self;
 }
 
-uint64_t tls_ctx_ends(struct tls_ctx *ctx)
+void tls_ctx_ends(struct tls_ctx *ctx, uint64_t *ret_own, uint64_t *ret_authority)
 {
     pthread_mutex_lock(&ctx->lock);
-    uint64_t ends = ctx->in_use.ends;
+    *ret_own = ctx->in_use.ends;
+    *ret_authority = ctx->in_use.authority_ends;
     pthread_mutex_unlock(&ctx->lock);
-    return ends;
 }
 
 /* --- connection ------------------------------------------------------------------------------- */

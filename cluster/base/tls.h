@@ -67,8 +67,8 @@ DEFINE_CLEANUP(struct tls_ctx *, tls_ctx_destroy)
 int tls_ctx_refresh(struct tls_ctx *ctx, struct errmsg *msg);
 /* Who our own certificate says we are. Lives as long as ctx. */
 const struct tls_peer *tls_ctx_self(const struct tls_ctx *ctx);
-/* When our certificate ends, or that of its authority if that is sooner: seconds since 1970. */
-uint64_t tls_ctx_ends(struct tls_ctx *ctx);
+/* When our certificate ends, and that of its authority: seconds since 1970. */
+void tls_ctx_ends(struct tls_ctx *ctx, uint64_t *ret_own, uint64_t *ret_authority);
 
 /* fd is a connected stream socket, blocking or not (with a deadline: not, and poll tls_want). */
 struct tls_conn *tls_conn_create(struct tls_ctx *ctx, int fd, bool server);

@@ -448,6 +448,14 @@ const char *client_name(const struct client *c)
     return c->name;
 }
 
+struct tls_ctx *client_tls(struct client *c)
+{
+    struct errmsg msg;
+    if (c->tls) /* if the new files are wrong, those before stay in use */
+        (void)tls_ctx_refresh(c->tls, &msg);
+    return c->tls;
+}
+
 bool client_guest(const struct client *c, struct guest_rights *ret)
 {
     if (!c->tls || tls_ctx_self(c->tls)->role != ROLE_GUEST)

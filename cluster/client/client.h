@@ -95,6 +95,8 @@ bool client_reads_only(const struct client *c);
  * time. */
 void client_announce(struct client *c);
 const char *client_name(const struct client *c);
+/* Its certificates (base/tls.h), as the files have them now; borrowed. NULL: it uses no TLS. */
+struct tls_ctx *client_tls(struct client *c);
 /* Its certificate is a guest's (base/net.h): nodes answer nothing but FILES and client_learn_nodes.
  * What it may use; the directory is borrowed. */
 struct guest_rights;

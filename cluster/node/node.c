@@ -26,6 +26,7 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/promise.h"
+#include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
@@ -57,6 +58,7 @@ static const struct replica_part *const parts[] = {
     &level_part,
     &wait_part,
     &session_part,
+    &readiness_part,
     &check_part,
     &moment_part,
     &coordinator_part,

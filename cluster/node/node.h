@@ -86,8 +86,9 @@ struct node_env {
     /* This node was removed from the cluster, or was told so by a member; text is for the operator.
      * The process should end: the node does nothing any more. May be NULL. */
     void (*on_removed)(void *ctx, const char *text);
-    /* Of the certificate in use, for status: seconds since 1970; 0: there is none. May be NULL. */
-    uint64_t (*certificate_ends)(void *ctx);
+    /* Of the certificate in use and of its authority, for status: seconds since 1970; left alone if
+     * there is none. May be NULL. */
+    void (*certificate_ends)(void *ctx, uint64_t *ret_own, uint64_t *ret_authority);
     void *ctx;
 };
 
@@ -130,7 +131,7 @@ struct node_times {
     struct histogram read, write; /* transactions of clients, from when they came to the answer */
 };
 const struct node_times *node_times(const struct node *n);
-/* What it answers to NODE_STATUS, a message's body, behind what is in `ret`. */
+/* What it answers to READINESS, a message's body, behind what is in `ret`. */
 struct enc;
 void node_tell_status(struct node *n, struct enc *ret);
 

@@ -51,6 +51,7 @@ static const struct request_kind kinds[] = {
     {MSG_mount_list, ANYONE, false, serve_mount_list},
     {MSG_locate, ANYONE | MAY(ROLE_GUEST), false, serve_locate},
     {MSG_node_status, ANYONE, false, serve_node_status},
+    {MSG_readiness, ANYONE, false, serve_readiness},
     {MSG_check, MAY(ROLE_ADMIN), false, serve_check},
     {MSG_check_ask, MAY(ROLE_ADMIN), false, serve_check_ask},
     {MSG_moment_hold, MAY(ROLE_ADMIN), false, serve_moment_hold},

@@ -36,3 +36,4 @@ void read_keepalive(struct group *g, struct request *r, const struct raft_read *
 /* status.c */
 int serve_locate(struct conn *c, uint64_t id, struct bytes body);
 int serve_node_status(struct conn *c, uint64_t id, struct bytes body);
+int serve_readiness(struct conn *c, uint64_t id, struct bytes body);

@@ -7,6 +7,7 @@
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/group.h"
+#include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/serve.h"
@@ -15,7 +16,7 @@
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
 
-#define COUNTERS 96 /* room for all of them */
+#define COUNTERS 128 /* room for all of them */
 
 int serve_locate(struct conn *c, uint64_t id, struct bytes body)
 {
@@ -219,6 +220,9 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     size_t waits = 0, locked_out = 0;
     struct callbacks_stats mounts;
     listen_stats(n, &mounts);
+    uint64_t own_ends = 0, authority_ends = 0;
+    if (n->env.certificate_ends)
+        n->env.certificate_ends(n->env.ctx, &own_ends, &authority_ends);
     unsigned behind = 0;
     if (first->leading)
         (void)sessions_speak(first->sessions, n->config.level_max, &behind);
@@ -273,7 +277,9 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"checkpoints", c->checkpoints},
         {"disk_total", space_total(n)},
         {"disk_room", space_room(n)},
-        {"certificate_ends", n->env.certificate_ends ? n->env.certificate_ends(n->env.ctx) : 0},
+        {"certificate_ends", MIN(own_ends, authority_ends)},
+        {"own_certificate_ends", own_ends},
+        {"authority_ends", authority_ends},
         {"clock_ahead_ms", (uint64_t)MAX(clocks_off_ms(n), 0)},
         {"clock_behind_ms", (uint64_t)MAX(-clocks_off_ms(n), 0)},
     };
@@ -317,11 +323,55 @@ int serve_node_status(struct conn *c, uint64_t id, struct bytes body)
     return 0;
 }
 
+/* --- readiness -------------------------------------------------------------------------------- */
+
+/* What it points to is in n->scratch. */
+static struct msg_readiness_reply describe_readiness(struct node *n)
+{
+    struct arena *a = &n->scratch;
+    struct enc CLEANUP(enc_finish) e = {0};
+    const struct msg_node_status_reply status = describe(n);
+    enc_node_status_reply(&e, &status);
+    struct msg_readiness_reply reply = {
+        .node_status = arena_copy(a, enc_view(&e)),
+        .n_groups = n->groups->len,
+        .groups = arena_array(a, n->groups->len, sizeof(*reply.groups)),
+        .unlinked = arena_array(a, n->n_peers + 1, sizeof(*reply.unlinked)),
+    };
+    for (guint i = 0; i < reply.n_groups; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        struct member_readiness members[NODES_MAX];
+        unsigned count = readiness_members(g, members);
+        reply.groups[i] = (struct group_readiness){
+            .gid = g->gid,
+            .state = (uint8_t)readiness_own(g),
+            .n_members = count,
+            .members = arena_array(a, count + 1, sizeof(*members)),
+        };
+        memcpy(reply.groups[i].members, members, count * sizeof(*members));
+    }
+    for (unsigned i = 0; i < n->n_peers; i++)
+        if (!n->peers[i]->link)
+            reply.unlinked[reply.n_unlinked++].node = n->peers[i]->id;
+    return reply;
+}
+
+int serve_readiness(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_readiness m;
+    if (dec_readiness(body, &n->scratch, &m) < 0)
+        return MALFORMED;
+    const struct msg_readiness_reply reply = describe_readiness(n);
+    CONN_ANSWER(n, c->token, readiness_reply, id, &reply);
+    return 0;
+}
+
 void node_tell_status(struct node *n, struct enc *ret)
 {
     arena_reset(&n->scratch);
-    const struct msg_node_status_reply reply = describe(n);
-    enc_node_status_reply(ret, &reply);
+    const struct msg_readiness_reply reply = describe_readiness(n);
+    enc_readiness_reply(ret, &reply);
 }
 
 const struct node_times *node_times(const struct node *n)

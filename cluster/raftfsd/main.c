@@ -89,10 +89,11 @@ static uint64_t wall_ns(void *ctx)
     return clock_wall_ns();
 }
 
-static uint64_t certificate_ends(void *ctx)
+static void certificate_ends(void *ctx, uint64_t *ret_own, uint64_t *ret_authority)
 {
     const struct daemon *d = ctx;
-    return d->tls ? tls_ctx_ends(d->tls) : 0;
+    if (d->tls)
+        tls_ctx_ends(d->tls, ret_own, ret_authority);
 }
 
 /* Nothing is put in order: the next start copes with a crash. */

@@ -225,6 +225,7 @@ static void write_times(const struct metrics *m, struct exposition *e)
 void metrics_write(struct metrics *m, struct exposition *e)
 {
     struct arena a CLEANUP(arena_finish) = {0};
+    struct msg_readiness_reply r;
     struct msg_node_status_reply s;
     struct buf *fresh = __atomic_exchange_n(&m->fresh, NULL, __ATOMIC_ACQ_REL);
     if (fresh) {
@@ -232,7 +233,8 @@ void metrics_write(struct metrics *m, struct exposition *e)
         m->shown = fresh;
     }
     write_times(m, e);
-    if (!m->shown || dec_node_status_reply(buf_bytes(m->shown), &a, &s) < 0)
+    if (!m->shown || dec_readiness_reply(buf_bytes(m->shown), &a, &r) < 0 ||
+        dec_node_status_reply(r.node_status, &a, &s) < 0)
         return; /* the loop has not begun */
     uint64_t copied = __atomic_load_n(&m->copied_ns, __ATOMIC_RELAXED);
     expose(e, "raftfs_figures_age_seconds", GAUGE,

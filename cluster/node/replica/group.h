@@ -37,6 +37,7 @@ struct session_clock;
 struct checks;
 struct hold;
 struct member_change;
+struct readiness;
 
 /* A read point that several reads share. */
 struct read_batch {
@@ -128,6 +129,7 @@ struct group {
     struct listening *listening;
     GQueue early; /* struct request: what came before `leading` (change.h) */
     struct checks *checks;
+    struct readiness *readiness;
     struct hold *hold;  /* moment.h; NULL: none */
     uint64_t last_hold; /* so many began */
     GPtrArray *kept;    /* struct kept; or NULL (kept.h) */
