@@ -55,7 +55,7 @@ struct node_counters {
     uint64_t append_bytes_sent;                 /* payload of entries */
     uint64_t log_bytes_read, log_reads_failed; /* for members that catch up */
     uint64_t snapshots_sent, snapshots_installed, snapshots_resumed, flushes, repairs;
-    uint64_t checkpoints, snapshot_bytes_sent, snapshot_bytes_received;
+    uint64_t checkpoints, snapshot_bytes_sent, snapshot_bytes_received, snapshot_bytes_reused;
 };
 
 /* A ticket of one group in a log write. */

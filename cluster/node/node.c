@@ -67,6 +67,7 @@ static const struct replica_part *const parts[] = {
     &throttle_part,
     &fence_part,
     &replica_move_part,
+    &snapshot_part,
     &bootstrap_part,
     &lock_queue_part,
     &change_part,

@@ -6,8 +6,8 @@
  * tells the last entry that it contains. It serves every follower that needs one, until the
  * leader's log in memory no longer reaches back to it: a follower must find the entries after it
  * there. A checkpoint costs hard links, and the files that the store would have removed meanwhile.
- * When its last user drops it, another job removes it; there is at most one for each transfer
- * (SNAP_SENDS_MAX). snapshots_restart removes what a crash leaves.
+ * When its last user drops it, another job removes it; there is at most one for each transfer.
+ * snapshots_restart removes what a crash leaves.
  *
  * Jobs run one after another, the removal last. So a user may drop the checkpoint while a job of
  * its own still reads the image.

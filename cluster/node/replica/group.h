@@ -157,6 +157,9 @@ struct group {
     struct checkpoint *checkpoint; /* the newest; NULL: nobody uses it */
     uint32_t checkpoint_slots;     /* bits: names in use */
     unsigned checkpoints_making;
+    bool has_partial;        /* files of an unfinished transfer may lie on the disk */
+    raft_index partial_last; /* the end of the log when that transfer stopped */
+    uint64_t return_again;   /* tick: snapshot_policy.c does not hand over before */
 };
 
 /* w NULL: the log does not know the group (a new node). Queues what must be logged at once. */

@@ -5,6 +5,7 @@
  * Leader: it reads a checkpoint of the store (checkpoint.h) as one byte stream and sends it in
  * chunks over a link of its own, at most SNAP_WINDOW beyond what the follower has taken. All
  * transfers of the node together get snapshot_tick_bytes a tick, and SNAP_SENDS_MAX run at once.
+ * Neither limit applies to an urgent transfer (snapshot_policy.h).
  * The first chunk of each connection is empty: the SNAP_ACK to it names the offset from which to go
  * on. So no byte is sent twice after a broken connection, and one file at most after a restart of
  * the follower.
@@ -41,10 +42,25 @@ void snapshots_restart(struct group *g);
 /* --- leader --- */
 void snapshot_send(struct group *g, raft_id to);
 void snapshots_tick(struct group *g); /* also the follower's time-out */
-void snapshots_stop(struct group *g); /* leadership is gone */
+/* Leadership is gone. Transfers that have begun go on until the term ends: a leader that steps down
+ * for want of a majority has no successor, and what it sends is committed. */
+void snapshots_stop(struct group *g);
 void snapshots_free(struct group *g); /* before the replica is freed */
 /* The log behind this entry is still needed for a transfer, up to *ret_bytes; 0: no transfer. */
 raft_index snapshots_hold(const struct group *g, uint64_t *ret_bytes);
+
+struct snapshot_progress {
+    /* Bytes that the follower has taken, and all that this transfer has to send. total is 0 until
+     * the checkpoint is made, and shrinks when the follower says which files it has. */
+    uint64_t sent, total;
+    bool waiting; /* for its turn, or to be repeated after a failure */
+};
+/* False, and *ret untouched: this replica has no transfer to that node. */
+bool snapshot_progress(const struct group *g, raft_id to, struct snapshot_progress *ret);
+
+/* Keeps the leadership here while a transfer runs: another leader has other files. */
+extern const struct replica_part snapshot_part;
+
 void snapshot_link_up(struct conn *c);
 void snapshot_link_down(struct conn *c);
 int serve_snap_ack(struct conn *c, uint64_t id, struct bytes body);

@@ -4,8 +4,10 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/wire.h"
+#include "cluster/node/part.h"
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/node/replica/snapshot.h"
+#include "cluster/node/replica/snapshot_policy.h"
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/node/replica/table.h"
 
@@ -36,6 +38,7 @@ struct snap_send {
     raft_id to;
     struct checkpoint *checkpoint; /* NULL: it waits for its turn */
     bool announced;                /* the checkpoint is there */
+    bool urgent;                   /* as of the last tick */
     uint64_t id;
     raft_term term;
     uint64_t link;          /* conn token, 0: none */
@@ -144,29 +147,73 @@ static void send_succeeded(struct snap_send *s)
     raft_snapshot_sent(g->raft, to, index, true);
 }
 
+static struct snap_send *send_to(const struct group *g, raft_id to)
+{
+    for (guint i = 0; i < g->sends->len; i++) {
+        struct snap_send *s = g_ptr_array_index(g->sends, i);
+        if (s->to == to)
+            return s;
+    }
+    return NULL;
+}
+
+/* Drops the transfers of earlier terms, and those that only a leader would begin or repeat. */
+static void drop_obsolete_sends(struct group *g)
+{
+    for (guint i = g->sends->len; i-- > 0;) {
+        struct snap_send *s = g_ptr_array_index(g->sends, i);
+        if (g->paused || s->term != g->term || (g->role != RAFT_LEADER && !s->checkpoint))
+            send_drop(s);
+    }
+}
+
 void snapshot_send(struct group *g, raft_id to)
 {
     /* Called in the middle of a ready: the work begins with the next tick. */
-    for (guint i = 0; i < g->sends->len; i++)
-        if (((struct snap_send *)g_ptr_array_index(g->sends, i))->to == to)
-            return;
+    drop_obsolete_sends(g);
+    if (send_to(g, to))
+        return;
     struct snap_send *s = g_new0(struct snap_send, 1);
     s->group = g;
     s->to = to;
+    s->term = g->term;
     g_ptr_array_add(g->sends, s);
 }
 
 void snapshots_stop(struct group *g)
 {
-    while (g->sends->len > 0)
-        send_drop(g_ptr_array_index(g->sends, 0));
+    drop_obsolete_sends(g);
 }
 
 void snapshots_free(struct group *g)
 {
-    snapshots_stop(g);
+    while (g->sends->len > 0)
+        send_drop(g_ptr_array_index(g->sends, 0));
     g_ptr_array_free(g->sends, TRUE);
 }
+
+bool snapshot_progress(const struct group *g, raft_id to, struct snapshot_progress *ret)
+{
+    const struct snap_send *s = send_to(g, to);
+    if (!s)
+        return false;
+    *ret = (struct snapshot_progress){.waiting = !s->checkpoint};
+    if (s->checkpoint && s->announced) {
+        ret->sent = s->taken;
+        ret->total = s->checkpoint->size;
+    }
+    return true;
+}
+
+static bool snapshots_keep_leader(const struct group *g)
+{
+    for (guint i = 0; i < g->sends->len; i++)
+        if (((const struct snap_send *)g_ptr_array_index(g->sends, i))->give_up_at == 0)
+            return true;
+    return false;
+}
+
+const struct replica_part snapshot_part = {.keeps_leader = snapshots_keep_leader};
 
 /* A large state, which takes longer to send, holds more of the log. Otherwise a busy group would
  * cut the log again and again before the follower has the rest. The log is in memory, so there is a
@@ -192,12 +239,11 @@ raft_index snapshots_hold(const struct group *g, uint64_t *ret_bytes)
 static bool send_begin(struct snap_send *s)
 {
     struct node *n = s->group->node;
-    if (n->n_sends >= SNAP_SENDS_MAX)
+    if (n->n_sends >= SNAP_SENDS_MAX && !s->urgent)
         return false;
     n->n_sends++;
     s->checkpoint = checkpoint_take(s->group);
     s->id = rng_next(n->env.rng) | 1;
-    s->term = s->group->term;
     s->progress_at = n->now;
     return true;
 }
@@ -288,13 +334,18 @@ static struct snap_piece *next_piece(struct snap_send *s)
     return NULL;
 }
 
+static bool has_budget(const struct snap_send *s)
+{
+    return s->urgent || s->group->node->send_budget > 0;
+}
+
 /* Sends what window and budget allow. */
 static void pump(struct snap_send *s)
 {
     struct node *n = s->group->node;
     const uint64_t window = (uint64_t)SNAP_WINDOW * n->config.snapshot_chunk;
     struct conn *c = conn_find(n, s->link);
-    while (c && s->synced && !s->last_sent && s->offset - s->taken < window && n->send_budget > 0) {
+    while (c && s->synced && !s->last_sent && s->offset - s->taken < window && has_budget(s)) {
         struct snap_piece *p = next_piece(s);
         if (!p)
             return;
@@ -307,7 +358,8 @@ static void pump(struct snap_send *s)
             return; /* its queue is full: again next tick */
         s->offset += p->want;
         s->last_sent = last;
-        n->send_budget -= (int64_t)p->want;
+        if (!s->urgent)
+            n->send_budget -= (int64_t)p->want;
         n->counters.snapshot_bytes_sent += p->want;
     }
     /* The next one is read while this one is on its way. */
@@ -423,11 +475,12 @@ static void redial(struct snap_send *s)
 static void send_tick(struct snap_send *s)
 {
     struct node *n = s->group->node;
+    s->urgent = snapshot_is_urgent(s->group, s->to);
     if (!s->checkpoint && !send_begin(s))
         return;
     if (!s->checkpoint->made || (!s->announced && !send_announce(s)))
         return;
-    if (n->send_budget <= 0 && s->synced && s->offset == s->taken)
+    if (!has_budget(s) && s->synced && s->offset == s->taken)
         s->progress_at = n->now; /* other transfers took the budget: the follower is not idle */
     if (n->now - s->progress_at > TICKS(SNAP_IDLE_MS))
         send_failed(s, "the follower took nothing for too long", true);
@@ -450,6 +503,7 @@ static void snapshot_give_up(struct snap_send *s)
 void snapshots_tick(struct group *g)
 {
     snapshot_recv_tick(g);
+    drop_obsolete_sends(g);
     for (guint i = 0; i < g->sends->len;) {
         struct snap_send *s = g_ptr_array_index(g->sends, i);
         if (s->give_up_at > 0 && g->node->now >= s->give_up_at) {

@@ -318,6 +318,71 @@ TEST(a_follower_that_dies_is_given_up_while_another_one_is_sent_its_state)
     cluster_destroy(c);
 }
 
+/* 3 MiB of state would take five minutes. */
+#define CRAWL 200
+
+static struct cluster *one_is_sent_its_state_slowly(unsigned *ret_late)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = busy_at(CRAWL, &k, &me);
+    *ret_late = a_follower(c);
+    cluster_kill(c, *ret_late);
+    write_many(c, k, me, 250);
+    cluster_start(c, *ret_late);
+    EVENTUALLY(c, c->nodes[*ret_late - 1].node->counters.snapshot_bytes_received > 0);
+    return c;
+}
+
+static struct group *group_at(struct cluster *c, unsigned id)
+{
+    return node_group(c->nodes[id - 1].node, 0);
+}
+
+TEST(the_leader_knows_how_far_a_transfer_is)
+{
+    unsigned late;
+    struct snapshot_progress p;
+    struct cluster *c = one_is_sent_its_state_slowly(&late);
+    unsigned leader = cluster_leader(c);
+    cluster_run(c, 5);
+    assert_true(snapshot_progress(group_at(c, leader), late, &p));
+    assert_int_equal(p.sent, cluster_counter(c, late, "snapshot_bytes_received"));
+    assert_true(p.total > MIB(3) && p.sent < p.total && !p.waiting);
+    assert_false(snapshot_progress(group_at(c, leader), 6 - leader - late, &p));
+    cluster_destroy(c);
+}
+
+TEST(no_rate_limit_applies_while_the_majority_needs_the_follower)
+{
+    unsigned late;
+    struct cluster *c = one_is_sent_its_state_slowly(&late);
+    cluster_kill(c, 6 - cluster_leader(c) - late);
+    EVENTUALLY(c, cluster_logged(c, late, "snapshot-installed"));
+    cluster_destroy(c);
+}
+
+/* A suspect does not count, so its leader steps down when the third node is gone. */
+TEST(a_transfer_outlasts_a_leadership_that_ends_for_want_of_a_majority)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = busy_at(CRAWL, &k, &me);
+    unsigned leader = cluster_leader(c), late = a_follower(c);
+    write_many(c, k, me, 250);
+    cluster_kill(c, late);
+    assert_true(
+        g_file_set_contents(t_path(c->nodes[late - 1].dir, "groups/0.unreadable"), "", 0, NULL));
+    cluster_start(c, late);
+    EVENTUALLY(c, cluster_logged(c, late, "snapshot-receive"));
+    cluster_cut_off(c, leader, true);
+    cluster_kill(c, 6 - leader - late);
+    EVENTUALLY(c, cluster_status(c, leader).role != RAFT_LEADER);
+    cluster_cut(c, leader, late, false);
+    EVENTUALLY(c, cluster_logged(c, late, "snapshot-installed"));
+    cluster_destroy(c);
+}
+
 static int little_room(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
 {
     *ret = 1000000;
@@ -390,5 +455,8 @@ T_MAIN(T(a_follower_behind_the_log_gets_a_snapshot_and_then_the_log),
        T(a_transfer_takes_no_more_than_its_share_of_each_tick),
        T(a_follower_that_needs_a_snapshot_while_enough_are_sent_waits_for_its_turn),
        T(a_follower_that_dies_is_given_up_while_another_one_is_sent_its_state),
+       T(the_leader_knows_how_far_a_transfer_is),
+       T(no_rate_limit_applies_while_the_majority_needs_the_follower),
+       T(a_transfer_outlasts_a_leadership_that_ends_for_want_of_a_majority),
        T(a_state_that_does_not_fit_is_refused_at_once),
        T(a_damaged_store_makes_room_for_the_state_that_replaces_it))

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* snapshot_policy.h - what a sender of snapshots decides from the state of the whole group. */
+#pragma once
+
+#include "cluster/node/replica/group.h"
+
+/* Is `to` a voter, and does the group lack a majority until a snapshot arrives? Then clients wait
+ * for the transfer, and there is no traffic that a rate limit could protect. */
+bool snapshot_is_urgent(const struct group *g, raft_id to);
