@@ -87,6 +87,9 @@ enum lease_state { LEASE_OFF = 0, LEASE_ENDED = 1, LEASE_HOLDS = 2 };
 #define COUNTER_FIELDS(F, L) F(BYTES, name) F(U64, value)
 #define CHECK_BOUND_FIELDS(F, L) F(BYTES, at)
 #define CHECK_PIECE_FIELDS(F, L) F(BYTES, at) F(U64, hash) F(U64, rows) F(U64, keys) F(U64, bytes)
+/* What a scrub has found about one replica (scrub.h). */
+#define SCRUB_ISSUE_FIELDS(F, L)                                                                   \
+    F(U16, gid) F(U32, node) F(U8, absent) F(U8, damage) F(U16, unit) F(U8, outcome)
 /* roles: a sum of MEMBER_VOTER (of the newer half), MEMBER_LEAVING (a voter of the older half of a
  * joint configuration) and MEMBER_LEARNER; 0: known, but not in the configuration. */
 enum member_roles { MEMBER_VOTER = 1, MEMBER_LEAVING = 2, MEMBER_LEARNER = 4 };
@@ -163,6 +166,7 @@ enum replica_state {
     X(counter, COUNTER_FIELDS)                                                                     \
     X(check_bound, CHECK_BOUND_FIELDS)                                                             \
     X(check_piece, CHECK_PIECE_FIELDS)                                                             \
+    X(scrub_issue, SCRUB_ISSUE_FIELDS)                                                             \
     X(member, MEMBER_FIELDS)                                                                       \
     X(member_readiness, MEMBER_READINESS_FIELDS)                                                   \
     X(group_readiness, GROUP_READINESS_FIELDS)                                                     \
@@ -411,6 +415,25 @@ enum prepare_wait {
 #define SESSION_SET_FIELDS(F, L)     F(U64, as_of) L(client_id, live, SESSIONS_MAX)
 #define SESSIONS_FENCED_FIELDS(F, L) F(U64, as_of)
 
+/* The scrub (cluster/node/scrub/README.md), from LEVEL_6 on. PIECE is a KV_CMD_SCRUB's body: each replica
+ * reads the unit (scrub.h) from the internal key `from` on, until it has read so many bytes or rows.
+ * REPORT: a replica's result, to the leader; index and term name the entry; next: where the next piece
+ * begins, empty at the unit's end; ticket: a random number. Answered by STATUS. REPAIR is a
+ * KV_CMD_SCRUB_REPAIR's body: the replica that has just reported this ticket discards its store.
+ * PROGRESS and STATE are values of records, described in scrub.h. */
+#define SCRUB_PIECE_FIELDS(F, L) F(U16, unit) F(BYTES, from) F(U32, bytes) F(U32, rows)
+#define SCRUB_REPORT_FIELDS(F, L)                                                                  \
+    F(U32, gid) F(U64, index) F(U64, term) F(U16, status) F(U64, hash) F(U64, bytes)               \
+    F(BYTES, next) F(U64, ticket)
+#define SCRUB_REPAIR_FIELDS(F, L) F(U32, node) F(U64, ticket)
+#define SCRUB_PROGRESS_FIELDS(F, L)                                                                \
+    F(U64, pass) F(U64, bytes) F(BYTES, done) F(U16, unit) F(BYTES, cursor) F(U8, rechecking)      \
+    F(U8, repairs) L(scrub_issue, issues, NODES_MAX)
+#define SCRUB_STATE_FIELDS(F, L)                                                                   \
+    F(U64, pass) F(U8, running) F(U8, requested) F(U64, request) F(U64, since) F(U64, started)     \
+    F(U64, last_started) F(U64, last_ended) F(U64, last_bytes) F(U64, good_ended)                  \
+    L(scrub_issue, issues, 2 * NODES_MAX)
+
 /* The cluster's feature level (level.h): a KV_CMD_LEVEL's, and what a node says by itself to each
  * client when it has risen. Between members: the newest that all clients of this node speak. */
 #define LEVEL_FIELDS(F, L) F(U32, level)
@@ -517,6 +540,11 @@ enum listen_want {
     X(check_started, 51, CHECK_STARTED_FIELDS)                                                     \
     X(check_ask, 52, CHECK_ASK_FIELDS)                                                             \
     X(check_pieces, 53, CHECK_PIECES_FIELDS)                                                       \
+    X(scrub_piece, 145, SCRUB_PIECE_FIELDS)                                                        \
+    X(scrub_report, 146, SCRUB_REPORT_FIELDS)                                                      \
+    X(scrub_repair, 147, SCRUB_REPAIR_FIELDS)                                                      \
+    X(scrub_progress, 148, SCRUB_PROGRESS_FIELDS)                                                  \
+    X(scrub_state, 149, SCRUB_STATE_FIELDS)                                                        \
     X(member_change, 60, MEMBER_CHANGE_FIELDS)                                                     \
     X(members, 61, MEMBERS_FIELDS)                                                                 \
     X(members_reply, 62, MEMBERS_REPLY_FIELDS)                                                     \

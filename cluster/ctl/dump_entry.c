@@ -61,6 +61,10 @@ static unsigned message_of(enum kv_command command)
         return MSG_sessions_fenced;
     case KV_CMD_CHECK:
         return 0;
+    case KV_CMD_SCRUB:
+        return MSG_scrub_piece;
+    case KV_CMD_SCRUB_REPAIR:
+        return MSG_scrub_repair;
     case KV_CMD_NODE:
     case KV_CMD_MEMBER:
         return MSG_node_record;

@@ -119,6 +119,18 @@ static int apply_moment(struct kv *kv, const struct kv_entry *e, struct bytes in
     return err;
 }
 
+static int apply_scrub(struct kv *kv, const struct kv_entry *e, struct bytes in UNUSED,
+                       const struct kv_sink *sink)
+{
+    apply_status(kv, e, sink, 0);
+    if (!sink || !sink->scrub)
+        return 0;
+    int err = round_write(&kv->round);
+    if (!err)
+        sink->scrub(sink->ctx, e);
+    return err;
+}
+
 /* --- nodes and groups ------------------------------------------------------------------------- */
 
 /* Not understood here: the consensus core does. It is kept in the batch that says that it was
@@ -335,6 +347,8 @@ static apply_fn *const of_format_2[] = {
     [KV_CMD_SESSION_SILENT] = apply_session_silent,
     [KV_CMD_KEPT] = apply_kept,
     [KV_CMD_MOMENT] = apply_moment,
+    [KV_CMD_SCRUB] = apply_scrub,
+    [KV_CMD_SCRUB_REPAIR] = apply_scrub,
 };
 
 static int apply_of_format_2(struct kv *kv, const struct kv_entry *e, struct bytes body,

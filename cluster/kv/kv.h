@@ -62,6 +62,8 @@ enum kv_command {
     KV_CMD_MOVE_KEEP = 14,    /* msg_shard_move, at the old owner: it does not go */
     KV_CMD_MOVE_DROP = 15,    /* msg_shard_move, at who was to own it; BUSY as DELETE */
     KV_CMD_CHECK = 16,        /* no message: keep a view of this state, changes nothing */
+    KV_CMD_SCRUB = 39,        /* msg_scrub_piece; LEVEL_6; changes nothing (kv_sink.scrub) */
+    KV_CMD_SCRUB_REPAIR = 40, /* msg_scrub_repair; the same */
     KV_CMD_NODE = 17,         /* msg_node_record; group 0 only, proposed by its leader */
     KV_CMD_GROUP = 18,        /* msg_group_create; group 0 only */
     KV_CMD_MET = 19,          /* msg_node_met; group 0 only, proposed by its leader */
@@ -110,6 +112,8 @@ struct kv_sink {
     /* A KV_CMD_MOMENT, told at once: state and store are exactly as of this entry, and a view of the
      * store that is opened now shows that. */
     void (*moment)(void *ctx, const struct msg_moment_entry *m);
+    /* The same for a KV_CMD_SCRUB or a KV_CMD_SCRUB_REPAIR, whose body is not checked here. */
+    void (*scrub)(void *ctx, const struct kv_entry *e);
     void *ctx;
 };
 

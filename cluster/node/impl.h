@@ -42,6 +42,7 @@ struct group;
 struct peer;
 struct peer_met;
 struct request;
+struct scrub_piece;
 
 struct node_counters {
     uint64_t rounds, log_syncs, entries_applied, reads, proposals, refused;
@@ -49,6 +50,7 @@ struct node_counters {
     uint64_t lease_reads, follower_reads; /* answered so */
     uint64_t client_requests, client_bytes_received, client_bytes_sent;
     uint64_t lock_waits, lock_refusals;   /* lock_queue.h: had to wait; were BUSY all the same */
+    uint64_t scrub_bytes;
     uint64_t sent[RAFT_REPAIR_RESP + 1];  /* raft messages, by type */
     uint64_t raft_dropped, raft_received; /* messages */
     uint64_t raft_frames_sent, raft_frames_received;
@@ -75,6 +77,14 @@ struct budget {
     uint64_t asked_ns;          /* when the piece under way was asked for; 0: none is */
     uint64_t piece_ns;          /* the piece before took so long */
     uint64_t tick, spent_ns;    /* pieces took so long in this tick */
+};
+
+/* The scrub's reads on this node (scrub/piece.h). */
+struct scrub_reads {
+    GQueue waiting;              /* struct scrub_piece, in the order of their turns */
+    struct scrub_piece *reading; /* by a job; NULL: none */
+    int64_t budget;              /* bytes that may be read now; below 0: a debt */
+    uint64_t budget_at;          /* tick */
 };
 
 /* The cluster's time (clocks.h). */
@@ -143,6 +153,7 @@ struct node {
     struct known_leader leaders[GROUPS_MAX];
     struct asks *asks; /* ask.h */
     struct budget budget;
+    struct scrub_reads scrub_reads;
     struct clocks clocks;
     uint64_t written_at; /* tick: a client's transaction was applied last; 0: none */
     uint64_t spread_ask; /* leader_spread.c: this node asks to lead spread_gid; 0: it does not */
@@ -163,6 +174,7 @@ struct node {
     bool log_lost;          /* damage.h: groups that the log does not know may be old */
     uint64_t doubts_logged; /* damage.c: the log says so once n_logged is that much */
     char damage[400];       /* what is wrong with the log, found at this start */
+    unsigned n_cleaning;    /* damage.c: jobs that remove a store that was put aside */
     bool ballast;           /* space.h: the file is there */
     bool low_space;         /* housekeeping found less free than the reserve */
     bool log_full;          /* a log write found no room and waits for it */

@@ -57,6 +57,10 @@ struct node_config {
     /* Snapshots go in chunks of so many bytes, up to so many a tick; 0: SNAPSHOT_CHUNK,
      * SNAP_TICK_BYTES. */
     unsigned snapshot_chunk, snapshot_tick_bytes;
+    /* The scrub (scrub/README.md) starts every so many seconds, 0: on request only, and reads so many
+     * bytes a second, 0: SCRUB_RATE. */
+    uint64_t scrub_period_s, scrub_rate;
+    uint64_t scrub_max_age_s, backup_max_age_s; /* only reported, for health checks; 0: no limit */
     /* Reads by leader lease (raft.h): by how many ticks the clocks of two nodes may differ over an
      * election time-out. */
     bool lease;

@@ -26,6 +26,7 @@ struct entry_result {
 struct replica_part {
     void (*create)(struct group *g);
     void (*destroy)(struct group *g); /* after create of all; the state may be closed */
+    void (*store_closing)(struct group *g); /* its views must go now; also after `destroy` */
 
     void (*tick)(struct group *g);  /* not while the replica is paused */
     void (*house)(struct group *g); /* each HOUSE_TICKS */
@@ -49,6 +50,7 @@ struct replica_part {
     void (*changed)(struct group *g, struct bytes key);
     void (*shard_changed)(struct group *g, unsigned shard);
     void (*released)(struct group *g, const struct txid *id);
+    void (*scrub)(struct group *g, const struct kv_entry *e);
     /* The entry of a request was applied. True: the part has taken the request over; else the caller
      * answers it. */
     bool (*answered)(struct group *g, struct request *r, const struct entry_result *result);

@@ -75,6 +75,12 @@ struct store_ops {
     /* (job) A crash-safe copy in a new directory (hard links where possible) of the state as of
      * some batch not older than the call; writes may go on meanwhile. */
     int (*checkpoint)(struct store *s, const char *dir, struct errmsg *msg);
+    /* (job) Verifies the checksums of whole table files, bypassing all caches: also of indexes,
+     * filters and old versions, which no iterator reads. Goes by each file's first key, from `from`
+     * on, until it has read about bytes_max. *ret_next, in the arena: where to continue; empty at the
+     * end. NULL: the store has no such files. */
+    int (*verify_tables)(struct store *s, struct bytes from, uint64_t bytes_max, struct arena *a,
+                         struct bytes *ret_next, uint64_t *ret_bytes);
     void (*close)(struct store *s); /* (job) when nobody else uses it any more */
     uint64_t (*approximate_bytes)(struct store *s);
     /* To compare ranges that lie in each other, not to know how large [lo, hi) is: RocksDB counts

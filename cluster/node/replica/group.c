@@ -60,6 +60,7 @@ int group_open_state(struct group *g, struct errmsg *msg)
 
 void group_close_state(struct group *g)
 {
+    PARTS_CALL(g, store_closing);
     kept_drop_all(g);
     loans_recall(g);
     kv_close(g->kv);

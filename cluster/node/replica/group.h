@@ -35,6 +35,8 @@ struct lock_queue;
 struct listening;
 struct session_clock;
 struct checks;
+struct scrub;
+struct scrub_replica;
 struct hold;
 struct member_change;
 struct readiness;
@@ -105,6 +107,7 @@ struct group {
     raft_index refused; /* the last entry that the store had no room for; 0: none */
 
     bool store_dropped; /* by this start, because it was damaged */
+    bool condemned;     /* its store is about to be put aside (rebuild.h) */
     bool store_full;    /* the state store refuses writes until it is opened again (store_full.h) */
     /* The core is left alone: an entry could not be applied, a snapshot is being installed (`store`
      * is NULL then), or the replica is about to be removed (replica_drop.h). */
@@ -130,6 +133,9 @@ struct group {
     GQueue early; /* struct request: what came before `leading` (change.h) */
     struct checks *checks;
     struct readiness *readiness;
+    struct scrub *scrub;
+    struct scrub_replica *scrub_replica;
+    raft_index scrub_asked; /* scrub/pass.c: this leadership's newest entry; 0: none */
     struct hold *hold;  /* moment.h; NULL: none */
     uint64_t last_hold; /* so many began */
     GPtrArray *kept;    /* struct kept; or NULL (kept.h) */

@@ -250,6 +250,12 @@ static void on_moment(void *ctx, const struct msg_moment_entry *m)
     kept_add(ctx, m);
 }
 
+static void on_scrub(void *ctx, const struct kv_entry *e)
+{
+    struct group *g = ctx;
+    PARTS_CALL(g, scrub, e);
+}
+
 int group_apply_to_state(struct group *g, const struct raft_entry *e, unsigned n,
                          const struct kv_sink *sink, uint64_t *ret_payload)
 {
@@ -289,6 +295,7 @@ static void apply_entries(struct group *g)
         .released = on_released,
         .shard = on_shard,
         .moment = on_moment,
+        .scrub = on_scrub,
         .ctx = g,
     };
     raft_index first = g->to_apply[0].index;

@@ -6,6 +6,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/wire.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/part.h"
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
@@ -260,6 +261,7 @@ static void snapshot_install(struct group *g)
         return;
     }
     group_fail_requests(g, -ERR_NOT_LEADER);
+    PARTS_CALL(g, store_closing);
     kept_drop_all(g);
     loans_recall(g);
     kv_detach(g->kv);
