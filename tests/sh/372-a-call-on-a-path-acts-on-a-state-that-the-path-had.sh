@@ -137,9 +137,7 @@ for scene, (change, paths, table, processes) in SCENES.items():
         while not wrong.empty():
             errors.append(wrong.get())
     print("--", scene, *(f"\n   {len(list(same))} times {error}" for error, same in itertools.groupby(sorted(errors))), flush=True)
-    # A busy machine still sees a few while directories move without a pause, see raftfs(7).
-    rare = change in (circulate, swap) and len(errors) <= calls // 25 and all("ESTALE" in e for e in errors)
-    failed |= (bool(errors) and not rare) or any(p.exitcode for p in callers)
+    failed |= bool(errors) or any(p.exitcode for p in callers)
 sys.exit(failed)
 PY
 seed=${RAFTFS_SEED:-30}

@@ -3,7 +3,6 @@
 #include "cluster/base/clock.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/nodes.h"
-#include "fs/fuse/told.h"
 #include "fs/schema.h"
 #include "tests/lib/t.h"
 
@@ -12,13 +11,15 @@
 #define OLD    INO(1)
 #define NEW    INO(2)
 #define MOVED  INO(3)
-#define F      INO(4)
-#define G      INO(5)
+#define OTHER  INO(4)
+#define F      INO(5)
+#define G      INO(6)
 
 static uint64_t now_ns = 1000000000;
 static struct caller_call call;
 static fs_ino unreferenced;
 static bool keeps;
+static bool stalled; /* threads have not taken their answers */
 
 uint64_t clock_mono_ns(void)
 {
@@ -28,6 +29,11 @@ uint64_t clock_mono_ns(void)
 struct caller_call caller_call(pid_t pid UNUSED)
 {
     return call;
+}
+
+bool caller_may_await_answer(pid_t pid UNUSED)
+{
+    return stalled;
 }
 
 void volume_unref(struct volume *v UNUSED, fs_ino ino, uint64_t count UNUSED)
@@ -65,6 +71,7 @@ static struct nodes *tree(void)
 {
     struct nodes *n = nodes_create((struct volume *)&unreferenced /* only the two above see it */);
     unreferenced = 0;
+    stalled = false;
     assert_int_equal(look(n, FS_ROOT, "old", OLD), OLD);
     assert_int_equal(look(n, FS_ROOT, "new", NEW), NEW);
     assert_int_equal(look(n, OLD, "d", MOVED), MOVED);
@@ -120,7 +127,7 @@ TEST(the_alias_for_a_rename_gives_way_to_the_old_node)
     assert_alias(n, look(n, NEW, "d", MOVED), MOVED);
     nodes_renamed(n, NEW, "d", FS_ROOT, "e", false);
     next_call(CALL_OTHER);
-    assert_int_equal(look(n, FS_ROOT, "e", MOVED), MOVED); /* the kernel drops the alias */
+    assert_alias(n, look(n, FS_ROOT, "e", MOVED), MOVED); /* the kernel drops both aliases */
     assert_int_equal(look(n, FS_ROOT, "e", MOVED), MOVED);
     nodes_destroy(n);
 }
@@ -159,14 +166,87 @@ TEST(a_node_is_not_offered_below_itself)
     nodes_destroy(n);
 }
 
-TEST(a_node_is_not_offered_while_the_answer_with_its_old_place_may_be_on_its_way)
+TEST(a_node_is_not_offered_while_an_answer_with_its_old_place_may_be_on_its_way)
 {
     struct nodes *n = tree();
+    stalled = true;
+    now_ns += UINT64_C(2000000000);
     assert_alias(n, look_by(n, THREAD + 1, NEW, "d", MOVED), MOVED);
     nodes_destroy(n);
-    n = tree();
-    now_ns += TOLD_SLACK_NS;
+}
+
+TEST(an_answer_that_changed_nothing_may_be_on_its_way_too)
+{
+    struct nodes *n = tree();
+    assert_int_equal(look_by(n, THREAD + 1, OLD, "d", MOVED), MOVED);
+    stalled = true;
+    assert_alias(n, look(n, NEW, "d", MOVED), MOVED);
+    nodes_destroy(n);
+}
+
+TEST(a_node_is_offered_once_all_threads_have_gone_on)
+{
+    struct nodes *n = tree();
     assert_int_equal(look_by(n, THREAD + 1, NEW, "d", MOVED), MOVED);
+    nodes_destroy(n);
+}
+
+/* The kernel may have dropped the entry that the name had, so each answer may be a move that fails. */
+TEST(a_call_gets_one_offer_though_the_name_had_another_directory)
+{
+    struct nodes *n = tree();
+    unsigned offers = 0;
+    assert_int_equal(look(n, NEW, "d", OTHER), OTHER);
+    for (unsigned i = 0; i < 4; i++)
+        offers += look(n, NEW, "d", MOVED) == MOVED;
+    assert_int_equal(offers, 1);
+    nodes_destroy(n);
+}
+
+TEST(the_alias_that_displaces_another_directory_stays_if_the_kernel_takes_it)
+{
+    struct nodes *n = tree();
+    assert_int_equal(look(n, NEW, "d", OTHER), OTHER);
+    uint64_t id = look(n, NEW, "d", MOVED);
+    (void)nodes_resolve(n, THREAD, id);
+    next_call(CALL_OTHER);
+    assert_int_equal(look(n, NEW, "d", MOVED), id);
+    nodes_destroy(n);
+}
+
+/* The kernel moves the entry that the rename looked up, and not the one that was answered meanwhile. */
+TEST(a_rename_that_crosses_a_revalidation_leaves_both_directories_in_doubt)
+{
+    struct nodes *n = tree();
+    assert_int_equal(look_by(n, THREAD + 1, OLD, "d", OTHER), OTHER);
+    stalled = true;
+    nodes_renamed(n, OLD, "d", NEW, "d", false);
+    next_call(CALL_RENAMES);
+    assert_alias(n, look(n, NEW, "d", OTHER), OTHER);
+    assert_alias(n, look(n, OLD, "d", MOVED), MOVED);
+    nodes_destroy(n);
+}
+
+TEST(a_removal_that_crosses_a_revalidation_ends_the_directory_that_it_looked_up)
+{
+    struct nodes *n = tree();
+    (void)nodes_resolve(n, THREAD + 1, OLD);
+    nodes_absent(n, THREAD + 1, OLD, "d");
+    stalled = true;
+    nodes_removed(n, OLD, "d");
+    assert_alias(n, look(n, OLD, "e", MOVED), MOVED);
+    nodes_destroy(n);
+}
+
+TEST(an_offer_that_was_taken_says_nothing_of_a_later_one)
+{
+    struct nodes *n = tree();
+    assert_int_equal(look(n, NEW, "d", MOVED), MOVED);
+    nodes_renamed(n, NEW, "d", OLD, "d", false);
+    assert_int_equal(look_by(n, THREAD + 1, NEW, "d", MOVED), MOVED); /* this one fails */
+    (void)nodes_resolve(n, THREAD, MOVED);
+    next_call(CALL_RENAMES);
+    assert_alias(n, look(n, NEW, "d", MOVED), MOVED);
     nodes_destroy(n);
 }
 
@@ -225,6 +305,13 @@ T_MAIN(T(a_moved_directory_keeps_its_node_if_the_kernel_takes_the_offer),
        T(a_directory_that_the_kernel_has_forgotten_needs_no_alias),
        T(a_directory_that_the_kernel_takes_for_removed_gets_an_alias),
        T(a_node_is_not_offered_below_itself),
-       T(a_node_is_not_offered_while_the_answer_with_its_old_place_may_be_on_its_way),
+       T(a_node_is_not_offered_while_an_answer_with_its_old_place_may_be_on_its_way),
+       T(an_answer_that_changed_nothing_may_be_on_its_way_too),
+       T(a_node_is_offered_once_all_threads_have_gone_on),
+       T(a_call_gets_one_offer_though_the_name_had_another_directory),
+       T(the_alias_that_displaces_another_directory_stays_if_the_kernel_takes_it),
+       T(a_rename_that_crosses_a_revalidation_leaves_both_directories_in_doubt),
+       T(a_removal_that_crosses_a_revalidation_ends_the_directory_that_it_looked_up),
+       T(an_offer_that_was_taken_says_nothing_of_a_later_one),
        T(each_alias_drops_references_to_its_inode),
        T(the_names_of_a_file_are_those_that_the_kernel_has))
