@@ -542,7 +542,8 @@ static void start_failed(struct program *p, const char *why)
 static void keep_memory(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, MIB(4));
-    (void)mallopt(M_TRIM_THRESHOLD, MIB(8));
+    /* Well above what one file's write buffer and its transactions take when the cluster is slow. */
+    (void)mallopt(M_TRIM_THRESHOLD, MIB(24));
     /* Workers take turns at filling the cache, and each arena would keep the room that it once had. */
     (void)mallopt(M_ARENA_MAX, 2);
 }
