@@ -127,6 +127,30 @@ bool caller_is_runnable(pid_t pid)
     return runnable;
 }
 
+bool caller_may_await_answer(pid_t pid)
+{
+    char line[256];
+    bool gone, busy = false;
+    FILE *f = proc_open(pid, "status", &gone);
+
+    if (!f)
+        return !gone;
+    while (fgets(line, sizeof(line), f))
+        if (strncmp(line, "State:\t", 7) == 0) {
+            busy = line[7] == 'R' || line[7] == 'D';
+            gone = line[7] == 'Z' || line[7] == 'X';
+        }
+    (void)fclose(f);
+    if (busy || gone)
+        return busy;
+    /* The function in which it sleeps; "0" if it runs by now, or we may not know. */
+    f = proc_open(pid, "wchan", &gone);
+    bool known = f && fgets(line, sizeof(line), f) && strcmp(line, "0") != 0;
+    if (f)
+        (void)fclose(f);
+    return known ? strstr(line, "request_wait_answer") || strstr(line, "fuse") : !gone;
+}
+
 /* The number, six arguments, stack pointer and program counter. We may have got the request before its thread went
  * to sleep, and only then the kernel tells them. */
 static bool read_call(pid_t pid, char *line, int size)

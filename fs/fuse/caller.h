@@ -20,6 +20,8 @@ bool caller_acts_as(pid_t pid, uid_t uid);
 bool caller_capable(pid_t pid, uid_t uid, int capability);
 /* Is it running, or waiting for a processor? Not if nobody can tell. */
 bool caller_is_runnable(pid_t pid);
+/* May it have an answer of ours still to take? Not if it is gone, or sleeps for something else. */
+bool caller_may_await_answer(pid_t pid);
 
 /* The system call in which it waits for our answer. */
 struct caller_call {

@@ -4,6 +4,9 @@
  *
  * The kernel does not say whether it took an offer. It did if the thread goes on to ask about that node. Until then
  * the node's place is uncertain, and the same call gets no second offer.
+ *
+ * Nor does it say whether a LOOKUP makes an entry, or revalidates one. A revalidation that finds another node drops
+ * the answer and the entry, and asks again. It holds no lock, so it can cross a rename or a removal of that entry.
  */
 #include "fs/fuse/nodes.h"
 
@@ -11,32 +14,42 @@
 #include "cluster/base/clock.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/dentries.h"
-#include "fs/fuse/told.h"
 #include "fs/ino_hash.h"
 #include "fs/schema.h"
 
 #define ALIAS     (UINT64_C(1) << 63) /* no inode number has this bit */
 #define THREADS   1024                /* by thread number: the last one at a slot has it */
 #define DEPTH_MAX 4096
+#define ANSWER_NS                                                                                  \
+    UINT64_C(10000000000) /* a thread that computes so long after an answer has taken it */
 
 struct node {
     uint64_t id;
     fs_ino ino;
     uint64_t lookups;
-    struct node *next;  /* of the same inode, and older */
-    uint64_t parent;    /* the node that has its entry; 0: none does */
-    uint64_t placed_ns; /* when it got that entry, if the answer may still be on its way; or 0 */
-    uint32_t placer;    /* the thread which that is for */
-    bool uncertain;     /* it was offered there, and may still be where it was */
+    struct node *next; /* of the same inode, and older */
+    uint64_t parent;   /* the node that has its entry; 0: none does */
+    uint32_t moves;    /* how often `parent` has changed */
+    bool uncertain;    /* the kernel may have it under another parent */
     bool temporary;
     bool dead; /* the kernel takes it for removed, and finds nothing in it any more */
 };
 
+/* The answer for a name, which the kernel may not have taken before the thread's next request. */
+struct answer {
+    uint64_t parent;    /* 0: there is none */
+    uint64_t node;      /* 0: a file, or nothing */
+    uint64_t displaced; /* the other node that had the name; or 0 */
+    uint64_t ns;
+};
+
 struct thread {
     uint32_t pid;
-    uint64_t placed;                /* the node that its last answer gave a new entry; or 0 */
-    uint64_t offered, offer_parent; /* the node that it was offered and has not used; or 0 */
-    uint64_t offer_call;            /* caller_call.id of that */
+    struct answer last;
+    uint64_t probe;   /* the alias that it got to displace another node and has not used; or 0 */
+    uint64_t offered; /* the node that it was offered and has not used; or 0 */
+    uint32_t offer_moves; /* node.moves then */
+    uint64_t offer_call;  /* caller_call.id of that */
 };
 
 struct nodes {
@@ -46,7 +59,8 @@ struct nodes {
     GHashTable *by_ino; /* &ino -> the newest node */
     struct dentries *dentries;
     bool file_names;
-    uint64_t serial; /* of aliases */
+    uint64_t serial;       /* of aliases */
+    uint64_t displaced_ns; /* when an answer last displaced a node */
     struct thread threads[THREADS];
 };
 
@@ -162,21 +176,29 @@ static struct thread *thread_of(struct nodes *n, uint32_t pid)
 
 /* --- requests --------------------------------------------------------------------------------- */
 
+/* The thread asks about this node, so the kernel has taken the answer that gave it. */
+static void note_use(struct nodes *n, struct thread *t, uint64_t id)
+{
+    struct node *node = id == t->offered || id == t->probe ? find(n, id) : NULL;
+
+    if (node && id == t->offered && node->moves == t->offer_moves)
+        node->uncertain = false;
+    if (node && id == t->probe)
+        node->temporary = false;
+    if (id == t->offered)
+        t->offered = 0;
+    if (id == t->probe)
+        t->probe = 0;
+}
+
 fs_ino nodes_resolve(struct nodes *n, uint32_t pid, uint64_t id)
 {
     struct thread *t = &n->threads[pid % THREADS];
 
     pthread_mutex_lock(&n->lock);
-    struct node *placed = pid && t->pid == pid && t->placed ? find(n, t->placed) : NULL;
-    if (placed && placed->placer == pid)
-        placed->placed_ns = 0;
-    if (t->pid == pid)
-        t->placed = 0;
-    if (t->pid == pid && t->offered && t->offered == id) {
-        struct node *node = find(n, id);
-        if (node && node->parent == t->offer_parent)
-            node->uncertain = false;
-        t->offered = 0;
+    if (t->pid == pid) {
+        t->last = (struct answer){0};
+        note_use(n, t, id);
     }
     fs_ino ino = inode_of(n, id);
     pthread_mutex_unlock(&n->lock);
@@ -185,15 +207,53 @@ fs_ino nodes_resolve(struct nodes *n, uint32_t pid, uint64_t id)
 
 /* --- answers; the lock is held ---------------------------------------------------------------- */
 
+static void note_answer(struct nodes *n, uint32_t pid, uint64_t parent, uint64_t node, uint64_t had)
+{
+    const struct answer a = {
+        .parent = parent,
+        .node = node,
+        .displaced = had != node && find(n, had) ? had : 0,
+        .ns = clock_mono_ns(),
+    };
+
+    thread_of(n, pid)->last = a;
+    if (a.displaced)
+        n->displaced_ns = a.ns;
+}
+
+/* Whether the kernel may still work on the thread's last answer. This reads /proc under the lock, but it is asked only
+ * when a directory has moved. */
+static bool is_under_way(struct thread *t)
+{
+    if (clock_mono_ns() < t->last.ns + ANSWER_NS && caller_may_await_answer((pid_t)t->pid))
+        return true;
+    t->last = (struct answer){0};
+    return false;
+}
+
+static void set_parent(struct node *node, uint64_t parent)
+{
+    node->moves += node->parent != parent;
+    node->parent = parent;
+}
+
 static struct node *place(struct nodes *n, struct node *node, const struct node_entry *e)
 {
     dentries_drop(n->dentries, node->id);
     dentries_set(n->dentries, e->parent, e->name, node->id);
-    node->parent = e->parent;
-    node->placed_ns = clock_mono_ns();
-    node->placer = e->pid;
-    thread_of(n, e->pid)->placed = node->id;
+    set_parent(node, e->parent);
     return node;
+}
+
+/* Whether an answer with the node under another parent may be on its way: it would move the entry back. */
+static bool crosses_answer(struct nodes *n, const struct node *node, uint64_t parent)
+{
+    for (unsigned i = 0; i < THREADS; i++) {
+        struct thread *t = &n->threads[i];
+        if (t->last.node == node->id && t->last.parent != parent && is_under_way(t))
+            return true;
+    }
+    return false;
 }
 
 /* Whether the kernel may have `dir` below the node. To move the node there gives ELOOP, and no second try. */
@@ -211,25 +271,33 @@ static bool may_offer(struct nodes *n, const struct node *node, const struct nod
                       const struct caller_call *call)
 {
     const struct thread *t = thread_of(n, e->pid);
-    /* An answer that is taken late would move the entry back. */
-    bool crosses = node->parent != e->parent && node->placed_ns &&
-                   clock_mono_ns() < node->placed_ns + TOLD_SLACK_NS;
 
-    return call->kind == CALL_OTHER && !(t->offered && t->offer_call == call->id) && !crosses &&
-           !may_be_above(n, node, e->parent);
+    return call->kind == CALL_OTHER && !(t->offered && t->offer_call == call->id) &&
+           !may_be_above(n, node, e->parent) && !crosses_answer(n, node, e->parent);
 }
 
-/* If the kernel has another node under the name, it drops that and the answer, and asks again. */
 static struct node *offer(struct nodes *n, struct node *node, const struct node_entry *e,
-                          const struct caller_call *call, bool asks_again)
+                          const struct caller_call *call)
 {
     struct thread *t = thread_of(n, e->pid);
 
+    place(n, node, e)->uncertain = true;
+    t->probe = 0;
     t->offered = node->id;
-    t->offer_parent = e->parent;
-    t->offer_call = asks_again ? 0 : call->id;
-    node->uncertain = true;
-    return place(n, node, e);
+    t->offer_moves = node->moves;
+    t->offer_call = call->id;
+    return node;
+}
+
+/* A call has one offer, which a revalidation would waste. So a name that another node has gets a new alias first. If
+ * the kernel drops that and asks again, it gets the offer. */
+static struct node *probe(struct nodes *n, const struct node_entry *e)
+{
+    struct node *node = place(n, add_alias(n, e->ino), e);
+
+    node->temporary = true;
+    thread_of(n, e->pid)->probe = node->id;
+    return node;
 }
 
 /* `there`: the inode's node that has the name already; or NULL. */
@@ -259,8 +327,11 @@ static struct node *choose(struct nodes *n, const struct node_entry *e,
         return place(n, node, e); /* the kernel needs no lock for that */
     if (!call)
         return NULL;
-    if (!e->apart && may_offer(n, node, e, call))
-        return offer(n, node, e, call, has_name && has_name != node->id);
+    if (!e->apart && may_offer(n, node, e, call)) {
+        bool displaces =
+            has_name && has_name != node->id && has_name != thread_of(n, e->pid)->probe;
+        return displaces ? probe(n, e) : offer(n, node, e, call);
+    }
     return alias(n, there, e,
                  !e->is_dir || call->kind == CALL_RENAMES || call->kind == CALL_CREATES);
 }
@@ -280,6 +351,7 @@ uint64_t nodes_enter(struct nodes *n, const struct node_entry *e, bool *ret_keep
     struct node *node = NULL;
 
     pthread_mutex_lock(&n->lock);
+    uint64_t had = e->name ? dentries_find(n->dentries, e->parent, e->name) : 0;
     if (!e->name) {
         node = choose_unnamed(n, e);
     } else if (!e->is_dir && !e->apart) {
@@ -288,8 +360,11 @@ uint64_t nodes_enter(struct nodes *n, const struct node_entry *e, bool *ret_keep
         pthread_mutex_unlock(&n->lock);
         struct caller_call call = caller_call((pid_t)e->pid);
         pthread_mutex_lock(&n->lock);
+        had = dentries_find(n->dentries, e->parent, e->name);
         node = choose(n, e, &call);
     }
+    if (e->name)
+        note_answer(n, e->pid, e->parent, node ? node->id : 0, had);
     if (node)
         node->lookups++;
     uint64_t id = node ? node->id : e->ino;
@@ -318,9 +393,10 @@ fs_ino nodes_forget(struct nodes *n, uint64_t id, uint64_t lookups)
 
 /* --- names ------------------------------------------------------------------------------------ */
 
-void nodes_absent(struct nodes *n, uint64_t parent, const char *name)
+void nodes_absent(struct nodes *n, uint32_t pid, uint64_t parent, const char *name)
 {
     pthread_mutex_lock(&n->lock);
+    note_answer(n, pid, parent, 0, dentries_find(n->dentries, parent, name));
     dentries_set(n->dentries, parent, name, 0);
     pthread_mutex_unlock(&n->lock);
 }
@@ -335,9 +411,37 @@ static void mark_dead(struct nodes *n, uint64_t id)
         node->dead = true;
 }
 
+static void mark_uncertain(struct nodes *n, uint64_t id)
+{
+    struct node *node = find(n, id);
+
+    if (node) {
+        node->uncertain = true;
+        node->moves++;
+    }
+}
+
+/* The kernel has locked `parent` to rename or remove an entry. A thread whose revalidation has displaced a node there
+ * waits for that lock before it asks again, so the entry may be either node. */
+static void doubt_displaced(struct nodes *n, uint64_t parent, bool removes)
+{
+    if (clock_mono_ns() >= n->displaced_ns + ANSWER_NS)
+        return;
+    for (unsigned i = 0; i < THREADS; i++) {
+        struct answer *a = &n->threads[i].last;
+        if (!a->displaced || a->parent != parent || !is_under_way(&n->threads[i]))
+            continue;
+        mark_uncertain(n, a->node);
+        mark_uncertain(n, a->displaced);
+        if (removes)
+            mark_dead(n, a->displaced);
+    }
+}
+
 void nodes_removed(struct nodes *n, uint64_t parent, const char *name)
 {
     pthread_mutex_lock(&n->lock);
+    doubt_displaced(n, parent, true);
     mark_dead(n, dentries_find(n->dentries, parent, name));
     dentries_set(n->dentries, parent, name, 0);
     pthread_mutex_unlock(&n->lock);
@@ -349,7 +453,7 @@ static void move(struct nodes *n, uint64_t id, uint64_t parent, const char *name
 
     dentries_set(n->dentries, parent, name, id);
     if (node)
-        node->parent = parent;
+        set_parent(node, parent);
 }
 
 /* The kernel moves the entries that it has, whatever the names led to in the cluster. */
@@ -357,6 +461,8 @@ void nodes_renamed(struct nodes *n, uint64_t parent, const char *name, uint64_t 
                    const char *new_name, bool exchange)
 {
     pthread_mutex_lock(&n->lock);
+    doubt_displaced(n, new_parent, !exchange);
+    doubt_displaced(n, parent, false);
     uint64_t moved = dentries_find(n->dentries, parent, name);
     uint64_t target = dentries_find(n->dentries, new_parent, new_name);
     if (!exchange)

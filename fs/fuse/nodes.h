@@ -49,7 +49,7 @@ uint64_t nodes_enter(struct nodes *n, const struct node_entry *e, bool *ret_keep
 fs_ino nodes_forget(struct nodes *n, uint64_t id, uint64_t lookups);
 
 /* Before the answer that tells the kernel so: a LOOKUP finds nothing; the name was removed; renamed. */
-void nodes_absent(struct nodes *n, uint64_t parent, const char *name);
+void nodes_absent(struct nodes *n, uint32_t pid, uint64_t parent, const char *name);
 void nodes_removed(struct nodes *n, uint64_t parent, const char *name);
 void nodes_renamed(struct nodes *n, uint64_t parent, const char *name, uint64_t new_parent,
                    const char *new_name, bool exchange);

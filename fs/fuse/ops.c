@@ -62,7 +62,7 @@ static int lookup_name(struct request *r, struct volume_attr *ret)
     if (err == 0)
         links_found(r, r->dir, r->name, ret);
     if (err == -ENOENT)
-        nodes_absent(r->d->nodes, r->node, r->name);
+        nodes_absent(r->d->nodes, r->who.pid, r->node, r->name);
     return err;
 }
 

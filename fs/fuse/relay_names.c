@@ -253,7 +253,7 @@ uint64_t relay_names_answer(struct relay_names *n, struct fuse_in_header *h,
         answer_link(n, h, out);
     h->opcode = was->opcode;
     if (h->opcode == FUSE_LOOKUP && out->error == -ENOENT)
-        nodes_absent(n->nodes, was->node, name_in(h));
+        nodes_absent(n->nodes, h->pid, was->node, name_in(h));
     if (out->error)
         return 0;
     switch (h->opcode) {
