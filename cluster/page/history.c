@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#define SAVED_FORMAT 1
+
 /* The counters of a node that are shown, and how: as so much a second. */
 static const struct {
     const char *counter, *json;
@@ -55,11 +57,26 @@ static void put(struct history *h, const struct step *s)
     h->next = (h->next + 1) % HISTORY_STEPS;
 }
 
-void history_add(struct history *h, uint64_t now_ms, const struct status_node *nodes, unsigned n)
+static void put_gap(struct history *h, uint64_t steps)
+{
+    for (uint64_t i = 0; i < MIN(steps, HISTORY_STEPS); i++)
+        put(h, &(struct step){0});
+}
+
+/* A longer uptime proves nothing: the sample before may have come right after a restart, too. */
+static bool has_restarted(const struct said *before, const struct said *now, uint64_t ms)
+{
+    bool restarted = now->uptime_ms < before->uptime_ms || now->uptime_ms < ms;
+    for (size_t l = 0; l < LINES; l++)
+        restarted |= now->counters[l] < before->counters[l];
+    return restarted;
+}
+
+bool history_add(struct history *h, uint64_t now_ms, const struct status_node *nodes, unsigned n)
 {
     uint64_t ms = now_ms - h->at_ms;
     if (h->at_ms > 0 && ms < HISTORY_STEP_MS)
-        return;
+        return false;
     struct said said[NODES_MAX];
     unsigned n_said = 0;
     struct step step = {0};
@@ -71,20 +88,53 @@ void history_add(struct history *h, uint64_t now_ms, const struct status_node *n
         *now = (struct said){.node = nodes[i].node, .uptime_ms = nodes[i].reply->uptime_ms};
         for (size_t l = 0; l < LINES; l++)
             now->counters[l] = status_counter(nodes[i].reply, lines[l].counter, 0);
-        if (!before || now->uptime_ms < before->uptime_ms)
+        if (!before || has_restarted(before, now, ms))
             continue;
         step.known = true;
         for (size_t l = 0; l < LINES; l++)
             step.per_s[l] += (now->counters[l] - before->counters[l]) * 1000 / ms;
     }
     /* Steps that were left out, as while the machine slept, are gaps. */
-    for (uint64_t missed = h->at_ms ? ms / HISTORY_STEP_MS - 1 : 0, i = 0;
-         i < MIN(missed, HISTORY_STEPS); i++)
-        put(h, &(struct step){0});
+    put_gap(h, h->at_ms ? ms / HISTORY_STEP_MS - 1 : 0);
     put(h, &step);
     memcpy(h->said, said, n_said * sizeof(*said));
     h->n_said = n_said;
     h->at_ms = now_ms;
+    return true;
+}
+
+/* u32 format, u64 time of day in ms; for each step, the oldest first, u8 known and a u64 for each line;
+ * u32 CRC32C of all before. */
+void history_save(const struct history *h, uint64_t wall_ms, struct enc *e)
+{
+    enc_u32(e, SAVED_FORMAT);
+    enc_u64(e, wall_ms);
+    for (unsigned i = 0; i < HISTORY_STEPS; i++) {
+        const struct step *s = &h->steps[(h->next + i) % HISTORY_STEPS];
+        enc_u8(e, s->known);
+        for (size_t l = 0; l < LINES; l++)
+            enc_u64(e, s->per_s[l]);
+    }
+    enc_u32(e, crc32c(0, enc_view(e).p, e->n));
+}
+
+void history_load(struct history *h, uint64_t wall_ms, struct bytes saved)
+{
+    struct dec d = dec_of(saved);
+    uint32_t format = dec_u32(&d);
+    uint64_t saved_ms = dec_u64(&d);
+    for (unsigned i = 0; i < HISTORY_STEPS; i++) {
+        struct step s = {.known = dec_u8(&d) != 0};
+        for (size_t l = 0; l < LINES; l++)
+            s.per_s[l] = dec_u64(&d);
+        put(h, &s);
+    }
+    uint32_t crc = dec_u32(&d);
+    if (!dec_done(&d) || format != SAVED_FORMAT || crc != crc32c(0, saved.p, saved.n - sizeof(crc)))
+        put_gap(h, HISTORY_STEPS);
+    else if (wall_ms >
+             saved_ms + HISTORY_STEP_MS) /* the next step is the first one without a rate */
+        put_gap(h, (wall_ms - saved_ms) / HISTORY_STEP_MS - 1);
 }
 
 void history_json(const struct history *h, struct json *j)

@@ -32,6 +32,7 @@ struct page {
     struct page_options o;
     struct client *client;
     struct history *history; /* of the thread */
+    char *history_path;
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -48,6 +49,25 @@ static uint64_t now_ms(void)
 static bool is_watched(const struct page *p) /* lock */
 {
     return p->watched_ms > 0 && now_ms() - p->watched_ms < WATCHED_MS;
+}
+
+/* --- the history on disk ---------------------------------------------------------------------- */
+
+/* In place, unsynced, and errors are ignored: the worst that can happen is an empty graph. */
+static void save_history(const struct page *p)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    history_save(p->history, clock_wall_ns() / 1000000, &e);
+    (void)g_file_set_contents_full(p->history_path, (const char *)enc_view(&e).p, (gssize)e.n,
+                                   G_FILE_SET_CONTENTS_NONE, 0600, NULL);
+}
+
+static void load_history(struct page *p)
+{
+    g_autofree char *saved = NULL;
+    gsize n = 0;
+    if (g_file_get_contents(p->history_path, &saved, &n, NULL))
+        history_load(p->history, clock_wall_ns() / 1000000, bytes_of(saved, n));
 }
 
 /* --- what the cluster says -------------------------------------------------------------------- */
@@ -85,7 +105,8 @@ static void look(struct page *p, bool watched)
     struct json docs[DOCUMENTS];
     struct survey s;
     survey_take(p->client, ANSWER_MS, &s);
-    history_add(p->history, now_ms(), s.nodes, s.n);
+    if (history_add(p->history, now_ms(), s.nodes, s.n))
+        save_history(p);
     for (int i = 0; i < DOCUMENTS; i++) {
         json_init(&docs[i]);
         docs[i].one_line = true;
@@ -166,6 +187,7 @@ static void page_free(struct page *p)
     pthread_cond_destroy(&p->changed);
     pthread_mutex_destroy(&p->lock);
     history_destroy(p->history);
+    g_free(p->history_path);
     client_destroy(p->client);
     g_free(p);
 }
@@ -181,6 +203,8 @@ int page_create(const struct page_options *o, struct http *h, struct page **ret,
     p->o = *o;
     p->client = client;
     p->history = history_create();
+    p->history_path = g_build_filename(o->data_dir, "history", NULL);
+    load_history(p);
     pthread_mutex_init(&p->lock, NULL);
     pthread_cond_init(&p->changed, NULL);
     for (int i = 0; i < DOCUMENTS; i++) {

@@ -17,7 +17,8 @@
 struct page;
 
 struct page_options {
-    const char *conf; /* of a client of the cluster */
+    const char *conf;     /* of a client of the cluster */
+    const char *data_dir; /* the last hour is saved there, in the file `history` */
     /* Writes an object with the jobs in a second or so, on the page's thread. */
     void (*jobs)(void *ctx, struct json *j);
     void *ctx;

@@ -41,7 +41,8 @@ int pages_start(const struct daemon_conf *conf, const char *conf_path, const str
                                    .ca = conf->ca,
                                    .is_revoked = is_revoked,
                                    .ctx = p};
-    const struct page_options page = {.conf = conf_path, .jobs = job_service_overview, .ctx = jobs};
+    const struct page_options page = {
+        .conf = conf_path, .data_dir = conf->data, .jobs = job_service_overview, .ctx = jobs};
     int err = http_create(&o, &p->http, msg);
     if (err == 0)
         err = page_create(&page, p->http, &p->page, msg);

@@ -48,8 +48,8 @@ TEST(a_step_tells_the_requests_a_second_of_all_nodes)
     struct told a, b;
     struct status_node nodes[] = {tells(&a, 1, 5, 100), tells(&b, 2, 5, 0)};
     history_add(h, STEP, nodes, 2);
-    nodes[0] = tells(&a, 1, 9, 200);
-    nodes[1] = tells(&b, 2, 9, 50);
+    nodes[0] = tells(&a, 1, STEP + 5, 200);
+    nodes[1] = tells(&b, 2, STEP + 5, 50);
     history_add(h, 2 * STEP, nodes, 2);
     expect_requests(h, "null,15");
 }
@@ -58,8 +58,8 @@ TEST(looks_within_one_step_make_one_value)
 {
     struct history *CLEANUP(history_destroy) h = history_create();
     one_node_tells(h, STEP, 5, 0);
-    one_node_tells(h, STEP + 2000, 7, 900);
-    one_node_tells(h, 2 * STEP, 9, 100);
+    one_node_tells(h, STEP + 2000, 2005, 900);
+    one_node_tells(h, 2 * STEP, STEP + 5, 100);
     expect_requests(h, "null,10");
 }
 
@@ -68,7 +68,7 @@ TEST(a_node_that_was_started_anew_counts_from_the_next_step_on)
     struct history *CLEANUP(history_destroy) h = history_create();
     one_node_tells(h, STEP, 90000, 5000);
     one_node_tells(h, 2 * STEP, 10, 7000);
-    one_node_tells(h, 3 * STEP, 20, 7100);
+    one_node_tells(h, 3 * STEP, STEP + 10, 7100);
     expect_requests(h, "null,null,10");
 }
 
@@ -76,11 +76,57 @@ TEST(a_time_without_looks_is_a_gap)
 {
     struct history *CLEANUP(history_destroy) h = history_create();
     one_node_tells(h, STEP, 5, 0);
-    one_node_tells(h, 2 * STEP, 9, 100);
-    one_node_tells(h, 5 * STEP, 19, 400);
+    one_node_tells(h, 2 * STEP, STEP + 5, 100);
+    one_node_tells(h, 5 * STEP, 4 * STEP + 5, 400);
     expect_requests(h, "10,null,null,10");
+}
+
+TEST(a_second_restart_makes_no_peak_though_the_uptime_has_grown)
+{
+    struct history *CLEANUP(history_destroy) h = history_create();
+    one_node_tells(h, STEP, 3000, 5000);
+    one_node_tells(h, 2 * STEP, 8000, 10);
+    one_node_tells(h, 3 * STEP, STEP + 8000, 110);
+    expect_requests(h, "null,null,10");
+}
+
+static void save_one_value(uint64_t wall_ms, struct enc *e)
+{
+    struct history *CLEANUP(history_destroy) h = history_create();
+    one_node_tells(h, STEP, 5, 0);
+    one_node_tells(h, 2 * STEP, STEP + 5, 70);
+    history_save(h, wall_ms, e);
+}
+
+TEST(a_saved_history_goes_on_after_a_gap_for_the_downtime)
+{
+    struct history *CLEANUP(history_destroy) h = history_create();
+    struct enc e CLEANUP(enc_finish) = {0};
+    save_one_value(100 * STEP, &e);
+    history_load(h, 103 * STEP, enc_view(&e));
+    one_node_tells(h, STEP, 5, 0);
+    one_node_tells(h, 2 * STEP, STEP + 5, 100);
+    expect_requests(h, ",7,null,null,null,10");
+}
+
+TEST(a_saved_history_that_is_damaged_or_cut_off_is_ignored)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct rng r = t_rng();
+    save_one_value(STEP, &e);
+    for (unsigned i = 0; i < 200; i++) {
+        struct history *CLEANUP(history_destroy) h = history_create();
+        g_autofree uint8_t *bad = g_memdup2(enc_view(&e).p, e.n);
+        size_t at = rng_below(&r, e.n);
+        bad[at] ^= 1;
+        history_load(h, STEP, bytes_of(bad, i % 2 ? at : e.n));
+        expect_requests(h, "null,null");
+    }
 }
 
 T_MAIN(T(a_step_tells_the_requests_a_second_of_all_nodes), T(looks_within_one_step_make_one_value),
        T(a_node_that_was_started_anew_counts_from_the_next_step_on),
-       T(a_time_without_looks_is_a_gap))
+       T(a_time_without_looks_is_a_gap),
+       T(a_second_restart_makes_no_peak_though_the_uptime_has_grown),
+       T(a_saved_history_goes_on_after_a_gap_for_the_downtime),
+       T(a_saved_history_that_is_damaged_or_cut_off_is_ignored))
