@@ -44,8 +44,8 @@ void kept_add(struct group *g, const struct msg_moment_entry *m)
     k->time = kv_date(g->kv);
     k->asked_at = n->now;
     take_shards(g, k, m->until);
-    if (!space_is_short(n))
-        k->view = g->store->ops->view_open(g->store);
+    k->view = g->store->ops->view_open(g->store);
+    k->free_bytes = n->free_bytes;
     g_ptr_array_add(g->kept, k);
 }
 
@@ -89,7 +89,7 @@ void kept_house(struct group *g)
         struct kept *k = g_ptr_array_index(g->kept, i);
         if (n->now - k->asked_at > TICKS(KEPT_MS)) {
             g_ptr_array_remove_index(g->kept, i);
-        } else if (k->view && space_is_short(n)) {
+        } else if (k->view && space_is_short(n) && n->free_bytes < k->free_bytes / 2) {
             node_log(g->node, LOG_WARN,
                      "moment-given-up gid=%u: the disk is nearly full; a backup must begin again",
                      g->gid);

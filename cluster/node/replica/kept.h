@@ -5,8 +5,9 @@
  *
  * They are in memory only, at most KEPT_MAX. A state goes when nobody has asked for it for
  * KEPT_MS, and when the store is closed: by a restart, or a snapshot that comes in. The disk keeps
- * what was overwritten since. So on a disk that is nearly full all of them are given up, well
- * before writes are refused (space.h).
+ * what was overwritten since. So a state is given up when the disk is nearly full (space.h) and
+ * half of the space that was free at its entry is gone. A disk that was full already takes almost
+ * no writes, so its state stays, and a full cluster can be backed up.
  */
 #pragma once
 
@@ -21,6 +22,7 @@ struct kept {
     struct store_view *view; /* NULL: given up, for the disk is nearly full */
     uint64_t time;           /* of the entry, as dates are */
     uint64_t asked_at;       /* tick */
+    uint64_t free_bytes;     /* on the disk, at the entry */
     /* Those that the group had since the moment was begun, with their write counters. */
     unsigned n_shards;
     struct kv_version *shards;

@@ -318,14 +318,33 @@ TEST(a_nearly_full_disk_gives_the_state_up)
     rig_close(&r);
 }
 
-/* Too little to keep a state, and enough to lead. */
+static int no_spare_room(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
+{
+    *ret = MIB(17); /* the reserve is 18 */
+    return 0;
+}
+
+TEST(disks_that_were_full_before_keep_the_state)
+{
+    struct rig r = rig_open();
+    for (unsigned i = 0; i < 3; i++)
+        r.b.c->nodes[i].disk_ops.free_bytes = no_spare_room;
+    cluster_run(r.b.c, 20 * HOUSE_TICKS);
+    take(&r);
+    cluster_run(r.b.c, 2 * HOUSE_TICKS);
+    for (unsigned node = 1; node <= 3; node++)
+        assert_int_equal(balance_then(&r, node, 0), START);
+    rig_close(&r);
+}
+
+/* Nearly full, and enough to lead. */
 static int some_room(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
 {
     *ret = MIB(27); /* the reserve is 18 */
     return 0;
 }
 
-TEST(the_states_of_others_count_when_the_leader_has_no_room_for_its_own)
+TEST(a_moment_is_taken_whichever_node_is_nearly_full)
 {
     struct rig r = rig_open();
     for (unsigned i = 0; i < 3; i++) {
@@ -351,5 +370,5 @@ T_MAIN(T(each_replica_shows_what_was_written_before_the_moment_and_nothing_later
        T(a_shard_that_comes_to_a_held_group_does_not_count),
        T(a_group_is_held_for_one_moment_at_a_time), T(only_an_administrator_may_hold_a_group),
        T(a_cluster_with_an_older_node_takes_no_moment), T(a_state_that_nobody_asks_for_is_let_go),
-       T(a_nearly_full_disk_gives_the_state_up),
-       T(the_states_of_others_count_when_the_leader_has_no_room_for_its_own))
+       T(a_nearly_full_disk_gives_the_state_up), T(disks_that_were_full_before_keep_the_state),
+       T(a_moment_is_taken_whichever_node_is_nearly_full))
