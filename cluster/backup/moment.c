@@ -3,6 +3,7 @@
 #include "cluster/backup/take.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/base/refusal.h"
 
 #define PROBE_MS      10000
 #define KEEP_S        15 /* between two looks at all nodes; they forget after KEPT_MS */
@@ -220,7 +221,7 @@ static int ask_rows(struct moment *m, unsigned place, const struct msg_moment_re
     err = -ERR_INVALID;
     if (type == MSG_status && dec_status(body, a, &status) == 0 && status.status)
         err = -(int)status.status;
-    return errmsg_set(msg, err, "n%u: %s", m->take.nodes[place], err_text(err));
+    return refusal_set(msg, err, m->take.nodes[place], BYTES_NONE);
 }
 
 static int nobody_has_it(const struct moment *m, unsigned shard, struct errmsg *msg)
@@ -230,7 +231,7 @@ static int nobody_has_it(const struct moment *m, unsigned shard, struct errmsg *
         return errmsg_set(
             msg, -ERR_NO_SPACE,
             "the disks of the nodes became nearly full, so they gave up the state that "
-            "is read: make room and begin again");
+            "is read: stop the writers or free some space, and begin again");
     return errmsg_set(msg, -ERR_NOT_FOUND,
                       "no node has the state any more that is read, for all have restarted since: "
                       "begin again");

@@ -8,7 +8,7 @@
  *
  * The nodes keep the moment for as long as its owner lives, however slowly it reads: a thread of
  * the moment tells them. Until then the disks keep what is overwritten. A node that restarts has
- * lost it, and the other replicas are read instead. Nodes whose disks are nearly full give it up;
+ * lost it, and the other replicas are read instead. Nodes whose disks fill up meanwhile give it up;
  * when no replica has some part any more, moment_read says so, and another moment must be taken.
  *
  * Administrators only (raftfs.conf(5), admin.conf), and every node must speak LEVEL_5.
@@ -33,7 +33,7 @@ struct moment_row {
  * -ERR_DENIED: not an administrator; -ERR_FORMAT: not all nodes and mounts are new enough;
  * -ERR_UNREACHABLE: some group has no leader, or none that lasts; -ERR_MOVING: shards move between
  * groups all the time; -ERR_BUSY: another moment is being taken, or transactions do not end;
- * -ERR_NO_SPACE: the nodes' disks are nearly full. */
+ * -ERR_NO_SPACE: the nodes' disks are filling up fast. */
 NODISCARD int moment_take(struct client *c, struct client_cancel *cancel, struct moment **ret,
                           struct errmsg *msg);
 /* The nodes forget it. */

@@ -52,7 +52,8 @@ static int add_row(struct save *s, const struct moment_row *row, struct errmsg *
 {
     if (bytes_eq(row->key, restoring_key()) && restoring_state(row->value) == RESTORING)
         return errmsg_set(msg, -ERR_LOCKED,
-                          "this cluster is being restored: its files are not all there");
+                          "this cluster is being restored: its files are not all there; let "
+                          "raftfsctl restore finish first");
     int err = writer_add(s->out, row);
     return err < 0 ? errmsg_set(msg, err, "write the backup: %s", err_text(err)) : 0;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/backup/take.h"
 
+#include "cluster/base/refusal.h"
+
 /* A node that hangs must not cost the others their holds (HOLD_MS of cluster/node/moment.h). */
 #define SURVEY_MS 1000
 #define ASK_MS    400
@@ -115,7 +117,8 @@ static bool next_survey(struct take *t, uint64_t now_ms, struct take_step *ret)
         const struct take_group *g = &t->groups[i];
         any |= g->has_shards;
         if (g->has_shards && !g->leader)
-            give_up(t, -ERR_UNREACHABLE, "group %u has no leader", g->gid);
+            give_up(t, -ERR_UNREACHABLE, "group %u has no leader; raftfsctl health tells more",
+                    g->gid);
     }
     if (!any)
         give_up(t, -ERR_UNREACHABLE, "%s", err_text(ERR_UNREACHABLE));
@@ -170,7 +173,8 @@ static void judge_shards(struct take *t)
 {
     for (unsigned i = 0; i < t->n_shards; i++)
         if (t->shards[i].times != 1)
-            give_up(t, -ERR_MOVING, "shard %u is moving between groups", i);
+            give_up(t, -ERR_MOVING,
+                    "shard %u is moving between groups: try again when it has arrived", i);
 }
 
 static bool next_look(struct take *t, uint64_t now_ms, struct take_step *ret)
@@ -195,8 +199,8 @@ static bool next_look(struct take *t, uint64_t now_ms, struct take_step *ret)
         return t->at = 0, pause_for(ret, LOOK_PAUSE_MS);
     if (missing->given_up)
         give_up(t, -ERR_NO_SPACE,
-                "the disks of the nodes are nearly full: they cannot keep what is "
-                "overwritten during a backup");
+                "the disks of the nodes are filling up, so they cannot keep what is "
+                "overwritten during a backup: stop the writers, or free some space");
     else
         give_up(t, -ERR_UNREACHABLE, "no node has kept the state of group %u", missing->gid);
     return false;
@@ -336,15 +340,18 @@ static int status_of(struct take *t, int err, unsigned type, struct bytes body, 
 /* The group's leader refused, or is none any more. */
 static void refused(struct take *t, int err)
 {
+    struct errmsg why;
+    (void)refusal_set(&why, err, t->groups[t->at].leader, BYTES_NONE);
     if (err == -ERR_DENIED)
         give_up(t, err, "only an administrator may read a whole cluster: use admin.conf");
     else if (err == -ERR_FORMAT)
         give_up(t, err,
                 "a backup needs a newer raftfs on all nodes and mounts: upgrade them first");
     else if (err == -ERR_BUSY)
-        give_up(t, err, "another backup begins just now, or too many are under way");
+        give_up(t, err,
+                "another backup begins just now, or too many are under way: try again later");
     else
-        give_up(t, err, "group %u: %s", t->groups[t->at].gid, err_text(err));
+        give_up(t, err, "group %u: %s", t->groups[t->at].gid, why.text);
 }
 
 void take_heard(struct take *t, int err, unsigned type, struct bytes body)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/refusal.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/compare.h"
 #include "cluster/ctl/compare_text.h"
@@ -36,7 +37,7 @@ static int ask_node(const struct check *k, uint32_t node, unsigned type, const s
     if (got != MSG_status || dec_status(buf_bytes(body), &a, &refusal) < 0)
         return errmsg_set(msg, -ERR_INVALID, "it does not know this request: its version is older");
     *ret_leader = refusal.leader;
-    return errmsg_set(msg, -(int)refusal.status, "%s", err_text((int)refusal.status));
+    return refusal_set(msg, refusal.status, node, refusal.detail);
 }
 
 static int ask_pieces(void *ctx, uint32_t node, const struct msg_check_ask *m, struct arena *a,

@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "cluster/ctl/commands.h"
 #include "cluster/base/key_text.h"
+#include "cluster/base/refusal.h"
 
 #define SCAN_PAGE 256
 
@@ -76,8 +77,9 @@ static int run_txn(struct ctl *ctl, struct client *c, struct txn *t, const char 
     int err = txn_run(c, t, ctl->timeout_s * 1000, NULL);
     if (err == 0 || err == -ERR_FAILED)
         return err;
-    (void)ctl_error("%s: %s%s", what, err_text(err),
-                    err == -ERR_TIMEOUT ? " (is there a quorum? raftfsctl status tells)" : "");
+    struct errmsg msg;
+    (void)refusal_set(&msg, err, 0, BYTES_NONE);
+    (void)ctl_error("%s: %s", what, msg.text);
     return err;
 }
 

@@ -3,13 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/refusal.h"
 #include "cluster/ctl/commands.h"
 
 #define RETRY_US 100000
 
 struct asked {
     uint32_t status, leader;
-    char detail[400];
+    struct errmsg why;
 };
 
 /* -ERR_x: it gave no answer. */
@@ -29,8 +30,8 @@ static int leader_ask_node(struct ctl *ctl, struct client *c, uint32_t node,
         return err;
     if (type == MSG_status && dec_status(buf_bytes(body), &a, &s) == 0) {
         *ret = (struct asked){.status = s.status, .leader = s.leader};
-        (void)snprintf(ret->detail, sizeof(ret->detail), "%.*s", (int)MIN(s.detail.n, 399u),
-                       (const char *)s.detail.p);
+        if (s.status != 0)
+            (void)refusal_set(&ret->why, s.status, node, s.detail);
     } else {
         err = -ERR_INVALID;
     }
@@ -115,8 +116,7 @@ int cmd_leader(struct ctl *ctl, const struct ctl_command *self, int argc, char *
                          "more)",
                          gid, ctl->timeout_s);
     if (got.status != 0)
-        return ctl_error("leader move: %s",
-                         got.detail[0] ? got.detail : err_text(-(int)got.status));
+        return ctl_error("leader move: %s", got.why.text);
     printf("n%u leads group %d\n", m.node, gid);
     return CTL_OK;
 }

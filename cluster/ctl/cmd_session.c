@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/base/refusal.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/session_list.h"
@@ -78,7 +79,9 @@ static int end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errms
     struct msg_session_reply reply;
     struct buf *b = NULL;
     if (client_level(c) < LEVEL_5)
-        return errmsg_set(msg, -ERR_FORMAT, "not before all nodes and mounts are upgraded");
+        return errmsg_set(
+            msg, -ERR_FORMAT,
+            "not before all nodes and mounts are upgraded; raftfsctl status names the older ones");
     enc_session_evict(&e, &m);
     int err =
         members_get(c, MSG_session_evict, enc_view(&e), MSG_session_reply, deadline_ns, &b, msg);
@@ -86,7 +89,7 @@ static int end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errms
         err = errmsg_set(msg, -ERR_INVALID, "the leader answers something else");
     /* It may have ended meanwhile, by the same request whose answer was lost. */
     if (err == 0 && reply.status && reply.status != ERR_NO_SESSION)
-        err = errmsg_set(msg, -(int)reply.status, "%s", err_text(-(int)reply.status));
+        err = refusal_set(msg, reply.status, 0, BYTES_NONE);
     buf_unref(b);
     return err;
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/refusal.h"
 
 #define ASK_MS   3000
 #define PAUSE_US 100000
@@ -108,7 +109,8 @@ static int members_ask_leader(struct client *c, uint64_t deadline_ns, ask_fn *as
         struct errmsg text = {""};
         int err = ask(arg, c, node, ms, &v, &text);
         if (err == 0 && v.status != -ERR_NOT_LEADER && v.status != -ERR_STOPPED)
-            return errmsg_set(msg, v.status, "%s", text.text);
+            return v.status ? refusal_set(msg, v.status, node, bytes_str(text.text))
+                            : errmsg_set(msg, 0, "%s", text.text);
         if (text.text[0])
             why = text;
         bool pause = hint || at % n == 0;
@@ -116,7 +118,8 @@ static int members_ask_leader(struct client *c, uint64_t deadline_ns, ask_fn *as
         if (pause)
             g_usleep(PAUSE_US);
     }
-    return errmsg_set(msg, -ERR_UNREACHABLE, "no leader answers: %s", why.text);
+    return errmsg_set(msg, -ERR_UNREACHABLE, "no leader answers: %s; raftfsctl health tells more",
+                      why.text);
 }
 
 static int ask_members(void *arg, struct client *c, uint32_t node, unsigned timeout_ms,
