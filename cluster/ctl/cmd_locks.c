@@ -2,57 +2,72 @@
 /* raftfsctl locks: as a mount of this machine tells it. Only mounts know what a file is. */
 #include <errno.h>
 #include <fcntl.h>
-#include <mntent.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <libmount/libmount.h>
 #include "cluster/ctl/commands.h"
 
-#define LIST "/.raftfs/locks"
+#define LIST      "/.raftfs/locks"
+#define RECALL_MS 1000
 
-/* The mount that `file` lies in; or with NULL the only one. NULL: the error was printed. */
-static char *find_mount(const struct stat *file, const char *path)
+/* A part of a mount that is bound elsewhere has no list, and that of a covered mount is out of reach. */
+static bool has_list(struct libmnt_table *table, struct libmnt_fs *fs)
 {
-    FILE *mounts = setmntent("/proc/self/mounts", "r");
-    const struct mntent *m;
-    char *found = NULL;
-    unsigned n = 0;
-    while (mounts && (m = getmntent(mounts))) {
-        struct stat st;
-        if (strcmp(m->mnt_type, "fuse.raftfs") != 0)
-            continue;
-        g_autofree char *list = g_strconcat(m->mnt_dir, LIST, NULL);
-        /* A part of a mount that is bound elsewhere has no list. */
-        if (stat(list, &st) < 0 || (file && st.st_dev != file->st_dev))
-            continue;
-        n++;
-        g_free(found);
-        found = g_steal_pointer(&list);
-    }
-    if (mounts)
-        endmntent(mounts);
-    if (n == 1 || (n > 1 && file))
-        return found;
-    g_free(found);
-    if (file)
-        (void)ctl_error("locks: %s is in no mount of raftfs that tells of its locks", path);
-    else
-        (void)ctl_error("locks: %s", n ? "there are several mounts: name a file or directory of one"
-                                       : "no raftfs is mounted here");
-    return NULL;
+    return g_strcmp0(mnt_fs_get_fstype(fs), "fuse.raftfs") == 0 &&
+           g_strcmp0(mnt_fs_get_root(fs), "/") == 0 && mnt_table_over_fs(table, fs, NULL) != 0;
 }
 
-/* A mount that gives out a file's locks by itself writes them down for one that asks for a lock. */
+/* The list of the mount that `file` lies in; or with NULL that of the only one. NULL: the error was
+ * printed. This goes by the kernel's table alone: any other mount may hang. */
+static char *find_mount(const struct stat *file, const char *path)
+{
+    struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
+    struct libmnt_iter *it = mnt_new_iter(MNT_ITER_FORWARD);
+    struct libmnt_fs *fs = NULL, *found = NULL;
+    bool several = false;
+    while (table && it && mnt_table_next_fs(table, it, &fs) == 0) {
+        if (!has_list(table, fs) || (file && mnt_fs_get_devno(fs) != file->st_dev))
+            continue;
+        several |= found && mnt_fs_get_devno(found) != mnt_fs_get_devno(fs);
+        found = fs;
+    }
+    char *list = found && !several ? g_strconcat(mnt_fs_get_target(found), LIST, NULL) : NULL;
+    mnt_free_iter(it);
+    mnt_unref_table(table);
+    if (!list && file)
+        (void)ctl_error("locks: %s is in no mount of raftfs that tells of its locks", path);
+    else if (!list)
+        (void)ctl_error("locks: %s",
+                        several ? "there are several mounts: name a file or directory of one"
+                                : "no raftfs is mounted here");
+    return list;
+}
+
+/* A mount that gives out a file's locks by itself writes them down for one that asks for a lock. If it
+ * hangs, so does that question, until its session ends. So a child asks, and is not waited for longer
+ * than RECALL_MS. Whenever this fails, the list says which mount that is. */
 static void call_in(const char *path)
 {
-    struct flock all = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-    if (fd < 0)
-        return; /* then the list says which mount that is */
-    (void)fcntl(fd, F_GETLK, &all);
-    (void)close(fd);
+    int done[2];
+    if (pipe2(done, O_CLOEXEC) < 0)
+        return;
+    pid_t child = fork();
+    if (child == 0) {
+        struct flock all = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+        (void)close(STDOUT_FILENO); /* the reader of our output must not wait for it either */
+        (void)close(STDERR_FILENO);
+        int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+        _exit(fd < 0 || fcntl(fd, F_GETLK, &all) < 0);
+    }
+    (void)close(done[1]);
+    if (child > 0 && poll(&(struct pollfd){.fd = done[0]}, 1, RECALL_MS) == 0)
+        (void)kill(child, SIGKILL);
+    (void)close(done[0]);
 }
 
 /* Each line begins with the number of the file. */
