@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raftfsctl cert: the certificates beside admin.conf. Only `revoke` asks a node. */
+/* raftfsctl cert: the certificates beside admin.conf. Only `revoke` and `replace` ask a node. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -78,7 +78,7 @@ static char *tidy_path(const char *path)
 }
 
 struct limits {
-    gboolean read_only, privileged;
+    gboolean read_only, privileged, admin;
     char *directory, *user; /* NULL: none */
 };
 
@@ -94,6 +94,11 @@ static int apply_limits(const struct limits *l, struct tls_peer *ret)
     *ret = (struct tls_peer){.role = l->directory || l->user ? ROLE_GUEST : ROLE_CLIENT,
                              .read_only = l->read_only,
                              .privileged = l->privileged};
+    if (l->admin && (ret->role == ROLE_GUEST || l->read_only || l->privileged))
+        return ctl_usage("cert add: an administrator may do everything: --admin goes with no other "
+                         "option");
+    if (l->admin)
+        ret->role = ROLE_ADMIN;
     if (l->privileged && (ret->role != ROLE_GUEST || l->read_only))
         return ctl_usage("cert add: --privileged is for a guest that may write: give it with "
                          "--subtree or --uid, and without --read-only");
@@ -110,18 +115,17 @@ static int apply_limits(const struct limits *l, struct tls_peer *ret)
     return CTL_OK;
 }
 
-static int add(const char *dir, const char *name, const struct limits *l)
+static int add(const struct ctl *ctl, const char *dir, const char *name, const struct limits *l)
 {
     struct errmsg msg;
     struct tls_peer is;
     int status = apply_limits(l, &is);
     if (status != CTL_OK)
         return status;
-    if (cluster_cert_add(dir, name, &is, &msg) < 0)
+    if (cluster_cert_add(dir, ctl->conf, name, &is, &msg) < 0)
         return ctl_error("%s", msg.text);
-    printf(
-        "made %s/%s.conf, %s.crt and %s.key; a mount needs these and ca.crt, at the same place\n",
-        dir, name, name, name);
+    printf("made %s/%s.conf, %s.crt and %s.key; %s needs these and ca.crt, at the same place\n",
+           dir, name, name, name, l->admin ? "raftfsctl" : "a mount");
     return CTL_OK;
 }
 
@@ -136,28 +140,82 @@ static int renew(const char *dir, char **names)
     return CTL_OK;
 }
 
+static int renew_all(const char *dir)
+{
+    struct errmsg msg;
+    g_autoptr(GArray) all = NULL;
+    int status = CTL_OK;
+    if (cluster_certs(dir, &all, &msg) < 0)
+        return ctl_error("%s", msg.text);
+    for (guint i = 0; i < all->len && status == CTL_OK; i++)
+        status = renew(dir, (char *[]){g_array_index(all, struct cluster_cert, i).name, NULL});
+    return status;
+}
+
+/* False: it is none that can be revoked, and that was printed. */
+static bool read_revocable(const char *dir, const char *name, struct tls_cert *ret)
+{
+    struct errmsg msg;
+    g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, name);
+    if (tls_read_cert(path, ret, &msg) < 0)
+        (void)ctl_error("%s; `cert list` shows the names", msg.text);
+    else if (ret->authority)
+        (void)ctl_error("%s is the authority: `cert rotate` replaces it", path);
+    else if (ret->who.role == ROLE_NODE)
+        (void)ctl_error("%s is a node's: `node remove %s` shuts it out", path, name);
+    else
+        return true;
+    return false;
+}
+
+static int tell_revoked(struct ctl *ctl, const char *verb, const struct tls_peer *who)
+{
+    struct errmsg msg;
+    struct enc CLEANUP(enc_finish) e = {0};
+    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
+    if (!c)
+        return CTL_FAILED;
+    const struct msg_cert_revoke m = {.key = who->key, .name = bytes_str(who->name)};
+    enc_cert_revoke(&e, &m);
+    uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
+    if (members_tell(c, MSG_cert_revoke, enc_view(&e), deadline_ns, &msg) < 0)
+        return ctl_error("cert %s %s: %s", verb, who->name, msg.text);
+    return CTL_OK;
+}
+
 static int revoke_cert(struct ctl *ctl, const char *dir, const char *name)
 {
     struct errmsg msg;
     struct tls_cert cert;
-    struct enc CLEANUP(enc_finish) e = {0};
-    g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, name);
-    if (tls_read_cert(path, &cert, &msg) < 0)
-        return ctl_error("%s", msg.text);
-    if (cert.authority)
-        return ctl_error("%s is the authority: `cert rotate` replaces it", path);
-    if (cert.who.role == ROLE_NODE)
-        return ctl_error("%s is a node's: `node remove %s` shuts it out", path, name);
-    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
-    if (!c)
+    if (!read_revocable(dir, name, &cert) || tell_revoked(ctl, "revoke", &cert.who) != CTL_OK)
         return CTL_FAILED;
-    const struct msg_cert_revoke m = {.key = cert.who.key, .name = bytes_str(cert.who.name)};
-    enc_cert_revoke(&e, &m);
-    uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
-    if (members_tell(c, MSG_cert_revoke, enc_view(&e), deadline_ns, &msg) < 0 ||
-        cluster_cert_retire(dir, name, &msg) < 0)
+    if (cluster_cert_retire(dir, name, &msg) < 0)
         return ctl_error("%s", msg.text);
-    printf("%s opens nothing any more; its files are %s.*.revoked now\n", path, name);
+    printf("%s/%s.crt opens nothing any more; its files are %s.*.revoked now\n", dir, name, name);
+    return CTL_OK;
+}
+
+/* An administrator asks with the new certificate: the old one may be the caller's own, or the thief may
+ * have revoked that. */
+static int replace(struct ctl *ctl, const char *dir, const char *name)
+{
+    struct errmsg msg;
+    struct tls_cert old;
+    g_autofree char *next_conf = NULL;
+    if (!read_revocable(dir, name, &old))
+        return CTL_FAILED;
+    if (cluster_cert_prepare(dir, ctl->conf, name, &old.who, &next_conf, &msg) < 0)
+        return ctl_error("%s", msg.text);
+    struct ctl as = *ctl;
+    as.conf = old.who.role == ROLE_ADMIN ? next_conf : ctl->conf;
+    if (tell_revoked(&as, "replace", &old.who) != CTL_OK)
+        return CTL_FAILED;
+    if (cluster_cert_commit(dir, name, &msg) < 0)
+        return ctl_error("%s; give the command again", msg.text);
+    printf(
+        "The old key of %s opens nothing any more. Copy the new %s/%s.crt and %s.key to where they "
+        "are used.\nIf ca.key may be known to others, too, run `cert rotate`.\n",
+        name, dir, name, name);
     return CTL_OK;
 }
 
@@ -171,8 +229,7 @@ static int rotate(const char *dir, bool finish)
     else
         printf("%s/ca.crt has both authorities. Now\n"
                "  1. copy it to all machines,\n"
-               "  2. renew all other certificates (cert renew), and copy them to where they are "
-               "used,\n"
+               "  2. run `cert renew --all`, and copy the certificates to where they are used,\n"
                "  3. run `cert rotate --finish`\n",
                dir);
     return CTL_OK;
@@ -180,7 +237,7 @@ static int rotate(const char *dir, bool finish)
 
 int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
 {
-    gboolean finish = FALSE;
+    gboolean finish = FALSE, all = FALSE;
     CLEANUP(limits_clear) struct limits l = {0};
     const GOptionEntry entries[] = {
         {"read-only", 'r', 0, G_OPTION_ARG_NONE, &l.read_only,
@@ -191,6 +248,9 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "add: all that it does is done as this user, and group", "UID[:GID]"},
         {"privileged", 0, 0, G_OPTION_ARG_NONE, &l.privileged,
          "add: the guest may make setuid programs, devices and file capabilities", NULL},
+        {"admin", 0, 0, G_OPTION_ARG_NONE, &l.admin, "add: for a further administrator", NULL},
+        {"all", 0, 0, G_OPTION_ARG_NONE, &all, "renew: all certificates, also the authority's",
+         NULL},
         {"finish", 0, 0, G_OPTION_ARG_NONE, &finish, "rotate: the former authority counts no more",
          NULL},
         {NULL},
@@ -201,18 +261,26 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         return ctl_usage("cert: give the cluster's admin.conf with -c");
     g_autofree char *dir = g_path_get_dirname(ctl->conf);
     const char *verb = argv[1];
-    if ((l.read_only || l.privileged || l.directory || l.user) && strcmp(verb, "add") != 0)
+    if ((l.read_only || l.privileged || l.admin || l.directory || l.user) &&
+        strcmp(verb, "add") != 0)
         return ctl_usage("cert %s: what a certificate opens is said when it is made: cert add",
                          verb);
+    if (all && (strcmp(verb, "renew") != 0 || argc != 2))
+        return ctl_usage("cert: --all goes with renew, instead of names");
+    if (all)
+        return renew_all(dir);
     if (strcmp(verb, "list") == 0 && argc == 2)
         return list(dir);
     if (strcmp(verb, "add") == 0 && argc == 3)
-        return add(dir, argv[2], &l);
+        return add(ctl, dir, argv[2], &l);
     if (strcmp(verb, "renew") == 0 && argc > 2)
         return renew(dir, argv + 2);
     if (strcmp(verb, "revoke") == 0 && argc == 3)
         return revoke_cert(ctl, dir, argv[2]);
+    if (strcmp(verb, "replace") == 0 && argc == 3)
+        return replace(ctl, dir, argv[2]);
     if (strcmp(verb, "rotate") == 0 && argc == 2)
         return rotate(dir, finish);
-    return ctl_usage("cert: expected list, add NAME, renew NAME..., revoke NAME or rotate");
+    return ctl_usage("cert: expected list, add NAME, renew NAME..., renew --all, revoke NAME, "
+                     "replace NAME or rotate");
 }

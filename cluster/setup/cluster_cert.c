@@ -7,6 +7,8 @@
 #include <unistd.h>
 #include "cluster/setup/cluster_files.h"
 
+#define NEXT ".next"
+
 static void cert_clear(void *p)
 {
     struct cluster_cert *c = p;
@@ -45,11 +47,12 @@ int cluster_certs(const char *dir, GArray **ret, struct errmsg *msg)
     return err;
 }
 
-/* client.conf, with other values for `cert` and `key`: whole paths, for it is used from anywhere. */
-static int write_conf(const char *dir, const char *name, struct errmsg *msg)
+/* The file `from`, with other values for `cert` and `key`: whole paths, for it is used from anywhere. The
+ * names of all three files end in `suffix`. */
+static int write_conf(const char *dir, const char *from, const char *name, const char *suffix,
+                      struct errmsg *msg)
 {
-    g_autofree char *from = g_build_filename(dir, "client.conf", NULL);
-    g_autofree char *to = g_strdup_printf("%s/%s.conf", dir, name);
+    g_autofree char *to = g_strdup_printf("%s/%s.conf%s", dir, name, suffix);
     g_autofree char *whole = g_canonicalize_filename(dir, NULL);
     g_autofree char *text = NULL;
     g_autoptr(GError) error = NULL;
@@ -59,18 +62,20 @@ static int write_conf(const char *dir, const char *name, struct errmsg *msg)
     g_autoptr(GString) s = g_string_new(NULL);
     for (unsigned i = 0; lines[i]; i++) {
         if (g_str_has_prefix(lines[i], "cert "))
-            g_string_append_printf(s, "cert %s/%s.crt\n", whole, name);
+            g_string_append_printf(s, "cert %s/%s.crt%s\n", whole, name, suffix);
         else if (g_str_has_prefix(lines[i], "key "))
-            g_string_append_printf(s, "key %s/%s.key\n", whole, name);
+            g_string_append_printf(s, "key %s/%s.key%s\n", whole, name, suffix);
         else
             g_string_append_printf(s, "%s\n", lines[i]);
     }
     return files_write(to, s, msg);
 }
 
-int cluster_cert_add(const char *dir, const char *name, const struct tls_peer *is,
-                     struct errmsg *msg)
+int cluster_cert_add(const char *dir, const char *admin_conf, const char *name,
+                     const struct tls_peer *is, struct errmsg *msg)
 {
+    g_autofree char *client_conf = g_build_filename(dir, "client.conf", NULL);
+    bool like_admin = is->role == ROLE_ADMIN || access(client_conf, F_OK) < 0; /* revoked */
     g_autofree char *ca = g_build_filename(dir, "ca.crt", NULL);
     g_autofree char *ca_key = g_build_filename(dir, "ca.key", NULL);
     g_autofree char *cert = g_strdup_printf("%s/%s.crt", dir, name);
@@ -82,7 +87,7 @@ int cluster_cert_add(const char *dir, const char *name, const struct tls_peer *i
     int err = tls_make_cert(ca, ca_key, &who, cert, key, msg);
     if (err < 0)
         return err;
-    err = write_conf(dir, name, msg);
+    err = write_conf(dir, like_admin ? admin_conf : client_conf, name, "", msg);
     if (err == 0)
         err = files_sync(dir, msg);
     if (err < 0) {
@@ -98,6 +103,46 @@ int cluster_cert_renew(const char *dir, const char *name, struct errmsg *msg)
     g_autofree char *ca_key = g_build_filename(dir, "ca.key", NULL);
     g_autofree char *cert = g_strdup_printf("%s/%s.crt", dir, name);
     return tls_renew_cert(ca, ca_key, cert, msg);
+}
+
+static char *path_of(const char *dir, const char *name, const char *suffix)
+{
+    return g_strdup_printf("%s/%s.%s", dir, name, suffix);
+}
+
+int cluster_cert_prepare(const char *dir, const char *admin_conf, const char *name,
+                         const struct tls_peer *is, char **ret_conf, struct errmsg *msg)
+{
+    g_autofree char *ca = path_of(dir, "ca", "crt"), *ca_key = path_of(dir, "ca", "key");
+    g_autofree char *cert = path_of(dir, name, "crt" NEXT), *key = path_of(dir, name, "key" NEXT);
+    g_autofree char *conf = path_of(dir, name, "conf" NEXT);
+    /* Those of an interrupted call were never given to anybody. */
+    (void)unlink(conf);
+    (void)unlink(cert);
+    (void)unlink(key);
+    int err = tls_make_cert(ca, ca_key, is, cert, key, msg);
+    if (err == 0)
+        err = write_conf(dir, admin_conf, name, NEXT, msg);
+    if (err == 0)
+        *ret_conf = g_steal_pointer(&conf);
+    return err;
+}
+
+int cluster_cert_commit(const char *dir, const char *name, struct errmsg *msg)
+{
+    static const char *const suffixes[] = {"key", "crt"}; /* this one last: it can be repeated */
+    g_autofree char *conf = path_of(dir, name, "conf" NEXT);
+    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+        g_autofree char *path = path_of(dir, name, suffixes[i]);
+        g_autofree char *next = g_strconcat(path, NEXT, NULL);
+        g_autofree char *old = g_strconcat(path, ".revoked", NULL);
+        (void)unlink(old);
+        (void)!link(path, old); /* for the record only */
+        if (rename(next, path) < 0)
+            return errmsg_set(msg, err_from_errno(errno), "rename %s: %s", next, strerror(errno));
+    }
+    (void)unlink(conf);
+    return files_sync(dir, msg);
 }
 
 int cluster_cert_rotate(const char *dir, struct errmsg *msg)

@@ -16,11 +16,18 @@ struct cluster_cert {
  * none. */
 NODISCARD int cluster_certs(const char *dir, GArray **ret, struct errmsg *msg);
 
-/* Makes name.crt, name.key and name.conf, which is client.conf with these. is: a client or a guest, and
- * what it may do (tls.h); its name is taken from `name`. -ERR_EXISTS, -ERR_CONFIG, -ERR_NOT_FOUND: ca.key
- * or client.conf is not there. */
-NODISCARD int cluster_cert_add(const char *dir, const char *name, const struct tls_peer *is,
-                               struct errmsg *msg);
+/* Makes name.crt, name.key and name.conf, which is client.conf with these; admin_conf for an administrator, or
+ * if there is no client.conf. is: the role, and what it may do (tls.h); its name is taken from `name`.
+ * -ERR_EXISTS, -ERR_CONFIG, -ERR_NOT_FOUND: ca.key is not there. */
+NODISCARD int cluster_cert_add(const char *dir, const char *admin_conf, const char *name,
+                               const struct tls_peer *is, struct errmsg *msg);
+
+/* Gives a holder a new key, in two steps between which the old one is revoked. The first makes
+ * name.crt.next, name.key.next and *ret_conf, which is admin_conf with these. The second puts them in place,
+ * and keeps the old files as *.revoked. After an interruption, begin again with the first. */
+NODISCARD int cluster_cert_prepare(const char *dir, const char *admin_conf, const char *name,
+                                   const struct tls_peer *is, char **ret_conf, struct errmsg *msg);
+NODISCARD int cluster_cert_commit(const char *dir, const char *name, struct errmsg *msg);
 
 /* name "ca" is the authority's own. */
 NODISCARD int cluster_cert_renew(const char *dir, const char *name, struct errmsg *msg);
