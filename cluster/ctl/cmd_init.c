@@ -5,11 +5,11 @@
 #include <string.h>
 #include "cluster/base/addr.h"
 #include "cluster/ctl/commands.h"
-#include "cluster/setup/cluster_init.h"
+#include "cluster/ctl/private_store.h"
 
 struct init_options {
     char **nodes;
-    char *name;
+    char *name, *from;
     int shards, embedded, local;
     int port;   /* 0: not given */
     int groups; /* -1: not given */
@@ -117,10 +117,22 @@ static int run_init(const struct init_options *in, const char *dir)
     o.shards = (unsigned)in->shards;
     o.groups = in->groups >= 0 ? (unsigned)in->groups
                                : cluster_init_groups(MAX(o.local, o.n_nodes), o.shards);
+    struct private_store *CLEANUP(private_store_close) store = NULL;
+    if (in->from && (in->groups >= 0 || in->shards != SHARDS_DEFAULT))
+        return ctl_usage("init: with --from the shards and groups are those of the store; "
+                         "raftfsctl group create makes more groups later");
+    if (in->from && private_store_open(in->from, &store, &msg) < 0)
+        return ctl_error("init: --from: %s", msg.text);
+    if (store)
+        private_store_fill(store, &o);
     int err = cluster_init(&o, &msg);
     if (err < 0)
         return ctl_error("init: %s", msg.text[0] ? msg.text : err_text(err));
     print_next_steps(&o);
+    if (store)
+        printf("Each node has the files of %s. That store is as it was, and sees no later changes: "
+               "remove it once the cluster serves.\n",
+               in->from);
     return CTL_OK;
 }
 
@@ -137,6 +149,8 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         {"shards", 0, 0, G_OPTION_ARG_INT, &o.shards, "Shards, fixed for ever (256)", "N"},
         {"groups", 0, 0, G_OPTION_ARG_INT, &o.groups,
          "Groups that share them (as many as nodes); 0: all in group 0", "N"},
+        {"from", 0, 0, G_OPTION_ARG_FILENAME, &o.from,
+         "Begin with the files of this private store, which is not mounted", "STORE"},
         {"name", 0, 0, G_OPTION_ARG_STRING, &o.name, "Name, for comments in the files", "NAME"},
         {"embedded", 0, 0, G_OPTION_ARG_INT, &o.embedded,
          "N nodes on Unix sockets in DIR, without certificates", "N"},
@@ -147,5 +161,6 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         status = run_init(&o, argv[1]);
     g_strfreev(o.nodes);
     g_free(o.name);
+    g_free(o.from);
     return status;
 }

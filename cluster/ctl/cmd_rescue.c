@@ -92,7 +92,14 @@ static bool gives_up(const struct rescue_cmd *c)
 
 /* --- the command ------------------------------------------------------------------------------ */
 
-static int put_data(void *arg, const char *data_dir, struct errmsg *msg)
+static uint64_t incarnation_of(void *arg, uint32_t node UNUSED)
+{
+    const struct rescue_cmd *c = arg;
+    return c->id.incarnation;
+}
+
+static int put_data(void *arg, const struct cluster_init_node *nodes UNUSED, unsigned n UNUSED,
+                    const char *data_dir, struct errmsg *msg)
 {
     struct rescue_cmd *c = arg;
     int err = rescue(c->from, &c->id, (uint16_t)c->shards, data_dir, c->address, &c->report, msg);
@@ -101,7 +108,6 @@ static int put_data(void *arg, const char *data_dir, struct errmsg *msg)
     tell(c);
     if (gives_up(c))
         return 0;
-    rescue_undo(data_dir);
     g_autofree char *others = list_others(&c->report, ", "), *option = list_others(&c->report, ",");
     return errmsg_set(msg, -ERR_DENIED,
                       "nothing is made yet. Can %s, or their disks, be brought back? Start as many "
@@ -122,7 +128,7 @@ static int run_rescue(struct rescue_cmd *c, const char *dir)
     if (err < 0)
         return ctl_error("rescue: %s", msg.text);
     const struct cluster_init_node node = {c->id.node, c->address};
-    const struct cluster_init_fill fill = {c->id.incarnation, put_data, rescue_undo, c};
+    const struct cluster_init_fill fill = {incarnation_of, put_data, rescue_undo, c};
     const struct cluster_init o = {
         .dir = dir, .nodes = &node, .n_nodes = 1, .shards = (unsigned)c->shards, .fill = &fill};
     err = cluster_init(&o, &msg);

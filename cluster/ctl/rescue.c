@@ -20,6 +20,8 @@
 struct rescuer {
     const char *from, *to;
     uint32_t self;
+    const struct cluster_init_node *voters; /* of the new cluster */
+    unsigned n_voters;
     uint16_t shards;
     struct disk *disk;
     struct wal_recovery log;
@@ -122,7 +124,10 @@ static void add_other(struct rescuer *r, uint32_t id)
     struct rescue_report *to = r->report;
     const struct kv_node *known = kv_node(r->all[0].kv, id);
     unsigned i = to->n_others;
-    if (id == r->self || id == 0 || (known && known->state == NODE_REMOVED) || i == NODES_MAX)
+    for (unsigned k = 0; k < r->n_voters; k++)
+        if (r->voters[k].id == id)
+            return;
+    if (id == 0 || (known && known->state == NODE_REMOVED) || i == NODES_MAX)
         return;
     for (unsigned k = 0; k < i; k++)
         if (to->others[k] == id)
@@ -172,25 +177,34 @@ static int close_sessions(struct rescue_replica *g0)
     return err;
 }
 
-static int settle_members(struct rescuer *r, const char *address)
+static int settle_members(struct rescuer *r)
 {
     struct rescue_replica *g0 = &r->all[0];
-    struct group_member self = {r->self};
+    struct group_member members[VOTERS_MAX];
+    struct raft_conf conf = {0};
     int err = 0;
+    for (unsigned i = 0; i < r->n_voters; i++) {
+        unsigned k = conf.n_voters++; /* ascending */
+        for (; k > 0 && conf.voters[k - 1] > r->voters[i].id; k--)
+            conf.voters[k] = conf.voters[k - 1];
+        conf.voters[k] = r->voters[i].id;
+    }
+    for (unsigned i = 0; i < r->n_voters; i++)
+        members[i] = (struct group_member){conf.voters[i]};
     for (unsigned i = 0; i < r->n && err == 0; i++)
-        err = rescue_replica_alone(&r->all[i], r->self);
+        err = rescue_replica_set_conf(&r->all[i], &conf);
     for (unsigned i = 0; i < r->report->n_others && err == 0; i++)
         err =
             RUN(g0, KV_CMD_NODE, node_record, .node = r->report->others[i], .state = NODE_REMOVED);
-    if (err == 0)
-        err = RUN(g0, KV_CMD_MEMBER, node_record, .node = r->self, .state = NODE_MEMBER,
-                  .address = bytes_str(address));
+    for (unsigned i = 0; i < r->n_voters && err == 0; i++)
+        err = RUN(g0, KV_CMD_MEMBER, node_record, .node = r->voters[i].id, .state = NODE_MEMBER,
+                  .address = bytes_str(r->voters[i].address));
     for (unsigned i = 1; i < r->n && err == 0; i++) {
-        err = RUN(g0, KV_CMD_HOME, group_home, .gid = r->all[i].gid, .n_members = 1,
-                  .members = &self);
+        err = RUN(g0, KV_CMD_HOME, group_home, .gid = r->all[i].gid, .n_members = r->n_voters,
+                  .members = members);
         if (err == 0)
-            err = RUN(g0, KV_CMD_HELD, group_home, .gid = r->all[i].gid, .n_members = 1,
-                      .members = &self);
+            err = RUN(g0, KV_CMD_HELD, group_home, .gid = r->all[i].gid, .n_members = r->n_voters,
+                      .members = members);
     }
     return err < 0 ? err : close_sessions(g0);
 }
@@ -382,8 +396,7 @@ static int begin_log(struct rescuer *r, struct errmsg *msg)
     return logged < 0 ? errmsg_set(msg, logged, "write %s: %s", dir, err_text(logged)) : 0;
 }
 
-static int rescue_all(struct rescuer *r, const struct identity *id, const char *address,
-                      struct errmsg *msg)
+static int rescue_all(struct rescuer *r, const struct identity *id, struct errmsg *msg)
 {
     g_autofree char *wal = g_strdup_printf("%s/wal", r->from);
     g_autofree char *groups = g_strdup_printf("%s/groups", r->to);
@@ -397,7 +410,7 @@ static int rescue_all(struct rescuer *r, const struct identity *id, const char *
     find_others(r, id);
     err = name_anew(r);
     if (err == 0)
-        err = settle_members(r, address);
+        err = settle_members(r);
     if (err < 0)
         return errmsg_set(msg, err, "the members cannot be changed: %s", err_text(err));
     err = settle_transactions(r);
@@ -410,12 +423,22 @@ static int rescue_all(struct rescuer *r, const struct identity *id, const char *
 int rescue(const char *from, const struct identity *id, uint16_t shards, const char *to,
            const char *address, struct rescue_report *ret, struct errmsg *msg)
 {
+    const struct cluster_init_node self = {id->node, address};
+    return rescue_for(from, id, shards, to, &self, 1, ret, msg);
+}
+
+int rescue_for(const char *from, const struct identity *id, uint16_t shards, const char *to,
+               const struct cluster_init_node *voters, unsigned n_voters, struct rescue_report *ret,
+               struct errmsg *msg)
+{
     struct rescuer *r = g_new0(struct rescuer, 1);
     *r = (struct rescuer){.from = from, .to = to, .self = id->node, .shards = shards};
+    r->voters = voters;
+    r->n_voters = n_voters;
     r->disk = disk_posix_create();
     r->report = ret;
     *ret = (struct rescue_report){0};
-    int err = rescue_all(r, id, address, msg);
+    int err = rescue_all(r, id, msg);
     for (unsigned i = 0; i < r->n; i++)
         rescue_replica_close(&r->all[i]);
     wal_recovery_finish(&r->log);

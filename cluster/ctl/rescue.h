@@ -30,6 +30,7 @@
 #include "cluster/base/err.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/limits.h"
+#include "cluster/setup/cluster_init.h"
 
 struct rescue_group {
     uint32_t gid;
@@ -51,5 +52,10 @@ struct rescue_report {
  * node from now on. Errors with text. */
 NODISCARD int rescue(const char *from, const struct identity *id, uint16_t shards, const char *to,
                      const char *address, struct rescue_report *ret, struct errmsg *msg);
+/* The same for a cluster that begins with these voters. Each of them needs a directory made by this call from
+ * the same `from`: all then have the same state. */
+NODISCARD int rescue_for(const char *from, const struct identity *id, uint16_t shards,
+                         const char *to, const struct cluster_init_node *voters, unsigned n_voters,
+                         struct rescue_report *ret, struct errmsg *msg);
 /* Removes what it has made. */
 void rescue_undo(const char *to);

@@ -161,10 +161,9 @@ int rescue_replica_run(struct rescue_replica *r, enum kv_command cmd, struct byt
     return err < 0 ? err : answer;
 }
 
-int rescue_replica_alone(struct rescue_replica *r, uint32_t node)
+int rescue_replica_set_conf(struct rescue_replica *r, const struct raft_conf *conf)
 {
-    const struct raft_conf conf = {.n_voters = 1, .voters = {node}};
-    struct buf *CLEANUP(buf_unref) data = raft_conf_encode(&conf);
+    struct buf *CLEANUP(buf_unref) data = raft_conf_encode(conf);
     struct kv_entry e = next_entry(r, buf_bytes(data));
     e.conf = true;
     return apply(r, &e, 1, NULL);

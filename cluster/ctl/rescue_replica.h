@@ -9,6 +9,7 @@
 #pragma once
 
 #include "cluster/kv/kv.h"
+#include "cluster/raft/raft.h"
 #include "cluster/store/wal.h"
 
 struct rescue_replica {
@@ -27,8 +28,8 @@ NODISCARD int rescue_replica_open(uint32_t gid, uint16_t shards, const char *fro
                                   struct errmsg *msg);
 /* Applies a command that no leader has proposed: 0, or what it is answered. */
 int rescue_replica_run(struct rescue_replica *r, enum kv_command cmd, struct bytes body);
-/* Makes this node the only voter. */
-int rescue_replica_alone(struct rescue_replica *r, uint32_t node);
+/* These are its members from here on. */
+int rescue_replica_set_conf(struct rescue_replica *r, const struct raft_conf *conf);
 /* The last entry is `index` from here on, or a later one. */
 int rescue_replica_skip(struct rescue_replica *r, uint64_t index);
 /* Adds to the number at the beginning of a value, if there is that key, whoever serves its shard. The

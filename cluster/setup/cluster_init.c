@@ -186,11 +186,13 @@ static int make_dir(struct maker *m, const char *dir, struct errmsg *msg)
 
 static int make_data_dirs(struct maker *m, struct errmsg *msg)
 {
+    const struct cluster_init_fill *fill = m->o->fill;
     for (unsigned i = 0; i < m->n_nodes; i++) {
+        uint64_t known = fill ? fill->incarnation(fill->arg, m->nodes[i].id) : 0;
         struct identity id = {
             .cluster = m->cluster,
             .node = m->nodes[i].id,
-            .incarnation = m->o->fill ? m->o->fill->incarnation : files_draw_id(&m->rng),
+            .incarnation = known ? known : files_draw_id(&m->rng),
             .n_voters = m->n_nodes,
         };
         for (unsigned k = 0; k < m->n_nodes; k++)
@@ -294,17 +296,21 @@ static int make_confs(struct maker *m, struct errmsg *msg)
 static int make_all(struct maker *m, struct errmsg *msg)
 {
     const struct cluster_init_fill *fill = m->o->fill;
-    g_autofree char *data = g_strdup_printf("%s/n%u", m->dir, m->nodes[0].id);
     int err = make_data_dirs(m, msg);
     if (err == 0)
         err = make_certs(m, msg);
-    if (err == 0 && fill)
-        err = fill->put(fill->arg, data, msg);
     if (err < 0)
         return err;
-    err = make_confs(m, msg);
-    if (err < 0 && fill)
+    for (unsigned i = 0; fill && i < m->n_nodes && err == 0; i++) {
+        g_autofree char *data = g_strdup_printf("%s/n%u", m->dir, m->nodes[i].id);
+        err = fill->put(fill->arg, m->nodes, m->n_nodes, data, msg);
+    }
+    if (err == 0)
+        err = make_confs(m, msg);
+    for (unsigned i = 0; fill && i < m->n_nodes && err < 0; i++) {
+        g_autofree char *data = g_strdup_printf("%s/n%u", m->dir, m->nodes[i].id);
         fill->undo(data);
+    }
     if (err < 0)
         return err;
     g_autofree char *parent = g_path_get_dirname(m->dir);

@@ -26,10 +26,11 @@ struct cluster_init_node {
     const char *address; /* where it listens and where the others find it */
 };
 
-/* Puts data into the directory of a cluster's only node, before its configuration is there. */
+/* Puts data into the directory of each node, before any configuration is there. */
 struct cluster_init_fill {
-    uint64_t incarnation; /* that the data knows the node by */
-    int (*put)(void *arg, const char *data_dir, struct errmsg *msg);
+    uint64_t (*incarnation)(void *arg, uint32_t node); /* that the data knows it by; 0: none */
+    int (*put)(void *arg, const struct cluster_init_node *nodes, unsigned n, const char *data_dir,
+               struct errmsg *msg);
     void (*undo)(const char *data_dir); /* if something fails afterwards */
     void *arg;
 };
