@@ -40,6 +40,7 @@ gnutls = dependency('gnutls') # what libmicrohttpd speaks TLS with
 
 subdir('cluster')
 subdir('fs')
+subdir('cluster/ctl') # it repairs the files of a damaged backup
 subdir('mr')
 subdir('mr/local')
 

@@ -2,7 +2,7 @@
 fs_lib = static_library('fs',
   'access.c', 'ahead.c', 'append.c', 'attr.c', 'bell.c', 'buffer.c', 'cache.c', 'cache_names.c', 'count.c', 'data.c',
   'delegation.c', 'dir.c', 'file.c', 'flush.c', 'flusher.c', 'held.c', 'holders.c', 'ino.c', 'kept.c',
-  'lock.c', 'lock_list.c', 'name.c', 'overwrite.c', 'path.c', 'pinned.c', 'privilege.c', 'range.c', 'reap.c', 'reclaim.c', 'refs.c', 'remove.c', 'rename.c', 'restored.c', 'revalidate.c', 'rollback.c', 'run.c', 'schema.c', 'seek.c', 'setattr.c', 'shown.c', 'siphash.c',
+  'lock.c', 'lock_list.c', 'name.c', 'overwrite.c', 'path.c', 'pinned.c', 'privilege.c', 'range.c', 'reap.c', 'reclaim.c', 'refs.c', 'remove.c', 'rename.c', 'restored.c', 'revalidate.c', 'rollback.c', 'run.c', 'salvage.c', 'salvage_rows.c', 'schema.c', 'seek.c', 'setattr.c', 'shown.c', 'siphash.c',
   'statfs.c', 'statx.c', 'steps.c', 'texts.c', 'truncate.c', 'vnode.c', 'volume.c', 'written.c', 'xattr.c',
   include_directories: root,
   # Or our statfs.h and the like would stand before the system's.

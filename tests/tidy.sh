@@ -51,6 +51,7 @@ allow() { # FOLDER: sets $allowed
     grep -H '^#include "' $(sources cluster fs mr | grep '\.[ch]$') | tr -d '"' >"$list"
     while IFS=': ' read -r file _ included; do
         case $file in fs/fuse/main.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.*) continue ;; esac # they wire things together
+        [ "$file:$included" != cluster/ctl/cmd_restore.c:fs/salvage.h ] || continue # so does this
         allow "${file%/*}"
         case " $allowed " in
         *" ${included%/*} "*) ;;

@@ -9,17 +9,39 @@ struct link {
     struct stream *s;
     struct moment_row row;
     bool begun, ended;
-    bool given; /* the row was handed out */
+    bool given;     /* the row was handed out */
+    bool damaged;   /* somewhere before the row */
+    bool after_gap; /* right before it */
 };
 
 struct chain {
     unsigned n, shard;
+    /* For chain_skip_damage: */
+    chain_damage_fn *on_damage;
+    void *ctx;
+    GArray *gaps; /* struct key_gap */
+    struct arena gap_keys;
+    bool in_gap; /* something was left out since the last row, whose key is: */
+    size_t last_n;
+    uint8_t last[KEY_MAX];
+
     struct link links[];
 };
 
-static int advance(struct link *l, struct errmsg *msg)
+static void report_damage(struct chain *c, struct link *l, const struct errmsg *msg)
 {
-    int rc = stream_next(l->s, &l->row, msg);
+    l->damaged = true;
+    c->on_damage(c->ctx, (unsigned)(l - c->links), msg->text);
+}
+
+static int advance(struct chain *c, struct link *l, struct errmsg *msg)
+{
+    int rc;
+    l->after_gap = false;
+    while ((rc = stream_next(l->s, &l->row, msg)) < 0 && c->on_damage) {
+        l->after_gap = true;
+        report_damage(c, l, msg);
+    }
     l->begun = true;
     l->given = false;
     l->ended = rc == 1;
@@ -47,6 +69,7 @@ int chain_create(struct stream **streams, unsigned n, struct chain **ret, struct
     struct chain *c = g_malloc0(sizeof(*c) + n * sizeof(c->links[0]));
     int err = 0;
     c->n = n;
+    c->gaps = g_array_new(FALSE, FALSE, sizeof(struct key_gap));
     for (unsigned i = 0; i < n; i++)
         c->links[i].s = streams[i];
     for (unsigned i = 0; i < n && err == 0; i++)
@@ -60,9 +83,25 @@ int chain_create(struct stream **streams, unsigned n, struct chain **ret, struct
 
 void chain_destroy(struct chain *c)
 {
-    for (unsigned i = 0; c && i < c->n; i++)
+    if (!c)
+        return;
+    for (unsigned i = 0; i < c->n; i++)
         stream_close(c->links[i].s);
+    g_array_unref(c->gaps);
+    arena_finish(&c->gap_keys);
     g_free(c);
+}
+
+void chain_skip_damage(struct chain *c, chain_damage_fn *on_damage, void *ctx)
+{
+    c->on_damage = on_damage;
+    c->ctx = ctx;
+}
+
+const struct key_gap *chain_gaps(const struct chain *c, size_t *ret_n)
+{
+    *ret_n = c->gaps->len;
+    return (const struct key_gap *)(const void *)c->gaps->data;
 }
 
 const struct backup_head *chain_head(const struct chain *c)
@@ -81,15 +120,25 @@ static unsigned find_teller(const struct chain *c, unsigned from, unsigned shard
 }
 
 /* Stands on the first row at or behind the key. */
-static int seek(struct link *l, struct bytes key, struct errmsg *msg)
+static int seek(struct chain *c, struct link *l, struct bytes key, struct errmsg *msg)
 {
     int err = 0;
     while (err == 0 && !l->ended && (!l->begun || bytes_cmp(l->row.key, key) < 0))
-        err = advance(l, msg);
+        err = advance(c, l, msg);
     return err;
 }
 
-/* The value that link `upper` leaves out at the row where it stands. */
+static int lacks_value(struct chain *c, struct link *l, unsigned upper, struct errmsg *msg)
+{
+    int err = errmsg_set(msg, -ERR_CORRUPT, "%s lacks a value that %s builds on", stream_name(l->s),
+                         stream_name(c->links[upper].s));
+    if (c->on_damage && !l->damaged)
+        report_damage(c, l, msg);
+    return c->on_damage ? 0 : err;
+}
+
+/* The value that link `upper` leaves out at the row where it stands. It stays without one if damage is
+ * skipped, and has cost it. */
 static int find_value(struct chain *c, unsigned upper, struct bytes *ret, struct errmsg *msg)
 {
     const struct moment_row *want = &c->links[upper].row;
@@ -97,13 +146,12 @@ static int find_value(struct chain *c, unsigned upper, struct bytes *ret, struct
     do {
         i = find_teller(c, i + 1, shard);
         struct link *l = &c->links[MIN(i, c->n - 1)];
-        int err = i < c->n ? seek(l, want->key, msg) : 0;
+        int err = i < c->n ? seek(c, l, want->key, msg) : 0;
         if (err < 0)
             return err;
         if (i == c->n || l->ended || !bytes_eq(l->row.key, want->key) ||
             l->row.version != want->version)
-            return errmsg_set(msg, -ERR_CORRUPT, "%s lacks a value that %s builds on",
-                              stream_name(l->s), stream_name(c->links[upper].s));
+            return lacks_value(c, l, upper, msg);
         *ret = l->row.value;
     } while (!ret->p);
     return 0;
@@ -118,9 +166,10 @@ static int next_of_shard(struct chain *c, struct moment_row *ret, struct errmsg 
         return 1;
     struct link *l = &c->links[i];
     put_be16(prefix, (uint16_t)c->shard);
-    int err = l->given ? advance(l, msg) : 0;
+    int err = l->given ? advance(c, l, msg) : 0;
     if (err == 0)
-        err = seek(l, bytes_of(prefix, sizeof(prefix)), msg);
+        err = seek(c, l, bytes_of(prefix, sizeof(prefix)), msg);
+    c->in_gap |= l->after_gap;
     if (err < 0 || l->ended || get_be16(l->row.key.p) != c->shard)
         return err < 0 ? err : 1;
     l->given = true;
@@ -128,16 +177,39 @@ static int next_of_shard(struct chain *c, struct moment_row *ret, struct errmsg 
     return l->row.value.p ? 0 : find_value(c, i, &ret->value, msg);
 }
 
+/* This key comes next. */
+static void end_gap(struct chain *c, struct bytes key)
+{
+    if (c->in_gap) {
+        const struct key_gap gap = {arena_copy(&c->gap_keys, bytes_of(c->last, c->last_n)),
+                                    arena_copy(&c->gap_keys, key)};
+        g_array_append_val(c->gaps, gap);
+    }
+    c->in_gap = false;
+    c->last_n = key.n;
+    memcpy(c->last, key.p, key.n);
+}
+
 int chain_next(struct chain *c, struct moment_row *ret, struct errmsg *msg)
 {
-    int rc = 1;
-    for (; c->shard < chain_head(c)->shards; c->shard++)
-        if ((rc = next_of_shard(c, ret, msg)) != 1)
+    while (c->shard < chain_head(c)->shards) {
+        int rc = next_of_shard(c, ret, msg);
+        if (rc < 0)
             return rc;
+        if (rc == 1) {
+            c->shard++;
+        } else if (!ret->value.p) {
+            c->in_gap = true;
+        } else {
+            end_gap(c, ret->key);
+            return 0;
+        }
+    }
+    end_gap(c, bytes_str("\xff\xff"));
     /* What is left of the others is out of date, but damage in it is damage. */
+    int err = 0;
     for (unsigned i = 0; i < c->n; i++)
-        while (!c->links[i].ended)
-            if ((rc = advance(&c->links[i], msg)) < 0)
-                return rc;
-    return 1;
+        while (err == 0 && !c->links[i].ended)
+            err = advance(c, &c->links[i], msg);
+    return err < 0 ? err : 1;
 }

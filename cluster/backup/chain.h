@@ -10,6 +10,7 @@
 #pragma once
 
 #include "cluster/backup/stream.h"
+#include "cluster/base/restoring.h"
 
 /* A new full backup is made instead of a longer chain: each takes some 4 MB of memory here. */
 #define CHAIN_MAX 64
@@ -26,3 +27,11 @@ const struct backup_head *chain_head(const struct chain *c); /* the newest one's
 /* The next row, with its value; it lives until the next call. 1: there is none, and all was read.
  * -ERR_CORRUPT and others with text. */
 NODISCARD int chain_next(struct chain *c, struct moment_row *ret, struct errmsg *msg);
+
+/* From now on chain_next never fails. It leaves out what damage has cost, and never puts an older value in
+ * its place. on_damage is called for each damaged place; `stream` counts from the newest, 0. */
+typedef void chain_damage_fn(void *ctx, unsigned stream, const char *text);
+void chain_skip_damage(struct chain *c, chain_damage_fn *on_damage, void *ctx);
+/* What was left out before the row that chain_next returned last, or before the end: ascending, and valid
+ * until the next chain_next. */
+const struct key_gap *chain_gaps(const struct chain *c, size_t *ret_n);

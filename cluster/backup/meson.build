@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Streams and files of them know no cluster, for their tests.
 backup_stream_lib = static_library('backup_stream',
-  'chain.c', 'shelf.c', 'stream.c', 'stream_read.c', 'stream_write.c',
+  'chain.c', 'shelf.c', 'stream.c', 'stream_read.c', 'stream_write.c', 'verify.c',
   include_directories: root, implicit_include_directories: false, dependencies: [base_dep, zstd])
 backup_stream_dep = declare_dependency(link_with: backup_stream_lib, include_directories: root,
   dependencies: [base_dep, zstd])

@@ -27,6 +27,7 @@ struct slot {
 
 struct restore {
     struct client *c;
+    struct chain *chain;
     const struct restore_options *o;
     struct restore_progress *p;
     uint64_t backup, session;
@@ -57,6 +58,12 @@ static int failed(int err, struct errmsg *msg)
                           err_text(err));
     if (err == -ERR_FAILED)
         return errmsg_set(msg, -ERR_LOCKED, "another restore has taken over this cluster");
+    if (err == -ERR_NO_SPACE)
+        return errmsg_set(msg, err,
+                          "the disks of the cluster are full: make them larger, and give the "
+                          "command again; it goes on from here");
+    if (err == -ERR_DENIED)
+        return errmsg_set(msg, err, "this certificate may not write: use admin.conf");
     return errmsg_set(msg, err, "write to the cluster: %s", err_text(err));
 }
 
@@ -300,11 +307,20 @@ static int finish_all(struct restore *r, int err, struct errmsg *msg)
     return err;
 }
 
+static bool has_gaps(const struct restore *r)
+{
+    size_t n;
+    (void)chain_gaps(r->chain, &n);
+    return n > 0;
+}
+
+/* A shard with a gap is never noted as done: the next call may have an intact copy of the backup, and would
+ * not know what is missing. */
 static int begin_shard(struct restore *r, unsigned shard, struct errmsg *msg)
 {
     int err = send_slot(r, msg); /* one shard each: it needs no second group */
     r->p->shard = shard;
-    if (err < 0 || shard <= r->done || clock_mono_ns() - r->note_ns < NOTE_NS)
+    if (err < 0 || shard <= r->done || clock_mono_ns() - r->note_ns < NOTE_NS || has_gaps(r))
         return err;
     err = finish_all(r, 0, msg);
     return err < 0 ? err : write_note(r, RESTORING, shard, msg);
@@ -327,11 +343,11 @@ static int add_row(struct restore *r, const struct moment_row *row, struct errms
     return 0;
 }
 
-static int fill(struct restore *r, struct chain *chain, struct errmsg *msg)
+static int fill(struct restore *r, struct errmsg *msg)
 {
     struct moment_row row;
     int rc, err = 0;
-    while (err == 0 && (rc = chain_next(chain, &row, msg)) != 1) {
+    while (err == 0 && (rc = chain_next(r->chain, &row, msg)) != 1) {
         unsigned shard = rc < 0 ? 0 : get_be16(row.key.p);
         err = rc;
         if (err == 0 && shard != r->p->shard)
@@ -341,6 +357,14 @@ static int fill(struct restore *r, struct chain *chain, struct errmsg *msg)
             err = add_row(r, &row, msg);
     }
     return finish_all(r, err, msg);
+}
+
+/* The repair changes rows of all shards, so from here on the note names no backup to go on with. */
+static int repair(struct restore *r, struct errmsg *msg)
+{
+    r->backup = 0;
+    int err = write_note(r, RESTORING, 0, msg);
+    return err < 0 ? err : r->o->repair(r->o->ctx, r->session, msg);
 }
 
 /* --- all of it -------------------------------------------------------------------------------- */
@@ -379,10 +403,13 @@ int restore_run(struct client *c, struct chain *chain, const struct restore_opti
     if (err < 0)
         return err;
     struct restore *r = g_new0(struct restore, 1);
-    *r = (struct restore){.c = c, .o = o, .p = ret, .backup = h->id, .pace = {.rate = o->rate}};
+    *r = (struct restore){
+        .c = c, .chain = chain, .o = o, .p = ret, .backup = h->id, .pace = {.rate = o->rate}};
     err = take_cluster(r, msg);
     if (err == 0)
-        err = fill(r, chain, msg);
+        err = fill(r, msg);
+    if (err == 0 && o->repair && has_gaps(r))
+        err = repair(r, msg);
     if (err == 0)
         err = write_note(r, RESTORED, h->shards, msg);
     ret->shard = err == 0 ? h->shards : ret->shard;

@@ -21,6 +21,7 @@ static void free_file(gpointer p)
 {
     struct backup_file *f = p;
     g_free(f->name);
+    g_free(f->damage);
     g_free(f);
 }
 
@@ -78,6 +79,33 @@ static int read_files(struct shelf *s, GPtrArray *bad, struct errmsg *msg)
     }
     g_ptr_array_sort(s->files, by_time);
     return 0;
+}
+
+static int make_dirs(const char *dir, mode_t mode, struct errmsg *msg)
+{
+    g_autofree char *parent = g_path_get_dirname(dir);
+    if (access(dir, F_OK) == 0 || strcmp(parent, dir) == 0)
+        return 0;
+    int err = make_dirs(parent, 0777, msg);
+    if (err < 0)
+        return err;
+    if (mkdir(dir, mode) < 0 && errno != EEXIST)
+        return errmsg_set(msg, err_from_errno(errno), "make directory %s: %s", dir,
+                          strerror(errno));
+    int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0 && fsync(fd) < 0)
+        err = errmsg_set(msg, err_from_errno(errno), "sync %s: %s", parent, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+int shelf_make_dir(const char *dir, struct errmsg *msg)
+{
+    g_autofree char *path = g_strdup(dir);
+    for (size_t n = strlen(path); n > 1 && path[n - 1] == '/'; n--)
+        path[n - 1] = '\0';
+    return make_dirs(path, 0700, msg);
 }
 
 int shelf_open(const char *dir, GPtrArray *bad, struct shelf **ret, struct errmsg *msg)
@@ -140,6 +168,12 @@ int shelf_lock(struct shelf *s, struct errmsg *msg)
 }
 
 /* --- which builds on which -------------------------------------------------------------------- */
+
+void shelf_accept_cut(struct shelf *s)
+{
+    for (guint i = 0; i < s->files->len; i++)
+        ((struct backup_file *)s->files->pdata[i])->cut = false;
+}
 
 struct backup_file *shelf_newest(const struct shelf *s, const char *name, uint64_t cluster)
 {

@@ -14,7 +14,9 @@
 struct backup_file {
     char *name; /* in the directory */
     uint64_t bytes;
-    bool cut; /* its end is missing */
+    bool cut;     /* its end is missing */
+    bool checked; /* by verify.h, which has found: */
+    char *damage; /* the first fault, with the file's path; NULL: none */
     struct backup_head head;
 };
 
@@ -24,6 +26,8 @@ struct shelf {
     int fd, lock;     /* the directory, and the lock file in it; or -1 */
 };
 
+/* Makes the directory, mode 0700, and its parents, durably. One that is there is fine. */
+NODISCARD int shelf_make_dir(const char *dir, struct errmsg *msg);
 /* Reads the heads of all backups there. Other files are left alone; one with the name of a backup
  * whose head is damaged is told of in `bad`: "NAME: why" (char *, may be NULL). */
 NODISCARD int shelf_open(const char *dir, GPtrArray *bad, struct shelf **ret, struct errmsg *msg);
@@ -32,6 +36,9 @@ DEFINE_CLEANUP(struct shelf *, shelf_close)
 /* Keeps others from adding or removing until it is closed, and reads once more what is there. Any
  * backup_file of before is gone. -ERR_LOCKED: msg names the other process. */
 NODISCARD int shelf_lock(struct shelf *s, struct errmsg *msg);
+
+/* Files that are cut off count as whole from now on: for a restore that skips damage. */
+void shelf_accept_cut(struct shelf *s);
 
 /* The newest whole one whose name begins with `name` (NULL: any), of this cluster (0: any). */
 struct backup_file *shelf_newest(const struct shelf *s, const char *name, uint64_t cluster);

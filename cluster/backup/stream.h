@@ -69,8 +69,9 @@ void stream_close(struct stream *s);
 DEFINE_CLEANUP(struct stream *, stream_close)
 const struct backup_head *stream_head(const struct stream *s);
 const char *stream_name(const struct stream *s);
-/* The next row, which lives until the next call; 1: there is none, and all was as it was written.
- * -ERR_CORRUPT: damaged or cut off, msg says where. */
+/* The next row, which lives until the next call; 1: there is none.
+ * -ERR_CORRUPT: damaged or cut off, msg says where; -ERR_IO. After an error the next call goes on at the
+ * next intact section, so a caller that ignores errors gets all rows that are left, and then 1. */
 NODISCARD int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg);
 const struct backup_totals *stream_totals(const struct stream *s); /* of what was read */
 

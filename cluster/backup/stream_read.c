@@ -9,17 +9,26 @@
 #include <zstd.h>
 #include "cluster/base/level.h"
 
+#define WINDOW_BYTES (SECTION_HEAD + SECTION_BYTES_MAX)
+#define SEARCH_BYTES KIB(64)
+#define SECTOR_BYTES 4096
+
 struct stream {
     char *name;
     int fd;
     uint64_t at; /* where the next section begins */
     uint32_t sections;
     ZSTD_DCtx *zstd;
-    uint8_t *stored, *bytes;
+    /* window[begin, end) has the bytes from `at` on. A pipe cannot seek, so what turned out to be no
+     * section is searched here for the next one. */
+    uint8_t *window, *unpacked;
+    size_t begin, end;
     struct backup_head head;
     struct dec rows; /* left of the section */
     struct backup_totals totals;
     bool ended;
+    bool lost;     /* the last call failed: `at` may be anywhere */
+    bool has_gaps; /* some call did */
     size_t last_n; /* the key of the row before */
     uint8_t last[KEY_MAX];
 };
@@ -32,62 +41,112 @@ static int damaged(const struct stream *s, struct errmsg *msg, const char *what)
 
 /* --- sections ----------------------------------------------------------------------------------- */
 
-/* *ret_n < n: the file ends there. */
-static int read_all(const struct stream *s, uint8_t *p, size_t n, size_t *ret_n, struct errmsg *msg)
+/* Zeros stand for a sector that cannot be read. Returns how many, or -1. */
+static ssize_t skip_sector(struct stream *s, size_t most)
 {
-    size_t done = 0;
-    while (done < n) {
-        ssize_t r = read(s->fd, p + done, n - done);
+    struct stat st;
+    off_t at = lseek(s->fd, 0, SEEK_CUR);
+    size_t n = MIN(most, SECTOR_BYTES - (size_t)at % SECTOR_BYTES);
+    if (at < 0 || fstat(s->fd, &st) < 0 || at >= st.st_size || lseek(s->fd, (off_t)n, SEEK_CUR) < 0)
+        return errno = EIO, -1;
+    memset(s->window + s->end, 0, n);
+    return (ssize_t)n;
+}
+
+/* The next n bytes, fewer if the file ends there. They live until the next call. */
+static int peek(struct stream *s, size_t n, struct bytes *ret, struct errmsg *msg)
+{
+    if (s->begin + n > WINDOW_BYTES || s->begin == s->end) {
+        memmove(s->window, s->window + s->begin, s->end - s->begin);
+        s->end -= s->begin;
+        s->begin = 0;
+    }
+    while (s->end < s->begin + n) {
+        ssize_t r = read(s->fd, s->window + s->end, s->begin + n - s->end);
+        if (r < 0 && errno == EIO && s->lost)
+            r = skip_sector(s, s->begin + n - s->end);
         if (r < 0 && errno == EINTR)
             continue;
         if (r < 0)
-            return errmsg_set(msg, err_from_errno(errno), "%s: %s", s->name, strerror(errno));
+            return errmsg_set(msg, err_from_errno(errno), "%s: %s, at byte %" PRIu64, s->name,
+                              strerror(errno), s->at + s->end - s->begin);
         if (r == 0)
             break;
-        done += (size_t)r;
+        s->end += (size_t)r;
     }
-    *ret_n = done;
+    *ret = bytes_of(s->window + s->begin, MIN(n, s->end - s->begin));
     return 0;
 }
 
-static int read_stored(struct stream *s, const struct section *f, struct errmsg *msg)
+static void consume(struct stream *s, size_t n)
 {
-    size_t n = 0;
-    int err = read_all(s, s->stored, f->stored, &n, msg);
+    s->begin += n;
+    s->at += n;
+}
+
+/* What the section at s->at stores, if its checksum is right. */
+static int peek_stored(struct stream *s, const struct section *f, struct bytes *ret,
+                       struct errmsg *msg)
+{
+    struct bytes b = BYTES_NONE;
+    int err = peek(s, SECTION_HEAD + f->stored, &b, msg);
     if (err < 0)
         return err;
-    if (n < f->stored)
+    if (b.n < SECTION_HEAD + f->stored)
         return damaged(s, msg, "it is cut off");
-    if (f->crc != section_crc(s->head.id, bytes_of(s->stored, n)))
+    b = bytes_of(b.p + SECTION_HEAD, f->stored);
+    if (f->crc != section_crc(s->head.id, b))
         return damaged(s, msg, "a wrong checksum");
+    *ret = b;
     return 0;
 }
 
-/* The next section's content, in s->stored or s->bytes. */
+/* The next section's content, in s->window or s->unpacked. */
 static int read_section(struct stream *s, char *ret_kind, struct bytes *ret, struct errmsg *msg)
 {
-    uint8_t head[SECTION_HEAD];
+    struct bytes b = BYTES_NONE;
     struct section f;
-    size_t n = 0;
-    int err = read_all(s, head, sizeof(head), &n, msg);
+    int err = peek(s, SECTION_HEAD, &b, msg);
     if (err < 0)
         return err;
-    if (n > 0 && s->sections == 0 && head[0] != 'H')
+    if (b.n > 0 && s->sections == 0 && b.p[0] != 'H')
         return errmsg_set(msg, -ERR_CORRUPT, "%s is no backup", s->name);
-    if (n < sizeof(head))
+    if (b.n < SECTION_HEAD)
         return damaged(s, msg, "it is cut off");
-    if (!section_decode(head, &f) || f.number != s->sections)
+    if (!section_decode(b.p, &f) || f.number != s->sections)
         return damaged(s, msg, "a wrong checksum");
-    err = read_stored(s, &f, msg);
+    err = peek_stored(s, &f, &b, msg);
     if (err < 0)
         return err;
-    if (f.packed && ZSTD_decompressDCtx(s->zstd, s->bytes, f.bytes, s->stored, f.stored) != f.bytes)
-        return damaged(s, msg, "it cannot be unpacked");
-    s->at += SECTION_HEAD + f.stored;
+    if (f.packed && ZSTD_decompressDCtx(s->zstd, s->unpacked, f.bytes, b.p, b.n) != f.bytes)
+        err = damaged(s, msg, "it cannot be unpacked");
+    consume(s, SECTION_HEAD + f.stored);
     s->sections++;
+    if (err < 0)
+        return err;
     *ret_kind = f.kind;
-    *ret = bytes_of(f.packed ? s->bytes : s->stored, f.bytes);
+    *ret = bytes_of(f.packed ? s->unpacked : b.p, f.bytes);
     return 0;
+}
+
+/* Goes to the next intact section, or ends the stream. The checksums of sections include the backup's id,
+ * so those of another backup, which a value may hold, are passed over. */
+static int find_section(struct stream *s, struct errmsg *msg)
+{
+    for (;; consume(s, 1)) {
+        struct bytes b = BYTES_NONE;
+        struct section f;
+        int err = peek(s, s->end - s->begin < SECTION_HEAD ? SEARCH_BYTES : SECTION_HEAD, &b, msg);
+        if (err < 0 || b.n < SECTION_HEAD) {
+            s->ended = true;
+            return err;
+        }
+        if ((b.p[0] == 'R' || b.p[0] == 'E') && section_decode(b.p, &f) &&
+            f.number >= s->sections && peek_stored(s, &f, &b, NULL) == 0) {
+            s->sections = f.number;
+            return 0;
+        }
+    }
 }
 
 /* --- the head --------------------------------------------------------------------------------- */
@@ -139,8 +198,8 @@ int stream_open(const char *name, int fd, struct stream **ret, struct errmsg *ms
         return errmsg_set(msg, err_from_errno(errno), "%s: %s", name, strerror(errno));
     struct stream *s = g_new0(struct stream, 1);
     *s = (struct stream){.name = g_strdup(name), .fd = fd, .zstd = ZSTD_createDCtx()};
-    s->stored = g_malloc(SECTION_BYTES_MAX);
-    s->bytes = g_malloc(SECTION_BYTES_MAX);
+    s->window = g_malloc(WINDOW_BYTES);
+    s->unpacked = g_malloc(SECTION_BYTES_MAX);
     int err = read_head(s, msg);
     if (err < 0)
         stream_close(s);
@@ -156,8 +215,8 @@ void stream_close(struct stream *s)
     if (s->fd >= 0)
         close(s->fd);
     ZSTD_freeDCtx(s->zstd);
-    g_free(s->stored);
-    g_free(s->bytes);
+    g_free(s->window);
+    g_free(s->unpacked);
     g_free(s->name);
     g_free(s);
 }
@@ -217,19 +276,18 @@ static int check_end(struct stream *s, struct bytes end, struct errmsg *msg)
 {
     struct dec d = dec_of(end);
     uint64_t rows = dec_u64(&d), values = dec_u64(&d), bytes = dec_u64(&d);
-    uint8_t more;
-    size_t n = 0;
+    struct bytes more = BYTES_NONE;
+    s->ended = true;
+    if (s->has_gaps)
+        return 0;
     if (!dec_done(&d) || rows != s->totals.rows || values != s->totals.values ||
         bytes != s->totals.bytes)
         return damaged(s, msg, "its totals are wrong");
-    int err = read_all(s, &more, 1, &n, msg);
-    if (err == 0 && n > 0)
-        err = damaged(s, msg, "something follows its end");
-    s->ended = err == 0;
-    return err;
+    int err = peek(s, 1, &more, msg);
+    return err == 0 && more.n > 0 ? damaged(s, msg, "something follows its end") : err;
 }
 
-int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg)
+static int next_row(struct stream *s, struct moment_row *ret, struct errmsg *msg)
 {
     while (!s->ended && s->rows.n == 0) {
         struct bytes b = BYTES_NONE;
@@ -247,6 +305,19 @@ int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg)
             return err;
     }
     return s->ended ? 1 : take_row(s, ret, msg);
+}
+
+int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg)
+{
+    int rc = s->lost && !s->ended ? find_section(s, msg) : 0;
+    s->lost = false;
+    if (rc == 0)
+        rc = next_row(s, ret, msg);
+    if (rc < 0) {
+        s->lost = s->has_gaps = true;
+        s->rows = dec_of(BYTES_NONE);
+    }
+    return rc;
 }
 
 bool stream_is_whole(int fd)

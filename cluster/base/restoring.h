@@ -18,6 +18,12 @@ enum restoring {
     RESTORED = 2,
 };
 
+/* Rows between these two keys were lost to damage in the backup, or may have been. Both keys themselves were
+ * restored; `after` is empty if none was before, `before` is "\xff\xff" if none was behind. */
+struct key_gap {
+    struct bytes after, before;
+};
+
 static inline struct bytes restoring_key(void)
 {
     return bytes_of("\0\0R", 3);

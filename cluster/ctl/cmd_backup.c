@@ -5,14 +5,15 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/backup/save.h"
-#include "cluster/backup/shelf.h"
+#include "cluster/backup/verify.h"
 #include "cluster/base/json.h"
 #include "cluster/base/key_text.h"
 #include "cluster/ctl/backup_meter.h"
+#include "cluster/ctl/backup_record.h"
 #include "cluster/ctl/commands.h"
 
 struct given {
-    gboolean full, json;
+    gboolean full, json, trust_base;
     char *since, *rate;
     uint64_t bytes_s;
     int keep;
@@ -58,65 +59,120 @@ static void print_made(const struct given *g, const char *name, const char *base
     json_finish(&j);
 }
 
-/* The newest one of this cluster, unless that is the end of a long chain. */
-static const struct backup_file *choose_base(const struct shelf *s, struct client *c)
+/* What came of an attempt. */
+struct outcome {
+    bool made;         /* a backup that can be restored was added */
+    struct errmsg why; /* not empty: the command fails, for this reason */
+};
+
+/* The newest one of this cluster, unless that is the end of a long chain, or cannot be restored; `fault`
+ * then says why. */
+static const struct backup_file *choose_base(const struct shelf *s, const struct given *g,
+                                             uint64_t cluster, struct errmsg *fault)
 {
-    const struct backup_file *f = shelf_newest(s, NULL, client_cluster(c));
-    unsigned depth = f ? shelf_depth(s, f) : 0;
-    return depth > 0 && depth < CHAIN_MAX ? f : NULL;
+    struct backup_file *f = NULL;
+    for (guint i = 0; i < s->files->len; i++)
+        if (((struct backup_file *)s->files->pdata[i])->head.cluster == cluster)
+            f = s->files->pdata[i];
+    if (!f || shelf_depth(s, f) == CHAIN_MAX)
+        return NULL;
+    if (g->trust_base && shelf_depth(s, f) > 0)
+        return f;
+    const struct backup_file *faulty = verify_backup(s, f, NULL);
+    if (faulty)
+        (void)errmsg_set(fault, -ERR_CORRUPT, "%s", faulty->damage);
+    return faulty ? NULL : f;
 }
 
-static int save_to_dir(struct client *c, const struct given *g, const char *dir)
+static void save_to_dir(struct client *c, const struct given *g, const char *dir,
+                        struct outcome *out)
 {
     struct shelf *CLEANUP(shelf_close) s = NULL;
-    struct errmsg msg = {""};
+    g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
+    struct errmsg fault = {""};
     struct backup_meter meter;
     struct save_progress p;
     g_autofree char *name = NULL;
     int fd = -1;
-    if (shelf_open(dir, NULL, &s, &msg) < 0 || shelf_lock(s, &msg) < 0 ||
-        shelf_begin(s, &fd, &msg) < 0)
-        return fail("", &msg);
-    const struct backup_file *base = g->full ? NULL : choose_base(s, c);
-    struct backup_head *head = g_new0(struct backup_head, 1);
+    if (shelf_make_dir(dir, &out->why) < 0 || shelf_open(dir, bad, &s, &out->why) < 0 ||
+        shelf_lock(s, &out->why) < 0 || shelf_begin(s, &fd, &out->why) < 0)
+        return;
+    for (guint i = 0; i < bad->len; i++)
+        (void)ctl_error("backup: %s; nothing builds on it", (char *)bad->pdata[i]);
+    const struct backup_file *base = g->full ? NULL : choose_base(s, g, client_cluster(c), &fault);
+    g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {
         .base = base ? &base->head : NULL, .rate = g->bytes_s, .tell = tell, .ctx = &meter};
     backup_meter_begin(&meter);
-    int err = save_run(c, fd, &o, head, &p, &msg);
+    int err = save_run(c, fd, &o, head, &p, &out->why);
     backup_meter_end(&meter);
     if (err == 0)
-        err = shelf_end(s, fd, head, &name, &msg);
+        err = shelf_end(s, fd, head, &name, &out->why);
     close(fd);
-    if (err == 0)
-        print_made(g, name, base && head->base ? base->name : NULL, &p, &meter);
-    else
+    if (err < 0) {
         shelf_abort(s);
-    g_free(head);
-    return err < 0 ? fail("", &msg) : CTL_OK;
+        if (fault.text[0])
+            (void)fail("", &fault);
+        return;
+    }
+    print_made(g, name, base && head->base ? base->name : NULL, &p, &meter);
+    *out = (struct outcome){.made = true};
+    if (fault.text[0])
+        (void)errmsg_set(&out->why, -ERR_CORRUPT,
+                         "%s; a full backup was made instead of one that builds on it. Check that "
+                         "disk; raftfsctl backup verify names all damaged files",
+                         fault.text);
 }
 
-static int save_to_stdout(struct client *c, const struct given *g)
+/* Reads the file of --since, and what it builds on as far as that lies beside it. */
+static int verify_since(const char *path, struct stream *base, struct errmsg *msg)
+{
+    struct shelf *CLEANUP(shelf_close) s = NULL;
+    g_autofree char *dir = g_path_get_dirname(path);
+    const struct backup_file since = {.head = *stream_head(base)};
+    int err = verify_stream(base, msg);
+    if (err < 0 || !since.head.base || shelf_open(dir, NULL, &s, NULL) < 0)
+        return err;
+    struct backup_file *below = shelf_base(s, &since);
+    const struct backup_file *faulty =
+        below && shelf_depth(s, below) > 0 ? verify_backup(s, below, NULL) : NULL;
+    return faulty ? errmsg_set(msg, -ERR_CORRUPT, "%s", faulty->damage) : 0;
+}
+
+static int open_since(const struct given *g, struct stream **ret, struct errmsg *msg)
 {
     struct stream *CLEANUP(stream_close) base = NULL;
-    struct errmsg msg = {""};
+    int fd = open(g->since, O_RDONLY | O_CLOEXEC);
+    int err = stream_open(g->since, fd, &base, msg);
+    if (err < 0)
+        return err;
+    if (!stream_is_whole(fd))
+        err = errmsg_set(msg, -ERR_CORRUPT, "%s is cut off", g->since);
+    else if (!g->trust_base)
+        err = verify_since(g->since, base, msg);
+    if (err < 0)
+        return errmsg_set(msg, err,
+                          "%s, so nothing can build on it: name an earlier one, or make a full "
+                          "one, without --since",
+                          msg->text);
+    *ret = TAKE(base);
+    return 0;
+}
+
+static void save_to_stdout(struct client *c, const struct given *g, struct outcome *out)
+{
+    struct stream *CLEANUP(stream_close) base = NULL;
     struct backup_meter meter;
     struct save_progress p;
-    int fd = g->since ? open(g->since, O_RDONLY | O_CLOEXEC) : -1;
-    if (g->since && stream_open(g->since, fd, &base, &msg) < 0)
-        return fail("", &msg);
-    if (base && !stream_is_whole(fd))
-        return ctl_error(
-            "backup: %s is cut off, so nothing can build on it: name an earlier one, or "
-            "make a full one, without --since",
-            g->since);
-    struct backup_head *head = g_new0(struct backup_head, 1);
+    if (g->since && open_since(g, &base, &out->why) < 0)
+        return;
+    g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {
         .base = base ? stream_head(base) : NULL, .rate = g->bytes_s, .tell = tell, .ctx = &meter};
     backup_meter_begin(&meter);
-    int err = save_run(c, STDOUT_FILENO, &o, head, &p, &msg);
+    if (save_run(c, STDOUT_FILENO, &o, head, &p, &out->why) == 0)
+        *out = (struct outcome){.made = true};
     backup_meter_end(&meter);
-    g_free(head);
-    return err < 0 ? fail("", &msg) : CTL_OK;
 }
 
 static int save(struct ctl *ctl, const struct given *g, const char *to)
@@ -131,7 +187,13 @@ static int save(struct ctl *ctl, const struct given *g, const char *to)
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c)
         return CTL_FAILED;
-    return pipe ? save_to_stdout(c, g) : save_to_dir(c, g, to);
+    struct outcome out = {0};
+    if (pipe)
+        save_to_stdout(c, g, &out);
+    else
+        save_to_dir(c, g, to, &out);
+    backup_record(c, out.made, out.why.text);
+    return out.made && !out.why.text[0] ? CTL_OK : fail("", &out.why);
 }
 
 /* --- listing ---------------------------------------------------------------------------------- */
@@ -202,78 +264,53 @@ static int list(const struct given *g, const char *dir)
 
 /* --- checking --------------------------------------------------------------------------------- */
 
-/* One stream alone, whatever it builds on. */
-static int read_stream(const char *name, int fd, struct stream **ret, struct errmsg *msg)
+/* Names each file in which a fault was found. */
+static int report_damage(const char *verb, const struct shelf *s)
 {
-    struct moment_row row;
-    int rc = stream_open(name, fd, ret, msg);
-    while (rc == 0)
-        rc = stream_next(*ret, &row, msg);
-    return MIN(rc, 0);
-}
-
-/* A chain cannot be read, for this reason: names each damaged file of it, not only the first. */
-static int verify_each(const struct shelf *s, const struct backup_file *f, int err,
-                       const struct errmsg *why)
-{
-    int status = err == -ERR_CORRUPT ? CTL_OK : fail(" verify", why);
-    for (unsigned n = 0; f && n < CHAIN_MAX; f = shelf_base(s, f), n++) {
-        struct stream *CLEANUP(stream_close) stream = NULL;
-        struct errmsg msg = {""};
-        g_autofree char *path = g_build_filename(s->dir, f->name, NULL);
-        if (read_stream(path, open(path, O_RDONLY | O_CLOEXEC), &stream, &msg) < 0)
-            status = fail(" verify", &msg);
+    int status = CTL_OK;
+    for (guint i = 0; i < s->files->len; i++) {
+        const struct backup_file *f = s->files->pdata[i];
+        if (f->damage)
+            status = ctl_error("backup%s: %s", verb, f->damage);
     }
-    return status == CTL_OK ? fail(" verify", why) : status;
+    return status;
 }
 
-/* Reads it as a restore would. */
-static int read_chain(struct chain *chain, const char *name, struct errmsg *msg)
+static void verify_one(const struct shelf *s, struct backup_file *f)
 {
-    struct moment_row row;
-    uint64_t keys = 0, bytes = 0;
+    struct verify_totals t;
     char size[SIZE_TEXT];
-    int rc;
-    while ((rc = chain_next(chain, &row, msg)) == 0) {
-        keys++;
-        bytes += row.value.n;
-    }
-    if (rc < 0)
-        return rc;
-    printf("%s: whole, %" G_GUINT64_FORMAT " keys with %s\n", name, keys, size_text(bytes, size));
-    return 0;
-}
-
-static int verify_file(const struct shelf *s, const struct backup_file *f)
-{
-    struct chain *CLEANUP(chain_destroy) chain = NULL;
-    struct errmsg msg = {""};
-    if (f->cut)
-        return ctl_error("backup verify: %s/%s is cut off", s->dir, f->name);
-    if (shelf_is_base(s, f))
-        return CTL_OK; /* read with those that build on it */
-    int err = shelf_chain(s, f, &chain, &msg);
-    if (err == 0)
-        err = read_chain(chain, f->name, &msg);
-    return err < 0 ? verify_each(s, f, err, &msg) : CTL_OK;
+    if (verify_backup(s, f, &t))
+        return;
+    if (t.known)
+        printf("%s: whole, %" G_GUINT64_FORMAT " keys with %s\n", f->name, t.keys,
+               size_text(t.bytes, size));
+    else
+        printf("%s: whole\n", f->name);
 }
 
 static int verify_dir(const char *dir)
 {
     struct shelf *CLEANUP(shelf_close) s = NULL;
     int status = open_shelf(" verify", dir, &s);
-    if (s && s->files->len == 0 && status == CTL_OK)
+    if (!s)
+        return status;
+    if (s->files->len == 0 && status == CTL_OK)
         return ctl_error("backup verify: there is no backup in %s", dir);
-    for (guint i = 0; s && i < s->files->len; i++)
-        status = MAX(status, verify_file(s, s->files->pdata[i]));
-    return status;
+    /* The ends of chains first: each is read together with what it builds on. */
+    for (guint i = 0; i < s->files->len; i++)
+        if (!shelf_is_base(s, s->files->pdata[i]))
+            verify_one(s, s->files->pdata[i]);
+    for (guint i = 0; i < s->files->len; i++)
+        (void)verify_backup(s, s->files->pdata[i], NULL);
+    return report_damage(" verify", s) == CTL_OK ? status : CTL_FAILED;
 }
 
-static int verify_stream(const char *name, int fd)
+static int verify_file(const char *name, int fd)
 {
     struct stream *CLEANUP(stream_close) s = NULL;
     struct errmsg msg = {""};
-    if (read_stream(name, fd, &s, &msg) < 0)
+    if (stream_open(name, fd, &s, &msg) < 0 || verify_stream(s, &msg) < 0)
         return fail(" verify", &msg);
     const struct backup_totals *t = stream_totals(s);
     printf("%s: whole, %" G_GUINT64_FORMAT " keys, %" G_GUINT64_FORMAT " with values%s\n", name,
@@ -284,25 +321,20 @@ static int verify_stream(const char *name, int fd)
 static int verify(const char *what)
 {
     if (strcmp(what, "-") == 0)
-        return verify_stream("standard input", dup(STDIN_FILENO));
+        return verify_file("standard input", dup(STDIN_FILENO));
     if (g_file_test(what, G_FILE_TEST_IS_DIR))
         return verify_dir(what);
-    return verify_stream(what, open(what, O_RDONLY | O_CLOEXEC));
+    return verify_file(what, open(what, O_RDONLY | O_CLOEXEC));
 }
 
 /* --- removing --------------------------------------------------------------------------------- */
 
-/* Marks the newest ones, and what they build on. */
-static void mark_kept(const struct shelf *s, int keep, GHashTable *kept)
+/* Adds the files from `first` on, and what they build on. */
+static void mark_kept(const struct shelf *s, guint first, GHashTable *kept)
 {
-    for (guint i = s->files->len; i-- > 0 && keep > 0;) {
-        const struct backup_file *f = s->files->pdata[i];
-        if (!shelf_depth(s, f))
-            continue;
-        keep--;
-        for (; f; f = shelf_base(s, f))
-            g_hash_table_add(kept, (gpointer)f);
-    }
+    for (guint i = first; i < s->files->len; i++)
+        for (struct backup_file *f = s->files->pdata[i]; f && g_hash_table_add(kept, f);)
+            f = shelf_base(s, f);
 }
 
 static int prune(const struct given *g, const char *dir)
@@ -315,11 +347,20 @@ static int prune(const struct given *g, const char *dir)
     if (!s || shelf_lock(s, &msg) < 0)
         return s ? fail(" prune", &msg) : status;
     g_autoptr(GHashTable) kept = g_hash_table_new(NULL, NULL);
-    mark_kept(s, g->keep, kept);
-    if (g_hash_table_size(kept) == 0 && s->files->len > 0)
-        return ctl_error("backup prune: no backup in %s is whole: nothing was removed", dir);
+    guint first = s->files->len - MIN((guint)g->keep, s->files->len);
+    mark_kept(s, first, kept);
+    if (g_hash_table_size(kept) == s->files->len)
+        return status;
+    for (guint i = s->files->len; i-- > first;)
+        (void)verify_backup(s, s->files->pdata[i], NULL);
+    if (report_damage(" prune", s) != CTL_OK)
+        return ctl_error(
+            "backup prune: nothing was removed, because not all that would stay can be "
+            "restored: make a new one with backup --full, then remove the damaged "
+            "files and those that build on them (raftfsctl backup list %s)",
+            dir);
     /* The newest first: what is left after a crash has all that it builds on. */
-    for (guint i = s->files->len; i-- > 0;) {
+    for (guint i = first; i-- > 0;) {
         const struct backup_file *f = s->files->pdata[i];
         if (g_hash_table_contains(kept, f))
             continue;
@@ -334,7 +375,11 @@ static int prune(const struct given *g, const char *dir)
 
 static int run(struct ctl *ctl, const struct given *g, int argc, char **argv)
 {
+    static const char *const verbs[] = {"list", "verify", "prune", NULL};
     const char *verb = argc == 3 ? argv[1] : "", *what = argv[argc - 1];
+    if (argc == 2 && g_strv_contains(verbs, what) && !g_file_test(what, G_FILE_TEST_IS_DIR))
+        return ctl_usage("backup %s: the directory is missing: raftfsctl backup %s DIR", what,
+                         what);
     if (argc == 2)
         return save(ctl, g, what);
     if (strcmp(verb, "list") == 0)
@@ -354,6 +399,8 @@ int cmd_backup(struct ctl *ctl, const struct ctl_command *self, int argc, char *
          NULL},
         {"since", 0, 0, G_OPTION_ARG_FILENAME, &g.since,
          "With -: only what changed since this backup", "FILE"},
+        {"trust-base", 0, 0, G_OPTION_ARG_NONE, &g.trust_base,
+         "Do not verify the backups that this one builds on", NULL},
         {"rate", 0, 0, G_OPTION_ARG_STRING, &g.rate, "So many bytes a second at most, e.g. 50M",
          "BYTES"},
         {"keep", 0, 0, G_OPTION_ARG_INT, &g.keep, "With prune: so many stay", "N"},

@@ -5,27 +5,104 @@
 #include <unistd.h>
 #include "cluster/backup/restore.h"
 #include "cluster/backup/shelf.h"
+#include "cluster/base/key_text.h"
 #include "cluster/ctl/backup_meter.h"
 #include "cluster/ctl/commands.h"
+#include "fs/salvage.h"
 
 #define TIMEOUT_S 60 /* without an answer; a new leader takes a second, a slow disk some more */
 
 struct given {
     char *at, *rate;
+    gboolean skip_damaged;
     uint64_t bytes_s;
+};
+
+struct restore_cmd {
+    struct client *client;
+    struct chain *chain;
+    unsigned timeout_ms;
+    struct backup_meter meter;
+    bool incomplete;
 };
 
 static void tell(void *ctx, const struct restore_progress *p)
 {
-    backup_meter_show(ctx, p->shard, p->shards, p->bytes,
+    struct restore_cmd *c = ctx;
+    backup_meter_show(&c->meter, p->shard, p->shards, p->bytes,
                       p->waits ? "waits until a restore before has ended, half a minute at most"
                                : NULL);
 }
 
+/* --- damage ----------------------------------------------------------------------------------- */
+
+static void on_damage(void *ctx, unsigned stream UNUSED, const char *text)
+{
+    const struct restore_cmd *c = ctx;
+    backup_meter_end(&c->meter);
+    (void)ctl_error("restore: %s; going on behind it", text);
+}
+
+/* One line whatever the path has, and UTF-8 stays readable. */
+static void print_loss(void *ctx UNUSED, const char *kind, const char *path, const char *detail)
+{
+    printf("%s\t", kind);
+    for (const char *p = path; *p; p++)
+        if (g_ascii_iscntrl(*p) || *p == '\\')
+            printf("\\x%02x", *p);
+        else
+            putchar(*p);
+    printf("\t%s\n", detail);
+}
+
+static void print_gap(const struct key_gap *gap, unsigned shards)
+{
+    g_autoptr(GString) s = g_string_new(gap->after.n ? "after " : "from the beginning");
+    escape_key(s, gap->after);
+    bool last = get_be16(gap->before.p) >= shards;
+    g_string_append(s, last ? "\tto the end" : "\tbefore ");
+    escape_key(s, last ? BYTES_NONE : gap->before);
+    printf("keys\t%s\n", s->str);
+}
+
+static int repair(void *ctx, uint64_t session, struct errmsg *msg)
+{
+    struct restore_cmd *c = ctx;
+    struct salvage_options o = {
+        .client = c->client, .session = session, .timeout_ms = c->timeout_ms, .report = print_loss};
+    o.gaps = chain_gaps(c->chain, &o.n_gaps);
+    backup_meter_end(&c->meter);
+    c->incomplete = true;
+    int err = salvage_volume(&o, msg);
+    for (size_t i = 0; err == 0 && i < o.n_gaps; i++)
+        print_gap(&o.gaps[i], client_shards(c->client));
+    /* Nobody can work the list out later. */
+    if (err == 0 && (fflush(stdout) != 0 || ferror(stdout)))
+        err = errmsg_set(msg, -ERR_IO, "the list of what is missing cannot be written");
+    return err < 0 ? errmsg_set(msg, err, "%s; the same command begins anew", msg->text) : 0;
+}
+
+/* --- the backup ------------------------------------------------------------------------------- */
+
+/* Else an older backup would be restored without a word. */
+static void warn_of_unusable(const struct shelf *s, const struct backup_file *chosen,
+                             const struct given *g, const GPtrArray *bad)
+{
+    for (guint i = 0; i < bad->len; i++)
+        (void)ctl_error("restore: %s; it cannot be used", (char *)bad->pdata[i]);
+    for (guint i = s->files->len; i-- > 0 && s->files->pdata[i] != chosen;) {
+        const struct backup_file *f = s->files->pdata[i];
+        if (f->cut && (!g->at || g_str_has_prefix(f->name, g->at)))
+            (void)ctl_error("restore: %s/%s is cut off; only --skip-damaged uses it", s->dir,
+                            f->name);
+    }
+}
+
 /* From a directory, or the one stream on standard input. *ret_name: which one. */
-static int open_chain(const char *from, const char *at, struct chain **ret, char **ret_name)
+static int open_chain(const char *from, const struct given *g, struct chain **ret, char **ret_name)
 {
     struct shelf *CLEANUP(shelf_close) s = NULL;
+    g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
     struct errmsg msg = {""};
     if (strcmp(from, "-") == 0) {
         struct stream *stream;
@@ -35,12 +112,15 @@ static int open_chain(const char *from, const char *at, struct chain **ret, char
         *ret_name = g_strdup("standard input");
         return err < 0 ? ctl_error("restore: %s", msg.text) : CTL_OK;
     }
-    if (shelf_open(from, NULL, &s, &msg) < 0)
+    if (shelf_open(from, bad, &s, &msg) < 0)
         return ctl_error("restore: %s", msg.text);
-    const struct backup_file *f = shelf_newest(s, at, 0);
+    if (g->skip_damaged)
+        shelf_accept_cut(s);
+    const struct backup_file *f = shelf_newest(s, g->at, 0);
+    warn_of_unusable(s, f, g, bad);
     if (!f)
         return ctl_error("restore: %s has no whole backup%s%s; raftfsctl backup list shows them",
-                         from, at ? " that begins with " : "", at ? at : "");
+                         from, g->at ? " that begins with " : "", g->at ? g->at : "");
     *ret_name = g_strdup(f->name);
     return shelf_chain(s, f, ret, &msg) < 0
                ? ctl_error(
@@ -50,13 +130,15 @@ static int open_chain(const char *from, const char *at, struct chain **ret, char
                : CTL_OK;
 }
 
-static int explain(int err, const struct errmsg *msg, const char *from)
+static int explain(int err, const struct errmsg *msg, const struct given *g, const char *from)
 {
-    if (err == -ERR_CORRUPT && strcmp(from, "-") != 0)
-        return ctl_error("restore: %s; an earlier backup may be whole: restore --at NAME, on the "
-                         "same cluster",
-                         msg->text);
-    return ctl_error("restore: %s", msg->text);
+    if ((err != -ERR_CORRUPT && err != -ERR_IO) || g->skip_damaged)
+        return ctl_error("restore: %s", msg->text);
+    return ctl_error("restore: %s; --skip-damaged restores the rest and lists what is missing%s",
+                     msg->text,
+                     strcmp(from, "-") == 0 ? ""
+                                            : "; an earlier backup may be whole: restore --at "
+                                              "NAME, on the same cluster");
 }
 
 static int restore(struct ctl *ctl, const struct given *g, const char *from)
@@ -64,25 +146,35 @@ static int restore(struct ctl *ctl, const struct given *g, const char *from)
     struct chain *CLEANUP(chain_destroy) chain = NULL;
     g_autofree char *name = NULL;
     struct errmsg msg = {""};
-    struct backup_meter meter;
     struct restore_progress p;
-    int status = open_chain(from, g->at, &chain, &name);
+    int status = open_chain(from, g, &chain, &name);
     struct client *CLEANUP(client_destroy) c = status == CTL_OK ? ctl_connect(ctl, true) : NULL;
     if (!c)
         return CTL_FAILED;
-    struct restore_options o = {
+    struct restore_cmd cmd = {
+        .client = c,
+        .chain = chain,
         .timeout_ms = 1000 * (ctl->timeout_given ? ctl->timeout_s : TIMEOUT_S),
+    };
+    const struct restore_options o = {
+        .timeout_ms = cmd.timeout_ms,
         .rate = g->bytes_s,
         .tell = tell,
-        .ctx = &meter,
+        .repair = repair,
+        .ctx = &cmd,
     };
-    backup_meter_begin(&meter);
+    if (g->skip_damaged)
+        chain_skip_damage(chain, on_damage, &cmd);
+    backup_meter_begin(&cmd.meter);
     int err = restore_run(c, chain, &o, &p, &msg);
-    backup_meter_end(&meter);
+    backup_meter_end(&cmd.meter);
     if (err < 0)
-        return explain(err, &msg, from);
+        return explain(err, &msg, g, from);
     g_autoptr(GString) s = g_string_new(NULL);
-    backup_speed(&meter, p.bytes, s);
+    backup_speed(&cmd.meter, p.bytes, s);
+    if (cmd.incomplete)
+        return ctl_error("restored %s without what is listed: %s; the cluster can be mounted", name,
+                         s->str);
     printf("restored %s: %s; the cluster can be mounted\n", name, s->str);
     return CTL_OK;
 }
@@ -93,6 +185,8 @@ int cmd_restore(struct ctl *ctl, const struct ctl_command *self, int argc, char 
     const GOptionEntry entries[] = {
         {"at", 0, 0, G_OPTION_ARG_STRING, &g.at,
          "Not the newest backup, but the newest whose name begins so", "NAME"},
+        {"skip-damaged", 0, 0, G_OPTION_ARG_NONE, &g.skip_damaged,
+         "Go on past damage in the backup, and list what is missing", NULL},
         {"rate", 0, 0, G_OPTION_ARG_STRING, &g.rate, "So many bytes a second at most, e.g. 50M",
          "BYTES"},
         {NULL},

@@ -25,7 +25,9 @@ static int cmd_version(struct ctl *ctl, const struct ctl_command *self, int argc
 static const struct ctl_command commands[] = {
     {"init", "DIR", "make a new cluster's certificates, configurations and data directories",
      "DIR must be empty or absent. Nodes are given as --node nID=HOST:PORT, once for each; or, to\n"
-     "try it on this machine, as --nodes N.",
+     "try it on this machine, as --nodes N. With --from STORE it begins with the files of a "
+     "private\n"
+     "store.",
      cmd_init},
     {"status", "", "show members, leader, terms, indexes and lag",
      "Asks each node. The exit status is 0 only if there is a leader with a quorum.", cmd_status},
@@ -56,13 +58,15 @@ static const struct ctl_command commands[] = {
      cmd_session},
     {"locks", "[PATH]", "show who holds and who waits for locks",
      "Of a file, or of all files in the mount of this machine. -c is not needed.", cmd_locks},
-    {"cert", "list | add NAME | renew NAME... | revoke NAME | rotate",
+    {"cert", "list | add NAME | renew NAME... | revoke NAME | replace NAME | rotate",
      "certificates: which there are, further ones, new ones",
      "In the directory of admin.conf, where ca.key is. NAME is that of a file: n1 is n1.crt.\n"
      "cert add NAME [--read-only] [--subtree DIR] [--uid UID[:GID]] [--privileged]\n"
      "                               for a further mount: certificate, key and configuration\n"
-     "cert renew NAME...             valid for ten years from now; the key stays\n"
+     "cert add NAME --admin          the same for a further administrator\n"
+     "cert renew NAME... | --all     valid for ten years from now; the key stays\n"
      "cert revoke NAME               it opens nothing any more\n"
+     "cert replace NAME              a new key; the old one is revoked, also your own\n"
      "cert rotate [--finish]         another authority, in steps while the cluster serves",
      cmd_cert},
     {"group", "create [...] | join GID... | leave GID...", "make groups, and let them own shards",
@@ -88,11 +92,13 @@ static const struct ctl_command commands[] = {
      "PREFIX is the beginning of a KEY, at least SHARD: of it; without it all shards are listed.",
      cmd_scan},
     {"backup", "DIR|-", "save all files as of one moment",
-     "The first backup in DIR has everything, each further one what has changed since. - is\n"
-     "standard output.\n"
+     "The first backup in DIR has everything, each further one what has changed since; it "
+     "verifies\n"
+     "what it builds on. DIR is made if it is missing. - is standard output.\n"
      "backup list DIR               which there are, and what each builds on\n"
      "backup verify DIR|FILE|-      reads and checks everything\n"
-     "backup prune --keep N DIR     removes all but the newest N, and what they build on",
+     "backup prune --keep N DIR     verifies the newest N and what they build on, and removes the "
+     "rest",
      cmd_backup},
     {"restore", "DIR|-", "fill a new cluster with a backup",
      "The cluster must never have been mounted. An interrupted command is given again and goes "

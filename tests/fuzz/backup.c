@@ -13,7 +13,7 @@ void fuzz_one(struct bytes in)
     struct moment_row row;
     fuzz_write(path, in);
     int rc = stream_open(path, open(path, O_RDONLY | O_CLOEXEC), &s, &msg);
-    while (rc == 0) {
+    while (s && rc != 1) { /* also past damage */
         rc = stream_next(s, &row, &msg);
         ASSERT(rc != 0 || (row.key.n >= 2 && row.key.n <= KEY_MAX && row.value.n <= VALUE_MAX));
     }

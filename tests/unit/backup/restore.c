@@ -136,6 +136,47 @@ TEST(a_cluster_that_holds_a_key_stays_as_it_is)
     }
 }
 
+static void ignore_damage(void *ctx UNUSED, unsigned stream UNUSED, const char *text UNUSED)
+{
+}
+
+static int repair_halfway(void *ctx, uint64_t session, struct errmsg *msg)
+{
+    struct txn CLEANUP(txn_finish) t = {.session = session};
+    uint8_t p[3];
+    txn_put(&t, made_key(1, 200, p), bytes_str("repaired"));
+    T_OK(txn_run(ctx, &t, 0, NULL));
+    return errmsg_set(msg, -ERR_TIMEOUT, "interrupted");
+}
+
+TEST(an_intact_copy_leaves_nothing_of_a_repair_that_broke_off)
+{
+    const char *dir = t_tmpdir(), *bad = t_tmpdir();
+    struct made m = {0};
+    struct backup_head h;
+    struct errmsg msg = {""};
+    struct restore_progress p;
+    struct shelf *CLEANUP(shelf_close) s = NULL;
+    struct chain *CLEANUP(chain_destroy) chain = NULL;
+    struct fake_cluster *k = fake_cluster_create();
+    struct client *first = fake_client_create(k), *second = fake_client_create(k);
+    const struct restore_options o = {.timeout_ms = 1000, .repair = repair_halfway, .ctx = first};
+    fill(&m, "value");
+    t_shell("head -c -60 %s/%s >%s/cut.full", dir, made_file(&m, dir, NULL, &h), bad);
+    T_OK_MSG(shelf_open(bad, NULL, &s, &msg), &msg);
+    shelf_accept_cut(s);
+    T_OK_MSG(shelf_chain(s, shelf_newest(s, NULL, 0), &chain, &msg), &msg);
+    chain_skip_damage(chain, ignore_damage, NULL);
+    T_ERR(ERR_TIMEOUT, restore_run(first, chain, &o, &p, &msg));
+    assert_int_equal(state_of(second), RESTORING);
+    client_destroy(first);
+    T_OK_MSG(restore(second, dir, NULL, &msg), &msg);
+    same(second, &m);
+    client_destroy(second);
+    fake_cluster_destroy(k);
+}
+
 T_MAIN(T(a_restore_that_broke_off_anywhere_goes_on),
        T(another_backup_begins_anew_and_leaves_nothing_of_the_first),
-       T(a_cluster_that_holds_a_key_stays_as_it_is))
+       T(a_cluster_that_holds_a_key_stays_as_it_is),
+       T(an_intact_copy_leaves_nothing_of_a_repair_that_broke_off))

@@ -19,7 +19,7 @@ fs_threads = {
 # Groups promise all that client.h says. These also run on nodes that promise only what is read, or nothing.
 fs_promises = {'files': ['none'], 'model': ['none', 'reads'], 'names': ['none'], 'races': ['none']}
 foreach name : ['along', 'append', 'buffer', 'cache', 'delegation', 'files', 'held', 'holes', 'leftovers',
-                'locks', 'model', 'names', 'outage', 'overwrite', 'pinned', 'privilege', 'promised', 'races', 'range', 'read_only', 'refs', 'restored', 'revalidate', 'rewrite', 'rollback', 'room', 'schema', 'sessions',
+                'locks', 'model', 'names', 'outage', 'overwrite', 'pinned', 'privilege', 'promised', 'races', 'range', 'read_only', 'refs', 'restored', 'revalidate', 'rewrite', 'rollback', 'room', 'salvage', 'schema', 'sessions',
                 'shown', 'texts', 'threads', 'unnamed']
   exe = executable('test_fs_' + name, name + '.c',
     link_with: [fs_fixture, kv_fixture],

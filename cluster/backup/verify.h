@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * verify.h - finds out whether backups can be restored, by reading them.
+ *
+ * A file is read once for each shelf, however many backups build on it and whatever is wrong with it. The
+ * result stays in its backup_file.
+ */
+#pragma once
+
+#include "cluster/backup/shelf.h"
+
+struct verify_totals {
+    bool known; /* false: a part of the chain was read for another backup before */
+    uint64_t keys, bytes;
+};
+
+/* Checks f and all that it builds on. Returns the newest of these files that has a fault (see its
+ * `damage`), or NULL: f can be restored. ret may be NULL. */
+const struct backup_file *verify_backup(const struct shelf *s, struct backup_file *f,
+                                        struct verify_totals *ret);
+
+/* Reads the rest of one stream, whatever it builds on, up to its first fault. */
+NODISCARD int verify_stream(struct stream *s, struct errmsg *msg);
