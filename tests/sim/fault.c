@@ -12,10 +12,11 @@ const char *const fault_names[FAULT_KINDS] = {
 
 /* --- faults with an end ----------------------------------------------------------------------- */
 
-/* A bit for each pair of places. */
+/* A bit for each pair of places. Nodes beyond SIM_DRAWN share the places of the first ones. */
 __extension__ typedef unsigned __int128 link_mask;
-#define PLACES             (SIM_NODES + 1)
-#define LINK_BIT(from, to) ((link_mask)1 << ((from)*PLACES + (to)))
+#define PLACES             (SIM_DRAWN + 1)
+#define PLACE(id)          ((id) < PLACES ? (id) : ((id)-1) % SIM_DRAWN + 1)
+#define LINK_BIT(from, to) ((link_mask)1 << (PLACE(from) * PLACES + PLACE(to)))
 _Static_assert(PLACES *PLACES <= 128, "a bit for each pair of places");
 
 struct end_event {
@@ -75,8 +76,8 @@ static uint64_t a_while(struct sim *s)
 static link_mask split_mask(const struct sim *s, unsigned side, bool both_ways)
 {
     link_mask mask = 0;
-    for (unsigned a = 0; a <= s->n; a++)
-        for (unsigned b = 0; b <= s->n; b++) {
+    for (unsigned a = 0; a <= MIN(s->n, SIM_DRAWN); a++)
+        for (unsigned b = 0; b <= MIN(s->n, SIM_DRAWN); b++) {
             if (!(side >> a & 1) || side >> b & 1)
                 continue;
             mask |= LINK_BIT(a, b);
@@ -103,7 +104,7 @@ static void fault_frozen(struct sim *s, unsigned victim)
     uint64_t election =
         MS(TICK_MS) * (s->profile.election_ticks ? s->profile.election_ticks : ELECTION_TICKS);
     uint64_t duration = 2 * election + rng_below(&s->rng, 3 * election);
-    link_mask mask = split_mask(s, 1u << victim, true) & ~split_mask(s, 1, true);
+    link_mask mask = split_mask(s, 1u << PLACE(victim), true) & ~split_mask(s, 1, true);
     trace_line(s, "FAULT n%u is cut off, and pauses for %.3f s", victim, (double)duration / 1e9);
     s->counters.partitions++;
     block_all(s, mask, true);
@@ -114,18 +115,18 @@ static void fault_frozen(struct sim *s, unsigned victim)
 static void fault_links(struct sim *s, enum fault_kind kind, unsigned victim)
 {
     struct rng *r = &s->rng;
-    unsigned all = (1u << (s->n + 1)) - 1;
+    unsigned all = (1u << (MIN(s->n, SIM_DRAWN) + 1)) - 1;
     unsigned side = (unsigned)rng_below(r, all - 1) + 1;
     /* The clients are on one side, or see both: then an old leader and a new one. */
     link_mask links = rng_below(r, 2) ? ~(link_mask)0 : ~split_mask(s, 1, true);
     switch (kind) {
     case FAULT_ISOLATE:
-        side = 1u << victim | (unsigned)rng_below(r, 2);
+        side = 1u << PLACE(victim) | (unsigned)rng_below(r, 2);
         cut(s, split_mask(s, side, true) & links, "isolated");
         return;
     case FAULT_ONE_WAY:
         if (rng_below(r, 2))
-            side = rng_below(r, 2) ? 1u << victim : all & ~(1u << victim);
+            side = rng_below(r, 2) ? 1u << PLACE(victim) : all & ~(1u << PLACE(victim));
         cut(s, split_mask(s, side, false) & links, "one-way");
         return;
     case FAULT_CLOG: {
@@ -402,7 +403,7 @@ static void fault_run(struct sim *s, struct event *e)
 
 void fault_begin(struct sim *s)
 {
-    if (!s->options.profile)
+    if (s->profile.fault_pause)
         sim_post(s, EVENT_NEW(struct event, fault_run), SEC(1) + rng_below(&s->rng, SEC(2)));
 }
 

@@ -541,7 +541,7 @@ void host_init(struct sim *s)
 
 struct sim_node *host_add(struct sim *s, const unsigned *members, unsigned n)
 {
-    if (s->n == SIM_NODES)
+    if (s->n == MAX(s->profile.grow_to, SIM_DRAWN))
         return NULL;
     struct sim_node *sn = &s->nodes[s->n++];
     begin_node(s, s->n);

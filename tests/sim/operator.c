@@ -172,7 +172,7 @@ static bool plan_add(struct sim_operator *o, bool promote)
     struct sim *s = o->sim;
     const struct raft_conf *conf = check_conf_committed(s);
     unsigned members[SIM_NODES], n = 0;
-    for (unsigned id = 1; id <= s->n; id++)
+    for (unsigned id = 1; id <= s->n && n < VOTERS_MAX; id++)
         if (check_conf_has(conf, id))
             members[n++] = id;
     const struct sim_node *sn = host_add(s, members, n);
@@ -254,7 +254,7 @@ static void plan(struct sim_operator *o)
     switch (rng_below(r, 8)) {
     case 0:
         push(o, TASK_MOVE,
-             rng_below(r, 8) ? operator_some_node(o) : 1 + (unsigned)rng_below(r, SIM_NODES));
+             rng_below(r, 8) ? operator_some_node(o) : 1 + (unsigned)rng_below(r, SIM_DRAWN));
         return;
     case 1:
         push(o, TASK_CHECK, 0);
@@ -281,7 +281,7 @@ static void plan_last(struct sim_operator *o)
     for (guint i = 1; i < s->operators->len; i++)
         if (!g_queue_is_empty(&((struct sim_operator *)g_ptr_array_index(s->operators, i))->tasks))
             return;
-    if (lost && s->n < SIM_NODES) {
+    if (lost && s->n < SIM_DRAWN) {
         plan_replace(o, lost);
         return;
     }
@@ -328,6 +328,10 @@ static void step(struct sim_operator *o)
 {
     struct sim *s = o->sim;
     struct task *t = g_queue_peek_head(&o->tasks);
+    if (!t && s->profile.grow_to && plan_add(o, voters(s) < VOTERS_MAX))
+        return;
+    if (!t && s->profile.grow_to && !o->last)
+        return;
     if (!t && s->now >= o->plan_at && !arranger_begins(s)) {
         if (o->last)
             plan_last(o);

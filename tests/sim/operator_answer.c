@@ -35,7 +35,7 @@ static const struct nonsense *nonsense_of(const struct task *t)
 static unsigned nonsense_node(const struct sim *s, const struct nonsense *n)
 {
     if (n->whom == NOBODY)
-        return SIM_NODES + 1;
+        return SIM_DRAWN + 1;
     if (n->whom == TOO_HIGH)
         return NODE_ID_MAX + 1;
     unsigned found = 0; /* the newest: its removal may have stopped half-way */

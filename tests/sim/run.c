@@ -136,6 +136,9 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     clients_audit(s);
     wait_idle(s, "the last reads are not answered");
     sim_settle(s);
+    const struct raft_conf *conf = check_conf_committed(s);
+    CHECK(s, conf->n_voters + conf->n_learners >= s->profile.grow_to, "the cluster has only %u nodes",
+          conf->n_voters + conf->n_learners);
     wide_end(s);
     release_check(s);
     operators_audit(s);

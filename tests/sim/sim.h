@@ -48,7 +48,8 @@
 
 #define SIM_SEED_BITS 48 /* of a fresh seed */
 #define SIM_SHARDS    256
-#define SIM_NODES     10 /* ever, ids are not used again; links are bits of a link_mask */
+#define SIM_NODES     NODES_MAX /* ever, ids are not used again */
+#define SIM_DRAWN     10 /* of them in a run without profile.grow_to */
 #define SIM_FIRST     7  /* of them there may be from the beginning */
 #define SIM_GROUPS    11 /* gids are 0 to 10 */
 
@@ -58,7 +59,8 @@ struct sim_options {
     uint64_t seed;
     unsigned nodes; /* 0: drawn */
     bool verbose;
-    /* NULL: drawn, and faults are too. Else a script decides what goes wrong. */
+    /* NULL: drawn, and faults are too. Else a script decides what goes wrong, unless
+     * the profile has a fault_pause. */
     const struct profile *profile;
     const char *replay; /* the command that a failure prints; NULL: sim's */
 };
@@ -132,6 +134,7 @@ struct profile {
     unsigned crash_step;    /* per logged step between groups: its leader crashes soon after */
     unsigned operators;     /* administrators at work */
     uint64_t operator_pause;
+    unsigned grow_to; /* they only add nodes, until there are so many; 0: they do anything */
     unsigned crash_change, crash_install; /* soon after a configuration, a snapshot */
     unsigned snap_break;                  /* per chunk: it costs the connection */
     /* Per thousand: lives of nodes with lease reads, clients that ask any node for reads. */

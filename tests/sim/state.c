@@ -340,7 +340,7 @@ void state_init(struct sim_node *sn)
     sn->mem_stores = store_mem_maker_create(sn->mem);
     struct state_maker *m = g_new0(struct state_maker, 1);
     m->sn = sn;
-    rng_seed(&m->rng, sn->sim->options.seed * SIM_NODES + sn->id);
+    rng_seed(&m->rng, sn->sim->options.seed * SIM_DRAWN + sn->id);
     g_queue_init(&m->jobs);
     m->maker = *sn->mem_stores;
     m->maker.open = maker_open;
