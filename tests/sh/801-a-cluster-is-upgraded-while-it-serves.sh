@@ -1,8 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# A cluster of the first release is upgraded node by node, then its mounts, while both are written to.
+# A cluster of a release (the first, or $RELEASE) is upgraded node by node, then its mounts, while both are written to.
 # The programs of that release are built out of git, once for each build directory (a minute).
-release=d97c76f
+release=${RELEASE:-d97c76f}
+case $release in
+d97c76f) its_level=1 refusal="speaks protocol" ;;
+*) its_level=5 refusal="upgrade raftfs on this machine" ;;
+esac
 . "$(dirname "$0")/lib.sh"
 need_fuse
 git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null ||
@@ -100,7 +104,7 @@ cp mixed.job newer/jobs/ && timeout 60 cat newer/jobs/mixed/wait | grep -q 'done
 same "$(LC_ALL=C sort older/jobs/mixed/out/part-*)" "$(printf 'a\t4\nb\t2')" "sums"
 node_end 1
 node_start_and_meet 1
-level_is 1 || fail "the level rose in spite of an older mount"
+level_is $its_level || fail "the level rose in spite of an older mount"
 wait_for 20 status_says "1 mount is older" || fail "status does not count the mount: $(ctl status)"
 
 say "the last older mount goes, and the level rises"
@@ -116,10 +120,19 @@ for dir in older newer; do
 done
 ctl check >/dev/null || fail "replicas differ"
 
+if [ $its_level -ge 5 ]; then
+    say "an older guest still mounts"
+    ctl cert add visitor --subtree / >/dev/null || fail "cert add"
+    PATH=$released
+    guest_mount visitor || fail "an older guest"
+    same "$(cksum <visitor/large)" "$sum" "the large file on the guest"
+    unmount visitor || fail "unmount"
+fi
+
 say "older programs are told, and do no harm"
 PATH=$released
 mkdir late
-expect_fail raftfs -o conf="$T/cluster/client.conf" late -- "speaks protocol"
+expect_fail raftfs -o conf="$T/cluster/client.conf" late -- "$refusal"
 node_end 3
 expect_fail raftfsd -c "$T/cluster/n3.conf" -- "use the newer raftfsd"
 
