@@ -51,5 +51,5 @@ int refusal_set(struct errmsg *msg, int err, uint32_t node, struct bytes detail)
         return errmsg_set(msg, -code, "%.*s", (int)MIN(detail.n, DETAIL_MAX),
                           (const char *)detail.p);
     (void)errmsg_set(msg, -code, "%s; %s", err_text(code), advice(code));
-    return node ? errmsg_prefix(msg, -code, "n%" PRIu32, node) : -code;
+    return node ? errmsg_prefix(msg, -code, "n%" PRIu32 " answers", node) : -code;
 }

@@ -184,6 +184,8 @@ static int save(struct ctl *ctl, const struct given *g, const char *to)
         return ctl_usage("backup -: --json goes with a directory");
     if (!pipe && g->since)
         return ctl_usage("--since goes with backup -; in a directory the newest backup is found");
+    if (g->keep) /* no error, for it was none in earlier releases */
+        (void)ctl_error("backup: --keep removes nothing here: run backup prune afterwards");
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c)
         return CTL_FAILED;

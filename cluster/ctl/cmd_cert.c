@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl cert: the certificates beside admin.conf. Only `revoke` and `replace` ask a node. */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/setup/cluster_cert.h"
@@ -122,7 +124,11 @@ static int add(const struct ctl *ctl, const char *dir, const char *name, const s
     int status = apply_limits(l, &is);
     if (status != CTL_OK)
         return status;
-    if (cluster_cert_add(dir, ctl->conf, name, &is, &msg) < 0)
+    int err = cluster_cert_add(dir, ctl->conf, name, &is, &msg);
+    if (err == -ERR_EXISTS)
+        return ctl_error("%s; choose another name, or give that one a new key with `cert replace`",
+                         msg.text);
+    if (err < 0)
         return ctl_error("%s", msg.text);
     printf("made %s/%s.conf, %s.crt and %s.key; %s needs these and ca.crt, at the same place\n",
            dir, name, name, name, l->admin ? "raftfsctl" : "a mount");
@@ -134,7 +140,7 @@ static int renew(const char *dir, char **names)
     struct errmsg msg;
     for (; *names; names++) {
         if (cluster_cert_renew(dir, *names, &msg) < 0)
-            return ctl_error("%s", msg.text);
+            return ctl_error("%s; `cert list` shows the certificates", msg.text);
         printf("renewed %s/%s.crt; copy it to where it is used\n", dir, *names);
     }
     return CTL_OK;
@@ -260,6 +266,8 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     if (!ctl->conf)
         return ctl_usage("cert: give the cluster's admin.conf with -c");
     g_autofree char *dir = g_path_get_dirname(ctl->conf);
+    g_autofree char *ca_key = g_build_filename(dir, "ca.key", NULL);
+    static const char *const signing[] = {"add", "renew", "replace", "rotate", NULL};
     const char *verb = argv[1];
     if ((l.read_only || l.privileged || l.admin || l.directory || l.user) &&
         strcmp(verb, "add") != 0)
@@ -267,6 +275,11 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
                          verb);
     if (all && (strcmp(verb, "renew") != 0 || argc != 2))
         return ctl_usage("cert: --all goes with renew, instead of names");
+    if (g_strv_contains(signing, verb) && access(ca_key, R_OK) < 0)
+        return ctl_error(
+            "cert %s: %s: %s; certificates are signed with it: use the admin.conf in the "
+            "directory that raftfsctl init made",
+            verb, ca_key, strerror(errno));
     if (all)
         return renew_all(dir);
     if (strcmp(verb, "list") == 0 && argc == 2)

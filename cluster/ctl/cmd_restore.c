@@ -112,6 +112,8 @@ static int open_chain(const char *from, const struct given *g, struct chain **re
         *ret_name = g_strdup("standard input");
         return err < 0 ? ctl_error("restore: %s", msg.text) : CTL_OK;
     }
+    if (g_file_test(from, G_FILE_TEST_IS_REGULAR))
+        return ctl_error("restore: %s is a file: give its directory, and its name with --at", from);
     if (shelf_open(from, bad, &s, &msg) < 0)
         return ctl_error("restore: %s", msg.text);
     if (g->skip_damaged)

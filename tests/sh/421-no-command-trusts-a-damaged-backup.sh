@@ -49,6 +49,7 @@ unmount m || fail "unmount"
 node_end 1
 mv cluster old
 cluster_start 1
+expect_fail ctl restore "to-restore/${part##*/}" -- "with --at"
 expect_fail ctl restore to-restore -- "--skip-damaged"
 expect_fail ctl restore --skip-damaged to-restore -- "can be mounted"
 cp .out listed
