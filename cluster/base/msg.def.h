@@ -126,6 +126,14 @@ enum replica_state {
 #define GROUP_PLACE_FIELDS(F, L)                                                                   \
     F(U32, gid) L(group_member, members, VOTERS_MAX) L(group_member, home, VOTERS_MAX)             \
     L(group_member, held, VOTERS_MAX)
+/* Of healing (cluster/base/heal_state.h). NODE: down_ms counts up to heal-after; substitute: the
+ * learner that took its vote in group 0, or 0. LED_GROUP: a group as its leader sees it. */
+#define HEAL_NODE_FIELDS(F, L)                                                                     \
+    F(U32, node) F(U8, phase) F(U32, down_ms) F(U8, demoted) F(U32, substitute)
+#define HEAL_GROUP_FIELDS(F, L) F(U32, gid) F(U8, status) F(U32, from) F(U32, to)
+#define HEAL_VOTER_FIELDS(F, L) F(U32, node) F(U8, caught_up)
+#define HEAL_LED_GROUP_FIELDS(F, L)                                                                \
+    F(U32, gid) F(U64, term) F(U64, bytes) L(heal_voter, voters, VOTERS_MAX)
 #define GROUP_ID_FIELDS(F, L)     F(U32, gid)
 #define SHARD_ID_FIELDS(F, L)     F(U16, shard)
 #define SHARD_FROM_FIELDS(F, L)   F(U16, shard) F(U32, gid)
@@ -172,6 +180,10 @@ enum replica_state {
     X(group_readiness, GROUP_READINESS_FIELDS)                                                     \
     X(group_member, GROUP_MEMBER_FIELDS)                                                           \
     X(group_place, GROUP_PLACE_FIELDS)                                                             \
+    X(heal_node, HEAL_NODE_FIELDS)                                                                 \
+    X(heal_group, HEAL_GROUP_FIELDS)                                                               \
+    X(heal_voter, HEAL_VOTER_FIELDS)                                                               \
+    X(heal_led_group, HEAL_LED_GROUP_FIELDS)                                                       \
     X(group_id, GROUP_ID_FIELDS)                                                                   \
     X(shard_id, SHARD_ID_FIELDS)                                                                   \
     X(shard_from, SHARD_FROM_FIELDS)                                                               \
@@ -333,6 +345,12 @@ enum member_op { MEMBER_ADD = 1, MEMBER_PROMOTE = 2, MEMBER_REMOVE = 3 };
  * by any node from what it has applied. */
 #define GROUPS_FIELDS(F, L)       F(U8, unused)
 #define GROUPS_REPLY_FIELDS(F, L) F(U16, status) L(group_place, groups, GROUPS_MAX)
+/* Healing (cluster/node/member/heal.h), from LEVEL_6 on. REPORT: of a node to group 0's leader, not
+ * answered; space: bytes that new replicas may take there. RECORD: the value of "heal/state"; never
+ * sent by itself. */
+#define HEAL_REPORT_FIELDS(F, L) F(U64, space) F(U8, full) L(heal_led_group, groups, GROUPS_MAX)
+#define HEAL_RECORD_FIELDS(F, L)                                                                   \
+    F(U8, pause) L(heal_node, nodes, NODES_MAX) L(heal_group, groups, GROUPS_MAX + 1)
 
 /* Which group owns which shard (cluster/kv/config.h). CHANGE: the next configuration, made from
  * number `num`; gids of JOIN, LEAVE and RECALL; shard and gids[0] of MOVE. MOVED: these shards'
@@ -585,6 +603,8 @@ enum listen_want {
     X(txn_ask, 78, TXN_ASK_FIELDS)                                                                 \
     X(txn_fate, 79, TXN_FATE_FIELDS)                                                               \
     X(group_home, 91, GROUP_HOME_FIELDS)                                                           \
+    X(heal_report, 135, HEAL_REPORT_FIELDS)                                                        \
+    X(heal_record, 136, HEAL_RECORD_FIELDS)                                                        \
     X(config_change, 80, CONFIG_CHANGE_FIELDS)                                                     \
     X(config_moved, 81, CONFIG_MOVED_FIELDS)                                                       \
     X(shard_move, 82, SHARD_MOVE_FIELDS)                                                           \

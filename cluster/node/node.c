@@ -13,6 +13,7 @@
 #include "cluster/node/listen.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/heal.h"
 #include "cluster/node/member/leader_move.h"
 #include "cluster/node/member/leader_spread.h"
 #include "cluster/node/member/leave.h"
@@ -20,6 +21,7 @@
 #include "cluster/node/member/replica_drop.h"
 #include "cluster/node/member/replica_move.h"
 #include "cluster/node/member/replicas.h"
+#include "cluster/node/member/zone.h"
 #include "cluster/node/moment.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/compact.h"
@@ -68,6 +70,7 @@ static const struct replica_part *const parts[] = {
     &fence_part,
     &replica_move_part,
     &snapshot_part,
+    &heal_part,
     &bootstrap_part,
     &lock_queue_part,
     &change_part,
@@ -89,6 +92,7 @@ static void copy_config(struct node *n, const struct node_config *from)
         };
     c->peers = peers;
     c->data_dir = arena_strdup(&n->memory, from->data_dir);
+    c->zone = from->zone ? arena_strdup(&n->memory, from->zone) : NULL;
     c->election_ticks = from->election_ticks ? from->election_ticks : ELECTION_TICKS;
     c->heartbeat_ticks = from->heartbeat_ticks ? from->heartbeat_ticks : HEARTBEAT_TICKS;
     c->flush_log_bytes = from->flush_log_bytes ? from->flush_log_bytes : FLUSH_LOG_BYTES;
@@ -463,6 +467,7 @@ void node_tick(struct node *n)
     clocks_house(n);
     damage_house(n);
     drain_house(n);
+    zone_house(n);
     leader_spread_house(n);
     replica_drop_house(n);
     free_segments(n);

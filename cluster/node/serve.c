@@ -9,6 +9,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/member/clocks.h"
+#include "cluster/node/member/heal.h"
 #include "cluster/node/member/leader_move.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/records.h"
@@ -75,6 +76,7 @@ static const struct request_kind kinds[] = {
     {MSG_clock_seen, ANYONE, false, serve_clock_seen},
     {MSG_txn_ask, MAY(ROLE_NODE), true, serve_txn_ask, read_txn_ask},
     {MSG_level, MAY(ROLE_NODE), true, serve_level},
+    {MSG_heal_report, MAY(ROLE_NODE), true, serve_heal_report},
     {MSG_shard_pull, MAY(ROLE_NODE), true, serve_shard_pull, read_shard_pull},
     {MSG_group_command, MAY(ROLE_NODE), true, serve_group_command},
     {MSG_snap_chunk, MAY(ROLE_NODE), true, serve_snap_chunk},

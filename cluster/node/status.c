@@ -5,6 +5,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/member/clocks.h"
+#include "cluster/node/member/heal.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/readiness.h"
@@ -223,6 +224,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     uint64_t own_ends = 0, authority_ends = 0;
     if (n->env.certificate_ends)
         n->env.certificate_ends(n->env.ctx, &own_ends, &authority_ends);
+    const struct heal_figures healing = heal_figures(first);
     unsigned behind = 0;
     if (first->leading)
         (void)sessions_speak(first->sessions, n->config.level_max, &behind);
@@ -258,6 +260,11 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"waits_for_silent_mounts", mounts.waited_out},
         {"slow_mounts", mounts.n_slow},
         {"connections", g_queue_get_length(&n->conn_list)},
+        {"heal_after_s", n->config.heal_after_s},
+        {"heal_nodes_due", healing.nodes_due},
+        {"heal_groups_rebuilding", healing.rebuilding},
+        {"heal_groups_blocked", healing.blocked},
+        {"heal_paused", healing.paused},
         {"level", n->level},
         {"level_newest", n->config.level_max},
         {"older_clients", level_older_clients(n)},

@@ -3,12 +3,16 @@
 
 #include <string.h>
 #include "cluster/base/addr.h"
+#include "cluster/base/duration.h"
+#include "cluster/base/heal_state.h"
 #include "cluster/base/identity.h"
+#include "cluster/base/zones.h"
 
 static const char *const known_keys[] = {
     "log-share",
     "cluster",       "node",        "data",        "listen+",     "peer+",        "ca",
     "cert",          "key",         "shards",      "election-ms", "heartbeat-ms", "lease-reads",
+    "heal-after",    "zone",
     "read-from",     "clock-drift", "job-user",    "job-slots",   "log-level",    "join",
     "snapshot-rate", "groups",      "job-min-uid", "http",        NULL,
 };
@@ -214,6 +218,18 @@ static int parse_lease(struct daemon_conf *c, struct errmsg *msg)
                       "before the next heartbeat: lower heartbeat-ms or clock-drift");
 }
 
+static int parse_healing(struct daemon_conf *c, struct errmsg *msg)
+{
+    const struct conf_entry *zone = conf_next(c->conf, "zone", NULL);
+    uint64_t after_s = 0;
+    if (zone && !zone_name_is_valid(bytes_str(zone->value)))
+        return conf_error(zone, msg, "zone: expected a name of " ZONE_NAME_RULE);
+    int err = conf_duration(c->conf, "heal-after", HEAL_AFTER_MAX_S, msg, &after_s);
+    c->zone = zone ? zone->value : NULL;
+    c->heal_after_s = (unsigned)after_s;
+    return err;
+}
+
 static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
 {
     static const char *const levels[] = {"error", "warn", "info", "debug"};
@@ -275,6 +291,8 @@ int daemon_conf_load(const char *path, struct daemon_conf *ret, struct errmsg *m
         err = parse_times(&c, msg);
     if (err == 0)
         err = parse_lease(&c, msg);
+    if (err == 0)
+        err = parse_healing(&c, msg);
     if (err == 0)
         err = parse_rest(&c, msg);
     if (err < 0) {

@@ -28,6 +28,8 @@ struct daemon_conf {
     uint16_t shards;
     unsigned groups; /* besides group 0, of a new cluster */
     unsigned election_ticks, heartbeat_ticks;
+    const char *zone;      /* NULL: none */
+    unsigned heal_after_s; /* 0: never */
     bool lease_reads;
     unsigned lease_drift_ticks;
     const char *job_user;         /* NULL: nobody */

@@ -228,6 +228,8 @@ static int start_node(struct daemon *d, struct errmsg *msg)
         .peers = c->peers,
         .n_peers = c->n_peers,
         .join = c->join,
+        .zone = c->zone,
+        .heal_after_s = c->heal_after_s,
         .election_ticks = c->election_ticks,
         .heartbeat_ticks = c->heartbeat_ticks,
         .lease = c->lease_reads,

@@ -88,6 +88,22 @@ static void change_conf(struct group *g, const struct raft_conf *to, const char 
                  to->n_voters);
 }
 
+/* True: a learner that the home does not name any more is being removed. It would go on receiving
+ * the replica, and take the place of another learner. */
+static bool remove_unwanted(struct group *g, const struct kv_group *row,
+                            const struct raft_conf *now)
+{
+    struct raft_conf to = *now;
+    for (unsigned i = 0; i < now->n_learners; i++) {
+        if (ids_have(row->home, row->n_home, now->learners[i]))
+            continue;
+        to.learners[i] = to.learners[--to.n_learners];
+        change_conf(g, &to, "remove", now->learners[i]);
+        return true;
+    }
+    return false;
+}
+
 /* True: a learner is being added, or there is no room for one now. */
 static bool add_missing(struct group *g, const struct kv_group *row, const struct raft_conf *now)
 {
@@ -183,7 +199,7 @@ static void replica_move_tick(struct group *g)
             tell_held(s, now);
         return;
     }
-    if (!add_missing(g, row, now))
+    if (!remove_unwanted(g, row, now) && !add_missing(g, row, now))
         change_voters(g, row, now);
 }
 

@@ -5,6 +5,7 @@
  *
  *   add      a node of home that is no member yet, as a learner; it makes its replica by itself
  *            (replicas.h), and gets the log or a snapshot
+ *   remove   a learner that home does not name any more
  *   change   once all of home have caught up, they become the voters, by a joint configuration
  *   tell     group 0 which members the group has now (HELD)
  *

@@ -26,6 +26,7 @@ struct wait_table;
 struct snap_recv;
 struct checkpoint;
 struct bootstrap;
+struct heal;
 struct coordinator;
 struct imports;
 struct throttle;
@@ -128,6 +129,7 @@ struct group {
     struct fence *fence;
     struct replica_move *replica_move;
     struct bootstrap *bootstrap;
+    struct heal *heal; /* NULL unless this replica leads group 0 */
     struct lock_queue *lock_queue;
     struct listening *listening;
     GQueue early; /* struct request: what came before `leading` (change.h) */

@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/bootstrap.h"
+#include "cluster/base/level.h"
+#include "cluster/base/placement.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/member/replicas.h"
+#include "cluster/node/member/zone.h"
 #include "cluster/node/part.h"
 
-#define REPLICAS 3
 /* The leader waits so long for voters that are not there. Operators start nodes by hand, one after
  * the other, and a group that is made when all are there gets the leader that it should have. */
 #define PATIENCE_MS 10000
 #define ASK_MS      2000
 #define AGAIN_MS    1000
+/* Zones are recorded only once all nodes have been up (LEVEL_6), and groups that are made without
+ * them would have to move again. So a leader that has a zone waits longer. */
+#define ZONES_PATIENCE_MS 600000
 
 /* Does a leader of the group answer? */
 struct probe {
@@ -24,6 +29,7 @@ struct bootstrap {
     struct group *group;
     bool begun;                      /* by this leadership */
     uint64_t patience;               /* tick until which all voters are waited for */
+    uint64_t zones_due;              /* tick until which their zones are */
     uint64_t again_at;               /* tick: something was refused */
     raft_index asked;                /* newest entry that was proposed */
     bool told;                       /* the log says why it does not go on */
@@ -87,21 +93,39 @@ static void again_later(struct bootstrap *b)
 
 /* --- making ----------------------------------------------------------------------------------- */
 
-/* Chooses the voters whose turn comes first, in rising order, as rows have them. */
+/* Chooses among the voters, in the order of their turns. Without zones that alone spreads the
+ * groups evenly; with zones `loads`, by a voter's place in the configuration, has to. */
+static struct node_set place_group(const struct group *g0, uint32_t gid, const struct zones *zones,
+                                   const unsigned *loads)
+{
+    const struct raft_conf *conf = raft_get_conf(g0->raft);
+    struct placement candidates = {.zones = zones};
+    struct node_set members = {0};
+    for (unsigned turn = 0; turn < conf->n_voters; turn++)
+        for (unsigned i = 0; i < conf->n_voters; i++)
+            if (replicas_turn(g0->node, gid, conf->voters[i]) == turn)
+                placement_add(&candidates, conf->voters[i], zones->n > 0 ? loads[i] : 0);
+    while (members.n < MIN(conf->n_voters, PLACEMENT_REPLICAS))
+        members = node_set_replace(&members, 0, placement_choose(&candidates, &members));
+    return members;
+}
+
+/* The groups before this one may not be applied yet, so their placement is repeated. */
 static void choose_members(const struct group *g0, uint32_t gid, struct msg_group_create *m)
 {
     const struct raft_conf *conf = raft_get_conf(g0->raft);
-    unsigned replicas = MIN(conf->n_voters, REPLICAS);
-    *m = (struct msg_group_create){.gid = gid, .members = m->members};
-    for (unsigned i = 0; i < conf->n_voters; i++) {
-        unsigned at = m->n_members;
-        if (replicas_turn(g0->node, gid, conf->voters[i]) >= replicas)
-            continue;
-        for (; at > 0 && m->members[at - 1].node > conf->voters[i]; at--)
-            m->members[at] = m->members[at - 1];
-        m->members[at].node = conf->voters[i];
-        m->n_members++;
+    unsigned loads[VOTERS_MAX] = {0};
+    struct node_set members = {0};
+    struct zones zones;
+    zone_list(g0->node, &zones);
+    for (uint32_t each = 1; each <= gid; each++) {
+        members = place_group(g0, each, &zones, loads);
+        for (unsigned i = 0; i < conf->n_voters; i++)
+            loads[i] += node_set_has(&members, conf->voters[i]);
     }
+    *m = (struct msg_group_create){.gid = gid, .n_members = members.n, .members = m->members};
+    for (unsigned i = 0; i < members.n; i++)
+        m->members[i].node = members.ids[i];
 }
 
 static bool is_missing(const struct bootstrap *b)
@@ -114,7 +138,7 @@ static bool is_missing(const struct bootstrap *b)
 
 static void make_one(struct bootstrap *b, uint32_t gid)
 {
-    struct group_member members[REPLICAS];
+    struct group_member members[PLACEMENT_REPLICAS];
     struct msg_group_create m = {.members = members};
     struct errmsg msg = {""};
     choose_members(b->group, gid, &m);
@@ -128,10 +152,28 @@ static void make_one(struct bootstrap *b, uint32_t gid)
     b->told = true;
 }
 
+static bool waits_for_zones(struct bootstrap *b)
+{
+    struct node *n = b->group->node;
+    const struct raft_conf *conf = raft_get_conf(b->group->raft);
+    struct zones zones;
+    zone_list(n, &zones);
+    if (!n->config.zone && zones.n == 0)
+        return false;
+    if (node_level(n) >= LEVEL_6) /* a voter that has no record by then has no zone */
+        b->zones_due = MIN(b->zones_due, n->now + TICKS(PATIENCE_MS));
+    for (unsigned i = 0; i < conf->n_voters; i++)
+        if (!zones_name(&zones, conf->voters[i]))
+            return n->now < b->zones_due;
+    return false;
+}
+
 static void make_missing(struct bootstrap *b)
 {
     struct group *g0 = b->group;
     if (g0->node->now < b->patience && peers_silent(g0->node, raft_get_conf(g0->raft)) > 0)
+        return;
+    if (waits_for_zones(b))
         return;
     for (uint32_t gid = 1; gid <= wanted(b); gid++)
         if (!kv_group(g0->kv, gid))
@@ -213,6 +255,7 @@ static void bootstrap_tick(struct group *g)
     if (!b->begun) {
         b->begun = true;
         b->patience = n->now + TICKS(PATIENCE_MS);
+        b->zones_due = n->now + TICKS(ZONES_PATIENCE_MS);
     }
     if (is_missing(b))
         make_missing(b);

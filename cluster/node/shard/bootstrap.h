@@ -4,9 +4,10 @@
  * joins them without an operator.
  *
  * Where the configuration file says `groups N`, the leader of group 0
- *   1. waits for all voters, but not for ever: nobody knows whether they will come;
+ *   1. waits for all voters and their zones, but not for ever: nobody knows whether they will come;
  *   2. makes those of the groups 1 to N that are not there, each with up to three replicas, spread
- *      as replicas_turn says; a group waits until a majority of its members is up;
+ *      as base/placement.h and replicas_turn say; a group waits until a majority of its members is
+ *      up;
  *   3. waits until a leader of each has answered;
  *   4. joins them all in one change, and the shards move (import.h).
  * Until then, and while they move, the cluster serves from group 0 as one without other groups.

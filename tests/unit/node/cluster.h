@@ -29,6 +29,8 @@ struct cluster_options {
     unsigned snapshot_tick_bytes; /* 0: the node's default */
     uint64_t log_keep_bytes, log_hold_bytes; /* 0: the node's default */
     unsigned level_max; /* the same, of nodes that start from now on: the newest that they speak */
+    unsigned heal_after_s;
+    const char *zones[8]; /* of node 1 and so on, when it starts; NULL: none */
     bool lease;         /* of nodes that start from now on; clocks may differ by 2 ticks */
 };
 

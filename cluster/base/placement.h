@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * placement.h - which node gets a replica, or a vote in group 0. A new cluster's groups, `group
+ * create`, `rebalance`, `node remove` and healing all choose here. Pure.
+ *
+ * The rule: the node whose zone has the fewest of the group's members; among those the one with the
+ * lowest load; among those the one that was added first. The caller decides which nodes are
+ * candidates at all: those that are up, not drained, and have the space.
+ */
+#pragma once
+
+#include "cluster/base/zones.h"
+
+#define PLACEMENT_REPLICAS 3 /* of a group, unless an administrator asks for another number */
+
+/* A few nodes, such as the members of a group. */
+struct node_set {
+    unsigned n;
+    uint32_t ids[VOTERS_MAX];
+};
+
+struct node_set node_set_of(const uint32_t *ids, unsigned n); /* n is at most VOTERS_MAX */
+bool node_set_has(const struct node_set *s, uint32_t node);
+/* A copy with `to` in the place of `from`. from 0: one node more; to 0: one fewer. */
+struct node_set node_set_replace(const struct node_set *s, uint32_t from, uint32_t to);
+
+struct placement {
+    const struct zones *zones; /* borrowed */
+    unsigned n;
+    uint32_t nodes[NODES_MAX];
+    unsigned loads[NODES_MAX]; /* the replicas that each has */
+};
+
+void placement_add(struct placement *p, uint32_t node, unsigned load);
+/* The best candidate to join these members; 0: every candidate is a member already. */
+uint32_t placement_choose(const struct placement *p, const struct node_set *members);
+/* Do the members share a zone although they need not? Then replacing *ret_from by the candidate
+ * *ret_to spreads them better. Only a member that is a candidate itself is replaced. */
+bool placement_spread(const struct placement *p, const struct node_set *members, uint32_t *ret_from,
+                      uint32_t *ret_to);
+/* How many more pairs of members share a zone once `to` has replaced `from`; negative: fewer. */
+int placement_cost(const struct zones *z, const struct node_set *members, uint32_t from,
+                   uint32_t to);

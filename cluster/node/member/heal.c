@@ -1,0 +1,408 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/member/heal.h"
+#include "cluster/base/level.h"
+#include "cluster/node/link/peer.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/member/clocks.h"
+#include "cluster/node/member/drain.h"
+#include "cluster/node/member/heal_plan.h"
+#include "cluster/node/member/membership.h"
+#include "cluster/node/member/replicas.h"
+#include "cluster/node/member/zone.h"
+#include "cluster/node/part.h"
+#include "cluster/node/replica/space.h"
+#include "cluster/node/replica/table.h"
+
+#define LOOK_TICKS     TICKS(200)
+#define DOWN_TIMEOUTS  2    /* election time-outs of silence after which a node is down */
+#define REPORTS_DUE_MS 2500 /* after they were asked for, all nodes that are up have reported */
+#define REPORT_OLD_MS  5000
+#define COUNT_STEPS    32 /* in which the time up to heal-after is logged */
+#define STEP_MAX_MS    10000
+/* Percent of a disk. A new replica leaves the first free, so that `health` does not warn of it.
+ * Below the second the node receives no more; the gap absorbs errors in the estimated sizes. */
+#define SPACE_KEPT 10
+#define SPACE_FULL 5
+
+struct node_report {
+    uint32_t node;
+    uint64_t at; /* tick; 0: a free slot */
+    uint64_t space;
+    bool full;
+};
+
+struct group_report {
+    uint32_t gid;
+    uint64_t at; /* tick; 0: a free slot */
+    raft_term term;
+    uint64_t bytes;
+    struct node_set voters, caught_up;
+};
+
+/* Of one leadership of group 0. */
+struct heal {
+    struct heal_state state;      /* the record's, but with exact times */
+    uint64_t began_at, looked_at; /* ticks */
+    uint64_t reports_since;       /* tick since which the record asks for reports; 0: it does not */
+    raft_index proposed;          /* the newest entry of healing */
+    struct node_report nodes[NODES_MAX];
+    struct group_report groups[GROUPS_MAX];
+};
+
+static struct bytes recorded_state(const struct group *g0)
+{
+    const struct kv_record *r =
+        g0->kv ? records_find(kv_record_table(g0->kv), bytes_str(HEAL_RECORD)) : NULL;
+    return r ? r->value : BYTES_NONE;
+}
+
+struct heal_figures heal_figures(const struct group *g0)
+{
+    struct heal_state s;
+    heal_state_decode(recorded_state(g0), &s);
+    struct heal_figures f = {
+        .rebuilding = heal_state_rebuilding(&s),
+        .blocked = heal_state_blocked(&s),
+        .paused = s.pause != HEAL_NOT_PAUSED,
+    };
+    for (unsigned i = 0; i < s.n_nodes; i++)
+        f.nodes_due += s.nodes[i].phase == HEAL_DUE;
+    return f;
+}
+
+static bool wants_reports(const struct group *g0)
+{
+    const struct heal_figures f = heal_figures(g0);
+    return f.nodes_due > 0 || f.rebuilding > 0;
+}
+
+/* --- reports ---------------------------------------------------------------------------------- */
+
+static bool is_fresh(const struct node *n, uint64_t at)
+{
+    return at > 0 && n->now - at <= TICKS(REPORT_OLD_MS);
+}
+
+static void take_group_report(struct group *g0, const struct heal_led_group *m)
+{
+    struct heal *h = g0->heal;
+    struct group_report *slot = &h->groups[0]; /* the group's own, or else the oldest */
+    for (unsigned i = 1; i < GROUPS_MAX && slot->gid != m->gid; i++)
+        if (h->groups[i].gid == m->gid || h->groups[i].at < slot->at)
+            slot = &h->groups[i];
+    if (slot->gid == m->gid && slot->term > m->term && is_fresh(g0->node, slot->at))
+        return;
+    *slot = (struct group_report){
+        .gid = m->gid, .at = g0->node->now, .term = m->term, .bytes = m->bytes};
+    for (uint32_t i = 0; i < m->n_voters; i++) {
+        slot->voters.ids[slot->voters.n++] = m->voters[i].node;
+        if (m->voters[i].caught_up)
+            slot->caught_up.ids[slot->caught_up.n++] = m->voters[i].node;
+    }
+}
+
+static void take_report(struct group *g0, uint32_t from, const struct msg_heal_report *m)
+{
+    struct heal *h = g0->heal;
+    if (!h)
+        return;
+    struct node_report *slot = &h->nodes[0]; /* the node's own, or else the oldest */
+    for (unsigned i = 1; i < NODES_MAX && slot->node != from; i++)
+        if (h->nodes[i].node == from || h->nodes[i].at < slot->at)
+            slot = &h->nodes[i];
+    *slot = (struct node_report){from, g0->node->now, m->space, m->full != 0};
+    for (uint32_t i = 0; i < m->n_groups; i++)
+        take_group_report(g0, &m->groups[i]);
+}
+
+int serve_heal_report(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_heal_report m;
+    if (dec_heal_report(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    take_report(node_group(c->node, 0), c->peer->id, &m);
+    return 0;
+}
+
+/* As the leader `g` sees it; NULL for the leader itself. */
+static const struct raft_progress_view *
+progress_of(const struct group *g, uint32_t id, const struct raft_progress_view *all, unsigned n)
+{
+    for (unsigned i = 0; i < n && id != g->node->config.id; i++)
+        if (all[i].id == id)
+            return &all[i];
+    return NULL;
+}
+
+static struct heal_led_group describe_group(const struct group *g, struct arena *a)
+{
+    struct raft_progress_view all[RAFT_MEMBERS_MAX];
+    unsigned n = raft_get_progress(g->raft, all, ARRAY_LEN(all));
+    const struct raft_conf *conf = raft_get_conf(g->raft);
+    struct heal_led_group m = {
+        .gid = g->gid,
+        .term = g->term,
+        .bytes = g->store->ops->approximate_bytes(g->store),
+        .n_voters = conf->n_voters,
+        .voters = arena_array(a, conf->n_voters, sizeof(*m.voters)),
+    };
+    for (unsigned i = 0; i < conf->n_voters; i++) {
+        const struct raft_progress_view *p = progress_of(g, conf->voters[i], all, n);
+        m.voters[i] = (struct heal_voter){conf->voters[i], !p || p->caught_up};
+    }
+    return m;
+}
+
+static void describe_node(struct node *n, struct arena *a, struct msg_heal_report *ret)
+{
+    uint64_t space = space_room(n), percent = space_total(n) / 100;
+    *ret = (struct msg_heal_report){
+        .space = space - MIN(space, SPACE_KEPT * percent),
+        .full = space_refuses(n) || space <= SPACE_FULL * percent,
+        .groups = arena_array(a, n->groups->len, sizeof(*ret->groups)),
+    };
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        if (g->gid != 0 && g->leading && !g->paused && group_is_leader(g))
+            ret->groups[ret->n_groups++] = describe_group(g, a);
+    }
+}
+
+static void heal_house(struct group *g)
+{
+    struct node *n = g->node;
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct msg_heal_report m;
+    if (g->gid != 0 || !wants_reports(g))
+        return;
+    describe_node(n, &a, &m);
+    const struct peer *leader = peer_find(n, g->leader);
+    if (g->leader == n->config.id) {
+        take_report(g, n->config.id, &m);
+    } else if (leader && leader->link && leader->link->level >= LEVEL_6) {
+        enc_reset(&n->out);
+        FRAME(&n->out, heal_report, 0, &m);
+        (void)conn_send(leader->link, enc_view(&n->out)); /* there is another in a second */
+    }
+}
+
+/* --- what the leader sees --------------------------------------------------------------------- */
+
+static uint64_t down_ticks(const struct node *n)
+{
+    return (uint64_t)DOWN_TIMEOUTS * n->config.election_ticks;
+}
+
+static bool is_up(struct node *n, const struct raft_progress_view *p)
+{
+    const struct peer *peer = peer_find(n, p->id);
+    return peer && peer->heard_at > 0 && peer_silent_ms(n, p) < down_ticks(n) * TICK_MS;
+}
+
+static void view_member(const struct group *g0, uint32_t id, const struct raft_progress_view *p,
+                        struct heal_member *ret)
+{
+    const struct raft_conf *conf = raft_get_conf(g0->raft);
+    *ret = (struct heal_member){
+        .id = id,
+        .voter = ids_have(conf->voters, conf->n_voters, id),
+        .caught_up = !p || p->caught_up,
+        .up = !p || is_up(g0->node, p),
+        .drained = drain_has(g0->node, id),
+    };
+    for (unsigned i = 0; i < NODES_MAX; i++) {
+        const struct node_report *r = &g0->heal->nodes[i];
+        if (r->node != id || !is_fresh(g0->node, r->at))
+            continue;
+        ret->reported = true;
+        ret->full = r->full;
+        ret->space = r->space;
+    }
+}
+
+static void view_group(const struct group *g0, const struct kv_group *row,
+                       struct heal_replicas *ret)
+{
+    *ret = (struct heal_replicas){
+        .gid = row->gid,
+        .home = node_set_of(row->home, row->n_home),
+        .held = node_set_of(row->held, row->n_held),
+    };
+    for (unsigned i = 0; i < GROUPS_MAX; i++) {
+        const struct group_report *r = &g0->heal->groups[i];
+        if (r->gid != row->gid || !is_fresh(g0->node, r->at))
+            continue;
+        ret->voters = r->voters;
+        ret->caught_up = r->caught_up;
+        ret->bytes = r->bytes;
+    }
+}
+
+static void view_cluster(const struct group *g0, struct heal_view *ret)
+{
+    struct node *n = g0->node;
+    struct raft_progress_view all[RAFT_MEMBERS_MAX];
+    unsigned n_all = raft_get_progress(g0->raft, all, ARRAY_LEN(all)), n_rows;
+    uint64_t index, since = g0->heal->reports_since;
+    const struct kv_group *rows = kv_groups(g0->kv, &n_rows, &index);
+    ret->heal_after_ms = n->config.heal_after_s * 1000;
+    ret->has_reports = since > 0 && n->now - since >= TICKS(REPORTS_DUE_MS);
+    ret->n_members = ret->n_groups = 0;
+    for (unsigned i = 0; i <= n->n_peers; i++) {
+        const char *address;
+        uint32_t id = peer_nth(n, i, &address);
+        if (conf_has(raft_get_conf(g0->raft), id))
+            view_member(g0, id, progress_of(g0, id, all, n_all), &ret->members[ret->n_members++]);
+    }
+    for (unsigned i = 0; i < n_rows; i++)
+        if (!replicas_is_gone(n, &rows[i]))
+            view_group(g0, &rows[i], &ret->groups[ret->n_groups++]);
+    zone_list(n, &ret->zones);
+}
+
+/* --- what it proposes ------------------------------------------------------------------------- */
+
+static raft_index last_index(const struct group *g0)
+{
+    struct raft_status s;
+    raft_get_status(g0->raft, &s);
+    return s.last;
+}
+
+/* Proposes the record if it differs. Times are rounded down, so that it seldom does. */
+static int log_state(struct group *g0, struct heal_state s)
+{
+    CLEANUP(enc_finish) struct enc value = {0}, command = {0};
+    uint32_t limit_ms = g0->node->config.heal_after_s * 1000;
+    uint32_t step_ms = CLAMP(limit_ms / COUNT_STEPS, 1, STEP_MAX_MS);
+    for (unsigned i = 0; i < s.n_nodes; i++)
+        if (s.nodes[i].down_ms < limit_ms)
+            s.nodes[i].down_ms -= s.nodes[i].down_ms % step_ms;
+    heal_state_encode(&s, &value);
+    const struct msg_record_set m = {bytes_str(HEAL_RECORD), RECORD_ANY, enc_view(&value)};
+    int changes = records_judge(kv_record_table(g0->kv), &m);
+    if (changes <= 0)
+        return changes;
+    enc_record_set(&command, &m);
+    int err = group_propose(g0, KV_CMD_RECORD, enc_view(&command), NULL);
+    g0->heal->proposed = last_index(g0);
+    return err;
+}
+
+static int change_home(struct group *g0, const struct heal_change *c)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    struct group_member members[VOTERS_MAX];
+    const struct msg_group_home m = {.gid = c->gid, .n_members = c->nodes.n, .members = members};
+    for (unsigned i = 0; i < c->nodes.n; i++)
+        members[i].node = c->nodes.ids[i];
+    enc_group_home(&e, &m);
+    int err = group_propose(g0, KV_CMD_HOME, enc_view(&e), NULL);
+    g0->group_asked = last_index(g0); /* no node is removed until this is applied */
+    return err;
+}
+
+static int change_voters(struct group *g0, const struct heal_change *c)
+{
+    struct raft_conf to = *raft_get_conf(g0->raft);
+    unsigned n_learners = 0;
+    raft_index index;
+    raft_term term;
+    group_touch(g0);
+    if (c->from == g0->node->config.id) { /* the next leader comes to the same decision */
+        raft_id heir = drain_heir(g0);
+        if (heir != RAFT_NONE)
+            (void)!raft_transfer(g0->raft, heir);
+        return -ERR_NOT_LEADER;
+    }
+    for (unsigned i = 0; i < to.n_learners; i++)
+        if (to.learners[i] != c->to)
+            to.learners[n_learners++] = to.learners[i];
+    if (c->from != 0)
+        to.learners[n_learners++] = c->from;
+    to.n_learners = n_learners;
+    to.n_voters = c->nodes.n;
+    memcpy(to.voters, c->nodes.ids, sizeof(to.voters));
+    return raft_change_conf(g0->raft, &to, clocks_entry_time(g0), &index, &term);
+}
+
+static void log_phases(struct node *n, const struct heal_state *before,
+                       const struct heal_state *after)
+{
+    if (after->pause != before->pause && after->pause != HEAL_NOT_PAUSED && after->n_nodes > 0)
+        node_log(n, LOG_WARN, "heal-paused why=\"%s\"",
+                 after->pause == HEAL_PAUSED_ZONE ? "a zone is down" : "several nodes are down");
+    for (unsigned i = 0; i < after->n_nodes; i++) {
+        const struct heal_node *e = &after->nodes[i], *was = heal_state_node(before, e->node);
+        if (!was || was->phase == e->phase)
+            continue;
+        if (e->phase == HEAL_DUE)
+            node_log(n, LOG_WARN, "heal-due node=%u down_s=%u", e->node, e->down_ms / 1000);
+        else if (e->phase == HEAL_DONE)
+            node_log(n, LOG_INFO, "heal-done node=%u", e->node);
+    }
+}
+
+static void look(struct group *g0)
+{
+    struct node *n = g0->node;
+    struct heal *h = g0->heal;
+    struct heal_state next = h->state;
+    g_autofree struct heal_view *view = g_new(struct heal_view, 1);
+    if (!wants_reports(g0))
+        h->reports_since = 0;
+    else if (h->reports_since == 0)
+        h->reports_since = n->now;
+    view_cluster(g0, view);
+    /* Nobody knows what happened while this leader could not look. */
+    uint64_t elapsed = MIN(n->now - h->looked_at, LOOK_TICKS + down_ticks(n));
+    const struct heal_change c = heal_plan(view, (uint32_t)(elapsed * TICK_MS), &next);
+    if (log_state(g0, next) < 0)
+        return;
+    log_phases(n, &h->state, &next);
+    h->state = next;
+    h->looked_at = n->now;
+    if (c.kind == HEAL_CHANGE_NONE)
+        return;
+    if ((c.kind == HEAL_CHANGE_HOME ? change_home : change_voters)(g0, &c) == 0)
+        node_log(n, LOG_INFO, "heal gid=%u from=%u to=%u why=\"%s\"", c.gid, c.from, c.to, c.why);
+}
+
+/* --- time ------------------------------------------------------------------------------------- */
+
+static bool is_settled(const struct group *g0)
+{
+    const struct raft_conf *conf = raft_get_conf(g0->raft);
+    const struct raft_conf *applied = raft_conf_at(g0->raft, g0->applied);
+    return g0->applied >= g0->heal->proposed && !replicas_is_busy(g0) && !g0->change &&
+           conf->n_outgoing == 0 && applied && memcmp(applied, conf, sizeof(*conf)) == 0 &&
+           !g0->store_full && !group_hands_over(g0);
+}
+
+static void heal_tick(struct group *g)
+{
+    struct node *n = g->node;
+    if (g->gid != 0 || n->now % LOOK_TICKS != 0 || !g->leading || !group_is_leader(g) ||
+        node_level(n) < LEVEL_6)
+        return;
+    if (!g->heal) {
+        g->heal = g_new0(struct heal, 1);
+        g->heal->began_at = g->heal->looked_at = n->now;
+        heal_state_decode(recorded_state(g), &g->heal->state);
+    }
+    /* A new leader does not know yet who answers it. */
+    if (n->now - g->heal->began_at >= down_ticks(n) && is_settled(g))
+        look(g);
+}
+
+static void heal_yield(struct group *g)
+{
+    g_free(TAKE(g->heal));
+}
+
+const struct replica_part heal_part = {
+    .destroy = heal_yield,
+    .tick = heal_tick,
+    .house = heal_house,
+    .yield = heal_yield,
+};

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * heal_plan.h - what healing does next (heal.h), as a pure function of what group 0's leader sees.
+ *
+ * The rules:
+ *   - A node is *due* once it has been down for heal-after. A drained node never is.
+ *   - While several nodes or a whole zone are down, healing is paused: no time is counted and
+ *     nothing is begun. A node that no group counts on any more is not among these. A zone's last
+ *     node pauses healing only if fewer than PLACEMENT_REPLICAS zones are left.
+ *   - In a group's home a due node is replaced by one that is up, not drained and has the space
+ *     (placement.h). A home keeps its size, and a group gets one new replica at a time.
+ *   - If the new node is due itself, or fills up, another takes its place. If there is none, or if
+ *     the old node returns and catches up first, the old home is restored.
+ *   - In group 0 a due voter is demoted. A learner takes its vote if the remaining voters would
+ *     tolerate fewer failures. Fewer than three voters are never left. When the node has returned
+ *     and caught up, both are undone.
+ *   - With VOTERS_MAX voters in group 0 and no node down, a learner takes the vote of a node in a
+ *     zone that has too many.
+ * Undoing, and the last rule, do not depend on heal-after.
+ */
+#pragma once
+
+#include "cluster/base/heal_state.h"
+#include "cluster/base/placement.h"
+
+struct heal_member {
+    uint32_t id;
+    bool voter, caught_up; /* in group 0 */
+    bool up, drained;
+    /* The rest is from its report; all zero without one. */
+    bool reported;
+    bool full;      /* it should not go on receiving replicas */
+    uint64_t space; /* bytes that new replicas may take */
+};
+
+/* A group other than group 0. */
+struct heal_replicas {
+    uint32_t gid;
+    struct node_set home, held; /* kv/groups.h */
+    /* The rest is from its leader's report; all zero without one. */
+    struct node_set voters, caught_up;
+    uint64_t bytes;
+};
+
+struct heal_view {
+    uint32_t heal_after_ms; /* 0: never */
+    bool has_reports;       /* the nodes have had the time to send theirs */
+    unsigned n_members, n_groups;
+    struct heal_member members[NODES_MAX];
+    struct heal_replicas groups[GROUPS_MAX];
+    struct zones zones;
+};
+
+enum heal_change_kind { HEAL_CHANGE_NONE, HEAL_CHANGE_HOME, HEAL_CHANGE_VOTERS };
+
+struct heal_change {
+    enum heal_change_kind kind;
+    uint32_t gid;
+    uint32_t from, to;     /* who leaves and who joins the home, or the voters; either may be 0 */
+    struct node_set nodes; /* the new home, or the new voters of group 0 */
+    const char *why;       /* static, for the log */
+};
+
+/* Advances *state, which was last advanced elapsed_ms ago, and returns at most one change. The
+ * state must be logged before the change. The change may then be lost: the next call notices. */
+struct heal_change heal_plan(const struct heal_view *v, uint32_t elapsed_ms,
+                             struct heal_state *state);

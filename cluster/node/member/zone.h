@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* zone.h - each node keeps the record of its zone (base/zones.h) equal to its configuration. */
+#pragma once
+
+#include "cluster/base/zones.h"
+#include "cluster/node/impl.h"
+
+/* Each HOUSE_TICKS. */
+void zone_house(struct node *n);
+/* The zones of all members, as group 0's state has them here. That state must be open. */
+void zone_list(struct node *n, struct zones *ret);
