@@ -2,6 +2,7 @@
 #include "cluster/ctl/balance.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 bool home_has(const struct home *h, uint32_t node)
 {
@@ -13,13 +14,10 @@ bool home_has(const struct home *h, uint32_t node)
 
 void home_replace(struct home *h, uint32_t from, uint32_t to)
 {
-    unsigned n = 0;
-    for (unsigned i = 0; i < h->n; i++) {
-        uint32_t node = h->nodes[i] == from ? to : h->nodes[i];
-        if (node != 0)
-            h->nodes[n++] = node;
-    }
-    h->n = n;
+    const struct node_set now = node_set_of(h->nodes, h->n);
+    const struct node_set next = node_set_replace(&now, from, to);
+    h->n = next.n;
+    memcpy(h->nodes, next.ids, sizeof(h->nodes));
 }
 
 static bool is_place(const struct member *m)
@@ -65,58 +63,100 @@ static unsigned count(const struct balance *b, uint32_t node)
     return n;
 }
 
-uint32_t balance_emptiest(const struct balance *b, const struct home *h)
+static bool may_receive(const struct balance *b, uint32_t node)
 {
-    uint32_t best = 0;
-    for (unsigned i = 0; i < b->n_nodes; i++) {
-        uint32_t node = b->nodes[i];
-        if (!home_has(h, node) && (best == 0 || count(b, node) < count(b, best)))
-            best = node;
-    }
-    return best;
+    return b->only_to == 0 || node == b->only_to;
 }
 
-static bool add_replica(struct balance *b, struct balance_move *ret)
+/* The group's own nodes but for `without`, and those that may receive a replica. */
+static void candidates_of(const struct balance *b, const struct home *h, uint32_t without,
+                          struct placement *ret)
+{
+    *ret = (struct placement){.zones = &b->zones};
+    for (unsigned i = 0; i < b->n_nodes; i++) {
+        uint32_t node = b->nodes[i];
+        if (node != without && (may_receive(b, node) || home_has(h, node)))
+            placement_add(ret, node, count(b, node));
+    }
+}
+
+uint32_t balance_choose(const struct balance *b, const struct home *h, uint32_t from)
+{
+    const struct node_set members = node_set_of(h->nodes, h->n);
+    const struct node_set rest = node_set_replace(&members, from, 0);
+    struct placement candidates;
+    candidates_of(b, h, from, &candidates);
+    return placement_choose(&candidates, &rest);
+}
+
+static bool add_replica(const struct balance *b, struct balance_move *ret)
 {
     for (unsigned i = 0; i < b->n_groups; i++) {
-        struct home *h = &b->groups[i];
-        uint32_t to = h->n < BALANCE_REPLICAS && !h->silent ? balance_emptiest(b, h) : 0;
+        const struct home *h = &b->groups[i];
+        uint32_t to = h->n < PLACEMENT_REPLICAS && !h->silent ? balance_choose(b, h, 0) : 0;
         if (to == 0)
             continue;
-        h->nodes[h->n++] = to;
         *ret = (struct balance_move){.gid = h->gid, .to = to};
         return true;
     }
     return false;
 }
 
-static void extremes(const struct balance *b, uint32_t *ret_fullest, uint32_t *ret_emptiest)
+static bool spread_over_zones(const struct balance *b, struct balance_move *ret)
 {
-    *ret_fullest = *ret_emptiest = b->nodes[0];
-    for (unsigned i = 1; i < b->n_nodes; i++) {
-        if (count(b, b->nodes[i]) > count(b, *ret_fullest))
-            *ret_fullest = b->nodes[i];
-        if (count(b, b->nodes[i]) < count(b, *ret_emptiest))
-            *ret_emptiest = b->nodes[i];
+    for (unsigned i = 0; i < b->n_groups; i++) {
+        const struct home *h = &b->groups[i];
+        const struct node_set members = node_set_of(h->nodes, h->n);
+        struct placement candidates;
+        if (h->silent || zones_count(&b->zones, h->nodes, h->n) == h->n)
+            continue;
+        candidates_of(b, h, 0, &candidates);
+        if (placement_spread(&candidates, &members, &ret->from, &ret->to)) {
+            ret->gid = h->gid;
+            return true;
+        }
     }
+    return false;
+}
+
+/* A group whose replica can go from one node to the other without harm to its zones; or NULL. */
+static const struct home *movable(const struct balance *b, uint32_t from, uint32_t to)
+{
+    for (unsigned i = 0; i < b->n_groups; i++) {
+        const struct home *h = &b->groups[i];
+        const struct node_set members = node_set_of(h->nodes, h->n);
+        if (!h->silent && home_has(h, from) && !home_has(h, to) &&
+            placement_cost(&b->zones, &members, from, to) <= 0)
+            return h;
+    }
+    return NULL;
+}
+
+/* Between the two nodes that differ most, of those between which a replica can move. */
+static bool even_out(const struct balance *b, struct balance_move *ret)
+{
+    unsigned counts[NODES_MAX], gap = 1;
+    for (unsigned i = 0; i < b->n_nodes; i++)
+        counts[i] = count(b, b->nodes[i]);
+    for (unsigned from = 0; from < b->n_nodes; from++)
+        for (unsigned to = 0; to < b->n_nodes; to++) {
+            bool wider = counts[from] > counts[to] + gap && may_receive(b, b->nodes[to]);
+            const struct home *h = wider ? movable(b, b->nodes[from], b->nodes[to]) : NULL;
+            if (!h)
+                continue;
+            gap = counts[from] - counts[to];
+            *ret = (struct balance_move){h->gid, b->nodes[from], b->nodes[to]};
+        }
+    return gap > 1;
 }
 
 bool balance_step(struct balance *b, struct balance_move *ret)
 {
-    uint32_t from, to;
-    if (b->n_nodes == 0)
+    if (!add_replica(b, ret) && !spread_over_zones(b, ret) && !even_out(b, ret))
         return false;
-    if (add_replica(b, ret))
-        return true;
-    extremes(b, &from, &to);
-    if (count(b, from) < count(b, to) + 2)
-        return false;
-    /* `from` has more groups than `to`, so one of them does not live at `to`. */
-    struct home *h = b->groups;
-    while (h->silent || !home_has(h, from) || home_has(h, to))
-        h++;
-    home_replace(h, from, to);
-    *ret = (struct balance_move){h->gid, from, to};
+    for (unsigned i = 0; i < b->n_groups; i++)
+        if (b->groups[i].gid == ret->gid)
+            home_replace(&b->groups[i], ret->from, ret->to);
     return true;
 }
 

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * balance.h - which replicas have to move so that the nodes have equally many, give or take one.
+ * balance.h - which replicas have to move so that each group is spread over the zones, and the nodes
+ * have equally many, give or take one, as far as the zones allow.
  *
- * First each group gets the replicas that it should have: BALANCE_REPLICAS, or one on each node. A
- * removed node may have left it with fewer, or it was made when there were no more nodes. Then one
- * after another goes from a node with the most to one with the fewest: there is no plan with fewer
- * moves. Groups that cannot move are left alone.
+ * First each group gets the replicas that it should have: PLACEMENT_REPLICAS, or one on each node. A
+ * removed node may have left it with fewer, or it was made when there were no more nodes. Then
+ * replicas that share a zone without need move apart. Then one after another goes from a node with
+ * the most to one with the fewest: without zones there is no plan with fewer moves. Groups that
+ * cannot move are left alone.
  */
 #pragma once
 
 #include "cluster/base/member.h"
+#include "cluster/base/placement.h"
 
-#define BALANCE_REPLICAS 3
-#define AWAY_MS          5000 /* a node that was not heard for so long is left alone */
+#define AWAY_MS 5000 /* a node that was not heard for so long is left alone */
 
 struct home {
     uint32_t gid;
@@ -26,6 +28,8 @@ struct balance {
     uint32_t nodes[NODES_MAX];   /* that may be given replicas, or lose them */
     uint32_t drained[NODES_MAX]; /* they keep what they have, and get nothing */
     struct home groups[GROUPS_MAX];
+    struct zones zones;
+    uint32_t only_to; /* not 0: balance_step gives replicas to no other node */
 };
 
 struct balance_move {
@@ -37,12 +41,12 @@ bool home_has(const struct home *h, uint32_t node);
 void home_replace(struct home *h, uint32_t from, uint32_t to);
 
 /* As the leader of group 0 tells it. A learner of group 0 that has caught up is as good a place as
- * a voter: of these there cannot be more than nine. */
+ * a voter: of these there cannot be more than nine. It leaves `zones` empty. */
 void balance_begin(struct balance *b, const struct msg_members_reply *members,
                    const struct msg_groups_reply *groups);
-/* Among the nodes where the group does not live, the one with the fewest replicas; 0: there is
- * none. */
-uint32_t balance_emptiest(const struct balance *b, const struct home *h);
+/* The node to take the place of `from` in the group, or with `from` 0 to join it (placement.h); 0:
+ * there is none. */
+uint32_t balance_choose(const struct balance *b, const struct home *h, uint32_t from);
 /* Makes the next move in `groups`; false: all is balanced. */
 bool balance_step(struct balance *b, struct balance_move *ret);
 

@@ -83,6 +83,6 @@ int cmd_rebalance(struct ctl *ctl, const struct ctl_command *self, int argc, cha
     change_begin(&j);
     int status = change_run(ctl, "rebalance", &m, &o, &j);
     if (status == CTL_OK)
-        status = rebalance_replicas(ctl, &o, &j);
+        status = rebalance_replicas(ctl, &o, 0, &j);
     return change_end(&j, &o, status);
 }

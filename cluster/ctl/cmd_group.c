@@ -53,7 +53,7 @@ static uint32_t free_gid(const struct group_cmd *c)
 static void choose(const struct group_cmd *c, struct home *h)
 {
     uint32_t node;
-    while (h->n < BALANCE_REPLICAS && (node = balance_emptiest(&c->all, h)) != 0)
+    while (h->n < PLACEMENT_REPLICAS && (node = balance_choose(&c->all, h, 0)) != 0)
         h->nodes[h->n++] = node;
 }
 
@@ -172,7 +172,7 @@ static int group_create(struct group_cmd *c, int gid, int count)
     int status = CTL_OK;
     if (homes_look(c->client, &c->now, &msg) < 0)
         return ctl_error("group create: %s", msg.text);
-    balance_begin(&c->all, &c->now.members.reply, &c->now.groups);
+    homes_balance(&c->now, &c->all);
     for (int i = 0; i < count && status == CTL_OK; i++)
         status = group_make(c, gid ? (uint32_t)(gid + i) : free_gid(c));
     int led = c->n_made ? wait_led(c) : CTL_OK;

@@ -4,11 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/addr.h"
+#include "cluster/base/identity.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/private_store.h"
 
 struct init_options {
-    char **nodes;
+    char **nodes, **zones;
     char *name, *from;
     int shards, embedded, local;
     int port;   /* 0: not given */
@@ -98,11 +99,36 @@ static int check_shards(const struct init_options *in)
     return CTL_OK;
 }
 
+/* "rack1=n1,n2" */
+static int parse_zone(const char *text, struct zones *zones)
+{
+    const char *equals = strchr(text, '=');
+    if (!equals || equals[1] == '\0')
+        return ctl_usage("init: --zone %s: expected NAME=nID,..., e.g. rack1=n1,n2", text);
+    const struct bytes name = bytes_of(text, (size_t)(equals - text));
+    if (!zone_name_is_valid(name))
+        return ctl_usage("init: --zone %s: a name has " ZONE_NAME_RULE, text);
+    g_auto(GStrv) nodes = g_strsplit(equals + 1, ",", -1);
+    for (char **node = nodes; *node; node++) {
+        guint64 id;
+        if (**node != 'n' || !g_ascii_string_to_unsigned(*node + 1, 10, 1, NODE_ID_MAX, &id, NULL))
+            return ctl_usage("init: --zone %s: \"%s\" is no node; write nID, e.g. n2", text, *node);
+        if (zones_name(zones, (uint32_t)id))
+            return ctl_usage("init: --zone %s: %s has a zone already", text, *node);
+        zones_add(zones, (uint32_t)id, name);
+    }
+    return CTL_OK;
+}
+
 static int run_init(const struct init_options *in, const char *dir)
 {
     struct cluster_init_node nodes[VOTERS_MAX];
-    struct cluster_init o = {.dir = dir, .name = in->name, .nodes = nodes};
+    struct zones zones = {0};
+    struct cluster_init o = {.dir = dir, .name = in->name, .nodes = nodes, .zones = &zones};
     struct errmsg msg = {""};
+    for (char **at = in->zones; at && *at; at++)
+        if (parse_zone(*at, &zones) != CTL_OK)
+            return CTL_USAGE;
     for (char **at = in->nodes; at && *at; at++) {
         if (o.n_nodes == VOTERS_MAX)
             return ctl_usage("init: more than %d nodes", VOTERS_MAX);
@@ -146,6 +172,8 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "N"},
         {"port", 0, 0, G_OPTION_ARG_INT, &o.port,
          "Where the first of --nodes listens (7001); the others behind it", "PORT"},
+        {"zone", 0, 0, G_OPTION_ARG_STRING_ARRAY, &o.zones,
+         "Nodes that may fail together, e.g. rack1=n1,n2", "NAME=nID,..."},
         {"shards", 0, 0, G_OPTION_ARG_INT, &o.shards, "Shards, fixed for ever (256)", "N"},
         {"groups", 0, 0, G_OPTION_ARG_INT, &o.groups,
          "Groups that share them (as many as nodes); 0: all in group 0", "N"},
@@ -160,6 +188,7 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     if (ctl_parse(ctl, self, entries, &argc, &argv, 1, 1))
         status = run_init(&o, argv[1]);
     g_strfreev(o.nodes);
+    g_strfreev(o.zones);
     g_free(o.name);
     g_free(o.from);
     return status;

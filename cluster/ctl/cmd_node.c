@@ -12,10 +12,12 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/nearest.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/rebalance.h"
 #include "cluster/ctl/vacate.h"
 #include "cluster/ctl/homes.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"
+#include "cluster/survey/records.h"
 #include "cluster/survey/session_list.h"
 #include "cluster/setup/cluster_add.h"
 
@@ -31,6 +33,8 @@ struct node_cmd {
     struct client *client;
     uint64_t deadline_ns;
     bool learner;
+    char *zone; /* of the node that is added; NULL: none */
+    enum vacate_mode vacate;
     bool full; /* the one that was added cannot vote: there are VOTERS_MAX already */
 };
 
@@ -55,6 +59,7 @@ static void close_cmd(struct node_cmd *c)
     client_destroy(c->client);
     free(c->conf);
     g_free(c->dir);
+    g_free(c->zone);
 }
 
 /* --- configurations of clients ---------------------------------------------------------------- */
@@ -99,7 +104,7 @@ static void show_delay(struct delay *d)
 static int node_vacate(struct node_cmd *c, const struct cluster_init_node *node, const char *what)
 {
     struct errmsg msg = {""};
-    int err = vacate_node(c->client, node->id, c->ctl->timeout_s, &msg);
+    int err = vacate_node(c->client, node->id, c->vacate, c->ctl->timeout_s, &msg);
     if (err < 0)
         (void)ctl_error("node %s n%u: %s; the same command goes on from here", what, node->id,
                         msg.text[0] ? msg.text : err_text(err));
@@ -145,6 +150,39 @@ static int node_change(struct node_cmd *c, unsigned op, const struct cluster_ini
     }
 }
 
+/* --- settings --------------------------------------------------------------------------------- */
+
+/* The one that is in force: that of group 0's leader, or else of any node that answers. */
+static uint64_t heal_after_s(struct node_cmd *c, uint32_t leader)
+{
+    struct answers CLEANUP(answers_finish) all = {0};
+    const struct answer *best = NULL;
+    answers_ask(c->client, ASK_MS, &all);
+    for (unsigned i = 0; i < all.n; i++)
+        if (all.all[i].error == 0 && (!best || all.all[i].node == leader))
+            best = &all.all[i];
+    return best ? status_counter(&best->reply, "heal_after_s", 0) : 0;
+}
+
+/* A running node keeps this record itself, so a failure here does no harm. zone NULL: removes it. */
+static void record_zone(struct node_cmd *c, uint32_t node, const char *zone)
+{
+    char name[ZONE_RECORD_MAX];
+    struct errmsg msg;
+    (void)zone_record_name(node, name);
+    (void)!record_put(c->client, name, zone ? bytes_str(zone) : BYTES_NONE, c->deadline_ns, &msg);
+}
+
+/* NULL: it has none. */
+static char *recorded_zone(const struct homes *h, uint32_t node)
+{
+    char name[ZONE_RECORD_MAX];
+    (void)zone_record_name(node, name);
+    const struct kv_record *r = record_list_find(&h->records, name);
+    return r && zone_name_is_valid(r->value) ? g_strndup((const char *)r->value.p, r->value.n)
+                                             : NULL;
+}
+
 /* --- the verbs -------------------------------------------------------------------------------- */
 
 static int add_files(struct node_cmd *c, struct cluster_add *o, const struct members *m)
@@ -157,9 +195,13 @@ static int add_files(struct node_cmd *c, struct cluster_add *o, const struct mem
                 m->reply.members[i].node, members_address(m, m->reply.members[i].node)};
     o->peers = peers;
     o->shards = m->reply.shards;
+    o->zone = c->zone;
+    o->heal_after_s = heal_after_s(c, m->reply.leader);
     int err = cluster_add(o, &msg);
     if (err < 0)
         return ctl_error("node add n%u: %s", o->node.id, msg.text[0] ? msg.text : err_text(err));
+    if (c->zone) /* known before the node gets its first replica */
+        record_zone(c, o->node.id, c->zone);
     return tell_clients(c, o->node.id, o->node.address);
 }
 
@@ -221,7 +263,8 @@ static int node_add(struct node_cmd *c, const struct cluster_init_node *node)
                node->id, VOTERS_MAX);
     else
         printf("n%u has caught up and is a voter.\n", node->id);
-    tell_rebalance(c);
+    if (c->vacate != VACATE_FOR_SUCCESSOR)
+        tell_rebalance(c);
     return CTL_OK;
 }
 
@@ -238,32 +281,94 @@ static int node_remove(struct node_cmd *c, const struct cluster_init_node *node)
     int status = node_change(c, MEMBER_REMOVE, node, "remove");
     if (status == CTL_OK)
         status = tell_clients(c, node->id, NULL);
+    if (status != CTL_OK)
+        return status;
+    record_zone(c, node->id, NULL);
+    printf("n%u is removed, and its id is not used again. Its raftfsd ends when it hears of "
+           "it;\nits files in %s (n%u, n%u.*) are of no more use.\n",
+           node->id, c->dir, node->id, node->id);
+    return CTL_OK;
+}
+
+static int replace_add_first(struct node_cmd *c, const struct cluster_init_node *old,
+                             const struct cluster_init_node *node, const struct members *m)
+{
+    int status = node_add(c, node);
     if (status == CTL_OK)
-        printf("n%u is removed, and its id is not used again. Its raftfsd ends when it hears of "
-               "it;\nits files in %s (n%u, n%u.*) are of no more use.\n",
-               node->id, c->dir, node->id, node->id);
-    return status;
+        status = node_remove(c, old);
+    /* The old node voted, so there is room for another voter now. */
+    bool voted = roles_of(m, old->id) & MEMBER_VOTER;
+    return status == CTL_OK && c->full && voted ? node_promote(c, node) : status;
+}
+
+/* What can be refused is refused before the old node is removed. */
+static int check_successor(struct node_cmd *c, const struct cluster_init_node *old,
+                           const struct cluster_init_node *node, const struct members *m)
+{
+    const struct cluster_add o = {
+        .dir = c->dir, .cluster = client_cluster(c->client), .node = *node};
+    struct members answer CLEANUP(members_finish) = {0};
+    struct errmsg msg = {""};
+    if (roles_of(m, old->id) == 0)
+        return CTL_OK;
+    if (roles_of(m, node->id) != 0)
+        return ctl_error("node replace n%u: n%u is a member already; take a new id", old->id,
+                         node->id);
+    if (cluster_add_check(&o, &msg) < 0)
+        return ctl_error("node replace n%u: %s", old->id, msg.text);
+    if (members_ask_node(c->client, old->id, ASK_MS, &answer, &msg) == 0)
+        return ctl_error("node replace n%u: it is running at %s: stop it first, or give n%u "
+                         "another address",
+                         old->id, node->address, node->id);
+    return CTL_OK;
+}
+
+/* The new node gets the replicas that groups lack, and its share of the others. */
+static int fill_successor(struct node_cmd *c, uint32_t node)
+{
+    const struct change_options o = {0};
+    struct json j;
+    change_begin(&j);
+    return change_end(&j, &o, rebalance_replicas(c->ctl, &o, node, &j));
+}
+
+/* A new disk in the same machine: no two members have the same address, so the old one goes first. */
+static int replace_remove_first(struct node_cmd *c, const struct cluster_init_node *old,
+                                const struct cluster_init_node *node, const struct homes *now)
+{
+    c->vacate = VACATE_FOR_SUCCESSOR;
+    if (!c->zone)
+        c->zone = recorded_zone(now, old->id);
+    int status = check_successor(c, old, node, &now->members);
+    if (status == CTL_OK)
+        status = node_change(c, MEMBER_REMOVE, old, "replace");
+    if (status == CTL_OK)
+        status = tell_clients(c, old->id, NULL);
+    if (status == CTL_OK)
+        status = node_add(c, node);
+    if (status == CTL_OK)
+        status = node_remove(c, old); /* what is left of it */
+    return status == CTL_OK ? fill_successor(c, node->id) : status;
 }
 
 static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
                         const struct cluster_init_node *node)
 {
-    struct members m CLEANUP(members_finish) = {0};
+    struct homes now = {0};
     struct errmsg msg = {""};
-    int status = CTL_OK;
-    if (members_ask(c->client, c->deadline_ns, &m, &msg) < 0)
-        return ctl_error("node replace n%u: %s", old->id, msg.text);
-    /* The old node is no member. An earlier call may have removed it; if it never was one, asking
+    int status;
+    /* If the old node is no member, an earlier call may have removed it; if it never was one, asking
      * for its removal fails, and nothing is added in its place. */
-    if (roles_of(&m, old->id) == 0)
-        status = node_change(c, MEMBER_REMOVE, old, "replace");
-    if (status == CTL_OK)
-        status = node_add(c, node);
-    if (status == CTL_OK)
-        status = node_remove(c, old);
-    /* The old node voted, so there is room for another voter now. */
-    bool voted = roles_of(&m, old->id) & MEMBER_VOTER;
-    return status == CTL_OK && c->full && voted ? node_promote(c, node) : status;
+    if (members_ask(c->client, c->deadline_ns, &now.members, &msg) < 0 ||
+        homes_look(c->client, &now, &msg) < 0)
+        status = ctl_error("node replace n%u: %s", old->id, msg.text);
+    else if (roles_of(&now.members, old->id) == 0 ||
+             strcmp(members_address(&now.members, old->id), node->address) == 0)
+        status = replace_remove_first(c, old, node, &now);
+    else
+        status = replace_add_first(c, old, node, &now.members);
+    homes_finish(&now);
+    return status;
 }
 
 /* 1: it leads groups still; 0: it leads none; or it does not answer, with text. */
@@ -397,6 +502,10 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
                                       : "nID");
     if (c->learner && !is_add)
         return ctl_usage("node %s: --learner is for node add", verb);
+    if (c->zone && !is_add && !is_replace)
+        return ctl_usage("node %s: --zone is for node add and node replace", verb);
+    if (c->zone && !zone_name_is_valid(bytes_str(c->zone)))
+        return ctl_usage("node %s: --zone: a name has " ZONE_NAME_RULE, verb);
     if (is_add ? !parse_node(argv[2], &a) : !parse_id(argv[2], &a))
         return CTL_USAGE;
     if (is_replace && !parse_node(argv[3], &b))
@@ -423,6 +532,7 @@ int cmd_node(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     struct node_cmd c = {.ctl = ctl};
     const GOptionEntry entries[] = {
         {"learner", 0, 0, G_OPTION_ARG_NONE, &learner, "add: leave it a learner", NULL},
+        {"zone", 0, 0, G_OPTION_ARG_STRING, &c.zone, "add, replace: the new node's zone", "NAME"},
         {NULL},
     };
     if (!ctl_parse(ctl, self, entries, &argc, &argv, 2, 3))

@@ -6,6 +6,8 @@
 #include "cluster/base/clock.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/places.h"
+#include "cluster/survey/records.h"
+#include "cluster/survey/zone_list.h"
 
 #define TELL_MS 10000
 
@@ -26,7 +28,29 @@ int homes_look(struct client *c, struct homes *h, struct errmsg *msg)
     if (err < 0)
         return err;
     arena_reset(&h->arena);
-    return places_ask(c, h->members.reply.leader, TELL_MS, &h->arena, &h->groups, msg);
+    h->records = (struct msg_record_list_reply){0};
+    err = places_ask(c, h->members.reply.leader, TELL_MS, &h->arena, &h->groups, msg);
+    if (err < 0)
+        return err;
+    struct errmsg why = {""};
+    err = record_list_ask(c, h->members.reply.leader, TELL_MS, &h->arena, &h->records, &why);
+    if (err < 0 && err != -ERR_INVALID) /* INVALID: an older node, so there are no zones */
+        return errmsg_set(msg, err, "%s", why.text);
+    return 0;
+}
+
+void homes_balance(const struct homes *h, struct balance *ret)
+{
+    balance_begin(ret, &h->members.reply, &h->groups);
+    zone_list_make(&h->members.reply, &h->records, &ret->zones);
+}
+
+uint64_t homes_bytes_received(const struct answers *a)
+{
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < a->n; i++)
+        sum += status_counter(&a->all[i].reply, "snapshot_bytes_received", 0);
+    return sum;
 }
 
 int homes_ask(struct client *c, const struct home *to, struct errmsg *msg)
@@ -49,7 +73,7 @@ void homes_hint(struct client *c, uint64_t deadline_ns)
     g_autoptr(GString) s = g_string_new(NULL);
     if (owners_get(c, CONFIG_LATEST, deadline_ns, &o, &msg) == 0 &&
         homes_look(c, &now, &msg) == 0) {
-        balance_begin(&b, &now.members.reply, &now.groups);
+        homes_balance(&now, &b);
         balance_hint(&b, &o.reply, s);
     }
     fputs(s->str, stdout);

@@ -7,17 +7,23 @@
 #pragma once
 
 #include "cluster/ctl/balance.h"
+#include "cluster/survey/answers.h"
 #include "cluster/survey/members.h"
 
 struct homes {
     struct members members;
     struct msg_groups_reply groups;
-    struct arena arena; /* of groups */
+    struct msg_record_list_reply records;
+    struct arena arena; /* of groups and records */
 };
 
 /* Asks the leader of group 0, and replaces what *h holds. Errors with text. */
 NODISCARD int homes_look(struct client *c, struct homes *h, struct errmsg *msg);
 void homes_finish(struct homes *h);
+/* The nodes, their zones and the groups, to plan with. */
+void homes_balance(const struct homes *h, struct balance *ret);
+/* The bytes of snapshots that these nodes have received since they were started. */
+uint64_t homes_bytes_received(const struct answers *a);
 
 /* Asks that the group moves to the nodes of `to`. -ERR_BUSY: ask again in a moment; the errors of
  * members_tell. */

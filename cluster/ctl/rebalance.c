@@ -18,6 +18,7 @@
 struct rebalance {
     struct ctl *ctl;
     const struct change_options *o;
+    uint32_t only_to; /* 0: any node may receive replicas */
     struct client *client;
     struct homes now;
     struct answers answers;
@@ -111,20 +112,6 @@ static void tell_moves(struct rebalance *b, struct json *j)
     json_close(j, ']');
 }
 
-/* The bytes of snapshots that all nodes have received since they were started. */
-static uint64_t received(const struct rebalance *b)
-{
-    static const char name[] = "snapshot_bytes_received";
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < b->answers.n; i++) {
-        const struct msg_node_status_reply *r = &b->answers.all[i].reply;
-        for (uint32_t k = 0; k < r->n_counters; k++)
-            if (bytes_eq(r->counters[k].name, bytes_str(name)))
-                sum += r->counters[k].value;
-    }
-    return sum;
-}
-
 /* Asks how large the replicas are that shall move. */
 static void rebalance_weigh(struct rebalance *b)
 {
@@ -137,7 +124,7 @@ static void rebalance_weigh(struct rebalance *b)
         b->bytes[i] = v ? v->status->bytes : 0;
     }
     status_groups_finish(&g);
-    b->before = received(b);
+    b->before = homes_bytes_received(&b->answers);
     progress_begin_replicas(&b->progress);
     for (guint i = 0; i < b->moves->len; i++)
         progress_add_replica(
@@ -197,7 +184,7 @@ static int go_on(struct rebalance *b, struct errmsg *msg)
 
 static void see_replicas(struct rebalance *b)
 {
-    uint64_t bytes = 0, now = received(b);
+    uint64_t bytes = 0, now = homes_bytes_received(&b->answers);
     unsigned arrived =
         count_moves(b, REHOME_MOVED, &bytes) + count_moves(b, REHOME_GIVEN_UP, &bytes);
     /* The sum may fall: it lacks a node that does not answer now, and a restarted one counts
@@ -247,7 +234,8 @@ static int rebalance_all(struct rebalance *b, struct errmsg *msg)
     int err = homes_look(b->client, &b->now, msg);
     if (err < 0)
         return err;
-    balance_begin(&b->plan, &b->now.members.reply, &b->now.groups);
+    homes_balance(&b->now, &b->plan);
+    b->plan.only_to = b->only_to;
     rebalance_plan(b);
     rebalance_weigh(b);
     rebalance_print_plan(b);
@@ -261,12 +249,14 @@ static int rebalance_all(struct rebalance *b, struct errmsg *msg)
     return err;
 }
 
-int rebalance_replicas(struct ctl *ctl, const struct change_options *o, struct json *j)
+int rebalance_replicas(struct ctl *ctl, const struct change_options *o, uint32_t only_to,
+                       struct json *j)
 {
     struct errmsg msg = {""};
     struct rebalance *b = g_new0(struct rebalance, 1);
     b->ctl = ctl;
     b->o = o;
+    b->only_to = only_to;
     b->moves = g_array_new(FALSE, FALSE, sizeof(struct balance_move));
     b->client = ctl_connect(ctl, true);
     int status = b->client ? CTL_OK : CTL_FAILED;

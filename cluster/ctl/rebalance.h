@@ -8,5 +8,7 @@
 
 #include "cluster/ctl/change.h"
 
-/* `replicas` of the object that is open in j. An exit status. */
-int rebalance_replicas(struct ctl *ctl, const struct change_options *o, struct json *j);
+/* Adds `replicas` to the object that is open in j. only_to: the one node that may receive replicas;
+ * 0: any. Returns an exit status. */
+int rebalance_replicas(struct ctl *ctl, const struct change_options *o, uint32_t only_to,
+                       struct json *j);

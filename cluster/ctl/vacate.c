@@ -7,10 +7,13 @@
 
 #define LOOK_US 200000
 #define BUSY_US 100000
+#define ASK_MS  1000
 
 struct vacate {
     struct client *client;
     uint32_t node;
+    enum vacate_mode mode;
+    uint64_t received; /* by all nodes, when they were last asked */
     struct homes now;
     struct balance plan; /* the groups as they shall live; the nodes that may take a replica */
 };
@@ -35,7 +38,7 @@ static int vacate_look(struct vacate *d, struct errmsg *msg)
     int err = homes_look(d->client, &d->now, msg);
     if (err < 0)
         return err;
-    balance_begin(b, &d->now.members.reply, &d->now.groups);
+    homes_balance(&d->now, b);
     for (unsigned i = 0; i < b->n_nodes; i++)
         if (b->nodes[i] != d->node)
             b->nodes[n++] = b->nodes[i];
@@ -57,7 +60,8 @@ static unsigned count_left(const struct vacate *d)
 
 static int send_away(struct vacate *d, struct home *h, struct errmsg *msg)
 {
-    home_replace(h, d->node, balance_emptiest(&d->plan, h));
+    bool drops = d->mode == VACATE_FOR_SUCCESSOR && h->n <= PLACEMENT_REPLICAS;
+    home_replace(h, d->node, drops ? 0 : balance_choose(&d->plan, h, d->node));
     if (h->n == 0)
         return errmsg_set(msg, -ERR_INVALID, "n%u has the only replica of group %" PRIu32, d->node,
                           h->gid);
@@ -79,7 +83,7 @@ static bool may_keep(const struct vacate *d, uint32_t node)
 static int send_elsewhere(struct vacate *d, struct home *h, struct errmsg *msg)
 {
     for (unsigned i = 0; i < h->n; i++) {
-        uint32_t to = may_keep(d, h->nodes[i]) ? 0 : balance_emptiest(&d->plan, h);
+        uint32_t to = may_keep(d, h->nodes[i]) ? 0 : balance_choose(&d->plan, h, h->nodes[i]);
         if (to == 0)
             continue;
         home_replace(h, h->nodes[i], to);
@@ -106,6 +110,16 @@ static int send_all_away(struct vacate *d, struct errmsg *msg)
     return 0;
 }
 
+/* Have bytes arrived since the last call? A large replica takes longer than any time-out. */
+static bool is_copying(struct vacate *d)
+{
+    struct answers CLEANUP(answers_finish) all = {0};
+    uint64_t before = d->received;
+    answers_ask(d->client, ASK_MS, &all);
+    d->received = homes_bytes_received(&all);
+    return d->received > before;
+}
+
 static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
 {
     uint64_t deadline_ns = in_ms(timeout_s * 1000);
@@ -118,8 +132,8 @@ static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
         if (left == 0)
             return least == UINT32_MAX;
         if (left < least) { /* `least` never rises: somebody may send replicas here for ever */
-            printf("  %u %s a replica on n%u: it moves to another node\n", left,
-                   left == 1 ? "group has" : "groups have", d->node);
+            printf("  %u %s a replica on n%u%s\n", left, left == 1 ? "group has" : "groups have",
+                   d->node, d->mode == VACATE_MOVE ? ": it moves to another node" : "");
             (void)fflush(stdout);
             deadline_ns = in_ms(timeout_s * 1000);
         }
@@ -127,7 +141,9 @@ static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
         err = send_all_away(d, msg);
         if (err < 0)
             return err;
-        if (clock_mono_ns() >= deadline_ns)
+        if (clock_mono_ns() >= deadline_ns && is_copying(d))
+            deadline_ns = in_ms(timeout_s * 1000);
+        else if (clock_mono_ns() >= deadline_ns)
             return errmsg_set(
                 msg, -ERR_TIMEOUT,
                 "%u %s a replica there still, and none fewer for %u s: a node is down, "
@@ -137,9 +153,10 @@ static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
     }
 }
 
-int vacate_node(struct client *c, uint32_t node, unsigned timeout_s, struct errmsg *msg)
+int vacate_node(struct client *c, uint32_t node, enum vacate_mode mode, unsigned timeout_s,
+                struct errmsg *msg)
 {
-    struct vacate d = {.client = c, .node = node};
+    struct vacate d = {.client = c, .node = node, .mode = mode};
     int err = vacate_all(&d, timeout_s, msg);
     homes_finish(&d.now);
     return err;

@@ -141,6 +141,7 @@ static int make_conf(const struct cluster_add *o, struct errmsg *msg)
                            "cluster %016" PRIx64 "\n",
                            o->node.id, o->node.id, o->dir, o->node.id, o->node.address, o->shards,
                            o->cluster);
+    files_add_healing(s, o->zone, o->heal_after_s);
     for (unsigned i = 0; i < o->n_peers; i++)
         if (o->peers[i].id != o->node.id)
             g_string_append_printf(s, "peer n%u %s\n", o->peers[i].id, o->peers[i].address);

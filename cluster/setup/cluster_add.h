@@ -17,6 +17,8 @@ struct cluster_add {
     const struct cluster_init_node *peers; /* the voters */
     unsigned n_peers;
     unsigned shards;
+    const char *zone;      /* NULL: none */
+    uint64_t heal_after_s; /* 0: never */
 };
 
 /* Could they be made? ca.key is there, and nothing of another node is in their place. Looks only at

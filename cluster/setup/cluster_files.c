@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/duration.h"
 
 /* A configuration has no quoting: what it cannot say is refused here. */
 int files_check_text(const char *what, const char *text, size_t max, struct errmsg *msg)
@@ -22,6 +23,15 @@ int files_check_text(const char *what, const char *text, size_t max, struct errm
                       "%s \"%s\": at most %zu bytes, no control character, no blank at the end or "
                       "before a #",
                       what, shown, max);
+}
+
+void files_add_healing(GString *conf, const char *zone, uint64_t heal_after_s)
+{
+    char text[DURATION_TEXT_MAX];
+    if (zone)
+        g_string_append_printf(conf, "zone %s\n", zone);
+    if (heal_after_s > 0)
+        g_string_append_printf(conf, "heal-after %s\n", duration_text(heal_after_s, text));
 }
 
 int files_sync(const char *path, struct errmsg *msg)

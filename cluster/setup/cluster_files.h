@@ -21,6 +21,9 @@ NODISCARD int files_replace(const char *path, const GString *text, struct errmsg
 /* Is there nothing in the directory but files with these names (up to NULL)? */
 bool files_only(const char *dir, const char *const *names);
 
+/* Appends these two settings to a node's configuration, unless they are NULL or 0 (never). */
+void files_add_healing(GString *conf, const char *zone, uint64_t heal_after_s);
+
 uint64_t files_draw_id(struct rng *rng); /* not 0 */
 
 /* A node's certificate and key, signed with DIR/ca.key. */

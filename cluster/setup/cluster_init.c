@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/addr.h"
+#include "cluster/base/heal_state.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/rng.h"
 #include "cluster/base/tlsgen.h"
@@ -75,6 +76,19 @@ static char *make_address(const struct maker *m, unsigned id)
                           : g_strdup_printf("127.0.0.1:%u", m->o->port + id - 1);
 }
 
+static int check_zones(const struct maker *m, struct errmsg *msg)
+{
+    for (unsigned i = 0; m->o->zones && i < m->o->zones->n; i++) {
+        bool known = false;
+        for (unsigned k = 0; k < m->n_nodes; k++)
+            known |= m->nodes[k].id == m->o->zones->nodes[i];
+        if (!known)
+            return errmsg_set(msg, -ERR_CONFIG, "zone %s: n%u is no node of this cluster",
+                              m->o->zones->names[i], m->o->zones->nodes[i]);
+    }
+    return 0;
+}
+
 static int take_nodes(struct maker *m, struct errmsg *msg)
 {
     const struct cluster_init *o = m->o;
@@ -95,7 +109,7 @@ static int take_nodes(struct maker *m, struct errmsg *msg)
         if (err < 0)
             return err;
     }
-    return 0;
+    return check_zones(m, msg);
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -260,6 +274,8 @@ static int make_node_conf(struct maker *m, const struct cluster_init_node *node,
                            node->address, m->shards);
     if (m->o->groups > 0)
         g_string_append_printf(s, "groups %u\n", m->o->groups);
+    files_add_healing(s, m->o->zones ? zones_name(m->o->zones, node->id) : NULL,
+                      HEAL_AFTER_DEFAULT_S);
     add_common(m, s, file);
     int err = files_write(path_of(m, "%s.conf", file), s, msg);
     g_string_free(s, TRUE);

@@ -20,6 +20,7 @@
 
 #include "cluster/base/err.h"
 #include "cluster/base/limits.h"
+#include "cluster/base/zones.h"
 
 struct cluster_init_node {
     uint32_t id;
@@ -45,6 +46,7 @@ struct cluster_init {
     unsigned port;     /* the next one, and so on */
     unsigned shards;   /* 0: SHARDS_DEFAULT */
     unsigned groups;   /* besides group 0, which has all shards if there are none */
+    const struct zones *zones;            /* NULL: no node has one */
     const struct cluster_init_fill *fill; /* NULL: the cluster begins empty */
 };
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include "cluster/survey/finding.h"
+#include "cluster/survey/health_heal.h"
 
 #define REPLICAS       3
 #define ROOM_PERCENT   10 /* of a disk, that should be left for data */
@@ -203,6 +204,7 @@ void health_judge(const struct health_view *v, GArray *ret)
         g_string_truncate(line, line->len - 1);
         findings_add(ret, HEALTH_DEGRADED, "upgrade", 0, "an upgrade is half done: %s", line->str);
     }
+    health_judge_healing(v, ret);
     g_array_sort(ret, worst_first);
 }
 

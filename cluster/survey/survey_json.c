@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
+#include "cluster/survey/zone_list.h"
 
 static void json_place(struct json *j, const struct survey *s, const struct surveyed *a)
 {
@@ -102,8 +103,12 @@ static void json_group(struct json *j, const struct survey *s)
 
 static void json_node(struct json *j, const struct survey *s, const struct surveyed *a)
 {
+    struct zones zones;
+    zone_list_make(&s->members.reply, &s->records, &zones);
     json_open(j, NULL, '{');
     json_place(j, s, a);
+    if (zones_name(&zones, a->answer->node))
+        json_string(j, "zone", zones_name(&zones, a->answer->node));
     if (a->answer->error == 0) {
         json_bytes(j, "note", a->answer->reply.note);
         json_number(j, "uptime_ms", a->answer->reply.uptime_ms);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
+#include "cluster/survey/zone_list.h"
 
 static void head_text(const struct survey *s, GString *out)
 {
@@ -112,6 +113,9 @@ void survey_text(const struct survey *s, GString *out)
         width = MAX(width, (int)strlen(client_node_address(s->client, s->nodes[i].node)));
     head_text(s, out);
     members_text(s, out);
+    struct zones zones;
+    zone_list_make(&s->members.reply, &s->records, &zones);
+    zone_list_text(&zones, out);
     const struct status_level l = survey_level(s);
     status_level_text(&l, out);
     g_string_append_printf(out, "%-6s %-*s %-13s %6s %10s %10s %8s %9s  NOTE\n", "NODE", width,

@@ -82,6 +82,54 @@ TEST(a_node_that_is_away_neither_gets_nor_loses)
         assert_in_range(replicas(&b, node), 2, 3);
 }
 
+/* --- zones ------------------------------------------------------------------------------------ */
+
+/* "aabb": nodes 1 and 2 are in zone a. */
+static void in_zones(struct balance *b, const char *zones)
+{
+    for (uint32_t i = 0; zones[i]; i++)
+        zones_add(&b->zones, i + 1, bytes_of(&zones[i], 1));
+}
+
+TEST(a_replica_that_leaves_a_node_goes_to_a_zone_that_the_group_lacks)
+{
+    struct balance b = at("123456", "135 246 246");
+    in_zones(&b, "aabbcc");
+    assert_int_equal(balance_choose(&b, &b.groups[0], 5), 6);
+}
+
+TEST(even_numbers_are_not_bought_with_a_shared_zone)
+{
+    struct balance b = at("12345", "135 245 145 235");
+    in_zones(&b, "aabbc");
+    assert_int_equal(moves(&b), 0);
+}
+
+TEST(in_the_end_each_group_is_in_as_many_zones_as_it_can_be)
+{
+    struct rng r = t_rng();
+    for (unsigned run = 0; run < 200; run++) {
+        struct balance b = at("1234567", "123 123 124 345 567 12 7");
+        char zones[8] = "";
+        for (unsigned i = 0; i < 7; i++)
+            zones[i] = (char)('a' + rng_below(&r, 1 + run % 4));
+        in_zones(&b, zones);
+        (void)moves(&b);
+        for (unsigned i = 0; i < b.n_groups; i++)
+            assert_int_equal(zones_count(&b.zones, b.groups[i].nodes, b.groups[i].n),
+                             MIN(zones_count(&b.zones, b.nodes, b.n_nodes), 3));
+    }
+}
+
+TEST(filling_one_node_moves_nothing_between_the_others)
+{
+    struct balance b = at("12345", "12 123 123 123");
+    b.only_to = 5;
+    assert_true(moves(&b) > 0);
+    assert_true(home_has(&b.groups[0], 5));
+    assert_int_equal(replicas(&b, 4), 0);
+}
+
 /* --- as group 0 tells it ---------------------------------------------------------------------- */
 
 TEST(nodes_that_are_away_or_have_not_caught_up_are_given_nothing)
@@ -114,7 +162,7 @@ TEST(replicas_are_counted_where_they_shall_live_not_where_they_were_made)
     const struct home none = {0};
     struct balance b;
     balance_begin(&b, &r, &groups);
-    assert_int_equal(balance_emptiest(&b, &none), 1);
+    assert_int_equal(balance_choose(&b, &none, 0), 1);
 }
 
 TEST(a_group_whose_nodes_are_mostly_gone_is_left_alone)
@@ -162,6 +210,10 @@ T_MAIN(T(a_new_node_gets_its_share_and_nothing_else_moves), T(what_is_balanced_i
        T(a_group_with_too_few_replicas_gets_more),
        T(where_there_are_two_nodes_a_group_has_two_replicas),
        T(a_node_that_is_away_neither_gets_nor_loses),
+       T(a_replica_that_leaves_a_node_goes_to_a_zone_that_the_group_lacks),
+       T(even_numbers_are_not_bought_with_a_shared_zone),
+       T(in_the_end_each_group_is_in_as_many_zones_as_it_can_be),
+       T(filling_one_node_moves_nothing_between_the_others),
        T(nodes_that_are_away_or_have_not_caught_up_are_given_nothing),
        T(replicas_are_counted_where_they_shall_live_not_where_they_were_made),
        T(a_group_whose_nodes_are_mostly_gone_is_left_alone),
