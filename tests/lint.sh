@@ -13,7 +13,7 @@ set -u
 cd "$(dirname "$0")/.." || exit 1
 top=$(pwd)
 # This commit has passed. When the linters take too long, name a later one that has.
-build=${1:-build/gcc} since=${2:-103a1c4b}
+build=${1:-build/gcc} since=${2:-9cacc963}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
