@@ -5,7 +5,7 @@ add_languages('cpp', native: false)
 cxx = meson.get_compiler('cpp').cmd_array() + ['-std=c++20', '-O2', '-g', '-fPIC', '-Wall', '-Wextra']
 cxx += get_option('cpp_args') + (get_option('werror') ? ['-Werror'] : [])
 rocks_cc = []
-foreach name : ['rocks_blobs', 'rocks_names']
+foreach name : ['rocks_blobs', 'rocks_names', 'rocks_verify']
   rocks_cc += custom_target(name + '.o', input: name + '.cc', output: name + '.o', depfile: name + '.d',
     command: [cxx, '-I' + meson.project_source_root(), '-MD', '-MF', '@DEPFILE@', '-c', '@INPUT@', '-o', '@OUTPUT@'])
 endforeach

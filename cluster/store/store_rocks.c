@@ -18,6 +18,7 @@
 #include "cluster/store/rocks.h"
 #include "cluster/store/rocks_blobs.h"
 #include "cluster/store/rocks_iter.h"
+#include "cluster/store/rocks_verify.h"
 #include "cluster/store/job_thread.h"
 
 #define FORMAT_FILE    "FORMAT"
@@ -331,6 +332,20 @@ static int rocks_checkpoint(struct store *s, const char *dir, struct errmsg *msg
     return 0;
 }
 
+static int verify_tables(struct store *s, struct bytes from, uint64_t bytes_max, struct arena *a,
+                         struct bytes *ret_next, uint64_t *ret_bytes)
+{
+    char *next = NULL;
+    size_t next_n = 0;
+    char *text = rocks_verify_tables(rocks_of(s)->db, chars(from), from.n, MAX(bytes_max, 1), &next,
+                                     &next_n, ret_bytes);
+    if (text)
+        return rocks_error(text, "verify", NULL);
+    *ret_next = arena_copy(a, bytes_of(next, next_n));
+    rocksdb_free(next);
+    return 0;
+}
+
 /* --- opening ---------------------------------------------------------------------------------- */
 
 static void rocks_close(struct store *s)
@@ -368,6 +383,7 @@ static const struct store_ops rocks_ops = {
     .wants_flush = rocks_wants_flush,
     .collect = rocks_collect,
     .checkpoint = rocks_checkpoint,
+    .verify_tables = verify_tables,
     .close = rocks_close,
     .approximate_bytes = rocks_approximate_bytes,
     .approximate_range = rocks_approximate_range,

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * rocks_verify.h - verifies the checksums of RocksDB's table files on the disk. An iterator would
+ * take blocks from the cache and skip filters, and the C API verifies only all files at once.
+ */
+#pragma once
+
+#include <rocksdb/c.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* As store_ops.verify_tables. *ret_next is to be freed with free(3), and NULL at the end. Returns
+ * NULL, or RocksDB's error text (rocks_error). Any thread. */
+char *rocks_verify_tables(rocksdb_t *db, const char *from, size_t from_n, uint64_t bytes_max,
+                          char **ret_next, size_t *ret_next_n, uint64_t *ret_bytes);
+
+#ifdef __cplusplus
+}
+#endif
