@@ -174,6 +174,11 @@ uint64_t digest_rows(const struct digest *d)
     return d->rows;
 }
 
+struct bytes digest_last(const struct digest *d)
+{
+    return bytes_of(d->last->data, d->last->len);
+}
+
 const struct digest_piece *digest_pieces(const struct digest *d, unsigned *ret_n)
 {
     *ret_n = d->pieces->len;

@@ -17,8 +17,8 @@
  * The hash is of the bytes of keys and values in order, with their lengths: 64 bits, each word is
  * mixed in by a bijection, so two streams of words that differ in one word never have the same
  * hash, and other differences are missed with a chance of 2^-64 each. It finds errors, not enemies:
- * a replica that lies can lie about its hash, too. It is never stored and may change with the
- * version.
+ * a replica that lies can lie about its hash, too. It is never stored. But the scrub repairs a
+ * replica whose hash differs, so a change of it needs a feature level (base/level.h).
  *
  * One thread. Memory: the pieces.
  */
@@ -52,5 +52,7 @@ void digest_destroy(struct digest *d);
 NODISCARD int digest_step(struct digest *d, struct store *store, struct store_view *view,
                           unsigned rows_max, size_t bytes_max);
 uint64_t digest_rows(const struct digest *d); /* so far: to show progress */
-/* Once done: borrowed, in order. */
+/* After a step that returned 0: the key of its last row. Borrowed until the next step. */
+struct bytes digest_last(const struct digest *d);
+/* Borrowed, in order. Until all is done, the last one covers the rows seen so far. */
 const struct digest_piece *digest_pieces(const struct digest *d, unsigned *ret_n);

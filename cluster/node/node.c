@@ -28,10 +28,14 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/promise.h"
+#include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/scrub/pass.h"
+#include "cluster/node/scrub/piece.h"
+#include "cluster/node/scrub/walk.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 #include "cluster/node/sessionless.h"
@@ -62,6 +66,9 @@ static const struct replica_part *const parts[] = {
     &session_part,
     &readiness_part,
     &check_part,
+    &scrub_pass_part,
+    &scrub_walk_part,
+    &scrub_piece_part,
     &moment_part,
     &coordinator_part,
     &import_part,
@@ -446,6 +453,7 @@ void node_tick(struct node *n)
     n->send_budget = MIN(n->send_budget, 0) + n->config.snapshot_tick_bytes;
     if (!n->starting) {
         replica_drop_tick(n);
+        rebuild_tick(n);
         replicas_tick(n);
         n->beat_due |= beat_is_due(n);
         drain_tick(n);

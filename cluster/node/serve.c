@@ -18,6 +18,7 @@
 #include "cluster/node/moment.h"
 #include "cluster/node/member/revoke.h"
 #include "cluster/node/replica/snapshot.h"
+#include "cluster/node/scrub/walk.h"
 #include "cluster/node/sessionless.h"
 #include "cluster/node/shard/controller.h"
 #include "cluster/node/shard/export.h"
@@ -55,6 +56,7 @@ static const struct request_kind kinds[] = {
     {MSG_readiness, ANYONE, false, serve_readiness},
     {MSG_check, MAY(ROLE_ADMIN), false, serve_check},
     {MSG_check_ask, MAY(ROLE_ADMIN), false, serve_check_ask},
+    {MSG_scrub_report, MAY(ROLE_NODE), true, serve_scrub_report},
     {MSG_moment_hold, MAY(ROLE_ADMIN), false, serve_moment_hold},
     {MSG_moment_mark, MAY(ROLE_ADMIN), false, serve_moment_mark},
     {MSG_moment_keep, MAY(ROLE_ADMIN), false, serve_moment_keep},

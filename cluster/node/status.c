@@ -11,6 +11,7 @@
 #include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
+#include "cluster/node/scrub/counters.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 #include "cluster/node/shard/import.h"
@@ -293,7 +294,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     uint32_t count = 0;
     for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
         ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
-    return fill_sent(n, ret, count, max);
+    return fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
 }
 
 /* What it points to is in n->scratch. */

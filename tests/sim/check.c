@@ -118,8 +118,24 @@ static void check_suspicion(struct sim_node *sn, uint32_t gid, const struct raft
           "node %u, group %u: is suspect, and was not damaged", sn->id, gid);
 }
 
+/* As after a start with a damaged store. */
+static void note_rebuilt(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
+{
+    CHECK(sn->sim, st->suspect || st->applied == sn->seen[gid].applied,
+          "node %u, group %u: has discarded its store, and is not suspect", sn->id, gid);
+    sn->rebuilt[gid] = false;
+    sn->seen[gid] = (struct seen){.term = sn->seen[gid].term, .vote = sn->seen[gid].vote};
+    sn->promised[gid] = (struct promises){0};
+    if (gid > 0)
+        return;
+    sn->from_snapshot = false;
+    check_conf_started(sn);
+}
+
 static void check_group(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
 {
+    if (sn->rebuilt[gid])
+        note_rebuilt(sn, gid, st);
     bool commits = st->commit > sn->seen[gid].commit;
     check_suspicion(sn, gid, st);
     if (st->suspect && gid > 0) /* it may have been opened long after the start */
@@ -293,6 +309,7 @@ void check_node_started(struct sim_node *sn)
 {
     struct raft_status st;
     memset(sn->seen, 0, sizeof(sn->seen));
+    memset(sn->rebuilt, 0, sizeof(sn->rebuilt));
     for (unsigned gid = 0; gid <= sn->sim->profile.groups; gid++) {
         if (!node_group_status(sn->node, gid, &st))
             continue;

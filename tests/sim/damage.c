@@ -216,6 +216,7 @@ void damage_state(struct sim_node *sn)
     sn->state_bad = rng_below(&sn->sim->disk_rng, 2);
     if (!sn->state_bad)
         (void)!stores->destroy(stores, STATE_DIR);
+    rot_store_gone(sn, STATE_DIR);
     trace_line(sn->sim, "FAULT n%u: the state store is %s", sn->id,
                sn->state_bad ? "not readable" : "gone");
 }

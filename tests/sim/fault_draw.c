@@ -172,6 +172,8 @@ void fault_draw(struct sim *s)
     if (s->options.seed & SIM_SEED_GROUPS)
         draw_groups(s, p);
     p->releases = s->options.seed & SIM_SEED_RELEASES;
+    p->scrub = s->options.seed & SIM_SEED_SCRUB;
+    s->scrub_period_s = p->scrub;
     p->levels = s->options.seed & SIM_SEED_LEVELS;
     if (s->options.seed & SIM_SEED_KEEPERS)
         draw_keepers(s, p);

@@ -90,6 +90,7 @@ static void env_log(void *ctx, int level, const char *text)
     unsigned gid;
     trace_line(sn->sim, "n%u %s", sn->id, text);
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
+    rot_logged(sn, text);
     struct sim_counters *c = &sn->sim->counters;
     c->snapshots_begun += strstr(text, "snapshot-start") != NULL;
     c->snapshots_broken += strstr(text, "snapshot-failed") != NULL;
@@ -341,6 +342,8 @@ void host_start(struct sim_node *sn)
         .rows_held = rows_held(s),
         .lease = rng_below(&s->reads_rng, 1000) < s->profile.lease,
         .lease_drift_ticks = s->profile.lease_drift,
+        .scrub_period_s = s->scrub_period_s,
+        .scrub_rate = s->profile.big_values ? MIB(1) : KIB(8), /* so that shards have pieces */
         .log_keep_bytes = s->profile.keep_bytes,
         .log_keep_entries = s->profile.keep_entries,
         .snapshot_chunk = s->profile.snap_chunk,
@@ -559,6 +562,7 @@ void host_wipe(struct sim_node *sn)
     state_finish(sn);
     state_init(sn);
     sn->wiped = true;
+    sn->rot.present = false;
     memset(sn->promised, 0, sizeof(sn->promised));
 }
 

@@ -25,7 +25,7 @@ struct question {
 static bool is_lost(const struct sim *s, unsigned id)
 {
     const struct sim_node *sn = &s->nodes[id - 1];
-    return sn->damaged || sn->wiped;
+    return sn->damaged || sn->wiped || sn->rot.present;
 }
 
 /* With some of what is pending done. */

@@ -195,6 +195,8 @@ static int run_many(const struct options *o, bool counted)
                         (i % 8 == 7) * (SIM_SEED_KEEPERS | SIM_SEED_MOMENTS);
         if (!o->covers || i % 4 < 3)
             kind = 0;
+        if (o->covers && i % 15 == 0)
+            kind |= SIM_SEED_SCRUB;
         run(seed_of(o, i) | kind, (unsigned)o->nodes);
     }
     say_total(wall_seconds() - start);

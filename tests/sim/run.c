@@ -65,6 +65,7 @@ struct sim *sim_create(const struct sim_options *o)
     clients_init(s);
     wide_init(s);
     operators_init(s);
+    rot_init(s);
     arranger_init(s);
     taker_init(s);
     return s;
@@ -133,6 +134,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     arranger_last(s);
     taker_last(s);
     wait_idle(s, "a client or operator is not finished");
+    rot_last(s);
     clients_audit(s);
     wait_idle(s, "the last reads are not answered");
     sim_settle(s);

@@ -40,13 +40,16 @@
 /* With this one the first nodes are of an older release, and are upgraded in some restart. */
 #define SIM_SEED_LEVELS (UINT64_C(1) << 45)
 
+/* With this one the nodes scrub all the time, and stores go bad (rot.c). */
+#define SIM_SEED_SCRUB (UINT64_C(1) << 49)
+
 /* With this one clients keep what they read, as far as it was promised (keeper.h). */
 #define SIM_SEED_KEEPERS (UINT64_C(1) << 46)
 
 /* With this one somebody takes moments of the cluster (taker.h), where there are wide requests. */
 #define SIM_SEED_MOMENTS (UINT64_C(1) << 47)
 
-#define SIM_SEED_BITS 48 /* of a fresh seed */
+#define SIM_SEED_BITS 50 /* of a fresh seed */
 #define SIM_SHARDS    256
 #define SIM_NODES     NODES_MAX /* ever, ids are not used again */
 #define SIM_DRAWN     10 /* of them in a run without profile.grow_to */
@@ -126,6 +129,7 @@ struct profile {
     bool releases;          /* clients let go of their results */
     bool levels;            /* nodes are upgraded */
     bool keepers;           /* clients keep what was promised to them */
+    bool scrub;             /* the nodes scrub, and stores go bad */
     bool moments;           /* are taken */
     unsigned units;         /* for them; 1 or 2: which objects have several cells in one */
     unsigned wide;          /* per thousand requests: over many shards */
@@ -226,6 +230,12 @@ struct profile {
     X(leaves_leading, "clean-ends-of-leaders")                                                     \
     X(checks, "checks-begun")                                                                      \
     X(checks_compared, "check-answers-compared")                                                   \
+    X(scrubs, "scrubs-ended")                                                                      \
+    X(rot, "stores-gone-bad")                                                                      \
+    X(rebuilds, "stores-repaired-by-scrubs")                                                       \
+    RARE(rebuilds_in_faults, "stores-repaired-during-faults")                                      \
+    X(crashes_rebuild, "crashes-during-repairs")                                                   \
+    X(scrub_hand_overs, "bad-leaders-handed-over")                                                 \
     X(members_told, "members-asked")                                                               \
     X(moments, "moments-taken")                                                                    \
     X(moments_again, "moments-taken-after-failed-tries")                                           \
@@ -261,6 +271,13 @@ struct seen {
     raft_id vote;
     raft_index commit, applied, first, last;
     struct raft_conf conf;
+};
+
+/* What is wrong with one of a node's stores (rot.c). */
+struct rot {
+    bool present;
+    uint32_t gid;
+    unsigned unit; /* of the scrub */
 };
 
 /* What a node has sent to others, lost or not. */
@@ -310,6 +327,9 @@ struct sim_node {
     struct store_mem_disk *mem;
     struct store_maker *mem_stores, *stores;
     struct state_store *open[SIM_GROUPS]; /* by gid */
+    struct rot rot;
+    bool had_rot[SIM_GROUPS];
+    bool rebuilt[SIM_GROUPS]; /* the replica began anew, and was not looked at since */
     struct net *net;
     struct rng rng;
 
@@ -341,6 +361,8 @@ struct sim {
     struct profile profile;
     struct rng rng; /* faults and everything else */
     struct rng net_rng, disk_rng, client_rng;
+    struct rng rot_rng;
+    uint64_t scrub_period_s; /* of nodes that start */
     struct rng reads_rng; /* of what was added later: older seeds stay as they are */
     uint64_t now;         /* ns */
     struct queue queue;
@@ -511,6 +533,15 @@ bool check_has_led(const struct sim *s, unsigned node, raft_term since);
 /* Of a node that has lost its power. False: there is nothing to damage. */
 bool damage_log(struct sim_node *sn);
 void damage_state(struct sim_node *sn);
+
+/* --- rot.c --- */
+
+void rot_init(struct sim *s);
+bool rot_hides_row(const struct sim_node *sn, uint32_t gid, struct bytes lo); /* the first from lo */
+bool rot_in_tables(const struct sim_node *sn, uint32_t gid);
+void rot_store_gone(struct sim_node *sn, const char *dir); /* it was replaced or removed */
+void rot_logged(struct sim_node *sn, const char *text);
+void rot_last(struct sim *s); /* in peace: the scrub repairs what is left, and is turned off */
 
 /* --- check_log.c: called by check.c --- */
 

@@ -64,8 +64,22 @@ static void op_view_close(struct store *s, struct store_view *v)
 static struct store_iter *op_iter_open(struct store *s, struct store_view *view, struct bytes lo,
                                        struct bytes hi)
 {
-    struct store *real = state_of(s)->real;
-    return real->ops->iter_open(real, view, lo, hi);
+    struct state_store *st = state_of(s);
+    struct store_iter *it = st->real->ops->iter_open(st->real, view, lo, hi);
+    struct bytes key, value;
+    if (view && rot_hides_row(st->sn, st->gid, lo))
+        (void)st->real->ops->iter_next(it, &key, &value);
+    return it;
+}
+
+static int op_verify_tables(struct store *s, struct bytes from, uint64_t bytes_max, struct arena *a,
+                            struct bytes *ret_next, uint64_t *ret_bytes)
+{
+    if (rot_in_tables(state_of(s)->sn, state_of(s)->gid))
+        return -ERR_CORRUPT;
+    *ret_next = BYTES_NONE;
+    *ret_bytes = 0;
+    return 0;
 }
 
 /* Durable is what was there when it began (early) or, as a flush may take more along, when it
@@ -209,6 +223,7 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
     ops.iter_open = op_iter_open;
     ops.flush = op_flush;
     ops.checkpoint = op_checkpoint;
+    ops.verify_tables = op_verify_tables;
     ops.close = op_close;
     ops.approximate_bytes = op_approximate_bytes;
     ops.approximate_range = op_approximate_range;
@@ -224,6 +239,7 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
 static int maker_destroy(struct store_maker *m, const char *dir)
 {
     struct store_maker *real = owner_of(m)->mem_stores;
+    rot_store_gone(owner_of(m), dir);
     return real->destroy(real, dir);
 }
 
@@ -233,6 +249,8 @@ static int maker_replace(struct store_maker *m, const char *from, const char *to
     /* Put aside: what is opened next is another one. */
     if (strcmp(from, "/d/groups/0") == 0)
         sn->state_bad = false;
+    rot_store_gone(sn, from);
+    rot_store_gone(sn, to);
     return sn->mem_stores->replace(sn->mem_stores, from, to);
 }
 

@@ -148,13 +148,18 @@ static bool is_logged(const struct node *n, const struct group *g)
     return true;
 }
 
+bool replica_is_unused(const struct group *g)
+{
+    return is_logged(g->node, g) && !is_busy(g);
+}
+
 void replica_drop_tick(struct node *n)
 {
     struct replica_drop *d = n->replica_drop;
     if (!d || d->ask || d->dir)
         return;
     struct group *g = node_group(n, d->gid);
-    if (!is_logged(n, g) || is_busy(g))
+    if (!replica_is_unused(g))
         return;
     d->dir = g_strdup(g->dir);
     kv_detach(g->kv);

@@ -29,6 +29,8 @@
 
 #define DROP_QUIET 16 /* election time-outs, the shortest: 10 s */
 
+/* No job, transfer or log write refers to the replica, so it may be destroyed. */
+bool replica_is_unused(const struct group *g);
 void replica_drop_house(struct node *n);
 void replica_drop_tick(struct node *n);
 void replica_drop_finish(struct node *n); /* when the node ends, after its jobs */

@@ -73,6 +73,8 @@ bool damage_is_alone(const struct group *g)
         return false;
     if (g->gid == 0 && !known)
         return n->n_peers == 0;
+    if (!known && !kv_group(node_group(g->node, 0)->kv, g->gid))
+        return false; /* group 0 is being rebuilt (rebuild.h), so there are other nodes */
     if (!known && g->applied == 0 && is_held_elsewhere(g))
         return false;
     if (!known)
@@ -105,12 +107,13 @@ static void damage_note(const struct group *g)
     (void)!sync_names(g->node);
 }
 
-static int put_aside(struct group *g)
+int damage_put_aside(struct group *g)
 {
     struct node *n = g->node;
     struct store_maker *stores = n->env.stores;
     struct disk *d = n->env.disk;
     const char *aside = aside_of(g);
+    group_close_state(g);
     int err = stores->destroy(stores, aside);
     if (err == 0)
         err = stores->replace(stores, g->dir, aside);
@@ -127,8 +130,7 @@ int damage_drop_store(struct group *g, struct errmsg *msg)
         (void)errmsg_set(&what, -ERR_CORRUPT, "a part of its state store could not be read");
     if (damage_is_alone(g))
         return damage_refuse(g, what.text, msg);
-    group_close_state(g);
-    int err = put_aside(g);
+    int err = damage_put_aside(g);
     if (err < 0)
         return errmsg_set(msg, err, "put %s aside: %s", g->dir, err_text(err));
     node_log(n, LOG_ERROR,
@@ -271,13 +273,42 @@ void damage_repaired(struct group *g)
              "repaired gid=%u: holds the log of leader %u up to entry %" G_GUINT64_FORMAT
              " and votes again",
              g->gid, s.leader, s.persisted);
-    damage_clean(g);
+    damage_clean_later(g);
 }
 
 void damage_clean(struct group *g)
 {
     struct store_maker *stores = g->node->env.stores;
     (void)!stores->destroy(stores, aside_of(g));
+}
+
+struct cleaning {
+    struct store_job job;
+    struct node *node;
+    const char *dir;
+};
+
+static void cleaning_work(struct store_job *j)
+{
+    const struct cleaning *c = container_of(j, struct cleaning, job);
+    struct store_maker *stores = c->node->env.stores;
+    (void)!stores->destroy(stores, c->dir); /* if that fails, the next start tries again */
+}
+
+static void cleaning_done(struct store_job *j)
+{
+    struct cleaning *c = container_of(j, struct cleaning, job);
+    c->node->n_cleaning--;
+    g_free(c);
+}
+
+void damage_clean_later(struct group *g)
+{
+    struct node *n = g->node;
+    struct cleaning *c = g_new(struct cleaning, 1);
+    *c = (struct cleaning){{.work = cleaning_work, .done = cleaning_done}, n, aside_of(g)};
+    n->n_cleaning++;
+    n->env.stores->submit(n->env.stores, &c->job);
 }
 
 NORETURN void group_fatal(struct group *g, int err, const char *fmt, ...)

@@ -27,6 +27,7 @@
  *
  * The store is read in parts as they are needed, so its damage may show while the node runs. Then
  * the process ends, and a note (`<dir>.unreadable`) tells the next start to put the store aside.
+ * Damage that the scrub finds is repaired while the process goes on (rebuild.h).
  *
  * If a crash interrupts these steps, the next start comes to the same result: a store that is gone
  * counts as damaged, and the marks are durable before a replica acts.
@@ -43,6 +44,8 @@ void damage_mark(struct node *n, struct wal_recovery *rec);
  * -ERR_CORRUPT with text: refused. */
 NODISCARD int damage_drop_store(struct group *g, struct errmsg *msg);
 bool damage_noted(const struct group *g);
+/* Closes the store and renames it to `<dir>.damaged`, durably. */
+NODISCARD int damage_put_aside(struct group *g);
 /* Is there no other node that could repair the replica, as far as is known? */
 bool damage_is_alone(const struct group *g);
 
@@ -60,6 +63,8 @@ void damage_repaired(struct group *g);
 /* Removes the store that was put aside: the replica has started well or is repaired, or the
  * snapshot that repairs it finds no room. */
 void damage_clean(struct group *g);
+/* The same in a job: a large store has so many files that the node would miss its heartbeats. */
+void damage_clean_later(struct group *g);
 void damage_house(struct node *n);
 
 /* The process ends because of this replica's store. */

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/scrub/counters.h"
+#include "cluster/base/backup_outcome.h"
+#include "cluster/node/member/clocks.h"
+#include "cluster/node/member/membership.h"
+#include "cluster/node/scrub/pass.h"
+
+/* Does the replica still exist, as far as group 0 knows? */
+static bool is_current(struct node *n, const struct scrub_issue *i)
+{
+    const struct kv_group *row = kv_group(node_group(n, 0)->kv, i->gid);
+    return i->node == 0 ||
+           (row ? group_home_has(row, i->node) : !membership_was_removed(n, i->node));
+}
+
+static struct backup_outcome backup_of(struct node *n, const char *name)
+{
+    return backup_outcome_of(records_find(kv_record_table(node_group(n, 0)->kv), bytes_str(name)));
+}
+
+uint32_t scrub_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+{
+    const struct node_config *config = &n->config;
+    const struct backup_outcome last = backup_of(n, BACKUP_LAST_RECORD),
+                                good = backup_of(n, BACKUP_GOOD_RECORD);
+    const uint64_t now_s = clocks_now(n) / 1000000000;
+    unsigned damaged = 0, repaired = 0, unverified = 0;
+    struct scrub_summary s;
+    struct scrub_issue *issues;
+    scrub_summary_of(n, &n->scratch, &s);
+    for (unsigned i = scrub_issues_now(&s, &n->scratch, &issues); i-- > 0;) {
+        if (!is_current(n, &issues[i]))
+            continue;
+        damaged += scrub_issue_is_open(&issues[i]);
+        repaired += issues[i].outcome == SCRUB_REPAIRED;
+        unverified += issues[i].absent;
+    }
+    const struct {
+        const char *name;
+        uint64_t value;
+    } all[] = {
+        {"scrub_bytes", n->counters.scrub_bytes},
+        {"scrub_running", s.state.running},
+        {"scrub_ended", s.state.last_ended},
+        {"scrub_good_ended", s.state.good_ended},
+        {"scrub_damaged", damaged},
+        {"scrub_repaired", repaired},
+        {"scrub_unverified", unverified},
+        {"scrub_max_age", config->scrub_max_age_s},
+        {"scrub_overdue", scrub_is_overdue(&s.state, config->scrub_max_age_s, now_s)},
+        {"backup_ended", last.ended_s},
+        {"backup_good_ended", good.ended_s},
+        {"backup_failed", last.failed},
+        {"backup_max_age", config->backup_max_age_s},
+        {"backup_overdue", backup_is_overdue(good, config->backup_max_age_s, now_s)},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
+        ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
+    return count;
+}

@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/scrub/piece.h"
+
+#include <pthread.h>
+#include "cluster/base/scrub.h"
+#include "cluster/kv/digest.h"
+#include "cluster/kv/layout.h"
+#include "cluster/node/link/ask.h"
+#include "cluster/node/part.h"
+#include "cluster/node/replica/rebuild.h"
+
+#define STEP_BYTES  MIB(1)
+#define STEP_ROWS   2000
+#define STEP_TABLES MIB(4) /* bytes; a table file is read whole, however large */
+#define BURST_TICKS 5      /* of unused rate that may be caught up */
+#define TICKET_MS   10000
+
+struct scrub_piece {
+    struct store_job job;
+    struct node *node;
+    struct group *group; /* NULL: the piece has let go of the store */
+    bool dropped;        /* while a job was reading it */
+    uint64_t until;      /* tick */
+
+    /* A job holds the lock while it reads. The rest is the job's until it is done. */
+    pthread_mutex_t lock;
+    struct store *store; /* NULL: it is being closed */
+    struct store_view *view;
+    struct digest *digest; /* NULL: the unit is SCRUB_UNIT_TABLES */
+    struct arena arena;
+    uint64_t bytes_max, rows_max;
+    uint64_t cost; /* of the last step, against the rate */
+    bool ended;
+    struct msg_scrub_report report;
+};
+
+struct scrub_replica {
+    struct scrub_piece *piece; /* NULL: none is being read */
+    uint64_t ask;              /* the report is on its way; 0: it is not */
+    uint64_t ticket;           /* of the last report; 0: none */
+    uint64_t ticket_until;     /* node_clock */
+    bool ordered;              /* to repair itself; the next tick begins that */
+};
+
+uint64_t scrub_rate(const struct node *n)
+{
+    return n->config.scrub_rate ? n->config.scrub_rate : SCRUB_RATE;
+}
+
+/* --- the job ---------------------------------------------------------------------------------- */
+
+static struct bytes key_after(struct arena *a, struct bytes key)
+{
+    uint8_t *p = arena_zalloc(a, key.n + 1);
+    memcpy(p, key.p, key.n);
+    return bytes_of(p, key.n + 1);
+}
+
+/* The piece ends at the row that reaches a limit, whatever the steps were: so equal replicas end it
+ * at the same row. */
+static int step_rows(struct scrub_piece *p)
+{
+    unsigned one;
+    const struct digest_piece *sum = digest_pieces(p->digest, &one);
+    uint64_t rows = sum->rows, bytes = sum->bytes;
+    int r = digest_step(p->digest, p->store, p->view, (unsigned)MIN(p->rows_max - rows, STEP_ROWS),
+                        (size_t)MIN(p->bytes_max - bytes, STEP_BYTES));
+    p->cost = MAX(sum->bytes - bytes, (sum->rows - rows) * SCRUB_ROW_BYTES);
+    p->report.bytes = sum->bytes;
+    p->report.hash = sum->hash;
+    p->ended = r != 0 || sum->rows >= p->rows_max || sum->bytes >= p->bytes_max;
+    if (p->ended)
+        p->report.next = r == 0 ? key_after(&p->arena, digest_last(p->digest)) : BYTES_NONE;
+    return MIN(r, 0);
+}
+
+static int step_tables(struct scrub_piece *p)
+{
+    struct msg_scrub_report *r = &p->report;
+    uint64_t bytes_max = MIN(p->bytes_max - r->bytes, STEP_TABLES);
+    int err = 0;
+    if (p->store->ops->verify_tables)
+        err = p->store->ops->verify_tables(p->store, r->next, bytes_max, &p->arena, &r->next,
+                                           &p->cost);
+    else
+        r->next = BYTES_NONE;
+    r->bytes += p->cost;
+    p->ended = r->next.n == 0 || r->bytes >= p->bytes_max;
+    return err;
+}
+
+static void step_work(struct store_job *j)
+{
+    struct scrub_piece *p = container_of(j, struct scrub_piece, job);
+    pthread_mutex_lock(&p->lock);
+    p->cost = 0;
+    int err = !p->store ? -ERR_CLOSED : p->digest ? step_rows(p) : step_tables(p);
+    if (err == 0 && p->ended && p->report.next.n > SCRUB_CURSOR_MAX)
+        err = -ERR_CORRUPT; /* no valid key is that long */
+    if (err < 0) {
+        p->report.status = (uint16_t)-err;
+        p->report.next = BYTES_NONE;
+        p->ended = true;
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* --- a piece's life --------------------------------------------------------------------------- */
+
+/* The internal keys of a unit that has rows: [lo, hi). */
+static void unit_range(struct arena *a, unsigned unit, struct bytes *ret_lo, struct bytes *ret_hi)
+{
+    uint8_t *p = arena_alloc(a, 4);
+    put_be16(p, (uint16_t)(unit == SCRUB_UNIT_OWN ? GROUP_SHARD : unit));
+    put_be16(p + 2, (uint16_t)(unit + 1));
+    *ret_lo = bytes_of(p, 2);
+    *ret_hi = unit == SCRUB_UNIT_OWN ? BYTES_NONE : bytes_of(p + 2, 2);
+}
+
+static struct scrub_piece *piece_create(struct group *g, const struct kv_entry *e,
+                                        const struct msg_scrub_piece *m)
+{
+    struct scrub_piece *p = g_new0(struct scrub_piece, 1);
+    *p = (struct scrub_piece){
+        .node = g->node,
+        .group = g,
+        .until = g->node->now + TICKS(SCRUB_PIECE_MS),
+        .lock = PTHREAD_MUTEX_INITIALIZER,
+        .store = g->store,
+        .bytes_max = m->bytes,
+        .rows_max = m->rows,
+        .report = {.gid = g->gid, .index = e->index, .term = e->term},
+    };
+    if (m->unit == SCRUB_UNIT_TABLES) {
+        p->report.next = arena_copy(&p->arena, m->from);
+        return p;
+    }
+    struct bytes lo, hi;
+    unit_range(&p->arena, m->unit, &lo, &hi);
+    p->digest =
+        digest_create(bytes_cmp(m->from, lo) > 0 ? m->from : lo, hi, DIGEST_BOUNDS, 0, NULL, 0);
+    p->view = g->store->ops->view_open(g->store);
+    return p;
+}
+
+/* Waits for a step that is under way. */
+static void piece_leave_store(struct scrub_piece *p)
+{
+    pthread_mutex_lock(&p->lock);
+    if (p->view)
+        p->store->ops->view_close(p->store, TAKE(p->view));
+    p->store = NULL;
+    p->group = NULL;
+    pthread_mutex_unlock(&p->lock);
+}
+
+static void piece_destroy(struct scrub_piece *p)
+{
+    piece_leave_store(p);
+    pthread_mutex_destroy(&p->lock);
+    digest_destroy(p->digest);
+    arena_finish(&p->arena);
+    g_free(p);
+}
+
+static void piece_drop(struct scrub_replica *s)
+{
+    struct scrub_piece *p = TAKE(s->piece);
+    if (!p)
+        return;
+    if (p == p->node->scrub_reads.reading) {
+        p->dropped = true;
+        return;
+    }
+    g_queue_remove(&p->node->scrub_reads.waiting, p);
+    piece_destroy(p);
+}
+
+static void on_reported(void *ctx, int err, unsigned type, struct bytes body)
+{
+    struct scrub_replica *s = ctx;
+    s->ask = 0; /* the leader repeats a piece whose report it lacks */
+}
+
+static void piece_report(struct scrub_piece *p)
+{
+    struct group *g = p->group;
+    struct node *n = p->node;
+    struct scrub_replica *s = g->scrub_replica;
+    CLEANUP(enc_finish) struct enc e = {0};
+    if (p->report.status != 0)
+        node_log(n, LOG_ERROR, "scrub-unreadable gid=%u: read the state store in %s: %s", g->gid,
+                 g->dir, err_text(p->report.status));
+    s->ticket = p->report.ticket = rng_next(n->env.rng) | 1;
+    s->ticket_until = node_clock(n) + TICKS(TICKET_MS);
+    enc_scrub_report(&e, &p->report);
+    s->ask = ask_group(n, g->gid, MSG_scrub_report, enc_view(&e), SCRUB_PIECE_MS, on_reported, s);
+}
+
+/* --- taking turns ----------------------------------------------------------------------------- */
+
+static void step_done(struct store_job *j);
+
+static void read_next(struct node *n)
+{
+    struct scrub_reads *r = &n->scrub_reads;
+    const int64_t per_tick = (int64_t)MAX(scrub_rate(n) * TICK_MS / 1000, 1);
+    const int64_t ticks = (int64_t)MIN(n->now - r->budget_at, TICKS(SCRUB_PIECE_MS));
+    r->budget = MIN(r->budget + ticks * per_tick, BURST_TICKS * per_tick);
+    r->budget_at = n->now;
+    if (r->reading || r->budget <= 0 || g_queue_is_empty(&r->waiting))
+        return;
+    r->reading = g_queue_pop_head(&r->waiting);
+    r->reading->job = (struct store_job){.work = step_work, .done = step_done};
+    n->env.stores->submit(n->env.stores, &r->reading->job);
+}
+
+static void step_done(struct store_job *j)
+{
+    struct scrub_piece *p = container_of(j, struct scrub_piece, job);
+    struct node *n = p->node;
+    n->scrub_reads.reading = NULL;
+    n->scrub_reads.budget -= (int64_t)p->cost;
+    if (p->dropped) {
+        piece_destroy(p);
+    } else if (p->ended && !n->ending) {
+        n->counters.scrub_bytes += p->report.bytes;
+        piece_report(p);
+        piece_drop(p->group->scrub_replica);
+    } else {
+        g_queue_push_tail(&n->scrub_reads.waiting, p);
+    }
+    if (!n->ending)
+        read_next(n);
+}
+
+/* --- entries ---------------------------------------------------------------------------------- */
+
+static void take_piece(struct group *g, const struct kv_entry *e, struct bytes body,
+                       struct arena *a)
+{
+    struct scrub_replica *s = g->scrub_replica;
+    struct msg_scrub_piece m;
+    piece_drop(s);
+    ask_drop(g->node, s->ask);
+    s->ask = s->ticket = 0;
+    if (s->ordered || dec_scrub_piece(body, a, &m) < 0 || m.unit >= SCRUB_UNITS || m.bytes == 0 ||
+        m.rows == 0)
+        return;
+    s->piece = piece_create(g, e, &m);
+    g_queue_push_tail(&g->node->scrub_reads.waiting, s->piece);
+    read_next(g->node);
+}
+
+static void take_order(struct group *g, struct bytes body, struct arena *a)
+{
+    struct scrub_replica *s = g->scrub_replica;
+    struct msg_scrub_repair m;
+    if (dec_scrub_repair(body, a, &m) == 0 && m.node == g->node->config.id && s->ticket != 0 &&
+        m.ticket == s->ticket)
+        s->ordered = true;
+}
+
+static void replica_entry(struct group *g, const struct kv_entry *e)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct bytes body = bytes_of(e->data.p + 1, e->data.n - 1);
+    if (e->data.p[0] == KV_CMD_SCRUB)
+        take_piece(g, e, body, &a);
+    else
+        take_order(g, body, &a);
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+static void replica_create(struct group *g)
+{
+    g->scrub_replica = g_new0(struct scrub_replica, 1);
+}
+
+static void replica_store_closing(struct group *g)
+{
+    struct scrub_piece *reading = g->node->scrub_reads.reading;
+    if (!g->scrub_replica)
+        return;
+    g->scrub_replica->ordered = false;
+    g->scrub_replica->ticket = 0;
+    piece_drop(g->scrub_replica);
+    if (reading && reading->group == g)
+        piece_leave_store(reading);
+}
+
+static void replica_destroy(struct group *g)
+{
+    if (!g->scrub_replica)
+        return;
+    replica_store_closing(g);
+    ask_drop(g->node, g->scrub_replica->ask);
+    g_free(TAKE(g->scrub_replica));
+}
+
+static void replica_tick(struct group *g)
+{
+    struct scrub_replica *s = g->scrub_replica;
+    if (s->piece)
+        read_next(g->node);
+    if (s->ordered && node_clock(g->node) <= s->ticket_until)
+        rebuild_begin(g);
+    s->ordered = false;
+}
+
+static void replica_house(struct group *g)
+{
+    struct scrub_replica *s = g->scrub_replica;
+    if (s->piece && g->node->now >= s->piece->until)
+        piece_drop(s);
+}
+
+const struct replica_part scrub_piece_part = {
+    .create = replica_create,
+    .destroy = replica_destroy,
+    .store_closing = replica_store_closing,
+    .tick = replica_tick,
+    .house = replica_house,
+    .scrub = replica_entry,
+};
