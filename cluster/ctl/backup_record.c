@@ -2,6 +2,7 @@
 #include "cluster/ctl/backup_record.h"
 
 #include <string.h>
+#include "cluster/base/backup_outcome.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/ctl/ctl.h"
@@ -31,9 +32,9 @@ void backup_record(struct client *c, bool made, const char *failure)
     const uint64_t deadline_ns = clock_mono_ns() + LIMIT_S * SECOND_NS;
     struct errmsg msg = {""};
     /* The level may have risen since the client has heard of it, so only the answer tells. */
-    int err = made ? put(c, "backup/good", "", deadline_ns, &msg) : 0;
+    int err = made ? put(c, BACKUP_GOOD_RECORD, "", deadline_ns, &msg) : 0;
     if (err == 0)
-        err = put(c, "backup/last", failure, deadline_ns, &msg);
+        err = put(c, BACKUP_LAST_RECORD, failure, deadline_ns, &msg);
     if (err < 0 && err != -ERR_DENIED && client_level(c) >= LEVEL_6)
         (void)ctl_error("backup: health will not know of this attempt: %s", msg.text);
 }

@@ -110,6 +110,11 @@ static const struct ctl_command commands[] = {
      "Each replica hashes its state as of one log entry. A difference names replica and keys.\n"
      "The exit status is 0 only if all were checked and hold the same.",
      cmd_check},
+    {"scrub", "[status]", "read all stored data now, and repair a damaged replica",
+     "The nodes do that by themselves every scrub-period. This starts a scrub, unless one is\n"
+     "running, and waits for it. The exit status is 0 if all replicas are intact or were repaired.\n"
+     "scrub status    only shows the last result, and how far a running scrub is",
+     cmd_scrub},
     {"dump", "wal|state DIR", "print a stopped node's files",
      "DIR is the node's data directory, or wal/ or groups/0/ in it. Nothing in it is changed.",
      cmd_dump},

@@ -9,6 +9,7 @@
 #include "cluster/base/zones.h"
 
 static const char *const known_keys[] = {
+    "scrub-period",  "scrub-rate",  "scrub-max-age", "backup-max-age",
     "log-share",
     "cluster",       "node",        "data",        "listen+",     "peer+",        "ca",
     "cert",          "key",         "shards",      "election-ms", "heartbeat-ms", "lease-reads",
@@ -23,6 +24,9 @@ static const char *const known_keys[] = {
 #define LOG_SHARE_DEFAULT 10
 /* Percent: more than twice the rate at which chronyd ever slews a clock (8.3 %). */
 #define CLOCK_DRIFT_DEFAULT 20
+
+#define SCRUB_PERIOD_DEFAULT_S (UINT64_C(30) * 86400)
+#define AGE_MAX_S              (UINT64_C(3650) * 86400)
 
 /* Reads a node's name like "n3" at *at, and moves *at behind it. 0: there is no such name. */
 static uint32_t take_node(const char **at)
@@ -273,6 +277,21 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
     return conf_error(e, msg, "log-level: expected error, warn, info or debug");
 }
 
+static int parse_scrub(struct daemon_conf *c, struct errmsg *msg)
+{
+    uint64_t rate = 0;
+    c->scrub_period_s = SCRUB_PERIOD_DEFAULT_S;
+    int err = conf_duration(c->conf, "scrub-period", AGE_MAX_S, msg, &c->scrub_period_s);
+    if (err == 0)
+        err = conf_number(c->conf, "scrub-rate", 1, 10000, msg, &rate);
+    if (err == 0)
+        err = conf_duration(c->conf, "scrub-max-age", AGE_MAX_S, msg, &c->scrub_max_age_s);
+    if (err == 0)
+        err = conf_duration(c->conf, "backup-max-age", AGE_MAX_S, msg, &c->backup_max_age_s);
+    c->scrub_rate = MIB(rate);
+    return err;
+}
+
 int daemon_conf_load(const char *path, struct daemon_conf *ret, struct errmsg *msg)
 {
     struct daemon_conf c = {0};
@@ -293,6 +312,8 @@ int daemon_conf_load(const char *path, struct daemon_conf *ret, struct errmsg *m
         err = parse_lease(&c, msg);
     if (err == 0)
         err = parse_healing(&c, msg);
+    if (err == 0)
+        err = parse_scrub(&c, msg);
     if (err == 0)
         err = parse_rest(&c, msg);
     if (err < 0) {

@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include "cluster/survey/finding.h"
 #include "cluster/survey/health_heal.h"
+#include "cluster/survey/health_backup.h"
+#include "cluster/survey/health_scrub.h"
 
 #define REPLICAS       3
 #define ROOM_PERCENT   10 /* of a disk, that should be left for data */
@@ -42,6 +44,13 @@ void findings_add(GArray *to, enum health how, const char *kind, uint32_t node, 
     f.text = g_strdup_vprintf(fmt, ap);
     va_end(ap);
     g_array_append_val(to, f);
+}
+
+void findings_set_result(GArray *to, const char *result, uint64_t age_s)
+{
+    struct finding *f = &g_array_index(to, struct finding, to->len - 1);
+    f->result = result;
+    f->age_s = age_s;
 }
 
 /* --- nodes ------------------------------------------------------------------------------------ */
@@ -205,6 +214,8 @@ void health_judge(const struct health_view *v, GArray *ret)
         findings_add(ret, HEALTH_DEGRADED, "upgrade", 0, "an upgrade is half done: %s", line->str);
     }
     health_judge_healing(v, ret);
+    health_scrub(v, ret);
+    health_backup(v, ret);
     g_array_sort(ret, worst_first);
 }
 
@@ -235,6 +246,10 @@ void findings_json(const GArray *findings, struct json *j)
         else
             json_null(j, "node");
         json_string(j, "text", f->text);
+        if (f->result) {
+            json_string(j, "result", f->result);
+            json_number(j, "age_seconds", f->age_s);
+        }
         json_close(j, '}');
     }
     json_close(j, ']');

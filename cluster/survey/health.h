@@ -13,6 +13,8 @@ struct finding {
     const char *kind; /* for programs: "node-down" */
     uint32_t node;    /* 0: it is about no single one */
     char *text;       /* for people, with what to do */
+    const char *result; /* for programs, of a scrub or backup that ended age_s ago; or NULL */
+    uint64_t age_s;
 };
 
 struct health_view {

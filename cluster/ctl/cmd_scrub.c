@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* raftfsctl scrub: starts a scrub, waits for it and shows its result. The nodes do the work. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include "cluster/base/clock.h"
+#include "cluster/ctl/commands.h"
+#include "cluster/survey/health_scrub.h"
+#include "cluster/survey/members.h"
+#include "cluster/survey/records.h"
+
+#define SECOND_NS   UINT64_C(1000000000)
+#define ASK_MS      3000
+#define POLL_US     200000
+#define PROGRESS_NS (5 * SECOND_NS)
+
+/* The scrub's records, as the leader of group 0 has them. */
+struct look {
+    struct arena arena;
+    struct scrub_summary summary;
+    uint64_t request; /* index of SCRUB_REQUEST_RECORD; 0: it is absent */
+    unsigned shards;
+};
+
+static void look_finish_p(struct look *l)
+{
+    arena_finish(&l->arena);
+}
+
+static uint64_t deadline_of(const struct ctl *ctl)
+{
+    return clock_mono_ns() + ctl->timeout_s * SECOND_NS;
+}
+
+static int look_once(struct client *c, uint64_t deadline_ns, struct look *l, struct errmsg *msg)
+{
+    struct members CLEANUP(members_finish) members = {0};
+    struct msg_record_list_reply list;
+    arena_reset(&l->arena);
+    int err = members_ask(c, deadline_ns, &members, msg);
+    if (err == 0)
+        err = record_list_ask(c, members.reply.leader, ASK_MS, &l->arena, &list, msg);
+    if (err < 0)
+        return err;
+    const struct kv_record *request = record_list_find(&list, SCRUB_REQUEST_RECORD);
+    scrub_summarize(list.records, list.n_records, &l->arena, &l->summary);
+    l->request = request ? request->index : 0;
+    l->shards = members.reply.shards;
+    return 0;
+}
+
+/* The leader may change at any time during the days that a scrub takes. */
+static int look_again(const struct ctl *ctl, struct client *c, struct look *l, struct errmsg *msg)
+{
+    const uint64_t deadline_ns = deadline_of(ctl);
+    int err;
+    while ((err = look_once(c, deadline_ns, l, msg)) < 0 && err != -ERR_INVALID &&
+           clock_mono_ns() < deadline_ns)
+        g_usleep(POLL_US);
+    return err;
+}
+
+/* --- showing ---------------------------------------------------------------------------------- */
+
+static void print_json(const struct look *l, const GArray *findings)
+{
+    const struct scrub_summary *s = &l->summary;
+    struct json j;
+    json_init(&j);
+    json_open(&j, NULL, '{');
+    if (s->state.last_ended > 0) {
+        json_open(&j, "last", '{');
+        json_string(&j, "result", scrub_result_name(scrub_result_of(&s->state)));
+        json_number(&j, "started", s->state.last_started);
+        json_number(&j, "ended", s->state.last_ended);
+        json_number(&j, "bytes", s->state.last_bytes);
+        json_close(&j, '}');
+    } else {
+        json_null(&j, "last");
+    }
+    if (s->state.running) {
+        json_open(&j, "running", '{');
+        json_number(&j, "started", s->state.started);
+        json_number(&j, "shards_done", s->shards_done);
+        json_number(&j, "shards", l->shards);
+        json_number(&j, "bytes", s->bytes);
+        json_close(&j, '}');
+    } else {
+        json_null(&j, "running");
+    }
+    json_open(&j, "issues", '[');
+    for (guint i = 0; i < findings->len; i++) {
+        const struct finding *f = &g_array_index(findings, struct finding, i);
+        json_open(&j, NULL, '{');
+        json_string(&j, "kind", f->kind);
+        if (f->node)
+            json_number(&j, "node", f->node);
+        else
+            json_null(&j, "node");
+        json_string(&j, "text", f->text);
+        json_close(&j, '}');
+    }
+    json_close(&j, ']');
+    json_close(&j, '}');
+    printf("%s\n", j.text->str);
+    json_finish(&j);
+}
+
+static int show(struct look *l, bool as_json)
+{
+    g_autoptr(GArray) findings = findings_new();
+    struct scrub_issue *issues;
+    bool good = true;
+    if (!as_json)
+        scrub_passes_judge(&l->summary, l->shards, clock_wall_ns() / SECOND_NS, findings);
+    unsigned n = scrub_issues_now(&l->summary, &l->arena, &issues);
+    for (unsigned i = 0; i < n; i++) {
+        scrub_issue_judge(&issues[i], findings);
+        good &= !scrub_issue_is_open(&issues[i]) && !issues[i].absent;
+    }
+    if (as_json)
+        print_json(l, findings);
+    else if (findings->len == 0)
+        printf("no scrub has run yet\n");
+    for (guint i = 0; i < findings->len && !as_json; i++)
+        printf("%s\n", g_array_index(findings, struct finding, i).text);
+    return good ? CTL_OK : CTL_FAILED;
+}
+
+/* --- starting and waiting --------------------------------------------------------------------- */
+
+/* Returns once the leader of group 0 has taken the request up. */
+static int start(const struct ctl *ctl, struct client *c, struct look *l, struct errmsg *msg)
+{
+    const uint64_t before = l->request;
+    uint8_t unique[8];
+    put_le64(unique, clock_wall_ns());
+    int err = record_put(c, SCRUB_REQUEST_RECORD, bytes_of(unique, sizeof(unique)),
+                         deadline_of(ctl), msg);
+    if (err == -ERR_DENIED)
+        return errmsg_set(msg, err, "only an administrator may start a scrub: use admin.conf");
+    const uint64_t deadline_ns = deadline_of(ctl);
+    while (err == 0 && l->summary.state.request <= before) {
+        if (clock_mono_ns() >= deadline_ns)
+            return errmsg_set(msg, -ERR_TIMEOUT, "the scrub has not started; see raftfsctl health");
+        g_usleep(POLL_US);
+        err = look_again(ctl, c, l, msg);
+    }
+    return err;
+}
+
+static int wait_for_end(const struct ctl *ctl, struct client *c, struct look *l, bool silent,
+                        struct errmsg *msg)
+{
+    const struct scrub_summary *s = &l->summary;
+    const uint64_t pass = s->state.pass;
+    uint64_t shown_bytes = 0, shown_ns = clock_mono_ns();
+    while (s->state.running && s->state.pass == pass) {
+        if (!silent && s->bytes != shown_bytes && clock_mono_ns() - shown_ns >= PROGRESS_NS) {
+            printf("%u of %u shards, %" PRIu64 " MiB\n", s->shards_done, l->shards, s->bytes >> 20);
+            fflush(stdout);
+            shown_bytes = s->bytes;
+            shown_ns = clock_mono_ns();
+        }
+        g_usleep(POLL_US);
+        int err = look_again(ctl, c, l, msg);
+        if (err < 0)
+            return errmsg_prefix(msg, err, "the scrub continues when the cluster serves again");
+    }
+    return 0;
+}
+
+int cmd_scrub(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+{
+    gboolean as_json = FALSE, no_wait = FALSE;
+    const GOptionEntry entries[] = {
+        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "One JSON object, for programs", NULL},
+        {"no-wait", 0, 0, G_OPTION_ARG_NONE, &no_wait, "Return once it has started", NULL},
+        {NULL},
+    };
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
+        return CTL_USAGE;
+    const bool only_show = argc > 1;
+    if (only_show && strcmp(argv[1], "status") != 0)
+        return ctl_usage("scrub: expected \"status\" or nothing, not \"%s\"", argv[1]);
+    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, true);
+    if (!client)
+        return CTL_FAILED;
+    struct look CLEANUP(look_finish) l = {0};
+    struct errmsg msg = {""};
+    int err = look_again(ctl, client, &l, &msg);
+    if (err == 0 && !only_show && !as_json && l.summary.state.running)
+        printf("a scrub is running already; it is not started again\n");
+    if (err == 0 && !only_show)
+        err = start(ctl, client, &l, &msg);
+    if (err == 0 && !only_show && !no_wait)
+        err = wait_for_end(ctl, client, &l, as_json, &msg);
+    if (err == -ERR_INVALID)
+        return ctl_error("scrub: %s; all nodes and mounts must be upgraded first", msg.text);
+    if (err < 0)
+        return ctl_error("scrub: %s", msg.text);
+    int status = show(&l, as_json);
+    return no_wait && !only_show ? CTL_OK : status;
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/survey/health_backup.h"
+#include "cluster/base/backup_outcome.h"
+#include "cluster/base/duration.h"
+#include "cluster/survey/age.h"
+#include "cluster/survey/finding.h"
+#include "cluster/survey/records.h"
+
+#define REASON_MAX 300
+
+/* One line of valid UTF-8, whatever the record holds. */
+static char *printable(struct bytes reason)
+{
+    if (reason.n == 0)
+        return g_strdup("no reason given");
+    char *text = g_utf8_make_valid((const char *)reason.p, (gssize)MIN(reason.n, REASON_MAX));
+    for (char *p = text; *p; p++)
+        if (g_ascii_iscntrl(*p))
+            *p = ' ';
+    return text;
+}
+
+static void judge_last(const struct health_view *v, struct backup_outcome last,
+                       struct backup_outcome good, GArray *ret)
+{
+    char age[AGE_TEXT_MAX], good_age[AGE_TEXT_MAX];
+    g_autofree char *reason = printable(last.reason);
+    age_text(age_of(last.ended_s, v->now_s), age);
+    age_text(age_of(good.ended_s, v->now_s), good_age);
+    if (!last.failed)
+        findings_add(ret, HEALTH_WELL, "backup", 0, "the last backup succeeded %s ago", age);
+    else if (good.ended_s == 0)
+        findings_add(ret, HEALTH_WELL, "backup", 0,
+                     "the last backup failed %s ago (%s); none has succeeded", age, reason);
+    else
+        findings_add(ret, HEALTH_WELL, "backup", 0,
+                     "the last backup failed %s ago (%s); the last good one was %s ago", age,
+                     reason, good_age);
+    findings_set_result(ret, last.failed ? "failed" : "ok", age_of(last.ended_s, v->now_s));
+}
+
+void health_backup(const struct health_view *v, GArray *ret)
+{
+    if (!v->records)
+        return;
+    const struct backup_outcome last =
+        backup_outcome_of(record_list_find(v->records, BACKUP_LAST_RECORD));
+    const struct backup_outcome good =
+        backup_outcome_of(record_list_find(v->records, BACKUP_GOOD_RECORD));
+    const uint64_t limit = age_limit(v, "backup_max_age");
+    char text[DURATION_TEXT_MAX];
+    if (backup_is_overdue(good, limit, v->now_s))
+        findings_add(
+            ret, HEALTH_DEGRADED, "backup-overdue", 0,
+            "no backup has succeeded within backup-max-age (%s); run: raftfsctl backup DIR",
+            duration_text(limit, text));
+    if (last.ended_s > 0)
+        judge_last(v, last, good, ret);
+}

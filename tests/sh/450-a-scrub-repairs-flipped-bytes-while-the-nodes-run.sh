@@ -1,0 +1,71 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Bytes flip on the disks of running nodes: in a leader's blob file, then in a follower's table. A scrub finds and
+# repairs each, and no process ends. With two damaged replicas it changes nothing, and the manual's steps repair them.
+. "$(dirname "$0")/lib.sh"
+raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 --shards 16 >init.log || fail "raftfsctl init"
+for i in 1 2 3; do echo "scrub-rate 500" >>"cluster/n$i.conf"; done
+nodes_start 3
+head -c 1000000 /dev/urandom >million
+owned() { ctl status --json | jq -e '.groups[] | select(.gid == 1) | .shards == 16'; }
+wait_for 60 owned || fail "group 1 does not get the shards"
+for i in $(seq 18); do ctl put "7:k$i" - <million || fail "put"; done # so many that they are flushed
+
+store() { echo "$T/cluster/n$1/groups/1"; }
+flushed() { ls "$(store "$1")"/*.sst; }
+flip() { printf XXXX | dd of="$1" bs=1 seek="$2" conv=notrunc 2>/dev/null; }
+flip_blob() { for f in "$(store "$1")"/*.blob; do flip "$f" 500000; done; }
+leader_of_1() { ctl status --json | jq -er '.groups[] | select(.gid == 1) | .leader | select(. > 0)'; }
+has() { grep -q -- "$2" "$1" || { cat "$1"; fail "no \"$2\" in $1"; }; }
+well() { ctl health >health; }
+all_run() { for i in 1 2 3; do kill -0 "$(node_pid $i)" || fail "n$i has ended"; done; }
+for i in 1 2 3; do wait_for 30 flushed $i || fail "n$i has flushed nothing"; done
+
+say "intact replicas"
+same "$(ctl scrub status)" "no scrub has run yet" "before the first"
+ctl scrub --json >scrub || { cat scrub; fail "scrub"; }
+jq -e '.last.result == "ok" and .last.bytes > 18000000 and .issues == []' scrub >/dev/null || { cat scrub; fail "its result"; }
+wait_for 20 well || { cat health; fail "health"; }
+same "$(head -n 1 health)" well "the first line"
+has health "the last scrub ended .* ago.*all replicas are intact"
+
+say "a blob file of the leader"
+wait_for 20 leader_of_1 || fail "no leader"
+first=$(leader_of_1)
+flip_blob "$first"
+ctl scrub >scrub || { cat scrub; fail "scrub"; }
+has scrub "n$first: .* group 1 unreadable in shard 7; it was repaired"
+all_run
+
+say "a table of a follower, in a part that no read of rows meets"
+second=$((first % 3 + 1))
+for f in "$(store $second)"/*.sst; do flip "$f" $(($(stat -c %s "$f") - 8)); done
+ctl scrub >scrub || { cat scrub; fail "scrub"; }
+has scrub "n$second: .* group 1 unreadable in .*; it was repaired"
+all_run
+ctl check >check || { cat check; fail "the replicas differ"; }
+
+say "two replicas"
+third=$((second % 3 + 1))
+for i in $second $third; do
+    wait_for 30 flushed "$i" || fail "n$i has flushed nothing"
+    flip_blob "$i"
+done
+ctl scrub >scrub && fail "it ends with status 0"
+has scrub "n$third: .* it was not repaired, as the group has more damage"
+ctl health >health
+same $? 1 "the exit status of health"
+has health "n$second: .* unreadable in shard 7"
+all_run
+good_one_leads() { [ "$(leader_of_1)" = "$first" ]; }
+wait_for 30 good_one_leads || fail "a damaged replica leads"
+repaired() { grep -q "repaired gid=1" "n$1.log" && ctl status; }
+for i in $second $third; do
+    node_end "$i"
+    mv "$(store "$i")" "$T/aside$i"
+    : >"n$i.log"
+    node_start "$i"
+    wait_for 60 repaired "$i" || fail "n$i is not filled again"
+done
+ctl scrub >scrub || { cat scrub; fail "scrub after the repair"; }
+for i in $(seq 18); do ctl get "7:k$i" | head -c 1000000 | cmp - million || fail "k$i"; done
