@@ -1,17 +1,103 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl health: one look tells whether all is well. For people, cron and monitoring systems. */
 #include <stdio.h>
+#include <time.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/duration.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
+#include "cluster/setup/cluster_cert.h"
+#include "cluster/survey/health_certs.h"
+
+#define WAIT_S     600
+#define WAIT_S_MAX (UINT64_C(365) * 86400)
+#define RETRY_US   200000
+
+/* --wait; a callback of GOption has no other place for it. */
+static bool wait_given;
+static uint64_t wait_s; /* 0: no limit was named */
+
+static gboolean parse_wait(const char *name, const char *value, void *data, GError **error)
+{
+    guint64 plain = 0;
+    wait_given = true;
+    if (!value)
+        return TRUE;
+    if (g_ascii_string_to_unsigned(value, 10, 1, WAIT_S_MAX, &plain, NULL))
+        wait_s = plain;
+    else if (duration_parse(value, &wait_s) < 0 || wait_s > WAIT_S_MAX)
+        wait_s = 0;
+    if (wait_s == 0)
+        g_set_error(error, G_OPTION_ERROR, G_OPTION_ERROR_BAD_VALUE,
+                    "--wait=%s: expected a time such as 90s, 30m or 12h", value);
+    return wait_s > 0;
+}
+
+/* An administrator answers for the certificates of all clients, which lie beside his configuration.
+ * Nodes report those that they really use; the files of removed ones may still be here. */
+static void judge_issued(const struct ctl *ctl, struct client *c, GArray *findings)
+{
+    struct tls_ctx *tls = client_tls(c);
+    g_autofree char *dir = g_path_get_dirname(ctl->conf);
+    g_autoptr(GArray) all = NULL;
+    struct errmsg msg;
+    if (!tls || tls_ctx_self(tls)->role != ROLE_ADMIN || cluster_certs(dir, &all, &msg) < 0)
+        return;
+    for (guint i = 0; i < all->len; i++) {
+        const struct cluster_cert *cert = &g_array_index(all, struct cluster_cert, i);
+        const struct tls_peer *who = &cert->is.who;
+        if (!cert->is.authority && who->role != ROLE_NODE && who->cluster == client_cluster(c) &&
+            who->key != tls_ctx_self(tls)->key)
+            health_client_cert(cert->name, cert->is.ends, (uint64_t)time(NULL), findings);
+    }
+}
+
+static GArray *examine(const struct ctl *ctl, struct client *c)
+{
+    GArray *findings = findings_new();
+    struct survey s;
+    judge_issued(ctl, c, findings);
+    survey_take(c, ctl_survey_ms(ctl), &s);
+    survey_judge(&s, findings);
+    survey_finish(&s);
+    return findings;
+}
+
+/* The findings as of the moment when redundancy was back, or when the time was over. */
+static GArray *await_redundancy(const struct ctl *ctl, struct client *c)
+{
+    uint64_t limit_s = wait_s ? wait_s : ctl->timeout_given ? ctl->timeout_s : WAIT_S;
+    uint64_t deadline_ns = clock_mono_ns() + limit_s * UINT64_C(1000000000);
+    struct wait_report report = {0};
+    for (;; g_usleep(RETRY_US)) {
+        g_autoptr(GArray) findings = examine(ctl, c);
+        if (!findings_awaited(findings))
+            return g_steal_pointer(&findings);
+        if (clock_mono_ns() >= deadline_ns) {
+            (void)ctl_error("health: redundancy is not back after %" G_GUINT64_FORMAT " s",
+                            limit_s);
+            return g_steal_pointer(&findings);
+        }
+        wait_report_show(&report, findings, stderr);
+    }
+}
 
 int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
 {
     gboolean as_json = FALSE;
-    struct survey s;
-    if (ctl_survey(ctl, self, argc, argv, &as_json, &s) != CTL_OK)
+    const GOptionEntry entries[] = {
+        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "One JSON object, for programs", NULL},
+        {"wait", 'w', G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_CALLBACK,
+         __extension__(void *) parse_wait, "Wait until redundancy is back; 10m at most if not given",
+         "LIMIT"},
+        {NULL},
+    };
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
         return HEALTH_DOWN;
-    g_autoptr(GArray) findings = findings_new();
-    survey_judge(&s, findings);
+    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, false);
+    if (!c)
+        return HEALTH_DOWN;
+    g_autoptr(GArray) findings = wait_given ? await_redundancy(ctl, c) : examine(ctl, c);
     struct json j;
     json_init(&j);
     if (as_json)
@@ -20,6 +106,5 @@ int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char *
         findings_text(findings, j.text);
     printf(as_json ? "%s\n" : "%s", j.text->str);
     json_finish(&j);
-    ctl_survey_end(&s);
-    return (int)findings_worst(findings);
+    return wait_given && !findings_awaited(findings) ? CTL_OK : (int)findings_worst(findings);
 }

@@ -12,18 +12,17 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/nearest.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/drain.h"
 #include "cluster/ctl/rebalance.h"
 #include "cluster/ctl/vacate.h"
 #include "cluster/ctl/homes.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/records.h"
-#include "cluster/survey/session_list.h"
 #include "cluster/setup/cluster_add.h"
 
 #define NODE_TIMEOUT_S 60
 #define PROGRESS_MS    1000
-#define GUESTS_LEAVE_NS UINT64_C(10000000000)
 #define RETRY_US       200000
 #define ASK_MS         3000
 
@@ -32,7 +31,7 @@ struct node_cmd {
     char *conf, *dir; /* admin.conf, absolute, and where it lies */
     struct client *client;
     uint64_t deadline_ns;
-    bool learner;
+    bool learner, force;
     char *zone; /* of the node that is added; NULL: none */
     enum vacate_mode vacate;
     bool full; /* the one that was added cannot vote: there are VOTERS_MAX already */
@@ -371,59 +370,9 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     return status;
 }
 
-/* 1: it leads groups still; 0: it leads none; or it does not answer, with text. */
-static int leads_any(struct client *client, uint32_t node, struct errmsg *msg)
-{
-    struct answers CLEANUP(answers_finish) all = {0};
-    answers_ask(client, ASK_MS, &all);
-    for (unsigned i = 0; i < all.n; i++) {
-        const struct answer *a = &all.all[i];
-        if (a->node != node)
-            continue;
-        for (uint32_t k = 0; k < a->reply.n_groups; k++)
-            if (a->reply.groups[k].role == ROLE_LEADER)
-                return 1;
-        return a->error < 0 ? errmsg_set(msg, a->error, "%s", a->msg.text) : 0;
-    }
-    return errmsg_set(msg, -ERR_NOT_FOUND, "its address is not known here");
-}
-
-/* Returns how many guests the node still serves after some seconds. */
-static unsigned await_guests(struct node_cmd *c, uint32_t node)
-{
-    uint64_t until_ns = MIN(c->deadline_ns, clock_mono_ns() + GUESTS_LEAVE_NS);
-    unsigned guests;
-    while ((guests = session_list_guests(c->client, node, ASK_MS)) > 0 &&
-           clock_mono_ns() < until_ns)
-        g_usleep(RETRY_US);
-    return guests;
-}
-
 static int node_drain(struct node_cmd *c, const struct cluster_init_node *node)
 {
-    struct errmsg msg = {""};
-    int status = node_change(c, MEMBER_DRAIN, node, "drain"), leads = 1;
-    if (status != CTL_OK)
-        return status;
-    while ((leads = leads_any(c->client, node->id, &msg)) > 0 && clock_mono_ns() < c->deadline_ns)
-        g_usleep(RETRY_US);
-    if (leads > 0)
-        return ctl_error("node drain n%u: it is drained, but leads groups still: their other "
-                         "replicas lag (raftfsctl status)",
-                         node->id);
-    unsigned guests = leads == 0 ? await_guests(c, node->id) : 0;
-    if (leads < 0)
-        printf("n%u is drained. It does not answer: %s.\n", node->id, msg.text);
-    else
-        printf("n%u is drained: it leads nothing and can be stopped. It keeps its data.\n",
-               node->id);
-    if (guests)
-        printf("It still serves %u mount%s of guests (raftfsctl session list), whose open files "
-               "may give "
-               "EIO when it stops.\n",
-               guests, guests == 1 ? "" : "s");
-    printf("Once it runs again: raftfsctl node resume n%u\n", node->id);
-    return CTL_OK;
+    return drain_node(c->ctl, c->client, node->id, c->force);
 }
 
 static int node_resume(struct node_cmd *c, const struct cluster_init_node *node)
@@ -506,6 +455,8 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
         return ctl_usage("node %s: --zone is for node add and node replace", verb);
     if (c->zone && !zone_name_is_valid(bytes_str(c->zone)))
         return ctl_usage("node %s: --zone: a name has " ZONE_NAME_RULE, verb);
+    if (c->force && strcmp(verb, "drain") != 0)
+        return ctl_usage("node %s: --force is for node drain", verb);
     if (is_add ? !parse_node(argv[2], &a) : !parse_id(argv[2], &a))
         return CTL_USAGE;
     if (is_replace && !parse_node(argv[3], &b))
@@ -528,16 +479,19 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
 
 int cmd_node(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
 {
-    gboolean learner = FALSE;
+    gboolean learner = FALSE, force = FALSE;
     struct node_cmd c = {.ctl = ctl};
     const GOptionEntry entries[] = {
         {"learner", 0, 0, G_OPTION_ARG_NONE, &learner, "add: leave it a learner", NULL},
         {"zone", 0, 0, G_OPTION_ARG_STRING, &c.zone, "add, replace: the new node's zone", "NAME"},
+        {"force", 0, 0, G_OPTION_ARG_NONE, &force, "drain: do not wait for other nodes to catch up",
+         NULL},
         {NULL},
     };
     if (!ctl_parse(ctl, self, entries, &argc, &argv, 2, 3))
         return CTL_USAGE;
     c.learner = learner;
+    c.force = force;
     int status = node_verb(&c, argc, argv);
     close_cmd(&c);
     return status;

@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/ctl_survey.h"
 
+#include "cluster/base/clock.h"
+
 /* Waits for each node that long at most: people look when something is wrong. */
 #define TIMEOUT_S 5
+#define REPORT_NS UINT64_C(5000000000)
+
+unsigned ctl_survey_ms(const struct ctl *ctl)
+{
+    return MIN(ctl->timeout_s, TIMEOUT_S) * 1000;
+}
 
 int ctl_survey(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv,
                gboolean *ret_json, struct survey *ret)
@@ -16,7 +24,7 @@ int ctl_survey(struct ctl *ctl, const struct ctl_command *self, int argc, char *
     struct client *c = ctl_connect(ctl, false);
     if (!c)
         return CTL_FAILED;
-    survey_take(c, MIN(ctl->timeout_s, TIMEOUT_S) * 1000, ret);
+    survey_take(c, ctl_survey_ms(ctl), ret);
     return CTL_OK;
 }
 
@@ -25,4 +33,19 @@ void ctl_survey_end(struct survey *s)
     struct client *c = s->client;
     survey_finish(s);
     client_destroy(c);
+}
+
+void wait_report_show(struct wait_report *r, const GArray *findings, FILE *out)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+    for (guint i = 0; i < findings->len; i++) {
+        const struct finding *f = &g_array_index(findings, struct finding, i);
+        if (f->awaited || f->how == HEALTH_DOWN)
+            g_string_append_printf(text, "  %s\n", f->text);
+    }
+    if (text->len == 0 || clock_mono_ns() < r->next_ns || g_string_hash(text) == r->hash)
+        return;
+    *r = (struct wait_report){clock_mono_ns() + REPORT_NS, g_string_hash(text)};
+    (void)fprintf(out, "waiting:\n%s", text->str);
+    (void)fflush(out);
 }

@@ -9,3 +9,14 @@
 NODISCARD int ctl_survey(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv,
                          gboolean *ret_json, struct survey *ret);
 void ctl_survey_end(struct survey *s);
+
+/* How long a survey waits for each node. */
+unsigned ctl_survey_ms(const struct ctl *ctl);
+
+/* The progress of a command that waits for redundancy. Begins zeroed. */
+struct wait_report {
+    uint64_t next_ns; /* nothing is printed before */
+    guint hash;       /* of what was printed last */
+};
+/* Prints the awaited findings, if they have changed, every few seconds at most. */
+void wait_report_show(struct wait_report *r, const GArray *findings, FILE *out);

@@ -31,8 +31,10 @@ static const struct ctl_command commands[] = {
      cmd_init},
     {"status", "", "show members, leader, terms, indexes and lag",
      "Asks each node. The exit status is 0 only if there is a leader with a quorum.", cmd_status},
-    {"health", "", "tell what is wrong, and what to do",
-     "The exit status is 0 if all is well, 1 if something needs care, 2 if files cannot be used.",
+    {"health", "[--wait[=LIMIT]]", "tell what is wrong, and what to do",
+     "The exit status is 0 if all is well, 1 if something needs care, 2 if files cannot be used.\n"
+     "Well means that any one node may fail now. With --wait it is 0 as soon as every replica\n"
+     "counts again, also if something else needs care.",
      cmd_health},
     {"config", "[N]", "show which group owns which shard",
      "The latest configuration and what is on its way to it; with N the one of that number.",
@@ -44,8 +46,7 @@ static const struct ctl_command commands[] = {
      "node remove nID                       for good: its id is not used again\n"
      "node replace nOLD nNEW=HOST:PORT      add the new one, then remove the old one;\n"
      "                                      at the old one's address: a new disk in that machine\n"
-     "node drain nID                        it leads nothing, so that it can be stopped for a "
-     "while\n"
+     "node drain nID [--force]              it leads nothing; returns when it can be stopped\n"
      "node resume nID                       it may lead again\n"
      "node address nID HOST:PORT            it moves: stop it, run this, start it at that address\n"
      "An interrupted command is given again and goes on. --timeout is 60 if not given.",

@@ -131,6 +131,19 @@ function showGroups(groups) {
         ])));
 }
 
+// Ready learners are left out: a large cluster has dozens.
+function showReplicas(status) {
+    const row = (tag, cells) => el("tr", "", ...cells.map(c => el(tag, "", c)));
+    const all = status.not_counting.filter(r => r.reason !== "learner");
+    place("lagging").hidden = all.length === 0;
+    place("replicas").replaceChildren(
+        row("th", ["Node", "Group", "Reason", "Received", "Lacks", "Time left"]),
+        ...all.map(r => row("td", [
+            `n${r.node}${r.voter ? "" : " (learner)"}`, String(r.gid), r.reason, r.bytes_done ? bytes(r.bytes_done) : "",
+            r.bytes_left ? bytes(r.bytes_left) : "?", r.seconds_left ? duration(r.seconds_left) : "?",
+        ])));
+}
+
 function job(j) {
     const tasks = j.maps + j.reduces, done = j.maps_done + j.reduces_done;
     const className = j.state === "failed" ? "down" : j.state === "done" ? "well" : "dim";
@@ -169,6 +182,7 @@ async function look() {
         showHistory(history);
         list("nodes", status.nodes.map(n => node(n, status.groups)), "None.");
         showGroups(status.groups);
+        showReplicas(status);
         list("jobs", jobs.map(job), "None. Copy a specification to /jobs to begin one.");
         list("mounts", mounts.map(m => el("div", "card", m)), "None.");
     } catch (error) {

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/buf.h"
 #include "cluster/base/clock.h"
+#include "cluster/raftfsd/metrics_readiness.h"
 #include "cluster/survey/status_groups.h"
 
 struct metrics {
@@ -119,6 +120,8 @@ static const struct {
     {"level", "raftfs_feature_level", GAUGE, "Feature level in use."},
     {"certificate_ends", "raftfs_certificate_end_timestamp_seconds", GAUGE,
      "When the node's certificate ends, since 1970; 0: it has none."},
+    {"authority_ends", "raftfs_authority_end_timestamp_seconds", GAUGE,
+     "When the authority's certificate in this node's ca.crt ends; 0: it has none."},
 };
 
 #define SENT "sent_"
@@ -271,4 +274,5 @@ void metrics_write(struct metrics *m, struct exposition *e)
     expose_value(e, (double)(clock_mono_ns() - copied) / 1e9, NULL);
     write_counters(&s, e);
     write_groups(&s, e);
+    metrics_write_readiness(&r, e);
 }

@@ -3,23 +3,34 @@
 
 #include "cluster/survey/each.h"
 
-static void decode(struct answer *a)
+static void decode(struct answer *a, unsigned type)
 {
-    if (a->error == 0 && dec_node_status_reply(buf_bytes(a->buf), &a->arena, &a->reply) == 0)
+    if (a->error)
         return;
-    if (a->error == 0)
-        a->error = errmsg_set(&a->msg, -ERR_INVALID, "it answers something else than its status");
+    a->has_readiness = type == MSG_readiness_reply;
+    struct bytes body = buf_bytes(a->buf);
+    int err = a->has_readiness ? dec_readiness_reply(body, &a->arena, &a->readiness) : 0;
+    if (err == 0)
+        err = dec_node_status_reply(a->has_readiness ? a->readiness.node_status : body, &a->arena,
+                                    &a->reply);
+    if (err == 0)
+        return;
+    a->error = errmsg_set(&a->msg, -ERR_INVALID, "it answers something else than its status");
+    a->has_readiness = false;
     a->reply = (struct msg_node_status_reply){0};
 }
 
 void answers_ask(struct client *c, unsigned timeout_ms, struct answers *ret)
 {
-    struct enc CLEANUP(enc_finish) e = {0};
-    const struct msg_node_status m = {0};
+    struct enc CLEANUP(enc_finish) newer = {0};
+    struct enc CLEANUP(enc_finish) older = {0};
     struct each each[NODES_MAX];
     answers_finish(ret);
-    enc_node_status(&e, &m);
-    ret->n = each_ask(c, MSG_node_status, enc_view(&e), MSG_node_status_reply, timeout_ms, each);
+    enc_readiness(&newer, &(struct msg_readiness){0});
+    enc_node_status(&older, &(struct msg_node_status){0});
+    const struct each_question status = {MSG_node_status, enc_view(&older), MSG_node_status_reply};
+    const struct each_question q = {MSG_readiness, enc_view(&newer), MSG_readiness_reply, &status};
+    ret->n = each_ask_question(c, &q, timeout_ms, each);
     for (unsigned i = 0; i < ret->n; i++) {
         ret->all[i] = (struct answer){
             .node = each[i].node,
@@ -27,7 +38,7 @@ void answers_ask(struct client *c, unsigned timeout_ms, struct answers *ret)
             .msg = each[i].msg,
             .buf = each[i].body,
         };
-        decode(&ret->all[i]);
+        decode(&ret->all[i], each[i].type);
     }
 }
 
@@ -42,8 +53,12 @@ void answers_finish(struct answers *a)
 
 unsigned answers_nodes(const struct answers *a, struct status_node ret[NODES_MAX])
 {
-    for (unsigned i = 0; i < a->n; i++)
-        ret[i] =
-            (struct status_node){a->all[i].node, a->all[i].error == 0 ? &a->all[i].reply : NULL};
+    for (unsigned i = 0; i < a->n; i++) {
+        const struct answer *one = &a->all[i];
+        ret[i] = (struct status_node){.node = one->node,
+                                      .reply = one->error == 0 ? &one->reply : NULL,
+                                      .readiness = one->has_readiness ? &one->readiness : NULL,
+                                      .error = one->error};
+    }
     return a->n;
 }

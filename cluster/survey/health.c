@@ -3,17 +3,16 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <string.h>
 #include "cluster/survey/finding.h"
-#include "cluster/survey/health_heal.h"
 #include "cluster/survey/health_backup.h"
+#include "cluster/survey/health_certs.h"
+#include "cluster/survey/health_heal.h"
+#include "cluster/survey/health_redundancy.h"
 #include "cluster/survey/health_scrub.h"
 
-#define REPLICAS       3
-#define ROOM_PERCENT   10 /* of a disk, that should be left for data */
-#define CERT_DAYS      30
-#define SLOW_LOG_MS    100
-#define BEHIND_ENTRIES 100000 /* a follower this far back is not about to catch up */
-#define DAY_S          86400
+#define ROOM_PERCENT 10 /* of a disk, that should be left for data */
+#define SLOW_LOG_MS  100
 
 const char *health_name(enum health how)
 {
@@ -82,52 +81,45 @@ static void judge_disk(const struct status_node *n, GArray *ret)
                      n->node, room >> 20, room * 100 / total);
 }
 
-static void judge_certificate(const struct status_node *n, uint64_t now_s, GArray *ret)
+static bool has_finding(const GArray *findings, uint32_t node, const char *kind)
 {
-    uint64_t ends = status_counter(n->reply, "certificate_ends", 0);
-    if (ends == 0 || ends > now_s + (uint64_t)CERT_DAYS * DAY_S)
-        return;
-    if (ends <= now_s)
-        findings_add(ret, HEALTH_DEGRADED, "certificate", n->node,
-                     "n%u: its certificate has ended, so no new connection is made; renew it "
-                     "(raftfsctl cert)",
-                     n->node);
-    else
-        findings_add(ret, HEALTH_DEGRADED, "certificate", n->node,
-                     "n%u: its certificate ends in %" PRIu64 " days; renew it (raftfsctl cert)",
-                     n->node, (ends - now_s) / DAY_S);
-}
-
-static bool is_drained(const struct health_view *v, uint32_t node)
-{
-    for (uint32_t i = 0; i < v->members->n_members; i++)
-        if (v->members->members[i].node == node)
-            return v->members->members[i].roles & MEMBER_DRAINED;
+    for (guint i = 0; i < findings->len; i++) {
+        const struct finding *f = &g_array_index(findings, struct finding, i);
+        if (f->node == node && strcmp(f->kind, kind) == 0)
+            return true;
+    }
     return false;
 }
 
-static void judge_node(const struct health_view *v, unsigned i, GArray *ret)
+/* A node's note (cluster/node/status.c) that only repeats what other findings say of all groups. */
+static bool is_said_elsewhere(const struct status_node *n)
 {
-    const struct status_node *n = &v->nodes[i];
-    if (is_drained(v, n->node))
-        findings_add(
-            ret, HEALTH_DEGRADED, "drained", n->node,
-            "n%u is drained: it leads nothing; when its maintenance is over%s: raftfsctl node "
-            "resume n%u",
-            n->node, n->reply ? "" : ", start raftfsd there, then", n->node);
-    else if (!n->reply)
-        findings_add(
-            ret, HEALTH_DEGRADED, "node-down", n->node,
-            "n%u does not answer (%s); start raftfsd there, or if it is lost: raftfsctl node "
-            "replace",
-            n->node, v->errors[i]);
-    if (!n->reply)
-        return;
-    if (n->reply->note.n)
+    static const struct {
+        const char *begins;
+        bool needs_readiness;
+    } notes[] = {
+        {"no quorum:"},
+        {"no leader:"},
+        {"the new leader's"},
+        {"damaged:"},
+        {"receiving a snapshot"},
+        {"the disk is nearly full"},
+        {"the disk is full", true},
+        {"a log write has been", true},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(notes); i++)
+        if (bytes_has_prefix(n->reply->note, bytes_str(notes[i].begins)))
+            return n->readiness || !notes[i].needs_readiness;
+    return false;
+}
+
+static void judge_node(const struct status_node *n, const GArray *causes, GArray *ret)
+{
+    if (n->reply->note.n && !is_said_elsewhere(n))
         findings_add(ret, HEALTH_DEGRADED, "note", n->node, "n%u: %.*s", n->node,
                      (int)MIN(n->reply->note.n, 400u), (const char *)n->reply->note.p);
-    judge_disk(n, ret);
-    judge_certificate(n, v->now_s, ret);
+    if (leads(n) || !has_finding(causes, n->node, "disk-full"))
+        judge_disk(n, ret);
     uint64_t log_ms = status_counter(n->reply, "log_sync_us", 0) / 1000;
     if (log_ms >= SLOW_LOG_MS)
         findings_add(ret, HEALTH_DEGRADED, "slow-disk", n->node,
@@ -136,62 +128,22 @@ static void judge_node(const struct health_view *v, unsigned i, GArray *ret)
                      n->node, log_ms);
 }
 
-/* --- groups ----------------------------------------------------------------------------------- */
-
-/* "n1, n3", those that the group needs; the leader knows them, or else group 0. */
-static char *list_silent(const struct health_view *v, const struct group_view *g)
-{
-    GString *out = g_string_new(NULL);
-    const struct group_place *p = status_place(v->groups, g->gid);
-    for (unsigned i = 0; i < v->n; i++) {
-        bool member = g->gid == 0 || !p;
-        for (uint32_t k = 0; p && k < p->n_home; k++)
-            member |= p->home[k].node == v->nodes[i].node;
-        if (member && !v->nodes[i].reply)
-            g_string_append_printf(out, "%sn%u", out->len ? ", " : "", v->nodes[i].node);
-    }
-    return g_string_free(out, FALSE);
-}
-
-static void judge_behind(const struct group_view *g, GArray *ret)
-{
-    for (uint32_t i = 0; g->leader && i < g->status->n_members; i++) {
-        const struct member_status *m = &g->status->members[i];
-        if (m->node != g->leader && m->match + BEHIND_ENTRIES < g->status->last &&
-            m->heard_ms < 3000)
-            findings_add(ret, HEALTH_DEGRADED, "behind", m->node,
-                         "n%u lacks %" PRIu64
-                         " entries of group %u; it is catching up, or too slow",
-                         m->node, g->status->last - m->match, g->gid);
-    }
-}
-
-static void judge_group(const struct health_view *v, const struct group_view *g, GArray *ret)
-{
-    unsigned voters = g->status->n_voters;
-    if (!g->quorum) {
-        g_autofree char *silent = list_silent(v, g);
-        if (silent[0])
-            findings_add(ret, HEALTH_DOWN, "no-quorum", 0,
-                         "group %u does not serve: too few of its nodes are up; start %s", g->gid,
-                         silent);
-        else
-            findings_add(ret, HEALTH_DOWN, "no-leader", 0,
-                         "group %u has no leader; an election should end this in a few seconds",
-                         g->gid);
-        return;
-    }
-    if (g->n_up < voters && (g->n_up - 1) * 2 <= voters)
-        findings_add(ret, HEALTH_DEGRADED, "last-majority", 0,
-                     "group %u stops if one more of its nodes fails", g->gid);
-    if (g->gid != 0 && voters < REPLICAS && v->n >= REPLICAS)
-        findings_add(ret, HEALTH_DEGRADED, "few-replicas", 0,
-                     "group %u has %u replica%s and not %u; run: raftfsctl rebalance", g->gid,
-                     voters, voters == 1 ? "" : "s", REPLICAS);
-    judge_behind(g, ret);
-}
-
 /* --- all -------------------------------------------------------------------------------------- */
+
+/* A new cluster begins at the lowest level, too. That is no upgrade. */
+static void judge_level(const struct status_level *l, GArray *ret)
+{
+    bool older = l->n_older + l->mounts + l->clients > 0;
+    if (l->level >= l->next || (!older && l->n_away > 0))
+        return;
+    g_autoptr(GString) line = g_string_new(NULL);
+    status_level_text(l, line);
+    g_string_truncate(line, line->len - 1);
+    findings_add(ret, HEALTH_DEGRADED, "upgrade", 0, "%s: %s",
+                 older ? "an upgrade is half done" : "the level is about to rise", line->str);
+    /* It takes a moment, and the next command of a script may need it. */
+    g_array_index(ret, struct finding, ret->len - 1).awaited = !older;
+}
 
 static int worst_first(const void *a, const void *b)
 {
@@ -201,27 +153,41 @@ static int worst_first(const void *a, const void *b)
 
 void health_judge(const struct health_view *v, GArray *ret)
 {
-    for (guint i = 0; i < v->groups->all->len; i++)
-        judge_group(v, &g_array_index(v->groups->all, struct group_view, i), ret);
-    if (v->groups->all->len == 0)
-        findings_add(ret, HEALTH_DOWN, "no-quorum", 0, "no node answers; start raftfsd on them");
+    /* Its findings move to `ret`, so it frees none. */
+    g_autoptr(GArray) first = g_array_new(FALSE, FALSE, sizeof(struct finding));
+    health_redundancy(v, first, ret);
+    if (v->restoring)
+        findings_add(ret, HEALTH_DOWN, "restoring", 0,
+                     "the cluster is being restored from a backup, and cannot be mounted yet; if "
+                     "raftfsctl restore was interrupted, repeat it");
     for (unsigned i = 0; i < v->n; i++)
-        judge_node(v, i, ret);
-    if (v->level->level < v->level->next) {
-        g_autoptr(GString) line = g_string_new(NULL);
-        status_level_text(v->level, line);
-        g_string_truncate(line, line->len - 1);
-        findings_add(ret, HEALTH_DEGRADED, "upgrade", 0, "an upgrade is half done: %s", line->str);
-    }
+        if (v->nodes[i].reply)
+            judge_node(&v->nodes[i], first, ret);
+    health_certs(v, ret);
+    judge_level(v->level, ret);
     health_judge_healing(v, ret);
     health_scrub(v, ret);
     health_backup(v, ret);
     g_array_sort(ret, worst_first);
+    for (guint i = 0; i < first->len; i++)
+        g_array_index(first, struct finding, i).awaited = true;
+    g_array_prepend_vals(ret, first->data, first->len);
 }
 
 enum health findings_worst(const GArray *findings)
 {
-    return findings->len ? g_array_index(findings, struct finding, 0).how : HEALTH_WELL;
+    enum health worst = HEALTH_WELL;
+    for (guint i = 0; i < findings->len; i++)
+        worst = MAX(worst, g_array_index(findings, struct finding, i).how);
+    return worst;
+}
+
+bool findings_awaited(const GArray *findings)
+{
+    for (guint i = 0; i < findings->len; i++)
+        if (g_array_index(findings, struct finding, i).awaited)
+            return true;
+    return findings_worst(findings) == HEALTH_DOWN;
 }
 
 void findings_text(const GArray *findings, GString *out)

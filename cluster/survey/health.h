@@ -15,6 +15,7 @@ struct finding {
     char *text;       /* for people, with what to do */
     const char *result; /* for programs, of a scrub or backup that ended age_s ago; or NULL */
     uint64_t age_s;
+    bool awaited; /* `health --wait` does not return before it is gone */
 };
 
 struct health_view {
@@ -26,12 +27,20 @@ struct health_view {
     uint64_t now_s;                              /* since 1970 */
     const struct msg_members_reply *members;     /* as the leader says; or empty */
     const struct msg_record_list_reply *records; /* see record_list_find; may be NULL */
+    bool restoring;                              /* from a backup (base/restoring.h) */
+    /* The certificates of the client that asks. cert_name NULL: it has none, or a node's. */
+    const char *cert_name;
+    uint64_t cert_ends, authority_ends; /* since 1970; 0: there is none */
 };
 
-/* Adds findings to `ret`, the worst first. */
+/* Adds findings to `ret`. First come the nodes and replicas that do not count, then what follows for
+ * the groups, then all others, the worst first. If none is worse than HEALTH_WELL, any one node may
+ * fail now, unless it is the only one. */
 void health_judge(const struct health_view *v, GArray *ret);
 GArray *findings_new(void); /* of struct finding; g_array_unref frees their texts */
 enum health findings_worst(const GArray *findings);
+/* Redundancy is not back yet, or the cluster does not serve. */
+bool findings_awaited(const GArray *findings);
 
 void findings_text(const GArray *findings, GString *out);
 void findings_json(const GArray *findings, struct json *j);

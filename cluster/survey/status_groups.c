@@ -134,6 +134,25 @@ const struct group_view *status_group(const struct status_groups *g, uint32_t gi
     return NULL;
 }
 
+const struct status_node *status_node(const struct status_groups *g, uint32_t node)
+{
+    for (unsigned i = 0; i < g->n_nodes; i++)
+        if (g->nodes[i].node == node)
+            return &g->nodes[i];
+    return NULL;
+}
+
+bool status_group_in_use(const struct status_groups *g, uint32_t gid)
+{
+    const struct msg_config_reply *c = g->config;
+    bool used = gid == 0 || !c;
+    for (uint32_t i = 0; !used && i < c->n_groups; i++)
+        used = c->groups[i].gid == gid;
+    for (uint32_t i = 0; !used && i < c->n_pending; i++)
+        used = c->pending[i].gid == gid;
+    return used;
+}
+
 bool status_groups_well(const struct status_groups *g)
 {
     for (guint i = 0; i < g->all->len; i++)
@@ -184,6 +203,8 @@ static void append_node(GString *s, uint32_t node)
 static char *list_members(const struct status_groups *g, const struct group_view *v)
 {
     const struct group_place *place = v->leader ? NULL : status_place(g, v->gid);
+    if (v->gid == 0 && g->n_nodes > VOTERS_MAX)
+        return g_strdup("all");
     GString *s = g_string_new(NULL);
     for (uint32_t i = 0; place && i < place->n_held; i++)
         append_node(s, place->held[i].node);

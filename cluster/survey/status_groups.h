@@ -15,6 +15,8 @@ const char *status_role(unsigned role);
 struct status_node {
     uint32_t node;
     const struct msg_node_status_reply *reply; /* NULL: it did not answer */
+    const struct msg_readiness_reply *readiness; /* NULL also if it is too old for that */
+    int error;                                   /* why it did not answer */
 };
 /* Its replica of this group; NULL: none, or no answer. */
 const struct group_status *status_replica(const struct status_node *n, uint32_t gid);
@@ -38,6 +40,7 @@ struct status_groups {
     unsigned heard_ms_max;
     GArray *all;                           /* struct group_view, by gid */
     const struct msg_groups_reply *places; /* borrowed; NULL: nobody tells where the groups live */
+    const struct msg_config_reply *config; /* the latest; borrowed; NULL: it is not known */
 };
 
 /* A member counts as up if its leader heard it within so long. */
@@ -49,6 +52,9 @@ void status_groups_place(struct status_groups *g, const struct msg_groups_reply 
 const struct group_place *status_place(const struct status_groups *g, uint32_t gid); /* or NULL */
 void status_groups_finish(struct status_groups *g);
 const struct group_view *status_group(const struct status_groups *g, uint32_t gid); /* or NULL */
+const struct status_node *status_node(const struct status_groups *g, uint32_t node); /* or NULL */
+/* It is group 0, has joined, or still hands shards over; or nobody knows. */
+bool status_group_in_use(const struct status_groups *g, uint32_t gid);
 /* All but group 0 are led, with a quorum. */
 bool status_groups_well(const struct status_groups *g);
 /* What its leader says of a member; NULL: nothing, or nobody leads. */

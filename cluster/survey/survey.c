@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/survey.h"
 
+#include <string.h>
 #include <time.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/restoring.h"
+#include "cluster/base/tls.h"
 #include "cluster/survey/places.h"
 #include "cluster/survey/records.h"
+#include "cluster/survey/redundancy.h"
 
 /* A voter counts as up if the leader heard it within this time. If we could not reach it ourselves,
  * the leader must have heard it at the last heartbeats. */
@@ -11,6 +16,10 @@
 #define HEARD_MS_DOUBT 500
 /* How long to ask which other nodes there are. */
 #define LEARN_MS 300
+/* A healthy cluster changes leaders now and then. So long a survey tries to get a picture without that. */
+#define SETTLE_MS       500
+#define SETTLE_PAUSE_US 50000
+#define RESTORING_MS    1000
 
 static struct surveyed *find_seen(struct survey *s, uint32_t node)
 {
@@ -63,6 +72,8 @@ static void status_judge(struct survey *s, unsigned timeout_ms)
     /* It answers this when a quorum has confirmed that it leads. */
     if (s->quorum && owners_get_node(s->client, leader, timeout_ms, &s->owners, &msg) < 0)
         owners_finish(&s->owners);
+    if (s->owners.reply.n_owners > 0)
+        s->groups.config = &s->owners.reply;
 }
 
 /* Asks where the groups live, and for the records: the leader, or without one the node that has
@@ -77,20 +88,60 @@ static void ask_places(struct survey *s, unsigned timeout_ms)
     if (best && places_ask(s->client, best->answer->node, timeout_ms, &s->places_arena, &s->places,
                            &msg) == 0)
         status_groups_place(&s->groups, &s->places);
+    if (best && !s->leader)
+        (void)!members_ask_node(s->client, best->answer->node, timeout_ms, &s->members_guess, &msg);
     if (best) /* an older node has none */
         (void)!record_list_ask(s->client, best->answer->node, timeout_ms, &s->places_arena,
                                &s->records, &msg);
 }
 
-void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret)
+static const struct msg_members_reply *best_members(const struct survey *s)
 {
-    struct survey *s = ret;
+    return s->leader ? &s->members.reply : &s->members_guess.reply;
+}
+
+static bool is_member(const struct msg_members_reply *r, uint32_t node)
+{
+    for (uint32_t i = 0; i < r->n_members; i++)
+        if (r->members[i].node == node)
+            return true;
+    return r->n_members == 0;
+}
+
+/* Where the client looked for the nodes. */
+struct addresses {
+    unsigned n;
+    uint32_t nodes[NODES_MAX];
+    const char *at[NODES_MAX];
+};
+
+static bool missed_a_member(const struct survey *s, const struct addresses *asked)
+{
+    for (uint32_t i = 0; i < s->members.reply.n_members; i++) {
+        uint32_t id = s->members.reply.members[i].node;
+        const struct status_node *n = status_node(&s->groups, id);
+        bool tried = n && n->reply;
+        for (unsigned k = 0; k < asked->n && !tried; k++)
+            tried = asked->nodes[k] == id &&
+                    strcmp(asked->at[k], members_address(&s->members, id)) == 0;
+        if (!tried)
+            return true;
+    }
+    return false;
+}
+
+/* True: some member was not asked, or not at the address that the leader knows. */
+static bool survey_once(struct client *c, unsigned timeout_ms, struct survey *s)
+{
     struct errmsg msg;
+    struct addresses asked;
     *s = (struct survey){.client = c};
-    s->n_conf = client_nodes(c, s->conf, NODES_MAX);
     /* By this the client learns of nodes that joined since. Whether there is a leader is seen
      * below. */
     (void)!client_probe(c, LEARN_MS, &msg);
+    asked.n = client_nodes(c, asked.nodes, NODES_MAX);
+    for (unsigned i = 0; i < asked.n; i++)
+        asked.at[i] = client_node_address(c, asked.nodes[i]);
     answers_ask(c, timeout_ms, &s->answers);
     s->n = answers_nodes(&s->answers, s->nodes);
     status_groups_make(&s->groups, s->nodes, s->n, HEARD_MS_MAX);
@@ -99,6 +150,45 @@ void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret)
                                        .group = status_replica(&s->nodes[i], 0)};
     status_judge(s, timeout_ms);
     ask_places(s, timeout_ms);
+    return missed_a_member(s, &asked);
+}
+
+/* All members answer, and some group looks as it does for a moment when its leader changes. */
+static bool is_in_transition(const struct survey *s)
+{
+    bool changing = false;
+    for (unsigned i = 0; i < s->n; i++)
+        if (!s->nodes[i].reply && is_member(best_members(s), s->nodes[i].node))
+            return false;
+    for (guint i = 0; i < s->groups.all->len; i++) {
+        const struct group_view *v = &g_array_index(s->groups.all, struct group_view, i);
+        struct replica_view all[NODES_MAX];
+        unsigned n =
+            status_group_in_use(&s->groups, v->gid) ? redundancy_members(&s->groups, v, all) : 0;
+        for (unsigned k = 0; k < n; k++)
+            changing |= replica_votes(&all[k].is) && (all[k].is.state == REPLICA_CONNECTING ||
+                                                      all[k].is.state == REPLICA_BEHIND);
+    }
+    return changing;
+}
+
+void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret)
+{
+    uint32_t conf[NODES_MAX];
+    unsigned n_conf = client_nodes(c, conf, NODES_MAX);
+    /* The client tries an address that it has learnt only after the old one has failed again. */
+    for (unsigned tries = 0; survey_once(c, timeout_ms, ret) && tries < 2; tries++) {
+        (void)!client_learn_nodes(c, ret->leader->answer->node, NULL);
+        survey_finish(ret);
+    }
+    uint64_t until_ns = clock_mono_ns() + SETTLE_MS * UINT64_C(1000000);
+    while (clock_mono_ns() < until_ns && is_in_transition(ret)) {
+        survey_finish(ret);
+        g_usleep(SETTLE_PAUSE_US);
+        (void)survey_once(c, timeout_ms, ret);
+    }
+    ret->n_conf = n_conf;
+    memcpy(ret->conf, conf, n_conf * sizeof(conf[0]));
 }
 
 const char *survey_role(const struct survey *s, const struct surveyed *a)
@@ -113,11 +203,7 @@ const char *survey_role(const struct survey *s, const struct surveyed *a)
 
 bool survey_has_left(const struct survey *s, uint32_t node)
 {
-    const struct msg_members_reply *r = &s->members.reply;
-    for (uint32_t i = 0; i < r->n_members; i++)
-        if (r->members[i].node == node)
-            return false;
-    return r->n_members > 0;
+    return !is_member(&s->members.reply, node);
 }
 
 int64_t survey_lag(const struct survey *s, const struct surveyed *a)
@@ -126,6 +212,9 @@ int64_t survey_lag(const struct survey *s, const struct surveyed *a)
         return -1;
     uint64_t last = s->leader->group->last;
     uint64_t has = a == s->leader ? last : a->follows ? a->follows->match : UINT64_MAX;
+    /* The leader's list ends after 2 * VOTERS_MAX members; the further learners speak for themselves. */
+    if (has == UINT64_MAX && a->group && s->leader->group->n_members == 2 * VOTERS_MAX)
+        has = a->group->persisted;
     if (has == UINT64_MAX)
         return -1;
     return has < last ? (int64_t)(last - has) : 0;
@@ -148,6 +237,25 @@ bool survey_well(const struct survey *s)
     return s->leader && s->quorum && status_groups_well(&s->groups);
 }
 
+static bool is_restoring(const struct survey *s)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    if (!survey_well(s))
+        return false;
+    txn_get(&t, restoring_key());
+    return txn_run(s->client, &t, RESTORING_MS, NULL) == 0 && t.reply.n_reads == 1 &&
+           restoring_state(t.reply.reads[0].value) == RESTORING;
+}
+
+static void see_certificates(struct client *c, struct health_view *v)
+{
+    struct tls_ctx *tls = client_tls(c);
+    if (!tls || tls_ctx_self(tls)->role == ROLE_NODE) /* a node reports its own */
+        return;
+    v->cert_name = tls_ctx_self(tls)->name;
+    tls_ctx_ends(tls, &v->cert_ends, &v->authority_ends);
+}
+
 void survey_judge(const struct survey *s, GArray *ret)
 {
     struct status_node nodes[NODES_MAX];
@@ -158,10 +266,12 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .groups = &s->groups,
                             .level = &level,
                             .now_s = (uint64_t)time(NULL),
-                            .members = &s->members.reply,
-                            .records = &s->records};
+                            .members = best_members(s),
+                            .records = &s->records,
+                            .restoring = is_restoring(s)};
+    see_certificates(s->client, &v);
     for (unsigned i = 0; i < s->n; i++) {
-        if (survey_has_left(s, s->nodes[i].node))
+        if (!is_member(v.members, s->nodes[i].node))
             continue;
         errors[v.n] = s->seen[i].answer->error ? s->seen[i].answer->msg.text : NULL;
         nodes[v.n++] = s->nodes[i];
@@ -174,6 +284,7 @@ void survey_finish(struct survey *s)
     status_groups_finish(&s->groups);
     answers_finish(&s->answers);
     members_finish(&s->members);
+    members_finish(&s->members_guess);
     owners_finish(&s->owners);
     arena_finish(&s->places_arena);
 }

@@ -30,6 +30,7 @@ struct survey {
     unsigned n_suspect;            /* nodes that say that they are damaged, and not repaired yet */
     bool quorum;
     struct members members; /* as the leader says; empty if nobody does */
+    struct members members_guess; /* without a leader: as the most advanced node says */
     struct owners owners;   /* the same; no owners if nobody does */
     struct msg_groups_reply places;
     struct msg_record_list_reply records; /* empty if nobody lists them */
@@ -38,7 +39,8 @@ struct survey {
     struct status_groups groups;
 };
 
-/* Asks every node, and waits for each so long at most. The client is borrowed until the end. */
+/* Asks every node, and waits for each so long at most. If it meets a change of leader, it asks again
+ * for half a second. The client is borrowed until the end. */
 void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret);
 void survey_finish(struct survey *s);
 
@@ -51,7 +53,7 @@ const char *survey_role(const struct survey *s, const struct surveyed *a);
 /* The members say that this node is none of them. */
 bool survey_has_left(const struct survey *s, uint32_t node);
 struct status_level survey_level(const struct survey *s);
-/* Adds what is wrong, and what to do. */
+/* Adds what is wrong, and what to do. Also asks the cluster whether it is being restored. */
 void survey_judge(const struct survey *s, GArray *ret_findings);
 
 /* As `raftfsctl status` shows it. */

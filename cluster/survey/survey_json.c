@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
+#include "cluster/survey/unready.h"
 #include "cluster/survey/zone_list.h"
 
 static void json_place(struct json *j, const struct survey *s, const struct surveyed *a)
@@ -145,6 +146,7 @@ void survey_json(const struct survey *s, struct json *j)
     json_owners(j, s);
     status_moves_json(&s->groups, j);
     status_replicas_json(&s->groups, j);
+    unready_json(&s->groups, j);
     json_open(j, "groups", '[');
     json_group(j, s);
     status_groups_json(&s->groups, j);

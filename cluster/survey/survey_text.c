@@ -3,6 +3,7 @@
 #include <string.h>
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
+#include "cluster/survey/unready.h"
 #include "cluster/survey/zone_list.h"
 
 static void head_text(const struct survey *s, GString *out)
@@ -137,6 +138,7 @@ void survey_text(const struct survey *s, GString *out)
         g_string_append_c(out, '\n');
     }
     status_groups_text(&s->groups, out);
+    unready_text(&s->groups, out);
     if (s->owners.reply.n_owners > 0)
         status_moves_text(&s->groups, &s->owners.reply, out);
     status_replicas_text(&s->groups, out);

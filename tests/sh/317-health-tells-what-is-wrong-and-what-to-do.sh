@@ -25,7 +25,7 @@ ctl health --json | jq -e ".findings | any(.kind == \"node-down\" and .node == $
 say "two nodes down: nothing is served"
 second=$((first % 3 + 1))
 node_kill "$second"
-says_so() { health_is 2 && grep -q "^group 0 does not serve: too few of its nodes are up; start n" health; }
+says_so() { health_is 2 && grep -q "^groups 0-3 do not serve: too few of their nodes are up; start n" health; }
 wait_for 20 says_so || { cat health; fail "no advice"; }
 
 say "both are back"

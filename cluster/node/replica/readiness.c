@@ -16,7 +16,8 @@ struct lagging {
     raft_id id;
     raft_index floor; /* committed when it was last out of contact */
     uint8_t state;    /* at the last housekeeping, */
-    uint64_t left;    /* and the bytes that it lacked then */
+    uint64_t left;    /* the bytes that it lacked then, */
+    uint64_t done;    /* and those that it had of a snapshot */
     int64_t rate;     /* bytes a second; below 0: it falls further behind */
     unsigned seconds; /* in the average, up to RATE_SECONDS */
 };
@@ -69,12 +70,14 @@ static enum replica_state member_state(const struct group *g, const struct raft_
     struct node *n = g->node;
     const struct peer *p = peer_find(n, v->id);
     const struct lagging *l = find_lagging(g, v->id);
+    struct snapshot_progress sent;
     if ((p && !p->link) || peer_silent_ms(n, v) > (uint64_t)n->config.election_ticks * TICK_MS)
         return REPLICA_DOWN;
+    if (v->state == 's')
+        return snapshot_progress(g, v->id, &sent) && sent.waiting ? REPLICA_QUEUED
+                                                                  : REPLICA_SNAPSHOT;
     if (v->suspect)
         return REPLICA_SUSPECT;
-    if (v->state == 's')
-        return REPLICA_SNAPSHOT;
     if (!g->leading || v->match == 0)
         return REPLICA_CONNECTING;
     return v->match < MAX(due_index(g), l ? l->floor : 0) ? REPLICA_BEHIND : REPLICA_READY;
@@ -87,6 +90,20 @@ static uint8_t roles_in(const struct raft_conf *conf, raft_id id)
                      (ids_have(conf->learners, conf->n_learners, id) ? MEMBER_LEARNER : 0));
 }
 
+static void measure_lag(const struct group *g, const struct raft_progress_view *v,
+                        struct member_readiness *m)
+{
+    struct snapshot_progress sent;
+    if (v->state == 's' && snapshot_progress(g, v->id, &sent) && sent.total > 0) {
+        m->bytes_done = MIN(sent.sent, sent.total);
+        m->bytes_left = sent.total - m->bytes_done;
+    } else if (v->state == 's' && g->store) {
+        m->bytes_left = g->store->ops->approximate_bytes(g->store);
+    } else if (v->match > 0) {
+        m->bytes_left = compact_bytes_after(g, v->match);
+    }
+}
+
 static struct member_readiness describe_member(const struct group *g,
                                                const struct raft_progress_view *v)
 {
@@ -97,8 +114,8 @@ static struct member_readiness describe_member(const struct group *g,
         .state = (uint8_t)member_state(g, v),
         .silent_ms = peer_silent_ms(g->node, v),
     };
-    if (m.state == REPLICA_SNAPSHOT && g->store)
-        m.bytes_left = g->store->ops->approximate_bytes(g->store);
+    if (m.state != REPLICA_READY)
+        measure_lag(g, v, &m);
     if (l && l->state == m.state && l->rate > 0)
         m.rate = (uint64_t)l->rate;
     return m;
@@ -165,18 +182,23 @@ static void readiness_tick(struct group *g)
     watch_members(g, s.commit);
 }
 
-/* The rate is net of what clients write meanwhile, so it gives the time that is really left. */
+/* In the log, the rate is net of what clients write meanwhile. */
 static void measure_rate(struct lagging *l, const struct member_readiness *m)
 {
-    if (l->state == m->state && l->left > 0) {
+    /* The size of a snapshot is a guess at first, so count what is sent of it. */
+    bool by_sent = m->state == REPLICA_SNAPSHOT;
+    if (l->state == m->state && l->left > 0 && m->bytes_done >= l->done) {
+        int64_t gain = by_sent ? (int64_t)(m->bytes_done - l->done)
+                               : (int64_t)l->left - (int64_t)m->bytes_left;
         l->seconds = MIN(l->seconds + 1, RATE_SECONDS);
-        l->rate += ((int64_t)l->left - (int64_t)m->bytes_left - l->rate) / l->seconds;
+        l->rate += (gain - l->rate) / l->seconds;
     } else {
         l->rate = 0;
         l->seconds = 0;
     }
     l->state = m->state;
     l->left = m->bytes_left;
+    l->done = m->bytes_done;
 }
 
 static void readiness_house(struct group *g)

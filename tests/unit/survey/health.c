@@ -29,7 +29,8 @@ static void begin(struct play *p)
         p->counters[i][1] = (struct counter){bytes_str("disk_room"), 500};
         p->counters[i][2] = (struct counter){bytes_str("certificate_ends"), NOW_S + 86400 * 400};
         p->counters[i][3] = (struct counter){bytes_str("log_sync_us"), 400};
-        p->replicas[i] = (struct group_status){.term = 4, .last = 50, .applied = 50, .n_voters = 3};
+        p->replicas[i] =
+            (struct group_status){.leader = 1, .term = 4, .last = 50, .applied = 50, .n_voters = 3};
         p->replies[i] = (struct msg_node_status_reply){
             .n_groups = 1, .groups = &p->replicas[i], .n_counters = 4, .counters = p->counters[i]};
         p->nodes[i] = (struct status_node){i + 1, &p->replies[i]};
@@ -74,9 +75,9 @@ TEST(with_one_node_down_no_other_may_fail)
     begin(&p);
     falls_silent(&p, 3);
     finds(&p, "degraded\n"
-              "group 0 stops if one more of its nodes fails\n"
               "n3 does not answer (connection refused); start raftfsd there, or if it is lost: "
-              "raftfsctl node replace\n");
+              "raftfsctl node replace\n"
+              "group 0 stops if one more of its nodes fails\n");
 }
 
 TEST(a_drained_node_is_to_be_resumed_and_started_if_it_is_down)
@@ -91,9 +92,9 @@ TEST(a_drained_node_is_to_be_resumed_and_started_if_it_is_down)
           "n3\n");
     falls_silent(&p, 3);
     finds(&p, "degraded\n"
-              "group 0 stops if one more of its nodes fails\n"
               "n3 is drained: it leads nothing; when its maintenance is over, start raftfsd there, "
-              "then: raftfsctl node resume n3\n");
+              "then: raftfsctl node resume n3\n"
+              "group 0 stops if one more of its nodes fails\n");
 }
 
 TEST(without_a_majority_the_nodes_to_start_come_first)
@@ -103,11 +104,9 @@ TEST(without_a_majority_the_nodes_to_start_come_first)
     falls_silent(&p, 2);
     falls_silent(&p, 3);
     finds(&p, "not serving\n"
-              "group 0 does not serve: too few of its nodes are up; start n2, n3\n"
-              "n2 does not answer (connection refused); start raftfsd there, or if it is lost: "
-              "raftfsctl node replace\n"
-              "n3 does not answer (connection refused); start raftfsd there, or if it is lost: "
-              "raftfsctl node replace\n");
+              "n2 does not answer (connection refused); start raftfsd there\n"
+              "n3 does not answer (connection refused); start raftfsd there\n"
+              "group 0 does not serve: too few of its nodes are up; start n2, n3\n");
 }
 
 TEST(a_disk_is_named_before_it_is_full)

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/ctl/drain.h"
+
+#include <stdio.h>
+#include "cluster/base/clock.h"
+#include "cluster/ctl/ctl_survey.h"
+#include "cluster/survey/session_list.h"
+#include "cluster/survey/unready.h"
+
+#define GUESTS_LEAVE_NS UINT64_C(10000000000)
+#define RETRY_US        200000
+#define ASK_MS          3000
+
+struct drain {
+    const struct ctl *ctl;
+    struct client *client;
+    uint32_t node;
+    bool force;
+    bool marked; /* the cluster has recorded it as drained */
+    uint64_t deadline_ns;
+    struct wait_report report;
+    /* As of the last survey. */
+    enum outlook outlook; /* the worst of all groups */
+    struct errmsg why;    /* of that group, unless it is safe */
+    bool leads;
+    struct errmsg silent; /* why the node does not answer; empty: it does */
+};
+
+static void set_deadline(struct drain *d)
+{
+    d->deadline_ns = clock_mono_ns() + d->ctl->timeout_s * UINT64_C(1000000000);
+}
+
+/* --- what a survey says ----------------------------------------------------------------------- */
+
+static bool is_drained(const struct survey *s, uint32_t node)
+{
+    for (uint32_t i = 0; i < s->members.reply.n_members; i++)
+        if (s->members.reply.members[i].node == node)
+            return s->members.reply.members[i].roles & MEMBER_DRAINED;
+    return false;
+}
+
+/* NULL: it counts. */
+static const char *obstacle(const struct survey *s, const struct replica_view *r)
+{
+    if (is_drained(s, r->is.node))
+        return "is drained";
+    if (!r->answers)
+        return "does not answer";
+    switch (r->is.state) {
+    case REPLICA_READY:
+        return NULL;
+    case REPLICA_DOWN:
+        return "is cut off";
+    case REPLICA_SUSPECT:
+        return "is damaged";
+    case REPLICA_DISK_FULL:
+        return "has a full disk";
+    case REPLICA_DISK_HUNG:
+        return "has a disk that hangs";
+    default:
+        return "is catching up";
+    }
+}
+
+static void explain(struct drain *d, const struct survey *s, const struct group_view *g)
+{
+    struct replica_view all[NODES_MAX];
+    g_autoptr(GString) list = g_string_new(NULL);
+    unsigned n = redundancy_members(&s->groups, g, all), voters = g->status->n_voters;
+    if (!g->leader) {
+        (void)errmsg_set(&d->why, 0, "group %u has no leader (raftfsctl health)", g->gid);
+        return;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        const char *what = obstacle(s, &all[i]);
+        if (what && all[i].is.node != d->node && replica_votes(&all[i].is))
+            g_string_append_printf(list, "%s n%u %s", list->len ? "," : ", of which",
+                                   all[i].is.node, what);
+    }
+    if (list->len == 0 && d->outlook == OUTLOOK_LATER)
+        g_string_append(list, ", of which some have no connection to each other");
+    (void)errmsg_set(&d->why, 0, "group %u would stop without n%u: it has %u voter%s%s", g->gid,
+                     d->node, voters, voters == 1 ? "" : "s", list->str);
+}
+
+/* A group that does without the node anyway is no reason to keep it running. */
+static bool depends_on(const struct survey *s, const struct group_view *g, uint32_t node)
+{
+    struct replica_view all[NODES_MAX];
+    unsigned n = redundancy_members(&s->groups, g, all);
+    for (unsigned i = 0; i < n; i++)
+        if (all[i].is.node == node)
+            return replica_votes(&all[i].is) && status_group_in_use(&s->groups, g->gid);
+    return false;
+}
+
+static void judge(struct drain *d, const struct survey *s)
+{
+    uint32_t absent[NODES_MAX + 1] = {d->node};
+    unsigned n = 1;
+    for (uint32_t i = 0; i < s->members.reply.n_members; i++)
+        if (s->members.reply.members[i].roles & MEMBER_DRAINED)
+            absent[n++] = s->members.reply.members[i].node;
+    d->leads = false;
+    d->outlook = OUTLOOK_SAFE;
+    /* Only the leader's list is sure to have all marks up to ours. */
+    if (s->members.reply.n_members == 0 || (d->marked && !is_drained(s, d->node))) {
+        d->outlook = OUTLOOK_LATER;
+        (void)errmsg_set(&d->why, 0, "%s",
+                         s->members.reply.n_members ? "it was resumed meanwhile"
+                                                    : "group 0 has no leader (raftfsctl health)");
+    }
+    for (guint i = 0; i < s->groups.all->len; i++) {
+        const struct group_view *g = &g_array_index(s->groups.all, struct group_view, i);
+        enum outlook o = depends_on(s, g, d->node) ? redundancy_without(&s->groups, g, absent, n)
+                                                   : OUTLOOK_SAFE;
+        d->leads |= g->leader == d->node;
+        if (o > d->outlook) {
+            d->outlook = o;
+            explain(d, s, g);
+        }
+    }
+    (void)errmsg_set(&d->silent, 0, "its address is not known here");
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->seen[i].answer->node == d->node)
+            d->silent = s->seen[i].answer->error ? s->seen[i].answer->msg : (struct errmsg){""};
+}
+
+static bool some_replica_gains(const struct survey *s)
+{
+    g_autoptr(GArray) all = unready_find(&s->groups);
+    for (guint i = 0; i < all->len; i++) {
+        const struct unready *u = &g_array_index(all, struct unready, i);
+        if (u->needed && u->seconds_left > 0)
+            return true;
+    }
+    return false;
+}
+
+static void look(struct drain *d)
+{
+    struct survey s;
+    survey_take(d->client, ASK_MS, &s);
+    judge(d, &s);
+    if (d->outlook == OUTLOOK_LATER && !d->force) {
+        g_autoptr(GArray) findings = findings_new();
+        survey_judge(&s, findings);
+        wait_report_show(&d->report, findings, stdout);
+        if (!d->ctl->timeout_given && some_replica_gains(&s))
+            set_deadline(d);
+    }
+    survey_finish(&s);
+}
+
+/* --- the steps -------------------------------------------------------------------------------- */
+
+/* Until the other replicas are enough; once the node is marked, also until it leads nothing. */
+static int await_others(struct drain *d)
+{
+    const char *but = d->marked ? "it is drained, but must not be stopped: " : "";
+    for (;; g_usleep(RETRY_US)) {
+        look(d);
+        bool safe = d->outlook == OUTLOOK_SAFE || d->force;
+        if (safe && !(d->marked && d->leads))
+            return CTL_OK;
+        if (!safe && d->outlook == OUTLOOK_BLOCKED)
+            return ctl_error("node drain n%u: %s%s", d->node, but, d->why.text);
+        if (clock_mono_ns() < d->deadline_ns)
+            continue;
+        if (safe)
+            return ctl_error("node drain n%u: it is drained, but leads groups still: their other "
+                             "replicas lag (raftfsctl status)",
+                             d->node);
+        return ctl_error("node drain n%u: not within %u s: %s%s; the same command waits again",
+                         d->node, d->ctl->timeout_s, but, d->why.text);
+    }
+}
+
+static int mark(struct drain *d)
+{
+    for (;; g_usleep(RETRY_US)) {
+        struct errmsg msg = {""};
+        /* The wait before may have used up the time. */
+        uint64_t until_ns = MAX(d->deadline_ns, clock_mono_ns() + ASK_MS * UINT64_C(1000000));
+        int err = members_change(d->client, MEMBER_DRAIN, d->node, "", until_ns, &msg);
+        d->marked = err == 0;
+        if (err == 0)
+            return CTL_OK;
+        if (err != -ERR_BUSY || clock_mono_ns() >= d->deadline_ns)
+            return ctl_error("node drain n%u: %s", d->node, msg.text[0] ? msg.text : err_text(err));
+    }
+}
+
+/* Returns how many guests the node still serves after some seconds. */
+static unsigned await_guests(const struct drain *d)
+{
+    uint64_t until_ns = MIN(d->deadline_ns, clock_mono_ns() + GUESTS_LEAVE_NS);
+    unsigned guests;
+    while ((guests = session_list_guests(d->client, d->node, ASK_MS)) > 0 &&
+           clock_mono_ns() < until_ns)
+        g_usleep(RETRY_US);
+    return guests;
+}
+
+int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force)
+{
+    struct drain d = {.ctl = ctl, .client = c, .node = node, .force = force};
+    set_deadline(&d);
+    int status = await_others(&d);
+    if (status == CTL_OK)
+        status = mark(&d);
+    if (status == CTL_OK)
+        status = await_others(&d);
+    if (status != CTL_OK)
+        return status;
+    unsigned guests = d.silent.text[0] ? 0 : await_guests(&d);
+    if (d.silent.text[0])
+        printf("n%u is drained. It does not answer: %s.\n", node, d.silent.text);
+    else if (d.outlook != OUTLOOK_SAFE)
+        printf("n%u is drained and leads nothing, but %s.\n", node, d.why.text);
+    else
+        printf("n%u is drained: it leads nothing and can be stopped. It keeps its data.\n", node);
+    if (guests)
+        printf("It still serves %u mount%s of guests (raftfsctl session list), whose open files "
+               "may give EIO when it stops.\n",
+               guests, guests == 1 ? "" : "s");
+    printf("Once it runs again: raftfsctl node resume n%u\n", node);
+    return CTL_OK;
+}
