@@ -123,6 +123,26 @@ TEST(keys_that_had_to_stay_once_do_not_hold_back_later_ones)
     store_maker_destroy(m);
 }
 
+TEST(keys_deleted_before_a_restart_give_their_space_back)
+{
+    const char *dir = t_path(t_tmpdir(), "store");
+    struct store_maker *m;
+    struct store *s = open_store(dir);
+    struct rng rng = t_rng();
+    for (unsigned i = 0; i < 128; i++)
+        put_one(s, &rng, i, BLOB_BYTES);
+    T_OK(flush(s));
+    delete_from(s, 0, 128, 1);
+    T_OK(flush(s));
+    s->ops->close(s);
+    s = open_with(&m, dir);
+    for (unsigned i = 0; i < 10; i++)
+        collect(m, s);
+    T_EVENTUALLY(blob_files_bytes(dir) == 0);
+    s->ops->close(s);
+    store_maker_destroy(m);
+}
+
 #define COPY_KEYS 1024
 
 /* Half of 64 MiB lives; it is being copied when this returns. */
@@ -168,5 +188,6 @@ TEST(closing_waits_for_no_copy)
         assert_true(++tries < 5);
 }
 
-T_MAIN(T(a_few_deleted_keys_cost_no_copy_of_all_small_values),
+T_MAIN(T(keys_deleted_before_a_restart_give_their_space_back),
+       T(a_few_deleted_keys_cost_no_copy_of_all_small_values),
        T(keys_that_had_to_stay_once_do_not_hold_back_later_ones), T(closing_waits_for_no_copy))
