@@ -58,6 +58,8 @@ struct node_counters {
     uint64_t log_bytes_read, log_reads_failed; /* for members that catch up */
     uint64_t snapshots_sent, snapshots_installed, snapshots_resumed, flushes, repairs;
     uint64_t checkpoints, snapshot_bytes_sent, snapshot_bytes_received, snapshot_bytes_reused;
+    uint64_t garbage_copied, garbage_freed; /* bytes, by the stores' collectors */
+    uint64_t store_waits;                   /* writes and appends put off: a store was behind */
 };
 
 /* A ticket of one group in a log write. */
@@ -168,6 +170,7 @@ struct node {
     int64_t send_budget; /* bytes of snapshots that may go now; below 0: of the next ticks, too */
     size_t request_bytes;
     uint64_t free_bytes;    /* on the disk when housekeeping looked, less space_taken */
+    uint64_t large_reserve; /* space.c: what large stores need free, as of the same look */
     uint64_t freed_bytes;   /* removed on the nearly full disk, and not written again since */
     uint64_t reused_bytes;  /* of these so many are written again, and may not be flushed */
     bool met_before;        /* there was a file of members at the start */

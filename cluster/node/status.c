@@ -11,6 +11,7 @@
 #include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
+#include "cluster/node/replica/upkeep.h"
 #include "cluster/node/scrub/counters.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
@@ -276,6 +277,10 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"raft_received", c->raft_received},
         {"raft_dropped", c->raft_dropped},
         {"flushes", c->flushes},
+        {"garbage_bytes", upkeep_garbage(n)},
+        {"garbage_copied", c->garbage_copied},
+        {"garbage_freed", c->garbage_freed},
+        {"store_waits", c->store_waits},
         {"snapshots_sent", c->snapshots_sent},
         {"snapshots_installed", c->snapshots_installed},
         {"repairs", c->repairs},

@@ -11,6 +11,7 @@
 static const char *const known_keys[] = {
     "scrub-period",  "scrub-rate",  "scrub-max-age", "backup-max-age",
     "log-share",
+    "store-cache",
     "cluster",       "node",        "data",        "listen+",     "peer+",        "ca",
     "cert",          "key",         "shards",      "election-ms", "heartbeat-ms", "lease-reads",
     "heal-after",    "zone",
@@ -246,6 +247,8 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
         err = conf_number(c->conf, "groups", 0, GROUPS_MAX, msg, &groups);
     if (err == 0)
         err = conf_number(c->conf, "log-share", 0, 90, msg, &log_share);
+    if (err == 0)
+        err = conf_number(c->conf, "store-cache", 8, 1048576, msg, &c->store_cache_mib);
     if (err == 0)
         err = conf_number(c->conf, "job-slots", 1, 1024, msg, &slots);
     if (err == 0)

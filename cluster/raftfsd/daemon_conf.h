@@ -32,6 +32,7 @@ struct daemon_conf {
     unsigned heal_after_s; /* 0: never */
     bool lease_reads;
     unsigned lease_drift_ticks;
+    uint64_t store_cache_mib;     /* 0: it follows the size of the stores */
     const char *job_user;         /* NULL: nobody */
     unsigned job_slots;           /* 0: one for each processor */
     uint32_t job_min_uid;         /* users below it, but for root, run no jobs */

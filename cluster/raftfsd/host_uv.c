@@ -71,7 +71,8 @@ struct host {
     uint64_t written;         /* bytes, in this second */
     unsigned calm_in;         /* seconds until memory is given back; 0: it was */
     _Atomic uint64_t sync_ns; /* time of one sync, smoothed; set by the thread that syncs */
-    struct histogram sync_times;
+    struct histogram sync_times, stalls;
+    _Atomic uint64_t longest_stall_ns;
     struct sync_thread *syncs;
 };
 
@@ -147,10 +148,29 @@ static void return_memory(struct host *h)
     h->written = 0;
 }
 
+static void count_stall(struct host *h, uint64_t ns)
+{
+    histogram_add(&h->stalls, ns);
+    if (ns > h->longest_stall_ns)
+        h->longest_stall_ns = ns;
+}
+
+const struct histogram *host_stalls(const struct host *h)
+{
+    return &h->stalls;
+}
+
+uint64_t host_longest_stall_ns(const struct host *h)
+{
+    return h->longest_stall_ns;
+}
+
 static void on_timer(uv_timer_t *t)
 {
     struct host *h = t->data;
     uint64_t now = clock_mono_ns();
+    if (now >= h->next_tick_ns)
+        count_stall(h, now - h->next_tick_ns);
     if (now > h->next_tick_ns + CATCH_UP_TICKS * TICK_NS)
         h->next_tick_ns = now - CATCH_UP_TICKS * TICK_NS;
     while (h->next_tick_ns <= now) {

@@ -34,6 +34,10 @@ struct disk *host_disk(struct host *h, struct disk *disk);
 
 /* How long syncs of that disk took. Any thread may read it. */
 const struct histogram *host_sync_times(const struct host *h);
+/* How late each tick was, and the worst case. A stall may have begun up to a tick earlier. Any
+ * thread. */
+const struct histogram *host_stalls(const struct host *h);
+uint64_t host_longest_stall_ns(const struct host *h);
 
 /* End of file on fd (an inherited pipe, owned from now on) ends the loop: the supervisor at the
  * other end has closed it, or is dead. */

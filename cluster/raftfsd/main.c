@@ -274,6 +274,7 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
     d->gate = log_gate_create();
     d->host = host_create(d->tls);
     d->disk = host_disk(d->host, disk_posix_create());
+    store_rocks_set_cache(MIB(d->conf.store_cache_mib));
     d->stores = store_rocks_maker_create();
     d->stores->wake = host_wake;
     d->stores->wake_arg = d->host;

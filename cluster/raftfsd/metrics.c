@@ -79,6 +79,12 @@ static const struct {
      "Of these, those whose mount did not answer in time."},
     {"log_bytes", "raftfs_log_bytes", GAUGE, "Size of the log of all groups."},
     {"flushes", "raftfs_store_flushes_total", COUNTER, "State stores written to disk."},
+    {"garbage_bytes", "raftfs_store_garbage_bytes", GAUGE, "Dead values that still take space."},
+    {"garbage_copied", "raftfs_store_gc_copied_bytes_total", COUNTER,
+     "Live values that garbage collection copied."},
+    {"garbage_freed", "raftfs_store_gc_freed_bytes_total", COUNTER, "Space gained by that."},
+    {"store_waits", "raftfs_store_backpressure_total", COUNTER,
+     "Writes put off because a state store was behind."},
     {"raft_dropped", "raftfs_raft_dropped_total", COUNTER, "Messages to nodes with full queues."},
     {"raft_received", "raftfs_raft_received_total", COUNTER, "Messages from other nodes."},
     {"snapshots_sent", "raftfs_snapshots_sent_total", COUNTER, "Whole states sent to a node."},
@@ -252,6 +258,10 @@ static void write_times(const struct metrics *m, struct exposition *e)
     expose(e, "raftfs_sync_duration_seconds", HISTOGRAM,
            "One sync of the log, for all changes that came in meanwhile.");
     expose_histogram(e, host_sync_times(m->host), NULL);
+    expose(e, "raftfs_loop_stall_seconds", HISTOGRAM, "How late the event loop ran each tick.");
+    expose_histogram(e, host_stalls(m->host), NULL);
+    expose(e, "raftfs_loop_longest_stall_seconds", GAUGE, "The longest of these since the start.");
+    expose_value(e, (double)host_longest_stall_ns(m->host) / 1e9, NULL);
 }
 
 void metrics_write(struct metrics *m, struct exposition *e)

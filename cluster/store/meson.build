@@ -5,12 +5,13 @@ add_languages('cpp', native: false)
 cxx = meson.get_compiler('cpp').cmd_array() + ['-std=c++20', '-O2', '-g', '-fPIC', '-Wall', '-Wextra']
 cxx += get_option('cpp_args') + (get_option('werror') ? ['-Werror'] : [])
 rocks_cc = []
-foreach name : ['rocks_blobs', 'rocks_names', 'rocks_verify']
+foreach name : ['rocks_files', 'rocks_names', 'rocks_verify']
   rocks_cc += custom_target(name + '.o', input: name + '.cc', output: name + '.o', depfile: name + '.d',
     command: [cxx, '-I' + meson.project_source_root(), '-MD', '-MF', '@DEPFILE@', '-c', '@INPUT@', '-o', '@OUTPUT@'])
 endforeach
 stdcxx = cc.find_library('stdc++')
 store_lib = static_library('store',
+  'blob_file.c', 'collector.c', 'find_garbage.c', 'move_blobs.c', 'table_list.c', 'tuning.c',
   'dir.c', 'image.c', 'inspect.c', 'reader.c', 'record.c', 'recover.c', 'replay.c', 'rocks.c', 'rocks_iter.c', 'segment.c',
   'store_rocks.c', 'wal.c', 'job_thread.c', rocks_cc,
   include_directories: root,

@@ -2,45 +2,54 @@
 /*
  * rocks.h - how raftfs sets RocksDB up (7.8.3, C API), and what its errors mean here.
  *
- * Memory of one store: one memtable that fills and one that is being flushed, and its share of one
- * block cache of 32 MiB and of two background threads, which all stores of the process use. The
- * node flushes each 16 MiB of log (FLUSH_LOG_BYTES), which is some 20 MiB of memtable, so a
- * memtable is never full while the disk keeps up. If a flush takes longer than 32 MiB of log,
- * RocksDB begins one of its own behind it; only a disk that lies three memtables behind its own log
- * makes writes slow (ROCKS_MEMTABLES - 1) and then wait. Pure settings, no state of a store.
+ * Memory of one store: one memtable that fills and one that is being flushed, and its share of the
+ * block cache and the background threads, which all stores of the process use. Their sizes follow
+ * what is stored (tuning.h). The node flushes before a memtable is full; otherwise RocksDB does.
+ *
+ * RocksDB slows writes down when flushes or compactions lag, which would hold up the node's loop.
+ * rocks_is_behind says so earlier, and the node then takes no new writes.
  */
 #pragma once
 
 #include <rocksdb/c.h>
-#include "cluster/base/err.h"
+#include "cluster/store/tuning.h"
 
-#define ROCKS_MEMTABLE_BYTES  MIB(32)
-#define ROCKS_MEMTABLES       4
-#define ROCKS_L0_SLOW         64 /* files in level 0 */
-#define ROCKS_L0_STOP         128
-#define ROCKS_CACHE_BYTES     MIB(32)
-#define ROCKS_CACHE_PART_BITS 2 /* in four parts, each with its own lock */
-#define ROCKS_OPEN_FILES      256
-#define ROCKS_BLOB_MIN        KIB(16) /* values from here on live in blob files */
-#define ROCKS_BLOB_FILE       MIB(64)
-#define ROCKS_NAMES_FIRST     32   /* keys that are listed at once, deleted ones among them, */
-#define ROCKS_NAMES           512  /* and later */
-#define ROCKS_LOG_NOTHING     5    /* its level for headers, above that for fatal errors */
-#define ROCKS_DELETES_MANY    1024 /* so many are worth a compaction; */
-#define ROCKS_DELETES_FEW     64   /* on a disk that is nearly full */
-#define ROCKS_LOOK_AGAIN      10   /* seconds after that */
-#define ROCKS_LEVELS          7
+#define ROCKS_MEMTABLES        5 /* writes are slowed when all but one are full */
+#define ROCKS_MEMTABLES_BEHIND 3
+#define ROCKS_L0_BEHIND        64 /* files in level 0 */
+#define ROCKS_L0_SLOW          256
+#define ROCKS_L0_STOP          512
+#define ROCKS_CACHE_PART_BITS  2 /* in four parts, each with its own lock */
+
+#define ROCKS_BLOB_MIN     KIB(16) /* values from here on live in blob files */
+#define ROCKS_NAMES_FIRST  32      /* keys that are listed at once, deleted ones among them, */
+#define ROCKS_NAMES        512     /* and later */
+#define ROCKS_LOG_NOTHING  5       /* its level for headers, above that for fatal errors */
+#define ROCKS_DELETES_MANY 1024    /* so many are worth a compaction; */
+#define ROCKS_DELETES_FEW  64      /* on a disk that is nearly full */
+#define ROCKS_LEVELS       7
 
 /* To be freed with rocksdb_options_destroy. Thread safe. */
 rocksdb_options_t *rocks_options(void);
 
-/* After each flush, *collects is false at first: has blob files collected while more than a third
- * of their bytes is garbage, until it is less than a fifth. `room` is free on the disk: RocksDB may
- * copy half of all blobs before it removes one, so it does not begin without room for that, and
- * rocks_blobs.h is for a disk that fills up. While RocksDB collects, each compaction
- * copies the oldest half of all blobs whether garbage lies among them or not, and there is a
- * compaction for each 64 MiB of log: left on, a store of n bytes writes some n^2 / 256 MiB. */
-void rocks_tend_blobs(rocksdb_t *db, uint64_t room, bool *collects);
+/* What was applied to one store. Starts as {0}. */
+struct rocks_tuned {
+    struct store_size size;
+    struct store_tuning settings;
+};
+/* Applies the settings for this size to the store and to the process. Those of the store only grow
+ * while it is open. A change waits for the disk, and writes wait for it; after a failure the next
+ * call tries again. Any thread. */
+void rocks_tune(rocksdb_t *db, struct store_size size, struct rocks_tuned *tuned);
+void rocks_untune(struct rocks_tuned *tuned); /* the store closes, and counts no more */
+uint64_t rocks_cache_bytes(void);
+
+/* These ask RocksDB's memory only. Any thread. */
+uint64_t rocks_number(rocksdb_t *db, const char *property); /* 0 if it has no such property */
+struct store_size rocks_size(rocksdb_t *db);
+#define ROCKS_NO_SNAPSHOT UINT64_MAX
+uint64_t rocks_oldest_snapshot(rocksdb_t *db); /* its sequence number */
+bool rocks_is_behind(rocksdb_t *db);
 
 /* Frees the error string; returns its code with the text in msg, "what: text". */
 int rocks_error(char *text, const char *what, struct errmsg *msg);

@@ -69,9 +69,13 @@ struct store_ops {
     void (*flush)(struct store *s, store_done_fn *done, void *arg);
     /* Asked once a second: would a flush give back space that deleted keys take? NULL: never. */
     bool (*wants_flush)(struct store *s);
-    /* The disk is nearly full: begins to give back what deleted values take, and uses at most
-     * `room` bytes of the disk for that. NULL: nothing to do. */
+    /* Asked once a second: begins to give back what deleted and overwritten values take, and uses
+     * at most `room` bytes of the disk for that. If the maker has no threads, it is done when this
+     * returns. NULL: nothing to do. */
     void (*collect)(struct store *s, uint64_t room);
+    /* Flushes or compactions lag so far that a write may soon have to wait: take no new work for
+     * this store. Cheap enough for each request. NULL: never. */
+    bool (*is_behind)(struct store *s);
     /* (job) A crash-safe copy in a new directory (hard links where possible) of the state as of
      * some batch not older than the call; writes may go on meanwhile. */
     int (*checkpoint)(struct store *s, const char *dir, struct errmsg *msg);
@@ -87,12 +91,23 @@ struct store_ops {
      * neither the values in blob files nor what is in memory only. */
     uint64_t (*approximate_range)(struct store *s, struct bytes lo, struct bytes hi);
 };
+/* Bytes, set by the store on any thread; all 0 in one that does not collect. */
+struct store_usage {
+    _Atomic uint64_t bytes, garbage; /* on disk; the part of that known to be dead */
+    _Atomic uint64_t claimed;        /* of the free space, which collection needs to go on */
+    _Atomic uint64_t copied, freed;  /* by collection, since the owner last set them to 0 */
+    _Atomic uint64_t flush_bytes;    /* a large store wants no flush before so much is written */
+};
 struct store {
     const struct store_ops *ops;
     /* Set by the owner: a flush gives back also the little that would wait for more otherwise. */
     bool short_of_room;
-    uint64_t room; /* set by the owner: bytes free on the disk; at first UINT64_MAX */
+    struct store_usage usage;
 };
+static inline bool store_is_behind(struct store *s)
+{
+    return s->ops->is_behind && s->ops->is_behind(s);
+}
 static inline struct store_iter *store_names_open(struct store *s, struct bytes lo, struct bytes hi)
 {
     return s->ops->names_open ? s->ops->names_open(s, lo, hi) : s->ops->iter_open(s, NULL, lo, hi);
@@ -105,6 +120,9 @@ int store_rocks_open(const char *dir, struct store **ret, struct errmsg *msg);
  * lock is taken (see to it that nobody has it open). Shows what was flushed. -ERR_NOT_FOUND: no
  * store of ours. */
 int store_rocks_open_read(const char *dir, struct store **ret, struct errmsg *msg);
+
+/* The block cache that all stores of the process share. 0, as at first: it follows their size. */
+void store_rocks_set_cache(uint64_t bytes);
 
 /* How a node makes, lists, removes and replaces stores: real directories or images of a mem disk.
  * (job): all up to image_finish, on different directories and images than the owner's thread. */

@@ -13,10 +13,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include "cluster/store/collector.h"
 #include "cluster/store/dir.h"
 #include "cluster/store/image.h"
 #include "cluster/store/rocks.h"
-#include "cluster/store/rocks_blobs.h"
 #include "cluster/store/rocks_iter.h"
 #include "cluster/store/rocks_verify.h"
 #include "cluster/store/job_thread.h"
@@ -26,11 +26,8 @@
 #define FORMAT_PATTERN "raftfs store %u\n"
 #define FORMAT_VERSION 1u
 
-/* Deleted keys: how many, and the least and the greatest of them. */
-struct deleted {
-    size_t n, seen; /* seen: at the last look of wants_flush */
-    GByteArray *lo, *hi;
-};
+/* RocksDB is asked whether it is behind each time that so much was written. */
+#define BEHIND_CHECK_BYTES MIB(1)
 
 struct rocks {
     struct store store;
@@ -43,19 +40,12 @@ struct rocks {
     struct job_thread *flusher; /* NULL: flushes run on the caller's thread */
     struct store_job flushing;
     int flush_err;
-    struct deleted deleted; /* not given to a compaction yet */
-    struct deleted flushed; /* the flush under way gives these; the flusher's, as is: */
-    uint64_t room;          /* on the disk */
-    bool collects;          /* RocksDB collects blob files by itself */
-    unsigned look_again;    /* calls of wants_flush until it says so, to tend blobs; 0: not */
-    store_done_fn *done;    /* of the flush under way */
+    store_done_fn *done; /* of the flush under way */
     void *done_arg;
-    struct collecting {
-        struct store_job job;
-        bool now;
-        uint64_t room, kept;
-    } collecting; /* blob files, on the flusher's thread */
-    int failed;   /* the first error of a write or flush: it is unknown what is on disk */
+    struct collector *collector;  /* NULL: opened for reading */
+    size_t deleted, deleted_seen; /* keys towards the next flush; at the last wants_flush */
+    uint64_t unchecked_bytes;     /* written since RocksDB was last found not to be behind */
+    int failed; /* the first error of a write or flush: it is unknown what is on disk */
 };
 
 struct store_view {
@@ -152,32 +142,6 @@ static void add_write(rocksdb_writebatch_t *b, const struct store_write *w)
         rocksdb_writebatch_delete(b, chars(w->key), w->key.n);
 }
 
-static void deleted_init(struct deleted *d)
-{
-    *d = (struct deleted){.lo = g_byte_array_new(), .hi = g_byte_array_new()};
-}
-
-static void deleted_finish(struct deleted *d)
-{
-    g_byte_array_free(d->lo, TRUE);
-    g_byte_array_free(d->hi, TRUE);
-}
-
-static void set_bytes(GByteArray *to, struct bytes b)
-{
-    g_byte_array_set_size(to, 0);
-    g_byte_array_append(to, b.p, (guint)b.n);
-}
-
-static void count_deleted(struct deleted *d, struct bytes key)
-{
-    if (d->n == 0 || bytes_cmp(key, bytes_of(d->lo->data, d->lo->len)) < 0)
-        set_bytes(d->lo, key);
-    if (d->n == 0 || bytes_cmp(key, bytes_of(d->hi->data, d->hi->len)) > 0)
-        set_bytes(d->hi, key);
-    d->n++;
-}
-
 static int rocks_write(struct store *s, const struct store_write *w, size_t n)
 {
     struct rocks *r = rocks_of(s);
@@ -187,8 +151,8 @@ static int rocks_write(struct store *s, const struct store_write *w, size_t n)
     rocksdb_writebatch_clear(r->batch);
     for (size_t i = 0; i < n; i++) {
         add_write(r->batch, &w[i]);
-        if (w[i].op == STORE_DELETE)
-            count_deleted(&r->deleted, w[i].key);
+        r->deleted += w[i].op == STORE_DELETE;
+        r->unchecked_bytes += w[i].key.n + w[i].value.n;
     }
     rocksdb_write(r->db, r->write, r->batch, &text);
     if (text)
@@ -196,48 +160,24 @@ static int rocks_write(struct store *s, const struct store_write *w, size_t n)
     return r->failed;
 }
 
-static bool all_in_level_0(rocksdb_t *db)
+static bool is_behind(struct store *s)
 {
-    bool all = true;
-    for (unsigned level = 1; level < ROCKS_LEVELS && all; level++) {
-        char name[40];
-        snprintf(name, sizeof(name), "rocksdb.num-files-at-level%u", level);
-        char *files = rocksdb_property_value(db, name);
-        all = files && strcmp(files, "0") == 0;
-        rocksdb_free(files);
-    }
-    return all;
+    struct rocks *r = rocks_of(s);
+    if (r->unchecked_bytes < BEHIND_CHECK_BYTES || r->failed < 0)
+        return false;
+    if (rocks_is_behind(r->db))
+        return true;
+    r->unchecked_bytes = 0;
+    return false;
 }
 
-/* A deleted row takes its space until a compaction meets it, and a caller that deletes much and
- * then writes nothing would wait for that for ever. */
-static void give_space_back(rocksdb_t *db, const struct deleted *d)
-{
-    const char *lo = (const char *)d->lo->data, *hi = (const char *)d->hi->data;
-    char *text = NULL;
-    if (d->n == 0)
-        return;
-    /* A suggestion passes over the last level that has files. If that is level 0, there are a few
-     * files of keys, so this does not take long. */
-    if (all_in_level_0(db))
-        rocksdb_compact_range(db, lo, d->lo->len, hi, d->hi->len);
-    else
-        rocksdb_suggest_compact_range(db, lo, d->lo->len, hi, d->hi->len, &text);
-    rocksdb_free(text); /* a hint: another compaction will do it */
-}
-
-/* On the flusher's thread: touches nothing of r that changes after opening but the result and what
- * is the flusher's. */
+/* On the flusher's thread: touches nothing of r that changes after opening but the result. */
 static void flush_now(struct store_job *j)
 {
     struct rocks *r = container_of(j, struct rocks, flushing);
     char *text = NULL;
     rocksdb_flush(r->db, r->flush, &text);
     r->flush_err = text ? rocks_error(text, "flush", NULL) : 0;
-    if (r->flush_err < 0)
-        return;
-    give_space_back(r->db, &r->flushed);
-    rocks_tend_blobs(r->db, r->room, &r->collects);
 }
 
 static void flush_ended(struct store_job *j)
@@ -251,19 +191,17 @@ static void flush_ended(struct store_job *j)
 
 static bool worth_a_compaction(const struct rocks *r)
 {
-    return r->deleted.n >= (r->store.short_of_room ? ROCKS_DELETES_FEW : ROCKS_DELETES_MANY);
+    return r->deleted >= (r->store.short_of_room ? ROCKS_DELETES_FEW : ROCKS_DELETES_MANY);
 }
 
-/* When no more are deleted for the moment, or very many were. What a compaction has left of blob
- * files shows when it has ended: then the next flush sees to them. */
+/* The collector sees only what is flushed. So flush when no more keys are deleted for the moment, or
+ * very many were. */
 static bool rocks_wants_flush(struct store *s)
 {
     struct rocks *r = rocks_of(s);
-    bool calm = r->deleted.n == r->deleted.seen;
-    r->deleted.seen = r->deleted.n;
-    if (r->look_again > 0 && --r->look_again == 0)
-        return true;
-    return worth_a_compaction(r) && (calm || r->deleted.n >= 64 * ROCKS_DELETES_MANY);
+    bool calm = r->deleted == r->deleted_seen;
+    r->deleted_seen = r->deleted;
+    return worth_a_compaction(r) && (calm || r->deleted >= 64 * ROCKS_DELETES_MANY);
 }
 
 static void rocks_flush(struct store *s, store_done_fn *done, void *arg)
@@ -273,14 +211,8 @@ static void rocks_flush(struct store *s, store_done_fn *done, void *arg)
     r->done = done;
     r->done_arg = arg;
     r->flushing = (struct store_job){.work = flush_now, .done = flush_ended};
-    r->flushed.n = 0;
-    r->room = r->store.room;
-    if (worth_a_compaction(r)) {
-        struct deleted none = r->flushed;
-        r->flushed = r->deleted;
-        r->deleted = none;
-        r->look_again = ROCKS_LOOK_AGAIN;
-    }
+    if (worth_a_compaction(r))
+        r->deleted = 0;
     if (r->failed == 0 && r->flusher) {
         job_thread_submit(r->flusher, &r->flushing);
         return;
@@ -290,28 +222,11 @@ static void rocks_flush(struct store *s, store_done_fn *done, void *arg)
     flush_ended(&r->flushing);
 }
 
-/* On the flusher's thread: on a full disk a node lends room from flush to flush, and would lend what
- * the next copy needs if flushes did not wait for this one. */
-static void collect_now(struct store_job *j)
-{
-    struct rocks *r = container_of(j, struct rocks, collecting.job);
-    rocks_blobs_collect(r->db, r->collecting.room, &r->collecting.kept);
-}
-
-static void collect_ended(struct store_job *j)
-{
-    container_of(j, struct collecting, job)->now = false;
-}
-
 static void rocks_collect(struct store *s, uint64_t room)
 {
     struct rocks *r = rocks_of(s);
-    if (r->failed < 0 || r->collecting.now || !r->flusher)
-        return;
-    r->collecting.job = (struct store_job){.work = collect_now, .done = collect_ended};
-    r->collecting.now = true;
-    r->collecting.room = room;
-    job_thread_submit(r->flusher, &r->collecting.job);
+    if (r->failed == 0 && r->collector)
+        collector_run(r->collector, room, s->short_of_room, r->flusher != NULL);
 }
 
 static int rocks_checkpoint(struct store *s, const char *dir, struct errmsg *msg)
@@ -353,11 +268,9 @@ static void rocks_close(struct store *s)
     if (!s)
         return;
     struct rocks *r = rocks_of(s);
-    if (r->flusher) {
-        rocksdb_disable_manual_compaction(r->db); /* a copy may take long: it ends here */
+    if (r->flusher)
         job_thread_forget(r->flusher, &r->flushing);
-        job_thread_forget(r->flusher, &r->collecting.job);
-    }
+    collector_destroy(r->collector);
     if (r->db)
         rocksdb_close(r->db);
     rocksdb_options_destroy(r->options);
@@ -365,8 +278,6 @@ static void rocks_close(struct store *s)
     rocksdb_writeoptions_destroy(r->write);
     rocksdb_flushoptions_destroy(r->flush);
     rocksdb_writebatch_destroy(r->batch);
-    deleted_finish(&r->deleted);
-    deleted_finish(&r->flushed);
     g_free(r);
 }
 
@@ -382,6 +293,7 @@ static const struct store_ops rocks_ops = {
     .flush = rocks_flush,
     .wants_flush = rocks_wants_flush,
     .collect = rocks_collect,
+    .is_behind = is_behind,
     .checkpoint = rocks_checkpoint,
     .verify_tables = verify_tables,
     .close = rocks_close,
@@ -449,7 +361,7 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
 {
     struct rocks *r = g_new0(struct rocks, 1);
     char *text = NULL;
-    r->store = (struct store){.ops = &rocks_ops, .room = UINT64_MAX};
+    r->store.ops = &rocks_ops;
     r->options = rocks_options();
     r->read = rocksdb_readoptions_create();
     r->write = rocksdb_writeoptions_create();
@@ -457,8 +369,6 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
     r->flush = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(r->flush, 1);
     r->batch = rocksdb_writebatch_create();
-    deleted_init(&r->deleted);
-    deleted_init(&r->flushed);
     if (read_only)
         r->db = rocksdb_open_for_read_only(r->options, dir, 0, &text);
     else
@@ -468,6 +378,8 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
         rocks_close(&r->store);
         return rocks_error(text, dir, msg);
     }
+    if (!read_only)
+        r->collector = collector_create(r->db, dir, &r->store.usage);
     *ret = r;
     return 0;
 }

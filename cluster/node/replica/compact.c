@@ -3,6 +3,7 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
+#include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
 
@@ -36,7 +37,7 @@ static bool flush_due(const struct group *g)
     if (g->flushing || g->store_full || !space_for_flush(g->node))
         return false;
     return (g->flush_wanted && g->applied > g->flushed) ||
-           g->bytes_applied - g->bytes_flushed >= g->node->config.flush_log_bytes;
+           g->bytes_applied - g->bytes_flushed >= upkeep_flush_bytes(g);
 }
 
 void group_want_flush(struct group *g)

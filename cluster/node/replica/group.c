@@ -12,6 +12,7 @@
 #include "cluster/node/replica/kept.h"
 #include "cluster/node/replica/loan.h"
 #include "cluster/node/replica/snapshot.h"
+#include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
 
@@ -401,6 +402,8 @@ void group_step(struct group *g, const struct raft_msg *m)
         g->heard_at = g->node->now;
     if (g->paused || g->starting)
         return;
+    if (m->type == RAFT_APPEND && m->n_entries > 0 && upkeep_must_wait(g))
+        return; /* like a lost message: the leader sends the entries again */
     group_clock(g);
     if (raft_step(g->raft, m) < 0)
         return;

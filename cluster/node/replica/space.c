@@ -2,6 +2,7 @@
 #include "cluster/node/replica/space.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/replica/group.h"
+#include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/table.h"
 
 /* What a transaction that deletes may write on a disk that fills up. */
@@ -18,7 +19,7 @@ uint64_t space_free(struct node *n)
 
 static uint64_t reserve(const struct node *n)
 {
-    return 2 * n->config.segment_bytes + n->config.flush_log_bytes;
+    return MAX(2 * n->config.segment_bytes + n->config.flush_log_bytes, n->large_reserve);
 }
 
 uint64_t space_room(struct node *n)
@@ -128,18 +129,13 @@ static void free_room(struct node *n)
         n->reused_bytes = 0;
 }
 
-/* A store gives back what deleted values take; while there is room it does so by itself. It has to
- * copy values for that, so one store at a time is asked to, and none for whose checkpoint the old
- * copies stay. */
-static void house_store(struct group *g, bool turn)
+/* Garbage collection copies values. It leaves the reserve alone if it can, and always room for a
+ * flush. */
+static uint64_t room_to_collect(const struct node *n)
 {
-    const struct node *n = g->node;
-    struct store *s = g->store;
-    s->short_of_room = n->low_space;
-    s->room = n->free_bytes;
-    if (turn && s->ops->collect && g->checkpoint_slots == 0 && n->free_bytes < 2 * reserve(n) &&
-        space_for_flush(n))
-        s->ops->collect(s, n->free_bytes - n->config.flush_log_bytes);
+    if (n->free_bytes >= 2 * reserve(n))
+        return n->free_bytes - reserve(n);
+    return n->free_bytes - MIN(n->config.flush_log_bytes, n->free_bytes);
 }
 
 /* Another member may have room. Each replica gives way once, or members without room would pass the
@@ -157,6 +153,7 @@ static void space_give_way(struct group *g)
 
 void space_house(struct node *n)
 {
+    n->large_reserve = upkeep_reserve(n);
     ballast_house(n, space_free(n));
     bool room = log_has_room(n);
     uint64_t free = n->free_bytes = space_free(n);
@@ -172,7 +169,7 @@ void space_house(struct node *n)
     for (guint i = 0; i < n->groups->len; i++) {
         struct group *g = g_ptr_array_index(n->groups, i);
         if (g->store)
-            house_store(g, n->now / HOUSE_TICKS % n->groups->len == i);
+            upkeep_house(g, room_to_collect(n));
         if (low)
             space_give_way(g);
         else
@@ -247,8 +244,9 @@ static int reuse(const struct group *g, const struct msg_txn *t, bool part)
     if (bytes > (removes || part ? LITTLE_BYTES : 0)) {
         if (bytes > freed)
             return -ERR_NO_SPACE;
-        if (n->reused_bytes > n->config.flush_log_bytes / 2 || !space_for(n, bytes))
-            return n->reused_bytes > 0 ? -ERR_BUSY : -ERR_NO_SPACE; /* busy until the flush */
+        uint64_t claimed = upkeep_claimed(n); /* busy until the flush, or the collection */
+        if (n->reused_bytes > n->config.flush_log_bytes / 2 || !space_for(n, bytes + claimed))
+            return n->reused_bytes > 0 || claimed > 0 ? -ERR_BUSY : -ERR_NO_SPACE;
         n->reused_bytes += bytes;
     }
     n->freed_bytes = freed - MIN(bytes, freed);
@@ -258,6 +256,8 @@ static int reuse(const struct group *g, const struct msg_txn *t, bool part)
 int space_check(const struct group *g, const struct msg_txn *t, bool part)
 {
     const struct node *n = g->node;
+    if (upkeep_must_wait(g))
+        return -ERR_BUSY;
     int err = space_paused(n) ? -ERR_NO_SPACE : space_refuses(n) ? reuse(g, t, part) : 0;
     /* Busy also if the disk only seems to be full: the next look is soon. */
     return err == -ERR_NO_SPACE && (group_hands_over(g) || !n->low_space) ? -ERR_BUSY : err;

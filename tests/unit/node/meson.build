@@ -14,6 +14,12 @@ foreach name : ['bootstrap', 'budget', 'check', 'clocks', 'controller', 'coordin
     test('node_' + name + '_rocks', exe, suite: 'plain', env: ['NODE_STORE=rocks'], timeout: 120)
   endif
 endforeach
+test('node_upkeep',
+  executable('node_upkeep', 'upkeep.c',
+    include_directories: root, implicit_include_directories: false,
+    link_with: node_cluster,
+    dependencies: [node_dep, store_mem_dep, kv_dep, backup_dep, t_dep]),
+  suite: 'unit', timeout: 120)
 # A pure module: it needs nothing of a node. tests/unit/fs/cache_model.c plays it with mounts.
 test('node_callbacks',
   executable('node_callbacks', 'callbacks.c',

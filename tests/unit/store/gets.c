@@ -43,6 +43,7 @@ TEST(a_get_does_not_read_its_tables_filter_again)
     for (unsigned i = 0; i <= ROCKS_DELETES_MANY; i += BATCH)
         write_batch(s, STORE_DELETE, i);
     T_OK(flush(s));
+    s->ops->collect(s, GIB(1));
     s->ops->close(s);
     s = open_store(dir);
     get(s, KEYS / 2);

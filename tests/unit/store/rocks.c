@@ -468,7 +468,8 @@ static void blob_key(char key[16], unsigned i)
     snprintf(key, 16, "b%08x", i * 2654435761u); /* in no order */
 }
 
-/* 16 MiB and a flush, as the node does: 256 blobs, number `from` and those that follow. */
+/* 16 MiB, a flush and collection, as the node does:
+ * 256 blobs, number `from` and those that follow. */
 static void write_blobs(struct store *s, struct rng *rng, unsigned from)
 {
     static uint8_t value[BLOB_BYTES];
@@ -480,6 +481,7 @@ static void write_blobs(struct store *s, struct rng *rng, unsigned from)
         T_OK(s->ops->write(s, &w, 1));
     }
     T_OK(flush(s));
+    s->ops->collect(s, GIB(1));
 }
 
 TEST(a_store_that_grows_writes_its_blobs_once)
@@ -527,6 +529,7 @@ static void delete_blobs(unsigned times, unsigned each)
         if ((i + 1) % each == 0)
             T_OK(flush(s));
     }
+    s->ops->collect(s, GIB(1));
     T_EVENTUALLY(blob_files_bytes(dir) == 0);
     s->ops->close(s);
 }
@@ -560,6 +563,7 @@ TEST(what_is_deleted_gives_its_space_back_in_a_new_store_too)
     assert_false(s->ops->wants_flush(s)); /* more may be deleted */
     assert_true(s->ops->wants_flush(s));
     T_OK(flush(s));
+    s->ops->collect(s, GIB(1));
     T_EVENTUALLY(blob_files_bytes(dir) == 0);
     s->ops->close(s);
 }
