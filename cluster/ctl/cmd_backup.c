@@ -24,6 +24,14 @@ static int fail(const char *what, const struct errmsg *msg)
     return ctl_error("backup%s: %s", what, msg->text);
 }
 
+/* It may take hours, so a person is told why. */
+static const struct backup_file *verify_first(const struct shelf *s, struct backup_file *f)
+{
+    if (!f->checked && isatty(STDERR_FILENO))
+        fprintf(stderr, "verifying %s%s\n", f->name, f->head.base ? " and what it builds on" : "");
+    return verify_backup(s, f, NULL);
+}
+
 /* --- making one ------------------------------------------------------------------------------- */
 
 static void tell(void *ctx, const struct save_progress *p)
@@ -78,7 +86,7 @@ static const struct backup_file *choose_base(const struct shelf *s, const struct
         return NULL;
     if (g->trust_base && shelf_depth(s, f) > 0)
         return f;
-    const struct backup_file *faulty = verify_backup(s, f, NULL);
+    const struct backup_file *faulty = verify_first(s, f);
     if (faulty)
         (void)errmsg_set(fault, -ERR_CORRUPT, "%s", faulty->damage);
     return faulty ? NULL : f;
@@ -135,7 +143,7 @@ static int verify_since(const char *path, struct stream *base, struct errmsg *ms
         return err;
     struct backup_file *below = shelf_base(s, &since);
     const struct backup_file *faulty =
-        below && shelf_depth(s, below) > 0 ? verify_backup(s, below, NULL) : NULL;
+        below && shelf_depth(s, below) > 0 ? verify_first(s, below) : NULL;
     return faulty ? errmsg_set(msg, -ERR_CORRUPT, "%s", faulty->damage) : 0;
 }
 
@@ -354,7 +362,7 @@ static int prune(const struct given *g, const char *dir)
     if (g_hash_table_size(kept) == s->files->len)
         return status;
     for (guint i = s->files->len; i-- > first;)
-        (void)verify_backup(s, s->files->pdata[i], NULL);
+        (void)verify_first(s, s->files->pdata[i]);
     if (report_damage(" prune", s) != CTL_OK)
         return ctl_error(
             "backup prune: nothing was removed, because not all that would stay can be "

@@ -10,9 +10,12 @@ echo kept >m/file
 expect_fail dd if=/dev/urandom of=m/fill bs=1M count=400 conv=fsync -- "No space left"
 sum=$(md5sum <m/fill)
 ctl backup backups || fail "backup"
+expect_fail ctl backup m/file/x -- "Not a directory"
 
 unmount m || fail "unmount"
 node_end 1
+raftfsctl dump wal cluster/n1 | grep 'backup/' >noted
+same "$(grep -c backup/good noted) $(grep -c backup/last noted)" "1 2" "successes and attempts that the cluster knows"
 umount cluster || fail "umount"
 cluster_start 1
 ctl restore backups || fail "restore"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Backups that are damaged: what can still be read of them, and what verifying them finds and costs. */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #define KEYS   24 /* of a shard; the values fill some sections */
 #define ROWS   (SHARDS * KEYS)
 #define VALUE  KIB(64)
+#define SECTOR 4096
 
 /* Row i has version 1 in the full backup; in the one on top every third has version 2. */
 static uint64_t version_of(unsigned row, bool top)
@@ -137,7 +139,7 @@ TEST(past_damage_each_row_is_right_or_in_a_gap)
 TEST(a_damaged_place_costs_one_section_though_its_header_is_gone)
 {
     const char *dir = t_tmpdir(), *path = t_path(dir, "a.full");
-    static const uint8_t zeros[4096];
+    static const uint8_t zeros[SECTOR];
     write_backup(path, 1);
     overwrite(path, 200, bytes_of(zeros, 100)); /* within the first one */
     const unsigned left = read_past_damage(dir, false);
@@ -160,6 +162,28 @@ TEST(sections_of_another_backup_within_the_damage_are_passed_over)
     assert_true(g_file_get_contents(other, &text, &n, NULL));
     overwrite(path, 200, bytes_of(text, n));
     assert_true(read_past_damage(dir, false) > 0);
+}
+
+/* Not 0: the sector at this offset of any file cannot be read. The linker puts this in front of read(2). */
+static off_t bad_sector;
+ssize_t __real_read(int fd, void *p, size_t n); /* NOLINT: the linker's name */
+ssize_t __wrap_read(int fd, void *p, size_t n); /* NOLINT: the linker's name */
+ssize_t __wrap_read(int fd, void *p, size_t n)  /* NOLINT: the linker's name */
+{
+    off_t at = bad_sector ? lseek(fd, 0, SEEK_CUR) : -1;
+    if (at >= bad_sector && at < bad_sector + SECTOR)
+        return errno = EIO, -1;
+    return __real_read(fd, p, at >= 0 && at < bad_sector ? MIN(n, (size_t)(bad_sector - at)) : n);
+}
+
+TEST(a_sector_that_cannot_be_read_costs_one_section)
+{
+    const char *dir = t_tmpdir();
+    write_backup(t_path(dir, "a.full"), 1);
+    bad_sector = MIB(1) + KIB(512);
+    const unsigned left = read_past_damage(dir, false);
+    bad_sector = 0;
+    assert_in_range(ROWS - left, 1, MIB(1) / VALUE);
 }
 
 /* By this process, as the kernel counts. */
@@ -205,5 +229,6 @@ TEST(a_backup_whose_base_is_missing_does_not_verify)
 T_MAIN(T(past_damage_each_row_is_right_or_in_a_gap),
        T(a_damaged_place_costs_one_section_though_its_header_is_gone),
        T(sections_of_another_backup_within_the_damage_are_passed_over),
+       T(a_sector_that_cannot_be_read_costs_one_section),
        T(verifying_reads_each_file_once_and_finds_the_damage_of_each),
        T(a_backup_whose_base_is_missing_does_not_verify))

@@ -3,6 +3,7 @@ foreach name : ['chain', 'damage', 'shelf', 'stream']
   test('backup_' + name,
     executable('test_backup_' + name, name + '.c', 'made.c',
       include_directories: root, implicit_include_directories: false,
+      link_args: name == 'damage' ? ['-Wl,--wrap=read'] : [],
       dependencies: [backup_stream_dep, t_dep]),
     suite: 'unit')
 endforeach
