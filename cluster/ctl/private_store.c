@@ -101,9 +101,8 @@ static int open_replica(struct private_store *s, const char *dir, const char *pe
     return err < 0 ? err : read_log_ends(r, msg);
 }
 
-int private_store_open(const char *dir, struct private_store **ret, struct errmsg *msg)
+static int open_store(struct private_store *s, const char *dir, struct errmsg *msg)
 {
-    struct private_store *CLEANUP(private_store_close) s = g_new0(struct private_store, 1);
     struct conf *conf CLEANUP(conf_free) = NULL;
     g_autofree char *path = g_build_filename(dir, "client.conf", NULL);
     s->shards = SHARDS_DEFAULT;
@@ -130,8 +129,18 @@ int private_store_open(const char *dir, struct private_store **ret, struct errms
     if (!s->newest)
         return errmsg_set(msg, -ERR_CONFIG,
                           "no replica in %s has everything: use raftfsctl backup and restore", dir);
-    *ret = TAKE(s);
     return 0;
+}
+
+int private_store_open(const char *dir, struct private_store **ret, struct errmsg *msg)
+{
+    struct private_store *s = g_new0(struct private_store, 1);
+    int err = open_store(s, dir, msg);
+    if (err < 0)
+        private_store_close(s);
+    else
+        *ret = s;
+    return err;
 }
 
 void private_store_close(struct private_store *s)
