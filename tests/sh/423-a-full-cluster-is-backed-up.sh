@@ -10,12 +10,13 @@ echo kept >m/file
 expect_fail dd if=/dev/urandom of=m/fill bs=1M count=400 conv=fsync -- "No space left"
 sum=$(md5sum <m/fill)
 ctl backup backups || fail "backup"
+health_says() { ctl health | grep "$1"; }
+wait_for 10 health_says "the last backup succeeded" || fail "the backup is not noted: $(ctl health)"
 expect_fail ctl backup m/file/x -- "Not a directory"
+wait_for 10 health_says "backup.*Not a directory" || fail "its failure is not noted: $(ctl health)"
 
 unmount m || fail "unmount"
 node_end 1
-raftfsctl dump wal cluster/n1 | grep 'backup/' >noted
-same "$(grep -c backup/good noted) $(grep -c backup/last noted)" "1 2" "successes and attempts that the cluster knows"
 umount cluster || fail "umount"
 cluster_start 1
 ctl restore backups || fail "restore"
