@@ -3,9 +3,10 @@
 # RocksDB's headers need C++20 from 10.7 on.
 add_languages('cpp', native: false)
 cxx = meson.get_compiler('cpp').cmd_array() + ['-std=c++20', '-O2', '-g', '-fPIC', '-Wall', '-Wextra']
+cxx += ['-fno-rtti'] # RocksDB may be built without, and we derive from its classes
 cxx += get_option('cpp_args') + (get_option('werror') ? ['-Werror'] : [])
 rocks_cc = []
-foreach name : ['rocks_files', 'rocks_names', 'rocks_verify']
+foreach name : ['rocks_files', 'rocks_names', 'rocks_nowait', 'rocks_verify']
   rocks_cc += custom_target(name + '.o', input: name + '.cc', output: name + '.o', depfile: name + '.d',
     command: [cxx, '-I' + meson.project_source_root(), '-MD', '-MF', '@DEPFILE@', '-c', '@INPUT@', '-o', '@OUTPUT@'])
 endforeach

@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 #include "cluster/base/codec.h"
 #include "cluster/store/rocks_files.h"
+#include "cluster/store/rocks_nowait.h"
 #include "cluster/store/store.h"
 
 /* RocksDB computes a checksum of each blob that it writes or reads. Debian's is built for processors
@@ -51,7 +52,7 @@ static void make_shared(void)
 {
     process_tuned = tuning_of_process(all_stores);
     shared_cache = make_cache();
-    shared_env = rocksdb_create_default_env();
+    shared_env = rocks_nowait_env_create();
     rocksdb_env_set_high_priority_background_threads(shared_env, 1); /* flushes */
     rocksdb_env_set_background_threads(shared_env, 1);               /* compactions */
 }

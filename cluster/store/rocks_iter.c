@@ -9,6 +9,7 @@
 
 #include "cluster/store/rocks.h"
 #include "cluster/store/rocks_names.h"
+#include "cluster/store/rocks_nowait.h"
 
 struct store_iter {
     rocksdb_readoptions_t *read;
@@ -16,6 +17,7 @@ struct store_iter {
     char *hi; /* RocksDB borrows the bound */
     size_t hi_n;
     bool started;
+    bool no_wait, missed; /* it must not wait for the disk; it would have had to */
 
     rocksdb_t *db;    /* for keys alone; else NULL */
     bool behind_blob; /* `it` stands at a value in a blob file */
@@ -53,6 +55,8 @@ static struct store_iter *make(rocksdb_t *db, const rocksdb_snapshot_t *snapshot
         /* Views are walked from end to end: that must not push out what others read often. */
         rocksdb_readoptions_set_fill_cache(it->read, 0);
     }
+    if (rocks_nowait_contended())
+        rocksdb_readoptions_set_read_tier(it->read, ROCKS_CACHE_TIER);
     if (hi.n > 0) {
         it->hi = g_memdup2(hi.p, hi.n);
         it->hi_n = hi.n;
@@ -133,7 +137,18 @@ static void leave_list(struct store_iter *it)
 
 /* --- all -------------------------------------------------------------------------------------- */
 
-bool rocks_iter_next(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value)
+struct store_iter *rocks_try_create(rocksdb_t *db, const rocksdb_snapshot_t *snapshot,
+                                    struct bytes lo, struct bytes hi, bool names)
+{
+    rocks_nowait_begin();
+    struct store_iter *it =
+        names ? rocks_names_create(db, lo, hi) : rocks_iter_create(db, snapshot, lo, hi);
+    it->no_wait = true;
+    it->missed = rocks_nowait_end();
+    return it;
+}
+
+static bool step(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value)
 {
     if (it->behind_blob)
         list_names(it);
@@ -159,6 +174,18 @@ bool rocks_iter_next(struct store_iter *it, struct bytes *ret_key, struct bytes 
     return true;
 }
 
+bool rocks_iter_next(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value)
+{
+    if (!it->no_wait)
+        return step(it, ret_key, ret_value);
+    if (it->missed)
+        return false;
+    rocks_nowait_begin();
+    bool more = step(it, ret_key, ret_value);
+    it->missed = rocks_nowait_end();
+    return more && !it->missed;
+}
+
 int rocks_iter_close(struct store_iter *it)
 {
     if (!it)
@@ -171,6 +198,9 @@ int rocks_iter_close(struct store_iter *it)
         g_array_free(it->names, TRUE);
     arena_finish(&it->memory);
     g_free(it->hi);
+    int err = text ? rocks_error(text, "scan", NULL) : 0;
+    if (it->no_wait && (it->missed || err < 0))
+        err = STORE_MISS;
     g_free(it);
-    return text ? rocks_error(text, "scan", NULL) : 0;
+    return err;
 }

@@ -17,7 +17,8 @@
  *
  * Threads: one thread, the owner's, writes, flushes and polls. What may take long (a checkpoint, an
  * opening, files written or removed) it gives away as a store_job. RocksDB's flushes and those jobs
- * run on two threads of the maker when that has `wake`.
+ * run on two threads of the maker when that has `wake`. The owner can also try a read without
+ * waiting for the disk, and leave one that misses the caches to the maker's reader threads.
  */
 #pragma once
 
@@ -41,13 +42,18 @@ struct store_job {
     bool given_up; /* told to done: it was drained before the work began */
 };
 
+/* In place of an error, from try_get and try_open: the read would have to wait for the disk. It
+ * never leaves the process. */
+#define STORE_MISS (-1001)
+
 struct store_write {
     enum { STORE_PUT, STORE_DELETE } op;
     struct bytes key, value;
 };
 
 struct store_ops {
-    /* -ERR_NOT_FOUND; else the value copied into the arena. view NULL: the newest state. */
+    /* -ERR_NOT_FOUND; else the value copied into the arena. view NULL: the newest state. Any
+     * thread. */
     int (*get)(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
                struct bytes *ret);
     int (*write)(struct store *s, const struct store_write *w, size_t n);
@@ -63,6 +69,13 @@ struct store_ops {
      * whatever the values hold. Of a value only its length is told, and p may be NULL. Nothing may
      * be written before its end. NULL: iter_open is as good. */
     struct store_iter *(*names_open)(struct store *s, struct bytes lo, struct bytes hi);
+    /* As get and iter_open, or names_open if `names` (view is NULL then), but they do not wait for
+     * the disk: try_get and iter_close give STORE_MISS instead, also in place of an error. NULL: no
+     * read of this store waits. */
+    int (*try_get)(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
+                   struct bytes *ret);
+    struct store_iter *(*try_open)(struct store *s, struct store_view *view, struct bytes lo,
+                                   struct bytes hi, bool names);
     /* Makes everything written so far durable. One at a time. done comes before this returns, or
      * later, from the maker's poll; never after close, which waits for a flush under way, or gives
      * up one that has not begun. */
@@ -151,7 +164,13 @@ struct store_maker {
     int (*image_write)(struct store_image *i, const void *p, size_t n);
     int (*image_finish)(struct store_image *i); /* closes; on error the directory is removed */
     void (*submit)(struct store_maker *m, struct store_job *j);
-    /* Calls what is done: jobs and flushes. */
+    /* A job that only reads open stores. Several run at once, beside the other jobs, and end in any
+     * order; urgent ones begin first. Its iterators need no view if it only fills the caches. */
+    void (*submit_read)(struct store_maker *m, struct store_job *j, bool urgent);
+    /* Waits until such a job does not run; its `done` is not called. Drain leaves them alone: each
+     * must have ended or be forgotten before its store is closed. */
+    void (*forget_read)(struct store_maker *m, struct store_job *j);
+    /* Calls what is done: jobs, reads and flushes. */
     void (*poll)(struct store_maker *m);
     /* Before the owner ends: waits for the work under way, gives up what has not begun, calls all
      * that is done. */

@@ -18,6 +18,7 @@
 #include "cluster/store/image.h"
 #include "cluster/store/rocks.h"
 #include "cluster/store/rocks_iter.h"
+#include "cluster/store/rocks_nowait.h"
 #include "cluster/store/rocks_verify.h"
 #include "cluster/store/job_thread.h"
 
@@ -25,6 +26,8 @@
 #define FORMAT_TEXT    "raftfs store 1\n"
 #define FORMAT_PATTERN "raftfs store %u\n"
 #define FORMAT_VERSION 1u
+/* Enough to fill the queues of an array of disks. They are made as they are needed. */
+#define READER_THREADS 32
 
 /* RocksDB is asked whether it is behind each time that so much was written. */
 #define BEHIND_CHECK_BYTES MIB(1)
@@ -45,7 +48,7 @@ struct rocks {
     struct collector *collector;  /* NULL: opened for reading */
     size_t deleted, deleted_seen; /* keys towards the next flush; at the last wants_flush */
     uint64_t unchecked_bytes;     /* written since RocksDB was last found not to be behind */
-    int failed; /* the first error of a write or flush: it is unknown what is on disk */
+    _Atomic int failed; /* the first error of a write or flush: it is unknown what is on disk */
 };
 
 struct store_view {
@@ -65,15 +68,13 @@ static const char *chars(struct bytes b)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-static int rocks_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
-                     struct bytes *ret)
+static int get_with(struct rocks *r, const rocksdb_readoptions_t *read, struct bytes key,
+                    struct arena *a, struct bytes *ret)
 {
-    struct rocks *r = rocks_of(s);
     char *text = NULL;
     if (r->failed < 0 && r->failed != -ERR_NO_SPACE)
         return r->failed;
-    rocksdb_pinnableslice_t *v =
-        rocksdb_get_pinned(r->db, view ? view->read : r->read, chars(key), key.n, &text);
+    rocksdb_pinnableslice_t *v = rocksdb_get_pinned(r->db, read, chars(key), key.n, &text);
     if (text)
         return rocks_error(text, "get", NULL);
     if (!v)
@@ -83,6 +84,39 @@ static int rocks_get(struct store *s, struct store_view *view, struct bytes key,
     *ret = arena_copy(a, bytes_of(p, n));
     rocksdb_pinnableslice_destroy(v);
     return 0;
+}
+
+static int rocks_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
+                     struct bytes *ret)
+{
+    return get_with(rocks_of(s), view ? view->read : rocks_of(s)->read, key, a, ret);
+}
+
+/* In this tier RocksDB reports some misses as an empty value. */
+static int get_cached(struct rocks *r, struct store_view *view, struct bytes key, struct arena *a,
+                      struct bytes *ret)
+{
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_read_tier(read, ROCKS_CACHE_TIER);
+    if (view)
+        rocksdb_readoptions_set_snapshot(read, view->snapshot);
+    int err = get_with(r, read, key, a, ret);
+    rocksdb_readoptions_destroy(read);
+    return err == 0 && ret->n == 0 ? STORE_MISS : err;
+}
+
+static int rocks_try_get(struct store *s, struct store_view *view, struct bytes key,
+                         struct arena *a, struct bytes *ret)
+{
+    struct bytes value;
+    rocks_nowait_begin();
+    int err = rocks_nowait_contended() ? get_cached(rocks_of(s), view, key, a, &value)
+                                       : rocks_get(s, view, key, a, &value);
+    if (rocks_nowait_end() || (err < 0 && err != -ERR_NOT_FOUND))
+        return STORE_MISS;
+    if (err == 0)
+        *ret = value;
+    return err;
 }
 
 static struct store_view *rocks_view_open(struct store *s)
@@ -112,6 +146,12 @@ static struct store_iter *iter_open(struct store *s, struct store_view *view, st
 static struct store_iter *names_open(struct store *s, struct bytes lo, struct bytes hi)
 {
     return rocks_names_create(rocks_of(s)->db, lo, hi);
+}
+
+static struct store_iter *try_open(struct store *s, struct store_view *view, struct bytes lo,
+                                   struct bytes hi, bool names)
+{
+    return rocks_try_create(rocks_of(s)->db, view ? view->snapshot : NULL, lo, hi, names);
 }
 
 static uint64_t rocks_approximate_bytes(struct store *s)
@@ -288,6 +328,8 @@ static const struct store_ops rocks_ops = {
     .view_close = rocks_view_close,
     .iter_open = iter_open,
     .names_open = names_open,
+    .try_get = rocks_try_get,
+    .try_open = try_open,
     .iter_next = rocks_iter_next,
     .iter_close = rocks_iter_close,
     .flush = rocks_flush,
@@ -420,6 +462,7 @@ int store_rocks_open_read(const char *dir, struct store **ret, struct errmsg *ms
 struct rocks_maker {
     struct store_maker maker;
     struct job_thread *flusher, *jobs; /* made when they are first needed: `wake` is set by then */
+    struct job_thread *readers;
 };
 
 static struct rocks_maker *maker_of(struct store_maker *m)
@@ -492,8 +535,23 @@ static void maker_submit(struct store_maker *m, struct store_job *j)
     job_thread_submit(thread_of(m, &maker_of(m)->jobs), j);
 }
 
+static void maker_submit_read(struct store_maker *m, struct store_job *j, bool urgent)
+{
+    struct job_thread **readers = &maker_of(m)->readers;
+    if (!*readers)
+        *readers = job_thread_create_pool(READER_THREADS, m->wake, m->wake_arg);
+    (urgent ? job_thread_submit_urgent : job_thread_submit)(*readers, j);
+}
+
+static void maker_forget_read(struct store_maker *m, struct store_job *j)
+{
+    job_thread_forget(maker_of(m)->readers, j);
+}
+
 static void maker_poll(struct store_maker *m)
 {
+    if (maker_of(m)->readers)
+        job_thread_poll(maker_of(m)->readers);
     if (maker_of(m)->flusher)
         job_thread_poll(maker_of(m)->flusher);
     if (maker_of(m)->jobs)
@@ -510,6 +568,7 @@ static void maker_free(struct store_maker *m)
 {
     job_thread_destroy(maker_of(m)->flusher);
     job_thread_destroy(maker_of(m)->jobs);
+    job_thread_destroy(maker_of(m)->readers);
     g_free(maker_of(m));
 }
 
@@ -530,6 +589,8 @@ struct store_maker *store_rocks_maker_create(void)
         .image_write = image_write,
         .image_finish = image_finish,
         .submit = maker_submit,
+        .submit_read = maker_submit_read,
+        .forget_read = maker_forget_read,
         .poll = maker_poll,
         .drain = maker_drain,
         .free = maker_free,

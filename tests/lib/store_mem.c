@@ -14,6 +14,8 @@ struct store_mem_disk {
     GHashTable *images;   /* char *dir -> struct image */
     GHashTable *partials; /* char *dir -> struct partial */
     enum store_mem_room room;
+    bool (*misses)(void *arg);
+    void *misses_arg;
 };
 
 /* What is durable under a name. */
@@ -44,6 +46,8 @@ struct store_iter {
     struct tree_iter at;
     uint8_t *hi;
     size_t hi_n;
+    struct store_mem_disk *tries; /* NULL: it never misses */
+    bool missed;
 };
 
 /* --- the disk --------------------------------------------------------------------------------- */
@@ -85,6 +89,17 @@ void store_mem_disk_set_room(struct store_mem_disk *d, enum store_mem_room room)
     d->room = room;
 }
 
+void store_mem_disk_set_misses(struct store_mem_disk *d, bool (*misses)(void *arg), void *arg)
+{
+    d->misses = misses;
+    d->misses_arg = arg;
+}
+
+static bool disk_misses(const struct store_mem_disk *d)
+{
+    return d->misses && d->misses(d->misses_arg);
+}
+
 /* Takes the root. */
 static void disk_set(struct store_mem_disk *d, const char *dir, struct tree *root)
 {
@@ -113,6 +128,12 @@ static int mem_get(struct store *s, struct store_view *view, struct bytes key, s
         return -ERR_NOT_FOUND;
     *ret = arena_copy(a, value);
     return 0;
+}
+
+static int mem_try_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
+                       struct bytes *ret)
+{
+    return disk_misses(mem_of(s)->disk) ? STORE_MISS : mem_get(s, view, key, a, ret);
 }
 
 static int mem_write(struct store *s, const struct store_write *w, size_t n)
@@ -158,10 +179,19 @@ static struct store_iter *mem_iter_open(struct store *s, struct store_view *view
     return it;
 }
 
+static struct store_iter *mem_try_open(struct store *s, struct store_view *view, struct bytes lo,
+                                       struct bytes hi, bool names UNUSED)
+{
+    struct store_iter *it = mem_iter_open(s, view, lo, hi);
+    it->tries = mem_of(s)->disk;
+    return it;
+}
+
 static bool mem_iter_next(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value)
 {
     struct bytes key, value;
-    if (!tree_iter_next(&it->at, &key, &value))
+    it->missed = it->missed || (it->tries && disk_misses(it->tries));
+    if (it->missed || !tree_iter_next(&it->at, &key, &value))
         return false;
     if (it->hi_n > 0 && bytes_cmp(key, bytes_of(it->hi, it->hi_n)) >= 0)
         return false;
@@ -176,9 +206,10 @@ static int mem_iter_close(struct store_iter *it)
         return 0;
     tree_iter_finish(&it->at);
     tree_unref(it->root);
+    int err = it->missed ? STORE_MISS : 0;
     g_free(it->hi);
     g_free(it);
-    return 0;
+    return err;
 }
 
 static void drop_root(gpointer t)
@@ -236,6 +267,8 @@ static const struct store_ops mem_ops = {
     .view_open = mem_view_open,
     .view_close = mem_view_close,
     .iter_open = mem_iter_open,
+    .try_get = mem_try_get,
+    .try_open = mem_try_open,
     .iter_next = mem_iter_next,
     .iter_close = mem_iter_close,
     .flush = mem_flush,
@@ -470,6 +503,16 @@ static void maker_submit(struct store_maker *m, struct store_job *j)
     job_thread_submit(maker_of(m)->jobs, j);
 }
 
+static void maker_submit_read(struct store_maker *m, struct store_job *j, bool urgent UNUSED)
+{
+    maker_submit(m, j);
+}
+
+static void maker_forget_read(struct store_maker *m, struct store_job *j)
+{
+    job_thread_forget(maker_of(m)->jobs, j);
+}
+
 static void maker_poll(struct store_maker *m)
 {
     job_thread_poll(maker_of(m)->jobs);
@@ -505,6 +548,8 @@ struct store_maker *store_mem_maker_create(struct store_mem_disk *d)
                 .image_write = image_write,
                 .image_finish = image_finish,
                 .submit = maker_submit,
+                .submit_read = maker_submit_read,
+                .forget_read = maker_forget_read,
                 .poll = maker_poll,
                 .drain = maker_drain,
                 .free = maker_free,

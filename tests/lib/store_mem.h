@@ -18,6 +18,10 @@ void store_mem_disk_destroy(struct store_mem_disk *d);
 enum store_mem_room { STORE_MEM_ROOM, STORE_MEM_NO_FLUSH, STORE_MEM_FULL };
 void store_mem_disk_set_room(struct store_mem_disk *d, enum store_mem_room room);
 
+/* From now on `misses` is asked for each try_get, and for each step of an iterator from try_open:
+ * true makes it a STORE_MISS. NULL: nothing misses. */
+void store_mem_disk_set_misses(struct store_mem_disk *d, bool (*misses)(void *arg), void *arg);
+
 int store_mem_open(struct store_mem_disk *d, const char *dir, struct store **ret);
 /* What a crash keeps of a store that is open: drops it without a flush; `extra_batches` of the
  * unflushed ones survive. */
