@@ -5,8 +5,14 @@
  */
 #include "cluster/kv/apply.h"
 
+#include "cluster/kv/nowait.h"
+#include "cluster/kv/read_set.h"
+
 /* With so much to say it is said, so that memory stays bounded. */
 #define NOTICES_BYTES_MAX MIB(1)
+/* Behind an entry that misses, so many are looked at, or until so many fetches are collected. */
+#define LOOK_AHEAD_ENTRIES 256
+#define LOOK_AHEAD_FETCHES 64
 
 /* --- transactions ----------------------------------------------------------------------------- */
 
@@ -20,7 +26,7 @@ static int execute(struct kv *kv, const struct kv_entry *e, const struct msg_txn
         .arena = &kv->arena,
         .overlay = &kv->overlay,
         .txn = t,
-        .time = n_shards ? apply_time(kv, e) : e->time_ns,
+        .time = n_shards ? apply_time_peek(kv, e) : e->time_ns,
         .range = kv->range,
     };
     struct msg_txn_reply reply;
@@ -29,7 +35,9 @@ static int execute(struct kv *kv, const struct kv_entry *e, const struct msg_txn
     if (!err && reply.status == 0)
         err = apply_step_counters(kv, shards, n_shards, &reply);
     if (err)
-        return err;
+        return err; /* nothing is changed up to here, so a miss can be tried again */
+    if (n_shards)
+        (void)apply_time(kv, e);
     enc_reset(&kv->reply);
     enc_txn_reply(&kv->reply, &reply);
     if (reply.status == 0) {
@@ -409,13 +417,57 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
     return apply_of_format_2(kv, e, body, sink);
 }
 
+/* A transaction reads all that it needs before it changes anything, so it is simply tried. Other
+ * commands cannot be stopped halfway: what they will read is looked up first. */
+static int apply_if_cached(struct kv *kv, struct prefetch *p, const struct kv_entry *e,
+                           const struct kv_sink *sink)
+{
+    bool is_txn = !e->conf && e->data.n > 0 && e->data.p[0] == KV_CMD_TXN;
+
+    round_try_begin(&kv->round, p);
+    int err = is_txn ? apply_one(kv, e, sink) : STORE_MISS;
+    if (err == STORE_MISS) {
+        read_set_of_entry(kv, e);
+        if (round_try_may_wait(&kv->round))
+            err = apply_one(kv, e, sink);
+    }
+    round_try_end(&kv->round);
+    return err;
+}
+
+/* entries[at] has missed. The disk shall work for those behind it at the same time. */
+static void look_ahead(struct kv *kv, struct prefetch *p, const struct kv_entry *entries, size_t n,
+                       size_t at)
+{
+    size_t end = MIN(n, at + LOOK_AHEAD_ENTRIES);
+
+    round_try_begin(&kv->round, p);
+    for (size_t i = at + 1; i < end && p->n_pending < LOOK_AHEAD_FETCHES; i++)
+        read_set_of_entry(kv, &entries[i]);
+    round_try_end(&kv->round);
+    if (at > 0) /* not for the same entry again: it would never have all that it needs */
+        prefetch_drop_finished(p);
+}
+
 int kv_apply(struct kv *kv, const struct kv_entry *entries, size_t n, const struct kv_sink *sink)
+{
+    return kv_try_apply(kv, NULL, entries, n, sink);
+}
+
+int kv_try_apply(struct kv *kv, struct prefetch *p, const struct kv_entry *entries, size_t n,
+                 const struct kv_sink *sink)
 {
     for (size_t i = 0; i < n && !kv->broken; i++) {
         struct kv_entry e = entries[i];
         kv->entry_time = e.time_ns;
         e.time_ns = date_of(kv, e.time_ns);
-        kv->broken = apply_one(kv, &e, sink);
+        int err = p ? apply_if_cached(kv, p, &e, sink) : apply_one(kv, &e, sink);
+        if (err == STORE_MISS) {
+            look_ahead(kv, p, entries, n, i);
+            apply_tell_all(kv, sink);
+            return err;
+        }
+        kv->broken = err;
         if (!kv->broken && round_full(&kv->round))
             kv->broken = round_write(&kv->round);
         if (!kv->broken && (i + 1 == n || kv->notices_bytes >= NOTICES_BYTES_MAX))

@@ -11,6 +11,11 @@
 
 #include "cluster/kv/state.h"
 
+/* One entry deletes so many rows of a shard at most; and of no more bytes than these, as the first
+ * release does: replicas of both must delete the same. */
+#define DELETE_ROWS  2048
+#define DELETE_BYTES MIB(1)
+
 /* One command: its body is what follows the command byte; e->time_ns is a date (date.c). */
 typedef int apply_fn(struct kv *kv, const struct kv_entry *e, struct bytes body,
                      const struct kv_sink *sink);
@@ -53,6 +58,8 @@ void apply_tell_all(struct kv *kv, const struct kv_sink *sink);
 
 /* --- date.c ----------------------------------------------------------------------------------- */
 
+/* What apply_time will return; this changes nothing. */
+uint64_t apply_time_peek(const struct kv *kv, const struct kv_entry *e);
 /* The time that the entry's changes carry. It is the entry's own unless a shard that came here, or
  * a decision made elsewhere, has later times: then it is just after those. */
 uint64_t apply_time(struct kv *kv, const struct kv_entry *e);

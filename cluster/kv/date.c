@@ -33,6 +33,11 @@ static void put_time_floor(struct kv *kv, uint64_t time)
     kv->time_floor = time;
 }
 
+uint64_t apply_time_peek(const struct kv *kv, const struct kv_entry *e)
+{
+    return MAX(e->time_ns, kv->time_floor + 1);
+}
+
 uint64_t apply_time(struct kv *kv, const struct kv_entry *e)
 {
     if (e->time_ns > kv->time_floor)

@@ -61,6 +61,18 @@ static struct bytes encode_cursor(struct arena *a, const struct cursor *c)
     return bytes_of(p, CURSOR_HEAD + c->row.n);
 }
 
+void export_bounds(unsigned shard, struct bytes cursor, struct arena *a, struct bytes *ret_lo,
+                   struct bytes *ret_hi)
+{
+    struct cursor c;
+    int err = decode_cursor(cursor, &c);
+
+    ASSERT(!err);
+    bool pages = c.phase == PHASE_PAGES;
+    *ret_lo = pages ? layout_row_key(a, shard, c.row) : layout_touched_key(a, shard, c.row);
+    layout_shard_bounds(a, shard, pages ? TABLE_TOUCHED : TABLE_TOUCHED + 1, ret_hi);
+}
+
 /* --- rows ------------------------------------------------------------------------------------- */
 
 /* Takes the row into the piece, or as much of it as a piece holds; false: it is the next one's. */

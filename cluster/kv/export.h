@@ -30,6 +30,10 @@
 #define SHARD_PIECE_BYTES (TXN_BYTES_MAX - KIB(64))
 #define SHARD_PIECE_LEAST 64 /* a counter is never cut */
 
+/* The range of the store through which the piece at `cursor` walks; kv_export has accepted both. */
+void export_bounds(unsigned shard, struct bytes cursor, struct arena *a, struct bytes *ret_lo,
+                   struct bytes *ret_hi);
+
 /* The piece at `cursor` of the move to configuration `num`, in the arena: about `bytes`
  * (SHARD_PIECE_LEAST to SHARD_PIECE_BYTES) of rows, or what is left of the pages or the
  * pass (ret->ends_pass). ret->time, as_of: for INSTALL. -ERR_CONFIG_NUM: the shard

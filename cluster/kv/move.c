@@ -10,11 +10,6 @@
  */
 #include "cluster/kv/apply.h"
 
-/* One entry deletes so many rows at most; and of no more bytes than these, as the first release
- * does: replicas of both must delete the same. */
-#define DELETE_ROWS  2048
-#define DELETE_BYTES MIB(1)
-
 static void set_state(struct kv *kv, const struct kv_entry *e, unsigned shard,
                       enum shard_state state, struct bytes cursor)
 {

@@ -280,6 +280,7 @@ static void drop_kept(struct kv *kv)
 void kv_detach(struct kv *kv)
 {
     drop_kept(kv);
+    fetch_source_close(&kv->round.source);
     kv->broken = -ERR_CLOSED;
 }
 

@@ -13,17 +13,40 @@ void round_init(struct round *r, struct store *store)
         .batch = g_array_new(false, false, sizeof(struct store_write)),
         .rows_max = ROWS_MAX,
         .number = 1,
+        .source.store = store,
     };
     overlay_init(&r->rows);
 }
 
 void round_finish(struct round *r)
 {
+    fetch_source_close(&r->source);
     overlay_finish(&r->rows);
     arena_finish(&r->arena);
     if (r->batch)
         g_array_free(r->batch, true);
     *r = (struct round){0};
+}
+
+/* --- attempts --------------------------------------------------------------------------------- */
+
+void round_try_begin(struct round *r, struct prefetch *p)
+{
+    ASSERT(!r->prefetch);
+    r->prefetch = p;
+    r->no_wait = true;
+}
+
+bool round_try_may_wait(struct round *r)
+{
+    r->no_wait = r->prefetch->n_pending > 0;
+    return !r->no_wait;
+}
+
+void round_try_end(struct round *r)
+{
+    r->prefetch = NULL;
+    r->no_wait = false;
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -32,6 +55,8 @@ int round_get(struct round *r, struct bytes key, struct arena *a, struct bytes *
 {
     struct overlay_slot *slot = overlay_find(&r->rows, key);
 
+    if (!slot && r->prefetch)
+        return prefetch_get(r->prefetch, &r->source, NULL, key, r->no_wait, a, ret);
     if (!slot)
         return r->store->ops->get(r->store, NULL, key, a, ret);
     if (!slot->exists)
@@ -126,8 +151,12 @@ static struct round_iter *iter_open(struct round *r, struct bytes lo, struct byt
     it->round = r;
     it->rows = g_array_new(false, false, sizeof(unsigned));
     overlay_range(&r->rows, lo, hi, it->rows);
-    it->stored = names ? store_names_open(r->store, lo, hi)
-                       : r->store->ops->iter_open(r->store, NULL, lo, hi);
+    if (r->no_wait && r->store->ops->try_open)
+        it->stored = r->store->ops->try_open(r->store, NULL, lo, hi, names);
+    else if (names)
+        it->stored = store_names_open(r->store, lo, hi);
+    else
+        it->stored = r->store->ops->iter_open(r->store, NULL, lo, hi);
     it->more = it->used = true;
     it->names = names;
     return it;
@@ -192,6 +221,11 @@ static int key_order(const void *a, const void *b)
     return bytes_cmp(((const struct store_write *)a)->key, ((const struct store_write *)b)->key);
 }
 
+static bool has_row(void *rows, struct bytes key)
+{
+    return overlay_find(rows, key) != NULL;
+}
+
 int round_write(struct round *r)
 {
     if (r->rows.slots->len == 0)
@@ -211,6 +245,7 @@ int round_write(struct round *r)
                                    r->batch->len);
     if (err)
         return err;
+    fetch_source_invalidate(&r->source, has_row, &r->rows);
     overlay_reset(&r->rows);
     arena_reset(&r->arena);
     r->bytes = 0;

@@ -17,6 +17,7 @@
 
 #include "cluster/base/arena.h"
 #include "cluster/kv/overlay.h"
+#include "cluster/kv/prefetch.h"
 #include "cluster/store/store.h"
 
 struct round {
@@ -27,6 +28,10 @@ struct round {
     size_t bytes;        /* in it */
     unsigned rows_max;   /* it is full with so many */
     uint64_t number;     /* steps when they are written */
+
+    struct fetch_source source; /* the store, for reader threads */
+    struct prefetch *prefetch;  /* of the attempt under way; NULL: none is */
+    bool no_wait;               /* its reads do not wait for the disk */
 };
 
 /* Of one row, owned by whoever puts it. Zero: not known. */
@@ -37,6 +42,13 @@ struct round_place {
 
 void round_init(struct round *r, struct store *store);
 void round_finish(struct round *r);
+
+/* An attempt: until its end gets and iterators use what `p` has fetched, and give STORE_MISS instead
+ * of waiting for the disk. A get that misses is collected in `p`. */
+void round_try_begin(struct round *r, struct prefetch *p);
+/* True: no fetch is pending, so there is nothing to put the attempt off for. Its reads wait now. */
+bool round_try_may_wait(struct round *r);
+void round_try_end(struct round *r);
 
 /* As the store's get: the value is copied into the arena. */
 NODISCARD int round_get(struct round *r, struct bytes key, struct arena *a, struct bytes *ret);

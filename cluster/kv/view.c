@@ -16,20 +16,28 @@ static struct bytes first_key(struct arena *a, const struct view_range *r)
     return bytes_of(next, at.n + 1);
 }
 
+void view_bounds(const struct view_range *r, struct arena *a, struct bytes *ret_lo,
+                 struct bytes *ret_hi)
+{
+    *ret_lo = first_key(a, r);
+    layout_shard_bounds(a, r->shard, TABLE_DATA + 1, ret_hi);
+}
+
 int view_rows(struct store *store, struct store_view *view, const struct view_range *r,
               struct arena *a, struct kv_pair **ret, uint32_t *ret_n, bool *ret_end)
 {
-    struct bytes hi, key, stored;
+    struct bytes lo, hi, key, stored;
     if (r->after.n > 0 && (r->after.n < 2 || layout_shard(r->after) != r->shard))
         return -ERR_INVALID;
     struct kv_pair *rows = arena_array(a, r->rows_max, sizeof(*rows));
-    struct bytes lo = first_key(a, r);
     uint32_t n = 0;
     size_t bytes = 0;
     int err = 0;
     bool more = true;
-    layout_shard_bounds(a, r->shard, TABLE_DATA + 1, &hi);
-    struct store_iter *it = store->ops->iter_open(store, view, lo, hi);
+    view_bounds(r, a, &lo, &hi);
+    struct store_iter *it = r->no_wait && store->ops->try_open
+                                ? store->ops->try_open(store, view, lo, hi, false)
+                                : store->ops->iter_open(store, view, lo, hi);
     while (err == 0 && n < r->rows_max && bytes < r->bytes_max) {
         more = store->ops->iter_next(it, &key, &stored);
         if (!more)
@@ -94,18 +102,5 @@ int view_walk_read(struct view_walk *w, struct near_read *read)
     read->got = value.n > read->off ? MIN(read->len, value.n - read->off) : 0;
     if (read->got)
         memcpy(read->to, value.p + read->off, read->got);
-    return 0;
-}
-
-int view_counter(struct store *store, struct store_view *view, unsigned shard, uint64_t *ret)
-{
-    struct arena CLEANUP(arena_finish) a = {0};
-    struct bytes value;
-    int err = store->ops->get(store, view, layout_counter_key(&a, shard), &a, &value);
-    if (err == 0 && value.n != 8)
-        err = -ERR_CORRUPT;
-    if (err < 0 && err != -ERR_NOT_FOUND)
-        return err;
-    *ret = err == 0 ? get_le64(value.p) : 0;
     return 0;
 }

@@ -15,7 +15,12 @@ struct view_range {
     uint64_t since;     /* values whose version is this or lower are left out */
     unsigned rows_max;
     size_t bytes_max; /* of what is read, also of what is left out; the last row may exceed it */
+    bool no_wait;     /* STORE_MISS instead of waiting for the disk */
 };
+
+/* The range of the store in which these rows lie. */
+void view_bounds(const struct view_range *range, struct arena *a, struct bytes *ret_lo,
+                 struct bytes *ret_hi);
 
 /* The next rows in order of their keys, in the arena; *ret_end: there are no more. -ERR_INVALID:
  * `after` is no key of the shard. -ERR_IO, -ERR_CORRUPT. */
@@ -40,7 +45,3 @@ void view_walk_init(struct view_walk *w, struct store *store, struct store_view 
 /* A part of one value, whose key is not below that of the last call. -ERR_IO, -ERR_CORRUPT. */
 NODISCARD int view_walk_read(struct view_walk *w, struct near_read *read);
 void view_walk_finish(struct view_walk *w); /* before the view is closed */
-
-/* The shard's write counter; 0: nobody ever wrote to it. */
-NODISCARD int view_counter(struct store *store, struct store_view *view, unsigned shard,
-                           uint64_t *ret);

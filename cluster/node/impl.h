@@ -15,6 +15,7 @@
 #include "cluster/base/codec.h"
 #include "cluster/base/log.h"
 #include "cluster/base/msg.h"
+#include "cluster/kv/prefetch.h"
 #include "cluster/kv/revoked.h"
 #include "cluster/node/node.h"
 #include "cluster/raft/raft.h"
@@ -48,6 +49,7 @@ struct node_counters {
     uint64_t rounds, log_syncs, entries_applied, reads, proposals, refused;
     uint64_t log_sync_us; /* that a write of the log takes, on average of the last ones */
     uint64_t lease_reads, follower_reads; /* answered so */
+    uint64_t apply_backlogs;              /* cold_apply.h: began */
     uint64_t client_requests, client_bytes_received, client_bytes_sent;
     uint64_t lock_waits, lock_refusals;   /* lock_queue.h: had to wait; were BUSY all the same */
     uint64_t scrub_bytes;
@@ -154,6 +156,7 @@ struct node {
 
     struct known_leader leaders[GROUPS_MAX];
     struct asks *asks; /* ask.h */
+    struct prefetcher prefetcher; /* reads that missed the caches (replica/cold_read.h) */
     struct budget budget;
     struct scrub_reads scrub_reads;
     struct clocks clocks;

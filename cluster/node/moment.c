@@ -4,6 +4,7 @@
 #include "cluster/kv/view.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/kept.h"
 #include "cluster/node/txn/coordinate.h"
@@ -151,13 +152,17 @@ static void unreadable(struct group *g, int err)
              g->dir, err_text(err));
 }
 
-static void look_at(struct group *g, struct kept *k, struct moment_view *ret)
+/* False: its counters are not cached. */
+static bool look_at(struct group *g, struct kept *k, struct moment_view *ret)
 {
-    int err = kept_count(k);
+    int err = kept_count(k, cold_read_prefetch(g));
+    if (err == STORE_MISS)
+        return false;
     if (err < 0 && err != -ERR_NO_SPACE)
         unreadable(g, err);
     k->asked_at = g->node->now;
     *ret = (struct moment_view){g->gid, (uint16_t)-err, k->time, k->n_shards, k->shards};
+    return true;
 }
 
 int serve_moment_keep(struct conn *c, uint64_t id, struct bytes body)
@@ -173,8 +178,8 @@ int serve_moment_keep(struct conn *c, uint64_t id, struct bytes body)
         struct kept *k = kept_find(g, m.name);
         if (k && m.let_go)
             kept_drop(g, m.name);
-        else if (k)
-            look_at(g, k, &reply.views[reply.n_views++]);
+        else if (k && !look_at(g, k, &reply.views[reply.n_views++]))
+            return cold_read_park_frame(g, c, id, MSG_moment_keep, body);
     }
     CONN_ANSWER(n, c->token, moment_views, id, &reply);
     return 0;
@@ -199,7 +204,10 @@ int serve_moment_read(struct conn *c, uint64_t id, struct bytes body)
     const struct view_range range = {m.shard, m.after, m.since, MOMENT_READ_ROWS,
                                      MOMENT_READ_BYTES};
     k->asked_at = n->now;
-    int err = view_rows(k->store, k->view, &range, &n->scratch, &reply.rows, &reply.n_rows, &end);
+    int err = kv_try_view_rows(g->kv, cold_read_prefetch(g), k->view, &range, &n->scratch,
+                               &reply.rows, &reply.n_rows, &end);
+    if (err == STORE_MISS)
+        return cold_read_park_frame(g, c, id, MSG_moment_read, body);
     if (err == -ERR_IO || err == -ERR_CORRUPT)
         unreadable(g, err);
     if (err < 0)

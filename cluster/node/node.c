@@ -24,6 +24,7 @@
 #include "cluster/node/member/zone.h"
 #include "cluster/node/moment.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/group.h"
@@ -62,6 +63,7 @@
 static const struct replica_part *const parts[] = {
     &member_change_part,
     &level_part,
+    &cold_read_part,
     &wait_part,
     &session_part,
     &readiness_part,
@@ -196,6 +198,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     struct node *n = g_new0(struct node, 1);
     n->env = *env;
     n->parts = parts;
+    n->prefetcher.stores = env->stores;
     n->on_frame = serve_frame;
     n->on_read = serve_read;
     n->on_unchanged = change_undone;

@@ -5,6 +5,7 @@
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/serve.h"
@@ -63,7 +64,10 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     if (!g->leading)
         return change_early(g, c, id, MSG_txn, body);
     /* A kept result is final, so it needs no read point. */
-    if (kv_result(g->kv, &t, &n->scratch, &known)) {
+    int kept = kv_try_result(g->kv, cold_read_prefetch(g), &t, &n->scratch, &known);
+    if (kept == STORE_MISS)
+        return cold_read_park_frame(g, c, id, MSG_txn, body);
+    if (kept) {
         enc_reset(&n->out);
         size_t at = frame_begin(&n->out);
         enc_raw(&n->out, known.p, known.n);
@@ -93,7 +97,11 @@ void read_txn(struct group *g, struct request *r, const struct raft_read *read)
     r->time = &n->times.read;
     int err = dec_txn(buf_bytes(r->body), &n->scratch, &t);
     if (err == 0)
-        err = kv_read(g->kv, &t, &n->scratch, &reply);
+        err = kv_try_read(g->kv, cold_read_prefetch(g), &t, &n->scratch, &reply);
+    if (err == STORE_MISS) {
+        cold_read_park(g, r, read);
+        return;
+    }
     if (err == -ERR_IO || err == -ERR_CORRUPT)
         group_fatal(g, err, "group %u: read the state store in %s", g->gid, g->dir);
     if (err == -ERR_BUSY) { /* a lock: nothing was read */

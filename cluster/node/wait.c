@@ -2,6 +2,7 @@
 #include "cluster/node/wait.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/txn/lock_queue.h"
 
@@ -92,14 +93,16 @@ static void waits_destroy(struct group *g)
     g_free(w);
 }
 
-/* Reads the key into the table's arena. 1: its version differs, 0: not yet, or an error. */
-static int wait_look(struct wait_table *w, struct bytes key, uint64_t version,
+/* Reads the key into the table's arena. 1: its version differs, 0: not yet, or an error; with a
+ * prefetch also STORE_MISS. A key that has just changed is in memory, and needs none. */
+static int wait_look(struct wait_table *w, struct prefetch *p, struct bytes key, uint64_t version,
                      struct msg_txn_reply *ret)
 {
     struct kv_read read = {.op = KV_GET, .key = key};
     struct msg_txn txn = {.n_reads = 1, .reads = &read};
     *ret = (struct msg_txn_reply){0};
-    int err = kv_read(w->group->kv, &txn, &w->arena, ret);
+    int err = p ? kv_try_read(w->group->kv, p, &txn, &w->arena, ret)
+                : kv_read(w->group->kv, &txn, &w->arena, ret);
     if (err == -ERR_IO || err == -ERR_CORRUPT)
         group_fatal(w->group, err, "group %u: read the state store", w->group->gid);
     if (err < 0)
@@ -135,7 +138,11 @@ void read_wait(struct group *g, struct request *r, const struct raft_read *read)
         request_fail(r, -ERR_INVALID, 0, NULL); /* cannot be: it was decoded when it came */
         return;
     }
-    int got = wait_look(w, m.key, m.version, &reply);
+    int got = wait_look(w, cold_read_prefetch(g), m.key, m.version, &reply);
+    if (got == STORE_MISS) {
+        cold_read_park(g, r, read);
+        return;
+    }
     if (got == -ERR_BUSY) {
         wait_for_lock(w, r, m.key);
         return;
@@ -196,7 +203,7 @@ static void waits_serve(struct group *g)
         struct msg_txn_reply reply;
         waiter->due = false;
         arena_reset(&w->arena);
-        int got = wait_look(w, waiter->key, waiter->version, &reply);
+        int got = wait_look(w, NULL, waiter->key, waiter->version, &reply);
         if (got == -ERR_BUSY) {
             struct bytes key = waiter->key; /* in the request */
             wait_for_lock(w, waiter_leave(w, waiter), key);

@@ -407,6 +407,7 @@ void host_stop(struct sim_node *sn, enum host_end how)
         struct node *n = TAKE(sn->node);
         s->counters.lease_reads += n->counters.lease_reads;
         s->counters.follower_reads += n->counters.follower_reads;
+        s->counters.apply_backlogs += n->counters.apply_backlogs;
         s->counters.lock_waits += n->counters.lock_waits;
         s->counters.lock_refusals += n->counters.lock_refusals;
         node_destroy(n);

@@ -49,6 +49,9 @@
 /* With this one somebody takes moments of the cluster (taker.h), where there are wide requests. */
 #define SIM_SEED_MOMENTS (UINT64_C(1) << 47)
 
+/* With this one reads of the stores miss their caches (cold.c). */
+#define SIM_SEED_COLD (UINT64_C(1) << 48)
+
 #define SIM_SEED_BITS 50 /* of a fresh seed */
 #define SIM_SHARDS    256
 #define SIM_NODES     NODES_MAX /* ever, ids are not used again */
@@ -156,6 +159,10 @@ struct profile {
     X(syncs, "syncs")                                                                              \
     X(flushes, "flushes")                                                                          \
     X(jobs, "store-jobs")                                                                          \
+    X(cold_reads, "cold-reads")                                                                    \
+    X(cold_applies, "cold-reads-of-entries")                                                       \
+    X(cold_forgotten, "cold-reads-of-closed-stores")                                               \
+    X(apply_backlogs, "backlogs-of-entries")                                                       \
     X(elections, "elections")                                                                      \
     X(ops, "operations")                                                                           \
     X(unknown_ops, "operations-unknown")                                                           \
@@ -330,6 +337,12 @@ struct sim_node {
     struct rot rot;
     bool had_rot[SIM_GROUPS];
     bool rebuilt[SIM_GROUPS]; /* the replica began anew, and was not looked at since */
+    struct {
+        struct rng rng;
+        unsigned miss_one_in;
+        uint64_t read_time; /* mean */
+        GQueue reads;       /* under way */
+    } cold;
     struct net *net;
     struct rng rng;
 
@@ -505,6 +518,14 @@ void state_finish(struct sim_node *sn);
 /* The node died inside its own code and will not close its store. */
 void state_abandon(struct sim_node *sn);
 struct store *state_real(struct sim_node *sn, uint32_t gid); /* NULL: it is not open */
+
+/* --- cold.c --- */
+
+void cold_init(struct sim_node *sn); /* of a new disk */
+/* As store_maker.submit_read and forget_read. */
+void cold_submit(struct sim_node *sn, struct store_job *j, bool urgent);
+void cold_forget(struct sim_node *sn, struct store_job *j);
+void cold_abandon(struct sim_node *sn); /* as state_abandon */
 
 /* --- check.c --- */
 

@@ -82,6 +82,20 @@ static int op_verify_tables(struct store *s, struct bytes from, uint64_t bytes_m
     return 0;
 }
 
+static int op_try_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
+                      struct bytes *ret)
+{
+    struct store *real = state_of(s)->real;
+    return real->ops->try_get(real, view, key, a, ret);
+}
+
+static struct store_iter *op_try_open(struct store *s, struct store_view *view, struct bytes lo,
+                                      struct bytes hi, bool names)
+{
+    struct store *real = state_of(s)->real;
+    return real->ops->try_open(real, view, lo, hi, names);
+}
+
 /* Durable is what was there when it began (early) or, as a flush may take more along, when it
  * ended. Either way the node must count on the former only. */
 struct flush_event {
@@ -221,6 +235,8 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
     ops.view_open = op_view_open;
     ops.view_close = op_view_close;
     ops.iter_open = op_iter_open;
+    ops.try_get = op_try_get;
+    ops.try_open = op_try_open;
     ops.flush = op_flush;
     ops.checkpoint = op_checkpoint;
     ops.verify_tables = op_verify_tables;
@@ -331,6 +347,16 @@ static void maker_submit(struct store_maker *maker, struct store_job *j)
         job_begin(m);
 }
 
+static void maker_submit_read(struct store_maker *m, struct store_job *j, bool urgent)
+{
+    cold_submit(owner_of(m), j, urgent);
+}
+
+static void maker_forget_read(struct store_maker *m, struct store_job *j)
+{
+    cold_forget(owner_of(m), j);
+}
+
 static void maker_poll(struct store_maker *m)
 {
 }
@@ -366,6 +392,8 @@ void state_init(struct sim_node *sn)
     m->maker.replace = maker_replace;
     m->maker.peek = maker_peek;
     m->maker.submit = maker_submit;
+    m->maker.submit_read = maker_submit_read;
+    m->maker.forget_read = maker_forget_read;
     m->maker.poll = maker_poll;
     m->maker.drain = maker_drain;
     m->maker.image_open = maker_image_open;
@@ -373,11 +401,13 @@ void state_init(struct sim_node *sn)
     m->maker.image_resume = maker_image_resume;
     m->maker.free = maker_free;
     sn->stores = &m->maker;
+    cold_init(sn);
 }
 
 void state_abandon(struct sim_node *sn)
 {
     struct state_maker *m = container_of(sn->stores, struct state_maker, maker);
+    cold_abandon(sn);
     g_queue_clear(&m->jobs);
     m->worked = m->calling = false;
     for (unsigned gid = 0; gid < SIM_GROUPS; gid++)

@@ -209,6 +209,7 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w, struct g
     g_queue_init(&g->marks);
     g->new_reads = g_ptr_array_new();
     g->sends = g_ptr_array_new();
+    cold_apply_init(g);
     PARTS_CALL(g, create);
     int err = group_open_state(g, msg);
     if (err == -ERR_CORRUPT || (err == 0 && damage_noted(g)))
@@ -263,6 +264,7 @@ void group_destroy(struct group *g)
     snapshot_recv_drop(g);
     free_requests(g);
     PARTS_CALL(g, destroy);
+    cold_apply_finish(g);
     raft_destroy(g->raft);
     group_close_state(g);
     g_queue_clear_full(&g->marks, g_free);

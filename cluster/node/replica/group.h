@@ -20,9 +20,11 @@
 
 #include "cluster/kv/kv.h"
 #include "cluster/node/impl.h"
+#include "cluster/node/replica/cold_apply.h"
 #include "cluster/node/replica/thrift_trial.h"
 
 struct wait_table;
+struct cold_reads;
 struct snap_recv;
 struct checkpoint;
 struct bootstrap;
@@ -105,6 +107,7 @@ struct group {
     uint64_t applied_time;
     const struct raft_entry *to_apply; /* borrowed between collect and apply */
     unsigned n_to_apply;
+    struct cold_apply cold_apply;
     raft_index refused; /* the last entry that the store had no room for; 0: none */
 
     bool store_dropped; /* by this start, because it was damaged */
@@ -119,6 +122,7 @@ struct group {
     GQueue read_batches;  /* struct read_batch, in the order of their ctx */
     uint64_t last_read_ctx;
     struct thrift_trial trial;
+    struct cold_reads *cold_reads;
     struct wait_table *waits;
     struct session_clock *sessions;
     struct coordinator *coordinator;
@@ -221,7 +225,8 @@ void group_log_entries(struct group *g, const struct raft_entry *e, unsigned n);
 /* Ends this replica's leadership for requests and transfers; the core is not touched. */
 void group_yield(struct group *g);
 
-/* Applies entries that follow g->applied to the state machine and moves it on; sink may be NULL. */
+/* Applies entries that follow g->applied to the state machine and moves it on; sink may be NULL.
+ * Waits for the disk where they read. */
 NODISCARD int group_apply_to_state(struct group *g, const struct raft_entry *e, unsigned n,
                                    const struct kv_sink *sink, uint64_t *ret_payload);
 

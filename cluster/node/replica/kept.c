@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/kept.h"
-#include "cluster/kv/view.h"
+#include "cluster/kv/nowait.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/space.h"
 
 static void let_go(struct kept *k)
 {
     if (k->view)
-        k->store->ops->view_close(k->store, k->view);
+        kv_close_view(k->kv, k->view);
     k->view = NULL;
 }
 
@@ -40,7 +40,7 @@ void kept_add(struct group *g, const struct msg_moment_entry *m)
         return;
     struct kept *k = g_new0(struct kept, 1);
     k->name = m->name;
-    k->store = g->store;
+    k->kv = g->kv;
     k->time = kv_date(g->kv);
     k->asked_at = n->now;
     take_shards(g, k, m->until);
@@ -59,11 +59,11 @@ struct kept *kept_find(const struct group *g, uint64_t name)
     return NULL;
 }
 
-int kept_count(struct kept *k)
+int kept_count(struct kept *k, struct prefetch *p)
 {
     int err = k->view ? 0 : -ERR_NO_SPACE;
-    for (unsigned i = 0; err == 0 && !k->counted && i < k->n_shards; i++)
-        err = view_counter(k->store, k->view, k->shards[i].shard, &k->shards[i].version);
+    if (err == 0 && !k->counted)
+        err = kv_try_view_counters(k->kv, p, k->view, k->shards, k->n_shards);
     k->counted = err == 0;
     return err;
 }

@@ -18,7 +18,7 @@
 
 struct kept {
     uint64_t name;
-    struct store *store;
+    struct kv *kv;
     struct store_view *view; /* NULL: given up, for the disk is nearly full */
     uint64_t time;           /* of the entry, as dates are */
     uint64_t asked_at;       /* tick */
@@ -32,8 +32,9 @@ struct kept {
 /* Such an entry is being applied. */
 void kept_add(struct group *g, const struct msg_moment_entry *m);
 struct kept *kept_find(const struct group *g, uint64_t name);
-/* Reads the counters from the state, once. -ERR_IO, -ERR_CORRUPT; -ERR_NO_SPACE: it was given up. */
-NODISCARD int kept_count(struct kept *k);
+/* Reads the counters from the state, once. -ERR_IO, -ERR_CORRUPT; -ERR_NO_SPACE: it was given up;
+ * STORE_MISS (kv/nowait.h). */
+NODISCARD int kept_count(struct kept *k, struct prefetch *p);
 void kept_drop(struct group *g, uint64_t name);
 /* Before the store is closed. */
 void kept_drop_all(struct group *g);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A replica's part of a round: take what the core wants, apply, answer (group.h). */
+#include "cluster/kv/nowait.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
@@ -256,13 +257,25 @@ static void on_scrub(void *ctx, const struct kv_entry *e)
     PARTS_CALL(g, scrub, e);
 }
 
-int group_apply_to_state(struct group *g, const struct raft_entry *e, unsigned n,
-                         const struct kv_sink *sink, uint64_t *ret_payload)
+/* The first n of these entries were applied. Returns their payload. */
+static uint64_t note_applied(struct group *g, const struct kv_entry *entries, size_t n)
+{
+    uint64_t payload = 0;
+    for (size_t i = 0; i < n; i++) {
+        payload += entries[i].data.n;
+        if (entries[i].data.n > 0 && entries[i].data.p[0] == KV_CMD_TXN)
+            g->node->written_at = g->node->now;
+    }
+    g->node->counters.entries_applied += n;
+    return payload;
+}
+
+/* With a prefetch it may give STORE_MISS: then only some were applied, perhaps none. */
+static int apply_to_state(struct group *g, struct prefetch *p, const struct raft_entry *e,
+                          unsigned n, const struct kv_sink *sink, uint64_t *ret_payload)
 {
     struct kv_entry *entries = arena_array(&g->node->round, n, sizeof(*entries));
-    const struct raft_entry last = e[n - 1];
-    uint64_t payload = 0;
-    for (unsigned i = 0; i < n; i++) {
+    for (unsigned i = 0; i < n; i++)
         entries[i] = (struct kv_entry){
             .index = e[i].index,
             .term = e[i].term,
@@ -270,21 +283,20 @@ int group_apply_to_state(struct group *g, const struct raft_entry *e, unsigned n
             .data = buf_bytes(e[i].data), /* a NOOP has none */
             .conf = e[i].type == RAFT_ENTRY_CONF,
         };
-        payload += entries[i].data.n;
-        if (entries[i].data.n > 0 && entries[i].data.p[0] == KV_CMD_TXN)
-            g->node->written_at = g->node->now;
-    }
-    int err = kv_apply(g->kv, entries, n, sink);
-    if (err < 0)
+    int err = kv_try_apply(g->kv, p, entries, n, sink);
+    if (err < 0 && err != STORE_MISS)
         return err;
-    g->node->counters.entries_applied += n;
-    g->applied = last.index;
-    g->applied_term = last.term;
-    g->applied_time = last.time_ns;
+    kv_applied(g->kv, &g->applied, &g->applied_term, &g->applied_time);
     clocks_saw(g->node, kv_date(g->kv));
-    *ret_payload = payload;
+    *ret_payload = note_applied(g, entries, g->applied + 1 - entries[0].index);
     membership_applied(g);
-    return 0;
+    return err;
+}
+
+int group_apply_to_state(struct group *g, const struct raft_entry *e, unsigned n,
+                         const struct kv_sink *sink, uint64_t *ret_payload)
+{
+    return apply_to_state(g, NULL, e, n, sink, ret_payload);
 }
 
 static void apply_entries(struct group *g)
@@ -300,16 +312,21 @@ static void apply_entries(struct group *g)
     };
     raft_index first = g->to_apply[0].index;
     uint64_t payload;
-    int err = group_apply_to_state(g, g->to_apply, g->n_to_apply, &sink, &payload);
+    int err =
+        apply_to_state(g, &g->cold_apply.prefetch, g->to_apply, g->n_to_apply, &sink, &payload);
     if (err == -ERR_NO_SPACE) {
         store_full_apply_failed(g);
         return;
     }
-    if (err < 0)
+    if (err == STORE_MISS)
+        cold_apply_stop(g, first + g->n_to_apply - 1);
+    else if (err < 0)
         group_fatal(g, err, "group %u: apply entries %" G_GUINT64_FORMAT "..%" G_GUINT64_FORMAT,
                     g->gid, first, first + g->n_to_apply - 1);
     g->to_apply = NULL;
     g->n_to_apply = 0;
+    if (g->applied < first)
+        return;
     raft_applied(g->raft, g->applied);
     compact_applied(g, payload);
 }
@@ -335,10 +352,16 @@ static void serve_read_batches(struct group *g)
 
 void group_apply(struct group *g)
 {
+    if (!g->paused && cold_apply_is_ready(g)) {
+        g->to_apply =
+            raft_entries(g->raft, g->applied + 1, g->cold_apply.upto, UINT64_MAX, &g->n_to_apply);
+        ASSERT(g->to_apply); /* only applied entries are cut off the log */
+    }
     if (g->n_to_apply > 0)
         apply_entries(g);
     if (g->paused || g->starting)
         return;
+    cold_apply_update(g);
     struct raft_status s;
     raft_get_status(g->raft, &s);
     if (s.leading)
@@ -350,7 +373,7 @@ void group_apply(struct group *g)
 void group_persisted(struct group *g, uint64_t ticket)
 {
     if (ticket > 0)
-        raft_persisted(g->raft, ticket);
+        cold_apply_persisted(g, ticket);
     g->starting = false; /* log writes end in order, so its first record is durable, too */
     group_touch(g);
 }
@@ -360,5 +383,5 @@ bool group_has_work(const struct group *g)
     if (g->paused || g->starting)
         return false;
     return raft_has_ready(g->raft) || g->new_reads->len > 0 || compact_has_work(g) ||
-           may_serve(g) || PARTS_ANY(g, has_work);
+           may_serve(g) || cold_apply_is_ready(g) || PARTS_ANY(g, has_work);
 }

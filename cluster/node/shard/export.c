@@ -4,6 +4,7 @@
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/shard/throttle.h"
 
@@ -50,8 +51,12 @@ void read_shard_pull(struct group *g, struct request *r, const struct raft_read 
     struct msg_shard_piece piece = {0};
     int err = dec_shard_pull(buf_bytes(r->body), &n->scratch, &m);
     if (err == 0)
-        err =
-            kv_export(g->kv, m.shard, m.num, m.cursor, most_bytes(g, m.shard), &n->scratch, &piece);
+        err = kv_try_export(g->kv, cold_read_prefetch(g), m.shard, m.num, m.cursor,
+                            most_bytes(g, m.shard), &n->scratch, &piece);
+    if (err == STORE_MISS) {
+        cold_read_park(g, r, read);
+        return;
+    }
     if (err == -ERR_IO || err == -ERR_CORRUPT)
         group_fatal(g, err, "group %u: read the state store in %s", g->gid, g->dir);
     if (!group_read_holds(g, read, r))

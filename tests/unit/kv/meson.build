@@ -10,6 +10,9 @@ foreach name : ['check', 'cluster_random', 'config', 'cost', 'date', 'frees', 'd
       dependencies: [kv_dep, store_mem_dep, t_dep]),
     suite: 'unit')
 endforeach
+test('kv-prefetch',
+  executable('test_kv_prefetch', 'prefetch.c', dependencies: [kv_dep, store_mem_dep, t_dep, threads]),
+  suite: ['unit', 'threads'])
 benchmark('kv-apply',
   executable('bench_kv_apply', 'bench_apply.c',
     link_with: kv_fixture,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Rows of a kept state, in pieces. */
+#include "cluster/kv/nowait.h"
 #include "cluster/kv/view.h"
 #include "tests/lib/store_mem.h"
 #include "tests/unit/kv/fixture.h"
@@ -112,14 +113,13 @@ TEST(a_key_of_another_shard_is_no_place_to_go_on_from)
 TEST(a_view_has_the_counter_of_each_shard)
 {
     struct rig r;
-    uint64_t counter;
+    struct kv_version shards[] = {{.shard = 1}, {.shard = 2}, {.shard = 3, .version = 9}};
+    struct prefetch nothing_misses = {0};
     rig_init(&r);
-    T_OK(view_counter(r.store, r.view, 1, &counter));
-    assert_int_equal(counter, 3);
-    T_OK(view_counter(r.store, r.view, 2, &counter));
-    assert_int_equal(counter, 1);
-    T_OK(view_counter(r.store, r.view, 3, &counter));
-    assert_int_equal(counter, 0);
+    T_OK(kv_try_view_counters(r.f->kv, &nothing_misses, r.view, shards, ARRAY_LEN(shards)));
+    assert_int_equal(shards[0].version, 3);
+    assert_int_equal(shards[1].version, 1);
+    assert_int_equal(shards[2].version, 0);
     rig_finish(&r);
 }
 

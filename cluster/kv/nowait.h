@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * nowait.h - the calls of a state machine that read its store, for a thread that must not wait for
+ * the disk.
+ *
+ * Each does what its namesake does, or gives STORE_MISS. Then it has changed nothing, and `p` has
+ * collected all the reads that it needs, as far as they can be foreseen (prefetch.h). The caller
+ * starts them, and calls again with the same `p` when they are ready; or it clears `p`. No call may
+ * be made with a `p` that has fetches pending.
+ */
+#pragma once
+
+#include "cluster/kv/kv.h"
+#include "cluster/kv/prefetch.h"
+#include "cluster/kv/view.h"
+
+NODISCARD int kv_try_read(struct kv *kv, struct prefetch *p, const struct msg_txn *t,
+                          struct arena *a, struct msg_txn_reply *ret);
+/* 1: there is a kept result; 0: there is none. */
+NODISCARD int kv_try_result(struct kv *kv, struct prefetch *p, const struct msg_txn *t,
+                            struct arena *a, struct bytes *ret_body);
+NODISCARD int kv_try_export(struct kv *kv, struct prefetch *p, unsigned shard, uint64_t num,
+                            struct bytes cursor, size_t bytes, struct arena *a,
+                            struct msg_shard_piece *ret);
+/* With STORE_MISS the entries before the one that missed are applied and answered (kv_applied), and
+ * `p` has also collected what the entries behind it will read. */
+NODISCARD int kv_try_apply(struct kv *kv, struct prefetch *p, const struct kv_entry *entries,
+                           size_t n, const struct kv_sink *sink);
+
+/* view_rows, of a view of kv's store. */
+NODISCARD int kv_try_view_rows(struct kv *kv, struct prefetch *p, struct store_view *view,
+                               const struct view_range *range, struct arena *a,
+                               struct kv_pair **ret, uint32_t *ret_n, bool *ret_end);
+/* Fills in the write counters of these shards; 0: nobody ever wrote to it. */
+NODISCARD int kv_try_view_counters(struct kv *kv, struct prefetch *p, struct store_view *view,
+                                   struct kv_version *shards, unsigned n);
+/* Closes a view that those two may have been given. */
+void kv_close_view(struct kv *kv, struct store_view *view);

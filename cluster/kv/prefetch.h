@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * prefetch.h - the reads that a request or an entry missed in the caches, done on reader threads.
+ *
+ * Only the owner's thread evaluates anything. It tries without waiting for the disk (nowait.h); what
+ * misses is collected in a struct prefetch, read by the store maker's reader threads, and then the
+ * owner tries again from the start, on the state as it is by then. So locks, shards and promises
+ * are judged at one instant, as if there had been no miss.
+ *
+ * The fetch of a key keeps its value for that next attempt, unless a batch writes the key meanwhile.
+ * The fetch of a range only fills the caches. A finished fetch without a value (a range, a key that
+ * was written, an error, no memory to spare) permits a read that waits, so each attempt gets
+ * further, and an error is met on the owner's thread as it would have been without the fetch.
+ *
+ * All functions are for the owner's thread.
+ */
+#pragma once
+
+#include "cluster/store/store.h"
+
+#define PREFETCH_BYTES_MAX MIB(64) /* of values that the fetches of one prefetcher keep */
+
+/* What all replicas of a node share. Zero but for `stores` at first. */
+struct prefetcher {
+    struct store_maker *stores;
+    unsigned n_running; /* fetches that were started and have not ended */
+    uint64_t n_started;
+    _Atomic size_t bytes_kept;
+};
+
+/* The fetches of one request, or of the next entries. Zero but for `by` and `ready` at first. */
+struct prefetch {
+    struct prefetcher *by;
+    void (*ready)(struct prefetch *p); /* none is pending any more; from the maker's poll */
+    GPtrArray *fetches;
+    unsigned n_pending; /* collected or running */
+};
+
+/* Starts what was collected. `urgent`: before those that are not. */
+void prefetch_start(struct prefetch *p, bool urgent);
+/* Lets go of all fetches without waiting for any; `ready` is not called. It can be used again. */
+void prefetch_clear(struct prefetch *p);
+
+/* --- for the files of kv/ --------------------------------------------------------------------- */
+
+/* A store, and all fetches of its rows, whichever prefetch has them. */
+struct fetch_source {
+    struct store *store;
+    GQueue fetches;
+};
+
+struct fetch_range {
+    struct store_view *view; /* NULL: the newest state */
+    struct bytes lo, hi;
+    bool names;   /* without values */
+    size_t rows;  /* it ends with so many, */
+    size_t bytes; /* or with the first behind so many bytes of values */
+};
+
+/* As store_ops.get. With `no_wait` STORE_MISS if a fetch of the key is pending now. */
+NODISCARD int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_view *view,
+                           struct bytes key, bool no_wait, struct arena *a, struct bytes *ret);
+/* Collects a fetch of the range, unless it is cached or p has one already. */
+void prefetch_range(struct prefetch *p, struct fetch_source *from, const struct fetch_range *range);
+void prefetch_drop_finished(struct prefetch *p);
+
+/* After a batch: `written` says which keys it had. */
+void fetch_source_invalidate(struct fetch_source *from,
+                             bool (*written)(void *arg, struct bytes key), void *arg);
+/* Before the view is closed. Its fetches end soon, without values. Waits for a read under way. */
+void fetch_source_close_view(struct fetch_source *from, const struct store_view *view);
+/* Before the store is closed. All fetches end now, without values and without `ready`. Waits for
+ * the reads under way. */
+void fetch_source_close(struct fetch_source *from);

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * read_set.h - looks up all that a transaction or an entry will read, so that everything that misses
+ * the caches is fetched at once. Between round_try_begin and round_try_end; changes no state.
+ * Private.
+ *
+ * It is a forecast. A read that it leaves out makes the thread wait, and one too many costs a fetch;
+ * no result depends on it. A new command that reads the store gets a case here.
+ */
+#pragma once
+
+#include "cluster/kv/state.h"
+
+/* `t` has passed kv_check. */
+void read_set_of_txn(struct kv *kv, const struct msg_txn *t);
+void read_set_of_entry(struct kv *kv, const struct kv_entry *e);

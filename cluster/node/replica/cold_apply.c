@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/replica/cold_apply.h"
+
+#include "cluster/node/replica/group.h"
+#include "cluster/node/replica/table.h"
+
+/* Small entries are a backlog by their number: each may cost a read. */
+#define BACKLOG_ENTRIES 16384
+
+static void on_fetched(struct prefetch *p)
+{
+    group_touch(container_of(p, struct group, cold_apply.prefetch));
+}
+
+void cold_apply_init(struct group *g)
+{
+    g->cold_apply.prefetch = (struct prefetch){.by = &g->node->prefetcher, .ready = on_fetched};
+}
+
+void cold_apply_finish(struct group *g)
+{
+    prefetch_clear(&g->cold_apply.prefetch);
+}
+
+void cold_apply_stop(struct group *g, raft_index upto)
+{
+    g->cold_apply.upto = upto;
+    prefetch_start(&g->cold_apply.prefetch, true); /* all requests of the group wait for these */
+}
+
+static bool is_stopped(const struct group *g)
+{
+    return g->applied < g->cold_apply.upto;
+}
+
+bool cold_apply_is_ready(const struct group *g)
+{
+    return is_stopped(g) && g->cold_apply.prefetch.n_pending == 0;
+}
+
+static bool has_backlog(const struct group *g)
+{
+    struct raft_status s;
+    unsigned fitting;
+    raft_get_status(g->raft, &s);
+    if (s.commit - s.applied > BACKLOG_ENTRIES)
+        return true;
+    return raft_entries(g->raft, s.applied + 1, s.commit, g->node->config.flush_log_bytes,
+                        &fitting) &&
+           fitting < s.commit - s.applied;
+}
+
+/* A vote waits for a ticket, too: so none is withheld while there is no leader. */
+static void release_ticket(struct group *g)
+{
+    struct cold_apply *c = &g->cold_apply;
+    bool withhold = c->backlogged && g->role == RAFT_FOLLOWER && g->leader != RAFT_NONE;
+    if (c->ticket == 0 || withhold)
+        return;
+    raft_persisted(g->raft, c->ticket);
+    c->ticket = 0;
+}
+
+void cold_apply_update(struct group *g)
+{
+    struct cold_apply *c = &g->cold_apply;
+    if (!is_stopped(g))
+        prefetch_clear(&c->prefetch);
+    bool backlogged = (is_stopped(g) || c->backlogged) && has_backlog(g);
+    g->node->counters.apply_backlogs += backlogged && !c->backlogged;
+    c->backlogged = backlogged;
+    release_ticket(g);
+}
+
+void cold_apply_persisted(struct group *g, uint64_t ticket)
+{
+    g->cold_apply.ticket = ticket; /* it covers the earlier ones */
+    release_ticket(g);
+}
