@@ -20,5 +20,6 @@ specs_dep = declare_dependency(
   dependencies: mr_base_dep)
 # For tests/sh.
 executable('mirror', 'mirror.c', dependencies: fuse)
+shared_module('slow_disk', 'slow_disk.c')
 # For tests/arm64.sh.
 executable('emulated_task', 'emulated_task.c', dependencies: mr_task_dep)

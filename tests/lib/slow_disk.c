@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * slow_disk.so - with LD_PRELOAD, puts a node's state stores on a slow disk that has no page cache.
+ * Files in the directory $SLOW_DISK control it:
+ *
+ *   slow    while it exists, each read of a table or blob file takes 10 ms, any number at a time,
+ *           and one that must not wait fails
+ *   stuck   the same for blob files, but reads wait until it is removed
+ *   reads   each read that waits appends a line: its process, and "loop" or "thread"
+ */
+#undef _FILE_OFFSET_BITS /* both names of each call are defined here */
+#undef _TIME_BITS
+#undef _FORTIFY_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#define READ_US 10000
+
+#pragma GCC visibility push(default)
+
+static const char *control(char path[PATH_MAX], const char *name)
+{
+    const char *dir = getenv("SLOW_DISK");
+    (void)snprintf(path, PATH_MAX, "%s/%s", dir ? dir : "/nonexistent", name);
+    return path;
+}
+
+static bool is_set(const char *name)
+{
+    char path[PATH_MAX];
+    return access(control(path, name), F_OK) == 0;
+}
+
+static bool has_suffix(int fd, const char *suffix)
+{
+    char link[40], path[PATH_MAX];
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    ssize_t n = readlink(link, path, sizeof(path)), len = (ssize_t)strlen(suffix);
+    return n > len && memcmp(path + n - len, suffix, (size_t)len) == 0;
+}
+
+static bool is_stuck(int fd)
+{
+    return is_set("stuck") && has_suffix(fd, ".blob");
+}
+
+static bool waits(int fd)
+{
+    return is_stuck(fd) || (is_set("slow") && (has_suffix(fd, ".blob") || has_suffix(fd, ".sst")));
+}
+
+static void note_read(void)
+{
+    char path[PATH_MAX];
+    int fd = open(control(path, "reads"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    if (fd < 0)
+        return;
+    (void)dprintf(fd, "%d %s\n", getpid(), gettid() == getpid() ? "loop" : "thread");
+    close(fd);
+}
+
+ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
+{
+    if (waits(fd)) {
+        note_read();
+        do
+            usleep(READ_US);
+        while (is_stuck(fd));
+    }
+    return syscall(SYS_pread64, fd, buf, nbytes, offset);
+}
+
+ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
+{
+    return pread(fd, buf, nbytes, offset);
+}
+
+ssize_t preadv2(int fp, const struct iovec *iovec, int count, off_t offset, int flags)
+{
+    if (flags & RWF_NOWAIT && waits(fp)) {
+        errno = EAGAIN;
+        return -1;
+    }
+    return syscall(SYS_preadv2, fp, iovec, count, offset, 0L, flags);
+}
+
+ssize_t preadv64v2(int fp, const struct iovec *iovec, int count, off64_t offset, int flags)
+{
+    return preadv2(fp, iovec, count, offset, flags);
+}
