@@ -295,6 +295,11 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
     F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U64, index_time) F(U64, id)        \
     F(U64, offset) F(U8, last) F(BYTES, conf) F(BYTES, data)
 #define SNAP_ACK_FIELDS(F, L) F(U32, gid) F(U64, term) F(U64, id) F(U64, offset) F(U16, status)
+/* LEVEL_6: a chunk of the stream of cluster/store/delta.h, answered by SNAP_ACK. Once the receiver has
+ * the list of files, a SNAP_NEED comes before its next SNAP_ACK, and again on each new connection. files:
+ * the bitmap; other: another node, of whose files the receiver has other_bytes, or 0. */
+#define SNAP_DELTA_FIELDS(F, L) SNAP_CHUNK_FIELDS(F, L) F(U32, crc)
+#define SNAP_NEED_FIELDS(F, L)  F(U32, gid) F(U64, id) F(U32, other) F(U64, other_bytes) F(BYTES, files)
 
 /* Shuffle (mr/): a byte range of a map attempt's spill; answered by FETCH_REPLY. */
 #define FETCH_FIELDS(F, L)                                                                         \
@@ -546,6 +551,8 @@ enum listen_want {
     X(leader_move, 24, LEADER_MOVE_FIELDS)                                                         \
     X(snap_chunk, 31, SNAP_CHUNK_FIELDS)                                                           \
     X(snap_ack, 32, SNAP_ACK_FIELDS)                                                               \
+    X(snap_delta, 125, SNAP_DELTA_FIELDS)                                                          \
+    X(snap_need, 126, SNAP_NEED_FIELDS)                                                            \
     X(raft_batch, 34, RAFT_BATCH_FIELDS)                                                           \
     X(fetch, 40, FETCH_FIELDS)                                                                     \
     X(fetch_reply, 41, FETCH_REPLY_FIELDS)                                                         \

@@ -83,6 +83,8 @@ static const struct request_kind kinds[] = {
     {MSG_group_command, MAY(ROLE_NODE), true, serve_group_command},
     {MSG_snap_chunk, MAY(ROLE_NODE), true, serve_snap_chunk},
     {MSG_snap_ack, MAY(ROLE_NODE), true, serve_snap_ack},
+    {MSG_snap_delta, MAY(ROLE_NODE), true, serve_snap_delta},
+    {MSG_snap_need, MAY(ROLE_NODE), true, serve_snap_need},
     {MSG_fetch, ANYONE},
     {MSG_files, MAY(ROLE_GUEST)},
 };

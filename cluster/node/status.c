@@ -290,6 +290,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"snapshots_resumed", c->snapshots_resumed},
         {"snapshot_bytes_sent", c->snapshot_bytes_sent},
         {"snapshot_bytes_received", c->snapshot_bytes_received},
+        {"snapshot_bytes_reused", c->snapshot_bytes_reused},
         {"checkpoints", c->checkpoints},
         {"disk_total", space_total(n)},
         {"disk_room", space_room(n)},

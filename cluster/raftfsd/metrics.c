@@ -96,6 +96,8 @@ static const struct {
     {"snapshots_installed", "raftfs_snapshots_installed_total", COUNTER, "Whole states received."},
     {"snapshot_bytes_sent", "raftfs_snapshot_sent_bytes_total", COUNTER, "Bytes of these."},
     {"snapshot_bytes_received", "raftfs_snapshot_received_bytes_total", COUNTER, "Likewise."},
+    {"snapshot_bytes_reused", "raftfs_snapshot_reused_bytes_total", COUNTER,
+     "Bytes of snapshots that this node had already."},
     {"repairs", "raftfs_repairs_total", COUNTER, "Damaged replicas that were repaired."},
     {"scrub_bytes", "raftfs_scrub_read_bytes_total", COUNTER, "Read by the scrub on this node."},
     {"scrub_running", "raftfs_scrub_running", GAUGE, "1: a scrub is running."},

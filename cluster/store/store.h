@@ -27,6 +27,7 @@
 #include "cluster/base/err.h"
 
 struct store;
+struct store_files;
 struct store_iter;
 struct store_view; /* a consistent snapshot of all keys */
 typedef void store_done_fn(void *arg, int err);
@@ -163,6 +164,8 @@ struct store_maker {
                         struct bytes *ret_tag, uint64_t *ret_offset, struct store_image **ret);
     int (*image_write)(struct store_image *i, const void *p, size_t n);
     int (*image_finish)(struct store_image *i); /* closes; on error the directory is removed */
+    /* The file system that the directories are on, for a transfer of only some files (delta.h). */
+    struct store_files *files;
     void (*submit)(struct store_maker *m, struct store_job *j);
     /* A job that only reads open stores. Several run at once, beside the other jobs, and end in any
      * order; urgent ones begin first. Its iterators need no view if it only fills the caches. */

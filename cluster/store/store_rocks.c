@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include "cluster/store/collector.h"
 #include "cluster/store/dir.h"
+#include "cluster/store/files.h"
 #include "cluster/store/image.h"
 #include "cluster/store/rocks.h"
 #include "cluster/store/rocks_iter.h"
@@ -588,6 +589,7 @@ struct store_maker *store_rocks_maker_create(void)
         .image_resume = maker_image_resume,
         .image_write = image_write,
         .image_finish = image_finish,
+        .files = store_files_posix(),
         .submit = maker_submit,
         .submit_read = maker_submit_read,
         .forget_read = maker_forget_read,

@@ -5,5 +5,6 @@ executable('movebench', 'movebench.c', include_directories: root, implicit_inclu
   dependencies: [client_dep, base_dep, threads])
 executable('bigstore', 'bigstore.c', include_directories: root, implicit_include_directories: false,
   dependencies: store_dep)
+executable('tlscopy', 'tlscopy.c', dependencies: [glib, openssl, threads])
 shared_module('words', 'words.c', include_directories: native_include)
 executable('builtins', 'builtins.c', dependencies: threads)

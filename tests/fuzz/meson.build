@@ -18,6 +18,7 @@ if get_option('c_args').contains('-fsanitize=fuzzer-no-link')
     'spill': [['no_crc.c'], [mr_base_dep]],
     'blob_file': [[], [store_dep]],
     'image': [['no_crc.c'], [store_dep]],
+    'delta': [['no_crc.c'], [store_mem_dep]],
     'backup': [['no_crc.c'], [backup_stream_dep]],
     'history': [['no_crc.c', '../../cluster/page/history.c'], [survey_dep]],
     'conf': [[], [base_dep]],

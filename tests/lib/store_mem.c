@@ -8,11 +8,14 @@
 
 #include "cluster/base/codec.h"
 #include "cluster/store/job_thread.h"
+#include "tests/lib/files_mem.h"
+#include "tests/lib/tables_mem.h"
 #include "tests/lib/tree.h"
 
 struct store_mem_disk {
     GHashTable *images;   /* char *dir -> struct image */
     GHashTable *partials; /* char *dir -> struct partial */
+    struct store_files *files; /* of checkpoints, and of what is received as a delta */
     enum store_mem_room room;
     bool (*misses)(void *arg);
     void *misses_arg;
@@ -72,6 +75,7 @@ struct store_mem_disk *store_mem_disk_create(void)
     struct store_mem_disk *d = g_new0(struct store_mem_disk, 1);
     d->images = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, image_free);
     d->partials = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, partial_free);
+    d->files = files_mem_create();
     return d;
 }
 
@@ -81,12 +85,14 @@ void store_mem_disk_destroy(struct store_mem_disk *d)
         return;
     g_hash_table_destroy(d->images);
     g_hash_table_destroy(d->partials);
+    files_mem_destroy(d->files);
     g_free(d);
 }
 
 void store_mem_disk_set_room(struct store_mem_disk *d, enum store_mem_room room)
 {
     d->room = room;
+    files_mem_set_full(d->files, room != STORE_MEM_ROOM);
 }
 
 void store_mem_disk_set_misses(struct store_mem_disk *d, bool (*misses)(void *arg), void *arg)
@@ -241,6 +247,7 @@ static int mem_checkpoint(struct store *s, const char *dir, struct errmsg *msg)
     if (g_hash_table_contains(m->disk->images, dir))
         return errmsg_set(msg, -ERR_EXISTS, "checkpoint %s: it exists", dir);
     disk_set(m->disk, dir, tree_ref(m->root));
+    tables_checkpoint(m->disk->files, m->dir, m->root, dir);
     return 0;
 }
 
@@ -347,15 +354,29 @@ static int maker_destroy(struct store_maker *m, const char *dir)
 {
     g_hash_table_remove(disk_of(m)->images, dir);
     g_hash_table_remove(disk_of(m)->partials, dir);
-    return 0;
+    return disk_of(m)->files->remove_dir(disk_of(m)->files, dir);
+}
+
+/* A directory that was received as a delta has only files. */
+static int load_received(struct store_mem_disk *d, const char *dir)
+{
+    struct tree *root;
+    if (g_hash_table_contains(d->images, dir))
+        return 0;
+    int err = tables_load(d->files, dir, &root);
+    if (err == 0)
+        disk_set(d, dir, root);
+    return err;
 }
 
 static int maker_replace(struct store_maker *m, const char *from, const char *to)
 {
     struct store_mem_disk *d = disk_of(m);
+    int err = load_received(d, from);
+    if (err < 0)
+        return err;
+    files_mem_exchange(d->files, from, to);
     struct image *i = g_hash_table_lookup(d->images, from);
-    if (!i)
-        return -ERR_NOT_FOUND;
     struct image *old = g_hash_table_lookup(d->images, to);
     struct tree *root = tree_ref(i->root);
     if (old)
@@ -547,6 +568,7 @@ struct store_maker *store_mem_maker_create(struct store_mem_disk *d)
                 .image_resume = image_resume,
                 .image_write = image_write,
                 .image_finish = image_finish,
+                .files = d->files,
                 .submit = maker_submit,
                 .submit_read = maker_submit_read,
                 .forget_read = maker_forget_read,

@@ -5,7 +5,7 @@
  * The crash model: a `store_mem_disk` outlives its stores and keeps what flushes made durable.
  * Closing a store without a flush and opening it again shows the last flushed state;
  * store_mem_crash may keep some of the later batches. Checkpoints and installs copy between named
- * images on the disk.
+ * images on the disk. A checkpoint is also a directory of files (tables_mem.h).
  */
 #pragma once
 

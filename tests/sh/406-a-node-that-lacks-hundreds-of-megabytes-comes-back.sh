@@ -35,12 +35,11 @@ writer_pid=$!
 
 say "it comes back, and dies in the middle of what n$from sends"
 node_start "$away"
-wait_for 90 is_more "$away" snapshot_bytes_received 10000000 || fail "nothing comes in"
+wait_for 90 eval 'ls cluster/n$away/groups/*/partial/*.blob' || fail "no whole file comes in"
 node_kill "$away"
 node_start "$away"
-resumed() { grep -q snapshot-resume "n$away.log" && is_more "$from" snapshots_resumed 0; }
+resumed() { is_more "$away" snapshot_bytes_reused 0 && is_more "$from" snapshots_resumed 0; }
 wait_for 30 resumed || fail "it does not go on where it was"
-grep snapshot-resume "n$away.log" | grep -vq "bytes=0$" || fail "it kept nothing"
 
 say "the sender dies: n$third or n$away leads, and sends if need be"
 installed=$(counter "$away" snapshots_installed) || fail "n$away does not answer"

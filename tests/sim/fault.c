@@ -328,6 +328,16 @@ void fault_at_install(struct sim_node *sn)
         sim_post_node(sn, EVENT_NEW(struct event, crash_run), sim_spread(&s->rng, MS(3)));
 }
 
+void fault_in_transfer(struct sim_node *sender, struct sim_node *receiver)
+{
+    struct sim *s = sender->sim;
+    if (s->quiet || !rng_chance(&s->rng, s->profile.crash_install))
+        return;
+    struct sim_node *victim = rng_below(&s->rng, 2) ? sender : receiver;
+    if (victim->node)
+        sim_post_node(victim, EVENT_NEW(struct event, crash_run), sim_spread(&s->rng, MS(200)));
+}
+
 void fault_at_step(struct sim_node *leader)
 {
     struct sim *s = leader->sim;

@@ -92,6 +92,7 @@ static void env_log(void *ctx, int level, const char *text)
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
     rot_logged(sn, text);
     struct sim_counters *c = &sn->sim->counters;
+    transfer_logged(sn, text);
     c->snapshots_begun += strstr(text, "snapshot-start") != NULL;
     c->snapshots_broken += strstr(text, "snapshot-failed") != NULL;
     c->level_rises += sn->sim->profile.levels && strstr(text, "level value=") != NULL;

@@ -488,7 +488,7 @@ static bool costs_connection(struct sim *s, const struct sim_conn *c, struct byt
     if (s->quiet)
         return false;
     return rng_chance(r, p->conn_break) || (client && rng_chance(r, p->client_break)) ||
-           (frame_type(frame) == MSG_snap_chunk && rng_chance(r, p->snap_break));
+           (transfer_is_chunk(frame_type(frame)) && rng_chance(r, p->snap_break));
 }
 
 static int op_send(struct net_conn *nc, struct bytes frame)

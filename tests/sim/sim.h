@@ -198,6 +198,11 @@ struct profile {
     X(snapshots_resumed, "snapshots-resumed")                                                      \
     X(snapshots, "snapshots-installed")                                                            \
     X(snapshots_members, "snapshots-with-changed-members")                                         \
+    X(reuses_round, "files-reused-in-a-further-round")                                             \
+    X(reuses_receiver_restart, "files-reused-after-restart-of-receiver")                           \
+    X(reuses_sender_restart, "files-reused-after-restart-of-sender")                               \
+    X(reuses_other_sender, "files-reused-from-another-leader")                                     \
+    X(leaderships_returned, "leaderships-returned-to-a-sender")                                    \
     X(crashes_installed, "crashes-soon-after-install")                                             \
     X(confs, "configurations")                                                                     \
     X(confs_joint, "configurations-joint")                                                         \
@@ -303,6 +308,13 @@ struct sim_arranger;
 struct sim_taker;
 struct state_store;
 
+/* The last transfer of a group's state to a node. */
+struct transfer_seen {
+    unsigned from;
+    uint64_t life, sender_life;
+    bool installed;
+};
+
 struct sim_node {
     struct sim *sim;
     unsigned id;
@@ -329,6 +341,7 @@ struct sim_node {
     uint64_t unpaused_at;  /* when it last went on after a pause */
     uint64_t installed_at; /* a snapshot; 0: never in this life */
     bool from_snapshot;    /* installed in this life */
+    struct transfer_seen transfer[SIM_GROUPS];
 
     struct sim_disk *disk;
     struct store_mem_disk *mem;
@@ -661,6 +674,11 @@ void taker_finish(struct sim *s);
 void taker_last(struct sim *s); /* the faults are over: one more moment */
 bool taker_idle(const struct sim *s);
 
+/* --- transfer.c --- */
+
+bool transfer_is_chunk(unsigned type);                       /* of a message */
+void transfer_logged(struct sim_node *sn, const char *text); /* sees each line of a node's log */
+
 /* --- operator.c --- */
 
 void operators_init(struct sim *s);
@@ -679,5 +697,6 @@ void fault_draw(struct sim *s); /* the profile */
 void fault_begin(struct sim *s);
 void fault_at_change(struct sim_node *leader); /* it has just appended a configuration */
 void fault_at_install(struct sim_node *sn);    /* it installs a snapshot */
+void fault_in_transfer(struct sim_node *sender, struct sim_node *receiver); /* files begin to go */
 void fault_at_step(struct sim_node *leader);   /* it has just appended one between groups */
 void fault_heal(struct sim *s);                /* everything; no more faults after it */

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/checkpoint.h"
+#include "cluster/base/level.h"
+#include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/store_full.h"
 
@@ -19,6 +21,7 @@ static void checkpoint_free(struct checkpoint *c)
 {
     if (c->image)
         c->stores->image_close(c->image);
+    delta_offer_destroy(c->offer);
     g_free(c->dir);
     g_free(c);
 }
@@ -31,6 +34,7 @@ static void checkpoint_remove_work(struct store_job *j)
     if (c->image)
         c->stores->image_close(c->image);
     c->image = NULL;
+    delta_offer_destroy(TAKE(c->offer));
     c->stores->destroy(c->stores, c->dir);
 }
 
@@ -50,6 +54,15 @@ static void checkpoint_remove(struct checkpoint *c)
 
 /* --- making ----------------------------------------------------------------------------------- */
 
+static void make_offer(struct checkpoint *c)
+{
+    c->err = delta_offer_create(c->stores->files, c->group->dir, c->dir, c->random, &c->offer);
+    if (c->err < 0)
+        errmsg_set(&c->msg, c->err, "list its files: %s", err_text(c->err));
+    else
+        c->size = delta_offer_size(c->offer);
+}
+
 static void checkpoint_make_work(struct store_job *j)
 {
     struct checkpoint *c = container_of(j, struct checkpoint, job);
@@ -59,6 +72,10 @@ static void checkpoint_make_work(struct store_job *j)
         c->err = kv_peek_applied(c->stores, c->dir, &c->index, &c->index_term, &c->index_time);
     if (c->err < 0)
         return;
+    if (c->random != 0) {
+        make_offer(c);
+        return;
+    }
     c->image = c->stores->image_open(c->stores, c->dir);
     if (c->image)
         c->size = c->stores->image_size(c->image);
@@ -111,6 +128,7 @@ static struct checkpoint *checkpoint_begin(struct group *g)
         .slot = slot,
         .dir = slot_dir(g->dir, slot),
         .index = g->applied,
+        .random = node_level(g->node) >= LEVEL_6 ? rng_next(g->node->env.rng) | 1 : 0,
     };
     g->checkpoint_slots |= 1u << slot;
     g->checkpoints_making++;
@@ -123,11 +141,9 @@ static struct checkpoint *checkpoint_begin(struct group *g)
 
 struct checkpoint *checkpoint_take(struct group *g)
 {
-    struct raft_status s;
-    raft_get_status(g->raft, &s);
     struct checkpoint *c = g->checkpoint;
     /* The entries after the checkpoint must still be in the log. */
-    if (!c || c->err < 0 || c->index + 1 < s.first) {
+    if (!c || c->err < 0 || !compact_log_reaches(g, c->index)) {
         int err = kv_settle(g->kv);
         if (err < 0 && err != -ERR_NO_SPACE)
             group_fatal(g, err, "group %u: write what was applied to %s", g->gid, g->dir);

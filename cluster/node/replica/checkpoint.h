@@ -4,7 +4,7 @@
  *
  * A job (store.h) makes the checkpoint while the replica goes on applying; the checkpoint itself
  * tells the last entry that it contains. It serves every follower that needs one, until the
- * leader's log in memory no longer reaches back to it: a follower must find the entries after it
+ * leader's log no longer reaches back to it: a follower must find the entries after it
  * there. A checkpoint costs hard links, and the files that the store would have removed meanwhile.
  * When its last user drops it, another job removes it; there is at most one for each transfer.
  * snapshots_restart removes what a crash leaves.
@@ -15,6 +15,7 @@
 #pragma once
 
 #include "cluster/node/replica/group.h"
+#include "cluster/store/delta.h"
 
 struct checkpoint {
     struct store_job job; /* makes it, later removes it */
@@ -30,7 +31,10 @@ struct checkpoint {
     raft_term index_term;
     uint64_t index_time;
     struct raft_conf conf;     /* as of index; the newest one may not be committed */
+    /* How it is sent: as an offer from LEVEL_6 on, else as an image. The other one is NULL. */
+    struct delta_offer *offer;
     struct store_image *image; /* of the jobs */
+    uint64_t random;           /* for the offer; 0: an image is made */
     uint64_t size;
 };
 

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapshot.h - a follower that is too far behind gets the whole state (Raft paper, section 7).
+ * snapshot.h - a follower that is too far behind gets the leader's state (Raft paper, section 7).
  *
  * Leader: it reads a checkpoint of the store (checkpoint.h) as one byte stream and sends it in
- * chunks over a link of its own, at most SNAP_WINDOW beyond what the follower has taken. All
+ * chunks over a link of its own, at most a window beyond what the follower has taken. All
  * transfers of the node together get snapshot_tick_bytes a tick, and SNAP_SENDS_MAX run at once.
  * Neither limit applies to an urgent transfer (snapshot_policy.h).
  * The first chunk of each connection is empty: the SNAP_ACK to it names the offset from which to go
- * on. So no byte is sent twice after a broken connection, and one file at most after a restart of
- * the follower.
+ * on. So no byte is sent twice after a broken connection.
+ *
+ * From LEVEL_6 on the stream is a delta (cluster/store/delta.h): a list of files, then those that
+ * the follower lacks. The follower keeps every file that has arrived (snapshot_clean.h). So a
+ * transfer that begins again, because either side has restarted or the log was cut meanwhile, sends
+ * only what is new, and each such round is shorter as long as clients write more slowly than it
+ * runs. Below that level the stream is an image of all files (cluster/store/image.h).
  *
  * The transfer ends when the follower has installed the state, refuses it, or takes nothing for
  * SNAP_IDLE_MS. Until then, never longer, the leader keeps the log behind the checkpoint in memory
@@ -16,24 +21,23 @@
  *
  * Follower: it writes the stream beside its store. When all is there: fsync, close the old store,
  * rename over it, open, tell the core, whose next ready resets the log. A crash before the rename
- * leaves the old state, and the part that has come in; the next start goes on with that part if the
- * sender still does. A crash after the rename leaves a store ahead of the log, which is a legal
+ * leaves the old state, and the part that has come in; the next start goes on with that part (of an
+ * image: if the sender still does). A crash after the rename leaves a store ahead of the log, which is a legal
  * state (group.h).
  *
  * All of this but the sending waits for the disk, so jobs do it (store.h), one after another. If a
  * transfer ends while a job of it is under way, it lets go of what the job works on, and the end of
  * the job frees that.
- *
- * The stream itself (files one after another, with checksums) is the store's; see store.h.
  */
 #pragma once
 
 #include "cluster/node/replica/group.h"
 
-#define SNAP_SENDS_MAX  2  /* transfers of a node at once; further followers wait for their turn */
-#define SNAP_WINDOW     4u /* chunks */
-#define SNAP_TICK_BYTES MIB(1) /* 50 MB/s, beside the appends */
-#define SNAP_IDLE_MS    20000
+#define SNAP_SENDS_MAX    2   /* transfers of a node at once; further followers wait for their turn */
+#define SNAP_WINDOW       4u  /* chunks of an image: older followers take no more */
+#define SNAP_DELTA_WINDOW 32u /* chunks of a delta: 800 MB/s at a round trip of 20 ms */
+#define SNAP_TICK_BYTES   MIB(1) /* 50 MB/s, beside the appends */
+#define SNAP_IDLE_MS      20000
 
 /* At the start: goes on with a transfer that an earlier run was receiving, and removes the
  * checkpoints that it was sending. */
@@ -64,8 +68,10 @@ extern const struct replica_part snapshot_part;
 void snapshot_link_up(struct conn *c);
 void snapshot_link_down(struct conn *c);
 int serve_snap_ack(struct conn *c, uint64_t id, struct bytes body);
+int serve_snap_need(struct conn *c, uint64_t id, struct bytes body);
 
 /* --- follower --- */
+int serve_snap_delta(struct conn *c, uint64_t id, struct bytes body);
 int serve_snap_chunk(struct conn *c, uint64_t id, struct bytes body);
 void snapshot_recv_drop(struct group *g);
 /* For `status`: bytes taken so far. False: nothing comes in. */

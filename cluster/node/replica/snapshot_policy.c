@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/snapshot_policy.h"
+#include "cluster/node/member/drain.h"
+#include "cluster/node/replica/table.h"
 #include "cluster/raft/quorum.h"
+
+/* A hand-over stops clients for a moment: it must save the transfer at least so much time. */
+#define RETURN_SAVES_MS 1000
+/* The other node may pass the leadership on again, for its own reasons. */
+#define RETURN_AGAIN_MS 60000
 
 struct followers {
     const struct node *node;
@@ -40,4 +47,25 @@ bool snapshot_is_urgent(const struct group *g, raft_id to)
         return false;
     followers_get(g, &f);
     return quorum_reached(conf, can_acknowledge, &f) == 0;
+}
+
+static bool can_lead(const struct group *g, raft_id id)
+{
+    struct followers f;
+    followers_get(g, &f);
+    const struct raft_progress_view *v = follower(&f, id);
+    return v && v->caught_up && !drain_has(g->node, id);
+}
+
+void snapshot_return_leadership(struct group *g, raft_id to, raft_id other, uint64_t saved)
+{
+    struct node *n = g->node;
+    if (saved < TICKS(RETURN_SAVES_MS) * n->config.snapshot_tick_bytes || n->now < g->return_again)
+        return;
+    if (group_hands_over(g) || !can_lead(g, other) || raft_transfer(g->raft, other) < 0)
+        return;
+    g->return_again = n->now + TICKS(RETURN_AGAIN_MS);
+    group_touch(g);
+    node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"n%u has part of its snapshot\"", g->gid,
+             other, to);
 }

@@ -12,6 +12,7 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/kept.h"
 #include "cluster/node/replica/loan.h"
+#include "cluster/node/replica/snapshot_clean.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 
@@ -21,9 +22,10 @@ struct incoming {
     struct snap_recv *recv; /* NULL: given up */
     struct store_maker *stores;
     char *dir;
-    struct enc tag;            /* what a restart needs to know to go on */
-    struct store_image *image; /* of the jobs; NULL before the first and after the last piece */
-    int err;                   /* the first error of a job */
+    struct enc tag;             /* what a restart needs to know to go on */
+    struct store_image *image;  /* of the jobs; NULL before the first and after the last piece */
+    struct delta_writer *delta; /* of the jobs, instead of tag and image */
+    int err;                    /* the first error of a job */
 };
 
 struct piece {
@@ -31,6 +33,9 @@ struct piece {
     struct incoming *in;
     bool last;
     uint64_t size; /* of the whole snapshot, as known once this piece is written; 0: not yet */
+    const struct delta_plan *plan; /* likewise */
+    int err;                       /* likewise */
+    uint32_t crc;
     size_t n;
     uint8_t data[];
 };
@@ -46,6 +51,9 @@ struct snap_recv {
     uint64_t index_time;
     struct raft_conf conf;
     struct incoming *in;
+    bool is_delta;
+    const struct delta_plan *plan; /* NULL: an image, or the list of files is not written yet */
+    bool plan_sent;                /* on this link */
     uint64_t offset;   /* bytes taken: written */
     uint64_t received; /* the same, and bytes that are being written */
     bool asked;        /* the sender asks where to go on: answered once no write is under way */
@@ -73,6 +81,7 @@ static void incoming_unref(struct incoming *in)
         return;
     if (in->image)
         in->stores->image_close(in->image);
+    delta_writer_destroy(in->delta);
     enc_finish(&in->tag);
     g_free(in->dir);
     g_free(in);
@@ -91,6 +100,7 @@ static void incoming_remove_work(struct store_job *j)
     if (in->image)
         in->stores->image_close(in->image);
     in->image = NULL;
+    delta_writer_destroy(TAKE(in->delta));
     in->stores->destroy(in->stores, in->dir);
 }
 
@@ -119,6 +129,10 @@ void snapshot_recv_drop(struct group *g)
     r->in->recv = NULL;
     if (!g->node->ending)
         incoming_remove(r->in);
+    if (r->installing)
+        g->has_partial = false; /* it went with the old store */
+    else if (r->is_delta)
+        snapshot_partial_left(g);
     incoming_unref(r->in);
     g_free(r);
 }
@@ -147,8 +161,23 @@ static void ack(struct group *g, uint64_t link, uint64_t id, uint64_t offset, in
     CONN_ANSWER(g->node, link, snap_ack, id, &m);
 }
 
+static void send_plan(struct snap_recv *r)
+{
+    struct msg_snap_need m = {
+        .gid = r->group->gid,
+        .id = r->id,
+        .other = r->plan->other,
+        .other_bytes = r->plan->other_bytes,
+        .files = r->plan->needed,
+    };
+    CONN_ANSWER(r->group->node, r->link, snap_need, r->id, &m);
+    r->plan_sent = true;
+}
+
 static void answer_offset(struct group *g)
 {
+    if (g->recv->plan && !g->recv->plan_sent)
+        send_plan(g->recv);
     g->recv->asked = false;
     ack(g, g->recv->link, g->recv->id, g->recv->offset, 0);
 }
@@ -164,13 +193,26 @@ static void recv_refuse(struct group *g, int err)
     snapshot_recv_drop(g);
 }
 
+/* Files that only another sender could use go first: the next attempt may fit without them. */
+static void recv_refuse_for_space(struct group *g)
+{
+    const struct snap_recv *r = g->recv;
+    const raft_id keep = r->plan && r->plan->keeps_other ? r->from : RAFT_NONE;
+    recv_refuse(g, -ERR_NO_SPACE);
+    if (g->has_partial)
+        snapshot_partial_discard(g, keep);
+}
+
 static void recv_failed(struct group *g, int err)
 {
     /* After a full disk, or a stream that was damaged on its way, the sender may repeat the
      * transfer. */
     if (err != -ERR_NO_SPACE && err != -ERR_CORRUPT && err != -ERR_FORMAT)
         node_fatal(g->node, err, "group %u: write the snapshot in %s", g->gid, g->recv->in->dir);
-    recv_refuse(g, err);
+    if (err == -ERR_NO_SPACE)
+        recv_refuse_for_space(g);
+    else
+        recv_refuse(g, err);
 }
 
 /* --- install ---------------------------------------------------------------------------------- */
@@ -232,9 +274,9 @@ static void take_installed(struct group *g, struct install *in)
     n->counters.snapshots_installed++;
     node_log(n, LOG_INFO,
              "snapshot-installed gid=%u from=%u index=%" G_GUINT64_FORMAT
-             " bytes=%" G_GUINT64_FORMAT " log=reset",
-             g->gid, r->from, r->index, r->offset);
-    ack(g, r->link, r->id, r->offset, 0);
+             " bytes=%" G_GUINT64_FORMAT " log=reset reused=%" G_GUINT64_FORMAT,
+             g->gid, r->from, r->index, r->offset, r->plan ? r->plan->reused : 0);
+    answer_offset(g);
     snapshot_recv_drop(g);
 }
 
@@ -289,6 +331,8 @@ void snapshot_recv_tick(struct group *g)
     if (!r)
         return;
     install_if_possible(g);
+    if (g->recv && r->offset < r->received)
+        r->heard_at = g->node->now; /* the sender waits for us */
     if (g->recv && !r->last_received && g->node->now - r->heard_at > TICKS(2 * SNAP_IDLE_MS)) {
         node_log(g->node, LOG_WARN, "snapshot-abandoned gid=%u from=%u bytes=%" G_GUINT64_FORMAT,
                  g->gid, r->from, r->offset);
@@ -297,6 +341,19 @@ void snapshot_recv_tick(struct group *g)
 }
 
 /* --- pieces ----------------------------------------------------------------------------------- */
+
+static void delta_piece_work(struct store_job *j)
+{
+    struct piece *p = container_of(j, struct piece, job);
+    struct incoming *in = p->in;
+    if (in->err == 0)
+        in->err = delta_write(in->delta, bytes_of(p->data, p->n), p->crc);
+    if (in->err == 0 && p->last)
+        in->err = delta_finish(in->delta);
+    p->plan = delta_writer_plan(in->delta);
+    p->size = p->plan ? p->plan->size : 0;
+    p->err = in->err;
+}
 
 static void piece_work(struct store_job *j)
 {
@@ -310,6 +367,7 @@ static void piece_work(struct store_job *j)
         p->size = in->stores->image_size(in->image);
     if (in->err == 0 && p->last)
         in->err = in->stores->image_finish(TAKE(in->image));
+    p->err = in->err;
 }
 
 /* The new state lies beside the old one until all is there. One that did not fit would fill the
@@ -319,20 +377,32 @@ static bool has_room(const struct node *n, uint64_t size, uint64_t offset)
     return size <= offset || space_for(n, size - offset);
 }
 
+static void take_plan(struct snap_recv *r, const struct delta_plan *plan)
+{
+    struct group *g = r->group;
+    r->plan = plan;
+    g->node->counters.snapshot_bytes_reused += plan->reused;
+    node_log(g->node, LOG_INFO,
+             "snapshot-plan gid=%u from=%u needed=%" G_GUINT64_FORMAT " reused=%" G_GUINT64_FORMAT,
+             g->gid, r->from, plan->size, plan->reused);
+}
+
 static void piece_taken(struct group *g, const struct piece *p)
 {
     struct snap_recv *r = g->recv;
-    if (p->in->err < 0) {
-        recv_failed(g, p->in->err);
+    if (p->err < 0) {
+        recv_failed(g, p->err);
         return;
     }
+    if (p->plan && !r->plan)
+        take_plan(r, p->plan);
     r->offset += p->n;
     space_taken(g->node, p->n, false);
     g->node->counters.snapshot_bytes_received += p->n;
     r->complete = p->last;
     if (!has_room(g->node, p->size, r->offset)) {
         damage_clean(g); /* it may fit then, when the sender comes again */
-        recv_refuse(g, -ERR_NO_SPACE);
+        recv_refuse_for_space(g);
         return;
     }
     if (r->complete)
@@ -351,14 +421,16 @@ static void piece_done(struct store_job *j)
     g_free(p);
 }
 
-static void take_piece(struct snap_recv *r, struct bytes data, bool last)
+static void take_piece(struct snap_recv *r, struct bytes data, uint32_t crc, bool last)
 {
     struct piece *p = g_malloc(sizeof(*p) + data.n);
-    p->job = (struct store_job){.work = piece_work, .done = piece_done};
-    p->in = r->in;
-    p->last = last;
-    p->size = 0;
-    p->n = data.n;
+    *p = (struct piece){
+        .job = {.work = r->is_delta ? delta_piece_work : piece_work, .done = piece_done},
+        .in = r->in,
+        .last = last,
+        .crc = crc,
+        .n = data.n,
+    };
     memcpy(p->data, data.p, data.n);
     r->in->users++;
     r->received += data.n;
@@ -413,7 +485,10 @@ static struct snap_recv *recv_create(struct group *g, const struct snap_recv *fr
     in->recv = r;
     in->stores = g->node->env.stores;
     in->dir = recv_dir(g->dir);
-    put_tag(&in->tag, r);
+    if (r->is_delta)
+        in->delta = delta_writer_create(in->stores->files, g->dir, in->dir, r->from);
+    else
+        put_tag(&in->tag, r);
     return r;
 }
 
@@ -444,7 +519,8 @@ bool snapshot_recv_resume(struct group *g)
 }
 
 /* 0, or the reason why the snapshot is not taken. */
-static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chunk *m)
+static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chunk *m,
+                      bool is_delta)
 {
     struct node *n = g->node;
     struct raft_conf conf;
@@ -461,6 +537,7 @@ static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chu
         .index_term = m->index_term,
         .index_time = m->index_time,
         .conf = conf,
+        .is_delta = is_delta,
     };
     g->recv = recv_create(g, &known);
     node_log(n, LOG_INFO, "snapshot-receive gid=%u from=%u index=%" G_GUINT64_FORMAT, g->gid,
@@ -469,7 +546,8 @@ static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chu
 }
 
 /* May this transfer go on at all? */
-static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chunk *m)
+static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chunk *m,
+                      bool is_delta)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
@@ -487,18 +565,21 @@ static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chu
         return -ERR_STALE;
     }
     if (!g->recv || g->recv->id != m->id)
-        return recv_begin(g, c, m);
-    return 0;
+        return recv_begin(g, c, m, is_delta);
+    return g->recv->is_delta == is_delta ? 0 : -ERR_INVALID;
 }
 
-static void snapshot_chunk(struct group *g, struct conn *c, const struct msg_snap_chunk *m)
+/* crc: of a SNAP_DELTA; else NULL. */
+static void snapshot_chunk(struct group *g, struct conn *c, const struct msg_snap_chunk *m,
+                           const uint32_t *crc)
 {
-    int err = recv_admit(g, c, m);
+    int err = recv_admit(g, c, m, crc != NULL);
     if (err < 0) {
         ack(g, c->token, m->id, 0, err);
         return;
     }
     struct snap_recv *r = g->recv;
+    r->plan_sent &= r->link == c->token;
     r->link = c->token;
     r->heard_at = g->node->now;
     if (r->last_received)
@@ -508,14 +589,14 @@ static void snapshot_chunk(struct group *g, struct conn *c, const struct msg_sna
         if (r->offset == r->received)
             answer_offset(g);
     } else if (m->offset == r->received) {
-        if (r->received - r->offset > SNAP_WINDOW * SNAPSHOT_CHUNK)
+        if (r->received - r->offset > SNAP_DELTA_WINDOW * SNAPSHOT_CHUNK)
             recv_refuse(g, -ERR_INVALID); /* the sender does not wait for our answers */
         else
-            take_piece(r, m->data, m->last != 0);
+            take_piece(r, m->data, crc ? *crc : 0, m->last != 0);
     }
 }
 
-int serve_snap_chunk(struct conn *c, uint64_t id, struct bytes body)
+static int serve_chunk(struct conn *c, struct bytes body, const uint32_t *crc)
 {
     struct msg_snap_chunk m;
     if (dec_snap_chunk(body, &c->node->scratch, &m) < 0)
@@ -527,7 +608,22 @@ int serve_snap_chunk(struct conn *c, uint64_t id, struct bytes body)
         conn_close(c, LOG_INFO, "the replica is not ready yet");
         return 0;
     }
-    snapshot_chunk(g, c, &m);
+    snapshot_chunk(g, c, &m, crc);
     group_touch(g);
     return 0;
+}
+
+int serve_snap_chunk(struct conn *c, uint64_t id, struct bytes body)
+{
+    return serve_chunk(c, body, NULL);
+}
+
+/* A SNAP_CHUNK, followed by its checksum. */
+int serve_snap_delta(struct conn *c, uint64_t id, struct bytes body)
+{
+    if (body.n < sizeof(uint32_t))
+        return MALFORMED;
+    body.n -= sizeof(uint32_t);
+    const uint32_t crc = get_le32(body.p + body.n);
+    return serve_chunk(c, body, &crc);
 }

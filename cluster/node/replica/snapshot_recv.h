@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshot_recv.h - what snapshot_send.c needs of the follower's side. */
+/* snapshot_recv.h - what the other snapshot files need of the follower's side. */
 #pragma once
 
 #include "cluster/node/replica/snapshot.h"

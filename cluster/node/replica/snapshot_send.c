@@ -7,6 +7,7 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/node/replica/snapshot.h"
+#include "cluster/node/replica/snapshot_clean.h"
 #include "cluster/node/replica/snapshot_policy.h"
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/node/replica/table.h"
@@ -15,6 +16,7 @@
 /* The pause after a failure that does not pass by itself (a full disk), for the next attempt costs
  * a checkpoint. */
 #define RETRY_TICKS TICKS(10000)
+#define IDLE_FILE_MS 2 /* added to SNAP_IDLE_MS for each file */
 /* While a state is sent, the log in memory holds 1 / HOLD_PART of its size: at 50 MB/s that is
  * enough for 6 MB/s of writes. It is at least log_hold_bytes, and at most HOLD_TIMES_MAX times
  * that. */
@@ -27,9 +29,10 @@ struct snap_piece {
     struct snap_send *send; /* NULL: the transfer has ended */
     struct checkpoint *checkpoint;
     uint64_t offset;
-    size_t want;
-    bool read;   /* the job has ended */
-    int64_t got; /* bytes; less than wanted: they could not be read */
+    struct delta_chunk chunk; /* of an image only its length */
+    uint32_t crc;
+    bool read; /* the job has ended */
+    bool failed;
     uint8_t data[];
 };
 
@@ -45,49 +48,16 @@ struct snap_send {
     bool synced;            /* the follower has named its offset on this link */
     uint64_t offset, taken; /* next byte to send; what the follower has */
     bool last_sent;
+    /* Of an offer: the files that the follower needs; NULL until it has said so on this link. */
+    struct delta_selection *selection;
+    uint64_t size; /* of the stream, as far as is known */
+    raft_id other; /* as in the follower's last SNAP_NEED */
+    uint64_t other_bytes;
     struct snap_piece *piece;        /* NULL: nothing is read ahead */
     uint64_t redial_at, progress_at; /* ticks */
     uint64_t give_up_at;             /* tick: it has failed, and raft is told then; 0: it runs */
     raft_index give_up_index;
 };
-
-/* --- leftovers -------------------------------------------------------------------------------- */
-
-struct clean {
-    struct store_job job;
-    struct store_maker *stores;
-    char *group_dir;
-    bool received; /* removes what was coming in, too */
-};
-
-static void clean_work(struct store_job *j)
-{
-    struct clean *c = container_of(j, struct clean, job);
-    for (unsigned i = 0; i < CHECKPOINT_SLOTS; i++)
-        checkpoint_clean(c->stores, c->group_dir, i);
-    if (c->received)
-        snapshot_recv_clean(c->stores, c->group_dir);
-}
-
-static void clean_done(struct store_job *j)
-{
-    struct clean *c = container_of(j, struct clean, job);
-    g_free(c->group_dir);
-    g_free(c);
-}
-
-/* A new checkpoint may take one of these names at once: a later job makes it. */
-void snapshots_restart(struct group *g)
-{
-    struct clean *c = g_new(struct clean, 1);
-    *c = (struct clean){
-        .job = {.work = clean_work, .done = clean_done},
-        .stores = g->node->env.stores,
-        .group_dir = g_strdup(g->dir),
-        .received = !snapshot_recv_resume(g),
-    };
-    c->stores->submit(c->stores, &c->job);
-}
 
 /* --- life of a transfer ----------------------------------------------------------------------- */
 
@@ -109,6 +79,7 @@ static void send_release(struct snap_send *s)
     if (c)
         conn_close(c, LOG_DEBUG, "the snapshot transfer has ended");
     drop_piece(s);
+    delta_selection_destroy(TAKE(s->selection));
     if (!s->checkpoint)
         return;
     n->n_sends--;
@@ -200,7 +171,7 @@ bool snapshot_progress(const struct group *g, raft_id to, struct snapshot_progre
     *ret = (struct snapshot_progress){.waiting = !s->checkpoint};
     if (s->checkpoint && s->announced) {
         ret->sent = s->taken;
-        ret->total = s->checkpoint->size;
+        ret->total = s->size;
     }
     return true;
 }
@@ -213,7 +184,10 @@ static bool snapshots_keep_leader(const struct group *g)
     return false;
 }
 
-const struct replica_part snapshot_part = {.keeps_leader = snapshots_keep_leader};
+const struct replica_part snapshot_part = {
+    .house = snapshot_partial_house,
+    .keeps_leader = snapshots_keep_leader,
+};
 
 /* A large state, which takes longer to send, holds more of the log. Otherwise a busy group would
  * cut the log again and again before the follower has the rest. The log is in memory, so there is a
@@ -259,6 +233,7 @@ static bool send_announce(struct snap_send *s)
         return false;
     }
     s->announced = true;
+    s->size = c->size;
     s->progress_at = g->node->now;
     node_log(g->node, LOG_INFO,
              "snapshot-start gid=%u to=%u index=%" G_GUINT64_FORMAT " bytes=%" G_GUINT64_FORMAT,
@@ -270,7 +245,8 @@ static bool send_announce(struct snap_send *s)
 
 static void pump(struct snap_send *s);
 
-static int send_chunk(struct snap_send *s, struct conn *c, struct bytes data, bool last)
+static int send_chunk(struct snap_send *s, struct conn *c, struct bytes data, uint32_t crc,
+                      bool last)
 {
     struct node *n = s->group->node;
     struct enc conf = {0};
@@ -289,7 +265,11 @@ static int send_chunk(struct snap_send *s, struct conn *c, struct bytes data, bo
         .data = data,
     };
     enc_reset(&n->out);
-    FRAME(&n->out, snap_chunk, s->id, &m);
+    size_t at = frame_begin(&n->out);
+    enc_snap_chunk(&n->out, &m);
+    if (cp->offer)
+        enc_u32(&n->out, crc); /* which makes it a SNAP_DELTA */
+    frame_end(&n->out, at, cp->offer ? MSG_snap_delta : MSG_snap_chunk, s->id);
     enc_finish(&conf);
     return conn_send(c, enc_view(&n->out));
 }
@@ -298,7 +278,11 @@ static void read_work(struct store_job *j)
 {
     struct snap_piece *p = container_of(j, struct snap_piece, job);
     struct checkpoint *c = p->checkpoint;
-    p->got = c->stores->image_read(c->image, p->data, p->want, p->offset);
+    const size_t n = p->chunk.n;
+    if (c->offer)
+        p->failed = delta_read(c->offer, &p->chunk, p->data, &p->crc) < 0;
+    else
+        p->failed = c->stores->image_read(c->image, p->data, n, p->offset) != (int64_t)n;
 }
 
 static void read_done(struct store_job *j)
@@ -322,14 +306,18 @@ static struct snap_piece *next_piece(struct snap_send *s)
     if (p && p->offset == s->offset)
         return p;
     drop_piece(s);
-    size_t want = (size_t)MIN(c->size - s->offset, s->group->node->config.snapshot_chunk);
-    p = s->piece = g_malloc(sizeof(*p) + want);
-    p->job = (struct store_job){.work = read_work, .done = read_done};
-    p->send = s;
-    p->checkpoint = c;
-    p->offset = s->offset;
-    p->want = want;
-    p->read = false;
+    const size_t max = s->group->node->config.snapshot_chunk;
+    const struct delta_chunk chunk =
+        c->offer ? delta_locate(c->offer, s->selection, s->offset, max)
+                 : (struct delta_chunk){.n = (size_t)MIN(c->size - s->offset, max)};
+    p = s->piece = g_malloc(sizeof(*p) + chunk.n);
+    *p = (struct snap_piece){
+        .job = {.work = read_work, .done = read_done},
+        .send = s,
+        .checkpoint = c,
+        .offset = s->offset,
+        .chunk = chunk,
+    };
     c->stores->submit(c->stores, &p->job);
     return NULL;
 }
@@ -339,45 +327,75 @@ static bool has_budget(const struct snap_send *s)
     return s->urgent || s->group->node->send_budget > 0;
 }
 
+/* Of an offer only the list may go before the follower has said what it needs. */
+static bool awaits_selection(const struct snap_send *s)
+{
+    return s->checkpoint->offer && !s->selection;
+}
+
+static uint64_t stream_end(const struct snap_send *s)
+{
+    return awaits_selection(s) ? delta_offer_list_size(s->checkpoint->offer) : s->size;
+}
+
+static bool has_more(const struct snap_send *s)
+{
+    return s->synced && !s->last_sent && (!awaits_selection(s) || s->offset < stream_end(s));
+}
+
+/* Many urgent transfers share the memory of SNAP_SENDS_MAX windows. */
+static uint64_t window_of(const struct snap_send *s)
+{
+    const struct node *n = s->group->node;
+    const unsigned share = SNAP_DELTA_WINDOW * SNAP_SENDS_MAX / MAX(n->n_sends, SNAP_SENDS_MAX);
+    return (uint64_t)MAX(s->checkpoint->offer ? share : 0, SNAP_WINDOW) * n->config.snapshot_chunk;
+}
+
 /* Sends what window and budget allow. */
 static void pump(struct snap_send *s)
 {
     struct node *n = s->group->node;
-    const uint64_t window = (uint64_t)SNAP_WINDOW * n->config.snapshot_chunk;
     struct conn *c = conn_find(n, s->link);
-    while (c && s->synced && !s->last_sent && s->offset - s->taken < window && has_budget(s)) {
+    while (c && has_more(s) && s->offset - s->taken < window_of(s) && has_budget(s)) {
         struct snap_piece *p = next_piece(s);
         if (!p)
             return;
-        if (p->got != (int64_t)p->want) {
+        if (p->failed) {
             send_failed(s, "cannot read the checkpoint", false);
             return;
         }
-        bool last = p->offset + p->want == s->checkpoint->size;
-        if (send_chunk(s, c, bytes_of(p->data, p->want), last) < 0)
+        const struct bytes data = bytes_of(p->data, p->chunk.n);
+        bool last = !awaits_selection(s) && p->offset + data.n == s->size;
+        if (send_chunk(s, c, data, p->crc, last) < 0)
             return; /* its queue is full: again next tick */
-        s->offset += p->want;
+        s->offset += data.n;
         s->last_sent = last;
         if (!s->urgent)
-            n->send_budget -= (int64_t)p->want;
-        n->counters.snapshot_bytes_sent += p->want;
+            n->send_budget -= (int64_t)data.n;
+        n->counters.snapshot_bytes_sent += data.n;
     }
     /* The next one is read while this one is on its way. */
-    if (c && s->synced && !s->last_sent)
+    if (c && has_more(s))
         next_piece(s);
+}
+
+/* The transfer that an answer on this link is for; NULL: it has ended. */
+static struct snap_send *send_answered(const struct group *g, const struct conn *c, uint64_t id)
+{
+    for (guint i = 0; i < g->sends->len; i++) {
+        struct snap_send *s = g_ptr_array_index(g->sends, i);
+        if (s->announced && s->id == id && s->link == c->token)
+            return s;
+    }
+    return NULL;
 }
 
 static void snapshot_ack(struct group *g, struct conn *c, const struct msg_snap_ack *m)
 {
-    struct snap_send *s = NULL;
-    for (guint i = 0; i < g->sends->len && !s; i++) {
-        struct snap_send *each = g_ptr_array_index(g->sends, i);
-        if (each->announced && each->id == m->id && each->link == c->token)
-            s = each;
-    }
+    struct snap_send *s = send_answered(g, c, m->id);
     if (!s)
         return;
-    uint64_t size = s->checkpoint->size;
+    uint64_t size = stream_end(s);
     if (m->status != 0 || m->offset > size) {
         send_failed(s, m->status ? err_text(m->status) : "an offset beyond the end",
                     m->status == ERR_STALE);
@@ -415,6 +433,24 @@ int serve_snap_ack(struct conn *c, uint64_t id, struct bytes body)
     return 0;
 }
 
+int serve_snap_need(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_snap_need m;
+    if (dec_snap_need(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    struct group *g = node_group(c->node, m.gid);
+    struct snap_send *s = g ? send_answered(g, c, m.id) : NULL;
+    if (!s || !awaits_selection(s))
+        return 0;
+    if (delta_select(s->checkpoint->offer, m.files, &s->selection) < 0)
+        return MALFORMED;
+    g->node->counters.snapshots_resumed += delta_selection_size(s->selection) < s->size;
+    s->size = delta_selection_size(s->selection);
+    s->other = m.other;
+    s->other_bytes = m.other_bytes;
+    return 0; /* a SNAP_ACK follows */
+}
+
 /* --- links and time --------------------------------------------------------------------------- */
 
 static struct snap_send *send_by_link(struct conn *c, struct group **ret)
@@ -444,7 +480,10 @@ void snapshot_link_up(struct conn *c)
     s->synced = false;
     s->offset = s->taken = 0;
     s->last_sent = false;
-    if (send_chunk(s, c, BYTES_NONE, false) < 0)
+    if (s->selection) /* a follower that has restarted needs other files now */
+        drop_piece(s);
+    delta_selection_destroy(TAKE(s->selection));
+    if (send_chunk(s, c, BYTES_NONE, 0, false) < 0)
         conn_close(c, LOG_WARN, "cannot send");
 }
 
@@ -472,6 +511,23 @@ static void redial(struct snap_send *s)
     s->redial_at = n->now + REDIAL_TICKS;
 }
 
+/* The follower takes nothing while it links, lists and opens the files. */
+static uint64_t idle_ticks(const struct snap_send *s)
+{
+    const struct delta_offer *offer = s->checkpoint->offer;
+    return TICKS(SNAP_IDLE_MS + (offer ? (uint64_t)delta_offer_files(offer) * IDLE_FILE_MS : 0));
+}
+
+static void consider_other_sender(const struct snap_send *s)
+{
+    if (!s->selection || !s->synced)
+        return;
+    const uint64_t whole = s->checkpoint->size;
+    const uint64_t has_ours = whole - s->size + s->taken, has_other = MIN(s->other_bytes, whole);
+    if (has_other > has_ours)
+        snapshot_return_leadership(s->group, s->to, s->other, has_other - has_ours);
+}
+
 static void send_tick(struct snap_send *s)
 {
     struct node *n = s->group->node;
@@ -482,7 +538,8 @@ static void send_tick(struct snap_send *s)
         return;
     if (!has_budget(s) && s->synced && s->offset == s->taken)
         s->progress_at = n->now; /* other transfers took the budget: the follower is not idle */
-    if (n->now - s->progress_at > TICKS(SNAP_IDLE_MS))
+    consider_other_sender(s);
+    if (n->now - s->progress_at > idle_ticks(s))
         send_failed(s, "the follower took nothing for too long", true);
     else if (s->link == 0 && n->now >= s->redial_at)
         redial(s);

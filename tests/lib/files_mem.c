@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/lib/files_mem.h"
+
+struct files_mem {
+    struct store_files fs;
+    GHashTable *dirs; /* char *path -> GHashTable: char *name -> struct store_file */
+    uint64_t clock;   /* begins alike everywhere, so times do not tell two disks apart */
+    bool full;
+};
+
+/* An inode, counted by its names and its writer. */
+struct store_file {
+    struct files_mem *mem;
+    struct enc data;
+    size_t synced;
+    uint64_t mtime_ns;
+};
+
+static struct files_mem *mem_of(struct store_files *fs)
+{
+    return container_of(fs, struct files_mem, fs);
+}
+
+static void inode_clear(gpointer p)
+{
+    enc_finish(&((struct store_file *)p)->data);
+}
+
+static void inode_unref(gpointer p)
+{
+    g_rc_box_release_full(p, inode_clear);
+}
+
+/* --- directories ------------------------------------------------------------------------------ */
+
+static int mem_list(struct store_files *fs, const char *dir, GArray **ret)
+{
+    GHashTable *names = g_hash_table_lookup(mem_of(fs)->dirs, dir);
+    GHashTableIter it;
+    gpointer name, value;
+    if (!names)
+        return -ERR_NOT_FOUND;
+    *ret = file_list_create();
+    g_hash_table_iter_init(&it, names);
+    while (g_hash_table_iter_next(&it, &name, &value)) {
+        const struct store_file *inode = value;
+        const struct listed_file f = {
+            .name = g_strdup(name), .size = inode->data.n, .mtime_ns = inode->mtime_ns};
+        g_array_append_val(*ret, f);
+    }
+    file_list_sort(*ret);
+    return 0;
+}
+
+static int mem_make_dir(struct store_files *fs, const char *dir)
+{
+    if (!g_hash_table_contains(mem_of(fs)->dirs, dir))
+        g_hash_table_insert(mem_of(fs)->dirs, g_strdup(dir),
+                            g_hash_table_new_full(g_str_hash, g_str_equal, g_free, inode_unref));
+    return 0;
+}
+
+static bool is_within(const char *path, const char *dir)
+{
+    return g_str_has_prefix(path, dir) && (path[strlen(dir)] == '\0' || path[strlen(dir)] == '/');
+}
+
+static int mem_remove_dir(struct store_files *fs, const char *dir)
+{
+    GHashTableIter it;
+    gpointer path;
+    g_hash_table_iter_init(&it, mem_of(fs)->dirs);
+    while (g_hash_table_iter_next(&it, &path, NULL))
+        if (is_within(path, dir))
+            g_hash_table_iter_remove(&it);
+    return 0;
+}
+
+static int mem_sync_dir(struct store_files *fs UNUSED, const char *dir UNUSED)
+{
+    return 0;
+}
+
+static GHashTable *dirs_create(void)
+{
+    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
+                                 (GDestroyNotify)g_hash_table_unref);
+}
+
+void files_mem_exchange(struct store_files *fs, const char *a, const char *b)
+{
+    g_autoptr(GHashTable) before = mem_of(fs)->dirs;
+    GHashTableIter it;
+    gpointer key, names;
+    mem_of(fs)->dirs = dirs_create();
+    g_hash_table_iter_init(&it, before);
+    while (g_hash_table_iter_next(&it, &key, &names)) {
+        const char *path = key;
+        char *now = is_within(path, a)   ? g_strconcat(b, path + strlen(a), NULL)
+                    : is_within(path, b) ? g_strconcat(a, path + strlen(b), NULL)
+                                         : g_strdup(path);
+        g_hash_table_insert(mem_of(fs)->dirs, now, g_hash_table_ref(names));
+    }
+}
+
+/* --- names ------------------------------------------------------------------------------------ */
+
+static const char *name_of(const char *path)
+{
+    return strrchr(path, '/') + 1;
+}
+
+static GHashTable *parent_of(struct store_files *fs, const char *path)
+{
+    g_autofree char *dir = g_path_get_dirname(path);
+    return g_hash_table_lookup(mem_of(fs)->dirs, dir);
+}
+
+static struct store_file *find(struct store_files *fs, const char *path)
+{
+    GHashTable *names = parent_of(fs, path);
+    return names ? g_hash_table_lookup(names, name_of(path)) : NULL;
+}
+
+static int set_name(struct store_files *fs, const char *path, struct store_file *inode)
+{
+    GHashTable *names = parent_of(fs, path);
+    if (!names || !inode)
+        return -ERR_NOT_FOUND;
+    g_hash_table_replace(names, g_strdup(name_of(path)), g_rc_box_acquire(inode));
+    return 0;
+}
+
+static int mem_remove(struct store_files *fs, const char *path)
+{
+    GHashTable *names = parent_of(fs, path);
+    return names && g_hash_table_remove(names, name_of(path)) ? 0 : -ERR_NOT_FOUND;
+}
+
+static int mem_link(struct store_files *fs, const char *from, const char *to)
+{
+    return find(fs, to) ? -ERR_EXISTS : set_name(fs, to, find(fs, from));
+}
+
+static int mem_rename(struct store_files *fs, const char *from, const char *to)
+{
+    int err = set_name(fs, to, find(fs, from));
+    return err < 0 ? err : mem_remove(fs, from);
+}
+
+/* --- contents --------------------------------------------------------------------------------- */
+
+static int mem_read(struct store_files *fs, const char *path, void *p, size_t n, uint64_t offset)
+{
+    const struct store_file *inode = find(fs, path);
+    if (!inode)
+        return -ERR_NOT_FOUND;
+    if (offset + n > inode->data.n)
+        return -ERR_CORRUPT;
+    if (n > 0 && offset + n > inode->synced)
+        memset(p, 0, n);
+    else if (n > 0)
+        memcpy(p, inode->data.p + offset, n);
+    return 0;
+}
+
+static int mem_create(struct store_files *fs, const char *path, struct store_file **ret)
+{
+    if (!parent_of(fs, path))
+        return -ERR_NOT_FOUND;
+    struct store_file *inode = g_rc_box_new0(struct store_file);
+    inode->mem = mem_of(fs);
+    inode->mtime_ns = ++inode->mem->clock;
+    *ret = inode;
+    return set_name(fs, path, inode);
+}
+
+static int mem_append(struct store_file *f, struct bytes data)
+{
+    enc_raw(&f->data, data.p, data.n);
+    f->mtime_ns = ++f->mem->clock;
+    return 0;
+}
+
+static int mem_sync(struct store_file *f)
+{
+    if (f->mem->full)
+        return -ERR_NO_SPACE;
+    f->synced = f->data.n;
+    return 0;
+}
+
+static void mem_close(struct store_file *f)
+{
+    inode_unref(f);
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+struct store_files *files_mem_create(void)
+{
+    struct files_mem *m = g_new0(struct files_mem, 1);
+    m->fs = (struct store_files){
+        .list = mem_list,
+        .make_dir = mem_make_dir,
+        .remove_dir = mem_remove_dir,
+        .sync_dir = mem_sync_dir,
+        .read = mem_read,
+        .create = mem_create,
+        .append = mem_append,
+        .sync = mem_sync,
+        .close = mem_close,
+        .rename = mem_rename,
+        .link = mem_link,
+        .remove = mem_remove,
+    };
+    m->dirs = dirs_create();
+    return &m->fs;
+}
+
+void files_mem_destroy(struct store_files *fs)
+{
+    g_hash_table_unref(mem_of(fs)->dirs);
+    g_free(mem_of(fs));
+}
+
+void files_mem_set_full(struct store_files *fs, bool full)
+{
+    mem_of(fs)->full = full;
+}

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A follower beyond the log is sent only the files that it lacks. */
+#include "cluster/base/level.h"
+#include "cluster/node/member/leader_spread.h"
+#include "cluster/node/replica/snapshot.h"
+#include "cluster/store/delta.h"
+#include "tests/unit/node/cluster.h"
+
+#define VALUE      KIB(32)
+#define STATE      MIB(8)
+#define TICK_BYTES VALUE /* a transfer of STATE takes five seconds */
+
+struct scene {
+    struct cluster *c;
+    unsigned leader, late;
+    struct test_client *client;
+    uint64_t session, seq;
+};
+
+/* Each time under a new key. */
+static void write_value(struct scene *s)
+{
+    static uint8_t value[VALUE];
+    char key[24];
+    g_snprintf(key, sizeof(key), "k%" G_GUINT64_FORMAT, ++s->seq);
+    uint64_t id = client_ask_put(s->client, s->session, s->seq, key, bytes_of(value, VALUE));
+    assert_int_equal(frame_status(s->c, client_wait(s->client, id), NULL), 0);
+}
+
+static void write_bytes(struct scene *s, uint64_t bytes)
+{
+    for (uint64_t i = 0; i < bytes / VALUE; i++)
+        write_value(s);
+}
+
+static struct node *node_at(const struct scene *s, unsigned id)
+{
+    return s->c->nodes[id - 1].node;
+}
+
+/* One node has been down while STATE was written, and the log holds hardly any of that. */
+static struct scene one_is_behind(unsigned nodes, unsigned level)
+{
+    struct scene s = {
+        .c = cluster_create(&(struct cluster_options){.n = nodes,
+                                                      .flush_log_bytes = KIB(256),
+                                                      .segment_bytes = KIB(256),
+                                                      .snapshot_tick_bytes = TICK_BYTES,
+                                                      .log_keep_bytes = KIB(64),
+                                                      .log_hold_bytes = KIB(128),
+                                                      .level_max = level}),
+    };
+    s.client = client_at_leader(s.c, ROLE_CLIENT);
+    s.leader = cluster_leader(s.c);
+    s.late = s.leader % nodes + 1;
+    for (unsigned id = 1; id <= nodes; id++)
+        EVENTUALLY(s.c, node_level(node_at(&s, id)) == level);
+    s.session = client_open_session(s.client);
+    cluster_kill(s.c, s.late);
+    cluster_run(s.c, HOUSE_TICKS);
+    write_bytes(&s, STATE);
+    return s;
+}
+
+/* By the late node, since its last start. */
+static uint64_t received(const struct scene *s)
+{
+    return node_at(s, s->late)->counters.snapshot_bytes_received;
+}
+
+static struct scene half_is_sent(unsigned nodes, unsigned level)
+{
+    struct scene s = one_is_behind(nodes, level);
+    cluster_start(s.c, s.late);
+    EVENTUALLY(s.c, received(&s) > STATE / 2);
+    return s;
+}
+
+static bool caught_up(const struct scene *s)
+{
+    const unsigned leader = cluster_leader(s->c);
+    return leader != 0 &&
+           cluster_status(s->c, s->late).applied >= cluster_status(s->c, leader).applied;
+}
+
+static void restart(struct scene *s, unsigned id)
+{
+    cluster_kill(s->c, id);
+    cluster_start(s->c, id);
+}
+
+static bool has_partial(const struct scene *s, unsigned id)
+{
+    const struct test_node *tn = &s->c->nodes[id - 1];
+    return delta_has_partial(tn->stores->files, t_path(tn->dir, "groups/0"));
+}
+
+/* The rounds take 1 + 1/2 + 1/4 ... times the state. */
+TEST(a_transfer_converges_while_clients_write_at_half_its_rate)
+{
+    struct scene s = one_is_behind(3, LEVEL_NEWEST);
+    cluster_start(s.c, s.late);
+    while (!caught_up(&s)) {
+        assert_true(received(&s) < 3 * STATE);
+        write_value(&s);
+        cluster_run(s.c, 2 * VALUE / TICK_BYTES);
+    }
+    assert_true(node_at(&s, s.late)->counters.snapshots_installed > 1);
+    cluster_destroy(s.c);
+}
+
+TEST(a_follower_that_restarts_is_not_sent_again_what_it_has)
+{
+    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    restart(&s, s.late);
+    EVENTUALLY(s.c, caught_up(&s));
+    assert_true(received(&s) < STATE * 3 / 4);
+    cluster_destroy(s.c);
+}
+
+TEST(a_follower_keeps_what_it_has_after_its_leader_has_given_up)
+{
+    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    cluster_cut_off(s.c, s.late, true);
+    EVENTUALLY(s.c, cluster_logged(s.c, s.late, "snapshot-abandoned"));
+    cluster_run(s.c, 2 * HOUSE_TICKS);
+    cluster_cut_off(s.c, s.late, false);
+    EVENTUALLY(s.c, caught_up(&s));
+    assert_true(received(&s) < STATE * 5 / 4);
+    cluster_destroy(s.c);
+}
+
+TEST(a_leader_that_restarts_gets_the_leadership_back_and_goes_on)
+{
+    struct scene s = half_is_sent(5, LEVEL_NEWEST);
+    cluster_kill(s.c, s.leader);
+    EVENTUALLY(s.c, cluster_leader(s.c) != 0);
+    cluster_start(s.c, s.leader);
+    EVENTUALLY(s.c, caught_up(&s));
+    assert_int_equal(cluster_leader(s.c), s.leader);
+    assert_true(received(&s) < STATE * 7 / 5);
+    cluster_destroy(s.c);
+}
+
+TEST(a_new_leader_sends_its_own_files_if_the_former_one_stays_away)
+{
+    struct scene s = half_is_sent(5, LEVEL_NEWEST);
+    cluster_kill(s.c, s.leader);
+    EVENTUALLY(s.c, caught_up(&s));
+    EVENTUALLY(s.c, !has_partial(&s, s.late));
+    cluster_destroy(s.c);
+}
+
+TEST(a_leader_is_not_moved_for_balance_while_it_sends)
+{
+    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    const struct group *g = node_group(node_at(&s, s.leader), 0);
+    const unsigned third = 6 - s.leader - s.late;
+    assert_true(leader_spread_refuses(g, third));
+    EVENTUALLY(s.c, !leader_spread_refuses(g, third));
+    cluster_destroy(s.c);
+}
+
+TEST(no_file_of_a_store_that_was_put_aside_is_reused)
+{
+    struct scene s = one_is_behind(3, LEVEL_NEWEST);
+    cluster_start(s.c, s.late);
+    EVENTUALLY(s.c, caught_up(&s));
+    cluster_kill(s.c, s.late);
+    t_write_file(t_path(s.c->nodes[s.late - 1].dir, "groups/0.unreadable"), "", 0);
+    cluster_start(s.c, s.late);
+    EVENTUALLY(s.c, caught_up(&s));
+    assert_true(received(&s) > STATE);
+    cluster_destroy(s.c);
+}
+
+TEST(files_that_were_received_go_when_the_log_reaches_the_replica_again)
+{
+    struct scene s = one_is_behind(5, LEVEL_NEWEST);
+    const unsigned id = s.late % 5 + 1;
+    struct store_files *fs = s.c->nodes[id - 1].stores->files;
+    T_OK(fs->make_dir(fs, t_path(s.c->nodes[id - 1].dir, "groups/0/partial")));
+    restart(&s, id);
+    write_value(&s);
+    assert_true(has_partial(&s, id));
+    EVENTUALLY(s.c, !has_partial(&s, id));
+    cluster_destroy(s.c);
+}
+
+static int little_space(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
+{
+    *ret = KIB(100);
+    return 0;
+}
+
+TEST(files_that_were_received_go_when_the_disk_fills_up)
+{
+    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    cluster_cut_off(s.c, s.late, true);
+    s.c->nodes[s.late - 1].disk_ops.free_bytes = little_space;
+    assert_true(has_partial(&s, s.late));
+    EVENTUALLY(s.c, !has_partial(&s, s.late));
+    cluster_destroy(s.c);
+}
+
+static bool refuse_deltas(void *ctx UNUSED, unsigned from UNUSED, unsigned to UNUSED,
+                          const struct frame *f)
+{
+    assert_true(f->type != MSG_snap_delta && f->type != MSG_snap_need);
+    return true;
+}
+
+TEST(below_level_6_the_whole_image_is_sent_and_resumed)
+{
+    struct scene s = half_is_sent(3, LEVEL_5);
+    s.c->watch = refuse_deltas;
+    restart(&s, s.late);
+    EVENTUALLY(s.c, caught_up(&s));
+    assert_true(received(&s) < STATE * 3 / 4);
+    cluster_destroy(s.c);
+}
+
+T_MAIN(T(a_transfer_converges_while_clients_write_at_half_its_rate),
+       T(a_follower_that_restarts_is_not_sent_again_what_it_has),
+       T(a_follower_keeps_what_it_has_after_its_leader_has_given_up),
+       T(a_leader_that_restarts_gets_the_leadership_back_and_goes_on),
+       T(a_new_leader_sends_its_own_files_if_the_former_one_stays_away),
+       T(a_leader_is_not_moved_for_balance_while_it_sends),
+       T(no_file_of_a_store_that_was_put_aside_is_reused),
+       T(files_that_were_received_go_when_the_log_reaches_the_replica_again),
+       T(files_that_were_received_go_when_the_disk_fills_up),
+       T(below_level_6_the_whole_image_is_sent_and_resumed))
