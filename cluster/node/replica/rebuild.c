@@ -57,7 +57,7 @@ void rebuild_tick(struct node *n)
         if (!g->condemned)
             continue;
         if (!g->paused)
-            g->condemned = false; /* a snapshot has replaced the store meanwhile */
+            g->condemned = false; /* a full disk has had the store opened again meanwhile */
         else if (may_rebuild(g))
             rebuild(g);
     }

@@ -4,8 +4,6 @@
 #include "cluster/node/replica/table.h"
 #include "cluster/raft/quorum.h"
 
-/* A hand-over stops clients for a moment: it must save the transfer at least so much time. */
-#define RETURN_SAVES_MS 1000
 /* The other node may pass the leadership on again, for its own reasons. */
 #define RETURN_AGAIN_MS 60000
 
@@ -60,7 +58,9 @@ static bool can_lead(const struct group *g, raft_id id)
 void snapshot_return_leadership(struct group *g, raft_id to, raft_id other, uint64_t saved)
 {
     struct node *n = g->node;
-    if (saved < TICKS(RETURN_SAVES_MS) * n->config.snapshot_tick_bytes || n->now < g->return_again)
+    /* A hand-over may stop clients for an election time-out: it must save at least as much. */
+    const uint64_t cost = (uint64_t)n->config.election_ticks * n->config.snapshot_tick_bytes;
+    if (saved < cost || n->now < g->return_again)
         return;
     if (group_hands_over(g) || !can_lead(g, other) || raft_transfer(g->raft, other) < 0)
         return;

@@ -557,7 +557,7 @@ static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chu
         return g->recv->id == m->id ? 0 : -ERR_BUSY;
     if (g->store_full || !space_for_flush(g->node))
         return -ERR_NO_SPACE;
-    if (m->term < s.term)
+    if (m->term < s.term || g->condemned) /* a delta would keep files of the damaged store */
         return -ERR_STALE;
     if (!raft_wants_snapshot(g->raft, m->index, m->index_term)) {
         if (g->recv && g->recv->id == m->id)

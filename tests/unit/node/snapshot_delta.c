@@ -2,6 +2,7 @@
 /* A follower beyond the log is sent only the files that it lacks. */
 #include "cluster/base/level.h"
 #include "cluster/node/member/leader_spread.h"
+#include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/store/delta.h"
 #include "tests/unit/node/cluster.h"
@@ -174,6 +175,21 @@ TEST(no_file_of_a_store_that_was_put_aside_is_reused)
     cluster_destroy(s.c);
 }
 
+/* Until its store is put aside, which here waits for a job. */
+TEST(a_replica_that_is_condemned_takes_no_snapshot)
+{
+    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    node_at(&s, s.late)->n_cleaning++;
+    rebuild_begin(node_group(node_at(&s, s.late), 0));
+    const uint64_t before = received(&s);
+    cluster_run(s.c, 2 * STATE / TICK_BYTES);
+    assert_int_equal(received(&s), before);
+    node_at(&s, s.late)->n_cleaning--;
+    EVENTUALLY(s.c, caught_up(&s));
+    assert_true(received(&s) > before + STATE);
+    cluster_destroy(s.c);
+}
+
 TEST(files_that_were_received_go_when_the_log_reaches_the_replica_again)
 {
     struct scene s = one_is_behind(5, LEVEL_NEWEST);
@@ -227,6 +243,7 @@ T_MAIN(T(a_transfer_converges_while_clients_write_at_half_its_rate),
        T(a_new_leader_sends_its_own_files_if_the_former_one_stays_away),
        T(a_leader_is_not_moved_for_balance_while_it_sends),
        T(no_file_of_a_store_that_was_put_aside_is_reused),
+       T(a_replica_that_is_condemned_takes_no_snapshot),
        T(files_that_were_received_go_when_the_log_reaches_the_replica_again),
        T(files_that_were_received_go_when_the_disk_fills_up),
        T(below_level_6_the_whole_image_is_sent_and_resumed))
