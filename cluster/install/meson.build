@@ -10,7 +10,7 @@ configure_file(input: 'raftfsd@.service.in', output: 'raftfsd@.service', configu
 configure_file(input: 'raftfs.tmpfiles.in', output: 'raftfs.conf', configuration: paths,
   install: true, install_dir: prefix / 'lib/tmpfiles.d')
 install_data('raftfs.sysusers', rename: 'raftfs.conf', install_dir: prefix / 'lib/sysusers.d')
-install_data('grafana.json', install_dir: get_option('datadir') / 'raftfs')
+install_data('alerts.yml', 'grafana.json', install_dir: get_option('datadir') / 'raftfs')
 install_data('LICENSE', install_dir: get_option('datadir') / 'doc/raftfs')
 
 # One file completes all three; bash looks for one by the command's name.

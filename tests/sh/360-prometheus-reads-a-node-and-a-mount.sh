@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # The metrics of a node and of a mount keep to Prometheus' format and rules; the manual names all of them, and the
-# dashboard only what there is.
+# dashboard and the alert rules only what there is.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v curl >/dev/null || skip "no curl"
@@ -62,8 +62,9 @@ say "the manual and the dashboard have their names"
 names node mount >served
 grep -o '^\.It Li raftfs_[a-z0-9_]*' "$top/man/raftfs-metrics.7" | cut -d ' ' -f 3 | sort -u | diff served - ||
     fail "the manual (>) does not name what is served (<)"
-grep -o 'raftfs_[a-z0-9_]*' "$top/cluster/install/grafana.json" | sed 's/_\(bucket\|sum\|count\)$//' | sort -u >used
-same "$(comm -13 served used)" "" "what the dashboard shows and nobody serves"
+cat "$top/cluster/install/grafana.json" "$top/cluster/install/alerts.yml" | grep -o 'raftfs_[a-z0-9_]*' |
+    sed 's/_\(bucket\|sum\|count\)$//' | sort -u >used
+same "$(comm -13 served used)" "" "what the dashboard and the alerts use and nobody serves"
 
 say "an address that others reach is refused without certificates"
 mkdir private
