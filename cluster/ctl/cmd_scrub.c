@@ -13,6 +13,7 @@
 #define ASK_MS      3000
 #define POLL_US     200000
 #define PROGRESS_NS (5 * SECOND_NS)
+#define STALLED_NS  (60 * SECOND_NS)
 
 /* The scrub's records, as the leader of group 0 has them. */
 struct look {
@@ -156,8 +157,10 @@ static int wait_for_end(const struct ctl *ctl, struct client *c, struct look *l,
     const uint64_t pass = s->state.pass;
     uint64_t shown_bytes = 0, shown_ns = clock_mono_ns();
     while (s->state.running && s->state.pass == pass) {
-        if (!silent && s->bytes != shown_bytes && clock_mono_ns() - shown_ns >= PROGRESS_NS) {
-            printf("%u of %u shards, %" PRIu64 " MiB\n", s->shards_done, l->shards, s->bytes >> 20);
+        const bool stalled = s->bytes == shown_bytes;
+        if (!silent && clock_mono_ns() - shown_ns >= (stalled ? STALLED_NS : PROGRESS_NS)) {
+            printf("%u of %u shards, %" PRIu64 " MiB%s\n", s->shards_done, l->shards,
+                   s->bytes >> 20, stalled ? "; raftfsctl health shows what it waits for" : "");
             fflush(stdout);
             shown_bytes = s->bytes;
             shown_ns = clock_mono_ns();
