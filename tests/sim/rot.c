@@ -93,6 +93,36 @@ void rot_store_gone(struct sim_node *sn, const char *dir)
 
 /* --- what the scrub does ---------------------------------------------------------------------- */
 
+/* Notes the shards that are empty here as read, in the name of a group that does not exist. A pass
+ * over all of them would outlast the faults. */
+static void call_skip(struct sim_node *sn, void *arg)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct enc CLEANUP(enc_finish) value = {0};
+    struct enc CLEANUP(enc_finish) e = {0};
+    struct scrub_summary summary;
+    uint8_t done[SCRUB_DONE_BYTES] = {0};
+    scrub_summary_of(sn->node, &a, &summary);
+    for (unsigned shard = 0; shard < SIM_SHARDS; shard++) {
+        bool empty = true;
+        for (uint32_t gid = 0; gid < SIM_GROUPS; gid++)
+            empty &= !state_real(sn, gid) || !has_rows(state_real(sn, gid), shard);
+        scrub_set_done(done, shard, empty);
+    }
+    enc_scrub_progress(&value, &(struct msg_scrub_progress){.pass = summary.state.pass,
+                                                            .done = bytes_of(done, sizeof(done))});
+    enc_record_set(&e, &(struct msg_record_set){bytes_str(SCRUB_GROUP_PREFIX "99"), RECORD_ANY,
+                                                enc_view(&value)});
+    if (summary.state.running && group_is_leader(node_group(sn->node, 0)))
+        (void)group_propose(node_group(sn->node, 0), KV_CMD_RECORD, enc_view(&e), NULL);
+}
+
+static void skip_run(struct sim *s, struct event *e)
+{
+    if (!s->quiet)
+        host_enter(e->node, call_skip, NULL);
+}
+
 static void crash_run(struct sim *s, struct event *e)
 {
     struct sim_node *sn = e->node;
@@ -102,8 +132,7 @@ static void crash_run(struct sim *s, struct event *e)
     host_restart_later(sn, rng_below(&s->rot_rng, SEC(2)));
 }
 
-/* A pass takes so long that other faults seldom meet a repair. Once a run, as the scrub gives up
- * after a few orders. */
+/* Other faults seldom hit this moment. Once a run, as the scrub gives up after a few orders. */
 static void maybe_crash(struct sim_node *sn)
 {
     struct sim *s = sn->sim;
@@ -121,6 +150,8 @@ void rot_logged(struct sim_node *sn, const char *text)
     if (sscanf(text, "scrub-damaged gid=%u node=%u", &gid, &node) == 2 && node != 0)
         CHECK(s, sim_node(s, node)->had_rot[gid], "the scrub blames node %u in group %u", node,
               gid);
+    if (g_str_has_prefix(text, "scrub-start "))
+        sim_post_node(sn, EVENT_NEW(struct event, skip_run), MS(50));
     if (g_str_has_prefix(text, "scrub-repair gid="))
         maybe_crash(sn);
     if (sscanf(text, "rebuild gid=%u:", &gid) != 1)

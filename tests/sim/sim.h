@@ -245,7 +245,7 @@ struct profile {
     X(scrubs, "scrubs-ended")                                                                      \
     X(rot, "stores-gone-bad")                                                                      \
     X(rebuilds, "stores-repaired-by-scrubs")                                                       \
-    RARE(rebuilds_in_faults, "stores-repaired-during-faults")                                      \
+    X(rebuilds_in_faults, "stores-repaired-during-faults")                                         \
     X(crashes_rebuild, "crashes-during-repairs")                                                   \
     X(scrub_hand_overs, "bad-leaders-handed-over")                                                 \
     X(members_told, "members-asked")                                                               \
