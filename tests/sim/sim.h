@@ -20,6 +20,7 @@
 #include "cluster/node/node.h"
 #include "cluster/raft/raft.h"
 #include "tests/lib/store_mem.h"
+#include "tests/sim/transfer.h"
 #include "tests/sim/queue.h"
 #include "tests/sim/trace.h"
 
@@ -307,13 +308,6 @@ struct sim_operator;
 struct sim_arranger;
 struct sim_taker;
 struct state_store;
-
-/* The last transfer of a group's state to a node. */
-struct transfer_seen {
-    unsigned from;
-    uint64_t life, sender_life;
-    bool installed;
-};
 
 struct sim_node {
     struct sim *sim;
@@ -673,11 +667,6 @@ void taker_init(struct sim *s);
 void taker_finish(struct sim *s);
 void taker_last(struct sim *s); /* the faults are over: one more moment */
 bool taker_idle(const struct sim *s);
-
-/* --- transfer.c --- */
-
-bool transfer_is_chunk(unsigned type);                       /* of a message */
-void transfer_logged(struct sim_node *sn, const char *text); /* sees each line of a node's log */
 
 /* --- operator.c --- */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Transfers of snapshots: counts how they began again, and crashes either side in the middle. */
+#include "tests/sim/transfer.h"
 #include <stdio.h>
 #include "tests/sim/sim.h"
 
