@@ -15,8 +15,8 @@
 #   edit: perl substitutions s/// over the whole file; each must find its text once, with /g at least once
 #   by:   the tests that may find it, in this order: names of meson tests, NAME/TEST for one test of such a
 #         program, sim:N for N seeds, groups:N for N seeds with several groups, keepers:N for N whose clients
-#         keep what was promised, cold:N for N of these with cold stores, or sh:NAME for a shell test
-#         whose file begins so
+#         keep what was promised, cold:N for N of these with cold stores, healing:N for N in which nodes
+#         heal, or sh:NAME for a shell test whose file begins so
 #
 # A test that has found a bug must pass without any, or it has found nothing; nor has one that was
 # stopped because it took too long.
@@ -97,7 +97,7 @@ PY
 
 build_for() { # TEST
     case $1 in
-    sim:* | groups:* | keepers:* | cold:* | seed:*) target=tests/sim/sim ;;
+    sim:* | groups:* | keepers:* | cold:* | healing:* | seed:*) target=tests/sim/sim ;;
     sh:*) target=all ;;
     *) target=$(sed -n "s|^${1%/*} ||p" tests.list) ;;
     esac
@@ -115,6 +115,7 @@ run() { # TEST, built: its status; 124: it took too long; over 128: a signal end
     groups:*) timeout 600 build/tests/sim/sim --seed $((1 << 40)) --seeds "${1#groups:}" ;; # bit 40
     keepers:*) timeout 600 build/tests/sim/sim --seed $((1 << 46)) --seeds "${1#keepers:}" ;;
     cold:*) timeout 600 build/tests/sim/sim --seed $((1 << 48 | 1 << 46)) --seeds "${1#cold:}" ;;
+    healing:*) timeout 600 build/tests/sim/sim --seed $((1 << 52 | 1 << 40)) --seeds "${1#healing:}" ;;
     seed:*) timeout 600 build/tests/sim/sim --seed "${1#seed:}" ;;
     sh:*) RAFTFS_BIN=$T/build timeout 600 sh tests/sh/"${1#sh:}"-*.sh ;;
     */*) timeout 600 meson test -C build --no-rebuild --timeout-multiplier 0 "${1%/*}" --test-args "${1#*/}" ;;

@@ -67,7 +67,7 @@ static void take_config(struct sim_arranger *a, const struct msg_config_reply *m
 static bool goes_back(const struct sim_arranger *a)
 {
     const struct profile *p = &a->sim->profile;
-    return a->last && p->homes && !p->members && a->back < p->groups;
+    return a->last && p->homes && !sim_groups_stay(a->sim) && a->back < p->groups;
 }
 
 static void on_status(struct sim_arranger *a, const struct msg_status *m)
@@ -122,8 +122,13 @@ static void make_group(struct sim_arranger *a, struct enc *e, uint64_t id)
 {
     struct group_member members[SIM_NODES];
     struct msg_group_create m = {.gid = a->made + 1, .members = members};
-    for (unsigned i = 1; i <= a->sim->n; i++)
-        members[m.n_members++].node = i;
+    unsigned n = a->sim->profile.nodes;
+    if (a->sim->healing) /* some nodes are left to take over */
+        for (; m.n_members < MIN(n, 3); m.n_members++)
+            members[m.n_members].node = 1 + (m.gid + m.n_members) % n;
+    else
+        for (unsigned i = 1; i <= a->sim->n; i++)
+            members[m.n_members++].node = i;
     FRAME(e, group_create, id, &m);
 }
 

@@ -459,7 +459,7 @@ bool check_is_replica(const struct sim *s, const struct sim_node *sn)
 /* The group ends there, too. */
 static bool has_replica(struct sim *s, const struct sim_node *sn, uint32_t gid)
 {
-    if (s->profile.members && gid > 0)
+    if (sim_groups_stay(s) && gid > 0)
         return check_owner_is_replica(s, gid, sn);
     return check_is_replica(s, sn) && sim_has_replica(s, sn->id, gid);
 }

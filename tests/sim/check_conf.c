@@ -160,6 +160,23 @@ static enum member_op change_of(unsigned before, unsigned after)
     return after == 0 ? MEMBER_REMOVE : 0;
 }
 
+/* Healing demotes a voter, promotes a learner, or both at once. */
+static bool is_healing(struct sim_node *sn, const struct raft_conf *before,
+                       const struct raft_conf *to)
+{
+    unsigned demoted = 0, promoted = 0;
+    for (unsigned id = 1; id <= SIM_NODES; id++) {
+        unsigned was = roles(before, id), is = roles(to, id);
+        if (was != is && (was | is) != (MEMBER_VOTER | MEMBER_LEARNER))
+            return false;
+        demoted += was == MEMBER_VOTER && is == MEMBER_LEARNER;
+        promoted += was == MEMBER_LEARNER && is == MEMBER_VOTER;
+    }
+    CHECK(sn->sim, demoted <= promoted || to->n_voters >= 3, "node %u demotes down to %s", sn->id,
+          conf_text(to));
+    return sn->sim->healing && demoted <= 1 && promoted <= 1 && demoted + promoted > 0;
+}
+
 static void check_change(struct sim_node *sn, const struct raft_conf *before,
                          const struct raft_conf *after)
 {
@@ -168,7 +185,8 @@ static void check_change(struct sim_node *sn, const struct raft_conf *before,
     struct raft_conf to = *after;
     unsigned changed = 0;
     to.n_outgoing = 0;
-    for (unsigned id = 1; id <= SIM_NODES; id++) {
+    bool healing = is_healing(sn, before, &to);
+    for (unsigned id = 1; id <= SIM_NODES && !healing; id++) {
         unsigned was = roles(before, id), is = roles(&to, id);
         if (was == is)
             continue;
@@ -179,7 +197,7 @@ static void check_change(struct sim_node *sn, const struct raft_conf *before,
         CHECK(s, op != MEMBER_ADD || !c->out[id].removed, "node %u, removed, is added again", id);
         changed++;
     }
-    CHECK(s, changed == 1, "node %u changes %u members at once: %s", sn->id, changed,
+    CHECK(s, healing || changed == 1, "node %u changes %u members at once: %s", sn->id, changed,
           conf_text(after));
     unsigned stay = 0, old = 0;
     for (unsigned i = 0; i < before->n_voters; i++) {

@@ -9,6 +9,7 @@
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/impl.h"
 #include "cluster/node/txn/lock_queue.h"
+#include "tests/sim/healing.h"
 #include "tests/sim/sim.h"
 
 /* As whoever has applied most of the group's log. */
@@ -150,7 +151,7 @@ static bool is_home(struct sim *s, const struct group *g)
     const struct kv *kv = check_owner_state(s, 0);
     const struct kv_group *row = kv ? kv_group(kv, g->gid) : NULL;
     const struct raft_conf *conf = raft_get_conf(g->raft);
-    if (g->gid == 0 || !s->profile.members)
+    if (g->gid == 0 || !sim_groups_stay(s))
         return true;
     if (!row || conf->n_outgoing > 0 || conf->n_learners > 0 || conf->n_voters != row->n_home ||
         row->n_held != row->n_home)
@@ -189,7 +190,7 @@ bool check_owner_settled(struct sim *s)
         if (!g || !g->kv || !is_drained(g) || !is_home(s, g))
             return false;
     }
-    return true;
+    return healing_settled(s);
 }
 
 void check_owner_say(struct sim *s)

@@ -3,6 +3,7 @@
  * The profile: each run draws which kinds of faults it has and how often. Most runs have some, few
  * have all: a bug often needs one kind to be rare.
  */
+#include "tests/sim/healing.h"
 #include "tests/sim/sim.h"
 
 /* Besides group 0, at most. */
@@ -177,6 +178,7 @@ void fault_draw(struct sim *s)
     p->levels = s->options.seed & SIM_SEED_LEVELS;
     if (s->options.seed & SIM_SEED_KEEPERS)
         draw_keepers(s, p);
+    healing_draw(s);
     trace_line(s,
                "%s nodes %u clients %u ops %u window %u flush %" G_GUINT64_FORMAT
                " segment %" G_GUINT64_FORMAT " keep %" G_GUINT64_FORMAT

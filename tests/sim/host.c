@@ -5,6 +5,7 @@
 #include "cluster/base/level.h"
 #include "cluster/node/impl.h"
 #include "tests/sim/disk.h"
+#include "tests/sim/healing.h"
 #include "tests/sim/sim.h"
 
 #define CATCH_UP_TICKS HEARTBEAT_TICKS /* as host_uv.c */
@@ -91,6 +92,7 @@ static void env_log(void *ctx, int level, const char *text)
     trace_line(sn->sim, "n%u %s", sn->id, text);
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
     rot_logged(sn, text);
+    healing_log(sn, text);
     struct sim_counters *c = &sn->sim->counters;
     transfer_logged(sn, text);
     c->snapshots_begun += strstr(text, "snapshot-start") != NULL;
@@ -186,6 +188,7 @@ static bool enter(struct sim_node *sn, void (*fn)(struct sim_node *sn, void *arg
     fn(sn, arg);
     sn->inside = false;
     check_node(sn);
+    healing_check(sn);
     return true;
 }
 
@@ -336,6 +339,8 @@ void host_start(struct sim_node *sn)
         .peers = peers,
         .n_peers = sn->n_peers,
         .join = sn->joins,
+        .zone = healing_zone(s, sn->id),
+        .heal_after_s = s->profile.heal_after_s,
         .election_ticks = s->profile.election_ticks,
         .heartbeat_ticks = s->profile.heartbeat_ticks,
         .flush_log_bytes = s->profile.flush_log_bytes,

@@ -106,6 +106,10 @@ static bool ask(struct question *q)
 
 bool lost_allows(const struct sim *s, unsigned victim)
 {
+    /* Healing may leave three voters of five at any time, so only one may be lost. */
+    for (unsigned id = 1; s->healing && id <= s->n; id++)
+        if (id != victim && is_lost(s, id))
+            return false;
     struct question q = {.s = s, .victim = victim};
     return ask(&q) && groups_go_on(&q);
 }

@@ -192,6 +192,7 @@ static int run_many(const struct options *o, bool counted)
         uint64_t kind = SIM_SEED_GROUPS | SIM_SEED_RELEASES | (i % 8 > 3) * SIM_SEED_WIDE |
                         (i % 16 == 11) * SIM_SEED_HOMES | (i % 32 == 11) * SIM_SEED_MEMBERS |
                         (i % 8 == 3) * SIM_SEED_LEVELS | (i % 20 > 10) * SIM_SEED_COLD |
+                        (i % 16 == 15) * SIM_SEED_HEALING |
                         (i % 8 == 7) * (SIM_SEED_KEEPERS | SIM_SEED_MOMENTS);
         if (!o->covers || i % 4 < 3)
             kind = 0;

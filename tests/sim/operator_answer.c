@@ -173,6 +173,8 @@ static void check_claim(struct sim *s, const struct task *t)
 {
     const struct raft_conf *conf = check_conf_committed(s);
     bool removed = t->node <= SIM_NODES && check_conf_removed(s, t->node);
+    if (t->kind == TASK_PROMOTE && s->healing && check_conf_has(conf, t->node))
+        return; /* healing may have demoted it since */
     bool true_ = t->kind == TASK_ADD       ? removed || check_conf_has(conf, t->node)
                  : t->kind == TASK_PROMOTE ? removed || check_conf_is_voter(conf, t->node)
                  : t->kind == TASK_REMOVE  ? removed

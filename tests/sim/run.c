@@ -4,6 +4,7 @@
  * finish in bounded time; all replicas become equal; the histories are judged.
  */
 #include "tests/sim/client.h"
+#include "tests/sim/healing.h"
 #include "tests/sim/wide.h"
 
 /* After the faults: dead clients come back (40 s), hung syncs and the longest down time pass, an
@@ -68,6 +69,7 @@ struct sim *sim_create(const struct sim_options *o)
     rot_init(s);
     arranger_init(s);
     taker_init(s);
+    healing_init(s);
     return s;
 }
 
@@ -81,6 +83,7 @@ void sim_destroy(struct sim *s)
     operators_finish(s);
     arranger_finish(s);
     taker_finish(s);
+    healing_finish(s);
     net_finish(s);
     check_finish(s);
     g_free(s);
@@ -135,8 +138,10 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     taker_last(s);
     wait_idle(s, "a client or operator is not finished");
     rot_last(s);
+    healing_lose_node(s);
     clients_audit(s);
     wait_idle(s, "the last reads are not answered");
+    healing_return_node(s);
     sim_settle(s);
     const struct raft_conf *conf = check_conf_committed(s);
     CHECK(s, conf->n_voters + conf->n_learners >= s->profile.grow_to, "the cluster has only %u nodes",

@@ -53,7 +53,10 @@
 /* With this one reads of the stores miss their caches (cold.c). */
 #define SIM_SEED_COLD (UINT64_C(1) << 48)
 
-#define SIM_SEED_BITS 50 /* of a fresh seed */
+/* With this one, and several groups, nodes that stay down are healed (healing.h). */
+#define SIM_SEED_HEALING (UINT64_C(1) << 52)
+
+#define SIM_SEED_BITS 53 /* of a fresh seed */
 #define SIM_SHARDS    256
 #define SIM_NODES     NODES_MAX /* ever, ids are not used again */
 #define SIM_DRAWN     10 /* of them in a run without profile.grow_to */
@@ -130,6 +133,8 @@ struct profile {
     unsigned histories;     /* objects of a script's own; 0: the workload's */
     unsigned groups;        /* besides group 0; a script makes them itself */
     bool homes;             /* their replicas move */
+    unsigned heal_after_s;  /* 0: never */
+    unsigned zones;         /* that the nodes are in, in turn; 0: none */
     bool releases;          /* clients let go of their results */
     bool levels;            /* nodes are upgraded */
     bool keepers;           /* clients keep what was promised to them */
@@ -228,6 +233,13 @@ struct profile {
     RARE(reshapes, "groups-moved")                                                                 \
     RARE(drains, "nodes-drained")                                                                  \
     RARE(crashes_step, "crashes-at-steps-between-groups")                                          \
+    X(heals_begun, "replicas-healed")                                                              \
+    RARE(heals_undone, "healings-undone-on-return")                                                \
+    RARE(heals_redirected, "healings-sent-elsewhere")                                              \
+    X(heal_pauses, "healing-paused")                                                               \
+    X(voters_demoted, "voters-demoted")                                                            \
+    X(voters_restored, "voters-restored")                                                          \
+    X(nodes_healed, "lost-nodes-healed")                                                           \
     X(nodes_added, "nodes-added")                                                                  \
     X(nodes_promoted, "nodes-promoted")                                                            \
     X(nodes_removed, "nodes-removed")                                                              \
@@ -307,6 +319,7 @@ struct sim_client;
 struct sim_operator;
 struct sim_arranger;
 struct sim_taker;
+struct sim_healing;
 struct state_store;
 
 struct sim_node {
@@ -403,6 +416,7 @@ struct sim {
     GPtrArray *operators;          /* struct sim_operator */
     struct sim_arranger *arranger; /* NULL: there is group 0 alone */
     struct sim_taker *taker;       /* NULL: nobody takes moments */
+    struct sim_healing *healing;   /* NULL: nodes do not heal */
     struct history *history;
     struct bank *bank; /* wide.h; NULL: profile.wide is 0 */
     struct lists *lists;
@@ -430,6 +444,12 @@ static inline struct sim_node *sim_node(struct sim *s, unsigned id)
 static inline bool sim_has_replica(const struct sim *s, unsigned node, uint32_t gid)
 {
     return s->homes[gid] == 0 || (s->homes[gid] >> node & 1);
+}
+
+/* At the end each group lives where it was sent last, and not on all nodes. */
+static inline bool sim_groups_stay(const struct sim *s)
+{
+    return s->profile.members || s->profile.heal_after_s > 0;
 }
 
 static inline void sim_post(struct sim *s, struct event *e, uint64_t delay)

@@ -194,6 +194,19 @@ TEST(a_target_whose_disk_fills_up_is_replaced)
     cluster_destroy(c);
 }
 
+TEST(when_the_target_dies_too_healing_pauses_until_it_returns)
+{
+    struct cluster *c = half_way(5);
+    cluster_kill(c, 4);
+    c->watch = NULL;
+    cluster_run(c, LONG);
+    assert_true(conf_is(c, 1, "123 l4"));
+    assert_int_equal(cluster_counter(c, 2, "heal_paused"), 1);
+    cluster_start(c, 4);
+    EVENTUALLY(c, conf_is(c, 1, "234"));
+    cluster_destroy(c);
+}
+
 TEST(a_learner_takes_the_vote_of_one_of_three_voters_and_gives_it_back)
 {
     struct cluster *c = healing(3);
@@ -263,6 +276,7 @@ T_MAIN(T(a_dead_nodes_replica_is_rebuilt_so_that_another_node_may_fail),
        T(a_node_that_returns_half_way_keeps_its_replica),
        T(a_node_that_returns_with_the_last_replica_keeps_it),
        T(a_target_whose_disk_fills_up_is_replaced),
+       T(when_the_target_dies_too_healing_pauses_until_it_returns),
        T(a_learner_takes_the_vote_of_one_of_three_voters_and_gives_it_back),
        T(a_nodes_zone_follows_its_configuration_and_is_known_while_it_is_down),
        T(a_new_cluster_spreads_its_groups_over_the_zones_even_if_a_node_starts_late))
