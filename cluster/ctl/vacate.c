@@ -135,6 +135,7 @@ static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
             printf("  %u %s a replica on n%u%s\n", left, left == 1 ? "group has" : "groups have",
                    d->node, d->mode == VACATE_MOVE ? ": it moves to another node" : "");
             (void)fflush(stdout);
+            (void)is_copying(d);
             deadline_ns = in_ms(timeout_s * 1000);
         }
         least = MIN(least, left);
