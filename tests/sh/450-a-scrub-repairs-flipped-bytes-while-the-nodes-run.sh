@@ -4,7 +4,7 @@
 # repairs each, and no process ends. With two damaged replicas it changes nothing, and the manual's steps repair them.
 . "$(dirname "$0")/lib.sh"
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 --shards 16 >init.log || fail "raftfsctl init"
-for i in 1 2 3; do echo "scrub-rate 500" >>"cluster/n$i.conf"; done
+for i in 1 2 3; do printf 'scrub-rate 500\nlog-share 0\n' >>"cluster/n$i.conf"; done # repairs go by snapshots
 nodes_start 3
 head -c 1000000 /dev/urandom >million
 owned() { ctl status --json | jq -e '.groups[] | select(.gid == 1) | .shards == 16'; }
@@ -43,6 +43,13 @@ for f in "$(store $second)"/*.sst; do flip "$f" $(($(stat -c %s "$f") - 8)); don
 ctl scrub >scrub || { cat scrub; fail "scrub"; }
 has scrub "n$second: .* group 1 unreadable in .*; it was repaired"
 all_run
+
+say "a file that came with a snapshot, and that the next snapshot must not reuse"
+has "n$second.log" "snapshot-installed gid=1"
+flip_blob $second
+ctl scrub >scrub || { cat scrub; fail "scrub"; }
+has scrub "n$second: .* unreadable in shard 7; it was repaired"
+same "$(grep -c "rebuild gid=1" "n$second.log")" 2 "its repairs"
 ctl check >check || { cat check; fail "the replicas differ"; }
 
 say "two replicas"
