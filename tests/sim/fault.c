@@ -338,6 +338,12 @@ void fault_in_transfer(struct sim_node *sender, struct sim_node *receiver)
         sim_post_node(victim, EVENT_NEW(struct event, crash_run), sim_spread(&s->rng, MS(200)));
 }
 
+void fault_at_target(struct sim_node *sn)
+{
+    static const enum fault_kind kinds[] = {FAULT_FULL_DISK, FAULT_HUNG_DISK, FAULT_POWER};
+    fault_on_node(sn->sim, kinds[rng_below(&sn->sim->rng, ARRAY_LEN(kinds))], sn);
+}
+
 void fault_at_step(struct sim_node *leader)
 {
     struct sim *s = leader->sim;

@@ -62,6 +62,34 @@ static void outage_run(struct sim *s, struct event *e)
     host_restart_later(sn, down);
 }
 
+struct half_way_event {
+    struct event event;
+    unsigned from, to;
+};
+
+/* Replicas are so small here that chance alone would seldom meet one on its way. */
+static void half_way_run(struct sim *s, struct event *e)
+{
+    const struct half_way_event *move = container_of(e, struct half_way_event, event);
+    struct sim_node *from = sim_node(s, move->from), *to = sim_node(s, move->to);
+    if (s->quiet)
+        return;
+    if (!to->stopped)
+        fault_at_target(to);
+    if (!from->node && from->up_wanted && rng_below(&s->healing->rng, 2))
+        host_restart_later(from, 0);
+}
+
+static void disturb_move(struct sim *s, unsigned from, unsigned to)
+{
+    if (rng_below(&s->healing->rng, 2))
+        return;
+    struct half_way_event *move = EVENT_NEW(struct half_way_event, half_way_run);
+    move->from = from;
+    move->to = to;
+    sim_post(s, &move->event, rng_below(&s->healing->rng, MS(100)));
+}
+
 void healing_init(struct sim *s)
 {
     if (s->profile.heal_after_s == 0)
@@ -133,12 +161,14 @@ static void check_new_voters(struct sim_node *leader, uint32_t gid)
 static void note_change(struct sim_node *leader, const char *text)
 {
     struct sim_counters *c = &leader->sim->counters;
-    unsigned gid, from;
-    if (sscanf(text, "heal gid=%u from=%u", &gid, &from) != 2)
+    unsigned gid, from, to;
+    if (sscanf(text, "heal gid=%u from=%u to=%u", &gid, &from, &to) != 3)
         return;
     if (strstr(text, "the node is down") || strstr(text, "the voter is down")) {
         check_is_silent(leader, from);
         *(gid == 0 ? &c->voters_demoted : &c->heals_begun) += 1;
+        if (gid != 0)
+            disturb_move(leader->sim, from, to);
     } else if (strstr(text, "has returned")) {
         *(gid == 0 ? &c->voters_restored : &c->heals_undone) += 1;
     } else {

@@ -675,5 +675,6 @@ void fault_begin(struct sim *s);
 void fault_at_change(struct sim_node *leader); /* it has just appended a configuration */
 void fault_at_install(struct sim_node *sn);    /* it installs a snapshot */
 void fault_in_transfer(struct sim_node *sender, struct sim_node *receiver); /* files begin to go */
+void fault_at_target(struct sim_node *sn);     /* healing has just chosen it for a replica */
 void fault_at_step(struct sim_node *leader);   /* it has just appended one between groups */
 void fault_heal(struct sim *s);                /* everything; no more faults after it */
