@@ -17,40 +17,40 @@ flip() { printf XXXX | dd of="$1" bs=1 seek="$2" conv=notrunc 2>/dev/null; }
 flip_blob() { for f in "$(store "$1")"/*.blob; do flip "$f" 500000; done; }
 leader_of_1() { ctl status --json | jq -er '.groups[] | select(.gid == 1) | .leader | select(. > 0)'; }
 has() { grep -q -- "$2" "$1" || { cat "$1"; fail "no \"$2\" in $1"; }; }
-well() { ctl health >health; }
+well() { ctl health >health.out; }
 all_run() { for i in 1 2 3; do kill -0 "$(node_pid $i)" || fail "n$i has ended"; done; }
 for i in 1 2 3; do wait_for 30 flushed $i || fail "n$i has flushed nothing"; done
 
 say "intact replicas"
 same "$(ctl scrub status)" "no scrub has run yet" "before the first"
-ctl scrub --json >scrub || { cat scrub; fail "scrub"; }
-jq -e '.last.result == "ok" and .last.bytes > 18000000 and .issues == []' scrub >/dev/null || { cat scrub; fail "its result"; }
-wait_for 20 well || { cat health; fail "health"; }
-same "$(head -n 1 health)" well "the first line"
-has health "the last scrub ended .* ago.*all replicas are intact"
+ctl scrub --json >scrub.out || { cat scrub.out; fail "scrub"; }
+jq -e '.last.result == "ok" and .last.bytes > 18000000 and .issues == []' scrub.out >/dev/null || { cat scrub.out; fail "its result"; }
+wait_for 20 well || { cat health.out; fail "health"; }
+same "$(head -n 1 health.out)" well "the first line"
+has health.out "the last scrub ended .* ago.*all replicas are intact"
 
 say "a blob file of the leader"
 wait_for 20 leader_of_1 || fail "no leader"
 first=$(leader_of_1)
 flip_blob "$first"
-ctl scrub >scrub || { cat scrub; fail "scrub"; }
-has scrub "n$first: .* group 1 unreadable in shard 7; it was repaired"
+ctl scrub >scrub.out || { cat scrub.out; fail "scrub"; }
+has scrub.out "n$first: .* group 1 unreadable in shard 7; it was repaired"
 all_run
 
 say "a table of a follower, in a part that no read of rows meets"
 second=$((first % 3 + 1))
 for f in "$(store $second)"/*.sst; do flip "$f" $(($(stat -c %s "$f") - 8)); done
-ctl scrub >scrub || { cat scrub; fail "scrub"; }
-has scrub "n$second: .* group 1 unreadable in .*; it was repaired"
+ctl scrub >scrub.out || { cat scrub.out; fail "scrub"; }
+has scrub.out "n$second: .* group 1 unreadable in .*; it was repaired"
 all_run
 
 say "a file that came with a snapshot, and that the next snapshot must not reuse"
 has "n$second.log" "snapshot-installed gid=1"
 flip_blob $second
-ctl scrub >scrub || { cat scrub; fail "scrub"; }
-has scrub "n$second: .* unreadable in shard 7; it was repaired"
+ctl scrub >scrub.out || { cat scrub.out; fail "scrub"; }
+has scrub.out "n$second: .* unreadable in shard 7; it was repaired"
 same "$(grep -c "rebuild gid=1" "n$second.log")" 2 "its repairs"
-ctl check >check || { cat check; fail "the replicas differ"; }
+ctl check >check.out || { cat check.out; fail "the replicas differ"; }
 
 say "two replicas"
 third=$((second % 3 + 1))
@@ -58,11 +58,11 @@ for i in $second $third; do
     wait_for 30 flushed "$i" || fail "n$i has flushed nothing"
     flip_blob "$i"
 done
-ctl scrub >scrub && fail "it ends with status 0"
-has scrub "n$third: .* it was not repaired, as the group has more damage"
-ctl health >health
+ctl scrub >scrub.out && fail "it ends with status 0"
+has scrub.out "n$third: .* it was not repaired, as the group has more damage"
+ctl health >health.out
 same $? 1 "the exit status of health"
-has health "n$second: .* unreadable in shard 7"
+has health.out "n$second: .* unreadable in shard 7"
 all_run
 good_one_leads() { [ "$(leader_of_1)" = "$first" ]; }
 wait_for 30 good_one_leads || fail "a damaged replica leads"
@@ -74,5 +74,5 @@ for i in $second $third; do
     node_start "$i"
     wait_for 60 repaired "$i" || fail "n$i is not filled again"
 done
-ctl scrub >scrub || { cat scrub; fail "scrub after the repair"; }
+ctl scrub >scrub.out || { cat scrub.out; fail "scrub after the repair"; }
 for i in $(seq 18); do ctl get "7:k$i" | head -c 1000000 | cmp - million || fail "k$i"; done
