@@ -16,7 +16,8 @@
 /* The pause after a failure that does not pass by itself (a full disk), for the next attempt costs
  * a checkpoint. */
 #define RETRY_TICKS TICKS(10000)
-#define IDLE_FILE_MS 2 /* added to SNAP_IDLE_MS for each file */
+#define IDLE_FILE_MS    2 /* added to SNAP_IDLE_MS for each file */
+#define READ_AHEAD_PART 4 /* of the window */
 /* While a state is sent, the log in memory holds 1 / HOLD_PART of its size: at 50 MB/s that is
  * enough for 6 MB/s of writes. It is at least log_hold_bytes, and at most HOLD_TIMES_MAX times
  * that. */
@@ -53,7 +54,7 @@ struct snap_send {
     uint64_t size; /* of the stream, as far as is known */
     raft_id other; /* as in the follower's last SNAP_NEED */
     uint64_t other_bytes;
-    struct snap_piece *piece;        /* NULL: nothing is read ahead */
+    GQueue pieces;                   /* struct snap_piece: read ahead, in the order of the stream */
     uint64_t redial_at, progress_at; /* ticks */
     uint64_t give_up_at;             /* tick: it has failed, and raft is told then; 0: it runs */
     raft_index give_up_index;
@@ -61,13 +62,15 @@ struct snap_send {
 
 /* --- life of a transfer ----------------------------------------------------------------------- */
 
-static void drop_piece(struct snap_send *s)
+static void drop_pieces(struct snap_send *s)
 {
-    struct snap_piece *p = TAKE(s->piece);
-    if (p && p->read)
-        g_free(p);
-    else if (p)
-        p->send = NULL;
+    struct snap_piece *p;
+    while ((p = g_queue_pop_head(&s->pieces)) != NULL) {
+        if (p->read)
+            g_free(p);
+        else
+            p->send = NULL;
+    }
 }
 
 /* Lets go of all that a transfer holds. */
@@ -78,7 +81,7 @@ static void send_release(struct snap_send *s)
     s->link = 0;
     if (c)
         conn_close(c, LOG_DEBUG, "the snapshot transfer has ended");
-    drop_piece(s);
+    drop_pieces(s);
     delta_selection_destroy(TAKE(s->selection));
     if (!s->checkpoint)
         return;
@@ -295,31 +298,23 @@ static void read_done(struct store_job *j)
         g_free(p);
 }
 
-/* The piece at s->offset. NULL: a piece is being read, which may be another one after a new
- * connection. */
-static struct snap_piece *next_piece(struct snap_send *s)
+static void read_piece(struct snap_send *s, uint64_t offset)
 {
     struct checkpoint *c = s->checkpoint;
-    struct snap_piece *p = s->piece;
-    if (p && !p->read)
-        return NULL;
-    if (p && p->offset == s->offset)
-        return p;
-    drop_piece(s);
     const size_t max = s->group->node->config.snapshot_chunk;
     const struct delta_chunk chunk =
-        c->offer ? delta_locate(c->offer, s->selection, s->offset, max)
-                 : (struct delta_chunk){.n = (size_t)MIN(c->size - s->offset, max)};
-    p = s->piece = g_malloc(sizeof(*p) + chunk.n);
+        c->offer ? delta_locate(c->offer, s->selection, offset, max)
+                 : (struct delta_chunk){.n = (size_t)MIN(c->size - offset, max)};
+    struct snap_piece *p = g_malloc(sizeof(*p) + chunk.n);
     *p = (struct snap_piece){
         .job = {.work = read_work, .done = read_done},
         .send = s,
         .checkpoint = c,
-        .offset = s->offset,
+        .offset = offset,
         .chunk = chunk,
     };
+    g_queue_push_tail(&s->pieces, p);
     c->stores->submit(c->stores, &p->job);
-    return NULL;
 }
 
 static bool has_budget(const struct snap_send *s)
@@ -351,14 +346,33 @@ static uint64_t window_of(const struct snap_send *s)
     return (uint64_t)MAX(s->checkpoint->offer ? share : 0, SNAP_WINDOW) * n->config.snapshot_chunk;
 }
 
+/* Pieces are read while others are on their way, several at a time: else each one would wait for
+ * two threads to wake up. */
+static void read_ahead(struct snap_send *s)
+{
+    const struct snap_piece *first = g_queue_peek_head(&s->pieces);
+    const uint64_t limit = MIN(stream_end(s), s->offset + window_of(s) / READ_AHEAD_PART);
+    if (first && first->offset != s->offset)
+        drop_pieces(s);
+    if (s->pieces.length == 0)
+        read_piece(s, s->offset); /* empty, if only the mark of the end is left to send */
+    while (s->pieces.length < SNAP_DELTA_WINDOW) {
+        const struct snap_piece *last = g_queue_peek_tail(&s->pieces);
+        if (last->offset + last->chunk.n >= limit)
+            return;
+        read_piece(s, last->offset + last->chunk.n);
+    }
+}
+
 /* Sends what window and budget allow. */
 static void pump(struct snap_send *s)
 {
     struct node *n = s->group->node;
     struct conn *c = conn_find(n, s->link);
     while (c && has_more(s) && s->offset - s->taken < window_of(s) && has_budget(s)) {
-        struct snap_piece *p = next_piece(s);
-        if (!p)
+        read_ahead(s);
+        const struct snap_piece *p = g_queue_peek_head(&s->pieces);
+        if (!p->read)
             return;
         if (p->failed) {
             send_failed(s, "cannot read the checkpoint", false);
@@ -373,10 +387,10 @@ static void pump(struct snap_send *s)
         if (!s->urgent)
             n->send_budget -= (int64_t)data.n;
         n->counters.snapshot_bytes_sent += data.n;
+        g_free(g_queue_pop_head(&s->pieces));
     }
-    /* The next one is read while this one is on its way. */
     if (c && has_more(s))
-        next_piece(s);
+        read_ahead(s);
 }
 
 /* The transfer that an answer on this link is for; NULL: it has ended. */
@@ -480,8 +494,8 @@ void snapshot_link_up(struct conn *c)
     s->synced = false;
     s->offset = s->taken = 0;
     s->last_sent = false;
-    if (s->selection) /* a follower that has restarted needs other files now */
-        drop_piece(s);
+    /* A follower that has restarted needs other files now. */
+    drop_pieces(s);
     delta_selection_destroy(TAKE(s->selection));
     if (send_chunk(s, c, BYTES_NONE, 0, false) < 0)
         conn_close(c, LOG_WARN, "cannot send");
