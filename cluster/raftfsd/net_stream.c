@@ -25,7 +25,8 @@ static uint8_t *queue_room(struct queue *q, size_t n)
         if (q->head > 0)
             memmove(q->p, q->p + q->head, q->n);
         q->head = 0;
-        if (q->n + n > q->cap) {
+        /* A queue that stays nearly full would else be moved again for each frame. */
+        if (q->n + n > q->cap || q->n > q->cap / 2) {
             q->cap = MAX(MAX(q->cap * 2, q->n + n), QUEUE_BYTES_MIN);
             q->p = g_realloc(q->p, q->cap);
         }
