@@ -116,6 +116,7 @@ TEST(a_follower_that_restarts_is_not_sent_again_what_it_has)
     restart(&s, s.late);
     EVENTUALLY(s.c, caught_up(&s));
     assert_true(received(&s) < STATE * 3 / 4);
+    assert_false(cluster_logged(s.c, s.leader, "snapshot-failed"));
     cluster_destroy(s.c);
 }
 
