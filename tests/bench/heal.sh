@@ -7,7 +7,6 @@
 #   sh tests/bench/heal.sh [MB [SECONDS]]     default 300 MB of files and a heal-after of 5 s
 #
 # The fewest: what the dead node's replicas held. They are read back with a second node stopped.
-groups=5
 . "$(dirname "$0")/../lib/bench.sh"
 need_fuse
 mb=${1:-300}
