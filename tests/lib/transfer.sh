@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=sh disable=SC2154 # sh/lib.sh sets $top
 # transfer.sh - what the tests of state transfers share; sourced after sh/lib.sh.
 #
 #   transfer_cluster N RATE    N nodes with one group, this snapshot-rate and no old log; n1 leads

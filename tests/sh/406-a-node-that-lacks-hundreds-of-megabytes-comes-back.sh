@@ -35,7 +35,8 @@ writer_pid=$!
 
 say "it comes back, and dies in the middle of what n$from sends"
 node_start "$away"
-wait_for 90 eval 'ls cluster/n$away/groups/*/partial/*.blob' || fail "no whole file comes in"
+has_a_file() { ls "cluster/n$away"/groups/*/partial/*.blob; }
+wait_for 90 has_a_file || fail "no whole file comes in"
 node_kill "$away"
 node_start "$away"
 resumed() { is_more "$away" snapshot_bytes_reused 0 && is_more "$from" snapshots_resumed 0; }

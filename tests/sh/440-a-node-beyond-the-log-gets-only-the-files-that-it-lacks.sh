@@ -10,10 +10,11 @@ node_kill 3
 put_mib $state
 
 say "n3 is sent $state MiB, and for each 2 MiB one is written"
+installed_more() { [ "$(installs 3)" -gt "$1" ]; }
+may_write() { has_more 3 snapshot_bytes_received $((2 * (mib_put - state))) || installed_more 0; }
 node_start 3
-until [ "$(installs 3)" -gt 0 ]; do
-    wait_for 60 eval 'has_more 3 snapshot_bytes_received $((2 * (mib_put - state))) || [ "$(installs 3)" -gt 0 ]' ||
-        fail "the transfer has stopped"
+until installed_more 0; do
+    wait_for 60 may_write || fail "the transfer has stopped"
     [ $mib_put -lt $((2 * state)) ] || fail "the transfer does not end"
     put_mib 1
 done
@@ -25,7 +26,7 @@ node_kill 3
 before=$(installs 3)
 put_mib $more
 node_start 3
-wait_for 60 eval '[ "$(installs 3)" -gt "$before" ]' || fail "no second snapshot"
+wait_for 60 installed_more "$before" || fail "no second snapshot"
 has_more 3 snapshot_bytes_reused $((state - 1)) || fail "n3 has not reused its files"
 ! has_more 3 snapshot_bytes_received $((meanwhile + more + 10)) || fail "n3 was sent what it had"
 all_equal
