@@ -81,7 +81,7 @@ struct store_ops {
      * later, from the maker's poll; never after close, which waits for a flush under way, or gives
      * up one that has not begun. */
     void (*flush)(struct store *s, store_done_fn *done, void *arg);
-    /* Asked once a second: would a flush give back space that deleted keys take? NULL: never. */
+    /* Asked once a second: would a flush free deleted keys, and fit collect's room? NULL: never. */
     bool (*wants_flush)(struct store *s);
     /* Asked once a second: begins to give back what deleted and overwritten values take, and uses
      * at most `room` bytes of the disk for that. If the maker has no threads, it is done when this
@@ -109,6 +109,7 @@ struct store_ops {
 struct store_usage {
     _Atomic uint64_t bytes, garbage; /* on disk; the part of that known to be dead */
     _Atomic uint64_t claimed;        /* of the free space, which collection needs to go on */
+    _Atomic uint64_t expected;       /* the same for deletions that it has not seen yet */
     _Atomic uint64_t copied, freed;  /* by collection, since the owner last set them to 0 */
     _Atomic uint64_t flush_bytes;    /* a large store wants no flush before so much is written */
 };

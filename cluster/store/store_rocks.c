@@ -32,6 +32,12 @@
 
 /* RocksDB is asked whether it is behind each time that so much was written. */
 #define BEHIND_CHECK_BYTES MIB(1)
+/* What a flush takes on the disk besides keys and values, at most. */
+#define FLUSH_EXTRA_BYTES KIB(256)
+#define ENTRY_EXTRA_BYTES 64
+/* Calls of collect from a deletion until the collector has seen it: one before the flush, one after
+ * it, and one to spare. */
+#define DELETION_SEEN_CALLS 3
 
 struct rocks {
     struct store store;
@@ -48,6 +54,9 @@ struct rocks {
     void *done_arg;
     struct collector *collector;  /* NULL: opened for reading */
     size_t deleted, deleted_seen; /* keys towards the next flush; at the last wants_flush */
+    unsigned expected_calls;      /* of collect, until usage.expected ends */
+    uint64_t unflushed_bytes;     /* written since the last flush began */
+    uint64_t room;                /* as of the last collect */
     uint64_t unchecked_bytes;     /* written since RocksDB was last found not to be behind */
     _Atomic int failed; /* the first error of a write or flush: it is unknown what is on disk */
 };
@@ -183,18 +192,37 @@ static void add_write(rocksdb_writebatch_t *b, const struct store_write *w)
         rocksdb_writebatch_delete(b, chars(w->key), w->key.n);
 }
 
+static bool worth_a_compaction(const struct rocks *r)
+{
+    return r->deleted >= (r->store.short_of_room ? ROCKS_DELETES_FEW : ROCKS_DELETES_MANY);
+}
+
+/* On a full disk clients may write as much as they have deleted. They must leave room to copy one
+ * blob file, or that space never comes back. */
+static void expect_garbage(struct rocks *r)
+{
+    const struct store_tuning t =
+        tuning_of_store((struct store_size){.blobs = r->store.usage.bytes}, 0);
+    r->store.usage.expected = MIN(t.blob_file_bytes, r->room);
+    r->expected_calls = DELETION_SEEN_CALLS;
+}
+
 static int rocks_write(struct store *s, const struct store_write *w, size_t n)
 {
     struct rocks *r = rocks_of(s);
     char *text = NULL;
     if (r->failed < 0)
         return r->failed;
+    const size_t deleted_before = r->deleted;
     rocksdb_writebatch_clear(r->batch);
     for (size_t i = 0; i < n; i++) {
         add_write(r->batch, &w[i]);
         r->deleted += w[i].op == STORE_DELETE;
         r->unchecked_bytes += w[i].key.n + w[i].value.n;
+        r->unflushed_bytes += w[i].key.n + w[i].value.n + ENTRY_EXTRA_BYTES;
     }
+    if (s->short_of_room && r->deleted > deleted_before && worth_a_compaction(r))
+        expect_garbage(r);
     rocksdb_write(r->db, r->write, r->batch, &text);
     if (text)
         r->failed = rocks_error(text, "write", NULL);
@@ -230,11 +258,6 @@ static void flush_ended(struct store_job *j)
     done(r->done_arg, r->failed);
 }
 
-static bool worth_a_compaction(const struct rocks *r)
-{
-    return r->deleted >= (r->store.short_of_room ? ROCKS_DELETES_FEW : ROCKS_DELETES_MANY);
-}
-
 /* The collector sees only what is flushed. So flush when no more keys are deleted for the moment, or
  * very many were. */
 static bool rocks_wants_flush(struct store *s)
@@ -242,6 +265,8 @@ static bool rocks_wants_flush(struct store *s)
     struct rocks *r = rocks_of(s);
     bool calm = r->deleted == r->deleted_seen;
     r->deleted_seen = r->deleted;
+    if (r->unflushed_bytes + FLUSH_EXTRA_BYTES > r->room)
+        return false;
     return worth_a_compaction(r) && (calm || r->deleted >= 64 * ROCKS_DELETES_MANY);
 }
 
@@ -252,6 +277,7 @@ static void rocks_flush(struct store *s, store_done_fn *done, void *arg)
     r->done = done;
     r->done_arg = arg;
     r->flushing = (struct store_job){.work = flush_now, .done = flush_ended};
+    r->unflushed_bytes = 0;
     if (worth_a_compaction(r))
         r->deleted = 0;
     if (r->failed == 0 && r->flusher) {
@@ -266,6 +292,9 @@ static void rocks_flush(struct store *s, store_done_fn *done, void *arg)
 static void rocks_collect(struct store *s, uint64_t room)
 {
     struct rocks *r = rocks_of(s);
+    r->room = room;
+    if (r->expected_calls > 0 && !r->done && --r->expected_calls == 0)
+        s->usage.expected = 0;
     if (r->failed == 0 && r->collector)
         collector_run(r->collector, room, s->short_of_room, r->flusher != NULL);
 }
@@ -405,6 +434,7 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
     struct rocks *r = g_new0(struct rocks, 1);
     char *text = NULL;
     r->store.ops = &rocks_ops;
+    r->room = UINT64_MAX;
     r->options = rocks_options();
     r->read = rocksdb_readoptions_create();
     r->write = rocksdb_writeoptions_create();

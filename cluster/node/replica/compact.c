@@ -182,8 +182,12 @@ void compact_house(struct group *g)
         return;
     /* kv_settle comes first, because the store knows only what was written to it. An error comes
      * again in the flush. */
-    if (kv_settle(g->kv) < 0 || g->store->ops->wants_flush(g->store))
+    if (kv_settle(g->kv) < 0 || g->store->ops->wants_flush(g->store)) {
         group_want_flush(g);
+        /* It fits even if a flush of the usual size does not, and it is the only way to get space. */
+        if (!space_for_flush(g->node) && !g->flushing && g->applied > g->flushed)
+            flush_start(g);
+    }
 }
 
 bool compact_has_work(const struct group *g)

@@ -2,8 +2,8 @@
 #include "cluster/node/replica/space.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/replica/group.h"
-#include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/replica/upkeep.h"
 
 /* What a transaction that deletes may write on a disk that fills up. */
 #define LITTLE_BYTES KIB(16)
@@ -129,13 +129,13 @@ static void free_room(struct node *n)
         n->reused_bytes = 0;
 }
 
-/* Garbage collection copies values. It leaves the reserve alone if it can, and always room for a
- * flush. */
+/* Garbage collection copies values. It leaves the reserve alone if it can, or else room for a flush.
+ * With less than that there are only flushes of deletions, which share the rest with it. */
 static uint64_t room_to_collect(const struct node *n)
 {
     if (n->free_bytes >= 2 * reserve(n))
         return n->free_bytes - reserve(n);
-    return n->free_bytes - MIN(n->config.flush_log_bytes, n->free_bytes);
+    return space_for_flush(n) ? n->free_bytes - n->config.flush_log_bytes : n->free_bytes / 3;
 }
 
 /* Another member may have room. Each replica gives way once, or members without room would pass the

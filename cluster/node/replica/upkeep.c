@@ -29,9 +29,10 @@ static struct sums sum_up(const struct node *n)
         if (!g->store)
             continue;
         const uint64_t claimed = g->store_full ? 0 : g->store->usage.claimed;
+        const uint64_t expected = g->store->usage.expected;
         sum.bytes += g->store->usage.bytes;
         sum.garbage += g->store->usage.garbage;
-        sum.claimed = MAX(sum.claimed, claimed);
+        sum.claimed = MAX(sum.claimed, MAX(claimed, expected));
     }
     return sum;
 }

@@ -187,6 +187,33 @@ TEST(keys_that_a_view_kept_until_a_restart_give_their_space_back)
     s->ops->close(s);
 }
 
+TEST(a_flush_is_asked_for_only_if_it_fits)
+{
+    const char *dir;
+    struct store *s = with_files(&dir, 1);
+    struct rng rng = t_rng();
+    s->short_of_room = true;
+    delete_from(s, 0, PER_FILE, 1);
+    s->ops->collect(s, MIB(1));
+    T_EVENTUALLY(s->ops->wants_flush(s));
+    for (unsigned i = 0; i < MIB(1) / BLOB_BYTES; i++)
+        put_one(s, &rng, i, BLOB_BYTES);
+    assert_false(s->ops->wants_flush(s));
+    s->ops->close(s);
+}
+
+TEST(on_a_full_disk_deletions_reserve_room_for_their_collection_for_a_while)
+{
+    const char *dir;
+    struct store *s = with_files(&dir, 1);
+    s->short_of_room = true;
+    s->ops->collect(s, 2 * FILE_BYTES);
+    delete_from(s, 0, PER_FILE, 1);
+    assert_in_range(s->usage.expected, FILE_BYTES, 2 * FILE_BYTES);
+    T_EVENTUALLY((s->ops->collect(s, 2 * FILE_BYTES), s->usage.expected == 0));
+    s->ops->close(s);
+}
+
 /* --- moving blobs ----------------------------------------------------------------------------- */
 
 TEST(young_files_with_much_garbage_go_and_old_ones_with_little_are_not_copied)
@@ -347,6 +374,8 @@ T_MAIN(T(keys_deleted_before_a_restart_give_their_space_back),
        T(a_few_deleted_keys_cost_no_copy_of_all_small_values),
        T(keys_that_had_to_stay_once_do_not_hold_back_later_ones),
        T(keys_that_a_view_kept_until_a_restart_give_their_space_back),
+       T(a_flush_is_asked_for_only_if_it_fits),
+       T(on_a_full_disk_deletions_reserve_room_for_their_collection_for_a_while),
        T(young_files_with_much_garbage_go_and_old_ones_with_little_are_not_copied),
        T(little_garbage_is_collected_only_when_the_disk_is_nearly_full),
        T(with_room_for_one_file_all_are_collected_one_after_another),
