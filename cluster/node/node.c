@@ -227,7 +227,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
         node_destroy(n);
         return err;
     }
-    n->free_bytes = space_free(n); /* a fast writer can fill a small disk before housekeeping */
+    space_opened(n);
     n->starting = wal_queued_bytes(n->wal) > 0;
     *ret = n;
     return 0;

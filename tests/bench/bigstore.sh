@@ -6,7 +6,8 @@
 #   sh tests/bench/bigstore.sh [GIB...]     at least two, ascending; default 64 1024 4096
 #
 # The stores have the keys and the files of that size, with stand-in values (bigstore.c); 4096 takes 5 GB
-# of $TMPDIR. All files are in the page cache. The last two sizes are extrapolated: gets by the logarithm
+# of $TMPDIR, and making it syncs each file, so TMPDIR=/dev/shm saves much time.
+# All files are in the page cache. The last two sizes are extrapolated: gets by the logarithm
 # of the size, all else linearly. Memtables come on top of the memory: 80 MiB for each store that is
 # written to, up to four times that while its disk lags.
 . "$(dirname "$0")/../lib/bench.sh"

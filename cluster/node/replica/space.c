@@ -104,6 +104,13 @@ void space_begin(struct node *n)
         ballast_drop(n);
 }
 
+/* A small disk can fill up before the first housekeeping. */
+void space_opened(struct node *n)
+{
+    ballast_house(n, space_free(n));
+    n->free_bytes = space_free(n);
+}
+
 /* --- the disk as it is ------------------------------------------------------------------------ */
 
 /* Has the log room for a segment more? Asks the disk for one if not. */

@@ -28,6 +28,7 @@
 #include "cluster/node/impl.h"
 
 void space_begin(struct node *n); /* before anything is opened */
+void space_opened(struct node *n); /* after the log and the stores are */
 void space_house(struct node *n);
 void space_log_full(struct node *n); /* the log's write found no room */
 /* Bytes were just applied. They count as used until the next look at the disk, or a fast writer
