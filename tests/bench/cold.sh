@@ -17,7 +17,7 @@ seconds=${1:-5}
 blocks=$((seconds * 100 + 20)) # of a file: none is used twice in a run
 
 term() { ctl status --json | jq -er '.groups[0].term'; }
-push_out() { head -c 80M /dev/zero >writer/filler || fail "write"; } # of the memtables
+push_out() { head -c 80M /dev/urandom >writer/filler || fail "write"; } # of the memtables
 get() { kvbench "$T/cluster/client.conf" get "$1" "$seconds" 65536 | cut -f2; }
 through_mount() { # read|patch PROGRAMS
     python3 - "$1" "$2" "$seconds" "$blocks" <<'END'
@@ -48,15 +48,17 @@ compare() { # NAME COMMAND...
 command -v python3 >/dev/null || skip "no python3"
 cluster_start 3
 cluster_mount writer || fail "mount"
-# kvbench goes through 1000 keys.
-while [ "$(kvbench "$T/cluster/client.conf" put 1 "${fill:=2}" 65536 | cut -f2)" -lt $((1100 / fill)) ]; do
+fill=1 # seconds, until kvbench has been through its 1000 keys
+while [ "$(kvbench "$T/cluster/client.conf" put 1 "$fill" 65536 | cut -f2)" -lt $((1100 / fill)) ]; do
     fill=$((fill * 2))
 done
-for i in $(seq 0 16); do head -c $((blocks * 65536)) /dev/zero >"writer/$i" || fail "write"; done
+for i in $(seq 0 16); do head -c $((blocks * 65536)) /dev/urandom >"writer/$i" || fail "write"; done
 push_out
 unmount writer || fail "umount"
 cluster_mount user || fail "mount"
 cat user/[0-9]* >/dev/null && get 16 >/dev/null || fail "read" # opens the leader's files
+unmount user || fail "umount"
+cluster_mount user || fail "mount"
 before=$(term) || fail "no term"
 : >disk/slow
 compare get get

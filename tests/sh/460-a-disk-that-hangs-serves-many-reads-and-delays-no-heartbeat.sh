@@ -21,9 +21,9 @@ for i in $(seq 18); do
     head -c 64K /dev/urandom >"local/$i" && cp "local/$i" "a/$i" || fail "write"
 done
 say "more is written, until these files are in the stores' blob files"
-flushed() { head -c 8M /dev/zero >>a/filler && has_blobs 1 && has_blobs 2 && has_blobs 3; }
+flushed() { head -c 8M /dev/urandom >>a/filler && has_blobs 1 && has_blobs 2 && has_blobs 3; }
 wait_for 30 flushed || fail "no flush"
-head -c 24M /dev/zero >>a/filler || fail "write"
+head -c 24M /dev/urandom >>a/filler || fail "write"
 cluster_mount b || fail "mount"
 cmp local/18 b/18 || fail "read" # a file that is being opened holds up its other readers
 lead=$(leader)
