@@ -12,6 +12,7 @@ void raft_send_heartbeat(struct raft *r, raft_id to, bool urgent)
                          .term = r->hard.term,
                          .commit = commit,
                          .log_term = raftlog_term_at(&r->log, commit),
+                         .hint = r->needed,
                          .read_round = r->read_round,
                          .urgent = urgent};
 
@@ -20,6 +21,7 @@ void raft_send_heartbeat(struct raft *r, raft_id to, bool urgent)
         if (o->type == m.type && o->to == to && o->term == m.term) {
             o->commit = m.commit;
             o->log_term = m.log_term;
+            o->hint = m.hint;
             o->read_round = m.read_round;
             o->urgent |= urgent;
             return;
@@ -67,6 +69,7 @@ void raft_lead_tick(struct raft *r)
     for (unsigned i = 0; i < r->n_members; i++)
         progress_tick(&r->members[i], raftlog_last(&r->log), r->election_ticks);
     raft_thrift_tick(r);
+    raft_fetch_tick(r);
     if (must_step_down(r)) {
         raft_become_follower(r, r->hard.term, RAFT_NONE);
         return;
@@ -122,39 +125,48 @@ int raft_propose(struct raft *r, struct buf *data, uint64_t now_ns, raft_index *
     return 0;
 }
 
-static bool log_serves(const struct raft *r, const struct progress *p)
+/* Where the member's next entry is. NULL: not in memory. */
+static const struct raftlog *source_for(const struct raft *r, const struct progress *p)
 {
-    return p->next > r->log.base;
+    return p->next > r->log.base ? &r->log : raft_backlog_for(r, p);
 }
 
 /* A snapshot is only begun for somebody who is there to take it. */
 static bool has_work(const struct raft *r, const struct progress *p)
 {
     return p->id != r->id && p->next <= raftlog_last(&r->log) && progress_may_send(p) &&
-           !raft_thrift_withholds(r, p) && (log_serves(r, p) || p->since_heard < r->election_ticks);
+           !raft_thrift_withholds(r, p) &&
+           (source_for(r, p) || (!r->fetches && p->since_heard < r->election_ticks));
 }
 
 static void send_append(struct raft *r, struct progress *p)
 {
+    const struct raftlog *log = source_for(r, p);
     uint64_t bytes;
-    size_t n = raftlog_fit(&r->log, p->next, raftlog_last(&r->log), APPEND_BYTES_MAX,
-                           APPEND_ENTRIES_MAX, &bytes);
+    size_t n =
+        raftlog_fit(log, p->next, raftlog_last(log), APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, &bytes);
     struct raft_msg m = {.type = RAFT_APPEND,
                          .to = p->id,
                          .term = r->hard.term,
                          .index = p->next - 1,
-                         .log_term = raftlog_term_at(&r->log, p->next - 1),
+                         .log_term = raftlog_term_at(log, p->next - 1),
                          .commit = r->commit,
-                         .entries = raftlog_at(&r->log, p->next),
+                         .entries = raftlog_at(log, p->next),
                          .n_entries = (unsigned)n};
     progress_sent(p, m.index + n, bytes);
     raft_send(r, m);
 }
 
+void raft_need_snapshot(struct raft *r, struct progress *p)
+{
+    progress_need_snapshot(p);
+    g_array_append_val(r->snap_needs, p->id);
+}
+
 bool raft_may_compose(const struct raft *r)
 {
     for (unsigned i = 0; r->role == RAFT_LEADER && i < r->n_members; i++)
-        if (has_work(r, &r->members[i]))
+        if (has_work(r, &r->members[i]) || raft_fetch_due(r, &r->members[i]))
             return true;
     return false;
 }
@@ -162,14 +174,15 @@ bool raft_may_compose(const struct raft *r)
 /* Called at raft_ready, not at each proposal: what came in since the last one shares a message. */
 void raft_compose(struct raft *r)
 {
+    raft_backlogs_trim(r);
     for (unsigned i = 0; r->role == RAFT_LEADER && i < r->n_members; i++) {
         struct progress *p = &r->members[i];
-        while (has_work(r, p) && log_serves(r, p))
+        while (has_work(r, p) && source_for(r, p))
             send_append(r, p);
-        if (has_work(r, p)) {
-            progress_need_snapshot(p);
-            g_array_append_val(r->snap_needs, p->id);
-        }
+        if (raft_fetch_due(r, p))
+            raft_fetch_ask(r, p);
+        else if (has_work(r, p))
+            raft_need_snapshot(r, p);
     }
 }
 
@@ -193,6 +206,8 @@ static void acked(struct raft *r, struct progress *p, raft_index index)
         return;
     if (p->state == PROGRESS_SNAPSHOT && p->match >= r->log.base)
         progress_resume(p);
+    if (p->match > r->log.base)
+        progress_in_memory(p);
     raft_advance_commit(r);
 }
 
@@ -214,7 +229,8 @@ void raft_handle_append_resp(struct raft *r, const struct raft_msg *m)
         progress_doubt(p, hint + 1, true);
     if (hint > r->log.base)
         hint = raftlog_floor(&r->log, hint, m->hint_term);
-    progress_rejected(p, m->index, hint);
+    if (progress_rejected(p, m->index, hint))
+        progress_hinted(p, m->hint_term);
 }
 
 void raft_handle_heartbeat_resp(struct raft *r, const struct raft_msg *m)
@@ -320,6 +336,7 @@ void raft_handle_heartbeat(struct raft *r, const struct raft_msg *m)
     if (m->log_term > 0 && raftlog_term_at(&r->log, m->commit) == m->log_term)
         r->matched = MAX(r->matched, m->commit);
     raft_set_commit(r, MIN(m->commit, r->matched));
+    r->needed = m->hint > 0 ? m->hint : r->commit + 1; /* an older leader keeps nothing either */
     raft_send(r, (struct raft_msg){.type = RAFT_HEARTBEAT_RESP,
                                    .to = m->from,
                                    .term = r->hard.term,

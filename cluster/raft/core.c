@@ -84,6 +84,8 @@ int raft_create(const struct raft_config *config, const struct raft_restore *fro
     r->election_ticks = config->election_ticks;
     r->heartbeat_ticks = config->heartbeat_ticks;
     r->beats = config->beats;
+    r->fetches = config->fetches;
+    r->needed = 1;
     r->apply_bytes_max = config->apply_bytes_max;
     r->rng = config->rng;
     r->lease = config->lease;
@@ -102,6 +104,9 @@ int raft_create(const struct raft_config *config, const struct raft_restore *fro
     r->shown_send = g_array_new(false, false, sizeof(struct raft_msg));
     r->snap_needs = g_array_new(false, false, sizeof(raft_id));
     r->shown_snaps = g_array_new(false, false, sizeof(raft_id));
+    r->backlogs = g_array_new(false, false, sizeof(struct backlog));
+    r->fetch_needs = g_array_new(false, false, sizeof(struct raft_fetch));
+    r->shown_fetches = g_array_new(false, false, sizeof(struct raft_fetch));
     restore(r, config, s);
     if (s->suspect)
         raft_suspect(r);
@@ -122,7 +127,9 @@ void raft_destroy(struct raft *r)
     GArray *arrays[] = {r->forwards_waiting, r->forwards_asked, r->rounds,        r->confs,
                         r->writes,           r->held,           r->reads_waiting, r->reads_asked,
                         r->reads_done,       r->shown_reads,    r->out,           r->shown_send,
-                        r->snap_needs,       r->shown_snaps};
+                        r->snap_needs,       r->shown_snaps,    r->backlogs,      r->fetch_needs,
+                        r->shown_fetches};
+    raft_backlogs_drop(r);
     for (size_t i = 0; i < ARRAY_LEN(arrays); i++)
         g_array_unref(arrays[i]);
     raftlog_finish(&r->log);
@@ -173,6 +180,7 @@ void raft_become_follower(struct raft *r, raft_term term, raft_id leader)
     if (r->role == RAFT_LEADER) {
         raft_reads_drop(r);
         raft_transfer_drop(r);
+        raft_backlogs_drop(r);
         g_array_set_size(r->snap_needs, 0);
     }
     if (term != r->hard.term)

@@ -60,6 +60,15 @@ struct conf_at {
     struct raft_conf conf;
 };
 
+/* Compacted entries that the host has read back for a member (fetch.c). */
+struct backlog {
+    raft_id id;
+    struct raftlog log;
+    raft_index newest; /* the first entry of the piece that came last */
+    bool asked;        /* a fetch is out, */
+    raft_index after;  /* for the entries after this one */
+};
+
 /* Leadership that is being handed over. */
 struct transfer {
     raft_id to;       /* RAFT_NONE: none */
@@ -74,6 +83,7 @@ struct raft {
     GArray *confs; /* struct conf_at: of the log's base, and of its CONF entries */
     unsigned election_ticks, heartbeat_ticks;
     bool beats;   /* raft_config */
+    bool fetches; /* raft_config */
     bool thrifty; /* raft_be_thrifty */
     uint64_t apply_bytes_max;
     struct rng *rng; /* borrowed */
@@ -104,6 +114,8 @@ struct raft {
     raft_index term_start; /* leader: index of the own-term no-op */
     uint64_t uncommitted;  /* leader: payload bytes beyond commit */
     struct transfer transfer;
+    GArray *backlogs;  /* leader: struct backlog */
+    raft_index needed; /* raft_status */
 
     uint64_t read_round;   /* newest; never goes back, over terms too */
     GArray *reads_waiting; /* struct asking: for the no-op's commit and the next round */
@@ -136,7 +148,8 @@ struct raft {
 
     GArray *out;        /* struct raft_msg: for the next ready */
     GArray *snap_needs; /* raft_id */
-    GArray *shown_send, *shown_reads, *shown_snaps;
+    GArray *fetch_needs; /* struct raft_fetch */
+    GArray *shown_send, *shown_reads, *shown_snaps, *shown_fetches;
     enum raft_role shown_role;
     raft_term shown_term;
     raft_id shown_leader;
@@ -197,6 +210,16 @@ void raft_send_heartbeat(struct raft *r, raft_id to, bool urgent);
 void raft_add_entry(struct raft *r, enum raft_entry_type type, struct buf *data, uint64_t now_ns);
 bool raft_may_compose(const struct raft *r);
 void raft_compose(struct raft *r); /* everything that may be sent to everybody, now */
+void raft_need_snapshot(struct raft *r, struct progress *p);
+
+/* fetch.c: leader only */
+/* The member's backlog, if it holds the member's next entry; else NULL. */
+const struct raftlog *raft_backlog_for(const struct raft *r, const struct progress *p);
+bool raft_fetch_due(const struct raft *r, const struct progress *p);
+void raft_fetch_ask(struct raft *r, const struct progress *p);
+void raft_fetch_tick(struct raft *r);
+void raft_backlogs_trim(struct raft *r); /* frees what is acknowledged, or of no use any more */
+void raft_backlogs_drop(struct raft *r);
 
 /* thrift.c: leader only */
 void raft_thrift_committed(struct raft *r); /* the commit index has moved */

@@ -24,6 +24,7 @@ static void move(struct progress *p, enum progress_state to, raft_index next)
     p->next = next;
     p->quiet = 0;
     p->wait_heard = false;
+    p->hint_term = 0;
     p->spare_bytes = 0;
     ring_clear(p);
 }
@@ -37,6 +38,7 @@ void progress_reset(struct progress *p, raft_index next)
     p->round_ticks = 0;
     p->round_fast = false;
     p->suspect = false;
+    p->had_snapshot = false;
     p->repair_number = p->repair_goal = 0;
     move(p, PROGRESS_PROBE, next);
 }
@@ -122,6 +124,29 @@ bool progress_rejected(struct progress *p, raft_index rejected, raft_index hint)
     return true;
 }
 
+void progress_hinted(struct progress *p, raft_term term)
+{
+    if (p->next > p->match + 1)
+        p->hint_term = term;
+}
+
+void progress_back_up(struct progress *p, raft_index next, raft_index lower)
+{
+    if (p->state == PROGRESS_PROBE && p->next == next && lower < next)
+        move(p, PROGRESS_PROBE, MAX(lower, p->match + 1));
+}
+
+void progress_waits(struct progress *p)
+{
+    if (p->ring_n == 0)
+        p->quiet = 0;
+}
+
+void progress_in_memory(struct progress *p)
+{
+    p->had_snapshot = false;
+}
+
 void progress_heard(struct progress *p, raft_index received, unsigned patience,
                     unsigned patience_idle)
 {
@@ -168,6 +193,7 @@ bool progress_is_spared(const struct progress *p)
 void progress_need_snapshot(struct progress *p)
 {
     move(p, PROGRESS_SNAPSHOT, p->next);
+    p->had_snapshot = true;
 }
 
 void progress_resume(struct progress *p)

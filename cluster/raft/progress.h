@@ -6,12 +6,12 @@
  *              not move until it is answered
  *   REPLICATE  it agrees up to next - 1 if nothing was lost: appends are pipelined, `next` runs
  *              ahead, the inflight ring bounds messages and bytes
- *   SNAPSHOT   it needs entries that are gone here: no appends until the snapshot has been sent or
+ *   SNAPSHOT   it needs entries that cannot be had here: no appends until the snapshot has been sent or
  *              the member turns out to have got far enough
  *
  *     any --progress_reset--> PROBE
  *     PROBE --acked--> REPLICATE --rejected, or an append was lost--> PROBE
- *     PROBE, REPLICATE --log is compacted--> SNAPSHOT --sent, failed, or resumed--> PROBE
+ *     PROBE, REPLICATE --entries are gone--> SNAPSHOT --sent, failed, or resumed--> PROBE
  *
  * Invariants: match < next; in REPLICATE the inflight ring covers (match, next); match only grows
  * within a term. A leader keeps one progress for itself too: its match is what its own disk has.
@@ -38,6 +38,8 @@ struct progress {
     unsigned since_heard; /* ticks since an answer of this term */
     unsigned quiet;       /* ticks since the last append, or change of state */
     bool wait_heard;      /* after a snapshot: what came of it? */
+    bool had_snapshot;    /* and has not reached the log in memory since */
+    raft_term hint_term;  /* PROBE: it has no greater term before `next`; 0: not known */
     /* Catching up in rounds (dissertation 4.2.1): this one is for all up to round_goal. */
     raft_index round_goal;
     unsigned round_ticks; /* since it began */
@@ -67,6 +69,15 @@ bool progress_acked(struct progress *p, raft_index index);
 /* It refused an append after `rejected`; it may agree at `hint`. False: the answer is out of date.
  */
 bool progress_rejected(struct progress *p, raft_index rejected, raft_index hint);
+/* After progress_rejected: the term that came with the hint. */
+void progress_hinted(struct progress *p, raft_term term);
+/* The entries from `lower` to before `next` have terms that the member cannot have. Nothing happens
+ * unless it is still to be probed at `next`. */
+void progress_back_up(struct progress *p, raft_index next, raft_index lower);
+/* Per tick while the leader reads entries for it: that time is not the member's silence. */
+void progress_waits(struct progress *p);
+/* It has acknowledged an entry that the leader still has in memory. */
+void progress_in_memory(struct progress *p);
 /* It answered a heartbeat, and has received everything up to `received` (durably or not). If what
  * was sent beyond that was sent more than `patience` ticks ago it was lost: probe again. Without an
  * append under way (a snapshot was sent, and nothing came of it yet) `patience_idle` is granted. */

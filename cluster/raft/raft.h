@@ -16,7 +16,8 @@
  *      later ready;
  *   3. apply `apply` in order and call raft_applied. Committed entries may be handed out before
  *      this node's own disk has them (dissertation 10.2.1);
- *   4. serve `reads` when applied >= their index.
+ *   4. serve `reads` when applied >= their index;
+ *   5. answer each of `fetches`, whenever it has read the entries.
  *
  * Invariants (asserted): term and commit never go back; applied <= commit <= last; at most one vote
  * per term; a leader never overwrites its own log; only entries of the current term are committed
@@ -107,7 +108,7 @@ struct raft_msg {
     bool suspect;     /* answers: count this for nothing, but beside one other voter (repair.c) */
     unsigned promise; /* HEARTBEAT_RESP: I vote for nobody for so many ticks (lease.c); 0: I may */
     raft_index hint;  /* rejecting APPEND_RESP: fast conflict back-up (paper 5.3, end);
-                         HEARTBEAT_RESP: match */
+                         HEARTBEAT_RESP: match; HEARTBEAT: raft_status.needed, 0: not told */
     raft_term hint_term;
     uint64_t read_round; /* HEARTBEAT(_RESP): newest read round; READ(_RESP): the follower's; never
                             reused; REPAIR(_RESP): of the suspect's life */
@@ -147,6 +148,18 @@ struct raft_read {
     raft_term term;
 };
 
+/* A member lacks entries that are no longer in memory (raft_config.fetches). */
+struct raft_fetch {
+    raft_id to;
+    raft_index after; /* the entries after this one */
+    /* Not 0: the member has no greater term up to there. So begin after the newest entry at or
+     * before `after` whose term is not greater. */
+    raft_term term_max;
+    /* The host may refuse because a snapshot is cheaper. Never right after a snapshot, or the member
+     * of a busy group would get one after the other. */
+    bool snapshot_will_do;
+};
+
 struct raft_ready {
     const struct raft_msg *send;
     unsigned n_send;
@@ -157,6 +170,8 @@ struct raft_ready {
     unsigned n_reads;
     const raft_id *snapshots; /* followers that need a snapshot; each shown once per need */
     unsigned n_snapshots;
+    const struct raft_fetch *fetches; /* each shown once */
+    unsigned n_fetches;
     bool role_changed; /* role, term or known leader differ from the last ready, or did in
                           between: the host fails its waiting proposals and reads when no
                           longer leader, and reads that were asked of another leader */
@@ -172,6 +187,9 @@ struct raft_status {
     raft_id transfer_to; /* leadership is being handed over to it; RAFT_NONE: no */
     bool suspect;        /* until it durably holds the log up to repair_goal (0: not known yet) */
     raft_index repair_goal;
+    /* The first entry that some member may still need, as a leader said last (raft_set_needed). 1
+     * until one has. It is advice for the host, and no promise depends on it. */
+    raft_index needed;
 };
 
 #define RAFT_CATCH_UP_ENTRIES APPEND_ENTRIES_MAX /* one message may make up for it */
@@ -181,6 +199,7 @@ struct raft_progress_view {
     raft_id id;
     raft_index match, next;
     unsigned ticks_since_heard;
+    unsigned ticks_since_sent; /* an append, or the end of a snapshot */
     char state;   /* 'p'robe 'r'eplicate 's'napshot */
     bool voter;   /* of either half */
     bool suspect; /* it says so, and counts for nothing until it is repaired, but beside one
@@ -201,6 +220,8 @@ struct raft_config {
      * its groups fall on one tick. It may keep heartbeats and their answers back until then, but
      * for urgent ones. */
     bool beats;
+    /* The host can read compacted entries back. Else a member that lacks one needs a snapshot. */
+    bool fetches;
     uint64_t apply_bytes_max; /* bound of one ready's `apply` */
     struct rng *rng;          /* borrowed */
     /* Reads by leader lease (dissertation 6.4.1). lease_drift_ticks: by how many ticks any two
@@ -311,6 +332,15 @@ void raft_applied(struct raft *r, raft_index upto);
 
 /* Forgets entries <= upto (which must be applied): the host has them in a flushed state store. */
 void raft_compact(struct raft *r, raft_index upto);
+
+/* The answers to a fetch; one that is out of date is ignored. The entries are compacted ones, at
+ * least one and as many as the host likes; their data is referenced. prev_term is the term of the
+ * entry before them. After a failure the member gets a snapshot. */
+void raft_fetched(struct raft *r, const struct raft_fetch *f, raft_term prev_term,
+                  const struct raft_entry *entries, unsigned n);
+void raft_fetch_failed(struct raft *r, const struct raft_fetch *f);
+/* Leader only: sets raft_status.needed, here and with the next heartbeats at the followers. */
+void raft_set_needed(struct raft *r, raft_index index);
 
 /* The state machine now is the snapshot (durably). Ask raft_wants_snapshot first; false, and
  * nothing changed, when commit has already passed it, this node leads, or the arguments make no

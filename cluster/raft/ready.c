@@ -58,12 +58,15 @@ void raft_ready(struct raft *r, struct raft_ready *ret)
     swap(&r->out, &r->shown_send);
     swap(&r->reads_done, &r->shown_reads);
     swap(&r->snap_needs, &r->shown_snaps);
+    swap(&r->fetch_needs, &r->shown_fetches);
     ret->send = (const struct raft_msg *)(void *)r->shown_send->data;
     ret->n_send = r->shown_send->len;
     ret->reads = (const struct raft_read *)(void *)r->shown_reads->data;
     ret->n_reads = r->shown_reads->len;
     ret->snapshots = (const raft_id *)(void *)r->shown_snaps->data;
     ret->n_snapshots = r->shown_snaps->len;
+    ret->fetches = (const struct raft_fetch *)(void *)r->shown_fetches->data;
+    ret->n_fetches = r->shown_fetches->len;
 }
 
 void raft_applied(struct raft *r, raft_index upto)
@@ -91,6 +94,7 @@ void raft_get_status(const struct raft *r, struct raft_status *ret)
         .transfer_to = r->transfer.to,
         .suspect = r->suspect,
         .repair_goal = r->repair_goal,
+        .needed = r->needed,
         .leading = r->role == RAFT_LEADER && r->applied >= r->term_start,
     };
 }
@@ -108,6 +112,7 @@ unsigned raft_get_progress(const struct raft *r, struct raft_progress_view *ret,
             .match = p->match,
             .next = p->next,
             .ticks_since_heard = p->since_heard,
+            .ticks_since_sent = p->quiet,
             .state = progress_letter(p),
             .voter = quorum_is_voter(&r->conf, p->id),
             .suspect = p->suspect,

@@ -8,6 +8,7 @@ foreach name : [
   'conf-after-noop', 'conf-joint', 'conf-joint-both-majorities', 'conf-leader-removed', 'conf-learner', 'conf-new-leader-leaves', 'conf-new-voter-votes', 'conf-one-at-a-time', 'conf-removed-does-not-disturb', 'conf-removed-may-be-needed', 'conf-snapshot', 'conf-truncated', 'conf-unreachable',
   'election-basic', 'election-candidate-follows', 'election-log-up-to-date',
   'election-one-vote-per-term', 'election-split-vote', 'figure-8', 'hung-disk-hand-over', 'hung-disk-step-down',
+  'fetch', 'fetch-conflicting-tail', 'fetch-fails',
   'inflight-bound', 'leader-completeness', 'learner', 'lease-ends-with-transfer', 'lease-from-send-tick', 'lease-promise', 'lease-read', 'lease-read-late', 'lost-append-resent', 'noop-before-read',
   'old-term-refused', 'partial-link', 'partial-star', 'persist-in-order', 'pipelining', 'prevote-crossing', 'prevote-does-not-disturb', 'prevote-refused-for-a-longer-log', 'prevote-refused-gives-way',
   'read-at-follower', 'read-at-follower-lost', 'read-partitioned', 'read-round-never-reused', 'single-voter', 'snapshot-agreeing-suffix',

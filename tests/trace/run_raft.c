@@ -125,8 +125,8 @@ static GString *padded(const char *s, size_t pad)
 
 /* --- verbs ------------------------------------------------------------------------------------ */
 
-/* add-nodes VOTERS [learners=N] [election=10] [heartbeat=3] [apply-bytes=N] [lease=DRIFT]: all up
- * and empty. */
+/* add-nodes VOTERS [learners=N] [election=10] [heartbeat=3] [apply-bytes=N] [lease=DRIFT]
+ * [fetches=1]: all up and empty. */
 static void do_add_nodes(struct trace *t)
 {
     if (t->started)
@@ -139,6 +139,7 @@ static void do_add_nodes(struct trace *t)
     t->g.election_ticks = (unsigned)option_number(t, "election", 10);
     t->g.heartbeat_ticks = (unsigned)option_number(t, "heartbeat", 3);
     t->g.apply_bytes_max = option_number(t, "apply-bytes", MIB(1));
+    t->g.fetches = option(t, "fetches");
     t->g.lease = option(t, "lease");
     t->g.lease_drift = (unsigned)option_number(t, "lease", 0);
     group_start(&t->g);
@@ -413,6 +414,14 @@ static void do_fail_snapshot(struct trace *t)
     raft_snapshot_sent(up(t, 1)->r, node(t, 2)->id, 0, false);
 }
 
+/* fetch ID [n=100]: its host has read up to so many entries for the oldest fetch. fail-fetch ID */
+static void do_fetch(struct trace *t)
+{
+    uint64_t most = strcmp(t->words[0], "fetch") == 0 ? option_number(t, "n", 100) : 0;
+    if (!group_fetch(&t->g, up(t, 1), (unsigned)most))
+        give_up(t, "nothing was asked for");
+}
+
 /* crash ID [kept=0]: kept writes reached the disk unreported. restart ID */
 static void do_crash(struct trace *t)
 {
@@ -524,6 +533,8 @@ static const struct {
     {"compact", do_compact},
     {"send-snapshot", do_send_snapshot},
     {"fail-snapshot", do_fail_snapshot},
+    {"fetch", do_fetch},
+    {"fail-fetch", do_fetch},
     {"crash", do_crash},
     {"restart", do_restart},
     {"damage", do_damage},

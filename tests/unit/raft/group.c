@@ -175,6 +175,7 @@ void group_finish(struct group *g)
         struct member *m = &g->members[i];
         group_crash(g, m, 0);
         g_queue_free(m->writes);
+        g_queue_clear_full(&m->fetches, g_free);
         disk_cut(&m->disk, m->disk.base + 1);
         g_array_unref(m->disk.entries);
         g_hash_table_unref(m->disk.had);
@@ -183,6 +184,8 @@ void group_finish(struct group *g)
     for (guint i = 0; i < g->wire->len; i++)
         free_parcel(g->wire->pdata[i]);
     g_ptr_array_unref(g->wire);
+    for (raft_index i = 1; i <= g->history->len; i++)
+        buf_unref(history_at(g, i)->entry.data);
     g_array_unref(g->history);
     g_array_unref(g->confs);
     g_array_unref(g->leaders);
@@ -354,12 +357,14 @@ void group_restart(struct group *g, struct member *m)
                             .election_ticks = g->election_ticks,
                             .heartbeat_ticks = g->heartbeat_ticks,
                             .apply_bytes_max = g->apply_bytes_max,
+                            .fetches = g->fetches,
                             .lease = g->lease,
                             .lease_drift_ticks = g->lease_drift,
                             .rng = &m->rng};
     int e = raft_create(&c, &s, &m->r);
     CHECK(g, e == 0, "node %u cannot start from its disk: %s", m->id, err_name(e));
     raft_be_thrifty(m->r, g->thrifty);
+    g_queue_clear_full(&m->fetches, g_free);
     m->applied = m->commit = m->flushed;
     m->ticks = g->time * m->rate / 1000;
     m->clock = 0;
@@ -453,6 +458,12 @@ bool group_ready(struct group *g, struct member *m)
     apply(g, m, &rd);
     unsigned n_reads = rd.n_reads;
     struct raft_read *reads = g_memdup2(rd.reads, n_reads * sizeof(*reads));
+    for (unsigned i = 0; i < rd.n_fetches; i++) {
+        const struct raft_fetch *f = &rd.fetches[i];
+        group_tell(g, "%u: %u needs entries after %" PRIu64 " term-max=%" PRIu64 "%s", m->id, f->to,
+                   f->after, f->term_max, f->snapshot_will_do ? ", or a snapshot" : "");
+        g_queue_push_tail(&m->fetches, g_memdup2(f, sizeof(*f)));
+    }
     for (unsigned i = 0; i < rd.n_snapshots; i++) {
         group_tell(g, "%u: %u needs a snapshot", m->id, rd.snapshots[i]);
         if (!g->manual)
@@ -470,7 +481,8 @@ bool group_complete(struct group *g, struct member *m)
     struct write_job *j = m->r ? g_queue_pop_head(m->writes) : NULL;
 
     if (j == NULL)
-        return false;
+        return m->r && !g->manual && m->fetches.head &&
+               group_fetch(g, m, (unsigned)rng_below(&m->rng, 40));
     group_catch_up(g, m);
     disk_write(g, &m->disk, &j->p);
     group_tell(g, "%u has #%" PRIu64, m->id, j->ticket);

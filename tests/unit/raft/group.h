@@ -52,6 +52,7 @@ struct member {
     struct disk disk;
     struct disk_copy copy;
     GQueue *writes; /* struct write_job */
+    GQueue fetches; /* struct raft_fetch, not answered yet */
     bool hold;      /* the trace's persist-hold: writes do not complete by themselves */
     raft_index applied, flushed;
     raft_index commit; /* as last seen */
@@ -77,6 +78,7 @@ struct committed {
     raft_term term;
     uint64_t time_ns, hash;
     raft_term known_in; /* the first applier's term: committed in it or before */
+    struct raft_entry entry; /* holds its data */
 };
 
 struct conf_known {
@@ -96,7 +98,7 @@ struct group {
     GArray *confs;         /* struct conf_known: committed, by index; the first is conf */
     unsigned election_ticks, heartbeat_ticks;
     uint64_t apply_bytes_max;
-    bool thrifty, lease;
+    bool thrifty, lease, fetches;
     unsigned lease_drift;
     uint64_t time; /* with leases clocks must run: group_catch_up */
     struct member members[GROUP_MAX];
@@ -111,7 +113,7 @@ struct group {
         elections, installs, transfers, changes, repairs;
     GString *out; /* not NULL: every event is told here, one line each */
     GString *why; /* scratch */
-    bool manual;  /* the caller sends the snapshots that are needed */
+    bool manual;  /* the caller sends the snapshots that are needed, and answers the fetches */
 };
 
 void group_init(struct group *g, const char *name, unsigned voters, unsigned learners,
@@ -125,7 +127,9 @@ struct member *group_node(struct group *g, raft_id id);
 
 /* Takes one ready of a node, if it has one: sends, queues the write, applies. */
 bool group_ready(struct group *g, struct member *m);
-/* Completes the oldest write of a node. */
+/* Answers the oldest fetch of a node with up to `most` entries; 0: it fails. False: there is none. */
+bool group_fetch(struct group *g, struct member *m, unsigned most);
+/* Completes the oldest write of a node; without one, unless manual, its oldest fetch. */
 bool group_complete(struct group *g, struct member *m);
 /* Readies and completions (but of held nodes) until nobody has anything to do. */
 void group_settle(struct group *g);

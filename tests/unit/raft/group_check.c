@@ -209,7 +209,8 @@ void check_applied(struct group *g, struct member *m, const struct raft_entry *e
     CHECK(g, e->index == m->applied + 1, "node %u applies %" PRIu64 " after %" PRIu64, m->id,
           e->index, m->applied);
     if (e->index > g->history->len) {
-        struct committed c = {e->term, e->time_ns, hash, m->term};
+        struct committed c = {e->term, e->time_ns, hash, m->term, *e};
+        buf_ref(e->data);
         g_array_append_val(g->history, c);
     }
     check_conf(g, e);

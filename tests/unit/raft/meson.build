@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-raft_group_lib = static_library('raft_group', 'group.c', 'group_check.c',
+raft_group_lib = static_library('raft_group', 'group.c', 'group_check.c', 'group_fetch.c',
   implicit_include_directories: false, dependencies: raft_dep)
 raft_group_dep = declare_dependency(link_with: raft_group_lib, dependencies: raft_dep)
 

@@ -358,6 +358,7 @@ static void run_seed(uint64_t seed, unsigned voters, unsigned learners, unsigned
     t.nodes_max = voters + learners + 6;
     group_init(&t.g, name, voters, learners, seed);
     t.g.thrifty = seed % 2 == 1;
+    t.g.fetches = seed % 4 >= 2;
     if (lease)
         use_leases(&t);
     t.g.apply_bytes_max = rng_between(&t.rng, 8, 200);
