@@ -82,6 +82,7 @@
 #define WAL_RECORD_ALIGN   8u
 #define WAL_SEQ_DIGITS     16
 #define WAL_SEGMENT_SUFFIX ".seg"
+#define WAL_ARCHIVE_SUFFIX ".old" /* of a segment that is no part of the log any more (archive.h) */
 
 struct wal_batch_head {
     uint8_t magic[8];   /*  0 WAL_MAGIC without a final zero: staleness of another program's file */

@@ -13,6 +13,7 @@ endforeach
 stdcxx = cc.find_library('stdc++')
 store_lib = static_library('store',
   'blob_file.c', 'collector.c', 'find_garbage.c', 'move_blobs.c', 'table_list.c', 'tuning.c',
+  'archive.c', 'archive_catalog.c', 'log_index.c', 'span_read.c',
   'dir.c', 'image.c', 'inspect.c', 'reader.c', 'record.c', 'recover.c', 'replay.c', 'rocks.c', 'rocks_iter.c', 'segment.c',
   'catalog.c', 'delta_recv.c', 'delta_send.c', 'file_list.c', 'files_posix.c',
   'store_rocks.c', 'wal.c', 'job_thread.c', rocks_cc,

@@ -121,6 +121,14 @@ enum record_verdict record_next(struct bytes *rest, uint32_t salt, struct record
     return good ? RECORD_OK : RECORD_BAD_DATA;
 }
 
+bool record_peek(const uint8_t *head, size_t left, uint32_t salt, struct record *ret)
+{
+    if (record_head_fault(bytes_of(head, left), salt))
+        return false;
+    *ret = decode((const struct wal_record_head *)head);
+    return true;
+}
+
 void record_next_own(struct bytes *rest, struct record *ret)
 {
     ASSERT(rest->n >= HEAD);

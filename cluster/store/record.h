@@ -36,7 +36,10 @@ enum record_verdict {
 
 /* Takes the first record off *rest. */
 enum record_verdict record_next(struct bytes *rest, uint32_t salt, struct record *ret);
-/* The same for a run not sealed yet (our own queue). */
+/* Reads a head alone, which has `left` bytes of its batch from its beginning on. False: it is not
+ * valid. Of ret->data only the length may be used. */
+bool record_peek(const uint8_t *head, size_t left, uint32_t salt, struct record *ret);
+/* As record_next, for a run not sealed yet (our own queue). */
 void record_next_own(struct bytes *rest, struct record *ret);
 /* Why the first record's head is not valid, in words; NULL if it is. */
 const char *record_head_fault(struct bytes rest, uint32_t salt);

@@ -6,6 +6,8 @@
 #include "cluster/store/replay.h"
 
 #define NO_LIMIT UINT64_MAX
+/* A span of the index is such a part of a segment at most: 4 MiB. */
+#define SPANS_IN_SEGMENT 16
 
 /* A file of the log, before and while it is replayed. */
 struct found {
@@ -25,6 +27,8 @@ struct recovery {
     struct replay replay;
     uint64_t expected; /* number of the next batch; 0: none seen yet */
     bool torn;
+    struct log_index index;
+    struct wal_states indexed; /* as of the last record that the index has seen */
 
     /* The segment being read. */
     struct found *file;
@@ -43,6 +47,7 @@ void recovered_finish(struct recovered *r)
 {
     states_finish(&r->states);
     enc_finish(&r->again);
+    log_index_finish(&r->index);
     if (r->unused)
         g_array_free(r->unused, TRUE);
     *r = (struct recovered){0};
@@ -218,6 +223,14 @@ static void mark_entry(struct recovery *r, const struct record *rec)
         segment_cut(l->data, rec->gid, left);
 }
 
+static void index_record(struct recovery *r, const struct batch *b, const struct record *rec)
+{
+    struct wal_state *state = states_get(&r->indexed, rec->gid);
+    if (rec->type == WAL_RECORD_ENTRY && rec->index > 0)
+        log_index_add_entry(&r->index, state, rec, b->seq, b->offset);
+    state_apply(state, rec);
+}
+
 static void commit_pending(struct recovery *r)
 {
     if (!r->pending)
@@ -247,6 +260,7 @@ static void take_batch(struct recovery *r, const struct batch *b, struct bytes r
         if (rec.type == WAL_RECORD_GROUP)
             replay_record(&r->replay, &rec);
         mark_entry(r, &rec);
+        index_record(r, b, &rec);
     }
     r->expected = b->number + 1;
     r->segment->used = b->offset + batch_length(b->bytes);
@@ -421,6 +435,7 @@ static int replay_file(struct recovery *r, guint i)
         return err;
     r->segment = segment_create(r->file->seq);
     r->segment->size = r->reader.size;
+    r->segment->first_number = r->file->headed ? r->file->first : 0;
     if (r->expected == 0) {
         /* Nothing before the oldest segment is needed; but its own beginning is. */
         r->expected = MIN(r->file->first, limit);
@@ -444,6 +459,8 @@ static void finish_writer(struct recovery *r, struct recovered *ret)
         if (!f->in_use)
             g_array_append_val(ret->unused, f->seq);
     }
+    ret->index = r->index;
+    r->index = (struct log_index){0};
     replay_states(&r->replay, &ret->states);
     bool again = r->pending;
     commit_pending(r);
@@ -482,6 +499,7 @@ int wal_recover(struct segment_pool *pool, const struct wal_observer *o, struct 
         .files = g_array_new(FALSE, FALSE, sizeof(struct found)),
     };
     replay_init(&r.replay);
+    log_index_init(&r.index, pool->segment_bytes / SPANS_IN_SEGMENT);
     if (o) {
         r.replay.on_damage = o->damage;
         r.replay.ctx = o->ctx;
@@ -496,6 +514,8 @@ int wal_recover(struct segment_pool *pool, const struct wal_observer *o, struct 
     reader_finish(&r.reader);
     enc_finish(&r.pending_copy);
     replay_finish(&r.replay);
+    log_index_finish(&r.index);
+    states_finish(&r.indexed);
     g_array_free(r.files, TRUE);
     return err;
 }

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "cluster/store/log_index.h"
 #include "cluster/store/record.h"
 #include "cluster/store/segment.h"
 #include "cluster/store/wal.h"
@@ -17,6 +18,7 @@ struct recovered {
     uint64_t number;          /* of the next batch */
     struct enc again;         /* records of the last batch found, to be written again */
     GArray *unused;           /* uint64_t seq of files that hold nothing */
+    struct log_index index;   /* of the segments in use */
 };
 void recovered_finish(struct recovered *r);
 

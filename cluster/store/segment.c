@@ -57,19 +57,38 @@ void segment_cut(struct segment *s, uint32_t gid, uint64_t last)
         m->index = MIN(m->index, last);
 }
 
+static char *path_with(const char *dir, uint64_t seq, const char *suffix)
+{
+    return g_strdup_printf("%s/%0*" G_GINT64_MODIFIER "x%s", dir, WAL_SEQ_DIGITS, seq, suffix);
+}
+
+static uint64_t parse_with(const char *name, const char *suffix)
+{
+    if (strlen(name) != WAL_SEQ_DIGITS + strlen(suffix) ||
+        strcmp(name + WAL_SEQ_DIGITS, suffix) != 0 ||
+        strspn(name, "0123456789abcdef") != WAL_SEQ_DIGITS)
+        return 0;
+    return g_ascii_strtoull(name, NULL, 16);
+}
+
 char *segment_path(const char *dir, uint64_t seq)
 {
-    return g_strdup_printf("%s/%0*" G_GINT64_MODIFIER "x%s", dir, WAL_SEQ_DIGITS, seq,
-                           WAL_SEGMENT_SUFFIX);
+    return path_with(dir, seq, WAL_SEGMENT_SUFFIX);
 }
 
 uint64_t segment_parse_name(const char *name)
 {
-    if (strlen(name) != WAL_SEQ_DIGITS + strlen(WAL_SEGMENT_SUFFIX) ||
-        strcmp(name + WAL_SEQ_DIGITS, WAL_SEGMENT_SUFFIX) != 0 ||
-        strspn(name, "0123456789abcdef") != WAL_SEQ_DIGITS)
-        return 0;
-    return g_ascii_strtoull(name, NULL, 16);
+    return parse_with(name, WAL_SEGMENT_SUFFIX);
+}
+
+char *segment_archived_path(const char *dir, uint64_t seq)
+{
+    return path_with(dir, seq, WAL_ARCHIVE_SUFFIX);
+}
+
+uint64_t segment_parse_archived_name(const char *name)
+{
+    return parse_with(name, WAL_ARCHIVE_SUFFIX);
 }
 
 /* --- the pool --------------------------------------------------------------------------------- */
@@ -156,20 +175,49 @@ int segment_pool_make(struct segment_pool *p, uint64_t bytes)
     return err;
 }
 
+int segment_pool_archive(struct segment_pool *p, struct segment *s)
+{
+    char *from = segment_path(p->dir, s->seq);
+    char *to = segment_archived_path(p->dir, s->seq);
+    int err = p->disk->ops->rename(p->disk, from, to);
+    g_free(from);
+    g_free(to);
+    s->archived = true;
+    return final_error(err < 0 ? err : p->disk->ops->sync_dir(p->disk, p->dir));
+}
+
+/* No sync: it does no harm if the file comes back. */
+void segment_pool_discard(struct segment_pool *p, struct segment *s)
+{
+    char *path = segment_archived_path(p->dir, s->seq);
+    (void)p->disk->ops->remove(p->disk, path);
+    g_free(path);
+    segment_destroy(s);
+}
+
 int segment_pool_recycle(struct segment_pool *p, struct segment *s)
 {
     close_file(s);
     if (p->ready.length + !!p->spare >= SEGMENTS_READY_MAX || s->size < p->segment_bytes) {
+        if (s->archived) {
+            segment_pool_discard(p, s);
+            return 0;
+        }
         int err = remove_synced(p, s->seq);
         segment_destroy(s);
         return final_error(err);
     }
-    char *from = segment_path(p->dir, s->seq);
+    char *from = (s->archived ? segment_archived_path : segment_path)(p->dir, s->seq);
     char *to = segment_path(p->dir, p->next_seq);
     int err = p->disk->ops->rename(p->disk, from, to);
     g_free(from);
     g_free(to);
+    if (err == -ERR_NOT_FOUND && s->archived) { /* somebody has removed it for its space */
+        segment_destroy(s);
+        return 0;
+    }
     if (err == 0) {
+        s->archived = false;
         s->seq = p->next_seq++;
         s->used = s->large = 0;
         g_array_set_size(s->marks, 0);

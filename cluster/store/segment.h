@@ -7,6 +7,8 @@
  *             allocated, named with a seq of its own                                              |
  *                  ^------------------------------------------------------------------------------+
  *
+ * On its way back a segment may spend a while in the archive (archive.h).
+ *
  * A segment is made ready one rollover before it is needed, so that a full disk is met early and
  * the rollover itself costs no directory operation. Closed segments are freed oldest first, each
  * rename or removal synced before the next, so that what a crash leaves is always a row without a
@@ -37,6 +39,8 @@ struct segment_mark {
 
 struct segment {
     uint64_t seq, size;
+    uint64_t first_number;  /* of its first batch; 0: not known */
+    bool archived;          /* its file has WAL_ARCHIVE_SUFFIX */
     uint64_t used;          /* end of the last batch */
     uint64_t written;       /* [0, written) had bytes on the disk before */
     uint64_t large;         /* end of the last batch that was not small */
@@ -53,6 +57,9 @@ void segment_cut(struct segment *s, uint32_t gid, uint64_t last); /* none above 
 char *segment_path(const char *dir, uint64_t seq);
 /* The seq in a file's name, 0 if it is not a segment's. */
 uint64_t segment_parse_name(const char *name);
+/* The same two for an archived one. */
+char *segment_archived_path(const char *dir, uint64_t seq);
+uint64_t segment_parse_archived_name(const char *name);
 
 struct segment_pool {
     struct disk *disk;
@@ -74,6 +81,10 @@ NODISCARD int segment_pool_make(struct segment_pool *p, uint64_t bytes);
 /* Gives the file of a segment that nobody needs its next life, or removes it if enough are ready.
  * Takes s, which is in no list any more. One that is not needed as ready becomes the spare. */
 NODISCARD int segment_pool_recycle(struct segment_pool *p, struct segment *s);
+/* Gives a segment that was the oldest closed one its archived name. Errors: the log must stop. */
+NODISCARD int segment_pool_archive(struct segment_pool *p, struct segment *s);
+/* Takes an archived segment and removes its file. If that fails, the next start tries again. */
+void segment_pool_discard(struct segment_pool *p, struct segment *s);
 /* Makes the spare, which must be there, a ready one. */
 NODISCARD int segment_pool_use_spare(struct segment_pool *p);
 /* Closes current and begins the first ready one, which must hold `bytes`; makes or enlarges one if

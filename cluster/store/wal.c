@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/store/wal.h"
 
+#include "cluster/store/archive.h"
 #include "cluster/store/recover.h"
 
 #define SEGMENT_BYTES_DEFAULT MIB(64)
@@ -12,6 +13,8 @@
 
 struct wal {
     struct segment_pool pool;
+    struct archive *archive;
+    bool retire_later;         /* the archive could not take the oldest segment yet */
     struct wal_states queued;  /* as of the end of the queue: what the next record must follow */
     struct wal_states written; /* as of the last batch built: what a new segment begins with */
     uint64_t number;           /* of the next batch */
@@ -82,6 +85,18 @@ static int reuse_files(struct wal *w, const GArray *unused)
     return 0;
 }
 
+/* Makes a segment ready. On a full disk the archive gives up its space for that. */
+static int make_ready(struct wal *w, uint64_t bytes)
+{
+    int err = segment_pool_make(&w->pool, bytes);
+    while (err == -ERR_NO_SPACE && archive_bytes(w->archive) > 0) {
+        err = archive_trim(w->archive, true);
+        if (err >= 0)
+            err = w->pool.ready.length > 0 ? 0 : segment_pool_make(&w->pool, bytes);
+    }
+    return err;
+}
+
 static int open_pool(struct wal *w, struct recovered *found, struct errmsg *msg)
 {
     w->written = found->states;
@@ -98,7 +113,7 @@ static int open_pool(struct wal *w, struct recovered *found, struct errmsg *msg)
     }
     int err = reuse_files(w, found->unused);
     if (err == 0 && w->pool.ready.length == 0)
-        err = segment_pool_make(&w->pool, 0);
+        err = make_ready(w, 0);
     if (err < 0)
         return errmsg_set(msg, err,
                           "allocate a log segment of %" G_GUINT64_FORMAT " bytes in %s: %s",
@@ -120,8 +135,10 @@ int wal_open(struct disk *disk, const char *dir, const struct wal_options *optio
     w->cuts = g_array_new(FALSE, FALSE, sizeof(struct segment_mark));
     segment_pool_init(&w->pool, disk, dir, MAX(segment_bytes, SEGMENT_BYTES_MIN));
     err = wal_recover(&w->pool, NULL, &recovery, &found, msg);
-    if (err == 0)
+    if (err == 0) {
+        w->archive = archive_open(&w->pool, &found.index, recovery.damaged);
         err = open_pool(w, &found, msg);
+    }
     recovered_finish(&found);
     if (err < 0) {
         wal_recovery_finish(&recovery);
@@ -148,6 +165,7 @@ void wal_close(struct wal *w)
 {
     if (!w)
         return;
+    archive_close(w->archive);
     segment_pool_finish(&w->pool);
     states_finish(&w->queued);
     states_finish(&w->written);
@@ -281,11 +299,28 @@ static void free_segment(struct wal *w)
     struct segment *s = g_queue_peek_head(&w->pool.closed);
     if (!s || segment_needed(s, &w->written))
         return;
-    g_queue_pop_head(&w->pool.closed);
-    w->full = false;
-    int err = segment_pool_recycle(&w->pool, s);
-    if (err < 0)
-        w->failed = err;
+    int retired = archive_retire(w->archive, w->full);
+    w->retire_later = retired == 0;
+    if (retired > 0)
+        w->full = false;
+    if (retired < 0)
+        w->failed = retired;
+}
+
+void wal_trim(struct wal *w)
+{
+    if (w->failed < 0)
+        return;
+    int trimmed = archive_trim(w->archive, false);
+    if (trimmed < 0)
+        w->failed = trimmed;
+    else if (trimmed == 0 && w->retire_later && !w->busy)
+        free_segment(w);
+}
+
+struct archive *wal_archive(const struct wal *w)
+{
+    return w->archive;
 }
 
 /* Of the group's entries that are in a segment, the records in `rest` leave those up to here. */
@@ -332,7 +367,7 @@ static bool is_hopeless(const struct wal *w)
     struct disk *d = w->pool.disk;
     uint64_t bytes;
     return w->full && d->ops->free_bytes && d->ops->free_bytes(d, w->pool.dir, &bytes) == 0 &&
-           bytes < w->pool.segment_bytes;
+           bytes + archive_bytes(w->archive) < w->pool.segment_bytes;
 }
 
 int wal_reserve(struct wal *w)
@@ -341,7 +376,7 @@ int wal_reserve(struct wal *w)
         return w->failed;
     if (w->pool.ready.length > 0)
         return 0;
-    int err = is_hopeless(w) ? -ERR_NO_SPACE : segment_pool_make(&w->pool, 0);
+    int err = is_hopeless(w) ? -ERR_NO_SPACE : make_ready(w, 0);
     w->full = err == -ERR_NO_SPACE;
     if (w->full && spare_helps(w))
         return 0;
@@ -401,7 +436,10 @@ static uint32_t follow_records(struct wal *w, struct bytes rest)
     for (; rest.n > 0; n++) {
         struct record r;
         record_next_own(&rest, &r);
-        state_apply(states_get(&w->written, r.gid), &r);
+        struct wal_state *state = states_get(&w->written, r.gid);
+        if (r.type == WAL_RECORD_ENTRY)
+            archive_note_entry(w->archive, state, &r);
+        state_apply(state, &r);
         if (r.type == WAL_RECORD_ENTRY)
             segment_mark(w->pool.current, r.gid, r.index);
         const struct segment_mark left = {r.gid, record_leaves(&r)};
@@ -452,6 +490,7 @@ static int write_batch(struct wal *w, size_t n)
     struct batch b = {.seq = s->seq, .number = w->number, .offset = s->used};
     enc_reset(&w->groups);
     if (s->used == 0) {
+        s->first_number = b.number;
         b.flags = WAL_BATCH_FIRST;
         b.records = add_group_records(w);
     }
@@ -497,8 +536,10 @@ static void submit_done(struct wal *w, int err)
 
 static int roll(struct wal *w, uint64_t bytes)
 {
-    int err = -ERR_NO_SPACE;
-    if (w->pool.ready.length > 0 || !is_hopeless(w))
+    int err = 0;
+    if (w->pool.ready.length == 0)
+        err = is_hopeless(w) ? -ERR_NO_SPACE : make_ready(w, bytes);
+    if (err == 0)
         err = segment_pool_roll(&w->pool, bytes);
     /* Of what was queued since this submit began not a byte would be in it: the next one may. */
     if (err != -ERR_NO_SPACE || w->queue.n > 0 || !spare_helps(w))

@@ -15,7 +15,8 @@
  *
  * Each segment begins with the hard state of all groups (term, vote, log start), so a segment is
  * recycled once every group's log start has passed its last entry and a later segment's header is
- * durable. Truncations are logged, so replay never brings back what was overwritten.
+ * durable. Truncations are logged, so replay never brings back what was overwritten. A
+ * segment that other members may still need goes to the archive first (archive.h).
  *
  * Threads: one. Memory: queued entries are copied into the write buffer; nothing else is kept per
  * entry (the raft core keeps the entries it may need again).
@@ -26,6 +27,7 @@
 #include "cluster/base/buf.h"
 #include "cluster/base/err.h"
 
+struct archive;
 struct wal;
 
 struct wal_entry {
@@ -116,6 +118,11 @@ void wal_submit(struct wal *w, wal_done_fn *done, void *arg);
  */
 uint64_t wal_space(const struct wal *w);
 NODISCARD int wal_reserve(struct wal *w); /* 0, -ERR_NO_SPACE, -ERR_IO (final) */
+
+/* Old segments, and the way to read entries back. Lives as long as the log. */
+struct archive *wal_archive(const struct wal *w);
+/* To be called often: frees one segment that is due, though nothing is written. */
+void wal_trim(struct wal *w);
 
 /* Bytes of segments in use, and the group that pins the oldest one, with the bytes of the segments
  * it holds from there on (flush it; 0 bytes: none). */

@@ -8,6 +8,7 @@ if get_option('c_args').contains('-fsanitize=fuzzer-no-link')
     'commands': [[], [kv_dep, store_mem_dep]],
     'raft': [['../../cluster/node/link/wire.c'], [raft_dep]],
     'log': [['no_crc.c'], [store_dep]],
+    'catalog': [['no_crc.c'], [store_dep]],
     'pattern': [[], [mr_base_dep]],
     'glob': [['../../mr/glob.c'], [mr_base_dep]],
     'rows': [['../../fs/schema.c', '../../fs/siphash.c', '../../mr/schema.c'], [base_dep]],

@@ -3,7 +3,7 @@ store_fake_lib = static_library('store_fake', 'fake_disk.c', 'fake_log.c', 'wal_
   implicit_include_directories: false, dependencies: [store_dep, t_dep])
 store_fake_dep = declare_dependency(link_with: store_fake_lib, dependencies: [store_mem_dep, t_dep])
 
-foreach name : ['collect', 'collect_random', 'delta', 'gets', 'inspect', 'names', 'nowait', 'rocks', 'store', 'tuning', 'verify', 'wal', 'wal_damage', 'wal_disk', 'wal_random', 'wal_suspect']
+foreach name : ['archive', 'collect', 'collect_random', 'delta', 'gets', 'inspect', 'names', 'nowait', 'rocks', 'store', 'tuning', 'verify', 'wal', 'wal_damage', 'wal_disk', 'wal_random', 'wal_suspect']
   exe = executable('store-' + name, name + '.c',
     c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     implicit_include_directories: false, dependencies: store_fake_dep)

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include "cluster/store/archive.h"
 
 void model_init(struct model *m)
 {
@@ -140,6 +141,10 @@ void model_random(struct model *m, struct wal *w, struct rng *rng)
     uint32_t gid = (uint32_t)rng_below(rng, MODEL_GROUPS);
     struct model_group *g = &m->groups[gid];
     uint64_t last = model_last(m, gid);
+    if (!g->known) { /* no entry has term 0 */
+        model_hard(m, w, gid, 1, 0);
+        return;
+    }
     switch (rng_below(rng, 12)) {
     case 0:
         model_hard(m, w, gid, g->term + 1, (uint32_t)rng_below(rng, 4));
@@ -187,6 +192,44 @@ static uint64_t term_of(const struct model_group *g, uint64_t index)
     return index == g->start
                ? g->start_term
                : g_array_index(g->old, uint64_t, g->old->len - 1 - (g->start - index));
+}
+
+static int read_span(const struct model_group *g, struct archive *a, uint32_t gid,
+                     const struct log_span *span)
+{
+    struct span_read r;
+    int err = archive_read_begin(a, gid, span, &r);
+    if (err < 0)
+        return err;
+    err = span_read_run(&r);
+    archive_read_end(a, &r);
+    /* A reset to an entry that the log has keeps those before it, which the model has forgotten. */
+    for (guint i = 0; err == 0 && i < r.entries->len; i++) {
+        uint64_t index = span->first + i;
+        uint64_t term = g->start - index < g->old->len ? term_of(g, index) : span->term;
+        ASSERT(entry_is(gid, &g_array_index(r.entries, struct wal_entry, i), index, term));
+    }
+    if (g->start - (span->first - 1) < g->old->len)
+        ASSERT(span->prev_term == term_of(g, span->first - 1));
+    span_read_finish(&r);
+    return err;
+}
+
+int model_read_back(const struct model *m, struct wal *w, uint32_t gid, uint64_t after)
+{
+    const struct model_group *g = &m->groups[gid];
+    struct log_query q = {gid, after, 0, g->start, g->start_term};
+    while (q.after < q.upto) {
+        struct log_span span;
+        if (!log_index_find(archive_index(wal_archive(w)), &q, &span))
+            return -ERR_NOT_FOUND;
+        ASSERT(span.first == q.after + 1);
+        int err = read_span(g, wal_archive(w), gid, &span);
+        if (err < 0)
+            return err;
+        q.after = span.last;
+    }
+    return 0;
 }
 
 static bool group_is(const struct model_group *g, uint32_t gid, const struct wal_group *w,

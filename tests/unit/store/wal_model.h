@@ -41,5 +41,9 @@ void model_log_again(struct model *m, struct wal *w, uint32_t gid);
 /* One change drawn at random that a node could make. */
 void model_random(struct model *m, struct wal *w, struct rng *rng);
 
+/* Reads the entries after + 1 .. start back from the log; one that is not as in the model ends the
+ * process. -ERR_NOT_FOUND: the log does not reach back so far. Else the errors of a read. */
+int model_read_back(const struct model *m, struct wal *w, uint32_t gid, uint64_t after);
+
 /* Is this what was recovered, byte by byte? If not, why. */
 bool model_is(const struct model *m, const struct wal_recovery *r, char *ret_why, size_t n);

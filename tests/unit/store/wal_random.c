@@ -6,6 +6,7 @@
  */
 #include "tests/lib/t.h"
 
+#include "cluster/store/archive.h"
 #include "tests/unit/store/fake_disk.h"
 #include "tests/unit/store/wal_model.h"
 
@@ -136,6 +137,52 @@ TEST(what_is_found_after_crashes_is_what_was_acknowledged)
     }
 }
 
+static uint64_t all_is_needed(void *ctx, uint32_t gid)
+{
+    return 1;
+}
+
+/* How many flushed entries of the model's were read back; all of them must be there if `all`. */
+static uint64_t read_back(struct run *r, bool all)
+{
+    uint64_t count = 0;
+    for (uint32_t gid = 0; gid < MODEL_GROUPS; gid++) {
+        const struct model_group *g = &r->now.groups[gid];
+        uint64_t n = all ? g->old->len : rng_below(&r->rng, g->start + 1);
+        int err = model_read_back(&r->now, r->w, gid, g->start - n);
+        if (all || err != -ERR_NOT_FOUND)
+            T_OK(err);
+        count += err == 0 ? n : 0;
+    }
+    return count;
+}
+
+TEST(what_is_read_back_after_crashes_is_what_was_flushed)
+{
+    struct rng seeds = t_rng();
+    uint64_t count = 0;
+    for (unsigned k = 0; k < 20; k++) {
+        struct run r;
+        const bool unlimited = k % 2 == 0;
+        run_init(&r, rng_next(&seeds));
+        for (unsigned life = 0; life < 8; life++) {
+            T_OK(run_open(&r));
+            archive_configure(wal_archive(r.w), unlimited ? UINT64_MAX : 3 * SEGMENT_BYTES,
+                              all_is_needed, NULL);
+            T_OK(run_steps(&r, 1 + (unsigned)rng_below(&r.rng, 80)));
+            count += read_back(&r, unlimited);
+            if (!unlimited) { /* the life ends at any operation */
+                r.disk.fail_at = r.disk.ops + 1 + (unsigned)rng_below(&r.rng, 60);
+                run_steps(&r, 30);
+                r.disk.fail_at = 0;
+            }
+            run_end(&r);
+        }
+        run_finish(&r);
+    }
+    assert_true(count > 1000);
+}
+
 /* One life of the workload with the n-th operation failing; true if it did fail. */
 static bool fault_life(struct run *r, unsigned n)
 {
@@ -205,4 +252,5 @@ TEST(a_full_disk_loses_nothing_and_passes)
 }
 
 T_MAIN(T(what_is_found_after_crashes_is_what_was_acknowledged), T(any_operation_may_fail),
+       T(what_is_read_back_after_crashes_is_what_was_flushed),
        T(a_full_disk_loses_nothing_and_passes))
