@@ -1,55 +1,59 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# catchup.sh - how fast a node that lacks everything comes back while 64 clients write, and what
-# they feel of it. Prints, asserts nothing.
+# catchup.sh - what a node is sent that was away for a tenth of the store's writes, and how long it
+# takes until the cluster is well again. Prints, asserts nothing.
 #
-#   sh tests/bench/catchup.sh [MB] [RATE]     default 400 MB of state, snapshot-rate 50
+#   sh tests/bench/catchup.sh [MB]     default 10000; needs five times as much space in $TMPDIR
 #
-# Clients put 256 bytes in windows of two seconds: with the node away (before), from its start to
-# the end of the snapshot (during), and with it back (after). For each window: puts/s, p50, p99 and
-# the longest in us, errors; then the medians.
+# Three nodes and one mount. In the second round the writer goes on at full speed during the catch-up,
+# for at most twice as many bytes again. Goals: 1.2 times the bytes, and in the first round 1 times
+# the time.
+groups=
 . "$(dirname "$0")/../lib/bench.sh"
-mb=${1:-400}
-rate=${2:-50}
+need_fuse
+mb=${1:-10000}
+away_mb=${AWAY_MB:-$((mb / 10))}
 cluster_start 3
-for i in 1 2 3; do echo "snapshot-rate $rate" >>cluster/n$i.conf; done
-for i in 1 2 3; do node_kill $i; done
-for i in 1 2 3; do node_start $i; done
-away=$(($(leader) % 3 + 1))
-node_kill "$away"
+cluster_mount mnt || fail "mount"
+wait_for 60 ctl rebalance --dry-run || fail "the shards do not come to rest"
+head -c 10000000 /dev/urandom >random
 
-installed() { grep -q snapshot-installed "n$away.log"; }
-window() { # NAME
-    line=$(kvbench "$T/cluster/client.conf" put 64 2 256 | cut -f 2-) || fail "kvbench"
-    printf '%s\t%s\n' "$1" "$line" | tee -a windows
+write() { # NAME MB: ends early if there is a file `stop`
+    for _ in $(seq $(($2 / 10))); do [ -e stop ] || cat random; done >"mnt/$1" && sync "mnt/$1"
 }
-column() { grep "^$1	" windows | cut -f "$2"; }
-median_of() { column "$1" "$2" | median; }
-worst() { column "$1" "$2" | sort -g | tail -n 1; }
-cpu() { awk '{ print $14 + $15 }' "/proc/$(node_pid "$1")/stat"; }
+# By the kernel's count for n3's connections, so with TLS and whatever was sent twice.
+received() {
+    ss -Htinp state established | awk -v pid="pid=$(node_pid 3)," '
+        /^[^ \t]/ { ours = index($0, pid) }
+        ours && match($0, /bytes_received:[0-9]+/) { sum += substr($0, RSTART + 15, RLENGTH - 15) }
+        END { printf "%.0f\n", sum }'
+}
+counter() { ctl status --json | jq -r ".nodes[] | select(.node == 3) | .counters.$1"; }
+
+round() { # NAME MB_MEANWHILE
+    node_end 3
+    began=$(now)
+    write "$1" "$away_mb" || fail "write without n3"
+    writing=$(since "$began")
+    began=$(now)
+    node_start 3
+    write "$1-meanwhile" "$2" &
+    writer=$!
+    wait_for 3600 ctl health || fail "the cluster does not become well"
+    well=$(since "$began")
+    : >stop
+    wait $writer || fail "write during the catch-up"
+    rm stop
+    meanwhile=$(stat -c %s "mnt/$1-meanwhile")
+    # A snapshot has a connection of its own, which is closed by now.
+    awk -v name="$1" -v missed="${away_mb}e6" -v meanwhile="$meanwhile" -v writing="$writing" -v well="$well" \
+        -v sent="$(($(received) + $(counter snapshot_bytes_received)))" -v snapshots="$(counter snapshots_installed)" 'BEGIN {
+        printf "%s\tmissed %.0f MB, written in %.1f s; %.0f MB more meanwhile\n", name, missed / 1e6, writing, meanwhile / 1e6
+        printf "%s\tsent %.0f MB: %.2f times what was written; %d snapshots\n", name, sent / 1e6, sent / (missed + meanwhile), snapshots
+        printf "%s\twell after %.1f s: %.2f times the writing\n", name, well, well / writing }'
+}
 
 echo "load $(cut -d' ' -f1 /proc/loadavg)"
-# 1000 keys, each a value; more than once, so that some of it is old.
-kvbench "$T/cluster/client.conf" put 8 $((4 + mb / 40)) $((mb * 1000)) | sed 's/^/fill\t/'
-for _ in 1 2 3; do window before; done
-
-began=$(date +%s.%N)
-node_start "$away"
-{
-    wait_for 600 installed || exit 1
-    date +%s.%N
-} >ended &
-watch=$!
-while ! installed; do window during; done
-wait $watch
-for _ in 1 2 3; do window after; done
-
-bytes=$(sed -n 's/.*snapshot-installed.* bytes=\([0-9]*\).*/\1/p' "n$away.log" | head -n 1)
-grep -c snapshot-installed "n$away.log" | sed 's/$/ snapshot(s) installed/'
-awk -v b="$bytes" -v from="$began" -v to="$(cat ended)" 'BEGIN {
-    printf "caught up with %.0f MB in %.1f s from its start: %.1f MB/s\n", b / 1e6, to - from, b / 1e6 / (to - from) }'
-for phase in before during after; do
-    printf '%s\t%s puts/s\tp50 %s us\tp99 %s us (worst window %s)\tlongest %s us\terrors %s\n' "$phase" \
-        "$(median_of $phase 2)" "$(median_of $phase 3)" "$(median_of $phase 4)" "$(worst $phase 4)" \
-        "$(worst $phase 5)" "$(worst $phase 6)"
-done
+write store "$mb" || fail "fill"
+round idle 0
+round busy $((2 * away_mb))
