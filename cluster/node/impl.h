@@ -56,7 +56,7 @@ struct node_counters {
     uint64_t sent[RAFT_REPAIR_RESP + 1];  /* raft messages, by type */
     uint64_t raft_dropped, raft_received; /* messages */
     uint64_t raft_frames_sent, raft_frames_received;
-    uint64_t append_bytes_sent;                 /* payload of entries */
+    uint64_t append_bytes_sent;                 /* of entries, with their heads */
     uint64_t log_bytes_read, log_reads_failed; /* for members that catch up */
     uint64_t snapshots_sent, snapshots_installed, snapshots_resumed, flushes, repairs;
     uint64_t checkpoints, snapshot_bytes_sent, snapshot_bytes_received, snapshot_bytes_reused;

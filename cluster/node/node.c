@@ -24,6 +24,7 @@
 #include "cluster/node/member/zone.h"
 #include "cluster/node/moment.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
@@ -71,6 +72,7 @@ static const struct replica_part *const parts[] = {
     &scrub_pass_part,
     &scrub_walk_part,
     &scrub_piece_part,
+    &catchup_part,
     &moment_part,
     &coordinator_part,
     &import_part,
@@ -465,6 +467,7 @@ void node_tick(struct node *n)
         table_each(n, group_tick);
         asks_tick(n);
     }
+    space_tick(n);
     leave_tick(n);
     peers_tick(n);
     clocks_tick(n);

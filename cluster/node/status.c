@@ -18,6 +18,7 @@
 #include "cluster/node/shard/import.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
+#include "cluster/store/archive.h"
 
 #define COUNTERS 128 /* room for all of them */
 
@@ -279,6 +280,10 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"raft_frames_received", c->raft_frames_received},
         {"raft_received", c->raft_received},
         {"raft_dropped", c->raft_dropped},
+        {"append_bytes_sent", c->append_bytes_sent},
+        {"log_bytes_read", c->log_bytes_read},
+        {"log_reads_failed", c->log_reads_failed},
+        {"log_archive_bytes", archive_bytes(wal_archive(n->wal))},
         {"flushes", c->flushes},
         {"garbage_bytes", upkeep_garbage(n)},
         {"garbage_copied", c->garbage_copied},

@@ -8,8 +8,11 @@ cluster_start 3
 from=1 away=2 third=3
 # So slow that it is caught in the middle, whatever the machine.
 echo "snapshot-rate 5" >>cluster/n$from.conf
-node_kill $from
-node_start_and_meet $from
+for i in 1 2 3; do
+    echo "log-share 0" >>cluster/n$i.conf
+    node_kill $i
+    node_start_and_meet $i
+done
 
 counter() { # NODE NAME
     ctl status --json | jq -er ".nodes[] | select(.node == $1) | .counters.$2"

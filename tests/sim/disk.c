@@ -2,6 +2,7 @@
 #include "tests/sim/disk.h"
 
 #include <string.h>
+#include "cluster/store/format.h"
 #include "tests/sim/inode.h"
 
 enum change_kind { CHANGE_LINK, CHANGE_UNLINK };
@@ -15,7 +16,7 @@ struct change {
 struct sim_file {
     struct disk_file file;
     struct inode *inode;
-    bool open;
+    bool open, reads;
 };
 
 static struct sim_disk *disk_of(struct disk *d)
@@ -123,7 +124,10 @@ static int op_open(struct disk *disk, const char *path, int flags, struct disk_f
         inode_unref(i);
     }
     struct sim_file *f = g_new0(struct sim_file, 1);
-    *f = (struct sim_file){{disk}, inode_ref(i), true};
+    *f = (struct sim_file){{disk}, inode_ref(i), true, flags & DISK_READ};
+    i->readers += f->reads;
+    if (f->reads)
+        archive_file_opened(d->node, path);
     g_ptr_array_add(d->files, f);
     *ret = &f->file;
     return 0;
@@ -133,6 +137,7 @@ static void op_close(struct disk_file *file)
 {
     struct sim_file *f = file_of(file);
     f->open = false;
+    f->inode->readers -= f->reads;
     inode_unref(f->inode);
     f->inode = NULL;
 }
@@ -201,6 +206,8 @@ static int op_rename(struct disk *disk, const char *from, const char *to)
     int err = change_begins(d);
     if (err < 0)
         return err;
+    CHECK(d->node->sim, i->readers == 0 || !g_str_has_suffix(to, WAL_SEGMENT_SUFFIX),
+          "node %u recycles %s while it is read", d->node->id, from);
     name_set(d->names, to, i);
     note_change(d, from, to, i);
     g_hash_table_remove(d->names, from);

@@ -175,7 +175,7 @@ static void fault_damage(struct sim *s, struct sim_node *sn)
         s->counters.states_damaged++;
     }
     if (what > 0 && damage_log(sn)) {
-        sn->damaged = true;
+        sn->damaged = sn->log_was_damaged = true;
         s->counters.logs_damaged++;
     }
 }

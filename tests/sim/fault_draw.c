@@ -172,6 +172,8 @@ void fault_draw(struct sim *s)
     draw_reads(s, p);
     if (s->options.seed & SIM_SEED_GROUPS)
         draw_groups(s, p);
+    if (s->options.seed & SIM_SEED_ARCHIVE)
+        archive_draw(s, p);
     p->releases = s->options.seed & SIM_SEED_RELEASES;
     p->scrub = s->options.seed & SIM_SEED_SCRUB;
     s->scrub_period_s = p->scrub;

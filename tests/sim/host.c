@@ -93,6 +93,7 @@ static void env_log(void *ctx, int level, const char *text)
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
     rot_logged(sn, text);
     healing_log(sn, text);
+    archive_node_said(sn, text);
     struct sim_counters *c = &sn->sim->counters;
     transfer_logged(sn, text);
     c->snapshots_begun += strstr(text, "snapshot-start") != NULL;
@@ -352,6 +353,8 @@ void host_start(struct sim_node *sn)
         .scrub_rate = s->profile.big_values ? MIB(1) : KIB(8), /* so that shards have pieces */
         .log_keep_bytes = s->profile.keep_bytes,
         .log_keep_entries = s->profile.keep_entries,
+        .log_share_bytes = s->profile.share_bytes,
+        .log_hold_bytes = s->profile.hold_bytes,
         .snapshot_chunk = s->profile.snap_chunk,
         .snapshot_tick_bytes = s->profile.snap_tick,
         .level_max = level_max(sn),
@@ -370,6 +373,7 @@ void host_start(struct sim_node *sn)
         .ctx = sn,
     };
     ASSERT(!sn->node && !host_is_gone(sn));
+    archive_node_starts(sn);
     sn->disk->failed = false;
     sn->life++;
     sn->booted_at = s->now;
@@ -424,6 +428,7 @@ void host_stop(struct sim_node *sn, enum host_end how)
     if (how == END_POWER_LOSS) {
         s->counters.power_losses++;
         sim_disk_power_loss(sn->disk);
+        archive_power_lost(sn);
     }
     sn->up_wanted = false;
 }

@@ -10,6 +10,7 @@
 
 struct inode {
     unsigned refs;
+    unsigned readers; /* files that are open for reading only */
     bool dir;
     GByteArray *cache, *disk;
     GPtrArray *writes; /* struct dirty, in order: not durable yet */

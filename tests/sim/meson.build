@@ -5,6 +5,7 @@ endif
 # The simulated machine, for sim itself and for the scripts of tests/course.
 sim_dep = declare_dependency(
   link_with: static_library('simulator',
+    'archive.c',
     'arranger.c', 'bank.c', 'check.c', 'check_conf.c', 'check_log.c', 'check_owner.c', 'client.c', 'cold.c', 'count.c', 'damage.c', 'disk.c', 'fault.c', 'fault_draw.c',
     'hash.c', 'healing.c', 'host.c', 'inode.c', 'keeper.c', 'linear.c', 'lists.c', 'lost.c', 'model.c', 'net.c', 'operator.c', 'operator_answer.c', 'queue.c', 'release.c', 'request.c', 'rot.c', 'run.c', 'serial.c', 'state.c', 'taker.c', 'trace.c', 'transfer.c', 'wide.c', 'workload.c',
     include_directories: root, implicit_include_directories: false,

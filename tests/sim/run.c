@@ -146,6 +146,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     const struct raft_conf *conf = check_conf_committed(s);
     CHECK(s, conf->n_voters + conf->n_learners >= s->profile.grow_to, "the cluster has only %u nodes",
           conf->n_voters + conf->n_learners);
+    archive_check_end(s);
     wide_end(s);
     release_check(s);
     operators_audit(s);

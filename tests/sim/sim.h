@@ -39,6 +39,9 @@
 /* With this one several groups have five nodes, else mostly three. */
 #define SIM_SEED_FIVE (UINT64_C(1) << 44)
 
+/* With this one members catch up from the log on disk (archive.c). */
+#define SIM_SEED_ARCHIVE (UINT64_C(1) << 50)
+
 /* With this one the first nodes are of an older release, and are upgraded in some restart. */
 #define SIM_SEED_LEVELS (UINT64_C(1) << 45)
 
@@ -89,6 +92,8 @@ struct profile {
     unsigned rows_held;  /* node_config's; 0: drawn for each life */
     uint64_t keep_bytes; /* node_config's log_keep_bytes and so on; 0: its defaults */
     unsigned keep_entries, snap_chunk, snap_tick;
+    uint64_t share_bytes, hold_bytes; /* node_config's log_share_bytes and log_hold_bytes */
+    unsigned archive_damage;          /* per power loss */
     uint64_t net_delay, net_jitter;
     unsigned raft_drop, raft_dup, raft_reorder; /* per frame of raft, or per message in it */
     unsigned raft_late;                         /* per answer: it comes 200 .. 2,200 ms late */
@@ -167,6 +172,11 @@ struct profile {
     X(frames_lost, "raft-frames-lost")                                                             \
     X(frames_doubled, "raft-frames-doubled")                                                       \
     X(frames_late, "raft-frames-overtaken")                                                        \
+    X(log_reads, "reads-of-segments-in-use")                                                       \
+    X(archive_reads, "reads-of-archived-segments")                                                 \
+    X(archive_reads_restarted, "reads-of-archives-after-restarts")                                 \
+    X(archives_damaged, "archives-damaged")                                                        \
+    X(log_reads_failed, "reads-of-the-log-failed")                                                 \
     X(snapshots_begun, "snapshots-begun")                                                          \
     X(snapshots_broken, "snapshots-broken-off")                                                    \
     X(snapshots_resumed, "snapshots-resumed")                                                      \
@@ -301,6 +311,8 @@ struct sim_node {
     bool inside;       /* node code is running */
     bool power_failed; /* that is why it died inside */
     bool damaged;      /* its log or state was, and it is not whole again; it may be suspect */
+    bool log_was_damaged;     /* ever, the archive included: a read of it may fail */
+    uint64_t archived_before; /* the newest archived segment when this life began */
     bool state_bad;    /* its state store cannot be opened */
     bool told;         /* that it was removed: it has ended, for good */
     bool leaving;      /* node_leave was called; then it is down for so long */
@@ -678,3 +690,11 @@ void fault_in_transfer(struct sim_node *sender, struct sim_node *receiver); /* f
 void fault_at_target(struct sim_node *sn);     /* healing has just chosen it for a replica */
 void fault_at_step(struct sim_node *leader);   /* it has just appended one between groups */
 void fault_heal(struct sim *s);                /* everything; no more faults after it */
+
+/* --- archive.c --- */
+void archive_draw(struct sim *s, struct profile *p);
+void archive_power_lost(struct sim_node *sn); /* may damage its archive */
+void archive_node_starts(struct sim_node *sn);
+void archive_node_said(struct sim_node *sn, const char *text);
+void archive_file_opened(struct sim_node *sn, const char *path); /* for reading */
+void archive_check_end(struct sim *s); /* when all replicas are equal, the archives go */

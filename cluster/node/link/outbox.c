@@ -69,6 +69,7 @@ static void send_frame(struct node *n, struct peer *p)
     FRAME(&n->out, raft_batch, 0, &m);
     if (p->link && conn_send(p->link, enc_view(&n->out)) == 0) {
         n->counters.raft_frames_sent++;
+        n->counters.append_bytes_sent += o->bytes;
         for (unsigned i = 0; i < o->n_messages; i++)
             n->counters.sent[o->messages[i].type]++;
     } else {

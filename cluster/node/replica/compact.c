@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/compact.h"
+#include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/store/archive.h"
 
 /* The log in memory is cut at marks: so many of them lie in log_keep_bytes, and in
  * log_keep_entries. */
@@ -87,16 +89,20 @@ static raft_index members_have(const struct group *g)
 }
 
 /* The log in memory may be cut at a mark if the entries up to it are flushed and too old to help a
- * follower that lags a little. Entries that come after a snapshot under way, or that an answering
- * member lacks, are kept for longer, within bounds. */
+ * follower that lags a little, and can be read back from the disk. Entries that an answering member
+ * lacks are kept for longer, within bounds. So are those after a snapshot under way, if the archive
+ * has no space for them. */
 static bool mark_may_go(const struct group *g, const struct log_mark *m)
 {
     uint64_t behind = g->bytes_applied - m->bytes;
     uint64_t hold_bytes;
     raft_index hold = snapshots_hold(g, &hold_bytes);
-    if (m->index > g->flushed)
+    struct raft_status s;
+    raft_get_status(g->raft, &s);
+    if (m->index > g->flushed || (m->index > s.persisted && catchup_enabled(g->node)))
         return false;
-    if (hold > 0 && m->index > hold && behind <= hold_bytes)
+    if (hold > 0 && m->index > hold && behind <= hold_bytes &&
+        archive_limit(wal_archive(g->node->wal)) < hold_bytes * g->node->groups->len)
         return false;
     if (m->index > members_have(g) && behind <= LAG_TIMES_MAX * g->node->config.log_keep_bytes)
         return false;
@@ -198,23 +204,24 @@ bool compact_has_work(const struct group *g)
 uint64_t compact_bytes_after(const struct group *g, raft_index index)
 {
     struct raft_status s;
-    unsigned count = 0;
-    uint64_t bytes = 0;
+    unsigned in_memory = 0;
+    uint64_t bytes;
     raft_get_status(g->raft, &s);
+    const struct log_index *on_disk = archive_index(wal_archive(g->node->wal));
+    uint64_t count = log_index_count(on_disk, g->gid, index, s.first - 1, &bytes);
     const struct raft_entry *e =
-        raft_entries(g->raft, MAX(index + 1, s.first), s.last, UINT64_MAX, &count);
-    if (!e)
-        return 0;
-    for (unsigned i = 0; i < count; i++)
-        bytes += sizeof(*e) + buf_bytes(e[i].data).n;
-    return bytes + bytes / count * (s.last - index - count);
+        raft_entries(g->raft, MAX(index + 1, s.first), s.last, UINT64_MAX, &in_memory);
+    for (unsigned i = 0; e && i < in_memory; i++)
+        bytes += record_bytes(buf_bytes(e[i].data).n);
+    count += in_memory;
+    return count == 0 ? 0 : bytes + bytes / count * (s.last - index - count);
 }
 
 bool compact_log_reaches(const struct group *g, raft_index index)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    return index + 1 >= s.first;
+    return index + 1 >= s.first || catchup_reaches(g, index);
 }
 
 void compact_reopened(struct group *g)

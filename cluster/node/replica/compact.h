@@ -5,8 +5,8 @@
  * The log is also the state store's log, so it may be cut only up to the applied index of the last
  * flush that completed. The store is flushed after each flush_log_bytes of applied log, when this
  * group alone keeps old segments alive, and when the members have changed. Then the log on disk is
- * cut at that index. The log in memory is cut a little behind it (node_config.log_keep_*), or
- * behind the oldest snapshot that is being sent.
+ * cut at that index. The log in memory is cut a little behind it (node_config.log_keep_*). Members
+ * that lack older entries get them from the disk (catchup.h).
  */
 #pragma once
 

@@ -7,6 +7,7 @@
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/kept.h"
@@ -136,6 +137,7 @@ static int open_core(struct group *g, const struct raft_restore *restore, struct
         .election_ticks = n->config.election_ticks,
         .heartbeat_ticks = n->config.heartbeat_ticks,
         .beats = true,
+        .fetches = catchup_enabled(n),
         .apply_bytes_max = APPLY_BYTES_MAX,
         .rng = n->env.rng,
         .conf = replicas_first_conf(g),

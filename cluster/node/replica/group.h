@@ -156,6 +156,7 @@ struct group {
     uint64_t flush_time;
     uint64_t bytes_applied, bytes_flushed; /* payload since start; when the last flush began */
     GQueue marks;                          /* struct log_mark, oldest first */
+    uint64_t state_bytes, state_bytes_until; /* catchup.c: the store's size; good until this tick */
 
     /* Membership (membership.h); of group 0. */
     uint64_t nodes_seen, met_seen, conf_seen; /* entries that it has followed */

@@ -6,6 +6,7 @@
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/kept.h"
@@ -198,6 +199,8 @@ void group_collect(struct group *g)
         peer_send_raft(g->node, g->gid, &rd.send[i]);
     queue_log(g, &rd.persist);
     note_read_points(g, &rd);
+    for (unsigned i = 0; i < rd.n_fetches; i++)
+        catchup_fetch(g, &rd.fetches[i]);
     for (unsigned i = 0; i < rd.n_snapshots; i++)
         snapshot_send(g, rd.snapshots[i]);
     g->to_apply = rd.apply;

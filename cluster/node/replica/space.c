@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/space.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/upkeep.h"
+#include "cluster/store/archive.h"
 
 /* What a transaction that deletes may write on a disk that fills up. */
 #define LITTLE_BYTES KIB(16)
+/* The archive leaves so many reserves free, so it is gone before anything else gives way. */
+#define ARCHIVE_LEAVES_RESERVES 3
 
 uint64_t space_free(struct node *n)
 {
@@ -14,7 +18,7 @@ uint64_t space_free(struct node *n)
     struct disk *d = n->env.disk;
     if (!d->ops->free_bytes || d->ops->free_bytes(d, n->config.data_dir, &bytes) < 0)
         return SPACE_UNKNOWN;
-    return bytes;
+    return bytes + (n->wal ? archive_bytes(wal_archive(n->wal)) : 0);
 }
 
 static uint64_t reserve(const struct node *n)
@@ -39,6 +43,23 @@ uint64_t space_total(struct node *n)
     if (!d->ops->total_bytes || d->ops->total_bytes(d, n->config.data_dir, &bytes) < 0)
         return 0;
     return bytes;
+}
+
+/* --- the archive ------------------------------------------------------------------------------ */
+
+static void limit_archive(struct node *n)
+{
+    uint64_t share = MAX(space_total(n) / 100 * n->config.log_share, n->config.log_share_bytes);
+    uint64_t free = space_free(n), untouched = ARCHIVE_LEAVES_RESERVES * reserve(n);
+    catchup_set_limit(n, MIN(share, free - MIN(free, untouched)));
+}
+
+/* A segment a tick is 3 GB/s: the archive shrinks faster than anything else grows. */
+void space_tick(struct node *n)
+{
+    if (archive_bytes(wal_archive(n->wal)) > 0 || n->now % HOUSE_TICKS == 0)
+        limit_archive(n);
+    wal_trim(n->wal);
 }
 
 /* --- ballast ---------------------------------------------------------------------------------- */
@@ -107,6 +128,7 @@ void space_begin(struct node *n)
 /* A small disk can fill up before the first housekeeping. */
 void space_opened(struct node *n)
 {
+    limit_archive(n);
     ballast_house(n, space_free(n));
     n->free_bytes = space_free(n);
 }

@@ -18,6 +18,9 @@
  * Until it succeeds, this node acknowledges nothing and takes no write, and a leader steps down
  * like one whose disk hangs.
  *
+ * Old segments that are kept for other members (catchup.h) count as free space everywhere. They take
+ * at most the node's share of the disk, and go long before the reserve is reached.
+ *
  * Other programs may fill the disk to the last byte, and even opening the stores writes some. So
  * the data directory has a file `ballast` that only takes room. It is removed when there is no room
  * left for a flush, so that the node can start and files can be removed. It comes back when there
@@ -29,6 +32,7 @@
 
 void space_begin(struct node *n); /* before anything is opened */
 void space_opened(struct node *n); /* after the log and the stores are */
+void space_tick(struct node *n);
 void space_house(struct node *n);
 void space_log_full(struct node *n); /* the log's write found no room */
 /* Bytes were just applied. They count as used until the next look at the disk, or a fast writer

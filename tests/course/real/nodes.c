@@ -341,6 +341,11 @@ static void make_files(struct real *c)
         args[5 + 2 * i] = nodes[i];
     }
     CHECK(c, ctl(c, args) == 0, "raftfsctl init: %s", ctl_said(c));
+    for (unsigned i = 1; c->snapshots_only && i <= c->n; i++) {
+        g_autofree char *conf = g_strdup_printf("%s/n%u.conf", cluster, i);
+        FILE *f = fopen(conf, "ae");
+        CHECK(c, f && fputs("log-share 0\n", f) >= 0 && fclose(f) == 0, "cannot add to %s", conf);
+    }
 }
 
 /* The leader hears all, and a majority without it could be formed: in the course's network there

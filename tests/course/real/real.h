@@ -50,6 +50,7 @@ struct command {
 struct real {
     const char *name, *bin, *dir; /* dir: of this test alone, absolute */
     bool longer;                  /* as many rounds as the course has */
+    bool snapshots_only; /* set before real_begin: the nodes run with log-share 0 */
     uint64_t seed;
     struct rng rng;
     unsigned n;

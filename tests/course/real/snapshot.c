@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Lab 3D: log compaction, at the sizes that users get: the state store is flushed each 16 MiB of
- * log, and a follower needs a snapshot when it lacks more than the 8 MiB that a leader keeps.
+ * log, and a follower needs a snapshot when it lacks more than the 8 MiB that a leader keeps in
+ * memory, if the nodes keep no old log on disk.
  */
 #include <stdio.h>
 #include "tests/course/real/real.h"
@@ -53,6 +54,7 @@ static void TestSnapshotBasic3D(struct real *c)
 
 static void install(struct real *c, bool unreliable, bool crashes)
 {
+    c->snapshots_only = true;
     real_begin(c, 3);
     net_weather(c->net, unreliable);
     one(c, 3, true);
@@ -159,6 +161,7 @@ static void TestSnapshot4C(struct real *c)
 /* One that lags gets a snapshot, and then a majority can rest on it. */
 static void TestSnapshotRPC4C(struct real *c)
 {
+    c->snapshots_only = true;
     real_begin(c, 3);
     unsigned away = nth_after(c, one_leader(c), 1), other = nth_after(c, away, 1);
     increment(c, 1);

@@ -238,6 +238,7 @@ int cluster_try_start(struct cluster *c, unsigned id, struct errmsg *msg)
         .flush_log_bytes = c->options.flush_log_bytes,
         .snapshot_tick_bytes = c->options.snapshot_tick_bytes,
         .log_keep_bytes = c->options.log_keep_bytes,
+        .log_share_bytes = c->options.log_share_bytes,
         .log_hold_bytes = c->options.log_hold_bytes,
         .rows_held = c->options.rows_held,
         .lease = c->options.lease,

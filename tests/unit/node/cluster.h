@@ -28,6 +28,7 @@ struct cluster_options {
     uint64_t segment_bytes;       /* 0: 1 MiB */
     unsigned snapshot_tick_bytes; /* 0: the node's default */
     uint64_t log_keep_bytes, log_hold_bytes; /* 0: the node's default */
+    uint64_t log_share_bytes;                /* 0: entries are sent from memory only */
     unsigned level_max; /* the same, of nodes that start from now on: the newest that they speak */
     unsigned heal_after_s;
     const char *zones[8]; /* of node 1 and so on, when it starts; NULL: none */
