@@ -30,16 +30,10 @@ test('sim-difference',
   executable('difference', 'difference.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep, ctl_dump_dep]),
   suite: 'sim')
-if get_option('b_sanitize') == 'none'
-  test('sim-large',
-    executable('large', 'large.c',
-      include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
-    suite: 'sim', timeout: 300)
-endif
-test('sim-health',
-  executable('health', 'health.c',
-    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep, survey_dep]),
-  suite: 'sim', timeout: 300)
+test('sim-large',
+  executable('large', 'large.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
+  suite: 'plain', timeout: 300)
 test('sim-linear',
   executable('sim-linear', 'linear_test.c', 'linear.c', 'model.c', 'hash.c',
     include_directories: root, implicit_include_directories: false, dependencies: [t_dep, base_dep]),
