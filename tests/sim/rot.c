@@ -208,18 +208,9 @@ static bool is_repairable(struct sim *s, struct sim_node *sn)
                                                has_rows(state_real(sn, g->gid), sn->rot.unit)));
 }
 
-/* It could not be replaced, for the node ids were used up. The scrub waits half an hour for it. */
-static bool has_lost_member(const struct sim *s)
-{
-    for (unsigned i = 0; i < s->n; i++)
-        if (s->nodes[i].wiped && check_conf_has(check_conf_committed(s), s->nodes[i].id))
-            return true;
-    return false;
-}
-
 void rot_last(struct sim *s)
 {
-    if (!s->profile.scrub || has_lost_member(s))
+    if (!s->profile.scrub)
         return;
     await(s, true, 0);
     set_period(s, 0);

@@ -127,6 +127,16 @@ void sim_judge(struct sim *s)
     }
 }
 
+/* It could not be replaced, for the node ids were used up. The scrub waits half an hour for it, and
+ * the others keep their log for it. */
+static bool has_lost_member(const struct sim *s)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->nodes[i].wiped && check_conf_has(check_conf_committed(s), s->nodes[i].id))
+            return true;
+    return false;
+}
+
 void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counters *counters)
 {
     struct sim *s = sim_create(o);
@@ -137,7 +147,8 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     arranger_last(s);
     taker_last(s);
     wait_idle(s, "a client or operator is not finished");
-    rot_last(s);
+    if (!has_lost_member(s))
+        rot_last(s);
     healing_lose_node(s);
     clients_audit(s);
     wait_idle(s, "the last reads are not answered");
@@ -146,7 +157,8 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     const struct raft_conf *conf = check_conf_committed(s);
     CHECK(s, conf->n_voters + conf->n_learners >= s->profile.grow_to, "the cluster has only %u nodes",
           conf->n_voters + conf->n_learners);
-    archive_check_end(s);
+    if (!has_lost_member(s))
+        archive_check_end(s);
     wide_end(s);
     release_check(s);
     operators_audit(s);
