@@ -142,9 +142,20 @@ shell_tests() {
     done
 }
 
+# Debian 12 has promtool only in the package of the server, which installing would start.
+unpack_promtool() {
+    PATH=$PATH:$build/promtool/usr/bin
+    command -v promtool >/dev/null && return
+    mkdir -p "$build/promtool" && (
+        cd "$build/promtool" && { apt-get -qq download promtool || apt-get -qq download prometheus; } &&
+            dpkg-deb -x ./prom*.deb . && rm ./prom*.deb
+    ) >/dev/null 2>&1 || echo "promtool cannot be had: the alert rules are not evaluated"
+}
+
 # shellcheck disable=SC2046 # they are several
 install_packages $(build_packages) $(test_packages) || exit 1
 mkdir -p "$build"
+unpack_promtool
 : >"$build/seconds"
 targets=build.ninja # which names the programs
 build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled || exit 1
