@@ -419,12 +419,13 @@ static unsigned reply_status(struct kvt *f)
     return txn.status;
 }
 
-/* Numbers only: many of these mean something. */
+/* Numbers only: many of these mean something. The node decodes those of the scrub. */
 static bool any_bytes_do(unsigned command)
 {
     return command == KV_CMD_OUTCOME || command == KV_CMD_FORGET ||
            command == KV_CMD_MOVE_INSTALL || command == KV_CMD_MOVE_KEEP ||
-           command == KV_CMD_MOVE_DROP || command == KV_CMD_SESSIONS_FENCED;
+           command == KV_CMD_MOVE_DROP || command == KV_CMD_SESSIONS_FENCED ||
+           command == KV_CMD_SCRUB || command == KV_CMD_SCRUB_REPAIR;
 }
 
 TEST(random_bytes_are_answered_as_invalid)
