@@ -311,8 +311,13 @@ static int verify_dir(const char *dir)
     for (guint i = 0; i < s->files->len; i++)
         if (!shelf_is_base(s, s->files->pdata[i]))
             verify_one(s, s->files->pdata[i]);
-    for (guint i = 0; i < s->files->len; i++)
-        (void)verify_backup(s, s->files->pdata[i], NULL);
+    for (guint i = 0; i < s->files->len; i++) {
+        struct backup_file *f = s->files->pdata[i];
+        const struct backup_file *faulty = verify_backup(s, f, NULL);
+        if (faulty && faulty != f)
+            (void)ctl_error("backup verify: %s cannot be restored: it builds on %s", f->name,
+                            faulty->name);
+    }
     return report_damage(" verify", s) == CTL_OK ? status : CTL_FAILED;
 }
 
@@ -339,12 +344,24 @@ static int verify(const char *what)
 
 /* --- removing --------------------------------------------------------------------------------- */
 
-/* Adds the files from `first` on, and what they build on. */
-static void mark_kept(const struct shelf *s, guint first, GHashTable *kept)
+/* Whether the file is among the newest `keep` of its cluster. */
+static bool is_recent(const struct shelf *s, guint at, int keep)
 {
-    for (guint i = first; i < s->files->len; i++)
-        for (struct backup_file *f = s->files->pdata[i]; f && g_hash_table_add(kept, f);)
+    const struct backup_file *f = s->files->pdata[at];
+    int newer = 0;
+    for (guint i = at + 1; i < s->files->len; i++)
+        newer += ((const struct backup_file *)s->files->pdata[i])->head.cluster == f->head.cluster;
+    return newer < keep;
+}
+
+/* Adds the recent files, and what they build on. */
+static void mark_kept(const struct shelf *s, int keep, GHashTable *kept)
+{
+    for (guint i = 0; i < s->files->len; i++) {
+        struct backup_file *f = is_recent(s, i, keep) ? s->files->pdata[i] : NULL;
+        while (f && g_hash_table_add(kept, f))
             f = shelf_base(s, f);
+    }
 }
 
 static int prune(const struct given *g, const char *dir)
@@ -357,12 +374,12 @@ static int prune(const struct given *g, const char *dir)
     if (!s || shelf_lock(s, &msg) < 0)
         return s ? fail(" prune", &msg) : status;
     g_autoptr(GHashTable) kept = g_hash_table_new(NULL, NULL);
-    guint first = s->files->len - MIN((guint)g->keep, s->files->len);
-    mark_kept(s, first, kept);
+    mark_kept(s, g->keep, kept);
     if (g_hash_table_size(kept) == s->files->len)
         return status;
-    for (guint i = s->files->len; i-- > first;)
-        (void)verify_first(s, s->files->pdata[i]);
+    for (guint i = s->files->len; i-- > 0;)
+        if (is_recent(s, i, g->keep))
+            (void)verify_first(s, s->files->pdata[i]);
     if (report_damage(" prune", s) != CTL_OK)
         return ctl_error(
             "backup prune: nothing was removed, because not all that would stay can be "
@@ -370,7 +387,7 @@ static int prune(const struct given *g, const char *dir)
             "files and those that build on them (raftfsctl backup list %s)",
             dir);
     /* The newest first: what is left after a crash has all that it builds on. */
-    for (guint i = first; i-- > 0;) {
+    for (guint i = s->files->len; i-- > 0;) {
         const struct backup_file *f = s->files->pdata[i];
         if (g_hash_table_contains(kept, f))
             continue;
