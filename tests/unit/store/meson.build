@@ -8,9 +8,6 @@ foreach name : ['archive', 'collect', 'collect_random', 'delta', 'gets', 'inspec
     c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     implicit_include_directories: false, dependencies: store_fake_dep)
   test('store-' + name, exe, suite: 'unit', timeout: 120)
-  if name == 'collect_random'
-    test('store-collect-threads', exe, args: ['collection*'], suite: 'threads', timeout: 120)
-  endif
   if name == 'rocks' # ASan needs memory of its own
     test('store-memory', exe, args: ['memory*'], suite: 'plain', timeout: 120)
   endif
