@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=sh disable=SC2154 # sh/lib.sh sets $bin
 # slow_disk.sh - sourced after sh/lib.sh: nodes that start from now on have their stores on the disk of
 # slow_disk.c, which is controlled by files in $T/disk and is fast at first.
 
