@@ -121,7 +121,8 @@ TEST(a_scrub_that_missed_a_replica_names_it_and_does_not_meet_the_limit)
 static enum health with_damage(uint32_t node, enum scrub_outcome outcome)
 {
     struct play CLEANUP(play_finish) p = {0};
-    struct scrub_issue issue = {.node = node, .damage = SCRUB_DIFFERENT, .outcome = outcome};
+    struct scrub_issue issue = {
+        .node = node, .damage = SCRUB_DIFFERENT, .outcome = (uint8_t)outcome};
     set_state(&p, &(struct msg_scrub_state){.last_ended = NOW_S, .n_issues = 1, .issues = &issue});
     return judge(&p);
 }
