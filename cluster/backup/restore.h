@@ -27,7 +27,7 @@ struct restore_options {
     /* Called now and then, at least once a second while something gets on. */
     void (*tell)(void *ctx, const struct restore_progress *p);
     /* Called if the chain has gaps (chain_skip_damage), when all else is written and before the cluster may be
-     * used. It writes under `session`. If it does not get to its end, the next restore begins anew. */
+     * used. It writes under `session`. If it does not get to its end, the next restore starts over. */
     int (*repair)(void *ctx, uint64_t session, struct errmsg *msg);
     void *ctx;
 };

@@ -336,7 +336,7 @@ struct sim_node {
     struct state_store *open[SIM_GROUPS]; /* by gid */
     struct rot rot;
     bool had_rot[SIM_GROUPS];
-    bool rebuilt[SIM_GROUPS]; /* the replica began anew, and was not looked at since */
+    bool rebuilt[SIM_GROUPS]; /* the replica was rebuilt, and was not looked at since */
     struct {
         struct rng rng;
         unsigned miss_one_in;
