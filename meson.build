@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-project('raftfs', 'c',
-  version: '0.1.0',
+project('raftfs', 'c', 'cpp',
+  version: '0.4.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0',
   default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
@@ -18,6 +18,10 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wformat=2', '-Wimplicit-fallthrough', '-Wvla', '-Wundef', '-Wpointer-arith',
   '-Wno-missing-field-initializers', '-Wno-unused-parameter'),
   language: 'c')
+
+# For the libraries with C++ files. RocksDB's headers need C++20 from 10.7 on. It may be built without RTTI, and we derive
+# from its classes.
+cpp_options = ['cpp_std=c++20', 'cpp_rtti=false']
 
 # The include root is the repository root, so every include names its layer.
 root = include_directories('.')
@@ -51,9 +55,8 @@ raftfsd = executable('raftfsd', 'cluster/raftfsd/main.c', 'cluster/raftfsd/guest
   'cluster/raftfsd/job_service.c', 'cluster/raftfsd/metrics.c', 'cluster/raftfsd/metrics_readiness.c', 'cluster/raftfsd/local_reader.c',
   'cluster/raftfsd/pages.c',
   'cluster/raftfsd/quota_report.c',
-  c_args: ['-DRAFTFS_VERSION="' + meson.project_version() + '"'],
   include_directories: root, implicit_include_directories: false,
-  dependencies: [host_dep, page_dep, node_dep, kv_dep, store_dep, mr_dep, guest_dep, fs_dep, client_dep],
+  dependencies: [host_dep, page_dep, node_dep, kv_dep, store_dep, mr_dep, guest_dep, fs_dep, client_dep, version_dep],
   install: true, install_dir: get_option('sbindir'))
 subdir('fs/fuse')
 

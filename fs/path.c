@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <unistd.h>
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "fs/volume.h"
 
 #define LINKS_MAX 40
@@ -58,6 +58,8 @@ static int step_in_snapdir(struct walk *w, const char *name)
         w->v = snapshot;
     if (rc == 0)
         rc = volume_getattr(w->v, w->entered, &w->at);
+    if (rc == 0 && !up && w->who)
+        rc = volume_ancestors_access(w->v, w->entered, w->who, true);
     return rc == -ESTALE || (rc == 0 && w->at.nlink == 0) ? -ENOENT : rc;
 }
 

@@ -8,7 +8,7 @@
  */
 #include "fs/restored.h"
 
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "fs/core/core.h"
 
 /* A key prefix: shard, tag, and in shard 0 perhaps a letter. */

@@ -5,7 +5,8 @@
 #include "fs/data/data.h"
 #include "fs/snapshot_pool.h"
 
-#define CATALOG_NS UINT64_C(500000000) /* for how long a name is found without a request */
+/* For how long a name is found without a request. The margin is for clocks that run at different rates. */
+#define CATALOG_NS (SNAPSHOT_NAME_LEASE_MS * UINT64_C(960000))
 
 static int errno_of(int err)
 {
@@ -25,9 +26,12 @@ static void cache_catalog(struct snapshot_pool *p, const struct snapshot_catalog
         g_free(p->catalog);
         p->catalog = c ? g_memdup2(c, sizeof(*c)) : NULL;
         p->catalog_ns = since_ns;
+        p->catalog_in_use = false;
     }
-    if (c)
+    if (c) {
+        p->changed_ns = MAX(p->changed_ns, c->changed);
         snapshot_pool_drop_removed(p, c);
+    }
     pthread_mutex_unlock(&p->lock);
 }
 
@@ -62,14 +66,36 @@ static int find_uncached(struct volume *v, const char *name, struct snapshot_inf
     return find_in(c, name, ret) ? 0 : -ENOENT;
 }
 
+static bool is_valid(const struct snapshot_pool *p)
+{
+    return p->catalog && clock_boot_ns() < p->catalog_ns + CATALOG_NS;
+}
+
 int volume_find_snapshot(struct volume *v, const char *name, struct snapshot_info *ret)
 {
     struct snapshot_pool *p = v->snapshots;
     pthread_mutex_lock(&p->lock);
-    bool found = p->catalog && clock_boot_ns() < p->catalog_ns + CATALOG_NS &&
-                 find_in(p->catalog, name, ret);
+    bool found = is_valid(p) && find_in(p->catalog, name, ret);
+    p->catalog_in_use |= found;
     pthread_mutex_unlock(&p->lock);
     return found ? 0 : find_uncached(v, name, ret);
+}
+
+/* A kernel asks for the attributes of .snap on each path through it, which must not cost a request each time. */
+int volume_snapshots_changed(struct volume *v, uint64_t *ret_ns)
+{
+    struct snapshot_pool *p = v->snapshots;
+    g_autofree struct snapshot_catalog *c = NULL;
+    pthread_mutex_lock(&p->lock);
+    bool cached = is_valid(p) && p->catalog_in_use;
+    pthread_mutex_unlock(&p->lock);
+    int rc = cached ? 0 : read_catalog(v, &c);
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&p->lock);
+    *ret_ns = p->changed_ns;
+    pthread_mutex_unlock(&p->lock);
+    return 0;
 }
 
 /* --- listing ---------------------------------------------------------------------------------- */

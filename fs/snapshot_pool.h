@@ -6,7 +6,7 @@
 #pragma once
 
 #include <pthread.h>
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "fs/volume.h"
 
 /* The caches of all snapshots together. They may exceed it by what is read between two calls of volume_release. */
@@ -23,6 +23,8 @@ struct snapshot_pool {
 
     struct snapshot_catalog *catalog; /* NULL: not read yet, or outdated */
     uint64_t catalog_ns;              /* when it was requested, or became outdated */
+    bool catalog_in_use;              /* a name was found in it */
+    uint64_t changed_ns;              /* the highest `changed` of all catalogs that were read */
 };
 
 /* --- snapshot_pool.c --- */

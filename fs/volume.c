@@ -5,7 +5,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "fs/lock/lock.h"
 #include "fs/orphan/orphan.h"
 #include "fs/quota/quota.h"
@@ -133,6 +133,7 @@ static void stop_threads(struct volume *v)
     v->stopping = true;
     pthread_mutex_unlock(&v->lock);
     reclaim_stop(v);
+    volume_space_stop(v);
     quota_stop(v);
     flushers_stop(v);
     delegations_stop(v);

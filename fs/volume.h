@@ -18,7 +18,8 @@
  * Sessions: the cluster ends that of a volume which it has not heard of for 30 s, and gives its
  * locks to others. Then
  * - data that was not flushed, and locks, are lost: each handle of such a file gets -EIO once, at
- *   its next write, flush, fsync, fallocate or volume_file_usable, before anything is changed;
+ *   its next write, fallocate or volume_file_usable, before anything is changed. Each flush until
+ *   then reports it too, and so does the next fsync in any case (data/handle.c);
  * - a file that was unlinked before this volume had its next session may be reclaimed: its handles
  *   get -EIO for good;
  * - all else goes on under the next session, which is opened by whoever needs it. An operation that
@@ -38,6 +39,7 @@
 #include <sys/statvfs.h>
 #include "cluster/client/client.h"
 
+struct capability_source;
 struct volume;
 struct volume_file; /* an open file */
 typedef uint64_t fs_ino;
@@ -56,7 +58,10 @@ struct volume_caller {
     uint32_t umask;
     const uint32_t *groups; /* supplementary, may be NULL */
     unsigned n_groups;
-    bool capable; /* uid 0: may override ownership rules */
+    /* Its privileges. Only the functions of fs/acl/capability.h read these. */
+    bool capable; /* all of them: raftfs itself, or root where there is no process to ask */
+    uint64_t refused, granted, presumed;
+    struct capability_source *source; /* borrowed, may be NULL */
     bool
         for_root; /* acts for root without its privileges, but may enter a .snap that root has named */
 };
@@ -227,8 +232,8 @@ NODISCARD int64_t volume_write(struct volume_file *f, const void *p, size_t n, u
 NODISCARD int64_t volume_write_piece(struct volume_file *f, const void *p, size_t n, uint64_t off,
                                      const struct volume_caller *who);
 NODISCARD int volume_file_usable(struct volume_file *f); /* the error of f that is due (Sessions) */
-/* volume_setattr through an open file, as ftruncate(2). After a truncation to 0, by this or by O_TRUNC, and
- * without O_APPEND, a flush that fails with -ENOSPC restores the old contents (rollback.h). */
+/* volume_setattr through an open file, as ftruncate(2). After a truncation to 0, by this or by O_TRUNC, a
+ * flush that fails with -ENOSPC restores the old contents, if rollback_applies (rollback.h). */
 NODISCARD int volume_file_setattr(struct volume_file *f, const struct volume_caller *who,
                                   unsigned which, const struct volume_attr *a,
                                   struct volume_attr *ret);
@@ -293,7 +298,7 @@ NODISCARD int volume_statfs(struct volume *v, struct statvfs *ret);
  * Snapshots (raftfs-snapshots(7)). `v` is the live volume. Below feature level 6 there are none.
  */
 #define FS_SNAPDIR ".snap" /* the directory of snapshots, unless a mount has another name for it */
-struct snapshot_info;      /* cluster/base/snapshot.h */
+struct snapshot_info;      /* cluster/base/proto/snapshot.h */
 
 /* Flushes this volume's buffers and its write-back log, and takes a snapshot of the whole volume. kind: enum
  * snapshot_kind. -EEXIST; -EMLINK: too many; -EINVAL: a bad name; -EPERM; -EROFS; -ENOSPC; -EOPNOTSUPP: the
@@ -302,8 +307,12 @@ NODISCARD int volume_take_snapshot(struct volume *v, const char *name, unsigned 
                                    struct snapshot_info *ret);
 /* -ENOENT; -EPERM: a scheduled one needs the administrator's certificate; -EROFS. */
 NODISCARD int volume_remove_snapshot(struct volume *v, const char *name);
-/* By name, but not those of jobs. It may find one that another client removed half a second ago. -ENOENT. */
+/* By name, but not those of jobs. It may find one that another client removed half a second ago, but never once
+ * the name has a new one. -ENOENT. */
 NODISCARD int volume_find_snapshot(struct volume *v, const char *name, struct snapshot_info *ret);
+/* When one was last taken or removed, in ns since 1970; 0: never. It lags by up to half a second, but only while
+ * names are being looked up, and never behind what this volume has found or listed. */
+NODISCARD int volume_snapshots_changed(struct volume *v, uint64_t *ret_ns);
 /* The snapshots with numbers above `after` that contain the directory, oldest first, but not those of jobs.
  * g_free *ret. */
 NODISCARD int volume_list_snapshots(struct volume *v, fs_ino dir, uint64_t after,
@@ -322,7 +331,14 @@ uint64_t volume_snapshot(const struct volume *v); /* its number; 0: it is the li
  * may change DIR, unless that is sticky. 0, -EACCES or another errno. */
 NODISCARD int volume_snapdir_access(struct volume *v, const struct volume_attr *dir,
                                     const struct volume_caller *who);
-/* The attributes of DIR/.snap, and its extended ones, by which a kernel enforces the same rule. */
+/* Whether `who` could reach `dir` when the snapshot was taken: it could search each directory that was above it.
+ * Or else the nearest one that it could not search is still closed to it, and nothing between the two has moved:
+ * such a caller has come in through a bind mount. 0, -EACCES, or an error of volume_getattr.
+ * Without groups_known, 0 means that this holds whatever its supplementary groups are. With who NULL, it means that
+ * all could search them, which never changes. */
+NODISCARD int volume_ancestors_access(struct volume *snapshot, fs_ino dir,
+                                      const struct volume_caller *who, bool groups_known);
+/* The attributes of DIR/.snap, and its extended ones, by which a kernel enforces volume_snapdir_access. */
 void volume_snapdir_attr(const struct volume_attr *dir, struct volume_attr *ret);
 NODISCARD int64_t volume_snapdir_getxattr(struct volume *v, fs_ino dir, const char *name,
                                           void *value, size_t n);

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "fs/acl/acl.h"
 
 #define LIST_MAX MIB(32)
 
@@ -49,7 +50,8 @@ int destination_find(struct volume *v, const struct volume_caller *who, const ch
                           parent);
     if (no == 0) {
         p.dir = dir.ino;
-        p.sticky = (dir.mode & S_ISVTX) && who->uid != dir.uid && !who->capable;
+        p.sticky =
+            (dir.mode & S_ISVTX) && who->uid != dir.uid && !capable_on_mount(who, CAP_FOWNER);
         no = volume_lookup(v, dir.ino, p.name, &p.existing);
         if (no == -ENOENT) {
             p.existing = (struct volume_attr){0};

@@ -220,7 +220,7 @@ static int list(struct walk *w, const struct place *dir, bool all, GPtrArray **r
                                  .listed = true,
                                  .ctime_ns = dir->at.attr.ctime_ns,
                                  .entries = dir->at.attr.entries}};
-    int no = location_list(w->v, &dir->at, take, &l), rc = 0;
+    int no = location_list(w->v, &dir->at, w->who, take, &l), rc = 0;
     if (no < 0)
         rc = fail(w, -no, dir->path);
     else if (w->bytes > PATHS_BYTES)
@@ -252,7 +252,7 @@ static void note_hint(struct walk *w, const struct place *dir, const char *part)
     if (w->hint || location_access(w->v, &dir->at, w->who, R_OK) < 0)
         return;
     GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
-    int no = location_list(w->v, &dir->at, take_hint, names);
+    int no = location_list(w->v, &dir->at, w->who, take_hint, names);
     g_ptr_array_add(names, NULL);
     const char *near = no < 0 ? NULL : nearest_name(part, (const char *const *)names->pdata);
     if (near)

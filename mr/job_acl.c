@@ -4,8 +4,6 @@
 #include <errno.h>
 #include <unistd.h>
 
-#define DEPTH_MAX 64
-
 int job_acl_read(struct volume *v, fs_ino ino, const char *xattr, struct acl *ret)
 {
     uint8_t value[ACL_XATTR_MAX];
@@ -22,8 +20,6 @@ static int set(struct volume *v, fs_ino ino, const char *xattr, const struct acl
     uint8_t value[ACL_XATTR_MAX];
     return volume_setxattr(v, ino, xattr, value, acl_to_xattr(acl, value), 0, who);
 }
-
-/* --- specifications --------------------------------------------------------------------------- */
 
 unsigned job_acl_writers(const struct acl *acl, const struct volume_attr *a)
 {
@@ -61,65 +57,4 @@ int job_acl_open_dir(struct volume *v, const struct volume_attr *dir, uint32_t m
     else
         admit_readers(&acl, spec_gid == dir->gid);
     return set(v, dir->ino, ACL_XATTR_ACCESS, &acl, who);
-}
-
-/* --- results ---------------------------------------------------------------------------------- */
-
-struct heir {
-    struct volume *v;
-    const struct volume_caller *who;
-    struct acl inherited;
-};
-
-/* Successive results of `mode: keep` share most of their files, which need no second write. */
-static int set_if_different(const struct heir *h, fs_ino ino, const char *xattr,
-                            const struct acl *acl)
-{
-    struct acl now;
-    int no = job_acl_read(h->v, ino, xattr, &now);
-    if (no ||
-        (now.n == acl->n && memcmp(now.entries, acl->entries, now.n * sizeof *now.entries) == 0))
-        return no;
-    return set(h->v, ino, xattr, acl, h->who);
-}
-
-static bool take_attr(void *arg, const char *name UNUSED, fs_ino ino UNUSED, uint32_t type UNUSED,
-                      uint64_t cookie UNUSED, const struct volume_attr *attr)
-{
-    g_array_append_vals(arg, attr, 1);
-    return true;
-}
-
-/* The job's user can move or link the files of others into the staged directory. */
-static int inherit(const struct heir *h, const struct volume_attr *a, int depth)
-{
-    if (a->uid != h->who->uid || (!S_ISDIR(a->mode) && !S_ISREG(a->mode)) || depth == DEPTH_MAX)
-        return 0;
-    struct acl access = h->inherited;
-    acl_chmod(&access, acl_mode(&access) & (a->mode & S_IXUSR ? 0777 : 0666));
-    if (S_ISREG(a->mode))
-        return set_if_different(h, a->ino, ACL_XATTR_ACCESS, &access);
-    g_autoptr(GArray) entries = g_array_new(FALSE, FALSE, sizeof(struct volume_attr));
-    int no = volume_readdir(h->v, a->ino, 0, true, take_attr, entries);
-    for (guint i = 0; i < entries->len && no == 0; i++)
-        no = inherit(h, &g_array_index(entries, struct volume_attr, i), depth + 1);
-    if (no == 0)
-        no = set_if_different(h, a->ino, ACL_XATTR_DEFAULT, &h->inherited);
-    return no ? no : set_if_different(h, a->ino, ACL_XATTR_ACCESS, &access);
-}
-
-int job_acl_prepare_result(struct volume *v, const struct volume_attr *job,
-                           const struct volume_attr *staged, fs_ino parent,
-                           const struct volume_caller *who)
-{
-    struct heir h = {.v = v, .who = who};
-    struct acl access;
-    /* `out` in the job's directory was created there. */
-    int no = parent == job->ino ? 0 : job_acl_read(v, parent, ACL_XATTR_DEFAULT, &h.inherited);
-    if (no || h.inherited.n)
-        return no ? no : inherit(&h, staged, 0);
-    if (!job->has_acl || staged->uid != who->uid)
-        return 0;
-    no = job_acl_read(v, job->ino, ACL_XATTR_ACCESS, &access);
-    return no ? no : set_if_different(&h, staged->ino, ACL_XATTR_ACCESS, &access);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job_acl.h - how POSIX ACLs bear on a job's directory and on its result. Access checks need none of
+ * job_acl.h - how POSIX ACLs bear on a job's specification and directory. Access checks need none of
  * this: volume_access follows ACLs.
  *
  * Errors are negative errnos. Nothing is written where there are no ACLs.
@@ -21,10 +21,3 @@ unsigned job_acl_writers(const struct acl *acl, const struct volume_attr *a);
 NODISCARD int job_acl_open_dir(struct volume *v, const struct volume_attr *dir, uint32_t mode,
                                const struct acl *spec, uint32_t spec_gid,
                                const struct volume_caller *who);
-
-/* For a result that is staged in the job's directory and will be renamed into `parent`. If that has a
- * default ACL, the result gets the ACLs and modes that it would have if it had been created there. Else
- * its top directory gets the access ACL of the job's. Files that `who` does not own stay as they are. */
-NODISCARD int job_acl_prepare_result(struct volume *v, const struct volume_attr *job,
-                                     const struct volume_attr *staged, fs_ino parent,
-                                     const struct volume_caller *who);

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 #include <glib.h>
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 
 int location_access(struct volume *base, const struct volume_location *at,
                     const struct volume_caller *who, int mask)
@@ -21,7 +21,8 @@ int location_readlink(struct volume *base, const struct volume_location *at, cha
 }
 
 /* A snapshot that is removed meanwhile is left out. */
-static int list_snapshots(struct volume *base, fs_ino dir, location_entry_fn *each, void *ctx)
+static int list_snapshots(struct volume *base, fs_ino dir, const struct volume_caller *who,
+                          location_entry_fn *each, void *ctx)
 {
     g_autofree struct snapshot_info *all = NULL;
     size_t n = 0;
@@ -32,7 +33,11 @@ static int list_snapshots(struct volume *base, fs_ino dir, location_entry_fn *ea
         no = source_open(base, at.snapshot, &from);
         if (no == 0)
             no = volume_getattr(from.v, dir, &at.attr);
-        if (no == 0 && !each(ctx, all[i].name, &at))
+        if (no == 0 && who)
+            no = volume_ancestors_access(from.v, dir, who, true);
+        if (no == -EACCES)
+            no = 0;
+        else if (no == 0 && !each(ctx, all[i].name, &at))
             break;
     }
     return no == -ESTALE ? 0 : no;
@@ -51,13 +56,13 @@ static bool take_entry(void *entries, const char *name, fs_ino ino UNUSED, uint3
     return e->each(e->ctx, name, &(struct volume_location){*attr, e->snapshot});
 }
 
-int location_list(struct volume *base, const struct volume_location *dir, location_entry_fn *each,
-                  void *ctx)
+int location_list(struct volume *base, const struct volume_location *dir,
+                  const struct volume_caller *who, location_entry_fn *each, void *ctx)
 {
     struct source from CLEANUP(source_close) = {0};
     struct entries e = {dir->snapshot, each, ctx};
     if (dir->snapdir)
-        return list_snapshots(base, dir->attr.ino, each, ctx);
+        return list_snapshots(base, dir->attr.ino, who, each, ctx);
     int no = source_open(base, dir->snapshot, &from);
     return no < 0 ? no : volume_readdir(from.v, dir->attr.ino, 0, true, take_entry, &e);
 }

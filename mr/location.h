@@ -9,9 +9,10 @@
 
 NODISCARD int location_access(struct volume *base, const struct volume_location *at,
                               const struct volume_caller *who, int mask);
-/* Calls `each` for the entries of a directory, until it returns false. */
+/* Calls `each` for the entries of a directory, until it returns false. Of a .snap, those are the snapshots that
+ * `who` may enter. */
 typedef bool location_entry_fn(void *ctx, const char *name, const struct volume_location *at);
 NODISCARD int location_list(struct volume *base, const struct volume_location *dir,
-                            location_entry_fn *each, void *ctx);
+                            const struct volume_caller *who, location_entry_fn *each, void *ctx);
 /* buf: as for volume_readlink. */
 NODISCARD int location_readlink(struct volume *base, const struct volume_location *at, char *buf);

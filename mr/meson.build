@@ -4,10 +4,10 @@ mr_base_lib = static_library('mr_base',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
   'table/quote_state.c', 'table/text_form.c', 'base/columns.c', 'base/where.c', 'spec/spec_table.c',
   'base/order.c', 'base/pattern.c', 'base/pipeline.c', 'base/spill.c',
-  'spec/spec_join.c', 'spec/spec_result.c',
-  'spec/spec.c', 'spec/spec_builtin.c', 'spec/spec_chain.c', 'spec/spec_data.c',
+  'spec/spec_join.c', 'spec/spec_out_header.c',
+  'spec/spec.c', 'spec/spec_builtin.c', 'spec/spec_chain.c', 'spec/spec_io.c',
   'spec/spec_files.c', 'spec/spec_keys.c', 'spec/spec_limits.c', 'spec/spec_order.c',
-  'spec/spec_print.c', 'spec/spec_values.c', 'spec/spec_words.c', 'spec/spec_work.c',
+  'spec/spec_print.c', 'spec/spec_values.c', 'spec/spec_paths.c', 'spec/spec_work.c',
   include_directories: root,
   implicit_include_directories: false,
   dependencies: [base_dep, glib, lz4])
@@ -16,30 +16,29 @@ mr_base_dep = declare_dependency(
   include_directories: root,
   dependencies: [base_dep, glib, lz4])
 
-# json.cc is compiled as the C++ files of cluster/store are, so that programs are linked as C.
 simdjson = dependency('simdjson')
-json_cc = custom_target('json.o', input: 'table/json.cc', output: 'json.o', depfile: 'json.d',
-  command: [cxx, '-DSIMDJSON_THREADS_ENABLED=1', '-DNDEBUG', '-I' + meson.project_source_root(),
-    '-MD', '-MF', '@DEPFILE@', '-c', '@INPUT@', '-o', '@OUTPUT@'])
 mr_table_lib = static_library('mr_table',
-  'table/fields.c', 'table/header.c', 'table/json_paths.c', 'table/reader.c', 'table/records.c', json_cc,
+  'table/fields.c', 'table/header.c', 'table/json_paths.c', 'table/reader.c', 'table/records.c', 'table/json.cc',
+  override_options: cpp_options,
+  # Assertions of simdjson and of libstdc++, which newer meson turns on, would run for each token.
+  cpp_args: ['-DSIMDJSON_THREADS_ENABLED=1', '-DNDEBUG', '-U_GLIBCXX_ASSERTIONS'],
   include_directories: root,
   implicit_include_directories: false,
-  dependencies: [mr_base_dep, simdjson, stdcxx])
+  dependencies: [mr_base_dep, simdjson])
 mr_table_dep = declare_dependency(
   link_with: mr_table_lib,
   include_directories: root,
-  dependencies: [mr_base_dep, simdjson, stdcxx])
+  dependencies: [mr_base_dep, simdjson])
 
 mr_task_lib = static_library('mr_task',
-  'task/big_decimal.c', 'task/distinct.c', 'task/partial.c', 'task/row_text.c',
-  'task/headings.c', 'task/join_rows.c', 'task/join_table.c',
-  'task/aggregate.c', 'task/builtin.c', 'task/collect.c', 'task/combine.c',
-  'task/combine_command.c', 'task/command.c', 'task/decimal.c', 'task/decompress.c',
-  'task/fork_server.c', 'task/join.c', 'task/lines.c', 'task/merge.c', 'task/outbuf.c',
-  'task/plain_command.c', 'task/reaper.c', 'task/reducer.c', 'task/sandbox.c', 'task/scratch.c',
-  'task/short_sums.c', 'task/sort.c', 'task/sort_key.c', 'task/spill_scan.c', 'task/top.c',
-  'task/rows.c', 'task/words.c',
+  'task/builtin/big_decimal.c', 'task/builtin/distinct.c', 'task/builtin/partial.c', 'task/builtin/row_text.c',
+  'task/builtin/headings.c', 'task/builtin/join_rows.c', 'task/builtin/join_table.c',
+  'task/builtin/aggregate.c', 'task/builtin/builtin.c', 'task/sort/collect.c', 'task/sort/combine.c',
+  'task/sort/combine_command.c', 'task/process/command.c', 'task/builtin/decimal.c', 'task/io/decompress.c',
+  'task/process/fork_server.c', 'task/builtin/join.c', 'task/io/lines.c', 'task/sort/merge.c', 'task/io/outbuf.c',
+  'task/process/plain_command.c', 'task/process/reaper.c', 'task/builtin/reducer.c', 'task/process/sandbox.c', 'task/process/scratch.c',
+  'task/sort/short_sums.c', 'task/sort/sort.c', 'task/sort/sort_key.c', 'task/sort/spill_scan.c', 'task/builtin/top.c',
+  'task/builtin/rows.c', 'task/builtin/words.c',
   include_directories: root,
   implicit_include_directories: false,
   dependencies: [mr_base_dep, isal, zstd, bzip2, lzma, gmp])
@@ -50,12 +49,12 @@ mr_task_dep = declare_dependency(
 
 native_include = include_directories('include')
 raftfs_task = executable('raftfs-task',
-  'task/map_table.c', 'task/task_check.c',
-  'task/input.c', 'task/library.c', 'task/main.c', 'task/native.c', 'task/native_proxy.c',
-  'task/skip.c', 'task/task.c', 'task/task_headings.c', 'task/task_map.c', 'task/task_reduce.c',
+  'task/io/map_table.c', 'task/task_check.c',
+  'task/io/input.c', 'task/process/library.c', 'task/main.c', 'task/process/native.c', 'task/process/native_proxy.c',
+  'task/process/skip.c', 'task/task.c', 'task/builtin/task_headings.c', 'task/task_map.c', 'task/task_reduce.c',
   include_directories: [root, native_include],
   implicit_include_directories: false,
-  dependencies: [mr_task_dep, mr_table_dep],
+  dependencies: [mr_task_dep, mr_table_dep, version_dep],
   install: true,
   install_dir: get_option('libexecdir') / 'raftfs')
 
@@ -68,14 +67,14 @@ mr_lib = static_library('mr',
   'after.c', 'destination.c', 'glob.c', 'listing.c', 'schema.c', 'side_inputs.c', 'state.c', 'work_dir.c',
   'own_snapshot.c',
   'job_acl.c', 'location.c', 'parallel.c', 'preview.c',
-  'jobs/history.c', 'jobs/jobs.c', 'jobs/jobs_dirs.c', 'jobs/jobs_file.c', 'jobs/overview.c',
+  'jobs/earlier_runs.c', 'jobs/jobs.c', 'jobs/jobs_dirs.c', 'jobs/jobs_file.c', 'jobs/overview.c',
   'jobs/prune.c', 'jobs/submit.c', 'jobs/submit_check.c', 'jobs/submit_write.c', 'jobs/text.c',
   'service/compressed_split.c', 'service/identity.c', 'service/log.c', 'service/map_output.c',
-  'service/remove_tree.c', 'service/results.c', 'service/retained.c',
+  'service/remove_tree.c', 'service/incremental_status.c', 'service/retained_output.c',
   'service/service.c', 'service/session.c', 'service/skipped.c',
   'service/first_files.c', 'service/coord/plan_join.c', 'service/worker/headings.c',
   'service/task_state.c',
-  'service/coord/assign.c', 'service/coord/backup.c', 'service/coord/coord.c',
+  'service/coord/assign.c', 'service/coord/speculate.c', 'service/coord/coord.c',
   'service/coord/coord_counters.c',
   'service/coord/coord_job.c', 'service/coord/coord_plan.c', 'service/coord/coord_records.c',
   'service/coord/coord_workers.c', 'service/coord/fair_share.c', 'service/coord/incremental.c',
@@ -84,7 +83,8 @@ mr_lib = static_library('mr',
   'service/coord/input_search.c', 'service/coord/plan.c', 'service/coord/publish.c',
   'service/coord/publish_copy.c', 'service/coord/publish_destination.c', 'service/coord/publish_extra.c',
   'service/coord/publish_skipped.c', 'service/coord/schedule.c', 'service/coord/stage_input.c',
-  'service/coord/job_snapshot.c',
+  'service/coord/job_snapshot.c', 'service/coord/result_dir.c', 'service/coord/snapshot_queue.c',
+  'service/coord/removed_jobs.c',
   'service/coord/record_end.c', 'service/coord/replan.c', 'service/coord/task_error.c',
   'service/worker/attempt.c', 'service/worker/attempt_status.c', 'service/worker/compress.c',
   'service/worker/extra_files.c', 'service/worker/feed.c', 'service/worker/fork_server.c',

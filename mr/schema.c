@@ -123,7 +123,8 @@ static void job(struct walk *w, void *record)
 {
     struct job_record *j = record;
     CODE(w, &j->state);
-    zeros(w, 6);
+    flag(w, &j->unprivileged);
+    zeros(w, 5);
     u64(w, &j->epoch);
     u64(w, &j->coordinator);
     u64(w, &j->submitted_ns);
@@ -142,11 +143,14 @@ static void job(struct walk *w, void *record)
     text(w, &j->spec);
     text(w, &j->error);
     counters(w, &j->n_counters, &j->counters);
-    if (w->e ? !j->snapshot_name.n : !w->d.n)
+    if (w->e ? !j->snapshot_name.n && !j->has_umask : !w->d.n)
         return;
     u64(w, &j->snapshot);
     text(w, &j->snapshot_name);
-    w->d.bad |= !j->snapshot_name.n;
+    j->has_umask = w->e ? j->has_umask : w->d.n > 0;
+    if (j->has_umask)
+        u32(w, &j->umask);
+    w->d.bad |= j->has_umask ? j->umask > 0777 : !j->snapshot_name.n;
 }
 
 static void attempt(struct walk *w, struct attempt_record *t)
@@ -540,4 +544,11 @@ void key_tasks_range(struct arena *a, uint16_t shards, char table, struct bytes 
 {
     *ret_lo = run_key(a, shards, table, name, epoch, 0, 0, 9);
     *ret_hi = run_key(a, shards, table, name, epoch + 1, 0, 0, 9);
+}
+
+void key_runs_range(struct arena *a, uint16_t shards, char table, struct bytes name,
+                    struct bytes *ret_lo, struct bytes *ret_hi)
+{
+    *ret_lo = run_key(a, shards, table, name, 0, 0, 0, 9);
+    *ret_hi = run_key(a, shards, table, name, UINT64_MAX, 0, 0, 9);
 }

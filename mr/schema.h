@@ -20,7 +20,7 @@
  *     's' name 0 epoch(be64) 'b' 0(be32)       bounds, if partitions are ranges (level 3)
  *     's' name 0 epoch(be64) 'v' 0(be32)       u64 time at which the result of an incremental job was
  *                                              last known to match its input
- *     's' name 0 epoch(be64) 'h' 0 or 1(be32)  headings; 1: preliminary (level 6, mr/task/headings.h)
+ *     's' name 0 epoch(be64) 'h' 0 or 1(be32)  headings; 1: preliminary (level 6, mr/task/builtin/headings.h)
  *     's' name 0 epoch(be64) 'M' or 'R' task(be32) attempt(be32) n(be32)
  *                                  files that an attempt has left in $MR_OUT, as splits (level 5):
  *                                  their names there, and their inodes in the work directory
@@ -30,12 +30,13 @@
  * u32 length or count. The first byte is SCHEMA_VERSION, of tasks TASK_VERSION; other versions are
  * refused (-ERR_FORMAT), but for tasks of version 1, which have no `near`.
  *
- * A job record begins with 24 bytes at fixed places, for compares:
- *     0 u8 version   1 u8 state   2 u8[6] zero   8 u64 epoch   16 u64 coordinator
+ * A job record begins with 32 bytes at fixed places, for compares:
+ *     0 u8 version   1 u8 state   2 u8[6] zero   8 u64 epoch   16 u64 coordinator   24 u64 time of submission
  * An inbox begins with u8 version, u8[7] zero, u64 coordinator. Every change of a task compares
  * bytes 0..16 of its job (it is running, and it is this run); every change by a coordinator
  * compares bytes 0..24 (and nobody has taken over). A task record is only ever replaced under a
- * compare of its version. Nothing here depends on a clock: times are for people.
+ * compare of its version. The time of submission is compared too: it tells a job from a removed one
+ * that had the same name and epoch. Nothing else here depends on a clock: times are for people.
  */
 #pragma once
 
@@ -83,6 +84,7 @@ enum task_kind { TASK_MAP = 'm', TASK_REDUCE = 'r' };
 
 struct job_record {
     enum job_state state;
+    bool unprivileged; /* level 7: root has submitted it, but without its capabilities */
     uint64_t epoch; /* the run's number: 1, 2, ..., and the stage of the job (mr/stage.h) */
     uint64_t coordinator;
     uint64_t submitted_ns, started_ns, ended_ns;
@@ -100,7 +102,21 @@ struct job_record {
      * the updates of an incremental job, and means nothing once the job has ended. */
     uint64_t snapshot;
     struct bytes snapshot_name;
+    /* The submitter's umask; level 7. Stored behind the two above, and only if it is not the usual one. */
+    bool has_umask;
+    uint32_t umask;
 };
+#define JOB_USUAL_UMASK 022
+static inline uint32_t job_umask(const struct job_record *j)
+{
+    return j->has_umask ? j->umask : JOB_USUAL_UMASK;
+}
+
+/* Whether its result may go anywhere, and it may enter any .snap that it names. */
+static inline bool job_is_privileged(const struct job_record *j)
+{
+    return j->uid == 0 && !j->unprivileged;
+}
 
 enum attempt_state {
     ATTEMPT_RUNNING = 1,
@@ -238,6 +254,9 @@ void key_extra_range(struct arena *a, uint16_t shards, struct bytes name, uint64
                      enum task_kind kind, struct bytes *ret_lo, struct bytes *ret_hi);
 /* The task and the attempt in a key of that range. */
 void key_extra_of(struct bytes key, uint32_t *ret_task, uint32_t *ret_attempt);
-/* table 't' or 's': all keys of one run. */
+/* table 't' or 's': all keys of a job. */
+void key_runs_range(struct arena *a, uint16_t shards, char table, struct bytes name,
+                    struct bytes *ret_lo, struct bytes *ret_hi);
+/* The same of one run. */
 void key_tasks_range(struct arena *a, uint16_t shards, char table, struct bytes name,
                      uint64_t epoch, struct bytes *ret_lo, struct bytes *ret_hi);

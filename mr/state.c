@@ -106,10 +106,14 @@ int state_scan(struct state *s, struct arena *a, struct bytes lo, struct bytes h
     return rc;
 }
 
-int state_delete_range(struct state *s, struct bytes lo, struct bytes hi)
+/* version: that `guard` must have; 0: there is no guard. */
+static int delete_range(struct state *s, struct bytes lo, struct bytes hi, struct bytes guard,
+                        uint64_t version)
 {
     for (;;) {
         struct txn t CLEANUP(txn_finish) = {0};
+        if (version)
+            txn_version(&t, guard, version);
         txn_delete_range(&t, lo, hi, DELETE_MAX);
         int rc = state_run(s, &t);
         if (rc < 0)
@@ -117,6 +121,11 @@ int state_delete_range(struct state *s, struct bytes lo, struct bytes hi)
         if (!t.reply.n_deleted || t.reply.deleted[0].value < DELETE_MAX)
             return 0;
     }
+}
+
+int state_delete_range(struct state *s, struct bytes lo, struct bytes hi)
+{
+    return delete_range(s, lo, hi, BYTES_NONE, 0);
 }
 
 int state_ring(struct state *s)
@@ -141,6 +150,21 @@ int state_put_job(struct state *s, struct bytes name, const struct job_record *j
     struct enc e CLEANUP(enc_finish) = {0};
     enc_job_record(&e, j);
     return state_replace(s, key_job(&a, s->shards, name), version, enc_view(&e));
+}
+
+int state_delete_job(struct state *s, struct bytes name, uint64_t version)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct txn t CLEANUP(txn_finish) = {0};
+    struct bytes key = key_job(&a, s->shards, name), lo, hi;
+    int rc = 0;
+    for (const char *table = "st"; *table && rc == 0; table++) {
+        key_runs_range(&a, s->shards, *table, name, &lo, &hi);
+        rc = delete_range(s, lo, hi, key, version);
+    }
+    txn_version(&t, key, version);
+    txn_delete(&t, key);
+    return rc < 0 ? rc : state_run(s, &t);
 }
 
 int state_task(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
@@ -224,6 +248,13 @@ int state_tasks(struct state *s, struct arena *a, struct bytes name, const struc
     return rc;
 }
 
+/* Compares the first `head` bytes of the record, and its time of submission. */
+static void txn_same_job(struct txn *t, struct bytes key, const struct enc *record, size_t head)
+{
+    txn_bytes_at(t, key, 0, bytes_of(record->p, head));
+    txn_bytes_at(t, key, JOB_HEAD_COORD, bytes_of(record->p + JOB_HEAD_COORD, 8));
+}
+
 int state_put_tasks(struct state *s, struct bytes name, const struct job_record *j, size_t head,
                     struct state_task *const *tasks, size_t n)
 {
@@ -233,7 +264,7 @@ int state_put_tasks(struct state *s, struct bytes name, const struct job_record 
     struct bytes job_key = key_job(&a, s->shards, name);
     ASSERT(n <= STATE_BATCH);
     enc_job_record(&job, j);
-    txn_bytes_at(&t, job_key, 0, bytes_of(job.p, head));
+    txn_same_job(&t, job_key, &job, head);
     for (size_t i = 0; i < n; i++) {
         const struct task_record *r = &tasks[i]->rec;
         struct bytes key = key_task(&a, s->shards, name, j->epoch, r->kind, r->index);
@@ -260,7 +291,7 @@ int state_put_once(struct state *s, struct bytes name, const struct job_record *
     struct txn t CLEANUP(txn_finish) = {0};
     struct enc job CLEANUP(enc_finish) = {0};
     enc_job_record(&job, j);
-    txn_bytes_at(&t, key_job(&a, s->shards, name), 0, bytes_of(job.p, JOB_HEAD_RUN));
+    txn_same_job(&t, key_job(&a, s->shards, name), &job, JOB_HEAD_RUN);
     txn_absent(&t, key);
     txn_put(&t, key, value);
     return state_run(s, &t);

@@ -95,7 +95,7 @@ static bool take_name(void *arg, const char *name, fs_ino ino UNUSED, uint32_t t
  * directories. */
 static int remove_hidden(struct volume *v, const struct job_record *j, const char *name)
 {
-    struct volume_caller who = {.uid = j->uid, .gid = j->gid, .capable = j->uid == 0};
+    struct volume_caller who = {.uid = j->uid, .gid = j->gid, .capable = job_is_privileged(j)};
     struct volume_attr attr;
     int no = volume_lookup(v, j->dir, name, &attr);
     if (no < 0 || !S_ISDIR(attr.mode) || attr.uid != j->uid)

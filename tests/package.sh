@@ -38,6 +38,7 @@ quietly meson setup -Dauto_features=disabled "$T/build" "$T/clone"
 quietly meson dist -C "$T/build" --no-tests --formats gztar
 mkdir -p "$T/work/source"
 tar -x -f "$T"/build/meson-dist/raftfs-*.tar.gz -C "$T/work/source" --strip-components 1
+commit=$(sh "$T/clone/cluster/base/commit.sh")
 rm -r "$T/clone" "$T/build"
 
 # Tests that run beside this come first; the nodes below are no less than theirs.
@@ -57,6 +58,7 @@ sh "$top/tests/lib/debian.sh" -r "$release" "$T/debian" "$T"/work/packages/raftf
 cp "$top/tests/lib/count.sh" "$T/debian/root"
 cat >"$T/debian/root/main" <<'END'
 set -eux
+raftfsd --version | grep -F "($1, "
 raftfsctl init /srv/raftfs --nodes 3
 for i in 1 2 3; do raftfsd -c /srv/raftfs/n$i.conf & done
 mkdir /mnt/kv
@@ -64,5 +66,5 @@ raftfs -o conf=/srv/raftfs/client.conf /mnt/kv
 sh /root/count.sh /mnt/kv
 umount /mnt/kv
 END
-quietly timeout 120 sh "$top/tests/lib/enter.sh" -n "$T/debian" sh /root/main
+quietly timeout 120 sh "$top/tests/lib/enter.sh" -n "$T/debian" sh /root/main "$commit"
 echo "package: ok on $release"

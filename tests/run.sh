@@ -166,6 +166,17 @@ unpack_promtool() {
     ) >/dev/null 2>&1 || echo "promtool cannot be had: the alert rules are not evaluated"
 }
 
+# Installing samba would start smbd, too. Its libraries come with smbclient, and must have the same version.
+unpack_samba() {
+    [ ! -x /usr/sbin/smbd ] || ! ls /usr/lib/*/samba/vfs/shadow_copy2.so >/dev/null 2>&1 || return 0
+    version=$(dpkg-query -W -f '${Version}' samba-libs)
+    [ ! -e "$build/samba/$version" ] || return 0
+    rm -rf "$build/samba" && mkdir "$build/samba" && (
+        cd "$build/samba" && apt-get -qq download "samba=$version" "samba-vfs-modules=$version" &&
+            for deb in ./*.deb; do dpkg-deb -x "$deb" . && rm "$deb" || exit 1; done && touch "$version"
+    ) >/dev/null 2>&1 || echo "smbd cannot be had: the recipe for Samba is not tested"
+}
+
 plain_tests() { # SUITE...
     targets=build.ninja # which names the programs
     build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled || exit 1
@@ -186,7 +197,7 @@ sanitizer_tests() {
         # -O2 takes half as long again to compile, and runs no faster here. Where UBSan is in a conversion, gcc
         # warns of it wrongly; clang has looked at them (lint.sh).
         build_into "$build/asan" -Db_sanitize=address,undefined -Db_lundef=false -Dwerror=true -Doptimization=1 \
-            -Ddebug=false '-Dc_args=-g1 -Wno-error=conversion -Wno-error=format-truncation' || exit 1
+            -Ddebug=false '-Dc_args=-g1 -Wno-error=conversion -Wno-error=format-truncation' -Dcpp_args=-g1 || exit 1
         ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 \
             meson_tests asan "$build/asan" unit trace sim
         took asan
@@ -238,6 +249,7 @@ if [ "$tier" = quick ]; then
     shell_tests
 else
     unpack_promtool
+    unpack_samba
     plain_tests plain sim course lint
     sanitizer_tests
     if [ -n "$part" ]; then shell_tests; else shell_tests_lint_and_package; fi

@@ -22,6 +22,12 @@ uses() { # PATTERN FILE...: lines "FILE:TEXT" with it, comments left out
 
 # Data flows one way: which folder may include which. The layers of fs/ go from top to bottom.
 fs_layers="fs fs/salvage fs/file fs/tree fs/lock fs/orphan fs/data fs/quota fs/core fs/writeback fs/cache fs/change fs/acl fs/schema"
+layer_of() { # FILE: sets $layer to its folder, or to the parent of a folder that only groups files by topic
+    layer=${1%/*}
+    case $layer in
+    cluster/base/* | cluster/store/* | cluster/kv/* | mr/task/* | fs/fuse/snapdir | fs/fuse/status) layer=${layer%/*} ;;
+    esac
+}
 allow() { # FOLDER: sets $allowed
     case $1 in
     cluster/base) allowed="cluster/base" ;;
@@ -32,7 +38,7 @@ allow() { # FOLDER: sets $allowed
     cluster/page) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/page" ;;
     cluster/setup | cluster/http) allowed="cluster/base $1" ;;
     cluster/node/callback) allowed="cluster/base cluster/node/callback" ;; # pure
-    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/callback cluster/node/scrub cluster/node/catalog" ;;
+    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/callback cluster/node/scrub cluster/node/snapshot" ;;
     cluster/raftfsd) allowed="cluster/base cluster/http cluster/survey cluster/page cluster/node cluster/raftfsd" ;;
     # raft, store and kv: the files of a stopped node (dump).
     cluster/ctl) allowed="cluster/base cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
@@ -40,7 +46,7 @@ allow() { # FOLDER: sets $allowed
     fs/fuse) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/setup $fs_layers fs/fuse fs/fuse/relay fs/fuse/kcache fs/fuse/base fs/guest" ;;
     fs/fuse/relay) allowed="cluster/base cluster/client fs/acl fs/schema fs/guest fs/fuse/relay fs/fuse/kcache fs/fuse/base" ;;
     fs/fuse/kcache) allowed="cluster/base fs fs/change fs/schema fs/fuse/kcache fs/fuse/base" ;;
-    fs/fuse/base) allowed="cluster/base fs/fuse/base" ;;
+    fs/fuse/base) allowed="cluster/base fs/acl fs/fuse/base" ;;
     fs/change) allowed="cluster/base fs/change" ;;
     fs | fs/*) allowed="cluster/base cluster/client $fs_layers" ;;
     mr/base) allowed="cluster/base mr/base" ;;
@@ -59,15 +65,18 @@ allow() { # FOLDER: sets $allowed
         case $file in fs/fuse/main.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c) continue ;; esac # they wire things together
         [ "$file:$included" != cluster/ctl/cmd_restore.c:fs/salvage/salvage.h ] || continue # so does this
         [ "$file:$included" != mr/preview.c:mr/task/taskio.h ] || continue # it starts that program
-        allow "${file%/*}"
+        layer_of "$file" && allow "$layer"
+        layer_of "$included"
         case " $allowed " in
-        *" ${included%/*} "*) ;;
+        *" $layer "*) ;;
         *) complain "$file may not include $included" ;;
         esac
         # mr/ sees the volume, the synthetic files and the format of ACLs, not the inside of fs/.
         case $file:$included in
         mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
         mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/synth.h and fs/acl/acl.h" ;;
+        # The log and the state stores share only the disk.
+        cluster/store/wal/*:cluster/store/state/* | cluster/store/state/*:cluster/store/wal/*) complain "$file may not include $included" ;;
         # The kernel's caches and the relay have one public header each.
         fs/fuse/kcache/*:fs/fuse/kcache/* | fs/fuse/relay/*:fs/fuse/relay/*) ;;
         *:fs/fuse/kcache/kcache.h | *:fs/fuse/relay/relay.h) ;;
@@ -131,6 +140,11 @@ allow() { # FOLDER: sets $allowed
         grep -vE '^fs/(writeback|salvage|fuse|guest)/|^fs/core/(core|route|session)\.c:|CONTENT_CACHE_WRITEBACK|^fs/orphan/reclaim\.c:.*&t, 1000' >"$list"
     complain_of "only fs/core/route.c knows of write-back; use volume_run" <"$list"
 
+    # Privilege is decided in one place.
+    uses '(\.|->)capable\b *($|[^ =]|==)' $(sources fs mr | grep '\.[ch]$' | grep -v '^fs/acl/') |
+        grep -v 'conn->capable' >"$list"
+    complain_of "ask fs/acl/capability.h" <"$list"
+
     awk 'FNR <= 2 && /SPDX-License-Identifier: Apache-2.0/ { good[FILENAME] = 1 }
         END { for (i = 1; i < ARGC; i++) if (!(ARGV[i] in good)) print ARGV[i] }' \
         $(sources cluster fs mr tests man | grep '\.\([ch]\|sh\)$') >"$list"
@@ -140,6 +154,10 @@ allow() { # FOLDER: sets $allowed
     uses '\b(strcpy|strcat|sprintf|vsprintf|gets|rand|srand|random|gettimeofday)\(' \
         $(sources cluster fs mr | grep '\.[ch]$') >"$list"
     complain_of "a banned function" <"$list"
+    # A job's patterns must match the same on every machine.
+    uses '\b(setlocale|g_option_context_parse)\(' \
+        $(sources cluster fs mr | grep '\.[ch]$' | grep -v base/command_line.c) >"$list"
+    complain_of "programs stay in the C locale; use command_line_parse" <"$list"
     uses '\b(time|clock_gettime|getrandom|clock_mono_ns|clock_wall_ns)\(' \
         $(sources cluster/raft cluster/kv cluster/node | grep '\.[ch]$' | grep -v '_uv') |
         grep -v '\(->\|\.\)\(clock\|mono\|wall\)' >"$list"
@@ -176,7 +194,53 @@ allow() { # FOLDER: sets $allowed
             if (tables(dir) !~ "[`/]" name "(\\.(c|h|cc))?`") print $0 " (" dir "/README.md)"
         }' >"$list"
     complain_of "not in a table of its README" <"$list"
+
+    # Nor do these tables name a file that is gone. A table of files has "file" or "files" at the head of a
+    # column; a column "folder" before it says where they are, until a row names another.
+    sources cluster fs mr tests | awk -F '|' '
+        function is_there(dir, name,    path) {
+            gsub(/\./, "\\.", name); gsub(/\*/, "[^/]*", name)
+            for (path in paths) if (index(path, dir) == 1 && path ~ "/" name (name ~ /\/$/ ? "" : "(\\.[a-z.]*|/.*)?$")) return 1
+            return 0
+        }
+        function check(readme,    dir, folder, column, cell, name) {
+            dir = readme; sub(/README\.md$/, "", dir)
+            while ((getline <readme) > 0) {
+                if (!/^\|/) { column = 0; folder = "" }
+                else if ($2 ~ /^ files? /) column = 2
+                else if ($2 == " folder " && $3 ~ /^ files? /) column = 3
+                else if (column) {
+                    if (column == 3 && $2 ~ /[^ ]/) folder = match($2, /`[^`]*\/`/) ? substr($2, RSTART + 1, RLENGTH - 2) : ""
+                    if (folder == dir) folder = ""
+                    for (cell = $column; match(cell, /`[^`]*`/); cell = substr(cell, RSTART + RLENGTH)) {
+                        name = substr(cell, RSTART + 1, RLENGTH - 2)
+                        if (!is_there(dir folder, name)) print folder name " (" readme ")"
+                    }
+                }
+            }
+            close(readme)
+        }
+        { paths[$0] = 1 }
+        END { for (readme in paths) if (readme ~ /\/README\.md$/) check(readme) }' >"$list"
+    complain_of "in a table of files, but there is no such file" <"$list"
 }
+
+# Each shell test names the tier that it is meant for, and the folders that it tests.
+for test in tests/sh/[0-9]*.sh; do
+    { read -r _ && read -r _ && read -r line; } <"$test"
+    case $line in
+    '# Tier: '*'. Folders: '?*) ;;
+    *)
+        complain "$test: its third line must be like '# Tier: ci. Folders: fs/quota mr/jobs'"
+        continue
+        ;;
+    esac
+    case ${line#'# Tier: '} in
+    quick.* | default.* | ci.* | long.*) ;;
+    *) complain "$test: the tiers are quick, default, ci and long" ;;
+    esac
+    for folder in ${line#*Folders: }; do [ -d "$folder" ] || complain "$test: there is no folder $folder"; done
+done
 
 # A planted bug that is not planted shows nothing.
 misfits=$(sh tests/mutate/run.sh --fits) || complain "tests/mutate/bugs: $misfits"

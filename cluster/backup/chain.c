@@ -104,6 +104,46 @@ const struct key_gap *chain_gaps(const struct chain *c, size_t *ret_n)
     return (const struct key_gap *)(const void *)c->gaps->data;
 }
 
+static struct key_gap *gap_at(const struct chain *c, unsigned i)
+{
+    return &g_array_index(c->gaps, struct key_gap, i);
+}
+
+/* The index of the first gap that ends after the key. */
+static unsigned find_gap(const struct chain *c, struct bytes key)
+{
+    unsigned first = 0;
+    for (unsigned end = c->gaps->len; first < end;) {
+        unsigned middle = first + (end - first) / 2;
+        if (bytes_cmp(gap_at(c, middle)->before, key) <= 0)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+    return first;
+}
+
+bool chain_in_gap(const struct chain *c, struct bytes key)
+{
+    unsigned i = find_gap(c, key);
+    return i < c->gaps->len && bytes_cmp(gap_at(c, i)->after, key) < 0;
+}
+
+void chain_add_gap(struct chain *c, struct key_gap gap)
+{
+    unsigned i = find_gap(c, gap.after);
+    gap.after = arena_copy(&c->gap_keys, gap.after);
+    gap.before = arena_copy(&c->gap_keys, gap.before);
+    while (i < c->gaps->len && bytes_cmp(gap_at(c, i)->after, gap.before) < 0) {
+        if (bytes_cmp(gap_at(c, i)->after, gap.after) < 0)
+            gap.after = gap_at(c, i)->after;
+        if (bytes_cmp(gap_at(c, i)->before, gap.before) > 0)
+            gap.before = gap_at(c, i)->before;
+        g_array_remove_index(c->gaps, i);
+    }
+    g_array_insert_val(c->gaps, i, gap);
+}
+
 const struct backup_head *chain_head(const struct chain *c)
 {
     return stream_head(c->links[0].s);
@@ -150,7 +190,7 @@ static int find_value(struct chain *c, unsigned upper, struct bytes *ret, struct
         if (err < 0)
             return err;
         if (i == c->n || l->ended || !bytes_eq(l->row.key, want->key) ||
-            l->row.version != want->version)
+            l->row.version != want->version || l->row.source.n > 0)
             return lacks_value(c, l, upper, msg);
         *ret = l->row.value;
     } while (!ret->p);
@@ -174,17 +214,14 @@ static int next_of_shard(struct chain *c, struct moment_row *ret, struct errmsg 
         return err < 0 ? err : 1;
     l->given = true;
     *ret = l->row;
-    return l->row.value.p ? 0 : find_value(c, i, &ret->value, msg);
+    return ret->value.p || ret->source.n > 0 ? 0 : find_value(c, i, &ret->value, msg);
 }
 
 /* This key comes next. */
 static void end_gap(struct chain *c, struct bytes key)
 {
-    if (c->in_gap) {
-        const struct key_gap gap = {arena_copy(&c->gap_keys, bytes_of(c->last, c->last_n)),
-                                    arena_copy(&c->gap_keys, key)};
-        g_array_append_val(c->gaps, gap);
-    }
+    if (c->in_gap)
+        chain_add_gap(c, (struct key_gap){bytes_of(c->last, c->last_n), key});
     c->in_gap = false;
     c->last_n = key.n;
     memcpy(c->last, key.p, key.n);
@@ -198,9 +235,10 @@ int chain_next(struct chain *c, struct moment_row *ret, struct errmsg *msg)
             return rc;
         if (rc == 1) {
             c->shard++;
-        } else if (!ret->value.p) {
+        } else if (!ret->value.p && ret->source.n == 0) {
             c->in_gap = true;
         } else {
+            ret->follows &= !c->in_gap;
             end_gap(c, ret->key);
             return 0;
         }

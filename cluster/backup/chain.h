@@ -10,7 +10,7 @@
 #pragma once
 
 #include "cluster/backup/stream.h"
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 
 /* A new full backup is made instead of a longer chain: each takes some 4 MB of memory here. */
 #define CHAIN_MAX 64
@@ -24,7 +24,7 @@ NODISCARD int chain_create(struct stream **streams, unsigned n, struct chain **r
 void chain_destroy(struct chain *c);
 DEFINE_CLEANUP(struct chain *, chain_destroy)
 const struct backup_head *chain_head(const struct chain *c); /* the newest one's */
-/* The next row, with its value; it lives until the next call. 1: there is none, and all was read.
+/* The next row, with its value or its source; it lives until the next call. 1: there is none, and all was read.
  * -ERR_CORRUPT and others with text. */
 NODISCARD int chain_next(struct chain *c, struct moment_row *ret, struct errmsg *msg);
 
@@ -35,3 +35,7 @@ void chain_skip_damage(struct chain *c, chain_damage_fn *on_damage, void *ctx);
 /* What was left out before the row that chain_next returned last, or before the end: ascending, and valid
  * until the next chain_next. */
 const struct key_gap *chain_gaps(const struct chain *c, size_t *ret_n);
+bool chain_in_gap(const struct chain *c, struct bytes key);
+/* For a copy whose source is in a gap: declares it lost as well. `gap` is copied, and merged with those
+ * that it overlaps. */
+void chain_add_gap(struct chain *c, struct key_gap gap);

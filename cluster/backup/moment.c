@@ -211,8 +211,9 @@ static int ask_rows(struct moment *m, unsigned place, const struct msg_moment_re
     struct msg_status status;
     unsigned type = 0;
     enc_moment_read(&e, read);
-    int err = client_ask_node_msg(m->client, m->capture.nodes[place], MSG_moment_read, enc_view(&e),
-                                  READ_ASK_MS, &type, &answer, msg);
+    int err = client_ask_node_msg(m->client, m->capture.nodes[place],
+                                  read->since == BODY_NAMES ? MSG_moment_bodies : MSG_moment_read,
+                                  enc_view(&e), READ_ASK_MS, &type, &answer, msg);
     if (err < 0)
         return err;
     struct bytes body = arena_copy(a, buf_bytes(answer));
@@ -266,7 +267,7 @@ static void take_rows(GArray *rows, const struct msg_moment_rows *piece, uint64_
     for (uint32_t i = 0; i < piece->n_rows; i++) {
         const struct kv_pair *p = &piece->rows[i];
         struct moment_row row = {p->key, p->version, BYTES_NONE};
-        if (p->version > since)
+        if (p->version > since || since == BODY_NAMES)
             row.value = p->value.n > 0 ? p->value : bytes_of("", 0);
         g_array_append_val(rows, row);
         *bytes += p->key.n + p->value.n;

@@ -26,7 +26,14 @@ struct moment_row {
     struct bytes key;   /* as clients see it: two bytes of shard, then the rest */
     uint64_t version;   /* of the value: the shard's counter at its last write */
     struct bytes value; /* p NULL: left out, for version <= since; an empty value has a p */
+    /* Only in backups (stream.h). Not empty: the row is a *copy*. It has no value of its own, and shares
+     * that of this key, which is of the same shard and length, and is no copy. */
+    struct bytes source;
+    bool follows; /* the row before is a copy, too, and no key lies between their sources */
 };
+
+/* As `since`, from LEVEL_7 on: the rows are those of a KV_SCAN_BODIES. */
+#define BODY_NAMES UINT64_MAX
 
 /* Takes one; after half a minute at most it says why it cannot. cancel ends this and each moment_read
  * early with -ERR_CANCELED; it outlives the moment and may be NULL. All errors have a text:

@@ -3,10 +3,11 @@
 
 #include <poll.h>
 #include <string.h>
+#include "cluster/backup/copy_queue.h"
 #include "cluster/backup/pace.h"
 #include "cluster/base/codec.h"
 #include "cluster/base/level.h"
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 
 #define TXNS        8 /* under way at a time: enough for a disk, and little memory */
 #define TXN_BYTES   KIB(768)
@@ -23,6 +24,7 @@ struct slot {
     struct arena values;
     size_t bytes;
     bool under_way;
+    struct clone_range clone; /* in `values`; no keys: the slot has puts */
 };
 
 struct restore {
@@ -36,6 +38,8 @@ struct restore {
     uint64_t tell_ns;
     struct pace pace;
     unsigned done; /* shards that a call before has filled */
+    bool resumed;  /* that call may have written to the other shards, too */
+    struct copy_queue *copies;
     unsigned at;   /* the slot that is being filled */
     struct slot slots[TXNS];
 };
@@ -209,16 +213,22 @@ static int delete_range(struct restore *r, struct bytes lo, struct bytes hi, str
 }
 
 /* All but the note. */
+static int delete_shard(struct restore *r, unsigned shard, struct errmsg *msg)
+{
+    uint8_t lo[2], hi[2];
+    put_be16(lo, (uint16_t)shard);
+    put_be16(hi, (uint16_t)(shard + 1));
+    if (shard > 0)
+        return delete_range(r, bytes_of(lo, 2), bytes_of(hi, 2), msg);
+    int err = delete_range(r, bytes_of(lo, 2), restoring_key(), msg);
+    return err < 0 ? err : delete_range(r, bytes_of("\0\0R\0", 4), bytes_of(hi, 2), msg);
+}
+
 static int delete_all(struct restore *r, struct errmsg *msg)
 {
-    int err = delete_range(r, bytes_of("\0\0", 2), restoring_key(), msg);
-    if (err == 0)
-        err = delete_range(r, bytes_of("\0\0R\0", 4), bytes_of("\0\1", 2), msg);
-    for (unsigned i = 1; i < client_shards(r->c) && err == 0; i++) {
-        uint8_t lo[2], hi[2];
-        put_be16(lo, (uint16_t)i);
-        put_be16(hi, (uint16_t)(i + 1));
-        err = delete_range(r, bytes_of(lo, 2), bytes_of(hi, 2), msg);
+    int err = 0;
+    for (unsigned i = 0; i < client_shards(r->c) && err == 0; i++) {
+        err = delete_shard(r, i, msg);
         tell(r, false);
     }
     return err;
@@ -237,6 +247,7 @@ static int go_on(struct restore *r, struct note *n, struct errmsg *msg)
     r->note = n->version;
     if (n->backup == r->backup) {
         r->done = n->done;
+        r->resumed = true;
         return write_note(r, RESTORING, r->done, msg);
     }
     /* It names no backup before all is gone: one that breaks off here must not be gone on with. */
@@ -266,14 +277,42 @@ static int take_cluster(struct restore *r, struct errmsg *msg)
 
 /* --- filling it ------------------------------------------------------------------------------- */
 
+/* One transaction may do only a part of the range. */
+static int finish_clone(struct restore *r, struct slot *s, struct errmsg *msg)
+{
+    struct txn_cloned part;
+    uint64_t keys = 0;
+    for (;;) {
+        if (txn_cloned(&s->t, &part) < 0)
+            return failed(-ERR_INVALID, msg);
+        keys += part.keys;
+        if (part.next.n == 0)
+            break;
+        const struct bytes lo = arena_copy(&s->values, part.next);
+        txn_reset(&s->t);
+        txn_clone(&s->t, lo, s->clone.hi, s->clone.source, 0);
+        int err = run(r, &s->t, msg);
+        if (err < 0)
+            return err;
+    }
+    if (keys != s->clone.keys)
+        return errmsg_set(msg, -ERR_INVALID, "the backup is inconsistent: it lacks a shared value");
+    return 0;
+}
+
 static int finish_slot(struct restore *r, struct slot *s, unsigned timeout_ms, struct errmsg *msg)
 {
     int err = s->under_way ? txn_wait(r->c, &s->t, timeout_ms, NULL) : 0;
+    if (err < 0)
+        err = failed(err, msg);
+    else if (s->under_way && s->clone.keys > 0 && timeout_ms != GIVE_UP_MS)
+        err = finish_clone(r, s, msg);
     s->under_way = false;
+    s->clone.keys = 0;
     txn_reset(&s->t);
     arena_reset(&s->values);
     s->bytes = 0;
-    return err < 0 ? failed(err, msg) : 0;
+    return err;
 }
 
 /* Sends what was gathered, and makes room for more. */
@@ -313,12 +352,53 @@ static bool has_gaps(const struct restore *r)
     return n > 0;
 }
 
+static int send_clone(struct restore *r, const struct clone_range *range, struct errmsg *msg)
+{
+    struct slot *s = &r->slots[r->at];
+    s->clone =
+        (struct clone_range){arena_copy(&s->values, range->lo), arena_copy(&s->values, range->hi),
+                             arena_copy(&s->values, range->source), range->keys};
+    txn_clone(&s->t, s->clone.lo, s->clone.hi, s->clone.source, 0);
+    r->p->rows += range->keys;
+    return send_slot(r, msg);
+}
+
+/* Sends the rest of a shard: a transaction with one shard needs no second group. */
+static int end_shard(struct restore *r, struct errmsg *msg)
+{
+    struct clone_range range;
+    int rc = send_slot(r, msg);
+    for (bool first = true; rc == 0 && (rc = copy_queue_next(r->copies, &range, msg)) == 0;
+         first = false) {
+        if (first) /* the sources must be there */
+            rc = finish_all(r, 0, msg);
+        if (rc == 0)
+            rc = send_clone(r, &range, msg);
+    }
+    return MIN(rc, 0);
+}
+
+/* Keeps shared values from being stored twice for a while. The copies of an interrupted restore would
+ * hold on to them when their sources are written again. And a new cluster may not store bodies yet, so
+ * that the first clone would move them; an empty clone makes the shard do so. */
+static int prepare_sharing(struct restore *r, unsigned shard, struct errmsg *msg)
+{
+    struct txn CLEANUP(txn_finish) t = {0};
+    uint8_t start[2];
+    put_be16(start, (uint16_t)shard);
+    txn_clone(&t, bytes_of(start, 2), bytes_of(start, 2), bytes_of(start, 2), 0);
+    int err = r->resumed ? delete_shard(r, shard, msg) : 0;
+    return err < 0 ? err : run(r, &t, msg);
+}
+
 /* A shard with a gap is never noted as done: the next call may have an intact copy of the backup, and would
  * not know what is missing. */
 static int begin_shard(struct restore *r, unsigned shard, struct errmsg *msg)
 {
-    int err = send_slot(r, msg); /* one shard each: it needs no second group */
+    int err = 0;
     r->p->shard = shard;
+    if (shard >= r->done && chain_head(r->chain)->shares[shard])
+        err = prepare_sharing(r, shard, msg);
     if (err < 0 || shard <= r->done || clock_mono_ns() - r->note_ns < NOTE_NS || has_gaps(r))
         return err;
     err = finish_all(r, 0, msg);
@@ -342,20 +422,35 @@ static int add_row(struct restore *r, const struct moment_row *row, struct errms
     return 0;
 }
 
+static int take_row(struct restore *r, const struct moment_row *row, bool first, struct errmsg *msg)
+{
+    unsigned shard = get_be16(row->key.p);
+    struct moment_row queued = *row;
+    if (shard < r->done)
+        queued.source = BYTES_NONE;
+    int err = copy_queue_add(r->copies, &queued, msg);
+    if (err == 0 && (first || shard != r->p->shard)) {
+        err = end_shard(r, msg);
+        if (err == 0)
+            err = begin_shard(r, shard, msg);
+    }
+    /* The note of the old cluster: it was restored, too, and not mounted since. */
+    if (err < 0 || shard < r->done || row->source.n > 0 || bytes_eq(row->key, restoring_key()))
+        return err;
+    return add_row(r, row, msg);
+}
+
 static int fill(struct restore *r, struct errmsg *msg)
 {
     struct moment_row row;
-    int rc, err = 0;
-    while (err == 0 && (rc = chain_next(r->chain, &row, msg)) != 1) {
-        unsigned shard = rc < 0 ? 0 : get_be16(row.key.p);
-        err = rc;
-        if (err == 0 && shard != r->p->shard)
-            err = begin_shard(r, shard, msg);
-        /* The note of the old cluster: it was restored, too, and not mounted since. */
-        if (err == 0 && shard >= r->done && !bytes_eq(row.key, restoring_key()))
-            err = add_row(r, &row, msg);
-    }
-    return finish_all(r, err, msg);
+    int rc = 0;
+    for (bool first = true; rc == 0 && (rc = chain_next(r->chain, &row, msg)) == 0; first = false)
+        rc = take_row(r, &row, first, msg);
+    if (rc == 1)
+        rc = copy_queue_add(r->copies, NULL, msg);
+    if (rc == 0)
+        rc = end_shard(r, msg);
+    return finish_all(r, rc, msg);
 }
 
 /* The repair changes rows of all shards, so from here on the note names no backup to go on with. */
@@ -404,6 +499,7 @@ int restore_run(struct client *c, struct chain *chain, const struct restore_opti
     struct restore *r = g_new0(struct restore, 1);
     *r = (struct restore){
         .c = c, .chain = chain, .o = o, .p = ret, .backup = h->id, .pace = {.rate = o->rate}};
+    r->copies = copy_queue_create(chain);
     err = take_cluster(r, msg);
     if (err == 0)
         err = fill(r, msg);
@@ -416,6 +512,7 @@ int restore_run(struct client *c, struct chain *chain, const struct restore_opti
         txn_finish(&r->slots[i].t);
         arena_finish(&r->slots[i].values);
     }
+    copy_queue_destroy(r->copies);
     g_free(r);
     return err;
 }

@@ -3,7 +3,7 @@
  * restore.h - fills a new cluster with the keys of a backup.
  *
  * The cluster must have the same number of shards, and hold nothing. From the first write to the
- * last a row says that it is not whole (cluster/base/restoring.h), so that nobody mounts it. The row
+ * last a row says that it is not whole (cluster/base/proto/restoring.h), so that nobody mounts it. The row
  * names the backup, the session that fills the cluster, and how many shards are done.
  *
  * After a crash or a lost connection the same call goes on. Another backup begins anew, and removes

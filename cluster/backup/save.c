@@ -2,11 +2,13 @@
 #include "cluster/backup/save.h"
 
 #include <string.h>
+#include "cluster/backup/base_copies.h"
+#include "cluster/backup/copy_finder.h"
 #include "cluster/backup/pace.h"
 #include "cluster/backup/snapshot_source.h"
 #include "cluster/base/codec.h"
 #include "cluster/base/level.h"
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "cluster/base/rng.h"
 
 struct save {
@@ -16,7 +18,51 @@ struct save {
     const struct save_options *o;
     struct save_progress *p;
     struct pace pace;
+    struct base_copies *base_copies; /* NULL: a full backup */
 };
+
+/* Where the reading of a shard stands. */
+struct cursor {
+    unsigned shard;
+    struct enc after; /* the last key that was handled */
+    bool end;
+    struct arena page; /* of the rows */
+    struct moment_row *rows;
+    size_t n;
+};
+
+struct shard_save {
+    struct cursor at;
+    uint64_t since;
+    bool reads_old; /* the next page is read with the values up to `since`, too */
+    struct copy_finder *finder;
+    struct found_copy copy; /* the next one; without a key if there is none */
+    bool after_copy;        /* the last row was one */
+};
+
+static void cursor_finish(struct cursor *c)
+{
+    enc_finish(&c->after);
+    arena_finish(&c->page);
+}
+
+static void cursor_pass(struct cursor *c, struct bytes key)
+{
+    enc_reset(&c->after);
+    enc_raw(&c->after, key.p, key.n);
+}
+
+static int read_page(struct save *s, struct cursor *c, uint64_t since, struct errmsg *msg)
+{
+    arena_reset(&c->page);
+    if (s->moment)
+        return moment_read(s->moment, c->shard, since, enc_view(&c->after), &c->page, &c->rows,
+                           &c->n, &c->end, msg);
+    return snapshot_source_read(s->client, s->o->snapshot, c->shard, since, enc_view(&c->after),
+                                &c->page, &c->rows, &c->n, &c->end, msg);
+}
+
+/* --- the head --------------------------------------------------------------------------------- */
 
 /* A cluster that was rescued from one node may lack its last writes; then its counters say nothing
  * about what has changed since. Nor do those of a snapshot that is older than the base. */
@@ -51,6 +97,19 @@ static int open_source(struct save *s, struct backup_head *h, struct errmsg *msg
     return 0;
 }
 
+static int find_sharing(struct save *s, struct backup_head *h, struct errmsg *msg)
+{
+    int err = 0;
+    for (unsigned i = 0; i < h->shards && err == 0; i++) {
+        struct cursor c = {.shard = i};
+        if (head_has(h, i) && h->level >= LEVEL_7)
+            err = read_page(s, &c, BODY_NAMES, msg);
+        h->shares[i] = head_has(h, i) ? c.n > 0 : h->base && s->o->base->shares[i];
+        cursor_finish(&c);
+    }
+    return err;
+}
+
 static int make_head(struct save *s, struct backup_head *h, struct errmsg *msg)
 {
     const struct backup_head *base = s->o->base;
@@ -58,13 +117,17 @@ static int make_head(struct save *s, struct backup_head *h, struct errmsg *msg)
     rng_seed_os(&r);
     *h = (struct backup_head){.cluster = client_cluster(s->client), .id = rng_next(&r) | 1};
     int err = open_source(s, h, msg);
-    if (err < 0 || !can_build_on(h, base))
+    if (err < 0)
         return err;
-    h->base = base->id;
-    h->base_time_ns = base->time_ns;
-    memcpy(h->since, base->counter, sizeof(h->since));
-    return 0;
+    if (can_build_on(h, base)) {
+        h->base = base->id;
+        h->base_time_ns = base->time_ns;
+        memcpy(h->since, base->counter, sizeof(h->since));
+    }
+    return find_sharing(s, h, msg);
 }
+
+/* --- rows ------------------------------------------------------------------------------------- */
 
 static int add_row(struct save *s, const struct moment_row *row, struct errmsg *msg)
 {
@@ -76,37 +139,90 @@ static int add_row(struct save *s, const struct moment_row *row, struct errmsg *
     return err < 0 ? errmsg_set(msg, err, "write the backup: %s", err_text(err)) : 0;
 }
 
+static int next_copy(struct shard_save *sh, struct errmsg *msg)
+{
+    sh->copy = (struct found_copy){0};
+    int rc = copy_finder_next(sh->finder, &sh->copy, msg);
+    return MIN(rc, 0);
+}
+
+static int find_copies(struct save *s, struct shard_save *sh, struct errmsg *msg)
+{
+    struct cursor c = {.shard = sh->at.shard};
+    int err = 0;
+    sh->finder = copy_finder_create();
+    while (err == 0 && !c.end) {
+        err = read_page(s, &c, BODY_NAMES, msg);
+        for (size_t i = 0; err == 0 && i < c.n; i++) {
+            err = copy_finder_add(sh->finder, &c.rows[i], msg);
+            cursor_pass(&c, c.rows[i].key);
+        }
+    }
+    cursor_finish(&c);
+    return err < 0 ? err : next_copy(sh, msg);
+}
+
+static int add_copy(struct save *s, struct shard_save *sh, struct errmsg *msg)
+{
+    int err = add_row(s, &sh->copy.row, msg);
+    cursor_pass(&sh->at, sh->copy.row.key);
+    sh->after_copy = true;
+    return err < 0 ? err : next_copy(sh, msg);
+}
+
+/* Stops early at a value that the page leaves out although the base lacks it. Such values come in runs,
+ * so the following pages are read whole until one has none. */
+static int add_page(struct save *s, struct shard_save *sh, struct errmsg *msg)
+{
+    int err = 0;
+    sh->reads_old = false;
+    for (size_t i = 0; err == 0 && i < sh->at.n; i++) {
+        struct moment_row row = sh->at.rows[i];
+        if (bytes_eq(row.key, sh->copy.row.key)) {
+            err = add_copy(s, sh, msg);
+            continue;
+        }
+        bool is_old = row.version <= sh->since;
+        bool in_base = is_old && !base_copies_may_have(s->base_copies, row.key);
+        sh->reads_old |= is_old && !in_base;
+        if (in_base) {
+            row.value = BYTES_NONE;
+        } else if (!row.value.p) {
+            sh->at.end = false;
+            break;
+        }
+        err = add_row(s, &row, msg);
+        cursor_pass(&sh->at, row.key);
+        sh->after_copy = false;
+    }
+    return err;
+}
+
 static int save_shard(struct save *s, const struct backup_head *h, unsigned shard,
                       struct errmsg *msg)
 {
-    struct arena pages[2] = {{0}, {0}};
-    struct bytes after = BYTES_NONE;
-    bool end = false;
-    int err = 0;
-    for (unsigned k = 0; !end && err == 0; k ^= 1) {
-        struct moment_row *rows;
-        uint64_t before = s->p->totals.bytes;
-        size_t n;
-        arena_reset(&pages[k]); /* `after` lives in the other one */
-        if (s->moment)
-            err = moment_read(s->moment, shard, h->since[shard], after, &pages[k], &rows, &n, &end,
-                              msg);
-        else
-            err = snapshot_source_read(s->client, s->o->snapshot, shard, h->since[shard], after,
-                                       &pages[k], &rows, &n, &end, msg);
-        for (size_t i = 0; err == 0 && i < n; i++)
-            err = add_row(s, &rows[i], msg);
+    struct shard_save sh = {.at = {.shard = shard}, .since = h->since[shard]};
+    int err = h->shares[shard] ? find_copies(s, &sh, msg) : 0;
+    while (err == 0 && !sh.at.end) {
+        uint64_t bytes = 0;
+        err = read_page(s, &sh.at, sh.reads_old ? 0 : sh.since, msg);
+        for (size_t i = 0; err == 0 && i < sh.at.n; i++)
+            bytes += sh.at.rows[i].value.n;
+        if (err == 0)
+            err = add_page(s, &sh, msg);
+        /* The rest of a cloned file need not be read. */
+        while (err == 0 && sh.after_copy && sh.copy.adjacent)
+            err = add_copy(s, &sh, msg);
         if (err < 0)
             break;
-        after = n ? rows[n - 1].key : after;
         s->p->totals = *writer_totals(s->out);
         s->p->stream_bytes = writer_bytes(s->out);
-        pace_add(&s->pace, s->p->totals.bytes - before);
+        pace_add(&s->pace, bytes);
         if (s->o->tell)
             s->o->tell(s->o->ctx, s->p);
     }
-    arena_finish(&pages[0]);
-    arena_finish(&pages[1]);
+    copy_finder_destroy(sh.finder);
+    cursor_finish(&sh.at);
     return err;
 }
 
@@ -115,9 +231,12 @@ int save_run(struct client *c, int fd, const struct save_options *o, struct back
 {
     struct save s = {.client = c, .o = o, .p = ret, .pace = {.rate = o->rate}};
     int err = make_head(&s, ret_head, msg);
-    if (err < 0)
+    if (err < 0) {
+        moment_release(s.moment);
         return err;
+    }
     *ret = (struct save_progress){.shards = ret_head->shards};
+    s.base_copies = ret_head->base ? base_copies_create(o->base, o->base_paths) : NULL;
     s.out = writer_create(fd, ret_head);
     for (; ret->shard < ret->shards && err == 0; ret->shard += err == 0)
         if (head_has(ret_head, ret->shard))
@@ -126,6 +245,7 @@ int save_run(struct client *c, int fd, const struct save_options *o, struct back
         (void)errmsg_set(msg, err, "write the backup: %s", err_text(err));
     ret->stream_bytes = writer_bytes(s.out);
     writer_destroy(s.out);
+    base_copies_destroy(s.base_copies);
     moment_release(s.moment);
     return err;
 }

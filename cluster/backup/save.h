@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/backup/stream.h"
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "cluster/client/client.h"
 
 struct save_progress {
@@ -15,6 +15,7 @@ struct save_progress {
 struct save_options {
     const struct snapshot_info *snapshot; /* what to save; NULL: the present moment */
     const struct backup_head *base; /* what it may build on; NULL: a full one */
+    const char *const *base_paths;  /* with a base: its files, as for base_copies_create */
     uint64_t rate;                  /* bytes a second that are read at most; 0: no limit */
     void (*tell)(void *ctx, const struct save_progress *p); /* after each MiB or so; or NULL */
     void *ctx;

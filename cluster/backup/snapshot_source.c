@@ -87,7 +87,10 @@ int snapshot_source_read(struct client *c, const struct snapshot_info *snapshot,
     const struct bytes hi = shard_start(next, shard + 1);
     const struct kv_result *page = &(const struct kv_result){0};
     if (bytes_cmp(lo, hi) < 0) {
-        txn_scan_since(&t, lo, hi, since, 0);
+        if (since == BODY_NAMES)
+            txn_scan_bodies(&t, lo, hi, 0);
+        else
+            txn_scan_since(&t, lo, hi, since, 0);
         int err = run(c, snapshot, &t, msg);
         if (err < 0)
             return err;
@@ -97,7 +100,7 @@ int snapshot_source_read(struct client *c, const struct snapshot_info *snapshot,
     for (uint32_t i = 0; i < page->n_pairs; i++) {
         const struct kv_pair *p = &page->pairs[i];
         rows[i] = (struct moment_row){arena_copy(a, p->key), p->version, BYTES_NONE};
-        if (p->version > since)
+        if (p->version > since || since == BODY_NAMES)
             rows[i].value = p->value.n > 0 ? arena_copy(a, p->value) : bytes_of("", 0);
     }
     *ret = rows;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapshot_source.h - reads all keys of a snapshot (cluster/base/snapshot.h), as moment.h does for a
+ * snapshot_source.h - reads all keys of a snapshot (cluster/base/proto/snapshot.h), as moment.h does for a
  * moment. Its marks are the shards' counters, so backups of both kinds can build on each other.
  *
  * The nodes hold nothing for the reader. Each read is routed like any other, so it survives restarts and
@@ -11,7 +11,7 @@
 #pragma once
 
 #include "cluster/backup/moment.h"
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 
 #define SNAPSHOT_SOURCE_WAIT_S 900 /* long enough for all machines to reboot */
 

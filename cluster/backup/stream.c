@@ -9,6 +9,7 @@ void section_encode(const struct section *f, uint8_t ret[SECTION_HEAD])
     memset(ret, 0, SECTION_HEAD);
     ret[0] = (uint8_t)f->kind;
     ret[1] = f->packed;
+    ret[2] = f->has_copies;
     put_le32(ret + 4, f->stored);
     put_le32(ret + 8, f->bytes);
     put_le32(ret + 12, f->number);
@@ -20,6 +21,7 @@ bool section_decode(const uint8_t p[SECTION_HEAD], struct section *ret)
 {
     *ret = (struct section){.kind = (char)p[0],
                             .packed = p[1] == 1,
+                            .has_copies = p[2] == 1,
                             .stored = get_le32(p + 4),
                             .bytes = get_le32(p + 8),
                             .number = get_le32(p + 12),

@@ -3,19 +3,24 @@
  * stream.h - a backup as a stream of bytes, which a file holds or a pipe carries.
  *
  *   stream:  [head section][rows section] ... [end section], and nothing behind
- *   section:   u8 kind ('H', 'R', 'E'), u8 packing (0: as it is, 1: zstd), u16 0, u32 bytes stored,
- *            u32 bytes unpacked, u32 number of the section, u32 CRC32C of all before;
+ *   section:   u8 kind ('H', 'R', 'E'), u8 packing (0: as it is, 1: zstd), u8 1 if it has copies, u8 0,
+ *            u32 bytes stored, u32 bytes unpacked, u32 number of the section, u32 CRC32C of all before;
  *            u32 CRC32C of the backup's id (of the head: 0) and what is stored; what is stored
- *   head:    "raftfsBK", u32 format 1, u32 feature level, u64 cluster, u64 id, u64 time, u64 id and
+ *   head:    "raftfsBK", u32 format, u32 feature level, u64 cluster, u64 id, u64 time, u64 id and
  *            u64 time of the backup that this one builds on (0: of none), u16 shards, and for each
- *            shard u64 counter, u64 since
- *   rows:    per row u16 length and key, u64 version, u32 length and value; length ~0: left out
+ *            shard u64 counter, u64 since, and in format 2 u8 `shares`
+ *   rows:    per row u16 length and key, u64 version, u32 length and value; length ~0: left out;
+ *            length ~1: a copy (moment.h), with u8 `follows` and its source key
  *   end:     u64 rows, u64 values, u64 bytes of these values; never packed
  *
  * Numbers are little endian. A shard's `counter` is that of the moment, its `since` that of the
  * backup below. If they are the same, nothing was written to the shard between the two, and the
  * stream has no rows of it. Else it has all keys of the shard, and the values that are newer than
  * `since`; the others are in the backups below. So a key that is missing was deleted.
+ *
+ * A copy's source is a row of the same stream. A value is never left out if the key is a copy in the
+ * backup below. Format 2 is written only if some shard `shares`, so older programs can read all other
+ * backups.
  *
  * Rows come in the order of their keys, so several streams can be read side by side (chain.h).
  */
@@ -24,7 +29,8 @@
 #include "cluster/backup/moment.h"
 #include "cluster/base/limits.h"
 
-#define STREAM_FORMAT 1
+#define STREAM_FORMAT_PLAIN  1
+#define STREAM_FORMAT_COPIES 2
 
 struct backup_head {
     unsigned level; /* the cluster's when it was taken: it may have rows of that level */
@@ -32,6 +38,7 @@ struct backup_head {
     uint64_t base, base_time_ns; /* what it builds on; 0: a full one */
     unsigned shards;
     uint64_t counter[SHARDS_MAX], since[SHARDS_MAX];
+    bool shares[SHARDS_MAX]; /* the shard may have copies, in whichever stream has its rows */
 };
 
 struct backup_totals {
@@ -73,6 +80,8 @@ const char *stream_name(const struct stream *s);
  * -ERR_CORRUPT: damaged or cut off, msg says where; -ERR_IO. After an error the next call goes on at the
  * next intact section, so a caller that ignores errors gets all rows that are left, and then 1. */
 NODISCARD int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg);
+/* From now on stream_next may pass over rows that are no copies, without reading them. Only for files. */
+void stream_seek_copies(struct stream *s);
 const struct backup_totals *stream_totals(const struct stream *s); /* of what was read */
 
 /* Whether the file ends as a whole stream does. Looks at its last bytes only. */

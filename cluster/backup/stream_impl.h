@@ -12,13 +12,14 @@
 #define SECTION_BYTES_MAX MIB(3)
 #define END_BYTES         24
 #define LEFT_OUT          UINT32_MAX
+#define COPY              (UINT32_MAX - 1)
 
 _Static_assert(SECTION_FULL + KEY_MAX + VALUE_MAX + 14 < SECTION_BYTES_MAX,
                "a section holds a row more");
 
 struct section {
     char kind;
-    bool packed;
+    bool packed, has_copies;
     uint32_t stored, bytes, number;
     uint32_t crc; /* of what is stored */
 };

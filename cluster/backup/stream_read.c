@@ -27,6 +27,7 @@ struct stream {
     struct dec rows; /* left of the section */
     struct backup_totals totals;
     bool ended;
+    bool seeks_copies;
     bool lost;     /* the last call failed: `at` may be anywhere */
     bool has_gaps; /* some call did */
     size_t last_n; /* the key of the row before */
@@ -101,6 +102,17 @@ static int peek_stored(struct stream *s, const struct section *f, struct bytes *
     return 0;
 }
 
+/* As if the section were empty. Only its header has been read, unless there was damage. */
+static bool skip_section(struct stream *s, const struct section *f)
+{
+    if (s->end - s->begin != SECTION_HEAD || lseek(s->fd, f->stored, SEEK_CUR) < 0)
+        return false;
+    consume(s, SECTION_HEAD);
+    s->at += f->stored;
+    s->sections++;
+    return true;
+}
+
 /* The next section's content, in s->window or s->unpacked. */
 static int read_section(struct stream *s, char *ret_kind, struct bytes *ret, struct errmsg *msg)
 {
@@ -115,6 +127,11 @@ static int read_section(struct stream *s, char *ret_kind, struct bytes *ret, str
         return damaged(s, msg, "it is truncated");
     if (!section_decode(b.p, &f) || f.number != s->sections)
         return damaged(s, msg, "a wrong checksum");
+    if (s->seeks_copies && f.kind == 'R' && !f.has_copies && skip_section(s, &f)) {
+        *ret_kind = f.kind;
+        *ret = BYTES_NONE;
+        return 0;
+    }
     err = peek_stored(s, &f, &b, msg);
     if (err < 0)
         return err;
@@ -159,7 +176,7 @@ static int parse_head(struct stream *s, struct bytes b, struct errmsg *msg)
     unsigned format = dec_u32(&d);
     if (!bytes_eq(magic, bytes_str(STREAM_MAGIC)))
         return errmsg_set(msg, -ERR_CORRUPT, "%s is not a backup", s->name);
-    if (format != STREAM_FORMAT)
+    if (format != STREAM_FORMAT_PLAIN && format != STREAM_FORMAT_COPIES)
         return errmsg_set(msg, -ERR_FORMAT, "%s has format %u: use a newer raftfsctl", s->name,
                           format);
     h->level = dec_u32(&d);
@@ -172,6 +189,7 @@ static int parse_head(struct stream *s, struct bytes b, struct errmsg *msg)
     for (unsigned i = 0; i < h->shards && i < SHARDS_MAX; i++) {
         h->counter[i] = dec_u64(&d);
         h->since[i] = dec_u64(&d);
+        h->shares[i] = format == STREAM_FORMAT_COPIES && dec_u8(&d) != 0;
         if (h->since[i] > h->counter[i] || (h->since[i] && !h->base))
             return damaged(s, msg, "an invalid header");
     }
@@ -231,6 +249,11 @@ const char *stream_name(const struct stream *s)
     return s->name;
 }
 
+void stream_seek_copies(struct stream *s)
+{
+    s->seeks_copies = true;
+}
+
 const struct backup_totals *stream_totals(const struct stream *s)
 {
     return &s->totals;
@@ -245,9 +268,14 @@ static bool can_be(const struct stream *s, const struct moment_row *r)
     if (r->key.n < 2 || r->key.n > KEY_MAX || r->value.n > VALUE_MAX)
         return false;
     unsigned shard = get_be16(r->key.p);
-    return shard < h->shards && head_has(h, shard) &&
-           bytes_cmp(bytes_of(s->last, s->last_n), r->key) < 0 && r->version > 0 &&
-           r->version <= h->counter[shard] && (r->value.p || r->version <= h->since[shard]);
+    if (shard >= h->shards || !head_has(h, shard) ||
+        bytes_cmp(bytes_of(s->last, s->last_n), r->key) >= 0 || r->version == 0 ||
+        r->version > h->counter[shard])
+        return false;
+    if (r->source.n == 0)
+        return r->value.p || r->version <= h->since[shard];
+    return h->shares[shard] && r->key.n < KEY_MAX && get_be16(r->source.p) == shard &&
+           !bytes_eq(r->source, r->key);
 }
 
 static int take_row(struct stream *s, struct moment_row *ret, struct errmsg *msg)
@@ -255,7 +283,10 @@ static int take_row(struct stream *s, struct moment_row *ret, struct errmsg *msg
     struct moment_row r = {.key = dec_raw(&s->rows, dec_u16(&s->rows))};
     r.version = dec_u64(&s->rows);
     uint32_t n = dec_u32(&s->rows);
-    if (n != LEFT_OUT) {
+    if (n == COPY) {
+        r.follows = dec_u8(&s->rows) != 0;
+        r.source = dec_raw(&s->rows, r.key.n);
+    } else if (n != LEFT_OUT) {
         r.value = dec_raw(&s->rows, n);
         if (!r.value.p)
             r.value.p = (const uint8_t *)"";
@@ -278,7 +309,7 @@ static int check_end(struct stream *s, struct bytes end, struct errmsg *msg)
     uint64_t rows = dec_u64(&d), values = dec_u64(&d), bytes = dec_u64(&d);
     struct bytes more = BYTES_NONE;
     s->ended = true;
-    if (s->has_gaps)
+    if (s->has_gaps || s->seeks_copies)
         return 0;
     if (!dec_done(&d) || rows != s->totals.rows || values != s->totals.values ||
         bytes != s->totals.bytes)

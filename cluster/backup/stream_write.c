@@ -14,6 +14,7 @@ struct stream_writer {
     uint32_t sections;
     uint64_t written;
     struct enc rows;
+    bool has_copies; /* among these */
     ZSTD_CCtx *zstd;
     uint8_t *packed;
     struct backup_totals totals;
@@ -36,7 +37,8 @@ static void write_all(struct stream_writer *w, const uint8_t *p, size_t n)
 static void write_section(struct stream_writer *w, char kind, struct bytes b)
 {
     uint8_t head[SECTION_HEAD];
-    struct section f = {.kind = kind, .bytes = (uint32_t)b.n, .number = w->sections++};
+    struct section f = {
+        .kind = kind, .has_copies = w->has_copies, .bytes = (uint32_t)b.n, .number = w->sections++};
     /* No room for more than would gain anything: then it is an error, and b goes as it is. */
     size_t n =
         kind == 'E' ? b.n : ZSTD_compressCCtx(w->zstd, w->packed, b.n - 1, b.p, b.n, PACK_LEVEL);
@@ -54,8 +56,9 @@ static void write_section(struct stream_writer *w, char kind, struct bytes b)
 static void write_head(struct stream_writer *w, const struct backup_head *h)
 {
     struct enc CLEANUP(enc_finish) e = {0};
+    bool shares = memchr(h->shares, true, h->shards) != NULL;
     enc_raw(&e, STREAM_MAGIC, strlen(STREAM_MAGIC));
-    enc_u32(&e, STREAM_FORMAT);
+    enc_u32(&e, shares ? STREAM_FORMAT_COPIES : STREAM_FORMAT_PLAIN);
     enc_u32(&e, h->level);
     enc_u64(&e, h->cluster);
     enc_u64(&e, h->id);
@@ -66,6 +69,8 @@ static void write_head(struct stream_writer *w, const struct backup_head *h)
     for (unsigned i = 0; i < h->shards; i++) {
         enc_u64(&e, h->counter[i]);
         enc_u64(&e, h->since[i]);
+        if (shares)
+            enc_u8(&e, h->shares[i]);
     }
     write_section(w, 'H', enc_view(&e));
 }
@@ -96,6 +101,7 @@ static void write_rows(struct stream_writer *w)
     if (w->rows.n > 0)
         write_section(w, 'R', enc_view(&w->rows));
     enc_reset(&w->rows);
+    w->has_copies = false;
 }
 
 int writer_add(struct stream_writer *w, const struct moment_row *row)
@@ -103,9 +109,17 @@ int writer_add(struct stream_writer *w, const struct moment_row *row)
     enc_u16(&w->rows, (uint16_t)row->key.n);
     enc_raw(&w->rows, row->key.p, row->key.n);
     enc_u64(&w->rows, row->version);
-    enc_u32(&w->rows, row->value.p ? (uint32_t)row->value.n : LEFT_OUT);
-    if (row->value.p)
-        enc_raw(&w->rows, row->value.p, row->value.n);
+    if (row->source.n > 0) {
+        ASSERT(row->source.n == row->key.n && !row->value.p);
+        enc_u32(&w->rows, COPY);
+        enc_u8(&w->rows, row->follows);
+        enc_raw(&w->rows, row->source.p, row->source.n);
+        w->has_copies = true;
+    } else if (row->value.p) {
+        enc_bytes(&w->rows, row->value);
+    } else {
+        enc_u32(&w->rows, LEFT_OUT);
+    }
     w->totals.rows++;
     w->totals.values += row->value.p != NULL;
     w->totals.bytes += row->value.n;

@@ -6,7 +6,8 @@
 
 struct bytes levels_say(const struct levels *l, char text[LEVELS_TEXT_MAX])
 {
-    int n = g_snprintf(text, LEVELS_TEXT_MAX, SOFTWARE " levels=%u-%u", l->oldest, l->newest);
+    int n = g_snprintf(text, LEVELS_TEXT_MAX, "raftfs " RAFTFS_VERSION " levels=%u-%u", l->oldest,
+                       l->newest);
     if (l->cluster)
         n += g_snprintf(text + n, (gulong)(LEVELS_TEXT_MAX - n), " cluster=%u", l->cluster);
     return bytes_of(text, (size_t)n);

@@ -2,76 +2,78 @@
 /*
  * level.h - feature levels: how programs of different versions work together.
  *
- * A *feature level* names a set of messages, log entries, rows and values. A program speaks a range
- * of levels, LEVEL_OLDEST to LEVEL_NEWEST. The cluster has one: a number in group 0's state that
- * never goes down. Group 0's leader raises it by itself as soon as all members and all mounts speak
- * the next one (cluster/node/member/level.h). From then on a program that does not speak it is
- * refused at hello.
+ * A *feature level* names a set of messages, log entries, rows and values. A program supports a
+ * range of levels, LEVEL_OLDEST to LEVEL_NEWEST. The cluster is at one level, which is stored in
+ * group 0 and never decreases. Group 0's leader raises it as soon as all members and all mounts
+ * support the next one (cluster/node/member/level.h). From then on, a program that does not support
+ * it is refused at hello.
  *
- * The rule. A program reads all that it knows, at any time. What another program may meet, it
- * sends, logs or stores only at a level that has it:
+ * The rule: a program always accepts every format that it knows. But it sends, logs or stores a
+ * format that another program may see only once the level includes that format:
  *
- *   node_level(n)           what a node may log, store, send to clients and to all members
+ *   node_level(n)           what a node may log, store, and send to clients and to all members
  *   client_level(c)         what a client may send, and put into values that other mounts read
- *   conn->level             (cluster/node/link/conn.h) what both ends of this connection speak:
+ *   conn->level             (cluster/node/link/conn.h) what both ends of this connection support:
  *                           enough for a message that is neither logged nor stored
  *
- * Programs hear of a new level one after the other. So one that still goes by N-1 may meet what is
- * written at level N. It can read that, for its code knows the level, and what it changes it leaves
- * in the form in which it found it. For the same reason a node may get a request of level N before
- * it may log it: it answers BUSY, and gets it again.
+ * Programs learn of a new level at different times, so one that is still at N-1 may see data of
+ * level N. It can read that data, because its code supports N, and it preserves the format of what
+ * it modifies. Likewise, a node may receive a request of level N before it may log it. It replies
+ * BUSY, and the sender retries.
  *
  * To change what is sent, logged or stored:
  *
- *   1. Leave the old form as it is. d97c76f refuses a message with one byte more than it knows. So
- *      a new field is a new message with a number of its own (msg.def.h), a new step of the log a
- *      new command (cluster/kv/kv.h), a new row a new table or key (cluster/kv/layout.h).
- *   2. Read both forms, always. Write the new one where the level has it, else the old one:
+ *   1. Leave the old format unchanged. d97c76f rejects a message with a single extra byte. So a new
+ *      field needs a new message number (msg.def.h), a new kind of log entry a new command
+ *      (cluster/kv/kv.h), and a new row a new table or key (cluster/kv/layout.h).
+ *   2. Always read both formats. Write the new one only if the level includes it:
  *      `if (client_level(c) >= LEVEL_2)`.
- *   3. If the newest level was released already, add the next one here, with a line that says what
- *      it brought, and make it LEVEL_NEWEST.
- *   4. Test both: node_config.level_max holds a node back, as if it was older, and
- *      tests/sh/801 runs a cluster of released and present programs.
+ *   3. If the newest level has been released, add the next one here, list what it adds, and make it
+ *      LEVEL_NEWEST.
+ *   4. Test both formats: node_config.level_max makes a node behave like an older one, and
+ *      tests/sh/801 runs a cluster of released and current programs.
  *
- * No log entry or snapshot reaches an older node that could not read it: by then there is no such
- * node in the cluster. An older program that is started on such files refuses them (LAYOUT_FORMAT,
+ * No log entry or state transfer reaches a node that is too old to read it, because the level rises
+ * only when no such node is left. An older program refuses to start on such files (LAYOUT_FORMAT,
  * cluster/kv/layout.h).
  */
 #pragma once
 
 #include "cluster/base/bytes.h"
 
-#define LEVEL_1 1 /* the first release (d97c76f), whose hello says nothing of levels */
-/* Levels themselves; clocks compared; blocks counted in inodes; mounts told before changes. */
+#define LEVEL_1 1 /* the first release (d97c76f), whose hello names no levels */
+/* Feature levels; clock comparison; block counts in inodes; cache invalidation. */
 #define LEVEL_2 2
-/* Jobs that choose their order and partitions. */
+/* Jobs that choose their sort order and partitions. */
 #define LEVEL_3 3
-/* Jobs that read compressed files, or say where their result goes; locks that one mount gives out; files
- * that exchange their texts. */
+/* Jobs with compressed input or an output path; lock delegations; exchange of content ids. */
 #define LEVEL_4 4
-/* Jobs of several stages, with other records than lines, or that keep their result up to date; nodes
- * that are drained or move to another address; revoked certificates; moments for backups. */
+/* Multi-stage jobs, record formats other than lines, and incremental jobs; draining a node, and
+ * changing its address; certificate revocation; moments for backups. */
 #define LEVEL_5 5
-/* Records of group 0; zones and healing; the scrub; snapshots that leave out the files that the follower
- * has; more than 9 learners; write delegations. */
+/* Records of group 0; zones and healing; the scrub; state transfers that omit the files that the
+ * follower has; more than 9 learners; write delegations; users' snapshots. */
 #define LEVEL_6 6
+/* A write-back mount reports that it waits for the cluster; backups store shared values once; group 0
+ * records when a snapshot was last removed; quotas count extended attributes, and limit each user; a
+ * job records its submitter's umask, and whether root submitted it without privileges. */
+#define LEVEL_7 7
 
 #define LEVEL_OLDEST LEVEL_1
-#define LEVEL_NEWEST LEVEL_6
+#define LEVEL_NEWEST LEVEL_7
 #define LEVEL_MAX    9999 /* of any program */
 
-/* What a hello's `software` says: "raftfs 0.1.0 levels=1-2", of a node also " cluster=2". Words
- * that are not known are passed over. */
+/* The field `software` of a hello: "raftfs VERSION levels=1-2"; a node adds " cluster=2". Unknown
+ * words are ignored. */
 struct levels {
-    unsigned oldest, newest; /* that the program speaks */
-    unsigned cluster;        /* of a node: the level in force, as far as it knows; 0: no node */
+    unsigned oldest, newest; /* the range that the program supports */
+    unsigned cluster;        /* the cluster's level, as far as this node knows; 0: not a node */
 };
 
-#define SOFTWARE        "raftfs 0.1.0"
 #define LEVELS_TEXT_MAX 64
 
-/* Fills text and gives it as bytes. */
+/* Formats `l` into `text`; the result points into it. */
 struct bytes levels_say(const struct levels *l, char text[LEVELS_TEXT_MAX]);
-/* Text that says nothing of levels means LEVEL_1 alone. -ERR_INVALID: levels_say makes no such
- * text. */
+/* Parses that text. Without levels it means LEVEL_1 alone. -ERR_INVALID: levels_say cannot have
+ * produced it. */
 NODISCARD int levels_hear(struct bytes software, struct levels *ret);

@@ -41,7 +41,7 @@
 /* A result kept for a retry: larger reads must be asked without writes. */
 #define RESULT_BYTES_MAX KIB(64)
 
-/* Marks of one shard (cluster/kv/marks.h): one for each snapshot, and as many that wait to be dropped. */
+/* Marks of one shard (cluster/kv/snapshot/marks.h): one for each snapshot, and as many that wait to be dropped. */
 #define MARKS_MAX 512
 
 /* One frame on the wire: a batch of appends or one snapshot chunk plus headers. */
@@ -53,7 +53,7 @@
 /* Read-only mounts and guests that one node lists. */
 #define SESSIONLESS_MAX 1024
 
-/* Records of group 0 (cluster/kv/records.h): a few for each node and each group. */
+/* Records of group 0 (cluster/kv/meta/records.h): a few for each node and each group. */
 #define RECORDS_MAX      1024
 #define RECORD_NAME_MAX  64
 #define RECORD_VALUE_MAX KIB(2)

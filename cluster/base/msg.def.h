@@ -72,7 +72,7 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define SESSION_STATES_FIELDS(F, L)       F(U8, unused)
 #define SESSION_STATES_REPLY_FIELDS(F, L) F(U16, status) L(session_state, all, SESSIONS_MAX)
 
-/* Mounts without a session (cluster/node/sessionless.h). ANNOUNCE: a read-only mount, named by a random
+/* Mounts without a session (cluster/node/read_only_mounts.h). ANNOUNCE: a read-only mount, named by a random
  * number, is there or gone; answered by STATUS. LIST: those that this node knows, guests included. No
  * feature level has these: nothing is stored, and a node that does not know them answers INVALID. */
 #define MOUNT_ANNOUNCE_FIELDS(F, L)   F(U64, mount) F(U8, gone) F(BYTES, name)
@@ -116,7 +116,7 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
     F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U64, index_time) F(U64, id)        \
     F(U64, offset) F(U8, last) F(BYTES, conf) F(BYTES, data)
 #define SNAP_ACK_FIELDS(F, L) F(U32, gid) F(U64, term) F(U64, id) F(U64, offset) F(U16, status)
-/* LEVEL_6: a chunk of the stream of cluster/store/delta.h, answered by SNAP_ACK. Once the receiver has
+/* LEVEL_6: a chunk of the stream of cluster/store/state/delta.h, answered by SNAP_ACK. Once the receiver has
  * the list of files, a SNAP_NEED comes before its next SNAP_ACK, and again on each new connection. files:
  * the bitmap; other: another node, of whose files the receiver has other_bytes, or 0. */
 #define SNAP_DELTA_FIELDS(F, L) SNAP_CHUNK_FIELDS(F, L) F(U32, crc)
@@ -155,13 +155,13 @@ enum member_op { MEMBER_ADD = 1, MEMBER_PROMOTE = 2, MEMBER_REMOVE = 3 };
 #define MEMBERS_REPLY_FIELDS(F, L)                                                                 \
     F(U16, status) F(U32, leader) F(U16, shards) F(U64, index) F(U64, last) F(U8, joint)           \
     L(member, members, NODES_MAX)
-/* A KV_CMD_NODE's (cluster/kv/nodes.h); never sent by itself. */
+/* A KV_CMD_NODE's (cluster/kv/meta/nodes.h); never sent by itself. */
 #define NODE_RECORD_FIELDS(F, L) F(U32, node) F(U8, state) F(BYTES, address)
-/* A KV_CMD_MET's (cluster/kv/met.h); never sent by itself. */
+/* A KV_CMD_MET's (cluster/kv/meta/met.h); never sent by itself. */
 #define NODE_MET_FIELDS(F, L) F(U32, node) F(U64, incarnation)
 
 /* A new group with these first members; what an administrator asks the leader of group 0, and a
- * KV_CMD_GROUP's body (cluster/kv/groups.h). Answered by STATUS once it is committed, or why not; the
+ * KV_CMD_GROUP's body (cluster/kv/meta/groups.h). Answered by STATUS once it is committed, or why not; the
  * same again is done already. */
 #define GROUP_CREATE_FIELDS(F, L) F(U32, gid) L(group_member, members, VOTERS_MAX)
 /* Where the replicas of a group shall live: what an administrator asks the leader of group 0; also a
@@ -178,7 +178,7 @@ enum member_op { MEMBER_ADD = 1, MEMBER_PROMOTE = 2, MEMBER_REMOVE = 3 };
 #define HEAL_RECORD_FIELDS(F, L)                                                                   \
     F(U8, pause) L(heal_node, nodes, NODES_MAX) L(heal_group, groups, GROUPS_MAX + 1)
 
-/* Which group owns which shard (cluster/kv/config.h). CHANGE: the next configuration, made from
+/* Which group owns which shard (cluster/kv/meta/config.h). CHANGE: the next configuration, made from
  * number `num`; gids of JOIN, LEAVE and RECALL; shard and gids[0] of MOVE. MOVED: these shards'
  * moves to configuration `num` are done; or, as the command KEPT, they were taken back. All are
  * commands of group 0's log. */
@@ -285,7 +285,7 @@ enum prepare_wait {
 
 /* Time (cluster/node/member/clocks.h), from LEVEL_2 on. CLOCK: between members; asked: the asker's own time;
  * wall: the other's clock, 0: that is the question. CLOCK_SEEN: of a client, before a request: the
- * newest time that it was told by any group. CLOCK_AHEAD: a KV_CMD_CLOCK's (cluster/kv/date.c). */
+ * newest time that it was told by any group. CLOCK_AHEAD: a KV_CMD_CLOCK's (cluster/kv/timestamps.c). */
 #define CLOCK_FIELDS(F, L)       F(U64, asked) F(U64, wall)
 #define CLOCK_SEEN_FIELDS(F, L)  F(U64, time)
 #define CLOCK_AHEAD_FIELDS(F, L) F(U64, ahead)
@@ -320,7 +320,7 @@ enum listen_want {
 /* From LEVEL_6 on: txn is a TXN without writes, and is answered as one. After the read began, its client
  * still had the lease of group gid under this term (cluster/node/leased_read.h). */
 #define LEASED_READ_FIELDS(F, L) F(U32, gid) F(U64, term) F(BYTES, txn)
-/* Users' snapshots (cluster/kv/marks.h), from LEVEL_6 on. READ: txn is a TXN without writes, and is
+/* Users' snapshots (cluster/kv/snapshot/marks.h), from LEVEL_6 on. READ: txn is a TXN without writes, and is
  * answered as one, from the keys as they were at that snapshot; NOT_FOUND: a shard has no such mark. Of a
  * scan's result, `version` is the shard's counter at the mark, and with `more` a non-empty `value` is the
  * key at which to continue. The others are the bodies and answers of commands, never sent by themselves.
@@ -337,7 +337,7 @@ enum listen_want {
  * Also a KV_CMD_REVOKE's body. Answered by STATUS once it is committed. */
 #define CERT_REVOKE_FIELDS(F, L) F(U64, key) F(BYTES, name)
 
-/* Records (cluster/kv/records.h), from LEVEL_6 on. SET: to the leader of group 0, and a KV_CMD_RECORD's
+/* Records (cluster/kv/meta/records.h), from LEVEL_6 on. SET: to the leader of group 0, and a KV_CMD_RECORD's
  * body; answered by STATUS once it is committed. expect: the record's index (0: it is absent), or
  * RECORD_ANY. An empty value removes it. LIST: answered by any node from what it has applied. */
 #define RECORD_ANY UINT64_MAX
@@ -355,11 +355,17 @@ enum revoke_reason { REVOKE_CLEAN = 1, REVOKE_SESSION_ENDED = 2 };
 #define DELEGATION_LIST_REPLY_FIELDS(F, L)                                                         \
     F(U16, status) L(delegation_holder, holders, SESSIONS_MAX)                                     \
     L(delegation_loss, losses, (GROUPS_MAX + 1) * DELEGATION_LOSSES_MAX)
+/* From LEVEL_7 on. HELD_UP: of a holder, to the leader of the group that has `shard`: its requests to the
+ * shards `awaited` get no result. Answered by STATUS. LIST: answered by any node at once, for the groups
+ * that it leads. */
+#define HELD_UP_FIELDS(F, L)            F(U64, client) F(U16, shard) L(shard_id, awaited, SHARDS_MAX)
+#define HELD_UP_LIST_FIELDS(F, L)       F(U8, unused)
+#define HELD_UP_LIST_REPLY_FIELDS(F, L) F(U16, status) L(awaited_group, all, SESSIONS_MAX)
 
 /* The catalog of snapshots (snapshot.h), from LEVEL_6 on. Clients ask group 0's leader. TAKE: nonce is a
  * random number, the same in each retry; answered by TAKEN, whose record is a SNAPSHOT_RECORD. LIST:
  * answered by a linearizable RECORD_LIST_REPLY. REMOVE and RENEW: answered by STATUS. CHANGE: a
- * KV_CMD_SNAPSHOT's body (cluster/kv/snapshot_catalog.h). */
+ * KV_CMD_SNAPSHOT's body (cluster/kv/meta/snapshot_catalog.h). */
 enum snapshot_op {
     SNAPSHOT_OP_BEGIN = 1,
     SNAPSHOT_OP_COMPLETE = 2,
@@ -374,7 +380,7 @@ enum snapshot_op {
 #define SNAPSHOT_RECORD_FIELDS(F, L)                                                               \
     F(U64, number) F(U64, time) F(U64, nonce) F(U8, kind) F(BYTES, name)
 #define SNAPSHOT_CHANGE_FIELDS(F, L) F(U8, op) F(U64, number) F(BYTES, record)
-/* Taking one (cluster/node/catalog/take.h): group 0's leader asks the leader of group gid. PROBE: could it
+/* Taking one (cluster/node/snapshot/take.h): group 0's leader asks the leader of group gid. PROBE: could it
  * take part? READY says how many shards it serves. HOLD: answered by MOMENT_HELD once the group is quiet;
  * with `release` it ends the hold, and STATUS answers. MARK: logs the marks and ends the hold, which
  * term and hold name. */
@@ -392,7 +398,8 @@ enum snapshot_op {
  * term and number name this very hold; quiet: what was under way has ended. MARK: of that hold; the
  * leader logs a KV_CMD_MOMENT with ENTRY (until: shards that came later do not count), and the hold
  * ends. KEEP: of any node: somebody still wants what it kept, or no longer (let_go). READ: rows of a
- * shard behind key `after`, values of versions up to `since` left out. */
+ * shard behind key `after`, values of versions up to `since` left out. BODIES (LEVEL_7): as READ, but the
+ * rows are those of a KV_SCAN_BODIES. */
 #define MOMENT_HOLD_FIELDS(F, L)  F(U32, gid) F(U64, name) F(U8, let_go)
 #define MOMENT_HELD_FIELDS(F, L)  F(U64, term) F(U64, number) F(U8, quiet)
 #define MOMENT_MARK_FIELDS(F, L)  F(U32, gid) F(U64, name) F(U64, term) F(U64, number)
@@ -493,6 +500,7 @@ enum snapshot_op {
     X(moment_views, 106, MOMENT_VIEWS_FIELDS)                                                      \
     X(moment_read, 107, MOMENT_READ_FIELDS)                                                        \
     X(moment_rows, 108, MOMENT_ROWS_FIELDS)                                                        \
+    X(moment_bodies, 109, MOMENT_READ_FIELDS)                                                      \
     X(cert_revoke, 110, CERT_REVOKE_FIELDS)                                                        \
     X(record_set, 111, RECORD_SET_FIELDS)                                                          \
     X(record_list, 112, RECORD_LIST_FIELDS)                                                        \
@@ -500,6 +508,9 @@ enum snapshot_op {
     X(delegation_revoke, 150, DELEGATION_REVOKE_FIELDS)                                            \
     X(delegation_list, 151, DELEGATION_LIST_FIELDS)                                                \
     X(delegation_list_reply, 152, DELEGATION_LIST_REPLY_FIELDS)                                    \
+    X(held_up, 153, HELD_UP_FIELDS)                                                                \
+    X(held_up_list, 154, HELD_UP_LIST_FIELDS)                                                      \
+    X(held_up_list_reply, 155, HELD_UP_LIST_REPLY_FIELDS)                                          \
     X(leased_read, 160, LEASED_READ_FIELDS)                                                        \
     X(snapshot_read, 170, SNAPSHOT_READ_FIELDS)                                                    \
     X(mark_set, 171, MARK_SET_FIELDS)                                                              \

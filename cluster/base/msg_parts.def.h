@@ -22,6 +22,9 @@ enum kv_read_op {
     KV_SCAN_CHANGED = 3, /* the keys that had a value in the older snapshot `off`, and have been
                             written or deleted between the two; with their old versions, no values */
     KV_SCAN_SINCE = 4,   /* as KV_SCAN_ALL, but values of versions up to `off` are left out */
+    KV_SCAN_BODIES = 5,  /* keys and versions; in place of a value the name of its body, or nothing. Keys
+                            with the same name share their value. May find no keys at all in a shard
+                            that shares no body. LEVEL_7 */
 };
 enum kv_scan_off {
     KV_SCAN_ALL = 0,
@@ -124,7 +127,7 @@ enum replica_state {
 #define GROUP_PLACE_FIELDS(F, L)                                                                   \
     F(U32, gid) L(group_member, members, VOTERS_MAX) L(group_member, home, VOTERS_MAX)             \
     L(group_member, held, VOTERS_MAX)
-/* Of healing (cluster/base/heal_state.h). NODE: down_ms counts up to heal-after; substitute: the
+/* Of healing (cluster/base/proto/heal_state.h). NODE: down_ms counts up to heal-after; substitute: the
  * learner that took its vote in group 0, or 0. LED_GROUP: a group as its leader sees it. */
 #define HEAL_NODE_FIELDS(F, L)                                                                     \
     F(U32, node) F(U8, phase) F(U32, down_ms) F(U8, demoted) F(U32, substitute)
@@ -154,7 +157,7 @@ enum replica_state {
 /* A mount without a session. since: the time of day; directory: of a guest, else empty. */
 #define MOUNT_STATE_FIELDS(F, L)                                                                   \
     F(U64, mount) F(U64, since) F(BYTES, name) F(BYTES, from) F(BYTES, directory)
-/* A named value of group 0 (cluster/kv/records.h). index: of the entry that last changed it. */
+/* A named value of group 0 (cluster/kv/meta/records.h). index: of the entry that last changed it. */
 #define RECORD_FIELDS(F, L) F(BYTES, name) F(U64, index) F(BYTES, value)
 /* A session's write delegations in the groups that a node leads. recalled: so many of them; waited_ms:
  * the age of the oldest recall for which a request or a move waits, 0: there is none. */
@@ -163,6 +166,8 @@ enum replica_state {
     F(U32, waited_ms)
 /* A dirty delegation of this session was revoked. time: of day; name: empty if it is not known. */
 #define DELEGATION_LOSS_FIELDS(F, L) F(U64, client) F(BYTES, name) F(U64, time)
+/* This holder has said lately that it is held up, and may be waiting for this group. */
+#define AWAITED_GROUP_FIELDS(F, L) F(U64, client) F(U32, gid)
 
 #define MSG_PARTS(X)                                                                               \
     X(kv_compare, KV_COMPARE_FIELDS)                                                               \
@@ -200,6 +205,7 @@ enum replica_state {
     X(kv_record, RECORD_FIELDS)                                                                    \
     X(delegation_holder, DELEGATION_HOLDER_FIELDS)                                                 \
     X(delegation_loss, DELEGATION_LOSS_FIELDS)                                                     \
+    X(awaited_group, AWAITED_GROUP_FIELDS)                                                         \
     X(client_id, CLIENT_ID_FIELDS)                                                                 \
     X(recall_number, RECALL_NUMBER_FIELDS)                                                         \
     X(recalled_key, RECALLED_KEY_FIELDS)                                                           \

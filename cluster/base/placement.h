@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "cluster/base/zones.h"
+#include "cluster/base/proto/zones.h"
 
 #define PLACEMENT_REPLICAS 3 /* of a group, unless an administrator asks for another number */
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client.c - the contract of client.h: transactions, waits, other requests. */
 #include <signal.h>
-#include "cluster/base/delegation.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/delegation.h"
 #include "cluster/client/impl.h"
 
 int client_create(const struct client_options *o, struct client **ret, struct errmsg *msg)
@@ -267,7 +267,7 @@ static int start(struct client *c, struct txn *t, uint64_t deadline_ns,
     ASSERT(!t->call);
     ASSERT(t->m.n_compares + t->m.n_reads + t->m.n_writes > 0);
     ASSERT(!t->snapshot || !t->m.n_writes);
-    if (t->snapshot && parts_start(c, t))
+    if (t->snapshot && snapshot_read_start(c, t))
         return 0;
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_txn_reply);
     int r;
@@ -313,7 +313,7 @@ static int take_reply(struct client *c, struct txn *t, struct client_call *call,
     if (dec_txn_reply(buf_bytes(t->reply_buf), &t->arena, &t->reply) < 0 ||
         (status == 0 && t->reply.n_reads != n_reads))
         return -ERR_INVALID;
-    seen_learn(c, call, t->reply.time);
+    cluster_time_learn(c, call, t->reply.time);
     if (!t->snapshot && (t->keep || t->m.n_writes || (t->leased && !call->anywhere)))
         listen_need(c, call->group);
     if (!call->sent_again)
@@ -357,7 +357,7 @@ static int finish(struct client *c, struct txn *t, uint64_t deadline_ns,
     int r;
 
     if (t->parts)
-        return parts_wait(c, t, deadline_ns, cancel);
+        return snapshot_read_wait(c, t, deadline_ns, cancel);
     while ((r = finish_one(c, t, deadline_ns, cancel)) == 1) {
         r = start(c, t, deadline_ns, cancel);
         if (r < 0)
@@ -425,6 +425,20 @@ int client_sessions(struct client *c, struct arena *a, struct counter **ret, siz
     *ret = reply.live;
     *ret_n = reply.n_live;
     return 0;
+}
+
+int client_report_held_up(struct client *c, const struct msg_held_up *m, unsigned deadline_ms,
+                          struct client_cancel *cancel)
+{
+    struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_status);
+
+    call_is_small(call);
+    call->shard = m->shard;
+    call->of_leader = true;
+    call_aim(c, call);
+    FRAME(&call->frame, held_up, call->ticket.id, m);
+    int r = call_run(c, call, deadline_in(deadline_ms), cancel);
+    return r < 0 ? r : -(int)call_status(call);
 }
 
 int client_ask_node(struct client *c, uint32_t node, unsigned type, struct bytes body,

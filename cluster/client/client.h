@@ -198,6 +198,8 @@ unsigned txn_changed(struct txn *t, struct bytes lo, struct bytes hi, uint64_t s
 /* As txn_scan, but the values of versions up to `version` are left out: for incremental backups. */
 unsigned txn_scan_since(struct txn *t, struct bytes lo, struct bytes hi, uint64_t version,
                         uint64_t limit);
+/* Finds the keys that share a value (KV_SCAN_BODIES), from LEVEL_7 on. Paged like a scan. */
+unsigned txn_scan_bodies(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit);
 /* For implementations of txn_wait: advances each scan that has found nothing yet and names where to
  * continue. True: there was one, so the transaction must run again. */
 bool txn_resume_scans(struct txn *t);
@@ -223,7 +225,7 @@ struct txn_cloned {
 NODISCARD int txn_cloned(const struct txn *t, struct txn_cloned *ret);
 
 /*
- * Write delegations; base/delegation.h has the rules. Only at LEVEL_6, and with a listener, whose
+ * Write delegations; base/proto/delegation.h has the rules. Only at LEVEL_6, and with a listener, whose
  * `recall` gets the recalls. Set txn.session. Once a session has sent a TAKE, the client names it in
  * all reads, and keeps places in its window free for batches, TAKE, CLEAN and RETURN. These four
  * never fail with -ERR_NO_SPACE: they wait. So does any request that meets another's delegation.
@@ -238,6 +240,10 @@ void txn_return(struct txn *t, uint16_t shard, uint64_t epoch);
 void client_keep_lease(struct client *c, uint16_t shard);
 /* The holder has dated a change itself: the client's next write gets a later time. */
 void client_note_time(struct client *c, uint64_t time);
+/* Sends HELD_UP to the leader of m->shard's group. Only at LEVEL_7. It needs no place in the window, so no
+ * write delays it. -ERR_TIMEOUT, -ERR_CANCELED, or the leader's refusal. */
+NODISCARD int client_report_held_up(struct client *c, const struct msg_held_up *m,
+                                    unsigned deadline_ms, struct client_cancel *cancel);
 
 /* deadline_ms 0: no deadline. cancel may be NULL. 0, -ERR_FAILED (reply.failed tells which), or an
  * error without a reply. */

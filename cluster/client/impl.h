@@ -11,8 +11,8 @@
  *   leader.c        which group has a shard, which nodes lead it and have replicas, as the nodes say
  *   closest_node.c  which node is asked for a read, where any will do
  *   blank.c         a write that waits for long does not hold up the shard of its result
- *   parts.c         a snapshot's read of several shards
- *   seen.c          the newest time that any group told
+ *   snapshot_read.c         a snapshot's read of several shards
+ *   cluster_time.c          the newest time that any group told
  *   session.c       the session, request numbers, the keeper thread
  *   release.c       what nodes keep for retries, and need not any more
  *   listen.c        what groups promise to tell, and a thread for each that did
@@ -76,7 +76,7 @@ struct client_node {
     uint64_t generation;            /* lock; a failure makes older connections useless */
     uint32_t read_us;               /* atomic, see closest_node.c; 0: not measured yet */
     uint64_t avoid_ns;              /* atomic, see closest_node.c: until then */
-    uint64_t seen;                  /* atomic, see seen.c: the newest time that it told */
+    uint64_t seen;                  /* atomic, see cluster_time.c: the newest time that it told */
     enum locality locality;         /* atomic: as of the last connection that was opened */
 };
 
@@ -128,7 +128,7 @@ struct client {
     /* Those that were heard of; the first is group 0. Only added to, as nodes. */
     struct client_group groups[GROUPS_MAX + 1];
     unsigned n_groups;         /* atomic; written under lock */
-    uint64_t seen;             /* atomic, see seen.c */
+    uint64_t seen;             /* atomic, see cluster_time.c */
     uint64_t next_request;     /* atomic: frame ids */
     uint64_t reads_any;        /* atomic: so many were asked of any node */
     struct client_stats stats; /* atomic each */
@@ -168,7 +168,7 @@ struct client_call {
     uint32_t n_reads;
     bool spans;       /* a write with keys in several shards, see blank.c */
     bool blanked;     /* a blank was sent under its name */
-    bool delegates;   /* a batch, TAKE, CLEAN or RETURN (base/delegation.h) */
+    bool delegates;   /* a batch, TAKE, CLEAN or RETURN (base/proto/delegation.h) */
     bool speculative; /* a read for which ERR_DELEGATED is final */
     bool once;        /* call_ask: it must not be executed twice, and has no name */
     bool timeout_is_answer;
@@ -305,10 +305,10 @@ NODISCARD int nap(uint32_t *word, uint32_t seen, uint64_t deadline_ns,
 void nap_step(uint32_t *word);
 void nap_wake(uint32_t *word); /* may be gone already */
 
-/* seen.c */
-void seen_learn(struct client *c, const struct client_call *call, uint64_t time);
+/* cluster_time.c */
+void cluster_time_learn(struct client *c, const struct client_call *call, uint64_t time);
 /* What the call's node should be told before the call; 0: nothing. */
-uint64_t seen_to_tell(const struct client_call *call);
+uint64_t cluster_time_to_tell(const struct client_call *call);
 
 /* session.c */
 /* Opens the session if none was yet. */
@@ -338,11 +338,11 @@ NODISCARD int blank_run(struct client *c, struct client_call *call, uint64_t dea
 /* The call is answered. True: by the blank, and so was not executed. */
 bool blank_won(const struct client_call *call);
 
-/* parts.c */
+/* snapshot_read.c */
 /* Starts one read for each shard that t names. False: it names only one, and nothing was done. */
-bool parts_start(struct client *c, struct txn *t);
-NODISCARD int parts_wait(struct client *c, struct txn *t, uint64_t deadline_ns,
-                         struct client_cancel *cancel);
+bool snapshot_read_start(struct client *c, struct txn *t);
+NODISCARD int snapshot_read_wait(struct client *c, struct txn *t, uint64_t deadline_ns,
+                                 struct client_cancel *cancel);
 
 /* release.c */
 /* Tells the groups where shards have results of this client, and got no new one since the last

@@ -345,7 +345,7 @@ void pool_finish(struct client *c)
 int pool_send(struct client_call *call, uint64_t deadline_ns, struct client_cancel *cancel)
 {
     struct enc e CLEANUP(enc_finish) = {0};
-    const struct msg_clock_seen seen = {seen_to_tell(call)};
+    const struct msg_clock_seen seen = {cluster_time_to_tell(call)};
     struct bytes frame = bytes_of(call->frame.p + call->ahead, call->frame.n - call->ahead);
 
     if (seen.time)

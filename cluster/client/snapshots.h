@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapshots.h - takes, lists and removes snapshots (base/snapshot.h). Group 0's leader does the work.
+ * snapshots.h - takes, lists and removes snapshots (base/proto/snapshot.h). Group 0's leader does the work.
  *
  * All calls block, need no session, and may be made from any thread. `cancel` and `msg` may be NULL; each
  * error has a message for a person. Errors of all calls:
@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "cluster/client/client.h"
 
 /* The snapshot has every write that was acknowledged before the call, and none that began after it. A

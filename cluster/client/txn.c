@@ -2,8 +2,8 @@
 /* txn.c - building a transaction: arrays that grow in its arena. Pure. */
 #include "cluster/client/client.h"
 
-#include "cluster/base/delegation.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/delegation.h"
 
 /* The next free element of one of the three lists; the old array stays in the arena until reset. */
 #define TXN_GROW(t, list, cap, type)                                                               \
@@ -183,6 +183,11 @@ unsigned txn_scan_since(struct txn *t, struct bytes lo, struct bytes hi, uint64_
     return add_read(
         t,
         (struct kv_read){.op = KV_SCAN_SINCE, .key = lo, .hi = hi, .off = version, .len = limit});
+}
+
+unsigned txn_scan_bodies(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit)
+{
+    return add_read(t, (struct kv_read){.op = KV_SCAN_BODIES, .key = lo, .hi = hi, .len = limit});
 }
 
 bool txn_resume_scans(struct txn *t)

@@ -2,9 +2,9 @@
 #include "cluster/ctl/backup_record.h"
 
 #include <string.h>
-#include "cluster/base/backup_outcome.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/backup_outcome.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/survey/records.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * backup_record.h - records in the cluster that a backup has begun and how it has ended, for health
- * and the metrics (cluster/base/backup_outcome.h).
+ * and the metrics (cluster/base/proto/backup_outcome.h).
  *
  * Each call takes some seconds at most. Nothing is recorded below LEVEL_6, or without an
  * administrator's certificate. No error here is a failure of the backup.

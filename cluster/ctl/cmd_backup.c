@@ -102,6 +102,16 @@ static const struct backup_file *choose_base(const struct backup_catalog *s, con
     return faulty ? NULL : f;
 }
 
+/* Adds the paths of f (may be NULL) and of what it builds on, and then NULL. */
+static const char *const *list_chain(const struct backup_catalog *s, const struct backup_file *f,
+                                     GPtrArray *paths)
+{
+    for (; f && paths->len < CHAIN_MAX; f = backup_catalog_base(s, f))
+        g_ptr_array_add(paths, g_build_filename(s->dir, f->name, NULL));
+    g_ptr_array_add(paths, NULL);
+    return (const char *const *)paths->pdata;
+}
+
 static void save_to_dir(struct client *c, const struct given *g,
                         const struct snapshot_info *snapshot, const char *dir, struct outcome *out)
 {
@@ -128,9 +138,11 @@ static void save_to_dir(struct client *c, const struct given *g,
     for (guint i = 0; i < bad->len; i++)
         (void)ctl_error("backup: %s; nothing builds on it", (char *)bad->pdata[i]);
     const struct backup_file *base = g->full ? NULL : choose_base(s, g, previous, &fault);
+    g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
     g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {.snapshot = snapshot,
                                    .base = base ? &base->head : NULL,
+                                   .base_paths = list_chain(s, base, paths),
                                    .rate = g->bytes_s,
                                    .tell = tell,
                                    .ctx = &meter};
@@ -190,10 +202,22 @@ static int open_since(const struct given *g, struct stream **ret, struct errmsg 
     return 0;
 }
 
+/* The same for the file of --since, and what lies beside it. */
+static const char *const *list_since(const char *path, const struct stream *base, GPtrArray *paths)
+{
+    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    g_autofree char *dir = g_path_get_dirname(path);
+    const struct backup_file since = {.head = *stream_head(base)};
+    bool has_more = since.head.base && backup_catalog_open(dir, NULL, &s, NULL) == 0;
+    g_ptr_array_add(paths, g_strdup(path));
+    return list_chain(s, has_more ? backup_catalog_base(s, &since) : NULL, paths);
+}
+
 static void save_to_stdout(struct client *c, const struct given *g,
                            const struct snapshot_info *snapshot, struct outcome *out)
 {
     struct stream *CLEANUP(stream_close) base = NULL;
+    g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
     struct backup_meter meter;
     struct save_progress p;
     if (g->since && open_since(g, &base, &out->why) < 0)
@@ -201,6 +225,7 @@ static void save_to_stdout(struct client *c, const struct given *g,
     g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {.snapshot = snapshot,
                                    .base = base ? stream_head(base) : NULL,
+                                   .base_paths = base ? list_since(g->since, base, paths) : NULL,
                                    .rate = g->bytes_s,
                                    .tell = tell,
                                    .ctx = &meter};

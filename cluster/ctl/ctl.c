@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include "cluster/base/command_line.h"
 #include "cluster/base/nearest.h"
 #include "cluster/base/net.h"
 
@@ -97,7 +98,7 @@ bool ctl_parse_common(struct ctl *ctl, const struct ctl_command *self, GOptionCo
         g_option_context_add_main_entries(context, entries, NULL);
     g_option_context_add_main_entries(context, common, NULL);
     g_option_context_set_strict_posix(context, !self);
-    if (!g_option_context_parse(context, argc, argv, &error))
+    if (!command_line_parse(context, argc, argv, &error))
         return option_error(self, error, common, entries);
     if (conf) {
         g_free(ctl->conf);

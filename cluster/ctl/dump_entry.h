@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "cluster/store/record.h"
+#include "cluster/store/wal/record.h"
 
 /* "noop", "data", "conf" or "?": the record's kind, as cluster/raft numbers it. */
 const char *entry_kind(const struct record *r);

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include "cluster/ctl/config_text.h"
 #include "cluster/base/key_text.h"
-#include "cluster/kv/config.h"
+#include "cluster/kv/meta/config.h"
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/layout.h"
 #include "cluster/kv/prepared.h"

@@ -8,7 +8,7 @@
 #include "cluster/base/key_text.h"
 #include "cluster/kv/value.h"
 #include "cluster/kv/shards.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 #define SHOWN_VALUE_MAX 64
 #define SHARD_NUMBERS   65536u

@@ -5,7 +5,7 @@
 #include "cluster/ctl/dump_entry.h"
 #include "cluster/base/json.h"
 #include "cluster/base/key_text.h"
-#include "cluster/store/inspect.h"
+#include "cluster/store/wal/inspect.h"
 
 struct wal_dump {
     const struct dump_options *o;

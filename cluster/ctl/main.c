@@ -6,6 +6,7 @@
 #include <string.h>
 #include "cluster/base/log.h"
 #include "cluster/base/nearest.h"
+#include "cluster/base/version.h"
 #include "cluster/ctl/commands.h"
 
 #define TIMEOUT_S_DEFAULT 10
@@ -14,7 +15,7 @@ static int cmd_version(struct ctl *ctl, const struct ctl_command *self, int argc
 {
     if (!ctl_parse(ctl, self, NULL, &argc, &argv, 0, 0))
         return CTL_USAGE;
-    printf("raftfsctl %s\n", RAFTFS_VERSION);
+    printf("raftfsctl %s\n", version_full);
     return CTL_OK;
 }
 
@@ -179,7 +180,7 @@ int main(int argc, char **argv)
     if (!ctl_parse_common(&ctl, NULL, context, entries, &argc, &argv)) {
         status = CTL_USAGE;
     } else if (version) {
-        printf("raftfsctl %s\n", RAFTFS_VERSION);
+        printf("raftfsctl %s\n", version_full);
         status = CTL_OK;
     } else if (argc < 2) {
         status = ctl_usage("no command given; see raftfsctl --help");

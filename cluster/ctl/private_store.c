@@ -9,7 +9,7 @@
 #include "cluster/base/conf.h"
 #include "cluster/ctl/dump.h"
 #include "cluster/ctl/rescue.h"
-#include "cluster/store/inspect.h"
+#include "cluster/store/wal/inspect.h"
 
 struct log_end {
     uint32_t gid;

@@ -4,13 +4,13 @@
 #include <inttypes.h>
 #include <string.h>
 #include "cluster/ctl/rescue_replica.h"
-#include "cluster/kv/marks.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/rescue.h"
-#include "cluster/kv/records.h"
-#include "cluster/kv/snapshot_catalog.h"
+#include "cluster/kv/meta/records.h"
+#include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/raft/raft.h"
-#include "cluster/store/dir.h"
-#include "cluster/store/inspect.h"
+#include "cluster/store/state/dir.h"
+#include "cluster/store/wal/inspect.h"
 
 /* No lost leader had a term so far ahead of those that this node has heard of. */
 #define TERMS_AHEAD (UINT64_C(1) << 20)

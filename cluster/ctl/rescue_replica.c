@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include "cluster/kv/layout.h"
 #include "cluster/raft/raft.h"
-#include "cluster/store/dir.h"
+#include "cluster/store/state/dir.h"
 
 #define NOOPS_AT_ONCE 1024
 #define COPY_BYTES    MIB(1)

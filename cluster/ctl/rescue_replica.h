@@ -10,7 +10,7 @@
 
 #include "cluster/kv/kv.h"
 #include "cluster/raft/raft.h"
-#include "cluster/store/wal.h"
+#include "cluster/store/wal/wal.h"
 
 struct rescue_replica {
     uint32_t gid;

@@ -43,7 +43,7 @@ static int execute(struct kv *kv, const struct kv_entry *e, const struct msg_txn
     if (!err && reply.status == 0)
         err = apply_step_counters(kv, shards, n_shards, &reply);
     if (!err && reply.status == 0 && clone_write(t))
-        clone_run(&kv->edit, clone_write(t), reply.versions[0].version, &kv->overlay, &reply);
+        clone_run(&kv->cow, clone_write(t), reply.versions[0].version, &kv->overlay, &reply);
     if (!err && reply.status == 0)
         err = apply_edit_overlay(kv, &reply);
     if (err)
@@ -398,7 +398,7 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
     ASSERT(e->index == kv->index + 1);
     arena_reset(&kv->arena);
     overlay_reset(&kv->overlay);
-    edit_reset(&kv->edit);
+    cow_reset(&kv->cow);
     if (e->conf) {
         apply_conf(kv, e);
         return 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * apply.h - what the commands' files have in common: apply.c (transactions, the table of commands),
- * apply_session.c, prepare.c and decide.c (two-phase commit), move.c, level.c, date.c,
+ * apply_session.c, prepare.c and decide.c (two-phase commit), move.c, level.c, timestamps.c,
  * listeners.c, apply_delegation.c, marks.c and sweep.c. Private.
  *
  * A command decides, puts its rows into the round, and ends with exactly one of the functions below
@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "cluster/kv/clone.h"
+#include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/state.h"
 
 /* One entry deletes so many rows of a shard at most; and of no more bytes than these, as the first
@@ -17,7 +17,7 @@
 #define DELETE_ROWS  2048
 #define DELETE_BYTES MIB(1)
 
-/* One command: its body is what follows the command byte; e->time_ns is a date (date.c). */
+/* One command: its body is what follows the command byte; e->time_ns is a date (timestamps.c). */
 typedef int apply_fn(struct kv *kv, const struct kv_entry *e, struct bytes body,
                      const struct kv_sink *sink);
 
@@ -63,7 +63,7 @@ void apply_tell_released(struct kv *kv, const struct kv_sink *sink, const struct
 void apply_tell_shard(struct kv *kv, const struct kv_sink *sink, unsigned shard);
 void apply_tell_all(struct kv *kv, const struct kv_sink *sink);
 
-/* --- date.c ----------------------------------------------------------------------------------- */
+/* --- timestamps.c ----------------------------------------------------------------------------- */
 
 /* What apply_time will return; this changes nothing. */
 uint64_t apply_time_peek(const struct kv *kv, const struct kv_entry *e);
@@ -97,14 +97,14 @@ NODISCARD int apply_counter(struct kv *kv, unsigned shard, uint64_t *ret); /* as
 NODISCARD int apply_step_counters(struct kv *kv, const uint16_t *shards, unsigned n,
                                   struct msg_txn_reply *reply);
 void apply_put_counters(struct kv *kv, const struct msg_txn_reply *reply);
-/* Adds to kv->edit what writing the dirty slots of kv->overlay, with the versions in `reply`, does to
+/* Adds to kv->cow what writing the dirty slots of kv->overlay, with the versions in `reply`, does to
  * bodies and history. Reads, and changes no state. */
 NODISCARD int apply_edit_overlay(struct kv *kv, const struct msg_txn_reply *reply);
-/* After that: the slots and the edit. */
+/* After that: the slots and kv->cow. */
 void apply_put_overlay(struct kv *kv, const struct msg_txn_reply *reply,
                        const struct kv_sink *sink);
-/* The rows and totals of kv->edit alone. */
-void apply_put_edit(struct kv *kv);
+/* The rows and totals of kv->cow alone. */
+void apply_put_cow(struct kv *kv);
 /* The shard's row 'b' from kv->marks, after a change there. The shard stores bodies from now on. */
 void apply_put_marks_row(struct kv *kv, unsigned shard);
 /* kv->reply is the result of t in `shard`, where the client's row was `row`. */

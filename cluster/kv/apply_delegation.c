@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* apply_delegation.c - TAKE, CLEAN, RETURN and REVOKE of write delegations (base/delegation.h). */
+/* apply_delegation.c - TAKE, CLEAN, RETURN and REVOKE of write delegations (base/proto/delegation.h). */
 #include "cluster/kv/apply.h"
 
 const struct kv_delegations *kv_delegations(const struct kv *kv)

@@ -78,9 +78,9 @@ int apply_edit_overlay(struct kv *kv, const struct msg_txn_reply *reply)
         struct overlay_slot *slot = overlay_at(&kv->overlay, i);
 
         if (slot->dirty)
-            edit_write(&kv->edit, slot, version_of(reply, layout_shard(slot->key)));
+            cow_write(&kv->cow, slot, version_of(reply, layout_shard(slot->key)));
     }
-    return kv->edit.err;
+    return kv->cow.err;
 }
 
 void apply_put_marks_row(struct kv *kv, unsigned shard)
@@ -92,9 +92,9 @@ void apply_put_marks_row(struct kv *kv, unsigned shard)
     round_put(&kv->round, key, shard_marks_encode(&kv->marks[shard], &kv->arena));
 }
 
-void apply_put_edit(struct kv *kv)
+void apply_put_cow(struct kv *kv)
 {
-    struct edit *e = &kv->edit;
+    struct cow *e = &kv->cow;
 
     kv->copied += e->copied;
     for (unsigned i = 0; i < e->rows.slots->len; i++) {
@@ -107,7 +107,7 @@ void apply_put_edit(struct kv *kv)
             round_delete(&kv->round, row->key);
     }
     for (unsigned i = 0; i < e->n_shards; i++) {
-        const struct edit_shard *s = &e->shards[i];
+        const struct cow_shard *s = &e->shards[i];
         struct shard_marks *m = &kv->marks[s->shard];
 
         if (m->bodies && m->history_bytes == s->history_bytes && m->n_shared == s->n_shared &&
@@ -124,7 +124,7 @@ void apply_put_overlay(struct kv *kv, const struct msg_txn_reply *reply, const s
 {
     bool tell = sink && sink->changed && g_hash_table_size(kv->watches) > 0;
 
-    apply_put_edit(kv);
+    apply_put_cow(kv);
     for (unsigned i = 0; i < kv->overlay.slots->len; i++) {
         const struct overlay_slot *slot = overlay_at(&kv->overlay, i);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* check.c - what can be said of a transaction without looking at any state. */
-#include "cluster/kv/clone.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/txn.h"
 
 #define RANGES_MAX 16 /* of msg.def.h: TXN_REPLY's list `deleted` */
@@ -79,6 +79,7 @@ static int check_read(struct check *c, const struct kv_read *read)
         return read->off <= KV_SCAN_KEYS ? check_range(c, read->key, read->hi) : -ERR_INVALID;
     case KV_SCAN_CHANGED:
     case KV_SCAN_SINCE:
+    case KV_SCAN_BODIES:
         return c->at_mark ? check_range(c, read->key, read->hi) : -ERR_INVALID;
     }
     return -ERR_INVALID;

@@ -2,9 +2,9 @@
 #include "cluster/kv/delegations.h"
 
 #include "cluster/base/search.h"
-#include "cluster/kv/clone.h"
 #include "cluster/kv/layout.h"
 #include "cluster/kv/session.h"
+#include "cluster/kv/snapshot/clone.h"
 
 #define ROW_HEAD 9 /* epoch and dirty, before the claim */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * delegations.h - the write delegations of one group's shards, and the sessions that may have lost
- * changes when one was revoked. cluster/base/delegation.h has the rules; apply_delegation.c applies
+ * changes when one was revoked. cluster/base/proto/delegation.h has the rules; apply_delegation.c applies
  * the commands.
  *
  * Both tables are rows of the group's own (layout.h), and are kept whole in memory.
@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 #include "cluster/kv/round.h"
 
 struct kv_delegation {

@@ -25,7 +25,7 @@
 #pragma once
 
 #include "cluster/base/limits.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 #define DIGEST_PIECES_MAX (SHARDS_MAX + 1) /* the last is the group's own shard */
 #define DIGEST_BOUNDS_MAX 64

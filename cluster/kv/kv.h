@@ -32,16 +32,16 @@
 #pragma once
 
 #include "cluster/base/msg.h"
-#include "cluster/kv/configs.h"
-#include "cluster/kv/groups.h"
-#include "cluster/kv/met.h"
-#include "cluster/kv/nodes.h"
+#include "cluster/kv/meta/configs.h"
+#include "cluster/kv/meta/groups.h"
+#include "cluster/kv/meta/met.h"
+#include "cluster/kv/meta/nodes.h"
+#include "cluster/kv/meta/records.h"
+#include "cluster/kv/meta/revoked.h"
 #include "cluster/kv/part.h"
 #include "cluster/kv/prepared.h"
-#include "cluster/kv/records.h"
-#include "cluster/kv/revoked.h"
 #include "cluster/kv/shards.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 /* What an entry's data holds: a u8 command and the encoded message. */
 enum kv_command {

@@ -47,7 +47,7 @@
  *   TABLE_LISTENER 0x5d   client be64              empty: the session listens here (listeners.c)
  *   TABLE_REVOKED  0x5e   key be64                 le64 index, name of a certificate (revoked.h); of group 0
  *   TABLE_RECORD   0x5f   name                     le64 index, value (records.h); of group 0
- *   TABLE_DELEGATION 0x60 shard be16, client be64  le64 epoch, u8 dirty, claim (base/delegation.h)
+ *   TABLE_DELEGATION 0x60 shard be16, client be64  le64 epoch, u8 dirty, claim (base/proto/delegation.h)
  *   TABLE_LOSS     0x61   client be64              le64 time, name of the session (delegations.h)
  *
  * Format 2 has the tables from TABLE_CONFIG on, but for TABLE_MET, and 'p', 's' and 't'. A store

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/kv/locks.h"
 
-#include "cluster/base/delegation.h"
-#include "cluster/kv/clone.h"
+#include "cluster/base/proto/delegation.h"
+#include "cluster/kv/snapshot/clone.h"
 
 enum mode { MODE_NONE = 0, MODE_EXISTS = 1, MODE_READ = 2, MODE_DELTA = 4, MODE_WRITE = 8 };
 

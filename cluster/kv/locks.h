@@ -18,7 +18,7 @@
  */
 #pragma once
 
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 
 struct lock;
 struct locks {

@@ -261,7 +261,7 @@ static struct kv *kv_alloc(struct store *store, uint32_t gid, uint16_t shards)
     for (unsigned i = 0; i < shards; i++)
         kv->counters[i].value = COUNTER_UNKNOWN;
     kv->marks = g_new0(struct shard_marks, shards);
-    edit_init(&kv->edit, &kv->round, kv->marks, &kv->arena);
+    cow_init(&kv->cow, &kv->round, kv->marks, &kv->arena);
 
     return kv;
 }
@@ -333,7 +333,7 @@ void kv_close(struct kv *kv)
     g_array_free(kv->notices, true);
     g_array_free(kv->range, true);
     g_free(kv->counters);
-    edit_finish(&kv->edit);
+    cow_finish(&kv->cow);
     for (unsigned i = 0; i < kv->shards; i++)
         shard_marks_finish(&kv->marks[i]);
     g_free(kv->marks);

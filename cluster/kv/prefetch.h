@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 #define PREFETCH_BYTES_MAX MIB(64) /* of values that the fetches of one prefetcher keep */
 

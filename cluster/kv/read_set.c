@@ -2,7 +2,7 @@
 #include "cluster/kv/read_set.h"
 
 #include "cluster/kv/apply.h"
-#include "cluster/kv/history.h"
+#include "cluster/kv/snapshot/history.h"
 
 /* Errors are left to the read that counts. Values get an arena each, for they may be large. */
 static void want_row(struct kv *kv, struct bytes key)
@@ -115,18 +115,18 @@ void read_set_at_mark(struct kv *kv, uint64_t snapshot, const struct msg_txn *t)
     }
 }
 
-/* What retiring the old values of a write reads: a trial edit finds that out. */
+/* What retiring the old values of a write reads: a dry run of cow_write finds that out. */
 static void want_old_values(struct kv *kv, struct arena *bounds, const struct kv_write *w)
 {
     struct arena CLEANUP(arena_finish) a = {0};
-    struct edit e CLEANUP(edit_finish);
+    struct cow e CLEANUP(cow_finish);
     const struct shard_marks *marks = &kv->marks[layout_shard(w->key)];
     struct bytes lo, hi, key, row;
     size_t kept = 0;
 
-    edit_init(&e, &kv->round, kv->marks, &a);
+    cow_init(&e, &kv->round, kv->marks, &a);
     if (w->op != KV_DELETE_RANGE) {
-        edit_write(&e, &(struct overlay_slot){.key = layout_data_key(&a, w->key)}, HISTORY_NOW);
+        cow_write(&e, &(struct overlay_slot){.key = layout_data_key(&a, w->key)}, HISTORY_NOW);
         return;
     }
     layout_data_range(bounds, w->key, w->hi, &lo, &hi);
@@ -140,8 +140,8 @@ static void want_old_values(struct kv *kv, struct arena *bounds, const struct kv
         if (kept > TXN_KEPT_MAX)
             break;
         txn_note_old(&slot, marks, row, &a);
-        edit_write(&e, &slot, HISTORY_NOW);
-        edit_reset(&e);
+        cow_write(&e, &slot, HISTORY_NOW);
+        cow_reset(&e);
         arena_reset(&a);
     }
     (void)!round_iter_close(it);

@@ -18,7 +18,7 @@
 #include "cluster/base/arena.h"
 #include "cluster/kv/overlay.h"
 #include "cluster/kv/prefetch.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 struct round {
     struct store *store;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/kv/scan.h"
 
-#include "cluster/kv/history.h"
+#include "cluster/kv/snapshot/history.h"
 
 #define PAIR_HEAD 16 /* as encoded, without the bytes */
 
@@ -32,7 +32,8 @@ static bool add_pair(struct scan *s, struct bytes key, const struct value *v)
     struct txn_run *r = s->run;
     uint64_t limit = s->read->len ? MIN(s->read->len, SCAN_ENTRIES_MAX) : SCAN_ENTRIES_MAX;
     bool with_value = wants_value(s->read, v);
-    size_t cost = PAIR_HEAD + key.n + (with_value ? VALUE_HEAD + value_size(v) : 0);
+    struct bytes name = s->read->op == KV_SCAN_BODIES && v->apart ? value_body_name(v) : BYTES_NONE;
+    size_t cost = PAIR_HEAD + key.n + (with_value ? VALUE_HEAD + value_size(v) : name.n);
 
     s->result->more = s->pairs->len == limit || s->bytes >= SCAN_BYTES_MAX || cost > r->reply_left;
     if (s->result->more)
@@ -48,6 +49,8 @@ static bool add_pair(struct scan *s, struct bytes key, const struct value *v)
         s->err = err ? err : s->err;
     } else if (with_value) {
         pair.value = arena_copy(r->arena, v->data);
+    } else if (name.n > 0) {
+        pair.value = arena_copy(r->arena, name);
     }
     g_array_append_val(s->pairs, pair);
     return !s->err || s->err == STORE_MISS;
@@ -101,7 +104,8 @@ int scan_run(struct txn_run *r, const struct kv_read *read, struct kv_result *re
     layout_data_range(r->arena, read->key, read->hi, &lo, &hi);
     if (r->snapshot)
         ret->version = shard_marks_find(&r->marks[layout_shard(lo)], r->snapshot)->counter;
-    if (bytes_cmp(lo, hi) >= 0)
+    if (bytes_cmp(lo, hi) >= 0 ||
+        (read->op == KV_SCAN_BODIES && r->marks[layout_shard(lo)].n_shared == 0))
         return 0;
     struct scan s = {r, read, ret, g_array_new(false, false, sizeof(struct kv_pair))};
     int err = r->snapshot ? scan_at_mark(&s, lo, hi) : scan_live(&s, lo, hi);

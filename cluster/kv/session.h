@@ -11,7 +11,7 @@
 #pragma once
 
 #include "cluster/base/err.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 #define SESSION_NAME_MAX 255
 

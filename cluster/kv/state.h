@@ -2,15 +2,15 @@
 /* state.h - struct kv: its life is open.c, reads kv.c, entries apply.c. Private. */
 #pragma once
 
-#include "cluster/kv/groups.h"
-#include "cluster/kv/configs.h"
+#include "cluster/kv/meta/groups.h"
+#include "cluster/kv/meta/configs.h"
 #include "cluster/kv/delegations.h"
-#include "cluster/kv/edit.h"
+#include "cluster/kv/snapshot/copy_on_write.h"
 #include "cluster/kv/kv.h"
 #include "cluster/kv/layout.h"
-#include "cluster/kv/met.h"
-#include "cluster/kv/revoked.h"
-#include "cluster/kv/nodes.h"
+#include "cluster/kv/meta/met.h"
+#include "cluster/kv/meta/revoked.h"
+#include "cluster/kv/meta/nodes.h"
 #include "cluster/kv/locks.h"
 #include "cluster/kv/overlay.h"
 #include "cluster/kv/part.h"
@@ -53,7 +53,7 @@ struct kv {
     struct locks locks;
     struct kv_delegations delegations;
     uint64_t time_floor;     /* later than the applied date only when clocks differ; see apply.h */
-    uint64_t ahead;          /* date.c: entry times are so much later than dates */
+    uint64_t ahead;          /* timestamps.c: entry times are so much later than dates */
     uint64_t entry_time;     /* of the entry that is being applied */
     uint64_t sessions_as_of; /* entry of group 0; of other groups */
     GArray *fencing;         /* struct kv_fencing; of group 0 */
@@ -79,7 +79,7 @@ struct kv {
     /* Scratch of one entry. */
     struct arena arena;
     struct overlay overlay;
-    struct edit edit;
+    struct cow cow;
     struct enc reply, row;
 
     /* Reads have their own: a sink's callback may read. */

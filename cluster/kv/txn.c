@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/kv/txn.h"
 
-#include "cluster/kv/history.h"
 #include "cluster/kv/scan.h"
+#include "cluster/kv/snapshot/history.h"
 
 /* One read's result as encoded, without the bytes. */
 #define RESULT_HEAD 32

@@ -18,8 +18,8 @@
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/overlay.h"
 #include "cluster/kv/round.h"
-#include "cluster/kv/shard_marks.h"
-#include "cluster/store/store.h"
+#include "cluster/kv/snapshot/shard_marks.h"
+#include "cluster/store/state/store.h"
 
 /* A reply's place for all that is not reads: status, versions, delete counts, heads. */
 #define REPLY_ROOM KIB(4)
@@ -52,7 +52,7 @@ struct txn_run {
  * reads and deleted; versions are the caller's, and so is the work of a KV_CLONE (clone.h). Errors are the store's: -ERR_IO, -ERR_CORRUPT. */
 NODISCARD int kv_txn_run(struct txn_run *r, struct msg_txn_reply *ret);
 
-/* The slot's key has this row, as round_names_open gives it: saves edit_write a get, if it can. */
+/* The slot's key has this row, as round_names_open gives it: saves cow_write a get, if it can. */
 void txn_note_old(struct overlay_slot *slot, const struct shard_marks *marks, struct bytes row,
                   struct arena *a);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/kv/view.h"
-#include "cluster/kv/value.h"
+#include "cluster/kv/snapshot/shard_marks.h"
 
 /* Where the rows behind r->after begin. */
 static struct bytes first_key(struct arena *a, const struct view_range *r)
@@ -24,22 +24,37 @@ void view_bounds(const struct view_range *r, struct arena *a, struct bytes *ret_
 }
 
 /* `r` may be NULL. */
+static int get_row(struct store *store, struct store_view *view, const struct view_range *r,
+                   struct bytes key, struct arena *a, struct bytes *ret)
+{
+    return r && r->prefetch ? prefetch_get(r->prefetch, r->source, view, key, r->no_wait, a, ret)
+                            : store->ops->get(store, view, key, a, ret);
+}
+
 static int get_body(struct store *store, struct store_view *view, const struct view_range *r,
                     unsigned shard, const struct value *v, struct arena *a, struct bytes *ret)
 {
-    struct bytes key = layout_body_key(a, shard, value_body_name(v));
-    int err = r && r->prefetch ? prefetch_get(r->prefetch, r->source, view, key, r->no_wait, a, ret)
-                               : store->ops->get(store, view, key, a, ret);
+    int err = get_row(store, view, r, layout_body_key(a, shard, value_body_name(v)), a, ret);
 
     return value_check_body(v, err, ret);
 }
 
-int view_rows(struct store *store, struct store_view *view, const struct view_range *r,
-              struct arena *a, struct kv_pair **ret, uint32_t *ret_n, bool *ret_end)
+static int count_shared(struct store *store, struct store_view *view, const struct view_range *r,
+                        struct arena *a, uint64_t *ret)
+{
+    struct bytes row;
+    int err = get_row(store, view, r, layout_bodies_key(a, r->shard), a, &row);
+
+    if (err != -ERR_NOT_FOUND)
+        return err ? err : shard_marks_decode_shared(row, ret);
+    *ret = 0;
+    return 0;
+}
+
+static int read_rows(struct store *store, struct store_view *view, const struct view_range *r,
+                     struct arena *a, struct kv_pair **ret, uint32_t *ret_n, bool *ret_end)
 {
     struct bytes lo, hi, key, stored;
-    if (r->after.n > 0 && (r->after.n < 2 || layout_shard(r->after) != r->shard))
-        return -ERR_INVALID;
     struct kv_pair *rows = arena_array(a, r->rows_max, sizeof(*rows));
     uint32_t n = 0;
     size_t bytes = 0;
@@ -59,7 +74,9 @@ int view_rows(struct store *store, struct store_view *view, const struct view_ra
         if (err < 0)
             break;
         *row = (struct kv_pair){.key = layout_client_key(a, key), .version = v.version};
-        if (v.version > r->since && v.apart) {
+        if (r->body_names) {
+            row->value = v.apart ? arena_copy(a, value_body_name(&v)) : BYTES_NONE;
+        } else if (v.version > r->since && v.apart) {
             err = get_body(store, view, r, r->shard, &v, a, &row->value);
             bytes += value_size(&v);
         } else if (v.version > r->since) {
@@ -78,6 +95,23 @@ int view_rows(struct store *store, struct store_view *view, const struct view_ra
     *ret = rows;
     *ret_n = n;
     *ret_end = !more;
+    return 0;
+}
+
+int view_rows(struct store *store, struct store_view *view, const struct view_range *r,
+              struct arena *a, struct kv_pair **ret, uint32_t *ret_n, bool *ret_end)
+{
+    uint64_t shared = 0;
+    if (r->after.n > 0 && (r->after.n < 2 || layout_shard(r->after) != r->shard))
+        return -ERR_INVALID;
+    int err = r->body_names ? count_shared(store, view, r, a, &shared) : 0;
+    if (err)
+        return err;
+    if (!r->body_names || shared > 0)
+        return read_rows(store, view, r, a, ret, ret_n, ret_end);
+    *ret = NULL;
+    *ret_n = 0;
+    *ret_end = true;
     return 0;
 }
 

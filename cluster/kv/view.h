@@ -19,6 +19,7 @@ struct view_range {
     /* Not NULL: bodies are read through it, and with no_wait those that miss are collected. */
     struct prefetch *prefetch;
     struct fetch_source *source;
+    bool body_names; /* the rows of a KV_SCAN_BODIES; `since` is ignored */
 };
 
 /* The range of the store in which these rows lie. */

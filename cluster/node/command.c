@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/command.h"
-#include "cluster/node/change.h"
+#include "cluster/node/invalidate.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/group.h"
@@ -56,9 +56,9 @@ static int serve_change(struct group *g, struct conn *c, uint64_t id,
         return -ERR_BUSY;
     r->gid = g->gid;
     if (prepare)
-        change_prepare(g, r, part);
+        invalidate_prepare(g, r, part);
     else
-        change_freeze(g, r, m);
+        invalidate_freeze(g, r, m);
     return 0;
 }
 

@@ -15,11 +15,11 @@
 #include "cluster/base/codec.h"
 #include "cluster/base/log.h"
 #include "cluster/base/msg.h"
+#include "cluster/kv/meta/revoked.h"
 #include "cluster/kv/prefetch.h"
-#include "cluster/kv/revoked.h"
 #include "cluster/node/node.h"
 #include "cluster/raft/raft.h"
-#include "cluster/store/wal.h"
+#include "cluster/store/wal/wal.h"
 
 /* Requests of one connection that wait here: four sessions' windows (a mount has one session). */
 #define CONN_REQUESTS_MAX (SESSION_WINDOW * 4)
@@ -108,7 +108,7 @@ struct node {
     struct net_handler handler;
     /* What link/ and replica/ call without knowing it (node.c): the parts of each replica, up to a
      * NULL (part.h), what serves a frame, or a read whose read point is there (serve.h), and what
-     * hears that a request ends whose change no entry has (change.h). */
+     * hears that a request ends whose change no entry has (invalidate.h). */
     const struct replica_part *const *parts;
     void (*on_frame)(struct conn *c, unsigned type, uint64_t id, struct bytes body);
     void (*on_read)(struct group *g, struct request *r, const struct raft_read *read);
@@ -169,7 +169,7 @@ struct node {
     GHashTable *conns; /* token -> struct conn */
     GQueue conn_list;  /* the same, in the order in which they came */
     uint64_t last_token;
-    GPtrArray *sessionless; /* sessionless.c; NULL: none yet */
+    GPtrArray *sessionless; /* read_only_mounts.c; NULL: none yet */
 
     unsigned n_sends;    /* snapshot transfers of all groups that have begun */
     int64_t send_budget; /* bytes of snapshots that may go now; below 0: of the next ticks, too */

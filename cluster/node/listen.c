@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/listen.h"
-#include "cluster/base/delegation.h"
-#include "cluster/kv/clone.h"
+#include "cluster/base/proto/delegation.h"
+#include "cluster/kv/snapshot/clone.h"
 #include "cluster/base/level.h"
-#include "cluster/node/change.h"
+#include "cluster/node/invalidate.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
@@ -108,7 +108,7 @@ static void on_go(void *ctx, void *change, int err)
     if (err == -ERR_STOPPED)
         request_destroy(change);
     else
-        change_go(l->group, change, err);
+        invalidate_done(l->group, change, err);
 }
 
 static const struct callbacks_ops ops = {.go = on_go, .answer = on_answer, .gone = on_gone};
@@ -164,7 +164,7 @@ int serve_listen(struct conn *c, uint64_t id, struct bytes body)
         return 0;
     }
     if (!g->leading)
-        return change_early(g, c, id, MSG_listen, body);
+        return invalidate_defer(g, c, id, MSG_listen, body);
     if (fence_awaits(g, c, id, MSG_listen, body, m.client))
         return 0;
     if (!kv_has_session(g->kv, m.client))
@@ -235,7 +235,7 @@ static bool units_read(const struct msg_txn *t, struct bytes units[TXN_READS_MAX
 {
     for (uint32_t i = 0; i < t->n_reads; i++) {
         const struct kv_read *read = &t->reads[i];
-        units[i] = read->op == KV_SCAN ? change_range(read->key, read->hi) : read->key;
+        units[i] = read->op == KV_SCAN ? invalidate_unit(read->key, read->hi) : read->key;
         if (units[i].n < CALLBACK_UNIT)
             return false;
     }

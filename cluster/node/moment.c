@@ -99,7 +99,8 @@ int serve_moment_keep(struct conn *c, uint64_t id, struct bytes body)
     return 0;
 }
 
-int serve_moment_read(struct conn *c, uint64_t id, struct bytes body)
+/* Both types have the same fields. */
+static int serve_rows(struct conn *c, uint64_t id, unsigned type, struct bytes body)
 {
     struct node *n = c->node;
     struct msg_moment_read m;
@@ -115,13 +116,14 @@ int serve_moment_read(struct conn *c, uint64_t id, struct bytes body)
         return -ERR_NOT_FOUND;
     if (!k->view)
         return -ERR_NO_SPACE;
-    const struct view_range range = {m.shard, m.after, m.since, MOMENT_READ_ROWS,
-                                     MOMENT_READ_BYTES};
+    const struct view_range range = {m.shard,           m.after,
+                                     m.since,           MOMENT_READ_ROWS,
+                                     MOMENT_READ_BYTES, .body_names = type == MSG_moment_bodies};
     k->asked_at = n->now;
     int err = kv_try_view_rows(g->kv, cold_read_prefetch(g), k->view, &range, &n->scratch,
                                &reply.rows, &reply.n_rows, &end);
     if (err == STORE_MISS)
-        return cold_read_park_frame(g, c, id, MSG_moment_read, body);
+        return cold_read_park_frame(g, c, id, type, body);
     if (err == -ERR_IO || err == -ERR_CORRUPT)
         unreadable(g, err);
     if (err < 0)
@@ -129,4 +131,14 @@ int serve_moment_read(struct conn *c, uint64_t id, struct bytes body)
     reply.end = end;
     CONN_ANSWER(n, c->token, moment_rows, id, &reply);
     return 0;
+}
+
+int serve_moment_read(struct conn *c, uint64_t id, struct bytes body)
+{
+    return serve_rows(c, id, MSG_moment_read, body);
+}
+
+int serve_moment_bodies(struct conn *c, uint64_t id, struct bytes body)
+{
+    return serve_rows(c, id, MSG_moment_bodies, body);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Start and end of a node, the round over all groups, the one log write, time. */
 #include "cluster/base/level.h"
-#include "cluster/node/catalog/history.h"
-#include "cluster/node/catalog/leader.h"
-#include "cluster/node/change.h"
+#include "cluster/node/snapshot/reclaim.h"
+#include "cluster/node/snapshot/serve.h"
+#include "cluster/node/invalidate.h"
 #include "cluster/node/check.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/hold.h"
@@ -43,7 +43,7 @@
 #include "cluster/node/scrub/walk.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
-#include "cluster/node/sessionless.h"
+#include "cluster/node/read_only_mounts.h"
 #include "cluster/node/shard/bootstrap.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/shard/import.h"
@@ -76,8 +76,8 @@ static const struct replica_part *const parts[] = {
     &scrub_walk_part,
     &scrub_piece_part,
     &catchup_part,
-    &catalog_part,
-    &history_part,
+    &snapshot_server_part,
+    &reclaim_part,
     &hold_part,
     &coordinator_part,
     &import_part,
@@ -89,7 +89,7 @@ static const struct replica_part *const parts[] = {
     &heal_part,
     &bootstrap_part,
     &lock_queue_part,
-    &change_part,
+    &invalidate_part,
     &recall_part,
     &listen_part,
     NULL,
@@ -209,7 +209,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     n->prefetcher.stores = env->stores;
     n->on_frame = serve_frame;
     n->on_read = serve_read;
-    n->on_unchanged = change_undone;
+    n->on_unchanged = invalidate_cancel;
     table_init(n);
     n->gathered = g_array_new(FALSE, FALSE, sizeof(struct log_ticket));
     n->submitted = g_array_new(FALSE, FALSE, sizeof(struct log_ticket));
@@ -259,7 +259,7 @@ void node_destroy(struct node *n)
         n->env.disk->ops->close(n->members_file);
     conns_finish(n);
     asks_finish(n);
-    sessionless_finish(n);
+    read_only_mounts_finish(n);
     g_array_free(n->gathered, TRUE);
     g_array_free(n->submitted, TRUE);
     enc_finish(&n->out);

@@ -20,7 +20,7 @@
 #include "cluster/base/limits.h"
 #include "cluster/base/net.h"
 #include "cluster/base/rng.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 struct node_peer_config {
     uint32_t id;
@@ -37,7 +37,7 @@ struct node_config {
     const struct node_peer_config *peers; /* the members when the node was made, itself included */
     unsigned n_peers;
     bool join;        /* the node is none of the first voters: log or snapshot tell it its place */
-    const char *zone; /* base/zones.h; NULL: none */
+    const char *zone; /* base/proto/zones.h; NULL: none */
     unsigned heal_after_s; /* member/heal.h; 0: never; at most HEAL_AFTER_MAX_S */
     unsigned election_ticks, heartbeat_ticks; /* 0: limits.h */
     uint64_t flush_log_bytes; /* flush the store and cut the log each so many bytes; 0: 16 MiB */

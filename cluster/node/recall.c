@@ -4,6 +4,7 @@
 #include "cluster/kv/delegations.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
+#include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/space.h"
@@ -12,6 +13,8 @@
 
 /* A revocation or an eviction that has had no effect for so long is tried again. */
 #define AGAIN_MS 1000
+/* A holder is listed as held up for so long after its last HELD_UP: one may be lost. */
+#define HELD_UP_LISTED_MS (DELEGATION_HELD_UP_MS * 5 / 2)
 
 struct recall {
     uint16_t shard;
@@ -28,6 +31,10 @@ struct holder {
     uint64_t client;
     char *name;        /* NULL: not known */
     uint64_t evict_at; /* tick: not before */
+    /* Its last HELD_UP: */
+    uint64_t held_up_at; /* tick; 0: none came */
+    uint32_t awaited[GROUPS_MAX + 1];
+    unsigned n_awaited;
 };
 
 struct recalls {
@@ -182,18 +189,20 @@ static void propose_revoke(struct group *g, struct recall *r, const struct kv_de
                  g->gid, d->shard, d->client, name);
 }
 
-/* The session's end shows in the state machine, and evict is called until it does. */
+/* The session's end shows in the state machine, and is asked for until it does. */
 static void on_evicted(void *ctx, int err, unsigned type, struct bytes body)
 {
 }
 
-static void evict(struct group *g, const struct recall *r)
+/* Its 30 s go by ticks, which leave out this node's own pauses. */
+static void evict_if_due(struct group *g, const struct recall *r)
 {
     struct node *n = g->node;
     struct holder *h = g_hash_table_lookup(g->recalls->holders, &r->client);
     CLEANUP(enc_finish) struct enc e = {0};
     const struct msg_session_close m = {r->client};
-    if (!h || n->now < h->evict_at)
+    if (!h || n->now < h->evict_at ||
+        n->now < MAX(r->since, h->held_up_at) + TICKS(DELEGATION_RECALL_MS))
         return;
     if (h->evict_at == 0) {
         n->counters.delegation_evictions++;
@@ -207,7 +216,7 @@ static void evict(struct group *g, const struct recall *r)
     (void)ask_command(n, 0, KV_CMD_SESSION_CLOSE, enc_view(&e), AGAIN_MS, on_evicted, NULL);
 }
 
-/* Leases go by the clock. The holder's 30 s go by ticks, which leave out this node's own pauses. */
+/* Leases go by the clock. */
 static void pursue(struct group *g, struct recall *r, const struct kv_delegation *d)
 {
     uint64_t clock = node_clock(g->node);
@@ -221,8 +230,7 @@ static void pursue(struct group *g, struct recall *r, const struct kv_delegation
         return;
     if (!d->dirty && r->sent && clock >= r->lease_end)
         propose_revoke(g, r, d, REVOKE_CLEAN);
-    if (g->node->now >= r->since + TICKS(DELEGATION_RECALL_MS))
-        evict(g, r);
+    evict_if_due(g, r);
 }
 
 /* Recalls for which no request asks. */
@@ -252,6 +260,87 @@ static void recalls_tick(struct group *g)
         else
             g_array_remove_index(g->recalls->all, i - 1);
     }
+}
+
+/* --- holders that wait for the cluster -------------------------------------------------------- */
+
+static void add_awaited(struct holder *h, uint32_t gid)
+{
+    for (unsigned i = 0; i < h->n_awaited; i++)
+        if (h->awaited[i] == gid)
+            return;
+    if (h->n_awaited < ARRAY_LEN(h->awaited))
+        h->awaited[h->n_awaited++] = gid;
+}
+
+static void note_held_up(struct node *n, struct holder *h, const struct msg_held_up *m)
+{
+    h->held_up_at = n->now;
+    h->evict_at = 0;
+    h->n_awaited = 0;
+    for (uint32_t i = 0; i < m->n_awaited; i++) {
+        uint32_t gid, next;
+        if (!route_shard(n, m->awaited[i].shard, &gid, &next))
+            continue;
+        add_awaited(h, gid);
+        add_awaited(h, next); /* a shard that is handed over waits for its new group */
+    }
+}
+
+/* A client that may only read is refused: it could name a stuck holder's session, and block all others. */
+int serve_held_up(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_held_up m;
+    if (dec_held_up(body, &n->scratch, &m) < 0)
+        return MALFORMED;
+    if (c->read_only)
+        return -ERR_DENIED;
+    struct group *g = route_shard_group(n, m.shard);
+    if (!g)
+        return route_elsewhere(c, id, m.shard);
+    if (!group_is_leader(g) || !g->leading) {
+        group_refuse(g, c, id);
+        return 0;
+    }
+    if (!shard_served(kv_shard(g->kv, m.shard)))
+        return -ERR_WRONG_GROUP;
+    struct holder *h = g_hash_table_lookup(g->recalls->holders, &m.client);
+    if (h)
+        note_held_up(n, h, &m);
+    conn_answer_status(n, c->token, id, 0, 0, NULL);
+    return 0;
+}
+
+static void list_held_up(const struct group *g, struct msg_held_up_list_reply *m)
+{
+    GHashTableIter it;
+    void *value;
+    g_hash_table_iter_init(&it, g->recalls->holders);
+    while (g_hash_table_iter_next(&it, NULL, &value)) {
+        const struct holder *h = value;
+        if (g->node->now >= h->held_up_at + TICKS(HELD_UP_LISTED_MS))
+            continue;
+        for (unsigned i = 0; i < h->n_awaited && m->n_all < SESSIONS_MAX; i++)
+            m->all[m->n_all++] = (struct awaited_group){h->client, h->awaited[i]};
+    }
+}
+
+int serve_held_up_list(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_held_up_list m;
+    if (dec_held_up_list(body, &n->scratch, &m) < 0)
+        return MALFORMED;
+    struct msg_held_up_list_reply reply = {
+        .all = arena_array(&n->scratch, SESSIONS_MAX, sizeof(*reply.all))};
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        if (g->leading)
+            list_held_up(g, &reply);
+    }
+    CONN_ANSWER(n, c->token, held_up_list_reply, id, &reply);
+    return 0;
 }
 
 /* --- for `status` ----------------------------------------------------------------------------- */

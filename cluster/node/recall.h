@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * recall.h - how a leader gets write delegations back (cluster/base/delegation.h has the rules).
+ * recall.h - how a leader gets write delegations back (cluster/base/proto/delegation.h has the rules).
  *
  * The delegations are replicated (kv/delegations.h). The recalls are only in the leader's memory:
  * requests that wait are sent again, and so start them again at the next leader.
  *
  *   a request meets it, or its shard moves   recall; revoke it if it is clean and the lease of that
  *                                            moment has ended; end the session after 30 s
+ *   the holder is held up (HELD_UP)          count those 30 s from now
  *   the node is short of space               recall, and nothing more
  *   the holder's session has ended           revoke it when the lease has ended
  *
@@ -38,3 +39,5 @@ void recall_stats(const struct node *n, struct recall_stats *ret);
 
 /* For the table of serve.c. */
 int serve_delegation_list(struct conn *c, uint64_t id, struct bytes body);
+int serve_held_up(struct conn *c, uint64_t id, struct bytes body);
+int serve_held_up_list(struct conn *c, uint64_t id, struct bytes body);

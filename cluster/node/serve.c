@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/loan.h"
 #include "cluster/node/serve.h"
-#include "cluster/node/catalog/history.h"
-#include "cluster/node/catalog/leader.h"
-#include "cluster/node/catalog/mark.h"
+#include "cluster/node/snapshot/reclaim.h"
+#include "cluster/node/snapshot/serve.h"
+#include "cluster/node/snapshot/mark.h"
 #include "cluster/node/check.h"
 #include "cluster/node/command.h"
 #include "cluster/node/leased_read.h"
@@ -24,7 +24,7 @@
 #include "cluster/node/member/revoke.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/scrub/walk.h"
-#include "cluster/node/sessionless.h"
+#include "cluster/node/read_only_mounts.h"
 #include "cluster/node/shard/controller.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/txn/coordinate.h"
@@ -57,6 +57,8 @@ static const struct request_kind kinds[] = {
     {MSG_session_states, ANYONE, false, serve_session_states},
     {MSG_session_release, ANYONE, false, serve_session_release},
     {MSG_delegation_list, ANYONE, false, serve_delegation_list},
+    {MSG_held_up, ANYONE, false, serve_held_up},
+    {MSG_held_up_list, ANYONE, false, serve_held_up_list},
     {MSG_mount_announce, MAY(ROLE_CLIENT), false, serve_mount_announce},
     {MSG_mount_list, ANYONE, false, serve_mount_list},
     {MSG_locate, ANYONE | MAY(ROLE_GUEST), false, serve_locate},
@@ -69,6 +71,7 @@ static const struct request_kind kinds[] = {
     {MSG_moment_mark, MAY(ROLE_ADMIN), false, serve_moment_mark},
     {MSG_moment_keep, MAY(ROLE_ADMIN), false, serve_moment_keep},
     {MSG_moment_read, MAY(ROLE_ADMIN), false, serve_moment_read},
+    {MSG_moment_bodies, MAY(ROLE_ADMIN), false, serve_moment_bodies},
     {MSG_snapshot_take, ANYONE, false, serve_snapshot_take, read_snapshot_take},
     {MSG_snapshot_list, ANYONE, false, serve_snapshot_list, read_snapshot_list},
     {MSG_snapshot_remove, ANYONE, false, serve_snapshot_remove, read_snapshot_remove},

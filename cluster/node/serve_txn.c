@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* TXN, SNAPSHOT_READ and WAIT: what clients do with keys. */
-#include "cluster/base/delegation.h"
 #include "cluster/base/level.h"
-#include "cluster/kv/clone.h"
-#include "cluster/kv/marks.h"
-#include "cluster/node/change.h"
+#include "cluster/base/proto/delegation.h"
+#include "cluster/kv/snapshot/clone.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
+#include "cluster/node/invalidate.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/member/membership.h"
@@ -46,7 +46,7 @@ static int serve_write(struct group *g, struct conn *c, uint64_t id, const struc
         return -ERR_BUSY;
     r->gid = g->gid;
     r->time = &n->times.write;
-    change_txn(g, r, t, body);
+    invalidate_txn(g, r, t, body);
     return 0;
 }
 
@@ -100,7 +100,7 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     if (fence_awaits(g, c, id, MSG_txn, body, t.client))
         return 0;
     if (!g->leading)
-        return change_early(g, c, id, MSG_txn, body);
+        return invalidate_defer(g, c, id, MSG_txn, body);
     /* A kept result is final, so it needs no read point. */
     int kept = kv_try_result(g->kv, cold_read_prefetch(g), &t, &n->scratch, &known);
     if (kept == STORE_MISS)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a node tells about itself and the cluster, to anybody, at once, from what it knows. */
-#include "cluster/node/catalog/history.h"
+#include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/level_raise.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/recall.h"
@@ -21,7 +21,7 @@
 #include "cluster/node/shard/import.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
-#include "cluster/store/archive.h"
+#include "cluster/store/wal/archive.h"
 
 #define COUNTERS 128 /* room for all of them */
 
@@ -325,7 +325,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
     if (n->env.more_counters)
         count += n->env.more_counters(n->env.ctx, ret + count, max - count);
-    count = history_counters(n, ret, count, max);
+    count = reclaim_counters(n, ret, count, max);
     return fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
 }
 

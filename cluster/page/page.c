@@ -3,7 +3,7 @@
 
 #include <pthread.h>
 #include "cluster/base/clock.h"
-#include "cluster/page/history.h"
+#include "cluster/page/load_samples.h"
 #include "cluster/survey/survey.h"
 
 #define LOOK_MS    2000  /* while somebody looks */
@@ -31,7 +31,7 @@ struct shown {
 struct page {
     struct page_options o;
     struct client *client;
-    struct history *history; /* of the thread */
+    struct load_samples *history; /* of the thread */
     char *history_path;
     pthread_t thread;
     pthread_mutex_t lock;
@@ -57,7 +57,7 @@ static bool is_watched(const struct page *p) /* lock */
 static void save_history(const struct page *p)
 {
     struct enc e CLEANUP(enc_finish) = {0};
-    history_save(p->history, clock_wall_ns() / 1000000, &e);
+    load_samples_save(p->history, clock_wall_ns() / 1000000, &e);
     (void)g_file_set_contents_full(p->history_path, (const char *)enc_view(&e).p, (gssize)e.n,
                                    G_FILE_SET_CONTENTS_NONE, 0600, NULL);
 }
@@ -67,7 +67,7 @@ static void load_history(struct page *p)
     g_autofree char *saved = NULL;
     gsize n = 0;
     if (g_file_get_contents(p->history_path, &saved, &n, NULL))
-        history_load(p->history, clock_wall_ns() / 1000000, bytes_of(saved, n));
+        load_samples_restore(p->history, clock_wall_ns() / 1000000, bytes_of(saved, n));
 }
 
 /* --- what the cluster says -------------------------------------------------------------------- */
@@ -105,7 +105,7 @@ static void look(struct page *p, bool watched)
     struct json docs[DOCUMENTS];
     struct survey s;
     survey_take(p->client, ANSWER_MS, &s);
-    if (history_add(p->history, now_ms(), s.nodes, s.n))
+    if (load_samples_add(p->history, now_ms(), s.nodes, s.n))
         save_history(p);
     for (int i = 0; i < DOCUMENTS; i++) {
         json_init(&docs[i]);
@@ -115,7 +115,7 @@ static void look(struct page *p, bool watched)
     survey_judge(&s, findings);
     findings_json(findings, &docs[HEALTH]);
     survey_json(&s, &docs[STATUS]);
-    history_json(p->history, &docs[HISTORY]);
+    load_samples_json(p->history, &docs[HISTORY]);
     /* Without a leader these two would wait for one. */
     if (watched && survey_well(&s)) {
         write_sessions(p, &docs[SESSIONS]);
@@ -143,7 +143,7 @@ static void *look_on(void *arg)
         pthread_mutex_lock(&p->lock);
         /* A person who begins to look does not wait for the next step of the history. */
         for (uint64_t due;
-             !p->stop && now_ms() < (due = began + (is_watched(p) ? LOOK_MS : HISTORY_STEP_MS));) {
+             !p->stop && now_ms() < (due = began + (is_watched(p) ? LOOK_MS : LOAD_STEP_MS));) {
             struct timespec until = clock_timespec(due * 1000000);
             (void)pthread_cond_clockwait(&p->changed, &p->lock, CLOCK_MONOTONIC, &until);
         }
@@ -188,7 +188,7 @@ static void page_free(struct page *p)
         json_finish(&p->shown[i].json);
     pthread_cond_destroy(&p->changed);
     pthread_mutex_destroy(&p->lock);
-    history_destroy(p->history);
+    load_samples_destroy(p->history);
     g_free(p->history_path);
     client_destroy(p->client);
     g_free(p);
@@ -204,7 +204,7 @@ int page_create(const struct page_options *o, struct http *h, struct page **ret,
     struct page *p = g_new0(struct page, 1);
     p->o = *o;
     p->client = client;
-    p->history = history_create();
+    p->history = load_samples_create();
     p->history_path = g_build_filename(o->data_dir, "history", NULL);
     load_history(p);
     pthread_mutex_init(&p->lock, NULL);

@@ -5,7 +5,7 @@
  *   /status.json /health.json   as `raftfsctl status --json` and `health --json` print them
  *   /sessions.json /jobs.json   who is connected; the jobs, with their progress and errors
  *   /quotas.json                the directories with a quota, and their usage
- *   /history.json               the last hour (history.h)
+ *   /history.json               the last hour (load_samples.h)
  *
  * One thread asks the cluster, each 2 s while somebody looks, else each 10 s for the history. So any
  * number of people looking costs the cluster no more than one, and none of them waits for it.

@@ -4,9 +4,9 @@
 #include <string.h>
 #include "cluster/base/addr.h"
 #include "cluster/base/duration.h"
-#include "cluster/base/heal_state.h"
 #include "cluster/base/identity.h"
-#include "cluster/base/zones.h"
+#include "cluster/base/proto/heal_state.h"
+#include "cluster/base/proto/zones.h"
 
 static const char *const known_keys[] = {
     "scrub-period",  "scrub-rate",  "scrub-max-age", "backup-max-age",

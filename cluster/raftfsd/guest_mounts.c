@@ -7,7 +7,7 @@
  */
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
-#include "cluster/node/sessionless.h"
+#include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
 
 #define WATCH_NS UINT64_C(500000000) /* a watch is answered by the first tick after so long */
@@ -76,7 +76,7 @@ void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
     }
     /* Every mount checks its node every few seconds. */
     if (comes || (m->text && q->lane == MOUNTS))
-        sessionless_heard(s->node, from, m->number, BYTES_NONE);
+        read_only_mounts_heard(s->node, from, m->number, BYTES_NONE);
 }
 
 /* --- watches ------------------------------------------------------------------------------------ */
@@ -108,7 +108,7 @@ int guest_mounts_watch(struct guest_service *s, struct guest_request *q,
     struct mount *m = in.wait ? find_mount(s, q->key, q->mount) : NULL;
     if (m) {
         guest_mounts_note(s, q, from);
-        sessionless_heard(s->node, from, m->number,
+        read_only_mounts_heard(s->node, from, m->number,
                           bytes_of(q->wants.p + fixed, q->wants.n - fixed));
         m->watched_ns = clock_mono_ns();
         if (m->watch)

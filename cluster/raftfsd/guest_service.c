@@ -2,7 +2,7 @@
 /* guest_service.c - requests of guests: from the loop to a thread, and the answer back. */
 #include "cluster/base/clock.h"
 #include "cluster/base/msg.h"
-#include "cluster/node/sessionless.h"
+#include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
 
 #define HAND_OVER_MS  1500 /* when the node ends: for its mounts to leave, */
@@ -69,7 +69,7 @@ static void answer(void *arg) /* on the loop's thread */
     struct guest_request *q = arg;
     node_answer(q->s->node, q->conn_token, enc_view(&q->answer));
     if (q->ends_mount)
-        sessionless_gone(q->s->node, q->key, q->mount);
+        read_only_mounts_gone(q->s->node, q->key, q->mount);
     if (q->held)
         (void)hold(q->s, q->key, -q->held);
     request_free(q);

@@ -12,9 +12,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/command_line.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/msg.h"
 #include "cluster/base/tls.h"
+#include "cluster/base/version.h"
 #include "cluster/raftfsd/guest_service.h"
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
@@ -429,10 +431,10 @@ int main(int argc, char **argv)
     g_autoptr(GOptionContext) context = g_option_context_new("- run a node of a raftfs cluster");
     g_autoptr(GError) error = NULL;
     g_option_context_add_main_entries(context, entries, NULL);
-    if (!g_option_context_parse(context, &argc, &argv, &error))
+    if (!command_line_parse(context, &argc, &argv, &error))
         return usage(error->message);
     if (o.version) {
-        printf("raftfsd %s\n", RAFTFS_VERSION);
+        printf("raftfsd %s\n", version_full);
         return EXIT_SUCCESS;
     }
     if (argc > 1) {

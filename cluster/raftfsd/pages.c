@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/raftfsd/pages.h"
 
+#include "cluster/base/version.h"
 #include "cluster/http/process.h"
 #include "cluster/page/page.h"
 #include "cluster/raftfsd/quota_report.h"
@@ -18,7 +19,7 @@ static void write_metrics(void *ctx, GString *out)
 {
     const struct pages *p = ctx;
     struct exposition e = {.out = out};
-    expose_process(&e, RAFTFS_VERSION);
+    expose_process(&e, version_number);
     metrics_write(p->metrics, &e);
     job_service_expose(p->jobs, &e);
     quota_reporter_expose(p->quotas, &e);

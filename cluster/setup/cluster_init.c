@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/addr.h"
-#include "cluster/base/heal_state.h"
 #include "cluster/base/identity.h"
+#include "cluster/base/proto/heal_state.h"
 #include "cluster/base/rng.h"
 #include "cluster/base/tlsgen.h"
 #include "cluster/setup/cluster_files.h"

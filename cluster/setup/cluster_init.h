@@ -20,7 +20,7 @@
 
 #include "cluster/base/err.h"
 #include "cluster/base/limits.h"
-#include "cluster/base/zones.h"
+#include "cluster/base/proto/zones.h"
 
 struct cluster_init_node {
     uint32_t id;

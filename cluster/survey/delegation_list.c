@@ -2,6 +2,7 @@
 #include "cluster/survey/delegation_list.h"
 
 #include <inttypes.h>
+#include "cluster/base/level.h"
 
 /* Any client may call itself anything, and people read this on terminals. */
 static struct bytes printable(struct arena *a, struct bytes name)
@@ -54,6 +55,38 @@ void delegation_list_add(struct delegation_list *l, const struct msg_delegation_
         add_loss(l, &m->losses[i]);
 }
 
+void delegation_list_add_held_up(struct delegation_list *l, const struct msg_held_up_list_reply *m)
+{
+    l->awaited = g_renew(struct awaited_group, l->awaited, l->n_awaited + m->n_all + 1);
+    for (uint32_t i = 0; i < m->n_all; i++)
+        if (!delegation_list_awaits(l, m->all[i].client, m->all[i].gid))
+            l->awaited[l->n_awaited++] = m->all[i];
+}
+
+static void ask_held_up(struct delegation_list *l, struct client *c, uint32_t node,
+                        unsigned timeout_ms)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct msg_held_up_list_reply reply;
+    struct buf *b;
+    unsigned type;
+    enc_held_up_list(&e, &(struct msg_held_up_list){0});
+    if (client_ask_node(c, node, MSG_held_up_list, enc_view(&e), timeout_ms, &type, &b) < 0)
+        return;
+    if (type == MSG_held_up_list_reply && dec_held_up_list_reply(buf_bytes(b), &a, &reply) == 0)
+        delegation_list_add_held_up(l, &reply);
+    buf_unref(b);
+}
+
+static bool others_wait(const struct msg_delegation_list_reply *m)
+{
+    for (uint32_t i = 0; i < m->n_holders; i++)
+        if (m->holders[i].waited_ms > 0)
+            return true;
+    return false;
+}
+
 void delegation_list_ask(struct delegation_list *l, struct client *c, uint32_t node,
                          unsigned timeout_ms)
 {
@@ -66,8 +99,11 @@ void delegation_list_ask(struct delegation_list *l, struct client *c, uint32_t n
     if (client_ask_node(c, node, MSG_delegation_list, enc_view(&e), timeout_ms, &type, &b) < 0)
         return;
     if (type == MSG_delegation_list_reply &&
-        dec_delegation_list_reply(buf_bytes(b), &a, &reply) == 0)
+        dec_delegation_list_reply(buf_bytes(b), &a, &reply) == 0) {
         delegation_list_add(l, &reply);
+        if (others_wait(&reply) && client_level(c) >= LEVEL_7)
+            ask_held_up(l, c, node, timeout_ms);
+    }
     buf_unref(b);
 }
 
@@ -75,6 +111,7 @@ void delegation_list_finish(struct delegation_list *l)
 {
     g_free(l->holders);
     g_free(l->losses);
+    g_free(l->awaited);
     arena_finish(&l->arena);
     *l = (struct delegation_list){0};
 }
@@ -85,6 +122,14 @@ struct delegation_holder delegation_list_find(const struct delegation_list *l, u
         if (l->holders[i].client == client)
             return l->holders[i];
     return (struct delegation_holder){0};
+}
+
+bool delegation_list_awaits(const struct delegation_list *l, uint64_t client, uint32_t gid)
+{
+    for (size_t i = 0; i < l->n_awaited; i++)
+        if (l->awaited[i].client == client && l->awaited[i].gid == gid)
+            return true;
+    return false;
 }
 
 /* --- output ----------------------------------------------------------------------------------- */

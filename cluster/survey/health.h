@@ -29,7 +29,7 @@ struct health_view {
     uint64_t now_s;                              /* since 1970 */
     const struct msg_members_reply *members;     /* as the leader says; or empty */
     const struct msg_record_list_reply *records; /* see record_list_find; may be NULL */
-    bool restoring;                              /* from a backup (base/restoring.h) */
+    bool restoring;                              /* from a backup (base/proto/restoring.h) */
     /* The certificates of the client that asks. cert_name NULL: it has none, or a node's. */
     const char *cert_name;
     uint64_t cert_ends, authority_ends; /* since 1970; 0: there is none */

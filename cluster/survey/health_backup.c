@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health_backup.h"
-#include "cluster/base/backup_outcome.h"
+#include "cluster/base/proto/backup_outcome.h"
 #include "cluster/base/duration.h"
 #include "cluster/survey/age.h"
 #include "cluster/survey/finding.h"

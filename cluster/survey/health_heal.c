@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 #include "cluster/base/duration.h"
-#include "cluster/base/heal_state.h"
 #include "cluster/base/placement.h"
+#include "cluster/base/proto/heal_state.h"
 #include "cluster/survey/finding.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/zone_list.h"

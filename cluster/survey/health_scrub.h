@@ -2,7 +2,7 @@
 /* health_scrub.h - what the scrub has found, and how long ago, as findings (health.h). Pure. */
 #pragma once
 
-#include "cluster/base/scrub.h"
+#include "cluster/base/proto/scrub.h"
 #include "cluster/survey/health.h"
 
 /* Damage that is not repaired, and scrub-max-age, make the cluster degraded; the rest are notices. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* records.h - reads and sets the records of group 0 (cluster/kv/records.h) as a client. */
+/* records.h - reads and sets the records of group 0 (cluster/kv/meta/records.h) as a client. */
 #pragma once
 
 #include "cluster/client/client.h"

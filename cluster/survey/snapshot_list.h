@@ -2,7 +2,7 @@
 /* snapshot_list.h - the users' snapshots as text, as JSON and as findings of health. Pure. */
 #pragma once
 
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "cluster/survey/health.h"
 
 struct snapshot_list {

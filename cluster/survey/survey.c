@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "cluster/base/tls.h"
 #include "cluster/survey/places.h"
 #include "cluster/survey/records.h"

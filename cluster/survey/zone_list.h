@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* zone_list.h - the members' zones (base/zones.h), out of the cluster's records. Pure. */
+/* zone_list.h - the members' zones (base/proto/zones.h), out of the cluster's records. Pure. */
 #pragma once
 
 #include "cluster/base/msg.h"
-#include "cluster/base/zones.h"
+#include "cluster/base/proto/zones.h"
 
 /* `records` may be NULL. */
 void zone_list_make(const struct msg_members_reply *members,

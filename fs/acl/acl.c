@@ -136,6 +136,27 @@ int acl_from_inode(const struct inode *n, enum acl_kind kind, struct acl *ret)
     return 0;
 }
 
+/* Entries are sorted by tag. Returns the one that it found or inserted. */
+static struct acl_entry *ensure_entry(struct acl *acl, uint16_t tag, uint32_t id)
+{
+    struct acl_entry *e = acl->entries;
+    while (e->tag < tag || (e->tag == ACL_USER && tag == ACL_USER && e->id != id))
+        e++;
+    if (e->tag != tag) {
+        memmove(e + 1, e, (size_t)(acl->entries + acl->n++ - e) * sizeof(*e));
+        *e = (struct acl_entry){.tag = tag, .id = id};
+    }
+    return e;
+}
+
+void acl_grant_all(struct acl *acl, uint32_t uid)
+{
+    if (acl->n == 0 || acl->n == ACL_ENTRIES_MAX)
+        return;
+    ensure_entry(acl, ACL_USER, uid)->perm = 7;
+    ensure_entry(acl, ACL_MASK, UINT32_MAX)->perm = 7;
+}
+
 /* --- the check -------------------------------------------------------------------------------- */
 
 bool acl_caller_in_group(const struct volume_caller *who, uint32_t gid)
@@ -144,6 +165,11 @@ bool acl_caller_in_group(const struct volume_caller *who, uint32_t gid)
     for (unsigned i = 0; !found && who->groups && i < who->n_groups; i++)
         found = who->groups[i] == gid;
     return found;
+}
+
+bool acl_may_setgid(const struct volume_caller *who, uint32_t uid, uint32_t gid)
+{
+    return acl_caller_in_group(who, gid) || capable_on_inode(who, CAP_FSETID, uid, gid);
 }
 
 /* Unlike acl(5), Linux ignores an ACL whose mask is empty: named users then count as others. */
@@ -176,14 +202,29 @@ static bool entries_permit(const struct acl *acl, const struct volume_attr *a,
     return !member && grants(a->mode, mask);
 }
 
-bool acl_permits(const struct acl *acl, const struct volume_attr *a,
-                 const struct volume_caller *who, int mask)
+static bool permissions_permit(const struct acl *acl, const struct volume_attr *a,
+                               const struct volume_caller *who, int mask)
 {
-    if (who->capable) /* everything, but executes only what somebody may */
-        return !(mask & X_OK) || S_ISDIR(a->mode) || (a->mode & 0111);
     if (who->uid == a->uid)
         return grants(a->mode >> 6, mask);
     if (acl && acl->n && acl_matters(a, who))
         return entries_permit(acl, a, who, mask);
     return grants(acl_caller_in_group(who, a->gid) ? a->mode >> 3 : a->mode, mask);
+}
+
+/* No capability executes what nobody may. */
+static bool capabilities_permit(const struct volume_attr *a, const struct volume_caller *who,
+                                int mask)
+{
+    bool only_reads = S_ISDIR(a->mode) ? !(mask & W_OK) : mask == R_OK;
+    if (only_reads && capable_on_inode(who, CAP_DAC_READ_SEARCH, a->uid, a->gid))
+        return true;
+    return (!(mask & X_OK) || S_ISDIR(a->mode) || (a->mode & 0111)) &&
+           capable_on_inode(who, CAP_DAC_OVERRIDE, a->uid, a->gid);
+}
+
+bool acl_permits(const struct acl *acl, const struct volume_attr *a,
+                 const struct volume_caller *who, int mask)
+{
+    return permissions_permit(acl, a, who, mask) || capabilities_permit(a, who, mask);
 }

@@ -14,6 +14,7 @@
 
 #include <linux/posix_acl.h>
 #include <string.h>
+#include "fs/acl/capability.h"
 #include "fs/volume.h"
 
 struct inode;
@@ -65,8 +66,12 @@ static inline bool acl_is_extended(const struct acl *acl)
 uint32_t acl_mode(const struct acl *acl);
 void acl_chmod(struct acl *acl, uint32_t mode);
 void acl_from_mode(uint32_t mode, struct acl *ret); /* three entries */
+/* Gives a user and the mask all permissions. Changes nothing if the ACL is empty or full. */
+void acl_grant_all(struct acl *acl, uint32_t uid);
 
 bool acl_caller_in_group(const struct volume_caller *who, uint32_t gid);
+/* Whether it may leave the setgid bit on a file with this owner and group, when it sets the mode. */
+bool acl_may_setgid(const struct volume_caller *who, uint32_t uid, uint32_t gid);
 /* Linux's check of `mask` (R_OK, W_OK, X_OK) on a file with this access ACL. acl NULL or empty: it has
  * none. */
 bool acl_permits(const struct acl *acl, const struct volume_attr *a,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/cache/cache_impl.h"
 
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 
 /* --- units ------------------------------------------------------------------------------------ */
 

@@ -20,9 +20,13 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
     core->own_cache = !o->cache;
     core->on_session_end = on_session_end;
     pthread_mutex_init(&core->session_lock, NULL);
+    pthread_mutex_init(&core->refill_lock, NULL);
     core->in_doubt = g_ptr_array_new();
-    core->counter = 1;
     core->space_wait_ns = SPACE_WAIT_NS;
+    core->space_margin = SPACE_MARGIN;
+    core->room = UINT64_MAX;
+    core->refresh_wait_ns = REFRESH_WAIT_NS;
+    cond_init(&core->refreshed);
 
     v->core = core;
     v->client = o->client;
@@ -45,15 +49,17 @@ void core_destroy(struct volume *v)
         cache_destroy(v->cache);
     g_hash_table_destroy(v->orphans.inos);
     pthread_cond_destroy(&v->orphans.wake);
+    pthread_cond_destroy(&v->core->refreshed);
     pthread_mutex_destroy(&v->lock);
     pthread_mutex_destroy(&v->core->session_lock);
+    pthread_mutex_destroy(&v->core->refill_lock);
     g_free(v->core);
     g_free(v);
 }
 
 int core_join(struct volume *v, const struct volume_options *o, struct errmsg *msg)
 {
-    int rc = volume_take_mount(v, &v->core->mount);
+    int rc = volume_take_inos(v, 1, &v->core->inos);
     if (rc)
         return errmsg_set(msg, rc, "take a mount number: %s", g_strerror(-rc));
     v->session = client_session(v->client);

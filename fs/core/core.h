@@ -127,6 +127,8 @@ NODISCARD int volume_backoff(unsigned n);
 
 /* Notes that file data was deleted, so that space will be free soon. */
 void volume_freed(struct volume *v);
+/* Notes that removed files still wait for the answer of a mount that is slow to give it. */
+void volume_freeing_delayed(struct volume *v);
 /* Whether a write that began at began_ns and got ENOSPC is therefore worth a retry. The time is
  * bounded, because files may keep being deleted on nodes where that does not help. */
 bool volume_space_expected(struct volume *v, uint64_t began_ns);
@@ -161,6 +163,8 @@ void write_through_settle(struct volume *v);
 void core_drain(struct volume *v);
 /* -EIO once logged changes have been lost. For changes that are only buffered; transactions check it. */
 NODISCARD int volume_check_loss(struct volume *v);
+/* Ends that state, except for the handles of the files that lost changes. -EOPNOTSUPP without write-back. */
+NODISCARD int volume_resume(struct volume *v);
 bool volume_has_log(const struct volume *v);
 struct writeback_stats;
 bool volume_get_writeback(struct volume *v, struct writeback_stats *ret); /* false: it is off */
@@ -186,6 +190,7 @@ NODISCARD int inode_get_dir(struct volume *v, fs_ino ino, bool hinted, struct in
 
 /* These append to a transaction. */
 unsigned txn_head(struct txn *t, const struct inode *n);  /* compares n's head; returns the index */
+void txn_same_nlink(struct txn *t, const struct inode *n);
 void txn_same_data(struct txn *t, const struct inode *n); /* compares n's size and data version */
 /* For a transaction that does so, steps the version once and changes no byte below the size: records
  * that (inode_appends). Returns what n->entries is afterwards. */
@@ -203,14 +208,22 @@ void txn_renew(struct txn *t, struct bytes key, struct bytes value);
 struct quota_hold {
     uint32_t quota;
     uint64_t bytes, files;
+    uint32_t uid; /* the owner of what is changed */
 };
 void txn_same_quota(struct txn *t, const struct inode *n); /* compares n's quota number, even 0 */
-/* The only way to change a size. t also compares n's size. Appends one compare. */
+/* The only way to change a size. t also compares n's size. Appends one compare, or two if the
+ * quota counts users. */
 void txn_set_size(struct txn *t, const struct inode *n, uint64_t size);
-/* Adds n to the usage of its quota (sign 1), or takes it off (-1). */
+void txn_same_xattrs(struct txn *t, const struct inode *n); /* compares n->xattrs */
+/* Counts that many bytes for n's extended attributes. Compares n->xattrs, n's quota number, and its owner if
+ * that matters. Returns what n->xattrs is afterwards. */
+uint32_t txn_set_xattr_bytes(struct txn *t, const struct inode *n, uint64_t bytes);
+/* Adds n to the usage of its quota (sign 1), or takes it off (-1): then t also compares what n counts. */
 void txn_count_inode(struct txn *t, const struct inode *n, int sign);
-/* Makes n count for another quota. Compares n's size and quota number. */
+/* Makes n count for another quota. Compares n's size, n->xattrs, its quota number, and its owner if that matters. */
 void txn_move_quota(struct txn *t, const struct inode *n, uint32_t quota);
+/* The only way to change an owner. t compares n's head, and leaves n with `size`. */
+void txn_set_owner(struct txn *t, const struct inode *n, uint32_t uid, uint64_t size);
 
 /* --- orphan_queue.c --- */
 void orphan_add(struct volume *v, fs_ino ino);
@@ -222,3 +235,10 @@ void orphan_released(struct volume *v, fs_ino ino);
 /* --- statfs.c --- */
 /* Cached for a second. False: no node has answered yet. */
 bool volume_space(struct volume *v, struct space *ret);
+/* Whether a buffered write may not fit: little space was left when the nodes last told, or one has refused a
+ * write since. The figure is refreshed in the background. Only the first call after a pause in which the disk
+ * may have filled waits for that, for 50 ms at most. */
+bool volume_space_is_tight(struct volume *v);
+/* That figure in bytes; 0 after a refusal, UINT64_MAX if unknown. */
+uint64_t volume_space_left(struct volume *v);
+void volume_space_stop(struct volume *v); /* ends that refresh; volume.stopping is set */

@@ -8,6 +8,9 @@
 /* A snapshot never changes, so what is read from it is cached under a lease that never expires. */
 #define SNAPSHOT_PROMISE ((struct promise){.term = 1})
 
+#define SPACE_MARGIN MIB(64) /* twice what a mount buffers */
+#define REFRESH_WAIT_NS UINT64_C(50000000)
+
 struct core_state {
     bool own_cache;
     session_end_fn *on_session_end;
@@ -18,7 +21,8 @@ struct core_state {
     uint64_t ended;               /* session_lock: the last session that ended */
 
     GPtrArray *in_doubt;     /* volume.lock; struct write_through: abandoned, but may be applied */
-    uint64_t mount, counter; /* volume.lock: the parts of the next inode number */
+    pthread_mutex_t refill_lock; /* one thread at a time takes inode numbers; before session_lock */
+    struct ino_range inos; /* volume.lock: for new inodes, except those that write-back numbers */
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
     uint64_t dirs, shard_dirs[SHARDS_MAX];
 
@@ -26,10 +30,23 @@ struct core_state {
     uint64_t space_ns;      /* volume.lock: when it was fetched */
     uint64_t freed_ns;      /* atomic: when this mount last deleted file data; 0: never */
     uint64_t space_wait_ns; /* how long after that a write waits for space */
+    uint64_t delayed_ns;    /* atomic: of the last volume_freeing_delayed; 0: never */
+
+    uint64_t space_margin;   /* atomic: with fewer bytes left, space is tight; 0: never */
+    uint64_t room;           /* atomic: see volume_space_left */
+    uint64_t refresh_due_ns; /* atomic; UINT64_MAX while `refresher` runs */
+    bool has_refresher;      /* volume.lock: it has yet to be joined */
+    pthread_t refresher;
+    uint64_t refresh_wait_ns; /* how long the first write after a pause waits for it */
+    uint64_t refresh_took_ns; /* volume.lock: the last one */
+    pthread_cond_t refreshed;
 };
 
 /* --- session.c --- */
 struct writeback_caller session_caller(struct volume *v); /* the calling thread's settings */
+/* For a lock that another thread may hold for as long as the cluster is unreachable. 0; -EINTR; or -ETIMEDOUT
+ * for a thread with a timeout. */
+NODISCARD int session_lock_patiently(pthread_mutex_t *lock);
 
 /* --- route.c --- */
 NODISCARD int route_start(struct volume *v);
@@ -39,11 +56,14 @@ NODISCARD int route_start(struct volume *v);
 NODISCARD int route_begin(struct volume *v, struct txn *t, bool pipelined);
 void route_end(struct volume *v, const struct txn *t, int rc);
 void route_settle(struct volume *v);
-/* *ret 0: an ordinary number will do. */
+/* *ret 0: an ordinary number will do. ROUTE_NO_INOS: call route_refill_inos first. */
+#define ROUTE_NO_INOS WRITEBACK_NO_INOS
 NODISCARD int route_new_ino(struct volume *v, fs_ino parent, bool near, fs_ino *ret);
+NODISCARD int route_refill_inos(struct volume *v); /* refill_lock is held */
 
 /* --- ino.c --- */
-NODISCARD int volume_take_mount(struct volume *v, uint64_t *ret); /* a mount number, never reused */
+/* Refills it with so many mount numbers, which are never given out again. Unchanged on failure. */
+NODISCARD int volume_take_inos(struct volume *v, unsigned mounts, struct ino_range *inos);
 
 /* --- write_through.c --- */
 /* The inodes and directory entries that a transaction writes. Their cache entries are invalid from

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Allocates inode numbers. A mount takes a number of its own once, and counts from there without
- * requests. */
+/* Allocates inode numbers, from a range that the mount has to itself, and chooses their shards. */
 #include "fs/core/core_impl.h"
 
 #include "cluster/client/locality.h"
@@ -9,22 +8,22 @@
  * directories, and so many more. So shards stay balanced whatever the shape of the tree. */
 #define SHARE_SLACK 32
 
-int volume_take_mount(struct volume *v, uint64_t *ret)
+int volume_take_inos(struct volume *v, unsigned mounts, struct ino_range *inos)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_mounts());
     txn_exists(&t, key);
     txn_get(&t, key);
-    txn_add64(&t, key, 0, 1);
+    txn_add64(&t, key, 0, mounts);
     int rc = volume_run(v, &t);
     if (rc)
         return rc < 0 ? rc : -EIO;
     if (t.reply.n_reads != 1 || t.reply.reads[0].value.n != 8)
         return -EIO;
-    uint64_t mount = get_le64(t.reply.reads[0].value.p);
-    if (mount >= INO_MOUNTS)
+    uint64_t first = get_le64(t.reply.reads[0].value.p);
+    if (first >= INO_MOUNTS - mounts)
         return -ENOSPC;
-    *ret = mount;
+    ino_range_refill(inos, first, mounts);
     return 0;
 }
 
@@ -51,7 +50,7 @@ static unsigned prefer_local_leader(const struct volume *v, unsigned shard, unsi
 static unsigned choose_shard(struct volume *v, fs_ino parent, unsigned wanted)
 {
     struct core_state *core = v->core;
-    unsigned hashed = schema_dir_shard(core->mount, core->counter, v->shards);
+    unsigned hashed = schema_dir_shard(ino_mount(core->inos.next), core->inos.next, v->shards);
     if (wanted != BESIDE_PARENT && wanted != ANY_SHARD)
         return wanted == NO_SHARD ? hashed : wanted;
     bool beside = wanted == BESIDE_PARENT && is_below_share(v, ino_shard(parent));
@@ -71,36 +70,48 @@ void volume_dir_removed(struct volume *v, fs_ino ino)
     pthread_mutex_unlock(&v->lock);
 }
 
-static int next_ino(struct volume *v, fs_ino parent, unsigned shard, fs_ino *ret)
+/* Replaces the ranges that are used up. One thread at a time, or all but one of the new ranges would be wasted. */
+static int refill(struct volume *v)
 {
-    for (;;) {
+    int rc = session_lock_patiently(&v->core->refill_lock);
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&v->lock);
+    struct ino_range inos = v->core->inos;
+    pthread_mutex_unlock(&v->lock);
+    if (ino_range_is_empty(&inos)) {
+        rc = volume_take_inos(v, ino_range_next_size(&inos), &inos);
         pthread_mutex_lock(&v->lock);
-        uint64_t mount = v->core->mount, counter = v->core->counter;
-        if (counter < INO_COUNTERS) {
-            *ret = ino_make(choose_shard(v, parent, shard), mount, counter);
-            v->core->counter++;
-        }
-        pthread_mutex_unlock(&v->lock);
-        if (counter < INO_COUNTERS)
-            return 0;
-        uint64_t fresh;
-        int rc = volume_take_mount(v, &fresh);
-        if (rc)
-            return rc;
-        pthread_mutex_lock(&v->lock);
-        if (v->core->mount == mount) {
-            v->core->mount = fresh;
-            v->core->counter = 1;
-        }
+        v->core->inos = inos;
         pthread_mutex_unlock(&v->lock);
     }
+    if (rc == 0)
+        rc = route_refill_inos(v);
+    pthread_mutex_unlock(&v->core->refill_lock);
+    return rc;
+}
+
+/* 0, ROUTE_NO_INOS or an error. */
+static int next_ino(struct volume *v, fs_ino parent, unsigned shard, fs_ino *ret)
+{
+    fs_ino ino = 0;
+    int rc = route_new_ino(v, parent, shard == ino_shard(parent), &ino);
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&v->lock);
+    if (!ino && !ino_range_is_empty(&v->core->inos))
+        ino = ino_range_pop(&v->core->inos, choose_shard(v, parent, shard));
+    pthread_mutex_unlock(&v->lock);
+    if (!ino)
+        return ROUTE_NO_INOS;
+    *ret = ino;
+    return 0;
 }
 
 int volume_new_ino(struct volume *v, fs_ino parent, unsigned shard, fs_ino *ret)
 {
-    fs_ino delegated = 0;
-    int rc = route_new_ino(v, parent, shard == ino_shard(parent), &delegated);
-    if (rc == 0 && delegated)
-        *ret = delegated;
-    return rc || delegated ? rc : next_ino(v, parent, shard, ret);
+    int rc;
+    while ((rc = next_ino(v, parent, shard, ret)) == ROUTE_NO_INOS && (rc = refill(v)) == 0)
+        continue;
+    return rc;
 }

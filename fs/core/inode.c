@@ -89,6 +89,13 @@ void txn_same_data(struct txn *t, const struct inode *n)
     txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_BYTES, bytes_of(p, 16));
 }
 
+void txn_same_nlink(struct txn *t, const struct inode *n)
+{
+    uint8_t *p = arena_alloc(&t->arena, 4);
+    put_le32(p, (uint32_t)n->nlink);
+    txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_NLINK, bytes_of(p, 4));
+}
+
 uint64_t txn_only_appends(struct volume *v, struct txn *t, const struct inode *n)
 {
     if (n->size == 0 || client_level(v->client) < LEVEL_6) /* no bytes, so nothing to prove */

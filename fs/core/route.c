@@ -6,11 +6,14 @@
 #include "cluster/base/level.h"
 #include "cluster/base/log.h"
 
+/* A new range ends the delegations, so the first one is large enough for most work. */
+#define FIRST_RANGE_MOUNTS 8
+
 int route_start(struct volume *v)
 {
     struct writeback_options o = {
         .client = v->client, .cache = v->cache, .shards = v->shards, .name_key = v->name_key};
-    int rc = volume_take_mount(v, &o.mount);
+    int rc = volume_take_inos(v, FIRST_RANGE_MOUNTS, &o.inos);
     if (rc)
         return rc;
     if (client_level(v->client) < LEVEL_6)
@@ -79,7 +82,20 @@ int route_new_ino(struct volume *v, fs_ino parent, bool near, fs_ino *ret)
     }
     const struct writeback_caller caller = session_caller(v);
     int rc = writeback_new_ino(v->core->writeback, &caller, parent, near, ret);
-    return rc ? -err_errno(rc) : 0;
+    return rc < 0 ? -err_errno(rc) : rc;
+}
+
+int route_refill_inos(struct volume *v)
+{
+    if (!v->core->writeback)
+        return 0;
+    struct ino_range inos = writeback_get_inos(v->core->writeback);
+    if (!ino_range_is_empty(&inos))
+        return 0;
+    int rc = volume_take_inos(v, ino_range_next_size(&inos), &inos);
+    if (rc == 0)
+        writeback_set_inos(v->core->writeback, inos);
+    return rc;
 }
 
 int volume_sync(struct volume *v)
@@ -94,6 +110,15 @@ int volume_sync(struct volume *v)
 int volume_check_loss(struct volume *v)
 {
     return v->core->writeback && writeback_is_lost(v->core->writeback) ? -EIO : 0;
+}
+
+int volume_resume(struct volume *v)
+{
+    if (!v->core->writeback)
+        return -EOPNOTSUPP;
+    const struct writeback_caller caller = session_caller(v);
+    int rc = writeback_resume(v->core->writeback, &caller);
+    return rc ? -err_errno(rc) : 0;
 }
 
 bool volume_has_log(const struct volume *v)

@@ -9,6 +9,8 @@
 
 /* The keeper answers other mounts, so it waits no longer for the write-back log. */
 #define BACKGROUND_WAIT_MS 1000
+/* A write waits for delayed removals for two sessions at most: a mount may keep its session and not answer. */
+#define DELAY_MAX_NS UINT64_C(60000000000)
 
 static __thread struct client_cancel *thread_cancel;
 static __thread unsigned thread_patience_ms;
@@ -77,13 +79,11 @@ struct writeback_caller session_caller(struct volume *v)
                                      .background = thread_is_background};
 }
 
-/* Another thread may hold it for as long as the cluster is unreachable. 0; -EINTR; or -ETIMEDOUT
- * for a thread with a timeout. */
-static int lock_session(struct volume *v)
+int session_lock_patiently(pthread_mutex_t *lock)
 {
     uint64_t ms = patience_ms(), until_ns = ms ? clock_mono_ns() + ms * 1000000 : UINT64_MAX;
     int rc = 0;
-    for (unsigned tries = 1; rc == 0 && pthread_mutex_trylock(&v->core->session_lock); tries++)
+    for (unsigned tries = 1; rc == 0 && pthread_mutex_trylock(lock); tries++)
         rc = clock_mono_ns() < until_ns ? volume_backoff(tries) : -ETIMEDOUT;
     return rc;
 }
@@ -101,7 +101,7 @@ static int open_session(struct volume *v)
  * fails, the next operation tries again. */
 static int session_lost(struct volume *v, uint64_t session)
 {
-    int rc = lock_session(v);
+    int rc = session_lock_patiently(&v->core->session_lock);
     if (rc)
         return rc;
     if (volume_session(v) == session) {
@@ -179,6 +179,8 @@ int volume_outcome(struct volume *v, int rc, uint64_t session)
         return 0;
     if (rc == -ERR_FAILED)
         return 1;
+    if (rc == -ERR_NO_SPACE)
+        __atomic_store_n(&v->core->room, 0, __ATOMIC_RELAXED);
     int lost = 0;
     if (rc == -ERR_NO_SESSION)
         lost = session_lost(v, thread_session ? thread_session : session);
@@ -228,7 +230,7 @@ static void hide_removed(const struct volume *v, struct txn *t)
         struct kv_result *r = &t->reply.reads[i];
         fs_ino ino;
         if (key_parse_ino(t->m.reads[i].key, 'I', &ino) == 0 && r->value.n >= INODE_SIZE &&
-            get_le64(r->value.p + INODE_NLINK) == 0)
+            get_le32(r->value.p + INODE_NLINK) == 0)
             *r = (struct kv_result){0};
     }
 }
@@ -285,6 +287,11 @@ void volume_freed(struct volume *v)
     __atomic_store_n(&v->core->freed_ns, clock_mono_ns(), __ATOMIC_RELAXED);
 }
 
+void volume_freeing_delayed(struct volume *v)
+{
+    __atomic_store_n(&v->core->delayed_ns, clock_mono_ns(), __ATOMIC_RELAXED);
+}
+
 void volume_thread_fail_fast(bool on)
 {
     thread_fails_fast = on;
@@ -293,8 +300,10 @@ void volume_thread_fail_fast(bool on)
 bool volume_space_expected(struct volume *v, uint64_t began_ns)
 {
     uint64_t freed_ns = __atomic_load_n(&v->core->freed_ns, __ATOMIC_RELAXED);
-    return freed_ns && clock_mono_ns() < MIN(freed_ns, began_ns) + v->core->space_wait_ns &&
-           !thread_fails_fast && !thread_is_background;
+    uint64_t delayed_ns = __atomic_load_n(&v->core->delayed_ns, __ATOMIC_RELAXED);
+    uint64_t since_ns = MAX(MIN(freed_ns, began_ns), MIN(delayed_ns, began_ns + DELAY_MAX_NS));
+    return freed_ns && clock_mono_ns() < since_ns + v->core->space_wait_ns && !thread_fails_fast &&
+           !thread_is_background;
 }
 
 static int run_once(struct volume *v, struct txn *t)

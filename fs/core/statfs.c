@@ -4,6 +4,7 @@
 
 #define ASK_MS    1000
 #define FRESH_NS  UINT64_C(1000000000)
+#define PAUSE_MAX_S 10 /* between two refreshes while files are written */
 #define FILES_MAX (UINT64_C(1) << 40)
 
 static uint64_t counter_or(const struct msg_node_status_reply *s, const char *name, uint64_t other)
@@ -67,6 +68,84 @@ bool volume_space(struct volume *v, struct space *ret)
         pthread_mutex_unlock(&v->lock);
     }
     return ret->total > 0;
+}
+
+/* A disk takes at least a second to lose a GiB. */
+static uint64_t seconds_to_fill(const struct space *s)
+{
+    return MAX(s->left / GIB(1), 1);
+}
+
+static void *refresh_main(void *volume)
+{
+    struct volume *v = volume;
+    struct core_state *c = v->core;
+    struct space space;
+    uint64_t began_ns = clock_mono_ns();
+    bool known = volume_space(v, &space);
+    __atomic_store_n(&c->room, known ? space.left : UINT64_MAX, __ATOMIC_RELAXED);
+    uint64_t pause_ns = MIN(seconds_to_fill(&space), PAUSE_MAX_S) * FRESH_NS;
+    pthread_mutex_lock(&v->lock);
+    c->refresh_took_ns = clock_mono_ns() - began_ns;
+    __atomic_store_n(&c->refresh_due_ns, clock_mono_ns() + pause_ns, __ATOMIC_RELAXED);
+    pthread_cond_broadcast(&c->refreshed);
+    pthread_mutex_unlock(&v->lock);
+    return NULL;
+}
+
+/* With volume.lock held. */
+static void await_refresh(struct volume *v)
+{
+    struct core_state *c = v->core;
+    uint64_t until_ns = clock_mono_ns() + c->refresh_wait_ns;
+    struct timespec until = {.tv_sec = (time_t)(until_ns / 1000000000),
+                             .tv_nsec = (long)(until_ns % 1000000000)};
+    while (__atomic_load_n(&c->refresh_due_ns, __ATOMIC_RELAXED) == UINT64_MAX &&
+           pthread_cond_timedwait(&c->refreshed, &v->lock, &until) == 0)
+        ;
+}
+
+/* In a thread of its own, because it waits for every node that is down. After a pause in which the disk may have
+ * filled, the caller waits briefly for the new figure, unless the nodes are known to be too slow. */
+static void start_refresh(struct volume *v, uint64_t due_ns)
+{
+    struct core_state *c = v->core;
+    pthread_mutex_lock(&v->lock);
+    if (!v->stopping && __atomic_compare_exchange_n(&c->refresh_due_ns, &due_ns, UINT64_MAX, false,
+                                                    __ATOMIC_RELAXED, __ATOMIC_RELAXED)) {
+        if (c->has_refresher) /* it has taken its last step */
+            pthread_join(c->refresher, NULL);
+        c->has_refresher = pthread_create(&c->refresher, NULL, refresh_main, v) == 0;
+        if (!c->has_refresher)
+            __atomic_store_n(&c->refresh_due_ns, clock_mono_ns() + FRESH_NS, __ATOMIC_RELAXED);
+        uint64_t overdue_s = (clock_mono_ns() - due_ns) / FRESH_NS;
+        if (overdue_s >= seconds_to_fill(&c->space) && c->refresh_took_ns < c->refresh_wait_ns)
+            await_refresh(v);
+    }
+    pthread_mutex_unlock(&v->lock);
+}
+
+bool volume_space_is_tight(struct volume *v)
+{
+    uint64_t margin = __atomic_load_n(&v->core->space_margin, __ATOMIC_RELAXED);
+    if (margin == 0)
+        return false;
+    uint64_t due_ns = __atomic_load_n(&v->core->refresh_due_ns, __ATOMIC_RELAXED);
+    if (clock_mono_ns() >= due_ns)
+        start_refresh(v, due_ns);
+    return volume_space_left(v) < margin;
+}
+
+uint64_t volume_space_left(struct volume *v)
+{
+    return __atomic_load_n(&v->core->room, __ATOMIC_RELAXED);
+}
+
+void volume_space_stop(struct volume *v)
+{
+    if (v->core->has_refresher)
+        pthread_join(v->core->refresher, NULL);
+    v->core->has_refresher = false;
 }
 
 int volume_statfs(struct volume *v, struct statvfs *ret)

@@ -146,7 +146,7 @@ int64_t file_append(struct volume_file *f, uint64_t session, const void *p, size
 {
     struct vnode *vn = f->vn;
     size_t done = 0;
-    if (buffer_append(f, p, n, plain))
+    if (!volume_space_is_tight(vn->v) && buffer_append(f, p, n, plain))
         return (int64_t)n;
     while (done < n) {
         size_t part = MIN(n - done, FS_APPEND_MAX);

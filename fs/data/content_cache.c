@@ -83,12 +83,12 @@ struct content_cache *content_cache_create(size_t bytes_max)
     return t;
 }
 
-void content_cache_disable(struct content_cache *t)
+void content_cache_remove(struct content_cache *t, fs_ino ino)
 {
     pthread_mutex_lock(&t->lock);
-    t->bytes_max = 0;
-    while (t->bytes > 0)
-        drop(t, g_queue_peek_tail(&t->by_use));
+    struct contents *x = g_hash_table_lookup(t->all, &ino);
+    if (x)
+        drop(t, x);
     pthread_mutex_unlock(&t->lock);
 }
 

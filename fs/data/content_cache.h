@@ -21,7 +21,7 @@ struct content_cache;
 /* Holds about bytes_max at most, and evicts the least recently used files. */
 struct content_cache *content_cache_create(size_t bytes_max);
 void content_cache_destroy(struct content_cache *t);
-void content_cache_disable(struct content_cache *t); /* empties it for good */
+void content_cache_remove(struct content_cache *t, fs_ino ino);
 
 /* A flush of b has produced `version` from version - 1, and the file now has `size` bytes. */
 void content_cache_update(struct content_cache *t, fs_ino ino, uint64_t version, uint64_t size,

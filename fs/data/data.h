@@ -46,8 +46,10 @@ struct vnode {
     uint64_t drops;      /* flushes ended: what was read before may miss what they dropped */
     uint64_t written_ns; /* wall time of the last buffered write; */
     uint64_t touched_ns; /* and of the last buffered touch */
-    int error;           /* of the last failed flush; each handle reports it once */
+    int error;           /* of the last failed flush; handle.c says who reports it */
     uint64_t errors;
+    bool unsynced;                      /* data was lost, and no fsync has reported that */
+    const struct volume_file *rewriter; /* the open file that last truncated it to rewrite it */
     uint64_t session;   /* since which other mounts know that it is in use; 0: not open yet */
     bool loss_reported; /* the loss of `flushing` is counted in `errors` already */
     bool lost; /* atomic: it may be reclaimed, or its logged changes are lost; -EIO for good */
@@ -65,7 +67,10 @@ struct volume_file {
     struct vnode *vn;
     _Atomic int flags;
     uint64_t errors_seen;   /* vnode.lock */
+    uint64_t errors_synced; /* vnode.lock: the same for fsync alone */
+    int page_error;         /* vnode.lock: a page of a mapping was lost, and no fsync has said so */
     struct write_trail trail; /* vnode.lock */
+    _Atomic bool wrote;
     _Atomic bool truncated; /* it has truncated the file to rewrite it */
     uint64_t read_near;     /* atomic: bytes */
     struct pinned *pinned;  /* or NULL; of the one thread that calls volume_read_pinned */
@@ -130,8 +135,16 @@ void file_destroy(struct volume_file *f);                     /* after its last 
 /* What an operation on f returns if its own result was rc: an error that f has not reported yet comes
  * first, and counts as reported. */
 int file_report_error(struct volume_file *f, int rc);
-/* The same for close and fsync, which also repeat a report that the program may not have seen. */
-int file_report_all(struct volume_file *f, int rc);
+/* The same for close, which also repeats a report that the program may not have seen, and counts as none. */
+int file_report_close(struct volume_file *f, int rc);
+/* The same for fsync and synchronous writes, which report every loss since the last of them. */
+int file_report_sync(struct volume_file *f, int rc);
+/* The kernel could not write a page of a mapping through f. The program has not seen that error. */
+void file_note_lost_page(struct volume_file *f, int error);
+/* f has emptied the file, so it no longer matters what was lost of it. */
+void file_forget_losses(struct volume_file *f);
+/* Whether another open file is rewriting the file, so that f's release says nothing of the new contents. */
+bool file_is_superseded(const struct volume_file *f);
 /* Around a write at `off` that may be a piece of a system call. The first returns an error to report again, or 0, and
  * sets *ret_seen for the second. done: the write's count or errno. */
 NODISCARD int file_begin_piece(struct volume_file *f, uint64_t off, uint64_t *ret_seen);
@@ -143,9 +156,11 @@ void file_end_piece(struct volume_file *f, uint64_t off, uint64_t seen, int64_t 
 int64_t read_settled(struct vnode *vn, void *p, size_t n, uint64_t off, uint64_t *near);
 
 /* --- write.c --- */
-/* Buffers a write. plain: by an unprivileged user, so the flush clears setuid and setgid. A count,
- * which is short if an error came halfway, or an errno for file_report_error. */
-int64_t file_write(struct volume_file *f, const void *p, size_t n, uint64_t off, bool plain);
+/* Buffers a write, or stores it at once if it may not fit. session: the one under which the caller found no
+ * error due. plain: by an unprivileged user, so the flush clears setuid and setgid. A count, which is short if
+ * an error came halfway, or an errno for file_report_error. */
+int64_t file_write(struct volume_file *f, uint64_t session, const void *p, size_t n, uint64_t off,
+                   bool plain);
 
 /* --- growth.c --- */
 /* Call these around a change that may make the file `n` bytes long, or with `append` so much longer. -EDQUOT:
@@ -157,7 +172,7 @@ void vnode_grown(struct vnode *vn, struct quota_hold *hold);
 NODISCARD int file_exceeds_quota(struct volume_file *f);
 
 /* --- append.c --- */
-/* The same for O_APPEND. session: the one under which the caller found no error due. */
+/* file_write for O_APPEND. */
 int64_t file_append(struct volume_file *f, uint64_t session, const void *p, size_t n, bool plain);
 /* Before the file is looked at: writes the appends that are gathered. Only -EINTR is an error. */
 NODISCARD int vnode_place_appended(struct vnode *vn);
@@ -203,6 +218,7 @@ enum flush_reason {
     FLUSH_TIMER,        /* a flusher thread */
     FLUSH_TIMER_CLOSED, /* the same, and nobody has the file open here */
     FLUSH_MEMORY,       /* a writer has reached a limit of the buffers */
+    FLUSH_NO_SPACE,     /* a write that may not fit waits for the result */
     FLUSH_BARRIER,      /* what follows is ordered after the data: link, rename, unlock, ... */
     /* With the flush slot held: */
     FLUSH_MODIFY,  /* before setattr, an append or a punch */

@@ -10,6 +10,7 @@
 #define FLUSHERS_MAX   16
 #define EXTENTS_MAX    192 /* of one buffer: below the 256 blocks that one transaction rewrites */
 #define DELETE_STEP    256
+#define LOSSES_MAX     65536 /* closed files whose loss is remembered */
 #define READ_TRIES     4 /* against flushes; then the reader keeps them away */
 
 struct flusher {
@@ -23,6 +24,8 @@ struct flusher {
 struct data_state {
     uint64_t buffer_inode_max, buffer_total_max, flush_after_ns;
     GHashTable *nodes; /* volume.lock: ino -> vnode, every one with refs > 0 */
+    GHashTable *losses; /* volume.lock: ino -> errno, for vnodes that ended with `unsynced` set */
+    GHashTable *older_losses; /* the same, as it was when it last reached LOSSES_MAX */
     struct content_cache *content_cache;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
 
@@ -50,6 +53,8 @@ static inline uint64_t deferred_bytes_max(const struct volume *v)
 }
 
 /* --- vnode.c --- */
+/* With vnode.lock held. If no handle is left, the next open starts afresh, even while a flusher has it queued. */
+void vnode_retire_if_lost(struct vnode *vn);
 /* Takes the flush slot, in turn. -EINTR; -EIO if the file is lost. */
 NODISCARD int vnode_claim(struct vnode *vn);
 NODISCARD int vnode_claim_until(struct vnode *vn, uint64_t until_ns); /* or -ETIMEDOUT */
@@ -62,7 +67,8 @@ void vnode_trim_hold(struct vnode *vn); /* with vnode.lock held, when buffers ha
 /* Appends "truncated to 0" to a transaction that compares n's data version and increments it. */
 void txn_emptied(struct volume *v, struct txn *t, const struct inode *n);
 /* Appends the change, except for the size, and a compare of n's head. */
-void txn_setattr(struct txn *t, const struct inode *n, const struct setattr *s);
+void txn_setattr(struct txn *t, const struct inode *n, const struct setattr *s,
+                 uint64_t size /* of n after t */);
 /* Applies to n what that transaction did at this time. */
 void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time);
 
@@ -125,6 +131,10 @@ void block_recount(struct vnode *vn, struct inode *n, uint64_t version_before);
 NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
 
 /* --- flush.c --- */
+/* Stores a write without buffering it, after what is buffered. Its failure is no loss, so only the caller learns
+ * of it. No old contents are saved. session: the one under which the caller found no error due. */
+NODISCARD int vnode_write_through(struct vnode *vn, uint64_t session, const void *p, size_t n,
+                                  uint64_t off, bool plain);
 /* `hi` of a file with data up to `end`. */
 uint64_t hi_step(uint64_t end);
 /* Before blocks are written up to `end`. It increments the data version, too: a mount that knows the file's size

@@ -116,7 +116,7 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
     block_count_write(y, &t, n->ino);
     txn_touch(&t, key);
     if (vn->along) /* after the touch: its times count */
-        txn_setattr(&t, n, vn->along);
+        txn_setattr(&t, n, vn->along, MAX(n->size, end));
     int rc = volume_run(vn->v, &t);
     if (rc == 0)
         rc = state_after(&t, end, reach, n);
@@ -129,8 +129,10 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
         vn->along->done = true;
     }
     block_count_end(y, &t, 1, n);
-    if (below == UINT64_MAX)
+    pthread_mutex_lock(&vn->lock);
+    if (below == UINT64_MAX && !vn->lost)
         content_cache_update(vn->v->data->content_cache, n->ino, n->data_version, n->size, b);
+    pthread_mutex_unlock(&vn->lock);
     return 0;
 }
 
@@ -241,6 +243,7 @@ static void drop_flushed(struct vnode *vn, int rc)
     if (rc && !reported) {
         vn->error = rc;
         vn->errors++;
+        vn->unsynced = true;
     }
     vn->loss_reported = false;
     pthread_mutex_unlock(&vn->lock);
@@ -256,15 +259,15 @@ static void touch(struct vnode *vn)
     (void)!volume_run(vn->v, &t);
 }
 
-/* complete, drops: as for rollback_flush. */
-static int flush_taken(struct vnode *vn, bool complete, uint64_t drops)
+/* complete, urgent, drops: as for rollback_flush. */
+static int flush_taken(struct vnode *vn, bool complete, bool urgent, uint64_t drops)
 {
     const struct buffer *b = &vn->flushing;
     int rc = 0;
     if (buffer_count(b) && b->tail) {
         rc = append_claimed(vn, b);
     } else if (buffer_count(b)) {
-        rc = rollback_flush(vn, complete, drops, flush_buffer);
+        rc = rollback_flush(vn, complete, urgent, drops, flush_buffer);
         if (rc > 0)
             return 0;
         if (rc == 0)
@@ -287,6 +290,7 @@ enum slot {
 /* What a flush implies about the new contents of a file that is being rewritten (rollback.h). */
 enum contents {
     PARTIAL,             /* more may follow */
+    PARTIAL_URGENT,      /* the same, but they cannot stay buffered */
     COMPLETE_IF_WRITTEN, /* unless there are none: a shell closes a descriptor before it writes */
     COMPLETE,
 };
@@ -305,6 +309,7 @@ static const struct {
     [FLUSH_TIMER] = {SLOT_WAIT, PARTIAL},
     [FLUSH_TIMER_CLOSED] = {SLOT_WAIT, COMPLETE},
     [FLUSH_MEMORY] = {SLOT_WAIT, PARTIAL},
+    [FLUSH_NO_SPACE] = {SLOT_WAIT, PARTIAL_URGENT},
     [FLUSH_BARRIER] = {SLOT_WAIT, COMPLETE},
     [FLUSH_MODIFY] = {SLOT_HELD, COMPLETE},
     [FLUSH_REWRITE] = {SLOT_HELD, COMPLETE_IF_WRITTEN},
@@ -319,6 +324,7 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
     struct client_cancel *x = volume_cancel();
     volume_thread_cancel(NULL);
     uint64_t session = volume_live_session(vn->v), drops;
+    bool complete = contents >= COMPLETE_IF_WRITTEN;
     int rc = 0;
     if (vn->along && vn->along->session != session) /* it is to fail, the data is not */
         vn->along = NULL;
@@ -326,10 +332,10 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
         /* A flush that was begun ends, however long it takes: a block that was left on its way
          * could land on top of a later one. */
         volume_thread_session(session);
-        rc = flush_taken(vn, contents != PARTIAL, drops);
+        rc = flush_taken(vn, complete, contents == PARTIAL_URGENT, drops);
         volume_thread_session(0);
     }
-    if (rc == 0 && contents != PARTIAL && (contents == COMPLETE || !rollback_is_empty(vn)))
+    if (rc == 0 && complete && (contents == COMPLETE || !rollback_is_empty(vn)))
         rollback_discard(vn);
     volume_thread_cancel(x);
     return rc;
@@ -351,6 +357,49 @@ int vnode_flush(struct vnode *vn, enum flush_reason reason)
         return rc;
     rc = flush_claimed(vn, policies[reason].contents);
     vnode_release(vn);
+    return rc;
+}
+
+/* The caller has the flush slot. It does not wait for space, because it cannot be interrupted. */
+static int store_now(struct vnode *vn, uint64_t session, const void *p, size_t n, uint64_t off,
+                     bool plain)
+{
+    pthread_mutex_lock(&vn->lock);
+    buffer_write(&vn->flushing, p, n, off);
+    vn->flushing.plain = plain;
+    __atomic_add_fetch(vnode_bytes(vn), vn->flushing.bytes, __ATOMIC_RELAXED);
+    vn->written_ns = clock_wall_ns();
+    pthread_mutex_unlock(&vn->lock);
+    volume_changes(vn->v, vn->ino);
+    struct client_cancel *x = volume_cancel();
+    volume_thread_cancel(NULL); /* as in a flush */
+    volume_thread_session(session);
+    volume_thread_fail_fast(true);
+    int rc = flush_buffer(vn, &vn->flushing);
+    volume_thread_fail_fast(false);
+    if (rc == 0)
+        rc = drop_privilege(vn, &vn->flushing);
+    volume_thread_session(0);
+    volume_thread_cancel(x);
+    drop_flushed(vn, 0);
+    return rc;
+}
+
+int vnode_write_through(struct vnode *vn, uint64_t session, const void *p, size_t n, uint64_t off,
+                        bool plain)
+{
+    uint64_t began_ns = clock_mono_ns();
+    int rc;
+    while ((rc = vnode_claim(vn)) == 0) {
+        int lost = flush_claimed(vn, PARTIAL_URGENT);
+        rc = lost ? lost : store_now(vn, session, p, n, off, plain);
+        vnode_release(vn);
+        if (lost || rc != -ENOSPC || !volume_space_expected(vn->v, began_ns))
+            break;
+        rc = volume_backoff(UINT_MAX);
+        if (rc)
+            break;
+    }
     return rc;
 }
 

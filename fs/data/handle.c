@@ -1,5 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The handles of a vnode. Each reports a failed flush or a lost lock once. */
+/*
+ * The handles of a vnode, and how each reports a failed flush or a lost lock:
+ *
+ * - The next write reports it, once. Errors are not permanent, or one full disk would end a log for good.
+ * - Every close reports it until a write or fsync has: the close may be that of a child, which ignores it.
+ * - The next fsync reports it whoever else has, because repeating a failed write does not fill the hole.
+ * - A write of a mapping's page reports to the kernel alone, so its failure stays until an fsync.
+ *
+ * As on Linux, a handle that is opened later inherits a loss of data that no fsync has reported yet.
+ */
 #include "fs/data/data_impl.h"
 
 #define PAGE_MIN KIB(4)
@@ -14,18 +23,35 @@ struct volume_file *file_create(struct vnode *vn, int flags)
     pthread_mutex_unlock(&vn->v->lock);
     pthread_mutex_lock(&vn->lock);
     f->errors_seen = vn->errors;
+    f->errors_synced = vn->errors - vn->unsynced;
     pthread_mutex_unlock(&vn->lock);
     return f;
+}
+
+bool file_is_superseded(const struct volume_file *f)
+{
+    pthread_mutex_lock(&f->vn->lock);
+    bool superseded = f->vn->rewriter && f->vn->rewriter != f;
+    pthread_mutex_unlock(&f->vn->lock);
+    return superseded;
 }
 
 void file_destroy(struct volume_file *f)
 {
     struct vnode *vn = f->vn;
-    if (f->truncated && !inode_has_buffers(vn->v, vn->ino))
+    pthread_mutex_lock(&vn->lock);
+    bool rewriter = vn->rewriter == f;
+    if (rewriter)
+        vn->rewriter = NULL;
+    pthread_mutex_unlock(&vn->lock);
+    if (rewriter && !inode_has_buffers(vn->v, vn->ino))
         rollback_discard(vn); /* the new contents are complete, even if they are empty */
     pthread_mutex_lock(&vn->v->lock);
     vn->opens--;
     pthread_mutex_unlock(&vn->v->lock);
+    pthread_mutex_lock(&vn->lock);
+    vnode_retire_if_lost(vn);
+    pthread_mutex_unlock(&vn->lock);
     vnode_put(vn);
     g_free(f);
 }
@@ -50,13 +76,52 @@ int file_report_error(struct volume_file *f, int rc)
     return seen ? seen : rc;
 }
 
-int file_report_all(struct volume_file *f, int rc)
+/* With vnode.lock held. reported: the count of errors that need no report. */
+static int error_since(const struct volume_file *f, uint64_t reported, int rc)
+{
+    if (f->vn->lost)
+        return -EIO;
+    if (reported != f->vn->errors)
+        return f->vn->error;
+    if (f->page_error)
+        return f->page_error;
+    return f->trail.error ? f->trail.error : rc;
+}
+
+int file_report_close(struct volume_file *f, int rc)
 {
     pthread_mutex_lock(&f->vn->lock);
-    int hidden = f->trail.error;
-    f->trail.error = 0;
+    rc = error_since(f, f->errors_seen, rc);
     pthread_mutex_unlock(&f->vn->lock);
-    return file_report_error(f, hidden ? hidden : rc);
+    return rc;
+}
+
+int file_report_sync(struct volume_file *f, int rc)
+{
+    struct vnode *vn = f->vn;
+    pthread_mutex_lock(&vn->lock);
+    rc = error_since(f, f->errors_synced, rc);
+    f->errors_seen = f->errors_synced = vn->errors;
+    f->trail.error = f->page_error = 0;
+    vn->unsynced = false;
+    pthread_mutex_unlock(&vn->lock);
+    return rc;
+}
+
+void file_note_lost_page(struct volume_file *f, int error)
+{
+    struct vnode *vn = f->vn;
+    pthread_mutex_lock(&vn->lock);
+    f->page_error = error;
+    if (!vn->unsynced)
+        vn->error = error;
+    vn->unsynced = true;
+    pthread_mutex_unlock(&vn->lock);
+}
+
+void file_forget_losses(struct volume_file *f)
+{
+    (void)file_report_sync(f, 0);
 }
 
 int file_begin_piece(struct volume_file *f, uint64_t off, uint64_t *ret_seen)

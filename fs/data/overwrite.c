@@ -3,7 +3,7 @@
 
 #include "fs/data/data_impl.h"
 
-#define OVERWRITE_BLOCKS EXTENTS_MAX
+#define OVERWRITE_BLOCKS (OVERWRITE_BYTES / FS_BLOCK)
 _Static_assert(OVERWRITE_BLOCKS <= TXN_WRITES_MAX, "one transaction shrinks them all");
 
 struct overwrite {
@@ -12,6 +12,7 @@ struct overwrite {
     const struct buffer *b;
     unsigned count;                                                /* of new blocks */
     uint32_t old_len[OVERWRITE_BLOCKS], new_len[OVERWRITE_BLOCKS]; /* in bytes; 0: a hole */
+    uint8_t old_first[OVERWRITE_BLOCKS];                           /* the first byte of each */
 };
 
 bool overwrite_fits(const struct buffer *b)
@@ -55,8 +56,19 @@ static int read_lengths(struct overwrite *o, unsigned from, unsigned to)
     for (unsigned i = from; i < to; i++) {
         const struct kv_result *r = &t.reply.reads[i - from];
         o->old_len[i] = r->version ? (uint32_t)MIN(r->size, FS_BLOCK) : 0;
+        o->old_first[i] = r->value.n ? r->value.p[0] : 0;
     }
     return 0;
+}
+
+/* Writes one byte of each block again. That takes space only if the block is shared, and ends the sharing. */
+static int make_private(struct overwrite *o, unsigned from, unsigned to)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    for (unsigned i = from; i < to; i++)
+        if (o->old_len[i] && o->new_len[i])
+            txn_write(&t, KEY(block_key(o, i)), 0, bytes_of(&o->old_first[i], 1));
+    return t.m.n_writes ? run(o, &t) : 0;
 }
 
 static int extend(struct overwrite *o, unsigned from, unsigned to)
@@ -112,14 +124,32 @@ static int replace(struct overwrite *o, unsigned from, unsigned to)
     return 0;
 }
 
-/* Calls `step` for the blocks from `from` on, at most `most` at a time. */
+/* Calls `step` for the blocks from `from` on, at most `most` at a time. Each batch lies in one shard, because a read
+ * cannot span groups. */
 static int in_batches(struct overwrite *o, unsigned from, unsigned most,
                       int (*step)(struct overwrite *o, unsigned from, unsigned to))
 {
     int rc = 0;
-    for (; from < o->count && rc == 0; from += most)
-        rc = step(o, from, MIN(o->count, from + most));
+    for (unsigned to; from < o->count && rc == 0; from = to) {
+        to = (unsigned)MIN(MIN(o->count, from + most), schema_stripe_end(from));
+        rc = step(o, from, to);
+    }
     return rc;
+}
+
+bool overwrite_reserve(struct volume *v, const struct inode *n, uint64_t off, uint64_t end)
+{
+    ASSERT(end <= OVERWRITE_BYTES);
+    struct overwrite o = {.v = v, .n = *n, .count = (unsigned)((end + FS_BLOCK - 1) / FS_BLOCK)};
+    unsigned first = (unsigned)(off / FS_BLOCK);
+    if (in_batches(&o, first, TXN_READS_MAX, read_lengths))
+        return false;
+    for (unsigned i = first; i < o.count; i++) {
+        o.new_len[i] = (uint32_t)MIN(end - i * FS_BLOCK, FS_BLOCK);
+        if (o.old_len[i] < o.new_len[i])
+            return false;
+    }
+    return in_batches(&o, first, BLOCKS_PER_TXN, make_private) == 0;
 }
 
 int overwrite_contents(struct volume *v, struct inode *n, const struct buffer *b)
@@ -135,6 +165,8 @@ int overwrite_contents(struct volume *v, struct inode *n, const struct buffer *b
     int rc = set_hi(&o);
     if (rc == 0)
         rc = in_batches(&o, BLOCKS_PER_TXN, TXN_READS_MAX, read_lengths);
+    if (rc == 0)
+        rc = in_batches(&o, BLOCKS_PER_TXN, BLOCKS_PER_TXN, make_private);
     if (rc)
         return rc;
     rc = in_batches(&o, BLOCKS_PER_TXN, BLOCKS_PER_TXN, extend);

@@ -96,6 +96,63 @@ bool rollback_refuses(const struct volume_file *f)
 
 /* --- truncation ------------------------------------------------------------------------------- */
 
+/* SQLite may truncate what another process has left, and then commit by writing alone. To the filesystem
+ * that looks exactly like an editor that saves a file. True if in doubt. */
+static bool belongs_to_sqlite(struct vnode *vn)
+{
+    static const char *const magics[] = {
+        "SQLite format 3",
+        "\xd9\xd5\x05\xf9\x20\xa1\x63\xd7", /* a rollback journal */
+        "\x37\x7f\x06\x82",                 /* a write-ahead log, in either byte order */
+        "\x37\x7f\x06\x83",
+    };
+    char head[16] = {0};
+    uint64_t near;
+    bool found = read_settled(vn, head, sizeof(head) - 1, 0, &near) < 0;
+    for (size_t i = 0; i < ARRAY_LEN(magics) && !found; i++)
+        found = g_str_has_prefix(head, magics[i]);
+    return found;
+}
+
+bool rollback_applies(const struct volume_file *f)
+{
+    if (f->flags & O_APPEND) /* a log, which is emptied to be rid of it */
+        return false;
+    if (f->wrote) /* only if it begins again after a rollback */
+        return f->truncated && peek(f->vn).state == ROLLBACK_RESTORED;
+    return (f->flags & (O_ACCMODE | O_TRUNC)) != O_RDWR || !belongs_to_sqlite(f->vn);
+}
+
+/* Whether the space of the saved contents s can be reused up to `end`. */
+static bool reserve(struct vnode *vn, const struct saved_contents *s, uint64_t end)
+{
+    if (end <= s->reserved)
+        return true;
+    end = MIN((end + FS_BLOCK - 1) / FS_BLOCK * FS_BLOCK, s->row.size);
+    struct vnode *holder CLEANUP(vnode_put) = vnode_get(vn->v, s->row.ino);
+    if (peek(vn).saved.holder != holder) /* discarded before that reference was taken */
+        return false;
+    volume_thread_session(s->session);
+    volume_thread_fail_fast(true);
+    bool reserved = overwrite_reserve(vn->v, &s->row, s->reserved, end);
+    volume_thread_fail_fast(false);
+    volume_thread_session(0);
+    pthread_mutex_lock(&vn->lock);
+    if (reserved && vn->rollback.saved.holder == holder)
+        vn->rollback.saved.reserved = end;
+    pthread_mutex_unlock(&vn->lock);
+    return reserved;
+}
+
+bool rollback_has_room(struct vnode *vn, uint64_t end, uint64_t left)
+{
+    struct saved_contents s = peek(vn).saved;
+    if (!rollback_is_empty(vn) || end > OVERWRITE_BYTES)
+        return false;
+    uint64_t reused = MIN(end, s.row.size);
+    return end <= OVERWRITE_SMALL || (end - reused <= left && reserve(vn, &s, reused));
+}
+
 int rollback_prepare(struct vnode *vn, const struct inode *n, struct txn *t,
                      struct saved_contents *ret)
 {
@@ -114,6 +171,7 @@ int rollback_prepare(struct vnode *vn, const struct inode *n, struct txn *t,
     row.content_id = inode_content_id(n);
     row.nlink = 0;
     row.flags = 0;
+    row.xattrs = 0;
     row.quota = 0; /* the truncation frees its quota at once */
     txn_put_inode(t, &row);
     txn_renew(t, KEY(key_orphan(row.ino)), BYTES_NONE);
@@ -271,12 +329,13 @@ static bool is_space_short(struct volume *v)
     return volume_space(v, &space) && space.left < SPACE_AMPLE;
 }
 
-int rollback_flush(struct vnode *vn, bool complete, uint64_t drops,
+int rollback_flush(struct vnode *vn, bool complete, bool urgent, uint64_t drops,
                    int (*store)(struct vnode *vn, const struct buffer *b))
 {
     const struct buffer *b = &vn->flushing;
     bool first = rollback_is_empty(vn);
-    bool may_defer = first && !complete, may_reuse = first && complete && overwrite_fits(b);
+    bool may_defer = first && !complete && !urgent,
+         may_reuse = first && complete && overwrite_fits(b);
     int rc = -ENOSPC; /* until an attempt succeeds */
     if (may_reuse || (may_defer && !is_space_short(vn->v))) {
         volume_thread_fail_fast(true); /* both are better than waiting for space */

@@ -58,6 +58,7 @@ struct saved_contents {
     struct inode row;     /* of the holder, as it was stored */
     uint64_t session;     /* other mounts may reclaim the holder once this has ended */
     uint64_t since_ns;
+    uint64_t reserved; /* bytes at the beginning whose space is known to be reusable */
 };
 
 struct rollback {
@@ -65,6 +66,13 @@ struct rollback {
     uint64_t version;            /* the file's data version, unless another mount has changed it */
     struct saved_contents saved; /* in SAVED and DEFERRED; else zero */
 };
+
+/* Whether f truncates the file to 0 in order to rewrite it. If not, it may be committing a journal, and the old
+ * contents must never come back. It may read the file. */
+bool rollback_applies(const struct volume_file *f);
+/* Whether new contents that end at `end` can stay buffered on a disk with `left` bytes of space, because they
+ * can reuse that of the old. It may ask the cluster. */
+bool rollback_has_room(struct vnode *vn, uint64_t end, uint64_t left);
 
 /* --- truncation; slot --- */
 /* Appends the exchange to t, which truncates the file n to 0 and compares and increments its data
@@ -79,9 +87,10 @@ bool rollback_may_repeat(const struct volume_file *f, const struct inode *n);
 
 /* --- flush; slot --- */
 /* Stores vnode.flushing by calling `store`, and handles ENOSPC. complete: no more of the new contents
- * will follow. drops: vnode.drops when the buffer was taken. 0; 1: deferred, the data is back in
+ * will follow. urgent: they must not be deferred.
+ * drops: vnode.drops when the buffer was taken. 0; 1: deferred, the data is back in
  * vnode.dirty; or an errno. */
-NODISCARD int rollback_flush(struct vnode *vn, bool complete, uint64_t drops,
+NODISCARD int rollback_flush(struct vnode *vn, bool complete, bool urgent, uint64_t drops,
                              int (*store)(struct vnode *vn, const struct buffer *b));
 /* Locked. Ends every flush that was not deferred. True: it has restored the old contents, and the
  * caller drops all buffered data and records the error before it unlocks. */

@@ -30,7 +30,7 @@ static void plan_acl(struct inode *n, const struct volume_caller *who, const str
     if (acl->n == 0)
         return;
     n->mode = (n->mode & ~0777U) | acl_mode(acl);
-    if (!who->capable && !acl_caller_in_group(who, n->gid))
+    if ((n->mode & S_ISGID) && !acl_may_setgid(who, n->uid, n->gid))
         n->mode &= ~(uint32_t)S_ISGID;
 }
 
@@ -44,14 +44,14 @@ static void plan_head(struct inode *n, const struct setattr *s)
         plan_acl(n, who, s->acl);
     bool chown = which & (VOLUME_UID | VOLUME_GID);
     if (!S_ISDIR(n->mode) && (chown || (which & VOLUME_SIZE)))
-        drop_privilege(n, chown || !who->capable);
+        drop_privilege(n, chown || !capable_on_mount(who, CAP_FSETID));
     if (which & VOLUME_UID)
         n->uid = a->uid;
     if (which & VOLUME_GID)
         n->gid = a->gid;
     if (which & VOLUME_MODE) {
         n->mode = (n->mode & S_IFMT) | (a->mode & 07777);
-        if (!who->capable && !S_ISDIR(n->mode) && !acl_caller_in_group(who, n->gid))
+        if ((n->mode & S_ISGID) && !S_ISDIR(n->mode) && !acl_may_setgid(who, n->uid, n->gid))
             n->mode &= ~(uint32_t)S_ISGID;
     }
 }
@@ -95,8 +95,6 @@ static void write_attr(struct txn *t, const struct inode *old, const struct inod
 {
     struct bytes key = KEY(key_inode(n->ino));
     write_mode(t, old, n);
-    if (n->uid != old->uid)
-        txn_set32(t, key, INODE_UID, n->uid);
     if (n->gid != old->gid)
         txn_set32(t, key, INODE_GID, n->gid);
     write_time(t, key, INODE_ATIME, which, VOLUME_ATIME, VOLUME_ATIME_NOW, a->atime_ns);
@@ -109,11 +107,13 @@ static void write_attr(struct txn *t, const struct inode *old, const struct inod
         txn_time64(t, key, INODE_CTIME);
 }
 
-void txn_setattr(struct txn *t, const struct inode *n, const struct setattr *s)
+void txn_setattr(struct txn *t, const struct inode *n, const struct setattr *s, uint64_t size)
 {
     struct inode planned = *n;
     plan_head(&planned, s);
     txn_head(t, n);
+    if (planned.uid != n->uid)
+        txn_set_owner(t, n, planned.uid, size);
     write_attr(t, n, &planned, s->which, s->a);
     if (s->acl)
         write_acl(t, n, s->acl);
@@ -196,7 +196,7 @@ static int setattr_once(struct vnode *vn, struct inode *n, const struct setattr 
         return rc;
     if (resize && !saved.holder)
         free_near(&t, n, size);
-    txn_setattr(&t, n, s);
+    txn_setattr(&t, n, s, resize ? size : n->size);
     txn_get(&t, KEY(key_inode(n->ino)));
     rc = volume_run(v, &t);
     rollback_commit(vn, &saved, rc);
@@ -308,6 +308,11 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
     rc = vnode_claim(vn);
     if (rc)
         return rc;
+    if (s.rewriter) {
+        pthread_mutex_lock(&vn->lock);
+        vn->rewriter = s.rewriter;
+        pthread_mutex_unlock(&vn->lock);
+    }
     rc = flush_with(vn, &s);
     if (rc == 0 && s.done) {
         rc = vnode_known(vn, &n);

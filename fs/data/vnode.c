@@ -18,6 +18,8 @@ struct data_state *data_create(const struct volume_options *o)
     d->flush_after_ns = o->flush_after_ns ? o->flush_after_ns : DIRTY_NS;
     d->rollback_ns = ROLLBACK_NS;
     d->nodes = g_hash_table_new(g_int64_hash, g_int64_equal);
+    d->losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+    d->older_losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     d->content_cache =
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
     cond_init(&d->flusher_wake);
@@ -28,9 +30,36 @@ void data_destroy(struct data_state *d)
 {
     ASSERT(g_hash_table_size(d->nodes) == 0); /* the caller closed its files */
     g_hash_table_destroy(d->nodes);
+    g_hash_table_destroy(d->losses);
+    g_hash_table_destroy(d->older_losses);
     content_cache_destroy(d->content_cache);
     pthread_cond_destroy(&d->flusher_wake);
     g_free(d);
+}
+
+/* With volume.lock held. A loss outlives its vnode, for the fsync of a later open. */
+static void remember_loss(const struct vnode *vn)
+{
+    struct data_state *d = vn->v->data;
+    if (!vn->unsynced)
+        return;
+    if (g_hash_table_size(d->losses) >= LOSSES_MAX) {
+        GHashTable *oldest = d->older_losses;
+        g_hash_table_remove_all(oldest);
+        d->older_losses = d->losses;
+        d->losses = oldest;
+    }
+    g_hash_table_replace(d->losses, g_memdup2(&vn->ino, sizeof(vn->ino)),
+                         GINT_TO_POINTER(vn->error));
+}
+
+/* With volume.lock held. */
+static void recall_loss(struct vnode *vn)
+{
+    const struct data_state *d = vn->v->data;
+    GHashTable *losses = g_hash_table_contains(d->losses, &vn->ino) ? d->losses : d->older_losses;
+    vn->error = GPOINTER_TO_INT(g_hash_table_lookup(losses, &vn->ino));
+    vn->unsynced = g_hash_table_remove(losses, &vn->ino);
 }
 
 static struct vnode *vnode_create(struct volume *v, fs_ino ino)
@@ -39,6 +68,7 @@ static struct vnode *vnode_create(struct volume *v, fs_ino ino)
     vn->v = v;
     vn->ino = ino;
     vn->refs = 1;
+    recall_loss(vn);
     pthread_mutex_init(&vn->lock, NULL);
     pthread_cond_init(&vn->changed, NULL);
     return vn;
@@ -95,8 +125,10 @@ void vnode_put(struct vnode *vn)
     bool last = --vn->refs == 0;
     if (last && g_hash_table_lookup(v->data->nodes, &vn->ino) == vn)
         g_hash_table_remove(v->data->nodes, &vn->ino);
-    if (last)
+    if (last) {
+        remember_loss(vn);
         orphan_released(v, vn->ino);
+    }
     pthread_mutex_unlock(&v->lock);
     if (last)
         vnode_destroy(vn);
@@ -181,32 +213,40 @@ static void drop_dirty(struct vnode *vn)
     vnode_trim_hold(vn);
 }
 
+void vnode_retire_if_lost(struct vnode *vn)
+{
+    if (!vn->lost)
+        return;
+    pthread_mutex_lock(&vn->v->lock);
+    if (vn->opens == 0 && !vn->locks && vnode_peek(vn->v, vn->ino) == vn)
+        g_hash_table_remove(vn->v->data->nodes, &vn->ino);
+    pthread_mutex_unlock(&vn->v->lock);
+}
+
 /* With vnode.lock held. The file's handles and the kernel have seen a state that never existed. */
 static void lose_changes(struct vnode *vn)
 {
     __atomic_store_n(&vn->lost, true, __ATOMIC_RELAXED);
     drop_dirty(vn);
     change_publish(vn->v->changes, (struct change){.kind = CHANGE_ROLLED_BACK, .ino = vn->ino});
-    pthread_mutex_lock(&vn->v->lock);
-    if (vn->opens == 0 && !vn->locks && vnode_peek(vn->v, vn->ino) == vn)
-        g_hash_table_remove(vn->v->data->nodes, &vn->ino); /* the next open starts afresh */
-    pthread_mutex_unlock(&vn->v->lock);
+    vnode_retire_if_lost(vn);
 }
 
 void vnodes_on_change(void *volume, const struct change *change)
 {
     struct volume *v = volume;
-    if (change->kind == CHANGE_LOST) /* another mount may reach the same data versions */
-        content_cache_disable(v->data->content_cache);
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, change->ino);
-    if (!vn)
-        return;
-    pthread_mutex_lock(&vn->lock);
+    if (vn) {
+        pthread_mutex_lock(&vn->lock);
+        if (change->kind == CHANGE_LOST)
+            lose_changes(vn);
+        else
+            rollback_stepped(vn, change->old_version, change->version);
+        pthread_mutex_unlock(&vn->lock);
+    }
+    /* Other contents may reach the same data version. This comes last: no flush caches a lost file. */
     if (change->kind == CHANGE_LOST)
-        lose_changes(vn);
-    else
-        rollback_stepped(vn, change->old_version, change->version);
-    pthread_mutex_unlock(&vn->lock);
+        content_cache_remove(v->data->content_cache, change->ino);
 }
 
 int vnode_refresh(struct vnode *vn, struct inode *ret)
@@ -295,6 +335,7 @@ static void end_session(struct vnode *vn, unsigned (*drop_locks)(struct vnode *v
     unsigned refs = drop_locks(vn);
     if (refs || buffer_count(&vn->dirty)) {
         vn->loss_reported = !buffer_empty(&vn->flushing);
+        vn->unsynced |= buffer_count(&vn->dirty) || buffer_count(&vn->flushing);
         vn->error = -EIO;
         vn->errors++;
     }

@@ -94,11 +94,31 @@ static int write_part(struct volume_file *f, const void *p, size_t n, uint64_t o
     return rc;
 }
 
-int64_t file_write(struct volume_file *f, const void *p, size_t n, uint64_t off, bool plain)
+/* Shells ignore the result of close(2), so ENOSPC must come from the write that does not fit. */
+static int write_tight(struct volume_file *f, uint64_t session, const void *p, size_t n,
+                       uint64_t off, bool plain)
+{
+    struct vnode *vn = f->vn;
+    pthread_mutex_lock(&vn->lock);
+    bool rewriting = vn->rollback.state != ROLLBACK_NONE;
+    pthread_mutex_unlock(&vn->lock);
+    if (!rewriting)
+        return vnode_write_through(vn, session, p, n, off, plain);
+    int rc = write_part(f, p, n, off, plain);
+    if (rc || rollback_has_room(vn, off + n, volume_space_left(vn->v)))
+        return rc;
+    return vnode_flush(vn, FLUSH_NO_SPACE);
+}
+
+int64_t file_write(struct volume_file *f, uint64_t session, const void *p, size_t n, uint64_t off,
+                   bool plain)
 {
     for (size_t done = 0; done < n;) { /* a caller without a kernel may write more than a buffer */
         size_t part = MIN(n - done, MAX(f->vn->v->data->buffer_inode_max / 4, FS_BLOCK));
-        int rc = write_part(f, (const uint8_t *)p + done, part, off + done, plain);
+        const uint8_t *from = (const uint8_t *)p + done;
+        int rc = volume_space_is_tight(f->vn->v)
+                     ? write_tight(f, session, from, part, off + done, plain)
+                     : write_part(f, from, part, off + done, plain);
         if (rc)
             return done ? (int64_t)done : rc;
         done += part;

@@ -3,6 +3,7 @@
 #include "fs/data/data.h"
 
 #include <linux/falloc.h>
+#include "fs/acl/acl.h"
 
 static int grow(struct vnode *vn, uint64_t end)
 {
@@ -50,10 +51,11 @@ int volume_fallocate(struct volume_file *f, int mode, uint64_t off, uint64_t len
     if (rc == 0 && !hole && !zero)
         rc = check_space(vn, off, off + len);
     struct inode n;
-    if (rc == 0 && !who->capable)
-        rc = vnode_newest(vn, &n); /* another mount may have given it some */
     if (rc == 0)
-        rc = inode_drop_privilege(vn, !who->capable);
+        rc = vnode_newest(vn, &n); /* another mount may have made it setuid */
+    if (rc == 0)
+        rc = inode_drop_privilege(vn, (n.mode & (S_ISUID | S_ISGID)) &&
+                                          !capable_on_mount(who, CAP_FSETID));
     if (rc == 0 && (hole || zero))
         rc = vnode_punch(vn, off, off + len);
     if (rc == 0 && !(mode & FALLOC_FL_KEEP_SIZE))

@@ -2,6 +2,7 @@
 /* Open files: create, open, read, write, append, flush, close. */
 #include "fs/file/file.h"
 
+#include "fs/acl/acl.h"
 #include "fs/orphan/orphan.h"
 #include "fs/tree/tree.h"
 
@@ -46,7 +47,7 @@ static int truncate_opened(struct volume_file *f, const struct volume_caller *wh
     struct volume_attr a = {0};
     int rc = volume_file_setattr(f, who, VOLUME_SIZE, &a, &a);
     if (rc == 0) /* what the flush before it has lost was written through other handles */
-        (void)file_report_error(f, 0);
+        file_forget_losses(f);
     return rc;
 }
 
@@ -94,7 +95,9 @@ void volume_file_close(struct volume_file *f)
     if (!f)
         return;
     struct vnode *vn = f->vn;
-    (void)!vnode_flush(vn, is_for_writing(f->flags) ? FLUSH_RELEASE : FLUSH_RELEASE_READER);
+    /* The kernel releases a file some time after close(2), when the next save may have begun. */
+    bool completes = is_for_writing(f->flags) && !file_is_superseded(f);
+    (void)!vnode_flush(vn, completes ? FLUSH_RELEASE : FLUSH_RELEASE_READER);
     pinned_destroy(vn->v, f->pinned);
     file_destroy(f);
 }
@@ -122,12 +125,15 @@ int volume_file_setattr(struct volume_file *f, const struct volume_caller *who, 
                         const struct volume_attr *a, struct volume_attr *ret)
 {
     struct setattr s = {.who = who, .which = which, .a = a};
-    /* A file for appending is a log, which is emptied to be rid of it. */
-    if ((which & VOLUME_SIZE) && a->size == 0 && !(f->flags & O_APPEND))
-        s.rewriter = f;
     int rc = volume_file_usable(f);
     if (rc)
         return rc;
+    if ((which & VOLUME_SIZE) && a->size == 0) {
+        if (rollback_applies(f))
+            s.rewriter = f;
+        else
+            f->truncated = false;
+    }
     return which ? inode_setattr(f->vn->v, f->vn->ino, s, ret)
                  : volume_getattr(f->vn->v, f->vn->ino, ret);
 }
@@ -135,13 +141,15 @@ int volume_file_setattr(struct volume_file *f, const struct volume_caller *who, 
 int volume_flush(struct volume_file *f)
 {
     enum flush_reason reason = is_for_writing(f->flags) ? FLUSH_CLOSE : FLUSH_CLOSE_READER;
-    return file_report_all(f, vnode_flush(f->vn, reason));
+    return file_report_close(f, vnode_flush(f->vn, reason));
 }
 
 int volume_fsync(struct volume_file *f)
 {
     int rc = vnode_flush(f->vn, FLUSH_FSYNC);
-    return file_report_all(f, rc ? rc : data_sync(f->vn->v));
+    if (rc == 0)
+        rc = data_sync(f->vn->v);
+    return rc == -EINTR ? rc : file_report_sync(f, rc);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -181,7 +189,7 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
                                const struct volume_caller *who)
 {
     struct vnode *vn = f->vn;
-    bool plain = who && !who->capable;
+    bool plain = who && !capable_on_mount(who, CAP_FSETID);
     uint64_t session;
     /* First: a mapping has the bytes already, even if this fails. */
     change_publish(vn->v->changes, (struct change){.kind = CHANGE_DATA, .ino = vn->ino});
@@ -207,12 +215,17 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
     rc = who ? vnode_may_grow(vn, append ? n : off + n, append, &hold) : 0;
     if (rc)
         return rc == -EDQUOT ? file_exceeds_quota(f) : rc;
-    int64_t done = append ? file_append(f, session, p, n, plain) : file_write(f, p, n, off, plain);
+    f->wrote = true;
+    int64_t done =
+        append ? file_append(f, session, p, n, plain) : file_write(f, session, p, n, off, plain);
     vnode_grown(vn, &hold);
     if (done < 0)
         return file_report_error(f, (int)done);
-    if (!append && (size_t)done == n && (file_bypasses(f->flags) || !who))
-        rc = volume_flush(f);
+    if (append || (size_t)done < n || (who && !file_bypasses(f->flags)))
+        return done;
+    rc = vnode_flush(vn, FLUSH_CLOSE);
+    /* A synchronous write includes an fsync. A direct one, or the page of a mapping, does not. */
+    rc = who && (f->flags & O_DSYNC) ? file_report_sync(f, rc) : file_report_error(f, rc);
     return rc ? rc : done;
 }
 
@@ -226,7 +239,10 @@ static int64_t sync_if_due(struct volume_file *f, int64_t done)
 int64_t volume_write(struct volume_file *f, const void *p, size_t n, uint64_t off,
                      const struct volume_caller *who)
 {
-    return sync_if_due(f, write_or_append(f, p, n, off, who));
+    int64_t done = sync_if_due(f, write_or_append(f, p, n, off, who));
+    if (!who && done < 0)
+        file_note_lost_page(f, (int)done);
+    return done;
 }
 
 int64_t volume_write_piece(struct volume_file *f, const void *p, size_t n, uint64_t off,

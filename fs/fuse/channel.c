@@ -9,9 +9,10 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <unistd.h>
+#include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/daemon.h"
-#include "fs/fuse/op_stats.h"
-#include "fs/fuse/snapdir.h"
+#include "fs/fuse/snapdir/snapdir.h"
+#include "fs/fuse/status/op_stats.h"
 #include "fs/statx.h"
 
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */
@@ -20,11 +21,15 @@
 
 /* A shared mapping of a file that was opened with O_DIRECT, or for appending; the volume clears
  * suid, sgid and file capabilities, so the kernel asks for these once per open, not per write;
- * names of one directory are looked up, and lists of it read, at the same time. */
-#define WANTED (FUSE_DIRECT_IO_ALLOW_MMAP | FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS)
+ * names of one directory are looked up, and lists of it read, at the same time; the kernel says
+ * whether an ACL clears sgid. */
+#define WANTED                                                                                     \
+    (FUSE_DIRECT_IO_ALLOW_MMAP | FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS | FUSE_SETXATTR_EXT)
+
+static bool long_setxattr; /* set by INIT */
 
 /* Of the request that this thread serves. */
-static _Thread_local bool kills_privilege;
+static _Thread_local enum fsetid_verdict fsetid;
 static _Thread_local struct {
     bool asked; /* it was a STATX, and is served as a GETATTR */
     uint64_t birth_ns;
@@ -63,27 +68,38 @@ void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds)
     (void)fuse_reply_buf(req, (const char *)&reply, sizeof(reply));
 }
 
-static bool says_kill(const struct fuse_in_header *h)
+/* An OPEN or CREATE tells only if it truncates a file that exists. */
+static enum fsetid_verdict verdict_of_open(uint32_t flags, uint32_t open_flags)
 {
-    const uint32_t truncates = FATTR_SIZE | FATTR_KILL_SUIDGID; /* a chown does it for everybody */
-    const void *in = h + 1;
+    if (open_flags & FUSE_OPEN_KILL_SUIDGID)
+        return FSETID_REFUSED;
+    return (flags & O_TRUNC) && !(flags & O_EXCL) ? FSETID_GRANTED : FSETID_UNTOLD;
+}
+
+static enum fsetid_verdict verdict_of(const struct fuse_in_header *h)
+{
+    const struct fuse_write_in *write = (const void *)(h + 1);
+    const struct fuse_open_in *open = (const void *)(h + 1);
+    const struct fuse_create_in *create = (const void *)(h + 1);
+    const struct fuse_setattr_in *setattr = (const void *)(h + 1);
 
     switch (h->opcode) {
     case FUSE_WRITE:
-        return ((const struct fuse_write_in *)in)->write_flags & FUSE_WRITE_KILL_SUIDGID;
+        return write->write_flags & FUSE_WRITE_KILL_SUIDGID ? FSETID_REFUSED : FSETID_GRANTED;
     case FUSE_OPEN:
-        return ((const struct fuse_open_in *)in)->open_flags & FUSE_OPEN_KILL_SUIDGID;
+        return verdict_of_open(open->flags, open->open_flags);
     case FUSE_CREATE:
-        return ((const struct fuse_create_in *)in)->open_flags & FUSE_OPEN_KILL_SUIDGID;
-    case FUSE_SETATTR:
-        return (((const struct fuse_setattr_in *)in)->valid & truncates) == truncates;
+        return verdict_of_open(create->flags, create->open_flags);
+    case FUSE_SETATTR: /* a chown has the flag for everybody */
+        if (setattr->valid & FATTR_SIZE)
+            return setattr->valid & FATTR_KILL_SUIDGID ? FSETID_REFUSED : FSETID_GRANTED;
     }
-    return false;
+    return FSETID_UNTOLD;
 }
 
-bool channel_kills_privilege(void)
+enum fsetid_verdict channel_fsetid(void)
 {
-    return kills_privilege;
+    return fsetid;
 }
 
 /* The flags of an INIT of `n` bytes. Before Linux 5.17 the request ends where flags2 would begin. */
@@ -124,7 +140,11 @@ void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n)
         h->opcode = FUSE_GETATTR;
     if (h->opcode == FUSE_TMPFILE)
         h->opcode = FUSE_CREATE; /* the same, with UNNAMED for a name */
-    kills_privilege = says_kill(h);
+    fsetid = verdict_of(h);
+    if (h->opcode == FUSE_SETXATTR && long_setxattr) {
+        fsetid = setxattr_shorten(h) ? FSETID_REFUSED : FSETID_UNTOLD;
+        n = h->len;
+    }
     resolve_nodes(d, h);
     op_stats_begin(h);
     if (!snapdir_intercept(d, h))
@@ -171,6 +191,7 @@ int channel_greet(struct fuse_session *session, const struct fuse_buf *request)
     if (n < 0)
         return (int)n;
     if (n == (ssize_t)sizeof(m)) {
+        long_setxattr = ours & FUSE_SETXATTR_EXT;
         m.init.flags |= (uint32_t)ours;
         m.init.flags2 |= (uint32_t)(ours >> 32);
     }

@@ -12,6 +12,7 @@
 #include <fuse_lowlevel.h>
 #include <pthread.h>
 #include "fs/fuse/intake.h"
+#include "fs/fuse/base/caller_privilege.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/synth.h"
 #include "fs/volume.h"
@@ -30,6 +31,7 @@
 #define OPEN_EXEC    0x20 /* of OPEN's flags: for execve(2) */
 
 struct daemon {
+    const char *mount_point; /* borrowed */
     struct volume *volume;
     struct client *client;
     struct cache *cache; /* the volume's */
@@ -60,6 +62,7 @@ struct request {
     fuse_req_t req;
     struct daemon *d;
     struct volume_caller who;
+    struct caller_privilege privilege; /* who's source */
     gid_t *groups;                /* who's; freed with the reply */
     struct client_cancel *cancel; /* the worker thread's; NULL: cannot be ended */
     uint64_t began_ns;
@@ -80,7 +83,9 @@ void request_begin(struct request *r, fuse_req_t req);
 NODISCARD bool request_waits(struct request *r, enum waiting what); /* false: too many do */
 void request_flushes(struct request *r);
 void request_groups(struct request *r); /* fills who.groups: reads /proc, so only where needed */
-bool request_capable(const struct request *r, int capability); /* CAP_SYS_ADMIN ..; likewise */
+/* The caller as the submitter of a job, valid after the request but for its groups. A job is privileged only if it
+ * is root's, and root may override permissions and ownership. */
+struct volume_caller request_submitter(struct request *r);
 void request_error(struct request *r, int err);                /* 0 or negative errno */
 /* Takes over the caller's reference to the inode (volume_ref). */
 void request_entry(struct request *r, int err, const struct volume_attr *a);
@@ -122,6 +127,11 @@ void link_race_unlink_end(struct unlink *u);
 void link_race_await(const struct request *r, fs_ino ino);
 
 /* --- permission.c --- */
+
+/* The kernel has checked the sticky bit, or cleared a setgid bit that the caller may not set. The volume does so
+ * again, in case another mount has changed the file since. If /proc hides the caller, the kernel's word stands. */
+void permission_prepare_sticky(struct request *r);
+void permission_prepare_setgid(struct request *r);
 
 /* Before the volume is asked to do it. 0, or the errno that the kernel should have given. */
 NODISCARD int permission_check_open(struct request *r, fs_ino ino, int flags);
@@ -209,9 +219,10 @@ struct fuse_in_header;
 NODISCARD int channel_greet(struct fuse_session *session, const struct fuse_buf *request);
 /* Serves any other one, of n bytes, and changes it. */
 void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n);
-/* The request that this thread handles changes a file for a caller that may not leave suid and sgid
- * on it: one without CAP_FSETID, whatever its uid. */
-bool channel_kills_privilege(void);
+/* What the kernel says of CAP_FSETID in the request that this thread handles: whether a write or truncation leaves
+ * suid and sgid, and whether a new ACL clears sgid. */
+enum fsetid_verdict { FSETID_UNTOLD, FSETID_GRANTED, FSETID_REFUSED };
+enum fsetid_verdict channel_fsetid(void);
 /* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */
 void channel_set_birth(uint64_t birth_ns);
 void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds); /* that answer */

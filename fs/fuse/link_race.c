@@ -12,7 +12,6 @@
  * replies that would correct that. So the new count of an open file waits until the unlink is applied.
  */
 #include <errno.h>
-#include <linux/capability.h>
 #include "cluster/base/clock.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
@@ -85,8 +84,8 @@ static bool check_holds(const struct request *r, const struct found *was,
 {
     if (!S_ISREG(now->mode))
         return false;
-    return now->uid == r->who.uid || (r->who.uid == 0 && request_capable(r, CAP_FOWNER)) ||
-           (now->mode == was->mode && now->uid == was->uid && now->gid == was->gid);
+    return (now->mode == was->mode && now->uid == was->uid && now->gid == was->gid) ||
+           owner_or_capable(&r->who, now->uid);
 }
 
 static bool has_no_links(struct volume *v, fs_ino ino)

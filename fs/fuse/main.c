@@ -20,16 +20,17 @@
 #include <unistd.h>
 #include "cluster/base/log.h"
 #include "cluster/base/net.h"
+#include "cluster/base/version.h"
 #include "fs/cache/cache.h"
-#include "fs/fuse/status_dir.h"
+#include "fs/fuse/status/status_dir.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/embedded.h"
-#include "fs/fuse/metrics.h"
+#include "fs/fuse/status/metrics.h"
 #include "fs/fuse/mount.h"
 #include "fs/fuse/options.h"
-#include "fs/fuse/outage_log.h"
+#include "fs/fuse/status/outage_log.h"
 #include "fs/fuse/relay/relay.h"
-#include "fs/fuse/snapdir.h"
+#include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/umount_helper.h"
 #include "fs/fuse/workers.h"
 #include "fs/guest/protocol.h"
@@ -75,6 +76,7 @@ static void usage(void)
         "  -o writeback       return from changes before they are durable; much faster over a\n"
         "                     network, but a crash loses up to a second of them [off]\n"
         "  -o snapdir=NAME    name of the hidden directory of snapshots; empty: none [.snap]\n"
+        "  -o trust_root      root has all capabilities if /proc does not show its process [off]\n"
         "  -o OPTION,...      mount options such as ro, noexec, allow_other and auto_unmount;\n"
         "                     see raftfs(1)\n"
         "  -f                 stay in the foreground\n"
@@ -97,9 +99,11 @@ static int parse(struct program *p, struct errmsg *msg)
     if (o->help)
         usage();
     if (o->version)
-        (void)printf("raftfs %s (libfuse %s)\n", RAFTFS_VERSION, fuse_pkgversion());
+        (void)printf("raftfs %s (libfuse %s)\n", version_full, fuse_pkgversion());
     if (o->help || o->version || o->fake)
         return 0 + 1;
+    if (o->trust_root)
+        caller_trust_hidden_root();
     if (o->remount && mount_remount(o->mount_point, o->flags, msg) < 0) {
         (void)fprintf(stderr, "raftfs: %s\n", msg->text);
         return 1 + 1;
@@ -421,6 +425,7 @@ static int mount_volume(struct program *p, struct errmsg *msg)
     struct daemon *d = &p->daemon;
     struct fuse_lowlevel_ops ops = *daemon_ops();
 
+    d->mount_point = p->mount_point;
     p->init = ops.init;
     ops.init = on_init;
     int r = mount_session(p, &ops, msg);

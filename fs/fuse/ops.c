@@ -12,9 +12,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include "fs/acl/acl.h"
-#include "fs/fuse/status_dir.h"
+#include "fs/fuse/status/status_dir.h"
 #include "fs/fuse/daemon.h"
-#include "fs/fuse/snapdir.h"
+#include "fs/fuse/snapdir/snapdir.h"
+#include "fs/fuse/status/writeback_status.h"
 #include "fs/quota/quota.h"
 
 static void op_init(void *userdata, struct fuse_conn_info *conn)
@@ -210,7 +211,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     if (which & VOLUME_MTIME_NOW)
         which &= ~(unsigned)VOLUME_MTIME;
     if ((which & VOLUME_MODE) && (in.mode & S_ISGID))
-        request_groups(&r);
+        permission_prepare_setgid(&r);
     if (fi && (which & VOLUME_SIZE)) { /* ftruncate(2) */
         struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
         request_attr(&r, volume_file_setattr(handle_file(h), &r.who, which, &in, &out), &out);
@@ -262,7 +263,7 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
     r.dir = parent;
     r.name = name;
     if (mode & S_ISGID)
-        request_groups(&r);
+        permission_prepare_setgid(&r);
     struct volume_ticket since = volume_ref_begin(r.d->volume);
     if (taken(&r, parent, name))
         err = -EEXIST;
@@ -299,6 +300,7 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 
     request_begin(&r, req);
     rename_lookup_reset(&r);
+    permission_prepare_sticky(&r);
     struct unlink *u = link_race_unlink_begin(&r, parent, name);
     if (err == 0 && !taken(&r, parent, name))
         err = volume_unlink(r.d->volume, parent, name, &r.who);
@@ -317,6 +319,7 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
         request_error(&r, snapdir_rmdir(&r, parent, name));
         return;
     }
+    permission_prepare_sticky(&r);
     int err = volume_rmdir(r.d->volume, parent, name, &r.who);
     if (err == 0)
         node_ids_removed(r.d->nodes, r.node, name);
@@ -335,12 +338,14 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
         request_error(&r, -EPERM);
         return;
     }
-    if (spec_named(r.d, new_parent, new_name))
-        request_groups(&r); /* while the caller surely lives: later its pid may be another's */
+    /* While the caller surely lives: later its pid may be another's. */
+    const struct volume_caller submitter =
+        spec_named(r.d, new_parent, new_name) ? request_submitter(&r) : r.who;
+    permission_prepare_sticky(&r);
     struct unlink *u = link_race_unlink_begin(&r, new_parent, new_name);
     err = volume_rename(r.d->volume, parent, name, new_parent, new_name, flags, &r.who);
     if (err == 0)
-        spec_renamed(r.d, parent, name, new_parent, new_name, &r.who);
+        spec_renamed(r.d, parent, name, new_parent, new_name, &submitter);
     if (request_end(&r)) {
         if (err == 0)
             node_ids_renamed(r.d->nodes, r.node, name, channel_nodes().new_parent, new_name,
@@ -388,10 +393,10 @@ static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 
 /* --- extended attributes --- */
 
-/* Like root, the user who mounted may set quotas: that one has the certificate, or owns the private store. */
 static void allow_quota_admin(struct request *r, const char *name)
 {
-    r->who.capable |= quota_is_xattr(name) && r->who.uid == geteuid();
+    if (quota_is_xattr(name) && caller_may_administer(&r->who))
+        r->who.granted |= CAP_BIT(CAP_SYS_ADMIN);
 }
 
 static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value,
@@ -400,6 +405,10 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
     struct request r;
 
     request_begin(&r, req);
+    if (writeback_status_is_xattr(name)) {
+        request_error(&r, writeback_status_command(r.d->volume, &r.who, bytes_of(value, size)));
+        return;
+    }
     allow_quota_admin(&r, name);
     int err = synth_is(ino) ? -EOPNOTSUPP : permission_check_acl(&r, ino, name);
     request_error(&r,
@@ -488,7 +497,7 @@ static int64_t hide_trusted(const struct request *r, char *names, int64_t n)
 
     for (int64_t at = 0; at < n; at += (int64_t)len) {
         len = strlen(names + at) + 1;
-        if (g_str_has_prefix(names + at, "trusted.") && !request_capable(r, CAP_SYS_ADMIN))
+        if (g_str_has_prefix(names + at, "trusted.") && !caller_may_list_trusted(&r->who))
             continue;
         memmove(names + kept, names + at, len);
         kept += (int64_t)len;

@@ -11,11 +11,10 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/capability.h>
 #include "fs/data/data.h"
 #include "fs/fuse/daemon.h"
-#include "fs/fuse/op_stats.h"
-#include "fs/fuse/snapdir.h"
+#include "fs/fuse/snapdir/snapdir.h"
+#include "fs/fuse/status/op_stats.h"
 
 struct handle {
     unsigned refs; /* __atomic */
@@ -58,8 +57,7 @@ static struct handle *handle_create(struct request *r, fuse_ino_t ino)
     pthread_mutex_unlock(&handles_lock);
     h->is_spec = spec_find(r->d, ino, &h->spec);
     if (h->is_spec) {
-        request_groups(r);
-        h->opener = r->who;
+        h->opener = request_submitter(r);
         h->opener.groups = TAKE(r->groups);
         h->opener.umask = 0; /* it is for the file that is made, not for what a job makes */
     }
@@ -168,9 +166,11 @@ static int create_new(struct request *r, mode_t mode, struct fuse_file_info *fi,
     struct volume *v = r->d->volume;
     struct volume_ticket since = volume_ref_begin(v);
     struct volume_file *file;
-    int err = r->name ? volume_create(v, r->dir, r->name, &r->who, mode, fi->flags, &file, ret_attr)
-                      : volume_tmpfile(v, r->dir, &r->who, mode, fi->flags, &file, ret_attr);
+    struct volume_caller who = r->who;
 
+    who.refused = 0; /* that was about truncating a file that exists */
+    int err = r->name ? volume_create(v, r->dir, r->name, &who, mode, fi->flags, &file, ret_attr)
+                      : volume_tmpfile(v, r->dir, &who, mode, fi->flags, &file, ret_attr);
     if (err)
         return err;
     (void)volume_ref(v, since, ret_attr);
@@ -222,7 +222,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     else
         r.name = name;
     if (mode & S_ISGID)
-        request_groups(&r);
+        permission_prepare_setgid(&r);
     if (synth_exists(r.d, parent, name)) /* since the kernel's LOOKUP: let it look again */
         err = fi->flags & O_EXCL ? -EEXIST : -ESTALE;
     while (err == 1) {
@@ -378,7 +378,6 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 
     (void)ino;
     request_begin(&r, req);
-    r.who.capable = request_capable(&r, CAP_FSETID); /* the kernel tells it of writes only */
     int err = h->file ? volume_fallocate(h->file, mode, (uint64_t)off, (uint64_t)len, &r.who)
                       : -EOPNOTSUPP;
     request_error(&r, err);
@@ -477,10 +476,19 @@ static bool dir_fixed(struct dir_reply *d, uint64_t after, GPtrArray *names)
 
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
+    struct request r;
+
     fi->fh = 0;
-    if (snapdir_is(ino))
-        snapdir_opendir(daemon_of(req), ino, fi);
-    (void)fuse_reply_open(req, fi);
+    if (!snapdir_is(ino)) {
+        (void)fuse_reply_open(req, fi);
+        return;
+    }
+    request_begin(&r, req);
+    int err = snapdir_opendir(&r, ino, fi);
+    if (err)
+        request_error(&r, err);
+    else if (request_end(&r))
+        (void)fuse_reply_open(req, fi);
 }
 
 static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
@@ -502,7 +510,7 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
         room = err == 0 && dir_fixed(&d, after, names);
     }
     if (err == 0 && room && snapdir_is(ino))
-        err = snapdir_readdir(r.d, ino, after < COOKIE_FIRST ? 0 : after, dir_entry, &d);
+        err = snapdir_readdir(&r, ino, after < COOKIE_FIRST ? 0 : after, dir_entry, &d);
     if (err == 0 && room && !synth_is(ino))
         err = volume_readdir(r.d->volume, ino, after < COOKIE_FIRST ? 0 : after, false, dir_entry,
                              &d);

@@ -8,6 +8,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "fs/fuse/daemon.h"
+#include "fs/schema/schema.h"
 
 #define RELEASE_NS UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
 
@@ -72,7 +73,7 @@ static void remove_locker(const struct locker *gone)
     const struct locker *l;
 
     pthread_mutex_lock(&lockers_lock);
-    releases[gone->ino % ARRAY_LEN(releases)]++;
+    releases[ino_hash(&gone->ino) % ARRAY_LEN(releases)]++;
     for (guint i = 0; (l = locker_at(i)); i++)
         if (l->h == gone->h && l->owner == gone->owner && l->flock == gone->flock)
             g_array_remove_index_fast(lockers, i--);
@@ -120,7 +121,7 @@ void locks_released(struct request *r, fuse_ino_t ino, const struct handle *h)
 static uint64_t releases_of(fuse_ino_t ino)
 {
     pthread_mutex_lock(&lockers_lock);
-    uint64_t n = releases[ino % ARRAY_LEN(releases)];
+    uint64_t n = releases[ino_hash(&ino) % ARRAY_LEN(releases)];
     pthread_mutex_unlock(&lockers_lock);
     return n;
 }
@@ -146,8 +147,8 @@ static bool release_awaited(fuse_ino_t ino, uint64_t seen, uint64_t until_ns)
     bool ended;
 
     pthread_mutex_lock(&lockers_lock);
-    while (!(ended = releases[ino % ARRAY_LEN(releases)] != seen) && clock_mono_ns() < until_ns &&
-           may_end(ino, clock_mono_ns()))
+    while (!(ended = releases[ino_hash(&ino) % ARRAY_LEN(releases)] != seen) &&
+           clock_mono_ns() < until_ns && may_end(ino, clock_mono_ns()))
         (void)pthread_cond_clockwait(&locker_gone, &lockers_lock, CLOCK_MONOTONIC, &until);
     pthread_mutex_unlock(&lockers_lock);
     return ended && clock_mono_ns() < until_ns;

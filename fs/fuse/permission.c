@@ -13,23 +13,32 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/capability.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include "fs/acl/acl.h"
-#include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
+
+void permission_prepare_sticky(struct request *r)
+{
+    r->who.presumed |= CAP_BIT(CAP_FOWNER);
+}
+
+void permission_prepare_setgid(struct request *r)
+{
+    request_groups(r);
+    r->who.presumed |= CAP_BIT(CAP_FSETID);
+}
 
 /* False: the kernel has checked the attributes that the file has now, or they are unavailable. */
 static bool in_doubt(const struct request *r, fs_ino ino, struct volume_attr *ret)
 {
-    return r->who.uid != 0 && volume_is_open(r->d->volume, ino) &&
-           !attr_cache_has(r->d->kcache, ino) && volume_getattr(r->d->volume, ino, ret) == 0;
+    return volume_is_open(r->d->volume, ino) && !attr_cache_has(r->d->kcache, ino) &&
+           volume_getattr(r->d->volume, ino, ret) == 0;
 }
 
-static bool surely_lacks(const struct request *r, int capability)
+static bool surely_not_owner(const struct request *r, const struct volume_attr *a)
 {
-    return caller_acts_as((pid_t)r->who.pid, r->who.uid) && !request_capable(r, capability);
+    return !owner_or_capable(&r->who, a->uid) && capabilities_are_known(&r->who);
 }
 
 /* Supplementary groups are read only if they matter. */
@@ -40,32 +49,23 @@ static bool groups_decide(const struct request *r, const struct volume_attr *a, 
     return a->has_acl || (r->who.gid != a->gid && ((a->mode >> 3 ^ a->mode) & (unsigned)mask));
 }
 
-/* As volume_access, for a caller without capabilities. */
-static int plain_access(struct request *r, const struct volume_attr *a, int mask)
+/* As volume_access. 1: /proc does not tell enough. */
+static int access_of(struct request *r, const struct volume_attr *a, int mask)
 {
-    struct volume_caller who = {.uid = r->who.uid, .gid = r->who.gid};
-
     if (groups_decide(r, a, mask)) {
+        if (!capabilities_are_known(&r->who))
+            return 1;
         request_groups(r);
-        who.groups = r->who.groups;
-        who.n_groups = r->who.n_groups;
     }
-    return volume_access(r->d->volume, a, &who, mask);
-}
-
-static bool surely_cannot_override(const struct request *r, int mask)
-{
-    return surely_lacks(r, CAP_DAC_OVERRIDE) &&
-           (mask != R_OK || !request_capable(r, CAP_DAC_READ_SEARCH));
+    int err = volume_access(r->d->volume, a, &r->who, mask);
+    return err == -EACCES && !capabilities_are_known(&r->who) ? 1 : err;
 }
 
 static int check_access(struct request *r, fs_ino ino, int mask)
 {
     struct volume_attr a;
-    bool refused = in_doubt(r, ino, &a) && plain_access(r, &a, mask) == -EACCES &&
-                   surely_cannot_override(r, mask);
 
-    return refused ? -EACCES : 0;
+    return in_doubt(r, ino, &a) && access_of(r, &a, mask) == -EACCES ? -EACCES : 0;
 }
 
 static int mask_of(int flags)
@@ -112,15 +112,8 @@ int permission_check_existing(struct request *r, fs_ino dir, const struct volume
     int err = check_sticky(r, dir, a);
     if (err)
         return err;
-    /* What /proc shows of another user's capabilities may apply only in a user namespace. */
-    if (r->who.uid == 0 && request_capable(r, CAP_DAC_OVERRIDE))
-        return 0;
-    if (groups_decide(r, a, mask) && !caller_acts_as((pid_t)r->who.pid, r->who.uid))
-        return -ESTALE;
-    err = plain_access(r, a, mask);
-    if (err != -EACCES)
-        return err;
-    return surely_cannot_override(r, mask) ? -EACCES : -ESTALE;
+    err = access_of(r, a, mask);
+    return err == 1 ? -ESTALE : err;
 }
 
 int permission_check_truncate(struct request *r, fs_ino ino)
@@ -133,8 +126,8 @@ int permission_check_chmod(struct request *r, fs_ino ino, uint32_t mode)
     struct volume_attr a;
 
     /* Before Linux 5.11 the kernel clears suid and sgid on behalf of any writer. */
-    bool refused = in_doubt(r, ino, &a) && a.uid != r->who.uid &&
-                   (mode | (a.mode & (S_ISUID | S_ISGID))) != a.mode && surely_lacks(r, CAP_FOWNER);
+    bool refused = in_doubt(r, ino, &a) && (mode | (a.mode & (S_ISUID | S_ISGID))) != a.mode &&
+                   surely_not_owner(r, &a);
     return refused ? -EPERM : 0;
 }
 
@@ -143,12 +136,12 @@ int permission_check_acl(struct request *r, fs_ino ino, const char *xattr)
 {
     struct volume_attr a;
 
-    if (!acl_kind_of(xattr) || r->who.uid == 0)
+    if (!acl_kind_of(xattr))
         return 0;
     int err = volume_getattr(r->d->volume, ino, &a);
     if (err)
         return err;
     if (a.mode & S_ISGID)
-        request_groups(r);
-    return a.uid != r->who.uid && surely_lacks(r, CAP_FOWNER) ? -EPERM : 0;
+        permission_prepare_setgid(r);
+    return surely_not_owner(r, &a) ? -EPERM : 0;
 }

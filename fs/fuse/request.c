@@ -18,8 +18,8 @@
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
-#include "fs/fuse/op_stats.h"
-#include "fs/fuse/snapdir.h"
+#include "fs/fuse/status/op_stats.h"
+#include "fs/fuse/snapdir/snapdir.h"
 
 #define PATIENCE_NS 1000000000u
 #define HIDDEN_NS   UINT64_C(10000000000) /* longer than it takes to replace a leader */
@@ -225,7 +225,10 @@ void request_begin(struct request *r, fuse_req_t req)
                                     .gid = ctx->gid,
                                     .pid = (uint32_t)ctx->pid,
                                     .umask = ctx->umask,
-                                    .capable = ctx->uid == 0 && !channel_kills_privilege()};
+                                    .source = &r->privilege.source};
+    caller_privilege_init(&r->privilege, ctx->pid, ctx->uid);
+    r->who.granted = channel_fsetid() == FSETID_GRANTED ? CAP_BIT(CAP_FSETID) : 0;
+    r->who.refused = channel_fsetid() == FSETID_REFUSED ? CAP_BIT(CAP_FSETID) : 0;
     r->cancel = thread_cancel();
     r->began_ns = clock_mono_ns();
     r->fired_ns = 0;
@@ -268,9 +271,20 @@ void request_groups(struct request *r)
     r->who.n_groups = n < 0 ? 0 : (unsigned)n;
 }
 
-bool request_capable(const struct request *r, int capability)
+struct volume_caller request_submitter(struct request *r)
 {
-    return caller_capable((pid_t)r->who.pid, r->who.uid, capability);
+    const struct volume_caller process = {.source = &r->privilege.source};
+
+    request_groups(r);
+    return (struct volume_caller){.uid = r->who.uid,
+                                  .gid = r->who.gid,
+                                  .pid = r->who.pid,
+                                  .umask = r->who.umask,
+                                  .groups = r->who.groups,
+                                  .n_groups = r->who.n_groups,
+                                  .capable = r->who.uid == 0 &&
+                                             capable_on_mount(&process, CAP_DAC_OVERRIDE) &&
+                                             capable_on_mount(&process, CAP_FOWNER)};
 }
 
 void request_flushes(struct request *r)

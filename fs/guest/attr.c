@@ -150,7 +150,7 @@ static int may_set(struct op *r, unsigned which, struct volume_attr *want, bool 
     struct volume_attr now;
 
     if (!r->rights->one_user)
-        return (which & VOLUME_MODE) && (want->mode & S_ISGID) ? op_trust_group(r, r->ino) : 0;
+        return 0;
     int rc = volume_getattr(r->volume, r->ino, &now);
     return rc ? rc : permissions_setattr(r->volume, &now, &r->who, which, want, opened);
 }
@@ -180,8 +180,7 @@ int op_setattr(struct op *r)
         rc = privilege_drop(r);
     if (rc)
         return rc;
-    if ((in->valid & truncates) == truncates)
-        r->who.capable = false;
+    op_take_verdict(r, CAP_FSETID, (in->valid & truncates) != truncates);
     struct volume_attr a;
     rc = opened ? volume_file_setattr(h->file, &r->who, which, &want, &a)
                 : volume_setattr(r->volume, r->ino, &r->who, which, &want, &a);
@@ -248,10 +247,7 @@ int op_setxattr(struct op *r)
 
     if (rc == 0)
         rc = privilege_may_xattr(r, false);
-    if (in->flags & GUEST_XATTR_KILL_SGID)
-        r->who.capable = false;
-    else if (rc == 0 && acl_kind_of(r->name) == ACL_KIND_ACCESS)
-        rc = op_trust_group(r, r->ino);
+    op_take_verdict(r, CAP_FSETID, !(in->flags & GUEST_XATTR_KILL_SGID));
     return rc ? rc
               : volume_setxattr(r->volume, r->ino, r->name, r->data.p, r->data.n,
                                 (int)(in->flags & ~GUEST_XATTR_KILL_SGID), &r->who);
@@ -318,7 +314,7 @@ int op_listxattr(struct op *r)
     char *names = g_malloc(XATTR_LIST_MAX);
     int64_t n = volume_listxattr(r->volume, r->ino, names, XATTR_LIST_MAX);
 
-    if (n > 0 && !r->who.capable)
+    if (n > 0 && !capable_on_mount(&r->who, CAP_SYS_ADMIN))
         n = hide_trusted(names, n);
     int rc = answer_xattr(r, n, names, r->in.getxattr.size);
     g_free(names);

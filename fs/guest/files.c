@@ -40,8 +40,7 @@ static int open_file(struct op *r, int flags, bool drops_setid, struct volume_fi
 {
     int rc = may_open(r, flags);
 
-    if (drops_setid)
-        r->who.capable = false;
+    op_take_verdict(r, CAP_FSETID, !drops_setid);
     if (rc == 0 && (flags & O_TRUNC))
         rc = privilege_drop(r);
     return rc ? rc : volume_file_open(r->volume, r->ino, flags & VOLUME_OPEN_FLAGS, &r->who, ret);
@@ -202,8 +201,7 @@ int op_write(struct op *r)
         rc = privilege_drop(r);
     if (rc)
         return rc;
-    if (in->write_flags & FUSE_WRITE_KILL_SUIDGID)
-        r->who.capable = false;
+    op_take_verdict(r, CAP_FSETID, !(in->write_flags & FUSE_WRITE_KILL_SUIDGID));
     if (!mapped)
         volume_file_set_flags(h->file, guest_flags_decode(in->flags));
     int64_t n =

@@ -164,8 +164,8 @@ static void identify(struct op *r)
 
     r->who = (struct volume_caller){.uid = one ? r->rights->uid : r->head.uid,
                                     .gid = one ? r->rights->gid : r->head.gid,
-                                    .pid = r->head.pid};
-    r->who.capable = r->who.uid == 0;
+                                    .pid = r->head.pid,
+                                    .capable = (one ? r->rights->uid : r->head.uid) == 0};
 }
 
 static int find_inode(struct op *r)

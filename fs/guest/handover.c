@@ -4,8 +4,8 @@
  * passes the list to the next node (GUEST_REOPEN). That node trusts nothing in it, and checks each
  * file like an open by name.
  *
- * A file is left out, and returns EIO from then on, if the move would not be transparent: its flush
- * has failed, it has no name, or the mount holds a lock on it. Locks do not move, because another
+ * A file is left out, and returns EIO from then on, if the move would not be transparent: its fsync
+ * has a loss to report, it has no name, or the mount holds a lock on it. Locks do not move, because another
  * mount could take one in between. They belong to processes, so it does not matter through which
  * handle one was taken.
  */

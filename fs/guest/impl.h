@@ -12,6 +12,7 @@
 #include <linux/fuse.h>
 #include <pthread.h>
 #include "cluster/base/rng.h"
+#include "fs/acl/acl.h"
 #include "fs/guest/guest.h"
 #include "fs/schema/schema.h"
 
@@ -96,7 +97,6 @@ struct op {
     long searched;            /* .. the directory entries that it has read */
     struct volume_ticket since; /* taken when it began, for volume_ref */
     struct volume_caller who;
-    uint32_t group; /* who.groups, if there is one */
     struct enc *answer;
     struct client_cancel cancel;
     bool cancels; /* `cancel` is initialized */
@@ -276,8 +276,8 @@ void op_answer_made(struct op *r, const struct volume_attr *a);  /* .. takes one
 /* Checks `mask` (R_OK, W_OK, X_OK) on the inode. Always 0 without one_user: the guest's kernel has
  * checked. */
 NODISCARD int op_may(struct op *r, fs_ino ino, int mask);
-/* Treats the caller as a member of the inode's group, which its kernel has checked, so that a
- * setgid bit is preserved. */
-NODISCARD int op_trust_group(struct op *r, fs_ino ino);
+/* What the guest's kernel has found of a capability, or of a check that the capability would override. With one
+ * user it can only take the capability away. */
+void op_take_verdict(struct op *r, int capability, bool has);
 /* Before a create: checks the permissions of the directory, and that the name is not hidden. */
 NODISCARD int op_may_make(struct op *r, uint32_t mode, uint32_t umask);

@@ -17,19 +17,12 @@ int op_may(struct op *r, fs_ino ino, int mask)
     return rc ? rc : volume_access(r->volume, &a, &r->who, mask);
 }
 
-int op_trust_group(struct op *r, fs_ino ino)
+void op_take_verdict(struct op *r, int capability, bool has)
 {
-    struct volume_attr a;
-
-    if (r->rights->one_user)
-        return 0;
-    int rc = volume_getattr(r->volume, ino, &a);
-    if (rc == 0) {
-        r->group = a.gid;
-        r->who.groups = &r->group;
-        r->who.n_groups = 1;
-    }
-    return rc;
+    if (!has)
+        r->who.refused |= CAP_BIT(capability);
+    else if (!r->rights->one_user)
+        r->who.granted |= CAP_BIT(capability);
 }
 
 /* --- one name ----------------------------------------------------------------------------------- */
@@ -73,8 +66,8 @@ int op_may_make(struct op *r, uint32_t mode, uint32_t umask)
     int rc = op_may(r, r->ino, W_OK | X_OK);
 
     r->who.umask = umask & 0777;
-    if (rc == 0 && (mode & S_ISGID))
-        rc = op_trust_group(r, r->ino);
+    if (mode & S_ISGID)
+        op_take_verdict(r, CAP_FSETID, true);
     return rc == 0 && r->name && name_hidden(r->ino, r->name) ? -EPERM : rc;
 }
 
@@ -133,6 +126,7 @@ static int remove_name(struct op *r, int (*remove)(struct volume *v, fs_ino dir,
 
     if (rc == 0 && name_hidden(r->ino, r->name))
         rc = -ENOENT;
+    op_take_verdict(r, CAP_FOWNER, true); /* for the sticky bit */
     return rc ? rc : remove(r->volume, r->ino, r->name, &r->who);
 }
 
@@ -255,6 +249,7 @@ static int move(struct op *r, uint64_t new_dir, unsigned flags)
         rc = find_movable(r, r->ino, r->name, to, &moved);
     if (rc == 0 && (flags & RENAME_EXCHANGE))
         rc = find_movable(r, to, r->other, r->ino, &exchanged);
+    op_take_verdict(r, CAP_FOWNER, true); /* for the sticky bit */
     if (rc == 0)
         rc = volume_rename(r->volume, r->ino, r->name, to, r->other, flags, &r->who);
     if (rc)

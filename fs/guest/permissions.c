@@ -8,7 +8,7 @@
 
 static bool owns(const struct volume_attr *a, const struct volume_caller *who)
 {
-    return who->capable || who->uid == a->uid;
+    return owner_or_capable(who, a->uid);
 }
 
 int permissions_open(struct volume *v, const struct volume_attr *a, const struct volume_caller *who,
@@ -48,14 +48,15 @@ int permissions_setattr(struct volume *v, const struct volume_attr *a,
 {
     uint32_t gid = which & VOLUME_GID ? want->gid : a->gid;
     bool joins = gid == a->gid || gid == who->gid;
+    bool chowns = capable_on_inode(who, CAP_CHOWN, a->uid, a->gid);
 
-    if ((which & VOLUME_UID) && !who->capable && !(who->uid == a->uid && want->uid == a->uid))
+    if ((which & VOLUME_UID) && !chowns && !(who->uid == a->uid && want->uid == a->uid))
         return -EPERM;
-    if ((which & VOLUME_GID) && !who->capable && !(who->uid == a->uid && joins))
+    if ((which & VOLUME_GID) && !chowns && !(who->uid == a->uid && joins))
         return -EPERM;
     if ((which & VOLUME_MODE) && !owns(a, who))
         return -EPERM;
-    if ((which & VOLUME_MODE) && !who->capable && who->gid != gid)
+    if ((which & VOLUME_MODE) && !acl_may_setgid(who, a->uid, gid))
         want->mode &= ~(uint32_t)S_ISGID;
     int rc = (which & VOLUME_SIZE) && !opened ? volume_access(v, a, who, W_OK) : 0;
     return rc ? rc : check_times(v, a, who, which);
@@ -65,7 +66,9 @@ int permissions_mknod(const struct volume_caller *who, uint32_t mode, uint32_t r
 {
     bool whiteout = S_ISCHR(mode) && rdev == 0;
 
-    return (S_ISCHR(mode) || S_ISBLK(mode)) && !whiteout && !who->capable ? -EPERM : 0;
+    return (S_ISCHR(mode) || S_ISBLK(mode)) && !whiteout && !capable_on_mount(who, CAP_MKNOD)
+               ? -EPERM
+               : 0;
 }
 
 int permissions_link(struct volume *v, const struct volume_attr *a, const struct volume_caller *who)
@@ -84,9 +87,9 @@ int permissions_xattr(struct volume *v, const struct volume_attr *a,
     if (acl_kind_of(name))
         return change && !owns(a, who) ? -EPERM : 0;
     if (g_str_has_prefix(name, "security."))
-        return change && !who->capable ? -EPERM : 0;
+        return change && !capable_on_mount(who, CAP_SYS_ADMIN) ? -EPERM : 0;
     if (g_str_has_prefix(name, "trusted.")) {
-        if (who->capable)
+        if (capable_on_mount(who, CAP_SYS_ADMIN))
             return 0;
         return change ? -EPERM : -ENODATA;
     }

@@ -86,6 +86,7 @@ int privilege_drop(struct op *r)
 {
     if (r->rights->privileged)
         return 0;
-    r->who.capable = false; /* the flush then drops what is set while the data is buffered */
+    /* The flush then drops what is set while the data is buffered. */
+    r->who.refused |= CAP_BIT(CAP_FSETID);
     return volume_drop_privilege(r->volume, r->ino);
 }

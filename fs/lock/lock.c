@@ -3,9 +3,9 @@
  * flock and fcntl locks over all mounts: one key per inode with the list of locks, changed by
  * compare-and-set of its version. Whoever waits, waits for the key to change. A lock belongs to a
  * session; one whose session has ended does not count and is removed by whoever meets it. While one
- * mount alone locks a file, it has the list (delegation.h).
+ * mount alone locks a file, it has the list (lock_delegation.h).
  */
-#include "fs/lock/delegation.h"
+#include "fs/lock/lock_delegation.h"
 
 #define WAIT_MS   5000 /* then ended sessions are looked for again */
 #define ASK_MS    2000 /* so long a mount has to say which locks it gave out */
@@ -338,17 +338,17 @@ static int look_once(struct vnode *vn, const struct range *want, struct locks *l
 {
     const struct range *found;
     GArray *here;
-    int rc = delegation_open(vn, want->session, &here);
+    int rc = lock_delegation_open(vn, want->session, &here);
     if (rc < 0)
         return rc;
     if (rc == 0) {
         found = ranges_conflict(here, want);
         *ret = found ? *found : (struct range){0};
-        delegation_close(vn);
+        lock_delegation_close(vn);
         return 0;
     }
     rc = locks_read(vn->v, vn->ino, l);
-    if (rc == 0 && delegation_is_here(vn, l, want->session))
+    if (rc == 0 && lock_delegation_is_here(vn, l, want->session))
         return 1;
     if (rc == 0)
         rc = find_conflict(vn->v, vn->ino, l, want, &found);
@@ -390,19 +390,19 @@ int volume_getlk(struct volume *v, fs_ino ino, struct volume_lock *lock)
 static int set_here(struct vnode *vn, const struct range *want, bool unlock, bool wait)
 {
     GArray *list;
-    int rc = delegation_open(vn, want->session, &list);
+    int rc = lock_delegation_open(vn, want->session, &list);
     if (rc)
         return rc;
     bool conflicts = !unlock && ranges_conflict(list, want);
     bool sets = !conflicts && list->len + 2 <= LOCKS_MAX; /* one may become three */
     if (sets)
         ranges_set(list, want, unlock);
-    delegation_close(vn);
+    lock_delegation_close(vn);
     if (sets)
         return 0;
     if (conflicts && !wait)
         return -EAGAIN;
-    rc = delegation_return(vn);
+    rc = lock_delegation_return(vn);
     return rc ? rc : 1;
 }
 
@@ -412,7 +412,7 @@ static int set_once(struct vnode *vn, const struct range *want, bool unlock, str
     struct volume *v = vn->v;
     const struct range *found = NULL;
     int rc = locks_read(v, vn->ino, l);
-    if (rc == 0 && delegation_is_here(vn, l, want->session))
+    if (rc == 0 && lock_delegation_is_here(vn, l, want->session))
         return 1;
     if (rc == 0 && !unlock)
         rc = find_conflict(v, vn->ino, l, want, &found);
@@ -423,8 +423,8 @@ static int set_once(struct vnode *vn, const struct range *want, bool unlock, str
     ranges_set(l->list, want, unlock);
     if (l->list->len > LOCKS_MAX)
         return -ENOLCK;
-    if (delegation_pays(vn, l, want->session) && !unlock)
-        return delegation_take(vn, l, want->session);
+    if (lock_delegation_pays(vn, l, want->session) && !unlock)
+        return lock_delegation_take(vn, l, want->session);
     return locks_write(v, vn->ino, l, want->session, NULL);
 }
 

@@ -14,7 +14,7 @@ struct vnode;
  * many references to the vnode they held; the caller drops them. */
 unsigned vnode_forget_lockers(struct vnode *vn);
 
-/* --- delegation.c --- */
+/* --- lock_delegation.c --- */
 NODISCARD int delegations_start(struct volume *v); /* -EAGAIN */
 void delegations_stop(struct volume *v); /* what cannot be returned ends with the session */
 

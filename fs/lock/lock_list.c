@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists all locks of all files, for .raftfs/locks. */
-#include "fs/lock/delegation.h"
+#include "fs/lock/lock_delegation.h"
 
 static void add(GArray *to, fs_ino ino, const struct range *r, bool waits)
 {
@@ -15,11 +15,11 @@ static bool add_ours(struct volume *v, fs_ino ino, uint64_t session, GArray *ret
     if (session != volume_session(v))
         return false;
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
-    if (!vn || delegation_open(vn, session, &list) != 0)
+    if (!vn || lock_delegation_open(vn, session, &list) != 0)
         return false;
     for (guint i = 0; i < list->len; i++)
         add(ret, ino, &g_array_index(list, struct range, i), false);
-    delegation_close(vn);
+    lock_delegation_close(vn);
     return true;
 }
 

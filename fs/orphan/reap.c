@@ -96,8 +96,8 @@ static int reap_unknown(struct keeper *k, const fs_ino *inos, unsigned n)
             continue;
         const struct inode *there = r->version ? &inode : NULL;
         later[i] = delete_rest(k, inos[i], there, r[1].n_pairs > 0) != 0;
-        if (!later[i] && there && there->quota) /* or two mounts could both take it off */
-            txn_same_data(&t, there);
+        if (!later[i] && there && there->quota) /* another mount may take it off the quota, too */
+            txn_bytes_at(&t, KEY(key_inode(inos[i])), 0, r->value);
         if (!later[i])
             add_removal(&t, inos[i], there);
     }
@@ -197,6 +197,8 @@ static unsigned next_run(const struct keeper *k, const GArray *inos, unsigned fr
 void reap(struct keeper *k)
 {
     GArray *inos = k->asked, *unknown = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    /* An unlink that was read from the write-back log is lost with the session. */
+    volume_thread_session(volume_session(k->v));
     g_array_sort_with_data(inos, by_group, k);
     for (unsigned i = 0, n; i < inos->len; i += n) {
         const fs_ino *first = &g_array_index(inos, fs_ino, i);
@@ -211,5 +213,6 @@ void reap(struct keeper *k)
         (void)!reap_unknown(k, &g_array_index(unknown, fs_ino, i), n);
         keeper_answer(k);
     }
+    volume_thread_session(0);
     g_array_free(unknown, TRUE);
 }

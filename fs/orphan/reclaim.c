@@ -12,7 +12,8 @@
  *
  * The mount that unlinked a file reclaims it. If that mount has ended, others find its orphans by a
  * scan of all shards: each new mount makes one, and so does the mount that removes the registration
- * of the ended one. A mount whose unlink failed scans, too, for the file may be unlinked all the same.
+ * of the ended one. Mounts look for such registrations before each question, and every ten seconds.
+ * A mount whose unlink failed scans, too, for the file may be unlinked all the same.
  *
  * The keeper waits for no group of the cluster that is out of reach, or it would answer nobody:
  * what lies there is asked for first, and left for a later step if no answer comes soon.
@@ -28,6 +29,7 @@
 #define ASKING_NS    UINT64_C(100000000)
 #define QUIET_STEPS  10 /* without a question: now the keeper looks less often */
 #define QUIET_NS     UINT64_C(5000000000)
+#define MEMBER_STEPS 5 /* between two looks for mounts that have ended */
 #define SOON_MS      1000
 #define PAUSE_NS     UINT64_C(1000000000) /* between two questions: each costs every mount an answer */
 
@@ -112,6 +114,18 @@ static int other_members(struct volume *v, GHashTable **ret)
     else
         *ret = others;
     return rc;
+}
+
+/* Otherwise their orphans would keep space and quota until some mount removes a file. */
+static void bury_ended_members(struct keeper *k)
+{
+    uint64_t step_ns = __atomic_load_n(&k->v->orphan->keeper_ns, __ATOMIC_RELAXED);
+    GHashTable *others = NULL;
+    if (clock_mono_ns() - k->members_ns < MEMBER_STEPS * step_ns)
+        return;
+    k->members_ns = clock_mono_ns();
+    if (other_members(k->v, &others) == 0)
+        g_hash_table_destroy(others);
 }
 
 /* --- answering -------------------------------------------------------------------------------- */
@@ -439,6 +453,7 @@ static bool keeper_sleep(const struct keeper *k, uint64_t ns)
 static void keeper_step(struct keeper *k)
 {
     struct volume *v = k->v;
+    bury_ended_members(k);
     pthread_mutex_lock(&v->lock);
     bool scan = v->orphans.scan;
     v->orphans.scan = false;
@@ -455,6 +470,8 @@ static void keeper_step(struct keeper *k)
     (void)!answer_all(k);
     if (k->awaited && k->session != volume_session(v))
         end_question(k); /* asked by a session that ended */
+    if (k->awaited && clock_mono_ns() - k->asked_ns > KEEPER_NS)
+        volume_freeing_delayed(v);
     if (k->awaited)
         (void)!check_answers(k);
     else
@@ -474,6 +491,7 @@ static void *keeper_main(void *arg)
         .v = v,
         .answered = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free),
         .asked = g_array_new(FALSE, FALSE, sizeof(fs_ino)),
+        .members_ns = clock_mono_ns(),
     };
     volume_thread_cancel(&v->orphan->keeper.cancel);
     volume_thread_background();

@@ -30,6 +30,7 @@ struct keeper {
     GHashTable *awaited;     /* sessions asked */
     uint64_t session;        /* that asked */
     uint64_t asked_ns;       /* when */
+    uint64_t members_ns;     /* of the last periodic look for mounts that have ended */
     unsigned quiet;          /* steps since a mount had a question */
     unsigned turn;           /* of the orphans */
     unsigned seen;           /* of these: so many can wait, for the last look found them */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The check of limits. A mount has an account for each quota that it uses. After reading the usage it may
- * take a share of what is left, for a second, without asking. A thread reads it again ahead of need.
+ * The check of limits. A mount has an account for each quota that it uses, and one for each of the quota's
+ * users if it counts them. After reading the usage it may take a share of what is left, for a second, without asking.
+ * A thread reads it again ahead of need.
  *
  * What the mount has taken and the last read may lack is *unseen*: all that is held, and all that was
  * released since that read began. With write-back the read first waits for the log. So the estimate is never
@@ -24,10 +25,11 @@ struct reading {
     struct quota_usage *shards; /* the last value of each; NULL: the usage was not needed */
     struct quota_usage used;    /* their sum */
     struct quota_usage spent;   /* account.spent when it began */
+    usage_id id;
 };
 
 struct account {
-    uint32_t number;
+    usage_id id;
     unsigned users;
     struct reading last;
     uint64_t read_ns;               /* when that ended; 0: it is outdated */
@@ -46,12 +48,12 @@ static void account_destroy(void *p)
 
 GHashTable *accounts_create(void)
 {
-    return g_hash_table_new_full(NULL, NULL, NULL, account_destroy);
+    return g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, account_destroy);
 }
 
-static struct account *find(struct volume *v, uint32_t quota) /* locked */
+static struct account *find(struct volume *v, usage_id id) /* locked */
 {
-    return g_hash_table_lookup(v->quota->accounts, GUINT_TO_POINTER(quota));
+    return g_hash_table_lookup(v->quota->accounts, &id);
 }
 
 static gboolean is_idle(void *key UNUSED, void *value, void *ctx UNUSED)
@@ -60,24 +62,29 @@ static gboolean is_idle(void *key UNUSED, void *value, void *ctx UNUSED)
     return !a->users && !a->wanted && !a->held.bytes && !a->held.files;
 }
 
-static struct account *need(struct volume *v, uint32_t quota) /* locked */
+static struct account *need(struct volume *v, usage_id id) /* locked */
 {
-    struct account *a = find(v, quota);
+    struct account *a = find(v, id);
     if (a)
         return a;
     if (g_hash_table_size(v->quota->accounts) >= ACCOUNTS_MAX)
         g_hash_table_foreach_remove(v->quota->accounts, is_idle, NULL);
     a = g_new0(struct account, 1);
-    a->number = quota;
-    g_hash_table_insert(v->quota->accounts, GUINT_TO_POINTER(quota), a);
+    a->id = id;
+    g_hash_table_insert(v->quota->accounts, &a->id, a);
     return a;
 }
 
 void account_invalidate(struct volume *v, uint32_t quota)
 {
+    GHashTableIter it;
+    void *value;
     pthread_mutex_lock(&v->quota->lock);
-    struct account *a = find(v, quota);
-    if (a) {
+    g_hash_table_iter_init(&it, v->quota->accounts);
+    while (g_hash_table_iter_next(&it, NULL, &value)) {
+        struct account *a = value;
+        if (usage_quota(a->id) != quota)
+            continue;
         a->read_ns = 0;
         a->outdated = v->quota->tickets;
     }
@@ -86,10 +93,16 @@ void account_invalidate(struct volume *v, uint32_t quota)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+/* which: LIMIT_BYTES or LIMIT_FILES. */
+static uint64_t limit_of(const struct reading *r, enum quota_limit which)
+{
+    return r->record.limit[usage_is_of_user(r->id) ? LIMIT_USER_BYTES + which : which];
+}
+
 static void add_get(void *ctx, struct txn *t, unsigned shard)
 {
     const struct reading *r = ctx;
-    txn_get(t, KEY(key_usage(shard, r->record.number)));
+    txn_get(t, KEY(key_usage(shard, r->id)));
 }
 
 static int take_usage(void *ctx, unsigned shard, const struct kv_result *result)
@@ -134,7 +147,7 @@ enum purpose { TO_CHECK, TO_REPORT, AHEAD };
 static int refresh(struct volume *v, struct account *a, enum purpose purpose)
 {
     struct quota_state *q = v->quota;
-    struct reading r = {++q->tickets, a->last.record, .spent = a->spent};
+    struct reading r = {++q->tickets, a->last.record, .spent = a->spent, .id = a->id};
     struct each_shard e = {add_get, take_usage, &r};
     bool first = a->last.ticket == 0;
     if (purpose == TO_CHECK)
@@ -142,8 +155,8 @@ static int refresh(struct volume *v, struct account *a, enum purpose purpose)
     if (a->last.shards)
         r.shards = g_memdup2(a->last.shards, v->shards * sizeof(*r.shards));
     pthread_mutex_unlock(&q->lock);
-    int rc = first ? record_read(v, a->number, &r.record, NULL) : read_limits(v, &r, &e);
-    if (rc == 0 && (purpose == TO_REPORT || r.record.limit[0] || r.record.limit[1]))
+    int rc = first ? record_read(v, usage_quota(r.id), &r.record, NULL) : read_limits(v, &r, &e);
+    if (rc == 0 && (purpose == TO_REPORT || limit_of(&r, LIMIT_BYTES) || limit_of(&r, LIMIT_FILES)))
         rc = read_usage(v, &r, &e);
     else
         g_free(TAKE(r.shards));
@@ -191,7 +204,7 @@ static struct gauge gauge_of(const struct account *a, enum quota_limit which,
                              struct quota_usage want)
 {
     bool bytes = which == LIMIT_BYTES;
-    uint64_t limit = a->last.record.limit[which];
+    uint64_t limit = limit_of(&a->last, which);
     uint64_t left = limit - MIN(limit, bytes ? a->last.used.bytes : a->last.used.files);
     return (struct gauge){
         .limited = limit > 0,
@@ -284,6 +297,30 @@ static int read_and_check(struct volume *v, struct account *a, struct quota_usag
     }
 }
 
+/* Unlocks meanwhile. */
+static int hold_in(struct volume *v, usage_id id, struct quota_usage want)
+{
+    struct account *a = need(v, id);
+    a->users++;
+    int rc = may_take_now(v, a, want) ? 0 : read_and_check(v, a, want);
+    if (rc == 0) {
+        a->held.bytes += want.bytes;
+        a->held.files += want.files;
+    }
+    a->users--;
+    return rc;
+}
+
+static void release_in(struct volume *v, usage_id id, const struct quota_hold *hold)
+{
+    struct account *a = find(v, id);
+    ASSERT(a && a->held.bytes >= hold->bytes && a->held.files >= hold->files);
+    a->held.bytes -= hold->bytes;
+    a->held.files -= hold->files;
+    a->spent.bytes += hold->bytes;
+    a->spent.files += hold->files;
+}
+
 /* --- the interface ---------------------------------------------------------------------------- */
 
 void quota_note_holders(struct volume *v, int change)
@@ -291,46 +328,46 @@ void quota_note_holders(struct volume *v, int change)
     v->quota->holders += (unsigned)change;
 }
 
-int quota_reserve(struct volume *v, uint32_t quota, struct quota_usage want, struct quota_hold *ret)
+int quota_reserve(struct volume *v, uint32_t quota, uint32_t uid, struct quota_usage want,
+                  struct quota_hold *ret)
 {
     if (quota == 0 || v->read_only || (want.bytes == 0 && want.files == 0)) {
         *ret = (struct quota_hold){0};
         return 0;
     }
+    const struct quota_hold hold = {quota, want.bytes, want.files, uid};
+    const usage_id owner = usage_of_user(quota, uid);
     pthread_mutex_lock(&v->quota->lock);
-    struct account *a = need(v, quota);
-    a->users++;
-    int rc = may_take_now(v, a, want) ? 0 : read_and_check(v, a, want);
-    if (rc == 0) {
-        a->held.bytes += want.bytes;
-        a->held.files += want.files;
-        *ret = (struct quota_hold){quota, want.bytes, want.files};
+    int rc = hold_in(v, owner, want); /* first, so that a refusal takes nothing from other users */
+    if (rc == 0 && usage_is_of_user(owner)) {
+        rc = hold_in(v, quota, want);
+        if (rc)
+            release_in(v, owner, &hold);
     }
-    a->users--;
     pthread_mutex_unlock(&v->quota->lock);
+    if (rc == 0)
+        *ret = hold;
     return rc;
 }
 
 void quota_release(struct volume *v, struct quota_hold *hold)
 {
     if (hold->bytes || hold->files) {
+        const usage_id owner = usage_of_user(hold->quota, hold->uid);
         pthread_mutex_lock(&v->quota->lock);
-        struct account *a = find(v, hold->quota);
-        ASSERT(a && a->held.bytes >= hold->bytes && a->held.files >= hold->files);
-        a->held.bytes -= hold->bytes;
-        a->held.files -= hold->files;
-        a->spent.bytes += hold->bytes;
-        a->spent.files += hold->files;
+        release_in(v, hold->quota, hold);
+        if (usage_is_of_user(owner))
+            release_in(v, owner, hold);
         pthread_mutex_unlock(&v->quota->lock);
     }
     *hold = (struct quota_hold){0};
 }
 
-int account_read(struct volume *v, uint32_t quota, struct quota_record *ret_record,
+int account_read(struct volume *v, usage_id id, struct quota_record *ret_record,
                  struct quota_usage *ret_used)
 {
     pthread_mutex_lock(&v->quota->lock);
-    struct account *a = need(v, quota);
+    struct account *a = need(v, id);
     int rc;
     a->users++;
     do /* a newer read for a check may have left the usage out */

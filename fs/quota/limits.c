@@ -1,24 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sets, reads and removes the limits of a directory. It has a quota while at least one of the two is set. */
+/* Sets, reads and removes the limits of a directory. It has a quota while at least one is set. */
 #include "fs/quota/quota_impl.h"
 
 #include <inttypes.h>
 #include <sys/xattr.h>
 #include "cluster/base/log.h"
+#include "fs/acl/acl.h"
 
 #define LIMIT_MAX (UINT64_C(1) << 62)
 
 static const char *const names[QUOTA_LIMITS] = {
-    [LIMIT_BYTES] = "raftfs.quota.bytes", [LIMIT_FILES] = "raftfs.quota.files"};
+    [LIMIT_BYTES] = "raftfs.quota.bytes",
+    [LIMIT_FILES] = "raftfs.quota.files",
+    [LIMIT_USER_BYTES] = "raftfs.quota.user-bytes",
+    [LIMIT_USER_FILES] = "raftfs.quota.user-files",
+};
 
+/* QUOTA_LIMITS: it is no limit. */
 static enum quota_limit limit_of(const char *name)
 {
-    return strcmp(name, names[LIMIT_BYTES]) == 0 ? LIMIT_BYTES : LIMIT_FILES;
+    enum quota_limit which = 0;
+    while (which < QUOTA_LIMITS && strcmp(name, names[which]) != 0)
+        which++;
+    return which;
 }
 
 bool quota_is_xattr(const char *name)
 {
-    return strcmp(name, names[limit_of(name)]) == 0;
+    return limit_of(name) < QUOTA_LIMITS;
+}
+
+static bool is_of_bytes(enum quota_limit which)
+{
+    return which == LIMIT_BYTES || which == LIMIT_USER_BYTES;
+}
+
+static bool is_of_users(enum quota_limit which)
+{
+    return which == LIMIT_USER_BYTES || which == LIMIT_USER_FILES;
 }
 
 /* Digits; for bytes perhaps a binary unit; perhaps a newline or NUL. */
@@ -31,7 +50,7 @@ static int parse_limit(enum quota_limit which, struct bytes text, uint64_t *ret)
         text.n--;
     for (; at < text.n && g_ascii_isdigit(text.p[at]); at++)
         value = value > LIMIT_MAX / 10 ? LIMIT_MAX + 1 : value * 10 + (uint64_t)(text.p[at] - '0');
-    const char *unit = which == LIMIT_BYTES && at + 1 == text.n && text.p[at]
+    const char *unit = is_of_bytes(which) && at + 1 == text.n && text.p[at]
                            ? strchr(units, g_ascii_toupper((char)text.p[at]))
                            : NULL;
     unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
@@ -82,15 +101,21 @@ static int apply(const struct limit_change *c, struct quota_record *r)
     return 0;
 }
 
-static void txn_begin_quota(struct txn *t, const struct inode *dir, struct quota_record *r)
+static int txn_begin_quota(struct volume *v, struct txn *t, struct inode *dir,
+                           struct quota_record *r)
 {
     struct key lo, hi;
     bool empty = dir->entries == 0;
+    int rc = xattrs_count(v, dir);
+    if (rc)
+        return rc;
+    txn_xattrs_counted(v, t, dir);
     range_dentries(dir->ino, 0, &lo, &hi);
     if (empty)
         txn_empty_range(t, key_view(&lo), key_view(&hi));
     r->phase = empty ? QUOTA_READY : QUOTA_COUNTING;
     txn_mark_dir(t, dir, r->number, INODE_QUOTA_ROOT | (empty ? 0 : INODE_QUOTA_PENDING));
+    return 0;
 }
 
 /* The directory counts for the quota above it again. */
@@ -110,24 +135,35 @@ static int txn_rejoin(struct volume *v, struct txn *t, const struct inode *dir)
     return 0;
 }
 
-/* One try: 0; 1: lost a race; or an errno. A new number is drawn at random, so that no counter can fall
- * behind in a rescue. */
-static int change_once(struct volume *v, const struct inode *dir, const struct limit_change *c)
+/* At random, so that no counter can fall behind in a rescue. */
+static uint32_t draw_number(bool counts_users)
+{
+    return counts_users ? (uint32_t)g_random_int_range(1, 1 << 24) << 8 : g_random_int() | 1;
+}
+
+/* One try: 0; 1: lost a race; or an errno. The first limit for users gives a quota a new number, and so has its
+ * tree counted again. */
+static int change_once(struct volume *v, struct inode *dir, const struct limit_change *c)
 {
     struct txn t CLEANUP(txn_finish) = {0};
-    struct quota_record r = {.number = g_random_int() | 1};
+    struct quota_record r = {0};
     bool exists = false;
     int rc = dir->flags & INODE_QUOTA_ROOT ? record_read(v, dir->quota, &r, &exists) : 0;
     if (rc || (exists && r.phase == QUOTA_REMOVED))
         return rc ? rc : 1;
     if (exists)
         txn_same_record(&t, &r);
-    else
+    const bool begins = !exists || (is_of_users(c->which) && !quota_counts_users(r.number));
+    if (begins && exists)
+        txn_end_quota(&t, dir);
+    if (begins) {
+        r.number = draw_number(is_of_users(c->which));
         txn_absent(&t, KEY(key_quota(r.number)));
+    }
     r.dir = dir->ino;
     rc = apply(c, &r);
-    if (rc == 0 && !exists)
-        txn_begin_quota(&t, dir, &r);
+    if (rc == 0 && begins)
+        rc = txn_begin_quota(v, &t, dir, &r);
     if (rc == 0 && r.which == 0) {
         r.phase = QUOTA_REMOVED;
         rc = txn_rejoin(v, &t, dir);
@@ -138,7 +174,7 @@ static int change_once(struct volume *v, const struct inode *dir, const struct l
     txn_time64(&t, KEY(key_inode(dir->ino)), INODE_CTIME);
     rc = volume_run(v, &t);
     account_invalidate(v, r.number);
-    if (rc == 0 && r.phase != QUOTA_READY)
+    if (rc == 0 && (r.phase != QUOTA_READY || (begins && exists)))
         quota_wake_walker(v);
     return rc;
 }
@@ -150,7 +186,7 @@ static int parse_change(const char *name, const struct bytes *value, struct limi
     int rc = value ? parse_limit(c->which, *value, &c->value) : 0;
     if (rc)
         log_event(LOG_WARN, "%s was not changed: it must be a whole number up to 2^62%s", name,
-                  c->which == LIMIT_BYTES ? ", with K, M, G, T or P as in 50G" : "");
+                  is_of_bytes(c->which) ? ", with K, M, G, T or P as in 50G" : "");
     return rc;
 }
 
@@ -158,9 +194,9 @@ int quota_setxattr(struct volume *v, fs_ino ino, const char *name, const struct 
                    int flags, const struct volume_caller *who)
 {
     struct limit_change c = {.which = limit_of(name), .removes = !value, .flags = flags};
-    if (!who->capable)
+    if (!capable_on_mount(who, CAP_SYS_ADMIN))
         return -EPERM;
-    if (client_level(v->client) < LEVEL_6)
+    if (client_level(v->client) < (is_of_users(c.which) ? LEVEL_7 : LEVEL_6))
         return -EOPNOTSUPP; /* older mounts would not count */
     int rc = parse_change(name, value, &c);
     for (unsigned tries = 0; rc == 0; tries++) {

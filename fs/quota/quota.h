@@ -18,9 +18,9 @@ void quota_destroy(struct quota_state *q);
 void quota_wake_walker(struct volume *v);
 
 /* --- allowance.c --- */
-/* Sets `want` aside before a change that will use it. -EDQUOT: it would exceed a limit, also after the files
- * that this mount has just removed are reclaimed. May send requests. */
-NODISCARD int quota_reserve(struct volume *v, uint32_t quota, struct quota_usage want,
+/* Sets `want` aside before a change of an inode that `uid` owns. -EDQUOT: it would exceed a limit, also after the
+ * files that this mount has just removed are reclaimed. May send requests. */
+NODISCARD int quota_reserve(struct volume *v, uint32_t quota, uint32_t uid, struct quota_usage want,
                             struct quota_hold *ret);
 /* Once the change is committed, logged or has failed. Empties the hold. Takes only a leaf lock. */
 void quota_release(struct volume *v, struct quota_hold *hold);
@@ -28,20 +28,35 @@ void quota_release(struct volume *v, struct quota_hold *hold);
  * quota_reserve does not wait for them. Takes no lock. */
 void quota_note_holders(struct volume *v, int change);
 
-/* --- border.c --- */
+/* --- rename_link.c --- */
 /* An inode on its way to a name in another place. */
 struct crossing {
     uint32_t quota; /* for which it counts afterwards */
     struct quota_hold hold;
 };
 /* Plans a rename of n between these directories; from NULL: a link. -EXDEV or -EDQUOT, which may be due
- * to outdated directories. After 0 the caller releases ret->hold. */
-NODISCARD int crossing_plan(struct volume *v, const struct inode *n, const struct inode *from,
+ * to outdated directories. After 0 the caller releases ret->hold. May update n->xattrs. */
+NODISCARD int crossing_plan(struct volume *v, struct inode *n, const struct inode *from,
                             const struct inode *to, struct crossing *ret);
+/* The same for a link that neither a border nor a limit refuses. */
+NODISCARD int crossing_force(struct volume *v, struct inode *n, const struct inode *to,
+                             struct crossing *ret);
 /* The transaction also compares n's head, and the quota numbers of the directories. */
-void txn_cross(struct txn *t, const struct inode *n, const struct crossing *c);
+void txn_cross(struct volume *v, struct txn *t, const struct inode *n, const struct crossing *c);
 
-/* --- limits.c: the extended attributes raftfs.quota.bytes and raftfs.quota.files --- */
+/* --- xattrs.c --- */
+struct xattr_change {
+    const char *name;
+    const struct bytes *value; /* NULL: removes it */
+    int flags; /* XATTR_CREATE, XATTR_REPLACE: the transaction compares them already */
+};
+/* Checks the quota, and appends what keeps its usage exact to the transaction that makes the change. n may be
+ * outdated: t compares what matters. Unless `again`, n is assumed to have no attributes that are not counted, so
+ * -EDQUOT may be wrong. After 0 the caller releases *ret. -ENOSPC: beyond INODE_XATTR_BYTES_MAX. */
+NODISCARD int quota_charge_xattr(struct volume *v, struct txn *t, const struct inode *n,
+                                 const struct xattr_change *c, bool again, struct quota_hold *ret);
+
+/* --- limits.c: the extended attributes raftfs.quota.bytes, .files, .user-bytes and .user-files - */
 bool quota_is_xattr(const char *name);
 /* As volume_getxattr. */
 NODISCARD int64_t quota_getxattr(struct volume *v, fs_ino ino, const char *name, void *value,
@@ -60,12 +75,17 @@ NODISCARD int quota_recount(struct volume *v, struct errmsg *msg);
 /* volume_statfs as seen from an inode: if it counts for a quota, the figures are those of the quota. */
 NODISCARD int quota_statfs(struct volume *v, fs_ino ino, struct statvfs *ret);
 
+struct quota_user {
+    uint32_t uid;
+    struct quota_usage used;
+};
 struct quota_report {
     struct quota_record record;
     struct quota_usage used;
     char *path;
     uint32_t uid;      /* of the directory */
     bool public_path; /* every user can find the path by listing directories */
+    GArray *users;    /* struct quota_user, sorted; empty unless it counts users */
 };
 /* All quotas (struct quota_report), sorted by path; the caller unrefs the array. `before` is NULL, or an earlier
  * result whose paths stand in where reading them would recall a write delegation. *ret_partial: some groups did

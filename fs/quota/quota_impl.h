@@ -20,7 +20,7 @@ struct quota_state {
     pthread_mutex_t lock; /* a leaf; guards all of this and the accounts */
     bool stopping;
     struct quota_thread refresher, walker;
-    GHashTable *accounts; /* quota number -> struct account (allowance.c) */
+    GHashTable *accounts; /* usage_id -> struct account (allowance.c) */
     uint64_t tickets;     /* orders the reads of accounts */
     uint64_t valid_ns;    /* how long an allowance lasts; tests change it */
     bool walks;           /* tests stop the walker from starting */
@@ -35,7 +35,7 @@ GHashTable *accounts_create(void);
 void accounts_refresh_wanted(struct volume *v); /* the refresher's work */
 void account_invalidate(struct volume *v, uint32_t quota); /* its limits or its tree have changed */
 /* The record, and the usage including this mount's buffers. ret_record->which 0: there is no such quota. */
-NODISCARD int account_read(struct volume *v, uint32_t quota, struct quota_record *ret_record,
+NODISCARD int account_read(struct volume *v, usage_id id, struct quota_record *ret_record,
                            struct quota_usage *ret_used);
 
 /* --- each_shard.c --- */
@@ -68,6 +68,14 @@ void txn_mark_dir(struct txn *t, const struct inode *dir, uint32_t quota, uint8_
 
 /* --- walker.c --- */
 void walker_run(struct volume *v); /* the walker's work */
+
+/* --- xattrs.c --- */
+bool xattrs_are_uncounted(struct volume *v,
+                          const struct inode *n); /* if it has any; and they may be */
+/* Counts n's extended attributes, if it has uncounted ones, and updates n->xattrs. No limit refuses that. */
+NODISCARD int xattrs_count(struct volume *v, struct inode *n);
+/* For a transaction that gives n to a quota: compares that it has no uncounted ones. */
+void txn_xattrs_counted(struct volume *v, struct txn *t, const struct inode *n);
 
 /* --- walk.c --- */
 /* Gives all inodes below `top` its quota number, except for the trees that have a quota of their own.

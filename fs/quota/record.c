@@ -36,9 +36,8 @@ int records_read(struct volume *v, GArray *ret)
 
 static struct bytes value_of(struct txn *t, const struct quota_record *r)
 {
-    uint8_t *p = arena_alloc(&t->arena, QUOTA_RECORD_SIZE);
-    quota_record_encode(r, p);
-    return bytes_of(p, QUOTA_RECORD_SIZE);
+    uint8_t *p = arena_alloc(&t->arena, QUOTA_RECORD_MAX);
+    return bytes_of(p, quota_record_encode(r, p));
 }
 
 /* The empty write creates the walker's key or changes its version, and keeps the session in it. */

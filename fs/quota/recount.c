@@ -13,18 +13,24 @@
 
 struct recount {
     struct volume *v;
-    GHashTable *usage;   /* of the current shard: quota number -> struct quota_usage */
+    GHashTable *usage;   /* of the current shard: usage_id -> struct quota_usage */
     GHashTable *records; /* quota number -> struct quota_record */
 };
 
-static struct quota_usage *usage_of(struct recount *c, uint32_t quota)
+static struct quota_usage *usage_of(struct recount *c, usage_id id)
 {
-    struct quota_usage *u = g_hash_table_lookup(c->usage, GUINT_TO_POINTER(quota));
+    struct quota_usage *u = g_hash_table_lookup(c->usage, &id);
     if (!u) {
         u = g_new0(struct quota_usage, 1);
-        g_hash_table_insert(c->usage, GUINT_TO_POINTER(quota), u);
+        g_hash_table_insert(c->usage, g_memdup2(&id, sizeof(id)), u);
     }
     return u;
+}
+
+static void add_inode(struct quota_usage *u, const struct inode *n)
+{
+    u->bytes += inode_usage(n).bytes;
+    u->files++;
 }
 
 static void note_root(struct recount *c, const struct inode *dir)
@@ -47,8 +53,10 @@ static int count_inode(void *ctx, struct bytes key, struct bytes value)
     fs_ino ino;
     if (key_parse_ino(key, 'I', &ino) || inode_decode(ino, value, &n) || n.quota == 0)
         return 0;
-    usage_of(ctx, n.quota)->bytes += inode_usage(&n).bytes;
-    usage_of(ctx, n.quota)->files++;
+    const usage_id owner = usage_of_user(n.quota, n.uid);
+    add_inode(usage_of(ctx, n.quota), &n);
+    if (usage_is_of_user(owner))
+        add_inode(usage_of(ctx, owner), &n);
     if (n.flags & INODE_QUOTA_ROOT)
         note_root(ctx, &n);
     return 0;
@@ -57,7 +65,7 @@ static int count_inode(void *ctx, struct bytes key, struct bytes value)
 static int note_row(void *ctx, struct bytes key, struct bytes value UNUSED)
 {
     if (key_is_usage(key))
-        (void)usage_of(ctx, key_usage_quota(key));
+        (void)usage_of(ctx, key_usage_id(key));
     return 0;
 }
 
@@ -73,12 +81,12 @@ static int write_usage(struct recount *c, unsigned shard)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     GHashTableIter it;
-    void *quota, *value;
+    void *id, *value;
     int rc = 0;
     g_hash_table_iter_init(&it, c->usage);
-    while (rc == 0 && g_hash_table_iter_next(&it, &quota, &value)) {
+    while (rc == 0 && g_hash_table_iter_next(&it, &id, &value)) {
         const struct quota_usage *u = value;
-        const struct key key = key_usage(shard, GPOINTER_TO_UINT(quota));
+        const struct key key = key_usage(shard, *(const usage_id *)id);
         uint8_t *row = arena_alloc(&t.arena, USAGE_SIZE);
         usage_encode(*u, row);
         if (u->files)
@@ -124,7 +132,8 @@ static int write_records(struct recount *c)
 
 static int recount(struct volume *v)
 {
-    g_autoptr(GHashTable) usage = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    g_autoptr(GHashTable) usage =
+        g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
     g_autoptr(GHashTable) records = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     g_autoptr(GArray) stored = g_array_new(FALSE, FALSE, sizeof(struct quota_record));
     struct recount c = {v, usage, records};

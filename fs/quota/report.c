@@ -61,14 +61,33 @@ static void add_scan(void *ctx UNUSED, struct txn *t, unsigned shard)
     txn_scan(t, key_view(&lo), key_view(&hi), 0, false);
 }
 
+/* Adds the user if it is missing. */
+static struct quota_usage *usage_in(GArray *users, uint32_t uid)
+{
+    guint lo = 0, hi = users->len;
+    while (lo < hi) {
+        guint mid = lo + (hi - lo) / 2;
+        if (g_array_index(users, struct quota_user, mid).uid < uid)
+            lo = mid + 1;
+        else
+            hi = mid;
+    }
+    if (lo == users->len || g_array_index(users, struct quota_user, lo).uid != uid)
+        g_array_insert_vals(users, lo, &(struct quota_user){uid}, 1);
+    return &g_array_index(users, struct quota_user, lo).used;
+}
+
 static int add_usage(void *ctx, struct bytes key, struct bytes value)
 {
     const struct listing *l = ctx;
-    uint32_t quota = key_is_usage(key) ? key_usage_quota(key) : 0;
-    struct quota_report *r = g_hash_table_lookup(l->by_number, GUINT_TO_POINTER(quota));
-    if (r) {
-        r->used.bytes += usage_decode(value).bytes;
-        r->used.files += usage_decode(value).files;
+    const usage_id id = key_is_usage(key) ? key_usage_id(key) : 0;
+    const struct quota_usage row = usage_decode(value);
+    struct quota_report *r = g_hash_table_lookup(l->by_number, GUINT_TO_POINTER(usage_quota(id)));
+    if (r && (row.bytes || row.files)) {
+        struct quota_usage *sum =
+            usage_is_of_user(id) ? usage_in(r->users, usage_uid(id)) : &r->used;
+        sum->bytes += row.bytes;
+        sum->files += row.files;
     }
     return 0;
 }
@@ -196,6 +215,7 @@ static void set_path(struct listing *l, const GArray *before, bool *timed_out,
 static void report_clear(void *p)
 {
     g_free(((struct quota_report *)p)->path);
+    g_array_unref(((struct quota_report *)p)->users);
 }
 
 static int by_path(const void *a, const void *b)
@@ -230,9 +250,11 @@ int quota_list(struct volume *v, const GArray *before, GArray **ret, bool *ret_p
     g_array_set_clear_func(reports, report_clear);
     int rc = records_read(v, records);
     for (guint i = 0; i < records->len; i++) {
-        const struct quota_report r = {g_array_index(records, struct quota_record, i)};
-        if (r.record.phase != QUOTA_REMOVED)
-            g_array_append_val(reports, r);
+        struct quota_report r = {g_array_index(records, struct quota_record, i)};
+        if (r.record.phase == QUOTA_REMOVED)
+            continue;
+        r.users = g_array_new(FALSE, FALSE, sizeof(struct quota_user));
+        g_array_append_val(reports, r);
     }
     if (rc == 0 && reports->len > 0)
         rc = fill(v, before, reports, &partial);

@@ -3,12 +3,12 @@
  * Gives each inode of a tree the quota number of its directory, while the tree is in use.
  *
  * A directory gets its number and INODE_QUOTA_PENDING before its entries are listed, so all that is created
- * or moved there later has that number (border.c). The flag is cleared when everything below it is done,
+ * or moved there later has that number (rename_link.c). The flag is cleared when everything below it is done,
  * and until then the directory cannot be renamed. So after a crash the flags lead to what is left.
  */
 #include "fs/quota/quota_impl.h"
 
-#define COMPARES_EACH 4 /* name, size, quota number, and a directory's head */
+#define COMPARES_EACH 6 /* name, sizes, quota number, owner, attributes, and a directory's head */
 #define STEP_INODES   ((TXN_COMPARES_MAX - 1) / COMPARES_EACH)
 
 /* A directory that is being walked. */
@@ -48,6 +48,8 @@ static bool add_entry(const struct walk *w, struct txn *t, const struct entry *e
     if (n->quota == quota)
         return S_ISDIR(n->mode) && (w->everything || (n->flags & INODE_QUOTA_PENDING));
     txn_bytes_at(t, e->key, 0, e->value);
+    if (quota)
+        txn_xattrs_counted(w->v, t, n);
     if (S_ISDIR(n->mode))
         txn_mark_dir(t, n, quota, INODE_QUOTA_PENDING);
     else
@@ -61,10 +63,14 @@ static int step_once(const struct walk *w, struct level *l, struct entry *entrie
     struct txn look CLEANUP(txn_finish) = {0}, t CLEANUP(txn_finish) = {0};
     fs_ino subdirs[STEP_INODES];
     unsigned n_subdirs = 0;
-    for (unsigned i = 0; i < n; i++)
+    for (unsigned i = 0; i < n; i++) {
+        struct key lo, hi;
+        range_xattrs(entries[i].ino, &lo, &hi);
         txn_get_part(&look, KEY(key_inode(entries[i].ino)), 0, INODE_SIZE);
+        txn_keys(&look, key_view(&lo), key_view(&hi), 1, LEVEL_6);
+    }
     int rc = volume_run(w->v, &look);
-    if (rc || look.reply.n_reads != n)
+    if (rc || look.reply.n_reads != 2 * n)
         return rc < 0 ? rc : -EIO;
     txn_same_quota(&t, &l->dir);
     fs_ino previous = 0; /* the names of one file are adjacent, and it must move only once */
@@ -73,8 +79,13 @@ static int step_once(const struct walk *w, struct level *l, struct entry *entrie
         if (entries[i].gone || entries[i].ino == previous)
             continue;
         previous = entries[i].ino;
-        if (inode_decode(entries[i].ino, look.reply.reads[i].value, &row) == 0 &&
-            add_entry(w, &t, &entries[i], &row, l->dir.quota))
+        const struct kv_result *r = &look.reply.reads[2 * i];
+        if (inode_decode(entries[i].ino, r[0].value, &row))
+            continue;
+        rc = l->dir.quota && r[1].n_pairs ? xattrs_count(w->v, &row) : 0;
+        if (rc)
+            return rc;
+        if (add_entry(w, &t, &entries[i], &row, l->dir.quota))
             subdirs[n_subdirs++] = row.ino;
     }
     rc = t.m.n_writes ? volume_run(w->v, &t) : 0;
@@ -152,6 +163,9 @@ static int enter(struct walk *w, fs_ino ino)
     int rc = inode_read(w->v, ino, NULL, &l.dir);
     if (rc || (w->stack->len > 0 && is_own_tree(&l.dir)) || is_on_stack(w, ino))
         return rc == -ESTALE ? 0 : rc;
+    rc = w->stack->len == 0 && l.dir.quota ? xattrs_count(w->v, &l.dir) : 0;
+    if (rc)
+        return rc;
     range_dentries(ino, 0, &l.next, &l.end);
     l.subdirs = g_array_new(FALSE, FALSE, sizeof(fs_ino));
     g_array_append_val(w->stack, l);

@@ -7,38 +7,72 @@
 
 /* All functions here return 0; 1: a compare failed, so begin again; or an errno. */
 
-static void add_get(void *quota, struct txn *t, unsigned shard)
-{
-    txn_get(t, KEY(key_usage(shard, *(const uint32_t *)quota)));
-}
-
-struct empty_rows {
-    uint32_t quota; /* first, for add_get */
-    bool in_shard[SHARDS_MAX];
+struct removal {
+    struct volume *v;
+    uint32_t quota;
+    bool is_empty[SHARDS_MAX]; /* false also if the group has not answered */
 };
 
-static int note_empty(void *ctx, unsigned shard, const struct kv_result *r)
+static void add_scan(void *ctx, struct txn *t, unsigned shard)
 {
-    struct quota_usage u = usage_decode(r->value);
-    ((struct empty_rows *)ctx)->in_shard[shard] = r->version && u.bytes == 0 && u.files == 0;
+    struct key lo, hi;
+    range_usage_of(shard, ((const struct removal *)ctx)->quota, &lo, &hi);
+    txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
+}
+
+static int note_shard(void *ctx, unsigned shard, const struct kv_result *r)
+{
+    ((struct removal *)ctx)->is_empty[shard] = r->n_pairs == 0;
     return 0;
 }
 
-/* A row stays while it counts files that are unlinked and not reclaimed. */
-static int delete_usage(struct volume *v, uint32_t quota)
+/* No walk reaches a file that is unlinked and not reclaimed yet. */
+static int release_orphan(void *ctx, struct bytes key, struct bytes value UNUSED)
+{
+    const struct removal *r = ctx;
+    struct txn t CLEANUP(txn_finish) = {0};
+    struct inode n;
+    fs_ino ino;
+    if (key_parse_ino(key, 'O', &ino))
+        return 0;
+    int rc = inode_read(r->v, ino, NULL, &n);
+    if (rc || n.quota != r->quota)
+        return rc == -ESTALE ? 0 : rc;
+    txn_move_quota(&t, &n, 0);
+    return volume_run(r->v, &t);
+}
+
+/* A row stays while it counts a file whose last links are outside the tree. */
+static int delete_if_empty(void *ctx, struct bytes key, struct bytes value UNUSED)
 {
     static const uint8_t zeros[USAGE_SIZE];
-    struct empty_rows empty = {quota};
-    int rc = each_shard_read(v, &(struct each_shard){add_get, note_empty, &empty});
-    for (unsigned shard = 0; shard < v->shards && rc >= 0; shard++) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        if (!empty.in_shard[shard])
-            continue;
-        txn_bytes_at(&t, KEY(key_usage(shard, quota)), 0, bytes_of(zeros, sizeof(zeros)));
-        txn_delete(&t, KEY(key_usage(shard, quota)));
-        rc = volume_run(v, &t);
-    }
+    const struct removal *r = ctx;
+    struct txn t CLEANUP(txn_finish) = {0};
+    if (!key_is_usage(key) || usage_quota(key_usage_id(key)) != r->quota)
+        return 0;
+    txn_bytes_at(&t, key, 0, bytes_of(zeros, sizeof(zeros)));
+    txn_delete(&t, key);
+    int rc = volume_run(r->v, &t);
     return MIN(rc, 0);
+}
+
+static int delete_usage(struct volume *v, uint32_t quota)
+{
+    struct removal r = {v, quota};
+    int rc = each_shard_read(v, &(struct each_shard){add_scan, note_shard, &r});
+    for (unsigned shard = 0; shard < v->shards && rc == 0; shard++) {
+        struct key lo, hi;
+        if (r.is_empty[shard])
+            continue;
+        range_orphans(shard, &lo, &hi);
+        rc = each_row(v, lo, hi, false, release_orphan, &r);
+        if (rc == 0)
+            rc = volume_sync(v); /* the rows are not ordered against the write-back log */
+        range_usage_of(shard, quota, &lo, &hi);
+        if (rc == 0)
+            rc = each_row(v, lo, hi, false, delete_if_empty, &r);
+    }
+    return rc;
 }
 
 /* After a salvage or rescue a record and its directory may disagree. */
@@ -59,7 +93,7 @@ static int reconcile(struct volume *v, const struct quota_record *r)
     return rc < 0 ? rc : 1;
 }
 
-static int finish_quota(struct volume *v, struct quota_record r)
+static int walk_quota(struct volume *v, struct quota_record r)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     int rc = r.phase == QUOTA_REPAIRING ? reconcile(v, &r) : 0;
@@ -67,18 +101,27 @@ static int finish_quota(struct volume *v, struct quota_record r)
         rc = walk_tree(v, r.dir, r.phase == QUOTA_REPAIRING);
     if (rc == 0)
         rc = volume_sync(v); /* the record is not ordered against the write-back log */
-    if (rc == 0 && r.phase == QUOTA_REMOVED)
-        rc = delete_usage(v, r.number);
-    if (rc)
+    if (rc || r.phase == QUOTA_REMOVED)
         return rc;
     txn_same_record(&t, &r);
-    if (r.phase == QUOTA_REMOVED) {
-        txn_delete(&t, KEY(key_quota(r.number)));
-    } else {
-        r.phase = QUOTA_READY;
-        txn_put_record(&t, &r);
-    }
+    r.phase = QUOTA_READY;
+    txn_put_record(&t, &r);
     account_invalidate(v, r.number);
+    return volume_run(v, &t);
+}
+
+/* After all walks, because a part of its tree may have been left to the walk of another quota. If key_walker no
+ * longer has this version, that may be one whose record was not read. */
+static int delete_quota(struct volume *v, const struct quota_record *r, uint64_t version)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    int rc = delete_usage(v, r->number);
+    if (rc)
+        return rc;
+    txn_version(&t, KEY(key_walker()), version);
+    txn_same_record(&t, r);
+    txn_delete(&t, KEY(key_quota(r->number)));
+    account_invalidate(v, r->number);
     return volume_run(v, &t);
 }
 
@@ -90,7 +133,10 @@ static int finish_all(struct volume *v, uint64_t version)
     int rc = records_read(v, records);
     for (guint i = 0; i < records->len && rc == 0; i++)
         if (g_array_index(records, struct quota_record, i).phase != QUOTA_READY)
-            rc = finish_quota(v, g_array_index(records, struct quota_record, i));
+            rc = walk_quota(v, g_array_index(records, struct quota_record, i));
+    for (guint i = 0; i < records->len && rc == 0; i++)
+        if (g_array_index(records, struct quota_record, i).phase == QUOTA_REMOVED)
+            rc = delete_quota(v, &g_array_index(records, struct quota_record, i), version);
     if (rc)
         return rc;
     txn_version(&t, KEY(key_walker()), version);

@@ -53,7 +53,8 @@ struct salvage {
     GArray *files, *content_ids;         /* struct file, fs_ino; both ascending */
     GHashTable *dirs, *damages, *strays; /* by number */
     GArray *findings;
-    uint64_t mount, counter; /* for new inodes; no number that was seen has this mount */
+    uint64_t mount;          /* no inode has this mount number, or a later one */
+    struct ino_range inos;   /* for new inodes */
     struct dir *lost_found;  /* NULL until it is needed */
     bool has_quotas;
 };
@@ -77,6 +78,17 @@ static bool see_ino(struct salvage *s, fs_ino ino)
         return false;
     s->mount = MAX(s->mount, ino_mount(ino) + 1);
     return true;
+}
+
+/* After settle_counters. */
+static fs_ino new_ino(struct salvage *s, unsigned shard)
+{
+    if (ino_range_is_empty(&s->inos)) {
+        ino_range_refill(&s->inos, MIN(s->mount, INO_MOUNTS - 1), 1); /* no mount gets the last */
+        s->mount++;
+        rows_put64(&s->rows, KEY(key_mounts()), s->mount);
+    }
+    return ino_range_pop(&s->inos, shard);
 }
 
 /* Finds or creates the record of a directory. It counts as lost until its inode is read. */
@@ -182,12 +194,16 @@ static void find_lost_blocks(const struct salvage *s, const struct inode *n, str
     }
 }
 
-static void find_damage(struct salvage *s, const struct inode *n)
+static void find_damage(struct salvage *s, struct inode *n)
 {
     struct damage d = {.ino = n->ino};
     struct key lo, hi;
     range_xattrs(n->ino, &lo, &hi);
     d.xattrs = rows_in_gap(&s->rows, key_view(&lo), key_view(&hi));
+    if (d.xattrs && n->xattrs) { /* the walk of its quota counts those that are left */
+        n->xattrs = 0;
+        rows_set_field(&s->rows, n->ino, INODE_XATTRS, 0);
+    }
     if (S_ISREG(n->mode))
         find_lost_blocks(s, n, &d);
     if (d.bytes > 0) /* else it would pass for a file without holes */
@@ -369,7 +385,7 @@ static struct dir *lost_found(struct salvage *s)
         return s->lost_found;
     for (unsigned i = 1; rows_get(&s->rows, KEY(dentry_key(s, FS_ROOT, name)), &a).p; i++)
         name = arena_printf(&a, LOST_FOUND ".%u", i);
-    s->lost_found = dir_of(s, ino_make(0, s->mount, ++s->counter));
+    s->lost_found = dir_of(s, new_ino(s, 0));
     add_name(s, root, name, s->lost_found->stored.ino, S_IFDIR);
     adopt_dir(root, name, s->lost_found);
     return s->lost_found;
@@ -401,8 +417,7 @@ static void settle_stray(gpointer key UNUSED, gpointer value, gpointer ctx)
     const struct key last_key =
         schema_block_key(content_default(stray->content_id), stray->last, s->rows.shards);
     struct bytes last = rows_get(&s->rows, key_view(&last_key), &a);
-    struct inode n =
-        new_inode(ino_make(ino_shard(stray->content_id), s->mount, ++s->counter), S_IFREG | 0600);
+    struct inode n = new_inode(new_ino(s, ino_shard(stray->content_id)), S_IFREG | 0600);
     n.nlink = n.data_version = 1;
     n.content_id = stray->content_id;
     n.size = (uint64_t)stray->last * FS_BLOCK + last.n;
@@ -492,7 +507,7 @@ static void settle_counters(struct salvage *s)
     struct bytes mounts = rows_get(&s->rows, KEY(key_mounts()), &a);
     if (mounts.n == 8)
         s->mount = MAX(s->mount, get_le64(mounts.p));
-    rows_put64(&s->rows, KEY(key_mounts()), s->mount + 1);
+    rows_put64(&s->rows, KEY(key_mounts()), s->mount);
     if (!rows_get(&s->rows, KEY(key_renames()), &a).p)
         rows_put64(&s->rows, KEY(key_renames()), 0);
 }

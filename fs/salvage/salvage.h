@@ -23,7 +23,7 @@
  */
 #pragma once
 
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "cluster/client/client.h"
 
 struct salvage_options {

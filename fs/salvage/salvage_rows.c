@@ -57,7 +57,8 @@ void rows_set_field(struct rows *r, fs_ino ino, enum inode_offset field, uint64_
     struct txn *t = batch_for(r, key_view(&key));
     uint8_t *p = arena_alloc(&t->arena, 8);
     put_le64(p, value);
-    txn_write(t, key_view(&key), field, bytes_of(p, 8));
+    const bool narrow = field == INODE_NLINK || field == INODE_XATTRS;
+    txn_write(t, key_view(&key), field, bytes_of(p, narrow ? 4 : 8));
 }
 
 void rows_delete(struct rows *r, struct bytes key)

@@ -4,11 +4,18 @@
 #include <errno.h>
 
 #define USAGE_KEY  7
+#define USER_USAGE_KEY 10
 #define RECORD_KEY 8
+
+static size_t record_size(uint32_t quota)
+{
+    return quota_counts_users(quota) ? QUOTA_RECORD_MAX : 26;
+}
 
 struct quota_usage inode_usage(const struct inode *n)
 {
-    return (struct quota_usage){S_ISREG(n->mode) ? quota_bytes(n->size) : 0, 1};
+    const uint64_t contents = S_ISREG(n->mode) ? quota_bytes(n->size) : 0;
+    return (struct quota_usage){contents + inode_xattr_bytes(n), 1};
 }
 
 void usage_encode(struct quota_usage u, uint8_t ret[USAGE_SIZE])
@@ -25,19 +32,22 @@ struct quota_usage usage_decode(struct bytes value)
     return (struct quota_usage){bytes > INT64_MAX ? 0 : bytes, files > INT64_MAX ? 0 : files};
 }
 
-void quota_record_encode(const struct quota_record *r, uint8_t ret[QUOTA_RECORD_SIZE])
+size_t quota_record_encode(const struct quota_record *r, uint8_t ret[QUOTA_RECORD_MAX])
 {
     put_le64(ret, r->dir);
     put_le64(ret + 8, r->limit[LIMIT_BYTES]);
     put_le64(ret + 16, r->limit[LIMIT_FILES]);
     ret[24] = r->which;
     ret[25] = (uint8_t)r->phase;
+    put_le64(ret + 26, r->limit[LIMIT_USER_BYTES]);
+    put_le64(ret + 34, r->limit[LIMIT_USER_FILES]);
+    return record_size(r->number);
 }
 
 int quota_record_decode(struct bytes key, struct bytes value, struct quota_record *ret)
 {
-    if (key.n != RECORD_KEY || key.p[2] != 'V' || key.p[3] != 'Q' || value.n < QUOTA_RECORD_SIZE ||
-        value.p[25] > QUOTA_REPAIRING)
+    if (key.n != RECORD_KEY || key.p[2] != 'V' || key.p[3] != 'Q' ||
+        value.n < record_size(get_be32(key.p + 4)) || value.p[25] > QUOTA_REPAIRING)
         return -EIO;
     *ret = (struct quota_record){
         .number = get_be32(key.p + 4),
@@ -46,6 +56,10 @@ int quota_record_decode(struct bytes key, struct bytes value, struct quota_recor
         .which = value.p[24],
         .phase = value.p[25],
     };
+    if (quota_counts_users(ret->number)) {
+        ret->limit[LIMIT_USER_BYTES] = get_le64(value.p + 26);
+        ret->limit[LIMIT_USER_FILES] = get_le64(value.p + 34);
+    }
     return 0;
 }
 
@@ -66,9 +80,13 @@ static struct key with_number(struct key k, uint32_t quota)
     return k;
 }
 
-struct key key_usage(unsigned shard, uint32_t quota)
+struct key key_usage(unsigned shard, usage_id id)
 {
-    return with_number(key_of_tag(shard, 'Q'), quota);
+    struct key k = with_number(key_of_tag(shard, 'Q'), usage_quota(id));
+    if (!usage_is_of_user(id))
+        return k;
+    k.n--;
+    return with_number(k, usage_uid(id));
 }
 
 struct key key_quota(uint32_t quota)
@@ -92,6 +110,12 @@ void range_usage(unsigned shard, struct key *ret_lo, struct key *ret_hi)
     *ret_hi = key_of_tag(shard, 'Q' + 1);
 }
 
+void range_usage_of(unsigned shard, uint32_t quota, struct key *ret_lo, struct key *ret_hi)
+{
+    *ret_lo = key_usage(shard, quota);
+    *ret_hi = with_number(key_usage(shard, quota | 0xff), UINT32_MAX);
+}
+
 void range_quotas(struct key *ret_lo, struct key *ret_hi)
 {
     *ret_lo = key_of_volume('Q');
@@ -106,10 +130,11 @@ void range_inodes(unsigned shard, struct key *ret_lo, struct key *ret_hi)
 
 bool key_is_usage(struct bytes key)
 {
-    return key.n == USAGE_KEY && key.p[2] == 'Q';
+    return (key.n == USAGE_KEY || key.n == USER_USAGE_KEY) && key.p[2] == 'Q';
 }
 
-uint32_t key_usage_quota(struct bytes key)
+usage_id key_usage_id(struct bytes key)
 {
-    return get_be32(key.p + 3);
+    uint32_t quota = get_be32(key.p + 3);
+    return key.n == USAGE_KEY ? quota : usage_of_user(quota & ~0xffU, get_be32(key.p + 6));
 }

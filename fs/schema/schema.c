@@ -10,6 +10,7 @@ _Static_assert(FS_BLOCK <= VALUE_MAX && INODE_SIZE + FS_SYMLINK_MAX <= VALUE_MAX
 _Static_assert(sizeof(struct key) <= KEY_MAX, "keys fit");
 _Static_assert(BLOCKS_MAX <= UINT32_MAX, "a block number has 32 bits");
 _Static_assert(INODE_DATA_VERSION == INODE_BYTES + 8, "compared together");
+_Static_assert(INODE_BYTES == INODE_XATTRS + 4, "compared together");
 
 /* --- values ----------------------------------------------------------------------------------- */
 
@@ -29,7 +30,8 @@ void inode_encode(const struct inode *n, uint8_t ret[INODE_SIZE])
 {
     memset(ret, 0, INODE_SIZE);
     inode_head(n, ret);
-    put_le64(ret + INODE_NLINK, n->nlink);
+    put_le32(ret + INODE_NLINK, (uint32_t)n->nlink);
+    put_le32(ret + INODE_XATTRS, n->xattrs);
     put_le64(ret + INODE_BYTES, n->size);
     put_le64(ret + INODE_DATA_VERSION, n->data_version);
     put_le64(ret + INODE_HI, n->hi);
@@ -67,7 +69,8 @@ int inode_decode(fs_ino ino, struct bytes value, struct inode *ret)
         .default_entries = p[INODE_DEFAULT_ACL],
         .uid = get_le32(p + INODE_UID),
         .gid = get_le32(p + INODE_GID),
-        .nlink = get_le64(p + INODE_NLINK),
+        .nlink = get_le32(p + INODE_NLINK),
+        .xattrs = get_le32(p + INODE_XATTRS),
         .size = get_le64(p + INODE_BYTES),
         .data_version = get_le64(p + INODE_DATA_VERSION),
         .hi = get_le64(p + INODE_HI),

@@ -35,7 +35,7 @@
  * can share blocks (data/clone.c). A content id keeps its place for good.
  *
  * Inode number: bit 63 is 0; 10 bits of shard; 23 bits of mount number; 30 bits of counter. Number
- * 1 is the root.
+ * 1 is the root. ino_range.h says which counters are used.
  *
  * Format rules: a reader refuses a superblock with a newer format and an inode with another one.
  */
@@ -77,15 +77,16 @@ static inline unsigned ino_hash(const void *key)
 /* Offsets in an inode's value. The first INODE_HEAD bytes change by chmod and chown only: they are
  * what directory operations compare. SIZE and DATA_VERSION are compared together. */
 enum inode_offset {
-    INODE_FORMAT = 0,        /* u8, FS_FORMAT */
-    INODE_TYPE = 1,          /* u8, mode >> 12; never changes */
-    INODE_FLAGS = 2,         /* u8, INODE_CAPABILITY (from LEVEL_2 on) */
-    INODE_DEFAULT_ACL = 3,   /* u8, LEVEL_6: how many entries a directory's default ACL has */
-    INODE_MODE = 4,          /* u32, permission bits (07777) */
-    INODE_UID = 8,           /* u32 */
-    INODE_GID = 12,          /* u32 */
-    INODE_NLINK = 16,        /* u64 */
-    INODE_BYTES = 24,        /* u64, the file's size */
+    INODE_FORMAT = 0,      /* u8, FS_FORMAT */
+    INODE_TYPE = 1,        /* u8, mode >> 12; never changes */
+    INODE_FLAGS = 2,       /* u8, INODE_CAPABILITY (from LEVEL_2 on) */
+    INODE_DEFAULT_ACL = 3, /* u8, LEVEL_6: how many entries a directory's default ACL has */
+    INODE_MODE = 4,        /* u32, permission bits (07777) */
+    INODE_UID = 8,         /* u32 */
+    INODE_GID = 12,        /* u32 */
+    INODE_NLINK = 16,      /* u32 */
+    INODE_XATTRS = 20,     /* u32, LEVEL_7: 1 + the bytes of extended attributes; 0: not counted */
+    INODE_BYTES = 24,      /* u64, the file's size */
     INODE_DATA_VERSION = 32, /* u64, one step per change of the data */
     INODE_HI = 40,           /* u64: no block at or beyond it was ever written; only grows */
     INODE_ATIME = 48,        /* i64 nanoseconds since 1970, as all times */
@@ -120,6 +121,7 @@ struct inode {
     uint64_t nlink, size, data_version, hi;
     uint64_t atime, mtime, ctime, btime;
     uint32_t rdev, quota;
+    uint32_t xattrs; /* as stored: see inode_xattr_bytes */
     union {
         fs_ino parent;  /* directories */
         uint64_t place; /* regular files; as stored: see inode_content */
@@ -242,4 +244,5 @@ uint64_t schema_stripe_end(uint64_t block);
  */
 unsigned schema_dir_shard(uint64_t mount, uint64_t counter, unsigned shards);
 
+#include "fs/schema/ino_range.h"
 #include "fs/schema/quota_rows.h"

@@ -7,8 +7,8 @@
 bool sticky_forbids(const struct inode *dir, const struct inode *victim,
                     const struct volume_caller *who)
 {
-    return (dir->mode & S_ISVTX) && !who->capable && who->uid != dir->uid &&
-           who->uid != victim->uid;
+    return (dir->mode & S_ISVTX) && who->uid != dir->uid && who->uid != victim->uid &&
+           !capable_on_inode(who, CAP_FOWNER, victim->uid, victim->gid);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

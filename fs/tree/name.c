@@ -210,8 +210,8 @@ void inode_plan(const struct inode *parent, const struct volume_caller *who,
     n->gid = parent->gid;
     if (S_ISDIR(mode))
         n->mode |= S_ISGID;
-    else if ((n->mode & S_ISGID) && (n->mode & S_IXGRP) && !who->capable &&
-             !acl_caller_in_group(who, n->gid))
+    else if ((n->mode & S_ISGID) && (n->mode & S_IXGRP) &&
+             !acl_may_setgid(who, parent->uid, parent->gid))
         n->mode &= ~(uint32_t)S_ISGID;
 }
 
@@ -250,10 +250,10 @@ static int confirm_refusal(struct volume *v, int rc, struct inode *parent)
 }
 
 /* Runs a transaction that creates an inode, if the quota allows that. t->reply.failed is valid after 1. */
-static int run_creation(struct volume *v, struct txn *t, struct inode *parent)
+static int run_creation(struct volume *v, struct txn *t, struct inode *parent, uint32_t uid)
 {
     struct quota_hold hold;
-    int rc = quota_reserve(v, parent->quota, (struct quota_usage){.files = 1}, &hold);
+    int rc = quota_reserve(v, parent->quota, uid, (struct quota_usage){.files = 1}, &hold);
     if (rc)
         return confirm_refusal(v, rc, parent); /* as if compare 0 had failed */
     txn_same_quota(t, parent);
@@ -276,7 +276,7 @@ static int make_once(struct volume *v, struct inode *parent, const char *name,
     txn_put_inode(&t, n);
     n->tail = BYTES_NONE;
     put_dentry(v, &t, parent->ino, name, n);
-    rc = run_creation(v, &t, parent);
+    rc = run_creation(v, &t, parent, n->uid);
     struct inode existing;
     if (rc == -EDQUOT && name_get(v, parent->ino, name, &existing) == 0)
         return -EEXIST;
@@ -345,7 +345,7 @@ int unnamed_make(struct volume *v, fs_ino dir, const struct volume_caller *who, 
         txn_put_inode(&t, &n);
         n.tail = BYTES_NONE;
         txn_put(&t, KEY(key_orphan(n.ino)), BYTES_NONE);
-        rc = run_creation(v, &t, &parent);
+        rc = run_creation(v, &t, &parent, n.uid);
         n.atime = n.mtime = n.ctime = n.btime = t.reply.time;
         if (rc <= 0)
             break;
@@ -431,9 +431,11 @@ static int add_link(struct volume *v, fs_ino ino, fs_ino dir, const char *name, 
         if (n.nlink >= LINK_MAX_NLINK)
             return -EMLINK;
         uint64_t session = 0;
-        struct crossing crossing = {.quota = parent.quota};
+        struct crossing crossing;
         rc = n.nlink == 0 ? first_link(v, ino, &session) : 0;
-        if (rc == 0 && !within_quota)
+        if (rc == 0 && within_quota)
+            rc = crossing_force(v, &n, &parent, &crossing);
+        else if (rc == 0)
             rc = confirm_refusal(v, crossing_plan(v, &n, NULL, &parent, &crossing), &parent);
         if (rc) {
             rc = MIN(rc, 0);
@@ -441,11 +443,9 @@ static int add_link(struct volume *v, fs_ino ino, fs_ino dir, const char *name, 
         }
         struct txn t CLEANUP(txn_finish) = {0};
         struct bytes key = KEY(key_inode(ino));
-        uint8_t nlink[8];
-        put_le64(nlink, n.nlink);
         txn_head(&t, &parent);
         txn_absent(&t, KEY(name_key(v, dir, name)));
-        txn_bytes_at(&t, key, INODE_NLINK, bytes_of(nlink, 8)); /* not 0 meanwhile */
+        txn_same_nlink(&t, &n); /* not 0 meanwhile */
         txn_add64(&t, key, INODE_NLINK, 1);
         txn_time64(&t, key, INODE_CTIME);
         if (n.nlink == 0) {
@@ -454,7 +454,7 @@ static int add_link(struct volume *v, fs_ino ino, fs_ino dir, const char *name, 
             orphan_remove(v, ino);
         }
         put_dentry(v, &t, dir, name, &n);
-        txn_cross(&t, &n, &crossing);
+        txn_cross(v, &t, &n, &crossing);
         txn_same_quota(&t, &parent);
         rc = volume_run_under(v, &t, session);
         quota_release(v, &crossing.hold);

@@ -18,14 +18,13 @@ void txn_drop_victim(struct txn *t, const struct inode *victim, bool attributed)
         else
             txn_empty_range(t, key_view(&lo), key_view(&hi));
         txn_same_quota(t, victim);
+        txn_same_xattrs(t, victim);
         txn_count_inode(t, victim, -1);
         txn_end_quota(t, victim);
         return;
     }
-    uint8_t *nlink = arena_alloc(&t->arena, 8);
-    put_le64(nlink, victim->nlink);
     txn_head(t, victim);
-    txn_bytes_at(t, key, INODE_NLINK, bytes_of(nlink, 8));
+    txn_same_nlink(t, victim);
     txn_add64(t, key, INODE_NLINK, -1);
     txn_time64(t, key, INODE_CTIME);
     if (victim->nlink == 1)

@@ -235,7 +235,8 @@ static int check_quotas(struct rename *r)
     if (rc == 0 && (r->flags & RENAME_EXCHANGE))
         rc = crossing_plan(r->v, &r->target, &r->to_dir, &r->from_dir, &r->back);
     if (rc == 0 && r->whiteout.ino)
-        rc = quota_reserve(r->v, from, inode_usage(&r->whiteout), &r->whiteout_hold);
+        rc = quota_reserve(r->v, from, r->whiteout.uid, inode_usage(&r->whiteout),
+                           &r->whiteout_hold);
     if (rc != -EXDEV && rc != -EDQUOT)
         return rc;
     int err = read_dirs(r);
@@ -245,9 +246,9 @@ static int check_quotas(struct rename *r)
 /* Returns the index from which on the compares are of the directories. */
 static unsigned add_quotas(const struct rename *r, struct txn *t)
 {
-    txn_cross(t, &r->moved, &r->there);
+    txn_cross(r->v, t, &r->moved, &r->there);
     if (r->flags & RENAME_EXCHANGE)
-        txn_cross(t, &r->target, &r->back);
+        txn_cross(r->v, t, &r->target, &r->back);
     unsigned first = t->m.n_compares;
     txn_same_quota(t, &r->to_dir);
     if (across(r))

@@ -10,9 +10,13 @@
 int volume_snapdir_access(struct volume *v, const struct volume_attr *dir,
                           const struct volume_caller *who)
 {
-    if (who->capable || who->uid == dir->uid)
+    if (who->uid == dir->uid)
         return 0;
-    return dir->mode & S_ISVTX ? -EACCES : volume_access(v, dir, who, CHANGE);
+    int rc = dir->mode & S_ISVTX ? -EACCES : volume_access(v, dir, who, CHANGE);
+    bool overrides =
+        rc == -EACCES && (capable_on_inode(who, CAP_DAC_READ_SEARCH, dir->uid, dir->gid) ||
+                          capable_on_inode(who, CAP_DAC_OVERRIDE, dir->uid, dir->gid));
+    return overrides ? 0 : rc;
 }
 
 /* What permissions on DIR give on its .snap. */

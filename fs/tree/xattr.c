@@ -2,6 +2,7 @@
 /* Extended attributes: a key each, except for ACLs (acl.c). Which names exist is Linux's rule; who may is the kernel's. */
 #include <linux/limits.h>
 #include <sys/xattr.h>
+#include "cluster/base/clock.h"
 #include "fs/tree/tree_impl.h"
 
 static bool in_space(const char *name, const char *space)
@@ -97,6 +98,55 @@ static bool is_removed_directory(struct volume *v, fs_ino ino)
     return removed_dir_getattr(v, ino, -ESTALE, &a) == 0;
 }
 
+/* 0; 1: n is outdated; or an errno. */
+static int change_once(struct volume *v, const struct inode *n, const struct xattr_change *c,
+                       bool again)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    struct bytes inode = KEY(key_inode(n->ino)), key = KEY(key_xattr(n->ino, c->name));
+    struct quota_hold hold;
+    txn_exists(&t, inode);
+    if (c->flags & XATTR_CREATE)
+        txn_absent(&t, key);
+    if (c->flags & XATTR_REPLACE)
+        txn_exists(&t, key);
+    const unsigned of_quota = t.m.n_compares;
+    int rc = quota_charge_xattr(v, &t, n, c, again, &hold);
+    if (rc)
+        return rc == -EDQUOT && !again ? 1 : rc;
+    if (c->value)
+        txn_renew(&t, key, *c->value); /* so that it can be replaced on a full disk */
+    else
+        txn_delete(&t, key);
+    txn_time64(&t, inode, INODE_CTIME);
+    rc = volume_run(v, &t);
+    quota_release(v, &hold);
+    if (rc <= 0 || t.reply.failed >= of_quota)
+        return rc;
+    if (t.reply.failed == 0)
+        return -ESTALE;
+    return c->flags & XATTR_CREATE ? -EEXIST : -ENODATA;
+}
+
+/* The first try reads nothing: it takes the inode from the cache, or assumes that it has no quota. */
+static int change_xattr(struct volume *v, fs_ino ino, const struct xattr_change *c)
+{
+    struct inode n;
+    if (cache_inode(v->cache, clock_boot_ns(), ino, NULL, &n) == CACHED_NOT)
+        n = (struct inode){.ino = ino};
+    int rc = change_once(v, &n, c, false);
+    for (unsigned tries = 0; rc > 0; tries++) {
+        rc = volume_backoff(tries);
+        if (rc == 0)
+            rc = inode_read(v, ino, NULL, &n);
+        if (rc == 0)
+            rc = change_once(v, &n, c, true);
+    }
+    if (rc == -ESTALE && is_removed_directory(v, ino)) /* what is set on it is gone with it */
+        return c->flags & XATTR_REPLACE ? -ENODATA : 0;
+    return rc;
+}
+
 int volume_setxattr(struct volume *v, fs_ino ino, const char *name, const void *value, size_t n,
                     int flags, const struct volume_caller *who)
 {
@@ -114,21 +164,7 @@ int volume_setxattr(struct volume *v, fs_ino ino, const char *name, const void *
         return acl_xattr_set(v, ino, acl_kind_of(name), text, who);
     if (is_capability(name))
         return set_capability(v, ino, &text, flags);
-    struct txn t CLEANUP(txn_finish) = {0};
-    struct bytes inode = KEY(key_inode(ino)), key = KEY(key_xattr(ino, name));
-    txn_exists(&t, inode);
-    if (flags & XATTR_CREATE)
-        txn_absent(&t, key);
-    if (flags & XATTR_REPLACE)
-        txn_exists(&t, key);
-    txn_renew(&t, key, text); /* so that it can be replaced on a full disk */
-    txn_time64(&t, inode, INODE_CTIME);
-    rc = volume_run(v, &t);
-    if (rc <= 0)
-        return rc;
-    if (t.reply.failed == 0) /* what is set on a removed directory is gone with it */
-        return !is_removed_directory(v, ino) ? -ESTALE : flags & XATTR_REPLACE ? -ENODATA : 0;
-    return flags & XATTR_CREATE ? -EEXIST : -ENODATA;
+    return change_xattr(v, ino, &(struct xattr_change){name, &text, flags});
 }
 
 int64_t volume_getxattr(struct volume *v, fs_ino ino, const char *name, void *value, size_t n)
@@ -220,14 +256,5 @@ int volume_removexattr(struct volume *v, fs_ino ino, const char *name,
         return acl_xattr_set(v, ino, acl_kind_of(name), BYTES_NONE, who);
     if (is_capability(name))
         return set_capability(v, ino, NULL, XATTR_REPLACE);
-    struct txn t CLEANUP(txn_finish) = {0};
-    struct bytes inode = KEY(key_inode(ino)), key = KEY(key_xattr(ino, name));
-    txn_exists(&t, inode);
-    txn_exists(&t, key);
-    txn_delete(&t, key);
-    txn_time64(&t, inode, INODE_CTIME);
-    rc = volume_run(v, &t);
-    if (rc <= 0)
-        return rc;
-    return t.reply.failed == 0 && !is_removed_directory(v, ino) ? -ESTALE : -ENODATA;
+    return change_xattr(v, ino, &(struct xattr_change){name, NULL, XATTR_REPLACE});
 }

@@ -2,7 +2,7 @@
 /* The table of this mount's delegations, and what a recall does to it. Workers send the requests. */
 #include "fs/writeback/writeback_impl.h"
 
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 
 struct delegated_inode *delegation_find_inode(const struct write_delegation *d, fs_ino ino)
 {

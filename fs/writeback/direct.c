@@ -60,9 +60,9 @@ int direct_begin(struct writeback *wb, const struct writeback_caller *caller, co
     g_queue_push_tail(&wb->direct, w);
     pthread_mutex_unlock(&wb->order);
     GList *link = wb->direct.tail;
-    int rc = log_await(wb, caller, wb->log.last);
-    if (f->changes_files && wb->log.lost)
-        rc = -ERR_IO;
+    int rc = log_drain(wb, caller);
+    if (rc > 0)
+        rc = f->changes_files ? -ERR_IO : 0;
     if (rc) {
         end_write(wb, link);
     } else {

@@ -124,12 +124,19 @@ int log_await(struct writeback *wb, const struct writeback_caller *caller, uint6
     return rc;
 }
 
+int log_drain(struct writeback *wb, const struct writeback_caller *caller)
+{
+    uint64_t resumptions = wb->log.resumptions;
+    int rc = log_await(wb, caller, wb->log.last);
+    return wb->log.lost || wb->log.resumptions != resumptions ? 1 : rc;
+}
+
 int writeback_sync(struct writeback *wb, const struct writeback_caller *caller)
 {
     pthread_mutex_lock(&wb->lock);
-    int rc = log_await(wb, caller, wb->log.last);
+    int rc = log_drain(wb, caller);
     pthread_mutex_unlock(&wb->lock);
-    return wb->log.lost ? -ERR_IO : rc;
+    return rc > 0 ? -ERR_IO : rc;
 }
 
 bool writeback_is_lost(struct writeback *wb)
@@ -146,6 +153,16 @@ void log_get_stats(const struct writeback *wb, struct writeback_stats *s)
     }
     if (oldest(wb))
         s->log_age_ns = clock_mono_ns() - oldest(wb)->began_ns;
+}
+
+void log_mark_oldest_shards(const struct writeback *wb, bool shards[SHARDS_MAX])
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    const struct msg_txn m = batch_message(oldest(wb)->writes, &a);
+    for (uint32_t i = 0; i < m.n_compares; i++)
+        shards[get_be16(m.compares[i].key.p)] = true;
+    for (uint32_t i = 0; i < m.n_writes; i++)
+        shards[get_be16(m.writes[i].key.p)] = true;
 }
 
 /* --- loss ------------------------------------------------------------------------------------- */
@@ -211,13 +228,33 @@ static void lose(struct writeback *wb, int err)
     pthread_mutex_unlock(&wb->lock);
     log_event(LOG_ERROR,
               "write-back: up to %" PRIu64 " changes are lost (%s)%s%s; all changes and fsync now "
-              "return EIO: unmount and mount again",
+              "return EIO: check what programs wrote last, then run: " WRITEBACK_RESUME_COMMAND
+              " MOUNTPOINT",
               s.lost_changes, err == -ERR_FAILED ? "a delegation was revoked" : err_text(err),
               s.lost_names[0] ? ", first names: " : "", s.lost_names);
     invalidate_lost(wb);
     pthread_mutex_lock(&wb->lock);
     g_queue_clear_full(&wb->log.batches, log_batch_destroy);
     wb->log.landed = wb->log.last;
+}
+
+int writeback_resume(struct writeback *wb, const struct writeback_caller *caller)
+{
+    int rc = 0;
+    pthread_mutex_lock(&wb->lock);
+    while (rc == 0 && wb->log.lost && oldest(wb)) /* the caches are being invalidated */
+        rc = writeback_wait(wb, caller, 0);
+    bool resumes = rc == 0 && wb->log.lost;
+    if (resumes) {
+        wb->log.lost = false;
+        wb->log.resumptions++;
+        wb->stats.lost_changes = 0;
+        wb->stats.lost_names[0] = '\0';
+    }
+    pthread_mutex_unlock(&wb->lock);
+    if (resumes)
+        log_event(LOG_INFO, "write-back: the loss is acknowledged, and changes are accepted again");
+    return rc;
 }
 
 /* --- the sender ------------------------------------------------------------------------------- */
@@ -234,7 +271,8 @@ static int has_inode_as(struct writeback *wb, const struct kv_write *w)
     if (inode_decode(0, t.reply.reads[0].value, &stored))
         return w->op == KV_DELETE;
     return w->op == KV_PUT && inode_decode(0, w->value, &written) == 0 &&
-           stored.size == written.size && stored.quota == written.quota;
+           stored.size == written.size && stored.quota == written.quota &&
+           stored.uid == written.uid && stored.xattrs == written.xattrs;
 }
 
 /* For a batch that may have been applied. Applying it twice changes nothing, except for the usage of quotas.
@@ -289,12 +327,19 @@ static void send_oldest(struct writeback *wb)
     uint64_t time;
     int rc;
     wb->log.sending = true;
-    for (;;) {
+    /* The time behind earlier batches counts too, or several slow ones could outlast a recall. */
+    for (uint64_t since_ns = oldest(wb)->began_ns;; since_ns = clock_mono_ns()) {
         struct log_batch *b = oldest(wb);
         client_cancel_reset(&wb->log.give_up);
+        wb->log.asked_ns = since_ns;
+        held_up_watch(wb);
         pthread_mutex_unlock(&wb->lock);
+        uint64_t sent_ns = clock_mono_ns();
         rc = send_batch(wb, b, &time);
         pthread_mutex_lock(&wb->lock);
+        if (rc == 0)
+            workers_note_round_trip(wb, clock_mono_ns() - sent_ns);
+        wb->log.asked_ns = 0;
         if (rc == 0 || is_final(rc))
             break;
         writeback_sleep(wb, &wb->log.wake, clock_mono_ns() + RETRY_NS);
@@ -309,7 +354,7 @@ static void send_oldest(struct writeback *wb)
     }
     wb->log.sending = false;
     pthread_cond_broadcast(&wb->changed);
-    workers_wake(wb); /* a RETURN may have waited for it */
+    workers_wake(wb); /* a CLEAN or RETURN may have waited for it */
 }
 
 static void *sender_main(void *arg)

@@ -10,7 +10,7 @@
 
 void placement_init(struct writeback *wb)
 {
-    wb->placement.counter = 1;
+    wb->placement.inos = wb->o.inos;
     wb->placement.shard = wb->placement.next = NO_CHOICE;
     rng_seed_os(&wb->placement.rng);
 }
@@ -54,15 +54,35 @@ int writeback_new_ino(struct writeback *wb, const struct writeback_caller *calle
     int rc = route_acquire(wb, caller, &f, clock_mono_ns() + wb->tuning.take_ns, &reason);
     if (rc < 0)
         return rc;
-    *ret = 0;
+    fs_ino ino = 0;
     pthread_mutex_lock(&wb->lock);
     struct write_delegation *d = delegation_of(wb, parent);
     if (rc == 0 && !near)
         d = current_shard(wb, caller->session, d);
-    if (rc == 0 && delegation_is_open(d) && wb->placement.counter < INO_COUNTERS - 1) {
-        *ret = ino_make(d->shard, wb->o.mount, wb->placement.counter++);
+    bool delegated = rc == 0 && delegation_is_open(d);
+    if (delegated && !ino_range_is_empty(&wb->placement.inos)) {
+        ino = ino_range_pop(&wb->placement.inos, d->shard);
         wb->placement.placed += d->shard == wb->placement.shard;
     }
     pthread_mutex_unlock(&wb->lock);
+    if (delegated && !ino)
+        return WRITEBACK_NO_INOS;
+    *ret = ino;
     return 0;
+}
+
+struct ino_range writeback_get_inos(struct writeback *wb)
+{
+    pthread_mutex_lock(&wb->lock);
+    const struct ino_range inos = wb->placement.inos;
+    pthread_mutex_unlock(&wb->lock);
+    return inos;
+}
+
+void writeback_set_inos(struct writeback *wb, struct ino_range inos)
+{
+    pthread_mutex_lock(&wb->lock);
+    wb->placement.inos = inos;
+    delegation_stop_all(wb);
+    pthread_mutex_unlock(&wb->lock);
 }

@@ -2,8 +2,8 @@
 /* Takes or extends the delegation of one shard, on a worker's thread. */
 #include "fs/writeback/writeback_impl.h"
 
-#include "cluster/base/delegation.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/delegation.h"
 
 #define TAGS       "IECX"
 #define PROBES_MAX 8
@@ -74,7 +74,7 @@ static bool claim_inodes(const struct write_delegation *d, const GArray *wanted,
     return true;
 }
 
-/* The range begins at the present counter, so nobody has seen a number in it. rmdir needs to know whether a
+/* The range begins at the next unused number, so nobody has seen a number in it. rmdir needs to know whether a
  * directory has extended attributes. */
 static void build(struct writeback *wb, const struct write_delegation *d, struct take *take)
 {
@@ -91,8 +91,10 @@ static void build(struct writeback *wb, const struct write_delegation *d, struct
         take->dirs[txn_keys(&take->t, key_view(&lo), key_view(&hi), 1, LEVEL_6)] = w->ino;
     }
     if (d->epoch == 0) {
-        take->first = ino_make(d->shard, wb->o.mount, MIN(wb->placement.counter, INO_COUNTERS - 1));
-        take->end = ino_make(d->shard, wb->o.mount, INO_COUNTERS - 1);
+        /* A claim must not be empty. No inode ever gets the last id of a range. */
+        const struct ino_range *inos = &wb->placement.inos;
+        take->first = ino_make(d->shard, 0, 0) | MIN(inos->next, inos->end - 1);
+        take->end = ino_make(d->shard, 0, 0) | inos->end;
     }
     const struct delegation_claim claim = {bytes_str(TAGS), ids, take->inodes->len, take->first,
                                            take->end};
@@ -156,9 +158,7 @@ static void send_take(struct writeback *wb, struct write_delegation *d, struct t
 {
     build(wb, d, take);
     wb->stats.takes++;
-    pthread_mutex_unlock(&wb->lock);
-    int rc = txn_run(wb->o.client, &take->t, 0, &wb->stop);
-    pthread_mutex_lock(&wb->lock);
+    int rc = worker_request(wb, d, &take->t);
     if (rc == 0 && take->t.reply.n_versions == 1) {
         granted(wb, d, take);
     } else if (rc == -ERR_FAILED && take->t.reply.failed == take->t.m.n_compares) {

@@ -14,7 +14,24 @@
 /* So that an unreachable group cannot occupy all workers. */
 #define GROUP_WORKERS_MAX 8
 
+/* The change after a CLEAN waits for a TAKE. On a slow link that should stay a small part of the pause. */
+#define CLEAN_ROUND_TRIPS  10
+#define CLEAN_DELAY_MAX_NS MILLISECONDS(1000)
+
 enum job { JOB_NONE, JOB_TAKE, JOB_CLEAN, JOB_RETURN };
+
+/* It falls at once and rises slowly, because a request may also have waited for a recall or a leader. */
+void workers_note_round_trip(struct writeback *wb, uint64_t ns)
+{
+    uint64_t old_ns = wb->workers.round_trip_ns;
+    wb->workers.round_trip_ns = old_ns ? MIN(ns, old_ns + old_ns / 4) : ns;
+}
+
+uint64_t workers_clean_delay_ns(const struct writeback *wb)
+{
+    return MAX(wb->tuning.clean_ns,
+               MIN(CLEAN_ROUND_TRIPS * wb->workers.round_trip_ns, CLEAN_DELAY_MAX_NS));
+}
 
 static enum job job_of(const struct writeback *wb, const struct write_delegation *d,
                        uint64_t now_ns)
@@ -26,21 +43,32 @@ static enum job job_of(const struct writeback *wb, const struct write_delegation
         return landed ? JOB_RETURN : JOB_NONE;
     if (d->wanted)
         return JOB_TAKE;
-    if (d->state == DELEGATION_DIRTY && landed && now_ns - d->used_ns >= wb->tuning.clean_ns)
+    if (d->state == DELEGATION_DIRTY && landed && now_ns - d->used_ns >= workers_clean_delay_ns(wb))
         return JOB_CLEAN;
     return JOB_NONE;
 }
 
+int worker_request(struct writeback *wb, struct write_delegation *d, struct txn *t)
+{
+    d->asked_ns = clock_mono_ns();
+    held_up_watch(wb);
+    pthread_mutex_unlock(&wb->lock);
+    int rc = txn_run(wb->o.client, t, 0, &wb->stop);
+    pthread_mutex_lock(&wb->lock);
+    if (rc == 0)
+        workers_note_round_trip(wb, clock_mono_ns() - d->asked_ns);
+    d->asked_ns = 0;
+    return rc;
+}
+
 /* Locked, and unlocks meanwhile. Ends early only with the session or the mount. */
-static void send_until_done(struct writeback *wb, const struct write_delegation *d, enum job job)
+static void send_until_done(struct writeback *wb, struct write_delegation *d, enum job job)
 {
     uint64_t session = d->session, epoch = d->epoch;
     while (!wb->stopping) {
         struct txn t CLEANUP(txn_finish) = {.session = session};
         (job == JOB_CLEAN ? txn_clean : txn_return)(&t, d->shard, epoch);
-        pthread_mutex_unlock(&wb->lock);
-        int rc = txn_run(wb->o.client, &t, 0, &wb->stop);
-        pthread_mutex_lock(&wb->lock);
+        int rc = worker_request(wb, d, &t);
         if (rc == 0 || rc == -ERR_NO_SESSION)
             return;
         writeback_sleep(wb, &wb->changed, clock_mono_ns() + RETRY_NS);
@@ -134,6 +162,17 @@ static bool run_next_job(struct writeback *wb, uint64_t now_ns)
     return false;
 }
 
+/* A CLEAN that is overdue waits for a batch or a worker, and the end of either wakes one. */
+static uint64_t next_wake_ns(const struct writeback *wb, uint64_t now_ns)
+{
+    uint64_t wake_ns = now_ns + TICK_NS, delay_ns = workers_clean_delay_ns(wb);
+    for (const struct write_delegation *d = wb->delegations; d < wb->delegations + wb->o.shards;
+         d++)
+        if (d->state == DELEGATION_DIRTY && d->used_ns + delay_ns > now_ns)
+            wake_ns = MIN(wake_ns, d->used_ns + delay_ns);
+    return wake_ns;
+}
+
 static void *worker_main(void *arg)
 {
     struct writeback *wb = arg;
@@ -148,7 +187,7 @@ static void *worker_main(void *arg)
             continue;
         }
         wb->workers.idle++;
-        writeback_sleep(wb, &wb->workers.wake, holds ? now_ns + TICK_NS : 0);
+        writeback_sleep(wb, &wb->workers.wake, holds ? next_wake_ns(wb, now_ns) : 0);
         wb->workers.idle--;
     }
     pthread_mutex_unlock(&wb->lock);

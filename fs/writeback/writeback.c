@@ -3,6 +3,7 @@
 #include "fs/writeback/writeback_impl.h"
 
 #include <poll.h>
+#include "cluster/base/proto/delegation.h"
 
 #define CANCEL_POLL_NS MILLISECONDS(50)
 /* At the end. What is not returned by then is revoked when the session has ended. */
@@ -11,11 +12,12 @@
 static const struct writeback_tuning default_tuning = {
     .batch_ns = MILLISECONDS(20),
     .log_age_ns = MILLISECONDS(1000),
-    .clean_ns = MILLISECONDS(1000),
+    .clean_ns = MILLISECONDS(100),
     .return_ns = MILLISECONDS(30000),
     .take_ns = MILLISECONDS(1000),
     .burst_ns = MILLISECONDS(1000),
     .contended_ns = MILLISECONDS(10000),
+    .held_up_ns = MILLISECONDS(DELEGATION_HELD_UP_MS),
 };
 
 /* --- waiting ---------------------------------------------------------------------------------- */
@@ -51,7 +53,7 @@ uint64_t writeback_time(struct writeback *wb)
     return wb->time.last_ns;
 }
 
-/* Time goes back only when the nodes correct a clock that was far ahead (cluster/client/seen.c). */
+/* Time goes back only when the nodes correct a clock that was far ahead (cluster/client/cluster_time.c). */
 void writeback_learn_time(struct writeback *wb, uint64_t time)
 {
     if (time == 0)
@@ -71,6 +73,7 @@ static void release(struct writeback *wb)
     direct_finish(wb);
     policy_finish(wb);
     client_cancel_finish(&wb->stop);
+    pthread_cond_destroy(&wb->held_up.wake);
     pthread_cond_destroy(&wb->workers.wake);
     pthread_cond_destroy(&wb->log.wake);
     pthread_cond_destroy(&wb->changed);
@@ -94,6 +97,7 @@ int writeback_create(const struct writeback_options *o, struct writeback **ret)
     pthread_cond_init(&wb->changed, NULL);
     pthread_cond_init(&wb->log.wake, NULL);
     pthread_cond_init(&wb->workers.wake, NULL);
+    pthread_cond_init(&wb->held_up.wake, NULL);
     wb->delegations = g_new0(struct write_delegation, o->shards);
     for (unsigned i = 0; i < o->shards; i++)
         wb->delegations[i].shard = (uint16_t)i;
@@ -108,6 +112,8 @@ int writeback_create(const struct writeback_options *o, struct writeback **ret)
     pthread_mutex_lock(&wb->lock);
     rc = workers_add(wb);
     pthread_mutex_unlock(&wb->lock);
+    if (rc == 0)
+        rc = held_up_start(wb);
     if (rc)
         writeback_destroy(wb);
     else
@@ -137,6 +143,7 @@ void writeback_destroy(struct writeback *wb)
     pthread_mutex_unlock(&wb->lock);
     client_cancel_fire(&wb->stop);
     workers_finish(wb);
+    held_up_stop(wb);
     log_stop(wb);
     change_unsubscribe(cache_changes(wb->o.cache), delegation_on_recall, wb);
     release(wb);

@@ -4,11 +4,12 @@
  * cluster in order. README.md has the rules. Only fs/core calls this layer.
  *
  * Any thread. Errors are the client's (err.h): -ERR_CANCELED or -ERR_TIMEOUT if the caller gave up before
- * anything was done, and -ERR_IO for every change once the log has been lost.
+ * anything was done, and -ERR_IO for every change from the loss of the log until writeback_resume.
  */
 #pragma once
 
 #include "fs/cache/cache.h"
+#include "fs/schema/schema.h"
 #include "fs/writeback/batch.h"
 #include "fs/writeback/evaluate.h"
 
@@ -19,7 +20,7 @@ struct writeback_options {
     struct cache *cache;
     unsigned shards;
     struct siphash_key name_key;
-    uint64_t mount; /* a mount number that nothing else uses */
+    struct ino_range inos; /* the first range; nothing else uses it */
 };
 
 NODISCARD int writeback_create(const struct writeback_options *o, struct writeback **ret);
@@ -81,13 +82,24 @@ void writeback_sent(struct writeback *wb, const struct txn *t, int rc);
 void writeback_settle(struct writeback *wb);
 
 /* A delegated number for a new inode that is created together with a change of `parent`; 0 if that change
- * will not be logged. near: it must lie in the parent's shard. */
+ * will not be logged. near: it must lie in the parent's shard. Returns 0, WRITEBACK_NO_INOS or an error. */
+#define WRITEBACK_NO_INOS 1
 NODISCARD int writeback_new_ino(struct writeback *wb, const struct writeback_caller *caller,
                                 fs_ino parent, bool near, fs_ino *ret);
+struct ino_range writeback_get_inos(struct writeback *wb);
+/* Replaces the range, and closes the delegations, which cover only the old one. */
+void writeback_set_inos(struct writeback *wb, struct ino_range inos);
 
 /* Waits until all that was logged so far is durable. */
 NODISCARD int writeback_sync(struct writeback *wb, const struct writeback_caller *caller);
 bool writeback_is_lost(struct writeback *wb);
+/* Accepts changes again. Calls that waited for the lost log still fail. Does nothing without a loss. */
+NODISCARD int writeback_resume(struct writeback *wb, const struct writeback_caller *caller);
+
+/* What a user runs for that, followed by the mount point. */
+#define WRITEBACK_XATTR          "raftfs.writeback"
+#define WRITEBACK_RESUME         "resume"
+#define WRITEBACK_RESUME_COMMAND "setfattr -n " WRITEBACK_XATTR " -v " WRITEBACK_RESUME
 
 /* --- for status output ------------------------------------------------------------------------ */
 
@@ -113,7 +125,7 @@ struct writeback_stats {
     uint64_t log_changes, log_bytes, log_age_ns;    /* not durable yet */
     uint64_t logged, batches, takes, refused_takes; /* since the start, like the rest */
     uint64_t recalls, returns, direct[DIRECT_REASONS];
-    uint64_t lost_changes;
+    uint64_t lost_changes;           /* 0 again after writeback_resume */
     char lost_names[LOST_NAMES_MAX]; /* the first ones, printable and separated by commas */
 };
 void writeback_get_stats(struct writeback *wb, struct writeback_stats *ret);

@@ -70,6 +70,7 @@ struct write_delegation {
     uint64_t last_batch, used_ns; /* of its last change */
 
     bool busy;      /* a worker sends its TAKE, CLEAN or RETURN */
+    uint64_t asked_ns; /* since when that has waited for the cluster; 0: it does not */
     GArray *wanted; /* struct wanted_inode; NULL: no TAKE is wanted */
     uint64_t no_take_until_ns, no_ahead_until_ns;
 };
@@ -78,11 +79,12 @@ struct write_delegation {
 struct writeback_tuning {
     uint64_t batch_ns;     /* a batch that nobody waits for is sent at this age */
     uint64_t log_age_ns;   /* no change is logged while the oldest is this old */
-    uint64_t clean_ns;     /* without a change, a delegation is marked clean after so long, */
+    uint64_t clean_ns;     /* without a change, a delegation is marked clean no sooner, */
     uint64_t return_ns;    /* and returned after so long */
     uint64_t take_ns;      /* the longest wait for delegations and leases */
     uint64_t burst_ns;     /* three changes within this time start write-back; 0: any change does */
     uint64_t contended_ns; /* a recalled inode is not taken for so long, at first */
+    uint64_t held_up_ns;   /* the mount reports a request that has waited so long, and so often */
     bool takes_root, takes_nothing;
 };
 
@@ -100,7 +102,9 @@ struct writeback {
         GQueue batches;                 /* struct log_batch, the oldest first */
         bool sending;                   /* the oldest is in flight */
         uint64_t last, landed, awaited; /* numbers of batches */
+        uint64_t asked_ns; /* since when the oldest has waited for the cluster; 0: it does not */
         _Atomic bool lost;
+        uint64_t resumptions;
         struct client_cancel give_up; /* the session of the batch in flight has ended */
         pthread_t sender;
         pthread_cond_t wake;
@@ -113,8 +117,16 @@ struct writeback {
         unsigned n, idle;
         pthread_cond_t wake;
         uint64_t renewed_ns;                   /* when leases were last asked for */
+        uint64_t round_trip_ns;                /* of a write, lately; 0: unknown */
         struct promise leases[GROUPS_MAX + 1]; /* the last one seen of each client_group */
     } workers;
+
+    struct {
+        pthread_t thread;
+        bool started;
+        bool rests; /* it sleeps until a request is sent */
+        pthread_cond_t wake;
+    } held_up;
 
     GQueue direct;          /* struct direct_write: in flight, or abandoned */
     uint64_t xattr_changes; /* that have taken effect, or may have */
@@ -126,7 +138,7 @@ struct writeback {
     } policy;
 
     struct {
-        uint64_t counter;
+        struct ino_range inos;
         unsigned shard, next; /* UINT_MAX: none is chosen */
         unsigned placed;      /* inodes in `shard` */
         struct rng rng;
@@ -164,7 +176,11 @@ void log_hurry(struct writeback *wb, uint64_t batch);
 /* Until this batch has landed, or is lost. */
 NODISCARD int log_await(struct writeback *wb, const struct writeback_caller *caller,
                         uint64_t batch);
+/* Until all that was logged has landed. 0; 1: it is lost, or was lost before; or an error. */
+NODISCARD int log_drain(struct writeback *wb, const struct writeback_caller *caller);
 void log_get_stats(const struct writeback *wb, struct writeback_stats *s);
+/* Sets those that the oldest batch names. The log is not empty. */
+void log_mark_oldest_shards(const struct writeback *wb, bool shards[SHARDS_MAX]);
 
 /* --- delegation_table.c: all locked, except for delegation_on_recall --- */
 static inline struct write_delegation *delegation_of(struct writeback *wb, fs_ino ino)
@@ -197,6 +213,16 @@ change_fn delegation_on_recall; /* for CHANGE_RECALL; ctx is the writeback */
 NODISCARD int workers_add(struct writeback *wb); /* locked */
 void workers_wake(struct writeback *wb);         /* locked */
 void workers_finish(struct writeback *wb);       /* `stopping` is set */
+/* Locked, and unlocks meanwhile. Runs d's TAKE, CLEAN or RETURN; returns the client's result. */
+NODISCARD int worker_request(struct writeback *wb, struct write_delegation *d, struct txn *t);
+/* Both locked. How long a write took; and so, how long after its last change a delegation is marked clean. */
+void workers_note_round_trip(struct writeback *wb, uint64_t ns);
+uint64_t workers_clean_delay_ns(const struct writeback *wb);
+
+/* --- held_up.c --- */
+NODISCARD int held_up_start(struct writeback *wb);
+void held_up_stop(struct writeback *wb);  /* `stopping` is set, and `stop` has fired */
+void held_up_watch(struct writeback *wb); /* locked: an asked_ns was set */
 
 /* --- take.c --- */
 /* Locked, and unlocks meanwhile. Sends the TAKE that d wants. */

@@ -6,7 +6,7 @@
  * That is its only use. It has no controllers, so limits and accounting are unchanged. Where no
  * group can be created (version 1, a read-only or foreign /sys/fs/cgroup, a kernel before 5.14)
  * it is NULL, which all functions accept. The reaper then kills processes one by one
- * (mr/task/reaper.h).
+ * (mr/task/process/reaper.h).
  */
 #pragma once
 

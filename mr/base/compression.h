@@ -2,7 +2,7 @@
 /*
  * compression.h - the compression formats, their file name suffixes and their signatures. Pure.
  *
- * Compressed input is sent to the task unchanged and decompressed there (mr/task/decompress.h),
+ * Compressed input is sent to the task unchanged and decompressed there (mr/task/io/decompress.h),
  * so untrusted data is never parsed with the privileges of a node.
  */
 #pragma once

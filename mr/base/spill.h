@@ -10,7 +10,7 @@
  *            key, value. A record never spans blocks; keys do not decrease within a partition.
  *   index:   per partition u64 offset, u64 bytes, u64 records, u64 raw bytes, u64 digest
  *   footer:  u32 magic "RFSP", u32 version, u32 partitions, u32 flags (1: values are combined, that
- *            is aggregates, mr/task/aggregate.h), u64 offset of the index, u32 crc32c of the index, u32
+ *            is aggregates, mr/task/builtin/aggregate.h), u64 offset of the index, u32 crc32c of the index, u32
  *            crc32c of the footer so far
  *
  * A section (the blocks of one partition) is valid if and only if its blocks fill exactly its

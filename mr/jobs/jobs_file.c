@@ -8,6 +8,9 @@
 #include <poll.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/snapshots.h"
+#include "fs/acl/acl.h"
+#include "mr/own_snapshot.h"
 #include "mr/stage.h"
 
 #define WAIT_MS  20000
@@ -174,18 +177,39 @@ static int load_progress(struct state *st, struct arena *a, struct bytes name,
     return 0;
 }
 
-/* Tells which job this one waits for. */
-static int after_text(struct state *st, struct arena *a, const struct job_record *j, GString *out)
+/* The coordinator decides by the same rule. An incremental job has found no change if its result is younger than
+ * its interval. */
+static int snapshot_text(struct state *st, const struct spec *spec, const struct job_record *j,
+                         const struct job_progress *p, GString *out)
+{
+    if (!spec->snapshot || spec->check || j->state != JOB_QUEUED || stage_of(j->epoch) ||
+        (j->ended_ns && p->age_ns / 1000000 <= spec->every_ms))
+        return 0;
+    g_autofree struct snapshot_catalog *c = g_new(struct snapshot_catalog, 1);
+    int rc = snapshots_list(st->client, st->patience_ms, st->cancel, c, NULL);
+    if (rc < 0)
+        return rc;
+    const struct snapshot_share s = own_snapshot_share(c, j->uid);
+    if (snapshot_share_waits(s))
+        g_string_append_printf(
+            out, "waits     for a snapshot: jobs have %u of %u, this user's have %u\n", s.taken,
+            s.taken + s.free, s.own);
+    return 0;
+}
+
+/* Tells what this job waits for: another job, or a snapshot. */
+static int waiting_text(struct state *st, struct arena *a, const struct job_record *j,
+                        const struct job_progress *p, GString *out)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
     struct after x = {0};
-    if (job_has_begun(j) || spec_parse("spec", (const char *)j->spec.p, j->spec.n, &spec, NULL) < 0)
+    if (spec_parse("spec", (const char *)j->spec.p, j->spec.n, &spec, NULL) < 0)
         return 0;
-    int rc = after_look(st, a, spec, j->uid, &x);
+    int rc = job_has_begun(j) ? 0 : after_look(st, a, spec, j->uid, &x);
     if (rc == 0 && x.name)
         g_string_append_printf(out, "after     %s %s\n", x.name,
                                x.state ? job_state_name(x.state) : "missing");
-    return rc;
+    return rc < 0 || x.name ? rc : snapshot_text(st, spec, j, p, out);
 }
 
 /* One stage. The records of earlier ones still tell how these were planned. */
@@ -249,7 +273,7 @@ static int job_text(struct state *st, struct arena *a, enum jobs_file what, stru
         return rc;
     if (what == JOBS_STATUS) {
         text_status(out, name, j, &p);
-        rc = after_text(st, a, j, out);
+        rc = waiting_text(st, a, j, &p, out);
     } else {
         text_progress(out, j, &p, clock_wall_ns());
     }
@@ -315,7 +339,7 @@ static int kill_once(struct state *st, struct bytes name, uint64_t epoch,
     int rc = state_job(st, &a, name, &j, &version);
     if (rc < 0)
         return rc;
-    if (who->uid != j.uid && !who->capable)
+    if (who->uid != j.uid && !capable_on_inode(who, CAP_KILL, j.uid, j.gid))
         return -ERR_DENIED;
     *ret_done = run_of(j.epoch) != epoch || job_ended(j.state);
     if (*ret_done)

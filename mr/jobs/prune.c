@@ -89,7 +89,7 @@ static void prune(struct prune *p, fs_ino history, char *job, const struct spec 
     g_array_unref(all);
 }
 
-void history_prune(struct submit *s)
+void earlier_runs_prune(struct submit *s)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
     struct prune p = {s->o->v, s->who, clock_mono_ns() + PRUNE_MS * UINT64_C(1000000)};

@@ -131,14 +131,32 @@ static int make_dir(struct submit *s, struct job_record *j)
 
 /* --- the record ------------------------------------------------------------------------------- */
 
+/* The kernel tells a file system the umask only when a file is created, and a specification may also be
+ * rewritten or renamed. The process may be gone, and its number used again. */
+static uint32_t umask_of(const struct volume_caller *who)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%u/status", who->pid), *status = NULL;
+    g_autofree char *fsuid = g_strdup_printf("\t%u\nGid:", who->uid);
+    if (who->umask)
+        return who->umask & 0777;
+    bool found = g_file_get_contents(path, &status, NULL, NULL) && strstr(status, fsuid);
+    const char *line = found ? strstr(status, "\nUmask:") : NULL;
+    return line ? (uint32_t)g_ascii_strtoull(line + strlen("\nUmask:"), NULL, 8) & 0777
+                : JOB_USUAL_UMASK;
+}
+
 static void submit_fill(struct submit *s, struct job_record *j)
 {
     j->uid = s->who->uid;
     j->gid = s->who->gid;
+    j->unprivileged = j->uid == 0 && !capable_on_mount(s->who, CAP_DAC_OVERRIDE) &&
+                      client_level(s->st.client) >= LEVEL_7;
     j->n_groups = s->who->n_groups;
     j->groups = arena_array(&s->arena, j->n_groups, sizeof *j->groups);
     if (j->n_groups)
         memcpy(j->groups, s->who->groups, j->n_groups * sizeof *j->groups);
+    j->umask = umask_of(s->who);
+    j->has_umask = j->umask != JOB_USUAL_UMASK && client_level(s->st.client) >= LEVEL_7;
     j->submitted_ns = clock_wall_ns();
     j->spec = bytes_of(s->text, s->n);
 }
@@ -148,10 +166,12 @@ static void submit_fill(struct submit *s, struct job_record *j)
 static int submit_run(struct submit *s, const struct job_record *old, uint64_t version)
 {
     struct job_record j = {.state = JOB_SUBMITTED, .epoch = version ? run_of(old->epoch) + 1 : 1};
-    int no = version ? history_keep(s, old) : 0;
+    int no = version ? earlier_runs_keep(s, old) : 0;
     submit_fill(s, &j);
     if (no == 0)
         no = make_dir(s, &j);
+    if (no == 0 && version) /* not earlier: the row of some directory must lead to the record */
+        no = earlier_runs_delete_rows(s, old);
     if (no < 0)
         return no;
     int rc = state_put_job(&s->st, s->name, &j, version);
@@ -173,8 +193,12 @@ static int submit_record(struct submit *s)
         return submit_run(s, NULL, 0);
     if (rc < 0)
         return jobs_errno(rc);
-    if (job_ended(j.state) || (j.state == JOB_SUBMITTED && j.uid != s->who->uid))
-        return submit_run(s, &j, version);
+    if (job_ended(j.state) || (j.state == JOB_SUBMITTED && j.uid != s->who->uid)) {
+        int no = submit_run(s, &j, version);
+        bool deleted =
+            no == -EBUSY && state_job(&s->st, &s->arena, s->name, &j, &version) == -ERR_NOT_FOUND;
+        return deleted ? submit_run(s, NULL, 0) : no; /* just now, as that of a removed job */
+    }
     if (j.state != JOB_SUBMITTED) { /* a rename has succeeded although the job runs */
         errmsg_set(&s->msg, -ERR_LOCKED, "%s: not submitted: the previous run has not ended",
                    s->file);
@@ -312,7 +336,7 @@ void jobs_settled(void *ctx, fs_ino dir, const char *name, fs_ino ino,
     if (s.msg.text[0])
         submit_reject(&s);
     else if (no == 0 && s.run > 1)
-        history_prune(&s);
+        earlier_runs_prune(&s);
     g_free(s.text);
     arena_finish(&s.arena);
 }

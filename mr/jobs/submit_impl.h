@@ -41,9 +41,11 @@ NODISCARD int submit_check_count(struct submit *s);
 NODISCARD int submit_write(struct submit *s, fs_ino dir, const char *name,
                            const struct volume_caller *who, uint32_t mode, struct bytes text);
 
-/* history.c: the run that ended becomes plain files, in .history if it is still where it was:
+/* earlier_runs.c: the run that ended becomes plain files, in .history if it is still where it was:
  * nothing of it depends on records any more. 0 or a negative errno, perhaps with s->msg. */
-NODISCARD int history_keep(struct submit *s, const struct job_record *old);
+NODISCARD int earlier_runs_keep(struct submit *s, const struct job_record *old);
+/* After that: deletes the rows of its tasks and of its directory. */
+NODISCARD int earlier_runs_delete_rows(struct submit *s, const struct job_record *old);
 
 /* prune.c: removes earlier runs as the key `keep` of the job says that was launched now. */
-void history_prune(struct submit *s);
+void earlier_runs_prune(struct submit *s);

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/command_line.h"
+#include "cluster/base/version.h"
 
 struct arguments {
     char *mount, *out;
@@ -15,11 +17,13 @@ struct arguments {
 
 static int parse_arguments(int argc, char **argv, struct arguments *a)
 {
+    gboolean version = FALSE;
     const GOptionEntry entries[] = {
         {"mount", 'm', 0, G_OPTION_ARG_FILENAME, &a->mount,
          "resolve the job's paths in this directory [the raftfs mount]", "DIR"},
         {"out", 'o', 0, G_OPTION_ARG_FILENAME, &a->out,
          "the directory for $MR_OUT [NAME.out in the current directory]", "DIR"},
+        {"version", 0, 0, G_OPTION_ARG_NONE, &version, "print the version and exit", NULL},
         {NULL},
     };
     GOptionContext *o = g_option_context_new("NAME.job - run a job on this machine, for testing");
@@ -28,8 +32,12 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         o, "The result goes to standard output, messages of the commands to standard "
            "error.\nNothing is submitted to the cluster. See raftfs-run(1) and raftfs-job(5).\n");
     g_option_context_add_main_entries(o, entries, NULL);
-    bool ok = g_option_context_parse(o, &argc, &argv, &err);
+    bool ok = command_line_parse(o, &argc, &argv, &err);
     g_option_context_free(o);
+    if (ok && version) {
+        (void)printf("raftfs-run %s\n", version_full);
+        exit(EXIT_SUCCESS);
+    }
     if (!ok || argc != 2) {
         (void)fprintf(stderr, "raftfs-run: %s\n",
                       ok ? "expects one file, as in: raftfs-run wc.job" : err->message);

@@ -125,6 +125,12 @@ int volume_list_snapshots(struct volume *v UNUSED, fs_ino dir UNUSED, uint64_t a
     return -EOPNOTSUPP;
 }
 
+int volume_ancestors_access(struct volume *snapshot UNUSED, fs_ino dir UNUSED,
+                            const struct volume_caller *who UNUSED, bool groups_known UNUSED)
+{
+    return -ESTALE;
+}
+
 int volume_access(struct volume *v, const struct volume_attr *a,
                   const struct volume_caller *who UNUSED, int mask)
 {

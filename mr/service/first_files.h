@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* first_files.h - chooses the files that a job's headings are read from (mr/task/headings.h). Pure. */
+/* first_files.h - chooses the files that a job's headings are read from (mr/task/builtin/headings.h). Pure. */
 #pragma once
 
 #include "mr/schema.h"

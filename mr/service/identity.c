@@ -19,7 +19,7 @@ int service_identity(const struct mr_service *s, const struct job_record *j,
         .n_groups = j->n_groups,
     };
     id.reads = id.owner;
-    id.reads.for_root = j->uid == 0;
+    id.reads.for_root = job_is_privileged(j);
     if (!id.change && j->uid != s->own_uid)
         return errmsg_set(
             msg, -ERR_DENIED,

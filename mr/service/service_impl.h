@@ -49,12 +49,12 @@ void door_failed(struct door *d, int error);
 /* service.c. Attempts that may run here at once; 0: this node is drained. */
 unsigned service_slots(const struct mr_service *s);
 
-/* retained.c. At an orderly stop: leaves the map output to the next service. */
+/* retained_output.c. At an orderly stop: leaves the map output to the next service. */
 void retained_save(const struct mr_service *s);
 /* At the start: true if that output is intact. Then s takes the incarnation that made it. */
 bool retained_adopt(struct mr_service *s);
 
-/* results.c. For mr_service_results: sets or removes a job's entry. BYTES_NONE removes all. */
+/* incremental_status.c. For mr_service_results: sets or removes a job's entry. BYTES_NONE removes all. */
 void service_note_result(struct mr_service *s, const struct mr_result *r);
 void service_forget_result(struct mr_service *s, struct bytes job);
 

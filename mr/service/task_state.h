@@ -7,7 +7,7 @@
  *                          +-----------> waiting (or the job fails, see task_hopeless)
  *   done --forget--> waiting      a map's output went with its node; an odd reduce runs again
  *
- * At most two attempts of a task run, the second as a backup (backup.h), and at most one has won. The
+ * At most two attempts of a task run, the second as a backup (speculate.h), and at most one has won. The
  * record that results is stored by a transaction that compares the version it was made from
  * (state.h), so of two coordinators, or of a worker and a coordinator, one succeeds and the other
  * looks again. That is the whole protocol: a task's winner is a compare-and-set.

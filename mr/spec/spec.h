@@ -217,7 +217,7 @@ static inline const struct selection *spec_side_selection(const struct spec *s, 
 }
 /* Is one of them `*`? */
 bool spec_selects_rest(const struct spec *s);
-/* Do its tasks need the names of the columns of the first input files (mr/task/headings.h)? */
+/* Do its tasks need the names of the columns of the first input files (mr/task/builtin/headings.h)? */
 bool spec_needs_headings(const struct spec *s);
 static inline bool spec_part_has_header(const struct spec *s, bool first_part)
 {

@@ -14,7 +14,7 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
 /* Name; the feature level that brought the key; function. A level that only some values need is the
  * function's to say (spec_needs). */
 #define SPEC_KEYS(KEY)                                                                             \
-    /* spec_data.c: what is read and written */                                                    \
+    /* spec_io.c: what is read and written */                                                    \
     KEY("input", LEVEL_1, spec_set_input)                                                          \
     KEY("files", LEVEL_2, spec_set_files)                                                          \
     KEY("split", LEVEL_1, spec_set_split)                                                          \
@@ -26,7 +26,7 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("encoding", LEVEL_6, spec_set_encoding)                                                    \
     KEY("decimal", LEVEL_6, spec_set_decimal)                                                      \
     KEY("null", LEVEL_6, spec_set_null)                                                            \
-    /* spec_result.c: the header row of the result */                                              \
+    /* spec_out_header.c: the header row of the result */                                              \
     KEY("out-header", LEVEL_6, spec_set_out_header)                                                \
     KEY("out-columns", LEVEL_6, spec_set_out_columns)                                              \
     /* spec_work.c: what is done */                                                                \
@@ -62,7 +62,7 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("mode", LEVEL_1, spec_set_mode)                                                            \
     /* spec_limits.c */                                                                            \
     KEY("priority", LEVEL_3, spec_set_priority)                                                    \
-    /* spec_data.c */                                                                              \
+    /* spec_io.c */                                                                              \
     KEY("snapshot", LEVEL_6, spec_set_snapshot)                                                    \
     KEY("out-format", LEVEL_1, spec_set_out_format)                                                \
     /* spec_chain.c: other jobs, other runs */                                                     \
@@ -98,7 +98,7 @@ char *spec_read_signed(const char *value, unsigned hi, int *ret); /* from -hi */
 char *spec_read_size(const char *value, uint64_t lo, uint64_t *ret);
 char *spec_read_time(const char *value, uint64_t *ret_ms);
 
-/* spec_words.c. Appends the words (char *) of a list of paths: "a b", 'a b' and a\ b are one. */
+/* spec_paths.c. Appends the words (char *) of a list of paths: "a b", 'a b' and a\ b are one. */
 char *spec_read_words(struct spec *s, const char *value, GPtrArray *ret);
 
 /* spec_files.c. Of struct spec_file. Adds what a word of `files` says: PATH or PATH=NAME. */
@@ -107,7 +107,7 @@ char *spec_add_file(GPtrArray *files, const char *word);
 /* spec_builtin.c. Reads the text of one of the spec's commands, which begins with @. */
 char *spec_set_builtin(struct spec *s, struct spec_command *c);
 
-/* spec_data.c. Completes the formats; are the keys `sep` and `split` given? */
+/* spec_io.c. Completes the formats; are the keys `sep` and `split` given? */
 char *spec_check_format(struct spec *s, bool own_sep, bool own_split);
 
 /* spec_table.c. Reads the columns of @select. */
@@ -128,7 +128,7 @@ void spec_select_all(struct spec *s);
 char *spec_complete_join(struct spec *s);
 char *spec_check_join_columns(const struct spec *s);
 
-/* spec_result.c. Between spec_complete_join and spec_check_table; *ret_key is the one that is wrong. */
+/* spec_out_header.c. Between spec_complete_join and spec_check_table; *ret_key is the one that is wrong. */
 char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret_key);
 /* Does a stage expect a header if and only if the one before writes one? */
 char *spec_check_header_passed(const struct spec *before, const struct spec *s);

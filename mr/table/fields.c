@@ -11,9 +11,9 @@ void splitter_start(struct splitter *s, char sep, const uint8_t *p, size_t n)
     s->at = p;
     s->end = p + n;
     if (s->syntax == TABLE_BLANKS)
-        s->marks = marks_from(p, ' ', '\t');
+        s->delims = delimiters_from(p, ' ', '\t');
     else
-        s->marks = marks_from(p, (uint8_t)sep, s->syntax == TABLE_CSV ? '"' : (uint8_t)sep);
+        s->delims = delimiters_from(p, (uint8_t)sep, s->syntax == TABLE_CSV ? '"' : (uint8_t)sep);
 }
 
 static const uint8_t *before_returns(const uint8_t *from, const uint8_t *newline)
@@ -41,7 +41,7 @@ static bool only_spaces(const uint8_t *p, const uint8_t *end)
 
 static bool next_csv(struct splitter *s, struct raw_record *r)
 {
-    struct marks marks = s->marks;
+    struct delimiters delims = s->delims;
     struct field *const fields = s->fields;
     const unsigned wanted = s->wanted;
     const uint8_t *p = s->at, *mark;
@@ -49,12 +49,12 @@ static bool next_csv(struct splitter *s, struct raw_record *r)
     do {
         const uint8_t *closing = NULL;
         bool escaped = false, newlines = false;
-        mark = marks_next(&marks);
+        mark = delimiters_next(&delims);
         while (*p == '"' && !closing) {
-            mark = marks_next(&marks);
+            mark = delimiters_next(&delims);
             if (*mark == '"' && mark[1] == '"') {
                 escaped = true;
-                marks_next(&marks);
+                delimiters_next(&delims);
             } else if (*mark == '"') {
                 closing = mark;
             } else if (mark == s->end) {
@@ -65,7 +65,7 @@ static bool next_csv(struct splitter *s, struct raw_record *r)
             }
         }
         while (*mark == '"')
-            mark = marks_next(&marks);
+            mark = delimiters_next(&delims);
         const uint8_t *end = *mark == '\n' ? before_returns(p, mark) : mark;
         if (closing) {
             bool stray = !only_spaces(closing + 1, end);
@@ -79,21 +79,21 @@ static bool next_csv(struct splitter *s, struct raw_record *r)
         n++;
         p = mark + 1;
     } while (*mark != '\n');
-    s->marks = marks;
+    s->delims = delims;
     r->fields = n;
     return end_record(s, mark, r);
 }
 
 static bool next_line(struct splitter *s, struct raw_record *r)
 {
-    struct marks marks = s->marks;
+    struct delimiters delims = s->delims;
     struct field *const fields = s->fields;
     const unsigned wanted = s->wanted, most = s->counts ? UINT_MAX : wanted;
     const bool keeps_empty = s->syntax != TABLE_BLANKS;
     const uint8_t *p = s->at, *mark = NULL;
     unsigned n = 0;
     while (n < most && (!mark || *mark != '\n')) {
-        mark = marks_next(&marks);
+        mark = delimiters_next(&delims);
         const uint8_t *end = *mark == '\n' ? before_returns(p, mark) : mark;
         if (n < wanted)
             fields[n] = (struct field){p, (uint32_t)(end - p), false};
@@ -103,9 +103,9 @@ static bool next_line(struct splitter *s, struct raw_record *r)
     if (!mark || *mark != '\n') {
         mark = memchr(p, '\n', (size_t)(s->end - p) + 1);
         if (wanted && mark < s->end)
-            marks = marks_from(mark + 1, marks.a, marks.b);
+            delims = delimiters_from(mark + 1, delims.a, delims.b);
     }
-    s->marks = marks;
+    s->delims = delims;
     r->fields = n;
     return end_record(s, mark, r);
 }

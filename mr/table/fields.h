@@ -8,7 +8,7 @@
 #pragma once
 
 #include "mr/base/table_options.h"
-#include "mr/table/marks.h"
+#include "mr/table/delimiters.h"
 
 struct field {
     const uint8_t *p; /* without the outer quotes */
@@ -18,7 +18,7 @@ struct field {
 
 struct splitter {
     enum table_syntax syntax;
-    struct marks marks;
+    struct delimiters delims;
     const uint8_t *at, *end; /* what is left of the text */
     struct field *fields;    /* of the last record: its first `wanted` */
     unsigned wanted;
@@ -33,7 +33,7 @@ struct raw_record {
     bool runaway;      /* the same of a field with a newline, which indicates a missing quote */
 };
 
-/* p[n] must be a newline that is not part of the text, with MARKS_BLOCK readable bytes after it. */
+/* p[n] must be a newline that is not part of the text, with DELIMITERS_BLOCK readable bytes after it. */
 void splitter_start(struct splitter *s, char sep, const uint8_t *p, size_t n);
 /* False: the text ends within the record at s->at. */
 bool splitter_next(struct splitter *s, struct raw_record *ret);

@@ -205,6 +205,7 @@ struct walker {
         std::string_view token;
         const char *start = text + *at;
         if (*start != '"')
+            /* NOLINTNEXTLINE(bugprone-string-constructor): null is the empty text */
             token = *start == 'n' ? std::string_view(start, 0) : between(at, next);
         else if (!string(at, token))
             return false;

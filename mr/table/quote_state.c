@@ -3,7 +3,7 @@
 
 #include <string.h>
 #include "mr/base/record.h"
-#include "mr/table/marks.h"
+#include "mr/table/delimiters.h"
 
 /* --- one scan --------------------------------------------------------------------------------- */
 
@@ -34,8 +34,8 @@ void quote_scan_skip(struct quote_scan *s, char sep, struct bytes text)
     for (size_t at = 0; at < text.n && (next = memchr(text.p + at, '"', text.n - at));) {
         at = (size_t)(next - text.p);
         /* Where there is one quote, there are usually more. */
-        size_t n = text.n - at >= MARKS_BLOCK ? MARKS_BLOCK : 1;
-        for (uint64_t bits = n > 1 ? marks_vector(next, '"', '"') : 1; bits; bits &= bits - 1)
+        size_t n = text.n - at >= DELIMITERS_BLOCK ? DELIMITERS_BLOCK : 1;
+        for (uint64_t bits = n > 1 ? delimiters_vector(next, '"', '"') : 1; bits; bits &= bits - 1)
             if (next[__builtin_ctzll(bits)] == '"')
                 pass_quote(s, sep, text.p, at + (size_t)__builtin_ctzll(bits), &done);
         at += n;

@@ -10,11 +10,13 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "mr/task/native_proxy.h"
-#include "mr/task/reaper.h"
-#include "mr/task/sandbox.h"
-#include "mr/task/scratch.h"
-#include "mr/task/fork_server.h"
+#include "cluster/base/command_line.h"
+#include "cluster/base/version.h"
+#include "mr/task/process/native_proxy.h"
+#include "mr/task/process/reaper.h"
+#include "mr/task/process/sandbox.h"
+#include "mr/task/process/scratch.h"
+#include "mr/task/process/fork_server.h"
 
 #define BUDGET_DEFAULT MIB(96)
 
@@ -28,13 +30,14 @@ struct arguments {
 
 static int parse_arguments(int argc, char **argv, struct arguments *a)
 {
+    gboolean version = FALSE;
     const GOptionEntry entries[] = {
         {"partitions", 0, 0, G_OPTION_ARG_INT, &a->partitions, "partitions; 0: map-only", "N"},
         {"stage", 0, 0, G_OPTION_ARG_INT, &a->stage, "stage of the job, from 0", "N"},
         {"uid", 0, 0, G_OPTION_ARG_INT64, &a->uid, "user to become", "N"},
         {"gid", 0, 0, G_OPTION_ARG_INT64, &a->gid, "group to become", "N"},
         {"groups", 0, 0, G_OPTION_ARG_STRING_ARRAY, &a->groups, "other groups", "N,N"},
-        {"directory", 0, 0, G_OPTION_ARG_STRING, &a->directory, "scratch directory", "DIR"},
+        {"directory", 0, 0, G_OPTION_ARG_FILENAME, &a->directory, "scratch directory", "DIR"},
         {"cgroup", 0, 0, G_OPTION_ARG_FILENAME, &a->cgroup, "control group to run in", "DIR"},
         {"budget", 0, 0, G_OPTION_ARG_INT64, &a->budget, "memory for collecting", "BYTES"},
         {"spec", 0, 0, G_OPTION_ARG_FILENAME, &a->spec_file, "read the spec from a file", "FILE"},
@@ -48,13 +51,18 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"tray", 0, 0, G_OPTION_ARG_INT, &a->shm, "shared memory for the input", "FD"},
         {"local", 0, 0, G_OPTION_ARG_NONE, &a->local, "no other machine reads the output", NULL},
         {"raw", 0, 0, G_OPTION_ARG_NONE, &a->raw, "input is plain text", NULL},
+        {"version", 0, 0, G_OPTION_ARG_NONE, &version, "print the version and exit", NULL},
         {NULL},
     };
     GOptionContext *o = g_option_context_new("map|reduce|check|start - one attempt of a task");
     GError *err = NULL;
     g_option_context_add_main_entries(o, entries, NULL);
-    bool ok = g_option_context_parse(o, &argc, &argv, &err);
+    bool ok = command_line_parse(o, &argc, &argv, &err);
     g_option_context_free(o);
+    if (ok && version) {
+        (void)printf("raftfs-task %s\n", version_full);
+        exit(EXIT_SUCCESS);
+    }
     if (!ok) {
         fprintf(stderr, "raftfs-task: %s\n", err->message);
         g_error_free(err);

@@ -5,11 +5,11 @@
  */
 #pragma once
 
-#include "mr/task/collect.h"
-#include "mr/task/headings.h"
-#include "mr/task/lines.h"
-#include "mr/task/merge.h"
-#include "mr/task/outbuf.h"
+#include "mr/task/sort/collect.h"
+#include "mr/task/builtin/headings.h"
+#include "mr/task/io/lines.h"
+#include "mr/task/sort/merge.h"
+#include "mr/task/io/outbuf.h"
 #include "mr/spec/spec.h"
 #include "mr/task/taskio.h"
 

@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 #include "cluster/base/nearest.h"
 #include "mr/base/escape.h"
-#include "mr/task/map_table.h"
+#include "mr/task/io/map_table.h"
 
 #define SHOWN_RECORDS 5
 #define SHOWN_BYTES   200  /* of a field or record */

@@ -4,13 +4,13 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
-#include "mr/task/builtin.h"
-#include "mr/task/command.h"
-#include "mr/task/input.h"
-#include "mr/task/map_table.h"
-#include "mr/task/native.h"
-#include "mr/task/skip.h"
-#include "mr/task/spill_scan.h"
+#include "mr/task/builtin/builtin.h"
+#include "mr/task/io/input.h"
+#include "mr/task/io/map_table.h"
+#include "mr/task/process/command.h"
+#include "mr/task/process/native.h"
+#include "mr/task/process/skip.h"
+#include "mr/task/sort/spill_scan.h"
 
 #define OUT_BYTES KIB(256)
 

@@ -5,12 +5,12 @@
 #include <string.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
-#include "mr/task/sort_key.h"
-#include "mr/task/command.h"
-#include "mr/task/native.h"
-#include "mr/task/reducer.h"
-#include "mr/task/scratch.h"
-#include "mr/task/skip.h"
+#include "mr/task/sort/sort_key.h"
+#include "mr/task/process/command.h"
+#include "mr/task/process/native.h"
+#include "mr/task/builtin/reducer.h"
+#include "mr/task/process/scratch.h"
+#include "mr/task/process/skip.h"
 
 #define OUT_BYTES  KIB(256)
 #define FEED_BYTES KIB(256)

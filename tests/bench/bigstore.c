@@ -16,8 +16,8 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/codec.h"
 #include "cluster/base/rng.h"
-#include "cluster/store/rocks.h"
-#include "cluster/store/rocks_files.h"
+#include "cluster/store/state/rocks.h"
+#include "cluster/store/state/rocks_files.h"
 
 #define STORES       3
 #define BLOCK        KIB(64)

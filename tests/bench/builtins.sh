@@ -6,13 +6,12 @@
 #
 #   sh tests/bench/builtins.sh [MIB] [ROUNDS] [NAME]     default 200 3 and all; an embedded store of one replica
 #
-# Both write their results to the same disk, and sync them. Text comes from the yardstick gentext (SHARED).
+# Both write their results to the same disk, and sync them.
 . "$(dirname "$0")/../lib/bench.sh"
 mib=${1:-200} rounds=${2:-3} only=${3:-}
 LC_ALL=C
 export LC_ALL
-yardstick gentext -lm
-./gentext "$mib" >text || skip "gentext: see above; Debian has word lists, e.g. wamerican"
+gentext "$mib" >text || skip "gentext: see above; Debian has word lists, e.g. wamerican"
 builtins pairs text "$mib" >pairs || fail "pairs"
 builtins words text && cat part-* >table || fail "words"
 embedded_mount mnt || fail "mount"

@@ -3,30 +3,42 @@
 # fs.sh - everyday programs on raftfs over a network with latency, beside a FUSE daemon that does nothing, CephFS and
 # MooseFS. Prints one table of medians for each delay, and asserts nothing. Needs root.
 #
-#   sh tests/bench/fs.sh                                                        everything; takes hours
+#   FORMATS="markdown mdoc" sh tests/bench/fs.sh                                for README.md and the manual
 #   RTT_US=1000 SYSTEMS='null writeback' WORKLOADS='tar rm' FILES=200 RUNS=1 sh tests/bench/fs.sh
 #   SYSTEMS='raftfs raftfs@/src/old/build/gcc' sh tests/bench/fs.sh             compares two builds
 #
 #   variable    default                              meaning
-#   RTT_US      0 1000 10000                         round trips between any two machines, in microseconds
-#   SYSTEMS     null raftfs writeback ceph moosefs   see fs_systems.sh; one that is not installed is skipped
-#   WORKLOADS   tar cp git rm checkout make          also: mkdir find grep sqlite write read randread truncate
-#   FILES       2000                                 files in the tree: the first ones of /usr/include
+#   RTT_US      1000                                 round trips between any two machines, in microseconds
+#   SYSTEMS     null raftfs writeback moosefs ceph   see fs_systems.sh; one that is not installed is skipped
+#   WORKLOADS   small large                          small: tar cp git grep regrep rm sqlite
+#                                                    large: write read randread randwrite syncwrite
+#                                                    also: checkout make mkdir find truncate
+#   FILES       1000                                 files in the tree: the first ones of /usr/include
 #   FILE_MB     256                                  size of the large file
 #   RUNS        3                                    each on a new cluster; the systems take turns
+#   FORMATS     text                                 of the tables; also: markdown mdoc
 #   AFTER                                            a command to run in the mount point after each workload
 #
-# Each workload is followed by `sync DIR`, so the next one starts with nothing left to write. The table has the seconds
-# without and with that, and their ratio to the null daemon. An "old" or "cold" workload starts on a new mount.
-delays=${RTT_US:-0 1000 10000}
+# Each workload is followed by `sync DIR`, so the next one starts with nothing left to write. A table has the seconds
+# without that, and in parentheses with it if it adds a tenth and 0.1 s. An "old" or "cold" workload starts on a new
+# mount; the servers keep their caches. Progress goes to standard error.
+delays=${RTT_US:-1000}
 unset RTT_US # this script makes its own network
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 # shellcheck source=fs_systems.sh
 . "$top/tests/bench/fs_systems.sh"
-systems=${SYSTEMS:-null raftfs writeback ceph moosefs}
-workloads=${WORKLOADS:-tar cp git rm checkout make}
-files=${FILES:-2000}
+systems=${SYSTEMS:-null raftfs writeback moosefs ceph}
+workloads=
+for workload in ${WORKLOADS:-small large}; do
+    case $workload in
+    small) workloads="$workloads tar cp git grep regrep rm sqlite" ;;
+    large) workloads="$workloads write read randread randwrite syncwrite" ;;
+    *) workloads="$workloads $workload" ;;
+    esac
+done
+formats=${FORMATS:-text}
+files=${FILES:-1000}
 file_mb=${FILE_MB:-256}
 work=$at/work
 need_fuse
@@ -64,7 +76,7 @@ input_project() {
 }
 input_large() { [ -e "$T/large" ] || head -c "${file_mb}M" /dev/urandom >"$T/large"; }
 
-# --- workloads: prepare_NAME is not timed, run_NAME is; both start in $work ---
+# --- workloads: prepare_NAME is not timed, run_NAME is; both start in $work. Random I/O and appends have 4 KiB ---
 
 need_tree() { [ -e tree ] || { prepare_tar && run_tar; }; }
 need_large() { [ -e large ] || { prepare_write && run_write; }; }
@@ -101,6 +113,9 @@ run_find() { find tree/include -printf '%s %m %T@ %p\n'; }
 prepare_grep() { need_tree && remount; }
 run_grep() { grep -r no_such_word tree/include || [ $? = 1 ]; }
 
+prepare_regrep() { need_tree && run_grep; }
+run_regrep() { run_grep; }
+
 prepare_sqlite() { sqlite3 db 'create table t (id integer primary key, v text)'; }
 run_sqlite() { seq -f "insert into t (v) values ('row %g');" $((files / 4)) | sqlite3 db; }
 
@@ -115,6 +130,19 @@ run_randread() {
     perl -e 'srand 1; open F, "<", "large" or die "$!\n";
         for (1 .. $ARGV[0]) { sysseek F, 4096 * int rand 256 * $ARGV[1], 0; sysread F, $b, 4096 or die "$!\n" }' \
         $((files / 2)) "$file_mb"
+}
+
+prepare_randwrite() { need_large && remount; }
+run_randwrite() {
+    perl -MIO::Handle -e 'srand 2; open F, "+<", "large" or die "$!\n"; $b = pack "C*", map { rand 256 } 1 .. 4096;
+        for (1 .. $ARGV[0]) { sysseek F, 4096 * int rand 256 * $ARGV[1], 0; syswrite F, $b or die "$!\n" }
+        F->sync and close F or die "$!\n"' $((files / 2)) "$file_mb"
+}
+
+prepare_syncwrite() { :; }
+run_syncwrite() {
+    perl -MIO::Handle -e 'srand 3; open F, ">", "log" or die "$!\n"; $b = pack "C*", map { rand 256 } 1 .. 4096;
+        for (1 .. $ARGV[0]) { syswrite F, $b and F->sync or die "$!\n" }' $((files / 4))
 }
 
 prepare_truncate() { :; }
@@ -135,10 +163,13 @@ title() { # WORKLOAD
     mkdir) echo "$((files / 8 * 2)) x mkdir, rmdir" ;;
     find) echo "find, cold" ;;
     grep) echo "grep -r, cold" ;;
+    regrep) echo "grep -r, again" ;;
     sqlite) echo "$((files / 4)) SQLite commits" ;;
     write) echo "write $file_mb MiB, fsync" ;;
     read) echo "read $file_mb MiB, cold" ;;
-    randread) echo "$((files / 2)) reads of 4 KiB, cold" ;;
+    randread) echo "$((files / 2)) random reads, cold" ;;
+    randwrite) echo "$((files / 2)) random writes, fsync" ;;
+    syncwrite) echo "$((files / 4)) x append, fsync" ;;
     truncate) echo "$((files / 4)) x write, ftruncate" ;;
     *) return 1 ;;
     esac
@@ -173,38 +204,47 @@ measure_system() {
 
 # --- the table ---
 
+median_of() { median <"results/$delay.$column.$1"; } # ROW
+cell() {                                             # ROW
+    awk -v row="$1" -v plain="$(median_of "$1")" -v synced="$([ "$1" = memory ] || median_of "$1.synced")" '
+        function seconds(s) { return sprintf(s < 0.995 ? "%.2f" : "%.1f", s) }
+        BEGIN {
+            printf "\t%s", (row == "memory" ? plain : seconds(plain))
+            if (synced - plain >= 0.1 && synced >= 1.1 * plain) printf " (%s)", seconds(synced)
+        }'
+}
 row() { # TITLE ROW
-    printf '%-28s' "$1"
-    null=
-    [ -z "$null_column" ] || [ "$2" = memory ] || null=$(median <"results/$delay.$null_column.$2")
-    for column in $(seq "$columns"); do
-        median <"results/$delay.$column.$2" | awk -v null="$null" -v row="$2" '
-            row == "memory" { printf " %18d", $1; next }
-            { printf " %18s", sprintf(null > 0 ? "%.2f (%.1fx)" : "%.2f", $1, null > 0 ? $1 / null : 0) }'
-    done
+    printf %s "$1"
+    for column in $(seq "$columns"); do cell "$2"; done
     echo
 }
 
-table() {
-    printf '\nround trip %s us, %s files; seconds, median of %s\n%-28s' "$delay" "$files" "$run" ''
-    for system in $installed; do printf ' %18s' "$system"; done
-    echo
-    for workload in $workloads; do
-        row "$(title "$workload")" "$workload"
-        row "  with sync" "$workload.synced"
+tables() {
+    {
+        printf Workload
+        for system in $installed; do printf '\t%s' "$system"; done | sed 's/\tceph/\tCephFS/; s/\tmoosefs/\tMooseFS/'
+        echo
+        for workload in $workloads; do row "$(title "$workload")" "$workload"; done
+        row "Memory of the mount, MB" memory
+    } >table
+    printf '\nround trip %s us, %s files; seconds, median of %s\n' "$delay" "$files" "$run"
+    for format in $formats; do
+        echo
+        awk -v format="$format" -f "$top/tests/bench/fs_table.awk" table
     done
-    row "peak memory of the mount, MB" memory
 }
 
 for workload in $workloads; do title "$workload" >/dev/null || fail "unknown workload: $workload"; done
-installed='' columns=0 null_column=''
+for format in $formats; do
+    case $format in text | markdown | mdoc) ;; *) fail "unknown format: $format" ;; esac
+done
+installed='' columns=0
 for system in $systems; do
     system_is_installed "$system" || {
         echo "skipped $system: not installed" >&2
         continue
     }
     installed="$installed $system" columns=$((columns + 1))
-    [ "$system" != null ] || null_column=$columns
 done
 mkdir results
 for delay in $delays; do
@@ -217,5 +257,5 @@ for delay in $delays; do
         done
     done
     lan_stop
-    table
+    tables
 done

@@ -3,7 +3,7 @@
 # fs_systems.sh - the filesystems that fs.sh compares, and their network. Sourced after lib/bench.sh.
 #
 # There are four machines, each a network namespace: three servers and a client. All packets between them pass through
-# slowlan, which delays them, for not every kernel has netem. The mount is $at.
+# slowlan, which delays them, for not every kernel has netem. They have no route to anywhere else. The mount is $at.
 #
 #   null         a FUSE daemon that keeps everything in memory, and uses no network
 #   raftfs       the cluster that `raftfsctl init` makes by default
@@ -16,6 +16,7 @@
 #   moosefs      one master and three chunk servers, with three copies
 #
 # Debian's packages: ceph-mon ceph-osd ceph-mds ceph-fuse; moosefs-master moosefs-chunkserver moosefs-client.
+# Only their programs are used, not their services or configuration.
 #
 #   lan_start RTT_US | lan_stop
 #   system_is_installed SYSTEM
@@ -39,8 +40,7 @@ on() {                        # MACHINE COMMAND...; `ip netns exec` would hide t
 
 lan_start() {
     [ "$(id -u)" = 0 ] || skip "needs root for network namespaces"
-    [ -e slowlan ] || yardstick slowlan
-    nice -n -15 "$T/slowlan" "$(machine '')" $client $(($1 / 2)) &
+    nice -n -15 slowlan "$(machine '')" $client $(($1 / 2)) &
     slowlan=$!
     wait_for 5 ip link show "$(machine $client)" || fail "slowlan makes no devices"
     for m in $(seq $client); do
@@ -63,11 +63,8 @@ is_idle() { [ -z "$(processes "$@")" ]; }
 
 # --- each system has KIND_servers and KIND_mount ---
 
-null_servers() {
-    # shellcheck disable=SC2046
-    [ -e nullfs ] || yardstick nullfs $(pkg-config --cflags --libs fuse3)
-}
-null_mount() { on $client "$T/nullfs" "$at"; }
+null_servers() { :; }
+null_mount() { on $client nullfs "$at"; }
 
 raftfs_ctl() { on $client "$build/cluster/ctl/raftfsctl" -c "$data/cluster/admin.conf" "$@"; }
 raftfs_servers() { # [MACHINE OF THE THIRD NODE]
@@ -150,7 +147,8 @@ moosefs_servers() {
     for m in 1 2 3; do
         mkdir -p "$data/$m/disk"
         echo "$data/$m/disk" >"$data/$m/disks"
-        moosefs_conf "$data/$m" "HDD_CONF_FILENAME = $data/$m/disks" "MASTER_HOST = $subnet.1"
+        moosefs_conf "$data/$m" "HDD_CONF_FILENAME = $data/$m/disks" "MASTER_HOST = $subnet.1" \
+            "CSSERV_LISTEN_PORT = $((9421 + m))" # tree.sh has all three on one machine
         on $m mfschunkserver -c "$data/$m/conf" start || return
     done
     moosefs_mount && on $client mfssetgoal 3 "$at" && on $client mfssettrashtime 0 "$at" &&
@@ -199,8 +197,8 @@ system_unmount() {
 # The null daemon would lose its files, and lets the kernel cache nothing anyway.
 system_remount() { [ "$kind" = null ] || { system_unmount && "${kind}_mount" >>"$T/start.log" 2>&1; }; }
 
-system_stop() {
-    system_unmount || return
+servers_stop() {
     processes 1 2 3 $client | xargs -r kill -KILL
     wait_for 60 is_idle 1 2 3 $client && rm -r "$data"
 }
+system_stop() { system_unmount && servers_stop; }

@@ -12,7 +12,6 @@ groups=0 # they are made here
 clients=${1:-64}
 seconds=${2:-4}
 files=${3:-1000}
-yardstick metabench -lpthread
 cluster_start 3
 cluster_mount m || fail "mount"
 
@@ -32,6 +31,13 @@ puts() { # WHAT
     printf '%s: puts/s %s, p50 %s us, p99 %s us; ' "$1" "$(cut -f 2 out)" "$(cut -f 3 out)" "$(cut -f 4 out)"
     cost "$(cut -f 8 out)"
 }
+# Four processes, each in its own directories a and b, run this Perl statement for their share of the
+# files, whose numbers are in $_. Prints the seconds.
+each_file() { # STATEMENT
+    begin=$(now)
+    seq 4 | xargs -P 4 -I @ perl -e "chdir 'm/@' or die; for (1 .. $files / 4) { $1 or die \$! }" || fail "$1"
+    since "$begin"
+}
 leads() { ctl leader move --group "$1" n1 >moved; }
 
 made=0
@@ -41,15 +47,16 @@ for groups in 1 2 4 8; do
     ctl --timeout 120 group join $(seq $((made + 1)) "$groups") >joined || fail "group join: $(cat joined)"
     made=$groups
     puts "$groups groups"
+    for i in 1 2 3 4; do mkdir -p "m/$i/a" "m/$i/b" || fail "mkdir"; done
     note
-    ./metabench m --threads 4 --files "$files" --only create --keep >created
-    printf '%s groups: creates/s %s, p50 %s us; ' "$groups" "$(cut -f 6 created)" "$(cut -f 7 created)"
-    cost "$(cut -f 4 created)"
+    created=$(each_file 'open F, ">a/$_" and close F')
+    awk -v g="$groups" -v n="$files" -v s="$created" 'BEGIN { printf "%s groups: creates/s %.0f; ", g, n / s }'
+    cost "$files"
+    within=$(each_file 'rename "a/$_", "a/new$_"') between=$(each_file 'rename "a/new$_", "b/$_"')
+    awk -v g="$groups" -v n=$((files / 4)) -v a="$within" -v b="$between" 'BEGIN {
+        printf "%s groups: mean rename %.0f us, between directories %.0f us (%.2f times)\n", g,
+            a * 1e6 / n, b * 1e6 / n, b / a }'
     rm -rf m/*
-    ./metabench m --threads 4 --files "$files" --only create,rename,rename_xdir >renamed
-    awk -v g="$groups" -F '\t' '{ p50[$1] = $7 } END {
-        printf "%s groups: rename %s us, between directories %s us (%.2f times)\n", g, p50["rename"],
-            p50["rename_xdir"], p50["rename_xdir"] / p50["rename"] }' renamed
 done
 for gid in $(seq "$groups"); do wait_for 20 leads "$gid" || fail "leader move: $(cat moved)"; done
 puts "$groups groups, n1 leads all"

@@ -1,11 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-executable('kvbench', 'kvbench.c', include_directories: root, implicit_include_directories: false,
-  dependencies: [client_dep, base_dep, threads])
-executable('movebench', 'movebench.c', include_directories: root, implicit_include_directories: false,
-  dependencies: [client_dep, base_dep, threads])
-executable('bigstore', 'bigstore.c', include_directories: root, implicit_include_directories: false,
-  dependencies: store_dep)
-executable('tlscopy', 'tlscopy.c', dependencies: [glib, openssl, threads])
-shared_module('words', 'words.c', include_directories: native_include)
-executable('builtins', 'builtins.c', dependencies: threads)
-executable('tables', 'tables.c')
+# A shell test uses kvbench, too. The other programs are built by `ninja bench`.
+alias_target('bench',
+  executable('kvbench', 'kvbench.c', include_directories: root, implicit_include_directories: false,
+    dependencies: [client_dep, base_dep, threads]),
+  executable('movebench', 'movebench.c', include_directories: root, implicit_include_directories: false,
+    dependencies: [client_dep, base_dep, threads], build_by_default: false),
+  executable('bigstore', 'bigstore.c', include_directories: root, implicit_include_directories: false,
+    dependencies: store_dep, build_by_default: false),
+  executable('builtins', 'builtins.c', dependencies: threads, build_by_default: false),
+  executable('gentext', 'gentext.c', dependencies: glib, build_by_default: false),
+  executable('nullfs', 'nullfs.c', dependencies: [fuse, glib], build_by_default: false),
+  executable('slowlan', 'slowlan.c', dependencies: glib, build_by_default: false),
+  executable('tables', 'tables.c', build_by_default: false),
+  executable('tlscopy', 'tlscopy.c', dependencies: [glib, openssl, threads], build_by_default: false),
+  shared_module('words', 'words.c', include_directories: native_include, build_by_default: false))

@@ -1,19 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# put.sh - one put against the machine's own floor, and what group commit gives. Prints, asserts
-# nothing.
+# put.sh - the latency of one put, and what group commit gives. Prints, asserts nothing.
 #
 #   sh tests/bench/put.sh [ROUNDS]        default 3; prints each round, then medians
-#
-# floor = two TLS loopback round trips (client-leader, leader-follower) + one in-place fdatasync
-# while three processes sync at once, measured in the same round with the yardsticks netping and
-# fsyncbench (SHARED, default ../shared/bench beside the checkout).
 #
 # With SCRAPE=1 before the line the nodes serve their metrics, and each is asked for them once a second.
 . "$(dirname "$0")/../lib/bench.sh"
 rounds=${1:-3}
-yardstick netping -lssl -lcrypto
-yardstick fsyncbench
 if [ -z "${SCRAPE:-}" ]; then
     cluster_start 3
 else
@@ -26,27 +19,21 @@ else
         curl -sf --fail-early --rate 1/s "http://127.0.0.1:$((port + 2 + i))/metrics?[1-99999]" >/dev/null &
     done
 fi
-mkdir sync
 for round in $(seq "$rounds"); do
-    rtt=$(./netping tls 2 | awk -F '\t' '/rtt64_p50/ { print $2 }')
-    sync=$(./fsyncbench sync 2 3 4096 overwrite | awk -F '\t' '{ print $3 }')
     one=$(kvbench "$T/cluster/client.conf" put 1 4 256)
     many=$(kvbench "$T/cluster/client.conf" put 64 4 256)
     most=$(kvbench "$T/cluster/client.conf" put 256 4 256)
     fewer=$(kvbench "$T/cluster/client.conf" put 256 4 256 8)
     get=$(kvbench "$T/cluster/client.conf" get 1 2 256)
-    printf 'round %s\trtt %s us\tfdatasync %s us\n%s\n%s\n%s\n%s\n%s\n' "$round" "$rtt" "$sync" \
-        "$one" "$many" "$most" "$fewer" "$get"
-    printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$rtt" "$sync" "$(echo "$one" | cut -f 2,3)" \
+    printf '%s\n' "round $round" "$one" "$many" "$most" "$fewer" "$get"
+    printf '%s\t%s\t%s\t%s\n' "$(echo "$one" | cut -f 2,3)" \
         "$(echo "$many" | cut -f 2)" "$(echo "$most" | cut -f 2)" "$(echo "$fewer" | cut -f 2)" \
         >>rounds
 done
 median_of() { cut -f "$1" rounds | median; }
-awk -v rtt="$(median_of 1)" -v sync="$(median_of 2)" -v ops="$(median_of 3)" -v p50="$(median_of 4)" \
-    -v many="$(median_of 5)" -v most="$(median_of 6)" -v fewer="$(median_of 7)" 'BEGIN {
-        floor = 2 * rtt + sync
-        printf "floor %.0f us = 2 x %.1f + %.1f\n", floor, rtt, sync
-        printf "one client: median %.0f us = %.2f x the floor, %.0f puts/s\n", p50, p50 / floor, ops
+awk -v ops="$(median_of 1)" -v p50="$(median_of 2)" \
+    -v many="$(median_of 3)" -v most="$(median_of 4)" -v fewer="$(median_of 5)" 'BEGIN {
+        printf "one client: median %.0f us, %.0f puts/s\n", p50, ops
         printf "64 clients: %.0f puts/s = %.1f x one client\n", many, many / ops
         printf "256 clients: %.0f puts/s = %.1f x one client\n", most, most / ops
         printf "256 clients, 8 a thread: %.0f puts/s = %.1f x one client\n", fewer, fewer / ops }'

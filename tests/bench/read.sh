@@ -41,7 +41,6 @@ cluster_mount reader || fail "mount"
 openssl enc -aes-128-ctr -pass pass:x -nosalt </dev/zero 2>/dev/null | head -c "${mib}M" >writer/file || fail "write"
 lead=$(leader)
 for _ in $(seq "$rounds"); do
-    [ ! -x "$shared/quiet.sh" ] || "$shared/quiet.sh" 30
     rate disk "$(stored "$lead" | xargs cat | wc -c)" straight
     again
     forget

@@ -4,18 +4,19 @@
 #
 #   sh tests/bench/tree.sh [FILES [SYSTEM...]]      default: 1000000 raftfs ext4 moosefs
 #
-# raftfs is a private store of one node. ext4 is made in an image, so that it can be started. MooseFS is started
-# with $SHARED/peer_moosefs.sh. These two need root. Compare within one run only.
+# raftfs is a private store of one node. ext4 is made in an image, so that it can be started. MooseFS is that of
+# fs_systems.sh, but all on one machine. These two need root. Compare within one run only.
 #
 # A tenth of the files is in one directory, the others are in directories of 1,000. They are empty. Eight programs
 # make them at a time. `find -size` looks at each file, `find` at names alone. "start" is from the command to the
 # first answer. The memory of ext4 is what the kernel keeps of its inodes and names, and would give back.
 . "$(dirname "$0")/../lib/bench.sh"
+# shellcheck source=fs_systems.sh
+. "$top/tests/bench/fs_systems.sh"
 files=${1:-1000000}
 [ $# -eq 0 ] || shift
 systems=${*:-raftfs ext4 moosefs}
 writers=8
-moose=/var/tmp/bench/moosefs
 
 fill() { # FIRST COUNT: makes so many files here
     i=$1
@@ -77,14 +78,20 @@ ext4_memory() { printf '%-24s %8d MB\n' "memory of the kernel" $((($(slabs) - sl
 # An inode has 256 bytes, which df(1) does not count.
 ext4_disk() { df -k --output=used,iused "$at" | awk 'END { printf "%-24s %8d MB\n", "disk", ($1 + $2 / 4) / 1024 }'; }
 
-in_moose() { nsenter --net=/run/netns/benchmfs "$@" >>moosefs.log 2>&1; }
-moosefs_make() { at=$moose/mnt && "$shared/peer_moosefs.sh" up "$moose" >moosefs.log 2>&1; }
-moosefs_start() { in_moose mfsmaster -c "$moose/m/mfsmaster.cfg" start && in_moose mfsmount "$at" -H 10.254.4.1; }
-moosefs_stop() { umount "$at" && in_moose mfsmaster -c "$moose/m/mfsmaster.cfg" stop; }
-moosefs_end() { "$shared/peer_moosefs.sh" down "$moose" >>moosefs.log 2>&1; }
+# One namespace stands for all machines, so that no packet passes through slowlan.
+machine() { echo "rf$$"; }
+moosefs_make() {
+    at=$T/mnt namespaces=$(machine)
+    ip netns add "$namespaces" && on 1 ip link set lo up && on 1 ip address add "$subnet.1/32" dev lo &&
+        system_start moosefs
+}
+moosefs_master() { on 1 mfsmaster -c "$master/conf" "$1" >>moosefs.log 2>&1; }
+moosefs_start() { moosefs_master start && moosefs_mount >>moosefs.log 2>&1; }
+moosefs_stop() { umount "$at" && moosefs_master stop; }
+moosefs_end() { umount "$at" && servers_stop && ip netns del "$namespaces"; }
 # shellcheck disable=SC2046
-moosefs_memory() { memory $(pgrep -f "^mfs.*$moose"); }
-moosefs_disk() { disk "$moose"; }
+moosefs_memory() { memory $(processes 1); }
+moosefs_disk() { disk "$data"; }
 
 start() { "${system}_start" && ls "$place"; }
 

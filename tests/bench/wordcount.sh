@@ -5,11 +5,10 @@
 #
 #   sh tests/bench/wordcount.sh [MIB] [ROUNDS]     default 200 3; an embedded store of one replica
 #
-# Shell tools read the text from a local disk. Text comes from the yardstick gentext (SHARED).
+# Shell tools read the text from a local disk.
 . "$(dirname "$0")/../lib/bench.sh"
 mib=${1:-200} rounds=${2:-3}
-yardstick gentext -lm
-./gentext "$mib" >text || skip "gentext: see above; Debian has word lists, e.g. wamerican"
+gentext "$mib" >text || skip "gentext: see above; Debian has word lists, e.g. wamerican"
 LC_ALL=C
 export LC_ALL
 embedded_mount mnt || fail "mount"

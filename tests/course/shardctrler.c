@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The shard controller lab of 2021 to 2024, asked of whoever leads group 0 while the shards really
- * move. That any change is balanced and minimal is tests/unit/kv/config.c's.
+ * move. That any change is balanced and minimal is tests/unit/kv/meta/config.c's.
  */
 #include "tests/course/shards.h"
 

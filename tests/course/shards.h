@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "cluster/kv/config.h"
+#include "cluster/kv/meta/config.h"
 #include "tests/course/course.h"
 
 #define HOME 3 /* nodes of a group */

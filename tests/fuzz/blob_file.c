@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A blob file of RocksDB, whose keys the collector lists. */
-#include "cluster/store/blob_file.h"
+#include "cluster/store/state/blob_file.h"
 #include <fcntl.h>
 #include <unistd.h>
 #include "tests/fuzz/fuzz.h"

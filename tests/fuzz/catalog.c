@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* DIR/wal/catalog, and the index that is built from it. */
-#include "cluster/store/archive_catalog.h"
+#include "cluster/store/wal/archive_catalog.h"
 #include "tests/fuzz/fuzz.h"
 
 static void ask_for_all(const struct log_index *x, const struct log_group *g)

@@ -3,9 +3,9 @@
  * Commands of the log, into the state machine of group 0 or 1: what an entry holds is what some
  * client or node has sent. An input is a row of them, each behind its length (u16).
  */
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 #include "cluster/base/buf.h"
-#include "cluster/kv/marks.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/store_mem.h"
 
@@ -114,7 +114,7 @@ static void seed_snapshots(void)
             LIST(kv_write, writes, {KV_CLONE, KEY("\1b"), KEY("\1bz"), i, KEY("\1a")}));
     ADD(KV_CMD_TXN, txn, LIST(kv_compare, compares, {KV_EMPTY_RANGE, KEY("\1c"), KEY("\2")}),
         LIST(kv_read, reads, {KV_GET, KEY("\1a1")}, {KV_SCAN_CHANGED, KEY("\1"), KEY("\2"), 1},
-             {KV_SCAN_SINCE, KEY("\1"), KEY("\2"), 1, 2}));
+             {KV_SCAN_SINCE, KEY("\1"), KEY("\2"), 1, 2}, {KV_SCAN_BODIES, KEY("\1"), KEY("\2")}));
     ADD(KV_CMD_TXN, txn, .client = 1, .seq = 5,
         LIST(kv_write, writes, {KV_DELETE_RANGE, KEY("\1"), KEY("\2"), .arg = 3}));
     ADD(KV_CMD_MARK_DROP, mark_drop, LIST(mark_id, marks, {1}));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The stream of a delta becomes files; the same bytes stand for a catalog and for names in partial/. */
-#include "cluster/store/delta.h"
-#include "cluster/store/catalog.h"
+#include "cluster/store/state/delta.h"
+#include "cluster/store/state/file_ids.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/files_mem.h"
 
@@ -22,7 +22,7 @@ static void put_leftovers(struct store_files *fs, struct bytes in)
     g_autofree char *name = g_strndup(n ? (const char *)in.p + in.n - n : "", n);
     g_autofree char *path = g_strconcat("/store/partial/1", name, NULL);
     ASSERT(fs->make_dir(fs, "/store") == 0 && fs->make_dir(fs, "/store/partial") == 0);
-    put_file(fs, "/store/" CATALOG_FILE, in);
+    put_file(fs, "/store/" FILE_IDS_NAME, in);
     put_file(fs, "/store/1.sst", bytes_str("table"));
     put_file(fs, path, bytes_str("table"));
 }

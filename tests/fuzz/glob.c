@@ -131,6 +131,12 @@ int volume_list_snapshots(struct volume *v UNUSED, fs_ino dir UNUSED, uint64_t a
     return -EOPNOTSUPP;
 }
 
+int volume_ancestors_access(struct volume *snapshot UNUSED, fs_ino dir UNUSED,
+                            const struct volume_caller *who UNUSED, bool groups_known UNUSED)
+{
+    return -ESTALE;
+}
+
 int volume_readlink(struct volume *v UNUSED, fs_ino ino UNUSED, char *buf UNUSED)
 {
     return -EINVAL;

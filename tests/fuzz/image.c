@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A snapshot's stream: it becomes files, in its own directory and nowhere else. */
-#include "cluster/store/image.h"
+#include "cluster/store/state/image.h"
 #include <sys/stat.h>
 #include <unistd.h>
 #include "tests/fuzz/fuzz.h"

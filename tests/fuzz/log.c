@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The write-ahead log: recovery of one segment with these bytes. */
-#include "cluster/store/wal.h"
+#include "cluster/store/wal/wal.h"
 #include <unistd.h>
-#include "cluster/store/inspect.h"
+#include "cluster/store/wal/inspect.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SEGMENT "0000000000000001.seg"

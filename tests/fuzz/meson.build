@@ -1,37 +1,38 @@
 # SPDX-License-Identifier: Apache-2.0
-# Only where all code counts its branches for libFuzzer: clang, and -Dc_args=-fsanitize=fuzzer-no-link
-# (tests/run.sh, tests/fuzz/run.sh).
-if get_option('c_args').contains('-fsanitize=fuzzer-no-link')
-  # Hot ones first. no_crc: checksums are 0, or nothing would ever come through.
-  fuzz_targets = {
-    'messages': [['no_crc.c'], [base_dep]],
-    'commands': [[], [kv_dep, store_mem_dep]],
-    'raft': [['../../cluster/node/link/wire.c'], [raft_dep]],
-    'log': [['no_crc.c'], [store_dep]],
-    'catalog': [['no_crc.c'], [store_dep]],
-    'pattern': [[], [mr_base_dep]],
-    'table': [[], [mr_table_dep]],
-    'partial': [[], [mr_task_dep]],
-    'glob': [['../../mr/glob.c', '../../mr/location.c'], [mr_base_dep]],
-    'rows': [['../../fs/acl/acl.c', '../../fs/schema/schema.c', '../../fs/schema/siphash.c', '../../mr/schema.c'], [base_dep]],
-    # They read a file of mr/ in whole, whose other half wants what is not linked.
-    'spec': [['../../mr/after.c', '../../mr/jobs/jobs_file.c', '../../mr/jobs/text.c', '../../mr/schema.c'], [specs_dep]],
-    'task': [[], [base_dep]],
-    'stderr': [[], [base_dep]],
-    'spill': [['no_crc.c'], [mr_base_dep]],
-    'blob_file': [[], [store_dep]],
-    'image': [['no_crc.c'], [store_dep]],
-    'delta': [['no_crc.c'], [store_mem_dep]],
-    'backup': [['no_crc.c'], [backup_stream_dep]],
-    'history': [['no_crc.c', '../../cluster/page/history.c'], [survey_dep]],
-    'conf': [[], [base_dep]],
-    'identity': [[], [base_dep]],
-    'guest': [[], [guest_fixture_dep]],
-  }
-  foreach name, with : fuzz_targets
-    executable('fuzz_' + name, name + '.c', 'fuzz.c', with[0],
-      include_directories: root, implicit_include_directories: false,
-      link_args: ['-fsanitize=fuzzer'] + (name in ['spec', 'task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),
-      dependencies: with[1] + [glib, threads])
-  endforeach
-endif
+# Hot ones first. no_crc: checksums are 0, or nothing would ever come through.
+fuzz_targets = {
+  'messages': [['no_crc.c'], [base_dep]],
+  'commands': [[], [kv_dep, store_mem_dep]],
+  'raft': [['../../cluster/node/link/wire.c'], [raft_dep]],
+  'log': [['no_crc.c'], [store_dep]],
+  'catalog': [['no_crc.c'], [store_dep]],
+  'pattern': [[], [mr_base_dep]],
+  'table': [[], [mr_table_dep]],
+  'partial': [[], [mr_task_dep]],
+  'glob': [['../../mr/glob.c', '../../mr/location.c'], [mr_base_dep]],
+  'rows': [['../../fs/acl/acl.c', '../../fs/acl/capability.c', '../../fs/schema/schema.c', '../../fs/schema/siphash.c', '../../mr/schema.c'], [base_dep]],
+  # They read a file of mr/ in whole, whose other half wants what is not linked.
+  'spec': [['../../mr/after.c', '../../mr/jobs/jobs_file.c', '../../mr/jobs/text.c', '../../mr/schema.c'], [specs_dep]],
+  'task': [[], [base_dep]],
+  'stderr': [[], [base_dep]],
+  'spill': [['no_crc.c'], [mr_base_dep]],
+  'blob_file': [[], [store_dep]],
+  'image': [['no_crc.c'], [store_dep]],
+  'delta': [['no_crc.c'], [store_mem_dep]],
+  'backup': [['no_crc.c'], [backup_stream_dep]],
+  'history': [['no_crc.c', '../../cluster/page/load_samples.c'], [survey_dep]],
+  'conf': [[], [base_dep]],
+  'identity': [[], [base_dep]],
+  'guest': [[], [guest_fixture_dep]],
+}
+
+# They are programs only where all code counts its branches for libFuzzer (run.sh). Other builds know their names and
+# sources, for tests/run.sh and tests/lint.sh, and do not compile them.
+fuzzing = get_option('c_args').contains('-fsanitize=fuzzer-no-link')
+foreach name, with : fuzz_targets
+  build_target('fuzz_' + name, name + '.c', 'fuzz.c', with[0],
+    target_type: fuzzing ? 'executable' : 'static_library', build_by_default: fuzzing,
+    include_directories: root, implicit_include_directories: false,
+    link_args: ['-fsanitize=fuzzer'] + (name in ['spec', 'task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),
+    dependencies: with[1] + [glib, threads])
+endforeach

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The values of @sum and its kin, one record a line; and any bytes as their partial result. */
-#include "mr/task/partial.h"
+#include "mr/task/builtin/partial.h"
 #include "tests/fuzz/fuzz.h"
 
 static void write_sum(struct bytes a, struct bytes b, struct enc *text)

@@ -4,7 +4,7 @@
 #
 #   sh tests/fuzz/run.sh                 every target, so many runs from a fixed seed, as tests/run.sh does
 #   sh tests/fuzz/run.sh NAME            only those whose name contains NAME
-#   sh tests/fuzz/run.sh --only NAME...  exactly these
+#   sh tests/fuzz/run.sh --only NAME...  exactly these; --build only builds them
 #   sh tests/fuzz/run.sh NAME SECONDS    one target for so long, from a fresh seed; the inputs that were
 #                                        worth keeping stay in build/fuzz/corpus/NAME for the next time
 #
@@ -12,6 +12,7 @@
 # last line is the command that runs it again. Only ten seconds end a run: the machine may be busy.
 # RAFTFS_BUILD: where to build, default build/ in the checkout.
 set -u
+. "$(dirname "$0")/../lib/prepare.sh"
 top=$(cd "$(dirname "$0")/../.." && pwd)
 build=${RAFTFS_BUILD:-$top/build}/fuzz
 
@@ -57,51 +58,50 @@ one() { # NAME [SECONDS]
 }
 
 # Those whose name contains the text.
-names() {
-    sed -n "s/^    '\([a-z]*\)': \[.*/fuzz:\1/p" "$top/tests/fuzz/meson.build" | grep -F -- "$1" | sed 's/^fuzz://'
-}
+names() { fuzz_targets "$build" | grep -F -- "$1"; }
 
 if [ "${1:-}" = --one ]; then # by ourselves, below
     one "$2"
     echo $? >"$build/$2.status"
     exit 0
 fi
-if [ "${1:-}" = --list ]; then
-    names "${2:-}"
-    exit 0
-fi
-if [ "${1:-}" = --only ]; then
-    shift
-    targets=$(printf '%s\n' "$@")
-    set --
+# A directory in which the C++ files are not instrumented has another compiler, which meson cannot change.
+grep -qs '"cpp_args", "value": \["-fsanitize=fuzzer' "$build/meson-info/intro-buildoptions.json" ||
+    rm -rf "$build/build.ninja" "$build/meson-private"
+flags='-fsanitize=fuzzer-no-link -gline-tables-only' targets=build.ninja
+export CC="${CC:-$(command -v ccache) clang}" CXX="${CXX:-$(command -v ccache) clang++}"
+if [ -f "$build/build.ninja" ]; then
+    build_into "$build"
 else
-    targets=$(names '' | grep -xF -- "${1:-}" || names "${1:-}")
-fi
-[ -n "$targets" ] || {
+    build_into "$build" -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Ddebug=false \
+        "-Dc_args=$flags" "-Dcpp_args=$flags"
+fi || exit 1
+
+only_build=false
+case ${1:-} in
+--only | --build)
+    [ "$1" = --only ] || only_build=true
+    shift
+    chosen=$(printf '%s\n' "$@")
+    set --
+    ;;
+*) chosen=$(names '' | grep -xF -- "${1:-}" || names "${1:-}") ;;
+esac
+[ -n "$chosen" ] || {
     echo "no target is called ${1:-}; there are: $(names '' | tr '\n' ' ')" >&2
     exit 2
 }
-[ -z "${2:-}" ] || [ "$(echo "$targets" | wc -l)" = 1 ] || {
-    echo "for so long only one can run; of these: $(echo "$targets" | tr '\n' ' ')" >&2
+[ -z "${2:-}" ] || [ "$(echo "$chosen" | wc -l)" = 1 ] || {
+    echo "for so long only one can run; of these: $(echo "$chosen" | tr '\n' ' ')" >&2
     exit 2
 }
 rm -f "$build"/*.status
-if [ ! -f "$build/build.ninja" ]; then
-    CC="${CC:-clang}" CC_LD=mold meson setup "$build" "$top" -Db_sanitize=address,undefined -Db_lundef=false \
-        -Doptimization=1 -Ddebug=false '-Dc_args=-fsanitize=fuzzer-no-link -gline-tables-only' >"$build.log" 2>&1 ||
-        {
-            tail -n 20 "$build.log"
-            exit 1
-        }
-fi
-# shellcheck disable=SC2046
-ninja -C "$build" $(for t in $targets; do echo "tests/fuzz/fuzz_$t"; done) >"$build.log" 2>&1 || {
-    grep -E -A5 'error|FAILED' "$build.log" | head -n 60
-    exit 1
-}
+targets=$(echo "$chosen" | sed 's|^|tests/fuzz/fuzz_|')
+build_into "$build" || exit 1
+! $only_build || exit 0
 if [ -n "${2:-}" ]; then
-    one "$targets" "$2"
+    one "$chosen" "$2"
     exit
 fi
-echo "$targets" | xargs -P 2 -n 1 sh "$0" --one
-for t in $targets; do [ "$(cat "$build/$t.status" 2>/dev/null)" = 0 ] || exit 1; done
+echo "$chosen" | xargs -P "$(nproc)" -n 1 sh "$0" --one
+for t in $chosen; do [ "$(cat "$build/$t.status" 2>/dev/null)" = 0 ] || exit 1; done

@@ -2,11 +2,10 @@
 # bench.sh - what the scripts of tests/bench share: sourced first, it brings the words of sh/lib.sh.
 #
 # Clusters have group 0 alone, so that numbers of different days compare; "groups=" before this line:
-# as many as raftfsctl init gives them. kvbench and movebench are on PATH.
+# as many as raftfsctl init gives them. The programs of tests/bench are on PATH.
 #
 # RTT_US=500 runs a script in a network namespace whose loopback has that round trip. Needs root.
 #
-#   yardstick NAME [FLAG...]   builds $SHARED/NAME.c (default ../shared/bench beside the checkout)
 #   median                     of numbers, one a line
 #   now | since BEGIN          seconds, with their fraction
 
@@ -14,14 +13,12 @@
 [ -z "${RTT_US:-}" ] || [ -n "${bench_namespace:-}" ] || exec unshare --net env bench_namespace=1 sh "$0" "$@"
 . "$(dirname "$0")/../sh/lib.sh"
 PATH=$bin/tests/bench:$PATH
-shared=${SHARED:-$top/../shared/bench}
+for program in "$top"/tests/bench/*.c; do
+    program=$(basename "$program" .c)
+    [ -e "$bin/tests/bench/$program" ] || [ -e "$bin/tests/bench/lib$program.so" ] ||
+        fail "$program is not built: run ninja -C $bin bench"
+done
 
-yardstick() {
-    yard=$1
-    shift
-    [ -f "$shared/$yard.c" ] || skip "no yardstick $yard in $shared"
-    gcc -O2 -o "$yard" "$shared/$yard.c" "$@" || fail "cannot build $yard"
-}
 now() { date +%s.%N; }
 since() { echo "$(now) $1" | awk '{ printf "%.3f\n", $1 - $2 }'; }
 median() { sort -g | awk '{ v[NR] = $1 } END { if (NR) print v[int((NR + 1) / 2)] }'; }
@@ -29,8 +26,7 @@ median() { sort -g | awk '{ v[NR] = $1 } END { if (NR) print v[int((NR + 1) / 2)
 # Not every kernel has netem. So what this namespace sends to 127.0.0.1 goes out through a tun device, and slowlan
 # returns it to the same device later.
 delay_loopback() {
-    yardstick slowlan
-    nice -n -15 "$T/slowlan" slow 2 $((RTT_US / 2)) &
+    nice -n -15 slowlan slow 2 $((RTT_US / 2)) &
     wait_for 5 ip link set slow1 mtu 65000 txqueuelen 5000 up && ip link set lo up &&
         sysctl -q net.ipv4.conf.slow1.route_localnet=1 net.ipv4.conf.slow1.accept_local=1 \
             net.ipv4.conf.slow1.rp_filter=0 net.ipv4.conf.all.rp_filter=0 &&

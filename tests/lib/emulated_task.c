@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <unistd.h>
-#include "mr/task/fork_server.h"
+#include "mr/task/process/fork_server.h"
 
 int main(int argc, char **argv)
 {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * files_mem.h - the file system of cluster/store/files.h in memory.
+ * files_mem.h - the file system of cluster/store/state/files.h in memory.
  *
  * Names are durable at once. A file has its size as soon as it is written, but reads as zeros until
  * it is synced: that is the worst that a crash could leave.
  */
 #pragma once
 
-#include "cluster/store/files.h"
+#include "cluster/store/state/files.h"
 
 struct store_files *files_mem_create(void);
 void files_mem_destroy(struct store_files *fs);

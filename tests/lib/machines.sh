@@ -6,6 +6,7 @@
 # memory: /usr and /etc are overlays of this machine's, with the programs of BUILD installed, and all other directories
 # begin empty. It has the user ann, and the commands of stand-ins/. The directory WORK is seen, read-only, at /run/work.
 # The machines share one PID namespace, so all their processes and mounts end with the command.
+# RAFTFS_DISK, such as 1G, is the size of the disk of each.
 #
 # The exit status is the command's, or 77 if this kernel cannot make the machines. The command is not run then.
 set -eu
@@ -45,7 +46,7 @@ install_programs() { # PREFIX
 boot() { # K
     root=$work/machines/$1 layers=$work/machines/$1.layers
     mkdir "$root" "$layers" "$layers/usr" "$layers/usr.work" "$layers/etc" "$layers/etc.work"
-    mount -t tmpfs -o mode=755 tmpfs "$root"
+    mount -t tmpfs -o "mode=755,size=${RAFTFS_DISK:-50%}" tmpfs "$root"
     cd "$root"
     mkdir -p usr etc dev/shm proc sys run/work run/machines run/old mnt srv/raftfs root home/ann tmp var/tmp var/lib var/log
     chmod 1777 tmp var/tmp dev/shm

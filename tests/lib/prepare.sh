@@ -7,6 +7,7 @@
 #   install_packages NAME...  those that are not installed, by apt-get
 #   build_into DIR OPTION...  meson setup with these options, and ninja of $targets or all. The log, DIR.log, is shown
 #                             only if it fails. mold, where installed, links the test programs in a tenth of the time
+#   fuzz_targets DIR          prints the names of the fuzz targets, as meson knows them in any build directory
 #   no_warnings LOG           fails, and prints them, if a compiler warned in this log of a build
 
 # shellcheck shell=sh
@@ -52,7 +53,7 @@ install_packages() {
 set_up() { # OPTION...
     if [ ! -f "$dir/build.ninja" ]; then
         linker=
-        ! command -v mold >/dev/null || linker=CC_LD=mold
+        ! command -v mold >/dev/null || linker='CC_LD=mold CXX_LD=mold'
         env $linker meson setup "$dir" "$top" "$@"
     elif [ $# -gt 0 ]; then
         meson setup --reconfigure "$dir" "$top" "$@"
@@ -72,5 +73,7 @@ build_into() {
     { grep -E -A5 'error|ERROR|FAILED' "$log" || tail -n 20 "$log"; } | head -n 60 >&2
     return 1
 }
+
+fuzz_targets() { jq -r '.[].name | select(startswith("fuzz_")) | ltrimstr("fuzz_")' "$1/meson-info/intro-targets.json"; }
 
 no_warnings() { [ -s "$1" ] && ! grep -E -A4 '^[^ ]+:[0-9]+:[0-9]+: warning: ' "$1"; }

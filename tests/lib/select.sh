@@ -63,7 +63,7 @@ selected_shell() {
 # A target belongs to the folders whose headers it includes.
 selected_fuzz() {
     [ "$tier" != quick ] || return 0
-    for name in $(sh "$top/tests/fuzz/run.sh" --list "$pattern"); do
+    for name in $(fuzz_targets "$build/gcc" | sed 's/^/fuzz:/' | grep -F -- "$pattern" | cut -d : -f 2); do
         case $folder in
         '' | tests/fuzz) echo "$name" ;;
         *) ! grep -q "^#include \"$folder/" "$top/tests/fuzz/$name.c" || echo "$name" ;;

@@ -7,7 +7,7 @@
 #include "tests/lib/store_mem.h"
 
 #include "cluster/base/codec.h"
-#include "cluster/store/job_thread.h"
+#include "cluster/store/state/job_thread.h"
 #include "tests/lib/files_mem.h"
 #include "tests/lib/tables_mem.h"
 #include "tests/lib/tree.h"

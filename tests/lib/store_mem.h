@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 struct store_mem_disk;
 struct store_mem_disk *store_mem_disk_create(void);

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "cluster/store/files.h"
+#include "cluster/store/state/files.h"
 #include "tests/lib/tree.h"
 
 /* Brings the tables in store_dir up to `state`, and links them into a new directory. */

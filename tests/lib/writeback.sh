@@ -4,6 +4,7 @@
 #   writeback_mount NAME [OPTIONS]   the cluster on $T/NAME, with the option; $holder is its process
 #   writeback_stat NAME FIELD        prints a number of NAME/.raftfs/writeback
 #   has_logged NAME                  fails the test unless that mount has used its log
+#   health_says TEXT                 has `raftfsctl health` this text?
 #   forget_mount NAME                after $holder was killed: unmounts NAME and evicts its session
 #   kill_at_random ROUND SECONDS     kills $holder within that time, at a moment that follows from the seed
 #   history COMMAND...               runs history.py
@@ -23,7 +24,7 @@ history() { "$python" "$top/tests/lib/history.py" "$@"; }
 
 # A new cluster raises its feature level and moves its shards to their groups. Until then the option does little.
 cluster_has_settled() {
-    ctl status --json | jq -e --arg groups "$groups" '.level >= 6 and .shards_moving == 0 and ($groups == "" or .config > 0)'
+    ctl status --json | jq -e --arg groups "$groups" '.level >= 7 and .shards_moving == 0 and ($groups == "" or .config > 0)'
 }
 writeback_mount() {
     name=$1
@@ -38,6 +39,7 @@ writeback_stat() {
 }
 has_logged() { [ "$(writeback_stat "$1" logged)" -gt 0 ] || fail "$1 has logged nothing"; }
 
+health_says() { ctl health 2>&1 | grep -qF "$1"; }
 evict() { ctl session evict "$(hostname):$T/$1" >/dev/null; }
 # A killed process may be left as a zombie, which has no command line.
 holder_has_ended() { ! grep -q . "/proc/$holder/cmdline"; }

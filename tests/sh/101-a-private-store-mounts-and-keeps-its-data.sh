@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: fs/fuse
 # `raftfs -o data=DIR MOUNTPOINT` alone: mounts, works, unmounts cleanly, finds everything again.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/fuse
 # -o replicas=3: three supervised raftfsd; each is killed in turn while files are written and read.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # SIGKILL of raftfs, then of its raftfsd: the next mount on the same place works at once.
 . "$(dirname "$0")/lib.sh"
 need_fuse

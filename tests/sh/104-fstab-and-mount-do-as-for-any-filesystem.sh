@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/fuse
 # Lines of fstab mount, once however often `mount -a` runs; the options of mount(8) do what they say.
 # mount(8) gives its helpers no PATH: raftfs must stand where a shell looks by itself. In a mount
 # namespace of our own it does.

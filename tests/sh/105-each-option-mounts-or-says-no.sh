@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # After raftfs with any option the mount is there and its status 0, or neither; and the mount is as asked.
 . "$(dirname "$0")/lib.sh"
 need_fuse

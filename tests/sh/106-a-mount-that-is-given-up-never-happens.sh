@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # Without a quorum raftfs says what it waits for; killed, it leaves nothing that mounts later. What is
 # mounted says in its log when its cluster is out of reach, and when it is back.
 . "$(dirname "$0")/lib.sh"

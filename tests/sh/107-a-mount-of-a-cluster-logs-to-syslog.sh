@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # What a mount of a cluster has to say comes to syslog: why it could not mount, and when and why it lost
 # the cluster.
 # /dev is our own here, in a mount namespace, with a syslog that writes to a file.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # The second raftfs on a directory is refused, also where the mount table writes its name otherwise;
 # a private store may lie on any disk, also one behind FUSE, but not on a raftfs.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # raftfs mounts where it was told and nowhere else, and a refusal names its cause.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # x-systemd.automount: autofs lets only the process group of its daemon reach the mount point, and
 # systemd runs mount(8) in that group. Here the test's own group plays that part.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # With umount.fuse.raftfs installed, nothing writes to a private store once umount(8) has returned.
 # The helper lies in /sbin only in a mount namespace of our own.
 if [ "$(id -u)" = 0 ] && [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null; then

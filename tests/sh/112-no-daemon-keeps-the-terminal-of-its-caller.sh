@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # Once mounted, neither raftfs nor its private store is in the session of its caller.
 . "$(dirname "$0")/lib.sh"
 need_fuse

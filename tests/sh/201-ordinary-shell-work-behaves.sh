@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: fs/file
 # cp -a, tar, mv, ln, chmod, chown, touch, truncate, find, grep, sed -i, rm -rf: results as on a disk.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: fs/file
 # git init, add, commit, gc, clone; sqlite3 with concurrent writers.
 . "$(dirname "$0")/lib.sh"
 need_fuse

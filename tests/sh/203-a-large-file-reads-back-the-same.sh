@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/file
 # 256 MiB (long: 1 GiB) written, read back after remount with the same SHA-256.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/file
 # Sparse files and what they take, truncate down and up, reads past the end, df.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: fs/file
 # An unlinked or replaced file stays readable and writable through what is open.
 . "$(dirname "$0")/lib.sh"
 need_fuse

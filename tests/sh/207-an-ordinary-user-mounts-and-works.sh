@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/fuse fs/acl
 # Without root: mount with fusermount3, private store in $HOME, unmount.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/fuse fs/acl
 # Permissions hold on a mount made by root: modes, owners, sticky directories.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/data cluster/store
 # A file that is saved again when there is no room for more keeps the old text, or gets a new one of its
 # size; df and fallocate say that the disk is full.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data cluster/store
 # On a full disk a file can be written as soon as one of its size was removed.
 . "$(dirname "$0")/lib.sh"
 need_fuse

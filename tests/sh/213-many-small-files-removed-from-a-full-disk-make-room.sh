@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data cluster/store
 # The disk is full of files of 1 MiB. Each second one is removed; nearly as many can be written again.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data
 # What the kernel asks raftfs for: a file is read by the megabyte, and a write is one request.
 . "$(dirname "$0")/lib.sh"
 need_fuse

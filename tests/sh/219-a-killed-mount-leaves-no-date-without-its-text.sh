@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data
 # tar gives each file its date after its text. If raftfs is killed in between, no file has its date but not its text.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data
 # While a process writes several pages at once, another one reads the first of them. Whatever the kernel has
 # made of that, the writer then reads what it has written, and a process that has mapped the file sees it, too: a
 # mapping asks for nothing. userfaultfd(2) stops write(2) between two pages.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/acl
 # Random ACLs, modes and callers get the same results on a mount, a write-back mount and a guest as on a local disk.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/acl
 # ACLs with everyday tools, on two mounts, for a guest that is one user, in an outage, and through a backup.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/acl mr/jobs
 # A job reads and writes what ACLs allow its user, and its result inherits the default ACL of its destination.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/quota fs/guest
 # Directory quotas with the usual tools, on a plain mount, a write-back mount and a guest.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/writeback.sh"
@@ -27,6 +28,14 @@ for mount in plain back guest; do
     same "$(listed plain /home/$mount)" "1048576 1048576 40 40 full" "the list"
     same "$(df --output=size,avail,itotal,iavail $dir | awk 'END { print $1, $2, $3, $4 }')" "1024 0 40 0" "df"
     rm $dir/sub/large && echo again >$dir/sub/38 || fail "a write right after rm"
+
+    say "$mount: so do extended attributes"
+    value=$(printf '%060000d' 0) count=0
+    while [ $count -lt 20 ] && setfattr -n user.$count -v "$value" $dir/sub/38 2>refusal; do count=$((count + 1)); done
+    same $count 17 "attributes of 60,000 bytes that fit"
+    grep -q "$full" refusal || fail "$(cat refusal)"
+    rm $dir/sub/38 && echo again >$dir/sub/38 || fail "replace the file"
+    becomes_exact plain /home/$mount
 done
 has_logged back
 same "$(writeback_stat back lost_changes)" 0 "changes that write-back has lost"

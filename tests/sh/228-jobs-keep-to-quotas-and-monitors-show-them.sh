@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/quota mr/service
 # A job's result is copied to an output under a quota, or the job fails. A node shows the quotas.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/quota.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/quota cluster/backup
 # The usage of a quota equals its tree after mounts were killed at work and while they counted, in a cluster that is
 # restored from a backup, and in one that is rescued.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/fuse cluster/kv
 # DIR/.snap on a private store: programs read a snapshot as they read the tree then, and change nothing in it.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse cluster/kv
 # The present permissions of DIR decide who enters DIR/.snap, and those of the snapshot decide below it.
 . "$(dirname "$0")/lib.sh"
 need_fuse

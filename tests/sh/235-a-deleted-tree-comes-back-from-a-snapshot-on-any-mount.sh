@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse cluster/kv
 # A snapshot on a cluster: it has all that a write-back mount did before it took it, outlives moves of shards and, in
 # the long form, a node; other mounts and a read-only one show it; and once it is removed it is stale.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: long. Folders: fs/fuse cluster/kv
 # A walk of a million files in snapshots takes no more memory than a third of it.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # Files move between the directories of a spool. A job counts each once or fails, and with `snapshot: yes` it never fails.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/data cluster/kv
 # cp of a large file makes a clone, also from a snapshot and over an existing file. Other mounts, jobs and an
 # incremental backup see an ordinary file. What cannot be cloned is copied, as is everything for a guest.
 # RAFTFS_CP names another cp, such as that of a newer Debian.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data cluster/kv
 # Random writes, truncations, holes and copy_file_range(2) through two mounts, one of them with write-back, leave the
 # same files as on a local disk (lib/clones.py).
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data cluster/kv
 # Clones take next to no space. On a full disk, and when the mount is killed, cp leaves no wrong contents.
 . "$(dirname "$0")/lib.sh"
 need_fuse

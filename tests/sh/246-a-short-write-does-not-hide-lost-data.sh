@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data
 # A flush fails in the middle of one large write(2). The kernel returns a short count in place of the error. The
 # program goes on, and must still learn that bytes it has written are lost.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: cluster/raftfsd
 # raftfsctl init, three raftfsd, put, get, scan, status in both forms.
 . "$(dirname "$0")/lib.sh"
 cluster_start 3

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/raftfsd
 # Plain HTTP, noise, wrong certificates, a thousand idle connections: dropped, and served on.
 . "$(dirname "$0")/lib.sh"
 command -v curl >/dev/null || skip "no curl"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/cache
 # What one mount closed the other sees; appends lose no line; O_EXCL, link and flock exclude.
 . "$(dirname "$0")/lib.sh"
 need_fuse

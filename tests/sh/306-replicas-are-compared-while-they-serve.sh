@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/ctl
 # raftfsctl check: three replicas agree; a row planted in one is found and named; a node that is down
 # is named, and one that lags or was restarted is waited for.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # With lease-reads on, a leader answers reads without asking anybody; one that was stopped while
 # another took over and took writes, and that goes on with a read as its first input, never answers
 # what was true before. With read-from any, nodes that follow answer reads, just as fresh.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # Groups join and leave and single shards move while small files, a database and a git repository are
 # written: no error, nothing lost; and what cannot be is refused without a change.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # A group joins and dies for good before it has any shard: what was on its way to it is taken back, and the
 # configuration can be changed again. When it comes back after all, it owns nothing. Where it has shards and
 # dies, no change begins that would wait for it for ever. Without any it does not keep its node.

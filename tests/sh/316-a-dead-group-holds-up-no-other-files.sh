@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # One of two groups is dead, and a hundred processes wait to write there. Other files are made, written, synced and
 # read meanwhile; processes that wait can be killed; and when the group is back all is written.
 . "$(dirname "$0")/lib.sh"

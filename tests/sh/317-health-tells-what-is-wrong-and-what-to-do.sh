@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/survey
 # raftfsctl health: its exit status and its words while nodes of a cluster end one by one.
 . "$(dirname "$0")/lib.sh"
 cluster_start 3

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/setup
 # raftfsctl cert: a further client that may only read; new certificates, and another authority, while the cluster serves.
 . "$(dirname "$0")/lib.sh"
 port=$(free_port 4)

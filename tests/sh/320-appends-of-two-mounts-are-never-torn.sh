@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data
 # What one write(2) appends lies together, though another mount appends to the same file; and a file that
 # is open for appending can be mapped.
 . "$(dirname "$0")/lib.sh"

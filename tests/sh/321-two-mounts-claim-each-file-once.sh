@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/tree
 # Work is taken from a queue by renaming it: of two mounts that do so at once one is told that it did.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/core
 # A laptop sleeps until its session has ended. Afterwards programs and open files go on; a program
 # that lost a lock or data hears of it once.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/tree
 # A directory that is open or current somewhere and is removed, here or by another mount, is empty and has
 # no links until the last one leaves it.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/tree
 # O_TMPFILE makes files without a name; renames leave whiteouts, as unions of directories need them.
 . "$(dirname "$0")/lib.sh"
 need_fuse

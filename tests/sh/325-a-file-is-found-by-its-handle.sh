@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/tree
 # A file handle, as an NFS server gives them out, leads to its file on another mount, too, and to none
 # when that is gone.
 . "$(dirname "$0")/lib.sh"

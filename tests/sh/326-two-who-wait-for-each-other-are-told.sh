@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/lock
 # Two processes want each other's fcntl lock: one gets EDEADLK, the other the lock.
 . "$(dirname "$0")/lib.sh"
 need_fuse

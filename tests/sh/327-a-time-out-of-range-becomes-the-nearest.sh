@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/file
 # Times before 1677 and after 2262 cannot be kept: as on other filesystems the nearest one is.
 . "$(dirname "$0")/lib.sh"
 need_fuse

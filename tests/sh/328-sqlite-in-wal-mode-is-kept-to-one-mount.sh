@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/lock
 # SQLite in WAL mode shares memory, which two mounts cannot: a process that opens the database on
 # the second one gets an error. On one mount many processes use it.
 . "$(dirname "$0")/lib.sh"

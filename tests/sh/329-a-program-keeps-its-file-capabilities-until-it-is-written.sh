@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/acl
 # setcap works, a program has what it was given; a change of its data or owner takes that away, and if
 # an ordinary user makes it, suid and sgid as well.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/acl
 # A user may be in thousands of groups; and only a process that may read trusted.* attributes is told their names.
 . "$(dirname "$0")/lib.sh"
 need_fuse

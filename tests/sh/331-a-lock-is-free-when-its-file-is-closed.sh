@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/lock
 # When close(2) has returned, the lock of the open file is gone, also for a process that does not wait for
 # it. But the lock stays while another descriptor of the same open file is there.
 . "$(dirname "$0")/lib.sh"

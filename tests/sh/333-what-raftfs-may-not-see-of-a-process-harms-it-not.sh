@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # /proc is mounted with hidepid=2 and raftfs may not look at others' processes: a slow close is no
 # reason to tell them EINTR.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/lock
 # A mount that is the only one to lock a file gives out the locks by itself. Another mount that wants one
 # gets it all the same, and two that work on a file at once exclude each other, lock by lock.
 . "$(dirname "$0")/lib.sh"

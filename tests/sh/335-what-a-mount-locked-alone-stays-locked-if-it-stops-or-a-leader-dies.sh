@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/lock
 # A mount gives out the locks of a file by itself, and one is held. Nobody else gets that lock while the mount
 # stands still, nor when the leader dies; and when the mount is killed, only after its session has ended.
 . "$(dirname "$0")/lib.sh"

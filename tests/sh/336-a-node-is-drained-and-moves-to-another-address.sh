@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # raftfsctl node drain, resume and address, as for an hour of maintenance after which the machine has
 # another address. A mount and jobs go on.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # The kernel keeps the attributes of a directory between the files that its own mount makes there. Still it shows
 # each of these changes, and a right that another mount takes is gone at once.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: fs/cache
 # One mount has looked at files, has them open or stands in their directory; another changes them; the
 # first sees the new state at once, in each way of looking. Four pairs play beside each other.
 . "$(dirname "$0")/lib.sh"

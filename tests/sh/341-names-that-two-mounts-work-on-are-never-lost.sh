@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # Two mounts create, link, rename and remove the same names of one directory: each operation that
 # succeeded took effect, and both see the same names afterwards.
 . "$(dirname "$0")/lib.sh"

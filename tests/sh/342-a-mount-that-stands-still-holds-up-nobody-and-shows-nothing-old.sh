@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # A mount has looked at files; then its raftfs is stopped, and later killed. Another mount changes these
 # files without waiting for the end of its session. The stopped one, when it goes on, shows the new state.
 . "$(dirname "$0")/lib.sh"

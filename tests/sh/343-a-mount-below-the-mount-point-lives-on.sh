@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # A tmpfs is mounted on a directory of one mount. Whatever another mount creates, renames and removes
 # beside this directory, it stays where it is.
 . "$(dirname "$0")/lib.sh"

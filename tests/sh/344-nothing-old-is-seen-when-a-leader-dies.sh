@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # The leader is killed, time and again, while one mount changes files and another looks at them at once:
 # both wait for the next leader, and what is seen is the new state.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: cluster/node cluster/client
 # A client keeps what it read, another one writes it all the time. Leaders hand over, are killed and
 # stand still: what was kept is never older than what was acknowledged, and after each of these it is
 # kept again.

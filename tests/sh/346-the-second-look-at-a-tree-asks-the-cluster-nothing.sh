@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/cache
 # find(1) over a tree that this mount has seen asks the cluster nothing, and shows at once what another mount changed.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # The kernel of one mount keeps attributes, so that it need not ask raftfs. Another mount changes the files:
 # the next look shows that, by path, through a descriptor and from within the directory; and who may no
 # longer do something may not.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # The kernel of a mount keeps the names of directories, so a path through them costs one request. Another
 # mount renames, removes and replaces such a directory: the next look shows that. Each mount looks at a
 # tree of its own, for after a change it keeps no names for a while.

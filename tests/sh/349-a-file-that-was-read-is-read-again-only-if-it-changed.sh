@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # The kernel keeps what it has read of a file when that is opened again. If another mount has written the file
 # since, it is read anew, also when size and time are as before.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # Processes of one mount have a file open: one writes to it without a pause, the other one reads what another
 # mount has written. It reads that, whether it takes a lock, maps the file, or does nothing of the kind.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # The kernel drops pages that another mount has changed, and waits for reads meanwhile. If raftfs is killed
 # or told to end then, it is gone all the same, and so are the programs that read.
 . "$(dirname "$0")/lib.sh"

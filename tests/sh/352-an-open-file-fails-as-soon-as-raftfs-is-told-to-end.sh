@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # raftfs is told to end while its cluster is silent, so it stays for what it has yet to write there. It is
 # unmounted already, and a program that has a file open is told so, also if two mounts have written to it.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # The kernel takes no new attributes of a file while a process writes to it. Still nobody opens, cuts or gives away
 # that file by rights which another mount has taken, and the rights that are left count.
 . "$(dirname "$0")/lib.sh"

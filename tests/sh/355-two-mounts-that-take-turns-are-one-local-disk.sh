@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # One program does things at random to a few files and directories, through descriptors that stay open on two
 # mounts, and does the same on a local disk. Before it turns to the other mount it syncs the descriptors that it has
 # written to, and no others. Every call gives the same on both. Then again, with the mount of a guest for the second

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # sendfile(2) and page faults use the kernel's pages without asking for the attributes. A web server that keeps
 # its descriptor must still get what another mount has saved since, also on a mount that may only read.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/cache
 # A linker maps its output, closes the descriptor, and only then writes. No close(2) is left to wait for the data,
 # so munmap(2) and exit must. They wait for writeback from Linux 6.16 on.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/http fs/fuse
 # The metrics of a node and of a mount keep to Prometheus' format and rules; the manual names all of them, and the
 # dashboard and the alert rules only what there is.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/fuse
 # .raftfs in the root of a mount has what raftfsctl prints, also while the cluster is away.
 . "$(dirname "$0")/lib.sh"
 need_fuse

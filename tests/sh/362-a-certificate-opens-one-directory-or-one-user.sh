@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: fs/guest
 # Guests: a certificate that opens one directory, one that is good for one user, and what they do not open.
 . "$(dirname "$0")/lib.sh"
 need_fuse

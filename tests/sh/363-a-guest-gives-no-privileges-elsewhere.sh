@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/guest
 # Root on a guest makes nothing that gives privileges on another mount, and loses what is moved out of its directory.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/guest
 # A guest's node is drained or restarted: open files go on, but for those with locks or without a name.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/guest
 # Mounts without a session are listed, and a guest finds nodes that its configuration file does not name.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/guest
 # What a guest's kernel does past read and write: sendfile, mappings after close, STATX. And F_GETLK across guests.
 here=$(realpath "$(dirname "$0")")
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/orphan
 # A file that is bound elsewhere or held by O_PATH stays whole when this mount or another one replaces it, until it is
 # let go. One that a kernel only has in its cache gives its space back.
 . "$(dirname "$0")/lib.sh"

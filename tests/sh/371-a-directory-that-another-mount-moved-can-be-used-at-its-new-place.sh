@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/tree
 # One mount has seen a directory, or is in it, and another one moves it. Nothing runs at the same time.
 . "$(dirname "$0")/lib.sh"
 need_fuse

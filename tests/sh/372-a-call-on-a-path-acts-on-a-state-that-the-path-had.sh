@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/tree
 # One mount replaces, removes and moves files and directories without a pause. Processes of another one make every call
 # that takes a path. None gets ESTALE, nor an error that no state of its path explains.
 . "$(dirname "$0")/lib.sh"

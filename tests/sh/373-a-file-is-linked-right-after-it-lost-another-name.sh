@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/tree
 # The kernel refuses to link a file of which it counts no links. It never counts too few, though processes of its mount
 # read the file meanwhile and another mount writes to it.
 . "$(dirname "$0")/lib.sh"

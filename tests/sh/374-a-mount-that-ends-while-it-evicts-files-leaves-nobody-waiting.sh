@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # Before Linux 6.18 raftfs waits for the lock of a directory to evict a file. A process that holds the lock waits for
 # raftfs. If raftfs is killed or told to end then, both end.
 . "$(dirname "$0")/lib.sh"

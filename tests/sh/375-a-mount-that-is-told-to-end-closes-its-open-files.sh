@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # No RELEASE comes for what is open when raftfs is told to end. It closes these files itself, and then its session:
 # other mounts wait neither for its locks nor for its answers about removed files.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/file
 # statx(2) reports when a file was made, and all else as stat(2) does.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # Each request that waits has a worker, and each worker has buffers for the largest request.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/guest
 # Each write that waits for the node has a thread of the guest's mount, which holds its data.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/writeback
 # The option writeback is refused where it cannot hold. `sync DIR` empties the log and the write buffers, and
 # .raftfs/writeback and the metrics show that.
 . "$(dirname "$0")/lib.sh"

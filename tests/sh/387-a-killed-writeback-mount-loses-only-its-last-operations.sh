@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: fs/writeback
 # A write-back mount is killed. Another mount finds the tree as it was after some operation, with the right link and
 # entry counts. That operation is at most a second old, and not before the last fsync, synchronous write or umount.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # A write-back mount is stopped. If it may have a log, others wait at what it holds, interruptibly, and health names it.
 # It loses the log only with its session, and then both sides report the loss. An idle mount delays nobody for long.
 . "$(dirname "$0")/lib.sh"
@@ -111,6 +112,24 @@ loss_is_reported() {
 say "its session is evicted: the loss is reported, and it refuses changes until it is mounted again"
 lose_log evicted evict a
 loss_is_reported
+
+say "or until its owner resumes it"
+lose_log resumed evict a
+expect_fail sync a -- "Input/output error"
+resume="setfattr -n raftfs.writeback -v resume"
+grep -qF "$resume '$T/a'" a/.raftfs/health && grep -qF "$resume" a.log || fail "no advice: $(cat a/.raftfs/health)"
+expect_fail setfattr -n raftfs.writeback -v other a -- "Invalid argument"
+# shellcheck disable=SC2086
+{
+    expect_fail $resume b -- "not supported"
+    [ "$(id -u)" != 0 ] || expect_fail setpriv --bounding-set -sys_admin $resume a -- "not permitted"
+    expect_fail mkdir a/new -- "Input/output error"
+    $resume a && $resume a || fail "resume"
+}
+same "$(writeback_stat a state)" on "the state"
+same "$(ls "a/$tree")" "$(ls "b/$tree")" "what is left"
+echo text >"a/$tree/new" && sync a && same "$(cat "b/$tree/new")" text "a new file" || fail "a change after that"
+ctl session dismiss >/dev/null || fail "dismiss"
 if [ "$(by_tier short long)" = long ]; then
     say "the same when its session times out"
     lose_log silent true

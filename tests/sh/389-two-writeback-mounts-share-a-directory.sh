@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # Two write-back mounts create files in one directory. None is lost, each name is won once, and the directory does not
 # bounce between them. The long form prints the rate beside that of two ordinary mounts.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # What a write-back mount has just done is seen at once by an ordinary mount, a read-only mount, a guest and a job, even
 # if they have the old state in their caches. A backup has a prefix of its operations, with all before `sync DIR`.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # The disk fills up while a write-back mount writes small files. The program gets ENOSPC, and each file whose close
 # succeeded is stored. Removing files works, and so does writing once there is space again.
 . "$(dirname "$0")/lib.sh"

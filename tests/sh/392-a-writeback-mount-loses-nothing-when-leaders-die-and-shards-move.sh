@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # Two write-back mounts work on trees of their own while leaders die, all nodes die at once and shards move. No operation
 # fails or is lost, and health reports no loss.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # A write-back mount is killed at random moments while git commits, switches branches and packs. `git fsck` then finds
 # nothing but dangling objects, and each commit before `sync DIR` is there. That is more than ext4 gives after a power
 # cut, which may leave empty objects: git does not sync them.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # A write-back mount is killed while SQLite commits, in each journal mode: right after a commit, or at a random moment.
 # The database is intact and has each commit that returned. In the default mode SQLite commits by an unlink that it does
 # not sync.

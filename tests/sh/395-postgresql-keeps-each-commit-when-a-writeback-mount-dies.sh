@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # A write-back mount is killed at random moments under PostgreSQL, which commits, creates and drops tables and makes
 # checkpoints. The server recovers with each commit that it acknowledged, and its checksums and indexes are right.
 . "$(dirname "$0")/lib.sh"

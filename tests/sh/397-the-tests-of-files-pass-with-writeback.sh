@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/writeback
 # Other shell tests, in their short forms, with `-o writeback` on all their mounts and on the first only. The short form
 # runs the comparison with a local disk and the coherence test; the long form each test below 700 that mounts.
 # TESTS: a regular expression for their numbers. WAYS: all, first or both.

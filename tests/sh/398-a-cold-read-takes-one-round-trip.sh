@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/data cluster/node
 # On the default cluster, leaders answer a mount's reads of a large file under its lease, without asking the other
 # nodes, and still show what another mount has just written. The kernel may keep enough in flight for a slow network.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/node
 # Each node is killed in turn, the leader too, while a mount writes: no error, nothing lost.
 . "$(dirname "$0")/lib.sh"
 need_fuse

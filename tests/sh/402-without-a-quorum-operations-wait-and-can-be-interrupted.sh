@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # Two of three nodes stopped: an operation waits, Ctrl-C ends it, status says why; then all goes on.
 . "$(dirname "$0")/lib.sh"
 need_fuse

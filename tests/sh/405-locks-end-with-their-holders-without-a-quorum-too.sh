@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/lock
 # A process that is killed, or closes a file, while no quorum answers lets go of its fcntl locks all the same.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # SIGTERM unmounts though one operation waits for a lock, or for a quorum.
 . "$(dirname "$0")/lib.sh"
 need_fuse

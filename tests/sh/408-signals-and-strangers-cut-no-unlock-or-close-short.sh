@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/lock
 # While the cluster does not answer, a signal that a program handles does not make it keep a lock it
 # lets go of, and a close waits, though raftfs cannot see the process (it has a PID namespace); so does
 # a mkdir whose process has a timer.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/lock
 # More threads want a lock than raftfs has workers: its holder can let go of it all the same, also when
 # the store has been started anew, and though each worker needs a descriptor.
 . "$(dirname "$0")/lib.sh"

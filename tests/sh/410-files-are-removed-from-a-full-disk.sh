@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # When the disk is so full that writes are refused, locks, mounts, truncation and rm still work.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # Without a quorum more threads wait than raftfs has workers, and nobody reads the kernel's INTERRUPTs:
 # they can be killed all the same.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # Something else has filled the disk while nothing ran: a private store starts all the same, shows
 # what it holds, and files can be removed.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # btrfs writes elsewhere what is overwritten, unless a file says otherwise: the log's segments, which
 # are used again and again, do, so that they find their room on a full disk.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # What files held that were removed is free a little later, also where nobody writes any more.
 . "$(dirname "$0")/lib.sh"
 need_fuse

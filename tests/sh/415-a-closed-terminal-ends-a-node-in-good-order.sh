@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/raftfsd
 # SIGHUP: a raftfsd whose terminal is closed hands over and says that it ends, as at SIGTERM. One
 # without a terminal, or started by nohup, goes on: nobody hung up.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
 # A program has written a file and starts another, for which the kernel closes it (O_CLOEXEC). The
 # cluster answers only seconds later: then the other program runs, and the mount serves.
 . "$(dirname "$0")/lib.sh"

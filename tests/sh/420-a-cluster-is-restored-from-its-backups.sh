@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/backup
 # raftfsctl backup of a cluster whose files are being written; the changes since; a flipped byte is found;
 # restore into a cluster of another size, where all is as it was and no old lock holds.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: cluster/backup
 # A flipped byte in a backup: prune keeps the intact one, the next backup says so and is a full one, and restore
 # --skip-damaged gives back the rest and names the files that it has not.
 . "$(dirname "$0")/lib.sh"

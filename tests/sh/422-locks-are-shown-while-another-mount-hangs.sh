@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/lock cluster/ctl
 # raftfsctl locks asks the mount of its path alone, and does not wait for the one that holds the lock.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/backup
 # A cluster that takes no more writes is backed up, and restored onto a larger disk.
 . "$(dirname "$0")/lib.sh"
 need_fuse

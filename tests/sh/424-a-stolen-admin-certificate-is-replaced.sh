@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/setup
 # raftfsctl cert: further administrators, a new key for the only one, and renew --all. What a certificate may not do
 # is refused with a reason.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/setup
 # The command of raftfsctl(8) turns a private store into a cluster of three nodes, each of which has all files.
 . "$(dirname "$0")/lib.sh"
 need_fuse

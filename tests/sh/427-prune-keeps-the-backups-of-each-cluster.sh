@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/backup
 # Two clusters are saved into one directory. The newer backups of one do not displace the last ones of the other.
 . "$(dirname "$0")/lib.sh"
 save_twice() {

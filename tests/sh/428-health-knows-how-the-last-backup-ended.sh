@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey cluster/backup
 # health reports a backup that replaces a damaged base, one that runs, one that was killed, and one that lies in the
 # cluster itself.
 . "$(dirname "$0")/lib.sh"

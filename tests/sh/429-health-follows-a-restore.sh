@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey cluster/backup
 # A cluster that gets its files from elsewhere claims no backup of them, and is not well while it is being restored.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/ctl
 # The loop of raftfsctl(8) restarts all nodes while a client writes. And whenever health says "well",
 # any node may be killed.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey
 # A node receives a snapshot at a rate that makes it last. Everything that reports on the cluster says so,
 # and no other node may be drained meanwhile.
 . "$(dirname "$0")/lib.sh"

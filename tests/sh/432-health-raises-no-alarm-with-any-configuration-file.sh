@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey
 # A cluster grows, moves a node and shrinks. Whatever file health is asked with, new or outdated, it says
 # the same: "well" as long as any one node may fail.
 . "$(dirname "$0")/lib.sh"

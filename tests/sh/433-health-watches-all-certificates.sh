@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey
 # All certificates of a cluster end in ten days. health names each, until its advice has been followed.
 . "$(dirname "$0")/lib.sh"
 for faketime in /usr/lib/*/faketime/libfaketimeMT.so.1; do :; done

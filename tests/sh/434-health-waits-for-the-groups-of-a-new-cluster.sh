@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey
 # A new cluster is not well before its first groups have leaders and have joined.
 . "$(dirname "$0")/lib.sh"
 # The leader is n1 or n2. It waits some seconds for a zone of n3 before it creates the groups.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # A node is away while more is written than the others keep in memory or in the segments in use.
 # Although they are restarted meanwhile, it is sent those writes from their logs and little more.
 # Then they give the old segments up.

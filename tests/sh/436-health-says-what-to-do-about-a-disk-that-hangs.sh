@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey
 # A node whose disk hangs still answers, so it is not healed. health says so, and its advice leads to healing.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/slow_disk.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # rebalance and node remove move no replica to a node whose disk is nearly full, and say so.
 . "$(dirname "$0")/lib.sh"
 need_fuse

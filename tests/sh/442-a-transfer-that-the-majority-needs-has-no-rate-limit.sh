@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # One of three nodes is being sent its state when another one fails. Clients wait for the transfer now,
 # so snapshot-rate no longer applies.
 . "$(dirname "$0")/lib.sh"

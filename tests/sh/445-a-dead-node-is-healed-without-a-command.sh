@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/node
 # Of five nodes one is killed: all data gets three replicas again, so that a second node may fail.
 # Then the first one returns.
 . "$(dirname "$0")/lib.sh"

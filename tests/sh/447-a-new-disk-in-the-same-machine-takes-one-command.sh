@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # node replace with the old node's address: the new node gets its zone, heal-after, vote and replicas.
 . "$(dirname "$0")/lib.sh"
 status() { ctl --timeout 3 status --json | jq -e "$1"; }

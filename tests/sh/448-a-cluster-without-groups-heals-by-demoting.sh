@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # All data is in group 0. Of five nodes three are killed, one after the other: the last two still serve.
 . "$(dirname "$0")/lib.sh"
 health_says() { ctl --timeout 3 health | grep -q "$1"; }

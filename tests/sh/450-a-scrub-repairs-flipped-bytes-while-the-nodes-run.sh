@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/node
 # Bytes flip on the disks of running nodes: in a leader's blob file, then in a follower's table. A scrub finds and
 # repairs each, and no process ends. With two damaged replicas it changes nothing, and the manual's steps repair them.
 . "$(dirname "$0")/lib.sh"

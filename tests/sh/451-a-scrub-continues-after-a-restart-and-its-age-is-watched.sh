@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # A slow scrub continues where it was after all nodes were killed. Health and metrics show the age of the last scrub and
 # backup, and are degraded by it only where a limit is configured.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/install
 # Prometheus evaluates the alert rules on what real nodes serve: none fires for a healthy cluster, the right ones for a
 # node that is down and a backup that is overdue. It can parse the dashboard's queries, too.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # A file of 96 MiB is overwritten at random places, twice its size. It is right, and its store shrinks to less than
 # one and a half times its size.
 . "$(dirname "$0")/lib.sh"

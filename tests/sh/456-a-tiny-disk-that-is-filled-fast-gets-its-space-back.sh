@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # A disk of 130 MiB is filled at full speed. The file can be removed, and others written.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # Another program takes the last byte of a disk of 200 MiB. Removing a file gives its space back.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # The disk is full of files of 1 MiB, and each eighth is removed. The store gives that space back, though it has to
 # copy seven bytes for each and a writer takes what it can meanwhile.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
 # Reads of the stores that wait for the disk are not on a node's loop: sixteen readers of one mount all
 # reach the disk, and so do the partial writes of committed entries on every replica. Meanwhile the nodes
 # answer, and nobody calls an election.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/survey fs/writeback
 # A write-back mount is stopped while it holds a dirty delegation. status, session list, the metrics and
 # health show who is waited for; backups, checks and other directories do not wait. After an eviction
 # health reports the possible loss, until that is dismissed. In the long tier, so does a rescued cluster.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/node cluster/kv
 # raftfsctl snapshot on a cluster: what it prints, what it refuses and to whom, and what health and the metrics show.
 . "$(dirname "$0")/lib.sh"
 command -v curl >/dev/null || skip "no curl"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node cluster/kv
 # Removing files that a snapshot has frees nothing. Health says why, and no further snapshot is taken. After the snapshot
 # is removed, the space is back on the disk and writes work. This is a private store.
 . "$(dirname "$0")/lib.sh"

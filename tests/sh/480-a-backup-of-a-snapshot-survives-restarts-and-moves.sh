@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/backup
 # raftfsctl backup --snapshot: the backup has the files as they were, although they are overwritten, their shards move
 # and all nodes restart while it runs. Backups of snapshots and of the present state build on each other.
 . "$(dirname "$0")/lib.sh"
@@ -51,8 +52,8 @@ ctl snapshot remove monday >/dev/null || fail "remove"
 ctl backup --json backups >present || fail "a backup of the present state"
 jq -e '.since == "monday.full"' present >/dev/null || fail "it does not build on the snapshot's: $(cat present)"
 ctl backup --snapshot tuesday --json backups >tuesday.json || fail "backup"
-jq -e '.since == "monday.full" and .bytes > 1700000 and .bytes < 2000000' tuesday.json >/dev/null ||
-    fail "it does not have just the changes and the clone: $(cat tuesday.json)"
+jq -e '.since == "monday.full" and .bytes > 300000 and .bytes < 600000' tuesday.json >/dev/null ||
+    fail "it does not have just the changes: $(cat tuesday.json)"
 ctl backup --snapshot oldest --json backups | jq -e '.since == null' >/dev/null || fail "it builds on a later one"
 raftfsctl backup verify backups >/dev/null || fail "verify"
 expect_fail ctl backup --snapshot monday backups -- 'no snapshot "monday"'

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: mr/jobs
 # cp wc.job /jobs: status, progress, counters, outputs, logs appear as files; the counts are right.
 . "$(dirname "$0")/lib.sh"
 need_fuse

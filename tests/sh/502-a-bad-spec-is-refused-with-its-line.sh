@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: mr/spec
 # cp fails with EINVAL, last-error names file, line and what to do; nothing is started.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # A command that fails at times is tried again; one that always fails ends the job with its reason;
 # `echo kill > ctl` ends a job at once.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # Three nodes; the leader is killed in the middle of a job, another time a follower: same result.
 . "$(dirname "$0")/lib.sh"
 need_fuse

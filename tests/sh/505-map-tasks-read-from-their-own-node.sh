@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # Five nodes, five groups of three replicas: map tasks run where their input lies and read it there.
 # The job's counters say so.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # Commands run as the user who submitted them, whatever others are made to write.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # -o replicas=3: map tasks run on all three, and reduces fetch what they made from each other.
 . "$(dirname "$0")/lib.sh"
 need_fuse

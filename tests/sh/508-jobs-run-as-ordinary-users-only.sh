@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # A cluster believes the machines of its mounts about their users. But no job runs as one of the nodes'
 # system users; and a spec that the members of a group may write to runs as none of them.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # Tasks read large files out of their own node's store. If its disk has changed bytes of one, that node stops, and
 # the job has its result from the others.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # A script and a table that lie beside the data are used by the tasks, whatever language it is in.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # A task that got files has a mount namespace, with copies of all mounts. Where mounts are private, as in
 # containers, these copies stay when the originals go: raftfs must end by its unmount nevertheless.
 if [ "$(id -u)" = 0 ] && [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null; then

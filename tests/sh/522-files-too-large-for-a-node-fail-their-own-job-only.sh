@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # A job brings a file that does not fit on the node's disk. It fails, and another job's task goes on: the
 # disk was not filled up.
 . "$(dirname "$0")/lib.sh"

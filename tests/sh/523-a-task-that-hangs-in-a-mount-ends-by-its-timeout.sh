@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # A command names a path on a mount of its machine that does not answer. The task ends by the job's timeout,
 # whether it runs that or not.
 . "$(dirname "$0")/lib.sh"

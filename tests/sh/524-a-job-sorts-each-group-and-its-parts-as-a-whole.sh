@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/task
 # Groups come to a reduce in an order of their own, and parts one after another are sorted as a whole.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: quick. Folders: mr/task
 # Each built-in reduce over several map tasks gives what the tools of the shell give on one machine.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/task
 # With `skip-bad` a job leaves out exactly the records at which it fails, and keeps them in a file.
 . "$(dirname "$0")/lib.sh"
 need_fuse

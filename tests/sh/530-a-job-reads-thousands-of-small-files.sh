@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # A job over thousands of small files gives what grep gives: each line with its file and number, each
 # command with the name of its file.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # Built-ins and commands get the text of compressed files, beside that of plain ones; a file that cannot be unpacked
 # whole fails the job by its name.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # `out-format` compresses what commands and built-ins write, and the next job reads it.
 . "$(dirname "$0")/lib.sh"
 need_fuse

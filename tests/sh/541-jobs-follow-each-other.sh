@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # `after: NAME`: jobs that are submitted together run in turn, each on the result of the one before.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # `input:` and `files:` take names with blanks in quotes; what looks like a pattern is explained.
 . "$(dirname "$0")/lib.sh"
 need_fuse

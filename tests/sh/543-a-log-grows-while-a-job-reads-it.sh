@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # A log that others append to while a job runs is read up to its length at the start.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # `then:`: pages are counted, then the top three of each country chosen, then added up. The coordinator
 # dies before it can begin the second stage, and another node in it.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # Binary files are converted one by one into $MR_OUT, and appear together, the same as from a loop in a shell.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/local
 # raftfs-run gives the bytes that the cluster gives, and shows what the commands say.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/task
 # The example for functions in C is built with what is installed, and gives what awk gives.
 . "$(dirname "$0")/lib.sh"
 need_fuse

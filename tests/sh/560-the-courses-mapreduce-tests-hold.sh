@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # The seven tests of MIT 6.5840's MapReduce lab, under their names. Its plugins are commands here, and its
 # sequential run is a pipe of shell tools.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/jobs
 # sendfile, splice and copy_file_range go by the size and the page cache of an inode. They get the same from the
 # files under /jobs and .raftfs as read(2) does, and block on `wait`.
 . "$(dirname "$0")/lib.sh"

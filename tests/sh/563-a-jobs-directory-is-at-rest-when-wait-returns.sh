@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/jobs
 # The coordinator removes a job's hidden directories after the job has ended. `rm -r` or `cp -r` right after `wait`
 # must not meet files that vanish.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/table
 # Random CSV and JSON Lines, in splits that begin anywhere: jobs read what Python's csv and json read.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: long. Folders: mr/table
 # The splits of a CSV file meet exactly, though each first attempt fails and the coordinator is killed.
 . "$(dirname "$0")/lib.sh"
 need_fuse

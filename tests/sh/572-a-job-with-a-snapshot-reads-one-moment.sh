@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/service
 # A word count with `snapshot: yes` has what a write-back mount wrote before it was submitted, and nothing of the
 # renames and rewrites that follow. A path through .snap reads a named snapshot, also in raftfs-run.
 . "$(dirname "$0")/lib.sh"

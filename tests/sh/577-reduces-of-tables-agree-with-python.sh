@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/table
 # The calculating built-ins, @distinct, @join with and without a shuffle, and header rows, on random CSV files
 # (lib/table_jobs.py). Then what is refused, and sort -g, -h and -u beside sort(1).
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/spec
 # Each specification in /jobs/README runs as it is shown, and gives the result that its title promises.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service
 # `mode: keep` with a real node and mount: after a restart, a rotation and an append only the new line is read. When
 # updates fail, status, health and the metrics say so.
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: cluster/ctl fs/fuse
 # What is wrong, where, and what to do; non-zero exit; one line.
 . "$(dirname "$0")/lib.sh"
 need_fuse

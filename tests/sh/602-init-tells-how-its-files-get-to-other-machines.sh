@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/setup
 # What raftfsctl init prints for several machines is typed; their ssh is a directory here.
 . "$(dirname "$0")/lib.sh"
 port=$(free_port)

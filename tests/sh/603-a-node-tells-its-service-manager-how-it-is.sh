@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/raftfsd
 # As systemd would see it: ready once the node serves, and that it stops; lines reach the journal with
 # their levels. /dev is our own here, in a mount namespace, with a syslog that writes to a file.
 if [ "$(id -u)" = 0 ] && [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null; then

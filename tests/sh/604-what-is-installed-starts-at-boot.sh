@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/install
 # meson install makes a system that runs a node by its unit, mounts it from fstab, and computes. Only
 # what was installed is used here; it lies below /usr/local, in a mount namespace of our own.
 if [ "$(id -u)" = 0 ] && [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null; then

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: man
 # Each command and option that --help lists, and each key that raftfsd accepts in its configuration, has an entry
 # (.It) in its manual. A mention in the running text is not enough.
 . "$(dirname "$0")/lib.sh"

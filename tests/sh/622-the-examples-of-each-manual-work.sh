@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: man
 # The examples of each manual page work, and print what it shows. The tutorial has a test of its own.
 . "$(dirname "$0")/lib.sh"
 export RAFTFS_BIN="$bin"

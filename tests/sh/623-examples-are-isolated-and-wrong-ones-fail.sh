@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: man
 # tests/manual.sh changes nothing outside its namespaces, runs nothing without them, and notices a wrong example.
 . "$(dirname "$0")/lib.sh"
 export RAFTFS_BIN="$bin"

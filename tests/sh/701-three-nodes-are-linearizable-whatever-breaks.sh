@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # Three real nodes in network namespaces, killed, stopped, cut off, out of space, wiped and replaced,
 # one thing after another, while nodes come and go: they serve again each time, nothing acknowledged
 # is lost, the history is linearizable.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # As 701, with the shards in three groups, from before they have moved there on; no nodes come or go.
 . "$(dirname "$0")/lib.sh"
 : "${RAFTFS_KINDS=kill_leader cut_leader stop_leader kill_all cut_ways full_disk kill stop cut_link

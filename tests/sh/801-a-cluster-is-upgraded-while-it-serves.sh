@@ -1,11 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/node
 # A cluster of a release (the first, or $RELEASE) is upgraded node by node, then its mounts, while both are written to.
 # The programs of that release are built out of git, once for each build directory (a minute).
 release=${RELEASE:-d97c76f}
 case $release in
 d97c76f) its_level=1 refusal="speaks protocol" ;;
-*) its_level=5 refusal="upgrade raftfs on this machine" ;;
+1709617a) its_level=5 refusal="upgrade raftfs on this machine" ;;
+*) its_level=6 refusal="upgrade raftfs on this machine" ;;
 esac
 . "$(dirname "$0")/lib.sh"
 need_fuse
@@ -98,6 +100,12 @@ if [ $its_level -ge 5 ]; then
     mkdir backups && wait_for 20 env PATH="$released" raftfsctl -c "$T/cluster/admin.conf" backup backups ||
         fail "a backup by $release"
 fi
+if [ $its_level -ge 6 ]; then
+    . "$top/tests/lib/quota.sh"
+    mkdir older/limited && limit older/limited bytes 1G && cp -r before older/limited/old &&
+        cp older/large older/limited/clone && setfattr -n user.old -v "$(seq 900)" older/limited/old/small &&
+        mkdir older/.snap/released || fail "a quota, a clone and a snapshot by $release"
+fi
 cluster_mount eager -o writeback || fail "a write-back mount of older nodes"
 write_into older &
 older_writer=$!
@@ -105,8 +113,10 @@ write_into newer &
 newer_writer=$!
 
 has_logged() { change_much eager && grep -q '^logged [1-9]' eager/.raftfs/writeback; }
-writeback_is_inert() { change_much eager && grep -qx 'takes 0' eager/.raftfs/writeback; }
-writeback_is_inert || fail "write-back with older nodes: $(cat eager/.raftfs/writeback)"
+writeback_fits_level() {
+    if [ $its_level -ge 6 ]; then has_logged; else change_much eager && grep -qx 'takes 0' eager/.raftfs/writeback; fi
+}
+wait_for 2 writeback_fits_level || fail "write-back with older nodes: $(cat eager/.raftfs/writeback)"
 
 say "node by node"
 for i in 3 2; do
@@ -134,9 +144,13 @@ node_end 1
 node_start_and_meet 1
 level_is $its_level || fail "the level rose in spite of an older mount"
 wait_for 20 status_says "1 mount is older" || fail "status does not count the mount: $(ctl status)"
-writeback_is_inert || fail "write-back beside an older mount: $(cat eager/.raftfs/writeback)"
-expect_fail mkdir newer/.snap/early -- "not supported"
-expect_fail ctl snapshot take early -- "upgrade"
+writeback_fits_level || fail "write-back beside an older mount: $(cat eager/.raftfs/writeback)"
+if [ $its_level -ge 6 ]; then
+    mkdir newer/.snap/early && diff -r before older/old/.snap/early || fail "a snapshot beside an older mount"
+else
+    expect_fail mkdir newer/.snap/early -- "not supported"
+    expect_fail ctl snapshot take early -- "upgrade"
+fi
 change_much older || fail "the older mount with present nodes"
 diff -r before older/old || fail "the old files on the older mount"
 
@@ -157,6 +171,13 @@ done
 say "a snapshot keeps what $release wrote"
 snapshot_keeps_old newer/old
 diff -r before older/old/.snap/upgraded || fail "the snapshot on the other mount"
+if [ $its_level -ge 6 ]; then
+    say "its own snapshot is whole, and its quota stays exact"
+    change_old newer/limited/old && rm -r newer/limited/old || fail "change the files under the quota"
+    diff -r before newer/limited/.snap/released/old || fail "the snapshot of $release differs"
+    same "$(cksum <newer/limited/clone)" "$sum" "the clone"
+    becomes_exact newer /limited
+fi
 ctl check >/dev/null || fail "replicas differ"
 
 if [ $its_level -ge 5 ]; then

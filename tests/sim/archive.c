@@ -5,8 +5,8 @@
  * makes none of them suspect.
  */
 #include "cluster/node/member/membership.h"
-#include "cluster/store/archive.h"
-#include "cluster/store/archive_catalog.h"
+#include "cluster/store/wal/archive.h"
+#include "cluster/store/wal/archive_catalog.h"
 #include "tests/sim/disk.h"
 
 #define LOG_DIR "/d/wal"

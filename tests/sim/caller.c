@@ -81,6 +81,8 @@ static uint32_t group_of(const struct caller *c, const struct call *call)
     const struct msg_txn *t = &call->txn;
     if (call->kind == CALL_LISTEN)
         return call->listen.gid;
+    if (call->kind == CALL_HELD_UP)
+        return check_owner_of(c->sim, call->shard);
     if (is_read(call))
         return check_owner_of(c->sim, get_be16(t->reads[0].key.p));
     if (call->kind != CALL_WRITE)
@@ -231,6 +233,11 @@ static void encode(const struct caller *c, struct call *call, struct enc *e)
     case CALL_EVICT: {
         const struct msg_session_evict m = {call->session};
         FRAME(e, session_evict, id, &m);
+        return;
+    }
+    case CALL_HELD_UP: {
+        const struct msg_held_up m = {.client = call->session, .shard = call->shard};
+        FRAME(e, held_up, id, &m);
         return;
     }
     case CALL_SNAPSHOT_READ: {

@@ -23,6 +23,7 @@ enum call_kind {
     CALL_KEEPALIVE,
     CALL_CLOSE,
     CALL_EVICT,
+    CALL_HELD_UP,
     CALL_SNAPSHOT_READ,
     CALL_CATALOG, /* any request about snapshots to group 0's leader */
 };
@@ -39,6 +40,7 @@ struct call {
     struct arena memory;
     struct msg_txn txn;
     struct msg_listen listen;
+    uint16_t shard;       /* of HELD_UP */
     uint64_t session;     /* of EVICT; caller_start sets that of the other kinds */
     bool anywhere;        /* a read that is first sent to a random node */
     struct promise lease; /* that a read names, to save its read point */

@@ -125,7 +125,7 @@ static void note_rebuilt(struct sim_node *sn, uint32_t gid, const struct raft_st
           "node %u, group %u: has discarded its store, and is not suspect", sn->id, gid);
     sn->rebuilt[gid] = false;
     sn->seen[gid] = (struct seen){.term = sn->seen[gid].term, .vote = sn->seen[gid].vote};
-    sn->promised[gid] = (struct promises){0};
+    sn->promised[gid] = (struct promises){.erased = true};
     if (gid > 0)
         return;
     sn->from_snapshot = false;
@@ -139,7 +139,7 @@ static void check_group(struct sim_node *sn, uint32_t gid, const struct raft_sta
     bool commits = st->commit > sn->seen[gid].commit;
     check_suspicion(sn, gid, st);
     if (st->suspect && gid > 0) /* it may have been opened long after the start */
-        sn->promised[gid] = (struct promises){0};
+        sn->promised[gid] = (struct promises){.erased = true};
     if (gid == 0)
         check_conf_appended(sn, st);
     if (st->role == RAFT_LEADER)
@@ -291,7 +291,7 @@ static void check_promises(struct sim_node *sn, uint32_t gid, const struct raft_
     check_suspicion(sn, gid, st);
     if (st->suspect) { /* what it promised it may have forgotten, and it says so */
         s->counters.suspects++;
-        *p = (struct promises){0};
+        *p = (struct promises){.erased = true};
     }
     CHECK(s, st->term >= MAX(p->vote_term, p->ack_term),
           "node %u, group %u: starts in term %" G_GUINT64_FORMAT ", it voted in %" G_GUINT64_FORMAT

@@ -6,7 +6,7 @@
  *   - no other session holds a delegated inode, or has locked it;
  *   - a delegation that its holder relies on exists, and is dirty if the holder may log under it;
  *   - what is logged is covered by that delegation, and no other mount may read it from its cache;
- *   - only long trouble, or an administrator, ends a mount's session;
+ *   - only its own long trouble, or an administrator, ends a mount's session;
  *   - only a holder that may have a log makes others wait for long;
  *   - the groups report each session that has lost operations, and none that was unmounted.
  */
@@ -208,9 +208,9 @@ void check_mounts_session_ended(const struct sim_mount *m)
     if (contains(all->evicted, m->session))
         return;
     s->counters.stuck_holders_ended += s->now < m->stuck_until;
-    CHECK(s, m == all->victim || all->trouble_until >= LONG_TIME,
-          "%s has lost its session, although all trouble was over at %.3f s", m->caller.name,
-          (double)all->trouble_until / 1e9);
+    /* Where nodes are upgraded, HELD_UP may come too late. */
+    CHECK(s, m == all->victim || (s->profile.levels && all->trouble_until >= LONG_TIME),
+          "%s has lost its session, although it ran and reached all nodes", m->caller.name);
 }
 
 static bool cluster_is_troubled(struct sim *s)

@@ -6,7 +6,7 @@
  * unfenced.
  */
 #include "cluster/kv/layout.h"
-#include "cluster/kv/marks.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/impl.h"
 #include "cluster/node/txn/lock_queue.h"

@@ -3,8 +3,8 @@
  * What a snapshot must contain: one moment between its request and the answer, for the bank, the lists,
  * the block writers and the mounts. And what the stores must contain at the end.
  */
-#include "cluster/kv/marks.h"
-#include "cluster/kv/snapshot_catalog.h"
+#include "cluster/kv/meta/snapshot_catalog.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "tests/sim/mount.h"
 #include "tests/sim/snapshots.h"
 

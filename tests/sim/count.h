@@ -110,6 +110,8 @@
     X(mount_stops, "mounts-stopped")                                                               \
     X(mount_cuts, "mounts-cut-off")                                                                \
     X(mounts_stuck, "mounts-stuck")                                                                \
+    X(group_outages, "long-outages-of-one-group")                                                  \
+    X(held_up_reports, "mounts-held-up")                                                           \
     X(evictions, "sessions-evicted")                                                               \
     X(upgrades, "nodes-upgraded")                                                                  \
     X(level_rises, "nodes-whose-level-rose-later")                                                 \

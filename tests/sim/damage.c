@@ -7,7 +7,7 @@
  * (fault.c), never in the very last whole batch of a log or the newest segment, which format.h says
  * cannot be told from torn ones.
  */
-#include "cluster/store/reader.h"
+#include "cluster/store/wal/reader.h"
 #include "tests/sim/disk.h"
 
 #define LOG_DIR   "/d/wal"

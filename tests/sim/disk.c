@@ -2,7 +2,7 @@
 #include "tests/sim/disk.h"
 
 #include <string.h>
-#include "cluster/store/format.h"
+#include "cluster/store/wal/format.h"
 #include "tests/sim/inode.h"
 
 enum change_kind { CHANGE_LINK, CHANGE_UNLINK };

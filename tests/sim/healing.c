@@ -2,9 +2,9 @@
 #include "tests/sim/healing.h"
 
 #include <stdio.h>
-#include "cluster/base/heal_state.h"
 #include "cluster/base/level.h"
 #include "cluster/base/placement.h"
+#include "cluster/base/proto/heal_state.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/replica/group.h"
 
@@ -150,9 +150,8 @@ static void check_new_voters(struct sim_node *leader, uint32_t gid)
         bool voted = false;
         for (unsigned k = 0; k < conf->n_outgoing; k++)
             voted |= conf->outgoing[k] == conf->voters[i];
-        CHECK(leader->sim,
-              voted || conf->n_outgoing == 0 ||
-                  sim_node(leader->sim, conf->voters[i])->promised[gid].ack > 0,
+        const struct promises *p = &sim_node(leader->sim, conf->voters[i])->promised[gid];
+        CHECK(leader->sim, voted || conf->n_outgoing == 0 || p->ack > 0 || p->erased,
               "node %u becomes a voter of group %u, and has acknowledged nothing", conf->voters[i],
               gid);
     }

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/mount_history.h"
 
@@ -55,6 +55,7 @@ struct hold {
     uint64_t last_batch; /* that RETURN waits for */
     struct call *call;   /* the one TAKE, CLEAN or RETURN in flight */
     uint32_t taking;     /* the inodes that this TAKE claims */
+    struct call *held_up;
     bool overtaken;      /* a group was forgotten while it was in flight */
 };
 
@@ -110,12 +111,13 @@ struct sim_mount {
     uint64_t last_batch, landed; /* numbers: the newest; all up to this one are answered */
     uint64_t sent;               /* the newest that was sent */
     uint64_t active_at;          /* it last logged or took something */
+    uint64_t reported_at;        /* it last sent HELD_UP */
     uint32_t counter;            /* of its next new inode */
 
     struct mount_thread threads[MOUNT_THREADS];
     unsigned n_threads;
 
-    uint64_t stuck_until; /* a fault: its batches get nowhere, while all else works */
+    uint64_t stuck_until; /* a fault: it sends no batch, while all else works */
     bool unmounts;        /* its threads begin nothing more */
     struct call *close;
     struct mount_fate fate;
@@ -212,7 +214,7 @@ void mount_thread_run(struct sim_mount *m, struct mount_thread *t);
 
 /* --- mounts.c --- */
 
-bool mounts_have_level(const struct sim *s); /* of delegations and leased reads */
+bool mounts_have_level(const struct sim *s, unsigned level);
 struct bytes mounts_key(const struct sim_mounts *all, unsigned inode, struct arena *a);
 unsigned mounts_inode_of(const struct sim_mounts *all, struct bytes key); /* MOUNT_INODES: none */
 unsigned mounts_draw_inode(struct sim_mounts *all, uint32_t set);         /* which is not empty */

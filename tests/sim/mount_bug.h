@@ -27,6 +27,7 @@
     X(BUG_RETURN_KEEPS, "return-keeps", "cached values survive the RETURN")                        \
     X(BUG_RETURN_WAITS, "return-waits", "RETURN waits for direct writes")                          \
     X(BUG_NEW_TERM_KEEPS, "new-term-keeps", "delegations stay in use under a new leader")          \
+    X(BUG_NO_HELD_UP, "no-held-up", "a mount that waits for the cluster does not say so")          \
     X(BUG_SKIP_FAILED, "skip-failed", "the log goes on after a refused batch")                     \
     X(BUG_LOSS_FORGOTTEN, "loss-forgotten", "the mount accepts changes after a loss")              \
     X(BUG_UNMOUNT_EARLY, "unmount-early", "unmount does not drain the log")

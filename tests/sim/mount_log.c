@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A write-back mount's delegations, and the log of changes that it has answered but not stored. */
+#include "cluster/base/level.h"
 #include "fs/writeback/batch.h"
 #include "fs/writeback/evaluate.h"
 #include "tests/sim/mount.h"
@@ -78,7 +79,7 @@ bool mount_take(struct sim_mount *m, unsigned inode)
     struct sim *s = m->caller.sim;
     struct hold *h = &m->holds[m->all->inodes[inode].shard];
     if (mount_holds(m, inode) || h->closing || m->session == 0 || mount_refuses_changes(m) ||
-        s->now < m->cache[inode].cool_until || !mounts_have_level(s))
+        s->now < m->cache[inode].cool_until || !mounts_have_level(s, LEVEL_6))
         return true;
     if (h->call && h->call->txn.writes[0].op == KV_CLEAN && mount_has_bug(m, BUG_CLEAN_OVERLAPS))
         h->call = NULL; /* the caller goes on sending it */
@@ -138,6 +139,13 @@ void mount_close_hold(struct sim_mount *m, unsigned shard)
         mount_invalidate_shard(m, shard);
 }
 
+static void forget_hold(struct sim_mount *m, struct hold *h)
+{
+    caller_drop(&m->caller, &h->call);
+    caller_drop(&m->caller, &h->held_up);
+    *h = (struct hold){0};
+}
+
 static void request_done(struct sim_mount *m, unsigned shard)
 {
     struct sim *s = m->caller.sim;
@@ -155,7 +163,7 @@ static void request_done(struct sim_mount *m, unsigned shard)
     }
     s->counters.returns += op == KV_RETURN;
     if (op == KV_RETURN || h->epoch == 0)
-        *h = (struct hold){0};
+        forget_hold(m, h);
     caller_drop(&m->caller, &call);
 }
 
@@ -364,6 +372,33 @@ static void send_batches(struct sim_mount *m)
     }
 }
 
+static bool is_held_up(const struct sim_mount *m)
+{
+    const struct logged_batch *b = m->log.head ? m->log.head->data : NULL;
+    uint64_t now = m->caller.sim->now, since = b && b->call ? b->born : now;
+    for (const struct hold *h = m->holds; h < m->holds + MOUNT_SHARDS; h++)
+        if (h->call)
+            since = MIN(since, h->call->began_at);
+    return now >= MAX(since, m->reported_at) + MS(DELEGATION_HELD_UP_MS);
+}
+
+static void report_held_up(struct sim_mount *m)
+{
+    struct sim *s = m->caller.sim;
+    if (!is_held_up(m) || !mounts_have_level(s, LEVEL_7) || mount_has_bug(m, BUG_NO_HELD_UP))
+        return;
+    m->reported_at = s->now;
+    s->counters.held_up_reports++;
+    for (unsigned shard = 0; shard < MOUNT_SHARDS; shard++) {
+        struct hold *h = &m->holds[shard];
+        caller_drop(&m->caller, &h->held_up);
+        if (h->epoch == 0 && !h->call)
+            continue;
+        h->held_up = caller_start(&m->caller, sim_call_create(CALL_HELD_UP, 0));
+        h->held_up->shard = (uint16_t)mounts_shard(shard);
+    }
+}
+
 void mount_log_run(struct sim_mount *m)
 {
     if (m->session == 0 || m->close)
@@ -371,6 +406,7 @@ void mount_log_run(struct sim_mount *m)
     send_batches(m);
     for (unsigned shard = 0; shard < MOUNT_SHARDS; shard++)
         hold_run(m, shard);
+    report_held_up(m);
 }
 
 /* --- loss ------------------------------------------------------------------------------------- */
@@ -390,8 +426,6 @@ void mount_log_session_ended(struct sim_mount *m)
     }
     mount_log_finish(m);
     m->sent = m->last_batch;
-    for (unsigned shard = 0; shard < MOUNT_SHARDS; shard++) {
-        caller_drop(&m->caller, &m->holds[shard].call);
-        m->holds[shard] = (struct hold){0};
-    }
+    for (unsigned shard = 0; shard < MOUNT_SHARDS; shard++)
+        forget_hold(m, &m->holds[shard]);
 }

@@ -5,6 +5,7 @@
 
 #define SHARDS      16 /* few, since moving them all is the most expensive part of a run */
 #define WORK_BEGINS MS(1500)
+#define OUTAGE      SEC(100)
 #define FOREVER     UINT64_MAX
 
 const char *const mount_bug_names[MOUNT_BUGS] = {
@@ -66,10 +67,10 @@ void mounts_draw(struct sim *s)
 }
 
 /* A real mount learns the level from one node, and may then ask any other. */
-bool mounts_have_level(const struct sim *s)
+bool mounts_have_level(const struct sim *s, unsigned level)
 {
     for (unsigned i = 0; i < s->n; i++)
-        if (s->nodes[i].node && node_level(s->nodes[i].node) >= LEVEL_6)
+        if (s->nodes[i].node && node_level(s->nodes[i].node) >= level)
             return true;
     return false;
 }
@@ -311,6 +312,28 @@ static void draw_faults(struct sim_mounts *all)
     }
 }
 
+/* A group loses its majority while the first mount has a log, and the others turn to that mount's inodes. */
+static void outage_run(struct sim *s, struct event *e)
+{
+    struct sim_mounts *all = s->mounts;
+    const struct sim_mount *m = all->slots[0];
+    all->faults_pending--;
+    if (s->quiet)
+        return;
+    if (m->log.length == 0 || !mounts_have_level(s, LEVEL_7)) {
+        post(all, MS(1) + rng_below(&all->rng, MS(4)), outage_run);
+        return;
+    }
+    s->outage_gid = check_owner_of(s, mounts_shard((unsigned)rng_below(&all->rng, MOUNT_SHARDS)));
+    s->outage_until = s->now + OUTAGE;
+    s->counters.group_outages++;
+    trace_line(s, "FAULT group %u has no majority until %.3f", s->outage_gid,
+               (double)s->outage_until / 1e9);
+    all->trouble_until = MAX(all->trouble_until, s->outage_until);
+    all->wanted = inodes_held(m);
+    all->wanted_of = m->slot;
+}
+
 /* --- the course of a run ---------------------------------------------------------------------- */
 
 static bool have_ended(const struct sim_mounts *all, const struct sim_mount *except)
@@ -352,6 +375,8 @@ static void begin_run(struct sim *s, struct event *e)
     for (unsigned slot = 0; slot < MOUNT_SLOTS; slot++)
         all->slots[slot] = mount_create(all, slot, modes[slot]);
     draw_faults(all);
+    if (s->profile.groups > 1 && rng_below(&all->rng, 4) == 0)
+        post(all, rng_below(&all->rng, s->profile.fault_time - s->now), outage_run);
     watch_run(s, e);
 }
 

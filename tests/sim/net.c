@@ -459,9 +459,14 @@ static void send_singly(struct sim *s, struct sim_conn *to, const struct msg_raf
     CLEANUP(enc_finish) struct enc e = {0};
     for (uint32_t i = 0; i < m->n_messages; i++) {
         const struct msg_raft_batch one = {1, &m->messages[i]};
+        if (s->now < s->outage_until && m->messages[i].gid == s->outage_gid)
+            continue;
         enc_reset(&e);
         FRAME(&e, raft_batch, 0, &one);
-        send_raft(s, to, enc_view(&e), is_answer(&m->messages[i]));
+        if (s->quiet)
+            post_frame(to, enc_view(&e), false, net_delay(s));
+        else
+            send_raft(s, to, enc_view(&e), is_answer(&m->messages[i]));
     }
 }
 
@@ -472,7 +477,7 @@ static void send_messages(struct sim *s, struct sim_conn *to, struct bytes frame
     struct frame f;
     size_t used;
     ASSERT(frame_parse(frame, &f, &used) == 0 && dec_raft_batch(f.body, &a, &m) == 0);
-    if (m.n_messages > 1 && rng_below(&s->net_rng, 2) == 0) {
+    if (s->now < s->outage_until || (m.n_messages > 1 && rng_below(&s->net_rng, 2) == 0)) {
         s->counters.frames_split++;
         send_singly(s, to, &m);
     } else {
@@ -507,7 +512,7 @@ static int op_send(struct net_conn *nc, struct bytes frame)
         conn_break(c);
         return 0;
     }
-    if (!s->quiet && frame_type(frame) == MSG_raft_batch)
+    if ((!s->quiet || s->now < s->outage_until) && frame_type(frame) == MSG_raft_batch)
         send_messages(s, c->other, frame);
     else if (frame_type(frame) == MSG_snapshot_mark)
         post_frame(c->other, frame, false, net_delay(s) + snapshots_delay_mark(s));

@@ -8,7 +8,7 @@
  * One store at a time has rot, until it is replaced.
  */
 #include <stdio.h>
-#include "cluster/base/scrub.h"
+#include "cluster/base/proto/scrub.h"
 #include "cluster/kv/layout.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/scrub/pass.h"

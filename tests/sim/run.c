@@ -152,6 +152,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     struct sim *s = sim_create(o);
     sim_step(s, s->profile.fault_time);
     fault_heal(s);
+    sim_step(s, s->outage_until);
     clients_last_ops(s);
     operators_last(s);
     arranger_last(s);

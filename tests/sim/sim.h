@@ -144,6 +144,7 @@ struct promises {
     raft_term vote_term, ack_term; /* of the newest vote; of the newest acknowledgements */
     raft_id vote;
     raft_index ack; /* the highest one of ack_term */
+    bool erased;    /* by damage: the leader may still count on earlier ones */
 };
 
 /* Of a replica, when it was last looked at. */
@@ -272,6 +273,9 @@ struct sim {
     bool blocked[SIM_NODES + 1][SIM_NODES + 1]; /* from, to; 0 is the clients' place */
     uint64_t blocked_since[SIM_NODES + 1][SIM_NODES + 1];
     bool quiet; /* the faults are over: no more losses */
+    /* Even then, all Raft messages of this group are lost until that time. */
+    uint32_t outage_gid;
+    uint64_t outage_until;
 
     /* client.c, history in linear.h */
     GPtrArray *clients;

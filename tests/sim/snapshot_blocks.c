@@ -6,6 +6,7 @@
  *
  * A key is the shard, 'f', the writer, the file and the block.
  */
+#include "cluster/base/level.h"
 #include "cluster/node/replica/group.h"
 #include "tests/sim/mount.h"
 #include "tests/sim/snapshots.h"
@@ -214,7 +215,7 @@ static void begin(struct block_writer *w)
             (struct kv_read){.op = KV_GET, .key = key_of(w, block, 0, &call->memory)};
     if (fills) {
         write_fillers(w, call);
-    } else if (snapshots_chance(all, 4) && mounts_have_level(all->sim)) {
+    } else if (snapshots_chance(all, 4) && mounts_have_level(all->sim, LEVEL_6)) {
         clone_file(w, call, next, block);
     } else {
         write_block(w, call, next, block);

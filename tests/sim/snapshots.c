@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The profile of a run with snapshots, its administrator, and its end. */
+#include "cluster/base/level.h"
 #include "tests/sim/snapshots.h"
-#include "cluster/kv/snapshot_catalog.h"
+#include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/node/replica/group.h"
 #include "tests/sim/mount.h"
 
@@ -226,7 +227,7 @@ static void run_take(struct sim_snapshots *all)
         end_take(all);
     if (all->take || all->phase != SNAPSHOTS_RUNNING || s->now < all->take_at)
         return;
-    if (mounts_have_level(s))
+    if (mounts_have_level(s, LEVEL_6))
         begin_take(all);
     else if (s->profile.levels && s->now > s->profile.fault_time + LEVEL_WITHIN)
         all->phase = SNAPSHOTS_RESTING;

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/wide.h"
 

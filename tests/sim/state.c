@@ -4,7 +4,7 @@
  * shows every batch to the checkers, and on a crash keeps the last flush and some of what came
  * after it.
  */
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 #include "tests/sim/sim.h"
 
 struct state_store {

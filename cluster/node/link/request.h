@@ -22,7 +22,7 @@ struct request {
     bool anywhere; /* a read that a follower may serve */
     uint64_t
         lock_until;   /* tick; 0: it has met no lock, else its patience with locks (lock_queue.h) */
-    uint64_t change;  /* of clients' keys, that no entry has yet (change.h); 0: none */
+    uint64_t change;  /* of clients' keys, that no entry has yet (invalidate.h); 0: none */
     struct buf *body; /* encoded message; NULL for a proposal, whose bytes are in the log */
     uint64_t lease_term;    /* of a read without a read point (leased_read.h); else 0 */
     uint64_t began_ns;      /* when it came */

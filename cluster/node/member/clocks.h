@@ -14,7 +14,7 @@
  * one has all.
  *
  * Dates of a group that are far beyond the cluster's time, because of a clock that nobody compared,
- * go back to it: its leader logs by how much (KV_CMD_CLOCK, kv/date.c), if more than half of all
+ * go back to it: its leader logs by how much (KV_CMD_CLOCK, kv/timestamps.c), if more than half of all
  * members agree about the time.
  *
  * Clocks that are right differ all the same. What one group dates must be later than what its

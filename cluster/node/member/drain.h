@@ -4,7 +4,7 @@
  * stopped, or was.
  *
  * An administrator drains it for an hour of maintenance and resumes it later (MEMBER_DRAIN,
- * MEMBER_RESUME). Its record says so (kv/nodes.h); so all nodes know it, and it outlasts restarts
+ * MEMBER_RESUME). Its record says so (kv/meta/nodes.h); so all nodes know it, and it outlasts restarts
  * and leaders. Its replicas stay where they are, vote, and count.
  *
  * The node hands over what it leads, and others hand nothing over to it. It stands for election

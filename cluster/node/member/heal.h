@@ -3,7 +3,7 @@
  * heal.h - the replicas of a node that stays down are rebuilt on other nodes, from LEVEL_6 on.
  *
  * Group 0's leader does it, with its own `heal-after`. Several times a second it looks at the
- * cluster, has heal_plan.h decide, logs the new state (base/heal_state.h) if it differs, and then
+ * cluster, has heal_plan.h decide, logs the new state (base/proto/heal_state.h) if it differs, and then
  * at most one change:
  *
  *   a group's home    as an administrator sets it. The group's leader does the rest, and it alone

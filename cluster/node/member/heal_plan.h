@@ -20,8 +20,8 @@
  */
 #pragma once
 
-#include "cluster/base/heal_state.h"
 #include "cluster/base/placement.h"
+#include "cluster/base/proto/heal_state.h"
 
 struct heal_member {
     uint32_t id;
@@ -36,7 +36,7 @@ struct heal_member {
 /* A group other than group 0. */
 struct heal_replicas {
     uint32_t gid;
-    struct node_set home, held; /* kv/groups.h */
+    struct node_set home, held; /* kv/meta/groups.h */
     /* The rest is from its leader's report; all zero without one. */
     struct node_set voters, caught_up;
     uint64_t bytes;

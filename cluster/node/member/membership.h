@@ -4,7 +4,7 @@
  * of group 0 changes it.
  *
  * Two things change together. The configuration of group 0 says which nodes count (raft.h); it is
- * decided by CONF entries. The record of a node (kv/nodes.h) says under which address it is found
+ * decided by CONF entries. The record of a node (kv/meta/nodes.h) says under which address it is found
  * and, once it was removed, that its id is never used again; it is decided by NODE commands. A node
  * is added by its record first, so that everybody can reach it when the configuration names it. It
  * is removed from the configuration first, so that nobody waits for a node that may no longer

@@ -5,7 +5,7 @@
  * A member whose data directory was made anew under its old id has forgotten its votes and must not
  * be heard. Each node writes down the members that it has met (incarnations.h), but a node that
  * joins later has met none. So the leader of group 0 logs the incarnation of each member that it
- * knows, its own too (MET, kv/met.h), each second and before a node is added. They stand in the log
+ * knows, its own too (MET, kv/meta/met.h), each second and before a node is added. They stand in the log
  * before the new node's configuration, so every node that counts as a voter has them.
  *
  * The first one that is logged wins for ever. What a node has written down itself counts only as

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * records.h - requests for the records of group 0 (cluster/kv/records.h).
+ * records.h - requests for the records of group 0 (cluster/kv/meta/records.h).
  *
  * A node reads them from its own replica, with kv_record_table(). To set one it sends RECORD_SET to group 0
  * with ask_group(). A full disk does not refuse that: the table is bounded.

@@ -2,7 +2,7 @@
 /*
  * replica_drop.h - a replica that its group has left behind (replica_move.h) is removed.
  *
- * It is left behind when neither home nor held of the group's row (kv/groups.h) names this node, as
+ * It is left behind when neither home nor held of the group's row (kv/meta/groups.h) names this node, as
  * of a read point of group 0, and no leader of the group was heard for DROP_QUIET. The read point
  * matters: after a restart group 0's state here may be an old one, from before the row named this
  * node. A replica whose state store met a full disk goes like any other: it may be what fills it.

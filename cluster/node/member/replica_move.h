@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * replica_move.h - replicas that move: the leader of a group makes the group's configuration what
- * group 0 says that it shall be (its home, kv/groups.h), while it serves.
+ * group 0 says that it shall be (its home, kv/meta/groups.h), while it serves.
  *
  *   add      a node of home that is no member yet, as a learner; it makes its replica by itself
  *            (replicas.h), and gets the log or a snapshot

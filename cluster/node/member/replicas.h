@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * replicas.h - which groups have a replica here: group 0, and those whose row in group 0's state
- * (kv/groups.h) names this node.
+ * (kv/meta/groups.h) names this node.
  *
  * A group is made by a GROUP command in group 0's log. Each node that has applied it and is named
  * makes its replica, in this order:

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * revoke.h - certificates that open nothing any more (cluster/kv/revoked.h). An administrator tells
+ * revoke.h - certificates that open nothing any more (cluster/kv/meta/revoked.h). An administrator tells
  * the leader of group 0; each node refuses them from when it has applied that, and ends the
  * connections that they have opened.
  */

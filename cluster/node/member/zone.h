@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* zone.h - each node keeps the record of its zone (base/zones.h) equal to its configuration. */
+/* zone.h - each node keeps the record of its zone (base/proto/zones.h) equal to its configuration. */
 #pragma once
 
-#include "cluster/base/zones.h"
+#include "cluster/base/proto/zones.h"
 #include "cluster/node/impl.h"
 
 /* Each HOUSE_TICKS. */

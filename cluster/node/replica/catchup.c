@@ -5,7 +5,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/table.h"
-#include "cluster/store/archive.h"
+#include "cluster/store/wal/archive.h"
 
 /* Reads of a node that are under way, each of about 4 MiB. */
 #define READS_MAX 3

@@ -4,7 +4,7 @@
  *
  * What is kept. With each heartbeat the leader works out the first entry that some member may still
  * need, and the heartbeat carries it to the followers, any of which may lead next. Every node
- * archives the segments from there on (store/archive.h), within the limit that space.c sets. A node
+ * archives the segments from there on (store/wal/archive.h), within the limit that space.c sets. A node
  * that has just started keeps all that it finds until it hears a leader. Nothing is kept for a
  * member that is away and will be better off with a snapshot.
  *

@@ -15,7 +15,7 @@
 #pragma once
 
 #include "cluster/node/replica/group.h"
-#include "cluster/store/delta.h"
+#include "cluster/store/state/delta.h"
 
 struct checkpoint {
     struct store_job job; /* makes it, later removes it */

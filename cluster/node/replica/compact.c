@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/compact.h"
-#include "cluster/kv/marks.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/snapshot.h"
@@ -8,7 +8,7 @@
 #include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
-#include "cluster/store/archive.h"
+#include "cluster/store/wal/archive.h"
 
 /* The log in memory is cut at marks: so many of them lie in log_keep_bytes, and in
  * log_keep_entries. */

@@ -42,8 +42,8 @@ struct checks;
 struct scrub;
 struct scrub_replica;
 struct hold;
-struct catalog_leader;
-struct history_upkeep;
+struct snapshot_server;
+struct reclaim;
 struct member_change;
 struct readiness;
 
@@ -140,7 +140,7 @@ struct group {
     struct lock_queue *lock_queue;
     struct listening *listening;
     struct recalls *recalls;
-    GQueue early; /* struct request: what came before `leading` (change.h) */
+    GQueue early; /* struct request: what came before `leading` (invalidate.h) */
     struct checks *checks;
     struct readiness *readiness;
     struct scrub *scrub;
@@ -148,8 +148,8 @@ struct group {
     raft_index scrub_asked; /* scrub/pass.c: this leadership's newest entry; 0: none */
     struct hold *hold;  /* moment.h; NULL: none */
     uint64_t last_hold; /* so many began */
-    struct catalog_leader *catalog; /* NULL unless this replica leads group 0 */
-    struct history_upkeep *history; /* NULL unless this replica leads */
+    struct snapshot_server *snapshots; /* NULL unless this replica leads group 0 */
+    struct reclaim *reclaim;           /* NULL unless this replica leads */
     GPtrArray *pinned_views; /* struct pinned_view; or NULL (pinned_view.h) */
     GQueue loans;       /* struct loan (loan.h) */
 
@@ -178,7 +178,7 @@ struct group {
     unsigned checkpoints_making;
     bool has_partial;        /* files of an unfinished transfer may lie on the disk */
     raft_index partial_last; /* the end of the log when that transfer stopped */
-    uint64_t return_again;   /* tick: snapshot_policy.c does not hand over before */
+    uint64_t return_again;   /* tick: transfer_policy.c does not hand over before */
 };
 
 /* w NULL: the log does not know the group (a new node). Queues what must be logged at once. */

@@ -5,15 +5,15 @@
  * Leader: it reads a checkpoint of the store (checkpoint.h) as one byte stream and sends it in
  * chunks over a link of its own, at most a window beyond what the follower has taken. All
  * transfers of the node together get snapshot_tick_bytes a tick, and SNAP_SENDS_MAX run at once.
- * Neither limit applies to an urgent transfer (snapshot_policy.h).
+ * Neither limit applies to an urgent transfer (transfer_policy.h).
  * The first chunk of each connection is empty: the SNAP_ACK to it names the offset from which to go
  * on. So no byte is sent twice after a broken connection.
  *
- * From LEVEL_6 on the stream is a delta (cluster/store/delta.h): a list of files, then those that
- * the follower lacks. The follower keeps every file that has arrived (snapshot_clean.h). So a
+ * From LEVEL_6 on the stream is a delta (cluster/store/state/delta.h): a list of files, then those that
+ * the follower lacks. The follower keeps every file that has arrived (transfer_cleanup.h). So a
  * transfer that begins again, because either side has restarted or the log was cut meanwhile, sends
  * only what is new, and each such round is shorter as long as clients write more slowly than it
- * runs. Below that level the stream is an image of all files (cluster/store/image.h).
+ * runs. Below that level the stream is an image of all files (cluster/store/state/image.h).
  *
  * The transfer ends when the follower has installed the state, refuses it, or takes nothing for
  * SNAP_IDLE_MS. Until then, never longer, the leader keeps the log behind the checkpoint in memory

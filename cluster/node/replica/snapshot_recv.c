@@ -12,7 +12,7 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/loan.h"
-#include "cluster/node/replica/snapshot_clean.h"
+#include "cluster/node/replica/transfer_cleanup.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 
@@ -132,7 +132,7 @@ void snapshot_recv_drop(struct group *g)
     if (r->installing)
         g->has_partial = false; /* it went with the old store */
     else if (r->is_delta)
-        snapshot_partial_left(g);
+        transfer_partial_left(g);
     incoming_unref(r->in);
     g_free(r);
 }
@@ -200,7 +200,7 @@ static void recv_refuse_for_space(struct group *g)
     const raft_id keep = r->plan && r->plan->keeps_other ? r->from : RAFT_NONE;
     recv_refuse(g, -ERR_NO_SPACE);
     if (g->has_partial)
-        snapshot_partial_discard(g, keep);
+        transfer_partial_discard(g, keep);
 }
 
 static void recv_failed(struct group *g, int err)

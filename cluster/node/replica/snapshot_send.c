@@ -7,10 +7,10 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/node/replica/snapshot.h"
-#include "cluster/node/replica/snapshot_clean.h"
-#include "cluster/node/replica/snapshot_policy.h"
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/replica/transfer_cleanup.h"
+#include "cluster/node/replica/transfer_policy.h"
 
 #define REDIAL_TICKS TICKS(500)
 /* The pause after a failure that does not pass by itself (a full disk), for the next attempt costs
@@ -188,7 +188,7 @@ static bool snapshots_keep_leader(const struct group *g)
 }
 
 const struct replica_part snapshot_part = {
-    .house = snapshot_partial_house,
+    .house = transfer_partial_house,
     .keeps_leader = snapshots_keep_leader,
 };
 
@@ -539,13 +539,13 @@ static void consider_other_sender(const struct snap_send *s)
     const uint64_t whole = s->checkpoint->size;
     const uint64_t has_ours = whole - s->size + s->taken, has_other = MIN(s->other_bytes, whole);
     if (has_other > has_ours)
-        snapshot_return_leadership(s->group, s->to, s->other, has_other - has_ours);
+        transfer_return_leadership(s->group, s->to, s->other, has_other - has_ours);
 }
 
 static void send_tick(struct snap_send *s)
 {
     struct node *n = s->group->node;
-    s->urgent = snapshot_is_urgent(s->group, s->to);
+    s->urgent = transfer_is_urgent(s->group, s->to);
     if (!s->checkpoint && !send_begin(s))
         return;
     if (!s->checkpoint->made || (!s->announced && !send_announce(s)))

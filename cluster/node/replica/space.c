@@ -5,7 +5,7 @@
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/upkeep.h"
-#include "cluster/store/archive.h"
+#include "cluster/store/wal/archive.h"
 
 /* What a transaction that deletes may write on a disk that fills up. */
 #define LITTLE_BYTES KIB(16)

@@ -45,7 +45,7 @@ bool space_is_short(const struct node *n);
 /* May the group, which is led here, take this transaction, or this part of one (others may be in
  * other groups)? 0: yes. -ERR_NO_SPACE. -ERR_BUSY: soon, or another leader may take it. */
 NODISCARD int space_check(const struct group *g, const struct msg_txn *t, bool part);
-/* The same for a batch or a part of one, and for TAKE, CLEAN and RETURN (base/delegation.h). A batch
+/* The same for a batch or a part of one, and for TAKE, CLEAN and RETURN (base/proto/delegation.h). A batch
  * was acknowledged already, so it may use the reserve while a flush still fits. 0 or -ERR_BUSY. */
 NODISCARD int space_check_owed(const struct group *g, const struct msg_txn *t);
 /* Is there room for a flush and for opening a store, as far as is known? A flush that fails costs

@@ -3,7 +3,7 @@
 
 #include <stdatomic.h>
 #include "cluster/node/replica/space.h"
-#include "cluster/store/tuning.h"
+#include "cluster/store/state/tuning.h"
 
 void upkeep_house(struct group *g, uint64_t room)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/scrub/counters.h"
-#include "cluster/base/backup_outcome.h"
+#include "cluster/base/proto/backup_outcome.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/scrub/pass.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * pass.h - the leader of group 0 begins a pass of the scrub when one is due or requested, and ends it
- * when every shard and every group is done. It alone writes SCRUB_STATE_RECORD (cluster/base/scrub.h).
+ * when every shard and every group is done. It alone writes SCRUB_STATE_RECORD (cluster/base/proto/scrub.h).
  */
 #pragma once
 
-#include "cluster/base/scrub.h"
+#include "cluster/base/proto/scrub.h"
 #include "cluster/node/replica/group.h"
 
 extern const struct replica_part scrub_pass_part;

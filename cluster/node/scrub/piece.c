@@ -2,7 +2,7 @@
 #include "cluster/node/scrub/piece.h"
 
 #include <pthread.h>
-#include "cluster/base/scrub.h"
+#include "cluster/base/proto/scrub.h"
 #include "cluster/kv/digest.h"
 #include "cluster/kv/layout.h"
 #include "cluster/node/link/ask.h"

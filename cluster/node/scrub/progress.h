@@ -2,12 +2,12 @@
 /*
  * progress.h - one group's position in a pass, and what the replicas' reports mean for it: which
  * replica is damaged, and whether it may be repaired. The value of the group's record
- * (cluster/base/scrub.h), in a form that can be changed. Pure.
+ * (cluster/base/proto/scrub.h), in a form that can be changed. Pure.
  */
 #pragma once
 
 #include "cluster/base/codec.h"
-#include "cluster/base/scrub.h"
+#include "cluster/base/proto/scrub.h"
 
 #define SCRUB_VOTERS_MIN  3 /* with fewer, a repair would leave a single good copy */
 #define SCRUB_REPAIRS_MAX 3 /* orders in a pass: one may get lost, but a bad disk stays bad */

@@ -7,7 +7,7 @@
  *   - reads the pieces;
  *   - opens a shard again that was closed and then left alone: its new owner is dead, and
  *     transactions over several groups wait for the shard;
- *   - keeps shards when an operator takes their moves back (RECALL, kv/configs.h), because the new
+ *   - keeps shards when an operator takes their moves back (RECALL, kv/meta/configs.h), because the new
  *     owner may be dead: it logs KEEP for each shard that was not handed over yet, and tells
  *     group 0 (KEPT) until group 0 has applied that.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* coordinate.c - attempts at transactions over several groups: from the request to the decision. */
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/part.h"

@@ -2,7 +2,7 @@
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/locks.h"
-#include "cluster/node/change.h"
+#include "cluster/node/invalidate.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/part.h"
@@ -255,7 +255,7 @@ static void lock_wait_go_on(struct lock_wait *h)
         else if (r->change)
             (void)group_propose(g, KV_CMD_TXN, buf_bytes(h->body), r);
         else /* it was taken back: its change ended with its first entry */
-            change_txn(g, r, &h->t, buf_bytes(h->body));
+            invalidate_txn(g, r, &h->t, buf_bytes(h->body));
         lock_wait_free(h);
         return;
     case LOCK_WAIT_READ:

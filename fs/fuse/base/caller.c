@@ -99,21 +99,6 @@ bool caller_acts_as(pid_t pid, uid_t uid)
     return same;
 }
 
-bool caller_capable(pid_t pid, uid_t uid, int capability)
-{
-    uint64_t effective = uid == 0 ? UINT64_MAX : 0; /* if nobody can tell */
-    char line[256];
-    bool gone;
-    FILE *f = proc_open(pid, "status", &gone);
-
-    while (f && fgets(line, sizeof(line), f))
-        if (strncmp(line, "CapEff:", 7) == 0)
-            effective = strtoull(line + 7, NULL, 16);
-    if (f)
-        (void)fclose(f);
-    return effective >> capability & 1;
-}
-
 bool caller_is_runnable(pid_t pid)
 {
     char line[256];

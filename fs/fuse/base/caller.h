@@ -16,8 +16,6 @@ bool caller_asked_to_end(pid_t pid, bool hidden);
 bool caller_is_exiting(pid_t pid);
 /* Does /proc show it, and with this user for files? Not so while the kernel acts for another one in its thread. */
 bool caller_acts_as(pid_t pid, uid_t uid);
-/* Does it have this capability? If nobody can tell, root has it. */
-bool caller_capable(pid_t pid, uid_t uid, int capability);
 /* Is it running, or waiting for a processor? Not if nobody can tell. */
 bool caller_is_runnable(pid_t pid);
 /* May it have an answer of ours still to take? Not if it is gone, or sleeps for something else. */

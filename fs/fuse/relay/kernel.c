@@ -5,6 +5,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 #include "fs/acl/acl.h"
+#include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/relay/kernel.h"
 
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */
@@ -98,13 +99,9 @@ void kernel_encode(struct fuse_in_header *h)
 void kernel_shorten_setxattr(struct fuse_in_header *h)
 {
     struct fuse_setxattr_in *in = (void *)(h + 1);
-    const size_t extra = sizeof(*in) - FUSE_COMPAT_SETXATTR_IN_SIZE;
 
-    if (in->setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID)
+    if (setxattr_shorten(h))
         in->flags |= GUEST_XATTR_KILL_SGID;
-    memmove((uint8_t *)in + FUSE_COMPAT_SETXATTR_IN_SIZE, in + 1,
-            h->len - sizeof(*h) - sizeof(*in));
-    h->len -= (uint32_t)extra;
 }
 
 bool kernel_gets_acl(const struct fuse_in_header *h)

@@ -30,6 +30,7 @@
 #include "fs/fuse/relay/open_files.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/names.h"
+#include "fs/fuse/relay/privilege.h"
 #include "fs/fuse/relay/failover.h"
 
 #define READERS     2
@@ -385,6 +386,12 @@ static void replace_reader(struct relay *r)
 
 static void serve(struct worker *w)
 {
+    int error = relay_apply_privilege(w->h);
+
+    if (error) {
+        kernel_refuse(w->relay->device, w->h->unique, error);
+        return;
+    }
     switch (w->h->opcode) {
     case FUSE_INTERRUPT:
         take_interrupt(w);

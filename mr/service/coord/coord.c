@@ -14,6 +14,8 @@
 #include "mr/service/coord/coord_impl.h"
 #include "mr/service/coord/input_search.h"
 #include "mr/service/coord/job_snapshot.h"
+#include "mr/service/coord/removed_jobs.h"
+#include "mr/service/coord/snapshot_queue.h"
 
 #define IDLE_MS   15000
 #define RETRY_MS  300
@@ -161,6 +163,7 @@ static int coord_turn(struct coord *c)
         rc = step_jobs(c, jobs, choose_jobs(jobs, n));
     if (rc == 0 && !c->deposed) {
         search_turn(c);
+        snapshot_queue_turn(c);
         rc = coord_write_inboxes(c);
         c->idle = rc == 0 && !n;
     }
@@ -197,6 +200,8 @@ static int coord_lead(struct coord *c)
     while (rc == 0 && !c->stop && !c->deposed && !c->door->lost) {
         arena_reset(&c->arena);
         rc = coord_turn(c);
+        if (rc == 0 && !c->deposed)
+            removed_jobs_sweep(c);
         if (rc == -ERR_FAILED)
             rc = 0;
         else if (rc == 0)
@@ -258,6 +263,7 @@ struct coord *coord_create(struct mr_service *s)
     c->attempts = g_array_new(FALSE, TRUE, sizeof(struct coord_attempt));
     c->searches = g_ptr_array_new_with_free_func(search_end);
     c->renewals = job_snapshot_renewals();
+    c->snapshot_queue = snapshot_queue_create();
     c->claims = g_array_new(FALSE, TRUE, sizeof(struct coord_claim));
     c->served = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     return c;
@@ -296,6 +302,7 @@ void coord_destroy(struct coord *c)
     g_array_unref(c->attempts);
     g_array_unref(c->claims);
     g_array_unref(c->renewals);
+    snapshot_queue_destroy(c->snapshot_queue);
     g_ptr_array_unref(c->searches);
     g_hash_table_unref(c->served);
     arena_finish(&c->arena);

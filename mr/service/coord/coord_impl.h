@@ -48,6 +48,11 @@ struct coord {
     uint64_t clock;
     GPtrArray *searches; /* of struct search; for input_search.h */
     GArray *renewals;    /* recent ones; for job_snapshot.h */
+    struct snapshot_queue *snapshot_queue;
+    struct {
+        fs_ino next; /* the job directory at which it goes on */
+        uint64_t due_ns;
+    } sweep; /* for removed_jobs.h */
     /* Of one turn: */
     struct door *door;
     struct state state;
@@ -167,3 +172,5 @@ NODISCARD int coord_fail_skipped(struct coord *c, struct coord_job *j);
 /* publish_destination.c: publishes the result at the path in `output`. Idempotent. -ERR_CONFIG
  * with msg: it cannot go there. */
 NODISCARD int coord_publish_destination(struct coord *c, struct coord_job *j, struct errmsg *msg);
+/* Once the record says that it is published, or the job has ended: removes the tag of publish_copy.h. */
+void coord_untag_destination(struct coord *c, const struct coord_job *j);

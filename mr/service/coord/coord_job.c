@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/after.h"
 #include "mr/work_dir.h"
-#include "mr/service/coord/backup.h"
+#include "mr/service/coord/speculate.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/stage.h"
@@ -43,7 +43,8 @@ static void end_attempt(struct coord *c, struct coord_job *j, struct state_task 
 static void end_lost(struct coord *c, struct coord_job *j, struct state_task *t, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
-        const struct attempt_record *a[] = {task_running(&t[i].rec), backup_of(&t[i].rec)};
+        const struct attempt_record *a[] = {task_running(&t[i].rec),
+                                            speculative_attempt(&t[i].rec)};
         for (unsigned k = 0; k < ARRAY_LEN(a); k++)
             if (a[k] && gone(c, a[k]))
                 end_attempt(c, j, &t[i], a[k]);
@@ -148,7 +149,7 @@ static void note_running(struct coord *c, const struct coord_job *j, struct stat
 {
     for (uint32_t i = 0; i < n; i++) {
         coord_note_attempt(c, j, &t[i].rec, task_running(&t[i].rec));
-        coord_note_attempt(c, j, &t[i].rec, backup_of(&t[i].rec));
+        coord_note_attempt(c, j, &t[i].rec, speculative_attempt(&t[i].rec));
     }
 }
 
@@ -188,8 +189,8 @@ static bool is_done(const struct coord_job *j)
 
 static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
 {
-    backup_end_losers(j->maps, j->rec.maps, clock_wall_ns());
-    backup_end_losers(j->reduces, j->rec.reduces, clock_wall_ns());
+    speculate_end_losers(j->maps, j->rec.maps, clock_wall_ns());
+    speculate_end_losers(j->reduces, j->rec.reduces, clock_wall_ns());
     end_lost(c, j, j->maps, j->rec.maps);
     end_lost(c, j, j->reduces, j->rec.reduces);
     forget_lost_outputs(c, j);
@@ -291,6 +292,7 @@ static int job_step(struct coord *c, struct coord_job *j, uint64_t listed, bool 
     if (j->rec.state == JOB_SUBMITTED)
         return 0;
     if (job_ended(j->rec.state)) {
+        coord_untag_destination(c, j);
         int rc = job_clean(&c->state, c->door->volume, j->name, &j->rec);
         if (rc == 0)
             return job_unlist(c, j->name, listed);

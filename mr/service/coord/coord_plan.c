@@ -6,6 +6,7 @@
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/input_search.h"
 #include "mr/service/coord/job_snapshot.h"
+#include "mr/service/coord/snapshot_queue.h"
 #include "mr/stage.h"
 
 #include <errno.h>
@@ -269,13 +270,18 @@ static int cut_inputs(const struct coord *c, const struct spec *s, GArray *files
                           : plan_maps(f, files->len, split, pack, ret);
 }
 
+static bool takes_snapshots(const struct coord_job *j)
+{
+    return j->spec->snapshot && !j->spec->check && !j->spec->stage;
+}
+
 /* What the live files are like does not matter to the first run. But taking a snapshot delays all
  * writers, so an incremental job takes none unless they have changed. */
 static bool needs_snapshot(struct coord *c, const struct coord_job *j, const struct incremental *k,
                            const struct search_result *live)
 {
     struct plan p = {0};
-    if (!j->spec->snapshot || j->spec->check || j->spec->stage || live->in_snapshot)
+    if (!takes_snapshots(j) || live->in_snapshot)
         return false;
     if (!incremental_has_result(j))
         return live->rc == 0 || search_error_lasts(live->rc);
@@ -283,6 +289,26 @@ static bool needs_snapshot(struct coord *c, const struct coord_job *j, const str
                    incremental_needs_update(c, j, k, &p, live);
     plan_finish(&p);
     return changed;
+}
+
+/* *ret NULL: the job waits for its search, or for a snapshot. It does not search while it waits for that. An update
+ * first finds out whether it needs one. */
+static int find_inputs(struct coord *c, const struct coord_job *j, const struct incremental *k,
+                       const struct volume_caller *who, const struct search_result **ret)
+{
+    bool queues = takes_snapshots(j) && (!incremental_has_result(j) || snapshot_queue_has(c, j));
+    int turn = queues ? snapshot_queue_ask(c, j) : 1;
+    const struct search_result *found = turn > 0 ? search_inputs(c, j, who) : NULL;
+    if (found && needs_snapshot(c, j, k, found)) {
+        turn = snapshot_queue_ask(c, j);
+        found = turn > 0 ? search_in_snapshot(c, j, who) : NULL;
+    }
+    if (turn < 0)
+        return turn;
+    if (found)
+        snapshot_queue_leave(c, j, found->rc == -ERR_BUSY);
+    *ret = found;
+    return 0;
 }
 
 int coord_plan(struct coord *c, struct coord_job *j)
@@ -300,9 +326,9 @@ int coord_plan(struct coord *c, struct coord_job *j)
     if (rc == 0 && j->spec->incremental && !update)
         rc = incremental_check(c, j, &msg);
     if (rc == 0) {
-        found = search_inputs(c, j, &id.reads);
-        if (found && needs_snapshot(c, j, &k, found))
-            found = search_in_snapshot(c, j, &id.reads);
+        rc = find_inputs(c, j, &k, &id.reads, &found);
+        if (rc < 0)
+            return rc;
         if (!found)
             return update ? incremental_still_listing(c, j, &k) : 0;
         rc = found->rc;

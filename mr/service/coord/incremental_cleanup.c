@@ -93,8 +93,8 @@ static void remove_extra_lists(struct coord *c, const struct cleanup *t, enum ta
 void incremental_cleanup(struct coord *c, const struct coord_job *j)
 {
     struct cleanup t = {.v = c->door->volume, .j = j};
-    t.who =
-        (struct volume_caller){.uid = j->rec.uid, .gid = j->rec.gid, .capable = j->rec.uid == 0};
+    t.who = (struct volume_caller){
+        .uid = j->rec.uid, .gid = j->rec.gid, .capable = job_is_privileged(&j->rec)};
     remove_outputs(&t);
     remove_logs(&t);
     remove_extra_lists(c, &t, TASK_MAP);

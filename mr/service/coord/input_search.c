@@ -107,8 +107,8 @@ static int open_base(struct search *x)
 {
     struct search_result *r = &x->result;
     if (r->in_snapshot) {
-        int rc = job_snapshot_take(x->door->client, x->name, x->epoch, &x->cancel, &r->snapshot,
-                                   &r->msg);
+        int rc = job_snapshot_take(x->door->client, x->name, x->epoch, x->uid, &x->cancel,
+                                   &r->snapshot, &r->msg);
         if (rc < 0)
             return rc;
         x->snapshot = r->snapshot.number;

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "mr/glob.h"
 #include "mr/service/coord/coord_impl.h"
 

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/coord/job_snapshot.h"
 
-#include <inttypes.h>
 #include "cluster/base/clock.h"
 #include "mr/own_snapshot.h"
 #include "mr/service/coord/incremental.h"
-#include "mr/stage.h"
 
 /* A scan waits for all delegations in its range, however few keys it asks for. */
 int job_snapshot_recall_all(struct client *client, unsigned patience_ms,
@@ -23,17 +21,25 @@ int job_snapshot_recall_all(struct client *client, unsigned patience_ms,
     return rc;
 }
 
-int job_snapshot_take(struct client *client, const char *job, uint64_t epoch,
+/* Whether some job will give a snapshot back. */
+static bool jobs_have_some(struct client *client, struct client_cancel *cancel)
+{
+    g_autofree struct snapshot_catalog *c = g_new(struct snapshot_catalog, 1);
+    return snapshots_list(client, SNAPSHOT_TAKE_MS, cancel, c, NULL) < 0 ||
+           snapshot_count(c, SNAPSHOT_JOB) > 0 || c->n < SNAPSHOTS_MAX;
+}
+
+int job_snapshot_take(struct client *client, const char *job, uint64_t epoch, uint32_t uid,
                       struct client_cancel *cancel, struct snapshot_info *ret, struct errmsg *msg)
 {
     struct errmsg why = {0};
-    /* A job's name may have two dots in a row. Each try has a name of its own. */
-    g_autofree char *name = g_strdelimit(
-        g_strdup_printf("job-%.80s-%" PRIu64 "-%08x", job, run_of(epoch), g_random_int()), ".",
-        '_');
+    g_autofree char *prefix = own_snapshot_prefix(bytes_str(job), epoch, uid);
+    g_autofree char *name = g_strdup_printf("%s%08x", prefix, g_random_int()); /* for each try */
     int rc = snapshots_take(client, name, SNAPSHOT_JOB, cancel, ret, &why);
     if (rc == 0 || rc == -ERR_CANCELED)
         return rc;
+    if (rc == -ERR_TOO_BIG && jobs_have_some(client, cancel))
+        return errmsg_set(msg, -ERR_BUSY, "snapshot: %s", why.text);
     return errmsg_set(msg, -ERR_CONFIG,
                       "snapshot: none can be taken: %s (try again later, or remove this key)",
                       why.text);

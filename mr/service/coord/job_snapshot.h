@@ -15,10 +15,11 @@
 /* Makes all write-back mounts send what they have logged so far. Blocks; any thread. */
 NODISCARD int job_snapshot_recall_all(struct client *client, unsigned patience_ms,
                                       struct client_cancel *cancel);
-/* Blocks for up to SNAPSHOT_TAKE_MS; any thread. -ERR_CANCELED, or -ERR_CONFIG with msg. */
+/* Blocks for up to SNAPSHOT_TAKE_MS; any thread. -ERR_CANCELED; -ERR_BUSY: somebody has taken the last one
+ * meanwhile; or -ERR_CONFIG with msg. */
 NODISCARD int job_snapshot_take(struct client *client, const char *job, uint64_t epoch,
-                                struct client_cancel *cancel, struct snapshot_info *ret,
-                                struct errmsg *msg);
+                                uint32_t uid, struct client_cancel *cancel,
+                                struct snapshot_info *ret, struct errmsg *msg);
 /* Puts it into j->rec, in memory. Number 0: there is none. */
 void job_snapshot_adopt(struct coord *c, struct coord_job *j, const struct snapshot_info *s);
 

@@ -149,8 +149,12 @@ int coord_publish(struct coord *c, struct coord_job *j)
         return fail_delivery(c, j, msg.text);
     if (rc < 0)
         return rc;
-    if (j->spec->incremental)
-        return incremental_published(c, j, NULL);
+    if (j->spec->incremental) {
+        rc = incremental_published(c, j, NULL);
+        if (rc == 0)
+            coord_untag_destination(c, j);
+        return rc;
+    }
     j->rec.state = JOB_DONE;
     j->rec.ended_ns = clock_wall_ns();
     rc = coord_store(c, j);

@@ -12,13 +12,14 @@
  * Before it requests the exchange, a coordinator checks that it still owns the job; if so, its
  * successor will find the directory.
  *
- * A destination under another quota gets a copy of the staged directory instead (publish_copy.h).
+ * Links share their group, mode, ACL and quota with the files in `out`. A destination that gives its files
+ * other ones gets a copy of the staged directory instead (publish_copy.h).
  */
 #include "mr/work_dir.h"
 #include "mr/destination.h"
-#include "mr/job_acl.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/publish_copy.h"
+#include "mr/stage.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -114,21 +115,28 @@ static int note_made(struct delivery *d)
     return volume_rename(d->v, dir, before, dir, d->name, RENAME_NOREPLACE, &d->who);
 }
 
-/* The staged directory gets the permissions of the job's directory. */
-static int stage(struct delivery *d, fs_ino parent)
+static struct result_place place_of(const struct delivery *d, const struct destination *p)
 {
-    struct volume_attr job;
+    return (struct result_place){d->v, &d->who, p, d->j->rec.dir, incremental_has_result(d->j)};
+}
+
+/* moves: the directory itself will be published. Else it is only the source of a copy. */
+static int stage(struct delivery *d, const struct destination *p, bool moves)
+{
+    const struct result_place place = place_of(d, p);
     struct volume_caller maker = d->who;
-    maker.umask = 0;
-    int no = volume_getattr(d->v, d->j->rec.dir, &job);
-    if (no == 0 && !d->staged.ino)
-        no = volume_mkdir(d->v, job.ino, d->name, &maker, job.mode & 0777, &d->staged);
+    maker.umask = JOB_USUAL_UMASK;
+    int no = 0;
+    if (d->staged.ino) /* the user can move the directory of another to this name */
+        no = moves && d->staged.uid == d->who.uid ? result_dir_set_up(&place, d->staged.ino) : 0;
+    else if (moves)
+        no = result_dir_make(&place, place.job_dir, d->name, &d->staged);
+    else
+        no = volume_mkdir(d->v, place.job_dir, d->name, &maker, 0755, &d->staged);
     if (no == 0)
         no = note_made(d);
     if (no == 0)
         no = coord_link_parts(d->c, d->j, d->staged.ino, &maker);
-    if (no == 0)
-        no = job_acl_prepare_result(d->v, &job, &d->staged, parent, &maker);
     if (no == 0)
         no = coord_has_parts(d->c, d->j, &d->staged);
     return no == 0 ? -ESTALE : MIN(no, 0); /* its contents were modified */
@@ -142,16 +150,15 @@ static int check_owner(struct delivery *d)
     return rc == 0 && version != d->j->version ? -ERR_FAILED : rc;
 }
 
-/* Renames the result that was exchanged for ours to `replaced`. An incremental job retains only
- * the latest one. */
+/* Renames the result that was exchanged for ours to `replaced`. */
 static int put_aside(struct delivery *d)
 {
     fs_ino dir = d->j->rec.dir;
+    const struct result_place place = place_of(d, NULL);
     if (!d->staged.ino)
         return 0;
-    if (incremental_has_result(d->j))
-        incremental_remove_result(d->v, dir, "replaced", &d->who);
-    int no = volume_rename(d->v, dir, d->name, dir, "replaced", RENAME_NOREPLACE, &d->who);
+    int no = result_dir_put_aside(&place, dir, d->name);
+    no = no == -EXDEV ? -EEXIST : no;
     if (no == -EEXIST && incremental_has_result(d->j))
         incremental_remove_result(d->v, dir, d->name, &d->who);
     return no == -EEXIST || no == -ENOENT ? 0 : no; /* the user has taken this name */
@@ -176,7 +183,7 @@ static int finish(struct delivery *d, struct errmsg *msg)
 
 static struct result_copy copy_to(const struct delivery *d, const struct destination *p)
 {
-    return (struct result_copy){d->v, &d->who, p, d->j->rec.dir, d->begin};
+    return (struct result_copy){place_of(d, p), d->begin};
 }
 
 /* Called once a copy has been published. */
@@ -204,9 +211,15 @@ static int exchange_copy(struct delivery *d, const struct destination *p, struct
     }
     if (no == 0)
         no = result_copy_publish(&copy);
-    if (no == 0)
-        return finish_copy(d, &copy, msg);
+    if (no == 0) {
+        rc = finish_copy(d, &copy, msg);
+        if (p->existing.ino)
+            result_dir_drop_quota(d->v, p->existing.ino);
+        return rc;
+    }
     (void)!result_copy_clean(&copy);
+    if (copy.made && no != -ETIMEDOUT && no != -EINTR && no != -EIO) /* or it may be published */
+        result_dir_drop_quota(d->v, copy.made);
     return no == -EEXIST || no == -ENOENT ? 1 : fail(d, no, msg);
 }
 
@@ -214,11 +227,14 @@ static int exchange_copy(struct delivery *d, const struct destination *p, struct
 static int exchange(struct delivery *d, const struct destination *p, struct errmsg *msg)
 {
     unsigned flags = p->existing.ino ? RENAME_EXCHANGE : RENAME_NOREPLACE;
-    int no = stage(d, p->dir);
+    const struct result_place place = place_of(d, p);
+    int moves = d->own ? 1 : result_dir_may_link(&place);
+    int no = moves < 0 ? moves : stage(d, p, moves);
     int rc = no < 0 ? fail(d, no, msg) : check_owner(d);
     if (rc < 0)
         return rc;
-    no = volume_rename(d->v, d->j->rec.dir, d->name, p->dir, p->name, flags, &d->who);
+    no = moves ? volume_rename(d->v, d->j->rec.dir, d->name, p->dir, p->name, flags, &d->who)
+               : -EXDEV;
     if (no == -EXDEV && !d->own)
         return exchange_copy(d, p, msg);
     if (no == -EEXIST || no == -ENOENT)
@@ -281,6 +297,18 @@ static void give_up(struct delivery *d)
         (void)!volume_rename(d->v, dir, d->name, dir, hidden, RENAME_NOREPLACE, &d->who);
 }
 
+static struct volume_caller submitter_of(const struct job_record *j)
+{
+    return (struct volume_caller){
+        .uid = j->uid,
+        .gid = j->gid,
+        .umask = job_umask(j),
+        .groups = j->groups,
+        .n_groups = j->n_groups,
+        .capable = job_is_privileged(j),
+    };
+}
+
 /* Each result of an incremental job has a staging prefix of its own. */
 static int deliver(struct delivery *d, struct errmsg *msg)
 {
@@ -288,13 +316,7 @@ static int deliver(struct delivery *d, struct errmsg *msg)
     char hidden[HIDDEN_NAME_MAX];
     int rc = 1;
     d->v = d->c->door->volume;
-    d->who = (struct volume_caller){
-        .uid = j->uid,
-        .gid = j->gid,
-        .groups = j->groups,
-        .n_groups = j->n_groups,
-        .capable = j->uid == 0,
-    };
+    d->who = submitter_of(j);
     hidden_dir_name(hidden, d->own ? "renewed" : "output", j->epoch);
     if (incremental_has_result(d->j))
         g_snprintf(d->begin, sizeof d->begin, "%s-%llx-", hidden,
@@ -312,6 +334,18 @@ int coord_publish_destination(struct coord *c, struct coord_job *j, struct errms
 {
     struct delivery d = {.c = c, .j = j, .path = j->spec->output};
     return deliver(&d, msg);
+}
+
+void coord_untag_destination(struct coord *c, const struct coord_job *j)
+{
+    struct spec *spec CLEANUP(spec_destroy) = NULL;
+    const struct volume_caller who = submitter_of(&j->rec);
+    struct volume *v = c->door->volume;
+    struct destination p;
+    if (spec_parse_stage("spec", (const char *)j->rec.spec.p, j->rec.spec.n, stage_of(j->rec.epoch),
+                         &spec, NULL) == 0 &&
+        spec->output && destination_find(v, &who, spec->output, &c->arena, &p, NULL) == 0)
+        result_copy_untag(&(struct result_place){v, &who, &p, j->rec.dir});
 }
 
 int incremental_replace_out(struct coord *c, struct coord_job *j, struct errmsg *msg)

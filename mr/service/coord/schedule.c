@@ -3,9 +3,9 @@
  * Scheduling, at the end of each turn: distributes the free slots among the running jobs
  * (fair_share.h), places their tasks (assign.h), and stores the task records.
  */
-#include "mr/service/coord/backup.h"
 #include "mr/service/coord/coord_impl.h"
 #include "mr/service/coord/fair_share.h"
+#include "mr/service/coord/speculate.h"
 
 #include "cluster/base/clock.h"
 
@@ -75,7 +75,7 @@ static struct fair_share_job claim_of(struct coord *c, const struct coord_claim 
     };
     for (uint32_t i = 0; i < x->n; i++) {
         s.running += task_running(&x->tasks[i].rec) != NULL;
-        s.running += backup_of(&x->tasks[i].rec) != NULL;
+        s.running += speculative_attempt(&x->tasks[i].rec) != NULL;
         s.waiting += task_waiting(&x->tasks[i].rec);
     }
     return s;
@@ -128,8 +128,8 @@ int coord_schedule(struct coord *c)
         share_kind(c, claims, s, n, w, n_workers, kind);
     for (guint i = 0; i < n; i++)
         if (claims[i].tries && open_slots(c, w, n_workers, SLOT_FOR_ALL))
-            backup_tasks(claims[i].tasks, claims[i].n, claims[i].tries, w, n_workers,
-                         clock_wall_ns());
+            speculate_tasks(claims[i].tasks, claims[i].n, claims[i].tries, w, n_workers,
+                            clock_wall_ns());
     g_hash_table_remove_all(c->served);
     for (guint i = 0; i < n && rc == 0; i++) {
         struct coord_job *j = &claims[i].job;

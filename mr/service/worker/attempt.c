@@ -225,6 +225,8 @@ static int attempt_report_once(struct attempt *a, bool *ret_void)
     if (rc < 0)
         return rc;
     rc = state_job(&a->state, &a->arena, attempt_job(a), &j, &version);
+    if (rc == 0 && a->rec.submitted_ns && j.submitted_ns != a->rec.submitted_ns)
+        rc = -ERR_NOT_FOUND; /* another job has its name by now */
     if (rc == 0)
         rc = state_task(&a->state, &a->arena, attempt_job(a), a->epoch, a->kind, a->task, &t);
     /* An earlier try has recorded the win, but its answer was lost. The output may be on its way to

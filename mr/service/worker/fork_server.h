@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * fork_server.h - starts the process of an attempt by asking `raftfs-task start` to fork
- * (mr/task/fork_server.h). Thread-safe.
+ * (mr/task/process/fork_server.h). Thread-safe.
  *
  * The tasks are our own children. They get their parent-death signal when the thread that launched
  * the fork server ends, so that thread must outlive all attempts.

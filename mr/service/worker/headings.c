@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Finds the headings of a job (mr/task/headings.h). As with the bounds of ranges, the first map
+ * Finds the headings of a job (mr/task/builtin/headings.h). As with the bounds of ranges, the first map
  * attempts read them, and the first to store them decides them for the run. The worker does not look
  * into them.
  *

@@ -140,7 +140,8 @@ static int make_parents(const struct attempt *a, const char *path)
 static int put_side(struct attempt *a, const struct split_record *s, const struct spec_file *f,
                     const char *dir, guint i)
 {
-    char *have = g_strdup_printf("%s/f-%03u", dir, i);
+    /* A node that was away may still have the files of a removed job with this name and epoch. */
+    char *have = g_strdup_printf("%s/f-%03u-%llx", dir, i, (unsigned long long)a->rec.submitted_ns);
     char *path = g_strdup_printf("%s/%s", a->scratch, f->name);
     int rc = access(have, F_OK) == 0 ? 0 : fetch_side(a, s, have);
     int no = rc == 0 ? make_parents(a, path) : 0;

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['chain', 'damage', 'catalog', 'stream']
+foreach name : ['chain', 'damage', 'catalog', 'formats', 'sorter', 'stream']
   test('backup_' + name,
     executable('test_backup_' + name, name + '.c', 'made.c',
       include_directories: root, implicit_include_directories: false,
+      c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
       link_args: name == 'damage' ? ['-Wl,--wrap=read'] : [],
       dependencies: [backup_stream_dep, t_dep]),
     suite: 'unit')
@@ -14,3 +15,9 @@ test('backup_restore',
     link_with: [fs_fixture, kv_fixture],
     dependencies: [backup_stream_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads]),
   suite: 'unit')
+test('backup_sharing',
+  executable('test_backup_sharing', 'sharing.c', '../../../cluster/backup/restore.c', '../../../cluster/backup/save.c',
+    include_directories: root, implicit_include_directories: false,
+    link_with: [fs_fixture, kv_fixture],
+    dependencies: [backup_stream_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads]),
+  suite: 'unit', timeout: 120)

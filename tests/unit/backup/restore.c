@@ -2,7 +2,7 @@
 /* Restoring into a cluster in this process. */
 #include "cluster/backup/restore.h"
 #include "cluster/base/codec.h"
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "tests/unit/backup/made.h"
 #include "tests/unit/fs/fake_client.h"
 

@@ -14,8 +14,8 @@ static const char *said(unsigned oldest, unsigned newest, unsigned cluster)
 
 TEST(a_program_says_the_levels_that_it_speaks_and_a_node_also_the_clusters)
 {
-    assert_string_equal(said(1, 2, 0), "raftfs 0.1.0 levels=1-2");
-    assert_string_equal(said(1, 2, 1), "raftfs 0.1.0 levels=1-2 cluster=1");
+    assert_string_equal(strstr(said(1, 2, 0), " levels="), " levels=1-2");
+    assert_string_equal(strstr(said(1, 2, 1), " levels="), " levels=1-2 cluster=1");
 }
 
 static void hears(const char *software, unsigned oldest, unsigned newest, unsigned cluster)

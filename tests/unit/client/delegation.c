@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 #include <semaphore.h>
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 #include "cluster/client/impl.h"
 
 static int one_with_session(void **state UNUSED)

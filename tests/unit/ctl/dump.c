@@ -11,8 +11,8 @@
 #include "cluster/ctl/dump_entry.h"
 #include "cluster/kv/kv.h"
 #include "cluster/raft/raft.h"
-#include "cluster/store/image.h"
-#include "cluster/store/wal.h"
+#include "cluster/store/state/image.h"
+#include "cluster/store/wal/wal.h"
 #include "tests/lib/t.h"
 
 #define IMAGE_V1 DATA_DIR "/wal-v1-0000000000000001.seg"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "cluster/kv/layout.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 static void on_flushed(void *arg, int err)
 {

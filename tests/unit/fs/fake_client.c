@@ -8,8 +8,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/delegation.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/delegation.h"
 #include "cluster/client/locality.h"
 #include "cluster/kv/kv.h"
 #include "cluster/kv/layout.h"
@@ -225,6 +225,18 @@ static bool needs_group_1(struct client *c, const struct msg_txn *m)
     return needs;
 }
 
+/* No group of a real cluster answers such a read, so its client would try for ever. */
+static bool reads_several_groups(struct client *c, const struct txn *t)
+{
+    const struct msg_txn *m = &t->m;
+    unsigned groups = 0;
+    for (uint32_t i = 0; i < m->n_compares; i++)
+        groups |= 1U << client_group(c, get_be16(m->compares[i].key.p));
+    for (uint32_t i = 0; i < m->n_reads; i++)
+        groups |= 1U << client_group(c, get_be16(m->reads[i].key.p));
+    return !m->n_writes && !t->snapshot && (groups & (groups - 1));
+}
+
 /* Until its groups answer; -ERR_TIMEOUT. The lock is held. */
 static int await_groups(struct client *c, const struct msg_txn *m, unsigned deadline_ms)
 {
@@ -295,6 +307,7 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
     struct fake_cluster *k = c->k;
     struct hook hook = {0};
     bool write = t->m.n_writes > 0;
+    ASSERT(!reads_several_groups(c, t));
     if (write && k->shuffle)
         sched_yield();
     pthread_mutex_lock(&k->lock);
@@ -586,9 +599,11 @@ int client_wait_key(struct client *c, struct txn *t, struct bytes key, uint64_t 
 
 void fake_disk(struct fake_cluster *k, uint64_t total, uint64_t free, uint64_t room)
 {
+    pthread_mutex_lock(&k->lock);
     k->disk_total = total;
     k->disk_free = free;
     k->disk_room = room;
+    pthread_mutex_unlock(&k->lock);
 }
 
 unsigned client_nodes(struct client *c UNUSED, uint32_t *ret_ids, unsigned max UNUSED)
@@ -603,11 +618,13 @@ int client_ask_node(struct client *c, uint32_t node UNUSED, unsigned type UNUSED
 {
     struct enc e CLEANUP(enc_finish) = {0};
     struct fake_cluster *k = c->k;
+    pthread_mutex_lock(&k->lock);
     uint64_t total = k->full ? MAX(k->disk_total, GIB(1)) : k->disk_total;
     uint64_t room = k->full ? k->left : k->disk_room;
     struct counter counters[] = {{bytes_str("disk_total"), total}, {bytes_str("disk_room"), room}};
     struct msg_node_status_reply r = {
         .node = 1, .disk_free = MAX(k->disk_free, room), .counters = counters, .n_counters = 2};
+    pthread_mutex_unlock(&k->lock);
     if (total == 0)
         return -ERR_UNREACHABLE;
     enc_node_status_reply(&e, &r);

@@ -82,6 +82,12 @@ void fake_fail_cancel(unsigned n);
 void fake_on_observe(struct client *c, void (*prepare)(void *arg, bool direct), void *arg);
 /* The write-back batches of c stay in flight until this is false. */
 void fake_hold_batches(struct client *c, bool on);
+/* The HELD_UPs of c that the group of this shard has got. */
+struct fake_held_up {
+    unsigned reports;
+    unsigned awaited; /* in the last one: a bit for each shard */
+};
+struct fake_held_up fake_held_up(struct client *c, unsigned shard);
 /* Write delegations of all clients; or only the dirty ones. */
 unsigned fake_delegations(struct fake_cluster *k, bool dirty);
 

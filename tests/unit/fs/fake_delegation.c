@@ -127,6 +127,34 @@ void client_keep_lease(struct client *c UNUSED, uint16_t shard UNUSED)
 {
 }
 
+int client_report_held_up(struct client *c, const struct msg_held_up *m, unsigned deadline_ms,
+                          struct client_cancel *cancel)
+{
+    uint64_t until_ns = clock_mono_ns() + deadline_ms * UINT64_C(1000000);
+    unsigned group = client_group(c, m->shard);
+    pthread_mutex_lock(&c->k->lock);
+    while (c->k->silent && m->shard >= FAKE_SHARDS / 2 && !fake_fired(cancel) &&
+           clock_mono_ns() < until_ns) {
+        const struct timespec soon = clock_timespec(clock_mono_ns() + 5000000);
+        (void)pthread_cond_clockwait(&c->k->changed, &c->k->lock, CLOCK_MONOTONIC, &soon);
+    }
+    struct fake_held_up *heard = &c->held_up[group];
+    *heard = (struct fake_held_up){.reports = heard->reports + 1};
+    for (uint32_t i = 0; i < m->n_awaited; i++)
+        heard->awaited |= 1u << m->awaited[i].shard;
+    pthread_mutex_unlock(&c->k->lock);
+    return 0;
+}
+
+struct fake_held_up fake_held_up(struct client *c, unsigned shard)
+{
+    unsigned group = client_group(c, (uint16_t)shard);
+    pthread_mutex_lock(&c->k->lock);
+    const struct fake_held_up heard = c->held_up[group];
+    pthread_mutex_unlock(&c->k->lock);
+    return heard;
+}
+
 void client_note_time(struct client *c, uint64_t time)
 {
     pthread_mutex_lock(&c->k->lock);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What tests do to the fake cluster, and what they ask it. */
 #include "cluster/kv/layout.h"
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 #include "tests/unit/fs/fake_impl.h"
 
 static void hook_write(struct client *c, unsigned n, struct hook h)

@@ -5,7 +5,7 @@
 #pragma once
 
 #include <pthread.h>
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "cluster/kv/kv.h"
 #include "tests/unit/fs/fake_client.h"
 
@@ -91,6 +91,7 @@ struct client {
     void (*prepare)(void *arg, bool direct); /* k->lock */
     void *prepare_arg;
     bool holds_batches; /* k->lock */
+    struct fake_held_up held_up[GROUPS_MAX + 1]; /* k->lock; by client_group */
     uint32_t beside;
     struct bytes silent;  /* k->lock */
     struct holder holder; /* k->lock */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/fs/fake_impl.h"
 
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 
 #define UNIT 11 /* bytes of a key */
 

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include "cluster/base/level.h"
 #include "cluster/client/snapshots.h"
-#include "cluster/kv/marks.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "tests/unit/fs/fake_impl.h"
 
 static void (*_Atomic take_hook)(void *arg);
@@ -53,6 +53,8 @@ int snapshots_take(struct client *c, const char *name, enum snapshot_kind kind,
         g_strlcpy(s->name, name, sizeof(s->name));
         enc_mark_set(&e, &(struct msg_mark_set){.snapshot = s->number, .until = k->index});
         buf_unref(fake_apply(k, KV_CMD_MARK, enc_view(&e)));
+        if (kind != SNAPSHOT_JOB)
+            k->catalog.changed = s->time;
         *ret = *s;
     }
     pthread_mutex_unlock(&k->lock);

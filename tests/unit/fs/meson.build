@@ -7,10 +7,12 @@ fs_fixture = static_library('fs_fixture', 'fake_client.c', 'fake_delegation.c', 
 fs_threads = {
   'files': ['*flush*'],
   'change': ['*'],
-  'delegation': ['*'],
+  'lock_delegation': ['*'],
+  'inode_numbers': ['*threads*'],
   'locks': ['*'],
   'names': ['*'],
   'outage': ['*'],
+  'write_errors': ['*'],
   'write_through': ['nobody*'],
   'quota_limits': ['*writers*'],
   'quota_usage': ['*while*'],
@@ -20,30 +22,33 @@ fs_threads = {
   'snapshots': ['*threads*'],
   'threads': ['*'],
   'writeback_delegations': ['*'],
+  'writeback_held_up': ['*'],
   'writeback_log': ['*'],
+  'writeback_resume': ['*'],
   'writeback_snapshots': ['*prefix*'],
 }
 # Groups promise all that client.h says. These also run on nodes that promise only what is read, or nothing.
 fs_promises = {'files': ['none'], 'model': ['none', 'reads'], 'names': ['none'], 'races': ['none']}
 # These also run with write-back, on all of their mounts or on the first.
-fs_writeback = {'clone': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'snapshots': ['all'], 'threads': ['all']}
+fs_writeback = {'clone': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
 foreach path : [
-  'model', 'restored', 'snapshot_diff', 'snapshots', 'threads',
+  'model', 'restored', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
   'salvage/salvage',
   'file/files', 'file/pinned', 'file/races',
   'tree/names', 'tree/placement', 'tree/privilege', 'tree/snapdir',
-  'lock/delegation', 'lock/locks', 'lock/range',
+  'lock/lock_delegation', 'lock/locks', 'lock/range',
   'orphan/reclaim', 'orphan/refs', 'orphan/unnamed',
   'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/flush_setattr', 'data/holes',
   'data/clone', 'data/outage', 'data/overwrite', 'data/rewrite', 'data/rollback', 'data/rounds',
-  'quota/quota_limits', 'quota/quota_usage',
-  'core/read_only', 'core/sessions', 'core/space', 'core/write_through',
+  'data/write_errors',
+  'quota/quota_limits', 'quota/quota_usage', 'quota/quota_xattrs', 'quota/quota_users',
+  'core/inode_numbers', 'core/read_only', 'core/sessions', 'core/space', 'core/write_through',
   'writeback/evaluate', 'writeback/writeback_delegations', 'writeback/writeback_log',
-  'writeback/writeback_snapshots',
+  'writeback/writeback_held_up', 'writeback/writeback_resume', 'writeback/writeback_snapshots',
   'cache/cache',
   'change/change',
-  'acl/acls',
-  'schema/schema',
+  'acl/acls', 'acl/capability',
+  'schema/ino_range', 'schema/schema',
 ]
   name = path.split('/')[-1]
   exe = executable('test_fs_' + name, path + '.c',

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a volume makes of a store that comes out of a backup. */
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "fs/lock/range.h"
 #include "tests/unit/fs/volume_t.h"
 

@@ -3,7 +3,7 @@
 #include "fs/snapshot_diff.h"
 
 #include <stdio.h>
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "tests/unit/fs/volume_t.h"
 
 static uint64_t take(struct volume *v)

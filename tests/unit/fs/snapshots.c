@@ -139,6 +139,28 @@ TEST(a_new_snapshot_of_another_mount_is_found_at_once)
     pair_end(&p);
 }
 
+TEST(the_time_of_the_last_change_is_cached_only_while_names_are_looked_up)
+{
+    struct pair p = pair_begin();
+    struct snapshot_info s;
+    uint64_t ns;
+    T_OK(volume_snapshots_changed(p.b.v, &ns));
+    assert_int_equal(ns, 0);
+    T_OK(volume_take_snapshot(p.a.v, "s", SNAPSHOT_MANUAL, &s));
+    T_OK(volume_snapshots_changed(p.b.v, &ns));
+    assert_int_equal(ns, s.time);
+    p.b.v->snapshots->catalog_ns += UINT64_C(1) << 60; /* it does not expire */
+    T_OK(volume_find_snapshot(p.b.v, "s", &s));
+    (void)make_dir(p.a.v, FS_ROOT, "later");
+    T_OK(volume_take_snapshot(p.a.v, "t", SNAPSHOT_MANUAL, &s));
+    T_OK(volume_snapshots_changed(p.b.v, &ns));
+    assert_true(ns < s.time);
+    assert_listed(p.b.v, FS_ROOT, 0, "s t");
+    T_OK(volume_snapshots_changed(p.b.v, &ns));
+    assert_int_equal(ns, s.time);
+    pair_end(&p);
+}
+
 TEST(a_directory_lists_the_snapshots_that_have_it_except_those_of_jobs)
 {
     struct pair p = pair_begin();
@@ -281,6 +303,7 @@ T_MAIN(T(each_snapshot_keeps_the_contents_of_its_time),
        T(a_snapshot_that_another_mount_removed_is_stale_and_never_zeros),
        T(a_name_that_is_used_again_leads_to_the_new_snapshot),
        T(a_new_snapshot_of_another_mount_is_found_at_once),
+       T(the_time_of_the_last_change_is_cached_only_while_names_are_looked_up),
        T(a_directory_lists_the_snapshots_that_have_it_except_those_of_jobs),
        T(each_reason_to_refuse_a_snapshot_has_its_errno),
        T(a_walk_of_a_snapshot_needs_no_more_requests_than_a_live_one_and_the_second_none),

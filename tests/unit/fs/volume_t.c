@@ -85,6 +85,7 @@ struct mount mount_on(struct fake_cluster *k)
     if (mounts_promises)
         fake_promise(m.client, cache_listener(m.cache), mounts_promises == PROMISE_ALL);
     T_OK_MSG(volume_open(&o, &m.v, &msg), &msg);
+    m.v->core->space_margin = 0; /* disks fill without warning, so writes are buffered */
     if (o.writeback) {
         make_eager(m.v->core->writeback);
         fake_on_observe(m.client, drain, m.v->core->writeback);

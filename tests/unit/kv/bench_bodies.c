@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <time.h>
 #include "tests/unit/kv/marking.h"
-#include "tests/unit/store/disk_store.h"
+#include "tests/unit/store/state/disk_store.h"
 
 #define BLOCKS     1024
 #define SMALL_ROWS 20000

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "cluster/base/delegation.h"
+#include "cluster/base/proto/delegation.h"
 
 #define IDS(...)                                                                                   \
     .ids = (const uint64_t[]){__VA_ARGS__}, .n_ids = ARRAY_LEN(((const uint64_t[]){__VA_ARGS__}))

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 #include "cluster/kv/layout.h"
-#include "tests/unit/store/disk_store.h"
+#include "tests/unit/store/state/disk_store.h"
 
 #define KEYS  600
 #define VALUE KIB(64)

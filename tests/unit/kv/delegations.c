@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Write delegations in the state machine (cluster/base/delegation.h). */
+/* Write delegations in the state machine (cluster/base/proto/delegation.h). */
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/layout.h"
 #include "tests/unit/kv/claim.h"

@@ -3,7 +3,7 @@
  */
 #include "tests/unit/kv/cluster.h"
 #include "cluster/kv/layout.h"
-#include "cluster/store/image.h"
+#include "cluster/store/state/image.h"
 #include "tests/unit/kv/marking.h"
 
 #define STATE_V1 DATA_DIR "/state-v1.image"

@@ -2,7 +2,7 @@
 /* marking.h - short words for marks, sweeps and clones, on the fixture's state machine. */
 #pragma once
 
-#include "cluster/kv/marks.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "tests/unit/kv/fixture.h"
 
 void kvt_bodies(struct kvt *f);

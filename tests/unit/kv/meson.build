@@ -2,9 +2,10 @@
 kv_fixture = static_library('kv_fixture', 'cluster.c', 'cluster_play.c', 'fixture.c', 'marking.c', 'model.c', 'mv.c', 'ram_store.c', '../../sim/serial.c',
   include_directories: root,
   dependencies: [kv_dep, t_dep])
-foreach name : ['check', 'cluster_random', 'config', 'cost', 'date', 'delegations', 'frees', 'digest', 'formats', 'groups', 'history_bounds', 'listeners', 'marks', 'marks_random', 'met', 'move', 'move_session', 'nodes', 'overlay', 'random', 'recall', 'records', 'revoked', 'session', 'snapshot_catalog', 'state', 'twophase', 'txn', 'view']
+foreach path : ['check', 'cluster_random', 'meta/config', 'cost', 'timestamps', 'delegations', 'space_estimate', 'digest', 'formats', 'meta/groups', 'snapshot/history_bounds', 'listeners', 'snapshot/marks', 'snapshot/marks_random', 'meta/met', 'move', 'move_session', 'meta/nodes', 'overlay', 'random', 'recall', 'meta/records', 'meta/revoked', 'session', 'meta/snapshot_catalog', 'state', 'twophase', 'txn', 'view']
+  name = path.split('/')[-1]
   test('kv-' + name,
-    executable('test_kv_' + name, name + '.c',
+    executable('test_kv_' + name, path + '.c',
       c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
       link_with: kv_fixture,
       dependencies: [kv_dep, store_mem_dep, t_dep]),

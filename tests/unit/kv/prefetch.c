@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 #include "cluster/kv/round.h"
-#include "cluster/store/job_thread.h"
+#include "cluster/store/state/job_thread.h"
 #include "tests/lib/store_mem.h"
 #include "tests/lib/t.h"
 

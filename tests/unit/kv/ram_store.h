@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "cluster/store/store.h"
+#include "cluster/store/state/store.h"
 
 struct ram_store;
 

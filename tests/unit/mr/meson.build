@@ -3,8 +3,8 @@
 foreach path : [
     'base/literals', 'base/order',
     'spec/spec',
-    'task/command', 'task/decimal', 'task/decompress', 'task/error_messages', 'task/reaper',
-    'task/sandbox', 'task/sorting', 'task/words',
+    'task/process/command', 'task/builtin/decimal', 'task/io/decompress', 'task/error_messages', 'task/process/reaper',
+    'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',
   ]
   name = path.split('/')[-1]
   test('mr-' + name,
@@ -22,7 +22,7 @@ test('mr-plan', executable('test_mr_plan', 'spec/plan.c', dependencies: [specs_d
 # What jobs call: good functions, none, and those of a later release.
 libraries = []
 foreach name, args : {'functions': [], 'nothing': ['-DNOTHING', '-Wno-unused-function'], 'later': ['-DVERSION=99']}
-  libraries += shared_module(name, 'task/functions.c', c_args: args, include_directories: native_include)
+  libraries += shared_module(name, 'task/process/functions.c', c_args: args, include_directories: native_include)
 endforeach
 libraries += shared_module('pages', '../../../mr/examples/pages.c', include_directories: native_include)
 
@@ -30,14 +30,15 @@ libraries += shared_module('pages', '../../../mr/examples/pages.c', include_dire
 foreach path : [
     'glob', 'schema',
     'base/cgroup',
-    'task/builtins', 'task/native',
+    'task/builtin/builtins', 'task/process/native',
     'jobs/job_limit', 'jobs/messages', 'jobs/own_group', 'jobs/prune',
     'service/drained', 'service/engine', 'service/job', 'service/rights', 'service/service',
     'service/left_out', 'service/stop',
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',
     'service/coord/destination', 'service/coord/incremental', 'service/coord/incremental_plan',
     'service/coord/quotas', 'service/coord/snapshots', 'service/coord/stages',
-    'service/coord/update_cost',
+    'service/coord/removed_jobs',
+    'service/coord/result_dir', 'service/coord/snapshot_queue', 'service/coord/update_cost',
     'service/worker/compressed', 'service/worker/extra_files', 'service/worker/growing_input',
     'service/worker/hand_over', 'service/worker/limits', 'service/worker/process',
     'service/worker/repeated_attempt', 'service/worker/shuffle', 'service/worker/side_inputs',

@@ -23,7 +23,7 @@ static struct cluster *with_data(unsigned n, uint64_t flush_log_bytes, unsigned 
     return with_data_of(&o, id);
 }
 
-/* The first record of the second batch, with valid ones behind (store/format.h). */
+/* The first record of the second batch, with valid ones behind (store/wal/format.h). */
 static void flip_a_bit_early(const char *dir)
 {
     char command[400], name[300] = "";

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Disks that hang or fill up. */
 #include "cluster/node/replica/group.h"
-#include "cluster/store/inspect.h"
+#include "cluster/store/wal/inspect.h"
 #include "tests/unit/node/operator.h"
 
 static struct cluster *start_holding(unsigned n, uint64_t flush_log_bytes, unsigned rows_held,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Nodes that stay down are healed (heal.h); nodes publish their zones (zone.h). */
-#include "cluster/base/heal_state.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/heal_state.h"
 #include "cluster/node/member/replica_drop.h"
 #include "cluster/node/member/zone.h"
 #include "tests/unit/node/multi.h"

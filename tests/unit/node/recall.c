@@ -414,6 +414,113 @@ TEST(a_follower_that_got_a_snapshot_knows_the_delegation)
     cluster_destroy(r.c);
 }
 
+/* --- holders that wait for the cluster -------------------------------------------------------- */
+
+/* The status of the answer. */
+static unsigned say_held_up(struct rig *r, struct test_client *k, uint64_t client, unsigned awaited)
+{
+    const struct msg_held_up m = {
+        .client = client, .shard = (uint16_t)r->shard, ONE(shard_id, awaited, {(uint16_t)awaited})};
+    return status_of(k, CLIENT_ASK(k, held_up, &m));
+}
+
+/* As gets_through, for twice the time of a recall, while k says that this session is held up. */
+static bool gets_past_held_up(struct rig *r, struct test_client *k, uint64_t client)
+{
+    for (unsigned ms = 0; ms < 2 * DELEGATION_RECALL_MS; ms += DELEGATION_HELD_UP_MS) {
+        if (gets_through(r, DELEGATION_HELD_UP_MS / TICK_MS))
+            return true;
+        (void)say_held_up(r, k, client, 0);
+    }
+    return false;
+}
+
+static struct msg_held_up_list_reply listed_as_held_up(struct rig *r)
+{
+    struct msg_held_up_list_reply m;
+    struct frame f =
+        client_wait(r->k, CLIENT_ASK(r->k, held_up_list, &(struct msg_held_up_list){0}));
+    T_OK(dec_held_up_list_reply(f.body, r->a, &m));
+    return m;
+}
+
+TEST(a_holder_keeps_its_session_for_as_long_as_it_is_held_up)
+{
+    unsigned low;
+    struct rig r = rig_of_groups(&low);
+    assert_false(gets_past_held_up(&r, r.holder.k, r.holder.client));
+    assert_true(listed(&r).holders[0].waited_ms >= 2 * DELEGATION_RECALL_MS - 1000);
+    assert_int_equal(send_batch(&r, "kept"), 0);
+    cluster_destroy(r.c);
+}
+
+TEST(a_holder_has_30_seconds_from_its_last_held_up)
+{
+    struct rig r = rig_create(1);
+    assert_false(gets_through(&r, 20 * SECOND));
+    assert_int_equal(say_held_up(&r, r.holder.k, r.holder.client, 0), 0);
+    assert_false(gets_through(&r, 29 * SECOND));
+    assert_true(gets_through(&r, 6 * SECOND));
+    cluster_destroy(r.c);
+}
+
+TEST(a_held_up_of_another_session_does_not_help_the_holder)
+{
+    struct rig r = rig_create(1);
+    assert_true(gets_past_held_up(&r, r.k, r.other));
+    cluster_destroy(r.c);
+}
+
+TEST(a_read_only_client_and_a_guest_cannot_say_that_a_holder_is_held_up)
+{
+    struct rig r = rig_create(1);
+    struct test_client *reader = client_connect(r.c, 1, ROLE_CLIENT, true);
+    struct test_client *guest = client_connect(r.c, 1, ROLE_GUEST, false);
+    assert_int_equal(say_held_up(&r, reader, r.holder.client, 0), ERR_DENIED);
+    assert_int_equal(say_held_up(&r, guest, r.holder.client, 0), ERR_DENIED);
+    assert_int_equal(listed_as_held_up(&r).n_all, 0);
+    assert_true(gets_past_held_up(&r, reader, r.holder.client));
+    cluster_destroy(r.c);
+}
+
+TEST(a_held_up_is_sent_on_to_the_leader_and_may_name_any_shard)
+{
+    struct rig r = rig_create(3);
+    struct test_client *follower =
+        client_connect(r.c, cluster_leader(r.c) % 3 + 1, ROLE_CLIENT, false);
+    assert_int_equal(say_held_up(&r, follower, r.holder.client, 0), ERR_NOT_LEADER);
+    assert_int_equal(say_held_up(&r, r.holder.k, r.holder.client, UINT16_MAX), 0);
+    r.shard = UINT16_MAX;
+    assert_int_equal(say_held_up(&r, r.holder.k, r.holder.client, 0), ERR_INVALID);
+    cluster_destroy(r.c);
+}
+
+TEST(the_group_that_a_holder_waits_for_is_listed_until_it_stops_saying_so)
+{
+    unsigned low;
+    struct rig r = rig_of_groups(&low);
+    assert_int_equal(say_held_up(&r, r.holder.k, r.holder.client, low), 0);
+    const struct msg_held_up_list_reply m = listed_as_held_up(&r);
+    assert_int_equal(m.n_all, 1);
+    assert_int_equal(m.all[0].client, r.holder.client);
+    assert_int_equal(m.all[0].gid, multi_owner(r.c, low));
+    cluster_run(r.c, 3 * DELEGATION_HELD_UP_MS / TICK_MS);
+    assert_int_equal(listed_as_held_up(&r).n_all, 0);
+    cluster_destroy(r.c);
+}
+
+TEST(a_shard_move_waits_for_a_holder_that_is_held_up)
+{
+    unsigned low;
+    struct rig r = rig_of_groups(&low);
+    multi_change(r.c, CONFIG_MOVE, r.shard, "2");
+    assert_false(gets_past_held_up(&r, r.holder.k, r.holder.client));
+    assert_int_equal(send_batch(&r, "kept"), 0);
+    holder_does(&r, give_back(r.a, r.shard, r.epoch));
+    EVENTUALLY(r.c, multi_settled(r.c));
+    cluster_destroy(r.c);
+}
+
 /* --- moves and space -------------------------------------------------------------------------- */
 
 TEST(a_shard_moves_only_after_its_delegation_was_recalled_and_returned)
@@ -510,6 +617,13 @@ T_MAIN(T(a_read_recalls_the_delegation_and_then_sees_the_holders_last_batch),
        T(a_recall_that_is_unmet_for_30_seconds_ends_the_session_from_any_group),
        T(the_delegation_of_an_evicted_session_is_revoked_when_its_lease_has_ended),
        T(a_follower_that_got_a_snapshot_knows_the_delegation),
+       T(a_holder_keeps_its_session_for_as_long_as_it_is_held_up),
+       T(a_holder_has_30_seconds_from_its_last_held_up),
+       T(a_held_up_of_another_session_does_not_help_the_holder),
+       T(a_read_only_client_and_a_guest_cannot_say_that_a_holder_is_held_up),
+       T(a_held_up_is_sent_on_to_the_leader_and_may_name_any_shard),
+       T(the_group_that_a_holder_waits_for_is_listed_until_it_stops_saying_so),
+       T(a_shard_move_waits_for_a_holder_that_is_held_up),
        T(a_shard_moves_only_after_its_delegation_was_recalled_and_returned),
        T(a_batch_gets_into_the_reserve_of_a_full_disk_and_a_take_fails),
        T(the_part_of_a_batch_in_a_group_without_a_delegation_gets_into_the_reserve_too),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which scheduled snapshots are taken and kept (cluster/node/catalog/schedule.h). */
-#include "cluster/node/catalog/schedule.h"
+/* Which scheduled snapshots are taken and kept (cluster/node/snapshot/schedule.h). */
+#include "cluster/node/snapshot/schedule.h"
 #include "tests/lib/t.h"
 
 #define HOUR   (UINT64_C(3600) * 1000000000)

@@ -4,7 +4,7 @@
 #include "cluster/node/member/leader_spread.h"
 #include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/snapshot.h"
-#include "cluster/store/delta.h"
+#include "cluster/store/state/delta.h"
 #include "tests/unit/node/cluster.h"
 
 #define VALUE      KIB(32)

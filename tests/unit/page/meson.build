@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-test('page_history',
-  executable('page_history', 'history.c',
+test('page_load_samples',
+  executable('page_load_samples', 'load_samples.c',
     implicit_include_directories: false, dependencies: [page_dep, t_dep]),
   suite: 'unit')

@@ -61,6 +61,59 @@ TEST(health_names_only_a_holder_that_others_have_waited_for_longer_than_a_lease)
     assert_only(findings, "delegation-wait", "b:/mnt (session 8)");
 }
 
+/* Session 8 is held up, by a batch for groups 1 and 2. Node n has the one replica of group n. */
+static GArray *judge_held_up(bool second_is_led, uint64_t room_of_second)
+{
+    struct delegation_list l CLEANUP(delegation_list_finish) = {0};
+    struct awaited_group awaited[] = {{8, 1}, {8, 2}, {8, 2}, {9, 3}};
+    struct group_status replicas[3];
+    struct counter rooms[3];
+    struct msg_node_status_reply replies[3];
+    struct status_node nodes[3];
+    struct status_groups groups;
+    for (uint32_t i = 0; i < 3; i++) {
+        replicas[i] = (struct group_status){.gid = i + 1, .term = 1, .role = ROLE_LEADER};
+        rooms[i] = (struct counter){.name = bytes_str("disk_room"),
+                                    .value = i == 1 ? room_of_second : GIB(1)};
+        replies[i] = (struct msg_node_status_reply){
+            .n_groups = 1, .groups = &replicas[i], .n_counters = 1, .counters = &rooms[i]};
+        nodes[i] = (struct status_node){i + 1, &replies[i]};
+    }
+    status_groups_make(&groups, nodes, 3, 1000);
+    for (uint32_t i = 0; i < 3; i++)
+        g_array_index(groups.all, struct group_view, i).quorum = i != 1 || second_is_led;
+    add_holder(&l, (struct delegation_holder){8, bytes_str("b:/mnt"), 1, 1, 1, 40000});
+    delegation_list_add_held_up(
+        &l, &(struct msg_held_up_list_reply){.n_all = ARRAY_LEN(awaited), .all = awaited});
+    GArray *findings = findings_new();
+    health_delegation(
+        &(struct health_view){.nodes = nodes, .n = 3, .groups = &groups, .delegations = &l},
+        findings);
+    status_groups_finish(&groups);
+    return findings;
+}
+
+TEST(health_names_the_group_that_holds_a_mount_up_and_says_what_an_eviction_costs)
+{
+    g_autoptr(GArray) findings = judge_held_up(false, GIB(1));
+    assert_only(findings, "delegation-wait", "waits for group 2, which has no majority");
+    assert_only(findings, "delegation-wait", "loses those changes: raftfsctl session evict 8");
+}
+
+TEST(health_names_the_ways_out_if_a_full_disk_holds_a_mount_up)
+{
+    g_autoptr(GArray) findings = judge_held_up(true, 0);
+    assert_only(findings, "delegation-wait",
+                "waits for group 2, which has no space. Remove other files through another mount, "
+                "or enlarge the disk. Or end its session");
+}
+
+TEST(health_names_all_groups_of_the_batch_if_none_has_a_fault)
+{
+    g_autoptr(GArray) findings = judge_held_up(true, GIB(1));
+    assert_only(findings, "delegation-wait", "waits for group 1 or group 2, from which");
+}
+
 TEST(a_loss_in_several_groups_is_reported_once_and_for_a_day)
 {
     struct delegation_list l CLEANUP(delegation_list_finish) = {0};
@@ -82,5 +135,8 @@ TEST(a_loss_after_the_dismissed_one_is_reported)
 
 T_MAIN(T(status_adds_up_what_the_leaders_say_of_one_holder_and_prints_its_name_safely),
        T(health_names_only_a_holder_that_others_have_waited_for_longer_than_a_lease),
+       T(health_names_the_group_that_holds_a_mount_up_and_says_what_an_eviction_costs),
+       T(health_names_the_ways_out_if_a_full_disk_holds_a_mount_up),
+       T(health_names_all_groups_of_the_batch_if_none_has_a_fault),
        T(a_loss_in_several_groups_is_reported_once_and_for_a_day),
        T(a_loss_after_the_dismissed_one_is_reported))

@@ -2,8 +2,8 @@
 /* What `health` says of healing (health_heal.h), in a cluster that n1 leads and where n2 is down. */
 #include "cluster/survey/health_heal.h"
 
-#include "cluster/base/heal_state.h"
-#include "cluster/base/zones.h"
+#include "cluster/base/proto/heal_state.h"
+#include "cluster/base/proto/zones.h"
 #include "tests/lib/t.h"
 
 #define NODES 5

@@ -2,7 +2,7 @@
 /* What `health` says about the last scrub and the last backup. */
 #include "cluster/survey/health_scrub.h"
 
-#include "cluster/base/backup_outcome.h"
+#include "cluster/base/proto/backup_outcome.h"
 #include "cluster/survey/health_backup.h"
 #include "tests/lib/t.h"
 

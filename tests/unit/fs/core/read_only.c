@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A volume that only reads, beside one that writes. */
-#include "cluster/base/restoring.h"
+#include "cluster/base/proto/restoring.h"
 #include "tests/unit/fs/volume_t.h"
 
 #define LARGE (FS_INODE_STRIPE + 4 * FS_BLOCK)

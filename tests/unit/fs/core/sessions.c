@@ -44,6 +44,7 @@ TEST(data_that_was_not_written_is_an_error_once_for_each_handle)
     T_OK(volume_fsync(w.f));
     assert_int_equal(append_x(g), -EIO);
     put(g, "N", 0);
+    T_ERRNO(EIO, volume_fsync(g));
     T_OK(volume_fsync(g));
     assert_string_equal(text_of(w.b.v, w.ino), "New");
     volume_file_close(g);
@@ -80,6 +81,7 @@ TEST(a_program_that_held_a_lock_hears_of_its_loss_before_it_writes)
         assert_int_equal(append_x(w.f), -EIO);
         T_ERRNO(EAGAIN, volume_setlk(w.a.v, w.ino, &l, false));
         assert_int_equal(append_x(w.f), 1); /* the caller knows */
+        T_ERRNO(EIO, volume_fsync(w.f));
         T_OK(volume_fsync(w.f));
         pair_end(&w);
     }
@@ -302,7 +304,7 @@ TEST(contents_that_found_no_space_are_not_sent_under_the_next_session)
     fake_before_write_by(w.a.client, pthread_self(), lose_session_and_room, &w);
     T_OK(volume_stat(w.a.v, w.ino, &a)); /* as ls(1) does before the writer is done */
     fake_full(w.k, false);
-    T_ERRNO(EIO, volume_flush(f));
+    T_ERRNO(EIO, volume_fsync(f));
     T_OK(volume_flush(f));
     assert_string_equal(text_of(w.b.v, w.ino), "");
     volume_file_close(f);

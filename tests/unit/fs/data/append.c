@@ -129,7 +129,7 @@ TEST(appends_that_find_no_space_are_an_error_once)
     struct pair w = log_begun();
     put(w.f, "lost", 0);
     fake_fail_write(w.a.client, 1, -ERR_NO_SPACE);
-    T_ERRNO(ENOSPC, volume_flush(w.f));
+    T_ERRNO(ENOSPC, volume_fsync(w.f));
     put(w.f, "on", 0);
     T_OK(volume_flush(w.f));
     assert_string_equal(text_of(w.b.v, w.ino), "begun on");
@@ -141,7 +141,7 @@ TEST(appends_that_went_with_the_session_are_an_error_once)
     struct pair w = log_begun();
     put(w.f, "lost", 0);
     fake_expire(w.a.client);
-    T_ERRNO(EIO, volume_flush(w.f));
+    T_ERRNO(EIO, volume_fsync(w.f));
     put(w.f, "on", 0);
     T_OK(volume_flush(w.f));
     assert_string_equal(text_of(w.b.v, w.ino), "begun on");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* volume_clone: a file gets the blocks of another one, whatever happens to either meanwhile. */
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "tests/unit/fs/volume_t.h"
 
 #define SIZE   (FS_STRIPE + 2 * FS_BLOCK + 5) /* two stripes, and a short last block */
@@ -390,7 +390,7 @@ static void overflow(struct world *w)
 {
     fake_full(w->p.k, true);
     put_many(w->p.f, 'n', MIB(4), 0);
-    T_ERRNO(ENOSPC, volume_flush(w->p.f));
+    T_ERRNO(ENOSPC, volume_fsync(w->p.f));
     fake_full(w->p.k, false);
 }
 

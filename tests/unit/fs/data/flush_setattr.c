@@ -127,7 +127,7 @@ TEST(a_change_that_finds_no_space_is_reported_and_so_is_the_loss_of_the_data)
     a = attr_of(w.b.v, ino);
     assert_int_equal(a.size, 0);
     assert_int_equal(a.mode & 07777, 0644);
-    T_ERRNO(ENOSPC, volume_flush(f));
+    T_ERRNO(ENOSPC, volume_fsync(f));
     T_OK(volume_flush(f));
     volume_file_close(f);
     pair_end(&w);

@@ -75,7 +75,7 @@ TEST(a_program_that_goes_on_after_enospc_writes_into_an_empty_file)
     struct pair w = emptied_large(KIB(1500), 'o');
     fake_nearly_full(w.k, MIB(1));
     put_many(w.f, 'n', MIB(3), 0);
-    T_ERRNO(ENOSPC, volume_flush(w.f));
+    T_ERRNO(ENOSPC, volume_fsync(w.f));
     put(w.f, "two", 0);
     T_OK(volume_flush(w.f));
     assert_string_equal(text_of(w.b.v, w.ino), "two");

@@ -189,7 +189,7 @@ TEST(a_program_that_goes_on_after_that_writes_into_an_empty_file)
     struct pair w = half_written();
     fake_full(w.k, true);
     put_many(w.f, 'm', KIB(64), MIB(8));
-    T_ERRNO(ENOSPC, volume_flush(w.f));
+    T_ERRNO(ENOSPC, volume_fsync(w.f));
     assert_true(holds(w.b.v, w.ino, MIB(2), 'o'));
     fake_full(w.k, false);
     put(w.f, "two", 0);
@@ -261,7 +261,7 @@ static void run_out_of_space(struct pair *w)
 {
     fake_full(w->k, true);
     put_many(w->f, 'm', KIB(64), MIB(8));
-    T_ERRNO(ENOSPC, volume_flush(w->f));
+    T_ERRNO(ENOSPC, volume_fsync(w->f));
 }
 
 TEST(a_program_that_goes_on_does_not_truncate_what_another_mount_has_synced_since)

@@ -561,6 +561,7 @@ TEST(a_failed_flush_is_told_to_each_handle_once)
     T_OK(volume_fsync(f));
     assert_int_equal(volume_write(g, "x", 1, 0, &root), -ENOSPC);
     put(g, "kept", 0);
+    T_ERRNO(ENOSPC, volume_fsync(g));
     T_OK(volume_fsync(g));
     assert_string_equal(text_of(w.b.v, volume_file_ino(f)), "kept");
     volume_file_close(f);
@@ -580,7 +581,7 @@ TEST(a_write_that_meets_the_error_of_a_flush_tells_it_once)
     fake_full(w.k, true);
     assert_int_equal(volume_write(w.f, "x", 1, 0, &root), -ENOSPC);
     T_OK(volume_flush(w.f));
-    T_ERRNO(ENOSPC, volume_flush(log));
+    T_ERRNO(ENOSPC, volume_fsync(log));
     put(w.f, "x", 0);
     assert_int_equal(volume_write(log, "x", 1, 0, &root), -ENOSPC);
     T_OK(volume_flush(log));

@@ -3,8 +3,8 @@
 #include <linux/fuse.h>
 #include <unistd.h>
 #include "fs/fuse/daemon.h"
-#include "fs/fuse/op_stats.h"
-#include "fs/fuse/snapdir.h"
+#include "fs/fuse/snapdir/snapdir.h"
+#include "fs/fuse/status/op_stats.h"
 #include "fs/statx.h"
 #include "tests/lib/t.h"
 
@@ -115,7 +115,7 @@ TEST(the_kernel_hears_of_what_libfuse_does_not_know)
 {
     struct fuse_init_out out = greet(UINT32_MAX, UINT32_MAX);
     assert_int_equal(out.flags, FUSE_INIT_EXT | FUSE_ASYNC_READ | FUSE_HANDLE_KILLPRIV_V2 |
-                                    FUSE_PARALLEL_DIROPS);
+                                    FUSE_PARALLEL_DIROPS | FUSE_SETXATTR_EXT);
     assert_int_equal(out.flags2, MMAP_FLAG);
 }
 
@@ -143,16 +143,30 @@ TEST(the_kernel_says_who_may_not_leave_suid_on_what_he_changes)
                            chown = {.valid = FATTR_UID | FATTR_KILL_SUIDGID};
 
     hear(FUSE_WRITE, &write, sizeof(write));
-    assert_true(channel_kills_privilege());
+    assert_int_equal(channel_fsetid(), FSETID_REFUSED);
     write.write_flags = FUSE_WRITE_LOCKOWNER;
     hear(FUSE_WRITE, &write, sizeof(write));
-    assert_false(channel_kills_privilege());
+    assert_int_equal(channel_fsetid(), FSETID_GRANTED);
     hear(FUSE_OPEN, &open, sizeof(open));
-    assert_true(channel_kills_privilege());
+    assert_int_equal(channel_fsetid(), FSETID_REFUSED);
     hear(FUSE_SETATTR, &chown, sizeof(chown));
-    assert_false(channel_kills_privilege());
+    assert_int_equal(channel_fsetid(), FSETID_UNTOLD);
     hear(FUSE_SETATTR, &cut, sizeof(cut));
-    assert_true(channel_kills_privilege());
+    assert_int_equal(channel_fsetid(), FSETID_REFUSED);
+}
+
+TEST(the_kernel_says_whether_an_acl_clears_sgid)
+{
+    struct fuse_setxattr_in in = {.setxattr_flags = FUSE_SETXATTR_ACL_KILL_SGID};
+
+    greet(FUSE_SETXATTR_EXT, 0);
+    assert_int_equal(hear(FUSE_SETXATTR, &in, sizeof(in)).len,
+                     sizeof(struct fuse_in_header) + FUSE_COMPAT_SETXATTR_IN_SIZE);
+    assert_int_equal(channel_fsetid(), FSETID_REFUSED);
+    greet(0, 0);
+    assert_int_equal(hear(FUSE_SETXATTR, &in, sizeof(in)).len,
+                     sizeof(struct fuse_in_header) + sizeof(in));
+    assert_int_equal(channel_fsetid(), FSETID_UNTOLD);
 }
 
 TEST(a_file_without_a_name_comes_as_a_create)
@@ -194,7 +208,8 @@ TEST(a_request_counts_once_and_only_if_it_gets_an_answer)
     T_CONTAINS(text->str, "_count{operation=\"other\"} 0\n");
 }
 
-T_MAIN(T(a_request_counts_once_and_only_if_it_gets_an_answer),
+T_MAIN(T(the_kernel_says_whether_an_acl_clears_sgid),
+       T(a_request_counts_once_and_only_if_it_gets_an_answer),
        T(a_statx_comes_as_a_getattr_and_is_answered_with_the_birth_time),
        T(the_kernel_hears_of_what_libfuse_does_not_know),
        T(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer),

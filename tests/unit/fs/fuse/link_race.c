@@ -27,11 +27,6 @@ bool caller_is_runnable(pid_t pid UNUSED)
     return runnable > 0 && --runnable > 0;
 }
 
-bool request_capable(const struct request *r UNUSED, int capability UNUSED)
-{
-    return false;
-}
-
 bool volume_is_open(struct volume *v UNUSED, fs_ino ino UNUSED)
 {
     return true;

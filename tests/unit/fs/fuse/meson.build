@@ -12,15 +12,16 @@ kcache_lib = static_library('kcache', kcache_sources,
 on_fake_volume = {'needs': [declare_dependency(sources: 'kcache/fake_volume.c', link_with: kcache_lib), fs_dep]}
 on_fake_kernel = {'needs': [declare_dependency(sources: 'kcache/fake_kernel.c', link_with: kcache_lib), fake_cluster_dep]}
 foreach path, t : {
-  'channel': {'sources': ['fuse/channel.c', 'fuse/op_stats.c', 'statx.c'], 'needs': [http_dep]},
+  'channel': {'sources': ['fuse/channel.c', 'fuse/status/op_stats.c', 'statx.c'], 'needs': [http_dep]},
   'intake': {'sources': ['fuse/intake.c'], 'threads': true},
-  'link_race': {'sources': ['fuse/link_race.c']},
-  'permission': {'sources': ['fuse/permission.c', 'acl/acl.c']},
+  'link_race': {'sources': ['fuse/link_race.c', 'acl/capability.c']},
+  'permission': {'sources': ['fuse/permission.c', 'acl/acl.c', 'acl/capability.c']},
   'rename_lookup': {'sources': ['fuse/rename_lookup.c']},
-  'snapdir_nodes': {'sources': ['fuse/snapdir_nodes.c']},
+  'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},
   'specs': {'sources': ['fuse/synthetic.c'], 'needs': [fake_cluster_dep, fuse]},
   'relay/relay': {'threads': true, 'sources': [
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c',
+    'fuse/relay/privilege.c', 'fuse/base/caller_privilege.c', 'acl/capability.c',
     'fuse/relay/open_files.c', 'fuse/relay/relay.c', 'fuse/kcache/node_ids.c', 'fuse/kcache/node_names.c',
     'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', '../cluster/client/cancel.c']},
   'kcache/attr_cache': on_fake_volume,

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include "fs/acl/acl.h"
-#include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
 #include "tests/lib/t.h"
 
@@ -16,15 +15,13 @@ static struct scene {
     uint32_t dir_mode;
 } scene;
 
-bool caller_acts_as(pid_t pid UNUSED, uid_t uid UNUSED)
+static const struct capabilities *read_scene(struct capability_source *self UNUSED)
 {
-    return !scene.hidden;
+    static struct capabilities c;
+    c.effective = scene.capable ? UINT64_MAX : 0;
+    return scene.hidden ? NULL : &c;
 }
-
-bool request_capable(const struct request *r UNUSED, int capability UNUSED)
-{
-    return scene.capable;
-}
+static struct capability_source proc = {read_scene};
 
 void request_groups(struct request *r)
 {
@@ -58,7 +55,7 @@ bool attr_cache_has(struct kcache *k UNUSED, fs_ino ino UNUSED)
 static int check(struct scene s, uint32_t uid, uint32_t mode, int flags)
 {
     struct daemon d = {0};
-    struct request r = {.d = &d, .who = {.uid = uid, .gid = uid, .pid = 77}};
+    struct request r = {.d = &d, .who = {.uid = uid, .gid = uid, .source = &proc}};
     const struct volume_attr a = {
         .ino = 5, .mode = mode & S_IFMT ? mode : S_IFREG | mode, .uid = OWNER, .gid = GROUP};
     scene = s;
@@ -77,11 +74,12 @@ TEST(the_mode_of_the_file_decides)
     assert_int_equal(check((struct scene){.member = true}, OTHER, 0660, O_RDWR), 0);
 }
 
-TEST(capabilities_count_for_root_alone)
+TEST(capabilities_count_whatever_the_uid)
 {
     assert_int_equal(check((struct scene){.capable = true}, 0, 0600, O_RDWR), 0);
     assert_int_equal(check(plain, 0, 0600, O_RDWR), -EACCES);
-    assert_int_equal(check((struct scene){.capable = true}, OTHER, 0600, O_RDWR), -ESTALE);
+    assert_int_equal(check((struct scene){.capable = true}, OTHER, 0600, O_RDWR), 0);
+    assert_int_equal(check((struct scene){.hidden = true}, 0, 0600, O_RDWR), -ESTALE);
 }
 
 TEST(the_kernel_decides_where_unknown_groups_matter)
@@ -114,7 +112,7 @@ TEST(a_sticky_directory_protects_as_this_kernel_is_set_to)
 TEST(a_former_owner_changes_no_acl)
 {
     struct daemon d = {0};
-    struct request r = {.d = &d, .who = {.uid = OTHER, .gid = OTHER, .pid = 77}};
+    struct request r = {.d = &d, .who = {.uid = OTHER, .gid = OTHER, .source = &proc}};
     scene = plain;
     assert_int_equal(permission_check_acl(&r, 5, ACL_XATTR_DEFAULT), -EPERM);
     assert_int_equal(permission_check_acl(&r, 5, "user.a"), 0);
@@ -123,6 +121,6 @@ TEST(a_former_owner_changes_no_acl)
 }
 
 T_MAIN(T(a_former_owner_changes_no_acl), T(the_mode_of_the_file_decides),
-       T(capabilities_count_for_root_alone), T(the_kernel_decides_where_unknown_groups_matter),
+       T(capabilities_count_whatever_the_uid), T(the_kernel_decides_where_unknown_groups_matter),
        T(a_program_that_may_be_running_is_not_truncated), T(nothing_but_a_regular_file_is_opened),
        T(a_sticky_directory_protects_as_this_kernel_is_set_to))

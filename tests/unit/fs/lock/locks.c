@@ -3,7 +3,7 @@
 #include <poll.h>
 #include <sys/xattr.h>
 #include <unistd.h>
-#include "fs/lock/delegation.h"
+#include "fs/lock/lock_delegation.h"
 #include "tests/unit/fs/volume_t.h"
 
 static struct volume_lock whole(int type, uint64_t owner)

@@ -261,6 +261,22 @@ TEST(a_file_that_another_mount_had_open_is_reclaimed_later)
     fake_cluster_destroy(k);
 }
 
+TEST(an_idle_mount_reclaims_what_an_ended_one_has_left)
+{
+    struct fake_cluster *k = fake_cluster_create();
+    struct mount a = mount_on(k), b = mount_on(k);
+    __atomic_store_n(&b.v->orphan->keeper_ns, 1000000, __ATOMIC_RELAXED);
+    remove_new(&b);
+    T_EVENTUALLY(fake_count_keys(k, 'O') == 0); /* its first scan is over */
+    struct volume_file *f = open_file(b.v, make_file(a.v, FS_ROOT, "f"), O_RDONLY);
+    T_OK(volume_unlink(a.v, FS_ROOT, "f", &root));
+    mount_end(&a);
+    volume_file_close(f);
+    T_EVENTUALLY(fake_count_keys(k, 'O') == 0);
+    mount_end(&b);
+    fake_cluster_destroy(k);
+}
+
 /* Two mounts: the second one asks the first one something while that deletes. */
 struct busy {
     struct mount a, b;
@@ -341,5 +357,6 @@ T_MAIN(T(a_removed_directory_leaves_no_attributes),
        T(a_directory_replaced_by_a_rename_leaves_no_attributes),
        T(a_removed_file_leaves_no_attributes), T(a_removal_that_was_interrupted_is_ended_by_others),
        T(a_file_that_another_mount_had_open_is_reclaimed_later),
+       T(an_idle_mount_reclaims_what_an_ended_one_has_left),
        T(a_mount_answers_others_while_it_deletes_a_large_file),
        T(a_mount_answers_others_while_it_deletes_many_files))

@@ -29,6 +29,8 @@ static void check_tree(struct volume *v, fs_ino dir, GHashTable *linked)
         struct inode n = row_of(v, g_array_index(inos, fs_ino, i));
         if (!(n.flags & INODE_QUOTA_ROOT) && !(linked && g_hash_table_contains(linked, &n.ino)))
             assert_int_equal(n.quota, parent.quota);
+        if (n.quota && !n.xattrs)
+            assert_int_equal(volume_listxattr(v, n.ino, NULL, 0), 0);
         if (S_ISDIR(n.mode))
             check_tree(v, n.ino, linked);
     }
@@ -254,6 +256,75 @@ TEST(two_mounts_that_reclaim_one_file_take_it_off_once)
     pair_end(&p);
 }
 
+static void remove_quota(void *arg)
+{
+    const struct race *r = arg;
+    T_OK(volume_removexattr(r->v, r->ino, BYTES, &root));
+    await_walks(r->v);
+}
+
+TEST(a_removed_quota_leaves_no_row_for_an_unlinked_file_that_is_still_open)
+{
+    struct pair p = patient_pair();
+    fs_ino dir = limited_dir(p.a.v, FS_ROOT, "d", BYTES, "0");
+    const struct key row = key_usage(ino_shard(dir), row_of(p.a.v, dir).quota);
+    p.f = create_in(p.a.v, dir, "f", 0);
+    T_OK(volume_unlink(p.a.v, dir, "f", &root));
+    remove_quota(&(struct race){p.b.v, dir});
+    put(p.f, "text", 0);
+    T_OK(volume_fsync(p.f));
+    assert_false(has_key(p.b.v, row));
+    audit(p.k);
+    pair_end(&p);
+}
+
+static void set_quota(void *arg)
+{
+    const struct race *r = arg;
+    T_OK(set_limit(r->v, r->ino, BYTES, "0"));
+}
+
+TEST(a_removed_quota_leaves_no_row_if_another_is_set_during_the_walk)
+{
+    SKIP_WITH_WRITEBACK("a hook ends write-back");
+    for (unsigned step = 2; step <= 8; step += 2) {
+        struct pair p = pair_begin();
+        struct race r = {p.b.v, make_tree(p.a.v)};
+        let_walk(p.a.v, false);
+        let_walk(p.b.v, false);
+        set_quota(&r);
+        run_walker(p.b.v);
+        const uint32_t removed = row_of(p.a.v, r.ino).quota;
+        T_OK(volume_removexattr(p.a.v, r.ino, BYTES, &root));
+        fake_before_write(p.a.client, step, set_quota, &r);
+        run_walker(p.a.v);
+        await_walks(p.a.v);
+        check_whole(&p, r.ino);
+        for (unsigned shard = 0; shard < FAKE_SHARDS; shard++)
+            assert_false(has_key(p.b.v, key_usage(shard, removed)));
+        pair_end(&p);
+    }
+}
+
+TEST(a_file_that_is_reclaimed_while_its_quota_is_removed_is_taken_off_once)
+{
+    SKIP_WITH_WRITEBACK("a hook ends write-back");
+    struct pair p = pair_begin();
+    struct race r = {p.b.v, limited_dir(p.a.v, FS_ROOT, "d", BYTES, "0")};
+    fs_ino ino = save_in(p.a.v, r.ino, "f", "text");
+    g_autoptr(GArray) inos = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    struct keeper k = {.v = p.a.v, .asked = inos};
+    struct txn t CLEANUP(txn_finish) = {0};
+    txn_set64(&t, KEY(key_inode(ino)), INODE_NLINK, 0); /* so that no keeper knows of it */
+    T_OK(volume_run(p.b.v, &t));
+    g_array_append_val(inos, ino);
+    cache_drop_inode(p.a.cache, ino);
+    fake_before_write_by(p.a.client, pthread_self(), remove_quota, &r);
+    reap(&k);
+    audit(p.k);
+    pair_end(&p);
+}
+
 TEST(a_write_back_batch_that_is_sent_again_counts_once)
 {
     enum writeback_mounts before = mounts_writeback;
@@ -320,6 +391,11 @@ static int act(struct actor *a)
             a->dirs[1 + rng_below(&a->rng, DIRS - 1)] = attr.ino;
         return rc;
     }
+    if (choice < 4)
+        return volume_removexattr(v, attr.ino, choice % 2 ? "user.a" : "user.b", &root);
+    if (choice < 14)
+        return volume_setxattr(v, attr.ino, choice % 2 ? "user.a" : "user.b", "0123456789abcd",
+                               choice, 0, &root);
     if (choice < 25) {
         write_some(a, attr.ino);
         return 0;
@@ -328,8 +404,13 @@ static int act(struct actor *a)
         attr.size = rng_below(&a->rng, MIB(1));
         return volume_setattr(v, attr.ino, &root, VOLUME_SIZE, &attr, &attr);
     }
+    if (choice < 35) {
+        attr.uid = (uint32_t)rng_below(&a->rng, 3);
+        return volume_setattr(v, attr.ino, &root, VOLUME_UID | (choice % 2 ? VOLUME_SIZE : 0),
+                              &attr, &attr);
+    }
     if (choice < 65)
-        return volume_rename(v, dir, name, to, new_name, choice < 38 ? RENAME_EXCHANGE : 0, &root);
+        return volume_rename(v, dir, name, to, new_name, choice < 42 ? RENAME_EXCHANGE : 0, &root);
     if (choice < 68) {
         g_hash_table_add(a->linked, g_memdup2(&attr.ino, sizeof(attr.ino)));
         return S_ISDIR(attr.mode) ? 0 : volume_link(v, attr.ino, to, new_name, &root, &attr);
@@ -337,10 +418,11 @@ static int act(struct actor *a)
     if (choice < 82)
         return S_ISDIR(attr.mode) ? volume_rmdir(v, dir, name, &root)
                                   : volume_unlink(v, dir, name, &root);
+    const char *limit = rng_below(&a->rng, 2) ? BYTES : USER_BYTES;
     if (choice < 90)
-        return set_limit(v, to, BYTES, choice % 2 ? "0" : "1G");
+        return set_limit(v, to, limit, choice % 2 ? "0" : "1G");
     if (choice < 99)
-        return volume_removexattr(v, to, BYTES, &root);
+        return volume_removexattr(v, to, limit, &root);
     if (!volume_has_log(v)) /* a mount that loses its log stays failed */
         fake_expire(a->m->client);
     return 0;
@@ -401,6 +483,8 @@ TEST(after_a_salvage_the_usage_is_that_of_the_files_that_are_left)
         char text[16];
         fs_ino top = make_tree(p.a.v), dir = find(p.a.v, top, "101");
         T_OK(set_limit(p.a.v, top, FILES, "100"));
+        if (loss == A_FILE)
+            T_OK(set_limit(p.a.v, top, USER_FILES, "100"));
         await_walks(p.a.v);
         const struct key lost[] = {[A_FILE] = key_inode(find(p.a.v, dir, "0")),
                                    [A_DIRECTORY] = key_inode(dir),
@@ -437,6 +521,9 @@ T_MAIN(T(an_existing_tree_is_counted_without_a_change_of_its_times_or_data_versi
        T(a_flush_charges_the_quota_that_the_file_has_by_then),
        T(a_create_and_an_rmdir_use_the_quota_that_the_directory_has_by_then),
        T(two_mounts_that_reclaim_one_file_take_it_off_once),
+       T(a_removed_quota_leaves_no_row_for_an_unlinked_file_that_is_still_open),
+       T(a_removed_quota_leaves_no_row_if_another_is_set_during_the_walk),
+       T(a_file_that_is_reclaimed_while_its_quota_is_removed_is_taken_off_once),
        T(a_write_back_batch_that_is_sent_again_counts_once),
        T(old_contents_that_come_back_on_a_full_disk_count_again),
        T(usage_is_exact_and_every_file_is_counted_while_two_mounts_change_trees_and_quotas),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a mount with write-back takes, and when it gives that back. */
-#include "cluster/base/delegation.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/delegation.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
 
 TEST(another_mount_sees_logged_changes_even_if_it_had_cached_the_old_state)
@@ -51,6 +51,26 @@ TEST(a_delegation_is_dirty_exactly_while_it_may_have_changes_in_the_log)
     make_file(p.a.v, p.ino, "g");
     assert_int_equal(stats_of(&p.a).log_changes, 1);
     assert_int_equal(fake_delegations(p.k, true), 1);
+    pair_end(&p);
+}
+
+static uint64_t clean_delay_after(struct writeback *wb, unsigned writes, uint64_t round_trip_ms)
+{
+    while (writes--)
+        workers_note_round_trip(wb, MILLISECONDS(round_trip_ms));
+    return workers_clean_delay_ns(wb);
+}
+
+TEST(a_delegation_is_marked_clean_after_100_ms_or_ten_round_trips_up_to_a_second)
+{
+    mounts_writeback = WRITEBACK_FIRST;
+    struct pair p = patient_pair();
+    struct writeback wb = {.tuning.clean_ns = writeback_of(&p.a)->tuning.clean_ns};
+    assert_int_equal(clean_delay_after(&wb, 1, 1), MILLISECONDS(100));
+    assert_int_equal(clean_delay_after(&wb, 1, 60000), MILLISECONDS(100)); /* an outage */
+    assert_int_equal(clean_delay_after(&wb, 50, 40), MILLISECONDS(400));
+    assert_int_equal(clean_delay_after(&wb, 50, 500), MILLISECONDS(1000));
+    assert_int_equal(clean_delay_after(&wb, 1, 1), MILLISECONDS(100));
     pair_end(&p);
 }
 
@@ -307,6 +327,7 @@ T_MAIN(T(another_mount_sees_logged_changes_even_if_it_had_cached_the_old_state),
        T(a_new_inode_is_recalled_by_its_number_alone),
        T(an_unused_delegation_is_returned_and_leaves_nothing_in_the_cache),
        T(a_delegation_is_dirty_exactly_while_it_may_have_changes_in_the_log),
+       T(a_delegation_is_marked_clean_after_100_ms_or_ten_round_trips_up_to_a_second),
        T(new_leaders_lose_nothing_and_write_back_goes_on),
        T(nothing_is_logged_without_a_valid_lease),
        T(a_delegation_that_comes_without_a_promise_is_returned_unused),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What snapshots and clones get of changes that are only logged. */
-#include "cluster/base/snapshot.h"
+#include "cluster/base/proto/snapshot.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
 
 #define FILES 200

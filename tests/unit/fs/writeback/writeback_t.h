@@ -18,6 +18,7 @@ static inline struct writeback *writeback_of(const struct mount *m)
         pthread_mutex_lock(&wb_->lock);                                                            \
         wb_->tuning.field = (value);                                                               \
         pthread_cond_signal(&wb_->log.wake);                                                       \
+        pthread_cond_signal(&wb_->held_up.wake);                                                   \
         pthread_cond_signal(&wb_->workers.wake);                                                   \
         pthread_mutex_unlock(&wb_->lock);                                                          \
     } while (0)
@@ -40,7 +41,8 @@ static inline void stop_timers(const struct mount *m)
                                            .clean_ns = AN_HOUR,
                                            .return_ns = AN_HOUR,
                                            .take_ns = AN_HOUR,
-                                           .contended_ns = AN_HOUR};
+                                           .contended_ns = AN_HOUR,
+                                           .held_up_ns = AN_HOUR};
     pthread_mutex_unlock(&wb->lock);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What literals.h says of a pattern, beside regexec: a line without them never matches. */
 #include "tests/lib/t.h"
-#include "mr/task/builtin.h"
+#include "mr/task/builtin/builtin.h"
 
 #include <regex.h>
 #include <string.h>

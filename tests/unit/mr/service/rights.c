@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Nobody gets more rights through a job than he has without it. */
 #include "mr/work_dir.h"
-#include "mr/task/sandbox.h"
+#include "mr/task/process/sandbox.h"
 #include "mr/service/service_impl.h"
 #include "tests/unit/mr/rig.h"
 

@@ -2,7 +2,7 @@
 /* The fast scans of CSV agree with the plain ones, and a quote state that is proved is the true one. */
 #include "tests/lib/t.h"
 #include "mr/base/record.h"
-#include "mr/table/marks.h"
+#include "mr/table/delimiters.h"
 #include "mr/table/quote_state.h"
 
 #include <string.h>
@@ -13,14 +13,14 @@ static void fill(struct rng *r, uint8_t *p, size_t n, const char *alphabet)
         p[i] = (uint8_t)alphabet[rng_below(r, strlen(alphabet))];
 }
 
-TEST(vector_marks_are_the_plain_ones)
+TEST(vector_delimiters_are_the_plain_ones)
 {
     struct rng r = t_rng();
-    uint8_t p[MARKS_BLOCK + 16];
+    uint8_t p[DELIMITERS_BLOCK + 16];
     for (unsigned round = 0; round < 5000; round++) {
         fill(&r, p, sizeof p, "\n\",;a\xa7\x8a\x01");
         const uint8_t *at = p + round % 16;
-        assert_int_equal(marks_vector(at, p[0], p[1]), marks_plain(at, p[0], p[1]));
+        assert_int_equal(delimiters_vector(at, p[0], p[1]), delimiters_plain(at, p[0], p[1]));
     }
 }
 
@@ -63,6 +63,6 @@ TEST(text_without_quotes_proves_nothing_until_it_is_longer_than_any_field)
     assert_int_equal(found.state, CSV_FIELD);
 }
 
-T_MAIN(T(vector_marks_are_the_plain_ones),
+T_MAIN(T(vector_delimiters_are_the_plain_ones),
        T(a_proved_state_is_the_one_that_a_scan_from_the_start_has),
        T(text_without_quotes_proves_nothing_until_it_is_longer_than_any_field))

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A task that fails says why: its text is all that the user sees of it. */
 #include "tests/lib/t.h"
-#include "mr/task/collect.h"
-#include "mr/task/reducer.h"
+#include "mr/task/sort/collect.h"
+#include "mr/task/builtin/reducer.h"
 
 #include <fcntl.h>
 #include <string.h>

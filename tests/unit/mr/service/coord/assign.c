@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which worker gets which task. */
 #include "tests/lib/t.h"
-#include "mr/service/coord/backup.h"
+#include "mr/service/coord/speculate.h"
 #include "mr/service/coord/fair_share.h"
 #include "mr/service/task_state.h"
 
@@ -139,9 +139,9 @@ static const char *backups(struct state_task *t, unsigned n, unsigned tries, uin
 {
     static char text[80];
     struct assign_worker w[] = {{.node = 1, .free = 2}, {.node = 2, .free = 2}};
-    backup_tasks(t, n, tries, w, 2, now);
+    speculate_tasks(t, n, tries, w, 2, now);
     for (unsigned i = 0; i < n; i++) {
-        const struct attempt_record *a = backup_of(&t[i].rec);
+        const struct attempt_record *a = speculative_attempt(&t[i].rec);
         text[i] = (char)('0' + (a ? a->node : 0));
     }
     text[n] = '\0';
@@ -179,7 +179,7 @@ TEST(when_one_attempt_has_won_the_other_ends)
     assert_string_equal(backups(t, 2, 4, 90 * SECOND), "02");
     T_OK(task_end(&t[1].rec, 2, &won));
     assert_int_equal(task_end(&t[1].rec, 1, &won), -ERR_FAILED);
-    backup_end_losers(t, 2, 0);
+    speculate_end_losers(t, 2, 0);
     assert_null(task_running(&t[1].rec));
     assert_int_equal(t[1].rec.winner, 2);
 }

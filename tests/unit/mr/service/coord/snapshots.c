@@ -159,6 +159,24 @@ TEST(a_job_may_not_enter_a_snapdir_that_its_user_may_not)
     rig_end(&g);
 }
 
+TEST(a_job_does_not_read_what_was_in_a_closed_directory_then)
+{
+    struct rig g;
+    begin(&g, 1);
+    rig_mkdir(&g, "/in/mine");
+    rig_put(&g, "/in/mine/a", "secret\n");
+    set_owner(&g, "/in", g.who.uid + 1, 0700);
+    take(&g, "monday", SNAPSHOT_MANUAL);
+    set_owner(&g, "/in", g.who.uid, 0755);
+    rig_put(&g, "/in/mine/a", "public\n");
+    take(&g, "tuesday", SNAPSHOT_MANUAL);
+    is_refused(&g, "input: /in/mine/.snap/monday/a\nmap: cat\n", "/in/mine/.snap/monday: uid");
+    is_refused(&g, "input: /in/a\nfiles: /in/mine/.snap/monday/a\nmap: cat\n", "may not read it");
+    T_OK(rig_submit(&g, "x", "input: /in/mine/.snap/*/a\nreduce: @count\n"));
+    gives(&g, "public\t1\n");
+    rig_end(&g);
+}
+
 TEST(a_link_does_not_lead_a_job_of_root_into_a_snapdir)
 {
     const struct volume_caller nobody = {.uid = 65534, .gid = 65534, .for_root = true};
@@ -214,12 +232,14 @@ TEST(all_stages_read_one_moment_whoever_coordinates)
     rig_end(&g);
 }
 
-TEST(a_job_fails_if_no_snapshot_can_be_had)
+TEST(a_job_fails_if_all_snapshots_are_taken_and_none_by_a_job)
 {
     struct rig g;
     begin(&g, 1);
-    for (int i = 0; i < SNAPSHOT_JOBS_MAX; i++)
-        take(&g, (char[]){(char)('a' + i), 0}, SNAPSHOT_JOB);
+    for (int i = 0; i < SNAPSHOTS_MAX; i++) {
+        g_autofree char *name = g_strdup_printf("s%d", i);
+        take(&g, name, SNAPSHOT_MANUAL);
+    }
     T_OK(rig_submit(&g, "x", "input: /in\nsnapshot: yes\nmap: cat\n"));
     fails(&g, "snapshot: none can be taken");
     rig_end(&g);
@@ -455,9 +475,11 @@ TEST(an_incremental_job_follows_the_snapshots_that_its_pattern_matches)
 T_MAIN(T(inputs_and_side_inputs_may_be_in_a_snapshot), T(wildcards_and_links_lead_into_snapshots),
        T(two_states_of_one_file_can_be_joined),
        T(a_job_may_not_enter_a_snapdir_that_its_user_may_not),
+       T(a_job_does_not_read_what_was_in_a_closed_directory_then),
        T(a_link_does_not_lead_a_job_of_root_into_a_snapdir),
        T(a_job_fails_if_the_snapshot_in_its_path_is_removed),
-       T(all_stages_read_one_moment_whoever_coordinates), T(a_job_fails_if_no_snapshot_can_be_had),
+       T(all_stages_read_one_moment_whoever_coordinates),
+       T(a_job_fails_if_all_snapshots_are_taken_and_none_by_a_job),
        T(the_renewal_notices_that_the_snapshot_is_gone),
        T(a_snapshot_is_renewed_for_as_long_as_its_job_runs),
        T(a_job_from_a_backup_does_not_remove_the_snapshot_that_has_its_number_now),

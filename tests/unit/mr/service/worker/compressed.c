@@ -3,7 +3,7 @@
 #include <bzlib.h>
 #include "cluster/base/level.h"
 #include "mr/service/worker/compress.h"
-#include "mr/task/decompress.h"
+#include "mr/task/io/decompress.h"
 #include "tests/unit/mr/rig.h"
 
 /* They would take its bytes for lines of text. */

@@ -4,6 +4,7 @@
 #include "tests/unit/mr/rig.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -102,10 +103,12 @@ TEST(no_task_gets_a_file_that_was_changed_since_the_job_began)
                                  dir);
     T_OK(rig_submit(&g, "x", spec));
     T_EVENTUALLY(strstr(rig_cat(&g, "x", "status"), "done 0 running 2"));
-    const char *fetched = t_path(g.node[1]->o.data, "jobs/x.1/f-000");
-    T_EVENTUALLY(access(fetched, F_OK) == 0);
+    const char *pattern = t_path(g.node[1]->o.data, "jobs/x.1/f-000-*[!w]"); /* not .new */
+    glob_t fetched;
+    T_EVENTUALLY(glob(pattern, 0, NULL, &fetched) == 0);
     rig_put(&g, "/s/word", "new"); /* first, or a task might fetch the old one again */
-    T_OK(unlink(fetched));
+    T_OK(unlink(fetched.gl_pathv[0]));
+    globfree(&fetched);
     t_write_file(t_path(dir, "go"), "", 0);
     assert_string_equal(rig_wait(&g, "x"), "failed");
     T_CONTAINS(rig_cat(&g, "x", "error"), "files: /s/word is not what it was when the job began");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/t.h"
-#include "mr/task/lines.h"
+#include "mr/task/io/lines.h"
 #include "mr/service/worker/split.h"
 
 #include <string.h>

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sweep.c - walks a shard's history in bounded steps: to release old values, or to add them up. */
+#include "cluster/kv/apply.h"
+#include "cluster/kv/read_set.h"
+
+/* Returns how many old values the row had, or an error. */
+typedef int visit_fn(void *arg, struct bytes key, struct bytes row);
+
+/* One step from the cursor on. *ret_next is in the arena; empty: that was the last. */
+static int walk(struct kv *kv, unsigned shard, struct bytes cursor, visit_fn *visit, void *arg,
+                struct arena *a, struct bytes *ret_next)
+{
+    const struct fetch_range range = read_set_of_sweep(a, shard, cursor);
+    struct round_iter *it = round_iter_open(&kv->round, range.lo, range.hi);
+    struct bytes key, row, next = BYTES_NONE;
+    size_t values = 0, bytes = 0;
+    int n = 0;
+
+    while (n >= 0 && round_iter_next(it, &key, &row)) {
+        if (values >= SWEEP_VALUES || bytes >= range.bytes) {
+            next = arena_copy(a, bytes_of(key.p + 3, key.n - 3));
+            break;
+        }
+        n = visit(arg, key, row);
+        values += (size_t)MAX(n, 1);
+        bytes += row.n;
+    }
+    int err = round_iter_close(it);
+    if (n < 0 || err)
+        return n < 0 ? n : err;
+    *ret_next = next;
+    return 0;
+}
+
+/* --- SWEEP ------------------------------------------------------------------------------------ */
+
+static int sweep_row(void *cow, struct bytes key, struct bytes row)
+{
+    return (int)cow_sweep_row(cow, key, row);
+}
+
+static void advance(struct kv *kv, unsigned shard, struct bytes next)
+{
+    struct shard_marks *m = &kv->marks[shard];
+
+    if (m->history_bytes == 0)
+        shard_marks_set_sweep(m, SWEEP_NONE, BYTES_NONE);
+    else if (next.n > 0)
+        shard_marks_set_sweep(m, m->sweep, next);
+    else
+        shard_marks_set_sweep(m, m->sweep == SWEEP_TWICE ? SWEEP_DUE : SWEEP_NONE, BYTES_NONE);
+    apply_put_marks_row(kv, shard);
+}
+
+int apply_sweep(struct kv *kv, const struct kv_entry *e, struct bytes in,
+                const struct kv_sink *sink)
+{
+    struct msg_sweep m;
+    struct bytes next;
+
+    if (dec_sweep(in, &kv->arena, &m) < 0 || m.shard >= kv->shards)
+        return apply_status(kv, e, sink, -ERR_INVALID);
+    if (!shard_served(kv_shard(kv, m.shard)))
+        return apply_status(kv, e, sink, -ERR_WRONG_GROUP);
+    if (!kv_sweep_due(kv, m.shard))
+        return apply_status(kv, e, sink, 0);
+    int err = walk(kv, m.shard, kv->marks[m.shard].cursor, sweep_row, &kv->cow, &kv->arena, &next);
+    if (err || kv->cow.err)
+        return err ? err : kv->cow.err;
+    apply_put_cow(kv);
+    advance(kv, m.shard, next);
+    return apply_status(kv, e, sink, kv_sweep_due(kv, m.shard) ? -ERR_BUSY : 0);
+}
+
+/* --- what marks hold -------------------------------------------------------------------------- */
+
+struct tally {
+    struct shard_marks named, others;
+    uint64_t bytes;
+};
+
+static int tally_row(void *arg, struct bytes key UNUSED, struct bytes row)
+{
+    struct tally *t = arg;
+    struct old_value old;
+    int n = 0, more;
+
+    for (; (more = old_value_next(&row, &old)) > 0; n++) {
+        if (shard_marks_see(&t->named, &old) && !shard_marks_see(&t->others, &old))
+            t->bytes += old_value_bytes(&old.value);
+    }
+    return more < 0 ? more : n;
+}
+
+static void tally_init(struct tally *t, const struct shard_marks *m, const uint64_t *snapshots,
+                       size_t n)
+{
+    *t = (struct tally){0};
+    for (unsigned i = 0; i < m->n; i++) {
+        size_t at = 0;
+
+        while (at < n && snapshots[at] != m->all[i].snapshot)
+            at++;
+        shard_marks_add(at < n ? &t->named : &t->others, m->all[i]);
+    }
+}
+
+int kv_history_held(struct kv *kv, struct prefetch *p, unsigned shard, const uint64_t *snapshots,
+                    size_t n, struct bytes cursor, struct arena *a, struct kv_held *ret)
+{
+    struct bytes next = BYTES_NONE;
+    struct tally t;
+
+    if (kv->broken)
+        return kv->broken;
+    if (shard >= kv->shards || cursor.n > KEY_MAX)
+        return -ERR_INVALID;
+    if (!shard_served(kv_shard(kv, shard)))
+        return -ERR_WRONG_GROUP;
+    if (p) {
+        const struct fetch_range range = read_set_of_sweep(a, shard, cursor);
+
+        prefetch_range(p, &kv->round.source, &range);
+        if (p->n_pending > 0)
+            return STORE_MISS;
+    }
+    tally_init(&t, &kv->marks[shard], snapshots, n);
+    int err = t.named.n > 0 ? walk(kv, shard, cursor, tally_row, &t, a, &next) : 0;
+    shard_marks_finish(&t.named);
+    shard_marks_finish(&t.others);
+    if (!err)
+        *ret = (struct kv_held){t.bytes, next};
+    return err;
+}

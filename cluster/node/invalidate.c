@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/invalidate.h"
+#include "cluster/base/proto/delegation.h"
+#include "cluster/kv/snapshot/clone.h"
+#include "cluster/node/callback/callbacks.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/listen.h"
+#include "cluster/node/part.h"
+#include "cluster/node/replica/table.h"
+#include "cluster/node/txn/coordinate.h"
+#include "cluster/node/txn/lock_queue.h"
+
+/* So many wait in one group at once, for mounts or for its first entry; beyond that they are BUSY. */
+#define CHANGES_WAITING_MAX 4096
+
+_Static_assert(DELEGATION_KEY == CALLBACK_UNIT, "a delegation covers whole units");
+
+/* --- what is changed -------------------------------------------------------------------------- */
+
+struct bytes invalidate_unit(struct bytes lo, struct bytes hi)
+{
+    uint8_t end[CALLBACK_UNIT]; /* the first key behind lo's unit */
+    int i = CALLBACK_UNIT - 1;
+    if (lo.n < CALLBACK_UNIT)
+        return bytes_of(lo.p, CALLBACK_SHARD);
+    memcpy(end, lo.p, CALLBACK_UNIT);
+    while (i > 0 && end[i] == UINT8_MAX)
+        end[i--] = 0;
+    end[i]++;
+    bool within = bytes_cmp(hi, bytes_of(end, CALLBACK_UNIT)) <= 0;
+    return bytes_of(lo.p, within ? CALLBACK_UNIT : CALLBACK_SHARD);
+}
+
+/* Keys shorter than a unit are promised to nobody. */
+static size_t keys_of(const struct msg_txn *t, struct bytes keys[TXN_WRITES_MAX])
+{
+    size_t n = 0;
+    for (uint32_t i = 0; i < t->n_writes; i++) {
+        const struct kv_write *w = &t->writes[i];
+        if (write_is_range(w))
+            keys[n++] = invalidate_unit(w->key, w->hi);
+        else if (w->key.n >= CALLBACK_UNIT)
+            keys[n++] = w->key;
+    }
+    return n;
+}
+
+/* True: go on, with the body in the caller's hands. False: the request was taken over; invalidate_done is
+ * called, or it was refused. */
+static bool ask(struct group *g, struct request *r, struct bytes body, uint64_t client,
+                const struct bytes *keys, size_t n)
+{
+    struct callbacks *c = listen_callbacks(g);
+    bool go = false;
+    ASSERT(g->leading && r->change == 0);
+    bool crowded = callbacks_waiting(c) >= CHANGES_WAITING_MAX;
+    if (!crowded)
+        r->change = callbacks_change(c, client, keys, n, r, &go);
+    if (!go)
+        group_touch(g); /* the mounts are told in this round */
+    if (crowded || (!go && !request_keep(r, body)))
+        request_fail(r, -ERR_BUSY, 0, NULL);
+    return go;
+}
+
+/* The holder will change the listed ids without asking, so others must drop all their units now. */
+static bool ask_for_take(struct group *g, struct request *r, const struct msg_txn *t,
+                         struct bytes body)
+{
+    const struct kv_write *w = &t->writes[0];
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct delegation_claim claim;
+    int err = delegation_claim_decode(w->value, &a, &claim);
+    ASSERT(err == 0); /* kv_check has accepted it */
+    if (callbacks_crowded(listen_callbacks(g))) {
+        request_fail(r, -ERR_BUSY, 0, NULL);
+        return false;
+    }
+    size_t n = claim.n_ids * claim.tags.n;
+    struct bytes *units = arena_array(&a, n, sizeof(*units));
+    for (size_t i = 0; i < n; i++)
+        units[i] = delegation_key(arena_alloc(&a, DELEGATION_KEY), get_be16(w->key.p),
+                                  claim.tags.p[i % claim.tags.n], claim.ids[i / claim.tags.n]);
+    return ask(g, r, body, t->client, units, n);
+}
+
+static bool ask_for(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body)
+{
+    if (delegation_is_take(t))
+        return ask_for_take(g, r, t, body);
+    struct bytes keys[TXN_WRITES_MAX];
+    size_t n = callbacks_listeners(listen_callbacks(g)) ? keys_of(t, keys) : 0;
+    return ask(g, r, body, t->client, keys, n);
+}
+
+/* --- from the mounts to the locks ------------------------------------------------------------- */
+
+static void txn_goes_on(struct group *g, struct request *r, const struct msg_txn *t,
+                        struct bytes body)
+{
+    if (kv_serves(g->kv, t))
+        lock_queue_txn(g, r, t, body);
+    else
+        coordinate(g, r, t, body);
+}
+
+void invalidate_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body)
+{
+    if (ask_for(g, r, t, body))
+        txn_goes_on(g, r, t, body);
+}
+
+void invalidate_prepare(struct group *g, struct request *r, const struct msg_txn *part)
+{
+    if (ask_for(g, r, part, buf_bytes(r->body)))
+        lock_queue_prepare(g, r);
+}
+
+void invalidate_freeze(struct group *g, struct request *r, const struct msg_group_command *m)
+{
+    struct msg_shard_move move;
+    uint8_t shard[CALLBACK_SHARD] = {0};
+    const struct bytes key = bytes_of(shard, sizeof(shard));
+    if (dec_shard_move(m->body, &g->node->scratch, &move) < 0 ||
+        move.shard >= g->node->config.shards) {
+        request_fail(r, -ERR_INVALID, 0, NULL);
+        return;
+    }
+    put_be16(shard, move.shard);
+    if (ask(g, r, buf_bytes(r->body), 0, &key, 1))
+        (void)group_propose(g, KV_CMD_MOVE_FREEZE, m->body, r);
+}
+
+void invalidate_done(struct group *g, struct request *r, int err)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct msg_group_command m;
+    struct msg_txn t;
+    if (err < 0) {
+        request_fail(r, err, group_hint(g), NULL);
+        return;
+    }
+    struct bytes body = buf_bytes(r->body);
+    err = r->type == MSG_txn ? dec_txn(body, &a, &t) : dec_group_command(body, &a, &m);
+    ASSERT(err == 0); /* it was decoded when it came */
+    if (r->type == MSG_txn)
+        txn_goes_on(g, r, &t, body);
+    else if (m.cmd == KV_CMD_PREPARE)
+        lock_queue_prepare(g, r);
+    else
+        (void)group_propose(g, (enum kv_command)m.cmd, m.body, r);
+}
+
+void invalidate_cancel(struct request *r)
+{
+    const struct group *g = node_group(r->node, r->gid);
+    if (g)
+        callbacks_done(listen_callbacks(g), r->change);
+}
+
+/* --- a new leader ----------------------------------------------------------------------------- */
+
+int invalidate_defer(struct group *g, struct conn *c, uint64_t id, unsigned type, struct bytes body)
+{
+    struct request *r = g_queue_get_length(&g->early) < CHANGES_WAITING_MAX
+                            ? request_create(g->node, c, id, type, body)
+                            : NULL;
+    if (!r)
+        return -ERR_BUSY;
+    r->gid = g->gid;
+    g_queue_push_tail(&g->early, r);
+    return 0;
+}
+
+static void change_create(struct group *g)
+{
+    g_queue_init(&g->early);
+}
+
+static void change_destroy(struct group *g)
+{
+    struct request *r;
+    while ((r = g_queue_pop_head(&g->early)) != NULL)
+        request_destroy(r);
+}
+
+static void change_yield(struct group *g)
+{
+    struct request *r;
+    while ((r = g_queue_pop_head(&g->early)) != NULL)
+        request_fail(r, -ERR_NOT_LEADER, group_hint(g), NULL);
+}
+
+/* Serving a request may put it back into the queue. */
+static void change_tick(struct group *g)
+{
+    for (guint n = g->leading ? g_queue_get_length(&g->early) : 0; n > 0; n--)
+        request_serve(g_queue_pop_head(&g->early));
+}
+
+/* A leadership that was won and lost in one round ends without `yield`. */
+static bool change_has_work(const struct group *g)
+{
+    return !g_queue_is_empty((GQueue *)&g->early) && !group_is_leader(g);
+}
+
+static void change_propose(struct group *g)
+{
+    if (change_has_work(g))
+        change_yield(g);
+}
+
+static void change_proposed(struct group *g, struct request *r, raft_index index)
+{
+    callbacks_proposed(listen_callbacks(g), r->change, index);
+    r->change = 0;
+}
+
+const struct replica_part invalidate_part = {
+    .create = change_create,
+    .destroy = change_destroy,
+    .tick = change_tick,
+    .yield = change_yield,
+    .has_work = change_has_work,
+    .propose = change_propose,
+    .proposed = change_proposed,
+};

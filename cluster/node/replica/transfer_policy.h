@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* transfer_policy.h - what a sender of snapshots decides from the state of the whole group. */
+#pragma once
+
+#include "cluster/node/replica/group.h"
+
+/* Is `to` a voter, and does the group lack a majority until a snapshot arrives? Then clients wait
+ * for the transfer, and there is no traffic that a rate limit could protect. */
+bool transfer_is_urgent(const struct group *g, raft_id to);
+
+/* Replicas write their own files, so a new leader usually has none of those that the former one has
+ * sent. Called each tick while node `other` would have `saved` bytes less to send to `to` than this
+ * one: hands the leadership to it, if that is worth it and the node can lead. */
+void transfer_return_leadership(struct group *g, raft_id to, raft_id other, uint64_t saved);

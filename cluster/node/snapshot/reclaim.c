@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/snapshot/reclaim.h"
+
+#include "cluster/base/level.h"
+#include "cluster/kv/meta/snapshot_catalog.h"
+#include "cluster/kv/snapshot/marks.h"
+#include "cluster/node/link/ask.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/link/route.h"
+#include "cluster/node/part.h"
+#include "cluster/node/replica/cold_read.h"
+#include "cluster/node/shard/budget.h"
+
+#define REST_PER_SWEEP 2
+
+struct reclaim {
+    uint64_t ask;       /* for the entry in the log; 0: there is none */
+    uint64_t asked_ns;  /* when it was proposed */
+    uint64_t resume_ns; /* while clients write, the next sweep waits until then */
+    bool check;         /* bodies and marks are to be looked at */
+    bool sweep;         /* a shard may need a sweep */
+    unsigned shard;     /* the one that was swept last */
+};
+
+static uint64_t now_ns(const struct group *g)
+{
+    return g->node->env.mono_ns(g->node->env.ctx);
+}
+
+static bool serves(const struct group *g, unsigned shard)
+{
+    return shard_served(kv_shard(g->kv, shard));
+}
+
+/* As this node's replica of group 0 has it. The caller frees it. */
+static struct snapshot_catalog *local_catalog(struct node *n)
+{
+    const struct group *g0 = node_group(n, 0);
+    struct snapshot_catalog *c = g_new(struct snapshot_catalog, 1);
+    if (g0 && g0->kv)
+        kv_snapshot_catalog(g0->kv, c);
+    else
+        snapshot_catalog_read(NULL, 0, c);
+    return c;
+}
+
+/* --- the leader's entries --------------------------------------------------------------------- */
+
+static ask_done on_applied;
+
+static void propose(struct group *g, enum kv_command cmd, struct bytes body)
+{
+    struct request *r = ask_self(g->node, on_applied, g);
+    if (!r)
+        return;
+    g->reclaim->ask = r->id;
+    g->reclaim->asked_ns = now_ns(g);
+    (void)group_propose(g, cmd, body, r); /* an error is answered */
+}
+
+/* Each of these returns true if it had work. */
+static bool switch_bodies_on(struct group *g)
+{
+    for (unsigned i = 0; i < g->node->config.shards; i++)
+        if (serves(g, i) && !kv_stores_bodies(g->kv, i)) {
+            propose(g, KV_CMD_BODIES, BYTES_NONE);
+            return true;
+        }
+    return false;
+}
+
+/* Shards have nearly the same marks, so the first one that has any to drop speaks for all. */
+static bool drop_marks(struct group *g)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    g_autofree struct snapshot_catalog *catalog = NULL;
+    struct mark_id gone[MARKS_MAX];
+    struct msg_mark_drop m = {.marks = gone};
+
+    for (unsigned i = 0; i < g->node->config.shards && m.n_marks == 0; i++) {
+        unsigned n = 0;
+        const struct kv_mark *marks = serves(g, i) ? kv_marks(g->kv, i, &n) : NULL;
+        if (n > 0 && !catalog)
+            catalog = local_catalog(g->node);
+        for (unsigned k = 0; k < n && m.n_marks < MARKS_MAX; k++)
+            if (snapshot_is_gone(catalog, marks[k].snapshot))
+                gone[m.n_marks++] = (struct mark_id){marks[k].snapshot};
+    }
+    if (m.n_marks == 0)
+        return false;
+    enc_mark_drop(&e, &m);
+    propose(g, KV_CMD_MARK_DROP, enc_view(&e));
+    return true;
+}
+
+/* The shards take turns, so one that needs pass after pass does not starve the others. */
+static bool sweep(struct group *g)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    struct reclaim *h = g->reclaim;
+    unsigned shards = g->node->config.shards;
+
+    for (unsigned i = 0; i < shards; i++) {
+        h->shard = (h->shard + 1) % shards;
+        if (serves(g, h->shard) && kv_sweep_due(g->kv, h->shard)) {
+            enc_sweep(&e, &(struct msg_sweep){(uint16_t)h->shard});
+            propose(g, KV_CMD_SWEEP, enc_view(&e));
+            return true;
+        }
+    }
+    return false;
+}
+
+static void reclaim_work(struct group *g)
+{
+    struct reclaim *h = g->reclaim;
+    if (!h || h->ask || !(h->check || h->sweep) || node_level(g->node) < LEVEL_6 ||
+        !group_is_leader(g))
+        return;
+    if (h->check && (switch_bodies_on(g) || drop_marks(g)))
+        return;
+    h->check = false;
+    if (h->sweep && (now_ns(g) >= h->resume_ns || !budget_has_clients(g->node)))
+        h->sweep = sweep(g);
+}
+
+static void on_applied(void *ctx, int err, unsigned type, struct bytes body)
+{
+    struct group *g = ctx;
+    struct reclaim *h = g->reclaim;
+    uint64_t now = now_ns(g);
+
+    h->ask = 0;
+    h->resume_ns = now + REST_PER_SWEEP * (now - h->asked_ns);
+    if (err == 0)
+        reclaim_work(g);
+    else if (err != -ERR_BUSY) /* BUSY may be a full log, too: so more waits for the next tick */
+        h->check = h->sweep = false;
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+static void reclaim_house(struct group *g)
+{
+    if (g->reclaim)
+        g->reclaim->check = g->reclaim->sweep = true;
+}
+
+static void reclaim_shard_changed(struct group *g, unsigned shard)
+{
+    reclaim_house(g);
+}
+
+static void history_destroy(struct group *g)
+{
+    if (g->reclaim)
+        ask_drop(g->node, g->reclaim->ask);
+    g_free(TAKE(g->reclaim));
+}
+
+static void reclaim_lead(struct group *g)
+{
+    history_destroy(g);
+    if (g->leading)
+        g->reclaim = g_new0(struct reclaim, 1);
+    reclaim_house(g);
+}
+
+const struct replica_part reclaim_part = {
+    .destroy = history_destroy,
+    .tick = reclaim_work,
+    .house = reclaim_house,
+    .lead = reclaim_lead,
+    .shard_changed = reclaim_shard_changed,
+};
+
+/* --- sizes ------------------------------------------------------------------------------------ */
+
+int serve_snapshot_usage(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_snapshot_usage m;
+    uint64_t numbers[SNAPSHOTS_MAX];
+    struct kv_held held;
+
+    if (dec_snapshot_usage(body, &n->scratch, &m) < 0)
+        return MALFORMED;
+    size_t count = m.numbers.n / 8;
+    if (m.shard >= n->config.shards || m.numbers.n % 8 != 0 || count > SNAPSHOTS_MAX)
+        return -ERR_INVALID;
+    struct group *g = route_shard_group(n, m.shard);
+    if (!g)
+        return route_elsewhere(c, id, m.shard);
+    if (!group_is_leader(g) || !g->leading) {
+        group_refuse(g, c, id);
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++)
+        numbers[i] = get_le64(m.numbers.p + 8 * i);
+    int err = kv_history_held(g->kv, cold_read_prefetch(g), m.shard, numbers, count, m.cursor,
+                              &n->scratch, &held);
+    if (err == STORE_MISS)
+        return cold_read_park_frame(g, c, id, MSG_snapshot_usage, body);
+    if (err < 0)
+        return err;
+    const struct msg_snapshot_usage_reply reply = {.bytes = held.bytes, .next = held.next};
+    CONN_ANSWER(n, c->token, snapshot_usage_reply, id, &reply);
+    return 0;
+}
+
+uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+{
+    g_autofree struct snapshot_catalog *c = local_catalog(n);
+    uint64_t stored = 0, led = 0, sweeps = 0, scheduled_s = 0;
+
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        for (unsigned shard = 0; g->kv && shard < n->config.shards; shard++) {
+            if (!serves(g, shard))
+                continue;
+            uint64_t bytes = kv_history_bytes(g->kv, shard);
+            stored += bytes;
+            led += g->leading ? bytes : 0;
+            sweeps += kv_sweep_due(g->kv, shard);
+        }
+    }
+    for (unsigned i = 0; i < c->n; i++)
+        if (c->all[i].kind == SNAPSHOT_SCHEDULED)
+            scheduled_s = c->all[i].time / 1000000000;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } all[] = {
+        {"user_snapshots", c->n},        {"history_bytes", stored},
+        {"history_led_bytes", led},      {"history_sweeps_due", sweeps},
+        {"schedule_taken", scheduled_s}, {"schedule_failing", c->failing_since_s > 0},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
+        ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
+    return count;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * reclaim.h - what each group's leader does for the marks and the history of its shards
+ * (cluster/kv/snapshot/marks.h), from LEVEL_6 on. It has one such entry in the log at a time:
+ *
+ *   BODIES     if a shard does not store large values apart yet
+ *   MARK_DROP  for the marks that this node's replica of group 0 shows as gone (snapshot_is_gone). The one
+ *              rule covers removed snapshots, failed attempts, late marks, and shards that were moving.
+ *   SWEEP      while a shard needs it. While clients write to this node, sweeping gets a third of the time.
+ *
+ * A full disk refuses none of them.
+ */
+#pragma once
+
+#include "cluster/node/link/conn.h"
+
+extern const struct replica_part reclaim_part;
+
+/* For the table of serve.c. */
+NODISCARD int serve_snapshot_usage(struct conn *c, uint64_t id, struct bytes body);
+
+/* Appends the counters about snapshots to the `count` in ret, up to `max`. Returns the new count. */
+uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);

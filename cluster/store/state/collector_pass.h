@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * collector_pass.h - what the files of the collector share. A pass has two parts: find_garbage.c
+ * and move_blobs.c. Everything here belongs to the thread that runs the pass.
+ */
+#pragma once
+
+#include "cluster/store/state/collector.h"
+#include "cluster/store/state/table_list.h"
+
+struct pass {
+    /* For the life of the store: */
+    rocksdb_t *db;
+    char *dir;
+    struct store_usage *usage;
+    GHashTable *counts;          /* find_garbage.c: table number -> struct rocks_counts */
+    GHashTable *postponed;       /* move_blobs.c: numbers of blob files that could not be freed */
+    uint64_t postponed_snapshot; /* the oldest snapshot at that time */
+    unsigned postponed_passes;   /* since then */
+    /* As of the start of the pass or its part: */
+    bool urgent;
+    struct store_size size;
+    uint64_t garbage;
+    struct table_list tables;
+};
+
+/* Both return whether they got something done. */
+bool find_garbage(struct pass *p);
+bool move_blobs(struct pass *p);
+
+bool pass_stopped(const struct pass *p); /* the store is being closed */
+uint64_t pass_room_given(void);          /* bytes of the disk that the owner offered last */
+uint64_t pass_room(void);                /* what copies have left of that */
+/* One step: a compaction planned on p->tables, and the pause after it. Loads p->tables again. After
+ * a conflict it waits a moment, so that the caller can plan again at once. */
+enum rocks_outcome pass_compact(struct pass *p, const struct compaction *c,
+                                struct rocks_mover *mover);

@@ -1,0 +1,312 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The receiver's side of delta.h. */
+#include <inttypes.h>
+#include <stdio.h>
+#include "cluster/store/state/delta.h"
+#include "cluster/store/state/file_ids.h"
+
+#define PARTIAL_DIR "partial"
+
+struct delta_writer {
+    struct store_files *fs;
+    char *store_dir, *partial_dir, *new_dir;
+    uint32_t sender;
+
+    struct enc list; /* as far as it has arrived */
+    GArray *files;   /* struct listed_file; NULL until the list is whole */
+    uint8_t *needed;
+    struct delta_plan plan;
+
+    guint file;             /* that is being written; files->len: the stream has ended */
+    uint64_t offset;        /* in it */
+    struct store_file *out; /* NULL: none is open */
+};
+
+/* The bytes here that one node is thought to have, too. */
+struct share {
+    uint32_t node;
+    uint64_t bytes;
+};
+
+struct delta_writer *delta_writer_create(struct store_files *fs, const char *store_dir,
+                                         const char *new_dir, uint32_t sender)
+{
+    struct delta_writer *w = g_new(struct delta_writer, 1);
+    *w = (struct delta_writer){
+        .fs = fs,
+        .store_dir = g_strdup(store_dir),
+        .partial_dir = g_build_filename(store_dir, PARTIAL_DIR, NULL),
+        .new_dir = g_strdup(new_dir),
+        .sender = sender,
+    };
+    return w;
+}
+
+void delta_writer_destroy(struct delta_writer *w)
+{
+    if (!w)
+        return;
+    if (w->out)
+        w->fs->close(w->out);
+    if (w->files)
+        g_array_unref(w->files);
+    enc_finish(&w->list);
+    g_free(w->needed);
+    g_free(w->store_dir);
+    g_free(w->partial_dir);
+    g_free(w->new_dir);
+    g_free(w);
+}
+
+/* --- partial/ --------------------------------------------------------------------------------- */
+
+static char *partial_path(const struct delta_writer *w, const struct listed_file *f)
+{
+    return g_strdup_printf("%s/%" PRIu32 "-%016" PRIx64 "-%016" PRIx64 "-%s", w->partial_dir,
+                           w->sender, f->id.random, f->id.mtime_ns, f->name);
+}
+
+/* What an entry of `partial/` stands for; the name is borrowed from it. No identity and no source
+ * if partial_path did not make it. */
+static struct listed_file partial_parse(const struct listed_file *entry)
+{
+    struct listed_file f = {.name = entry->name, .size = entry->size};
+    uint64_t numbers[3];
+    char *at = entry->name;
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
+        numbers[i] = g_ascii_strtoull(at, &at, i == 0 ? 10 : 16);
+        if (*at++ != '-')
+            return f;
+    }
+    f.source = (uint32_t)numbers[0];
+    f.id = (struct file_id){.random = numbers[1], .mtime_ns = numbers[2]};
+    f.name = at;
+    return f;
+}
+
+static int remove_in(struct store_files *fs, const char *dir, const char *name)
+{
+    g_autofree char *path = g_build_filename(dir, name, NULL);
+    return fs->remove(fs, path);
+}
+
+bool delta_has_partial(struct store_files *fs, const char *store_dir)
+{
+    g_autofree char *dir = g_build_filename(store_dir, PARTIAL_DIR, NULL);
+    g_autoptr(GArray) entries = NULL;
+    return fs->list(fs, dir, &entries) == 0;
+}
+
+int delta_discard(struct store_files *fs, const char *store_dir, uint32_t keep)
+{
+    g_autofree char *dir = g_build_filename(store_dir, PARTIAL_DIR, NULL);
+    g_autoptr(GArray) entries = NULL;
+    if (keep == 0)
+        return fs->remove_dir(fs, dir);
+    int err = fs->list(fs, dir, &entries);
+    for (guint i = 0; err == 0 && i < entries->len; i++)
+        if (partial_parse(file_list_at(entries, i)).source != keep)
+            err = remove_in(fs, dir, file_list_at(entries, i)->name);
+    return err == -ERR_NOT_FOUND ? 0 : err;
+}
+
+/* --- the plan --------------------------------------------------------------------------------- */
+
+static bool is_needed(const struct delta_writer *w, guint i)
+{
+    return w->needed[i / 8] >> (i % 8) & 1;
+}
+
+static bool is_same_file(const struct listed_file *a, const struct listed_file *b)
+{
+    return a->id.random != 0 && a->id.random == b->id.random && a->id.mtime_ns == b->id.mtime_ns &&
+           a->size == b->size;
+}
+
+static bool find_in_list(const struct delta_writer *w, const struct listed_file *f, guint *ret)
+{
+    return file_list_find(w->files, f->name, ret) && is_same_file(f, file_list_at(w->files, *ret));
+}
+
+/* Links dir/name as file i of the new store. If that fails, as when a compaction has just removed
+ * it, the file stays needed. */
+static void reuse(struct delta_writer *w, guint i, const char *dir, const char *name)
+{
+    const struct listed_file *f = file_list_at(w->files, i);
+    g_autofree char *from = g_build_filename(dir, name, NULL);
+    g_autofree char *to = g_build_filename(w->new_dir, f->name, NULL);
+    if (!is_needed(w, i) || w->fs->link(w->fs, from, to) < 0)
+        return;
+    w->needed[i / 8] &= (uint8_t) ~(1u << (i % 8));
+    w->plan.size -= f->size;
+    w->plan.reused += f->size;
+}
+
+static void count_share(struct delta_writer *w, GArray *shares, const struct listed_file *f)
+{
+    guint i = 0;
+    if (f->source == 0 || f->source == w->sender)
+        return;
+    while (i < shares->len && g_array_index(shares, struct share, i).node != f->source)
+        i++;
+    if (i == shares->len)
+        g_array_append_vals(shares, &(struct share){.node = f->source}, 1);
+    struct share *s = &g_array_index(shares, struct share, i);
+    s->bytes += f->size;
+    if (s->bytes > w->plan.other_bytes) {
+        w->plan.other = s->node;
+        w->plan.other_bytes = s->bytes;
+    }
+}
+
+static void reuse_from_store(struct delta_writer *w, GArray *shares)
+{
+    g_autoptr(GArray) catalog = file_ids_load(w->fs, w->store_dir);
+    bool changed = false;
+    for (guint i = 0, at; i < catalog->len; i++) {
+        struct listed_file *f = file_list_at(catalog, i);
+        count_share(w, shares, f);
+        if (find_in_list(w, f, &at)) {
+            reuse(w, at, w->store_dir, f->name);
+        } else if (f->source == w->sender) {
+            f->source = 0; /* or other senders would go on being referred to this one */
+            changed = true;
+        }
+    }
+    if (changed)
+        (void)!file_ids_save(w->fs, w->store_dir, catalog);
+}
+
+static int reuse_from_partial(struct delta_writer *w, GArray *shares)
+{
+    g_autoptr(GArray) entries = NULL;
+    int err = w->fs->list(w->fs, w->partial_dir, &entries);
+    for (guint i = 0; err == 0 && i < entries->len; i++) {
+        const struct listed_file f = partial_parse(file_list_at(entries, i));
+        count_share(w, shares, &f);
+    }
+    for (guint i = 0, at; err == 0 && i < entries->len; i++) {
+        const struct listed_file *entry = file_list_at(entries, i);
+        const struct listed_file f = partial_parse(entry);
+        if (find_in_list(w, &f, &at))
+            reuse(w, at, w->partial_dir, entry->name);
+        else if (f.source != 0 && f.source == w->plan.other)
+            w->plan.keeps_other = true;
+        else
+            err = remove_in(w->fs, w->partial_dir, entry->name);
+    }
+    return err;
+}
+
+static int make_plan(struct delta_writer *w)
+{
+    g_autoptr(GArray) shares = g_array_new(FALSE, FALSE, sizeof(struct share));
+    const size_t bitmap_bytes = (w->files->len + 7) / 8;
+    w->needed = g_malloc(bitmap_bytes + 1);
+    memset(w->needed, 0xff, bitmap_bytes);
+    w->plan = (struct delta_plan){.needed = bytes_of(w->needed, bitmap_bytes), .size = w->list.n};
+    for (guint i = 0; i < w->files->len; i++)
+        w->plan.size += file_list_at(w->files, i)->size;
+    enc_finish(&w->list);
+
+    int err = w->fs->remove_dir(w->fs, w->new_dir);
+    if (err == 0)
+        err = w->fs->make_dir(w->fs, w->new_dir);
+    if (err == 0)
+        err = w->fs->make_dir(w->fs, w->partial_dir);
+    if (err < 0)
+        return err;
+    reuse_from_store(w, shares);
+    return reuse_from_partial(w, shares);
+}
+
+const struct delta_plan *delta_writer_plan(const struct delta_writer *w)
+{
+    return w->files ? &w->plan : NULL;
+}
+
+/* --- the stream ------------------------------------------------------------------------------- */
+
+/* Only a file that is whole and durable gets a name in `partial/`. */
+static int close_file(struct delta_writer *w, const struct listed_file *f, const char *path)
+{
+    int err = w->fs->sync(w->out);
+    w->fs->close(TAKE(w->out));
+    if (err < 0 || f->id.random == 0)
+        return err;
+    g_autofree char *partial = partial_path(w, f);
+    err = w->fs->link(w->fs, path, partial);
+    return err == -ERR_EXISTS ? 0 : err;
+}
+
+/* Goes on to the first file that lacks bytes, and opens it. */
+static int advance(struct delta_writer *w)
+{
+    for (; w->file < w->files->len; w->file++, w->offset = 0) {
+        const struct listed_file *f = file_list_at(w->files, w->file);
+        if (!is_needed(w, w->file))
+            continue;
+        g_autofree char *path = g_build_filename(w->new_dir, f->name, NULL);
+        int err = w->out ? 0 : w->fs->create(w->fs, path, &w->out);
+        if (err < 0 || w->offset < f->size)
+            return err;
+        err = close_file(w, f, path);
+        if (err < 0)
+            return err;
+    }
+    return 0;
+}
+
+static int write_list(struct delta_writer *w, struct bytes data, uint32_t crc)
+{
+    size_t length;
+    if (crc != delta_chunk_crc(&(struct delta_chunk){DELTA_LIST, w->list.n, data.n}, data.p))
+        return -ERR_CORRUPT;
+    enc_raw(&w->list, data.p, data.n);
+    if (w->list.n < FILE_LIST_HEADER)
+        return 0;
+    int err = file_list_length(w->list.p, &length);
+    if (err < 0 || w->list.n < length)
+        return err;
+    err = file_list_decode(enc_view(&w->list), &w->files);
+    if (err == 0)
+        err = make_plan(w);
+    return err < 0 ? err : advance(w);
+}
+
+int delta_write(struct delta_writer *w, struct bytes chunk, uint32_t crc)
+{
+    if (chunk.n == 0)
+        return 0;
+    if (!w->files)
+        return write_list(w, chunk, crc);
+    if (!w->out || chunk.n > file_list_at(w->files, w->file)->size - w->offset ||
+        crc != delta_chunk_crc(&(struct delta_chunk){w->file, w->offset, chunk.n}, chunk.p))
+        return -ERR_CORRUPT;
+    int err = w->fs->append(w->out, chunk);
+    if (err < 0)
+        return err;
+    w->offset += chunk.n;
+    return advance(w);
+}
+
+int delta_finish(struct delta_writer *w)
+{
+    g_autoptr(GArray) written = NULL;
+    if (!w->files || w->file < w->files->len)
+        return -ERR_CORRUPT;
+    int err = w->fs->list(w->fs, w->new_dir, &written);
+    if (err < 0)
+        return err;
+    if (written->len != w->files->len)
+        return -ERR_CORRUPT;
+    for (guint i = 0; i < written->len; i++) {
+        struct listed_file *f = file_list_at(written, i);
+        const struct listed_file *listed = file_list_at(w->files, i);
+        if (strcmp(f->name, listed->name) != 0 || f->size != listed->size)
+            return -ERR_CORRUPT;
+        f->id = listed->id;
+        f->source = w->sender;
+    }
+    return file_ids_save(w->fs, w->new_dir, written); /* syncs the directory */
+}

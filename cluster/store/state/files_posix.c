@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/store/state/files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "cluster/store/state/dir.h"
+
+#define PREFETCH_BYTES MIB(4)
+
+struct store_file {
+    int fd;
+    uint64_t size;
+};
+
+static int result_of(long r)
+{
+    return r < 0 ? err_from_errno(errno) : 0;
+}
+
+/* --- directories ------------------------------------------------------------------------------ */
+
+static int list_entries(DIR *d, GArray *list)
+{
+    for (;;) {
+        struct stat st;
+        errno = 0;
+        const struct dirent *e = readdir(d);
+        if (!e)
+            return errno ? err_from_errno(errno) : 0;
+        if (fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0) {
+            if (errno == ENOENT)
+                continue; /* an open store removes files at any time */
+            return err_from_errno(errno);
+        }
+        if (!S_ISREG(st.st_mode))
+            continue;
+        const struct listed_file f = {
+            .name = g_strdup(e->d_name),
+            .size = (uint64_t)st.st_size,
+            .mtime_ns = (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec,
+        };
+        g_array_append_val(list, f);
+    }
+}
+
+static int posix_list(struct store_files *fs UNUSED, const char *dir, GArray **ret)
+{
+    DIR *d = opendir(dir);
+    if (!d)
+        return err_from_errno(errno);
+    g_autoptr(GArray) list = file_list_create();
+    int err = list_entries(d, list);
+    closedir(d);
+    if (err < 0)
+        return err;
+    file_list_sort(list);
+    *ret = TAKE(list);
+    return 0;
+}
+
+static int posix_make_dir(struct store_files *fs UNUSED, const char *dir)
+{
+    return dir_make(dir);
+}
+
+static int posix_remove_dir(struct store_files *fs UNUSED, const char *dir)
+{
+    return dir_remove(dir);
+}
+
+static int posix_sync_dir(struct store_files *fs UNUSED, const char *dir)
+{
+    return dir_sync(dir);
+}
+
+/* --- contents --------------------------------------------------------------------------------- */
+
+static int read_fully(int fd, uint8_t *p, size_t n, uint64_t offset)
+{
+    for (size_t done = 0; done < n;) {
+        ssize_t r = pread(fd, p + done, n - done, (off_t)(offset + done));
+        if (r < 0 && errno == EINTR)
+            continue;
+        if (r <= 0)
+            return r < 0 ? err_from_errno(errno) : -ERR_CORRUPT;
+        done += (size_t)r;
+    }
+    return 0;
+}
+
+static int posix_read(struct store_files *fs UNUSED, const char *path, void *p, size_t n,
+                      uint64_t offset)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return err_from_errno(errno);
+    int err = read_fully(fd, p, n, offset);
+    /* Callers read files from start to end, which the kernel cannot tell from a new descriptor. */
+    (void)posix_fadvise(fd, (off_t)(offset + n), (off_t)PREFETCH_BYTES, POSIX_FADV_WILLNEED);
+    close(fd);
+    return err;
+}
+
+static int posix_create(struct store_files *fs UNUSED, const char *path, struct store_file **ret)
+{
+    if (unlink(path) < 0 && errno != ENOENT)
+        return err_from_errno(errno);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return err_from_errno(errno);
+    *ret = g_new(struct store_file, 1);
+    **ret = (struct store_file){.fd = fd};
+    return 0;
+}
+
+static int posix_append(struct store_file *f, struct bytes data)
+{
+    for (size_t done = 0; done < data.n;) {
+        ssize_t w = write(f->fd, data.p + done, data.n - done);
+        if (w < 0 && errno != EINTR)
+            return err_from_errno(errno);
+        done += (size_t)MAX(w, 0);
+    }
+    /* Starts the writeback now. Else the whole file would go with the sync at its end, and the
+     * syncs of the log would wait for that. */
+    (void)sync_file_range(f->fd, (off_t)f->size, (off_t)data.n, SYNC_FILE_RANGE_WRITE);
+    f->size += data.n;
+    return 0;
+}
+
+static int posix_sync(struct store_file *f)
+{
+    return result_of(fsync(f->fd));
+}
+
+static void posix_close(struct store_file *f)
+{
+    close(f->fd);
+    g_free(f);
+}
+
+/* --- names ------------------------------------------------------------------------------------ */
+
+static int posix_rename(struct store_files *fs UNUSED, const char *from, const char *to)
+{
+    return result_of(rename(from, to));
+}
+
+static int copy_to(struct store_files *fs, int from, const char *to)
+{
+    struct store_file *f;
+    ssize_t n;
+    int err = posix_create(fs, to, &f);
+    if (err != 0)
+        return err;
+    do
+        n = sendfile(f->fd, from, NULL, MIB(64));
+    while (n > 0 || (n < 0 && errno == EINTR));
+    err = n < 0 ? err_from_errno(errno) : posix_sync(f);
+    posix_close(f);
+    if (err < 0)
+        (void)unlink(to);
+    return err;
+}
+
+static int posix_link(struct store_files *fs, const char *from, const char *to)
+{
+    if (link(from, to) == 0)
+        return 0;
+    if (errno != EPERM && errno != EOPNOTSUPP && errno != ENOSYS && errno != EXDEV)
+        return err_from_errno(errno);
+    int fd = open(from, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return err_from_errno(errno);
+    int err = copy_to(fs, fd, to);
+    close(fd);
+    return err;
+}
+
+static int posix_remove(struct store_files *fs UNUSED, const char *path)
+{
+    return result_of(unlink(path));
+}
+
+struct store_files *store_files_posix(void)
+{
+    static struct store_files posix = {
+        .list = posix_list,
+        .make_dir = posix_make_dir,
+        .remove_dir = posix_remove_dir,
+        .sync_dir = posix_sync_dir,
+        .read = posix_read,
+        .create = posix_create,
+        .append = posix_append,
+        .sync = posix_sync,
+        .close = posix_close,
+        .rename = posix_rename,
+        .link = posix_link,
+        .remove = posix_remove,
+    };
+    return &posix;
+}

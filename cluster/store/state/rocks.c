@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/store/state/rocks.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include "cluster/base/codec.h"
+#include "cluster/store/state/rocks_files.h"
+#include "cluster/store/state/rocks_nowait.h"
+#include "cluster/store/state/store.h"
+
+/* RocksDB computes a checksum of each blob that it writes or reads. Debian's is built for processors
+ * without an instruction for that, and took a sixth of a node's time while long files were written.
+ * A program's own functions go before those of its libraries, so this one replaces RocksDB's
+ * rocksdb::crc32c::Extend(uint32_t, const char *, size_t). */
+uint32_t rocks_crc32c(uint32_t crc, const char *p,
+                      size_t n) __asm__("_ZN7rocksdb6crc32c6ExtendEjPKcm");
+
+uint32_t rocks_crc32c(uint32_t crc, const char *p, size_t n)
+{
+    return crc32c(crc, p, n);
+}
+
+/* What all stores of the process share. Lives as long as the process: RocksDB's default environment
+ * and its threads do, too. */
+static pthread_once_t shared_once = PTHREAD_ONCE_INIT;
+static rocksdb_cache_t *shared_cache;
+static rocksdb_env_t *shared_env;
+static pthread_mutex_t tuning_lock = PTHREAD_MUTEX_INITIALIZER; /* guards these three: */
+static struct store_size all_stores;
+static uint64_t fixed_cache_bytes;
+static struct process_tuning process_tuned;
+
+static struct store_tuning small_store(void)
+{
+    return tuning_of_store((struct store_size){0}, 0);
+}
+
+/* In few parts: the filter of a table of references into blob files has half a megabyte. Where that
+ * is more than a part holds, it is never kept, and each get reads it. */
+static rocksdb_cache_t *make_cache(void)
+{
+    rocksdb_lru_cache_options_t *o = rocksdb_lru_cache_options_create();
+    rocksdb_lru_cache_options_set_capacity(o, process_tuned.cache_bytes);
+    rocksdb_lru_cache_options_set_num_shard_bits(o, ROCKS_CACHE_PART_BITS);
+    rocksdb_cache_t *cache = rocksdb_cache_create_lru_opts(o);
+    rocksdb_lru_cache_options_destroy(o);
+    return cache;
+}
+
+static void make_shared(void)
+{
+    process_tuned = tuning_of_process(all_stores);
+    shared_cache = make_cache();
+    shared_env = rocks_nowait_env_create();
+    rocksdb_env_set_high_priority_background_threads(shared_env, 1); /* flushes */
+    rocksdb_env_set_background_threads(shared_env, 1);               /* compactions */
+}
+
+static rocksdb_block_based_table_options_t *table_options(void)
+{
+    rocksdb_block_based_table_options_t *t = rocksdb_block_based_options_create();
+    rocksdb_block_based_options_set_block_cache(t, shared_cache);
+    rocksdb_block_based_options_set_block_size(t, KIB(8));
+    /* Whole-key filter: a get of an absent key (a create's first look) reads no block. */
+    rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(10));
+    /* Filters and indexes count against the cache, or memory would grow with the data. */
+    rocksdb_block_based_options_set_cache_index_and_filter_blocks(t, 1);
+    rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(t, 1);
+    rocksdb_block_based_options_set_format_version(t, 5);
+    return t;
+}
+
+static void set_blobs(rocksdb_options_t *o)
+{
+    rocksdb_options_set_enable_blob_files(o, 1);
+    rocksdb_options_set_min_blob_size(o, ROCKS_BLOB_MIN);
+    rocksdb_options_set_blob_file_size(o, small_store().blob_file_bytes);
+    rocksdb_options_set_blob_compression_type(o, rocksdb_no_compression);
+    rocksdb_options_set_enable_blob_gc(o, 0); /* collector.h does that */
+    rocks_files_prepare(o);
+}
+
+/* A write that has to wait holds up the node's loop, and with it every group's heartbeats. So
+ * RocksDB's own limits lie beyond those of rocks_is_behind. Compactions that lag further down show
+ * in level 0 sooner or later. */
+static void set_stalls(rocksdb_options_t *o)
+{
+    rocksdb_options_set_write_buffer_size(o, small_store().memtable_bytes);
+    rocksdb_options_set_max_write_buffer_number(o, ROCKS_MEMTABLES);
+    rocksdb_options_set_level0_slowdown_writes_trigger(o, ROCKS_L0_SLOW);
+    rocksdb_options_set_level0_stop_writes_trigger(o, ROCKS_L0_STOP);
+    rocksdb_options_set_soft_pending_compaction_bytes_limit(o, 0);
+    rocksdb_options_set_hard_pending_compaction_bytes_limit(o, 0);
+    /* Removing a large file may take long: not under a caller who closes an iterator. */
+    rocksdb_options_set_avoid_unnecessary_blocking_io(o, 1);
+}
+
+static void set_memory(rocksdb_options_t *o)
+{
+    rocksdb_options_set_max_open_files(o, (int)small_store().open_files);
+    /* The values of neighbouring keys often lie one behind the other: the kernel may read ahead. */
+    rocksdb_options_set_advise_random_on_open(o, 0);
+    /* Much smaller than a memtable of blobs, so that compactions (and with them blob collection)
+     * find files to work on: only keys and references are in here. */
+    rocksdb_options_set_target_file_size_base(o, MIB(4));
+    rocksdb_options_set_max_bytes_for_level_base(o, MIB(32));
+    rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
+    rocksdb_options_set_max_background_jobs(o, 2);
+    rocksdb_options_set_bytes_per_sync(o, MIB(1));
+}
+
+/* Closing must not wait for a flush (node.h: shutdown and crash are one path). The C API has no
+ * setter. */
+static rocksdb_options_t *without_closing_flush(rocksdb_options_t *o)
+{
+    rocksdb_options_t *ret = rocksdb_options_create();
+    char *text = NULL;
+    rocksdb_get_options_from_string(o, "avoid_flush_during_shutdown=true", ret, &text);
+    ASSERT(!text); /* RocksDB's own name of its own option */
+    rocksdb_options_destroy(o);
+    return ret;
+}
+
+rocksdb_options_t *rocks_options(void)
+{
+    pthread_once(&shared_once, make_shared);
+    rocksdb_options_t *o = rocksdb_options_create();
+    rocksdb_options_set_env(o, shared_env);
+    rocksdb_options_set_create_if_missing(o, 1);
+    rocksdb_options_set_paranoid_checks(o, 1);
+    rocksdb_options_set_compression(o, rocksdb_lz4_compression);
+    set_stalls(o);
+    set_memory(o);
+    set_blobs(o);
+    rocksdb_block_based_table_options_t *t = table_options();
+    rocksdb_options_set_block_based_table_factory(o, t);
+    rocksdb_block_based_options_destroy(t);
+    /* Its own log stays empty: a write that finds the disk full is an assertion to RocksDB, and the
+     * process would end at each start. Errors are told to us. A log of bounded size begins with
+     * lines that no level leaves out. */
+    rocksdb_options_set_info_log_level(o, ROCKS_LOG_NOTHING);
+    rocksdb_options_set_max_log_file_size(o, 0);
+    rocksdb_options_set_keep_log_file_num(o, 1);
+    rocksdb_options_set_stats_dump_period_sec(o, 0);
+    rocksdb_options_set_stats_persist_period_sec(o, 0);
+    rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
+    return without_closing_flush(o);
+}
+
+/* --- settings by size ------------------------------------------------------------------------- */
+
+static void tune_process(struct store_size before, struct store_size now)
+{
+    pthread_mutex_lock(&tuning_lock);
+    all_stores.tables += now.tables - before.tables;
+    all_stores.blobs += now.blobs - before.blobs;
+    struct process_tuning t = tuning_of_process(all_stores);
+    if (fixed_cache_bytes > 0)
+        t.cache_bytes = fixed_cache_bytes;
+    if (t.cache_bytes != process_tuned.cache_bytes)
+        rocksdb_cache_set_capacity(shared_cache, t.cache_bytes);
+    if (t.compaction_threads != process_tuned.compaction_threads)
+        rocksdb_env_set_background_threads(shared_env, (int)t.compaction_threads);
+    process_tuned = t;
+    pthread_mutex_unlock(&tuning_lock);
+}
+
+void store_rocks_set_cache(uint64_t bytes)
+{
+    pthread_once(&shared_once, make_shared);
+    pthread_mutex_lock(&tuning_lock);
+    fixed_cache_bytes = bytes;
+    pthread_mutex_unlock(&tuning_lock);
+    tune_process((struct store_size){0}, (struct store_size){0});
+}
+
+uint64_t rocks_cache_bytes(void)
+{
+    return rocksdb_cache_get_capacity(shared_cache);
+}
+
+static bool set_write_sizes(rocksdb_t *db, const struct store_tuning *t)
+{
+    char memtable[24], blob_file[24], *text = NULL;
+    snprintf(memtable, sizeof(memtable), "%" G_GUINT64_FORMAT, t->memtable_bytes);
+    snprintf(blob_file, sizeof(blob_file), "%" G_GUINT64_FORMAT, t->blob_file_bytes);
+    const char *const keys[] = {"write_buffer_size", "blob_file_size"};
+    const char *const values[] = {memtable, blob_file};
+    rocksdb_set_options(db, ARRAY_LEN(keys), keys, values, &text);
+    bool done = !text;
+    rocksdb_free(text);
+    return done;
+}
+
+void rocks_tune(rocksdb_t *db, struct store_size size, struct rocks_tuned *tuned)
+{
+    struct rlimit descriptors = {0};
+    (void)getrlimit(RLIMIT_NOFILE, &descriptors);
+    const struct store_tuning t = tuning_of_store(size, descriptors.rlim_cur);
+    struct store_tuning *now = &tuned->settings;
+    tune_process(tuned->size, size);
+    tuned->size = size;
+    if (now->open_files == 0)
+        *now = small_store();
+    if (t.open_files > now->open_files && rocks_set_open_files(db, t.open_files))
+        now->open_files = t.open_files;
+    if (t.flush_bytes > now->flush_bytes && set_write_sizes(db, &t)) {
+        now->flush_bytes = t.flush_bytes;
+        now->memtable_bytes = t.memtable_bytes;
+        now->blob_file_bytes = t.blob_file_bytes;
+    }
+}
+
+void rocks_untune(struct rocks_tuned *tuned)
+{
+    tune_process(tuned->size, (struct store_size){0});
+    *tuned = (struct rocks_tuned){0};
+}
+
+/* --- properties and errors -------------------------------------------------------------------- */
+
+uint64_t rocks_number(rocksdb_t *db, const char *property)
+{
+    char *text = rocksdb_property_value(db, property); /* not all numbers are "int properties" */
+    uint64_t n = text ? g_ascii_strtoull(text, NULL, 10) : 0;
+    rocksdb_free(text);
+    return n;
+}
+
+struct store_size rocks_size(rocksdb_t *db)
+{
+    return (struct store_size){
+        .tables = rocks_number(db, "rocksdb.live-sst-files-size"),
+        .blobs = rocks_number(db, "rocksdb.live-blob-file-size"),
+    };
+}
+
+uint64_t rocks_oldest_snapshot(rocksdb_t *db)
+{
+    uint64_t sequence = rocks_number(db, "rocksdb.oldest-snapshot-sequence");
+    return sequence > 0 ? sequence : ROCKS_NO_SNAPSHOT; /* one of an empty store needs nothing */
+}
+
+bool rocks_is_behind(rocksdb_t *db)
+{
+    return rocks_number(db, "rocksdb.num-immutable-mem-table") >= ROCKS_MEMTABLES_BEHIND ||
+           rocks_number(db, "rocksdb.num-files-at-level0") >= ROCKS_L0_BEHIND;
+}
+
+static int error_code(const char *text)
+{
+    if (strstr(text, "No space left") || strstr(text, "Disk quota"))
+        return -ERR_NO_SPACE;
+    if (strstr(text, "lock hold by current process") || strstr(text, "While lock file"))
+        return -ERR_LOCKED;
+    if (g_str_has_prefix(text, "Corruption") || strstr(text, "No such file"))
+        return -ERR_CORRUPT; /* or a file that others name is missing */
+    return -ERR_IO;
+}
+
+int rocks_error(char *text, const char *what, struct errmsg *msg)
+{
+    int code = error_code(text);
+    if (code == -ERR_LOCKED)
+        errmsg_set(msg, code, "%s: in use by another process", what);
+    else
+        errmsg_set(msg, code, "%s: %s", what, text);
+    rocksdb_free(text);
+    return code;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rocks_iter.h - the iterators of store.h on RocksDB: of rows, and of keys alone. */
+#pragma once
+
+#include <rocksdb/c.h>
+#include "cluster/store/state/store.h"
+
+/* snapshot NULL: the newest state. */
+struct store_iter *rocks_iter_create(rocksdb_t *db, const rocksdb_snapshot_t *snapshot,
+                                     struct bytes lo, struct bytes hi);
+struct store_iter *rocks_names_create(rocksdb_t *db, struct bytes lo, struct bytes hi);
+/* Either of these, as store_ops.try_open. */
+struct store_iter *rocks_try_create(rocksdb_t *db, const rocksdb_snapshot_t *snapshot,
+                                    struct bytes lo, struct bytes hi, bool names);
+bool rocks_iter_next(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value);
+int rocks_iter_close(struct store_iter *it);

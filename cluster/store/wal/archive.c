@@ -1,0 +1,371 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/store/wal/archive.h"
+
+#include "cluster/base/search.h"
+#include "cluster/store/wal/archive_catalog.h"
+
+/* In a healthy cluster a node hears within a heartbeat that all members have a segment. So it leaves
+ * so many closed segments as they are before it takes the trouble to archive one. */
+#define CLOSED_PATIENCE 2
+/* That of 10 TB is a seventh as long. */
+#define CATALOG_BYTES_MAX GIB(1)
+
+struct archive {
+    struct segment_pool *pool;
+    struct log_index index;
+    GQueue segments; /* struct segment *, oldest first */
+    uint64_t bytes, limit;
+    archive_needed_fn *needed; /* NULL: not configured */
+    void *ctx;
+    GArray *reading;       /* uint64_t seq, once for each read under way */
+    uint64_t trusted_from; /* seq: archived segments from here on were archived by this process */
+
+    char *catalog_path;
+    uint64_t catalog_end;   /* where the next item goes; 0: the file is to be written again */
+    uint64_t catalog_items; /* in the file, those of segments that are gone included */
+};
+
+/* --- the catalog ------------------------------------------------------------------------------ */
+
+static void catalog_remove(struct archive *a)
+{
+    (void)a->pool->disk->ops->remove(a->pool->disk, a->catalog_path);
+    a->catalog_end = a->catalog_items = 0;
+}
+
+static void close_when_synced(void *file, int err)
+{
+    struct disk_file *f = file;
+    f->disk->ops->close(f);
+}
+
+static int catalog_append(struct archive *a, struct bytes items)
+{
+    struct disk *d = a->pool->disk;
+    struct disk_file *f;
+    int err = d->ops->open(d, a->catalog_path, DISK_CREATE, &f);
+    if (err < 0)
+        return err;
+    const struct iovec iov = {(void *)(uintptr_t)items.p, items.n};
+    err = d->ops->write(f, &iov, 1, a->catalog_end);
+    if (err < 0)
+        d->ops->close(f);
+    else
+        d->ops->sync(f, close_when_synced, f);
+    return err;
+}
+
+/* The oldest segment in use. NULL: the log is empty. */
+static const struct segment *first_in_use(const struct archive *a)
+{
+    return a->pool->closed.head ? a->pool->closed.head->data : a->pool->current;
+}
+
+/* Describes the newest archived segment; or all of them, in a new file, if most of the old one is
+ * out of date or it could not be written. A failure only costs the archive at the next start. */
+static void catalog_update(struct archive *a)
+{
+    struct enc items = {0};
+    const bool all = a->catalog_end == 0 || a->catalog_items > 2 * (uint64_t)a->segments.length;
+    if (all)
+        catalog_remove(a);
+    for (const GList *l = all ? a->segments.head : a->segments.tail; l; l = l->next) {
+        const struct segment *s = l->data, *next = l->next ? l->next->data : first_in_use(a);
+        const struct catalog_item item = {
+            .seq = s->seq,
+            .size = s->size,
+            .first_number = s->first_number,
+            .next_seq = next->seq,
+            .next_number = next->first_number,
+        };
+        catalog_put(&items, &item, &a->index);
+        a->catalog_items++;
+    }
+    a->catalog_end = catalog_append(a, enc_view(&items)) < 0 ? 0 : a->catalog_end + items.n;
+    enc_finish(&items);
+}
+
+/* Empty if it cannot be read. */
+static void catalog_read(const struct archive *a, struct enc *ret)
+{
+    struct disk *d = a->pool->disk;
+    struct disk_file *f;
+    uint64_t size;
+    if (d->ops->open(d, a->catalog_path, DISK_READ, &f) < 0)
+        return;
+    if (d->ops->size(f, &size) == 0 && size > 0 && size <= CATALOG_BYTES_MAX &&
+        d->ops->read(f, enc_room(ret, (size_t)size), (size_t)size, 0) != (int64_t)size)
+        enc_reset(ret);
+    d->ops->close(f);
+}
+
+/* --- opening and closing ---------------------------------------------------------------------- */
+
+struct listing {
+    GArray *seqs; /* uint64_t */
+    bool catalog;
+};
+
+static void note_name(void *arg, const char *name)
+{
+    struct listing *l = arg;
+    uint64_t seq = segment_parse_archived_name(name);
+    if (seq > 0)
+        g_array_append_val(l->seqs, seq);
+    l->catalog |= strcmp(name, CATALOG_NAME) == 0;
+}
+
+static gint by_number(gconstpointer a, gconstpointer b)
+{
+    const uint64_t *x = a, *y = b;
+    return (*x > *y) - (*x < *y);
+}
+
+/* Takes the files as segments that hold nothing, so that they go soon unless the catalog describes
+ * them. Those that are not older than the log in use are of a log that was lost, and their names
+ * will be needed. True: there is a catalog. */
+static bool find_files(struct archive *a)
+{
+    struct disk *d = a->pool->disk;
+    const struct segment *live = first_in_use(a);
+    GArray *seqs = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    struct listing found = {.seqs = seqs};
+    (void)d->ops->list(d, a->pool->dir, note_name, &found); /* the next start finds the rest */
+    g_array_sort(seqs, by_number);
+    for (guint i = 0; i < seqs->len; i++) {
+        struct segment *s = segment_create(g_array_index(seqs, uint64_t, i));
+        s->archived = true;
+        s->size = a->pool->segment_bytes;
+        if (live && s->seq < live->seq)
+            g_queue_push_tail(&a->segments, s);
+        else
+            segment_pool_discard(a->pool, s);
+    }
+    a->trusted_from = live ? live->seq : 0;
+    g_array_free(seqs, TRUE);
+    return found.catalog;
+}
+
+/* By seq. Where a crash had a segment archived twice, the later item counts. */
+static GArray *parse_catalog(struct archive *a, struct bytes file)
+{
+    GArray *items = g_array_new(FALSE, FALSE, sizeof(struct catalog_item));
+    struct bytes rest = file;
+    struct catalog_item item;
+    while (catalog_next(&rest, &item)) {
+        const struct catalog_item *all = (const void *)items->data;
+        g_array_set_size(items, LOWER_BOUND(i, items->len, all[i].seq < item.seq));
+        g_array_append_val(items, item);
+        a->catalog_items++;
+    }
+    a->catalog_end = file.n - rest.n;
+    return items;
+}
+
+/* Follows the catalog back from the log in use while files and items agree, and indexes that row. */
+static void load_catalog(struct archive *a)
+{
+    struct enc file = {0};
+    catalog_read(a, &file);
+    GArray *parsed = parse_catalog(a, enc_view(&file));
+    const struct catalog_item *items = (const void *)parsed->data;
+    const struct segment *next = first_in_use(a);
+    const guint end = LOWER_BOUND(i, parsed->len, items[i].seq < next->seq);
+    guint first = end;
+    for (GList *l = a->segments.tail; l && first > 0; l = l->prev, first--) {
+        const struct catalog_item *item = &items[first - 1];
+        struct segment *s = l->data;
+        if (item->seq != s->seq || item->next_seq != next->seq ||
+            item->next_number != next->first_number)
+            break;
+        s->size = item->size;
+        s->first_number = item->first_number;
+        next = s;
+    }
+    for (guint i = first; i < end; i++)
+        catalog_add_spans(&items[i], &a->index);
+    if (first == end)
+        catalog_remove(a);
+    g_array_free(parsed, TRUE);
+    enc_finish(&file);
+}
+
+static void add_live(struct archive *a, const struct log_index *live)
+{
+    for (size_t i = 0; i < live->n_groups; i++) {
+        const struct log_group *g = &live->groups[i];
+        for (guint k = 0; k < g->spans->len; k++)
+            log_index_add_span(&a->index, g->gid, &g_array_index(g->spans, struct log_span, k));
+    }
+}
+
+struct archive *archive_open(struct segment_pool *pool, const struct log_index *live, bool damaged)
+{
+    struct archive *a = g_new0(struct archive, 1);
+    a->pool = pool;
+    a->reading = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    a->catalog_path = g_strdup_printf("%s/" CATALOG_NAME, pool->dir);
+    g_queue_init(&a->segments);
+    log_index_init(&a->index, live->span_bytes);
+    const bool has_catalog = find_files(a);
+    /* The records that a damaged log has lost may have replaced entries that are still there. */
+    if (a->segments.length > 0 && !damaged)
+        load_catalog(a);
+    else if (has_catalog)
+        catalog_remove(a);
+    if (!damaged)
+        add_live(a, live);
+    for (const GList *l = a->segments.head; l; l = l->next)
+        a->bytes += ((const struct segment *)l->data)->size;
+    return a;
+}
+
+void archive_close(struct archive *a)
+{
+    if (!a)
+        return;
+    while (a->segments.length > 0)
+        segment_destroy(g_queue_pop_head(&a->segments));
+    log_index_finish(&a->index);
+    g_array_free(a->reading, TRUE);
+    g_free(a->catalog_path);
+    g_free(a);
+}
+
+/* --- what is there ---------------------------------------------------------------------------- */
+
+void archive_configure(struct archive *a, uint64_t limit_bytes, archive_needed_fn *needed,
+                       void *ctx)
+{
+    a->limit = limit_bytes;
+    a->needed = needed;
+    a->ctx = ctx;
+}
+
+uint64_t archive_limit(const struct archive *a)
+{
+    return a->limit;
+}
+
+uint64_t archive_bytes(const struct archive *a)
+{
+    return a->bytes;
+}
+
+const struct log_index *archive_index(const struct archive *a)
+{
+    return &a->index;
+}
+
+uint64_t archive_bytes_since(const struct archive *a, uint64_t seq)
+{
+    const struct segment *current = a->pool->current;
+    return current && current->seq > seq ? (current->seq - seq) * a->pool->segment_bytes : 0;
+}
+
+void archive_note_entry(struct archive *a, const struct wal_state *before, const struct record *r)
+{
+    log_index_add_entry(&a->index, before, r, a->pool->current->seq, a->pool->current->used);
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+int archive_read_begin(struct archive *a, uint32_t gid, const struct log_span *span,
+                       struct span_read *ret)
+{
+    struct disk *d = a->pool->disk;
+    struct disk_file *f;
+    char *path = span->seq < first_in_use(a)->seq ? segment_archived_path(a->pool->dir, span->seq)
+                                                  : segment_path(a->pool->dir, span->seq);
+    int err = d->ops->open(d, path, DISK_READ, &f);
+    g_free(path);
+    if (err < 0)
+        return err;
+    g_array_append_val(a->reading, span->seq);
+    span_read_init(ret, f, gid, span);
+    return 0;
+}
+
+/* Its place in a->reading; the array's length: it is not being read. */
+static guint find_read(const struct archive *a, uint64_t seq)
+{
+    guint i = 0;
+    while (i < a->reading->len && g_array_index(a->reading, uint64_t, i) != seq)
+        i++;
+    return i;
+}
+
+void archive_read_end(struct archive *a, struct span_read *r)
+{
+    g_array_remove_index_fast(a->reading, find_read(a, r->span.seq));
+    a->pool->disk->ops->close(TAKE(r->file));
+}
+
+static bool is_being_read(const struct archive *a, const struct segment *s)
+{
+    return find_read(a, s->seq) < a->reading->len;
+}
+
+/* --- segments come and go --------------------------------------------------------------------- */
+
+/* An append names the term of the entry before it, so that entry is needed, too. Where nothing comes
+ * after it yet, later segments will tell its term as the start of the group's log. */
+static bool is_needed(const struct archive *a, const struct segment *s)
+{
+    for (size_t i = 0; i < a->index.n_groups; i++) {
+        const struct log_group *g = &a->index.groups[i];
+        size_t n;
+        const struct log_span *spans = log_group_in_segment(g, s->seq, &n);
+        uint64_t needed = spans ? a->needed(a->ctx, g->gid) : UINT64_MAX;
+        if (spans && spans[n - 1].last + 1 >= needed && log_index_from(&a->index, g->gid, needed))
+            return true;
+    }
+    return false;
+}
+
+int archive_trim(struct archive *a, bool full)
+{
+    struct segment *s = g_queue_peek_head(&a->segments);
+    if (!s || !(full || (a->needed && (a->bytes > a->limit || !is_needed(a, s)))))
+        return 0;
+    g_queue_pop_head(&a->segments);
+    a->bytes -= s->size;
+    log_index_drop(&a->index, s->seq);
+    if (a->segments.length == 0)
+        catalog_remove(a);
+    /* A reader can go on in a file that was removed, but not in one that is written again. What a
+     * start has found may hold anything. */
+    if (is_being_read(a, s) || s->seq < a->trusted_from) {
+        segment_pool_discard(a->pool, s);
+        return 1;
+    }
+    int err = segment_pool_recycle(a->pool, s);
+    return err < 0 ? err : 1;
+}
+
+static int add_segment(struct archive *a, bool full)
+{
+    struct segment *s = g_queue_pop_head(&a->pool->closed);
+    g_queue_push_tail(&a->segments, s);
+    a->bytes += s->size;
+    catalog_update(a);
+    int err = segment_pool_archive(a->pool, s);
+    if (err == 0)
+        err = archive_trim(a, full);
+    return err < 0 ? err : 1;
+}
+
+int archive_retire(struct archive *a, bool full)
+{
+    struct segment *s = g_queue_peek_head(&a->pool->closed);
+    if (a->segments.length > 0) /* the row must have no hole */
+        return add_segment(a, full);
+    if (!full && a->limit >= s->size && is_needed(a, s))
+        return a->pool->closed.length > CLOSED_PATIENCE ? add_segment(a, full) : 0;
+    if (is_being_read(a, s))
+        return 0;
+    g_queue_pop_head(&a->pool->closed);
+    log_index_drop(&a->index, s->seq);
+    int err = segment_pool_recycle(a->pool, s);
+    return err < 0 ? err : 1;
+}

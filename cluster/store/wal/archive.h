@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * archive.h - old segments of the log, kept for members that lag; and reading entries back.
+ *
+ * A segment that this node no longer needs is recycled, unless another member may still need an
+ * entry of it. Then it is renamed to `<seq>.old` and described in `catalog` (archive_catalog.h). Recovery
+ * looks at neither, so damage in them costs at most a snapshot, a start reads only the catalog, and
+ * programs that do not know the archive ignore it. Its files may be removed at any time.
+ *
+ * The archive is a row of segments without a hole that ends where the log in use begins. A start
+ * trusts only as much of it as the catalog shows to be such a row. The oldest segment goes when
+ * nobody needs it, when the archive is over its limit, and when the log finds the disk full.
+ *
+ * Threads: the log's.
+ */
+#pragma once
+
+#include "cluster/store/wal/segment.h"
+#include "cluster/store/wal/span_read.h"
+
+struct archive;
+
+/* --- for the log's owner (wal_archive) --- */
+
+/* The first entry of the group that some member may still need. UINT64_MAX: none. */
+typedef uint64_t archive_needed_fn(void *ctx, uint32_t gid);
+/* Until this is called nothing is added, and what a start has found stays unless the disk is full.
+ */
+void archive_configure(struct archive *a, uint64_t limit_bytes, archive_needed_fn *needed,
+                       void *ctx);
+uint64_t archive_limit(const struct archive *a);
+uint64_t archive_bytes(const struct archive *a);
+/* Of the archive and the segments in use, as far as they are written. */
+const struct log_index *archive_index(const struct archive *a);
+/* About how many bytes were written to the log since this segment. */
+uint64_t archive_bytes_since(const struct archive *a, uint64_t seq);
+
+/* Opens the segment of a span that the index has just given; then span_read_run. The segment is not
+ * recycled before archive_read_end, which must precede wal_close, and leaves the entries to
+ * span_read_finish. -ERR_NOT_FOUND, -ERR_IO. */
+NODISCARD int archive_read_begin(struct archive *a, uint32_t gid, const struct log_span *span,
+                                 struct span_read *ret);
+void archive_read_end(struct archive *a, struct span_read *r);
+
+/* --- for the log --- */
+
+/* After recovery, which has filled the pool and the index `live`. The pool is borrowed. */
+struct archive *archive_open(struct segment_pool *pool, const struct log_index *live, bool damaged);
+void archive_close(struct archive *a); /* NULL is fine */
+/* An ENTRY record goes into the next batch of the current segment. */
+void archive_note_entry(struct archive *a, const struct wal_state *before, const struct record *r);
+/* The oldest closed segment is no longer needed here: archives or recycles it. `full`: the log needs
+ * its space. 1: done. 0: not yet, ask again. An error is final for the log. */
+NODISCARD int archive_retire(struct archive *a, bool full);
+/* Gives up the oldest archived segment if it is due, or if `full`. 1: one went. 0: none. Errors as
+ * above. */
+NODISCARD int archive_trim(struct archive *a, bool full);

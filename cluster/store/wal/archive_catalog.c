@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/store/wal/archive_catalog.h"
+
+#define CATALOG_VERSION 1u
+#define ITEM_HEAD_BYTES 8
+
+static void put_span(struct enc *e, uint32_t gid, const struct log_span *s)
+{
+    enc_u32(e, gid);
+    enc_u64(e, s->first);
+    enc_u64(e, s->last);
+    enc_u64(e, s->term);
+    enc_u64(e, s->prev_term);
+    enc_u64(e, s->offset);
+    enc_u64(e, s->bytes);
+}
+
+static bool get_span(struct dec *d, uint32_t *ret_gid, struct log_span *ret)
+{
+    *ret_gid = dec_u32(d);
+    ret->first = dec_u64(d);
+    ret->last = dec_u64(d);
+    ret->term = dec_u64(d);
+    ret->prev_term = dec_u64(d);
+    ret->offset = dec_u64(d);
+    ret->bytes = dec_u64(d);
+    return !d->bad && ret->first > 0 && ret->first <= ret->last && ret->last < UINT64_MAX;
+}
+
+void catalog_put(struct enc *e, const struct catalog_item *item, const struct log_index *x)
+{
+    const size_t head = e->n, body = head + ITEM_HEAD_BYTES;
+    enc_room(e, ITEM_HEAD_BYTES);
+    enc_u32(e, CATALOG_VERSION);
+    enc_u64(e, item->seq);
+    enc_u64(e, item->size);
+    enc_u64(e, item->first_number);
+    enc_u64(e, item->next_seq);
+    enc_u64(e, item->next_number);
+    for (size_t i = 0; i < x->n_groups; i++) {
+        size_t n;
+        const struct log_span *spans = log_group_in_segment(&x->groups[i], item->seq, &n);
+        for (size_t k = 0; k < n; k++)
+            put_span(e, x->groups[i].gid, &spans[k]);
+    }
+    put_le32(e->p + head, (uint32_t)(e->n - body));
+    put_le32(e->p + head + 4, crc32c(0, e->p + body, e->n - body));
+}
+
+bool catalog_next(struct bytes *rest, struct catalog_item *ret)
+{
+    struct dec file = dec_of(*rest);
+    const uint32_t length = dec_u32(&file), crc = dec_u32(&file);
+    const struct bytes body = dec_raw(&file, length);
+    if (body.n == 0 || crc32c(0, body.p, body.n) != crc)
+        return false;
+    struct dec d = dec_of(body);
+    struct catalog_item item;
+    const uint32_t version = dec_u32(&d);
+    item.seq = dec_u64(&d);
+    item.size = dec_u64(&d);
+    item.first_number = dec_u64(&d);
+    item.next_seq = dec_u64(&d);
+    item.next_number = dec_u64(&d);
+    item.spans = bytes_of(d.p, d.n);
+    bool valid = !d.bad && version == CATALOG_VERSION && item.seq < item.next_seq;
+    while (valid && d.n > 0) {
+        uint32_t gid;
+        struct log_span span;
+        valid = get_span(&d, &gid, &span);
+    }
+    if (!valid)
+        return false;
+    *rest = bytes_of(file.p, file.n);
+    *ret = item;
+    return true;
+}
+
+void catalog_add_spans(const struct catalog_item *item, struct log_index *x)
+{
+    struct dec d = dec_of(item->spans);
+    struct log_span span = {.seq = item->seq};
+    uint32_t gid;
+    while (d.n > 0 && get_span(&d, &gid, &span))
+        log_index_add_span(x, gid, &span);
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* replay.h - the groups of a log as recovery rebuilds them, record by record. Pure. */
+#pragma once
+
+#include "cluster/store/wal/record.h"
+#include "cluster/store/wal/wal.h"
+
+struct replay_group {
+    struct wal_state state;
+    uint64_t first;  /* index of entries[0]; what lies before it was not found */
+    GArray *entries; /* struct wal_entry, each holding a reference */
+    bool damaged;
+    bool partial; /* met in a log whose beginning is lost, before a GROUP record told its state */
+};
+
+/* Zero-initialised is not valid: replay_init. */
+struct replay {
+    GPtrArray *groups; /* struct replay_group *, by gid */
+    bool all_damaged;  /* also those met from here on */
+    uint64_t seq;      /* of the segment whose records come: the caller's to set */
+    uint64_t lost_in;  /* some batch of this segment is lost, not known which; 0: none */
+    bool partial;      /* the log's beginning is lost, and no GROUP record has come yet */
+    bool damaged;
+    char text[400]; /* of the first damage */
+    /* Each is told here, too, if somebody wants to know. */
+    void (*on_damage)(void *ctx, const char *text);
+    void *ctx;
+};
+
+void replay_init(struct replay *r);
+void replay_finish(struct replay *r);
+
+void replay_record(struct replay *r, const struct record *rec);
+/* Before the first record: what comes until the next GROUP records is only the end of something,
+ * which they will tell. Nothing older can be taken for newer, for there is nothing older; entries
+ * that are needed and lie in what was lost are missed by replay_check. */
+void replay_partial(struct replay *r);
+/* Notes damage; the text of the first is kept. */
+void replay_damage(struct replay *r, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void replay_damaged(struct replay *r, uint32_t gid);
+void replay_damaged_all(struct replay *r); /* by what should stand between the last record and the
+                                              next */
+/* By what should stand somewhere in segment seq. */
+void replay_damaged_in(struct replay *r, uint64_t seq);
+
+void replay_states(const struct replay *r, struct wal_states *ret);
+/* After the last record: those that are not whole are damaged too. */
+void replay_check(struct replay *r);
+bool replay_is_damaged(const struct replay *r, uint32_t gid);
+/* Moves everything to ret. */
+void replay_result(struct replay *r, struct wal_recovery *ret);

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * caller_privilege.h - the capabilities of the thread that a request of the kernel is for, from /proc.
+ *
+ * They are unknown if /proc hides the thread (caller.h), or shows it with another user than the request has: then
+ * overlayfs or an NFS server acts for that one.
+ *
+ * Only files that need no ptrace access are read. The others, such as ns/user, may wait for a thread in execve(2),
+ * which may be waiting for us.
+ */
+#pragma once
+
+#include <sys/types.h>
+#include "fs/acl/acl.h"
+
+struct caller_privilege {
+    struct capability_source source; /* for struct volume_caller */
+    pid_t pid;
+    uid_t uid;
+    bool was_read, known;
+    struct capabilities is;
+};
+
+/* From now on root has all capabilities if /proc hides it. Before any other thread runs. */
+void caller_trust_hidden_root(void);
+
+/* Reads nothing yet. The source is valid while the thread waits for its answer; later its number may be another's. */
+void caller_privilege_init(struct caller_privilege *p, pid_t pid, uid_t uid);
+
+/* Whether it is the ordinary user who has mounted, and so has the certificate or owns the private store. Root's
+ * mount has no such user, because every container has a uid 0. */
+bool caller_has_mounted(const struct volume_caller *who);
+/* Whether it may change quotas, take and remove snapshots, and resume write-back. Logs a refusal that trust_root
+ * would prevent. */
+bool caller_may_administer(const struct volume_caller *who);
+/* Whether trusted.* attributes are listed to it. They are for a root whose capabilities are unknown, or its backups
+ * would silently lack them; the kernel guards their values. */
+bool caller_may_list_trusted(const struct volume_caller *who);

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/relay/privilege.h"
+
+#include <errno.h>
+#include "fs/acl/acl.h"
+#include "fs/fuse/base/caller_privilege.h"
+
+#define QUOTA_PREFIX "raftfs.quota."
+#define NOBODY       65534
+
+static bool changes_quota(const struct fuse_in_header *h)
+{
+    const char *name = (const char *)(h + 1);
+
+    if (h->opcode == FUSE_SETXATTR)
+        name += FUSE_COMPAT_SETXATTR_IN_SIZE;
+    else if (h->opcode != FUSE_REMOVEXATTR)
+        return false;
+    return strncmp(name, QUOTA_PREFIX, strlen(QUOTA_PREFIX)) == 0;
+}
+
+int relay_apply_privilege(struct fuse_in_header *h)
+{
+    struct caller_privilege process;
+    const struct volume_caller who = {.uid = h->uid, .source = &process.source};
+    bool privileged;
+
+    caller_privilege_init(&process, (pid_t)h->pid, h->uid);
+    if (h->opcode == FUSE_LISTXATTR)
+        privileged = caller_may_list_trusted(&who);
+    else if (h->opcode == FUSE_FALLOCATE)
+        privileged = capable_on_mount(&who, CAP_FSETID);
+    else if (!changes_quota(h))
+        return 0;
+    else if (caller_may_administer(&who))
+        privileged = true;
+    else
+        return EPERM; /* here, because a certificate for one user makes the node ignore the uid */
+    h->uid = privileged ? 0 : h->uid ? h->uid : NOBODY;
+    return 0;
+}

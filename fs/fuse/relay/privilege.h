@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * privilege.h - applies the caller's capabilities, which a node cannot see.
+ *
+ * The kernel checks most of them itself. For the few requests where it does not, a node takes uid 0 for privileged,
+ * within the limits of the certificate. These create nothing, so their uid is free to say just that.
+ */
+#pragma once
+
+#include <linux/fuse.h>
+#include "cluster/base/defs.h"
+
+/* May change h->uid. 0, or the errno with which the request is refused. A SETXATTR has the short form. Reads /proc. */
+NODISCARD int relay_apply_privilege(struct fuse_in_header *h);

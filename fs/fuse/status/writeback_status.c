@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/status/writeback_status.h"
+
+#include <inttypes.h>
+#include "cluster/survey/health.h"
+#include "fs/core/core.h"
+#include "fs/fuse/base/caller_privilege.h"
+#include "fs/writeback/writeback.h"
+
+#define FIELD(name) offsetof(struct writeback_stats, name)
+
+static const struct figure {
+    const char *name, *metric;
+    size_t offset;
+    const char *help;
+} figures[] = {
+    {"delegations", "raftfs_writeback_delegations", FIELD(delegations),
+     "Shards in which this mount has a write delegation."},
+    {"dirty", "raftfs_writeback_dirty_delegations", FIELD(dirty),
+     "Delegations under which changes may be logged."},
+    {"inodes", "raftfs_writeback_inodes", FIELD(inodes),
+     "Files and directories that are delegated."},
+    {"log_changes", "raftfs_writeback_log_changes", FIELD(log_changes),
+     "Changes that have returned and are not durable yet."},
+    {"log_bytes", "raftfs_writeback_log_bytes", FIELD(log_bytes), "Their size."},
+    {"logged", "raftfs_writeback_logged_total", FIELD(logged), "Changes that were logged."},
+    {"batches", "raftfs_writeback_batches_total", FIELD(batches), "Batches that were stored."},
+    {"takes", "raftfs_writeback_takes_total", FIELD(takes), "Requests for delegations."},
+    {"refused_takes", "raftfs_writeback_refused_takes_total", FIELD(refused_takes),
+     "Requests for delegations that were refused."},
+    {"recalls", "raftfs_writeback_recalls_total", FIELD(recalls),
+     "Delegations that were recalled."},
+    {"returns", "raftfs_writeback_returns_total", FIELD(returns),
+     "Delegations that were returned."},
+    {"lost_changes", "raftfs_writeback_lost_changes", FIELD(lost_changes),
+     "Changes that may be lost. Unless it is 0, the mount refuses all changes."},
+};
+
+static uint64_t value_of(const struct writeback_stats *s, const struct figure *f)
+{
+    uint64_t value;
+    memcpy(&value, (const char *)s + f->offset, sizeof(value));
+    return value;
+}
+
+void writeback_status_text(struct volume *v, bool with_names, GString *out)
+{
+    struct writeback_stats s;
+    if (!volume_get_writeback(v, &s)) {
+        g_string_append(out, "state off\n");
+        return;
+    }
+    g_string_append_printf(out, "state %s\n", s.lost_changes ? "lost" : "on");
+    g_string_append_printf(out, "log_age_ms %" PRIu64 "\n", s.log_age_ns / 1000000);
+    for (size_t i = 0; i < ARRAY_LEN(figures); i++)
+        g_string_append_printf(out, "%s %" PRIu64 "\n", figures[i].name, value_of(&s, &figures[i]));
+    for (enum direct_reason r = 0; r < DIRECT_REASONS; r++)
+        g_string_append_printf(out, "direct_%s %" PRIu64 "\n", direct_reason_name(r), s.direct[r]);
+    if (with_names && s.lost_names[0])
+        g_string_append_printf(out, "lost_names %s\n", s.lost_names);
+}
+
+void writeback_status_metrics(struct volume *v, struct exposition *e)
+{
+    struct writeback_stats s;
+    if (!volume_get_writeback(v, &s))
+        return;
+    for (const struct figure *f = figures; f < figures + ARRAY_LEN(figures); f++) {
+        expose(e, f->metric, g_str_has_suffix(f->metric, "_total") ? COUNTER : GAUGE, f->help);
+        expose_value(e, (double)value_of(&s, f), NULL);
+    }
+    expose(e, "raftfs_writeback_log_age_seconds", GAUGE,
+           "Age of the oldest change that is not durable yet.");
+    expose_value(e, (double)s.log_age_ns / 1e9, NULL);
+    expose(e, "raftfs_writeback_direct_writes_total", COUNTER, "Writes that bypassed the log.");
+    for (enum direct_reason r = 0; r < DIRECT_REASONS; r++)
+        expose_value(e, (double)s.direct[r], "reason", direct_reason_name(r), NULL);
+}
+
+void writeback_status_judge(struct volume *v, const char *mount_point, GArray *findings)
+{
+    struct writeback_stats s;
+    if (!volume_get_writeback(v, &s) || s.lost_changes == 0)
+        return;
+    g_autofree char *quoted = g_shell_quote(mount_point);
+    const struct finding f = {
+        .how = HEALTH_DOWN,
+        .kind = "writeback-lost",
+        .text = g_strdup_printf(
+            "this mount has lost up to %" PRIu64 " of its last changes%s%s; all "
+            "changes and fsync return EIO: check what programs wrote last, then "
+            "run: " WRITEBACK_RESUME_COMMAND " %s",
+            s.lost_changes, s.lost_names[0] ? ", first names: " : "", s.lost_names, quoted)};
+    g_array_prepend_val(findings, f);
+}
+
+bool writeback_status_is_xattr(const char *name)
+{
+    return strcmp(name, WRITEBACK_XATTR) == 0;
+}
+
+int writeback_status_command(struct volume *v, const struct volume_caller *who, struct bytes value)
+{
+    if (!caller_may_administer(who))
+        return -EPERM;
+    return bytes_eq(value, bytes_str(WRITEBACK_RESUME)) ? volume_resume(v) : -EINVAL;
+}

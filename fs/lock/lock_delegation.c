@@ -1,0 +1,344 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/lock/lock_delegation.h"
+
+#include "cluster/base/clock.h"
+
+#define IDLE_NS        UINT64_C(1000000000)
+#define PATIENCE_MS    3000 /* timeout for returning one, since others may be waiting */
+#define DELEGATION_MAX 1024
+#define ALONE          4   /* uncontended locks and unlocks before a delegation is taken */
+#define ALONE_AGAIN    100 /* additional ones after it was recalled */
+
+struct lock_delegation {
+    struct vnode *vn; /* a reference */
+    uint64_t session;
+    GArray *list;
+    bool busy;  /* atomic, changed with vnode.lock: a thread writes the row, and the others wait */
+    bool given; /* vnode.lock: it is committed, and the list is newer than the row */
+    bool due;   /* delegations.lock: to be returned at once */
+    struct cache_ask ask;
+    struct promise promise;
+    uint64_t used_ns; /* atomic */
+};
+
+struct delegations {
+    struct volume *v;
+    pthread_t thread;
+    bool has_thread;
+    struct client_cancel never;
+    pthread_mutex_t lock; /* a leaf */
+    pthread_cond_t wake;
+    GQueue all;
+    bool stopping;
+};
+
+/* --- a file's ----------------------------------------------------------------------------------- */
+
+static void lock_delegation_free(struct lock_delegation *d)
+{
+    g_array_free(d->list, TRUE);
+    vnode_put(d->vn);
+    g_free(d);
+}
+
+/* With vnode.lock held: NULL: there is none, or *ret_rc is an error. */
+static struct lock_delegation *wait_idle(struct vnode *vn, int *ret_rc)
+{
+    struct lock_delegation *d;
+    *ret_rc = 0;
+    while ((d = locks_of(vn)->delegation) && d->busy && *ret_rc == 0)
+        *ret_rc = vnode_wait(vn);
+    return *ret_rc ? NULL : d;
+}
+
+/* The client is the first to learn that its session has ended; the promise may outlast it. */
+static bool stands(const struct lock_delegation *d, uint64_t session)
+{
+    const struct volume *v = d->vn->v;
+    return d->given && d->session == session && client_session(v->client) == session &&
+           cache_locks_are_valid(v->cache, d->ask, d->promise, clock_boot_ns(), d->vn->ino);
+}
+
+int lock_delegation_open(struct vnode *vn, uint64_t session, GArray **ret)
+{
+    int rc;
+    pthread_mutex_lock(&vn->lock);
+    struct lock_delegation *d = wait_idle(vn, &rc);
+    if (d && stands(d, session)) {
+        __atomic_store_n(&d->used_ns, clock_mono_ns(), __ATOMIC_RELAXED);
+        *ret = d->list;
+        return 0;
+    }
+    pthread_mutex_unlock(&vn->lock);
+    if (d)
+        rc = lock_delegation_return(vn);
+    return rc ? rc : 1;
+}
+
+void lock_delegation_close(struct vnode *vn)
+{
+    pthread_mutex_unlock(&vn->lock);
+}
+
+bool lock_delegation_is_here(struct vnode *vn, struct locks *l, uint64_t session)
+{
+    if (!ranges_undelegate(l->list, session))
+        return false;
+    pthread_mutex_lock(&vn->lock);
+    bool here = locks_of(vn)->delegation != NULL;
+    pthread_mutex_unlock(&vn->lock);
+    return here;
+}
+
+/* --- returning -------------------------------------------------------------------------------- */
+
+/* Always writes the row, so that an abandoned request to take the delegation fails its compare. */
+static int give_back(const struct lock_delegation *d)
+{
+    struct volume *v = d->vn->v;
+    struct locks l = {.list = g_array_new(FALSE, FALSE, sizeof(struct range))};
+    unsigned tries = 0;
+    int rc;
+    do {
+        rc = locks_read(v, d->vn->ino, &l);
+        if (rc == 0 && ranges_undelegate(l.list, d->session) && d->given) {
+            g_array_set_size(l.list, 0);
+            if (d->list->len)
+                g_array_append_vals(l.list, d->list->data, d->list->len);
+        }
+        if (rc == 0)
+            rc = locks_write(v, d->vn->ino, &l, d->session, NULL);
+    } while (rc > 0 && (rc = volume_backoff(tries++)) == 0);
+    g_array_free(l.list, TRUE);
+    return rc;
+}
+
+/* Clears `busy`. over: the delegation has ended. */
+static void end(struct lock_delegation *d, bool over)
+{
+    struct vnode *vn = d->vn;
+    struct delegations *all = vn->v->delegations;
+    pthread_mutex_lock(&all->lock);
+    if (over)
+        g_queue_remove(&all->all, d);
+    pthread_cond_signal(&all->wake);
+    pthread_mutex_unlock(&all->lock);
+    pthread_mutex_lock(&vn->lock);
+    __atomic_store_n(&d->busy, false, __ATOMIC_RELAXED);
+    if (over)
+        locks_of(vn)->delegation = NULL;
+    pthread_cond_broadcast(&vn->changed);
+    pthread_mutex_unlock(&vn->lock);
+    if (over)
+        lock_delegation_free(d);
+}
+
+static bool is_idle(const struct lock_delegation *d, uint64_t now_ns)
+{
+    return now_ns >= __atomic_load_n(&d->used_ns, __ATOMIC_RELAXED) + IDLE_NS;
+}
+
+int lock_delegation_return(struct vnode *vn)
+{
+    int rc;
+    pthread_mutex_lock(&vn->lock);
+    struct lock_delegation *d = wait_idle(vn, &rc);
+    if (d) {
+        __atomic_store_n(&d->busy, true, __ATOMIC_RELAXED);
+        d->promise = (struct promise){0}; /* an abandoned request may still write the row */
+        if (!is_idle(d, clock_mono_ns()))
+            locks_of(vn)->alone = -ALONE_AGAIN;
+    }
+    pthread_mutex_unlock(&vn->lock);
+    if (!d)
+        return rc;
+    /* The locks of an ended session are void, and so are those of a deleted file. */
+    rc = volume_session(vn->v) == d->session ? give_back(d) : 0;
+    bool over = rc == 0 || rc == -ESTALE || volume_session(vn->v) != d->session;
+    __atomic_store_n(&d->used_ns, 0, __ATOMIC_RELAXED); /* if it failed, retry soon */
+    end(d, over);
+    return over ? 0 : rc;
+}
+
+/* --- taking ------------------------------------------------------------------------------------- */
+
+bool lock_delegation_pays(struct vnode *vn, const struct locks *l, uint64_t session)
+{
+    bool alone = ranges_only_of(l->list, session);
+    pthread_mutex_lock(&vn->lock);
+    locks_of(vn)->alone = alone ? MIN(locks_of(vn)->alone + 1, ALONE) : MIN(locks_of(vn)->alone, 0);
+    bool pays = locks_of(vn)->alone == ALONE;
+    pthread_mutex_unlock(&vn->lock);
+    return pays && client_level(vn->v->client) >= LEVEL_4 &&
+           cache_is_promised(vn->v->cache, clock_boot_ns());
+}
+
+/* Registers the delegation before the row is written, so that a thread that reads the row finds it
+ * here. NULL: another thread was faster, or there are too many. */
+static struct lock_delegation *begin(struct vnode *vn, const GArray *list, uint64_t session)
+{
+    struct delegations *all = vn->v->delegations;
+    struct lock_delegation *d = g_new0(struct lock_delegation, 1);
+    *d = (struct lock_delegation){.vn = vnode_get(vn->v, vn->ino),
+                                  .session = session,
+                                  .list = g_array_copy((GArray *)list),
+                                  .busy = true,
+                                  .used_ns = clock_mono_ns()};
+    pthread_mutex_lock(&vn->lock);
+    pthread_mutex_lock(&all->lock);
+    bool ok = !locks_of(vn)->delegation && all->all.length < DELEGATION_MAX && !all->stopping;
+    if (ok) {
+        locks_of(vn)->delegation = d;
+        g_queue_push_tail(&all->all, d);
+        pthread_cond_signal(&all->wake);
+    }
+    pthread_mutex_unlock(&all->lock);
+    pthread_mutex_unlock(&vn->lock);
+    if (ok)
+        return d;
+    lock_delegation_free(d);
+    return NULL;
+}
+
+int lock_delegation_take(struct vnode *vn, struct locks *l, uint64_t session)
+{
+    struct lock_delegation *d = begin(vn, l->list, session);
+    if (!d)
+        return locks_write(vn->v, vn->ino, l, session, NULL);
+    d->ask = cache_ask_locks(vn->v->cache, vn->ino);
+    ranges_delegate(l->list, session);
+    int rc = locks_write(vn->v, vn->ino, l, session, &d->promise);
+    d->given = rc == 0;
+    if (rc) /* the write may have been applied, or may be yet: return it at once */
+        __atomic_store_n(&d->used_ns, 0, __ATOMIC_RELAXED);
+    end(d, rc == 1 || rc == -ESTALE);
+    return rc;
+}
+
+/* --- the thread that returns them ------------------------------------------------------------- */
+
+static void on_recall(void *ctx, const struct change *change)
+{
+    struct delegations *all = ctx;
+    pthread_mutex_lock(&all->lock);
+    for (GList *l = all->all.head; l; l = l->next) {
+        struct lock_delegation *d = l->data;
+        d->due |= d->vn->ino == change->ino;
+    }
+    pthread_cond_signal(&all->wake);
+    pthread_mutex_unlock(&all->lock);
+}
+
+/* now_ns 0: only one that was recalled. */
+static GList *find_due(const struct delegations *all, uint64_t now_ns)
+{
+    for (GList *l = all->all.head; l; l = l->next) {
+        const struct lock_delegation *d = l->data;
+        if (!__atomic_load_n(&d->busy, __ATOMIC_RELAXED) && (d->due || is_idle(d, now_ns)))
+            return l;
+    }
+    return NULL;
+}
+
+/* 0: none. Recalled ones come first, because another mount is waiting. The one chosen moves to the
+ * end of the queue, so that an unreachable group does not block the others. */
+static fs_ino next_due(struct delegations *all)
+{
+    GList *l = find_due(all, 0);
+    if (!l)
+        l = find_due(all, all->stopping ? UINT64_MAX : clock_mono_ns());
+    if (!l)
+        return 0;
+    struct lock_delegation *d = l->data;
+    d->due = false;
+    g_queue_unlink(&all->all, l);
+    g_queue_push_tail_link(&all->all, l);
+    return d->vn->ino;
+}
+
+static void wait_due(struct delegations *all)
+{
+    uint64_t ns = clock_mono_ns() + IDLE_NS / 2;
+    struct timespec until = {.tv_sec = (time_t)(ns / 1000000000),
+                             .tv_nsec = (long)(ns % 1000000000)};
+    if (all->all.length)
+        (void)pthread_cond_clockwait(&all->wake, &all->lock, CLOCK_MONOTONIC, &until);
+    else
+        (void)pthread_cond_wait(&all->wake, &all->lock);
+}
+
+/* Called with delegations.lock held, and drops it meanwhile. 0: one was returned, and others may be
+ * due. */
+static int return_next(struct delegations *all)
+{
+    fs_ino ino = next_due(all);
+    if (!ino)
+        return 1;
+    pthread_mutex_unlock(&all->lock);
+    struct vnode *vn = vnode_get(all->v, ino);
+    int rc = lock_delegation_return(vn);
+    vnode_put(vn);
+    pthread_mutex_lock(&all->lock);
+    return rc;
+}
+
+static void *delegations_main(void *arg)
+{
+    struct delegations *all = arg;
+    volume_thread_cancel(&all->never); /* a timeout needs a cancel */
+    (void)volume_thread_patience(PATIENCE_MS);
+    pthread_mutex_lock(&all->lock);
+    while (!all->stopping)
+        if (return_next(all))
+            wait_due(all);
+    /* Otherwise other mounts would wait until this session expires. */
+    while (return_next(all) == 0)
+        ;
+    pthread_mutex_unlock(&all->lock);
+    return NULL;
+}
+
+int delegations_start(struct volume *v)
+{
+    struct delegations *all = g_new0(struct delegations, 1);
+    pthread_condattr_t a;
+    all->v = v;
+    if (client_cancel_init(&all->never)) {
+        g_free(all);
+        return -EAGAIN;
+    }
+    pthread_mutex_init(&all->lock, NULL);
+    pthread_condattr_init(&a);
+    pthread_condattr_setclock(&a, CLOCK_MONOTONIC);
+    pthread_cond_init(&all->wake, &a);
+    pthread_condattr_destroy(&a);
+    v->delegations = all;
+    if (pthread_create(&all->thread, NULL, delegations_main, all))
+        return -EAGAIN;
+    all->has_thread = true;
+    change_subscribe(v->changes, CHANGE_LOCKS, on_recall, all);
+    return 0;
+}
+
+void delegations_stop(struct volume *v)
+{
+    struct delegations *all = v->delegations;
+    struct lock_delegation *d;
+    if (!all)
+        return;
+    change_unsubscribe(v->changes, on_recall, all);
+    pthread_mutex_lock(&all->lock);
+    all->stopping = true;
+    pthread_cond_signal(&all->wake);
+    pthread_mutex_unlock(&all->lock);
+    if (all->has_thread)
+        pthread_join(all->thread, NULL);
+    while ((d = g_queue_pop_head(&all->all))) {
+        d->vn->locks->delegation = NULL;
+        lock_delegation_free(d);
+    }
+    client_cancel_finish(&all->never);
+    pthread_cond_destroy(&all->wake);
+    pthread_mutex_destroy(&all->lock);
+    g_free(all);
+}

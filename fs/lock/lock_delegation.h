@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock_delegation.h - lets this mount grant a file's locks without requests to the cluster.
+ *
+ * A mount that has been the only one to lock a file for a while records in the file's lock row that
+ * the locks are delegated to its session (range.h). It then keeps the list in memory. Another mount
+ * that wants a lock marks the row to recall the list, and waits until it is written back. The
+ * delegation is returned
+ *
+ * - when the row is about to change, because another mount recalls it;
+ * - when a process here must wait for a lock, since lock.c waits only on the row;
+ * - when nothing has been locked or unlocked for a second.
+ *
+ * Two mounts never grant conflicting locks: while the row names a live session, no other mount
+ * writes a lock there. The session may end without this mount noticing. So it uses the list only
+ * while the cluster's promise to recall the row holds (cache.h), and returns it otherwise.
+ */
+#pragma once
+
+#include "fs/data/data.h"
+#include "fs/lock/lock.h"
+
+/* What this layer knows of one vnode; guarded by vnode.lock. Owners and the delegation hold references
+ * on the vnode, so both pointers are NULL when it is freed. */
+struct vnode_locks {
+    GArray *lockers; /* struct locker: owners that may hold locks through this volume; or NULL */
+    uint64_t marks;  /* the last mark that one of them got */
+    int alone;       /* locks and unlocks since another mount had a lock */
+    struct lock_delegation *delegation; /* this mount grants the locks; or NULL */
+};
+
+/* With vnode.lock held. Allocates it on first use. */
+static inline struct vnode_locks *locks_of(struct vnode *vn)
+{
+    if (!vn->locks)
+        vn->locks = g_new0(struct vnode_locks, 1);
+    return vn->locks;
+}
+
+/* Appends the locks that processes on this mount wait for (struct lock_listed). */
+void locks_waiting(struct volume *v, GArray *ret);
+
+/* The row of a file's locks. */
+struct locks {
+    GArray *list; /* struct range */
+    uint64_t version;
+};
+NODISCARD int locks_read(struct volume *v, fs_ino ino, struct locks *ret);
+/* 0; 1: the row has changed meanwhile. A lock names its session, which may end during a wait, so it
+ * is never written under the next one. ret_promise may be NULL. */
+NODISCARD int locks_write(struct volume *v, fs_ino ino, const struct locks *l, uint64_t session,
+                          struct promise *ret_promise);
+
+/* 0: *ret is the list of all locks, and vnode.lock is held until lock_delegation_close. 1: the locks are
+ * not delegated to this mount. */
+NODISCARD int lock_delegation_open(struct vnode *vn, uint64_t session, GArray **ret);
+void lock_delegation_close(struct vnode *vn);
+/* Writes the list back to the row, if it is delegated to this mount. */
+NODISCARD int lock_delegation_return(struct vnode *vn);
+/* After the row was read. True: the locks were delegated to this mount meanwhile. */
+bool lock_delegation_is_here(struct vnode *vn, struct locks *l, uint64_t session);
+
+/* After the row was read for a lock or unlock: whether to take a delegation with the next write. */
+bool lock_delegation_pays(struct vnode *vn, const struct locks *l, uint64_t session);
+/* locks_write, and delegates them. */
+NODISCARD int lock_delegation_take(struct vnode *vn, struct locks *l, uint64_t session);

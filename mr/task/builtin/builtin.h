@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * builtin.h - the maps that need no process: @words @grep @identity.
+ *
+ *   @words [-i]            each maximal run of A-Za-z: word TAB 1, the lines of
+ *                          `tr -cs 'A-Za-z' '\n'`; -i folds to lower case
+ *   @grep [-n][-i][-v] RE  lines that (do not, -v) match an extended regular expression; -n writes
+ *                          path:number:line
+ *   @identity              lines as they are
+ */
+#pragma once
+
+#include <regex.h>
+#include "mr/base/literals.h"
+#include "mr/task/sort/sort_key.h"
+#include "mr/task/io/outbuf.h"
+#include "mr/task/process/skipper.h"
+#include "mr/spec/spec.h"
+
+/* Where a map's records go: to the collector, or as lines in a map-only job. */
+struct map_out {
+    struct sort_key_builder *sort_key_builder; /* NULL: records go as they are */
+    struct collector *collector;               /* or NULL: */
+    struct outbuf *lines;
+    char sep;
+    struct skipper skipper;
+};
+NODISCARD int map_out_line(struct map_out *o, const uint8_t *p, size_t n, struct errmsg *msg);
+/* The same with a key and a value, which may have any bytes in them. */
+NODISCARD int map_out_record(struct map_out *o, const struct record *r, struct errmsg *msg);
+
+struct map_builtin {
+    const struct spec_command *cmd;
+    struct map_out *out;
+    bool have_re;
+    regex_t re;
+    struct literals literals; /* of the pattern */
+    struct format format;     /* of the input */
+    const char *path;
+    uint64_t line; /* number of the next line in this segment */
+    GByteArray *scratch;
+};
+
+NODISCARD int map_builtin_init(struct map_builtin *m, const struct spec_command *cmd,
+                               struct map_out *out, struct errmsg *msg);
+void map_builtin_finish(struct map_builtin *m);
+void map_builtin_segment(struct map_builtin *m, const char *path); /* borrowed */
+/* Whole lines. They may be changed in place. */
+NODISCARD int map_builtin_feed(struct map_builtin *m, uint8_t *p, size_t n, struct errmsg *msg);

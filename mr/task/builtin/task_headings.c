@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the headings of a job (headings.h), and writes the header row of its result. */
+#include "mr/task/task.h"
+
+#include <string.h>
+#include <unistd.h>
+#include "mr/table/reader.h"
+#include "mr/task/io/input.h"
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+struct probe {
+    struct task *t;
+    struct input input;
+    struct table_reader *reader;
+    struct enc head; /* of the present file's text */
+    uint8_t *piece;
+    uint64_t has[JOIN_SIDES]; /* bit i: the side has the column of condition i */
+};
+
+static uint8_t *reserve_piece(void *probe, size_t n)
+{
+    ASSERT(n <= TASK_FRAME_MAX);
+    return ((struct probe *)probe)->piece;
+}
+
+static int ignore_rows(void *ctx UNUSED, const struct rows *rows UNUSED, struct errmsg *msg UNUSED)
+{
+    return 0;
+}
+
+static uint64_t find_conditions(const struct where *w, char *const *names)
+{
+    uint64_t found = 0;
+    for (unsigned i = 0; i < w->n; i++)
+        for (char *const *name = names; name && *name; name++)
+            found |= (uint64_t)(g_ascii_strcasecmp(*name, w->conditions[i].column.name) == 0) << i;
+    return found;
+}
+
+static int probe_file(struct probe *p, const char *path)
+{
+    const struct spec *s = p->t->spec;
+    enum join_side side = spec_side(s, path);
+    char ***names = &p->t->headings.names[side];
+    struct bytes b;
+    int rc = 0;
+    p->head.n = 0;
+    input_begin(&p->input, path, 0);
+    while (p->head.n < TABLE_HEAD_BYTES && (rc = input_next(&p->input, reserve_piece, p, &b)) > 0)
+        enc_raw(&p->head, b.p, MIN(b.n, TABLE_HEAD_BYTES - p->head.n));
+    if (rc >= 0)
+        rc = input_discard(&p->input);
+    input_end(&p->input);
+    if (rc < 0 || *names || !p->head.n)
+        return rc;
+    table_begin(p->reader, path, spec_side_selection(s, side));
+    table_allow_missing_where(p->reader);
+    rc = table_resume(p->reader, enc_view(&p->head), 0, &p->t->msg);
+    p->t->fatal = rc < 0;
+    *names = g_strdupv((char **)(uintptr_t)table_headings(p->reader));
+    p->has[side] = find_conditions(&s->table.where, table_names(p->reader));
+    return rc;
+}
+
+static int probe_files(struct probe *p)
+{
+    enum task_frame type;
+    size_t n;
+    int rc;
+    while ((rc = task_read_head(p->t, &type, &n)) == 0 && type != TASK_END) {
+        if (type == TASK_COMPRESSION) {
+            rc = input_take_compression(&p->input, n);
+        } else if (type != TASK_SEGMENT || n < TASK_SEGMENT_HEAD) {
+            rc = errmsg_set(&p->t->msg, -ERR_INVALID, "frame '%c' between segments", type);
+        } else if ((rc = task_read_body(p->t, p->piece, n)) == 0) {
+            g_autofree char *path =
+                g_strndup((const char *)p->piece + TASK_SEGMENT_HEAD, n - TASK_SEGMENT_HEAD);
+            rc = probe_file(p, path);
+        }
+        if (rc < 0)
+            break;
+    }
+    return rc;
+}
+
+int task_find_headings(struct task *t)
+{
+    const struct table_sink sink = {.rows = ignore_rows};
+    struct probe p = {.t = t, .input.t = t, .piece = g_malloc(TASK_FRAME_MAX)};
+    struct enc e CLEANUP(enc_finish) = {0};
+    t->format = t->spec->format;
+    p.reader = table_reader_create(&t->spec->table, &sink);
+    int rc = probe_files(&p);
+    table_reader_destroy(p.reader);
+    input_finish(&p.input);
+    enc_finish(&p.head);
+    g_free(p.piece);
+    /* A condition that neither side has a column for stays on both, and fails there. */
+    t->headings.foreign[JOIN_LEFT] = p.has[JOIN_RIGHT] & ~p.has[JOIN_LEFT];
+    t->headings.foreign[JOIN_RIGHT] = p.has[JOIN_LEFT] & ~p.has[JOIN_RIGHT];
+    g_autofree char *why = rc == 0 ? spec_check_join_where(t->spec, p.has) : NULL;
+    t->fatal |= why != NULL;
+    if (why)
+        rc = errmsg_set(&t->msg, -ERR_CONFIG, "where: %s", why);
+    headings_encode(&t->headings, &e);
+    if (rc == 0 && e.n > TASK_HEADINGS_MAX)
+        rc = errmsg_set(&t->msg, -ERR_TOO_BIG, "the names of the columns exceed %d KiB",
+                        (int)(TASK_HEADINGS_MAX >> 10));
+    if (rc == 0 && pwrite(TASK_FILE, e.p, e.n, 0) != (ssize_t)e.n)
+        rc = errmsg_set(&t->msg, -ERR_IO, "writing the names of the columns failed");
+    return rc;
+}
+
+int task_read_headings(struct task *t)
+{
+    enum task_frame type;
+    size_t n;
+    int rc = task_read_head(t, &type, &n);
+    if (rc < 0)
+        return rc;
+    g_autofree uint8_t *p = g_malloc(n);
+    rc = task_read_body(t, p, n);
+    if (rc == 0 && (type != TASK_HEADINGS || headings_decode(bytes_of(p, n), &t->headings) < 0))
+        rc = errmsg_set(&t->msg, -ERR_INVALID, "the names of the columns are missing");
+    return rc;
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+int task_write_header(struct task *t)
+{
+    struct enc row CLEANUP(enc_finish) = {0};
+    struct outbuf out;
+    if (!spec_part_has_header(t->spec, task_is_first() || t->ranks))
+        return 0;
+    int rc = headings_row(&t->headings, t->spec, &row, &t->msg);
+    t->fatal = rc < 0;
+    if (rc < 0)
+        return rc;
+    outbuf_init(&out, t->out, row.n + 2);
+    out.format = t->spec->records;
+    outbuf_record(&out, &(struct record){.key = enc_view(&row)}, t->spec->sep);
+    int no = outbuf_flush(&out);
+    outbuf_finish(&out);
+    return no ? errmsg_set(&t->msg, -ERR_IO, "output: %s", strerror(no)) : 0;
+}

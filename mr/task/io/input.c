@@ -1,0 +1,268 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/io/input.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PIECE_BYTES MIB(1)
+
+/* --- what the worker sends -------------------------------------------------------------------- */
+
+static int next_raw(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret)
+{
+    uint8_t *p = reserve(ctx, PIECE_BYTES);
+    ssize_t k = read(in->t->in, p, PIECE_BYTES);
+    if (k < 0)
+        return errmsg_set(&in->t->msg, -ERR_IO, "input: %s", strerror(errno));
+    *ret = bytes_of(p, (size_t)k);
+    in->ended = k == 0;
+    return k > 0;
+}
+
+/* Also reads the head of what follows. */
+static int read_place(struct input *in, enum task_frame *ret_type, size_t *ret_n)
+{
+    uint8_t at[8];
+    int rc = task_read_body(in->t, at, sizeof at);
+    if (rc == 0)
+        in->t->first = get_le64(at);
+    return rc < 0 ? rc : task_read_head(in->t, ret_type, ret_n);
+}
+
+static int read_piece(struct input *in, size_t n, struct bytes *ret)
+{
+    uint8_t p[8];
+    int rc = n == sizeof p ? task_read_body(in->t, p, n) : -ERR_INVALID;
+    uint32_t off = rc == 0 ? get_le32(p) : 0, len = rc == 0 ? get_le32(p + 4) : 0;
+    if (rc == 0 && (!in->t->shm || off < INPUT_SHM_HEADROOM || off > INPUT_SHM_BYTES ||
+                    len >= INPUT_SHM_BYTES - off))
+        rc = -ERR_INVALID;
+    if (rc == -ERR_INVALID)
+        return errmsg_set(&in->t->msg, rc, "a piece outside the shared memory");
+    in->in_shm = rc == 0;
+    *ret = bytes_of(in->t->shm + off, len);
+    return rc < 0 ? rc : 1;
+}
+
+/* If the worker is gone, the next read reports it. */
+static void give_back_piece(struct input *in)
+{
+    while (in->in_shm && write(in->t->in, "", 1) < 0 && errno == EINTR)
+        ;
+    in->in_shm = false;
+}
+
+/* 0: the segment is over, or our part of it. */
+static int next_sent(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret)
+{
+    enum task_frame type;
+    size_t n;
+    if (in->ended)
+        return 0;
+    if (in->t->raw)
+        return next_raw(in, reserve, ctx, ret);
+    give_back_piece(in);
+    int rc = task_read_head(in->t, &type, &n);
+    if (rc == 0 && type == TASK_AT && n == 8)
+        rc = read_place(in, &type, &n);
+    if (rc < 0)
+        return rc;
+    if (type == TASK_SEGMENT_END && n == 0) {
+        in->ended = true;
+        return 0;
+    }
+    if (type == TASK_REST && n == 1 && in->decompressor && !in->marked) {
+        uint8_t cut;
+        rc = task_read_body(in->t, &cut, 1);
+        in->marked = true;
+        in->cut = rc == 0 && cut;
+        return rc;
+    }
+    if (type == TASK_PIECE)
+        return read_piece(in, n, ret);
+    if (type != TASK_DATA)
+        return errmsg_set(&in->t->msg, -ERR_INVALID, "frame '%c' within a segment", type);
+    uint8_t *p = reserve(ctx, n);
+    *ret = bytes_of(p, n);
+    rc = task_read_body(in->t, p, n);
+    return rc < 0 ? rc : 1;
+}
+
+static uint8_t *reserve_packed(void *ctx, size_t n)
+{
+    struct input *in = ctx;
+    ASSERT(n <= TASK_FRAME_MAX);
+    if (!in->packed)
+        in->packed = g_malloc(TASK_FRAME_MAX);
+    return in->packed;
+}
+
+static int next_packed(void *ctx, struct bytes *ret)
+{
+    return next_sent(ctx, reserve_packed, ctx, ret);
+}
+
+/* --- compressed files ------------------------------------------------------------------------- */
+
+static int decompress(struct input *in, uint8_t *p, size_t *ret_n)
+{
+    int rc = decompressor_read(in->decompressor, p, PIECE_BYTES, ret_n, &in->t->msg);
+    in->t->fatal = rc == -ERR_CORRUPT || rc == -ERR_FORMAT || rc == -ERR_TOO_BIG;
+    return rc;
+}
+
+/* Leaves of n bytes what is ours; returns how many that are. */
+static size_t keep_own(struct input *in, uint8_t *p, size_t n)
+{
+    bool all = !in->rest && !in->skipping;
+    const uint8_t *nl = all ? NULL : memchr(p, format_mark(&in->t->format), n);
+    size_t line = nl ? (size_t)(nl - p) + 1 : n;
+    if (all)
+        return n;
+    if (in->rest) {
+        in->complete = nl != NULL;
+        return line;
+    }
+    in->skipping = !nl;
+    memmove(p, p + line, n - line);
+    return n - line;
+}
+
+/* Our text is over. A line that ends after it, or begins there, is ours, too, unless none of ours came
+ * before. */
+static void begin_rest(struct input *in)
+{
+    in->rest = true;
+    in->complete = in->skipping;
+    decompressor_resume(in->decompressor);
+}
+
+int input_discard(struct input *in)
+{
+    struct bytes none;
+    int rc = 0;
+    while (rc >= 0 && !in->ended)
+        rc = next_sent(in, reserve_packed, in, &none);
+    return MIN(rc, 0);
+}
+
+static int end_text(struct input *in, uint8_t *p, size_t *ret_n)
+{
+    if (in->rest && !in->complete && in->cut)
+        return errmsg_set(&in->t->msg, -ERR_TOO_BIG,
+                          "%s has a line that is too long to split the file (set a larger split)",
+                          in->path);
+    int rc = input_discard(in);
+    /* A table may have other line ends, and its reader ends the last line. */
+    if (rc < 0 || !in->open_line || !format_has_mark(&in->t->format) || in->t->spec->table.syntax)
+        return rc;
+    in->open_line = false;
+    *p = (uint8_t)format_mark(&in->t->format);
+    *ret_n = 1;
+    return 1;
+}
+
+static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
+{
+    size_t n = 0;
+    while (!n) {
+        int rc = in->complete ? 0 : decompress(in, p, &n);
+        if (rc < 0)
+            return rc;
+        if (rc == 0 && (in->rest || !in->marked))
+            return end_text(in, p, ret_n);
+        if (rc == 0)
+            begin_rest(in);
+        else
+            n = keep_own(in, p, n);
+    }
+    in->open_line = p[n - 1] != (uint8_t)format_mark(&in->t->format);
+    *ret_n = n;
+    return 1;
+}
+
+/* --- a segment -------------------------------------------------------------------------------- */
+
+int input_take_compression(struct input *in, size_t n)
+{
+    uint8_t code = 0;
+    int rc = n == 1 ? task_read_body(in->t, &code, 1) : 0;
+    if (rc == 0 && (code == COMPRESSION_NONE || code > COMPRESSION_LZ4))
+        rc = errmsg_set(&in->t->msg, -ERR_INVALID, "an unknown compression");
+    if (rc == 0)
+        in->detected = (enum compression)code;
+    return rc;
+}
+
+void input_begin(struct input *in, const char *path, uint64_t offset)
+{
+    enum compression named = input_compression(in->t->spec, bytes_str(path));
+    struct decompress_source s = {.compression = in->detected ? in->detected : named,
+                                  .path = path,
+                                  .sample = in->t->sample,
+                                  .mid_file = offset > 0,
+                                  .next = next_packed,
+                                  .ctx = in};
+    *in = (struct input){.t = in->t, .packed = in->packed, .path = path, .skipping = offset > 0};
+    in->t->place = path;
+    in->t->first = offset ? PLACE_UNKNOWN : 0;
+    in->compression = s.compression;
+    if (s.compression)
+        in->decompressor = decompressor_create(&s);
+}
+
+static int next_of_head(void *ctx, struct bytes *ret)
+{
+    struct bytes *left = ctx;
+    *ret = *left;
+    left->n = 0;
+    return ret->n > 0;
+}
+
+int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n)
+{
+    enum task_frame type;
+    size_t len, got = 0, k;
+    int rc = task_read_head(in->t, &type, &len);
+    if (rc == 0 && (type != TASK_HEAD || (!in->compression && len > n)))
+        rc = errmsg_set(&in->t->msg, -ERR_INVALID, "frame '%c' in place of a file's head", type);
+    if (rc == 0)
+        rc = task_read_body(in->t, in->compression ? reserve_packed(in, len) : p, len);
+    if (rc < 0)
+        return rc;
+    if (!in->compression) {
+        *ret_n = len;
+        return 0;
+    }
+    struct bytes left = bytes_of(in->packed, len);
+    struct decompress_source s = {in->compression, in->path, true, false, next_of_head, &left};
+    struct decompressor *u = decompressor_create(&s);
+    while (got < n && (rc = decompressor_read(u, p + got, n - got, &k, &in->t->msg)) > 0)
+        got += k;
+    decompressor_destroy(u);
+    if (rc >= 0)
+        *ret_n = got;
+    return MIN(rc, 0);
+}
+
+int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret)
+{
+    size_t n = 0;
+    if (!in->decompressor)
+        return next_sent(in, reserve, ctx, ret);
+    uint8_t *p = reserve(ctx, PIECE_BYTES);
+    int rc = next_text(in, p, &n);
+    *ret = bytes_of(p, n);
+    return rc;
+}
+
+void input_end(struct input *in)
+{
+    decompressor_destroy(TAKE(in->decompressor));
+}
+
+void input_finish(struct input *in)
+{
+    g_free(TAKE(in->packed));
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * input.h - the text that a map gets: what the worker sends of a file, decompressed if it is compressed.
+ *
+ *   input_begin(&in, path, offset);
+ *   while ((rc = input_next(&in, reserve, ctx, &bytes)) > 0)
+ *       bytes are where `reserve` said; or in the shared memory (taskio.h) until the next call, and may be changed
+ *   input_end(&in);
+ *
+ * All in all they are whole lines. The worker sees to that where it can read the lines (mr/service/worker/split.h).
+ * A compressed file is cut between members, which end anywhere in a line. There a split owns the lines
+ * that begin after its first newline, up to the one that begins where its text ends. So it can tell
+ * without a look at what comes before it.
+ */
+#pragma once
+
+#include "mr/task/task.h"
+#include "mr/task/io/decompress.h"
+
+struct input {
+    struct task *t;
+    const char *path;          /* borrowed */
+    bool ended;                /* the worker has sent all of the segment */
+    bool in_shm;               /* the last bytes are there */
+    enum compression detected; /* of the next segment, by the worker; or none */
+    /* If it is compressed: */
+    enum compression compression;
+    struct decompressor *decompressor;
+    uint8_t *packed;
+    bool skipping;      /* the newline that ends somebody else's line is still to come */
+    bool marked, rest;  /* the worker has sent all that is ours; we have read that */
+    bool complete, cut; /* the last line is; the file goes on after what is sent */
+    bool open_line;     /* the last byte so far was no newline */
+};
+
+/* Gives memory for n bytes. */
+typedef uint8_t *input_reserve(void *ctx, size_t n);
+
+/* Reads the n bytes of a frame TASK_COMPRESSION. */
+NODISCARD int input_take_compression(struct input *in, size_t n);
+void input_begin(struct input *in, const char *path, uint64_t offset);
+/* Reads the frame TASK_HEAD, and gives up to n bytes of its text. */
+NODISCARD int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n);
+/* 1, 0 at the end, or an error with the task's msg. */
+NODISCARD int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret);
+/* Reads the rest of the segment without decompressing it. */
+NODISCARD int input_discard(struct input *in);
+void input_end(struct input *in);
+void input_finish(struct input *in);

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/io/map_table.h"
+
+#include "mr/task/process/skip.h"
+
+/* --- what the reader finds -------------------------------------------------------------------- */
+
+static int take_rows(void *ctx, const struct rows *rows, struct errmsg *msg)
+{
+    struct map_table *t = ctx;
+    return row_output_put(&t->rows, rows, table_headings(t->reader), msg);
+}
+
+static int take_text(void *ctx, const struct table_text *text, struct errmsg *msg UNUSED)
+{
+    struct map_table *t = ctx;
+    if (!spec_runs(&t->input->t->spec->map)) {
+        if (text->offset == TABLE_NO_OFFSET)
+            t->input->t->first = PLACE_UNKNOWN;
+        return t->map(t->ctx, text);
+    }
+    if (!t->next)
+        t->first = text->offset;
+    else if (text->offset != t->next)
+        t->first = PLACE_UNKNOWN;
+    t->next = text->offset == TABLE_NO_OFFSET ? text->offset : text->offset + text->n;
+    g_byte_array_append(t->text, text->p, (guint)text->n);
+    return 0;
+}
+
+static int take_bad(void *ctx, struct bytes record, uint64_t offset, struct errmsg *msg)
+{
+    struct map_table *t = ctx;
+    unsigned lines = table_record_lines(record);
+    g_autofree char *why = lines > 1
+                               ? g_strdup_printf("%u lines, which all count: %s", lines, msg->text)
+                               : g_strdup(msg->text);
+    return skip_records(t->input->t, &(struct record){.key = record}, lines, offset, why);
+}
+
+_Static_assert(TABLE_NO_OFFSET == PLACE_UNKNOWN, "offsets pass between the two unchanged");
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+static uint8_t *reserve(void *ctx, size_t n)
+{
+    struct map_table *t = ctx;
+    ASSERT(n <= TASK_FRAME_MAX);
+    if (!t->data)
+        t->data = g_malloc(TASK_FRAME_MAX);
+    return t->data;
+}
+
+/* A malformed file fails every attempt. */
+static int judge(struct map_table *t, int rc)
+{
+    t->input->t->fatal |= rc == -ERR_FORMAT || rc == -ERR_NOT_FOUND;
+    return rc;
+}
+
+/* more: what input_next has returned with these bytes. A sample may end within a record. */
+static int feed(struct map_table *t, int more, struct bytes b)
+{
+    struct task *task = t->input->t;
+    if (more < 0)
+        return more;
+    t->ended = !more;
+    t->bytes_in += more ? b.n : 0;
+    int rc = more ? table_feed(t->reader, b, &task->msg) : table_flush(t->reader, &task->msg);
+    if (rc == 0 && !more) {
+        rc = table_end(t->reader, &task->msg);
+        rc = task->sample && rc == -ERR_FORMAT ? 0 : rc;
+    }
+    task->records_in = table_stats(t->reader).records;
+    task_progress(task, false);
+    return rc < 0 ? judge(t, rc) : more;
+}
+
+int map_table_step(struct map_table *t)
+{
+    struct bytes b = BYTES_NONE;
+    if (t->ended)
+        return 0;
+    int more = input_next(t->input, reserve, t, &b);
+    return feed(t, more, b);
+}
+
+/* The first data shows where exactly the split begins. */
+static int resume(struct map_table *t)
+{
+    struct task *task = t->input->t;
+    g_autofree uint8_t *head = g_malloc(TABLE_HEAD_BYTES);
+    struct bytes b = BYTES_NONE;
+    size_t n = 0;
+    int rc = input_read_head(t->input, head, TABLE_HEAD_BYTES, &n);
+    int more = rc < 0 ? rc : input_next(t->input, reserve, t, &b);
+    if (more < 0)
+        return more;
+    rc = table_resume(t->reader, bytes_of(head, n), task->first, &task->msg);
+    return rc < 0 ? judge(t, rc) : feed(t, more, b);
+}
+
+void map_table_begin_file(struct table_reader *r, const struct spec *s, const char *path)
+{
+    table_begin(r, path, s->select.n ? spec_side_selection(s, spec_side(s, path)) : NULL);
+}
+
+int map_table_begin(struct map_table *t, uint64_t offset)
+{
+    const struct spec *s = t->input->t->spec;
+    map_table_begin_file(t->reader, s, t->input->path);
+    row_output_begin_file(&t->rows, t->input->path);
+    table_begin_where(t->reader, &t->rows.where);
+    g_byte_array_set_size(t->text, 0);
+    t->ended = t->text_taken = false;
+    t->first = t->next = 0;
+    int rc = offset ? resume(t) : 0;
+    while (rc >= 0 && s->table.header && !t->ended && !table_header(t->reader))
+        rc = map_table_step(t);
+    return MIN(rc, 0);
+}
+
+int map_table_next(struct map_table *t, struct bytes *ret)
+{
+    struct task *task = t->input->t;
+    if (t->text_taken)
+        g_byte_array_set_size(t->text, 0);
+    t->text_taken = true;
+    while (!t->text->len && !t->ended) {
+        int rc = map_table_step(t);
+        if (rc < 0)
+            return rc;
+    }
+    *ret = bytes_of(t->text->data, t->text->len);
+    if (ret->n)
+        return 1;
+    /* From here on, `skip-bad` counts offsets within what the command got. */
+    bool known = t->first != PLACE_UNKNOWN && task->first != PLACE_UNKNOWN;
+    task->first = known ? task->first + t->first : PLACE_UNKNOWN;
+    t->first = 0;
+    return 0;
+}
+
+/* --- all files -------------------------------------------------------------------------------- */
+
+void map_table_init(struct map_table *t, struct input *input, struct map_out *out,
+                    map_table_fn *map, void *ctx)
+{
+    const struct task *task = input->t;
+    bool skips = task->spec->skip_bad || task->sample;
+    const struct table_sink sink = {take_rows, take_text, skips ? take_bad : NULL, t};
+    *t = (struct map_table){.input = input, .map = map, .ctx = ctx};
+    row_output_init(&t->rows, task->spec, &task->headings, out);
+    t->reader = table_reader_create(&task->spec->table, &sink);
+    t->text = g_byte_array_new();
+    if (task->spec->map.builtin == BUILTIN_SELECT) /* the reader knows the record and its place */
+        out->skipper = (struct skipper){0};
+}
+
+void map_table_finish(struct map_table *t)
+{
+    table_reader_destroy(t->reader);
+    row_output_finish(&t->rows);
+    if (t->text)
+        g_byte_array_unref(t->text);
+    g_free(t->data);
+    *t = (struct map_table){0};
+}
+
+void map_table_count(const struct map_table *t)
+{
+    struct table_stats stats = table_stats(t->reader);
+    if (stats.blank)
+        task_counter("raftfs\tskipped-blank-lines", stats.blank);
+    if (stats.titles)
+        task_counter("raftfs\tskipped-title-lines", stats.titles);
+    if (stats.filtered)
+        task_counter("raftfs\tskipped-by-where", stats.filtered);
+    uint64_t null_keys = join_rows_null_keys(&t->rows.join, task_is_first());
+    if (null_keys)
+        task_counter("raftfs\tskipped-empty-keys", null_keys);
+}

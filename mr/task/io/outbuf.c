@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/io/outbuf.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+void outbuf_init(struct outbuf *o, int fd, size_t cap)
+{
+    *o = (struct outbuf){.fd = fd, .cap = cap, .p = g_malloc(cap)};
+}
+
+void outbuf_finish(struct outbuf *o)
+{
+    g_free(o->p);
+    o->p = NULL;
+}
+
+void outbuf_reserve(struct outbuf *o, size_t n)
+{
+    if (o->n + n < o->cap) /* what fills it all is written at once */
+        return;
+    o->cap = o->n + n + o->cap;
+    o->p = g_realloc(o->p, o->cap);
+}
+
+static void write_out(struct outbuf *o, const uint8_t *p, size_t n)
+{
+    while (n && !o->error) {
+        ssize_t k = write(o->fd, p, n);
+        if (k < 0 && errno == EINTR)
+            continue;
+        if (k < 0) {
+            o->error = errno;
+            return;
+        }
+        p += k;
+        n -= (size_t)k;
+    }
+}
+
+static void empty(struct outbuf *o)
+{
+    write_out(o, o->p, o->n);
+    o->n = 0;
+}
+
+int outbuf_flush(struct outbuf *o)
+{
+    empty(o);
+    return o->error;
+}
+
+static void outbuf_raw(struct outbuf *o, const void *p, size_t n)
+{
+    if (o->n + n > o->cap)
+        empty(o);
+    if (n >= o->cap) {
+        write_out(o, p, n);
+        return;
+    }
+    if (n)
+        memcpy(o->p + o->n, p, n);
+    o->n += n;
+}
+
+static uint8_t *copy(uint8_t *to, struct bytes b)
+{
+    return b.n ? mempcpy(to, b.p, b.n) : to;
+}
+
+void outbuf_record(struct outbuf *o, const struct record *r, char sep)
+{
+    o->lines++;
+    if (o->n + r->key.n + r->value.n + 2 <= o->cap) {
+        uint8_t *to = copy(o->p + o->n, r->key);
+        *to = (uint8_t)sep;
+        to = r->has_value ? copy(to + 1, r->value) : to;
+        *to = (uint8_t)format_mark(&o->format);
+        o->n = (size_t)(to - o->p) + format_has_mark(&o->format);
+        return;
+    }
+    outbuf_raw(o, r->key.p, r->key.n);
+    if (r->has_value) {
+        outbuf_raw(o, &sep, 1);
+        outbuf_raw(o, r->value.p, r->value.n);
+    }
+    if (format_has_mark(&o->format))
+        outbuf_raw(o, &(char){format_mark(&o->format)}, 1);
+}
+
+void outbuf_fields(struct outbuf *o, const struct record *r, char sep)
+{
+    if (o->format.kind != FORMAT_CSV) {
+        outbuf_record(o, r, sep);
+        return;
+    }
+    GByteArray *key = g_byte_array_new();
+    csv_append_field(sep, r->key, key);
+    outbuf_record(o, &(struct record){bytes_of(key->data, key->len), r->value, r->has_value}, sep);
+    g_byte_array_unref(key);
+}

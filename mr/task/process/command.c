@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/process/command.h"
+#include "mr/task/process/reaper.h"
+#include "mr/task/process/plain_command.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define PIPE_BYTES (1 << 20)
+#define READ_BYTES (256 << 10)
+#define REAP_MS    200
+#define END_TRIES  10 /* each ends a generation; the rest ends with the task */
+
+struct running {
+    pid_t pid;
+    int in, out, pid_fd; /* -1: closed or none */
+    struct bytes pending;
+    bool input_ended;
+    uint8_t *buf;
+};
+
+static void close_fd(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
+static void set_limit(int what, uint64_t value)
+{
+    struct rlimit r = {value, value};
+    /* With equal limits the kernel would kill at once by SIGKILL, which does not tell the
+     * reason. */
+    if (what == RLIMIT_CPU)
+        r.rlim_max++;
+    if (value)
+        setrlimit((__rlimit_resource_t)what, &r);
+}
+
+void command_limit(const struct command_limits *l)
+{
+    /* Java, Node and Go reserve far more addresses than they use memory. */
+    set_limit(RLIMIT_DATA, l->memory);
+    set_limit(RLIMIT_CPU, l->cpu_s);
+    set_limit(RLIMIT_FSIZE, l->disk);
+}
+
+/* Runs in the child after vfork: it has our memory, and changes nothing there. */
+static NORETURN void become_command(const char *text, char **env, const struct plain_command *plain,
+                                    const struct command_limits *l, int in, int out)
+{
+    setpgid(0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    signal(SIGPIPE, SIG_DFL);
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    dup2(in, 0);
+    if (out >= 0)
+        dup2(out, 1);
+    syscall(SYS_close_range, 3u, ~0u, 0u);
+    command_limit(l);
+    char *argv[] = {(char *)"sh", (char *)"-c", (char *)(uintptr_t)text, NULL};
+    if (plain->path)
+        execve(plain->path, plain->argv, plain->env); /* if it cannot be run, the shell says why */
+    execve("/bin/sh", argv, env);
+    _exit(127);
+}
+
+static int command_start(struct running *r, const char *text, char **env,
+                         const struct command_limits *l, bool own_out, struct errmsg *msg)
+{
+    int in[2] = {-1, -1}, out[2] = {-1, -1};
+    struct plain_command plain;
+    plain_command_init(&plain, text, env);
+    if (pipe2(in, O_CLOEXEC) < 0 || (own_out && pipe2(out, O_CLOEXEC) < 0))
+        goto fail;
+    (void)fcntl(in[1], F_SETPIPE_SZ, PIPE_BYTES);
+    (void)fcntl(in[1], F_SETFL, O_NONBLOCK);
+    if (own_out) {
+        (void)fcntl(out[0], F_SETPIPE_SZ, PIPE_BYTES);
+        (void)fcntl(out[0], F_SETFL, O_NONBLOCK);
+    }
+    /* A fork would copy the page tables, and then each page that we touch. */
+    /* NOLINTNEXTLINE(clang-analyzer-security.insecureAPI.vfork): posix_spawn sets no limits */
+    pid_t pid = vfork();
+    if (pid < 0)
+        goto fail;
+    if (pid == 0)
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork): Linux allows calls that change nothing of ours */
+        become_command(text, env, &plain, l, in[0], out[1]);
+    r->pid = pid;
+    plain_command_finish(&plain);
+    setpgid(r->pid, r->pid);
+    close(in[0]);
+    close_fd(&out[1]);
+    r->in = in[1];
+    r->out = out[0];
+    r->pid_fd = (int)syscall(SYS_pidfd_open, r->pid, 0);
+    return 0;
+fail:
+    errmsg_set(msg, err_from_errno(errno), "starting /bin/sh: %s", strerror(errno));
+    plain_command_finish(&plain);
+    close_fd(&in[0]);
+    close_fd(&in[1]);
+    close_fd(&out[0]);
+    close_fd(&out[1]);
+    return -ERR_IO;
+}
+
+/* Writes what fits. If the command has closed its input, the feeding ends, not the command. */
+static void command_feed(struct running *r)
+{
+    ssize_t k = write(r->in, r->pending.p, r->pending.n);
+    if (k >= 0) {
+        r->pending.p += k;
+        r->pending.n -= (size_t)k;
+    } else if (errno != EAGAIN && errno != EINTR) {
+        r->pending = BYTES_NONE;
+        close_fd(&r->in);
+    }
+}
+
+/* Reads at most one buffer. Returns the number of bytes, 0 if there is nothing now or no more at
+ * all, or an error of `take`. */
+static int command_drain(struct running *r, const struct command_io *io)
+{
+    ssize_t k = read(r->out, r->buf, READ_BYTES);
+    if (k > 0) {
+        int rc = io->take(io->ctx, bytes_of(r->buf, (size_t)k));
+        return rc < 0 ? rc : (int)k;
+    }
+    if (k == 0 || (errno != EAGAIN && errno != EINTR))
+        close_fd(&r->out);
+    return 0;
+}
+
+/* Reads what is there now, and no more: processes that the command has left may write for ever. */
+static int command_drain_all(struct running *r, const struct command_io *io)
+{
+    int left = 0, k;
+    if (ioctl(r->out, FIONREAD, &left) < 0)
+        return -ERR_IO;
+    do {
+        k = command_drain(r, io);
+        left -= k;
+    } while (k > 0 && left > 0);
+    return MIN(k, 0);
+}
+
+/* Input is taken even when nobody reads it any more: it comes in frames that must be passed over.
+ */
+static int command_refill(struct running *r, const struct command_io *io)
+{
+    while (!r->pending.n && !r->input_ended) {
+        int rc = io->next(io->ctx, &r->pending);
+        if (rc < 0)
+            return rc;
+        r->input_ended = rc == 0;
+        if (r->in < 0)
+            r->pending = BYTES_NONE;
+    }
+    if (r->input_ended && !r->pending.n)
+        close_fd(&r->in);
+    return 0;
+}
+
+/* Processes that the command has left become our children (reaper.h). One that has ended keeps its
+ * process number until we wait for it. The command itself is waited for later. */
+static void reap_orphans(const struct running *r)
+{
+    siginfo_t ended = {0};
+    while (waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 && ended.si_pid &&
+           ended.si_pid != r->pid) {
+        (void)waitpid(ended.si_pid, NULL, 0);
+        ended.si_pid = 0;
+    }
+}
+
+static int command_pump(struct running *r, const struct command_io *io)
+{
+    for (;;) {
+        int rc = command_refill(r, io);
+        if (rc < 0)
+            return rc;
+        struct pollfd p[3] = {{r->in, POLLOUT, 0}, {r->out, POLLIN, 0}, {r->pid_fd, POLLIN, 0}};
+        if (poll(p, 3, REAP_MS) < 0 && errno != EINTR)
+            return err_from_errno(errno);
+        reap_orphans(r);
+        bool ended = p[2].revents;
+        if (r->out >= 0 && (p[1].revents || ended)) {
+            rc = ended || r->in < 0 ? command_drain_all(r, io) : command_drain(r, io);
+            if (rc < 0)
+                return rc;
+        }
+        if (ended) {
+            close_fd(&r->in);
+            r->pending = BYTES_NONE;
+            break;
+        }
+        if (r->in >= 0 && p[0].revents)
+            command_feed(r);
+    }
+    int rc = 0;
+    while (rc == 0 && !r->input_ended)
+        rc = command_refill(r, io);
+    return rc;
+}
+
+int command_run(const char *text, char **env, const struct command_limits *limits,
+                const struct command_io *io, int *ret_status, struct errmsg *msg)
+{
+    struct running r = {.pid = -1, .in = -1, .out = -1, .pid_fd = -1};
+    int rc = command_start(&r, text, env, limits, io->take != NULL, msg);
+    if (rc < 0)
+        return rc;
+    r.buf = io->take ? g_malloc(READ_BYTES) : NULL;
+    rc = command_pump(&r, io);
+    /* The command's first process has ended, or is not wanted any more. That goes for its other
+     * processes, too. */
+    kill(-r.pid, SIGKILL);
+    int status = 0;
+    while (waitpid(r.pid, &status, 0) < 0 && errno == EINTR)
+        ;
+    reaper_kill_children(END_TRIES); /* ends those that have left the process group */
+    close_fd(&r.in);
+    close_fd(&r.out);
+    close_fd(&r.pid_fd);
+    g_free(r.buf);
+    if (rc == 0)
+        *ret_status = status;
+    return rc;
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/process/reaper.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include "mr/base/cgroup.h"
+
+/* The parent of a process is the second field after its name's last ')' in /proc/PID/stat. */
+static pid_t parent_of(const char *pid)
+{
+    char path[300], line[1024];
+    int parent = 0;
+    (void)snprintf(path, sizeof path, "/proc/%s/stat", pid);
+    FILE *f = fopen(path, "re");
+    if (!f)
+        return 0;
+    size_t n = fread(line, 1, sizeof line - 1, f);
+    (void)fclose(f);
+    line[n] = '\0';
+    const char *after = strrchr(line, ')');
+    return after && sscanf(after + 1, " %*c %d", &parent) == 1 ? parent : 0;
+}
+
+/* For kernels that do not list a process's children: looks at all processes. */
+static bool find_and_kill_children(void)
+{
+    DIR *d = opendir("/proc");
+    struct dirent *e;
+    while (d && (e = readdir(d)))
+        if (*e->d_name >= '1' && *e->d_name <= '9' && parent_of(e->d_name) == getpid())
+            kill((pid_t)atoi(e->d_name), SIGKILL);
+    if (d)
+        closedir(d);
+    return d != NULL;
+}
+
+/* Only we wait for our children, so their PIDs cannot have been reused. Other processes are not
+ * examined: reading the state of one that is stuck in a file system may hang. */
+static bool kill_children(void)
+{
+    FILE *f = fopen("/proc/thread-self/children", "re");
+    int pid;
+    if (!f)
+        return find_and_kill_children();
+    while (fscanf(f, "%d", &pid) == 1)
+        kill(pid, SIGKILL);
+    (void)fclose(f);
+    return true;
+}
+
+void reaper_kill_children(unsigned tries)
+{
+    pid_t pid;
+    unsigned n = 0;
+    while ((pid = waitpid(-1, NULL, WNOHANG)) >= 0 || errno == EINTR) {
+        if (pid != 0)
+            continue;
+        if ((tries && n++ == tries) || !kill_children())
+            return;
+        (void)waitpid(-1, NULL, 0); /* at least one was killed, or ended by itself */
+    }
+}
+
+/* true: the child has ended, with *ret_status; false: we were asked to end. */
+static bool wait_for_child(pid_t child, const sigset_t *signals, int *ret_status)
+{
+    for (;;) {
+        pid_t pid;
+        int status;
+        while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+            if (pid == child) {
+                *ret_status = status;
+                return true;
+            }
+        }
+        if (sigwaitinfo(signals, NULL) == SIGTERM)
+            return false;
+    }
+}
+
+static void end_as(int status)
+{
+    const struct rlimit none = {0, 0};
+    if (WIFSIGNALED(status)) {
+        sigset_t all;
+        setrlimit(RLIMIT_CORE, &none);
+        sigfillset(&all);
+        sigprocmask(SIG_UNBLOCK, &all, NULL);
+        raise(WTERMSIG(status));
+    }
+    _exit(WEXITSTATUS(status));
+}
+
+int reaper_start(const char *cgroup)
+{
+    sigset_t signals, was;
+    int status = 143 << 8;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &signals, &was);
+    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    pid_t child = cgroup_fork(cgroup);
+    if (child <= 0) {
+        int no = child < 0 ? -errno : 0;
+        prctl(PR_SET_CHILD_SUBREAPER, 1); /* the child is not one by inheritance */
+        sigprocmask(SIG_SETMASK, &was, NULL);
+        return no;
+    }
+    syscall(SYS_close_range, 0u, ~0u, 0u); /* the task's pipes end with the task */
+    (void)wait_for_child(child, &signals, &status);
+    cgroup_kill(cgroup); /* a process that forks without pause is faster than we are */
+    reaper_kill_children(0);
+    end_as(status);
+    return 0;
+}

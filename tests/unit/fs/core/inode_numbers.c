@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Mounts take ranges of inode numbers as they need them. */
+#include "tests/unit/fs/writeback/writeback_t.h"
+
+#define THREADS 4
+
+static uint64_t mount_numbers_taken(const struct mount *m)
+{
+    struct ino_range probe = {0};
+    T_OK(volume_take_inos(m->v, 1, &probe));
+    return ino_mount(probe.next) - 1;
+}
+
+/* As if so many inodes had been created. */
+static void leave_one_delegated_number(const struct mount *m)
+{
+    struct writeback *wb = writeback_of(m);
+    pthread_mutex_lock(&wb->lock);
+    for (struct ino_range r = wb->placement.inos; !ino_range_is_empty(&r);
+         (void)ino_range_pop(&r, 0))
+        wb->placement.inos = r;
+    pthread_mutex_unlock(&wb->lock);
+}
+
+TEST(the_files_of_several_mounts_differ_in_32_bits_across_their_ranges)
+{
+    struct pair p = pair_begin();
+    g_autoptr(GHashTable) seen = g_hash_table_new(NULL, NULL);
+    struct volume *volumes[] = {p.a.v, p.b.v};
+    const fs_ino dirs[] = {make_dir(p.a.v, FS_ROOT, "a"), make_dir(p.b.v, FS_ROOT, "b")};
+    for (unsigned i = 0; i < 2 * 3 * INO_PER_MOUNT; i++) {
+        uint32_t low = (uint32_t)make_file(volumes[i % 2], dirs[i % 2], numbered(i));
+        assert_true(g_hash_table_add(seen, GUINT_TO_POINTER(low)));
+    }
+    pair_end(&p);
+}
+
+static void *take_numbers(void *volume)
+{
+    fs_ino ino;
+    for (unsigned i = 0; i < 16 * INO_PER_MOUNT / THREADS; i++)
+        if (volume_new_ino(volume, FS_ROOT, 0, &ino))
+            return volume;
+    return NULL;
+}
+
+TEST(threads_that_run_out_together_take_one_range)
+{
+    SKIP_WITH_WRITEBACK("that has a second range");
+    struct pair p = pair_begin();
+    uint64_t before = mount_numbers_taken(&p.b);
+    GThread *threads[THREADS];
+    for (unsigned i = 0; i < THREADS; i++)
+        threads[i] = g_thread_new(NULL, take_numbers, p.a.v);
+    for (unsigned i = 0; i < THREADS; i++)
+        assert_null(g_thread_join(threads[i]));
+    assert_int_equal(mount_numbers_taken(&p.b) - before,
+                     15 + 1); /* it had one; the probe takes one */
+    pair_end(&p);
+}
+
+TEST(write_back_goes_on_logging_in_a_new_range)
+{
+    struct pair p = writeback_pair();
+    leave_one_delegated_number(&p.a);
+    fs_ino last = make_file(p.a.v, p.ino, "last");
+    uint64_t logged = stats_of(&p.a).logged;
+    fs_ino first = make_file(p.a.v, p.ino, "first");
+    assert_true(ino_mount(first) > ino_mount(last));
+    assert_int_equal(stats_of(&p.a).logged, logged + 1);
+    pair_end(&p);
+}
+
+TEST(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone)
+{
+    struct pair p = writeback_pair();
+    leave_one_delegated_number(&p.a);
+    make_file(p.a.v, p.ino, "last");
+    assert_string_equal(text_of(p.b.v, save_in(p.a.v, p.ino, "first", "contents")), "contents");
+    pair_end(&p);
+}
+
+T_MAIN(T(the_files_of_several_mounts_differ_in_32_bits_across_their_ranges),
+       T(threads_that_run_out_together_take_one_range),
+       T(write_back_goes_on_logging_in_a_new_range),
+       T(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone))

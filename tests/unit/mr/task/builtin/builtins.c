@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the built-in reduces give, whether map tasks begin with it or not. */
+#include "tests/unit/mr/rig.h"
+#include "mr/task/builtin/join.h"
+
+#include <string.h>
+
+struct reduced {
+    const char *rest; /* of the spec */
+    const char *want;
+};
+
+/* Each once with and once without combining, all at once. */
+static void expect(const char *lines, const struct reduced *r, unsigned n)
+{
+    struct rig g;
+    char name[12];
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", lines);
+    for (unsigned i = 0; i < 2 * n; i++) {
+        char *spec =
+            g_strdup_printf("input: /in\ncombine: %s\n%s", i % 2 ? "none" : "auto", r[i / 2].rest);
+        g_snprintf(name, sizeof name, "j%u", i);
+        if (rig_submit(&g, name, spec) != 0)
+            fail_msg("%s", rig_cat(&g, NULL, "last-error"));
+        g_free(spec);
+    }
+    for (unsigned i = 0; i < 2 * n; i++) {
+        g_snprintf(name, sizeof name, "j%u", i);
+        if (strcmp(rig_wait(&g, name), "done") != 0)
+            fail_msg("%s", rig_cat(&g, name, "error"));
+        assert_string_equal(rig_output(&g, name), r[i / 2].want);
+    }
+    rig_end(&g);
+}
+
+TEST(numbers_of_a_key_are_reduced_exactly)
+{
+    static const struct reduced cases[] = {
+        {"reduces: 1\nreduce: @sum\n", "a\t0.00\nb\t3\n"},
+        {"reduces: 1\nreduce: @min\n", "a\t-0.30\nb\t-7\n"},
+        {"reduces: 1\nreduce: @max\n", "a\t0.2\nb\t10\n"},
+        {"reduces: 1\nreduce: @avg\nsort: -k1,1r\n", "b\t1.5\na\t0.00\n"},
+    };
+    expect("a\t0.1\nb\t-7\na\t0.2\na\t-0.30\nb\t1e1\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(whole_numbers_and_others_are_reduced_together)
+{
+    static const struct reduced cases[] = {
+        {"reduces: 1\nreduce: @min\n", "a\t-9\na key of many bytes\t3\nb\t5.0\nc\t-1\n"},
+        {"reduces: 1\nreduce: @max\n", "a\t7.5\na key of many bytes\t4\nb\t5.0\nc\t12\n"},
+        {"reduces: 1\nreduce: @avg\n",
+         "a\t1.8333333\na key of many bytes\t3.5\nb\t5.0\nc\t4.666667\n"},
+    };
+    expect("a\t7\nb\t5\na\t-9\nc\t-1\na key of many bytes\t4\na\t7.5\nb\t5.0\nc\t12\nc\t3\n"
+           "a key of many bytes\t3\nb\t5\n",
+           cases, ARRAY_LEN(cases));
+}
+
+TEST(floats_of_any_size_are_reduced_exactly)
+{
+    static const struct reduced cases[] = {
+        {"reduces: 1\nreduce: @sum\n",
+         "a\t2500000.50000000000000005551115123125783\nb\t3\nc\t-inf\nd\tnan\n"},
+        {"reduces: 1\nreduce: @min\n",
+         "a\t0.00000000000000005551115123125783\n"
+         "b\t-10000000000000000000000000000000000000000\nc\t-inf\nd\t1\n"},
+        {"reduce: @top 3 @max\n",
+         "d\tnan\nb\t10000000000000000000000000000000000000000\na\t2500000.5\n"},
+        {"reduces: 1\nreduce: @avg\n",
+         "a\t1250000.250000000000000027755575615628915\nb\t1\nc\t-inf\nd\tnan\n"},
+    };
+    expect("a\t5.551115123125783e-17\nb\t1e40\nb\t  3\nc\t-Infinity\nd\tNaN\nd\t1\nc\t2\n"
+           "a\t2500000.5\nb\t-1.0E+40\n",
+           cases, ARRAY_LEN(cases));
+}
+
+TEST(each_value_column_is_reduced_without_its_empty_fields)
+{
+    static const struct reduced cases[] = {
+        {"reduces: 1\nreduce: @sum\n", "a\t5\t0.5\nb\t\t7\n"},
+        {"reduces: 1\nreduce: @min\n", "a\t1\t0.5\nb\t\t7\n"},
+        {"reduces: 1\nreduce: @avg\n", "a\t1.666667\t0.5\nb\t\t7\n"},
+        {"reduces: 1\nreduce: @distinct\nsort: -k1,1r\n", "b\t0\t1\na\t2\t1\n"},
+        {"reduce: @top 1 @distinct\n", "a\t2\t1\n"},
+        {"reduce: @top 2 @max\n", "a\t2\t0.5\nb\t\t7\n"},
+    };
+    expect("b\t\t7\na\t2\t\na\t1\t0.5\na\t2\t\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(what_earlier_releases_skipped_as_bad_is_still_skipped)
+{
+    static const struct reduced cases[] = {{"reduces: 1\nskip-bad: 9\nreduce: @sum\n", "a\t1\n"}};
+    expect("a\t1\nb\t\na\tnan\nc\t1\t2\na\t 4\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(sort_u_keeps_the_first_of_equal_lines_in_all_partitions)
+{
+    static const struct reduced cases[] = {
+        {"reduces: 3\nreduce: @sort -u -k2,2g\n", "c\t2\na\t1e1\n"},
+        {"reduces: 3\nsort: -u -k2,2n\nreduce: cat\n", "a\t1e1\nc\t2\nb\t10\n"},
+        {"reduces: 1\nsort: -u -k1,1\nreduce: @identity\n", "a\t1e1\nb\t10\nc\t2\nd\t2\n"},
+    };
+    expect("a\t1e1\nb\t10\nc\t2\nd\t2\na\t2\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(whole_lines_are_sorted_and_told_apart)
+{
+    static const struct reduced cases[] = {
+        {"reduces: 1\nreduce: @uniq\n", "a\na b\nab\nb\t10\nb\t9\n"},
+        {"reduces: 1\nreduce: @uniq\nsort: -k2,2n -k1,1r\n", "ab\na b\na\nb\t9\nb\t10\n"},
+        {"reduces: 1\nmap: @words\nreduce: @uniq\n", "a\nab\nb\n"},
+        {"reduce: @sort\n", "a\na\na b\nab\nb\t10\nb\t10\nb\t9\n"},
+        {"reduce: @sort -k2,2nr\n", "b\t10\nb\t10\nb\t9\na\nab\na b\na\n"},
+    };
+    expect("b\t10\na\nb\t9\nab\nb\t10\na b\na\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(no_word_goes_on_in_the_next_record)
+{
+    static const struct reduced cases[] = {
+        {"reduces: 1\nformat: fixed 3 to line\nmap: @words\nreduce: @count\n", "abc\t2\nd\t1\n"},
+    };
+    expect("abcabcd  ", cases, ARRAY_LEN(cases));
+}
+
+TEST(the_top_keys_come_largest_first_and_equal_ones_in_their_order)
+{
+    static const struct reduced cases[] = {
+        {"reduce: @top 2\n", "b\t2\nc\t2\n"},
+        {"reduce: @top 3 @sum\n", "a\t9\nd\t9.0\nb\t3\n"},
+        {"reduce: @top 9 @min\n", "a\t9\nd\t4.5\nb\t1\ne\t1\nc\t-4\n"},
+    };
+    expect("a\t9\nb\t1\nc\t-4\nb\t2\nd\t4.5\nc\t0\nd\t4.5\ne\t1\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(lines_of_two_inputs_are_joined_by_their_keys)
+{
+    static const struct {
+        const char *reduce, *want;
+    } cases[] = {
+        {"@join", "a\tann\tpen\na\tann\tink\nb\tbob\tpen\nb\tben\tpen\n"},
+        {"@join -a 1", "a\tann\tpen\na\tann\tink\nb\tbob\tpen\nb\tben\tpen\nc\tcid\n"},
+        {"@join -v1 -v2", "\tnobody\nab\tcap\nc\tcid\n"},
+    };
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_mkdir(&g, "/sold");
+    rig_mkdir(&g, "/sold/may");
+    rig_put(&g, "/sold/may/1", "a\tpen\nb\tpen\n");
+    rig_put(&g, "/sold/may/2", "a\tink\nab\tcap\n\tnobody\n");
+    rig_put(&g, "/users", "b\tbob\nc\tcid\na\tann\nb\tben\n");
+    for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+        char *name = g_strdup_printf("join%u", i);
+        char *spec =
+            g_strdup_printf("input: /users /sold/**/*\nreduces: 1\nreduce: %s\n", cases[i].reduce);
+        T_OK(rig_submit(&g, name, spec));
+        assert_string_equal(rig_wait(&g, name), "done");
+        assert_string_equal(rig_output(&g, name), cases[i].want);
+        g_free(spec);
+        g_free(name);
+    }
+    rig_end(&g);
+}
+
+TEST(what_a_command_makes_of_two_inputs_is_joined)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_put(&g, "/users", "ann,a\nbob,b\n");
+    rig_put(&g, "/sold", "pen,b\nink,a\npen,a\n");
+    T_OK(rig_submit(&g, "join",
+                    "input: /users /sold\nmap: awk -F, -v OFS='\t' '{ print $2, $1 }'\n"
+                    "reduces: 1\nreduce: @join\n"));
+    assert_string_equal(rig_wait(&g, "join"), "done");
+    assert_string_equal(rig_output(&g, "join"), "a\tann\tink\na\tann\tpen\nb\tbob\tpen\n");
+    rig_end(&g);
+}
+
+TEST(the_first_pattern_of_an_input_names_its_left_side)
+{
+    static const struct {
+        const char *pattern, *path;
+        enum join_side side;
+    } cases[] = {
+        {"/a", "/a", JOIN_LEFT},           {"/a", "/b", JOIN_RIGHT},
+        {"/a", "/a/x", JOIN_LEFT},         {"/a", "/a/b/x", JOIN_RIGHT},
+        {"/a/*.t", "/a/x.t", JOIN_LEFT},   {"/a/*", "/a/b/x", JOIN_RIGHT},
+        {"/**/x/*", "/x/y", JOIN_LEFT},    {"/**/x/*", "/a/x/b/x/y", JOIN_LEFT},
+        {"/**/x/*", "/a/x", JOIN_RIGHT},   {"/a/**/b", "/a/b", JOIN_LEFT},
+        {"/a/**/b", "/a/c/d", JOIN_RIGHT}, {"/a[12]/", "/a2/x", JOIN_LEFT},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+        gpointer pattern = (gpointer)(uintptr_t)cases[i].pattern;
+        GPtrArray inputs = {.pdata = &pattern, .len = 1};
+        const struct spec s = {.inputs = &inputs};
+        if (join_side(&s, cases[i].path) != cases[i].side)
+            fail_msg("%s is on the wrong side of %s", cases[i].path, cases[i].pattern);
+    }
+}
+
+/* The command prints its keys in no order, as awk does, and a total for the reduce. */
+TEST(a_command_combines_the_output_of_each_map_task)
+{
+    static const char sum[] = "awk '{ n[$1] += $2 } END { for (k in n) print k \"\\t\" n[k] }'";
+    struct rig g;
+    GString *lines = g_string_new(NULL);
+    rig_begin(&g, 1);
+    for (unsigned i = 0; i < 4000; i++)
+        g_string_append_printf(lines, "%c\t1\n", (char)('a' + i % 4));
+    rig_put(&g, "/in", lines->str);
+    char *spec = g_strdup_printf("input: /in\nsplit: 8K\nreduces: 1\nsort: -k1,1r\nmap: cat\n"
+                                 "combine: %s\nreduce: %s | sort\n",
+                                 sum, sum);
+    T_OK(rig_submit(&g, "sum", spec));
+    assert_string_equal(rig_wait(&g, "sum"), "done");
+    assert_string_equal(rig_output(&g, "sum"), "a\t1000\nb\t1000\nc\t1000\nd\t1000\n");
+    assert_int_equal(rig_counter(&g, "sum", "raftfs\tmap-output-records"), 4000);
+    assert_int_equal(rig_counter(&g, "sum", "raftfs\treduce-input-records"), 8);
+    T_OK(rig_submit(&g, "bad", "input: /in\ntries: 1\ncombine: cat; exit 3\nreduce: cat\n"));
+    assert_string_equal(rig_wait(&g, "bad"), "failed");
+    T_CONTAINS(rig_cat(&g, "bad", "error"), "combine: exit status 3");
+    g_free(spec);
+    g_string_free(lines, TRUE);
+    rig_end(&g);
+}
+
+T_MAIN(T(a_command_combines_the_output_of_each_map_task),
+       T(lines_of_two_inputs_are_joined_by_their_keys),
+       T(what_a_command_makes_of_two_inputs_is_joined),
+       T(the_first_pattern_of_an_input_names_its_left_side),
+       T(numbers_of_a_key_are_reduced_exactly), T(whole_numbers_and_others_are_reduced_together),
+       T(floats_of_any_size_are_reduced_exactly),
+       T(each_value_column_is_reduced_without_its_empty_fields),
+       T(what_earlier_releases_skipped_as_bad_is_still_skipped),
+       T(sort_u_keeps_the_first_of_equal_lines_in_all_partitions),
+       T(the_top_keys_come_largest_first_and_equal_ones_in_their_order),
+       T(whole_lines_are_sorted_and_told_apart), T(no_word_goes_on_in_the_next_record))
