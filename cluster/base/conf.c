@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "cluster/base/arena.h"
 #include "cluster/base/nearest.h"
+#include "cluster/base/size.h"
 
 struct conf {
     struct arena arena; /* all strings */
@@ -182,17 +183,8 @@ int conf_number(const struct conf *c, const char *key, uint64_t lo, uint64_t hi,
     const struct conf_entry *e = conf_next(c, key, NULL);
     if (!e)
         return 0;
-    static const char suffixes[] = "KMG";
-    char *end = NULL;
-    errno = 0;
-    uint64_t n = g_ascii_isdigit(e->value[0]) ? g_ascii_strtoull(e->value, &end, 10) : 0;
-    bool ok = end && errno == 0;
-    const char *suffix = ok && *end ? strchr(suffixes, g_ascii_toupper(*end)) : NULL;
-    if (suffix) {
-        ok = !__builtin_mul_overflow(n, KIB(1) << (10 * (suffix - suffixes)), &n);
-        end++;
-    }
-    if (!ok || *end || n < lo || n > hi)
+    uint64_t n;
+    if (size_parse(bytes_str(e->value), hi, &n) < 0 || n < lo)
         return conf_error(e, msg, "\"%s\" must be a number from %llu to %llu, not \"%s\"", key,
                           (unsigned long long)lo, (unsigned long long)hi, e->value);
     *ret = n;

@@ -2,10 +2,10 @@
 #include "cluster/ctl/backup_meter.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/key_text.h"
+#include "cluster/base/size.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/ctl/progress.h"
 
@@ -50,17 +50,11 @@ void backup_meter_end(const struct backup_meter *m)
 
 bool backup_rate(const char *text, uint64_t *ret)
 {
-    static const char units[] = "KMG";
-    char *end = NULL;
-    *ret = 0;
-    if (!text)
-        return true;
-    uint64_t n = g_ascii_strtoull(text, &end, 10);
-    const char *unit = *end ? strchr(units, g_ascii_toupper(*end)) : NULL;
-    unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
-    if (!g_ascii_isdigit(*text) || n == 0 || end[unit != NULL] || n > UINT64_MAX >> 40)
-        return (void)ctl_usage("--rate %s: expected bytes per second, e.g. 500K or 50M", text),
-               false;
-    *ret = n << shift;
+    uint64_t n = 0;
+    if (text && (size_parse(bytes_str(text), UINT64_MAX, &n) < 0 || n == 0)) {
+        (void)ctl_usage("--rate %s: expected bytes per second, e.g. 500K or 50M", text);
+        return false;
+    }
+    *ret = n;
     return true;
 }

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include "cluster/base/size.h"
 
 static int whole_number(const char *s, uint64_t *ret, const char **ret_end)
 {
@@ -43,23 +44,12 @@ char *spec_read_signed(const char *value, unsigned hi, int *ret)
 
 char *spec_read_size(const char *value, uint64_t lo, uint64_t *ret)
 {
-    static const char units[] = "KMGT";
     uint64_t v;
-    const char *end;
-    unsigned shift = 0;
-    int bad = whole_number(value, &v, &end);
-    if (!bad && *end) {
-        const char *u = strchr(units, g_ascii_toupper(*end));
-        if (u && !end[1])
-            shift = 10 * (unsigned)(u - units + 1);
-        else
-            bad = -ERR_INVALID;
-    }
-    if (bad || v > (UINT64_MAX >> 20 >> shift))
+    if (size_parse(bytes_str(value), UINT64_MAX >> 20, &v) < 0)
         return g_strdup_printf("\"%s\" is not a size (for example 64M or 1G)", value);
-    if (v << shift < lo)
+    if (v < lo)
         return g_strdup_printf("%s is too small (at least %" PRIu64 "K)", value, lo >> 10);
-    *ret = v << shift;
+    *ret = v;
     return NULL;
 }
 

@@ -16,7 +16,8 @@ newest() { raftfsctl backup list --json "$1" | jq -r "\"$1/\" + .[-1].name"; }
 count() { raftfsctl backup list "$1" | wc -l; }
 
 say "the directory is made, and a forgotten one is not taken for its name"
-ctl backup new/b/ >/dev/null || fail "backup"
+ctl backup --rate 50000000 new/b/ >/dev/null || fail "backup"
+expect_fail ctl backup --rate 0K new/b -- "expected bytes per second"
 same "$(stat -c %a new/b)" 700 "its mode"
 expect_fail ctl backup verify -- "the directory is missing"
 same "$(raftfsctl backup verify new/b | wc -l)" 1 "lines for one backup"

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* size.h - sizes as people write them: "4096", "500K", "2g". Any thread. */
+#pragma once
+
+#include "cluster/base/bytes.h"
+
+/* Decimal digits and an optional suffix K, M, G, T or P in either case, for powers of 1024.
+ * -ERR_INVALID for any other text, -ERR_TOO_BIG for a size above max. */
+NODISCARD int size_parse(struct bytes text, uint64_t max, uint64_t *ret);
