@@ -2,5 +2,5 @@
 executable('raftfs-run',
   'main.c', 'mount.c', 'run.c', 'volume.c',
   include_directories: root, implicit_include_directories: false,
-  dependencies: [mr_dep, fs_dep, client_dep, base_dep, version_dep],
+  dependencies: [mr_dep, fs_dep, client_dep, base_dep, version_dep, libmount],
   install: true)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/local/local.h"
 
+#include <libmount/libmount.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,18 +9,14 @@
 static GPtrArray *find_mounts(void)
 {
     GPtrArray *all = g_ptr_array_new_with_free_func(g_free);
-    char *text = NULL;
-    if (!g_file_get_contents("/proc/self/mounts", &text, NULL, NULL))
-        return all;
-    char **lines = g_strsplit(text, "\n", -1);
-    for (char **l = lines; *l; l++) {
-        char **fields = g_strsplit(*l, " ", 4);
-        if (g_strv_length(fields) == 4 && strcmp(fields[2], "fuse.raftfs") == 0)
-            g_ptr_array_add(all, g_strcompress(fields[1]));
-        g_strfreev(fields);
-    }
-    g_strfreev(lines);
-    g_free(text);
+    struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
+    struct libmnt_iter *it = mnt_new_iter(MNT_ITER_FORWARD);
+    struct libmnt_fs *fs;
+    while (table && it && mnt_table_next_fs(table, it, &fs) == 0)
+        if (g_strcmp0(mnt_fs_get_fstype(fs), "fuse.raftfs") == 0)
+            g_ptr_array_add(all, g_strdup(mnt_fs_get_target(fs)));
+    mnt_free_iter(it);
+    mnt_unref_table(table);
     return all;
 }
 
