@@ -7,14 +7,7 @@
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table_properties.h>
 #include <rocksdb/utilities/debug.h>
-
-/* As in RocksDB's own c.cc, from which the pointers come. */
-struct rocksdb_t {
-    rocksdb::DB *rep;
-};
-struct rocksdb_options_t {
-    rocksdb::Options rep;
-};
+#include "cluster/store/state/rocks_internals.h"
 
 namespace
 {
@@ -115,19 +108,13 @@ std::string table_path(rocksdb_t *db, uint64_t number)
     return db->rep->GetName() + name;
 }
 
-/* A reference is of type 0x11, and begins with u8 1 and the file's number as a varint. */
+/* 0 if the version refers to no blob file. */
 uint64_t blob_file_of(const rocksdb::KeyVersion &v)
 {
-    uint64_t number = 0;
+    size_t at = 1;
+    uint64_t number;
 
-    if (v.type != 0x11 || v.value[0] != 1)
-        return 0;
-    for (size_t i = 1; i < v.value.size() && i <= 10; i++) {
-        number |= (uint64_t)(v.value[i] & 0x7f) << (7 * (i - 1));
-        if (!(v.value[i] & 0x80))
-            return number;
-    }
-    return 0;
+    return v.type == IN_BLOB && v.value[0] == 1 && take_varint(v.value, &at, &number) ? number : 0;
 }
 
 } // namespace

@@ -2,29 +2,9 @@
 #include "cluster/store/state/rocks_names.h"
 
 #include <rocksdb/utilities/debug.h>
+#include "cluster/store/state/rocks_internals.h"
 
-/* As in RocksDB's own c.cc, from which the pointer comes. */
-struct rocksdb_t {
-    rocksdb::DB *rep;
-};
-
-/* RocksDB's ValueType, which is part of its format: a value in the table, or in a blob file. */
-enum { IN_TABLE = 0x1, IN_BLOB = 0x11 };
-
-static bool take_number(const std::string &from, size_t *at, uint64_t *ret)
-{
-    *ret = 0;
-    for (unsigned shift = 0; shift < 64 && *at < from.size(); shift += 7) {
-        const unsigned char c = (unsigned char)from[(*at)++];
-        *ret |= (uint64_t)(c & 0x7f) << shift;
-        if (c < 0x80)
-            return true;
-    }
-    return false;
-}
-
-/* What the table has of a value in a blob file: u8 1, then its file, its place and its length there
- * as varints, u8 compression. False: something else, and the key has to be read. */
+/* False: the reference has an unknown form or the value is compressed, so the key has to be read. */
 static bool value_length(const rocksdb::KeyVersion &v, uint64_t *ret)
 {
     size_t at = 1;
@@ -33,8 +13,8 @@ static bool value_length(const rocksdb::KeyVersion &v, uint64_t *ret)
     *ret = v.value.size();
     if (v.type == IN_TABLE)
         return true;
-    return v.value[0] == 1 && take_number(v.value, &at, &file) &&
-           take_number(v.value, &at, &place) && take_number(v.value, &at, ret) &&
+    return v.value[0] == 1 && take_varint(v.value, &at, &file) &&
+           take_varint(v.value, &at, &place) && take_varint(v.value, &at, ret) &&
            at + 1 == v.value.size() && v.value[at] == rocksdb::kNoCompression;
 }
 

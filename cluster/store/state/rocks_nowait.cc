@@ -11,12 +11,7 @@
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
-
-/* As in RocksDB's own c.cc, to which the pointer goes. */
-struct rocksdb_env_t {
-    rocksdb::Env *rep;
-    bool is_default;
-};
+#include "cluster/store/state/rocks_internals.h"
 
 namespace
 {

@@ -8,11 +8,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/table.h>
 #include <unistd.h>
-
-/* As in RocksDB's own c.cc, from which the pointer comes. */
-struct rocksdb_t {
-    rocksdb::DB *rep;
-};
+#include "cluster/store/state/rocks_internals.h"
 
 using table = rocksdb::LiveFileMetaData;
 
