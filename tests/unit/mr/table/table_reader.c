@@ -205,6 +205,7 @@ TEST(a_damaged_json_record_is_never_taken_for_a_good_one)
         "{\"a\":\n1}",
         "{\"a\":1,\"b\":[\n{\"a\":2}\n]}",
         "{\"a\":\"x\ny\"}",
+        "{\"a\":\"x\ty\"}",
         "{\"a\":1} x",
         "{\"a\":\"\xff\"}",
     };
