@@ -15,7 +15,7 @@
 
 #define PROBE_MS 10000
 
-static int make_volume(struct volume *v, struct errmsg *msg)
+static int make_volume(struct volume *v, const struct volume_caller *founder, struct errmsg *msg)
 {
     struct superblock s = {
         .format = FS_FORMAT, .shards = (uint16_t)v->shards, .created_ns = clock_wall_ns()};
@@ -26,8 +26,8 @@ static int make_volume(struct volume *v, struct errmsg *msg)
     put_le64(one, 1);
     struct inode n = {.ino = FS_ROOT,
                       .mode = S_IFDIR | 0755,
-                      .uid = geteuid(),
-                      .gid = getegid(),
+                      .uid = founder ? founder->uid : geteuid(),
+                      .gid = founder ? founder->gid : getegid(),
                       .nlink = 2,
                       .parent = FS_ROOT};
     inode_encode(&n, root);
@@ -83,13 +83,13 @@ static int start_threads(struct volume *v)
 
 /* -ENOENT: there is none, and none is to be made. Whether it is being restored is asked last: then what
  * was read before is whole. */
-static int find_volume(struct volume *v, bool make, struct errmsg *msg)
+static int find_volume(struct volume *v, const struct volume_options *o, struct errmsg *msg)
 {
     int rc = read_superblock(v, msg);
     if (rc == -ENOENT && v->shards == 0)
         return errmsg_set(msg, -EIO, "the cluster does not say how many shards it has");
-    if (rc == -ENOENT && make) {
-        rc = make_volume(v, msg);
+    if (rc == -ENOENT && !o->existing && !v->read_only) {
+        rc = make_volume(v, o->founder, msg);
         if (rc == 0)
             rc = read_superblock(v, msg);
     }
@@ -111,7 +111,7 @@ static int start(struct volume *v, const struct volume_options *o, struct errmsg
             return -err_errno(rc);
         v->shards = client_shards(v->client);
     }
-    rc = find_volume(v, !o->existing && !v->read_only, msg);
+    rc = find_volume(v, o, msg);
     if (rc == 0 && !v->read_only)
         rc = quota_recount(v, msg);
     if (rc == 0 && !v->read_only)

@@ -93,6 +93,8 @@ struct volume_options {
     uint64_t buffer_inode_max; /* 0: 12 MiB */
     uint64_t buffer_total_max; /* 0: 32 MiB */
     uint64_t flush_after_ns;   /* what nobody flushes is written after so long; 0: 1 s */
+    /* Gets the root directory if the volume is made now. NULL: this process. */
+    const struct volume_caller *founder;
     bool existing;             /* makes none: a new cluster stays empty, and can be restored */
     bool read_only;            /* writes nothing, ever, not even to open it */
     bool writeback;            /* changes may return before they are durable; needs `cache` */

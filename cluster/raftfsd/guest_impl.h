@@ -51,6 +51,8 @@ struct guest_service {
     bool has_keeper;
 
     /* The keeper's; others use them while they are inside. */
+    bool may_found; /* it makes the volume if there is none, with this owner of the root: */
+    uint32_t founder_uid, founder_gid;
     struct cache *cache;
     struct client *client;
     struct volume *volume;

@@ -28,7 +28,9 @@ static void close_volume(struct guest_service *s)
 /* Groups may have no leader yet: then -ETIMEDOUT, and the keeper looks whether it is still needed. */
 static int open_files(struct guest_service *s, struct errmsg *msg)
 {
-    const struct volume_options o = {.client = s->client, .cache = s->cache, .existing = true};
+    const struct volume_caller founder = {.uid = s->founder_uid, .gid = s->founder_gid};
+    const struct volume_options o = {
+        .client = s->client, .cache = s->cache, .founder = &founder, .existing = !s->may_found};
     struct client_cancel never; /* patience counts only with one */
     int r = client_cancel_init(&never);
     if (r < 0)
@@ -134,10 +136,15 @@ static void *keeper_main(void *arg)
     return NULL;
 }
 
-static int start_keeper(struct guest_service *s)
+/* In a new cluster a guest makes the volume only if it may change all files. The root directory is
+ * then its user's or root's, because the user of this process means nothing to the guest. */
+static int start_keeper(struct guest_service *s, const struct guest_rights *first)
 {
     if (s->has_keeper)
         (void)pthread_join(s->keeper, NULL); /* it has let go of the lock, and returns */
+    s->may_found = !first->read_only && strcmp(first->directory, "/") == 0;
+    s->founder_uid = first->one_user ? first->uid : 0;
+    s->founder_gid = first->one_user ? first->gid : 0;
     s->has_keeper = pthread_create(&s->keeper, NULL, keeper_main, s) == 0;
     if (!s->has_keeper)
         return -ERR_BUSY;
@@ -162,7 +169,7 @@ int guest_volume_enter(struct guest_service *s, const struct guest_request *q)
         else if (s->state == SHUT && started && s->refused < 0)
             r = s->refused;
         else if (s->state == SHUT)
-            r = start_keeper(s);
+            r = start_keeper(s, &q->rights);
         else
             guest_service_wait(s, until_ns);
         started = true;

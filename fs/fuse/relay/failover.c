@@ -121,7 +121,10 @@ int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct 
                             .cancel = q->cancel};
     int r = exchange(n, &o, &status, &reply, &answer, msg);
     if (r == 0 && status < 0)
-        r = errmsg_set(msg, status, "node n%u: %s", node, err_text(status));
+        r = errmsg_set(msg, status, "node n%u: %s", node,
+                       status == -ERR_NOT_FOUND
+                           ? "the cluster has no files yet: mount all of it with write access first"
+                           : err_text(status));
     if (r == 0)
         q->error = decode_own(answer, &q->out);
     buf_unref(reply);
