@@ -6,7 +6,7 @@
 need_fuse
 command -v python3 >/dev/null || skip "no python3 to hold fcntl locks"
 cluster_start 3
-cluster_mount "$T/mnt" && cluster_mount "$T/other" || fail "mount"
+cluster_mount "$T/mnt" -o log="$T/mnt.log" && cluster_mount "$T/other" || fail "mount"
 
 # Locks mnt/NAME, when told writes and syncs it, closes it and lives on.
 cat >hold.py <<'PY'
@@ -41,7 +41,8 @@ for name in killed closer; do
 done
 
 say "one holder is killed without a quorum"
-node_kill 1 STOP && node_kill 2 STOP
+set -- $(majority_without mnt.log) # a guest loses its locks with its node
+node_kill "$1" STOP && node_kill "$2" STOP
 no_leader() { ! ctl status; }
 wait_for 20 no_leader || fail "status still reports a leader"
 kill -KILL "$killed"
@@ -50,17 +51,19 @@ wait_for 10 gone || fail "it cannot end"
 
 say "the other one's fsync is interrupted, then it closes the file"
 : >closer.go
-in_fsync() { grep -q '^74 ' "/proc/$closer/syscall"; }
-[ "$(uname -m)" = x86_64 ] && { wait_for 10 in_fsync || fail "it is not in fsync"; }
+# Once its lease is over, a guest's node cannot check a write without a quorum: then write(2) waits already.
+is_guest mnt && call='1|74' || call=74
+is_waiting() { grep -Eq "^($call) " "/proc/$closer/syscall"; }
+[ "$(uname -m)" = x86_64 ] && { wait_for 10 is_waiting || fail "it is not in system call $call"; }
 kill -TERM "$closer"
 wait_for 10 says closer interrupted || fail "fsync cannot be interrupted"
 
 say "with the quorum back both locks are free"
-node_kill 1 CONT && node_kill 2 CONT
+node_kill "$1" CONT && node_kill "$2" CONT
 wait_for 20 says closer closed || fail "close does not return"
 wait_for 20 is_free killed || fail "the killed one's lock stays"
 is_free closer || fail "the lock of a closed file stays"
-same "$(cat mnt/closer)" written "what was written before the close"
+is_guest mnt || same "$(cat mnt/closer)" written "what was written before the close"
 kill -KILL "$closer"
 wait "$closer"
 unmount "$T/mnt" && unmount "$T/other" || fail "unmount"

@@ -29,6 +29,8 @@
 #   unmount DIR
 #   mount_pid DIR                   prints the process that serves DIR, which was just mounted by this name
 #   has_writeback DIR               did RAFTFS_WRITEBACK give DIR the option?
+#   is_guest DIR                    did RAFTFS_GUESTS make DIR a guest?
+#   majority_without LOG            prints two of three nodes, but not one that serves the guest with that log
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
 #   leader                          prints the leading node's number (waits for one)
 #   sessions                        prints how many the cluster has, and there is one (waits for a leader)
@@ -284,15 +286,19 @@ node_start_and_meet() {
     node_start "$1"
     wait_for 20 met_again "$1" "$met" || fail "n$1 is not met by all others"
 }
+is_guest() { case " ${RAFTFS_GUESTS:-} " in *" ${1##*/} "*) ;; *) false ;; esac; }
+majority_without() {
+    spared=$(sed -n 's/.*served by=n\([1-3]\).*/\1/p' "$1" | tail -n 1)
+    seq 3 | grep -vx "${spared:-3}"
+}
 cluster_mount() {
     dir=$1
     shift
     mount_as=client
-    case " ${RAFTFS_GUESTS:-} " in *" ${dir##*/} "*)
+    if is_guest "$dir"; then
         mount_as=guest-of-all
         [ -e "$T/cluster/$mount_as.conf" ] || ctl cert add $mount_as --subtree / >/dev/null || return 1
-        ;;
-    esac
+    fi
     mount_with "$dir" -o conf="$T/cluster/$mount_as.conf" "$@"
 }
 guest_mount() {

@@ -353,6 +353,9 @@ static int leave_silent(struct relay_nodes *n, uint32_t node, struct errmsg *msg
 
     if (r == 0 || relay_search(n, node, NULL, &other, NULL) < 0)
         return r;
+    /* A quorum that was missing may have come back in between. Leaving would lose the open files. */
+    if (check(n, node, SILENT_MS, NULL, &error, NULL) == 0)
+        return 0;
     pthread_mutex_lock(&n->lock);
     if (n->node == node || (!n->node && !n->searching && !n->open_files))
         found(n, other.node, false);

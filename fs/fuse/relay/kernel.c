@@ -53,6 +53,12 @@ bool kernel_only_looks(const struct fuse_in_header *h)
     return false;
 }
 
+bool kernel_waits_for_lock(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_SETLKW &&
+           ((const struct fuse_lk_in *)(const void *)(h + 1))->lk.type != F_UNLCK;
+}
+
 bool kernel_asks_small(const struct fuse_in_header *h)
 {
     switch (h->opcode) {

@@ -44,5 +44,7 @@ bool kernel_fills_cache(const struct fuse_in_header *h);
 bool kernel_wants_no_answer(unsigned opcode);
 /* Whether it is safe to repeat. */
 bool kernel_only_looks(const struct fuse_in_header *h);
+/* The kernel sends flock(LOCK_UN) as SETLKW, too. It waits for nobody, and no signal may end it early. */
+bool kernel_waits_for_lock(const struct fuse_in_header *h);
 /* Neither the request nor its answer takes 64 KiB. */
 bool kernel_asks_small(const struct fuse_in_header *h);

@@ -419,7 +419,7 @@ static void take_request(struct worker *w)
     w->ask = (struct relay_ask){.body = w->body,
                                 .len = w->h->len,
                                 .again = kernel_only_looks(w->h),
-                                .waits = w->h->opcode == FUSE_SETLKW,
+                                .waits = kernel_waits_for_lock(w->h),
                                 .small = kernel_asks_small(w->h),
                                 .unique = w->h->unique,
                                 .cancel = &w->cancel};

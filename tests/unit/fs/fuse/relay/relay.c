@@ -22,6 +22,7 @@ enum how {
     DOWN,
     BREAKS /* after it did it */,
     SILENT,
+    RECOVERS, /* as all nodes do, when this one is asked: the quorum is back */
     REFUSES,
     STOPS,
     LACKS /* the directory */,
@@ -141,6 +142,8 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
     enum how how = cluster.how[o->node];
     assert_true(!cluster.mount || cluster.mount == m.mount);
     cluster.mount = m.mount;
+    for (uint32_t node = 1; how == RECOVERS && node <= NODES; node++)
+        cluster.how[node] = WORKS;
     pthread_mutex_unlock(&cluster.lock);
 
     o->sent = how != DOWN && how != REFUSES;
@@ -164,7 +167,8 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
     }
     if (how == BREAKS && q.h.opcode != FUSE_GETATTR)
         return -ERR_CLOSED;
-    if (q.h.opcode == FUSE_SETLKW) {
+    const struct fuse_lk_in *lock = (const void *)(&q.h + 1);
+    if (q.h.opcode == FUSE_SETLKW && lock->lk.type != F_UNLCK) {
         T_EVENTUALLY(is_interrupted(q.h.unique));
         *ret = answer(EINTR, q.h.unique);
         return 0;
@@ -464,6 +468,16 @@ TEST(a_node_that_hangs_is_kept_while_no_other_works)
     assert_int_equal(asked_now(), node);
 }
 
+TEST(a_node_that_was_silent_for_lack_of_a_quorum_is_kept)
+{
+    uint32_t node = asked_now();
+    set_all(RECOVERS);
+    set(node, SILENT);
+    T_EVENTUALLY(relay_probe(relay, 10, NULL) == -ERR_TIMEOUT);
+    T_OK(relay_probe(relay, 10, NULL));
+    assert_int_equal(asked_now(), node);
+}
+
 TEST(a_revoked_certificate_gives_an_error_and_no_wait)
 {
     set_all(REFUSES);
@@ -479,6 +493,19 @@ TEST(a_signal_ends_the_wait_for_a_lock)
     const struct fuse_interrupt_in signal = {lock};
     (void)tell(FUSE_INTERRUPT, &signal, sizeof(signal));
     assert_int_equal(hear(lock), EINTR);
+}
+
+TEST(a_signal_does_not_end_an_unlock)
+{
+    const struct fuse_lk_in in = {.lk.type = F_UNLCK, .lk_flags = FUSE_LK_FLOCK};
+    struct pollfd p = {.fd = kernel, .events = POLLIN};
+    set_all(DOWN);
+    const struct fuse_interrupt_in signal = {tell(FUSE_SETLKW, &in, sizeof(in))};
+    assert_int_equal(poll(&p, 1, 100), 0);
+    (void)tell(FUSE_INTERRUPT, &signal, sizeof(signal));
+    assert_int_equal(poll(&p, 1, 300), 0);
+    set_all(WORKS);
+    assert_int_equal(hear(signal.unique), 0);
 }
 
 TEST(an_interrupt_that_overtakes_its_request_is_to_come_again)
@@ -565,8 +592,9 @@ T_MAIN(MOUNTED(the_kernel_keeps_no_written_data_back), MOUNTED(one_node_is_asked
        MOUNTED(while_no_node_works_requests_wait),
        MOUNTED(a_node_that_hangs_is_left_for_one_that_works),
        MOUNTED(a_node_that_hangs_is_kept_while_no_other_works),
+       MOUNTED(a_node_that_was_silent_for_lack_of_a_quorum_is_kept),
        MOUNTED(a_revoked_certificate_gives_an_error_and_no_wait),
-       MOUNTED(a_signal_ends_the_wait_for_a_lock),
+       MOUNTED(a_signal_ends_the_wait_for_a_lock), MOUNTED(a_signal_does_not_end_an_unlock),
        MOUNTED(an_interrupt_that_overtakes_its_request_is_to_come_again),
        MOUNTED(many_inodes_are_forgotten_in_few_messages),
        MOUNTED(the_node_hears_of_the_end_and_nobody_waits_for_a_lock_then),
