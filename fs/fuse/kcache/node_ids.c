@@ -19,7 +19,9 @@
  *
  * Nor does it say whether a LOOKUP creates a dentry or revalidates one. A revalidation that finds another
  * node drops the reply and the dentry, and asks again. It holds no lock, so it can race with a rename or
- * removal of that dentry.
+ * removal of that dentry. One that finds the same node moves nothing, even if the dentry has gone to another
+ * parent since the kernel found it. So when a directory returns to a parent, only an offer to a LOOKUP that
+ * began after that shows where the kernel has it.
  */
 #include "fs/fuse/kcache/kcache_impl.h"
 
@@ -42,6 +44,7 @@ struct node {
     struct node *next; /* of the same inode, and older */
     uint64_t parent;   /* the node that has its entry; 0: none does */
     uint32_t moves;    /* how often `parent` has changed */
+    uint64_t moved_ns; /* when it last did, if that may have been a return; or 0 */
     bool uncertain;    /* the kernel may have it under another parent */
     bool temporary;
     bool dead; /* the kernel considers it removed, and looks up nothing in it */
@@ -58,9 +61,10 @@ struct answer {
 struct thread {
     uint32_t pid;
     struct answer last;
+    uint64_t answered_ns; /* of `last`, and kept after it: the thread's next LOOKUP began later */
     uint64_t probe;   /* the alias that it got to displace another node and has not used; or 0 */
     uint64_t offered; /* the node that it was offered and has not used; or 0 */
-    uint32_t offer_moves; /* node.moves then */
+    uint32_t offer_moves; /* node.moves then; 0: its use will not show where the node is */
     uint64_t offer_call;  /* caller_call.id of that */
 };
 
@@ -228,8 +232,10 @@ static void note_answer(struct node_ids *n, uint32_t pid, uint64_t parent, uint6
         .displaced = had != node && find(n, had) ? had : 0,
         .ns = clock_mono_ns(),
     };
+    struct thread *t = thread_of(n, pid);
 
-    thread_of(n, pid)->last = a;
+    t->last = a;
+    t->answered_ns = a.ns;
     if (a.displaced)
         n->displaced_ns = a.ns;
 }
@@ -246,7 +252,8 @@ static bool is_in_flight(struct thread *t)
 
 static void set_parent(struct node *node, uint64_t parent)
 {
-    node->moves += node->parent != parent;
+    if (node->parent != parent && ++node->moves > 2) /* its first parent counts as one */
+        node->moved_ns = clock_mono_ns();
     node->parent = parent;
 }
 
@@ -297,7 +304,9 @@ static struct node *offer(struct node_ids *n, struct node *node, const struct no
     place(n, node, e)->uncertain = true;
     t->probe = 0;
     t->offered = node->id;
-    t->offer_moves = node->moves;
+    bool began_later =
+        t->answered_ns >= node->moved_ns || clock_mono_ns() >= node->moved_ns + ANSWER_NS;
+    t->offer_moves = began_later ? node->moves : 0;
     t->offer_call = call->id;
     return node;
 }

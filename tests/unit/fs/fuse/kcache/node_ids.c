@@ -251,6 +251,38 @@ TEST(an_offer_that_was_taken_says_nothing_of_a_later_one)
     node_ids_destroy(n);
 }
 
+/* The directory has gone to /new and come back. Another thread has just used it under /old, after a LOOKUP that may
+ * have revalidated the dentry from before it left. */
+static struct node_ids *tree_after_a_return(void)
+{
+    struct node_ids *n = tree();
+    assert_int_equal(look(n, NEW, "d", MOVED), MOVED);
+    (void)node_ids_resolve(n, THREAD, MOVED);
+    now_ns++;
+    assert_int_equal(look_by(n, THREAD + 1, OLD, "d", MOVED), MOVED);
+    (void)node_ids_resolve(n, THREAD + 1, MOVED);
+    return n;
+}
+
+TEST(a_lookup_that_may_be_older_than_a_move_does_not_show_that_the_directory_is_back)
+{
+    struct node_ids *n = tree_after_a_return();
+    next_call(CALL_RENAMES);
+    assert_alias(n, look(n, OLD, "d", MOVED), MOVED);
+    node_ids_destroy(n);
+}
+
+TEST(a_later_lookup_shows_that_the_directory_is_back)
+{
+    struct node_ids *n = tree_after_a_return();
+    next_call(CALL_OTHER);
+    assert_int_equal(look_by(n, THREAD + 1, OLD, "d", MOVED), MOVED);
+    (void)node_ids_resolve(n, THREAD + 1, MOVED);
+    next_call(CALL_RENAMES);
+    assert_int_equal(look(n, OLD, "d", MOVED), MOVED);
+    node_ids_destroy(n);
+}
+
 TEST(each_alias_drops_references_to_its_inode)
 {
     struct node_ids *n = tree();
@@ -314,5 +346,7 @@ T_MAIN(T(a_moved_directory_keeps_its_node_if_the_kernel_takes_the_offer),
        T(a_rename_that_crosses_a_revalidation_leaves_both_directories_in_doubt),
        T(a_removal_that_crosses_a_revalidation_ends_the_directory_that_it_looked_up),
        T(an_offer_that_was_taken_says_nothing_of_a_later_one),
+       T(a_lookup_that_may_be_older_than_a_move_does_not_show_that_the_directory_is_back),
+       T(a_later_lookup_shows_that_the_directory_is_back),
        T(each_alias_drops_references_to_its_inode),
        T(the_names_of_a_file_are_those_that_the_kernel_has))
