@@ -3,6 +3,7 @@
 
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 #include "cluster/kv/session.h"
 #include "cluster/kv/snapshot/clone.h"
 
@@ -242,43 +243,39 @@ int kv_delegation_loss_decode(struct bytes key, struct bytes value, struct deleg
     return 0;
 }
 
-static int load_row(struct kv_delegations *s, unsigned shards, struct bytes key, struct bytes value)
+struct loading {
+    struct kv_delegations *s;
+    unsigned shards;
+};
+
+static int load_delegation(void *arg, struct bytes key, struct bytes value)
 {
+    const struct loading *l = arg;
     struct arena CLEANUP(arena_finish) a = {0};
-    struct delegation_loss loss;
     struct kv_delegation d;
 
-    if (key.p[2] == TABLE_LOSS) {
-        if (kv_delegation_loss_decode(key, value, &loss) < 0 ||
-            s->losses->len == DELEGATION_LOSSES_MAX)
-            return -ERR_CORRUPT;
-        remember_loss(s, loss);
-        return 0;
-    }
-    if (kv_delegation_decode(key, value, &a, &d) < 0 || d.shard >= shards)
+    if (kv_delegation_decode(key, value, &a, &d) < 0 || d.shard >= l->shards)
         return -ERR_CORRUPT;
-    remember(s, &d);
+    remember(l->s, &d);
     return 0;
 }
 
-static int load_table(struct kv_delegations *s, enum kv_table table, unsigned shards,
-                      struct store *store, struct arena *a)
+static int load_loss(void *arg, struct bytes key, struct bytes value)
 {
-    struct bytes lo, hi, key, value;
-    int err = 0;
+    struct kv_delegations *s = arg;
+    struct delegation_loss loss;
 
-    layout_table_range(a, table, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value))
-        err = load_row(s, shards, key, value);
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
+    if (kv_delegation_loss_decode(key, value, &loss) < 0 || s->losses->len == DELEGATION_LOSSES_MAX)
+        return -ERR_CORRUPT;
+    remember_loss(s, loss);
+    return 0;
 }
 
 int kv_delegations_load(struct kv_delegations *s, unsigned shards, struct store *store,
                         struct arena *a)
 {
-    int err = load_table(s, TABLE_DELEGATION, shards, store, a);
+    struct loading l = {s, shards};
+    int err = load_table(store, a, TABLE_DELEGATION, load_delegation, &l);
 
-    return err ? err : load_table(s, TABLE_LOSS, shards, store, a);
+    return err ? err : load_table(store, a, TABLE_LOSS, load_loss, s);
 }

@@ -267,16 +267,6 @@ void layout_table_range(struct arena *a, enum kv_table table, struct bytes *ret_
     *ret_hi = bytes_of(key_begin(a, GROUP_SHARD, table + 1, 0), 3);
 }
 
-void layout_session_range(struct arena *a, struct bytes *ret_lo, struct bytes *ret_hi)
-{
-    layout_table_range(a, TABLE_SESSION, ret_lo, ret_hi);
-}
-
-void layout_node_range(struct arena *a, struct bytes *ret_lo, struct bytes *ret_hi)
-{
-    layout_table_range(a, TABLE_NODE, ret_lo, ret_hi);
-}
-
 void layout_trace_range(struct arena *a, uint64_t client, struct bytes *ret_lo,
                         struct bytes *ret_hi)
 {

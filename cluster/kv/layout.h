@@ -145,9 +145,7 @@ void layout_shard_bounds(struct arena *a, unsigned shard, unsigned table, struct
 /* Bounds of a table of the group's own: [lo, hi). */
 void layout_table_range(struct arena *a, enum kv_table table, struct bytes *ret_lo,
                         struct bytes *ret_hi);
-/* Bounds of all sessions, of all nodes, and of one client's traces: [lo, hi). */
-void layout_session_range(struct arena *a, struct bytes *ret_lo, struct bytes *ret_hi);
-void layout_node_range(struct arena *a, struct bytes *ret_lo, struct bytes *ret_hi);
+/* Bounds of one client's traces: [lo, hi). */
 void layout_trace_range(struct arena *a, uint64_t client, struct bytes *ret_lo,
                         struct bytes *ret_hi);
 

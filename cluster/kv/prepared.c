@@ -3,6 +3,7 @@
 
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 
 static void record_free(void *p)
 {
@@ -272,8 +273,9 @@ struct loading {
     struct arena *a;
 };
 
-static int load_record(struct loading *l, struct bytes key, struct bytes v)
+static int load_record(void *arg, struct bytes key, struct bytes v)
 {
+    struct loading *l = arg;
     struct bytes vote;
     struct msg_txn part;
     struct txid id;
@@ -293,8 +295,9 @@ static int load_record(struct loading *l, struct bytes key, struct bytes v)
     return err;
 }
 
-static int load_decision(struct loading *l, struct bytes key, struct bytes v)
+static int load_decision(void *arg, struct bytes key, struct bytes v)
 {
+    struct loading *l = arg;
     struct kv_decision d = {.id.gid = l->s->gid};
 
     if (layout_decision_id(key, &d.id.term, &d.id.n) < 0 || v.n < 8 || (v.n - 8) % 4 ||
@@ -307,8 +310,9 @@ static int load_decision(struct loading *l, struct bytes key, struct bytes v)
     return 0;
 }
 
-static int load_fence(struct loading *l, struct bytes key, struct bytes v)
+static int load_fence(void *arg, struct bytes key, struct bytes v)
 {
+    struct loading *l = arg;
     struct txid f;
 
     if (layout_fence_gid(key, &f.gid) < 0 || v.n != 16)
@@ -319,28 +323,14 @@ static int load_fence(struct loading *l, struct bytes key, struct bytes v)
     return 0;
 }
 
-static int load_table(struct loading *l, struct store *store, enum kv_table table,
-                      int (*one)(struct loading *l, struct bytes key, struct bytes v))
-{
-    struct bytes lo, hi, key, value;
-    int err = 0;
-
-    layout_table_range(l->a, table, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value))
-        err = one(l, key, value);
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
-}
-
 int prepared_load(struct prepared *s, struct locks *locks, struct store *store, struct arena *a)
 {
     struct loading l = {s, locks, a};
-    int err = load_table(&l, store, TABLE_PREPARED, load_record);
+    int err = load_table(store, a, TABLE_PREPARED, load_record, &l);
 
     if (!err)
-        err = load_table(&l, store, TABLE_DECISION, load_decision);
+        err = load_table(store, a, TABLE_DECISION, load_decision, &l);
     if (!err)
-        err = load_table(&l, store, TABLE_FENCE, load_fence);
+        err = load_table(store, a, TABLE_FENCE, load_fence, &l);
     return err;
 }

@@ -3,6 +3,7 @@
 
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 
 static void session_clear(void *p)
 {
@@ -96,8 +97,9 @@ struct bytes session_value(struct arena *a, uint64_t nonce, uint64_t opened, str
     return bytes_of(p, 16 + name.n);
 }
 
-static int load_one(struct sessions *s, struct bytes key, struct bytes value)
+static int load_one(void *arg, struct bytes key, struct bytes value)
 {
+    struct sessions *s = arg;
     uint64_t client;
     int err = layout_session_client(key, &client);
 
@@ -108,36 +110,23 @@ static int load_one(struct sessions *s, struct bytes key, struct bytes value)
     return 0;
 }
 
-static int load_silences(struct sessions *s, struct store *store, struct arena *a)
+static int load_silences(void *arg, struct bytes key, struct bytes value)
 {
-    struct bytes lo, hi, key, value;
+    struct sessions *s = arg;
     uint64_t client;
-    int err = 0;
+    int err = layout_session_client(key, &client);
 
-    layout_table_range(a, TABLE_SILENT, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value)) {
-        err = layout_session_client(key, &client);
-        if (!err && (value.n != 1 || !sessions_find(s, client)))
-            err = -ERR_CORRUPT;
-        if (!err)
-            sessions_set_silences(s, client, value.p[0]);
-    }
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
+    if (err)
+        return err;
+    if (value.n != 1 || !sessions_find(s, client))
+        return -ERR_CORRUPT;
+    sessions_set_silences(s, client, value.p[0]);
+    return 0;
 }
 
 int sessions_load(struct sessions *s, struct store *store, struct arena *a)
 {
-    struct bytes lo, hi, key, value;
-    int err = 0;
+    int err = load_table(store, a, TABLE_SESSION, load_one, s);
 
-    layout_session_range(a, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value))
-        err = load_one(s, key, value);
-    int broken = store->ops->iter_close(it);
-    if (!err)
-        err = broken;
-    return err ? err : load_silences(s, store, a);
+    return err ? err : load_table(store, a, TABLE_SILENT, load_silences, s);
 }

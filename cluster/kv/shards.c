@@ -2,6 +2,7 @@
 #include "cluster/kv/shards.h"
 
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 
 #define ROW_HEAD 29
 
@@ -59,8 +60,9 @@ void shards_put(struct shards *s, unsigned shard, const struct kv_shard *to, str
     shards_set(s, shard, to);
 }
 
-static int load_one(struct shards *s, struct bytes key, struct bytes v)
+static int load_one(void *arg, struct bytes key, struct bytes v)
 {
+    struct shards *s = arg;
     unsigned shard;
 
     if (layout_shard_shard(key, &shard) < 0 || shard >= s->n || v.n < ROW_HEAD ||
@@ -80,13 +82,5 @@ static int load_one(struct shards *s, struct bytes key, struct bytes v)
 
 int shards_load(struct shards *s, struct store *store, struct arena *a)
 {
-    struct bytes lo, hi, key, value;
-    int err = 0;
-
-    layout_table_range(a, TABLE_SHARD, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value))
-        err = load_one(s, key, value);
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
+    return load_table(store, a, TABLE_SHARD, load_one, s);
 }

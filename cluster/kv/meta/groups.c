@@ -4,6 +4,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 
 #define VALUE_HEAD_LEN 9  /* index, number of members */
 #define HOME_HEAD_LEN  10 /* index, numbers of home and held */
@@ -214,8 +215,9 @@ static bool read_ids(const uint8_t *p, unsigned n, uint32_t ret[VOTERS_MAX])
     return n > 0;
 }
 
-static int load_home(struct groups *s, struct bytes key, struct bytes value)
+static int load_home(void *arg, struct bytes key, struct bytes value)
 {
+    struct groups *s = arg;
     uint32_t gid;
     int err = layout_group_gid(key, &gid);
     const struct kv_group *known = err ? NULL : groups_find(s, gid);
@@ -248,8 +250,9 @@ struct bytes group_value(struct arena *a, const struct kv_group *g)
     return bytes_of(p, n);
 }
 
-static int load_one(struct groups *s, struct bytes key, struct bytes value)
+static int load_one(void *arg, struct bytes key, struct bytes value)
 {
+    struct groups *s = arg;
     struct kv_group g = {0};
     int err = layout_group_gid(key, &g.gid);
 
@@ -265,25 +268,9 @@ static int load_one(struct groups *s, struct bytes key, struct bytes value)
     return 0;
 }
 
-typedef int load_fn(struct groups *s, struct bytes key, struct bytes value);
-
-static int load_table(struct groups *s, struct store *store, struct arena *a, enum kv_table table,
-                      load_fn *load)
-{
-    struct bytes lo, hi, key, value;
-    int err = 0;
-
-    layout_table_range(a, table, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value))
-        err = load(s, key, value);
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
-}
-
 int groups_load(struct groups *s, struct store *store, struct arena *a)
 {
-    int err = load_table(s, store, a, TABLE_GROUP, load_one);
+    int err = load_table(store, a, TABLE_GROUP, load_one, s);
 
-    return err ? err : load_table(s, store, a, TABLE_HOME, load_home);
+    return err ? err : load_table(store, a, TABLE_HOME, load_home, s);
 }

@@ -4,6 +4,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 #include "cluster/kv/meta/nodes.h"
 
 #define VALUE_LEN 16 /* index, incarnation */
@@ -72,8 +73,9 @@ struct bytes met_value(struct arena *a, const struct kv_met *m)
     return bytes_of(p, VALUE_LEN);
 }
 
-static int load_one(struct met *s, struct bytes key, struct bytes value)
+static int load_one(void *arg, struct bytes key, struct bytes value)
 {
+    struct met *s = arg;
     struct kv_met m;
     int err = layout_met_id(key, &m.id);
 
@@ -89,13 +91,5 @@ static int load_one(struct met *s, struct bytes key, struct bytes value)
 
 int met_load(struct met *s, struct store *store, struct arena *a)
 {
-    struct bytes lo, hi, key, value;
-    int err = 0;
-
-    layout_table_range(a, TABLE_MET, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value))
-        err = load_one(s, key, value);
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
+    return load_table(store, a, TABLE_MET, load_one, s);
 }

@@ -5,6 +5,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 
 #define VALUE_MIN 9
 
@@ -106,8 +107,9 @@ struct bytes node_value(struct arena *a, enum node_state state, uint64_t index,
     return bytes_of(p, VALUE_MIN + address.n);
 }
 
-static int load_one(struct nodes *s, struct bytes key, struct bytes value)
+static int load_one(void *arg, struct bytes key, struct bytes value)
 {
+    struct nodes *s = arg;
     uint32_t id;
     int err = layout_node_id(key, &id);
 
@@ -122,13 +124,5 @@ static int load_one(struct nodes *s, struct bytes key, struct bytes value)
 
 int nodes_load(struct nodes *s, struct store *store, struct arena *a)
 {
-    struct bytes lo, hi, key, value;
-    int err = 0;
-
-    layout_node_range(a, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &key, &value))
-        err = load_one(s, key, value);
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
+    return load_table(store, a, TABLE_NODE, load_one, s);
 }
