@@ -50,7 +50,6 @@
 #define TASK_VERSION     2
 #define JOB_HEAD_RUN     16 /* version, state, epoch */
 #define JOB_HEAD_COORD   24
-#define INBOX_HEAD       16
 #define ATTEMPTS_KEPT    16
 #define ATTEMPT_TEXT_MAX 1500 /* with ATTEMPTS_KEPT and STATE_BATCH within one transaction */
 #define COUNTERS_MAX     1000

@@ -18,7 +18,6 @@ struct copy_finder;
 
 struct copy_finder *copy_finder_create(void);
 void copy_finder_destroy(struct copy_finder *f);
-DEFINE_CLEANUP(struct copy_finder *, copy_finder_destroy)
 /* First all rows of the shard in order, as they are read with BODY_NAMES. */
 NODISCARD int copy_finder_add(struct copy_finder *f, const struct moment_row *row,
                               struct errmsg *msg);

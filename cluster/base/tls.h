@@ -73,7 +73,6 @@ void tls_ctx_ends(struct tls_ctx *ctx, uint64_t *ret_own, uint64_t *ret_authorit
 /* fd is a connected stream socket, blocking or not (with a deadline: not, and poll tls_want). */
 struct tls_conn *tls_conn_create(struct tls_ctx *ctx, int fd, bool server);
 void tls_conn_destroy(struct tls_conn *c);
-DEFINE_CLEANUP(struct tls_conn *, tls_conn_destroy)
 
 /*
  * handshake: 0 when the connection may be used. read and write: bytes (> 0; a write may take fewer

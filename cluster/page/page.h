@@ -33,4 +33,3 @@ NODISCARD int page_create(const struct page_options *o, struct http *h, struct p
                           struct errmsg *msg);
 /* Waits for a question under way, two seconds at most. */
 void page_destroy(struct page *p);
-DEFINE_CLEANUP(struct page *, page_destroy)

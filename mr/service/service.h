@@ -76,4 +76,3 @@ GArray *mr_service_results(struct mr_service *s);
 /* Ends all attempts and threads. */
 void mr_service_stop(struct mr_service *s);
 void mr_service_destroy(struct mr_service *s);
-DEFINE_CLEANUP(struct mr_service *, mr_service_destroy)

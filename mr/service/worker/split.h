@@ -7,7 +7,7 @@
  * So the splits of a file, however cut, own every line exactly once, in order.
  *
  *   split_init(&l, start, end);
- *   for (off = split_first(&l); !l.done && data at off; off += n)
+ *   while (!l.done && data at l.at)
  *       split_feed(&l, data, n, &from, &to);   -> data[from, to) is owned
  *   if (split_needs_newline(&l)) ...            the file ended in the middle of an owned line
  */
@@ -25,10 +25,6 @@ struct line_split {
 };
 
 void split_init(struct line_split *l, uint64_t start, uint64_t end);
-static inline uint64_t split_first(const struct line_split *l)
-{
-    return l->at;
-}
 /* The next n bytes of the file; *ret_from == *ret_to: none of them is owned. */
 void split_feed(struct line_split *l, const uint8_t *p, size_t n, size_t *ret_from, size_t *ret_to);
 static inline bool split_needs_newline(const struct line_split *l)

@@ -3,6 +3,7 @@
 
 #include <glib.h>
 #include "mr/base/where.h"
+#include "mr/table/fields.h"
 #include "mr/task/builtin/big_decimal.h"
 
 #define MARK_EMPTY 0xff
@@ -105,21 +106,12 @@ static void add_big(struct enc *e, const struct cell *a, const struct cell *b, b
 
 /* --- reading values --------------------------------------------------------------------------- */
 
-static struct bytes trim(struct bytes b)
-{
-    while (b.n && b.p[b.n - 1] == ' ')
-        b.n--;
-    while (b.n && *b.p == ' ')
-        b = bytes_of(b.p + 1, b.n - 1);
-    return b;
-}
-
 static int read_column(struct value_reader *v, struct bytes text, bool only, struct enc *e)
 {
     struct cell c = {.a = {.n = 1, .kind = v->kind}};
     g_autofree char *big = NULL;
     g_autofree char *copy = NULL;
-    text = v->strict ? text : trim(text);
+    text = v->strict ? text : field_trim(text);
     if (v->comma && text.n) { /* a point would group thousands, or be a mistake */
         if (memchr(text.p, '.', text.n))
             return -ERR_INVALID;
