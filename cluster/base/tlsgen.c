@@ -11,6 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
+#include "cluster/base/fd_write.h"
 #include "cluster/base/tls_pem.h"
 
 #define VALID_DAYS   3650
@@ -21,20 +22,6 @@ DEFINE_CLEANUP(BIO *, BIO_free_all)
 
 /* --- files ------------------------------------------------------------------------------------ */
 
-static int write_all(int fd, const char *p, size_t n)
-{
-    while (n) {
-        ssize_t w = write(fd, p, n);
-        if (w < 0 && errno == EINTR)
-            continue;
-        if (w < 0)
-            return -1;
-        p += w;
-        n -= (size_t)w;
-    }
-    return fsync(fd);
-}
-
 static int write_new_file(const char *path, mode_t mode, BIO *text, struct errmsg *msg)
 {
     char *p;
@@ -42,7 +29,7 @@ static int write_new_file(const char *path, mode_t mode, BIO *text, struct errms
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
     if (fd < 0)
         return errmsg_set(msg, err_from_errno(errno), "create %s: %s", path, strerror(errno));
-    int r = write_all(fd, p, (size_t)n);
+    int r = fd_write_all(fd, bytes_of(p, (size_t)n)) < 0 ? -1 : fsync(fd);
     int no = errno;
     close(fd);
     if (r == 0)

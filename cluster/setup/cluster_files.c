@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/duration.h"
+#include "cluster/base/fd_write.h"
 
 /* A configuration has no quoting: what it cannot say is refused here. */
 int files_check_text(const char *what, const char *text, size_t max, struct errmsg *msg)
@@ -49,15 +50,7 @@ int files_write(const char *path, const GString *text, struct errmsg *msg)
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644);
     if (fd < 0)
         return errmsg_set(msg, err_from_errno(errno), "write %s: %s", path, strerror(errno));
-    size_t done = 0;
-    int err = 0;
-    while (done < text->len && err == 0) {
-        ssize_t w = write(fd, text->str + done, text->len - done);
-        if (w >= 0)
-            done += (size_t)w;
-        else if (errno != EINTR)
-            err = errno;
-    }
+    int err = -fd_write_all(fd, bytes_of(text->str, text->len));
     if (err == 0 && fsync(fd) < 0)
         err = errno;
     close(fd);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
+#include "cluster/base/fd_write.h"
 #include "mr/base/hash.h"
 
 #define MAGIC      UINT32_C(0x50534652) /* "RFSP" */
@@ -27,17 +28,7 @@ struct spill_writer {
 
 static int write_all(int fd, const uint8_t *p, size_t n, uint64_t off)
 {
-    while (n) {
-        ssize_t k = pwrite(fd, p, n, (off_t)off);
-        if (k < 0 && errno == EINTR)
-            continue;
-        if (k < 0)
-            return err_from_errno(errno);
-        p += k;
-        off += (uint64_t)k;
-        n -= (size_t)k;
-    }
-    return 0;
+    return fd_write_all_at(fd, bytes_of(p, n), off) < 0 ? err_from_errno(errno) : 0;
 }
 
 static int read_all(int fd, uint8_t *p, size_t n, uint64_t off)

@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd_write.h"
 
 #define PROGRESS_MS 200
 
@@ -58,17 +59,13 @@ int task_read_body(struct task *t, void *p, size_t n)
 
 void task_send(enum task_frame type, struct bytes payload)
 {
-    size_t n = TASK_FRAME_HEAD + payload.n, at = 0;
+    size_t n = TASK_FRAME_HEAD + payload.n;
     uint8_t *p = g_malloc(n);
     task_frame_head(p, type, payload.n);
     if (payload.n)
         memcpy(p + TASK_FRAME_HEAD, payload.p, payload.n);
-    while (at < n) {
-        ssize_t k = write(TASK_STATUS, p + at, n - at);
-        if (k < 0 && errno != EINTR)
-            break; /* run by hand, or the worker is gone: nobody to tell */
-        at += k > 0 ? (size_t)k : 0;
-    }
+    /* It fails if the task is run by hand, or the worker is gone: nobody to tell. */
+    (void)!fd_write_all(TASK_STATUS, bytes_of(p, n));
     g_free(p);
 }
 

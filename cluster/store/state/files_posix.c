@@ -8,6 +8,7 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/fd_write.h"
 #include "cluster/store/state/dir.h"
 
 #define PREFETCH_BYTES MIB(4)
@@ -120,12 +121,8 @@ static int posix_create(struct store_files *fs UNUSED, const char *path, struct 
 
 static int posix_append(struct store_file *f, struct bytes data)
 {
-    for (size_t done = 0; done < data.n;) {
-        ssize_t w = write(f->fd, data.p + done, data.n - done);
-        if (w < 0 && errno != EINTR)
-            return err_from_errno(errno);
-        done += (size_t)MAX(w, 0);
-    }
+    if (fd_write_all(f->fd, data) < 0)
+        return err_from_errno(errno);
     /* Starts the writeback now. Else the whole file would go with the sync at its end, and the
      * syncs of the log would wait for that. */
     (void)sync_file_range(f->fd, (off_t)f->size, (off_t)data.n, SYNC_FILE_RANGE_WRITE);

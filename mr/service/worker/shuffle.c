@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/fd_write.h"
 #include "mr/base/spill.h"
 
 #define FETCH_BYTES    MIB(1)
@@ -41,17 +42,6 @@ static int shuffle_ask(struct attempt *a, uint32_t node, const struct msg_fetch 
     return rc < 0 ? rc : -(int)ret->status;
 }
 
-static int append(int fd, uint64_t off, struct bytes b)
-{
-    for (size_t at = 0; at < b.n;) {
-        ssize_t k = pwrite(fd, b.p + at, b.n - at, (off_t)(off + at));
-        if (k < 0 && errno != EINTR)
-            return -errno;
-        at += k > 0 ? (size_t)k : 0;
-    }
-    return 0;
-}
-
 /* Fetches a whole section and writes it at offset `at` of the file. *ret_local: our own disk
  * failed. */
 static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, uint64_t at,
@@ -73,7 +63,8 @@ static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, u
         size = r.size;
         if (r.data.n > size - m.off || (m.off < size && !r.data.n))
             return -ERR_CORRUPT;
-        int no = attempt_has_space(a, 0) ? append(a->file_fd, at + m.off, r.data) : -ENOSPC;
+        int no =
+            attempt_has_space(a, 0) ? fd_write_all_at(a->file_fd, r.data, at + m.off) : -ENOSPC;
         if (no < 0) {
             *ret_local = true;
             return err_from_errno(-no);
@@ -163,7 +154,10 @@ static int copy_output(struct attempt *a, const struct task_record *t, uint64_t 
     uint8_t *buf = g_malloc(FETCH_BYTES);
     for (uint64_t off = 0; off < t->out_bytes && no == 0;) {
         int64_t k = volume_read(f, buf, MIN(FETCH_BYTES, t->out_bytes - off), off);
-        no = k > 0 ? append(a->file_fd, at + off, bytes_of(buf, (size_t)k)) : k ? (int)k : -ENODATA;
+        if (k > 0)
+            no = fd_write_all_at(a->file_fd, bytes_of(buf, (size_t)k), at + off);
+        else
+            no = k ? (int)k : -ENODATA;
         off += k > 0 ? (uint64_t)k : 0;
         attempt_touch(a);
     }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/io/outbuf.h"
 
-#include <errno.h>
 #include <string.h>
-#include <unistd.h>
+#include "cluster/base/fd_write.h"
 
 void outbuf_init(struct outbuf *o, int fd, size_t cap)
 {
@@ -26,17 +25,8 @@ void outbuf_reserve(struct outbuf *o, size_t n)
 
 static void write_out(struct outbuf *o, const uint8_t *p, size_t n)
 {
-    while (n && !o->error) {
-        ssize_t k = write(o->fd, p, n);
-        if (k < 0 && errno == EINTR)
-            continue;
-        if (k < 0) {
-            o->error = errno;
-            return;
-        }
-        p += k;
-        n -= (size_t)k;
-    }
+    if (!o->error)
+        o->error = -fd_write_all(o->fd, bytes_of(p, n));
 }
 
 static void empty(struct outbuf *o)

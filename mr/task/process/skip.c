@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/fd_write.h"
 #include "mr/task/process/scratch.h"
 
 #define PIECE_BYTES   KIB(64)
@@ -95,15 +96,9 @@ static int file_error(struct skipping *s)
 
 static int append(struct skipping *s, int fd, uint64_t *at, struct bytes b)
 {
-    while (b.n) {
-        ssize_t k = pwrite(fd, b.p, b.n, (off_t)*at);
-        if (k < 0 && errno == EINTR)
-            continue;
-        if (k < 0)
-            return file_error(s);
-        b = bytes_of(b.p + k, b.n - (size_t)k);
-        *at += (uint64_t)k;
-    }
+    if (fd_write_all_at(fd, b, *at) < 0)
+        return file_error(s);
+    *at += b.n;
     return 0;
 }
 
@@ -317,13 +312,7 @@ static int pass_on(struct skipping *s, int fd, uint64_t size,
 
 static int write_to(void *fd, struct bytes b)
 {
-    for (size_t at = 0; at < b.n;) {
-        ssize_t k = write(*(int *)fd, b.p + at, b.n - at);
-        if (k < 0 && errno != EINTR)
-            return -ERR_IO;
-        at += k > 0 ? (size_t)k : 0;
-    }
-    return 0;
+    return fd_write_all(*(int *)fd, b) < 0 ? -ERR_IO : 0;
 }
 
 static int store_input(struct skipping *s, const struct command_io *io)

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/base/fd_write.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+int fd_write_all(int fd, struct bytes data)
+{
+    for (size_t done = 0; done < data.n;) {
+        ssize_t n = TEMP_FAILURE_RETRY(write(fd, data.p + done, data.n - done));
+        if (n < 0)
+            return -errno;
+        done += (size_t)n;
+    }
+    return 0;
+}
+
+int fd_write_all_at(int fd, struct bytes data, uint64_t offset)
+{
+    for (size_t done = 0; done < data.n;) {
+        const off_t at = (off_t)(offset + done);
+        ssize_t n = TEMP_FAILURE_RETRY(pwrite(fd, data.p + done, data.n - done, at));
+        if (n < 0)
+            return -errno;
+        done += (size_t)n;
+    }
+    return 0;
+}
