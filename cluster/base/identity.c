@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
+#include "cluster/base/search.h"
 
 #define IDENTITY_BYTES_MAX 256
 
@@ -198,14 +199,6 @@ int identity_check(const char *dir, const struct identity *found, uint64_t clust
     return 0;
 }
 
-static bool has_voter(const uint32_t *voters, unsigned n, uint32_t id)
-{
-    for (unsigned i = 0; i < n; i++)
-        if (voters[i] == id)
-            return true;
-    return false;
-}
-
 /* "n1, n2" */
 static char *list_voters(const uint32_t *voters, unsigned n)
 {
@@ -220,7 +213,7 @@ int identity_check_voters(const char *dir, const struct identity *found, const u
 {
     bool same = n == found->n_voters || found->n_voters == 0;
     for (unsigned i = 0; i < found->n_voters; i++)
-        same = same && has_voter(voters, n, found->voters[i]);
+        same = same && ids_have(voters, n, found->voters[i]);
     if (same)
         return 0;
     if (found->voters[0] == 0)

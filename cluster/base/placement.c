@@ -2,6 +2,7 @@
 #include "cluster/base/placement.h"
 
 #include <string.h>
+#include "cluster/base/search.h"
 
 struct node_set node_set_of(const uint32_t *ids, unsigned n)
 {
@@ -13,10 +14,7 @@ struct node_set node_set_of(const uint32_t *ids, unsigned n)
 
 bool node_set_has(const struct node_set *s, uint32_t node)
 {
-    for (unsigned i = 0; i < s->n; i++)
-        if (s->ids[i] == node)
-            return true;
-    return false;
+    return ids_have(s->ids, s->n, node);
 }
 
 struct node_set node_set_replace(const struct node_set *s, uint32_t from, uint32_t to)

@@ -1,6 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* search.h - binary search in sorted lists, whatever they are made of. */
+/* search.h - searches in lists: linear in a few ids, binary in sorted lists of any type. */
 #pragma once
+
+#include "cluster/base/defs.h"
+
+static inline bool ids_have(const uint32_t *ids, unsigned n, uint32_t id)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (ids[i] == id)
+            return true;
+    return false;
+}
 
 /* The place of the first of N elements that is not BELOW; N: there is none. BELOW is an expression
  * of the place I, and holds for all elements before that one. */

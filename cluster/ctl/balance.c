@@ -4,13 +4,11 @@
 #include <inttypes.h>
 #include <string.h>
 #include "cluster/base/key_text.h"
+#include "cluster/base/search.h"
 
 bool home_has(const struct home *h, uint32_t node)
 {
-    for (unsigned i = 0; i < h->n; i++)
-        if (h->nodes[i] == node)
-            return true;
-    return false;
+    return ids_have(h->nodes, h->n, node);
 }
 
 void home_replace(struct home *h, uint32_t from, uint32_t to)

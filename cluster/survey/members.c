@@ -4,6 +4,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/refusal.h"
+#include "cluster/base/search.h"
 
 #define ASK_MS   3000
 #define PAUSE_US 100000
@@ -88,14 +89,6 @@ struct verdict {
 typedef int ask_fn(void *arg, struct client *c, uint32_t node, unsigned timeout_ms,
                    struct verdict *ret, struct errmsg *msg);
 
-static bool is_known(const uint32_t *ids, unsigned n, uint32_t id)
-{
-    for (unsigned i = 0; i < n; i++)
-        if (ids[i] == id)
-            return true;
-    return false;
-}
-
 static int members_ask_leader(struct client *c, uint64_t deadline_ns, ask_fn *ask, void *arg,
                               struct errmsg *msg)
 {
@@ -114,7 +107,7 @@ static int members_ask_leader(struct client *c, uint64_t deadline_ns, ask_fn *as
         if (text.text[0])
             why = text;
         bool pause = hint || at % n == 0;
-        hint = err == 0 && v.leader != node && is_known(ids, n, v.leader) ? v.leader : 0;
+        hint = err == 0 && v.leader != node && ids_have(ids, n, v.leader) ? v.leader : 0;
         if (pause)
             g_usleep(PAUSE_US);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 #include <string.h>
+#include "cluster/base/search.h"
 #include "cluster/survey/snapshot_list.h"
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
@@ -56,10 +57,7 @@ static char *list_members(const struct survey *s, unsigned roles, unsigned but_n
 
 static bool in_conf(const struct survey *s, uint32_t node)
 {
-    for (unsigned i = 0; i < s->n_conf; i++)
-        if (s->conf[i] == node)
-            return true;
-    return false;
+    return ids_have(s->conf, s->n_conf, node);
 }
 
 static void members_text(const struct survey *s, GString *out)

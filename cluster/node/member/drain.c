@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/drain.h"
+#include "cluster/base/search.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/table.h"

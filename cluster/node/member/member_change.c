@@ -3,6 +3,7 @@
 #include "cluster/base/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/level.h"
+#include "cluster/base/search.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How each node follows the membership, whether it leads or not (membership.h). */
 #include "cluster/node/member/membership.h"
+#include "cluster/base/search.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
@@ -11,14 +12,6 @@
 #include "cluster/node/replica/damage.h"
 
 /* --- configurations --------------------------------------------------------------------------- */
-
-bool ids_have(const raft_id *ids, unsigned n, raft_id id)
-{
-    for (unsigned i = 0; i < n; i++)
-        if (ids[i] == id)
-            return true;
-    return false;
-}
 
 bool conf_has(const struct raft_conf *conf, raft_id id)
 {

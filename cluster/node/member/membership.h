@@ -52,7 +52,6 @@ void membership_applied(struct group *g);
 /* The configuration of the applied state: 1 and *ret; 0: none was logged yet. -ERR_CORRUPT. */
 int membership_conf(const struct group *g, struct raft_conf *ret);
 
-bool ids_have(const raft_id *ids, unsigned n, raft_id id);
 bool conf_has(const struct raft_conf *conf, raft_id id); /* as voter of either half or learner */
 /* The one voter is this node. */
 bool group_is_alone(const struct group *g);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/readiness.h"
 
+#include "cluster/base/search.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"

@@ -2,16 +2,14 @@
 #include "mr/service/coord/assign.h"
 
 #include <stdlib.h>
+#include "cluster/base/search.h"
 #include "mr/service/task_state.h"
 
 #define BAD_AFTER 3 /* tasks that failed */
 
 static bool is_near(const struct task_record *t, uint32_t node)
 {
-    for (uint32_t i = 0; i < t->n_near; i++)
-        if (t->near[i] == node)
-            return true;
-    return false;
+    return ids_have(t->near, t->n_near, node);
 }
 
 /* Has an attempt of the task failed there, or was it so slow that a later one has won? */

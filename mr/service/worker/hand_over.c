@@ -11,6 +11,7 @@
 #include "mr/service/worker/attempt_impl.h"
 
 #include "cluster/base/clock.h"
+#include "cluster/base/search.h"
 #include "mr/base/hash.h"
 
 #define TURN_MS 500
@@ -66,10 +67,7 @@ bool hand_over_had(struct hand_over *h, uint32_t task, uint32_t number, bool sto
 
 static bool is_near(const struct task_record *t, uint32_t node)
 {
-    for (uint32_t i = 0; i < t->n_near; i++)
-        if (t->near[i] == node)
-            return true;
-    return t->n_near == 0;
+    return t->n_near == 0 || ids_have(t->near, t->n_near, node);
 }
 
 /* The coordinator gives out the first tasks that wait. A slot keeps out of its way: it goes to a
