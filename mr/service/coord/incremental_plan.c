@@ -64,17 +64,6 @@ static void end_list(struct incremental *k, const struct spec *s, uint64_t now)
 
 /* --- matching tasks to inputs ----------------------------------------------------------------- */
 
-static guint hash_input(gconstpointer input)
-{
-    const struct bytes *b = input;
-    return (guint)mr_hash(b->p, b->n);
-}
-
-static gboolean same_input(gconstpointer a, gconstpointer b)
-{
-    return bytes_eq(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 void incremental_first_plan(const struct coord_job *j, const struct volume_caller *who,
                             const struct search_result *found, struct plan *p)
 {
@@ -233,7 +222,7 @@ static int match(struct update *u)
 {
     struct arena *a = &u->c->arena;
     uint32_t n = u->p.tasks->len, *to = arena_array(a, n, sizeof *to);
-    g_autoptr(GHashTable) done = g_hash_table_new(hash_input, same_input);
+    g_autoptr(GHashTable) done = g_hash_table_new(bytes_key_hash, bytes_key_equal);
     u->inputs = arena_array(a, n, sizeof *u->inputs);
     for (uint32_t t = 0; t < u->n_maps; t++)
         g_hash_table_insert(done, &u->old[t], GUINT_TO_POINTER(t + 1));

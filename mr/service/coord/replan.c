@@ -40,17 +40,6 @@ static const struct plan_task *task_at(const struct plan *p, uint32_t i)
     return &g_array_index(p->tasks, struct plan_task, i);
 }
 
-static guint hash_path(gconstpointer path)
-{
-    const struct bytes *b = path;
-    return (guint)mr_hash(b->p, b->n);
-}
-
-static gboolean same_path(gconstpointer a, gconstpointer b)
-{
-    return bytes_eq(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* --- files ------------------------------------------------------------------------------------ */
 
 /* True if the output of a map task may depend on the names of its files. */
@@ -279,7 +268,7 @@ void replan(const struct replan *r, const struct plan *fresh, struct plan *ret)
         .fresh = fresh,
         .names_matter = names_matter(r->spec),
         .inputs = g_new0(struct input, r->n_files + 1),
-        .by_path = g_hash_table_new_full(hash_path, same_path, g_free, NULL),
+        .by_path = g_hash_table_new_full(bytes_key_hash, bytes_key_equal, g_free, NULL),
         .by_ino = g_hash_table_new(glob_hash_ino, g_int64_equal),
         .task_of = g_new0(uint32_t, fresh->splits->len + 1),
     };
@@ -302,7 +291,7 @@ void replan(const struct replan *r, const struct plan *fresh, struct plan *ret)
 void replan_number(const struct plan *p, uint32_t n_old, uint32_t *numbers)
 {
     /* For each path, the number after that of its last task so far. */
-    g_autoptr(GHashTable) after = g_hash_table_new(hash_path, same_path);
+    g_autoptr(GHashTable) after = g_hash_table_new(bytes_key_hash, bytes_key_equal);
     bool *taken = g_new0(bool, n_old + p->tasks->len + 1);
     uint32_t lowest_free = 0;
     for (uint32_t t = 0; t < p->tasks->len; t++)
