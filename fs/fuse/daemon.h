@@ -37,6 +37,7 @@ struct daemon {
     struct cache *cache; /* the volume's */
     struct kcache *kcache;
     struct node_ids *nodes;
+    struct lock_owners *lock_owners;
     struct fuse_session *session;
     struct intake *intake; /* of its device */
     struct synth_overlay overlays[OVERLAYS_MAX];
@@ -204,10 +205,7 @@ const struct fuse_lowlevel_ops *daemon_ops(void);        /* ops.c; called once *
 void ops_lock_fill(struct fuse_lowlevel_ops *ops);
 /* FLUSH: a descriptor was closed, the locks of its process go. 0 or an errno. */
 NODISCARD int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi);
-/* FLUSH is about to be answered: close(2) returns, and RELEASE comes soon or never. */
-void locks_flushed(const struct handle *h);
-/* RELEASE: the open file's own go. */
-void locks_released(struct request *r, fuse_ino_t ino, const struct handle *h);
+int locks_release(void *volume, fs_ino ino, const struct volume_lock *unlock); /* for RELEASE */
 
 /* --- channel.c --- */
 

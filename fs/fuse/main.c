@@ -34,6 +34,7 @@
 #include "fs/fuse/umount_helper.h"
 #include "fs/fuse/workers.h"
 #include "fs/guest/protocol.h"
+#include "fs/lock/lock.h"
 #include "mr/jobs/jobs.h"
 
 #define SILENT_MS  3000 /* then it is said what is waited for */
@@ -332,6 +333,7 @@ static int start_volume(struct program *p, const char *conf, struct errmsg *msg)
     }
     d->n_overlays = 2;
     d->nodes = node_ids_create(d->volume);
+    d->lock_owners = lock_owners_create(d->volume, UINT_MAX);
     r = synth_table_create(d, &d->synthetic);
     if (r == 0)
         r = request_watch_create(&d->watch);
@@ -505,6 +507,7 @@ static void program_stop(struct program *p)
     synth_table_destroy(d->synthetic);
     snapdir_destroy(d->snapdir);
     node_ids_destroy(d->nodes);
+    lock_owners_destroy(d->lock_owners);
     client_destroy(d->client);
     kcache_destroy(d->kcache);
     cache_destroy(d->cache);

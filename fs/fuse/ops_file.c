@@ -13,6 +13,7 @@
 #include <fcntl.h>
 #include "fs/data/data.h"
 #include "fs/fuse/daemon.h"
+#include "fs/lock/lock.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/op_stats.h"
 
@@ -342,7 +343,7 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
             err = h->spec.overlay->ops->check(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
                                               &h->opener);
     }
-    locks_flushed(h);
+    lock_owners_flushed(r.d->lock_owners, (uintptr_t)h);
     request_error(&r, err < 0 ? err : lock_err);
 }
 
@@ -352,7 +353,7 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     struct request r;
 
     request_begin(&r, req);
-    locks_released(&r, ino, h);
+    lock_owners_release(r.d->lock_owners, (uintptr_t)h, locks_release, r.d->volume);
     if (h->file && h->is_spec && h->wrote && volume_flush(h->file) == 0)
         h->spec.overlay->ops->settled(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
                                       &h->opener);

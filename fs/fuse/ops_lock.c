@@ -5,81 +5,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "fs/fuse/daemon.h"
-#include "fs/schema/schema.h"
-
-#define RELEASE_NS UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
-
-/* FLUSH names the process that closes a file, whose fcntl locks go. But the owner of an F_OFD_SETLK
- * is the open file itself, by a name that RELEASE does not say. So owners are remembered, each with
- * the handle that asked last: the next open file may be called the same before RELEASE comes. */
-struct locker {
-    fuse_ino_t ino;
-    uint64_t owner;
-    bool flock;
-    const struct handle *h;
-    bool ends;          /* its RELEASE has come */
-    uint64_t closed_ns; /* the last FLUSH of h; 0: none */
-};
-static pthread_mutex_t lockers_lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t locker_gone = PTHREAD_COND_INITIALIZER;
-static GArray *lockers;
-static uint64_t releases[256]; /* by inode: steps with each RELEASE that let go of a lock */
-
-/* The n-th; NULL: there are no more. With the lock held. */
-static struct locker *locker_at(guint n)
-{
-    return lockers && n < lockers->len ? &g_array_index(lockers, struct locker, n) : NULL;
-}
-
-/* h NULL: it has let go of all. */
-static void set_locker(fuse_ino_t ino, const struct volume_lock *lock, const struct handle *h)
-{
-    const struct locker new = {.ino = ino, .owner = lock->owner, .flock = lock->flock, .h = h};
-    const struct locker *l;
-
-    pthread_mutex_lock(&lockers_lock);
-    for (guint i = 0; (l = locker_at(i)); i++)
-        if (l->ino == ino && l->owner == lock->owner && l->flock == lock->flock)
-            g_array_remove_index_fast(lockers, i--);
-    if (h && !lockers)
-        lockers = g_array_new(FALSE, FALSE, sizeof(new));
-    if (h)
-        g_array_append_val(lockers, new);
-    pthread_cond_broadcast(&locker_gone);
-    pthread_mutex_unlock(&lockers_lock);
-}
-
-/* One that asked through h last and has not let go. */
-static bool find_locker(const struct handle *h, struct locker *ret)
-{
-    struct locker *l;
-
-    pthread_mutex_lock(&lockers_lock);
-    for (guint i = 0; (l = locker_at(i)) && l->h != h; i++)
-        ;
-    if (l) {
-        l->ends = true;
-        *ret = *l;
-    }
-    pthread_mutex_unlock(&lockers_lock);
-    return l != NULL;
-}
-
-static void remove_locker(const struct locker *gone)
-{
-    const struct locker *l;
-
-    pthread_mutex_lock(&lockers_lock);
-    releases[ino_hash(&gone->ino) % ARRAY_LEN(releases)]++;
-    for (guint i = 0; (l = locker_at(i)); i++)
-        if (l->h == gone->h && l->owner == gone->owner && l->flock == gone->flock)
-            g_array_remove_index_fast(lockers, i--);
-    pthread_cond_broadcast(&locker_gone);
-    pthread_mutex_unlock(&lockers_lock);
-}
+#include "fs/lock/lock.h"
 
 int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi)
 {
@@ -87,71 +15,18 @@ int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info 
 
     /* POSIX: any close drops them. Nobody would try again, so the caller may go, the unlock not. It
      * comes first: the next owner of the same name waits for it. */
-    set_locker(ino, &unlock, NULL);
+    (void)lock_owners_set(r->d->lock_owners, ino, &unlock, 0);
     volume_thread_cancel(NULL);
     int err = volume_setlk(r->d->volume, ino, &unlock, false);
     volume_thread_cancel(r->cancel);
     return err;
 }
 
-void locks_flushed(const struct handle *h)
+int locks_release(void *volume, fs_ino ino, const struct volume_lock *unlock)
 {
-    struct locker *l;
-
-    pthread_mutex_lock(&lockers_lock);
-    for (guint i = 0; (l = locker_at(i)); i++)
-        if (l->h == h)
-            l->closed_ns = clock_mono_ns();
-    pthread_mutex_unlock(&lockers_lock);
-}
-
-void locks_released(struct request *r, fuse_ino_t ino, const struct handle *h)
-{
-    struct locker l;
-
-    while (find_locker(h, &l)) {
-        const struct volume_lock unlock = {
-            .flock = l.flock, .owner = l.owner, .end = UINT64_MAX, .type = F_UNLCK};
-        if (volume_setlk(r->d->volume, ino, &unlock, false) < 0) /* it goes with the session */
-            log_limited(LOG_WARN, "unlock at release", "ino=%llu", (unsigned long long)ino);
-        remove_locker(&l);
-    }
-}
-
-static uint64_t releases_of(fuse_ino_t ino)
-{
-    pthread_mutex_lock(&lockers_lock);
-    uint64_t n = releases[ino_hash(&ino) % ARRAY_LEN(releases)];
-    pthread_mutex_unlock(&lockers_lock);
-    return n;
-}
-
-static bool may_end(fuse_ino_t ino, uint64_t now)
-{
-    const struct locker *l;
-
-    for (guint i = 0; (l = locker_at(i)); i++)
-        if (l->ino == ino && (l->ends || (l->closed_ns && now < l->closed_ns + RELEASE_NS)))
-            return true;
-    return false;
-}
-
-/* close(2) returns before RELEASE comes, so a lock may stand in the way that is nobody's any more.
- * Whether a FLUSH was the last one nobody tells: there may be other descriptors. So who is refused
- * waits, for a moment at most, while an open file that holds locks may be on its way out. True:
- * look again; `seen` were the releases when it was refused. */
-static bool release_awaited(fuse_ino_t ino, uint64_t seen, uint64_t until_ns)
-{
-    const struct timespec until = {.tv_sec = (time_t)(until_ns / 1000000000),
-                                   .tv_nsec = (long)(until_ns % 1000000000)};
-    bool ended;
-
-    pthread_mutex_lock(&lockers_lock);
-    while (!(ended = releases[ino_hash(&ino) % ARRAY_LEN(releases)] != seen) &&
-           clock_mono_ns() < until_ns && may_end(ino, clock_mono_ns()))
-        (void)pthread_cond_clockwait(&locker_gone, &lockers_lock, CLOCK_MONOTONIC, &until);
-    pthread_mutex_unlock(&lockers_lock);
-    return ended && clock_mono_ns() < until_ns;
+    if (volume_setlk(volume, ino, unlock, false) < 0) /* it goes with the session */
+        log_limited(LOG_WARN, "unlock at release", "ino=%llu", (unsigned long long)ino);
+    return 0;
 }
 
 static struct volume_lock lock_of(const struct fuse_file_info *fi, const struct flock *f)
@@ -166,18 +41,11 @@ static struct volume_lock lock_of(const struct fuse_file_info *fi, const struct 
 
 static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *f)
 {
-    struct volume_lock lock;
+    struct volume_lock lock = lock_of(fi, f);
     struct request r;
-    uint64_t until = 0, seen;
-    int err;
 
     request_begin(&r, req);
-    do {
-        lock = lock_of(fi, f);
-        seen = releases_of(ino);
-        err = volume_getlk(r.d->volume, ino, &lock);
-        until = until ? until : clock_mono_ns() + RELEASE_NS;
-    } while (err == 0 && lock.type != F_UNLCK && release_awaited(ino, seen, until));
+    int err = lock_owners_getlk(r.d->lock_owners, ino, &lock);
     if (err < 0) {
         request_error(&r, err);
         return;
@@ -196,24 +64,18 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
 {
     struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
     bool unlock = lock->type == F_UNLCK;
-    uint64_t until = 0, seen;
     struct request r;
     int err = -ENOLCK;
 
     request_begin(&r, req);
     lock->pid = lock->flock ? r.who.pid : lock->pid; /* libfuse tells no pid for an flock */
     if (!unlock)
-        set_locker(ino, lock, h);
+        (void)lock_owners_set(r.d->lock_owners, ino, lock, (uintptr_t)h);
     /* An unlock waits for nobody, so that no signal ends it early. */
-    if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK)) {
-        do {
-            seen = releases_of(ino);
-            err = volume_setlk(r.d->volume, ino, lock, wait);
-            until = until ? until : clock_mono_ns() + RELEASE_NS;
-        } while (err == -EAGAIN && release_awaited(ino, seen, until));
-    }
+    if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
+        err = lock_owners_setlk(r.d->lock_owners, ino, lock, wait);
     if (unlock && lock->flock && err == 0)
-        set_locker(ino, lock, NULL);
+        (void)lock_owners_set(r.d->lock_owners, ino, lock, 0);
     if (!unlock && err == 0)
         invalidate_stale_pages(r.d->kcache, ino);
     request_error(&r, err);

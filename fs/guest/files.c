@@ -222,7 +222,7 @@ int op_flush(struct op *r)
         return rc;
     int unlocked = locks_closed(r, r->in.flush.lock_owner);
     rc = volume_flush(h->file);
-    locks_flushed(r->guest, h);
+    lock_owners_flushed(r->guest->lockers, h->number);
     return rc ? rc : unlocked;
 }
 

@@ -20,7 +20,6 @@ int guests_create(struct volume *volume, struct guests **ret)
 
     g->volume = volume;
     pthread_mutex_init(&g->lock, NULL);
-    pthread_cond_init(&g->unlocked, NULL);
     g->mounts = g_ptr_array_new();
     g->running = g_ptr_array_new();
     rng_seed_os(&g->rng);
@@ -335,7 +334,8 @@ void guests_cancel(struct guests *all)
         if (r->cancels)
             client_cancel_fire(&r->cancel);
     }
-    pthread_cond_broadcast(&all->unlocked);
+    for (guint i = 0; i < all->mounts->len; i++)
+        lock_owners_stop_waiting(((struct guest *)all->mounts->pdata[i])->lockers);
     pthread_mutex_unlock(&all->lock);
 }
 
@@ -348,7 +348,6 @@ void guests_destroy(struct guests *all)
     ASSERT(all->mounts->len == 0 && all->running->len == 0 && all->handles == 0);
     g_ptr_array_unref(all->mounts);
     g_ptr_array_unref(all->running);
-    pthread_cond_destroy(&all->unlocked);
     pthread_mutex_destroy(&all->lock);
     g_free(all);
 }

@@ -14,6 +14,7 @@
 #include "cluster/base/rng.h"
 #include "fs/acl/acl.h"
 #include "fs/guest/guest.h"
+#include "fs/lock/lock.h"
 #include "fs/schema/schema.h"
 
 #define INODES_MAX     16384 /* of one mount; the kernel looks evicted ones up again */
@@ -25,8 +26,7 @@
 
 struct guests {
     struct volume *volume;
-    pthread_mutex_t lock;    /* guards the rest and each guest's tables; before volume.lock */
-    pthread_cond_t unlocked; /* a mount has released locks */
+    pthread_mutex_t lock;  /* guards the rest and each guest's tables; before volume.lock */
     GPtrArray *mounts;     /* struct guest */
     GPtrArray *running;    /* struct op */
     struct rng rng;
@@ -47,9 +47,8 @@ struct guest {
     uint64_t lru_clock;         /* a clock for LRU: ticks with each use of an inode */
     GHashTable *handles; /* struct handle */
     uint64_t last_handle;
-    GArray *lockers;   /* locks.c */
-    GHashTable *held;  /* locks.c */
-    uint64_t releases; /* counts lock releases caused by RELEASE */
+    struct lock_owners *lockers;
+    GHashTable *held; /* locks.c */
     unsigned waiting;
     struct siphash_key owners; /* maps lock owners to ids that no other mount has */
 };
@@ -259,9 +258,6 @@ bool locks_held(struct guest *g, fs_ino ino);
 void lockers_free(struct op *r); /* and all locks of its mount */
 /* For FLUSH: releases the locks of the process that closed a descriptor. 0 or an errno. */
 NODISCARD int locks_closed(struct op *r, uint64_t owner);
-/* FLUSH is about to be answered: close(2) returns, and RELEASE follows if this was the last
- * descriptor. */
-void locks_flushed(struct guest *g, const struct handle *h);
 /* For RELEASE: releases the locks that belong to the open file. */
 void locks_released(struct op *r, const struct handle *h);
 int op_getlk(struct op *r);

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "fs/lock/owners.h"
 #include "fs/lock/range.h"
 
 struct vnode;

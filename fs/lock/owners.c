@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/lock/owners.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include "cluster/base/clock.h"
+#include "fs/schema/schema.h"
+
+#define RELEASE_NS UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
+#define BUCKETS    256
+
+struct owner {
+    fs_ino ino;
+    uint64_t id, handle; /* handle 0: it is closed, but the unlock has failed */
+    uint64_t closed_ns; /* the last FLUSH of the handle; 0: none */
+    bool flock, ends;   /* ends: its RELEASE has come */
+};
+
+struct lock_owners {
+    struct volume *volume;
+    unsigned max;
+    pthread_mutex_t lock; /* guards what follows; `releases` may be read atomically without it */
+    pthread_cond_t changed;
+    GArray *owners;
+    uint32_t releases[BUCKETS]; /* by inode: counts the owners that RELEASE has unlocked */
+    bool stopped;
+};
+
+struct lock_owners *lock_owners_create(struct volume *borrowed, unsigned max)
+{
+    struct lock_owners *o = g_new0(struct lock_owners, 1);
+
+    o->volume = borrowed;
+    o->max = max;
+    o->owners = g_array_new(FALSE, FALSE, sizeof(struct owner));
+    pthread_mutex_init(&o->lock, NULL);
+    pthread_cond_init(&o->changed, NULL);
+    return o;
+}
+
+void lock_owners_destroy(struct lock_owners *o)
+{
+    if (!o)
+        return;
+    g_array_unref(o->owners);
+    pthread_cond_destroy(&o->changed);
+    pthread_mutex_destroy(&o->lock);
+    g_free(o);
+}
+
+/* With the lock held. NULL: there are no more. */
+static struct owner *owner_at(const struct lock_owners *o, guint i)
+{
+    return i < o->owners->len ? &g_array_index(o->owners, struct owner, i) : NULL;
+}
+
+/* With the lock held. Removes the record of an owner, if it has that handle or `handle` is 0. */
+static bool forget(struct lock_owners *o, const struct owner *who, uint64_t handle)
+{
+    const struct owner *w;
+
+    pthread_cond_broadcast(&o->changed);
+    for (guint i = 0; (w = owner_at(o, i)); i++)
+        if (w->ino == who->ino && w->id == who->id && w->flock == who->flock &&
+            (!handle || w->handle == handle)) {
+            g_array_remove_index_fast(o->owners, i);
+            return true;
+        }
+    return false;
+}
+
+bool lock_owners_set(struct lock_owners *o, fs_ino ino, const struct volume_lock *lock,
+                     uint64_t handle)
+{
+    const struct owner new = {
+        .ino = ino, .id = lock->owner, .handle = handle, .flock = lock->flock};
+
+    pthread_mutex_lock(&o->lock);
+    (void)forget(o, &new, 0);
+    bool fits = o->owners->len < o->max;
+    if (handle && fits)
+        g_array_append_val(o->owners, new);
+    pthread_mutex_unlock(&o->lock);
+    return fits;
+}
+
+bool lock_owners_has(struct lock_owners *o, fs_ino ino, uint64_t owner)
+{
+    const struct owner *w;
+
+    pthread_mutex_lock(&o->lock);
+    for (guint i = 0; (w = owner_at(o, i)) && (w->ino != ino || w->id != owner); i++)
+        ;
+    pthread_mutex_unlock(&o->lock);
+    return w != NULL;
+}
+
+void lock_owners_flushed(struct lock_owners *o, uint64_t handle)
+{
+    struct owner *w;
+
+    pthread_mutex_lock(&o->lock);
+    for (guint i = 0; (w = owner_at(o, i)); i++)
+        if (w->handle == handle)
+            w->closed_ns = clock_mono_ns();
+    pthread_mutex_unlock(&o->lock);
+}
+
+static uint32_t *releases_of(struct lock_owners *o, fs_ino ino)
+{
+    return &o->releases[ino_hash(&ino) % BUCKETS];
+}
+
+void lock_owners_release(struct lock_owners *o, uint64_t handle, lock_owners_unlock_fn *unlock,
+                         void *ctx)
+{
+    struct owner *w;
+
+    pthread_mutex_lock(&o->lock);
+    for (guint i = 0; (w = owner_at(o, i++));) {
+        if (handle && w->handle != handle)
+            continue;
+        const struct owner was = {.ino = w->ino, .id = w->id, .flock = w->flock};
+        const struct volume_lock all = {
+            .flock = w->flock, .owner = w->id, .end = UINT64_MAX, .type = F_UNLCK};
+        w->ends = true;
+        pthread_mutex_unlock(&o->lock);
+        int rc = unlock(ctx, was.ino, &all);
+        pthread_mutex_lock(&o->lock);
+        if (forget(o, &was, handle) && rc < 0 && handle)
+            g_array_append_val(o->owners, was);
+        __atomic_add_fetch(releases_of(o, was.ino), 1, __ATOMIC_RELEASE);
+        i = 0; /* others may have changed the table */
+    }
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* With the lock held. */
+static bool may_end(const struct lock_owners *o, fs_ino ino, uint64_t now)
+{
+    const struct owner *w;
+
+    for (guint i = 0; (w = owner_at(o, i)); i++)
+        if (w->ino == ino && (w->ends || (w->closed_ns && now < w->closed_ns + RELEASE_NS)))
+            return true;
+    return false;
+}
+
+/* After a refusal. True: try again. seen: the releases before the attempt; *until_ns: 0 at first. */
+static bool release_awaited(struct lock_owners *o, fs_ino ino, uint32_t seen, uint64_t *until_ns)
+{
+    *until_ns = *until_ns ? *until_ns : clock_mono_ns() + RELEASE_NS;
+    const struct timespec until = clock_timespec(*until_ns);
+    bool ended;
+
+    pthread_mutex_lock(&o->lock);
+    while (!(ended = *releases_of(o, ino) != seen) && clock_mono_ns() < *until_ns &&
+           may_end(o, ino, clock_mono_ns()) && !o->stopped)
+        (void)pthread_cond_clockwait(&o->changed, &o->lock, CLOCK_MONOTONIC, &until);
+    pthread_mutex_unlock(&o->lock);
+    return ended && clock_mono_ns() < *until_ns;
+}
+
+int lock_owners_getlk(struct lock_owners *o, fs_ino ino, struct volume_lock *lock)
+{
+    const struct volume_lock want = *lock;
+
+    for (uint64_t until_ns = 0;; *lock = want) {
+        uint32_t seen = __atomic_load_n(releases_of(o, ino), __ATOMIC_ACQUIRE);
+        int rc = volume_getlk(o->volume, ino, lock);
+        if (rc || lock->type == F_UNLCK || !release_awaited(o, ino, seen, &until_ns))
+            return rc;
+    }
+}
+
+int lock_owners_setlk(struct lock_owners *o, fs_ino ino, const struct volume_lock *lock, bool wait)
+{
+    for (uint64_t until_ns = 0;;) {
+        uint32_t seen = __atomic_load_n(releases_of(o, ino), __ATOMIC_ACQUIRE);
+        int rc = volume_setlk(o->volume, ino, lock, wait);
+        if (rc != -EAGAIN || !release_awaited(o, ino, seen, &until_ns))
+            return rc;
+    }
+}
+
+void lock_owners_stop_waiting(struct lock_owners *o)
+{
+    pthread_mutex_lock(&o->lock);
+    o->stopped = true;
+    pthread_cond_broadcast(&o->changed);
+    pthread_mutex_unlock(&o->lock);
+}
