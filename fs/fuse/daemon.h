@@ -51,7 +51,7 @@ struct daemon {
 
 /* --- request.c --- */
 
-/* Starts a thread that watches interrupted requests (see request.c for the rule). */
+/* Starts a thread that watches interrupted requests (base/caller.h has the rule). */
 NODISCARD int request_watch_create(struct request_watch **ret);
 void request_watch_destroy(struct request_watch *w);
 

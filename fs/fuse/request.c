@@ -2,15 +2,7 @@
 /*
  * request.c - the frame around each operation: who asks, what may interrupt it, one reply.
  *
- * The kernel sends INTERRUPT once, for any signal. Ending every operation then would make programs
- * with timers (git's progress) see EINTR from mkdir, so the rule is: an operation that waits by its
- * nature (a lock, `wait`) ends at once; any other only after it has waited for a second, and only
- * for a signal that asks the program to end. What is pending is read from /proc, again and again
- * while the operation goes on, as no second INTERRUPT would come; and without one while all workers
- * wait, for then nobody reads it.
- *
- * When raftfs is told to end, it reads no more requests and waits for its workers: what has
- * waited for a second is ended then, too, or the INTERRUPT or unlock it needs would never be read.
+ * A thread watches all requests, and cancels those for which caller_is_let_go holds.
  */
 #include <errno.h>
 #include <malloc.h>
@@ -21,10 +13,8 @@
 #include "fs/fuse/status/op_stats.h"
 #include "fs/fuse/snapdir/snapdir.h"
 
-#define PATIENCE_NS 1000000000u
-#define HIDDEN_NS   UINT64_C(10000000000) /* longer than it takes to replace a leader */
-#define LOOK_MS     100
-#define IDLE_MS     1000
+#define LOOK_MS 100
+#define IDLE_MS 1000
 
 struct request_watch {
     pthread_mutex_t lock;
@@ -86,41 +76,27 @@ void *request_buffer(void)
     return p;
 }
 
-/* Nobody reads an INTERRUPT while every worker waits. */
-static bool signal_unread(const struct request *r)
-{
-    return r->d->watch->running->len >= WORKERS_MAX &&
-           caller_asked_to_end((pid_t)r->who.pid, false);
-}
-
-/* Shall the caller be let go? The lock is held. The signal of one that is hidden may be a timer's.
- */
-static bool to_be_ended(const struct request *r, uint64_t now)
-{
-    pid_t pid = (pid_t)r->who.pid;
-
-    if (r->waits && r->interrupted)
-        return true;
-    if (now - r->began_ns < PATIENCE_NS)
-        return false;
-    return fuse_session_exited(r->d->session) ||
-           (r->interrupted && caller_asked_to_end(pid, now - r->began_ns > HIDDEN_NS)) ||
-           signal_unread(r) || (r->flushes && caller_is_exiting(pid));
-}
-
+/* The lock is held. */
 static void look_at(struct request *r)
 {
-    uint64_t now = clock_mono_ns();
+    const uint64_t now = clock_mono_ns();
+    const struct caller_wait wait = {.pid = (pid_t)r->who.pid,
+                                     .ns = now - r->began_ns,
+                                     .unbounded = r->waits != WAITS_NOT,
+                                     .flushes = r->flushes,
+                                     .interrupted = r->interrupted,
+                                     .unread = r->d->watch->running->len >= WORKERS_MAX,
+                                     .unmounting = fuse_session_exited(r->d->session)};
 
     if (r->ending || r->answered)
         return;
     if (!r->fired_ns) {
-        if (!to_be_ended(r, now))
+        if (!caller_is_let_go(&wait))
             return;
         r->fired_ns = now;
         if (r->cancel)
             client_cancel_fire(r->cancel);
-    } else if (now - r->fired_ns > PATIENCE_NS) {
+    } else if (now - r->fired_ns > CALLER_PATIENCE_NS) {
         r->answered = true;
         (void)fuse_reply_err(r->req, EINTR);
     }

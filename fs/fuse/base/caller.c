@@ -11,6 +11,7 @@
 
 #define PF_EXITING 0x4 /* of the flags in /proc/PID/stat */
 
+#define HIDDEN_NS   UINT64_C(10000000000) /* longer than it takes to replace a leader */
 #define SLEEP_LOOKS 1000
 #define LOOK_NS     50000
 
@@ -26,7 +27,8 @@ static FILE *proc_open(pid_t pid, const char *name, bool *ret_gone)
     return f;
 }
 
-bool caller_asked_to_end(pid_t pid, bool hidden)
+/* Does it have a pending signal that asks it to end? `hidden`: if nobody can tell. */
+static bool asked_to_end(pid_t pid, bool hidden)
 {
     static const int ending[] = {SIGINT, SIGTERM, SIGQUIT, SIGHUP, SIGKILL, SIGPIPE, SIGABRT};
     char line[256];
@@ -63,7 +65,7 @@ static bool has_memory(pid_t pid)
 /* Field 9 of its stat, counted after the name's last ')'. While a
  * process is in execve(2), which closes files too, a reader of its stat may have to wait until that
  * is done, and so for us: only one without memory is asked. */
-bool caller_is_exiting(pid_t pid)
+static bool is_exiting(pid_t pid)
 {
     char line[1024];
     unsigned long flags = 0;
@@ -82,6 +84,17 @@ bool caller_is_exiting(pid_t pid)
     if (after && sscanf(after + 1, " %*c %*d %*d %*d %*d %*d %lu", &flags) == 1)
         return (flags & PF_EXITING) != 0;
     return false;
+}
+
+bool caller_is_let_go(const struct caller_wait *w)
+{
+    if (w->unbounded && w->interrupted)
+        return true;
+    if (w->ns < CALLER_PATIENCE_NS)
+        return false;
+    /* The signal of a hidden caller may be a timer's. */
+    return w->unmounting || (w->interrupted && asked_to_end(w->pid, w->ns > HIDDEN_NS)) ||
+           (w->unread && asked_to_end(w->pid, false)) || (w->flushes && is_exiting(w->pid));
 }
 
 bool caller_acts_as(pid_t pid, uid_t uid)

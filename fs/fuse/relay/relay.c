@@ -5,10 +5,8 @@
  * READERS threads read while the mount is idle, so sequential requests wake no further thread. When the last
  * reader takes a request, another thread is woken or created. A thread that finds enough readers sleeps.
  *
- * The kernel sends INTERRUPT once, for any signal. Only this machine knows the signal, so the decision is made
- * here: a wait for a lock is aborted at once, anything else after a second and only for a terminating signal
- * (request.c says why). The node is asked to abort the request, since only it knows whether it was executed.
- * If the node does not reply, the program is released anyway.
+ * Only this machine knows a program's signals, so it decides what to abort (caller_is_let_go). The node is asked
+ * to do so, since only it knows whether the request was executed. If it does not reply, the program is released anyway.
  */
 #include <errno.h>
 #include <linux/fuse.h>
@@ -36,8 +34,6 @@
 #define READERS     2
 #define RESTING     8       /* further threads end */
 #define KICK        SIGUSR1 /* ends a read(2) */
-#define PATIENCE_NS UINT64_C(1000000000)
-#define HIDDEN_NS   UINT64_C(10000000000) /* longer than it takes to replace a leader */
 #define LOOK_MS     250
 #define IDLE_MS     1000
 #define TOLD_MAX    4 /* so often the node is asked to end a request */
@@ -258,23 +254,6 @@ static void take_interrupt(struct worker *w)
         kernel_refuse(r->device, w->h->unique, EAGAIN);
 }
 
-/* Shall its program be let go? The lock is held. */
-static bool to_be_ended(const struct worker *w, uint64_t now)
-{
-    const struct relay *r = w->relay;
-    pid_t pid = (pid_t)w->h->pid;
-
-    if (w->ask.waits && (w->interrupted || r->ending))
-        return true;
-    if (now - w->began_ns < PATIENCE_NS)
-        return false;
-    return r->ending ||
-           (w->interrupted && caller_asked_to_end(pid, now - w->began_ns > HIDDEN_NS)) ||
-           (r->threads.length >= RELAY_THREADS && r->readers == 0 &&
-            caller_asked_to_end(pid, false)) ||
-           (w->flushes && caller_is_exiting(pid));
-}
-
 struct due {
     uint32_t node;
     uint64_t unique;
@@ -292,7 +271,15 @@ static GArray *look_at_all(struct relay *r, bool *ret_soon)
         if (!w->busy)
             continue;
         *ret_soon |= w->interrupted;
-        if (!to_be_ended(w, now))
+        const struct caller_wait wait = {.pid = (pid_t)w->h->pid,
+                                         .ns = now - w->began_ns,
+                                         .unbounded = w->ask.waits,
+                                         .flushes = w->flushes,
+                                         .interrupted = w->interrupted || r->ending,
+                                         .unread =
+                                             r->threads.length >= RELAY_THREADS && r->readers == 0,
+                                         .unmounting = r->ending};
+        if (!caller_is_let_go(&wait))
             continue;
         struct due d = {__atomic_load_n(&w->ask.node, __ATOMIC_RELAXED), w->h->unique};
         if (d.node && w->told++ < TOLD_MAX)
