@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include "fs/fuse/intake.h"
 #include "fs/fuse/base/caller_privilege.h"
+#include "fs/fuse/base/threads.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/synth.h"
 #include "fs/volume.h"
@@ -38,6 +39,7 @@ struct daemon {
     struct kcache *kcache;
     struct node_ids *nodes;
     struct lock_owners *lock_owners;
+    struct threads *threads;
     struct fuse_session *session;
     struct intake *intake; /* of its device */
     struct synth_overlay overlays[OVERLAYS_MAX];
@@ -110,7 +112,6 @@ void attr_to_stat(const struct volume_attr *a, struct stat *st);
  * the reference become what the name leads to by then. */
 NODISCARD int rename_lookup_check(struct request *r, fs_ino dir, const char *name,
                                   struct volume_attr *a);
-void rename_lookup_reset(struct request *r); /* this thread asks for something else */
 
 /* --- link_race.c --- */
 

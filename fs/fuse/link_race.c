@@ -16,19 +16,9 @@
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
 
-#define THREADS      1024 /* slots by thread ID; the latest thread wins */
 #define UNLINKS_MAX  64
 #define UNLINKING_NS UINT64_C(1000000000) /* the longest wait for an unanswered one */
 #define PAUSE_NS     100000
-
-struct found { /* the last regular file that a LOOKUP found for a thread */
-    uint32_t pid;
-    bool links_again;   /* its last LINK got ESTALE */
-    uint64_t link_call; /* caller_call.id of that */
-    fs_ino dir, ino;
-    uint32_t nlink, mode, uid, gid;
-    char name[FS_NAME_MAX + 1];
-};
 
 struct unlink {
     fs_ino ino; /* 0: the slot is free */
@@ -38,48 +28,29 @@ struct unlink {
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct found founds[THREADS];
 static struct unlink unlinks[UNLINKS_MAX];
-
-/* The lock is held. */
-static struct found *found_of(const struct request *r)
-{
-    struct found *f = &founds[r->who.pid % THREADS];
-
-    if (f->pid != r->who.pid)
-        *f = (struct found){.pid = r->who.pid};
-    return f;
-}
 
 void link_race_found(const struct request *r, fs_ino dir, const char *name,
                      const struct volume_attr *a)
 {
-    if (!S_ISREG(a->mode) || r->who.pid == 0)
+    if (!S_ISREG(a->mode))
         return;
-    pthread_mutex_lock(&lock);
-    struct found *f = found_of(r);
-    f->dir = dir;
-    f->ino = a->ino;
-    f->nlink = a->nlink;
-    f->mode = a->mode;
-    f->uid = a->uid;
-    f->gid = a->gid;
-    g_strlcpy(f->name, name, sizeof(f->name));
-    pthread_mutex_unlock(&lock);
+    struct thread_past past = threads_get(r->d->threads, r->who.pid);
+    past.file = (struct thread_lookup){dir, a->ino, a->nlink, a->mode, a->uid, a->gid, ""};
+    g_strlcpy(past.file.name, name, sizeof(past.file.name));
+    threads_put(r->d->threads, &past);
 }
 
 /* --- link ------------------------------------------------------------------------------------- */
 
 bool link_race_is_linking(const struct request *r, fs_ino ino)
 {
-    pthread_mutex_lock(&lock);
-    bool found = found_of(r)->ino == ino;
-    pthread_mutex_unlock(&lock);
-    return found && caller_call((pid_t)r->who.pid).kind == CALL_CREATES;
+    return threads_get(r->d->threads, r->who.pid).file.ino == ino &&
+           caller_call((pid_t)r->who.pid).kind == CALL_CREATES;
 }
 
 /* The kernel has checked that the caller may link the former file (fs.protected_hardlinks), and wants its type. */
-static bool check_holds(const struct request *r, const struct found *was,
+static bool check_holds(const struct request *r, const struct thread_lookup *was,
                         const struct volume_attr *now)
 {
     if (!S_ISREG(now->mode))
@@ -105,8 +76,8 @@ static int link_once(struct request *r, fs_ino ino, fs_ino dir, const char *name
     return (err == -ENOENT || err == -ESTALE) && has_no_links(r->d->volume, ino) ? 1 : err;
 }
 
-static int link_successor(struct request *r, const struct found *was, fs_ino dir, const char *name,
-                          struct volume_attr *ret)
+static int link_successor(struct request *r, const struct thread_lookup *was, fs_ino dir,
+                          const char *name, struct volume_attr *ret)
 {
     int err = 1;
 
@@ -128,19 +99,19 @@ int link_race_link(struct request *r, fs_ino ino, fs_ino dir, const char *name,
 {
     int err = link_once(r, ino, dir, name, ret);
     uint64_t call = err == 1 ? caller_call((pid_t)r->who.pid).id : 0;
+    struct thread_past past = threads_get(r->d->threads, r->who.pid);
+    const struct thread_lookup was = past.file;
+    const enum link_try try = thread_link_try(&past, ino, call);
 
-    pthread_mutex_lock(&lock);
-    struct found *f = found_of(r), was = *f;
-    bool again = err == 1 && was.ino == ino && !(was.links_again && was.link_call == call);
-    f->links_again = again;
-    f->link_call = call;
-    f->ino = 0;
-    pthread_mutex_unlock(&lock);
+    past.link_refused = err == 1 && try == LINK_FIRST;
+    past.link_call = call;
+    past.file.ino = 0;
+    threads_put(r->d->threads, &past);
     if (err != 1)
         return err;
-    if (again)
-        return -ESTALE;
-    return was.ino == ino ? link_successor(r, &was, dir, name, ret) : -ENOENT;
+    if (try == LINK_RETRY)
+        return link_successor(r, &was, dir, name, ret);
+    return try == LINK_FIRST ? -ESTALE : -ENOENT;
 }
 
 /* --- unlink ----------------------------------------------------------------------------------- */
@@ -149,11 +120,9 @@ struct unlink *link_race_unlink_begin(const struct request *r, fs_ino dir, const
 {
     struct unlink *u = NULL;
     uint64_t now_ns = clock_mono_ns();
+    const struct thread_lookup f = threads_get(r->d->threads, r->who.pid).file;
+    fs_ino ino = f.nlink > 1 && f.dir == dir && strcmp(f.name, name) == 0 ? f.ino : 0;
 
-    pthread_mutex_lock(&lock);
-    const struct found *f = found_of(r);
-    fs_ino ino = f->nlink > 1 && f->dir == dir && strcmp(f->name, name) == 0 ? f->ino : 0;
-    pthread_mutex_unlock(&lock);
     if (!ino || !volume_is_open(r->d->volume, ino))
         return NULL;
     pthread_mutex_lock(&lock);

@@ -333,6 +333,7 @@ static int start_volume(struct program *p, const char *conf, struct errmsg *msg)
     }
     d->n_overlays = 2;
     d->nodes = node_ids_create(d->volume);
+    d->threads = threads_create();
     d->lock_owners = lock_owners_create(d->volume, UINT_MAX);
     r = synth_table_create(d, &d->synthetic);
     if (r == 0)
@@ -507,6 +508,7 @@ static void program_stop(struct program *p)
     synth_table_destroy(d->synthetic);
     snapdir_destroy(d->snapdir);
     node_ids_destroy(d->nodes);
+    threads_destroy(d->threads);
     lock_owners_destroy(d->lock_owners);
     client_destroy(d->client);
     kcache_destroy(d->kcache);

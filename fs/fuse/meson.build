@@ -10,7 +10,7 @@ executable('raftfs',
   'kcache/inode_table.c', 'kcache/invalidate.c', 'kcache/kcache.c', 'kcache/node_ids.c',
   'kcache/node_names.c', 'kcache/notify.c', 'kcache/page_cache.c', 'kcache/read_order.c',
   'kcache/revalidator.c',
-  'base/caller.c', 'base/caller_privilege.c', 'base/heap_trim.c',
+  'base/caller.c', 'base/caller_privilege.c', 'base/heap_trim.c', 'base/threads.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [fs_dep, mr_dep, setup_dep, survey_dep, client_dep, http_dep, base_dep, version_dep, fuse, libmount, threads],
   install: true)

@@ -131,7 +131,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     int err;
 
     request_begin(&r, req);
-    rename_lookup_reset(&r);
+    threads_end_pair(r.d->threads, r.who.pid);
     if (snapdir_is(ino)) {
         snapdir_getattr(&r, ino);
         return;
@@ -299,7 +299,7 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     int err = synth_is(parent) ? -EPERM : 0; /* of a synthetic file: it goes with its directory */
 
     request_begin(&r, req);
-    rename_lookup_reset(&r);
+    threads_end_pair(r.d->threads, r.who.pid);
     permission_prepare_sticky(&r);
     struct unlink *u = link_race_unlink_begin(&r, parent, name);
     if (err == 0 && !taken(&r, parent, name))
@@ -333,7 +333,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     int err;
 
     request_begin(&r, req);
-    rename_lookup_reset(&r);
+    threads_end_pair(r.d->threads, r.who.pid);
     if (taken(&r, parent, name) || taken(&r, new_parent, new_name)) {
         request_error(&r, -EPERM);
         return;
@@ -362,7 +362,7 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
     int err = -EPERM;
 
     request_begin(&r, req);
-    rename_lookup_reset(&r);
+    threads_end_pair(r.d->threads, r.who.pid);
     r.dir = parent;
     r.name = name;
     struct volume_ticket since = volume_ref_begin(r.d->volume);

@@ -20,36 +20,20 @@
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
 
-#define THREADS_SEEN 1024 /* slots by thread ID; the latest thread wins */
-
-struct seen { /* a thread's last successful LOOKUP */
-    uint32_t pid;
-    fs_ino dir, ino;
-    char name[FS_NAME_MAX + 1];
-};
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct seen table[THREADS_SEEN];
-
-static struct seen *slot_of(const struct request *r)
-{
-    return &table[r->who.pid % THREADS_SEEN];
-}
-
 /* Whether this LOOKUP and the one before it look like a pair. If not, it may begin the next. */
 static bool is_second(const struct request *r, fs_ino dir, const char *name, fs_ino ino,
-                      struct seen *ret_before)
+                      struct thread_lookup *ret_before)
 {
-    struct seen *s = slot_of(r), now = {.pid = r->who.pid, .dir = dir, .ino = ino};
+    struct thread_past past = threads_get(r->d->threads, r->who.pid);
+    struct thread_lookup now = {.dir = dir, .ino = ino};
 
     g_strlcpy(now.name, name, sizeof(now.name));
-    pthread_mutex_lock(&lock);
-    *ret_before = *s;
-    bool pair = now.pid != 0 && s->pid == now.pid && s->ino == now.ino &&
-                (s->dir != now.dir || strcmp(s->name, now.name) != 0);
-    if (!pair)
-        *s = now;
-    pthread_mutex_unlock(&lock);
-    return pair;
+    *ret_before = past.first;
+    if (thread_is_second_lookup(&past, &now))
+        return true;
+    past.first = now;
+    threads_put(r->d->threads, &past);
+    return false;
 }
 
 static bool is_late(const struct request *r, fs_ino dir, const char *name,
@@ -64,7 +48,7 @@ static bool is_late(const struct request *r, fs_ino dir, const char *name,
 static int refuse(struct request *r, fs_ino dir, const char *name, struct volume_attr *a)
 {
     struct volume_attr now;
-    struct seen before;
+    struct thread_lookup before;
     int rc = volume_lookup_ref(r->d->volume, dir, name,
                                &now); /* this name may be the one that has changed */
 
@@ -74,20 +58,20 @@ static int refuse(struct request *r, fs_ino dir, const char *name, struct volume
     *a = now;
     if (!is_second(r, dir, name, a->ino, &before))
         return 0;
-    rename_lookup_reset(r); /* or the kernel's retry would look like a pair too */
+    threads_end_pair(r->d->threads, r->who.pid); /* or the retry would look like a pair too */
     return -ESTALE;
 }
 
 int rename_lookup_check(struct request *r, fs_ino dir, const char *name, struct volume_attr *a)
 {
-    struct seen before;
+    struct thread_lookup before;
     bool moved = is_late(r, dir, name, a);
 
     if (!moved && !is_second(r, dir, name, a->ino, &before))
         return 0;
     struct caller_call call = caller_call((pid_t)r->who.pid);
     if (call.kind != CALL_RENAMES && call.kind != CALL_UNKNOWN) {
-        rename_lookup_reset(r);
+        threads_end_pair(r->d->threads, r->who.pid);
         return 0;
     }
     int rc = moved ? 1 : volume_same(r->d->volume, a, before.dir, before.name, dir, name);
@@ -95,14 +79,4 @@ int rename_lookup_check(struct request *r, fs_ino dir, const char *name, struct 
         return rc;
     r->apart = call.kind == CALL_RENAMES || S_ISDIR(a->mode);
     return r->apart ? 0 : refuse(r, dir, name, a);
-}
-
-void rename_lookup_reset(struct request *r)
-{
-    struct seen *s = slot_of(r);
-
-    pthread_mutex_lock(&lock);
-    if (s->pid == r->who.pid)
-        s->pid = 0;
-    pthread_mutex_unlock(&lock);
 }

@@ -4,21 +4,9 @@
 #include <pthread.h>
 #include <stdio.h>
 #include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/threads.h"
 #include "fs/guest/protocol.h"
 #include "fs/schema/schema.h"
-
-#define THREADS 1024 /* by thread number: the last one at a slot has it */
-
-/* What a thread's last successful LOOKUP found. */
-struct thread {
-    uint32_t pid;
-    fs_ino dir, ino;
-    uint32_t name_hash;
-    bool pairs;    /* it has asked for nothing but attributes since */
-    bool fresh;    /* it has sent no LINK since */
-    bool relinks;  /* its last LINK got ESTALE from us, */
-    uint64_t call; /* .. in this call (caller_call.id) */
-};
 
 struct count {
     fs_ino ino;
@@ -27,9 +15,9 @@ struct count {
 
 struct relay_names {
     struct node_ids *nodes;
+    struct threads *threads;
     pthread_mutex_t lock; /* guards what follows */
     GHashTable *counts;   /* a set of struct count */
-    struct thread threads[THREADS];
 };
 
 struct relay_names *relay_names_create(struct node_ids *nodes)
@@ -37,6 +25,7 @@ struct relay_names *relay_names_create(struct node_ids *nodes)
     struct relay_names *n = g_new0(struct relay_names, 1);
 
     n->nodes = nodes;
+    n->threads = threads_create();
     n->counts = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
     pthread_mutex_init(&n->lock, NULL);
     return n;
@@ -47,18 +36,9 @@ void relay_names_destroy(struct relay_names *n)
     if (!n)
         return;
     g_hash_table_unref(n->counts);
+    threads_destroy(n->threads);
     pthread_mutex_destroy(&n->lock);
     g_free(n);
-}
-
-/* The lock is held. */
-static struct thread *thread_of(struct relay_names *n, uint32_t pid)
-{
-    struct thread *t = &n->threads[pid % THREADS];
-
-    if (t->pid != pid || pid == 0)
-        *t = (struct thread){.pid = pid};
-    return t;
 }
 
 /* --- lookups that the kernel holds --- */
@@ -99,13 +79,12 @@ static fs_ino linked_by(const struct fuse_in_header *h)
     return ((const struct fuse_link_in *)(const void *)(h + 1))->oldnodeid;
 }
 
-/* Whether the kernel has looked the old name up again after our ESTALE: then the call has a path. */
-static bool is_second_try(struct relay_names *n, const struct fuse_in_header *h)
+static bool is_retry(struct relay_names *n, const struct fuse_in_header *h)
 {
-    pthread_mutex_lock(&n->lock);
-    const struct thread t = *thread_of(n, h->pid);
-    pthread_mutex_unlock(&n->lock);
-    return t.relinks && t.fresh && t.ino == linked_by(h) && t.call == caller_call((pid_t)h->pid).id;
+    const struct thread_past past = threads_get(n->threads, h->pid);
+
+    return past.link_refused && /* else /proc need not be read */
+           thread_link_try(&past, linked_by(h), caller_call((pid_t)h->pid).id) == LINK_RETRY;
 }
 
 static void answer_link(struct relay_names *n, const struct fuse_in_header *h,
@@ -113,15 +92,14 @@ static void answer_link(struct relay_names *n, const struct fuse_in_header *h,
 {
     const bool missed = h->opcode == FUSE_LINK && out->error == -ENOENT;
     const uint64_t call = missed ? caller_call((pid_t)h->pid).id : 0;
+    struct thread_past past = threads_get(n->threads, h->pid);
 
-    pthread_mutex_lock(&n->lock);
-    struct thread *t = thread_of(n, h->pid);
-    t->relinks = missed && t->fresh && t->ino == linked_by(h);
-    t->fresh = false;
-    t->call = call;
-    if (t->relinks)
+    past.link_refused = missed && thread_link_try(&past, linked_by(h), call) != LINK_UNNAMED;
+    past.link_call = call;
+    past.file.ino = 0;
+    threads_put(n->threads, &past);
+    if (past.link_refused)
         out->error = -ESTALE;
-    pthread_mutex_unlock(&n->lock);
     if (h->opcode == GUEST_RELINK && out->error == -ENOSYS)
         out->error = -ENOENT;
 }
@@ -130,12 +108,9 @@ static void answer_link(struct relay_names *n, const struct fuse_in_header *h,
 static void answer_getattr(struct relay_names *n, const struct fuse_in_header *h,
                            struct fuse_attr *a)
 {
-    if (a->nlink > 0 || S_ISDIR(a->mode))
-        return;
-    pthread_mutex_lock(&n->lock);
-    bool found = thread_of(n, h->pid)->ino == h->nodeid;
-    pthread_mutex_unlock(&n->lock);
-    if (found && caller_call((pid_t)h->pid).kind == CALL_CREATES)
+    if (a->nlink == 0 && !S_ISDIR(a->mode) &&
+        threads_get(n->threads, h->pid).file.ino == h->nodeid &&
+        caller_call((pid_t)h->pid).kind == CALL_CREATES)
         a->nlink = 1;
 }
 
@@ -146,18 +121,14 @@ static void answer_getattr(struct relay_names *n, const struct fuse_in_header *h
 static bool is_pair(struct relay_names *n, const struct fuse_in_header *h, const char *name,
                     fs_ino ino)
 {
-    const uint32_t name_hash = g_str_hash(name);
+    struct thread_past past = threads_get(n->threads, h->pid);
 
-    pthread_mutex_lock(&n->lock);
-    struct thread *t = thread_of(n, h->pid);
-    bool pair = t->pairs && t->ino == ino && (t->dir != h->nodeid || t->name_hash != name_hash);
-    if (!pair) {
-        t->dir = h->nodeid;
-        t->ino = ino;
-        t->name_hash = name_hash;
-    }
-    t->pairs = t->fresh = true;
-    pthread_mutex_unlock(&n->lock);
+    past.file = (struct thread_lookup){.dir = h->nodeid, .ino = ino};
+    g_strlcpy(past.file.name, name, sizeof(past.file.name));
+    bool pair = thread_is_second_lookup(&past, &past.file);
+    if (!pair)
+        past.first = past.file;
+    threads_put(n->threads, &past);
     return pair && caller_call((pid_t)h->pid).kind == CALL_RENAMES;
 }
 
@@ -233,13 +204,10 @@ struct relay_original relay_names_request(struct relay_names *n, struct fuse_in_
     } else if (h->opcode == FUSE_LINK) {
         struct fuse_link_in *in = (void *)(h + 1);
         in->oldnodeid = node_ids_resolve(n->nodes, h->pid, in->oldnodeid);
-        h->opcode = is_second_try(n, h) ? (uint32_t)GUEST_RELINK : (uint32_t)FUSE_LINK;
+        h->opcode = is_retry(n, h) ? (uint32_t)GUEST_RELINK : (uint32_t)FUSE_LINK;
     }
-    if (h->opcode != FUSE_LOOKUP && h->opcode != FUSE_GETATTR) {
-        pthread_mutex_lock(&n->lock);
-        thread_of(n, h->pid)->pairs = false;
-        pthread_mutex_unlock(&n->lock);
-    }
+    if (h->opcode != FUSE_LOOKUP && h->opcode != FUSE_GETATTR)
+        threads_end_pair(n->threads, h->pid);
     return was;
 }
 

@@ -54,6 +54,8 @@ int volume_link(struct volume *v UNUSED, fs_ino ino, fs_ino dir UNUSED, const ch
 
 static struct request request_of(uint32_t pid)
 {
+    if (!mount.threads)
+        mount.threads = threads_create();
     return (struct request){.d = &mount, .who = {.uid = USER, .pid = pid}};
 }
 

@@ -54,7 +54,9 @@ int volume_lookup_ref(struct volume *v UNUSED, fs_ino dir UNUSED, const char *na
 /* The answer to a LOOKUP that took so long. */
 static int look(const char *name, fs_ino ino, uint32_t type, uint64_t took_ns)
 {
-    struct daemon d = {0};
+    static struct daemon d;
+    if (!d.threads)
+        d.threads = threads_create();
     struct request r = {.d = &d, .who = {.pid = THREAD}, .began_ns = now_ns};
     struct volume_attr a = {.ino = ino, .mode = type};
     now_ns += took_ns;
