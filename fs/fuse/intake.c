@@ -20,6 +20,7 @@ struct intake {
     int device;
     int bell; /* the epoll set */
     int stop; /* an eventfd in it */
+    bool polls;
     struct busy_poll polling;
 };
 
@@ -46,7 +47,7 @@ ssize_t intake_read(struct intake *in, void *buf, size_t n)
     struct epoll_event e;
     ssize_t got;
 
-    if (busy_poll_take(&in->polling)) {
+    if (in->polls && busy_poll_take(&in->polling)) {
         ASSERT(set_bell(in, EPOLL_CTL_MOD, false) == 0);
         (void)busy_poll_wait(&in->polling, &device, 1, WINDOW_NS);
         got = read_and_switch_on(in, buf, n);
@@ -70,13 +71,15 @@ void intake_stop(struct intake *in)
     (void)eventfd_write(in->stop, 1);
 }
 
-int intake_create(int device, struct intake **ret)
+int intake_create(int device, bool polls, struct intake **ret)
 {
     struct intake *in = g_new(struct intake, 1);
     int flags = fcntl(device, F_GETFL);
 
-    *in = (struct intake){
-        .device = device, .bell = epoll_create1(EPOLL_CLOEXEC), .stop = eventfd(0, EFD_CLOEXEC)};
+    *in = (struct intake){.device = device,
+                          .polls = polls,
+                          .bell = epoll_create1(EPOLL_CLOEXEC),
+                          .stop = eventfd(0, EFD_CLOEXEC)};
     struct epoll_event stop = {.events = EPOLLIN, .data.fd = in->stop};
     if (in->bell < 0 || in->stop < 0 || flags < 0 ||
         epoll_ctl(in->bell, EPOLL_CTL_ADD, in->stop, &stop) < 0 ||

@@ -17,7 +17,7 @@
 struct intake;
 
 /* The device is borrowed, and does not block from now on. 0 or a negative errno. */
-NODISCARD int intake_create(int device, struct intake **ret);
+NODISCARD int intake_create(int device, bool polls, struct intake **ret);
 void intake_destroy(struct intake *in);
 
 /* As a read(2) of the device that blocks. */

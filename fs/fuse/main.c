@@ -78,6 +78,7 @@ static void usage(void)
         "                     network, but a crash loses up to a second of them [off]\n"
         "  -o snapdir=NAME    name of the hidden directory of snapshots; empty: none [.snap]\n"
         "  -o trust_root      root has all capabilities if /proc does not show its process [off]\n"
+        "  -o busy_poll=no    never poll; saves processor time, but each call takes longer [yes]\n"
         "  -o OPTION,...      mount options such as ro, noexec, allow_other and auto_unmount;\n"
         "                     see raftfs(1)\n"
         "  -f                 stay in the foreground\n"
@@ -277,7 +278,7 @@ static int start_client(struct program *p, const char *conf, struct errmsg *msg)
                                 .name = name,
                                 .on_session_lost = on_session_lost,
                                 .listener = cache_listener(d->cache),
-                                .polls = true};
+                                .polls = !p->options.sleeps};
     int r = client_create(&co, &d->client, msg);
 
     g_free(name);
@@ -438,7 +439,8 @@ static int mount_volume(struct program *p, struct errmsg *msg)
     if (r < 0)
         return r;
     int device = fuse_session_fd(d->session);
-    if (intake_create(device, &d->intake) < 0 || kcache_attach(d->kcache, d->volume, device) < 0)
+    if (intake_create(device, !p->options.sleeps, &d->intake) < 0 ||
+        kcache_attach(d->kcache, d->volume, device) < 0)
         return errmsg_set(msg, -ERR_IO, "out of file descriptors");
     if (evictor_create(d->session, d->nodes, d->volume, &p->evictor) < 0 ||
         kcache_start(d->kcache, d->session) < 0)

@@ -15,17 +15,28 @@
     {                                                                                              \
         text, offsetof(struct options, member), 1                                                  \
     }
-static const struct fuse_opt ours[] = {
-    OPTION("data=%s", data),          OPTION("conf=%s", conf),
-    OPTION("http=%s", http),          OPTION("log=%s", log),
-    OPTION("replicas=%u", replicas),  OPTION("fsname=%s", fsname),
-    OPTION("max_read=%u", max_read),  OPTION("writeback", writeback),
-    OPTION("remount", remount),       OPTION("-t %s", type),
-    OPTION("-f", foreground),         OPTION("-d", debug),
-    OPTION("--debug", debug),         OPTION("-h", help),
-    OPTION("--help", help),           OPTION("-V", version),
-    OPTION("--version", version),     OPTION("snapdir=%s", snapdir),
-    OPTION("trust_root", trust_root), FUSE_OPT_END};
+static const struct fuse_opt ours[] = {OPTION("data=%s", data),
+                                       OPTION("conf=%s", conf),
+                                       OPTION("http=%s", http),
+                                       OPTION("log=%s", log),
+                                       OPTION("replicas=%u", replicas),
+                                       OPTION("fsname=%s", fsname),
+                                       OPTION("max_read=%u", max_read),
+                                       OPTION("writeback", writeback),
+                                       OPTION("remount", remount),
+                                       OPTION("-t %s", type),
+                                       OPTION("-f", foreground),
+                                       OPTION("-d", debug),
+                                       OPTION("--debug", debug),
+                                       OPTION("-h", help),
+                                       OPTION("--help", help),
+                                       OPTION("-V", version),
+                                       OPTION("--version", version),
+                                       OPTION("snapdir=%s", snapdir),
+                                       OPTION("trust_root", trust_root),
+                                       OPTION("busy_poll=no", sleeps),
+                                       {"busy_poll=yes", offsetof(struct options, sleeps), 0},
+                                       FUSE_OPT_END};
 
 /* What mount(8) does to any filesystem by flags of mount(2). */
 #define DEFAULTS_CLEAR (MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_SYNCHRONOUS)

@@ -28,6 +28,7 @@ struct options {
     bool one_user; /* a node checks permissions, for one user */
     bool shared;   /* allow_other or allow_root */
     int writeback, trust_root;
+    int sleeps;    /* busy_poll=no */
     int remount;   /* only change the flags of what is mounted */
     bool fake;     /* `mount -f`: do all but mount */
 };

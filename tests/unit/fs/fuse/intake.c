@@ -43,7 +43,7 @@ static void begin(void)
     rig.kernel = ends[0];
     rig.device = ends[1];
     rig.staying = rig.ended = 0;
-    T_OK(intake_create(rig.device, &rig.in));
+    T_OK(intake_create(rig.device, true, &rig.in));
     for (unsigned i = 0; i < WORKERS; i++)
         T_OK(pthread_create(&rig.workers[i], NULL, work, NULL));
 }
