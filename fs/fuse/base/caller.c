@@ -196,13 +196,26 @@ static struct caller_call call_of(long number, uint64_t id)
     }
 }
 
+static _Atomic uint64_t hidden_calls;
+
+static struct caller_call hidden_call(void)
+{
+    hidden_calls++;
+    return (struct caller_call){CALL_UNKNOWN, 0};
+}
+
+uint64_t caller_hidden_calls(void)
+{
+    return hidden_calls;
+}
+
 struct caller_call caller_call(pid_t pid)
 {
     char line[256], *at = line;
     uint64_t id = 0, word = 0, stack = 0;
 
     if (!read_call(pid, line, sizeof(line)))
-        return (struct caller_call){CALL_UNKNOWN, 0};
+        return hidden_call();
     long number = strtol(line, &at, 10);
     for (unsigned i = 0; i < 8; i++) {
         stack = word;
@@ -211,6 +224,6 @@ struct caller_call caller_call(pid_t pid)
     }
     /* The calls of 32-bit programs have other numbers, and threads of the kernel have no stack here. */
     if (number < 0 || stack <= UINT32_MAX)
-        return (struct caller_call){CALL_UNKNOWN, 0};
+        return hidden_call();
     return call_of(number, id | 1);
 }

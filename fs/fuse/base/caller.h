@@ -45,3 +45,4 @@ struct caller_call {
         id; /* the same all through one call, and for another with the same arguments; 0: unknown */
 };
 struct caller_call caller_call(pid_t pid);
+uint64_t caller_hidden_calls(void); /* how often that was CALL_UNKNOWN */

@@ -5,6 +5,7 @@
 #include "cluster/base/version.h"
 #include "cluster/http/http.h"
 #include "cluster/http/process.h"
+#include "fs/fuse/base/caller.h"
 #include "fs/fuse/status/op_stats.h"
 #include "fs/fuse/status/writeback_status.h"
 
@@ -47,6 +48,8 @@ static void write_page(void *ctx, GString *out)
     count(&e, "raftfs_cluster_connections_total", c.reconnects, "Connections made to nodes.");
     count(&e, "raftfs_cluster_sent_bytes_total", c.bytes_out, "Bytes sent to nodes.");
     count(&e, "raftfs_cluster_received_bytes_total", c.bytes_in, "Bytes received from nodes.");
+    count(&e, "raftfs_hidden_calls_total", caller_hidden_calls(),
+          "System calls that raftfs looked for in /proc, and did not see.");
     writeback_status_metrics(m->d->volume, &e);
 }
 
