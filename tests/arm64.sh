@@ -116,7 +116,7 @@ release=$(sed -nE 's/^VERSION_CODENAME=(bookworm|trixie)$/\1/p' /etc/os-release)
 unshare --user true || skip "no user namespaces"
 [ -w /dev/fuse ] || skip "no /dev/fuse to write to"
 # shellcheck disable=SC2046 # lists of names
-install_packages $(build_packages) $(test_packages | grep -vx chromium) g++-aarch64-linux-gnu qemu-user-static
+install_packages $(build_packages) $(test_packages default) g++-aarch64-linux-gnu qemu-user-static
 
 work=${RAFTFS_ARM64:-$(mktemp -d /var/tmp/raftfs-arm64.XXXXXX)} child=
 clean_up() {

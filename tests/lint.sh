@@ -3,7 +3,7 @@
 # lint.sh - looks for bugs in code that differs from the first release: clang-tidy in its lines, and shellcheck. A line
 # that only moved does not differ. Clang's warnings count in all lines.
 #
-#   sh tests/lint.sh                    as tests/run.sh does
+#   sh tests/lint.sh                    as tests/run.sh --ci does
 #   sh tests/lint.sh build/gcc main     with the compile_commands.json there, only what differs from that commit, and
 #                                       with the static analyzer, which is too slow for everything
 #
@@ -87,6 +87,7 @@ lint() {
         [ -e "$cache/$key" ] || printf '%s\n' "$key" "$command"
     done <"$work/jobs" | xargs -r -d '\n' -n 2 -P "$(nproc)" sh tests/lint.sh --one "$build" "$cache"
 
+    cut -f 2 "$work/jobs" >"$build/linted" # for inventory.py
     cut -f 1 "$work/jobs" >"$work/keys"
     (cd "$cache" && xargs -r touch -c <"$work/keys" && xargs -r cat <"$work/keys" 2>/dev/null) | sort -u |
         awk -F: 'FILENAME != "-" { new[$0] = 1; next } /: error: |\[(clang-diagnostic-|SC[0-9])/ || ($1 ":" $2) in new' "$work/new" -

@@ -2,11 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # run.sh - installs what is missing, builds, and runs tests. The last line counts them.
 #
-#   sh tests/run.sh --quick    one build, unit tests, some seeds and a dozen shell tests: before each commit
-#   sh tests/run.sh            every test, long ones in their short form, with sanitizers and lint: what CI runs
-#   sh tests/run.sh --long     all in full, then planted bugs, soak, fuzzing and other platforms
-#   sh tests/run.sh FOLDER     only the tests of that folder, such as fs or cluster/raft; with any tier
-#   sh tests/run.sh PATTERN    only tests whose name contains PATTERN
+#   sh tests/run.sh --quick      the fast unit tests, some seeds and a dozen shell tests: before each commit
+#   sh tests/run.sh              one build, all unit tests, the course's tests, seeds, and shell tests of each feature
+#   sh tests/run.sh --ci         what CI runs after that: sanitizers, fuzzing, lint, the package, the other shell tests
+#   sh tests/run.sh --long       both in full, then planted bugs, soak, fuzzing and other platforms; run again, it leaves
+#                                out the parts that have passed on this tree
+#   sh tests/run.sh --long=PART  one of these parts
+#   sh tests/run.sh FOLDER       only the tests of that folder, such as fs or cluster/raft; with any tier
+#   sh tests/run.sh PATTERN      only tests whose name contains PATTERN
 #
 # Environment: RAFTFS_BUILD (where to build, default build/ in the checkout), RAFTFS_SEED (replays a
 # seeded test), RAFTFS_DRAW (hexadecimal: where fresh seeds come from, default the commit, so that
@@ -14,15 +17,22 @@
 # lacks exits 77 and is counted as skipped.
 set -u
 . "$(dirname "$0")/lib/prepare.sh"
-tier=default folder='' pattern=''
+. "$top/tests/lib/long.sh"
+tier=default folder='' pattern='' long_part=''
 usage() {
-    echo "usage: run.sh [--quick | --long] [FOLDER | PATTERN]" >&2
+    echo "usage: run.sh [--quick | --ci | --long] [FOLDER | PATTERN]
+       run.sh --long=PART; the parts are: $(long_parts | paste -sd ' ')" >&2
     exit 2
 }
 case ${1:-} in
---quick | --long)
+--quick | --ci | --long)
     tier=${1#--}
     shift
+    ;;
+--long=*)
+    tier=long long_part=${1#*=}
+    shift
+    [ $# = 0 ] && long_parts | grep -qxF -- "$long_part" || usage
     ;;
 esac
 case $#:${1:-} in
@@ -32,32 +42,22 @@ case $#:${1:-} in
 *) usage ;;
 esac
 part=$folder$pattern # empty: the whole tier
-. "$top/tests/lib/select.sh"
-export RAFTFS_TIER="$tier"
+case $tier:$part in
+quick:*) tiers=quick ;;
+default:) tiers='quick default' ;;
+default:*) tiers='quick default ci' ;; # a test that is asked for by name is meant, whichever of these it is in
+ci:*) tiers=ci ;;
+long:*) tiers='quick default ci long' ;;
+esac
 build=${RAFTFS_BUILD:-$top/build}
 RAFTFS_DRAW=${RAFTFS_DRAW:-$(git -C "$top" rev-parse --short=15 HEAD 2>/dev/null)}
-export RAFTFS_DRAW
-passed=0 failed=0 skipped=0
-began=$(date +%s) took= # what for, how long
-under= # a command that meson test runs under
-failures=
+export RAFTFS_DRAW RAFTFS_TIER="$tier"
+cores=$(nproc)
+. "$top/tests/lib/select.sh"
+. "$top/tests/lib/results.sh"
+. "$top/tests/lib/unpack.sh"
 
-count() { # NAME STATUS
-    case $2 in
-    0) passed=$((passed + 1)) ;;
-    77) skipped=$((skipped + 1)) ;;
-    *)
-        failed=$((failed + 1))
-        failures="$failures $1"
-        ;;
-    esac
-}
-
-took() { # WHAT: all since the last one
-    now=$(date +%s)
-    took="$took, $1 $((now - began)) s"
-    began=$now
-}
+# --- building ---
 
 # Prints the programs that these tests need, as ninja names them.
 needed() { # SUITE...
@@ -67,13 +67,48 @@ needed() { # SUITE...
         '.depends[] as $id | $all[0][] | select(.id == $id) | .filename[0] | ltrimstr($dir)' | sort -u
 }
 
-# Prints all other programs, whatever was asked for. The plain build has no use for tests that run under
-# sanitizers alone.
-others() { # SUITE...
+# Prints the programs that are no unit tests: those of the product, and what shell tests and benchmarks run.
+programs() {
     jq -r --arg dir "$(jq -r .directories.build "$build/gcc/meson-info/meson-info.json")/" \
-        '.[] | select(.type == "executable" or .type == "shared module") | .filename[0] | ltrimstr($dir)' "$build/gcc/meson-info/intro-targets.json" |
-        grep -vxF "$(tier=long folder='' pattern='' && needed "$@" | grep '^tests/')"
+        '.[] | select(.type == "executable" or .type == "shared module") | .filename[0] | ltrimstr($dir)' \
+        "$build/gcc/meson-info/intro-targets.json" |
+        grep -vxF "$(tiers='quick default ci long' folder='' pattern='' && needed unit trace | grep '^tests/')"
 }
+
+build_plain() { # SUITE...
+    targets=build.ninja # which names the programs
+    build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled || exit 1
+    targets="$(programs) $(needed "$@")"
+    build_into "$build/gcc" || exit 1
+    took build
+}
+
+# -O2 takes half as long again to compile, and runs no faster here. Where UBSan is in a conversion, gcc warns of it
+# wrongly; clang has looked at them (lint.sh).
+build_asan() {
+    targets=$(needed unit trace sim)
+    [ -z "$(tiers=quick && selected_shell)" ] ||
+        targets="$targets $(programs | grep -v '^tests/') tests/fresh/fresh tests/chaos/keeper"
+    [ -z "$targets" ] ||
+        build_into "$build/asan" -Db_sanitize=address,undefined -Db_lundef=false -Dwerror=true -Doptimization=1 \
+            -Ddebug=false '-Dc_args=-g1 -Wno-error=conversion -Wno-error=format-truncation' -Dcpp_args=-g1
+}
+
+build_tsan() {
+    targets=$(needed threads)
+    [ -z "$targets" ] || {
+        targets="$targets tests/unit/client/test_client_txn"
+        build_into "$build/tsan" -Db_sanitize=thread -Db_lundef=false
+    }
+}
+
+build_fuzz() {
+    targets=$(selected_fuzz)
+    # shellcheck disable=SC2086 # they are several
+    [ -z "$targets" ] || RAFTFS_BUILD=$build sh "$top/tests/fuzz/run.sh" --build $targets
+}
+
+# --- testing ---
 
 # Runs these tests, and prints a line for each that did not pass.
 meson_tests() { # LABEL DIR SUITE...
@@ -86,45 +121,74 @@ meson_tests() { # LABEL DIR SUITE...
     fi
     rm -f "$dir/meson-logs/testlog.json" # of an earlier run
     # shellcheck disable=SC2086
-    $under meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes 3 --timeout-multiplier 3 \
-        $names >"$dir.test.log" 2>&1
-    status=$? failed_before=$failed
-    while IFS='|' read -r name result; do
-        case $result in
-        OK | EXPECTEDFAIL) count "$label:$name" 0 ;;
-        SKIP) count "$label:$name" 77 ;;
-        *)
-            count "$label:$name" 1
-            echo "FAIL $label:$name ($result)"
-            ;;
-        esac
-    done <<END
-$(jq -r '[.name, .result] | join("|")' "$dir/meson-logs/testlog.json" 2>/dev/null)
-END
-    jq -r '"\(.duration | round) \($of):\(.name)"' --arg of "$label" "$dir/meson-logs/testlog.json" >>"$build/seconds"
+    ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes $((cores + 1)) \
+        --timeout-multiplier 3 $names >"$dir.test.log" 2>&1
+    status=$? failed_before=$(counted failed)
+    count_meson "$label" "$dir/meson-logs/testlog.json"
     [ $status -ne 0 ] || return 0
-    [ $failed -gt $failed_before ] || count "$label:meson" 1 # it ended before its tests did
+    [ "$(counted failed)" -gt "$failed_before" ] || count "$label:meson" 1 # it ended before its tests did
     # The reasons first, for the output may be cut; and none of the tests that passed.
     grep -E '^(FAILED|replay|SUMMARY|\[ +(ERROR|LINE|FAILED) +\])|runtime error' "$dir.test.log" | head -n 20
     grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$dir.test.log" | tail -n 80
 }
 
+plain_tests() { # SUITE...
+    meson_tests plain "$build/gcc" "$@"
+    took tests
+}
+
+tidy() {
+    [ -z "$part" ] || return 0
+    sh "$top/tests/tidy.sh"
+    count tidy $?
+}
+
+# Several for each core, for most of them wait most of the time; those from 700 on need two cores each.
+shell_tests() { # LABEL DIR
+    mkdir -p "$build/$1"
+    rm -f "$build/$1"/*.status
+    for group in "[1-6] $((2 * cores + 1))" "[7-9] $(((cores + 1) / 2))"; do
+        selected_shell | grep "^${group% *}" |
+            xargs -r -P "${group#* }" -I {} sh "$top/tests/lib/shell_test.sh" "$2" "$build/$1" "$top/tests/sh/{}.sh"
+    done
+    for name in $(selected_shell); do # without a status it was killed, or never begun
+        count "$1:$name" "$(cat "$build/$1/$name.status" 2>/dev/null || echo 1)" "$(cat "$build/$1/$name.seconds" 2>/dev/null)"
+    done
+}
+
+# The unit tests leave out the programs' own code, so the quick tier's shell tests run on this build, too.
+asan_tests() {
+    build_asan || {
+        count asan:build 1
+        return
+    }
+    (
+        export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
+        [ -z "$(needed unit trace sim)" ] || meson_tests asan "$build/asan" unit trace sim
+        tiers=quick
+        shell_tests asan-sh "$build/asan"
+    )
+}
+
 # The programs with threads of our own, under ThreadSanitizer. Its memory map wants little
 # randomness, which some containers do not let us take away.
-thread_tests() { # DIR
-    dir=$1
-    [ -z "$part" ] || [ -n "$(selected_meson "$build/gcc" threads)" ] || return 0
-    targets="tests/unit/client/test_client_txn $(needed threads)"
-    build_into "$dir" -Db_sanitize=thread -Db_lundef=false || return 1
-    setarch -R true 2>/dev/null && under='setarch -R'
-    if $under "$dir/tests/unit/client/test_client_txn" 2>&1 | grep 'unexpected memory mapping'; then
-        count tsan 77
-    else
-        # GLib's own allocator hands memory from thread to thread unseen.
-        G_SLICE=always-malloc TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1 \
-            meson_tests tsan "$dir" threads
-    fi
-    under=
+tsan_tests() {
+    [ -n "$(needed threads)" ] || return 0
+    build_tsan || {
+        count tsan:build 1
+        return
+    }
+    (
+        under=
+        setarch -R true 2>/dev/null && under='setarch -R'
+        if $under "$build/tsan/tests/unit/client/test_client_txn" 2>&1 | grep 'unexpected memory mapping'; then
+            count tsan 77
+        else
+            # GLib's own allocator hands memory from thread to thread unseen.
+            export G_SLICE=always-malloc TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1
+            meson_tests tsan "$build/tsan" threads
+        fi
+    )
 }
 
 fuzz_tests() {
@@ -141,125 +205,73 @@ fuzz_tests() {
     done
 }
 
-# Five at a time, for most of them wait most of the time; those from 700 on need the machine. The last
-# comes first: 601 waits longer than others, and would do so alone at the end.
-shell_tests() {
-    mkdir -p "$build/sh"
-    rm -f "$build"/sh/*.status
-    for group in '[1-6] 5' '[7-9] 1'; do
-        selected_shell | grep "^${group% *}" | sort -r |
-            xargs -r -P "${group#* }" -I {} sh "$top/tests/lib/shell_test.sh" "$build" "$top/tests/sh/{}.sh"
-    done
-    for name in $(selected_shell); do # without a status it was killed, or never begun
-        count "sh:$name" "$(cat "$build/sh/$name.status" 2>/dev/null || echo 1)"
-    done
+# --- the tiers ---
+
+# Sanitizers run the tests of the lower tiers, too.
+with_lower_tiers() { (tiers="quick default $tiers" && "$@"); }
+
+# In the order in which they are needed. The tests that need one build it again, and report why that fails.
+other_builds() {
+    renice -n 19 -p "$(exec sh -c 'echo $PPID')" # $$ is not this subshell
+    for release in d97c76f 1709617a 8a6a4542; do sh "$top/tests/lib/release.sh" "$build/gcc" $release; done
+    for variant in asan tsan fuzz; do with_lower_tiers build_$variant; done
+}
+
+lint_and_package() {
+    timeout -k 20 3600 sh "$top/tests/package.sh"
+    echo $? >"$build/package.status"
+    nice -n 19 sh "$top/tests/lint.sh" "$build/gcc"
+    echo $? >"$build/lint.status"
+}
+
+default_tier() { # SUITE...
+    build_plain "$@"
+    tidy
+    plain_tests "$@"
+    shell_tests sh "$build/gcc"
     took shell
 }
 
-# Debian 12 has promtool only in the package of the server, which installing would start.
-unpack_promtool() {
-    PATH=$PATH:$build/promtool/usr/bin
-    command -v promtool >/dev/null && return
-    mkdir -p "$build/promtool" && (
-        cd "$build/promtool" && { apt-get -qq download promtool || apt-get -qq download prometheus; } &&
-            dpkg-deb -x ./prom*.deb . && rm ./prom*.deb
-    ) >/dev/null 2>&1 || echo "promtool cannot be had: the alert rules are not evaluated"
-}
-
-# Installing samba would start smbd, too. Its libraries come with smbclient, and must have the same version.
-unpack_samba() {
-    [ ! -x /usr/sbin/smbd ] || ! ls /usr/lib/*/samba/vfs/shadow_copy2.so >/dev/null 2>&1 || return 0
-    version=$(dpkg-query -W -f '${Version}' samba-libs)
-    [ ! -e "$build/samba/$version" ] || return 0
-    rm -rf "$build/samba" && mkdir "$build/samba" && (
-        cd "$build/samba" && apt-get -qq download "samba=$version" "samba-vfs-modules=$version" &&
-            for deb in ./*.deb; do dpkg-deb -x "$deb" . && rm "$deb" || exit 1; done && touch "$version"
-    ) >/dev/null 2>&1 || echo "smbd cannot be had: the recipe for Samba is not tested"
-}
-
-plain_tests() { # SUITE...
-    targets=build.ninja # which names the programs
-    build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled || exit 1
-    targets="$(others unit trace) $(needed "$@")"
-    build_into "$build/gcc" || exit 1
-    took build
+# Shell tests mostly wait, so all that only computes is done meanwhile.
+ci_tier() { # SUITE...
+    unpack_servers
+    build_plain "$@"
+    rm -f "$build/package.status" "$build/lint.status"
     if [ -z "$part" ]; then
-        sh "$top/tests/tidy.sh"
-        count tidy $?
+        other_builds >"$build/other-builds.log" 2>&1 &
+        builds=$!
+        lint_and_package >"$build/lint.log" 2>&1 &
     fi
-    meson_tests plain "$build/gcc" "$@"
-    took tests
-}
-
-sanitizer_tests() {
-    targets=$(needed unit trace sim)
-    if [ -z "$part" ] || [ -n "$targets" ]; then
-        # -O2 takes half as long again to compile, and runs no faster here. Where UBSan is in a conversion, gcc
-        # warns of it wrongly; clang has looked at them (lint.sh).
-        build_into "$build/asan" -Db_sanitize=address,undefined -Db_lundef=false -Dwerror=true -Doptimization=1 \
-            -Ddebug=false '-Dc_args=-g1 -Wno-error=conversion -Wno-error=format-truncation' -Dcpp_args=-g1 || exit 1
-        ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 \
-            meson_tests asan "$build/asan" unit trace sim
-        took asan
-    fi
-    thread_tests "$build/tsan" || count tsan:build 1
-    took tsan
-    fuzz_tests
-    took fuzz
-}
-
-# Lint and the package take what the waiting of shell tests leaves of the processors.
-shell_tests_lint_and_package() {
-    nice -n 19 sh "$top/tests/lint.sh" "$build/gcc" >"$build/lint.log" 2>&1 &
-    lint=$!
-    timeout -k 20 2400 sh "$top/tests/package.sh" >"$build/package.log" 2>&1 &
-    package=$!
-    shell_tests
-    wait "$lint"
-    count lint $?
+    [ "$tier" = ci ] || tidy
+    shell_tests sh "$build/gcc"
+    took shell
+    plain_tests "$@"
+    [ -n "$part" ] || wait "$builds"
+    took 'the rest of the builds'
+    for kind in asan tsan fuzz; do
+        with_lower_tiers ${kind}_tests
+        took $kind
+    done
+    [ -z "$part" ] || return 0
+    wait
     cat "$build/lint.log"
-    wait "$package"
-    count package $?
-    cat "$build/package.log"
+    for name in package lint; do count $name "$(cat "$build/$name.status" 2>/dev/null || echo 1)"; done
     took 'the rest of lint and package'
 }
 
-long_runs() {
-    sh "$top/tests/mutate/run.sh"
-    count planted-bugs $?
-    took 'planted bugs'
-    RAFTFS_BIN=$build/gcc sh "$top/tests/sim/soak" 600
-    count soak $?
-    for name in $(selected_fuzz); do
-        RAFTFS_BUILD=$build sh "$top/tests/fuzz/run.sh" "$name" 30
-        count "fuzz-30s:$name" $?
-    done
-    took 'soak and fuzzing'
-    if [ "$(id -u)" = 0 ]; then RAFTFS_TIER=default sh "$top/tests/platforms.sh"; else (exit 77); fi
-    count platforms $?
-    took platforms
-}
-
 # shellcheck disable=SC2046 # they are several
-install_packages $(build_packages) $(test_packages) || exit 1
-mkdir -p "$build"
-: >"$build/seconds"
-if [ "$tier" = quick ]; then
-    plain_tests unit trace sim quick lint
-    shell_tests
-else
-    unpack_promtool
-    unpack_samba
-    plain_tests plain sim course lint
-    sanitizer_tests
-    if [ -n "$part" ]; then shell_tests; else shell_tests_lint_and_package; fi
-    [ "$tier" != long ] || [ -n "$part" ] || long_runs
-fi
-
-if [ -z "$part" ]; then
-    echo "took: ${took#, }; the slowest tests, in seconds:"
-    sort -rn "$build/seconds" | head -n 10
-fi
-[ -z "$failures" ] || echo "failed:$failures"
-echo "$passed passed, $failed failed, $skipped skipped"
-[ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
+install_packages $(build_packages) $(test_packages "$tiers") || exit 1
+begin_results "$tier"
+case $tier:$part in
+quick:*) default_tier unit trace sim quick lint ;;
+default:) default_tier unit trace sim quick lint plain course ;;
+default:*) unpack_servers && default_tier unit trace sim quick lint plain course ;;
+ci:*) ci_tier unit trace sim plain course ;;
+long:) run_long_parts ;;
+long:*) ci_tier unit trace sim lint plain course ;;
+esac
+[ -n "$part" ] || print_times
+[ "$tier:$part" != default: ] ||
+    echo "left to \`sh tests/run.sh --ci\`: $(tiers=ci && selected_shell | wc -l) shell tests," \
+        "$(selected_fuzz | wc -l) fuzz targets, more seeds, the sanitizers, lint and the package"
+print_counts

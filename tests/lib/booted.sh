@@ -62,7 +62,7 @@ shell_tests() { # NUMBER...
     systemctl stop mnt-kv.automount mnt-kv.mount 'raftfsd@*' || fail "stop"
     mkdir -p /opt/build/sh
     for number; do
-        RAFTFS_SH_TIMEOUT=900 sh "$here/shell_test.sh" /opt/build "$here/../sh/$number"-*.sh
+        RAFTFS_SH_TIMEOUT=900 sh "$here/shell_test.sh" /opt/build/gcc /opt/build/sh "$here/../sh/$number"-*.sh
     done
     [ "$(cat /opt/build/sh/*.status | grep -cx 0)" = $# ] || exit 1
 }

@@ -3,7 +3,7 @@
 #
 # Sets nothing but: top (the checkout), targets (nothing). Functions:
 #   build_packages            prints the packages that building and running need: those of cluster/debian/control
-#   test_packages             prints what the tests need besides: those of tests/packages
+#   test_packages TIERS       prints what the tests of these tiers need besides: those of tests/packages
 #   install_packages NAME...  those that are not installed, by apt-get
 #   build_into DIR OPTION...  meson setup with these options, and ninja of $targets or all. The log, DIR.log, is shown
 #                             only if it fails. mold, where installed, links the test programs in a tenth of the time
@@ -19,7 +19,12 @@ build_packages() {
     echo fuse3
 }
 
-test_packages() { grep -v '^#' "$top/tests/packages"; }
+test_packages() {
+    case " $1 " in
+    *' ci '*) cat "$top/tests/packages" ;;
+    *) sed '/^# The tiers ci and long/,$d' "$top/tests/packages" ;;
+    esac | grep '^[^#]'
+}
 
 install_packages() {
     missing=

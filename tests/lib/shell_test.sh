@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # shell_test.sh - runs one shell test for tests/run.sh and says how it went.
 #
-#   shell_test.sh BUILD FILE    leaves BUILD/sh/NAME.log and, with its exit status, NAME.status
+#   shell_test.sh BIN LOGS FILE    with the programs of the build directory BIN; leaves NAME.log, NAME.seconds and, with
+#                                  its exit status, NAME.status in LOGS
 set -u
-build=$1 file=$2
+bin=$1 logs=$2 file=$3
 name=$(basename "$file" .sh)
-log=$build/sh/$name.log
+log=$logs/$name.log label=${logs##*/}:$name
 began=$(date +%s)
 # A mount namespace that is made meanwhile, by `ip netns exec` or for a new Debian, has copies of the mounts around
 # it, and a raftfs lives as long as one of these. So each test keeps its mounts to itself.
@@ -14,17 +15,26 @@ set -- sh "$file"
 ! unshare -m true 2>/dev/null || set -- sh "$(dirname "$0")/own_mounts.sh" "$@"
 limit=240
 [ "${RAFTFS_TIER:-}" != long ] || limit=3600
-RAFTFS_BIN=$build/gcc timeout -k 20 "${RAFTFS_SH_TIMEOUT:-$limit}" "$@" >"$log" 2>&1
+# A daemon has no terminal to which a sanitizer could report, and the test may not notice its end.
+reports=$(mktemp -d) && chmod 1777 "$reports" || exit 1
+trap 'rm -rf "$reports"' EXIT
+[ -z "${ASAN_OPTIONS:-}" ] ||
+    export ASAN_OPTIONS="$ASAN_OPTIONS:log_path=$reports/asan" UBSAN_OPTIONS="${UBSAN_OPTIONS:-}:log_path=$reports/ubsan"
+RAFTFS_BIN=$bin timeout -k 20 "${RAFTFS_SH_TIMEOUT:-$limit}" "$@" >"$log" 2>&1
 status=$?
-echo $status >"$build/sh/$name.status"
+if grep -qs 'ERROR: \|runtime error' "$reports"/*; then
+    status=1
+    { echo "== sanitizers" && cat "$reports"/* | head -n 24; } >>"$log"
+fi
 seconds=$(($(date +%s) - began))
-echo "$seconds sh:$name" >>"$build/seconds"
+echo $seconds >"$logs/$name.seconds"
+echo $status >"$logs/$name.status"
 case $status in
-0) echo "ok   sh:$name ($seconds s)" ;;
-77) echo "skip sh:$name: $(tail -n 1 "$log")" ;;
+0) echo "ok   $label ($seconds s)" ;;
+77) echo "skip $label: $(tail -n 1 "$log")" ;;
 *)
     # What the test said comes before the logs of its daemons.
-    echo "FAIL sh:$name (exit $status); its output ends:
+    echo "FAIL $label (exit $status); its output ends:
 $({ sed '/^== /,$d' "$log" | tail -n 15; sed -n '/^== /,$p' "$log" | tail -n 25; } | sed 's/^/    /')"
     ;;
 esac

@@ -3,9 +3,13 @@
 # Tier: ci. Folders: fs/writeback
 # A write-back mount is killed at random moments under PostgreSQL, which commits, creates and drops tables and makes
 # checkpoints. The server recovers with each commit that it acknowledged, and its checksums and indexes are right.
+# PostgreSQL is the installed one, or that which run.sh has unpacked.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/writeback.sh"
 programs=$(find /usr/lib/postgresql/*/bin/postgres 2>/dev/null | sort -V | tail -n 1)
+if [ -z "$programs" ] && cp -r "$bin/../postgresql/usr" . 2>/dev/null; then # the server's user may not reach the build
+    programs=$(find "$T"/usr/lib/postgresql/*/bin/postgres)
+fi
 [ -n "$programs" ] || skip "no PostgreSQL"
 PATH=${programs%/*}:$PATH
 mkdir home

@@ -19,8 +19,8 @@ tests_for() { # WAY
 }
 for way in ${WAYS:-all first}; do
     say "RAFTFS_WRITEBACK=$way"
-    mkdir -p "$way/sh" && ln -s "$bin" "$way/gcc" && tests_for "$way" >"$way/tests" || fail "no tests"
-    RAFTFS_WRITEBACK=$way xargs -d '\n' -n 1 -P 4 sh "$top/tests/lib/shell_test.sh" "$T/$way" <"$way/tests"
+    mkdir -p "$way/sh" && tests_for "$way" >"$way/tests" || fail "no tests"
+    RAFTFS_WRITEBACK=$way xargs -d '\n' -n 1 -P 4 sh "$top/tests/lib/shell_test.sh" "$bin" "$T/$way/sh" <"$way/tests"
     same "$(cat "$way"/sh/*.status | wc -l)" "$(wc -l <"$way/tests")" "tests that have ended"
 done
 failed=$(grep -vxlE '0|77' ./*/sh/*.status)

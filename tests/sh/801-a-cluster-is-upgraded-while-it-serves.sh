@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/node
 # A cluster of a release (the first, or $RELEASE) is upgraded node by node, then its mounts, while both are written to.
-# The programs of that release are built out of git, once for each build directory (a minute).
 release=${RELEASE:-d97c76f}
 case $release in
 d97c76f) its_level=1 refusal="speaks protocol" ;;
@@ -14,23 +13,11 @@ need_fuse
 git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null ||
     skip "this clone has no commit $release: it is not whole"
 
-build_release() {
-    [ -x "$1/mr/raftfs-task" ] && return 0
-    mkdir -p "$1.source" && git -C "$top" archive "$release" | tar -x -C "$1.source" || return 1
-    # 1709617a cannot mount with libfuse 3.15 or later, which has no option "atime".
-    [ "$release" != 1709617a ] || sed -i 's/"noatime", "atime"/"noatime", "noatime"/' "$1.source/fs/fuse/options.c"
-    CC="$(command -v ccache) ${CC:-cc}" meson setup "$1" "$1.source" -Doptimization=0 -Ddebug=false \
-        -Dwarning_level=0 && ninja -C "$1" raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task
-}
 say "the programs of $release"
-mkdir -p "$bin/released"
-exec 8>"$bin/released/lock"
-flock 8
-build_release "$bin/released/$release" >"$T/build.txt" 2>&1 || {
+sh "$top/tests/lib/release.sh" "$bin" "$release" >"$T/build.txt" 2>&1 || {
     tail -n 20 "$T/build.txt"
     fail "build $release"
 }
-flock -u 8
 present=$PATH
 released=$bin/released/$release
 released=$released/fs/fuse:$released:$released/cluster/ctl:$PATH

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+# long.sh - the parts of `run.sh --long`. Sourced by run.sh, whose variables and functions it uses.
+#
+# A part that has passed leaves a file in BUILD/long/TREE, so that a run of hours can be interrupted and continued.
+#
+#   long_parts       prints their names, in the order in which they run
+#   run_long_parts   runs $long_part if it is set, or else all that have not passed on this tree
+
+# shellcheck shell=sh disable=SC2154 # run.sh sets them
+
+long_parts() {
+    echo tests
+    grep -c '^bug: ' "$top/tests/mutate/bugs" | awk '{ for (i = 1; i <= $1; i += 50) print "bugs-" i }'
+    printf '%s\n' soak fuzz debian13 debian12 testing arm64 boot
+}
+
+run_long_part() { # PART
+    case $1 in
+    tests) ci_tier unit trace sim lint plain course ;;
+    bugs-*)
+        sh "$top/tests/mutate/run.sh" "${1#*-}-$((${1#*-} + 49))"
+        count "$1" $?
+        ;;
+    soak)
+        build_plain sim
+        RAFTFS_BIN=$build/gcc sh "$top/tests/sim/soak" 600
+        count soak $?
+        ;;
+    fuzz)
+        build_plain sim
+        for name in $(selected_fuzz); do
+            RAFTFS_BUILD=$build sh "$top/tests/fuzz/run.sh" "$name" 30
+            count "fuzz-30s:$name" $?
+        done
+        ;;
+    *)
+        if [ "$(id -u)" = 0 ]; then
+            RAFTFS_TIER=default sh "$top/tests/platforms.sh" "$1"
+        else
+            echo "skip $1: run as root, to make new systems"
+            (exit 77)
+        fi
+        count "$1" $?
+        ;;
+    esac
+}
+
+run_long_parts() {
+    # Outside a clone nothing tells whether the tree has changed, so each run has its own name.
+    tree=$({ git -C "$top" rev-parse HEAD && git -C "$top" diff HEAD || date; } 2>/dev/null | sha256sum | cut -c 1-16)
+    mkdir -p "$build/long/$tree"
+    for this in ${long_part:-$(long_parts)}; do
+        if [ -z "$long_part" ] && [ -e "$build/long/$tree/$this" ]; then
+            echo "=== $this has passed on this tree"
+            count "$this" 0
+            continue
+        fi
+        echo "=== $this"
+        rm -f "$build/long/$tree/$this"
+        before="$(counted failed) $(counted passed)"
+        run_long_part "$this"
+        took "$this"
+        [ "$(counted failed)" != "${before% *}" ] || [ "$(counted passed)" = "${before#* }" ] ||
+            touch "$build/long/$tree/$this"
+    done
+}

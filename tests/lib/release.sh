@@ -1,0 +1,17 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# release.sh BUILD COMMIT - builds the programs of a release out of git in BUILD/released/COMMIT, unless they are there.
+# That takes a minute.
+set -u
+top=$(cd "$(dirname "$0")/../.." && pwd)
+release=$2 dir=$1/released/$2
+mkdir -p "$dir.source" || exit 1
+exec 8>"$dir.lock"
+flock 8
+[ ! -e "$dir/built" ] || exit 0
+rm -rf "$dir"
+git -C "$top" archive "$release" | tar -x -C "$dir.source" || exit 1
+# 1709617a cannot mount with libfuse 3.15 or later, which has no option "atime".
+[ "$release" != 1709617a ] || sed -i 's/"noatime", "atime"/"noatime", "noatime"/' "$dir.source/fs/fuse/options.c"
+CC="$(command -v ccache) ${CC:-cc}" meson setup "$dir" "$dir.source" -Doptimization=0 -Ddebug=false -Dwarning_level=0 &&
+    ninja -C "$dir" raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task && touch "$dir/built"

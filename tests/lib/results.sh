@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+# results.sh - what a run of run.sh has found. Sourced by run.sh, which sets $build.
+#
+# BUILD/TIER.results has a line "RESULT SECONDS NAME" for each test. RESULT is passed, failed or skipped; or
+# skipped-case for a case of a unit test, which is not counted. inventory.py reads these files.
+#
+#   begin_results TIER             empties that file
+#   count NAME STATUS [SECONDS]    adds a test, by its exit status; also from a subshell
+#   count_meson LABEL LOG          adds the tests of meson's testlog.json, and prints those that did not pass
+#   counted RESULT                 prints how many tests have it
+#   took WHAT                      names the time since the last call
+#   print_times, print_counts      the latter fails if a test did, or if none passed
+
+# shellcheck shell=sh disable=SC2154 # run.sh sets it
+began=$(date +%s) times=
+
+begin_results() {
+    results=$build/$1.results
+    mkdir -p "$build" && : >"$results"
+}
+
+count() {
+    case $2 in
+    0) echo "passed ${3:-0} $1" ;;
+    77) echo "skipped ${3:-0} $1" ;;
+    *) echo "failed ${3:-0} $1" ;;
+    esac >>"$results"
+}
+
+count_meson() {
+    jq -r --arg kind "$1" '
+        "\($kind):\(.name | sub(".* / "; ""))" as $name |
+        "\({OK: "passed", EXPECTEDFAIL: "passed", SKIP: "skipped"}[.result] // "failed") \(.duration | round) \($name)",
+        ([.stdout + .stderr | strings | scan("\\[  SKIPPED \\] (\\w+)\n")[0]] | unique[] | "skipped-case 0 \($name)/\(.)")
+        ' "$2" | tee -a "$results" | awk '$1 == "failed" { print "FAIL " $3 } $1 == "skipped" { print "skip " $3 }'
+}
+
+counted() { grep -c "^$1 " "$results"; }
+
+took() {
+    now=$(date +%s)
+    times="$times, $1 $((now - began)) s"
+    began=$now
+}
+
+print_times() {
+    echo "took: ${times#, }; the slowest tests, in seconds:"
+    cut -d ' ' -f 2- "$results" | sort -rn | head -n 10
+}
+
+print_counts() {
+    awk '$1 == "failed" { names = names " " $3 } END { if (names) print "failed:" names }' "$results"
+    echo "$(counted passed) passed, $(counted failed) failed, $(counted skipped) skipped"
+    [ "$(counted failed)" = 0 ] && [ "$(counted passed)" != 0 ]
+}

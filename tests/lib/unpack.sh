@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+# unpack.sh - programs that tests need from packages whose installation would start a server. They are unpacked into
+# BUILD/NAME instead. Sourced by run.sh, which sets $build.
+#
+#   unpack_servers   promtool, which it adds to PATH; smbd (sh/241); PostgreSQL (sh/395)
+
+# shellcheck shell=sh disable=SC2154 # run.sh sets it
+
+unpack() { # NAME PACKAGE...
+    into=$build/$1
+    shift
+    [ "$(cat "$into/packages" 2>/dev/null)" != "$*" ] || return 0
+    rm -rf "$into" && mkdir -p "$into" && (
+        cd "$into" && apt-get -qq download "$@" &&
+            for deb in ./*.deb; do dpkg-deb -x "$deb" . && rm "$deb" || exit 1; done && echo "$*" >packages
+    ) >/dev/null 2>&1
+}
+
+unpack_servers() {
+    # Debian 12 has it only in the package of the server.
+    PATH=$PATH:$build/promtool/usr/bin
+    command -v promtool >/dev/null || unpack promtool promtool || unpack promtool prometheus ||
+        echo "promtool cannot be had: the alert rules are not evaluated"
+
+    # Samba's libraries come with smbclient, and must have the same version.
+    version=$(dpkg-query -W -f '${Version}' samba-libs)
+    { [ -x /usr/sbin/smbd ] && ls /usr/lib/*/samba/vfs/shadow_copy2.so >/dev/null 2>&1; } ||
+        unpack samba "samba=$version" "samba-vfs-modules=$version" ||
+        echo "smbd cannot be had: the recipe for Samba is not tested"
+
+    # Its libraries come with postgresql-client.
+    version=$(find /usr/lib/postgresql/*/bin/psql | cut -d / -f 5 | sort -n | tail -n 1)
+    [ -x "/usr/lib/postgresql/$version/bin/postgres" ] ||
+        unpack postgresql "postgresql-$version" "postgresql-client-$version" ||
+        echo "PostgreSQL cannot be had: it is not tested on a write-back mount"
+}
