@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <sys/xattr.h>
 #include "cluster/base/log.h"
+#include "cluster/base/size.h"
 #include "fs/acl/acl.h"
 
 #define LIMIT_MAX (UINT64_C(1) << 62)
@@ -43,23 +44,12 @@ static bool is_of_users(enum quota_limit which)
 /* Digits; for bytes perhaps a binary unit; perhaps a newline or NUL. */
 static int parse_limit(enum quota_limit which, struct bytes text, uint64_t *ret)
 {
-    static const char units[] = "KMGTP";
-    uint64_t value = 0;
-    size_t at = 0;
     if (text.n && (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\0'))
         text.n--;
-    for (; at < text.n && g_ascii_isdigit(text.p[at]); at++)
-        value = value > LIMIT_MAX / 10 ? LIMIT_MAX + 1 : value * 10 + (uint64_t)(text.p[at] - '0');
-    const char *unit = is_of_bytes(which) && at + 1 == text.n && text.p[at]
-                           ? strchr(units, g_ascii_toupper((char)text.p[at]))
-                           : NULL;
-    unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
-    if (at == 0 || (at < text.n && !unit))
+    if (!is_of_bytes(which) && text.n && !g_ascii_isdigit(text.p[text.n - 1]))
         return -EINVAL;
-    if (value > LIMIT_MAX >> shift)
-        return -ERANGE;
-    *ret = value << shift;
-    return 0;
+    int err = size_parse(text, LIMIT_MAX, ret);
+    return err == -ERR_TOO_BIG ? -ERANGE : -err_errno(err);
 }
 
 int64_t quota_getxattr(struct volume *v, fs_ino ino, const char *name, void *value, size_t n)
