@@ -35,8 +35,8 @@ def read(path):
         assert f.read() == SCRIPT
 
 def link(path):
-    os.link(path, f"{B}/link{os.getpid()}")
-    os.unlink(f"{B}/link{os.getpid()}")
+    os.link(path, f"{B}/aside/link{os.getpid()}")
+    os.unlink(f"{B}/aside/link{os.getpid()}")
 
 def there_and_back(path):
     aside = f"{B}/aside/{os.getpid()}"

@@ -119,15 +119,17 @@ static void answer_getattr(struct relay_names *n, const struct fuse_in_header *h
 /* Whether this is the second LOOKUP of a rename(2) whose first one found the same inode. The kernel would take the two
  * for links of one file, and do nothing; but another mount may have moved it in between. */
 static bool is_pair(struct relay_names *n, const struct fuse_in_header *h, const char *name,
-                    fs_ino ino)
+                    const struct fuse_entry_out *found)
 {
     struct thread_past past = threads_get(n->threads, h->pid);
+    struct thread_lookup now = {.dir = h->nodeid, .ino = found->nodeid};
 
-    past.file = (struct thread_lookup){.dir = h->nodeid, .ino = ino};
-    g_strlcpy(past.file.name, name, sizeof(past.file.name));
-    bool pair = thread_is_second_lookup(&past, &past.file);
+    g_strlcpy(now.name, name, sizeof(now.name));
+    bool pair = thread_is_second_lookup(&past, &now);
     if (!pair)
-        past.first = past.file;
+        past.first = now;
+    if (!S_ISDIR(found->attr.mode)) /* link(2) goes on to the directories of the new name */
+        past.file = now;
     threads_put(n->threads, &past);
     return pair && caller_call((pid_t)h->pid).kind == CALL_RENAMES;
 }
@@ -168,8 +170,7 @@ static uint64_t answer_entry(struct relay_names *n, const struct fuse_in_header 
                                  .name = name,
                                  .ino = out->nodeid,
                                  .is_dir = S_ISDIR(out->attr.mode),
-                                 .apart =
-                                     h->opcode == FUSE_LOOKUP && is_pair(n, h, name, out->nodeid)};
+                                 .apart = h->opcode == FUSE_LOOKUP && is_pair(n, h, name, out)};
     bool keeps;
 
     count_lookup(n, e.ino);
