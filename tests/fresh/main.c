@@ -79,8 +79,7 @@ static void end(struct fresh *f)
         wrong(f, f->paths[!f->changer], strerror(errno), "an empty directory");
 }
 
-static NORETURN void play_all(struct fresh *f, uint64_t seed, const char *a, const char *b,
-                              unsigned rounds)
+static void play_all(struct fresh *f, uint64_t seed, const char *a, const char *b, unsigned rounds)
 {
     const char *command = getenv("RAFTFS_REPLAY");
     g_autofree char *own = g_strdup_printf("fresh %s %s %u", a, b, rounds);
@@ -92,7 +91,6 @@ static NORETURN void play_all(struct fresh *f, uint64_t seed, const char *a, con
     for (f->round = 1; f->round <= rounds; f->round++)
         play(f);
     end(f);
-    exit(0);
 }
 
 int main(int argc, char **argv)
@@ -112,8 +110,10 @@ int main(int argc, char **argv)
     for (unsigned i = 0; i < players; i++) {
         pid_t pid = fork();
         ASSERT(pid >= 0);
-        if (pid == 0)
+        if (pid == 0) {
             play_all(&the, seed + i, a, b, rounds);
+            return 0;
+        }
     }
     while (wait(&status) > 0)
         failed |= status != 0;
