@@ -76,15 +76,21 @@ static void status_judge(struct survey *s, unsigned timeout_ms)
         s->groups.config = &s->owners.reply;
 }
 
-/* Asks where the groups live, and for the records: the leader, or without one the node that has
- * applied most of group 0. */
-static void ask_places(struct survey *s, unsigned timeout_ms)
+/* The leader, or without one the node that has applied most of group 0. NULL: none has answered. */
+static const struct surveyed *best_node(const struct survey *s)
 {
     const struct surveyed *best = s->leader;
-    struct errmsg msg;
     for (unsigned i = 0; i < s->n && !s->leader; i++)
         if (s->seen[i].group && (!best || s->seen[i].group->applied > best->group->applied))
             best = &s->seen[i];
+    return best;
+}
+
+/* Asks that node where the groups live, and for the records. */
+static void ask_places(struct survey *s, unsigned timeout_ms)
+{
+    const struct surveyed *best = best_node(s);
+    struct errmsg msg;
     if (best && places_ask(s->client, best->answer->node, timeout_ms, &s->places_arena, &s->places,
                            &msg) == 0)
         status_groups_place(&s->groups, &s->places);
@@ -127,20 +133,20 @@ struct addresses {
 
 static bool missed_a_member(const struct survey *s, const struct addresses *asked)
 {
-    for (uint32_t i = 0; i < s->members.reply.n_members; i++) {
-        uint32_t id = s->members.reply.members[i].node;
+    const struct members *m = s->leader ? &s->members : &s->members_guess;
+    for (uint32_t i = 0; i < m->reply.n_members; i++) {
+        uint32_t id = m->reply.members[i].node;
         const struct status_node *n = status_node(&s->groups, id);
         bool tried = n && n->reply;
         for (unsigned k = 0; k < asked->n && !tried; k++)
-            tried = asked->nodes[k] == id &&
-                    strcmp(asked->at[k], members_address(&s->members, id)) == 0;
+            tried = asked->nodes[k] == id && strcmp(asked->at[k], members_address(m, id)) == 0;
         if (!tried)
             return true;
     }
     return false;
 }
 
-/* True: some member was not asked, or not at the address that the leader knows. */
+/* True: some member was not asked, or not at the address that best_node knows. It may be the leader. */
 static bool survey_once(struct client *c, unsigned timeout_ms, struct survey *s)
 {
     struct errmsg msg;
@@ -189,7 +195,7 @@ void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret)
     unsigned n_conf = client_nodes(c, conf, NODES_MAX);
     /* The client tries an address that it has learnt only after the old one has failed again. */
     for (unsigned tries = 0; survey_once(c, timeout_ms, ret) && tries < 2; tries++) {
-        (void)!client_learn_nodes(c, ret->leader->answer->node, NULL);
+        (void)!client_learn_nodes(c, best_node(ret)->answer->node, NULL);
         survey_finish(ret);
     }
     uint64_t until_ns = clock_mono_ns() + SETTLE_MS * UINT64_C(1000000);
