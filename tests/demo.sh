@@ -50,6 +50,7 @@ gather_text() {
 began=$(date +%s)
 echo "== a cluster of three nodes, mutual TLS 1.3 on loopback"
 cluster_start 3
+await_level cluster # by then each group has a leader, or status would fail
 show "raftfsctl -c $T/cluster/admin.conf status"
 
 echo
