@@ -157,6 +157,14 @@ static void read_all(struct course *c, const struct generic_run *run)
     }
 }
 
+static uint64_t longest_log(const struct course *c)
+{
+    uint64_t longest = 0;
+    for (unsigned i = 1; i <= c->n; i++)
+        longest = MAX(longest, log_bytes(c, i));
+    return longest;
+}
+
 void generic(struct course *c, const struct generic *g)
 {
     struct generic_run run = {.g = g, .stopped = true};
@@ -169,6 +177,9 @@ void generic(struct course *c, const struct generic *g)
     c->each = wake_clerks;
     for (unsigned round = 0; round < g->rounds; round++) {
         one_round(c, &run);
+        /* A log that was held back when the writes ended is cut only once they go on. */
+        for (unsigned more = 0; more < 3 && g->log_max && longest_log(c) > g->log_max; more++)
+            one_round(c, &run);
         for (unsigned i = 1; g->log_max && i <= c->n; i++)
             CHECK(c->s, log_bytes(c, i) <= g->log_max,
                   "the log of node %u is %" G_GUINT64_FORMAT " bytes long", i, log_bytes(c, i));
