@@ -20,7 +20,7 @@ raftfsctl init cluster --nodes 5 --port "$(free_port 5)" >init.log || fail "init
 sed -i "s/^heal-after .*/heal-after ${after}s/" cluster/n?.conf
 echo "log-share 0" | tee -a cluster/n?.conf >/dev/null # a log from the start would stand in for snapshots
 nodes_start 5
-wait_for 60 status '.config > 0 and .shards_moving == 0' || fail "no groups"
+await_shards
 cluster_mount mnt || fail "mount"
 began=$(now)
 for i in $(seq $(((mb + 3) / 4))); do

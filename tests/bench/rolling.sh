@@ -13,8 +13,8 @@ need_fuse
 mib=${1:-1024} rounds=${2:-3} down=${3:-2}
 cluster_start 3
 cluster_mount mnt || fail "mount"
-settled() { ctl status --json | jq -e '.config > 0 and .shards_moving == 0'; }
-wait_for 60 settled && ctl health --wait >/dev/null || fail "the cluster does not settle"
+await_shards
+ctl health --wait >/dev/null || fail "the cluster does not settle"
 
 cat >load.py <<'PY'
 import os, sys, time

@@ -9,8 +9,7 @@ need_fuse
 for tool in getfattr python3; do command -v $tool >/dev/null || skip "no $tool"; done
 export LC_ALL=C
 cluster_start 3
-config() { ctl config --json | jq -er "$1"; }
-wait_for 30 config '.config > 0 and .moving == []' || fail "the groups get no shards"
+await_shards
 ctl cert add reader --read-only >/dev/null || fail "cert add"
 cluster_mount "$T/a" -o writeback && cluster_mount "$T/b" && guest_mount reader || fail "mount"
 

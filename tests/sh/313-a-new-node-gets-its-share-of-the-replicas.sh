@@ -6,6 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 groups=4
 cluster_start 3
+await_shards
 all_lead() { ctl status --json | jq -e '[.groups[] | select(.gid > 0 and .leader > 0 and .shards > 0)] | length == 4' >/dev/null; }
 wait_for 30 all_lead || fail "no groups: $(ctl status)"
 for i in $(seq 0 20 240); do ctl put "$i:key" "value $i" || fail "put"; done

@@ -12,7 +12,7 @@ raftfsctl init cluster --nodes 5 --port "$(free_port 5)" >init.log || fail "init
 grep -qx "heal-after 30m" cluster/n1.conf || fail "a new cluster does not heal"
 sed -i 's/^heal-after .*/heal-after 4s/' cluster/n?.conf
 nodes_start 5
-wait_for 60 status '.config > 0 and .shards_moving == 0' || fail "no groups"
+await_shards
 shards=$(seq 0 13 255)
 for shard in $shards; do ctl put "$shard:key" "value-$shard" || fail "put"; done
 

@@ -23,7 +23,7 @@ sed 's/^heal-after .*/heal-after 30/' cluster/n1.conf >wrong.conf
 expect_fail raftfsd -c wrong.conf -- "heal-after: expected never, or a number with a unit"
 sed -i 's/^heal-after .*/heal-after 3s/' cluster/n?.conf
 nodes_start 5
-wait_for 60 status '.config > 0 and .shards_moving == 0' || fail "no groups"
+await_shards
 ctl status | grep -qx "zones a: n1, n2; b: n3, n4; c: n5" || fail "status: $(ctl status)"
 ctl group create >/dev/null || fail "group create"
 wait_for 20 is_spread || fail "not spread: $(ctl status)"

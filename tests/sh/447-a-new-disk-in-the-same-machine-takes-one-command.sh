@@ -10,7 +10,7 @@ address=127.0.0.1:$((first + 1))
 raftfsctl init cluster --nodes 3 --port "$first" --zone a=n1 --zone b=n2 --zone c=n3 >init.log || fail "init"
 sed -i 's/^heal-after .*/heal-after 2h/' cluster/n?.conf
 nodes_start 3
-wait_for 60 status '.config > 0 and .shards_moving == 0' || fail "no groups"
+await_shards
 shards=$(seq 0 25 255)
 for shard in $shards; do ctl put "$shard:key" "value-$shard" || fail "put"; done
 

@@ -9,6 +9,7 @@ groups=2
 size=$(by_tier 1 3)
 cluster_start "$size"
 await_level cluster
+await_shards
 cluster_mount m || fail "mount"
 take() { sync m/d && ctl snapshot take "$1" >/dev/null && cp -r m/d "$1" || fail "snapshot $1"; }
 

@@ -20,6 +20,7 @@ is_shared() { # WHEN
 groups=2
 cluster_start 1
 await_level cluster
+await_shards
 cluster_mount m || fail "mount"
 head -c $bytes /dev/urandom >data && mkdir m/d && cp data m/d/source && sync m/d/source || fail "write"
 ctl backup backups >/dev/null || fail "backup"

@@ -6,8 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 cluster_start 5
-arrived() { ctl config --json | jq -e '.config > 0 and .moving == []'; }
-wait_for 30 arrived || fail "the groups have not got their shards: $(ctl config)"
+await_shards
 cluster_mount mnt || fail "mount"
 
 say "forty files in directories of their own, which lie in different shards, large enough to be read nearby"

@@ -25,6 +25,8 @@
 #   node_come I COMMAND...          runs the raftfsctl node command that makes node I, starts I meanwhile
 #   cluster_mount DIR [OPTIONS]     that cluster on DIR; as a guest with all files if $RAFTFS_GUESTS has DIR's name
 #   await_level DIR                 waits until the new cluster or private store in $T/DIR has its newest feature level
+#   await_shards                    waits until the groups of a new cluster have all their shards; until then no
+#                                   group can join or leave
 #   guest_mount NAME [OPTIONS]      the same on the directory NAME, with the certificate of that name
 #   unmount DIR
 #   mount_pid DIR                   prints the process that serves DIR, which was just mounted by this name
@@ -196,6 +198,8 @@ embedded_mount() {
 await_level() {
     raftfsctl -c "$T/$1/admin.conf" health --wait=60s >"$T/.level" 2>&1 || fail "health --wait: $(cat "$T/.level")"
 }
+shards_have_arrived() { ctl status --json | jq -e '.config > 0 and .shards_moving == 0'; }
+await_shards() { wait_for 90 shards_have_arrived || fail "the groups get no shards: $(ctl status)"; }
 
 tmpfs_mount() {
     [ "$(id -u)" = 0 ] || skip "run as root, to mount a small tmpfs"
