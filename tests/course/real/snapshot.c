@@ -18,27 +18,40 @@ static uint64_t sum_of(struct real *c, const char *counter_name)
     return sum;
 }
 
-static void fill(struct real *c, unsigned n_nodes)
+/* Returns the index of the last entry. */
+static uint64_t fill(struct real *c, unsigned n_nodes)
 {
+    uint64_t index = 0;
     for (unsigned i = 0; i < FLUSH_WITH; i++)
-        one_of_bytes(c, n_nodes, true, BIG);
+        index = one_of_bytes(c, n_nodes, true, BIG);
+    return index;
 }
 
-/* So that one that is cut off needs a snapshot: what is on its way to it when the cut comes arrives
- * when it joins, and that is as much as a leader sends ahead. */
-static void fill_past(struct real *c, unsigned n_nodes)
+/* Have all nodes that run and are connected dropped this entry from their logs? */
+static bool is_cut(struct real *c, uint64_t index)
 {
-    fill(c, n_nodes);
-    fill(c, n_nodes);
+    struct group_status s;
+    for (unsigned i = 1; i <= c->n; i++)
+        if (c->pid[i] && !c->cut[i] && (!status_of(c, i, &s) || s.first <= index))
+            return false;
+    return true;
 }
 
 static void wait_cut(struct real *c)
 {
     struct deadline d = within(SETTLE_WITHIN_MS);
-    struct group_status s;
-    for (unsigned i = 1; i <= c->n; i++)
-        while (c->pid[i] && !c->cut[i] && (!status_of(c, i, &s) || s.first <= 1))
-            tick(c, d, "state stores are flushed and logs are cut");
+    while (!is_cut(c, 1))
+        tick(c, d, "state stores are flushed and logs are cut");
+}
+
+/* So that one that is cut off needs a snapshot: what is on its way to it when the cut comes arrives
+ * when it joins, and that is as much as a leader sends ahead. So the logs must be cut beyond that. */
+static void fill_past(struct real *c, unsigned n_nodes)
+{
+    uint64_t sent_ahead = fill(c, n_nodes);
+    struct deadline d = within(SETTLE_WITHIN_MS);
+    for (; !is_cut(c, sent_ahead); tick(c, d, "logs are cut beyond what was sent ahead"))
+        one_of_bytes(c, n_nodes, true, BIG);
 }
 
 static void TestSnapshotBasic3D(struct real *c)
@@ -167,8 +180,7 @@ static void TestSnapshotRPC4C(struct real *c)
     increment(c, 1);
     cut(c, away);
     increment(c, 49);
-    fill_past(c, 2);
-    wait_cut(c); /* a silent minority holds nobody's log back */
+    fill_past(c, 2); /* a silent minority holds nobody's log back */
     join(c, away);
     one(c, 3, true);
     CHECK(c, counter_of(c, away, "snapshots_installed") > 0, "no snapshot was installed");
