@@ -35,7 +35,7 @@ def read(path):
         assert f.read() == SCRIPT
 
 def link(path):
-    os.link(path, f"{B}/aside/link{os.getpid()}")
+    os.link(path, f"{B}/to-aside/link{os.getpid()}")
     os.unlink(f"{B}/aside/link{os.getpid()}")
 
 def there_and_back(path):
@@ -126,6 +126,7 @@ for path in "aside", "dir", "r", "p/swapped/sub", "q/swapped/sub":
 for path in "read", "written", "p/swapped/sub/f", "q/swapped/sub/f":
     save(f"{A}/{path}")
 replace_symlink()
+os.symlink("aside", f"{A}/to-aside")
 failed = False
 for scene, (change, paths, table, processes) in SCENES.items():
     wrong = multiprocessing.SimpleQueue()

@@ -128,7 +128,7 @@ static bool is_pair(struct relay_names *n, const struct fuse_in_header *h, const
     bool pair = thread_is_second_lookup(&past, &now);
     if (!pair)
         past.first = now;
-    if (!S_ISDIR(found->attr.mode)) /* link(2) goes on to the directories of the new name */
+    if (S_ISREG(found->attr.mode)) /* link(2) goes on to look up the path of the new name */
         past.file = now;
     threads_put(n->threads, &past);
     return pair && caller_call((pid_t)h->pid).kind == CALL_RENAMES;
