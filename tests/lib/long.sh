@@ -45,9 +45,16 @@ run_long_part() { # PART
     esac
 }
 
+# What decides the result of a part: the tree, and what this user may do.
+tree_and_rights() (
+    id -u
+    [ ! -w /dev/fuse ] || echo fuse
+    cd "$top" && git rev-parse HEAD && git diff HEAD && git ls-files -oz --exclude-standard | xargs -0r sha256sum
+)
+
 run_long_parts() {
     # Outside a clone nothing tells whether the tree has changed, so each run has its own name.
-    tree=$({ git -C "$top" rev-parse HEAD && git -C "$top" diff HEAD || date; } 2>/dev/null | sha256sum | cut -c 1-16)
+    tree=$({ tree_and_rights || date; } 2>/dev/null | sha256sum | cut -c 1-16)
     mkdir -p "$build/long/$tree"
     for this in ${long_part:-$(long_parts)}; do
         if [ -z "$long_part" ] && [ -e "$build/long/$tree/$this" ]; then

@@ -49,6 +49,8 @@ print_times() {
 }
 
 print_counts() {
+    [ "$(counted skipped-case)" = 0 ] ||
+        echo "$(counted skipped-case) single cases of unit tests were skipped: grep skipped-case $results"
     awk '$1 == "failed" { names = names " " $3 } END { if (names) print "failed:" names }' "$results"
     echo "$(counted passed) passed, $(counted failed) failed, $(counted skipped) skipped"
     [ "$(counted failed)" = 0 ] && [ "$(counted passed)" != 0 ]

@@ -4,6 +4,7 @@
 # DIR/.snap on a private store: programs read a snapshot as they read the tree then, and change nothing in it.
 . "$(dirname "$0")/lib.sh"
 need_fuse
+command -v rsync >/dev/null || skip "no rsync"
 need_git
 for tool in getfattr setfacl sqlite3 python3; do command -v $tool >/dev/null || skip "no $tool"; done
 export LC_ALL=C
@@ -80,9 +81,7 @@ options='--posix --sparse --xattrs --acls'
 # shellcheck disable=SC2086
 mkdir mnt/unpacked && tar c $options -C $old . | tar xp $options -C mnt/unpacked || fail "tar"
 is_as_before mnt/unpacked "what tar unpacked"
-if command -v rsync >/dev/null; then
-    rsync -aH $old/dir $old/hard synced && same "$(stat -c %h synced/hard)" 2 "links after rsync -H" || fail "rsync"
-fi
+rsync -aH $old/dir $old/hard synced && same "$(stat -c %h synced/hard)" 2 "links after rsync -H" || fail "rsync"
 
 say "nothing in it changes"
 for change in "touch $old/new" "touch $old/large" "truncate -s 0 $old/large" "chmod 600 $old/large" "rm $old/large" \

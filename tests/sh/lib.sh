@@ -177,6 +177,7 @@ has_writeback() {
 }
 # Runs raftfs OPTIONS DIR.
 mount_with() { # DIR OPTIONS...
+    need_fuse
     dir=$1
     shift
     mkdir -p "$dir"
@@ -306,6 +307,7 @@ cluster_mount() {
     mount_with "$dir" -o conf="$T/cluster/$mount_as.conf" "$@"
 }
 guest_mount() {
+    need_fuse
     name=$1
     shift
     mkdir -p "$name" && mounts="$mounts $T/$name"
