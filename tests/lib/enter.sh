@@ -41,6 +41,7 @@ mount --rbind /sys sys
 mount --rbind /dev dev
 mount -t tmpfs -o mode=755 tmpfs run
 [ -e etc/hosts ] || echo "127.0.0.1 localhost $(uname -n)" >etc/hosts
+[ -L etc/mtab ] || ln -sf ../proc/self/mounts etc/mtab # made at boot; fusermount3 reads it
 mkdir run/old
 pivot_root . run/old
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
