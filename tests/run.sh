@@ -75,13 +75,16 @@ programs() {
         grep -vxF "$(tiers='quick default ci long' folder='' pattern='' && needed unit trace | grep '^tests/')"
 }
 
-build_plain() { # SUITE...
+build_plain() { # SUITE...: the programs, and the tests of these suites
     targets=build.ninja # which names the programs
     build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled || exit 1
-    targets="$(programs) $(needed "$@")"
+    targets="$(programs) $([ $# = 0 ] || needed "$@")"
     build_into "$build/gcc" || exit 1
     took build
 }
+
+# Lowers the priority of the subshell that calls it. $$ is not that subshell.
+yield_cpu() { renice -n 19 -p "$(exec sh -c 'echo $PPID')"; }
 
 # -O2 takes half as long again to compile, and runs no faster here. Where UBSan is in a conversion, gcc warns of it
 # wrongly; clang has looked at them (lint.sh).
@@ -212,7 +215,7 @@ with_lower_tiers() { (tiers="quick default $tiers" && "$@"); }
 
 # In the order in which they are needed. The tests that need one build it again, and report why that fails.
 other_builds() {
-    renice -n 19 -p "$(exec sh -c 'echo $PPID')" # $$ is not this subshell
+    yield_cpu
     for release in d97c76f 1709617a 8a6a4542; do sh "$top/tests/lib/release.sh" "$build/gcc" $release; done
     for variant in asan tsan fuzz; do with_lower_tiers build_$variant; done
 }
@@ -224,12 +227,18 @@ lint_and_package() {
     echo $? >"$build/lint.status"
 }
 
+# Shell tests mostly wait, so the unit tests are built meanwhile.
 default_tier() { # SUITE...
-    build_plain "$@"
+    build_plain
     tidy
-    plain_tests "$@"
+    targets=$(needed "$@")
+    [ -z "$targets" ] || { yield_cpu >/dev/null && build_into "$build/gcc"; } 2>/dev/null &
     shell_tests sh "$build/gcc"
     took shell
+    wait
+    [ -z "$targets" ] || build_into "$build/gcc" || exit 1
+    took 'the rest of the build'
+    plain_tests "$@"
 }
 
 # Shell tests mostly wait, so all that only computes is done meanwhile.
