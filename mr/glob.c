@@ -70,7 +70,7 @@ static int fail(struct walk *w, int no, const char *path)
 
 static bool is_late(const struct walk *w)
 {
-    return clock_mono_ns() / 1000000 >= w->until_ms;
+    return clock_mono_ms() >= w->until_ms;
 }
 
 static int too_late(struct walk *w)
@@ -592,7 +592,7 @@ int glob_list(const struct glob_request *q, struct glob_listing *ret, struct err
         .steps = l.steps,
         .seen = g_hash_table_new(g_str_hash, g_str_equal),
         .skipped = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL),
-        .until_ms = clock_mono_ns() / 1000000 + q->time_ms,
+        .until_ms = clock_mono_ms() + q->time_ms,
         .msg = msg,
         .todo = g_ptr_array_new_with_free_func(free_place),
     };

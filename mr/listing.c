@@ -144,7 +144,7 @@ static int compare(const struct glob_request *q, const struct glob_listing *befo
 int listing_take(const struct glob_request *q, struct glob_listing *ret, struct errmsg *msg)
 {
     struct glob_listing before = {0};
-    uint64_t until_ms = clock_mono_ns() / 1000000 + q->time_ms;
+    uint64_t until_ms = clock_mono_ms() + q->time_ms;
     for (unsigned tries = 1, quiet = 0;; tries++) {
         struct glob_listing now;
         const char *path = NULL;
@@ -167,7 +167,7 @@ int listing_take(const struct glob_request *q, struct glob_listing *ret, struct 
         }
         if (change < 0)
             rc = errmsg_set(msg, err_from_errno(-change), "input: %s", strerror(-change));
-        else if (tries == TRIES_MAX || clock_mono_ns() / 1000000 >= until_ms)
+        else if (tries == TRIES_MAX || clock_mono_ms() >= until_ms)
             rc = errmsg_set(msg, -ERR_CONFIG,
                             "input: %s: files keep moving, so some could be read twice or not at "
                             "all (write snapshot: yes, or try again when they rest)",

@@ -158,7 +158,7 @@ allow() { # FOLDER: sets $allowed
     uses '\b(setlocale|g_option_context_parse)\(' \
         $(sources cluster fs mr | grep '\.[ch]$' | grep -v base/command_line.c) >"$list"
     complain_of "programs stay in the C locale; use command_line_parse" <"$list"
-    uses '\b(time|clock_gettime|getrandom|clock_mono_ns|clock_wall_ns)\(' \
+    uses '\b(time|clock_gettime|getrandom|clock_mono_[nm]s|clock_deadline|clock_wall_ns)\(' \
         $(sources cluster/raft cluster/kv cluster/node | grep '\.[ch]$' | grep -v '_uv') |
         grep -v '\(->\|\.\)\(clock\|mono\|wall\)' >"$list"
     complain_of "time or chance not through the node's environment" <"$list"

@@ -31,11 +31,6 @@ static bool is_canceled(const struct moment *m)
     return m->cancel && __atomic_load_n(&m->cancel->fired, __ATOMIC_ACQUIRE);
 }
 
-static uint64_t now_ms(void)
-{
-    return clock_mono_ns() / 1000000;
-}
-
 /* --- taking ----------------------------------------------------------------------------------- */
 
 static void ask(struct moment *m, const struct capture_step *step)
@@ -51,7 +46,7 @@ static int take(struct moment *m, struct errmsg *msg)
 {
     struct capture_step step;
     for (;;) {
-        capture_next(&m->capture, now_ms(), &step);
+        capture_next(&m->capture, clock_mono_ms(), &step);
         switch (step.what) {
         case CAPTURE_ASK:
             ask(m, &step);
@@ -129,7 +124,7 @@ int moment_take(struct client *c, struct client_cancel *cancel, struct moment **
     g_mutex_init(&m->lock);
     g_cond_init(&m->ends);
     rng_seed_os(&m->rng);
-    capture_init(&m->capture, nodes, n, client_shards(c), &m->rng, now_ms());
+    capture_init(&m->capture, nodes, n, client_shards(c), &m->rng, clock_mono_ms());
     err = take(m, msg);
     if (err < 0) {
         moment_free(m);
@@ -242,7 +237,7 @@ static int nobody_has_it(const struct moment *m, unsigned shard, struct errmsg *
 static int read_piece(struct moment *m, const struct msg_moment_read *read, struct arena *a,
                       struct msg_moment_rows *ret, struct errmsg *msg)
 {
-    uint64_t until = now_ms() + READ_LIMIT_MS;
+    uint64_t until = clock_mono_ms() + READ_LIMIT_MS;
     for (;;) {
         unsigned places[NODES_MAX], n = sources(m, read->shard, places);
         int err = n > 0 ? -ERR_UNREACHABLE : nobody_has_it(m, read->shard, msg);
@@ -255,7 +250,7 @@ static int read_piece(struct moment *m, const struct msg_moment_read *read, stru
             if (err == -ERR_NOT_FOUND || err == -ERR_NO_SPACE)
                 forget_source(m, read->shard, places[i], err);
         }
-        if (n == 0 || now_ms() >= until)
+        if (n == 0 || clock_mono_ms() >= until)
             return err;
         g_usleep(PAUSE_US);
     }

@@ -16,6 +16,17 @@ uint64_t clock_mono_ns(void); /* CLOCK_MONOTONIC: for durations and deadlines */
 uint64_t clock_boot_ns(void);
 uint64_t clock_wall_ns(void); /* CLOCK_REALTIME since 1970: for people and time stamps; may jump */
 
+static inline uint64_t clock_mono_ms(void)
+{
+    return clock_mono_ns() / 1000000;
+}
+
+/* What clock_mono_ns will be so many milliseconds from now. */
+static inline uint64_t clock_deadline(uint64_t ms)
+{
+    return clock_mono_ns() + ms * 1000000;
+}
+
 /* A time in nanoseconds as system calls take it. */
 static inline struct timespec clock_timespec(uint64_t ns)
 {

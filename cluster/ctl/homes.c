@@ -11,11 +11,6 @@
 
 #define TELL_MS 10000
 
-static uint64_t in_ms(unsigned ms)
-{
-    return clock_mono_ns() + ms * UINT64_C(1000000);
-}
-
 void homes_finish(struct homes *h)
 {
     members_finish(&h->members);
@@ -24,7 +19,7 @@ void homes_finish(struct homes *h)
 
 int homes_look(struct client *c, struct homes *h, struct errmsg *msg)
 {
-    int err = members_ask(c, in_ms(TELL_MS), &h->members, msg);
+    int err = members_ask(c, clock_deadline(TELL_MS), &h->members, msg);
     if (err < 0)
         return err;
     arena_reset(&h->arena);
@@ -93,7 +88,7 @@ int homes_ask(struct client *c, const struct home *to, struct errmsg *msg)
     for (unsigned i = 0; i < to->n; i++)
         nodes[i].node = to->nodes[i];
     enc_group_home(&e, &m);
-    return members_tell(c, MSG_group_home, enc_view(&e), in_ms(TELL_MS), msg);
+    return members_tell(c, MSG_group_home, enc_view(&e), clock_deadline(TELL_MS), msg);
 }
 
 void homes_hint(struct client *c, uint64_t deadline_ns)

@@ -18,11 +18,6 @@ struct vacate {
     struct balance plan; /* the groups as they shall live; the nodes that may take a replica */
 };
 
-static uint64_t in_ms(unsigned ms)
-{
-    return clock_mono_ns() + ms * UINT64_C(1000000);
-}
-
 static bool has(const struct group_member *all, uint32_t n, uint32_t node)
 {
     for (uint32_t i = 0; i < n; i++)
@@ -149,7 +144,7 @@ static bool is_copying(struct vacate *d)
 
 static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
 {
-    uint64_t deadline_ns = in_ms(timeout_s * 1000);
+    uint64_t deadline_ns = clock_deadline(timeout_s * 1000);
     unsigned least = UINT32_MAX;
     for (;;) {
         int err = vacate_look(d, msg);
@@ -163,14 +158,14 @@ static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
                    d->node, d->mode == VACATE_MOVE ? ": it moves to another node" : "");
             (void)fflush(stdout);
             (void)is_copying(d);
-            deadline_ns = in_ms(timeout_s * 1000);
+            deadline_ns = clock_deadline(timeout_s * 1000);
         }
         least = MIN(least, left);
         err = send_all_away(d, msg);
         if (err < 0)
             return err;
         if (clock_mono_ns() >= deadline_ns && is_copying(d))
-            deadline_ns = in_ms(timeout_s * 1000);
+            deadline_ns = clock_deadline(timeout_s * 1000);
         else if (clock_mono_ns() >= deadline_ns)
             return errmsg_set(
                 msg, -ERR_TIMEOUT,

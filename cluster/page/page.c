@@ -41,14 +41,9 @@ struct page {
     bool stop;           /* lock */
 };
 
-static uint64_t now_ms(void)
-{
-    return clock_mono_ns() / 1000000;
-}
-
 static bool is_watched(const struct page *p) /* lock */
 {
-    return p->watched_ms > 0 && now_ms() - p->watched_ms < WATCHED_MS;
+    return p->watched_ms > 0 && clock_mono_ms() - p->watched_ms < WATCHED_MS;
 }
 
 /* --- the history on disk ---------------------------------------------------------------------- */
@@ -105,7 +100,7 @@ static void look(struct page *p, bool watched)
     struct json docs[DOCUMENTS];
     struct survey s;
     survey_take(p->client, ANSWER_MS, &s);
-    if (load_samples_add(p->history, now_ms(), s.nodes, s.n))
+    if (load_samples_add(p->history, clock_mono_ms(), s.nodes, s.n))
         save_history(p);
     for (int i = 0; i < DOCUMENTS; i++) {
         json_init(&docs[i]);
@@ -136,14 +131,15 @@ static void *look_on(void *arg)
     struct page *p = arg;
     pthread_mutex_lock(&p->lock);
     while (!p->stop) {
-        uint64_t began = now_ms();
+        uint64_t began = clock_mono_ms();
         bool watched = is_watched(p);
         pthread_mutex_unlock(&p->lock);
         look(p, watched);
         pthread_mutex_lock(&p->lock);
         /* A person who begins to look does not wait for the next step of the history. */
         for (uint64_t due;
-             !p->stop && now_ms() < (due = began + (is_watched(p) ? LOOK_MS : LOAD_STEP_MS));) {
+             !p->stop &&
+             clock_mono_ms() < (due = began + (is_watched(p) ? LOOK_MS : LOAD_STEP_MS));) {
             struct timespec until = clock_timespec(due * 1000000);
             (void)pthread_cond_clockwait(&p->changed, &p->lock, CLOCK_MONOTONIC, &until);
         }
@@ -159,7 +155,7 @@ static void fill(void *ctx, GString *out)
     const struct shown *s = ctx;
     struct page *p = s->page;
     pthread_mutex_lock(&p->lock);
-    p->watched_ms = now_ms();
+    p->watched_ms = clock_mono_ms();
     g_string_append_len(out, s->json.text->str, (gssize)s->json.text->len);
     pthread_cond_signal(&p->changed);
     pthread_mutex_unlock(&p->lock);

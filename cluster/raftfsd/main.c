@@ -124,8 +124,8 @@ static void on_log(void *ctx, int level, const char *text)
 {
     struct daemon *d = ctx;
     uint64_t suppressed;
-    if (level > (int)d->conf.log_level || !log_gate_pass(d->gate, clock_mono_ns() / 1000000u,
-                                                         (enum log_level)level, text, &suppressed))
+    if (level > (int)d->conf.log_level ||
+        !log_gate_pass(d->gate, clock_mono_ms(), (enum log_level)level, text, &suppressed))
         return;
     if (suppressed > 0)
         log_event((enum log_level)level, "%s suppressed=%" PRIu64, text, suppressed);

@@ -18,11 +18,6 @@
 #define UNACKED_MS           10000
 #define LOCAL_SEND_BYTES     KIB(512)
 
-static uint64_t now_ms(void)
-{
-    return clock_mono_ns() / 1000000u;
-}
-
 /* --- one connection --------------------------------------------------------------------------- */
 
 static GQueue *life_queue(struct uv_conn *c)
@@ -52,7 +47,7 @@ struct uv_conn *conn_create(struct net_uv *n, bool dialed, enum stage stage)
     c->stage = stage;
     c->dialed = dialed;
     c->fd = -1;
-    c->born_ms = now_ms();
+    c->born_ms = clock_mono_ms();
     c->life_link.data = c->dirty_link.data = c->more_link.data = c;
     g_queue_push_tail_link(life_queue(c), &c->life_link);
     if (!dialed)
@@ -329,7 +324,7 @@ void net_uv_flush(struct net_uv *n)
 
 void net_uv_tick(struct net_uv *n)
 {
-    uint64_t now = now_ms();
+    uint64_t now = clock_mono_ms();
     struct uv_conn *c;
     while (n->young.head && (c = n->young.head->data)->born_ms + HANDSHAKE_TIMEOUT_MS <= now) {
         if (c->dialed)

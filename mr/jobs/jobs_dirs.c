@@ -57,7 +57,7 @@ static int read_dirs(struct jobs_overlay *o)
             p[i].key.n == KEY_REGISTRY_HEAD + 8 ? get_be64(p[i].key.p + KEY_REGISTRY_HEAD) : 0;
         g_hash_table_add(o->dirs, g_memdup2(&ino, sizeof ino));
     }
-    o->dirs_ms = clock_mono_ns() / 1000000;
+    o->dirs_ms = clock_mono_ms();
     pthread_mutex_unlock(&o->lock);
     return 0;
 }
@@ -66,7 +66,7 @@ bool jobs_lists_dir(struct jobs_overlay *o, fs_ino dir)
 {
     pthread_mutex_lock(&o->lock);
     bool found = g_hash_table_contains(o->dirs, &dir);
-    bool old = clock_mono_ns() / 1000000 - o->dirs_ms > DIRS_MS;
+    bool old = clock_mono_ms() - o->dirs_ms > DIRS_MS;
     pthread_mutex_unlock(&o->lock);
     if (!old || read_dirs(o) < 0)
         return found;

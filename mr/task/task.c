@@ -71,7 +71,7 @@ void task_send(enum task_frame type, struct bytes payload)
 
 void task_progress(struct task *t, bool force)
 {
-    uint64_t now = clock_mono_ns() / 1000000;
+    uint64_t now = clock_mono_ms();
     if (!force && now - t->told_ms < PROGRESS_MS)
         return;
     t->told_ms = now;

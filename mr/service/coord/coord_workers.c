@@ -7,11 +7,6 @@
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-static uint64_t now_ms(void)
-{
-    return clock_mono_ns() / 1000000;
-}
-
 struct coord_worker *coord_worker_of(const struct coord *c, uint32_t node)
 {
     for (guint i = 0; i < c->workers->len; i++) {
@@ -71,12 +66,12 @@ static void see_worker(struct coord *c, uint32_t node, const struct worker_recor
         w->node = node;
         w->beat = r->beat;
         w->incarnation = r->incarnation;
-        w->seen_ms = now_ms();
+        w->seen_ms = clock_mono_ms();
         g_ptr_array_add(c->workers, w);
     } else if (w->beat != r->beat || w->incarnation != r->incarnation) {
         w->beat = r->beat;
         w->incarnation = r->incarnation;
-        w->seen_ms = now_ms();
+        w->seen_ms = clock_mono_ms();
         w->fresh = true;
     }
     w->slots = r->slots;
@@ -88,7 +83,7 @@ static void see_worker(struct coord *c, uint32_t node, const struct worker_recor
  * as half a lease, however long it was. */
 static void ask_again(struct coord *c)
 {
-    uint64_t now = now_ms(), away = now - c->asked_ms, most = c->s->o.lease_ms / 2;
+    uint64_t now = clock_mono_ms(), away = now - c->asked_ms, most = c->s->o.lease_ms / 2;
     for (guint i = 0; i < c->workers->len && away > most; i++)
         ((struct coord_worker *)c->workers->pdata[i])->seen_ms += away - most;
     c->asked_ms = now;
@@ -115,7 +110,7 @@ void coord_wake_workers(struct coord *c)
 {
     for (guint i = 0; i < c->workers->len; i++) {
         struct coord_worker *w = c->workers->pdata[i];
-        w->seen_ms = now_ms();
+        w->seen_ms = clock_mono_ms();
         w->fresh = false;
     }
 }

@@ -59,7 +59,7 @@ GArray *job_snapshot_renewals(void)
 
 int job_snapshot_renew(struct coord *c, uint64_t number, struct bytes name)
 {
-    uint64_t now = clock_mono_ns() / 1000000;
+    uint64_t now = clock_mono_ms();
     for (guint i = c->renewals->len; i-- > 0;) {
         const struct renewal *r = &g_array_index(c->renewals, struct renewal, i);
         if (r->until_ms <= now)

@@ -14,7 +14,7 @@
 
 void attempt_touch(struct attempt *a)
 {
-    a->progress_ms = clock_mono_ns() / 1000000;
+    a->progress_ms = clock_mono_ms();
 }
 
 bool attempt_has_space(const struct attempt *a, uint64_t bytes)

@@ -41,11 +41,6 @@ struct process {
     uint8_t *buf;
 };
 
-static uint64_t now_ms(void)
-{
-    return clock_mono_ns() / 1000000;
-}
-
 static void close_fd(int *fd)
 {
     if (*fd >= 0)
@@ -291,10 +286,10 @@ static void process_drain_rest(struct process *p, int which)
 static void process_ask_to_end(struct process *p)
 {
     if (!p->killed_ms) {
-        p->killed_ms = now_ms();
+        p->killed_ms = clock_mono_ms();
         kill(p->pid, SIGTERM);
         kill(p->pid, SIGCONT);
-    } else if (now_ms() - p->killed_ms > GRACE_MS) {
+    } else if (clock_mono_ms() - p->killed_ms > GRACE_MS) {
         kill(-p->pid, SIGKILL);
         kill(p->pid, SIGKILL);
     }
@@ -303,7 +298,7 @@ static void process_ask_to_end(struct process *p)
 static void check_stuck(struct process *p)
 {
     struct attempt *a = p->a;
-    uint64_t idle = now_ms() - a->progress_ms;
+    uint64_t idle = clock_mono_ms() - a->progress_ms;
     if (p->killed_ms || idle < a->spec->timeout_ms)
         return;
     p->timed_out = true;
