@@ -2,7 +2,7 @@
 version_arg = '-DRAFTFS_VERSION="@0@"'.format(meson.project_version())
 base_lib = static_library('base',
   'addr.c', 'arena.c', 'buf.c', 'busy_poll.c', 'clock.c', 'codec.c', 'conf.c', 'direct_write.c', 'disk_posix.c', 'duration.c', 'err.c', 'fd_write.c', 'identity.c', 'json.c', 'key_text.c', 'level.c',
-  'command_line.c', 'log.c', 'log_syslog.c', 'resolve.c', 'msg.c', 'nearest.c', 'program.c', 'refusal.c', 'rng.c', 'size.c',
+  'command_line.c', 'log.c', 'log_syslog.c', 'resolve.c', 'msg.c', 'nearest.c', 'program.c', 'refusal.c', 'rng.c', 'size.c', 'thread.c',
   'proto/delegation.c', 'proto/heal_state.c', 'placement.c', 'proto/scrub.c', 'proto/snapshot.c', 'proto/zones.c',
   'tls.c', 'tls_der.c', 'tls_pem.c', 'tlsgen.c',
   c_args: version_arg,

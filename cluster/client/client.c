@@ -8,7 +8,6 @@
 int client_create(const struct client_options *o, struct client **ret, struct errmsg *msg)
 {
     struct client *c = g_new0(struct client, 1);
-    pthread_condattr_t attr;
     int r;
 
     c->options = *o;
@@ -19,11 +18,8 @@ int client_create(const struct client_options *o, struct client **ret, struct er
     g_queue_init(&c->abandoned);
     c->outstanding = g_array_new(FALSE, FALSE, sizeof(struct client_write));
     pthread_mutex_init(&c->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&c->changed, &attr);
-    pthread_cond_init(&c->keeper_work, &attr);
-    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&c->changed, NULL);
+    pthread_cond_init(&c->keeper_work, NULL);
 
     r = client_cancel_init(&c->keeper_cancel);
     if (r == 0)

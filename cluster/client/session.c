@@ -4,20 +4,14 @@
  * session alive and sees cancelled requests through to their answer.
  */
 #include "cluster/base/rng.h"
+#include "cluster/base/thread.h"
 #include "cluster/client/impl.h"
 
 /* Waits for a moment; the caller looks again. The lock is held. */
-static void wait_moment(struct client *c, pthread_cond_t *cond, unsigned ms)
-{
-    struct timespec until = clock_timespec(clock_mono_ns() + ms * UINT64_C(1000000));
-
-    (void)pthread_cond_timedwait(cond, &c->lock, &until);
-}
-
 static void wait_changed(struct client *c)
 {
     c->n_waiting++;
-    wait_moment(c, &c->changed, 50); /* for a cancel cannot end it */
+    cond_wait_until(&c->changed, &c->lock, clock_deadline(50)); /* for a cancel cannot end it */
     c->n_waiting--;
 }
 
@@ -93,7 +87,7 @@ static void *keeper_main(void *arg)
         else
             was_awake(c, boot_ns);
         if (!call && now < due) {
-            wait_moment(c, &c->keeper_work, (unsigned)((due - now) / 1000000) + 1);
+            cond_wait_until(&c->keeper_work, &c->lock, clock_deadline((due - now) / 1000000 + 1));
             continue;
         }
         pthread_mutex_unlock(&c->lock);

@@ -2,7 +2,7 @@
 #include "cluster/page/page.h"
 
 #include <pthread.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "cluster/page/load_samples.h"
 #include "cluster/survey/survey.h"
 
@@ -139,10 +139,8 @@ static void *look_on(void *arg)
         /* A person who begins to look does not wait for the next step of the history. */
         for (uint64_t due;
              !p->stop &&
-             clock_mono_ms() < (due = began + (is_watched(p) ? LOOK_MS : LOAD_STEP_MS));) {
-            struct timespec until = clock_timespec(due * 1000000);
-            (void)pthread_cond_clockwait(&p->changed, &p->lock, CLOCK_MONOTONIC, &until);
-        }
+             clock_mono_ms() < (due = began + (is_watched(p) ? LOOK_MS : LOAD_STEP_MS));)
+            cond_wait_until(&p->changed, &p->lock, due * 1000000);
     }
     pthread_mutex_unlock(&p->lock);
     return NULL;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/raftfsd/fair_pool.h"
 
-#include <errno.h>
 #include <pthread.h>
-#include <time.h>
+#include "cluster/base/thread.h"
 
 /* The jobs of one key in one lane. It exists while there are any. */
 struct line {
@@ -98,18 +97,10 @@ static void end_job(struct lane *lane, struct line *l)
 /* False: nobody called for so long that the thread may end. */
 static bool wait_for_call(struct fair_pool *p)
 {
-    struct timespec until;
-    int r = 0;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += p->o.idle_ms / 1000;
-    until.tv_nsec += (long)(p->o.idle_ms % 1000) * 1000000;
-    if (until.tv_nsec >= 1000000000) {
-        until.tv_nsec -= 1000000000;
-        until.tv_sec++;
-    }
+    const uint64_t until_ns = clock_deadline(p->o.idle_ms);
     p->idle++;
-    while (p->calls == 0 && !p->finishing && r != ETIMEDOUT)
-        r = pthread_cond_timedwait(&p->called, &p->lock, &until);
+    while (p->calls == 0 && !p->finishing && cond_wait_until(&p->called, &p->lock, until_ns))
+        continue;
     if (p->calls == 0) {
         p->idle--;
         return false;
@@ -168,14 +159,10 @@ static bool call_thread(struct fair_pool *p)
 struct fair_pool *fair_pool_create(const struct fair_pool_options *o)
 {
     struct fair_pool *p = g_new0(struct fair_pool, 1);
-    pthread_condattr_t attr;
     p->o = *o;
     pthread_mutex_init(&p->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&p->called, &attr);
-    pthread_cond_init(&p->gone, &attr);
-    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&p->called, NULL);
+    pthread_cond_init(&p->gone, NULL);
     for (unsigned i = 0; i < FAIR_POOL_LANES; i++) {
         p->lanes[i].is = o->lanes[i];
         p->threads_max += o->lanes[i].threads;

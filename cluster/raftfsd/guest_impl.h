@@ -61,8 +61,6 @@ struct guest_service {
 
 /* --- guest_service.c --- */
 
-/* For `changed`, with the lock. */
-void guest_service_wait(struct guest_service *s, uint64_t until_ns);
 /* Answers with a fuse_out_header and `body`, and frees q. Any thread. */
 void guest_request_answer(struct guest_request *q, struct bytes body);
 /* It ends something that was here, or is about that. Without a volume there is nothing. */

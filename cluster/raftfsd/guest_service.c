@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* guest_service.c - requests of guests: from the loop to a thread, and the answer back. */
-#include "cluster/base/clock.h"
 #include "cluster/base/msg.h"
+#include "cluster/base/thread.h"
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
 
@@ -26,12 +26,6 @@ struct held {
     uint64_t key;
     int64_t bytes;
 };
-
-void guest_service_wait(struct guest_service *s, uint64_t until_ns)
-{
-    const struct timespec t = {(time_t)(until_ns / 1000000000u), (long)(until_ns % 1000000000u)};
-    (void)pthread_cond_timedwait(&s->changed, &s->lock, &t);
-}
 
 bool guest_request_is_farewell(const struct guest_request *q)
 {
@@ -243,7 +237,6 @@ struct guest_service *guest_service_create(const struct daemon_conf *conf, const
 {
     struct guest_service *s = g_new0(struct guest_service, 1);
     struct fair_pool_options o = pool_options;
-    pthread_condattr_t attr;
     s->conf_path = conf_path;
     s->host = host;
     s->node = node;
@@ -251,10 +244,7 @@ struct guest_service *guest_service_create(const struct daemon_conf *conf, const
     s->held = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
     s->mounts = guest_mounts_create();
     pthread_mutex_init(&s->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&s->changed, NULL);
     o.run = run;
     o.ctx = s;
     s->pool = fair_pool_create(&o);
@@ -268,7 +258,7 @@ static void hand_over(struct guest_service *s)
     s->handing_over = true;
     guest_mounts_advise(s);
     while (guest_mounts_may_leave(s) && clock_mono_ns() < until_ns)
-        guest_service_wait(s, until_ns);
+        cond_wait_until(&s->changed, &s->lock, until_ns);
 }
 
 void guest_service_stop(struct guest_service *s)
@@ -279,7 +269,7 @@ void guest_service_stop(struct guest_service *s)
     s->stopping = true;
     pthread_cond_broadcast(&s->changed);
     while (s->inside[FILES] > 0 && clock_mono_ns() < until_ns)
-        guest_service_wait(s, until_ns);
+        cond_wait_until(&s->changed, &s->lock, until_ns);
     s->canceled = true;
     if (s->state == OPEN)
         guests_cancel(s->guests);

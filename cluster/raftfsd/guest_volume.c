@@ -5,8 +5,8 @@
  * Its life: SHUT -> OPENING -> OPEN -> SHUT. All of it is done by the keeper, a thread that lives as long as there
  * are mounts of guests. Threads with a request wait for OPEN.
  */
-#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "cluster/base/thread.h"
 #include "cluster/raftfsd/guest_impl.h"
 #include "fs/cache/cache.h"
 
@@ -92,7 +92,7 @@ static void keep(struct guest_service *s)
     s->state = OPEN;
     pthread_cond_broadcast(&s->changed);
     while (count_inside(s) > 0 || (s->mounts->len > 0 && !s->stopping)) {
-        guest_service_wait(s, clock_mono_ns() + TICK_S * UINT64_C(1000000000));
+        cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + TICK_S * UINT64_C(1000000000));
         guest_mounts_drop_silent(s);
         guest_mounts_advise(s);
         end_revoked(s);
@@ -117,7 +117,7 @@ static void *keeper_main(void *arg)
         bool again =
             (r == -ERR_UNREACHABLE || r == -ERR_BUSY) && s->mounts->len > 0 && !s->stopping;
         if (again)
-            guest_service_wait(s, clock_mono_ns() + TICK_S * UINT64_C(1000000000));
+            cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + TICK_S * UINT64_C(1000000000));
         else if (r == 0)
             keep(s);
         if (!again)
@@ -171,7 +171,7 @@ int guest_volume_enter(struct guest_service *s, const struct guest_request *q)
         else if (s->state == SHUT)
             r = start_keeper(s, &q->rights);
         else
-            guest_service_wait(s, until_ns);
+            cond_wait_until(&s->changed, &s->lock, until_ns);
         started = true;
     }
     if (r == 0)

@@ -3,7 +3,7 @@
 
 #include <pthread.h>
 #include "cluster/base/arena.h"
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 
 #define TIMEOUT_NS UINT64_C(500000000)
 #define BACKOFF_NS UINT64_C(3000000000)
@@ -77,11 +77,10 @@ static void ask(void *arg)
 /* False: timed out, and the loop now owns `a`. */
 static bool await_answer(struct request *a)
 {
-    const struct timespec until = clock_timespec(clock_mono_ns() + TIMEOUT_NS);
+    const uint64_t until_ns = clock_mono_ns() + TIMEOUT_NS;
 
     pthread_mutex_lock(&a->lock);
-    while (!a->answered &&
-           pthread_cond_clockwait(&a->changed, &a->lock, CLOCK_MONOTONIC, &until) == 0)
+    while (!a->answered && cond_wait_until(&a->changed, &a->lock, until_ns))
         ;
     bool answered = a->answered;
     a->given_up = !answered;

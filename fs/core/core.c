@@ -4,15 +4,6 @@
 
 #define SPACE_WAIT_NS UINT64_C(10000000000) /* longer than reclaiming and a flush take */
 
-void cond_init(pthread_cond_t *c)
-{
-    pthread_condattr_t a;
-    pthread_condattr_init(&a);
-    pthread_condattr_setclock(&a, CLOCK_MONOTONIC);
-    pthread_cond_init(c, &a);
-    pthread_condattr_destroy(&a);
-}
-
 struct volume *core_create(const struct volume_options *o, session_end_fn *on_session_end)
 {
     struct volume *v = g_new0(struct volume, 1);
@@ -26,7 +17,7 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
     core->space_margin = SPACE_MARGIN;
     core->room = UINT64_MAX;
     core->refresh_wait_ns = REFRESH_WAIT_NS;
-    cond_init(&core->refreshed);
+    pthread_cond_init(&core->refreshed, NULL);
 
     v->core = core;
     v->client = o->client;
@@ -38,7 +29,7 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
     pthread_mutex_init(&v->lock, NULL);
     v->orphans.inos = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     v->orphans.scan = true;
-    cond_init(&v->orphans.wake);
+    pthread_cond_init(&v->orphans.wake, NULL);
     return v;
 }
 

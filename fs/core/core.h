@@ -90,7 +90,6 @@ void core_destroy(struct volume *v);
 NODISCARD int core_join(struct volume *v, const struct volume_options *o, struct errmsg *msg);
 /* Makes a new read-only volume, which has its own cache, read `live` at a snapshot. */
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot);
-void cond_init(pthread_cond_t *c); /* with CLOCK_MONOTONIC */
 
 /* --- session.c: sessions --- */
 uint64_t volume_session(struct volume *v);

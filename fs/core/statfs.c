@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/base/clock.h"
 #include "fs/core/core_impl.h"
+
+#include "cluster/base/thread.h"
 
 #define ASK_MS    1000
 #define FRESH_NS  UINT64_C(1000000000)
@@ -98,10 +99,8 @@ static void await_refresh(struct volume *v)
 {
     struct core_state *c = v->core;
     uint64_t until_ns = clock_mono_ns() + c->refresh_wait_ns;
-    struct timespec until = {.tv_sec = (time_t)(until_ns / 1000000000),
-                             .tv_nsec = (long)(until_ns % 1000000000)};
     while (__atomic_load_n(&c->refresh_due_ns, __ATOMIC_RELAXED) == UINT64_MAX &&
-           pthread_cond_timedwait(&c->refreshed, &v->lock, &until) == 0)
+           cond_wait_until(&c->refreshed, &v->lock, until_ns))
         ;
 }
 

@@ -13,8 +13,7 @@
  */
 #include "fs/data/data_impl.h"
 
-#include <time.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 
 #define TOGETHER_NS   UINT64_C(50000000) /* one wake-up for what becomes due within so long */
 #define LONG_FLUSH_NS UINT64_C(1000000000)
@@ -135,10 +134,7 @@ static struct vnode *next_due(struct flusher *f)
             vn->dirty_since = 0;
             f->since_ns = now;
         } else if (at < UINT64_MAX) {
-            at += TOGETHER_NS;
-            struct timespec until = {.tv_sec = (time_t)(at / 1000000000),
-                                     .tv_nsec = (long)(at % 1000000000)};
-            pthread_cond_timedwait(&v->data->flusher_wake, &v->lock, &until);
+            cond_wait_until(&v->data->flusher_wake, &v->lock, at + TOGETHER_NS);
         } else if (!v->stopping) {
             pthread_cond_wait(&v->data->flusher_wake, &v->lock);
         } else {

@@ -2,7 +2,7 @@
 #include "fs/data/data_impl.h"
 
 #include <time.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 
 #define BUFFER_INODE_MAX    MIB(12)
 #define BUFFER_TOTAL_MAX    MIB(32)
@@ -22,7 +22,7 @@ struct data_state *data_create(const struct volume_options *o)
     d->older_losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     d->content_cache =
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
-    cond_init(&d->flusher_wake);
+    pthread_cond_init(&d->flusher_wake, NULL);
     return d;
 }
 
@@ -137,9 +137,7 @@ void vnode_put(struct vnode *vn)
 int vnode_wait(struct vnode *vn)
 {
     uint64_t ns = clock_mono_ns() + UINT64_C(50000000); /* a bound, for looking at the cancel */
-    struct timespec until = {.tv_sec = (time_t)(ns / 1000000000),
-                             .tv_nsec = (long)(ns % 1000000000)};
-    if (pthread_cond_clockwait(&vn->changed, &vn->lock, CLOCK_MONOTONIC, &until) != ETIMEDOUT)
+    if (cond_wait_until(&vn->changed, &vn->lock, ns))
         return 0;
     pthread_mutex_unlock(&vn->lock);
     int rc = volume_backoff(0);

@@ -6,7 +6,7 @@
  */
 #include <errno.h>
 #include <malloc.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
@@ -102,13 +102,6 @@ static void look_at(struct request *r)
     }
 }
 
-static void watch_wait(struct request_watch *w, unsigned ms)
-{
-    struct timespec until = clock_timespec(clock_mono_ns() + ms * UINT64_C(1000000));
-
-    (void)pthread_cond_timedwait(&w->changed, &w->lock, &until);
-}
-
 static void *watch_main(void *arg)
 {
     struct request_watch *w = arg;
@@ -121,7 +114,7 @@ static void *watch_main(void *arg)
             interrupted |= r->interrupted || r->fired_ns;
             look_at(r);
         }
-        watch_wait(w, interrupted ? LOOK_MS : IDLE_MS);
+        cond_wait_until(&w->changed, &w->lock, clock_deadline(interrupted ? LOOK_MS : IDLE_MS));
         if (heap_trim_is_due(&w->trim, w->running->len, clock_mono_ns())) {
             pthread_mutex_unlock(&w->lock);
             (void)malloc_trim(0);
@@ -135,13 +128,9 @@ static void *watch_main(void *arg)
 int request_watch_create(struct request_watch **ret)
 {
     struct request_watch *w = g_new0(struct request_watch, 1);
-    pthread_condattr_t attr;
 
     pthread_mutex_init(&w->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&w->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&w->changed, NULL);
     w->running = g_ptr_array_new();
     if (pthread_create(&w->thread, NULL, watch_main, w) != 0) {
         request_watch_destroy(w);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/lock/lock_delegation.h"
 
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 
 #define IDLE_NS        UINT64_C(1000000000)
 #define PATIENCE_MS    3000 /* timeout for returning one, since others may be waiting */
@@ -258,11 +258,8 @@ static fs_ino next_due(struct delegations *all)
 
 static void wait_due(struct delegations *all)
 {
-    uint64_t ns = clock_mono_ns() + IDLE_NS / 2;
-    struct timespec until = {.tv_sec = (time_t)(ns / 1000000000),
-                             .tv_nsec = (long)(ns % 1000000000)};
     if (all->all.length)
-        (void)pthread_cond_clockwait(&all->wake, &all->lock, CLOCK_MONOTONIC, &until);
+        cond_wait_until(&all->wake, &all->lock, clock_mono_ns() + IDLE_NS / 2);
     else
         (void)pthread_cond_wait(&all->wake, &all->lock);
 }
@@ -301,17 +298,13 @@ static void *delegations_main(void *arg)
 int delegations_start(struct volume *v)
 {
     struct delegations *all = g_new0(struct delegations, 1);
-    pthread_condattr_t a;
     all->v = v;
     if (client_cancel_init(&all->never)) {
         g_free(all);
         return -EAGAIN;
     }
     pthread_mutex_init(&all->lock, NULL);
-    pthread_condattr_init(&a);
-    pthread_condattr_setclock(&a, CLOCK_MONOTONIC);
-    pthread_cond_init(&all->wake, &a);
-    pthread_condattr_destroy(&a);
+    pthread_cond_init(&all->wake, NULL);
     v->delegations = all;
     if (pthread_create(&all->thread, NULL, delegations_main, all))
         return -EAGAIN;

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/schema/schema.h"
 
 #define RELEASE_NS UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
@@ -151,13 +151,12 @@ static bool may_end(const struct lock_owners *o, fs_ino ino, uint64_t now)
 static bool release_awaited(struct lock_owners *o, fs_ino ino, uint32_t seen, uint64_t *until_ns)
 {
     *until_ns = *until_ns ? *until_ns : clock_mono_ns() + RELEASE_NS;
-    const struct timespec until = clock_timespec(*until_ns);
     bool ended;
 
     pthread_mutex_lock(&o->lock);
     while (!(ended = *releases_of(o, ino) != seen) && clock_mono_ns() < *until_ns &&
            may_end(o, ino, clock_mono_ns()) && !o->stopped)
-        (void)pthread_cond_clockwait(&o->changed, &o->lock, CLOCK_MONOTONIC, &until);
+        cond_wait_until(&o->changed, &o->lock, *until_ns);
     pthread_mutex_unlock(&o->lock);
     return ended && clock_mono_ns() < *until_ns;
 }

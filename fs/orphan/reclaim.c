@@ -20,8 +20,7 @@
  */
 #include "fs/orphan/reclaim.h"
 
-#include <time.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/quota/quota.h"
 
 #define KEEPER_NS    UINT64_C(2000000000)
@@ -424,13 +423,6 @@ static void scan_all(struct keeper *k)
         k->unscanned[shard] = k->unscanned[shard] && scan_shard(k, shard) != 0;
 }
 
-static void wait_until(struct volume *v, uint64_t due)
-{
-    struct timespec until = {.tv_sec = (time_t)(due / 1000000000),
-                             .tv_nsec = (long)(due % 1000000000)};
-    pthread_cond_timedwait(&v->orphans.wake, &v->lock, &until);
-}
-
 /* Until it is time for the next step, or something was unlinked or let go; false: stop. */
 static bool keeper_sleep(const struct keeper *k, uint64_t ns)
 {
@@ -439,12 +431,12 @@ static bool keeper_sleep(const struct keeper *k, uint64_t ns)
     pthread_mutex_lock(&v->lock);
     if (!v->stopping && !v->orphan->woken && !v->orphans.released &&
         g_hash_table_size(v->orphans.inos) <= k->seen)
-        wait_until(v, now + ns);
+        cond_wait_until(&v->orphans.wake, &v->lock, now + ns);
     v->orphan->woken = false;
     /* More may follow: they are reclaimed together. */
     uint64_t batch = clock_mono_ns() + ASKING_NS;
     while (!v->stopping && g_hash_table_size(v->orphans.inos) && clock_mono_ns() < batch)
-        wait_until(v, batch);
+        cond_wait_until(&v->orphans.wake, &v->lock, batch);
     bool go = !v->stopping;
     pthread_mutex_unlock(&v->lock);
     return go;

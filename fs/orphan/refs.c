@@ -13,7 +13,7 @@
  */
 #include "fs/orphan/reclaim.h"
 
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 
 #define FORGET_NS UINT64_C(50000000) /* an answer to a reclaimer waits so long for the kernel */
 #define LOST      UINT64_MAX
@@ -166,13 +166,13 @@ static bool only_ref_holds(struct volume *v, fs_ino ino)
 
 static void await_forgets(struct volume *v, const GArray *inos)
 {
-    struct timespec until = clock_timespec(clock_mono_ns() + FORGET_NS);
+    const uint64_t until_ns = clock_mono_ns() + FORGET_NS;
     pthread_mutex_lock(&v->lock);
     v->orphan->refs.awaited = true;
     for (guint i = 0; i < inos->len && !v->stopping;) {
         if (!only_ref_holds(v, g_array_index(inos, fs_ino, i)))
             i++;
-        else if (pthread_cond_timedwait(&v->orphans.wake, &v->lock, &until) == ETIMEDOUT)
+        else if (!cond_wait_until(&v->orphans.wake, &v->lock, until_ns))
             break;
     }
     v->orphan->refs.awaited = false;

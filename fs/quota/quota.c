@@ -10,8 +10,8 @@ struct quota_state *quota_create(void)
     pthread_mutex_init(&q->lock, NULL);
     q->refresher.work = accounts_refresh_wanted;
     q->walker.work = walker_run;
-    cond_init(&q->refresher.wake);
-    cond_init(&q->walker.wake);
+    pthread_cond_init(&q->refresher.wake, NULL);
+    pthread_cond_init(&q->walker.wake, NULL);
     q->accounts = accounts_create();
     q->valid_ns = VALID_NS;
     q->walks = true;

@@ -4,6 +4,7 @@
 
 #include <poll.h>
 #include "cluster/base/proto/delegation.h"
+#include "cluster/base/thread.h"
 
 #define CANCEL_POLL_NS MILLISECONDS(50)
 /* At the end. What is not returned by then is revoked when the session has ended. */
@@ -24,9 +25,8 @@ static const struct writeback_tuning default_tuning = {
 
 void writeback_sleep(struct writeback *wb, pthread_cond_t *wake, uint64_t until_ns)
 {
-    const struct timespec until = clock_timespec(until_ns);
     if (until_ns)
-        (void)pthread_cond_clockwait(wake, &wb->lock, CLOCK_MONOTONIC, &until);
+        cond_wait_until(wake, &wb->lock, until_ns);
     else
         pthread_cond_wait(wake, &wb->lock);
 }

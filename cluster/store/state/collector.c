@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <time.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 
 #define NS_PER_S      UINT64_C(1000000000)
 #define CONFLICT_NS   (NS_PER_S / 20)
@@ -64,10 +64,8 @@ static void take_room(uint64_t bytes)
 static void pause_for(struct collector *c, uint64_t ns)
 {
     const uint64_t end = clock_mono_ns() + ns;
-    const struct timespec until = {(time_t)(end / NS_PER_S), (long)(end % NS_PER_S)};
     pthread_mutex_lock(&shared.lock);
-    while (!c->stop &&
-           pthread_cond_clockwait(&shared.changed, &shared.lock, CLOCK_MONOTONIC, &until) == 0)
+    while (!c->stop && cond_wait_until(&shared.changed, &shared.lock, end))
         continue;
     pthread_mutex_unlock(&shared.lock);
 }

@@ -26,8 +26,8 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
 #define POLL_NS 100000000
@@ -181,8 +181,7 @@ static void take_over(void)
 static void await(struct fuse_session *session, const struct message *m)
 {
     while (!m->sent && !m->failed && alive >= 0) {
-        struct timespec until = clock_timespec(clock_mono_ns() + POLL_NS);
-        (void)pthread_cond_clockwait(&finished, &lock, CLOCK_MONOTONIC, &until);
+        cond_wait_until(&finished, &lock, clock_mono_ns() + POLL_NS);
         if (fuse_session_exited(session))
             take_over();
     }

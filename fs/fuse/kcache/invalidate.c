@@ -9,9 +9,8 @@
  * An invalidation waits for pages that are being read, and so for other workers. INVALIDATIONS_MAX leaves
  * enough of those free.
  */
-#include <errno.h>
 #include <poll.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
 #define INVALIDATIONS_MAX 100
@@ -52,9 +51,7 @@ static bool is_interrupted(void)
 /* With the bucket locked. False: the request was interrupted. */
 static bool wait_a_moment(struct bucket *b)
 {
-    const struct timespec until = clock_timespec(clock_mono_ns() + CANCEL_POLL_NS);
-
-    return pthread_cond_clockwait(&b->changed, &b->lock, CLOCK_MONOTONIC, &until) != ETIMEDOUT ||
+    return cond_wait_until(&b->changed, &b->lock, clock_mono_ns() + CANCEL_POLL_NS) ||
            !is_interrupted();
 }
 

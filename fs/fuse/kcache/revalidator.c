@@ -10,9 +10,8 @@
  * The thread sleeps while no file is open for reading. Each invalidation has a thread of its own, since it
  * waits for pages that are being read, perhaps from an unreachable group.
  */
-#include <errno.h>
 #include <signal.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
 /* A change is found in one round and invalidated in the third at the latest. */
@@ -62,9 +61,7 @@ static void *invalidation_main(void *arg)
 /* With the lock held. False: it is time for the next round. */
 static bool wait_within_round(struct revalidator *r)
 {
-    struct timespec until = clock_timespec(r->next_ns);
-
-    return pthread_cond_clockwait(&r->changed, &r->lock, CLOCK_MONOTONIC, &until) != ETIMEDOUT;
+    return cond_wait_until(&r->changed, &r->lock, r->next_ns);
 }
 
 static void start_invalidation(struct kcache *k, fs_ino ino)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <poll.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/limits.h"
 #include "cluster/base/log.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/relay/failover_impl.h"
 
 #define SILENT_MS  2000 /* for the answer of a node that was silent before: it may be busy */
@@ -18,7 +18,6 @@
 struct relay_nodes *relay_nodes_create(struct client *client)
 {
     struct relay_nodes *n = g_new0(struct relay_nodes, 1);
-    pthread_condattr_t attr;
     uint32_t ids[NODES_MAX];
     unsigned known = client_nodes(client, ids, NODES_MAX);
 
@@ -28,10 +27,7 @@ struct relay_nodes *relay_nodes_create(struct client *client)
     n->last = ids[n->mount % known]; /* guests spread over the nodes */
     g_queue_init(&n->under_way);
     pthread_mutex_init(&n->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&n->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&n->changed, NULL);
     return n;
 }
 
@@ -263,13 +259,6 @@ void relay_pause(struct client_cancel *cancel, int ms)
     (void)poll(&p, 1, ms);
 }
 
-void relay_wait(struct relay_nodes *n, unsigned ms)
-{
-    struct timespec until = clock_timespec(clock_mono_ns() + ms * UINT64_C(1000000));
-
-    (void)pthread_cond_timedwait(&n->changed, &n->lock, &until);
-}
-
 int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, int *ret_error,
                          struct errmsg *msg)
 {
@@ -327,7 +316,7 @@ static int need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32
         } else if (!n->searching) {
             (void)relay_search_for_all(n, cancel, &error, NULL);
         } else {
-            relay_wait(n, PAUSE_MS);
+            cond_wait_until(&n->changed, &n->lock, clock_deadline(PAUSE_MS));
         }
     }
     *ret = n->node;

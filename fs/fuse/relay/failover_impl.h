@@ -68,8 +68,6 @@ NODISCARD int relay_search(struct relay_nodes *n, uint32_t except, struct client
 int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, int *ret_error,
                          struct errmsg *msg);
 void relay_pause(struct client_cancel *cancel, int ms);
-/* For `changed`, with the lock. */
-void relay_wait(struct relay_nodes *n, unsigned ms);
 
 /* --- handover.c --- */
 

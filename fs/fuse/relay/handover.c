@@ -7,7 +7,7 @@
  * lists them (GUEST_LEAVE). The next node opens them under the same handles (GUEST_REOPEN) before it gets any
  * other request. If a step fails, the files are unknown there and return EIO.
  */
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/relay/failover_impl.h"
 
 #define WATCH_MS    30000 /* a node answers within two seconds, unless it waits for the cluster */
@@ -122,7 +122,7 @@ static bool await_quiet(struct relay_nodes *n, uint32_t node)
     while (!is_quiet(n, node)) {
         if (n->ending || clock_mono_ns() >= until_ns)
             return false;
-        relay_wait(n, LOOK_MS);
+        cond_wait_until(&n->changed, &n->lock, clock_deadline(LOOK_MS));
     }
     return true;
 }

@@ -2,7 +2,7 @@
 #include "fs/fuse/relay/open_files.h"
 
 #include <pthread.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/guest/protocol.h"
 #include "fs/schema/schema.h"
@@ -150,9 +150,8 @@ static void *refresher_main(void *arg)
         if (f->sleeping)
             pthread_cond_wait(&f->changed, &f->lock);
         f->sleeping = false;
-        const struct timespec until = clock_timespec(clock_mono_ns() + PERIOD_NS);
-        while (!f->ending &&
-               pthread_cond_clockwait(&f->changed, &f->lock, CLOCK_MONOTONIC, &until) == 0)
+        const uint64_t until_ns = clock_mono_ns() + PERIOD_NS;
+        while (!f->ending && cond_wait_until(&f->changed, &f->lock, until_ns))
             ;
         g_autoptr(GArray) inos = list_readable(f);
         pthread_mutex_unlock(&f->lock);

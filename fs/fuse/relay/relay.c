@@ -19,8 +19,8 @@
 #include <unistd.h>
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/net.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/kcache/kcache.h"
@@ -290,13 +290,6 @@ static GArray *look_at_all(struct relay *r, bool *ret_soon)
     return due;
 }
 
-static void wait_changed(struct relay *r, unsigned ms)
-{
-    struct timespec until = clock_timespec(clock_mono_ns() + ms * UINT64_C(1000000));
-
-    (void)pthread_cond_timedwait(&r->changed, &r->lock, &until);
-}
-
 static void *watch_main(void *arg)
 {
     struct relay *r = arg;
@@ -316,7 +309,7 @@ static void *watch_main(void *arg)
         g_array_free(due, TRUE);
         pthread_mutex_lock(&r->lock);
         send_forgets(r);
-        wait_changed(r, soon ? LOOK_MS : IDLE_MS);
+        cond_wait_until(&r->changed, &r->lock, clock_deadline(soon ? LOOK_MS : IDLE_MS));
     }
     pthread_mutex_unlock(&r->lock);
     return NULL;
@@ -475,7 +468,6 @@ static void on_kick(int signal UNUSED)
 int relay_create(struct client *client, bool debug, struct relay **ret)
 {
     struct relay *r = g_new0(struct relay, 1);
-    pthread_condattr_t attr;
 
     r->client = client;
     r->nodes = relay_nodes_create(client);
@@ -483,11 +475,8 @@ int relay_create(struct client *client, bool debug, struct relay **ret)
     r->forgets = forgets_new();
     g_queue_init(&r->threads);
     pthread_mutex_init(&r->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&r->wanted, &attr);
-    pthread_cond_init(&r->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&r->wanted, NULL);
+    pthread_cond_init(&r->changed, NULL);
     r->over = eventfd(0, EFD_CLOEXEC);
     if (r->over < 0) {
         relay_destroy(r);
@@ -545,7 +534,7 @@ static void end_threads(struct relay *r)
             if (!w->busy)
                 (void)pthread_kill(w->thread, KICK);
         }
-        wait_changed(r, LOOK_MS / 10);
+        cond_wait_until(&r->changed, &r->lock, clock_deadline(LOOK_MS / 10));
     }
     pthread_mutex_unlock(&r->lock);
     if (r->watching)

@@ -2,7 +2,7 @@
 #include "mr/service/coord/input_search.h"
 
 #include <string.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "mr/listing.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
@@ -229,10 +229,10 @@ static struct search *search_find(struct coord *c, const struct coord_job *j, bo
 
 static bool has_ended(struct search *x, unsigned wait_ms)
 {
-    struct timespec until = clock_timespec(clock_mono_ns() + wait_ms * UINT64_C(1000000));
+    const uint64_t until_ns = clock_deadline(wait_ms);
     pthread_mutex_lock(&x->lock);
     while (!x->ended && wait_ms)
-        if (pthread_cond_clockwait(&x->changed, &x->lock, CLOCK_MONOTONIC, &until) != 0)
+        if (!cond_wait_until(&x->changed, &x->lock, until_ns))
             break;
     bool ended = x->ended;
     pthread_mutex_unlock(&x->lock);
