@@ -3,10 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
-#include <signal.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/thread.h"
 
 #define ADDRS_MAX 8
 
@@ -39,22 +38,6 @@ static void *thread_main(void *arg)
     return NULL;
 }
 
-/* Blocks all signals in the new thread, so that existing threads get them. Returns an errno. */
-static int start_thread(struct resolve_request *l)
-{
-    pthread_t thread;
-    pthread_attr_t attr;
-    sigset_t all, old;
-    sigfillset(&all);
-    pthread_attr_init(&attr);
-    pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
-    pthread_sigmask(SIG_SETMASK, &all, &old);
-    int no = pthread_create(&thread, &attr, thread_main, l);
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
-    pthread_attr_destroy(&attr);
-    return no;
-}
-
 static int begin(const struct addr *a, struct resolve_request **ret, int *ret_fd)
 {
     int fd[2];
@@ -64,7 +47,7 @@ static int begin(const struct addr *a, struct resolve_request **ret, int *ret_fd
     l->addr = *a;
     l->done_fd = fd[1];
     l->refs = 2;
-    int no = start_thread(l);
+    int no = -thread_start_masked(NULL, thread_main, l);
     if (no != 0) {
         g_free(l);
         close(fd[0]);

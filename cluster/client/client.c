@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client.c - the contract of client.h: transactions, waits, other requests. */
-#include <signal.h>
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/client/impl.h"
@@ -50,17 +49,6 @@ void client_destroy(struct client *c)
     g_array_free(c->outstanding, TRUE);
     g_free(c->name);
     g_free(c);
-}
-
-int client_thread(pthread_t *ret, void *(*run)(void *), void *arg)
-{
-    sigset_t all, old;
-
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &old);
-    int err = pthread_create(ret, NULL, run, arg);
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
-    return err ? -ERR_NO_MEMORY : 0;
 }
 
 /* --- transactions --- */

@@ -360,10 +360,6 @@ void listen_finish(struct client *c);
 /* From the sending of a LISTEN. The group counts 20 % more, as clocks run apart. */
 #define LISTEN_LEASE_NS (CALLBACK_LEASE_MS * UINT64_C(980000) - UINT64_C(20000000))
 
-/* client.c */
-/* Signals are for the program's own threads: it blocks them all. */
-NODISCARD int client_thread(pthread_t *ret, void *(*run)(void *), void *arg);
-
 /* Absolute times; 0: never. */
 static inline uint64_t deadline_in(uint64_t ms)
 {

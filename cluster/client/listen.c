@@ -14,6 +14,7 @@
  * ask for no promises.
  */
 #include "cluster/base/level.h"
+#include "cluster/base/thread.h"
 #include "cluster/client/impl.h"
 
 #define IDLE_MS    5000
@@ -198,7 +199,7 @@ static struct ear *ear_create(struct client *c, struct client_group *g)
     e->group = g;
     pthread_mutex_init(&e->lock, NULL);
     if (client_cancel_init(&e->cancel) == 0) {
-        if (client_thread(&e->thread, ear_main, e) == 0)
+        if (thread_start_masked(&e->thread, ear_main, e) == 0)
             return e;
         client_cancel_finish(&e->cancel);
     }

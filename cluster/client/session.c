@@ -109,10 +109,9 @@ static void *keeper_main(void *arg)
 /* The lock is held. */
 static int start_keeper(struct client *c)
 {
-    int r = c->keeper_running ? 0 : client_thread(&c->keeper, keeper_main, c);
-
-    c->keeper_running = r == 0;
-    return r;
+    if (!c->keeper_running)
+        c->keeper_running = thread_start_masked(&c->keeper, keeper_main, c) == 0;
+    return c->keeper_running ? 0 : -ERR_NO_MEMORY;
 }
 
 /* --- opening and losing --- */

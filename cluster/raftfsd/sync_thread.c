@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/base/thread.h"
 #include "cluster/raftfsd/sync_thread.h"
 #include <errno.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -103,7 +103,6 @@ bool sync_thread_busy(const struct sync_thread *t)
 struct sync_thread *sync_thread_create(uv_loop_t *loop)
 {
     struct sync_thread *t = g_new0(struct sync_thread, 1);
-    sigset_t all, old;
 
     g_queue_init(&t->todo);
     g_queue_init(&t->ended);
@@ -115,11 +114,7 @@ struct sync_thread *sync_thread_create(uv_loop_t *loop)
     ASSERT(r == 0); /* fails for want of memory or descriptors only */
     t->bell->data = t;
     uv_poll_start(t->bell, UV_READABLE, on_bell);
-    /* Signals go to the loop's thread. */
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &old);
-    r = pthread_create(&t->thread, NULL, thread_main, t);
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
+    r = thread_start_masked(&t->thread, thread_main, t);
     ASSERT(r == 0);
     return t;
 }

@@ -3,7 +3,6 @@
 #include "cluster/store/state/collector_pass.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <time.h>
 #include "cluster/base/thread.h"
@@ -160,14 +159,8 @@ static NORETURN void *work(void *arg UNUSED)
 /* Signals are for the node's loop. */
 static void start_thread(void)
 {
-    sigset_t all, before;
-    pthread_t thread;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int err = pthread_create(&thread, NULL, work, NULL);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int err = thread_start_masked(NULL, work, NULL);
     ASSERT(err == 0); /* as for memory */
-    pthread_detach(thread);
     shared.started = true;
 }
 

@@ -2,7 +2,7 @@
 #include "cluster/store/state/job_thread.h"
 
 #include <pthread.h>
-#include <signal.h>
+#include "cluster/base/thread.h"
 
 struct job_thread {
     job_thread_wake_fn *wake; /* NULL: no thread */
@@ -93,11 +93,7 @@ void job_thread_destroy(struct job_thread *w)
 /* Signals are the loop's: the thread takes none. */
 static void make_thread(struct job_thread *w)
 {
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int err = pthread_create(&w->threads[w->n_threads], NULL, work, w);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int err = thread_start_masked(&w->threads[w->n_threads], work, w);
     w->n_threads += err == 0;
     ASSERT(w->n_threads > 0); /* as for memory: nothing sensible can go on without */
 }

@@ -10,7 +10,6 @@
  * The thread sleeps while no file is open for reading. Each invalidation has a thread of its own, since it
  * waits for pages that are being read, perhaps from an unreachable group.
  */
-#include <signal.h>
 #include "cluster/base/thread.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
@@ -172,15 +171,9 @@ void revalidator_unwatch(struct revalidator *r, struct inode_entry *e)
 
 int revalidator_start(struct kcache *k)
 {
-    sigset_t all, before;
-
-    /* Signals are for the main thread. */
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_BLOCK, &all, &before);
-    int err = pthread_create(&k->revalidator.thread, NULL, revalidator_main, k);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int err = thread_start_masked(&k->revalidator.thread, revalidator_main, k);
     k->revalidator.started = err == 0;
-    return -err;
+    return err;
 }
 
 void revalidator_stop(struct kcache *k)

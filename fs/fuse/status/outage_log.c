@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/status/outage_log.h"
 
 #define RETRY_MS  1000 /* between probes after one has failed */
@@ -57,17 +57,12 @@ static void *prober_main(void *arg)
 int outage_log_create(outage_probe_fn *probe, void *ctx, unsigned every_ms, struct outage_log **ret)
 {
     struct outage_log *r = g_new0(struct outage_log, 1);
-    sigset_t all, old;
 
     r->probe = probe;
     r->ctx = ctx;
     r->every_ms = every_ms;
     r->stop = eventfd(0, EFD_CLOEXEC);
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &old); /* signals are for the main thread */
-    bool ok = r->stop >= 0 && pthread_create(&r->thread, NULL, prober_main, r) == 0;
-    (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
-    if (!ok) {
+    if (r->stop < 0 || thread_start_masked(&r->thread, prober_main, r) < 0) {
         if (r->stop >= 0)
             (void)close(r->stop);
         g_free(r);
