@@ -25,9 +25,9 @@ static int remove_old(struct volume *v, const struct prefix *rows)
     for (;;) {
         struct txn look CLEANUP(txn_finish) = {0}, t CLEANUP(txn_finish) = {0};
         txn_scan(&look, from, to, 1, true);
-        int rc = volume_run(v, &look);
-        if (rc || look.reply.n_reads != 1)
-            return rc < 0 ? rc : -EIO;
+        int rc = volume_run_reads(v, &look);
+        if (rc)
+            return rc;
         if (look.reply.reads[0].n_pairs == 0)
             return 0;
         txn_exists(&t, restoring_key());
@@ -62,10 +62,9 @@ int restored_settle(struct volume *v, struct errmsg *msg)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_get(&t, restoring_key());
-    int rc = volume_run(v, &t);
-    if (rc || t.reply.n_reads != 1)
-        return errmsg_set(msg, rc < 0 ? rc : -EIO, "check for a restore in progress: %s",
-                          g_strerror(rc < 0 ? -rc : EIO));
+    int rc = volume_run_reads(v, &t);
+    if (rc)
+        return errmsg_set(msg, rc, "check for a restore in progress: %s", g_strerror(-rc));
     switch (restoring_state(t.reply.reads[0].value)) {
     case RESTORING_NOT:
         return 0;

@@ -42,11 +42,11 @@ static int read_written_page(struct diff *d, struct key *lo, const struct key *h
     txn_changed(&t, key_view(lo), key_view(hi), MIN(d->number[FROM], d->number[TO]),
                 SCAN_ENTRIES_MAX);
     t.snapshot = MAX(d->number[FROM], d->number[TO]);
-    int rc = volume_run(d->live, &t);
+    int rc = volume_run_reads(d->live, &t);
     if (rc)
-        return rc < 0 ? rc : -EIO;
+        return rc;
     const struct kv_result *r = t.reply.reads;
-    if (t.reply.n_reads != 1 || (r->more && r->n_pairs == 0))
+    if (r->more && r->n_pairs == 0)
         return -EIO;
     for (uint32_t i = 0; i < r->n_pairs; i++) {
         fs_ino ino;

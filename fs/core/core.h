@@ -110,7 +110,10 @@ NODISCARD int live_sessions(struct volume *v, GHashTable **ret);
 NODISCARD int volume_run(struct volume *v, struct txn *t);
 /* The same, bound to this session. */
 NODISCARD int volume_run_under(struct volume *v, struct txn *t, uint64_t session);
-/* The same in two steps, for transactions that write no inode and no directory entry.
+/* volume_run for a transaction without compares, whose reads the caller wants: 0 if t->reply has a result
+ * for each of them, or an errno. */
+NODISCARD int volume_run_reads(struct volume *v, struct txn *t);
+/* volume_run in two steps, for transactions that write no inode and no directory entry.
  * session: volume_session() before the start. */
 NODISCARD int volume_start(struct volume *v, struct txn *t, uint64_t session);
 NODISCARD int volume_wait(struct volume *v, struct txn *t, uint64_t session);

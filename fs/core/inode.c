@@ -21,11 +21,9 @@ static int fetch(struct volume *v, fs_ino ino, bool leased, struct txn *t, struc
     txn_get(use, KEY(key_inode(ino)));
     use->keep = true;
     use->leased = leased;
-    int rc = volume_run(v, use);
+    int rc = volume_run_reads(v, use);
     if (rc)
-        return rc < 0 ? rc : -EIO;
-    if (use->reply.n_reads != 1)
-        return -EIO;
+        return rc;
     const struct kv_result *r = &use->reply.reads[0];
     if (r->version == 0) {
         cache_drop_inode(v->cache, ino);

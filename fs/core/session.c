@@ -344,6 +344,15 @@ int volume_run(struct volume *v, struct txn *t)
     }
 }
 
+int volume_run_reads(struct volume *v, struct txn *t)
+{
+    const uint32_t n_reads = t->m.n_reads;
+    int rc = volume_run(v, t);
+    if (rc < 0)
+        return rc;
+    return rc == 0 && t->reply.n_reads == n_reads ? 0 : -EIO;
+}
+
 int volume_run_under(struct volume *v, struct txn *t, uint64_t session)
 {
     uint64_t before = thread_session;

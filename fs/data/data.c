@@ -264,11 +264,9 @@ int scan_blocks(struct volume *v, fs_ino content_id, const struct block_range *r
         txn_scan(&t, key_view(&lo), key_view(&hi), most, true);
     else
         txn_keys(&t, key_view(&lo), key_view(&hi), most, client_level(v->client));
-    int rc = volume_run(v, &t);
+    int rc = volume_run_reads(v, &t);
     if (rc)
-        return rc < 0 ? rc : -EIO;
-    if (t.reply.n_reads != 1)
-        return -EIO;
+        return rc;
     const struct kv_result *res = &t.reply.reads[0];
     for (uint32_t i = 0; i < res->n_pairs; i++) {
         struct found f = {.version = res->pairs[i].version};

@@ -50,9 +50,9 @@ static int read_lengths(struct overwrite *o, unsigned from, unsigned to)
     struct txn t CLEANUP(txn_finish) = {0};
     for (unsigned i = from; i < to; i++)
         txn_get_part(&t, KEY(block_key(o, i)), 0, 1);
-    int rc = volume_run(o->v, &t);
-    if (rc || t.reply.n_reads != to - from)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(o->v, &t);
+    if (rc)
+        return rc;
     for (unsigned i = from; i < to; i++) {
         const struct kv_result *r = &t.reply.reads[i - from];
         o->old_len[i] = r->version ? (uint32_t)MIN(r->size, FS_BLOCK) : 0;

@@ -28,11 +28,9 @@ static int tail_used(struct volume *v, const struct inode *n, unsigned shard, bo
     struct txn t CLEANUP(txn_finish) = {0};
     struct key key = key_block(shard, inode_content_id(n), (uint32_t)(n->size / FS_BLOCK));
     txn_get_part(&t, key_view(&key), 0, 1);
-    int rc = volume_run(v, &t);
+    int rc = volume_run_reads(v, &t);
     if (rc)
-        return rc < 0 ? rc : -EIO;
-    if (t.reply.n_reads != 1)
-        return -EIO;
+        return rc;
     *ret = t.reply.reads[0].version != 0 && t.reply.reads[0].size > n->size % FS_BLOCK;
     return 0;
 }

@@ -51,9 +51,9 @@ static int list_shard(struct volume *v, unsigned shard, GArray *ret)
     for (bool more = true; more;) {
         struct txn t CLEANUP(txn_finish) = {0};
         txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
-        int rc = volume_run(v, &t);
-        if (rc || t.reply.n_reads != 1)
-            return rc < 0 ? rc : -EIO;
+        int rc = volume_run_reads(v, &t);
+        if (rc)
+            return rc;
         const struct kv_result *r = &t.reply.reads[0];
         for (uint32_t i = 0; i < r->n_pairs; i++) {
             fs_ino ino;

@@ -88,9 +88,9 @@ static int other_members(struct volume *v, GHashTable **ret)
     struct key lo, hi;
     range_members(&lo, &hi);
     txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, true);
-    int rc = volume_run(v, &t);
-    if (rc || t.reply.n_reads != 1)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(v, &t);
+    if (rc)
+        return rc;
     GHashTable *live;
     rc = live_sessions(v, &live);
     if (rc)
@@ -189,9 +189,9 @@ static int answer_all(struct keeper *k)
     range_questions(&lo, &hi);
     txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
     txn_get(&t, KEY(key_walker())); /* goes along, to save quotas a poll of their own */
-    int rc = volume_run(k->v, &t);
-    if (rc || t.reply.n_reads != 2)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(k->v, &t);
+    if (rc)
+        return rc;
     if (t.reply.reads[1].version)
         quota_wake_walker(k->v);
     uint64_t own = volume_session(k->v);
@@ -299,9 +299,9 @@ static int take_answers(struct keeper *k, GHashTable *held)
     struct key lo, hi;
     range_answers(k->session, &lo, &hi);
     txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
-    int rc = volume_run(k->v, &t);
-    if (rc || t.reply.n_reads != 1)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(k->v, &t);
+    if (rc)
+        return rc;
     for (uint32_t i = 0; i < t.reply.reads[0].n_pairs; i++) {
         const struct kv_pair *p = &t.reply.reads[0].pairs[i];
         struct dec d = dec_of(p->value);

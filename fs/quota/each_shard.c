@@ -115,9 +115,9 @@ int each_row(struct volume *v, struct key lo, struct key hi, bool speculative, r
     for (;;) {
         struct txn t CLEANUP(txn_finish) = {.speculative = speculative};
         txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
-        int rc = volume_run(v, &t);
-        if (rc || t.reply.n_reads != 1)
-            return rc < 0 ? rc : -EIO;
+        int rc = volume_run_reads(v, &t);
+        if (rc)
+            return rc;
         const struct kv_result *r = &t.reply.reads[0];
         for (uint32_t i = 0; i < r->n_pairs && rc == 0; i++)
             rc = row(ctx, r->pairs[i].key, r->pairs[i].value);

@@ -7,9 +7,9 @@ int record_read(struct volume *v, uint32_t quota, struct quota_record *ret, bool
     struct txn t CLEANUP(txn_finish) = {0};
     struct quota_record r = {.number = quota, .phase = QUOTA_REMOVED};
     txn_get(&t, KEY(key_quota(quota)));
-    int rc = volume_run(v, &t);
-    if (rc || t.reply.n_reads != 1)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(v, &t);
+    if (rc)
+        return rc;
     bool exists = t.reply.reads[0].version != 0;
     if (exists && quota_record_decode(t.m.reads[0].key, t.reply.reads[0].value, &r))
         return -EIO;

@@ -130,9 +130,9 @@ static int read_dir(const struct listing *l, fs_ino ino, struct inode *ret)
     if (ino_shard(ino) >= l->v->shards)
         return -EIO;
     txn_get_part(&t, KEY(key_inode(ino)), 0, INODE_SIZE);
-    int rc = volume_run(l->v, &t);
-    if (rc || t.reply.n_reads != 1)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(l->v, &t);
+    if (rc)
+        return rc;
     return inode_decode(ino, t.reply.reads[0].value, ret);
 }
 

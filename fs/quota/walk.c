@@ -69,9 +69,9 @@ static int step_once(const struct walk *w, struct level *l, struct entry *entrie
         txn_get_part(&look, KEY(key_inode(entries[i].ino)), 0, INODE_SIZE);
         txn_keys(&look, key_view(&lo), key_view(&hi), 1, LEVEL_6);
     }
-    int rc = volume_run(w->v, &look);
-    if (rc || look.reply.n_reads != 2 * n)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(w->v, &look);
+    if (rc)
+        return rc;
     txn_same_quota(&t, &l->dir);
     fs_ino previous = 0; /* the names of one file are adjacent, and it must move only once */
     for (unsigned i = 0; i < n; i++) {
@@ -120,9 +120,9 @@ static int walk_page(const struct walk *w, struct level *l)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_scan(&t, key_view(&l->next), key_view(&l->end), SCAN_ENTRIES_MAX, false);
-    int rc = volume_run(w->v, &t);
-    if (rc || t.reply.n_reads != 1)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(w->v, &t);
+    if (rc)
+        return rc;
     const struct kv_result *r = &t.reply.reads[0];
     struct entry *all = arena_array(&t.arena, r->n_pairs + 1, sizeof(*all));
     unsigned count = 0;

@@ -170,9 +170,9 @@ static int run_once(struct volume *v, uint64_t session)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_get(&t, KEY(key_walker()));
-    int rc = volume_run(v, &t);
-    if (rc || t.reply.n_reads != 1)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(v, &t);
+    if (rc)
+        return rc;
     const struct kv_result *r = &t.reply.reads[0];
     uint64_t owner = r->value.n == 8 ? get_le64(r->value.p) : 0;
     if (r->version == 0)

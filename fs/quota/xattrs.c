@@ -91,9 +91,9 @@ static int read_old(struct volume *v, struct txn *t, struct bytes key, uint64_t 
 {
     struct txn read CLEANUP(txn_finish) = {0};
     txn_get(&read, key);
-    int rc = volume_run(v, &read);
-    if (rc || read.reply.n_reads != 1)
-        return rc < 0 ? rc : -EIO;
+    int rc = volume_run_reads(v, &read);
+    if (rc)
+        return rc;
     const struct kv_result *r = &read.reply.reads[0];
     if (r->version)
         txn_version(t, key, r->version);

@@ -65,11 +65,9 @@ static int read_page(struct volume *v, fs_ino dir, uint64_t cookie, unsigned lim
     range_dentries(dir, cookie, &lo, &hi);
     txn_scan(&t, key_view(&lo), key_view(&hi), limit, false);
     t.keep = t.leased = true;
-    int rc = volume_run(v, &t);
+    int rc = volume_run_reads(v, &t);
     if (rc)
-        return rc < 0 ? rc : -EIO;
-    if (t.reply.n_reads != 1)
-        return -EIO;
+        return rc;
     const struct kv_result *r = &t.reply.reads[0];
     rc = parse_page(r, page);
     if (rc)

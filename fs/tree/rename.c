@@ -31,10 +31,10 @@ static int read_turn(struct rename *r)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_get(&t, KEY(key_renames()));
-    int rc = volume_run(r->v, &t);
+    int rc = volume_run_reads(r->v, &t);
     if (rc)
-        return rc < 0 ? rc : -EIO;
-    if (t.reply.n_reads != 1 || t.reply.reads[0].version == 0)
+        return rc;
+    if (t.reply.reads[0].version == 0)
         return -EIO;
     r->turn = t.reply.reads[0].version;
     return 0;

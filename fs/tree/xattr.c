@@ -180,11 +180,9 @@ int64_t volume_getxattr(struct volume *v, fs_ino ino, const char *name, void *va
         return -ENODATA;
     struct txn t CLEANUP(txn_finish) = {0};
     txn_get(&t, KEY(key_xattr(ino, name)));
-    rc = volume_run(v, &t);
+    rc = volume_run_reads(v, &t);
     if (rc)
-        return rc < 0 ? rc : -EIO;
-    if (t.reply.n_reads != 1)
-        return -EIO;
+        return rc;
     const struct kv_result *r = &t.reply.reads[0];
     if (r->version == 0) /* ls(1) then asks no other file for its label */
         return strcmp(name, "security.selinux") == 0 ? -EOPNOTSUPP : -ENODATA;
@@ -203,11 +201,9 @@ static int list_names(struct volume *v, fs_ino ino, GString *ret)
     for (bool more = true; more;) {
         struct txn t CLEANUP(txn_finish) = {0};
         txn_keys(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, client_level(v->client));
-        int rc = volume_run(v, &t);
+        int rc = volume_run_reads(v, &t);
         if (rc)
-            return rc < 0 ? rc : -EIO;
-        if (t.reply.n_reads != 1)
-            return -EIO;
+            return rc;
         const struct kv_result *r = &t.reply.reads[0];
         for (uint32_t i = 0; i < r->n_pairs; i++) {
             struct bytes key = r->pairs[i].key;
