@@ -206,14 +206,6 @@ static int add_files(struct node_cmd *c, struct cluster_add *o, const struct mem
     return tell_clients(c, o->node.id, o->node.address);
 }
 
-static unsigned roles_of(const struct members *m, uint32_t node)
-{
-    for (uint32_t i = 0; i < m->reply.n_members; i++)
-        if (m->reply.members[i].node == node)
-            return m->reply.members[i].roles;
-    return 0;
-}
-
 /* Groups other than group 0 get no replica on the new node by themselves. Before any group has
  * joined, `rebalance` is refused, so it is not advised. */
 static void tell_rebalance(struct node_cmd *c)
@@ -240,7 +232,7 @@ static int node_add(struct node_cmd *c, const struct cluster_init_node *node)
         status = add_files(c, &o, &m);
     if (status != CTL_OK)
         return status;
-    if (roles_of(&m, node->id) & MEMBER_VOTER) {
+    if (member_roles(&m.reply, node->id) & MEMBER_VOTER) {
         printf("n%u is a voter already.\n", node->id);
         return CTL_OK;
     }
@@ -301,7 +293,7 @@ static int replace_add_first(struct node_cmd *c, const struct cluster_init_node 
     if (status == CTL_OK)
         status = node_remove(c, old);
     /* The old node voted, so there is room for another voter now. */
-    bool voted = roles_of(m, old->id) & MEMBER_VOTER;
+    bool voted = member_roles(&m->reply, old->id) & MEMBER_VOTER;
     return status == CTL_OK && c->full && voted ? node_promote(c, node) : status;
 }
 
@@ -313,9 +305,9 @@ static int check_successor(struct node_cmd *c, const struct cluster_init_node *o
         .dir = c->dir, .cluster = client_cluster(c->client), .node = *node};
     struct members answer CLEANUP(members_finish) = {0};
     struct errmsg msg = {""};
-    if (roles_of(m, old->id) == 0)
+    if (member_roles(&m->reply, old->id) == 0)
         return CTL_OK;
-    if (roles_of(m, node->id) != 0)
+    if (member_roles(&m->reply, node->id) != 0)
         return ctl_error("node replace n%u: n%u is a member already; choose a new id", old->id,
                          node->id);
     if (cluster_add_check(&o, &msg) < 0)
@@ -366,7 +358,7 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     if (members_ask(c->client, c->deadline_ns, &now.members, &msg) < 0 ||
         homes_look(c->client, &now, &msg) < 0)
         status = ctl_error("node replace n%u: %s", old->id, msg.text);
-    else if (roles_of(&now.members, old->id) == 0 ||
+    else if (member_roles(&now.members.reply, old->id) == 0 ||
              strcmp(members_address(&now.members, old->id), node->address) == 0)
         status = replace_remove_first(c, old, node, &now);
     else

@@ -36,10 +36,7 @@ static void set_deadline(struct drain *d)
 
 static bool is_drained(const struct survey *s, uint32_t node)
 {
-    for (uint32_t i = 0; i < s->members.reply.n_members; i++)
-        if (s->members.reply.members[i].node == node)
-            return s->members.reply.members[i].roles & MEMBER_DRAINED;
-    return false;
+    return member_roles(&s->members.reply, node) & MEMBER_DRAINED;
 }
 
 /* NULL: it counts. */

@@ -119,10 +119,7 @@ static void judge_waiting(const struct health_view *v, const struct heal_node *e
 /* The record follows a drain only after a moment. */
 static bool is_drained(const struct health_view *v, uint32_t node)
 {
-    for (uint32_t i = 0; i < v->members->n_members; i++)
-        if (v->members->members[i].node == node)
-            return v->members->members[i].roles & MEMBER_DRAINED;
-    return false;
+    return member_roles(v->members, node) & MEMBER_DRAINED;
 }
 
 static void judge_nodes(const struct health_view *v, const struct heal_state *s, uint64_t after_s,

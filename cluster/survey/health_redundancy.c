@@ -15,19 +15,10 @@ static void append_node(GString *list, uint32_t node)
     g_string_append_printf(list, "%sn%u", list->len ? ", " : "", node);
 }
 
-/* NULL also if nobody lists the members. */
-static const struct member *find_member(const struct health_view *v, uint32_t node)
-{
-    for (uint32_t i = 0; i < v->members->n_members; i++)
-        if (v->members->members[i].node == node)
-            return &v->members->members[i];
-    return NULL;
-}
-
 /* Known to the cluster, but neither voter nor learner. */
 static bool is_half_member(const struct health_view *v, uint32_t node)
 {
-    const struct member *m = find_member(v, node);
+    const struct member *m = member_find(v->members, node);
     return m && m->roles == 0;
 }
 
@@ -44,7 +35,7 @@ static bool votes_in(const struct health_view *v, const struct group_view *g, ui
 {
     struct replica_view all[NODES_MAX];
     const struct group_place *p = status_place(v->groups, g->gid);
-    const struct member *m = find_member(v, node);
+    const struct member *m = member_find(v->members, node);
     unsigned n = g->leader ? redundancy_members(v->groups, g, all) : 0;
     for (unsigned i = 0; i < n; i++)
         if (all[i].is.node == node)
@@ -119,7 +110,7 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
 static void judge_presence(const struct health_view *v, unsigned i, GArray *first, GArray *rest)
 {
     const struct status_node *n = &v->nodes[i];
-    const struct member *m = find_member(v, n->node);
+    const struct member *m = member_find(v->members, n->node);
     if (is_half_member(v, n->node)) {
         findings_add(rest, HEALTH_WELL, "half-member", n->node,
                      "n%u is being added or removed; if that command was interrupted, repeat it",

@@ -17,10 +17,8 @@ void members_finish(struct members *m)
 
 const char *members_address(const struct members *m, uint32_t node)
 {
-    for (uint32_t i = 0; i < m->reply.n_members; i++)
-        if (m->reply.members[i].node == node)
-            return (const char *)m->reply.members[i].address.p;
-    return "";
+    const struct member *found = member_find(&m->reply, node);
+    return found ? (const char *)found->address.p : "";
 }
 
 /* --- answers ---------------------------------------------------------------------------------- */

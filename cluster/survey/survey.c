@@ -32,10 +32,8 @@ static struct surveyed *find_seen(struct survey *s, uint32_t node)
 /* A learner is heard as well, but does not count. */
 static bool is_voter(const struct survey *s, uint32_t node)
 {
-    for (uint32_t i = 0; i < s->members.reply.n_members; i++)
-        if (s->members.reply.members[i].node == node)
-            return s->members.reply.members[i].roles & MEMBER_VOTER;
-    return s->members.reply.n_members == 0;
+    const struct msg_members_reply *r = &s->members.reply;
+    return r->n_members == 0 || (member_roles(r, node) & MEMBER_VOTER);
 }
 
 static void find_leader(struct survey *s)
@@ -118,10 +116,7 @@ static const struct msg_members_reply *best_members(const struct survey *s)
 
 static bool is_member(const struct msg_members_reply *r, uint32_t node)
 {
-    for (uint32_t i = 0; i < r->n_members; i++)
-        if (r->members[i].node == node)
-            return true;
-    return r->n_members == 0;
+    return r->n_members == 0 || member_find(r, node);
 }
 
 /* Where the client looked for the nodes. */
@@ -210,12 +205,9 @@ void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret)
 
 const char *survey_role(const struct survey *s, const struct surveyed *a)
 {
-    const struct group_status *g = a->group;
-    for (uint32_t i = 0; i < s->members.reply.n_members; i++)
-        if (s->members.reply.members[i].node == a->answer->node &&
-            (s->members.reply.members[i].roles & ~MEMBER_DRAINED) == MEMBER_LEARNER)
-            return "learner";
-    return status_role(g->role);
+    unsigned roles = member_roles(&s->members.reply, a->answer->node);
+    return (roles & ~(unsigned)MEMBER_DRAINED) == MEMBER_LEARNER ? "learner"
+                                                                 : status_role(a->group->role);
 }
 
 bool survey_has_left(const struct survey *s, uint32_t node)
