@@ -250,3 +250,11 @@ int frame_parse(struct bytes in, struct frame *ret, size_t *ret_used)
     };
     return 0;
 }
+
+uint64_t counters_get(const struct counter *all, uint32_t n, const char *name, uint64_t otherwise)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (bytes_eq(all[i].name, bytes_str(name)))
+            return all[i].value;
+    return otherwise;
+}

@@ -93,3 +93,6 @@ void frame_end(struct enc *e, size_t at, unsigned type, uint64_t id);
  * needed (*ret_used then is the total length wanted, FRAME_HEAD while even that is unknown); or
  * -ERR_INVALID: not a frame of ours, close the connection. */
 NODISCARD int frame_parse(struct bytes in, struct frame *ret, size_t *ret_used);
+
+/* The value of the first of n counters that has this name. */
+uint64_t counters_get(const struct counter *all, uint32_t n, const char *name, uint64_t otherwise);

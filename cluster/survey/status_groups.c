@@ -185,10 +185,7 @@ const struct group_status *status_replica(const struct status_node *n, uint32_t 
 
 uint64_t status_counter(const struct msg_node_status_reply *r, const char *name, uint64_t otherwise)
 {
-    for (uint32_t i = 0; i < r->n_counters; i++)
-        if (bytes_eq(r->counters[i].name, bytes_str(name)))
-            return r->counters[i].value;
-    return otherwise;
+    return counters_get(r->counters, r->n_counters, name, otherwise);
 }
 
 /* --- for people ------------------------------------------------------------------------------- */

@@ -8,14 +8,6 @@
 #define PAUSE_MAX_S 10 /* between two refreshes while files are written */
 #define FILES_MAX (UINT64_C(1) << 40)
 
-static uint64_t counter_or(const struct msg_node_status_reply *s, const char *name, uint64_t other)
-{
-    for (uint32_t i = 0; i < s->n_counters; i++)
-        if (bytes_cmp(s->counters[i].name, bytes_str(name)) == 0)
-            return s->counters[i].value;
-    return other;
-}
-
 /* An older node tells only what is free. */
 static int ask_node(struct client *c, uint32_t id, struct space *ret)
 {
@@ -33,8 +25,9 @@ static int ask_node(struct client *c, uint32_t id, struct space *ret)
         status.status)
         return -ERR_INVALID;
     ret->free = status.disk_free;
-    ret->total = MAX(counter_or(&status, "disk_total", 0), ret->free);
-    ret->left = MIN(counter_or(&status, "disk_room", ret->free), ret->free);
+    ret->total = MAX(counters_get(status.counters, status.n_counters, "disk_total", 0), ret->free);
+    ret->left =
+        MIN(counters_get(status.counters, status.n_counters, "disk_room", ret->free), ret->free);
     return 0;
 }
 

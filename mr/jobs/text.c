@@ -94,10 +94,7 @@ static const char *phase(const struct job_record *j, const struct job_progress *
 
 static uint64_t counter_of(const struct job_record *j, const char *name)
 {
-    for (uint32_t i = 0; i < j->n_counters; i++)
-        if (bytes_eq(j->counters[i].name, bytes_str(name)))
-            return j->counters[i].value;
-    return 0;
+    return counters_get(j->counters, j->n_counters, name, 0);
 }
 
 /* Of a result that is kept up to date: how many there were, and what the last one has cost. */

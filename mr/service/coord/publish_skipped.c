@@ -17,11 +17,7 @@
 
 static uint64_t skipped_by(const struct task_record *t)
 {
-    struct bytes name = bytes_str(TASK_SKIPPED_COUNTER);
-    for (uint32_t i = 0; t->winner && i < t->n_counters; i++)
-        if (bytes_eq(t->counters[i].name, name))
-            return t->counters[i].value;
-    return 0;
+    return t->winner ? counters_get(t->counters, t->n_counters, TASK_SKIPPED_COUNTER, 0) : 0;
 }
 
 struct gathering {
