@@ -89,12 +89,8 @@ int state_scan(struct state *s, struct arena *a, struct bytes lo, struct bytes h
             g_array_append_val(all, p);
         }
         more = r->more && r->n_pairs;
-        if (more) { /* the smallest key after the last one */
-            struct bytes last = g_array_index(all, struct state_pair, all->len - 1).key;
-            uint8_t *p = arena_zalloc(a, last.n + 1);
-            memcpy(p, last.p, last.n);
-            lo = bytes_of(p, last.n + 1);
-        }
+        if (more)
+            lo = arena_key_after(a, g_array_index(all, struct state_pair, all->len - 1).key);
     }
     if (rc == 0) {
         *ret = arena_array(a, all->len, sizeof **ret);

@@ -80,6 +80,14 @@ struct bytes arena_copy(struct arena *a, struct bytes b)
     return bytes_of(memcpy(arena_alloc(a, b.n), b.p, b.n), b.n);
 }
 
+struct bytes arena_key_after(struct arena *a, struct bytes key)
+{
+    uint8_t *p = arena_zalloc(a, key.n + 1);
+    if (key.n > 0)
+        memcpy(p, key.p, key.n);
+    return bytes_of(p, key.n + 1);
+}
+
 char *arena_strdup(struct arena *a, const char *s)
 {
     size_t n = strlen(s) + 1;

@@ -20,6 +20,7 @@ void *arena_alloc(struct arena *a, size_t n);
 void *arena_zalloc(struct arena *a, size_t n);
 void *arena_array(struct arena *a, size_t count, size_t size); /* zeroed; checks overflow */
 struct bytes arena_copy(struct arena *a, struct bytes b);
+struct bytes arena_key_after(struct arena *a, struct bytes key); /* the least one above it */
 char *arena_strdup(struct arena *a, const char *s);
 char *arena_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void arena_reset(struct arena *a);

@@ -228,11 +228,8 @@ static void go_behind(struct export *x)
     if (x->c.at || x->rows->len == 0)
         return;
     const struct shard_row *last = &g_array_index(x->rows, struct shard_row, x->rows->len - 1);
-    if (!bytes_eq(last->key, x->c.row))
-        return;
-    uint8_t *p = arena_zalloc(x->arena, x->c.row.n + 1);
-    memcpy(p, x->c.row.p, x->c.row.n);
-    x->c.row = bytes_of(p, x->c.row.n + 1);
+    if (bytes_eq(last->key, x->c.row))
+        x->c.row = arena_key_after(x->arena, x->c.row);
 }
 
 /* 1: the pages, or a pass, are complete; 0: not yet; an error. *ret_done: it was the last pass. */

@@ -64,9 +64,7 @@ static void count_write(struct kv *kv, const struct kv_write *w, struct arena *a
         most = w->arg;
     } else {
         lo = layout_data_key(a, w->key);
-        uint8_t *next = arena_zalloc(a, lo.n + 1); /* the least key after it */
-        memcpy(next, lo.p, lo.n);
-        hi = bytes_of(next, lo.n + 1);
+        hi = arena_key_after(a, lo);
     }
     if (bytes_cmp(lo, hi) >= 0)
         return;

@@ -10,10 +10,7 @@ static struct bytes first_key(struct arena *a, const struct view_range *r)
         layout_shard_bounds(a, r->shard, TABLE_DATA, &at);
         return at;
     }
-    at = layout_data_key(a, r->after);
-    uint8_t *next = arena_zalloc(a, at.n + 1); /* the key just behind it */
-    memcpy(next, at.p, at.n);
-    return bytes_of(next, at.n + 1);
+    return arena_key_after(a, layout_data_key(a, r->after));
 }
 
 void view_bounds(const struct view_range *r, struct arena *a, struct bytes *ret_lo,

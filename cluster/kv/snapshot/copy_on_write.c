@@ -204,11 +204,9 @@ static void keep(struct cow *e, struct bytes data_key, struct value v, uint64_t 
 /* Asks only for the row's length, so a value in a blob file is not read. */
 static bool is_large(struct cow *e, struct bytes key)
 {
-    uint8_t *next = arena_zalloc(e->arena, key.n + 1);
     struct bytes found, row;
 
-    memcpy(next, key.p, key.n);
-    struct round_iter *it = round_names_open(e->round, key, bytes_of(next, key.n + 1));
+    struct round_iter *it = round_names_open(e->round, key, arena_key_after(e->arena, key));
     bool large = round_iter_next(it, &found, &row) && row.n >= BODY_MIN;
     int err = round_iter_close(it);
     cow_fail(e, err);

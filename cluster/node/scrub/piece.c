@@ -49,13 +49,6 @@ uint64_t scrub_rate(const struct node *n)
 
 /* --- the job ---------------------------------------------------------------------------------- */
 
-static struct bytes key_after(struct arena *a, struct bytes key)
-{
-    uint8_t *p = arena_zalloc(a, key.n + 1);
-    memcpy(p, key.p, key.n);
-    return bytes_of(p, key.n + 1);
-}
-
 /* The piece ends at the row that reaches a limit, whatever the steps were: so equal replicas end it
  * at the same row. */
 static int step_rows(struct scrub_piece *p)
@@ -70,7 +63,7 @@ static int step_rows(struct scrub_piece *p)
     p->report.hash = sum->hash;
     p->ended = r != 0 || sum->rows >= p->rows_max || sum->bytes >= p->bytes_max;
     if (p->ended)
-        p->report.next = r == 0 ? key_after(&p->arena, digest_last(p->digest)) : BYTES_NONE;
+        p->report.next = r == 0 ? arena_key_after(&p->arena, digest_last(p->digest)) : BYTES_NONE;
     return MIN(r, 0);
 }
 

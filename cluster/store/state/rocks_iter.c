@@ -76,14 +76,6 @@ struct store_iter *rocks_iter_create(rocksdb_t *db, const rocksdb_snapshot_t *sn
 
 /* --- keys alone ------------------------------------------------------------------------------- */
 
-static struct bytes key_behind(struct store_iter *it, struct bytes key)
-{
-    uint8_t *p = arena_zalloc(&it->memory, key.n + 1);
-    if (key.n > 0)
-        memcpy(p, key.p, key.n);
-    return bytes_of(p, key.n + 1);
-}
-
 static void add_name(void *arg, const char *key, size_t n, size_t value_n)
 {
     struct store_iter *it = arg;
@@ -98,7 +90,7 @@ static void list_names(struct store_iter *it)
 {
     size_t n = 0;
     const char *p = rocksdb_iter_key(it->it, &n);
-    struct bytes from = key_behind(it, bytes_of(p, n));
+    struct bytes from = arena_key_after(&it->memory, bytes_of(p, n));
     rocks_names(it->db, chars(from), from.n, it->most, add_name, it);
     it->most = MIN(2 * it->most, ROCKS_NAMES);
     it->behind_blob = false;
@@ -127,7 +119,8 @@ struct store_iter *rocks_names_create(rocksdb_t *db, struct bytes lo, struct byt
 /* The iterator goes on behind the last name. */
 static void leave_list(struct store_iter *it)
 {
-    struct bytes from = key_behind(it, g_array_index(it->names, struct name, it->next - 1).key);
+    struct bytes from =
+        arena_key_after(&it->memory, g_array_index(it->names, struct name, it->next - 1).key);
     rocksdb_iter_seek(it->it, chars(from), from.n);
     it->started = false;
     it->next = 0;
