@@ -9,6 +9,7 @@
  */
 #include "cluster/base/search.h"
 #include "cluster/kv/apply.h"
+#include "cluster/kv/load.h"
 
 const uint64_t *kv_listeners(const struct kv *kv, unsigned *ret_n)
 {
@@ -64,19 +65,17 @@ int apply_listener(struct kv *kv, const struct kv_entry *e, struct bytes in,
     return apply_status(kv, e, sink, 0);
 }
 
+static int load_one(void *listeners, struct bytes key, struct bytes value)
+{
+    uint64_t client;
+    int err = value.n ? -ERR_CORRUPT : layout_session_client(key, &client);
+
+    if (!err)
+        g_array_append_val(listeners, client);
+    return err;
+}
+
 int listeners_load(struct kv *kv)
 {
-    struct bytes lo, hi, key, value;
-    uint64_t client;
-    int err = 0;
-
-    layout_table_range(&kv->arena, TABLE_LISTENER, &lo, &hi);
-    struct store_iter *it = kv->store->ops->iter_open(kv->store, NULL, lo, hi);
-    while (!err && kv->store->ops->iter_next(it, &key, &value)) {
-        err = value.n ? -ERR_CORRUPT : layout_session_client(key, &client);
-        if (!err)
-            g_array_append_val(kv->listeners, client);
-    }
-    int broken = kv->store->ops->iter_close(it);
-    return err ? err : broken;
+    return load_table(kv->store, &kv->arena, TABLE_LISTENER, load_one, kv->listeners);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* open.c - a state machine is made of what its store holds, and closed. */
+#include "cluster/kv/load.h"
 #include "cluster/kv/state.h"
 
 static int check_format(struct kv *kv, struct bytes v, struct errmsg *msg)
@@ -116,24 +117,16 @@ static int load_times(struct kv *kv)
     return err ? err : load_number(kv, layout_sessions_as_of_key(&kv->arena), &kv->sessions_as_of);
 }
 
-static int load_fencing(struct kv *kv)
+static int load_fencing(void *fencing, struct bytes key, struct bytes value)
 {
-    struct bytes lo, hi, key, value;
-    int err = 0;
+    struct kv_fencing f = {0};
+    int err = value.n == 8 ? layout_session_client(key, &f.client) : -ERR_CORRUPT;
 
-    layout_table_range(&kv->arena, TABLE_FENCING, &lo, &hi);
-    struct store_iter *it = kv->store->ops->iter_open(kv->store, NULL, lo, hi);
-    while (!err && kv->store->ops->iter_next(it, &key, &value)) {
-        struct kv_fencing f = {0};
-
-        err = value.n == 8 ? layout_session_client(key, &f.client) : -ERR_CORRUPT;
-        if (err)
-            break;
-        f.index = get_le64(value.p);
-        g_array_append_val(kv->fencing, f);
-    }
-    int broken = kv->store->ops->iter_close(it);
-    return err ? err : broken;
+    if (err)
+        return err;
+    f.index = get_le64(value.p);
+    g_array_append_val(fencing, f);
+    return 0;
 }
 
 static guint watch_hash(const void *p)
@@ -218,7 +211,7 @@ static int load_tables(struct kv *kv, const char **ret_what)
     if (err)
         return err;
     *ret_what = "ended sessions";
-    err = load_fencing(kv);
+    err = load_table(kv->store, &kv->arena, TABLE_FENCING, load_fencing, kv->fencing);
     if (err)
         return err;
     *ret_what = "write delegations";

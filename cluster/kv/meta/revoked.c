@@ -4,6 +4,7 @@
 #include <string.h>
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load.h"
 
 #define VALUE_HEAD_LEN 8 /* index; the name follows */
 
@@ -59,20 +60,18 @@ struct bytes revoked_value(struct arena *a, uint64_t index, struct bytes name)
     return bytes_of(p, VALUE_HEAD_LEN + name.n);
 }
 
+static int load_one(void *revoked, struct bytes row, struct bytes value)
+{
+    uint64_t key;
+    int err = layout_revoked_of(row, &key);
+    if (err == 0 && (value.n < VALUE_HEAD_LEN || revoked_judge(revoked, key) != 1))
+        err = -ERR_CORRUPT;
+    if (err == 0)
+        revoked_add(revoked, key, get_le64(value.p));
+    return err;
+}
+
 int revoked_load(struct revoked *r, struct store *store, struct arena *a)
 {
-    struct bytes lo, hi, row, value;
-    int err = 0;
-    layout_table_range(a, TABLE_REVOKED, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &row, &value)) {
-        uint64_t key;
-        err = layout_revoked_of(row, &key);
-        if (err == 0 && (value.n < VALUE_HEAD_LEN || revoked_judge(r, key) != 1))
-            err = -ERR_CORRUPT;
-        if (err == 0)
-            revoked_add(r, key, get_le64(value.p));
-    }
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
+    return load_table(store, a, TABLE_REVOKED, load_one, r);
 }
