@@ -15,6 +15,8 @@
 #define SLEEP_LOOKS 1000
 #define LOOK_NS     50000
 
+#define STATUS_LINE_MAX 256
+
 /* A file of /proc/PID. NULL: the thread is gone, or hidden from us: it has a PID namespace that
  * ours does not see (then pid is 0), or hidepid= keeps us out. */
 static FILE *proc_open(pid_t pid, const char *name, bool *ret_gone)
@@ -48,18 +50,25 @@ static bool asked_to_end(pid_t pid, bool hidden)
     return false;
 }
 
+/* The line of /proc/PID/status that begins so. False: there is none, or it cannot be read. */
+static bool status_line(pid_t pid, const char *prefix, char line[STATUS_LINE_MAX])
+{
+    bool gone, found = false;
+    FILE *f = proc_open(pid, "status", &gone);
+
+    while (f && !found && fgets(line, STATUS_LINE_MAX, f))
+        found = g_str_has_prefix(line, prefix);
+    if (f)
+        (void)fclose(f);
+    return found;
+}
+
 /* A process that ends has no memory any more when its files are closed. */
 static bool has_memory(pid_t pid)
 {
-    char line[256];
-    bool gone, has = false;
-    FILE *f = proc_open(pid, "status", &gone);
+    char line[STATUS_LINE_MAX];
 
-    while (f && fgets(line, sizeof(line), f))
-        has |= strncmp(line, "VmSize:", 7) == 0;
-    if (f)
-        (void)fclose(f);
-    return has;
+    return status_line(pid, "VmSize:", line);
 }
 
 /* Field 9 of its stat, counted after the name's last ')'. While a
@@ -99,30 +108,18 @@ bool caller_is_let_go(const struct caller_wait *w)
 
 bool caller_acts_as(pid_t pid, uid_t uid)
 {
-    char line[256];
-    bool gone, same = false;
+    char line[STATUS_LINE_MAX];
     unsigned for_files;
-    FILE *f = proc_open(pid, "status", &gone);
 
-    while (f && fgets(line, sizeof(line), f))
-        if (sscanf(line, "Uid: %*u %*u %*u %u", &for_files) == 1)
-            same = for_files == uid;
-    if (f)
-        (void)fclose(f);
-    return same;
+    return status_line(pid, "Uid:", line) && sscanf(line, "Uid: %*u %*u %*u %u", &for_files) == 1 &&
+           for_files == uid;
 }
 
 bool caller_is_runnable(pid_t pid)
 {
-    char line[256];
-    bool gone, runnable = false;
-    FILE *f = proc_open(pid, "status", &gone);
+    char line[STATUS_LINE_MAX];
 
-    while (f && fgets(line, sizeof(line), f))
-        runnable |= strncmp(line, "State:\tR", 8) == 0;
-    if (f)
-        (void)fclose(f);
-    return runnable;
+    return status_line(pid, "State:\tR", line);
 }
 
 bool caller_may_await_answer(pid_t pid)
