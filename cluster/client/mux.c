@@ -226,25 +226,6 @@ static void let_others_come(struct mux *m, struct bytes *frame)
     }
 }
 
-/* The whole frame, waiting for room. */
-static int write_own(struct mux *m, struct bytes *frame, uint64_t deadline_ns,
-                     struct client_cancel *cancel)
-{
-    while (frame->n) {
-        int64_t r = wire_write(m->wire, *frame);
-        if (r > 0) {
-            frame->p += r;
-            frame->n -= (size_t)r;
-            continue;
-        }
-        if (r == -ERR_BUSY)
-            r = wire_poll(m->wire, POLLOUT, -1, deadline_ns, cancel);
-        if (r < 0)
-            return (int)r;
-    }
-    return 0;
-}
-
 int mux_send(struct mux *m, struct ticket *t, struct bytes frame, uint64_t deadline_ns,
              struct client_cancel *cancel)
 {
@@ -269,7 +250,7 @@ int mux_send(struct mux *m, struct ticket *t, struct bytes frame, uint64_t deadl
             let_others_come(m, &frame);
         if (frame.n) {
             pthread_mutex_unlock(&m->lock);
-            r = write_own(m, &frame, deadline_ns, cancel);
+            r = wire_write_all(m->wire, &frame, deadline_ns, cancel);
             pthread_mutex_lock(&m->lock);
         }
         if (frame.n)

@@ -291,14 +291,14 @@ static int handshake(struct wire *w, struct tls_ctx *tls, uint64_t cluster, uint
     return 0;
 }
 
-static int send_hello(struct wire *w, struct bytes frame, uint64_t deadline_ns,
-                      struct client_cancel *cancel)
+int wire_write_all(struct wire *w, struct bytes *frame, uint64_t deadline_ns,
+                   struct client_cancel *cancel)
 {
-    while (frame.n) {
-        int64_t r = wire_write(w, frame);
+    while (frame->n) {
+        int64_t r = wire_write(w, *frame);
         if (r > 0) {
-            frame.p += r;
-            frame.n -= (size_t)r;
+            frame->p += r;
+            frame->n -= (size_t)r;
             continue;
         }
         if (r == -ERR_BUSY)
@@ -367,7 +367,8 @@ static int exchange_hellos(struct wire *w, uint64_t cluster, uint32_t node,
     int r;
 
     FRAME(&e, hello, 0, &ours);
-    r = send_hello(w, enc_view(&e), deadline_ns, cancel);
+    struct bytes frame = enc_view(&e);
+    r = wire_write_all(w, &frame, deadline_ns, cancel);
     if (r == 0)
         r = recv_hello(w, &f, deadline_ns, cancel);
     if (r < 0)

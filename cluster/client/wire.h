@@ -50,6 +50,9 @@ NODISCARD int wire_next(struct wire *w, struct frame *ret);
  * has nothing. */
 NODISCARD int wire_poll(struct wire *w, short events, int other, uint64_t deadline_ns,
                         struct client_cancel *cancel);
+/* Writes the whole frame, waiting for room. After an error *frame is the part that was not written. */
+NODISCARD int wire_write_all(struct wire *w, struct bytes *frame, uint64_t deadline_ns,
+                             struct client_cancel *cancel);
 /* Before wire_poll, for an answer that may come within a moment: so that this need not sleep. */
 void wire_busy_poll(struct wire *w, struct busy_poll *account);
 /* The peer has ended the connection, whatever of it was read. Any thread. */
