@@ -189,3 +189,14 @@ static inline bool dec_done(const struct dec *d) /* all consumed, nothing wrong 
 
 /* CRC32C (Castagnoli) by ISA-L; `crc` is 0 for the first piece, else the result so far. */
 uint32_t crc32c(uint32_t crc, const void *p, size_t n);
+
+/* For a GHashTable whose keys point to struct bytes. */
+static inline guint bytes_key_hash(const void *key)
+{
+    const struct bytes *b = (const struct bytes *)key;
+    return crc32c(0, b->p, b->n);
+}
+static inline gboolean bytes_key_equal(const void *a, const void *b)
+{
+    return bytes_eq(*(const struct bytes *)a, *(const struct bytes *)b);
+}

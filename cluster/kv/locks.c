@@ -62,22 +62,10 @@ static struct want want_at(const struct msg_txn *t, unsigned i)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-static guint key_hash(const void *p)
-{
-    const struct bytes *key = p;
-
-    return crc32c(0, key->p, key->n);
-}
-
-static gboolean key_equal(const void *a, const void *b)
-{
-    return bytes_eq(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 void locks_init(struct locks *s)
 {
     *s = (struct locks){
-        .keys = g_hash_table_new(key_hash, key_equal),
+        .keys = g_hash_table_new(bytes_key_hash, bytes_key_equal),
         .ranges = g_ptr_array_new(),
     };
 }

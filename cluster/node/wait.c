@@ -26,20 +26,6 @@ struct wait_table {
     struct arena arena;
 };
 
-static guint bytes_hash(gconstpointer p)
-{
-    const struct bytes *b = p;
-    guint h = 2166136261u;
-    for (size_t i = 0; i < b->n; i++)
-        h = (h ^ b->p[i]) * 16777619u;
-    return h;
-}
-
-static gboolean bytes_equal(gconstpointer a, gconstpointer b)
-{
-    return bytes_eq(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 static struct bytes *key_copy(struct bytes key)
 {
     struct bytes *k = g_malloc(sizeof(*k) + key.n);
@@ -58,7 +44,7 @@ static void waits_create(struct group *g)
     struct wait_table *w = g_new0(struct wait_table, 1);
     w->group = g;
     g_queue_init(&w->all);
-    w->by_key = g_hash_table_new_full(bytes_hash, bytes_equal, g_free, waiters_free);
+    w->by_key = g_hash_table_new_full(bytes_key_hash, bytes_key_equal, g_free, waiters_free);
     w->due = g_ptr_array_new();
     g->waits = w;
 }

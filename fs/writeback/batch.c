@@ -43,24 +43,10 @@ struct batch {
     struct shard_set shards;
 };
 
-static guint key_hash(const void *p)
-{
-    const struct bytes *key = p;
-    guint h = 5381;
-    for (size_t i = 0; i < key->n; i++)
-        h = h * 33 + key->p[i];
-    return h;
-}
-
-static gboolean key_equal(const void *a, const void *b)
-{
-    return bytes_eq(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 struct batch *batch_create(void)
 {
     struct batch *b = g_new0(struct batch, 1);
-    b->by_key = g_hash_table_new(key_hash, key_equal);
+    b->by_key = g_hash_table_new(bytes_key_hash, bytes_key_equal);
     return b;
 }
 

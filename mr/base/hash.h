@@ -61,15 +61,3 @@ static inline uint32_t mr_partition(uint64_t hash, uint32_t partitions)
 {
     return (uint32_t)(((hash >> 32) * partitions) >> 32);
 }
-
-/* For a GHashTable whose keys point to struct bytes. */
-static inline guint bytes_key_hash(gconstpointer key)
-{
-    const struct bytes *b = key;
-    return (guint)mr_hash(b->p, b->n);
-}
-
-static inline gboolean bytes_key_equal(gconstpointer a, gconstpointer b)
-{
-    return bytes_eq(*(const struct bytes *)a, *(const struct bytes *)b);
-}

@@ -5,7 +5,6 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "mr/base/hash.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/record_end.h"
 #include "mr/service/coord/replan.h"

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/coord/replan.h"
 
-#include "mr/base/hash.h"
-
 #define SPARE_TASKS   32      /* beyond those of a fresh plan, at least */
 #define SPARE_UPDATES 8       /* or the new tasks of so many updates like this one */
 #define CUT_MIN       KIB(64) /* a smaller split is cheaper to read again than to cut */
