@@ -71,12 +71,6 @@ static int read_written(struct diff *d, unsigned shard, GArray *ret)
     return rc;
 }
 
-static int by_number(const void *a, const void *b)
-{
-    fs_ino x = *(const fs_ino *)a, y = *(const fs_ino *)b;
-    return (x > y) - (x < y);
-}
-
 /* 1: both sides have this inode, and its row was not written between them; 0; or an errno. */
 static int is_untouched(struct diff *d, const fs_ino ino[SIDES])
 {
@@ -91,7 +85,7 @@ static int is_untouched(struct diff *d, const fs_ino ino[SIDES])
         if (rc)
             return rc;
     }
-    return !g_array_binary_search(d->written[shard], &ino[TO], by_number, NULL);
+    return !g_array_binary_search(d->written[shard], &ino[TO], ino_compare, NULL);
 }
 
 /* --- reading one side ------------------------------------------------------------------------- */

@@ -547,7 +547,7 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
 static guint hash_file(gconstpointer file)
 {
     const struct glob_file *f = file;
-    return glob_hash_ino(&f->ino) ^ glob_hash_ino(&f->snapshot);
+    return ino_hash(&f->ino) ^ ino_hash(&f->snapshot);
 }
 
 static gboolean is_same_file(gconstpointer a, gconstpointer b)

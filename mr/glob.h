@@ -73,9 +73,3 @@ void glob_listing_finish(struct glob_listing *l);
 /* The same for the files alone. *ret: of struct glob_file, paths in the arena. */
 NODISCARD int glob_inputs(struct volume *v, const struct volume_caller *who, GPtrArray *patterns,
                           uint64_t time_ms, struct arena *a, GArray *ret, struct errmsg *msg);
-
-/* For hash tables whose keys point to inode numbers, which often agree in their lower half. */
-static inline guint glob_hash_ino(gconstpointer ino)
-{
-    return (guint)((*(const uint64_t *)ino * UINT64_C(0x9e3779b97f4a7c15)) >> 32);
-}

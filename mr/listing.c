@@ -104,7 +104,7 @@ static bool has_file(GHashTable *files, const struct glob_file *f)
 static const char *find_doubled(const struct glob_listing *before, const struct glob_listing *now)
 {
     g_autoptr(GHashTable) known = files_by_path(before);
-    g_autoptr(GHashTable) inodes = g_hash_table_new(glob_hash_ino, g_int64_equal);
+    g_autoptr(GHashTable) inodes = g_hash_table_new(ino_hash, g_int64_equal);
     for (guint i = 0; i < now->files->len; i++) {
         const struct glob_file *f = file_at(now, i), *twin = g_hash_table_lookup(inodes, &f->ino);
         if (f->snapshot)

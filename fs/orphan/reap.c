@@ -169,16 +169,10 @@ static bool reap_known(struct keeper *k, const fs_ino *inos, unsigned n)
 
 /* --- all -------------------------------------------------------------------------------------- */
 
-static int by_value(const void *a, const void *b)
-{
-    fs_ino x = *(const fs_ino *)a, y = *(const fs_ino *)b;
-    return (x > y) - (x < y); /* the shard comes first in an inode number */
-}
-
 static int by_group(const void *a, const void *b, void *k)
 {
     unsigned x = group_of(k, *(const fs_ino *)a), y = group_of(k, *(const fs_ino *)b);
-    return x != y ? (x > y) - (x < y) : by_value(a, b);
+    return x != y ? (x > y) - (x < y) : ino_compare(a, b);
 }
 
 /* How many of the next inodes are in one group and in at most `shards` shards. */
@@ -207,7 +201,7 @@ void reap(struct keeper *k)
             g_array_append_vals(unknown, first, n);
         keeper_answer(k);
     }
-    g_array_sort(unknown, by_value);
+    g_array_sort(unknown, ino_compare);
     for (unsigned i = 0, n; i < unknown->len; i += n) {
         n = next_run(k, unknown, i, 1);
         (void)!reap_unknown(k, &g_array_index(unknown, fs_ino, i), n);

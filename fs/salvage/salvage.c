@@ -59,16 +59,9 @@ struct salvage {
     bool has_quotas;
 };
 
-/* For fs_ino, and for what begins with one. */
-static int by_ino(const void *a, const void *b)
-{
-    fs_ino x = *(const fs_ino *)a, y = *(const fs_ino *)b;
-    return (x > y) - (x < y);
-}
-
 static void *find_ino(const GArray *a, size_t size, fs_ino ino)
 {
-    return a->len > 0 ? bsearch(&ino, a->data, a->len, size, by_ino) : NULL;
+    return a->len > 0 ? bsearch(&ino, a->data, a->len, size, ino_compare) : NULL;
 }
 
 /* False: no inode has such a number, so the key is another program's. */
@@ -532,7 +525,7 @@ static void repair(struct salvage *s)
 {
     (void)dir_of(s, FS_ROOT);
     rows_scan(&s->rows, 'I', true, on_inode, s);
-    g_array_sort(s->content_ids, by_ino);
+    g_array_sort(s->content_ids, ino_compare);
     rows_scan(&s->rows, 'E', true, on_dentry, s);
     rows_scan(&s->rows, 'C', false, on_block, s);
     rows_scan(&s->rows, 'X', false, on_xattr, s);

@@ -67,13 +67,6 @@ static inline unsigned ino_shard(fs_ino ino)
     return (unsigned)(ino >> (INO_MOUNT_BITS + INO_COUNTER_BITS)) & 0x3ff;
 }
 
-/* For large GHashTables whose keys point to inode numbers. g_int64_hash of GLib 2.74 takes the low
- * half, which is the same for the n-th inode of many mounts. */
-static inline unsigned ino_hash(const void *key)
-{
-    return (unsigned)((*(const uint64_t *)key * UINT64_C(0x9e3779b97f4a7c15)) >> 32);
-}
-
 /* Offsets in an inode's value. The first INODE_HEAD bytes change by chmod and chown only: they are
  * what directory operations compare. SIZE and DATA_VERSION are compared together. */
 enum inode_offset {

@@ -267,7 +267,7 @@ void replan(const struct replan *r, const struct plan *fresh, struct plan *ret)
         .names_matter = names_matter(r->spec),
         .inputs = g_new0(struct input, r->n_files + 1),
         .by_path = g_hash_table_new_full(bytes_key_hash, bytes_key_equal, g_free, NULL),
-        .by_ino = g_hash_table_new(glob_hash_ino, g_int64_equal),
+        .by_ino = g_hash_table_new(ino_hash, g_int64_equal),
         .task_of = g_new0(uint32_t, fresh->splits->len + 1),
     };
     index_files(&p);
