@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
+#include "cluster/base/key_text.h"
 #include "cluster/base/search.h"
 
 #define IDENTITY_BYTES_MAX 256
@@ -199,15 +200,6 @@ int identity_check(const char *dir, const struct identity *found, uint64_t clust
     return 0;
 }
 
-/* "n1, n2" */
-static char *list_voters(const uint32_t *voters, unsigned n)
-{
-    GString *s = g_string_new(NULL);
-    for (unsigned i = 0; i < n; i++)
-        g_string_append_printf(s, "%sn%" PRIu32, i ? ", " : "", voters[i]);
-    return g_string_free(s, FALSE);
-}
-
 int identity_check_voters(const char *dir, const struct identity *found, const uint32_t *voters,
                           unsigned n, struct errmsg *msg)
 {
@@ -221,8 +213,8 @@ int identity_check_voters(const char *dir, const struct identity *found, const u
                           "the node of data directory %s joined an existing cluster: put \"join "
                           "yes\" back into its configuration",
                           dir);
-    g_autofree char *then = list_voters(found->voters, found->n_voters);
-    g_autofree char *now = voters[0] ? list_voters(voters, n) : g_strdup("\"join\"");
+    g_autofree char *then = nodes_text(found->voters, found->n_voters, ", ");
+    g_autofree char *now = voters[0] ? nodes_text(voters, n, ", ") : g_strdup("\"join\"");
     return errmsg_set(
         msg, -ERR_WRONG_CLUSTER,
         "the cluster of data directory %s was made with %s, the configuration says %s: put its "

@@ -69,3 +69,11 @@ const char *size_text(uint64_t bytes, char ret[SIZE_TEXT])
     g_snprintf(ret, SIZE_TEXT, unit > 0 && n < 9.95 ? "%.1f %s" : "%.0f %s", n, units[unit]);
     return ret;
 }
+
+char *nodes_text(const uint32_t *nodes, unsigned n, const char *between)
+{
+    GString *s = g_string_new(NULL);
+    for (unsigned i = 0; i < n; i++)
+        g_string_append_printf(s, "%sn%u", i ? between : "", nodes[i]);
+    return g_string_free(s, FALSE);
+}

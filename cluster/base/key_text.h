@@ -18,3 +18,5 @@ void append_time(GString *s, uint64_t ns);
 /* "617 B", "1.2 MB", to three digits; in `ret`, which it returns. */
 #define SIZE_TEXT 16
 const char *size_text(uint64_t bytes, char ret[SIZE_TEXT]);
+/* "n1, n2" if `between` is ", "; g_free. */
+char *nodes_text(const uint32_t *nodes, unsigned n, const char *between);

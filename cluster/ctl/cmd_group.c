@@ -10,6 +10,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/identity.h"
+#include "cluster/base/key_text.h"
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/change.h"
 #include "cluster/ctl/commands.h"
@@ -55,14 +56,6 @@ static void choose(const struct group_cmd *c, struct home *h)
     uint32_t node;
     while (h->n < PLACEMENT_REPLICAS && (node = balance_choose(&c->all, h, 0)) != 0)
         h->nodes[h->n++] = node;
-}
-
-static char *member_list(const struct home *h)
-{
-    GString *s = g_string_new(NULL);
-    for (unsigned i = 0; i < h->n; i++)
-        g_string_append_printf(s, "%sn%" PRIu32, i ? ", " : "", h->nodes[i]);
-    return g_string_free(s, FALSE);
 }
 
 /* --- making ----------------------------------------------------------------------------------- */
@@ -132,7 +125,7 @@ static int wait_led(struct group_cmd *c)
             g_usleep(PAUSE_US);
     }
     for (unsigned k = 0; k < c->n_made; k++) {
-        g_autofree char *members = member_list(&c->made[k]);
+        g_autofree char *members = nodes_text(c->made[k].nodes, c->made[k].n, ", ");
         if (c->leader[k])
             printf("group %" PRIu32 ": members %s, led by n%" PRIu32 "\n", c->made[k].gid, members,
                    c->leader[k]);

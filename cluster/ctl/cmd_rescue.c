@@ -38,14 +38,6 @@ static int read_conf(struct rescue_cmd *c, struct errmsg *msg)
 
 /* --- what it says ----------------------------------------------------------------------------- */
 
-static char *list_others(const struct rescue_report *r, const char *between)
-{
-    GString *s = g_string_new(NULL);
-    for (unsigned i = 0; i < r->n_others; i++)
-        g_string_append_printf(s, "%sn%" PRIu32, i ? between : "", r->others[i]);
-    return g_string_free(s, FALSE);
-}
-
 static void tell(const struct rescue_cmd *c)
 {
     const struct rescue_report *r = &c->report;
@@ -110,7 +102,8 @@ static int put_data(void *arg, const struct cluster_init_node *nodes UNUSED, uns
     tell(c);
     if (gives_up(c))
         return 0;
-    g_autofree char *others = list_others(&c->report, ", "), *option = list_others(&c->report, ",");
+    g_autofree char *others = nodes_text(c->report.others, c->report.n_others, ", ");
+    g_autofree char *option = nodes_text(c->report.others, c->report.n_others, ",");
     return errmsg_set(
         msg, -ERR_DENIED,
         "nothing was created yet. Can %s, or their disks, be brought back? Start enough of them "

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/replicas.h"
+#include "cluster/base/key_text.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/membership.h"
@@ -261,12 +262,10 @@ static int group_create_refused(const struct group *g0, const struct msg_group_c
     const struct kv_group *known = kv_group(g0->kv, m->gid);
     switch (err) {
     case -ERR_EXISTS: {
-        g_autoptr(GString) list = g_string_new(NULL);
-        for (unsigned i = 0; i < known->n_members; i++)
-            g_string_append_printf(list, "%sn%u", i ? ", " : "", known->members[i]);
+        g_autofree char *list = nodes_text(known->members, known->n_members, ", ");
         return errmsg_set(msg, err,
                           "gid %u is in use: group %u was made with %s; choose another one", m->gid,
-                          m->gid, list->str);
+                          m->gid, list);
     }
     case -ERR_TOO_BIG:
         return errmsg_set(msg, err, "there are %d groups besides group 0, more are not possible",
