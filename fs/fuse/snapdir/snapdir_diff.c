@@ -5,15 +5,12 @@
 #include "cluster/base/proto/snapshot.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/snapdir/snapdir.h"
+#include "fs/fuse/synth_text.h"
 #include "fs/snapshot_diff.h"
 
 #define OPEN_BYTES_MAX MIB(256)
 
 static _Atomic size_t open_bytes; /* of all these files */
-
-struct synth_file {
-    GString *contents;
-};
 
 /* A synthetic file has a single number, so its two snapshots are found again by this hash. */
 static uint64_t pair_id(uint64_t from, uint64_t to)
@@ -67,12 +64,7 @@ static int add_line(void *contents, enum diff_kind kind, const char *path)
 
     g_string_append_c(out, (char)kind);
     g_string_append_c(out, ' ');
-    for (const char *p = path; *p; p++) {
-        if (g_ascii_iscntrl(*p) || *p == '\\')
-            g_string_append_printf(out, "\\%03o", (unsigned)*p);
-        else
-            g_string_append_c(out, *p);
-    }
+    synth_text_append_path(out, path);
     g_string_append_c(out, '\n');
     open_bytes += out->len - before;
     return open_bytes > OPEN_BYTES_MAX ? -EFBIG : 0;
@@ -123,24 +115,12 @@ static int diff_open(void *volume, fs_ino dir, uint64_t id, int flags,
     return err;
 }
 
-static uint64_t diff_size(struct synth_file *f)
-{
-    return f->contents->len;
-}
-
-static int64_t diff_read(struct synth_file *f, void *p, size_t n, uint64_t off)
-{
-    if (off >= f->contents->len)
-        return 0;
-    n = MIN(n, f->contents->len - off);
-    memcpy(p, f->contents->str + off, n);
-    return (int64_t)n;
-}
-
 struct synth_overlay snapdir_diff_overlay(struct volume *v)
 {
-    static const struct synth_ops ops = {
-        .open = diff_open, .size = diff_size, .read = diff_read, .release = diff_release};
+    static const struct synth_ops ops = {.open = diff_open,
+                                         .size = synth_text_size,
+                                         .read = synth_text_read,
+                                         .release = diff_release};
 
     return (struct synth_overlay){.ops = &ops, .ctx = v};
 }

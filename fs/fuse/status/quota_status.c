@@ -2,6 +2,7 @@
 #include "fs/fuse/status/quota_status.h"
 
 #include <inttypes.h>
+#include "fs/fuse/synth_text.h"
 #include "fs/quota/quota.h"
 
 static const char *state_of(const struct quota_report *r, struct quota_usage used,
@@ -20,16 +21,6 @@ static void append_limit(GString *out, int width, uint64_t limit)
         g_string_append_printf(out, " %*" PRIu64, width, limit);
     else
         g_string_append_printf(out, " %*s", width, "-");
-}
-
-/* Users choose the names, so none may begin a line or reach the terminal as a control character. */
-static void append_path(GString *out, const char *path)
-{
-    for (const char *p = path; *p; p++)
-        if (g_ascii_iscntrl(*p) || *p == '\\')
-            g_string_append_printf(out, "\\%03o", (unsigned)*p);
-        else
-            g_string_append_c(out, *p);
 }
 
 /* limit: of bytes and of files. */
@@ -54,7 +45,7 @@ static void append_users(GString *out, const struct quota_report *r,
         append_figures(out, r, u->used, &r->record.limit[LIMIT_USER_BYTES]);
         g_string_append_printf(out, "uid %" PRIu32 " in ", u->uid);
         if (!only || only->uid == r->uid || r->public_path)
-            append_path(out, r->path);
+            synth_text_append_path(out, r->path);
         else
             g_string_append_printf(out, "#%" PRIu64, r->record.dir);
         g_string_append_c(out, '\n');
@@ -75,7 +66,7 @@ void quota_status_text(struct volume *v, const struct volume_caller *only, GStri
         const struct quota_report *r = &g_array_index(all, struct quota_report, i);
         if (!only || only->uid == r->uid) {
             append_figures(out, r, r->used, r->record.limit);
-            append_path(out, r->path);
+            synth_text_append_path(out, r->path);
             g_string_append_c(out, '\n');
         }
         append_users(out, r, only);

@@ -13,6 +13,7 @@
 #include "fs/fuse/status/quota_status.h"
 #include "fs/fuse/status/status_dir.h"
 #include "fs/fuse/status/writeback_status.h"
+#include "fs/fuse/synth_text.h"
 #include "fs/lock/lock.h"
 
 #define DIRECTORY 0 /* the id of .raftfs itself; those of its files follow */
@@ -163,10 +164,6 @@ static const struct status_file {
     {"writeback", 0444, format_writeback},
 };
 
-struct synth_file {
-    GString *contents;
-};
-
 static struct synth_node node_of(uint64_t id)
 {
     const struct status_file *is = id == DIRECTORY ? NULL : &files[id - 1];
@@ -228,20 +225,6 @@ static int status_dir_open(void *ctx, fs_ino dir, uint64_t id, int flags,
     return 0;
 }
 
-static uint64_t status_dir_size(struct synth_file *f)
-{
-    return f->contents->len;
-}
-
-static int64_t status_dir_read(struct synth_file *f, void *p, size_t n, uint64_t off)
-{
-    if (off >= f->contents->len)
-        return 0;
-    n = MIN(n, f->contents->len - off);
-    memcpy(p, f->contents->str + off, n);
-    return (int64_t)n;
-}
-
 static void status_dir_release(struct synth_file *f)
 {
     g_string_free(f->contents, TRUE);
@@ -254,8 +237,8 @@ int status_dir_create(struct daemon *d, struct synth_overlay *ret, struct errmsg
         .lookup = status_dir_lookup,
         .readdir = status_dir_readdir,
         .open = status_dir_open,
-        .size = status_dir_size,
-        .read = status_dir_read,
+        .size = synth_text_size,
+        .read = synth_text_read,
         .release = status_dir_release,
     };
     struct volume_attr a;
