@@ -90,3 +90,25 @@ void mr_service_fetch(struct mr_service *s, const struct msg_fetch *m, struct en
     enc_fetch_reply(reply, &r);
     g_free(data);
 }
+
+int map_output_fetch(struct mr_service *s, struct door *door, uint32_t node,
+                     const struct msg_fetch *m, unsigned timeout_ms, struct arena *arena,
+                     struct enc *own, struct buf **hold, struct msg_fetch_reply *ret)
+{
+    int rc = 0;
+    if (node == s->o.node) {
+        mr_service_fetch(s, m, own);
+    } else if (s->o.fetch) {
+        rc = s->o.fetch(s->o.ctx, node, m, own);
+    } else {
+        struct enc q CLEANUP(enc_finish) = {0};
+        unsigned type;
+        enc_fetch(&q, m);
+        rc = client_ask_node(door->client, node, MSG_fetch, enc_view(&q), timeout_ms, &type, hold);
+        if (rc == 0 && type != MSG_fetch_reply)
+            rc = -ERR_INVALID;
+    }
+    if (rc == 0)
+        rc = dec_fetch_reply(*hold ? buf_bytes(*hold) : enc_view(own), arena, ret);
+    return rc < 0 ? rc : -(int)ret->status;
+}

@@ -85,6 +85,11 @@ NODISCARD int service_find_job_user(struct mr_service *s, struct errmsg *msg);
 char *spill_dir_path(const struct mr_service *s, struct bytes job, uint64_t epoch);
 char *spill_path(const struct mr_service *s, struct bytes job, uint64_t epoch, uint32_t task,
                  uint32_t attempt);
+/* Asks one node once, which may be this one. The reply's bytes live as long as *own and *hold, which are
+ * empty and NULL before. */
+NODISCARD int map_output_fetch(struct mr_service *s, struct door *door, uint32_t node,
+                               const struct msg_fetch *m, unsigned timeout_ms, struct arena *arena,
+                               struct enc *own, struct buf **hold, struct msg_fetch_reply *ret);
 /* remove_tree.c. Removes a tree that others may change meanwhile, though not the directory that
  * holds it. In a user's directory, directories of other users stay. */
 void remove_tree(const char *path);

@@ -22,26 +22,10 @@
 static int fetch_digests(struct coord *c, uint32_t node, const struct msg_fetch *m,
                          struct bytes *ret)
 {
-    struct enc own CLEANUP(enc_finish) = {0}, q CLEANUP(enc_finish) = {0};
+    struct enc own CLEANUP(enc_finish) = {0};
     struct buf *hold CLEANUP(buf_unref) = NULL;
     struct msg_fetch_reply r = {0};
-    unsigned type = MSG_fetch_reply;
-    int rc = 0;
-    if (node == c->s->o.node) {
-        mr_service_fetch(c->s, m, &own);
-    } else if (c->s->o.fetch) {
-        rc = c->s->o.fetch(c->s->o.ctx, node, m, &own);
-    } else {
-        enc_fetch(&q, m);
-        rc =
-            client_ask_node(c->door->client, node, MSG_fetch, enc_view(&q), FETCH_MS, &type, &hold);
-    }
-    if (rc == 0 && type != MSG_fetch_reply)
-        rc = -ERR_INVALID;
-    if (rc == 0)
-        rc = dec_fetch_reply(hold ? buf_bytes(hold) : enc_view(&own), &c->arena, &r);
-    if (rc == 0)
-        rc = -(int)r.status;
+    int rc = map_output_fetch(c->s, c->door, node, m, FETCH_MS, &c->arena, &own, &hold, &r);
     if (rc == 0)
         *ret = arena_copy(&c->arena, r.data);
     return rc;

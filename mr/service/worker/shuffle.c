@@ -15,33 +15,6 @@
 #define FETCH_PAUSE_MS 250 /* doubled each time */
 #define ASK_MS         10000
 
-/* Asks one node once. The reply's bytes live as long as *hold or *own. */
-static int shuffle_ask(struct attempt *a, uint32_t node, const struct msg_fetch *m,
-                       struct arena *arena, struct enc *own, struct buf **hold,
-                       struct msg_fetch_reply *ret)
-{
-    struct bytes body;
-    int rc = 0;
-    if (node == a->s->o.node) {
-        mr_service_fetch(a->s, m, own);
-        body = enc_view(own);
-    } else if (a->s->o.fetch) {
-        rc = a->s->o.fetch(a->s->o.ctx, node, m, own);
-        body = enc_view(own);
-    } else {
-        struct enc q CLEANUP(enc_finish) = {0};
-        unsigned type;
-        enc_fetch(&q, m);
-        rc = client_ask_node(a->door->client, node, MSG_fetch, enc_view(&q), ASK_MS, &type, hold);
-        if (rc == 0 && type != MSG_fetch_reply)
-            rc = -ERR_INVALID;
-        body = buf_bytes(*hold);
-    }
-    if (rc == 0)
-        rc = dec_fetch_reply(body, arena, ret);
-    return rc < 0 ? rc : -(int)ret->status;
-}
-
 /* Fetches a whole section and writes it at offset `at` of the file. *ret_local: our own disk
  * failed. */
 static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, uint64_t at,
@@ -55,7 +28,7 @@ static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, u
         struct msg_fetch_reply r = {0};
         if (attempt_stopped(a))
             return -ERR_CANCELED;
-        int rc = shuffle_ask(a, node, &m, &arena, &own, &hold, &r);
+        int rc = map_output_fetch(a->s, a->door, node, &m, ASK_MS, &arena, &own, &hold, &r);
         if (rc < 0)
             return rc;
         if (m.off && r.size != size)
