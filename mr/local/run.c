@@ -173,23 +173,6 @@ static char **make_argv(const struct run *r, const struct task *t, const char *d
     return (char **)g_ptr_array_free(v, FALSE);
 }
 
-static char **make_env(const struct run *r, const struct task *t)
-{
-    GPtrArray *v = g_ptr_array_new();
-    g_ptr_array_add(v,
-                    g_strdup("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"));
-    g_ptr_array_add(v, g_strdup("LC_ALL=C"));
-    g_ptr_array_add(v, g_strdup_printf("MR_JOB=%s", r->j->name));
-    g_ptr_array_add(v, g_strdup_printf("MR_TASK=%s", t->name));
-    g_ptr_array_add(v, g_strdup("MR_ATTEMPT=1"));
-    g_ptr_array_add(v, g_strdup_printf("MR_PHASE=%s", t->kind == TASK_MAP ? "map" : "reduce"));
-    g_ptr_array_add(v, g_strdup_printf("MR_REDUCES=%d", r->spec->reduce.text ? 1 : 0));
-    if (t->kind == TASK_REDUCE)
-        g_ptr_array_add(v, g_strdup("MR_PARTITION=0"));
-    g_ptr_array_add(v, NULL);
-    return (char **)g_ptr_array_free(v, FALSE);
-}
-
 static int open_output(struct run *r, const struct task *t)
 {
     if (t->kind == TASK_MAP && t->file >= 0) /* it feeds the reduce */
@@ -212,7 +195,9 @@ static int start(struct run *r, const struct task *t, const char *dir, int in, i
 {
     int out = open_output(r, t);
     const int fds[] = {in, out, STDERR_FILENO, status, t->file};
-    char **argv = make_argv(r, t, dir), **env = make_env(r, t);
+    char **argv = make_argv(r, t, dir);
+    char **env = task_environment(r->j->name, t->name, 1, r->spec->reduce.text ? 1 : 0,
+                                  t->kind == TASK_MAP ? NULL : &(uint32_t){0});
     sigset_t all, before;
     pid_t pid = 0;
     sigfillset(&all);

@@ -175,3 +175,21 @@ int fork_server_spawn(struct fork_server *s, char *const *argv, char *const *env
         *ret = pid;
     return MIN(pid, 0);
 }
+
+char **task_environment(const char *job, const char *task, uint32_t attempt, uint32_t reduces,
+                        const uint32_t *partition)
+{
+    GPtrArray *v = g_ptr_array_new();
+    g_ptr_array_add(v,
+                    g_strdup("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"));
+    g_ptr_array_add(v, g_strdup("LC_ALL=C"));
+    g_ptr_array_add(v, g_strdup_printf("MR_JOB=%s", job));
+    g_ptr_array_add(v, g_strdup_printf("MR_TASK=%s", task));
+    g_ptr_array_add(v, g_strdup_printf("MR_ATTEMPT=%u", attempt));
+    g_ptr_array_add(v, g_strdup_printf("MR_PHASE=%s", partition ? "reduce" : "map"));
+    g_ptr_array_add(v, g_strdup_printf("MR_REDUCES=%u", reduces));
+    if (partition)
+        g_ptr_array_add(v, g_strdup_printf("MR_PARTITION=%u", *partition));
+    g_ptr_array_add(v, NULL);
+    return (char **)g_ptr_array_free(v, FALSE);
+}

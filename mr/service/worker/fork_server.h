@@ -21,3 +21,7 @@ void fork_server_launch(struct fork_server *s, const char *path);
  * negative errno; after -ESRCH the server has died and must be launched again. */
 NODISCARD int fork_server_spawn(struct fork_server *s, char *const *argv, char *const *env,
                                 const int *fds, unsigned n, pid_t *ret);
+
+/* The `env` of a task; g_strfreev. partition: that of a reduce; NULL for a map. */
+char **task_environment(const char *job, const char *task, uint32_t attempt, uint32_t reduces,
+                        const uint32_t *partition);

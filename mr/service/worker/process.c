@@ -110,23 +110,6 @@ static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
     return (char **)g_ptr_array_free(v, FALSE);
 }
 
-static char **make_env(const struct attempt *a)
-{
-    GPtrArray *v = g_ptr_array_new();
-    g_ptr_array_add(v,
-                    g_strdup("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"));
-    g_ptr_array_add(v, g_strdup("LC_ALL=C"));
-    g_ptr_array_add(v, g_strdup_printf("MR_JOB=%s", a->job));
-    g_ptr_array_add(v, g_strdup_printf("MR_TASK=%s", a->name));
-    g_ptr_array_add(v, g_strdup_printf("MR_ATTEMPT=%u", a->number));
-    g_ptr_array_add(v, g_strdup_printf("MR_PHASE=%s", a->kind == TASK_MAP ? "map" : "reduce"));
-    g_ptr_array_add(v, g_strdup_printf("MR_REDUCES=%u", a->rec.reduces));
-    if (a->kind == TASK_REDUCE)
-        g_ptr_array_add(v, g_strdup_printf("MR_PARTITION=%u", a->task));
-    g_ptr_array_add(v, NULL);
-    return (char **)g_ptr_array_free(v, FALSE);
-}
-
 static int spawn_task(struct process *p, const int *theirs)
 {
     const struct attempt *a = p->a;
@@ -134,7 +117,9 @@ static int spawn_task(struct process *p, const int *theirs)
     unsigned n = a->file_fd >= 0 ? 5 : 4, shm = p->has_shm ? n++ : 0;
     if (shm)
         fds[shm] = input_shm_reset(a->shm);
-    char **argv = make_argv(a, p->cgroup, (int)shm), **env = make_env(a);
+    char **argv = make_argv(a, p->cgroup, (int)shm);
+    char **env = task_environment(a->job, a->name, a->number, a->rec.reduces,
+                                  a->kind == TASK_MAP ? NULL : &a->task);
     int no = fork_server_spawn(a->fork_server, argv, env, fds, n, &p->pid);
     g_strfreev(argv);
     g_strfreev(env);
