@@ -182,8 +182,9 @@ static const struct column *column_of(const struct spec *s, unsigned i)
     return i < s->table.where.n ? &s->table.where.conditions[i].column : NULL;
 }
 
-static int check_file(struct check *c, const char *path, uint64_t size)
+static int check_file(void *check, const char *path, uint64_t size)
 {
+    struct check *c = check;
     const struct spec *s = c->t->spec;
     const struct column *column;
     input_begin(&c->input, path, 0);
@@ -244,28 +245,6 @@ static int check_paths(struct check *c)
     return 0;
 }
 
-static int check_files(struct check *c)
-{
-    for (;;) {
-        enum task_frame type;
-        size_t n;
-        int rc = task_read_head(c->t, &type, &n);
-        if (rc < 0 || type == TASK_END)
-            return rc;
-        if (type == TASK_COMPRESSION) {
-            rc = input_take_compression(&c->input, n);
-        } else if (type != TASK_SEGMENT || n < TASK_SEGMENT_HEAD) {
-            rc = errmsg_set(&c->t->msg, -ERR_INVALID, "frame '%c' between segments", type);
-        } else if ((rc = task_read_body(c->t, c->data, n)) == 0) {
-            g_autofree char *path =
-                g_strndup((const char *)c->data + TASK_SEGMENT_HEAD, n - TASK_SEGMENT_HEAD);
-            rc = check_file(c, path, get_le64(c->data + 8));
-        }
-        if (rc < 0)
-            return rc;
-    }
-}
-
 int task_check(struct task *t)
 {
     struct check c = {.t = t, .input = {.t = t}};
@@ -279,7 +258,7 @@ int task_check(struct task *t)
     c.out = g_string_new(NULL);
     c.paths = g_ptr_array_new_with_free_func(g_free);
     c.seen = g_hash_table_new(NULL, NULL);
-    int rc = check_files(&c);
+    int rc = input_each_file(&c.input, c.data, check_file, &c);
     if (rc == 0 && t->spec->table.syntax == TABLE_JSON && !c.broken && c.paths->len)
         rc = check_paths(&c);
     t->fatal = rc == -ERR_NOT_FOUND;

@@ -38,8 +38,9 @@ static uint64_t find_conditions(const struct where *w, char *const *names)
     return found;
 }
 
-static int probe_file(struct probe *p, const char *path)
+static int probe_file(void *probe, const char *path, uint64_t size UNUSED)
 {
+    struct probe *p = probe;
     const struct spec *s = p->t->spec;
     enum join_side side = spec_side(s, path);
     char ***names = &p->t->headings.names[side];
@@ -63,27 +64,6 @@ static int probe_file(struct probe *p, const char *path)
     return rc;
 }
 
-static int probe_files(struct probe *p)
-{
-    enum task_frame type;
-    size_t n;
-    int rc;
-    while ((rc = task_read_head(p->t, &type, &n)) == 0 && type != TASK_END) {
-        if (type == TASK_COMPRESSION) {
-            rc = input_take_compression(&p->input, n);
-        } else if (type != TASK_SEGMENT || n < TASK_SEGMENT_HEAD) {
-            rc = errmsg_set(&p->t->msg, -ERR_INVALID, "frame '%c' between segments", type);
-        } else if ((rc = task_read_body(p->t, p->piece, n)) == 0) {
-            g_autofree char *path =
-                g_strndup((const char *)p->piece + TASK_SEGMENT_HEAD, n - TASK_SEGMENT_HEAD);
-            rc = probe_file(p, path);
-        }
-        if (rc < 0)
-            break;
-    }
-    return rc;
-}
-
 int task_find_headings(struct task *t)
 {
     const struct table_sink sink = {.rows = ignore_rows};
@@ -91,7 +71,7 @@ int task_find_headings(struct task *t)
     struct enc e CLEANUP(enc_finish) = {0};
     t->format = t->spec->format;
     p.reader = table_reader_create(&t->spec->table, &sink);
-    int rc = probe_files(&p);
+    int rc = input_each_file(&p.input, p.piece, probe_file, &p);
     table_reader_destroy(p.reader);
     input_finish(&p.input);
     enc_finish(&p.head);

@@ -195,6 +195,28 @@ int input_take_compression(struct input *in, size_t n)
     return rc;
 }
 
+int input_each_file(struct input *in, uint8_t *frame, input_file_fn *each, void *ctx)
+{
+    for (;;) {
+        enum task_frame type;
+        size_t n;
+        int rc = task_read_head(in->t, &type, &n);
+        if (rc < 0 || type == TASK_END)
+            return rc;
+        if (type == TASK_COMPRESSION) {
+            rc = input_take_compression(in, n);
+        } else if (type != TASK_SEGMENT || n < TASK_SEGMENT_HEAD) {
+            rc = errmsg_set(&in->t->msg, -ERR_INVALID, "frame '%c' between segments", type);
+        } else if ((rc = task_read_body(in->t, frame, n)) == 0) {
+            g_autofree char *path =
+                g_strndup((const char *)frame + TASK_SEGMENT_HEAD, n - TASK_SEGMENT_HEAD);
+            rc = each(ctx, path, get_le64(frame + 8));
+        }
+        if (rc < 0)
+            return rc;
+    }
+}
+
 void input_begin(struct input *in, const char *path, uint64_t offset)
 {
     enum compression named = input_compression(in->t->spec, bytes_str(path));

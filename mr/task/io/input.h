@@ -38,6 +38,10 @@ typedef uint8_t *input_reserve(void *ctx, size_t n);
 
 /* Reads the n bytes of a frame TASK_COMPRESSION. */
 NODISCARD int input_take_compression(struct input *in, size_t n);
+/* For a task that looks at whole files: reads the frames up to TASK_END, and calls `each` at the start of each
+ * segment, which is to read it. An error of `each` ends that. frame: room for TASK_FRAME_MAX bytes. */
+typedef int input_file_fn(void *ctx, const char *path, uint64_t size);
+NODISCARD int input_each_file(struct input *in, uint8_t *frame, input_file_fn *each, void *ctx);
 void input_begin(struct input *in, const char *path, uint64_t offset);
 /* Reads the frame TASK_HEAD, and gives up to n bytes of its text. */
 NODISCARD int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n);
