@@ -146,6 +146,9 @@ NODISCARD int spec_parse_stage(const char *file, const char *text, size_t n, uns
 void spec_destroy(struct spec *s);
 DEFINE_CLEANUP(struct spec *, spec_destroy)
 
+/* Those that are not empty; g_strfreev. */
+char **spec_path_components(const char *path);
+
 /* Of struct spec_file. */
 GPtrArray *spec_files_create(void);
 /* Adds the paths among the words of a command that begins with a path: `/a/m.py -x /b/stop` has

@@ -16,10 +16,9 @@ static bool is_below(const char *path, const char *dir)
 static char *clean_path(const char *value)
 {
     GString *s = g_string_new(NULL);
-    char **parts = g_strsplit(value, "/", -1);
+    char **parts = spec_path_components(value);
     for (char **p = parts; *p; p++)
-        if (**p)
-            g_string_append_printf(s, "/%s", *p);
+        g_string_append_printf(s, "/%s", *p);
     g_strfreev(parts);
     return g_string_free(s, FALSE);
 }

@@ -9,19 +9,6 @@
 
 /* --- which side ------------------------------------------------------------------------------- */
 
-static char **components(const char *path)
-{
-    char **all = g_strsplit(path, "/", -1), **to = all;
-    for (char **p = all; *p; p++) {
-        if (**p)
-            *to++ = *p;
-        else
-            g_free(*p);
-    }
-    *to = NULL;
-    return all;
-}
-
 /* As mr/glob.h matches; `**` takes as little as will do. */
 static bool matches(char *const *part, char *const *name)
 {
@@ -46,7 +33,7 @@ static bool matches(char *const *part, char *const *name)
 enum join_side join_side(const struct spec *s, const char *path)
 {
     const char *first = s->inputs->pdata[0];
-    char **parts = components(first), **names = components(path);
+    char **parts = spec_path_components(first), **names = spec_path_components(path);
     guint n = g_strv_length(names);
     bool left = matches(parts, names);
     if (!left && n && !strchr(first, '*')) { /* it may be the file's directory */

@@ -69,3 +69,16 @@ char *spec_read_words(struct spec *s, const char *value, GPtrArray *ret)
     }
     return NULL;
 }
+
+char **spec_path_components(const char *path)
+{
+    char **all = g_strsplit(path, "/", -1), **to = all;
+    for (char **p = all; *p; p++) {
+        if (**p)
+            *to++ = *p;
+        else
+            g_free(*p);
+    }
+    *to = NULL;
+    return all;
+}

@@ -11,54 +11,42 @@
 
 /* --- patterns --------------------------------------------------------------------------------- */
 
-static GPtrArray *components(const char *path)
+static bool is_stars(char **pattern, guint i)
 {
-    GPtrArray *all = g_ptr_array_new_with_free_func(g_free);
-    char **parts = g_strsplit(path, "/", -1);
-    for (char **p = parts; *p; p++)
-        if (**p)
-            g_ptr_array_add(all, g_strdup(*p));
-    g_strfreev(parts);
-    return all;
-}
-
-static bool is_stars(const GPtrArray *pattern, guint i)
-{
-    return i < pattern->len && strcmp(pattern->pdata[i], "**") == 0;
+    return pattern[i] && strcmp(pattern[i], "**") == 0;
 }
 
 /* True if the pattern matches the first n components of the path. at[i]: the first i components
  * of the pattern match the path so far. */
-static bool matches(const GPtrArray *pattern, const GPtrArray *path, guint n)
+static bool matches(char **pattern, char **path, guint n)
 {
-    bool *at = g_new0(bool, pattern->len + 1);
+    const guint len = g_strv_length(pattern);
+    bool *at = g_new0(bool, len + 1);
     at[0] = true;
     for (guint k = 0; k <= n; k++) {
-        for (guint i = 0; i < pattern->len; i++) /* ** also matches nothing */
+        for (guint i = 0; i < len; i++) /* ** also matches nothing */
             at[i + 1] |= at[i] && is_stars(pattern, i);
-        const char *name = k < n ? path->pdata[k] : NULL;
-        for (guint i = pattern->len + 1; name && i-- > 0;)
+        const char *name = k < n ? path[k] : NULL;
+        for (guint i = len + 1; name && i-- > 0;)
             at[i] = (at[i] && is_stars(pattern, i) && *name != '.') ||
                     (i && at[i - 1] && !is_stars(pattern, i - 1) &&
-                     fnmatch(pattern->pdata[i - 1], name, FNM_PERIOD) == 0);
+                     fnmatch(pattern[i - 1], name, FNM_PERIOD) == 0);
     }
-    bool found = at[pattern->len];
+    bool found = at[len];
     g_free(at);
     return found;
 }
 
 bool incremental_reads(const struct spec *s, const char *file)
 {
-    GPtrArray *path = components(file);
+    g_auto(GStrv) path = spec_path_components(file);
+    const guint n = g_strv_length(path);
     bool reads = false;
     for (guint i = 0; i < s->inputs->len && !reads; i++) {
-        GPtrArray *pattern = components(s->inputs->pdata[i]);
+        g_auto(GStrv) pattern = spec_path_components(s->inputs->pdata[i]);
         bool directory = !strchr(s->inputs->pdata[i], '*'); /* it also matches the files in it */
-        reads = matches(pattern, path, path->len) ||
-                (directory && matches(pattern, path, path->len - 1));
-        g_ptr_array_unref(pattern);
+        reads = matches(pattern, path, n) || (directory && matches(pattern, path, n - 1));
     }
-    g_ptr_array_unref(path);
     return reads;
 }
 
