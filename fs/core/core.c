@@ -74,3 +74,23 @@ struct client *volume_client(struct volume *v)
 {
     return v->client;
 }
+
+int core_thread_start(struct core_thread *t, void *(*run)(void *), void *arg)
+{
+    int rc = client_cancel_init(&t->cancel);
+    if (rc)
+        return -err_errno(rc);
+    t->started = pthread_create(&t->id, NULL, run, arg) == 0;
+    if (!t->started)
+        client_cancel_finish(&t->cancel);
+    return t->started ? 0 : -EAGAIN;
+}
+
+void core_thread_stop(struct core_thread *t)
+{
+    if (!t->started)
+        return;
+    client_cancel_fire(&t->cancel);
+    pthread_join(t->id, NULL);
+    client_cancel_finish(&t->cancel);
+}

@@ -91,6 +91,15 @@ NODISCARD int core_join(struct volume *v, const struct volume_options *o, struct
 /* Makes a new read-only volume, which has its own cache, read `live` at a snapshot. */
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot);
 
+/* A thread of the volume, and the cancel that ends its waits for the cluster. Zero: not started. */
+struct core_thread {
+    bool started;
+    pthread_t id;
+    struct client_cancel cancel;
+};
+NODISCARD int core_thread_start(struct core_thread *t, void *(*run)(void *), void *arg);
+void core_thread_stop(struct core_thread *t); /* fires the cancel and joins it, if it was started */
+
 /* --- session.c: sessions --- */
 uint64_t volume_session(struct volume *v);
 /* The same, but opens a new session if that one has ended. What belongs to a session (a buffer, a

@@ -516,30 +516,10 @@ void orphan_destroy(struct orphan_state *o)
     g_free(o);
 }
 
-static int thread_start(struct reclaim_thread *t, void *(*run)(void *), struct volume *v)
-{
-    int rc = client_cancel_init(&t->cancel);
-    if (rc)
-        return -err_errno(rc);
-    t->started = pthread_create(&t->id, NULL, run, v) == 0;
-    if (!t->started)
-        client_cancel_finish(&t->cancel);
-    return t->started ? 0 : -EAGAIN;
-}
-
-static void thread_stop(struct reclaim_thread *t)
-{
-    if (!t->started)
-        return;
-    client_cancel_fire(&t->cancel);
-    pthread_join(t->id, NULL);
-    client_cancel_finish(&t->cancel);
-}
-
 int reclaim_start(struct volume *v)
 {
-    int rc = thread_start(&v->orphan->keeper, keeper_main, v);
-    return rc ? rc : thread_start(&v->orphan->waker, reclaim_wake_main, v);
+    int rc = core_thread_start(&v->orphan->keeper, keeper_main, v);
+    return rc ? rc : core_thread_start(&v->orphan->waker, reclaim_wake_main, v);
 }
 
 void reclaim_stop(struct volume *v)
@@ -547,6 +527,6 @@ void reclaim_stop(struct volume *v)
     pthread_mutex_lock(&v->lock);
     pthread_cond_broadcast(&v->orphans.wake);
     pthread_mutex_unlock(&v->lock);
-    thread_stop(&v->orphan->keeper);
-    thread_stop(&v->orphan->waker);
+    core_thread_stop(&v->orphan->keeper);
+    core_thread_stop(&v->orphan->waker);
 }

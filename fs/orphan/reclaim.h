@@ -8,15 +8,9 @@
 #include "fs/data/data.h"
 #include "fs/orphan/refs.h"
 
-struct reclaim_thread {
-    bool started;
-    pthread_t id;
-    struct client_cancel cancel;
-};
-
 struct orphan_state {
     struct refs refs;
-    struct reclaim_thread keeper, waker;
+    struct core_thread keeper, waker;
     uint64_t keeper_ns; /* atomic: how often the keeper polls for questions; less often when idle */
     bool woken;         /* volume.lock: another mount has a question for the keeper */
     uint64_t round;     /* the number of the last question asked */

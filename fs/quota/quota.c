@@ -33,7 +33,7 @@ static void *thread_main(void *arg)
 {
     struct quota_thread *t = arg;
     struct quota_state *q = t->v->quota;
-    volume_thread_cancel(&t->cancel);
+    volume_thread_cancel(&t->thread.cancel);
     pthread_mutex_lock(&q->lock);
     while (!q->stopping) {
         if (!t->woken) {
@@ -54,12 +54,10 @@ void quota_thread_wake(struct volume *v, struct quota_thread *t)
 {
     t->woken = true;
     pthread_cond_signal(&t->wake);
-    if (t->started || v->quota->stopping || client_cancel_init(&t->cancel))
+    if (t->thread.started || v->quota->stopping)
         return;
     t->v = v;
-    t->started = pthread_create(&t->id, NULL, thread_main, t) == 0;
-    if (!t->started)
-        client_cancel_finish(&t->cancel);
+    (void)!core_thread_start(&t->thread, thread_main, t);
 }
 
 void quota_wake_walker(struct volume *v)
@@ -70,15 +68,6 @@ void quota_wake_walker(struct volume *v)
     pthread_mutex_unlock(&v->quota->lock);
 }
 
-static void thread_stop(struct quota_thread *t)
-{
-    if (!t->started)
-        return;
-    client_cancel_fire(&t->cancel);
-    pthread_join(t->id, NULL);
-    client_cancel_finish(&t->cancel);
-}
-
 void quota_stop(struct volume *v)
 {
     struct quota_state *q = v->quota;
@@ -87,6 +76,6 @@ void quota_stop(struct volume *v)
     pthread_cond_signal(&q->refresher.wake);
     pthread_cond_signal(&q->walker.wake);
     pthread_mutex_unlock(&q->lock);
-    thread_stop(&q->refresher);
-    thread_stop(&q->walker);
+    core_thread_stop(&q->refresher.thread);
+    core_thread_stop(&q->walker.thread);
 }

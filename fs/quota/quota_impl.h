@@ -10,10 +10,9 @@
 struct quota_thread {
     struct volume *v;
     void (*work)(struct volume *v);
-    bool started, woken;
-    pthread_t id;
+    bool woken;
     pthread_cond_t wake;
-    struct client_cancel cancel;
+    struct core_thread thread;
 };
 
 struct quota_state {

@@ -314,7 +314,7 @@ TEST(a_tree_without_a_quota_has_no_usage_rows_and_starts_no_thread)
     struct pair p = pair_begin();
     (void)save_in(p.a.v, make_dir(p.a.v, FS_ROOT, "d"), "f", "text");
     assert_int_equal(fake_count_keys(p.k, 'Q'), 0);
-    assert_false(p.a.v->quota->refresher.started || p.a.v->quota->walker.started);
+    assert_false(p.a.v->quota->refresher.thread.started || p.a.v->quota->walker.thread.started);
     pair_end(&p);
 }
 
