@@ -52,3 +52,18 @@ bool capabilities_are_known(const struct volume_caller *who)
 {
     return who->capable || read_source(who);
 }
+
+int64_t xattr_list_hide_trusted(char *names, int64_t n)
+{
+    int64_t kept = 0;
+    size_t len;
+
+    for (int64_t at = 0; at < n; at += (int64_t)len) {
+        len = strlen(names + at) + 1;
+        if (g_str_has_prefix(names + at, "trusted."))
+            continue;
+        memmove(names + kept, names + at, len);
+        kept += (int64_t)len;
+    }
+    return kept;
+}

@@ -49,3 +49,7 @@ bool capable_on_mount(const struct volume_caller *who, int capability);
 bool owner_or_capable(const struct volume_caller *who, uint32_t uid);
 /* False: the answers above may deny it what it has. */
 bool capabilities_are_known(const struct volume_caller *who);
+
+/* As on other filesystems, trusted.* is listed only to those who may read it. For the others, this removes those
+ * names from the n bytes of a list of extended attributes. Returns the new length. */
+int64_t xattr_list_hide_trusted(char *names, int64_t n);

@@ -488,23 +488,6 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     reply_xattr(&r, n, p, size);
 }
 
-/* As on other filesystems trusted.* is there only for who may read it. Returns the list's length.
- */
-static int64_t hide_trusted(const struct request *r, char *names, int64_t n)
-{
-    int64_t kept = 0;
-    size_t len;
-
-    for (int64_t at = 0; at < n; at += (int64_t)len) {
-        len = strlen(names + at) + 1;
-        if (g_str_has_prefix(names + at, "trusted.") && !caller_may_list_trusted(&r->who))
-            continue;
-        memmove(names + kept, names + at, len);
-        kept += (int64_t)len;
-    }
-    return kept;
-}
-
 static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
     char *names = request_buffer();
@@ -516,8 +499,9 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
         n = snapdir_listxattr(r.d, ino, names, MAX_IO);
     else
         n = synth_is(ino) ? 0 : volume_listxattr(r.d->volume, ino, names, MAX_IO);
-    if (n > 0)
-        n = hide_trusted(&r, names, n);
+    /* The capabilities come from /proc, so they are read only if they may matter. */
+    if (n > 0 && memmem(names, (size_t)n, "trusted.", 8) && !caller_may_list_trusted(&r.who))
+        n = xattr_list_hide_trusted(names, n);
     reply_xattr(&r, size && n > (int64_t)size ? -ERANGE : n, names, size);
 }
 

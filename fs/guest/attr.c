@@ -292,30 +292,13 @@ int op_getxattr(struct op *r)
     return rc;
 }
 
-/* As on other file systems, trusted.* is listed only to those who may read it. Returns the list's
- * length. */
-static int64_t hide_trusted(char *names, int64_t n)
-{
-    int64_t kept = 0;
-    size_t len;
-
-    for (int64_t at = 0; at < n; at += (int64_t)len) {
-        len = strlen(names + at) + 1;
-        if (g_str_has_prefix(names + at, "trusted."))
-            continue;
-        memmove(names + kept, names + at, len);
-        kept += (int64_t)len;
-    }
-    return kept;
-}
-
 int op_listxattr(struct op *r)
 {
     char *names = g_malloc(XATTR_LIST_MAX);
     int64_t n = volume_listxattr(r->volume, r->ino, names, XATTR_LIST_MAX);
 
     if (n > 0 && !capable_on_mount(&r->who, CAP_SYS_ADMIN))
-        n = hide_trusted(names, n);
+        n = xattr_list_hide_trusted(names, n);
     int rc = answer_xattr(r, n, names, r->in.getxattr.size);
     g_free(names);
     return rc;
