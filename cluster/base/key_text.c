@@ -47,6 +47,15 @@ bool unescape_bytes(const char *text, GByteArray *out)
     return true;
 }
 
+const char *printable_text(struct arena *a, struct bytes name)
+{
+    char *text = arena_printf(a, "%.*s", (int)name.n, (const char *)name.p);
+    for (char *p = text; *p; p++)
+        if (!g_ascii_isprint(*p))
+            *p = '?';
+    return text;
+}
+
 void append_time(GString *s, uint64_t ns)
 {
     time_t seconds = (time_t)(ns / NS_PER_S);

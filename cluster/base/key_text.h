@@ -6,13 +6,15 @@
  */
 #pragma once
 
-#include "cluster/base/bytes.h"
+#include "cluster/base/arena.h"
 
 void escape_bytes(GString *s, struct bytes b);
 /* The key as a client sees it: two bytes of shard, then the rest. A shorter one: all escaped. */
 void escape_key(GString *s, struct bytes key);
 /* Undoes escapes; false if one is malformed. */
 bool unescape_bytes(const char *text, GByteArray *out);
+/* A name that a client chose, for people to read on terminals: up to a NUL, with ? for what is not printable. */
+const char *printable_text(struct arena *a, struct bytes name);
 /* Wall time in ns since 1970 as 2026-11-22T07:47:15.123456789Z. */
 void append_time(GString *s, uint64_t ns);
 /* "617 B", "1.2 MB", to three digits; in `ret`, which it returns. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/session.h"
+#include "cluster/base/key_text.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/part.h"
 
@@ -115,11 +116,7 @@ unsigned sessions_speak(const struct session_clock *s, unsigned level, unsigned 
 /* A client may send any bytes as its name, and operators read them on terminals. */
 static const char *name_text(struct bytes name, struct arena *a)
 {
-    char *text = arena_printf(a, "%.*s", (int)MIN(name.n, 100u), (const char *)name.p);
-    for (char *p = text; *p; p++)
-        if (!g_ascii_isprint(*p))
-            *p = '?';
-    return text;
+    return printable_text(a, bytes_of(name.p, MIN(name.n, 100u)));
 }
 
 const char *session_behind(const struct session_clock *s, unsigned level, struct arena *a)

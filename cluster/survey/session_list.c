@@ -11,16 +11,6 @@
 #define SECONDS_TEXT 19 /* of a time, "2026-11-22T07:47:15" */
 #define MOUNTS_MS    2000 /* a node that hangs has been waited for once already */
 
-/* Any client may call itself anything, and people read this on terminals. */
-static const char *printable(struct arena *a, struct bytes b)
-{
-    char *text = arena_printf(a, "%.*s", (int)b.n, (const char *)b.p);
-    for (char *p = text; *p; p++)
-        if (!g_ascii_isprint(*p))
-            *p = '?';
-    return text;
-}
-
 static int list(struct client *c, uint64_t deadline_ns, struct session_list *s, struct errmsg *msg)
 {
     struct enc e CLEANUP(enc_finish) = {0};
@@ -40,7 +30,7 @@ static int list(struct client *c, uint64_t deadline_ns, struct session_list *s, 
     for (size_t i = 0; i < s->n; i++)
         s->all[i] = (struct session_seen){
             .id = reply.live[i].value,
-            .name = printable(&s->arena, reply.live[i].name),
+            .name = printable_text(&s->arena, reply.live[i].name),
             .from = "",
         };
     buf_unref(b);
@@ -59,7 +49,7 @@ static void add_states(struct session_list *s, const struct msg_session_states_r
         to->listens += is->listens;
         to->slow |= is->slow;
         if (is->from.n)
-            to->from = printable(&s->arena, is->from);
+            to->from = printable_text(&s->arena, is->from);
     }
 }
 
@@ -98,10 +88,10 @@ static void ask_mounts(struct client *c, unsigned timeout_ms, struct session_lis
             all[i].error == 0 && dec_mount_list_reply(buf_bytes(all[i].body), &a, &reply) == 0;
         for (uint32_t k = 0; answers && k < reply.n_all; k++) {
             const struct mount_state *is = &reply.all[k];
-            const struct mount_seen seen = {.name = printable(&s->arena, is->name),
+            const struct mount_seen seen = {.name = printable_text(&s->arena, is->name),
                                             .since_ns = is->since,
-                                            .from = printable(&s->arena, is->from),
-                                            .directory = printable(&s->arena, is->directory),
+                                            .from = printable_text(&s->arena, is->from),
+                                            .directory = printable_text(&s->arena, is->directory),
                                             .node = all[i].node};
             g_array_append_val(found, seen);
         }
