@@ -190,6 +190,8 @@ TEST(the_first_pattern_of_an_input_names_its_left_side)
         {"/**/x/*", "/x/y", JOIN_LEFT},    {"/**/x/*", "/a/x/b/x/y", JOIN_LEFT},
         {"/**/x/*", "/a/x", JOIN_RIGHT},   {"/a/**/b", "/a/b", JOIN_LEFT},
         {"/a/**/b", "/a/c/d", JOIN_RIGHT}, {"/a[12]/", "/a2/x", JOIN_LEFT},
+        {"/**/x", "/.a/x", JOIN_RIGHT},    {"/a", "/a/.x", JOIN_RIGHT},
+        {"/a[1]", "/a[1]", JOIN_RIGHT},    {"/a\\b", "/a\\b", JOIN_LEFT},
     };
     for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
         gpointer pattern = (gpointer)(uintptr_t)cases[i].pattern;
