@@ -148,6 +148,8 @@ DEFINE_CLEANUP(struct spec *, spec_destroy)
 
 /* Those that are not empty; g_strfreev. */
 char **spec_path_components(const char *path);
+/* Whether this input pattern selects a file with that path, by the rules of mr/glob.h. */
+bool spec_input_matches(const char *input, const char *file);
 
 /* Of struct spec_file. */
 GPtrArray *spec_files_create(void);

@@ -2,48 +2,15 @@
 /* @join: its options and columns, and the side that a file is on. */
 #include "mr/spec/spec_keys.h"
 
-#include <fnmatch.h>
 #include <string.h>
 
 #define BLANKS " \t\n"
 
 /* --- which side ------------------------------------------------------------------------------- */
 
-/* As mr/glob.h matches; `**` takes as little as will do. */
-static bool matches(char *const *part, char *const *name)
-{
-    char *const *after = NULL, *const *from = NULL; /* the last `**` */
-    while (*name) {
-        if (*part && strcmp(*part, "**") == 0) {
-            after = ++part;
-            from = name;
-        } else if (*part && (strcmp(*part, *name) == 0 || fnmatch(*part, *name, FNM_PERIOD) == 0)) {
-            part++;
-            name++;
-        } else if (after) {
-            part = after;
-            name = ++from;
-        } else {
-            return false;
-        }
-    }
-    return !*part;
-}
-
 enum join_side join_side(const struct spec *s, const char *path)
 {
-    const char *first = s->inputs->pdata[0];
-    char **parts = spec_path_components(first), **names = spec_path_components(path);
-    guint n = g_strv_length(names);
-    bool left = matches(parts, names);
-    if (!left && n && !strchr(first, '*')) { /* it may be the file's directory */
-        g_free(names[n - 1]);
-        names[n - 1] = NULL;
-        left = matches(parts, names);
-    }
-    g_strfreev(parts);
-    g_strfreev(names);
-    return left ? JOIN_LEFT : JOIN_RIGHT;
+    return spec_input_matches(s->inputs->pdata[0], path) ? JOIN_LEFT : JOIN_RIGHT;
 }
 
 /* --- arguments -------------------------------------------------------------------------------- */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lists of paths in a spec. */
+/* Lists of paths in a spec, and the files that its patterns match. */
 #include "mr/spec/spec_keys.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 static bool is_blank(char c)
@@ -81,4 +82,44 @@ char **spec_path_components(const char *path)
     }
     *to = NULL;
     return all;
+}
+
+static bool is_stars(const char *part)
+{
+    return part && strcmp(part, "**") == 0;
+}
+
+static bool name_matches(const char *part, const char *name)
+{
+    return (strpbrk(part, "*?[") ? fnmatch(part, name, FNM_PERIOD) : strcmp(part, name)) == 0;
+}
+
+/* True if the pattern matches the first n components of the path. at[i]: the first i components
+ * of the pattern match the path so far. */
+static bool matches(char **pattern, char **path, guint n)
+{
+    const guint len = g_strv_length(pattern);
+    g_autofree bool *at = g_new0(bool, len + 1);
+    at[0] = true;
+    for (guint k = 0; k <= n; k++) {
+        for (guint i = 0; i < len; i++) /* ** also matches nothing */
+            at[i + 1] |= at[i] && is_stars(pattern[i]);
+        const char *name = k < n ? path[k] : NULL;
+        for (guint i = len + 1; name && i-- > 0;)
+            at[i] =
+                (at[i] && is_stars(pattern[i]) && *name != '.') ||
+                (i && at[i - 1] && !is_stars(pattern[i - 1]) && name_matches(pattern[i - 1], name));
+    }
+    return at[len];
+}
+
+bool spec_input_matches(const char *input, const char *file)
+{
+    g_auto(GStrv) pattern = spec_path_components(input);
+    g_auto(GStrv) path = spec_path_components(file);
+    const guint n = g_strv_length(path);
+    if (matches(pattern, path, n))
+        return true;
+    /* Without a star it may name the file's directory. */
+    return n > 0 && !strchr(input, '*') && *path[n - 1] != '.' && matches(pattern, path, n - 1);
 }

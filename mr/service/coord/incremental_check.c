@@ -6,51 +6,15 @@
 #include "mr/service/coord/incremental.h"
 #include "mr/stage.h"
 
-#include <fnmatch.h>
 #include <string.h>
-
-/* --- patterns --------------------------------------------------------------------------------- */
-
-static bool is_stars(char **pattern, guint i)
-{
-    return pattern[i] && strcmp(pattern[i], "**") == 0;
-}
-
-/* True if the pattern matches the first n components of the path. at[i]: the first i components
- * of the pattern match the path so far. */
-static bool matches(char **pattern, char **path, guint n)
-{
-    const guint len = g_strv_length(pattern);
-    bool *at = g_new0(bool, len + 1);
-    at[0] = true;
-    for (guint k = 0; k <= n; k++) {
-        for (guint i = 0; i < len; i++) /* ** also matches nothing */
-            at[i + 1] |= at[i] && is_stars(pattern, i);
-        const char *name = k < n ? path[k] : NULL;
-        for (guint i = len + 1; name && i-- > 0;)
-            at[i] = (at[i] && is_stars(pattern, i) && *name != '.') ||
-                    (i && at[i - 1] && !is_stars(pattern, i - 1) &&
-                     fnmatch(pattern[i - 1], name, FNM_PERIOD) == 0);
-    }
-    bool found = at[len];
-    g_free(at);
-    return found;
-}
 
 bool incremental_reads(const struct spec *s, const char *file)
 {
-    g_auto(GStrv) path = spec_path_components(file);
-    const guint n = g_strv_length(path);
-    bool reads = false;
-    for (guint i = 0; i < s->inputs->len && !reads; i++) {
-        g_auto(GStrv) pattern = spec_path_components(s->inputs->pdata[i]);
-        bool directory = !strchr(s->inputs->pdata[i], '*'); /* it also matches the files in it */
-        reads = matches(pattern, path, n) || (directory && matches(pattern, path, n - 1));
-    }
-    return reads;
+    for (guint i = 0; i < s->inputs->len; i++)
+        if (spec_input_matches(s->inputs->pdata[i], file))
+            return true;
+    return false;
 }
-
-/* --- jobs ------------------------------------------------------------------------------------- */
 
 struct active_job {
     char *name;
