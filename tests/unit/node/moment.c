@@ -13,11 +13,12 @@ struct rig {
     struct test_client *to[4]; /* an administrator's connections, by node */
     struct rng rng;
     struct capture capture;
+    uint64_t name; /* for hold, let_go and mark */
 };
 
 static struct rig rig_open(void)
 {
-    struct rig r = {.b = bank_open()};
+    struct rig r = {.b = bank_open(), .name = NAME};
     for (unsigned id = 1; id <= 3; id++)
         r.to[id] = client_connect(r.b.c, id, ROLE_ADMIN, false);
     rng_seed(&r.rng, 1);
@@ -46,7 +47,7 @@ static unsigned status_of(struct rig *r, struct frame f)
 
 static struct msg_moment_held hold(struct rig *r, unsigned gid)
 {
-    const struct msg_moment_hold m = {.gid = gid, .name = NAME};
+    const struct msg_moment_hold m = {.gid = gid, .name = r->name};
     struct msg_moment_held reply;
     struct test_client *k = leader_of(r, gid);
     struct frame f = client_wait(k, CLIENT_ASK(k, moment_hold, &m));
@@ -57,7 +58,7 @@ static struct msg_moment_held hold(struct rig *r, unsigned gid)
 
 static unsigned let_go(struct rig *r, unsigned gid)
 {
-    const struct msg_moment_hold m = {.gid = gid, .name = NAME, .let_go = 1};
+    const struct msg_moment_hold m = {.gid = gid, .name = r->name, .let_go = 1};
     struct test_client *k = leader_of(r, gid);
     return status_of(r, client_wait(k, CLIENT_ASK(k, moment_hold, &m)));
 }
@@ -65,7 +66,7 @@ static unsigned let_go(struct rig *r, unsigned gid)
 static unsigned mark(struct rig *r, unsigned gid, const struct msg_moment_held *h)
 {
     const struct msg_moment_mark m = {
-        .gid = gid, .name = NAME, .term = h->term, .number = h->number};
+        .gid = gid, .name = r->name, .term = h->term, .number = h->number};
     struct test_client *k = leader_of(r, gid);
     return status_of(r, client_wait(k, CLIENT_ASK(k, moment_mark, &m)));
 }
@@ -301,6 +302,37 @@ TEST(a_state_that_nobody_asks_for_is_let_go)
     rig_close(&r);
 }
 
+/* A restart applies the entries of past backups again, and nobody comes to release their views. */
+TEST(views_of_past_backups_do_not_hold_up_a_new_one_after_a_restart)
+{
+    struct rig r = rig_open();
+    for (unsigned i = 0; i <= PINNED_VIEW_MAX; i++) {
+        if (i == PINNED_VIEW_MAX) {
+            cluster_restart(r.b.c);
+            for (unsigned id = 1; id <= 3; id++)
+                r.to[id] = client_connect(r.b.c, id, ROLE_ADMIN, false);
+        }
+        capture_finish(&r.capture);
+        take(&r);
+    }
+    assert_int_equal(read_account(&r, 1, 0, 0).type, MSG_moment_rows);
+    rig_close(&r);
+}
+
+TEST(a_view_that_is_being_read_outlives_those_that_nobody_reads)
+{
+    struct rig r = rig_open();
+    take(&r);
+    const unsigned gid = r.capture.groups[r.capture.shards[r.b.shards[0]].place].gid;
+    for (r.name = NAME; r.name <= NAME + PINNED_VIEW_MAX; r.name++) {
+        const struct msg_moment_held h = hold(&r, gid);
+        assert_int_equal(mark(&r, gid, &h), 0);
+        cluster_run(r.b.c, HEARTBEAT_TICKS);
+    }
+    assert_int_equal(read_account(&r, 1, 0, 0).type, MSG_moment_rows);
+    rig_close(&r);
+}
+
 static int little_room(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
 {
     *ret = MIB(1);
@@ -370,5 +402,7 @@ T_MAIN(T(each_replica_shows_what_was_written_before_the_moment_and_nothing_later
        T(a_shard_that_comes_to_a_held_group_does_not_count),
        T(a_group_is_held_for_one_moment_at_a_time), T(only_an_administrator_may_hold_a_group),
        T(a_cluster_with_an_older_node_takes_no_moment), T(a_state_that_nobody_asks_for_is_let_go),
+       T(views_of_past_backups_do_not_hold_up_a_new_one_after_a_restart),
+       T(a_view_that_is_being_read_outlives_those_that_nobody_reads),
        T(a_nearly_full_disk_gives_the_state_up), T(disks_that_were_full_before_keep_the_state),
        T(a_moment_is_taken_whichever_node_is_nearly_full))
