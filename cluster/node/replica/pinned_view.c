@@ -31,12 +31,24 @@ static void list_shards(const struct group *g, struct pinned_view *k, raft_index
     }
 }
 
+/* Drops the oldest view that no reader has used, if there is no room for another. A replica that
+ * restarts or catches up applies the entries of backups that have long ended. */
+static bool make_room(GPtrArray *views)
+{
+    for (guint i = 0; views->len == PINNED_VIEW_MAX && i < views->len; i++) {
+        const struct pinned_view *k = g_ptr_array_index(views, i);
+        if (!k->counted)
+            g_ptr_array_remove_index(views, i);
+    }
+    return views->len < PINNED_VIEW_MAX;
+}
+
 void pinned_view_add(struct group *g, const struct msg_moment_entry *m)
 {
     struct node *n = g->node;
     if (!g->pinned_views)
         g->pinned_views = g_ptr_array_new_with_free_func(pinned_view_free);
-    if (g->pinned_views->len >= PINNED_VIEW_MAX || pinned_view_find(g, m->name))
+    if (pinned_view_find(g, m->name) || !make_room(g->pinned_views))
         return;
     struct pinned_view *k = g_new0(struct pinned_view, 1);
     k->name = m->name;

@@ -4,7 +4,8 @@
  * shows the state as of a KV_CMD_MOMENT entry, and has that entry's name (cluster/node/moment.h).
  *
  * Views exist in memory only, at most PINNED_VIEW_MAX per replica. A view is dropped when it has
- * been unused for PINNED_VIEW_MS, and when the store closes (a restart, an incoming snapshot).
+ * been unused for PINNED_VIEW_MS, and when the store closes (a restart, an incoming snapshot). One
+ * that was never used also gives way to a new one.
  *
  * While a view is open, overwritten data stays on disk. So a view is abandoned when the disk is
  * nearly full (space.h) and half of the space that was free at its entry has been used. A disk
