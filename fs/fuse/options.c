@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "fs/fuse/options.h"
+#include "cluster/base/size.h"
 
 #ifndef MS_NOSYMFOLLOW
 #define MS_NOSYMFOLLOW 256
@@ -21,7 +22,6 @@ static const struct fuse_opt ours[] = {OPTION("data=%s", data),
                                        OPTION("log=%s", log),
                                        OPTION("replicas=%u", replicas),
                                        OPTION("fsname=%s", fsname),
-                                       OPTION("max_read=%u", max_read),
                                        OPTION("writeback", writeback),
                                        OPTION("remount", remount),
                                        OPTION("-t %s", type),
@@ -117,13 +117,22 @@ static int take_name(struct parse *p, const char *arg)
     return 0;
 }
 
+static int take_max_read(struct parse *p, const char *arg)
+{
+    uint64_t size;
+    if (size_parse(bytes_str(strchr(arg, '=') + 1), UINT_MAX, &size) < 0)
+        return errmsg_set(p->msg, -ERR_CONFIG, "%s: expected a size below 4G, such as 128K", arg);
+    p->o.max_read = (unsigned)size;
+    return 0;
+}
+
 /* libfuse asks about what is not in `ours`: 1 leaves it in the arguments, 0 takes it out. */
 static int take(void *data, const char *arg, int key, struct fuse_args *out UNUSED)
 {
     struct parse *p = data;
 
-    if (key == FUSE_OPT_KEY_NONOPT) {
-        p->r = take_name(p, arg);
+    if (key == FUSE_OPT_KEY_NONOPT || g_str_has_prefix(arg, "max_read=")) {
+        p->r = key == FUSE_OPT_KEY_NONOPT ? take_name(p, arg) : take_max_read(p, arg);
         return p->r < 0 ? -1 : 0;
     }
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)

@@ -17,8 +17,13 @@ for options in max_read=131072 ro noatime nosuid,nodev,noexec fsname=kv,subtype=
     unmount "$T/mnt" || fail "unmount"
 done
 
+say "a size may have a suffix"
+embedded_mount "$T/mnt" -o max_read=64K || fail "mount"
+grep -q " $T/mnt .*max_read=65536" /proc/self/mounts || fail "$(grep " $T/mnt " /proc/self/mounts)"
+unmount "$T/mnt" || fail "unmount"
+
 say "refused, by name"
-for options in umask=022 uid=1000 big_writes kernel_cache nonsense data; do
+for options in umask=022 uid=1000 big_writes kernel_cache nonsense data max_read=12abc; do
     expect_fail raftfs -o "data=$T/store,$options" "$T/mnt" -- "$options"
     is_mounted "$T/mnt" && fail "mounted with -o $options"
 done
