@@ -50,9 +50,13 @@ bool unescape_bytes(const char *text, GByteArray *out)
 const char *printable_text(struct arena *a, struct bytes name)
 {
     char *text = arena_printf(a, "%.*s", (int)name.n, (const char *)name.p);
-    for (char *p = text; *p; p++)
-        if (!g_ascii_isprint(*p))
-            *p = '?';
+    for (char *p = text; *p;) {
+        gunichar c = g_utf8_get_char_validated(p, -1);
+        if (g_unichar_validate(c) && g_unichar_isprint(c))
+            p = g_utf8_next_char(p);
+        else
+            *p++ = '?';
+    }
     return text;
 }
 

@@ -13,7 +13,8 @@ void escape_bytes(GString *s, struct bytes b);
 void escape_key(GString *s, struct bytes key);
 /* Undoes escapes; false if one is malformed. */
 bool unescape_bytes(const char *text, GByteArray *out);
-/* A name that a client chose, for people to read on terminals: up to a NUL, with ? for what is not printable. */
+/* A name that a client chose, for people to read on terminals: up to a NUL, with ? for each byte
+ * that is not part of a printable character in UTF-8. */
 const char *printable_text(struct arena *a, struct bytes name);
 /* Wall time in ns since 1970 as 2026-11-22T07:47:15.123456789Z. */
 void append_time(GString *s, uint64_t ns);

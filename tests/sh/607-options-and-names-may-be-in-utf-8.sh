@@ -28,3 +28,8 @@ cp bytes.job mnt/jobs/ && cat mnt/jobs/bytes/wait || fail "the job"
 say "? and . match one byte"
 same "$(cat mnt/jobs/bytes/out/part-*)" a "the job's result"
 same "$(raftfs-run -m mnt bytes.job)" a "the result of raftfs-run"
+
+say "a session is listed by its name, but without control characters"
+cluster_start 1
+cluster_mount "$T/Tür$(printf '\033\302\233\377')" || fail "mount"
+ctl session list | grep -q '/Tür????$' || fail "$(ctl session list)"
