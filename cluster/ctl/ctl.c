@@ -90,8 +90,8 @@ bool ctl_parse_common(struct ctl *ctl, const struct ctl_command *self, GOptionCo
     g_autoptr(GError) error = NULL;
     const GOptionEntry common[] = {
         {"conf", 'c', 0, G_OPTION_ARG_FILENAME, &conf, "admin.conf of the cluster", "FILE"},
-        {"timeout", 0, 0, G_OPTION_ARG_INT, &timeout_s, "Give up after this time (default: 10)",
-         "SECONDS"},
+        {"timeout", 0, 0, G_OPTION_ARG_INT, &timeout_s,
+         "Give up after this time (10 for most commands)", "SECONDS"},
         {NULL},
     };
     if (entries)

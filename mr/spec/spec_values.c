@@ -45,7 +45,10 @@ char *spec_read_signed(const char *value, unsigned hi, int *ret)
 char *spec_read_size(const char *value, uint64_t lo, uint64_t *ret)
 {
     uint64_t v;
-    if (size_parse(bytes_str(value), UINT64_MAX >> 20, &v) < 0)
+    int err = size_parse(bytes_str(value), UINT64_MAX >> 20, &v);
+    if (err == -ERR_TOO_BIG)
+        return g_strdup_printf("%s is too large (less than 16T)", value);
+    if (err < 0)
         return g_strdup_printf("\"%s\" is not a size (for example 64M or 1G)", value);
     if (v < lo)
         return g_strdup_printf("%s is too small (at least %" PRIu64 "K)", value, lo >> 10);
