@@ -31,5 +31,7 @@ same "$(raftfs-run -m mnt bytes.job)" a "the result of raftfs-run"
 
 say "a session is listed by its name, but without control characters"
 cluster_start 1
-cluster_mount "$T/Tür$(printf '\033\302\233\377')" || fail "mount"
+odd=$T/Tür$(printf '\033\302\233\377')
+cluster_mount "$odd" || fail "mount"
 ctl session list | grep -q '/Tür????$' || fail "$(ctl session list)"
+unmount "$odd" || fail "unmount"

@@ -7,6 +7,9 @@ for tool in python3 mandoc groff; do command -v $tool >/dev/null || skip "no $to
 check() { python3 "$top/tests/lib/rendering.py" "$@"; }
 
 check "$top"/man/*.[1-8] || fail "the manuals"
+for page in "$top"/man/*.[1-8]; do
+    groff -mdoc -Tutf8 -rLL=78n "$page" 2>&1 >/dev/null | grep 'break line' && fail "a table in $page is too wide"
+done
 
 say "the check finds such mistakes"
 is_refused() { # LINE TEXT
