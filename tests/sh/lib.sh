@@ -119,6 +119,7 @@ cleanup() {
     done 2>/dev/null
     for m in $tmpfs; do umount -l "$m"; done 2>/dev/null
     for ns in $namespaces; do ip netns del "$ns"; done 2>/dev/null
+    find /tmp -maxdepth 1 -name 'raftfs-port.*' -lname "$T" -delete 2>/dev/null
     if [ $status -ne 0 ] && [ $status -ne 77 ]; then
         for log in "$T"/*.log "$T"/*/*.log; do
             [ -s "$log" ] && { echo "== $log"; tail -n 25 "$log"; }
@@ -212,10 +213,12 @@ tmpfs_mount() {
 # A free port, or the first of N in a row, below those that the kernel gives to outgoing connections:
 # one of them could have it while its node is down.
 port_is_free() { ! grep -qi ":$(printf %04X "$1") " /proc/net/tcp /proc/net/tcp6 2>/dev/null; }
+# A link in /tmp keeps other tests off the port until this one ends: it is unused before its node starts, too.
+reserve_port() { port_is_free "$1" && ln -sT "$T" "/tmp/raftfs-port.$1" 2>/dev/null; }
 free_port() {
     while :; do
         port=$(shuf -i 10000-30000 -n 1)
-        for p in $(seq "$port" $((port + ${1:-1} - 1))); do port_is_free "$p" || continue 2; done
+        for p in $(seq "$port" $((port + ${1:-1} - 1))); do reserve_port "$p" || continue 2; done
         break
     done
     echo "$port"
