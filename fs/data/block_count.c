@@ -48,8 +48,10 @@ void block_count_put(struct block_count *y, struct txn *t, struct content c, con
     y->last = block;
     y->delta += there - (block < y->end);
     if (block < y->end && y->holes && t->m.n_reads < TXN_READS_MAX) {
-        struct key key = schema_block_key(c, block, y->v->shards);
-        txn_get_part(t, key_view(&key), 0, 1);
+        /* A scan, because even a get of the size may make the node read the block. */
+        struct key lo, hi;
+        range_blocks(schema_block_shard(c, block, y->v->shards), c.id, block, block + 1, &lo, &hi);
+        txn_keys(t, key_view(&lo), key_view(&hi), 1, client_level(y->v->client));
     }
 }
 
@@ -57,7 +59,7 @@ int64_t block_count_holes(const struct txn *t, unsigned first)
 {
     int64_t holes = 0;
     for (uint32_t i = first; i < t->reply.n_reads; i++)
-        holes += t->reply.reads[i].version == 0;
+        holes += t->reply.reads[i].n_pairs == 0;
     return holes;
 }
 

@@ -14,7 +14,7 @@ struct block_lease {
     GArray *promises; /* struct promise; those of one group may repeat */
 };
 
-/* Reads a byte of each range, all at once. A group promises all blocks that the shard has. */
+/* Asks about one block of each range, all at once. A group promises all blocks that the shard has. */
 static int ask(struct volume *v, struct block_lease *lease, const struct block_range *ranges,
                unsigned n)
 {
@@ -24,8 +24,7 @@ static int ask(struct volume *v, struct block_lease *lease, const struct block_r
     int rc = 0;
     while (started < n && rc == 0) {
         const struct block_range *r = &ranges[started];
-        txn_get_part(&t[started], KEY(key_block(r->shard, lease->content.id, (uint32_t)r->from)), 0,
-                     1);
+        txn_block_size(&t[started], KEY(key_block(r->shard, lease->content.id, (uint32_t)r->from)));
         t[started].keep = t[started].leased = true;
         rc = volume_start(v, &t[started], session);
         started += rc == 0;

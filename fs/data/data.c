@@ -2,7 +2,7 @@
 /* Blocks of data to and from the cluster, several requests under way at once. */
 #include "fs/data/data_impl.h"
 
-/* A request of consecutive blocks of one shard. */
+/* A request for blocks of one shard. */
 struct piece {
     struct txn t;
     uint64_t off;
@@ -189,6 +189,11 @@ int data_read(struct volume *v, struct content c, void *p, size_t n, uint64_t of
     return rc ? rc : reading.holes;
 }
 
+unsigned txn_block_size(struct txn *t, struct bytes key)
+{
+    return txn_get_part(t, key, FS_BLOCK, 1); /* a length of 0 would mean all */
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 static bool all_zero(const uint8_t *p, size_t n)
@@ -213,16 +218,24 @@ bool data_put_extent(struct volume *v, struct txn *t, struct content c, const st
     return len > 0;
 }
 
-/* Those of the extents from i on that fit one request; returns the index behind them. */
+/* Takes the extents from i on that fit one request, and returns the index behind them. Scattered
+ * small ones share a request, as far as it can count their blocks. It ends between two blocks: if
+ * the next request overtook it, a shared block would not be counted as new. */
 static unsigned fill_piece(struct content c, const struct buffer *b, unsigned i,
                            struct piece *piece, struct block_count *y)
 {
-    const struct extent *first = buffer_at(b, i);
-    uint64_t end = piece_end(first->off, UINT64_MAX, BLOCKS_PER_TXN);
-    for (unsigned writes = 0; i < buffer_count(b) && writes < TXN_WRITES_MAX / 2; i++, writes++) {
+    const uint64_t end = schema_stripe_end(buffer_at(b, i)->off / FS_BLOCK);
+    uint64_t last = UINT64_MAX, bytes = 0;
+    unsigned blocks = 0;
+    for (; i < buffer_count(b) && piece->t.m.n_writes < TXN_WRITES_MAX / 2; i++) {
         const struct extent *e = buffer_at(b, i);
-        if (e->off >= end)
+        const uint64_t block = e->off / FS_BLOCK;
+        bool full = blocks == TXN_READS_MAX || bytes + FS_BLOCK > BLOCKS_PER_TXN * FS_BLOCK;
+        if (block >= end || (full && block != last))
             break;
+        blocks += block != last;
+        last = block;
+        bytes += e->len;
         block_count_put(y, &piece->t, c, e);
     }
     return i;

@@ -77,6 +77,9 @@ void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time)
  * *near: as for data_read_small. */
 NODISCARD int data_read(struct volume *v, struct content c, void *p, size_t n, uint64_t off,
                         uint64_t *near);
+/* Appends a get of a block's size and version. It asks for none of the bytes, so it succeeds even if they are
+ * damaged. Returns its index. */
+unsigned txn_block_size(struct txn *t, struct bytes key);
 /* Writes the extents that lie outside the inode's shard, several requests at a time. */
 struct block_count;
 NODISCARD int data_write(struct volume *v, struct content c, const struct buffer *b,

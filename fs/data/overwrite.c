@@ -12,7 +12,6 @@ struct overwrite {
     const struct buffer *b;
     unsigned count;                                                /* of new blocks */
     uint32_t old_len[OVERWRITE_BLOCKS], new_len[OVERWRITE_BLOCKS]; /* in bytes; 0: a hole */
-    uint8_t old_first[OVERWRITE_BLOCKS];                           /* the first byte of each */
 };
 
 bool overwrite_fits(const struct buffer *b)
@@ -49,25 +48,24 @@ static int read_lengths(struct overwrite *o, unsigned from, unsigned to)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     for (unsigned i = from; i < to; i++)
-        txn_get_part(&t, KEY(block_key(o, i)), 0, 1);
+        txn_block_size(&t, KEY(block_key(o, i)));
     int rc = volume_run_reads(o->v, &t);
     if (rc)
         return rc;
     for (unsigned i = from; i < to; i++) {
         const struct kv_result *r = &t.reply.reads[i - from];
         o->old_len[i] = r->version ? (uint32_t)MIN(r->size, FS_BLOCK) : 0;
-        o->old_first[i] = r->value.n ? r->value.p[0] : 0;
     }
     return 0;
 }
 
-/* Writes one byte of each block again. That takes space only if the block is shared, and ends the sharing. */
+/* An empty write to each block. That takes space only if the block is shared, and ends the sharing. */
 static int make_private(struct overwrite *o, unsigned from, unsigned to)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     for (unsigned i = from; i < to; i++)
         if (o->old_len[i] && o->new_len[i])
-            txn_write(&t, KEY(block_key(o, i)), 0, bytes_of(&o->old_first[i], 1));
+            txn_write(&t, KEY(block_key(o, i)), 0, BYTES_NONE);
     return t.m.n_writes ? run(o, &t) : 0;
 }
 

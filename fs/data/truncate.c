@@ -27,7 +27,7 @@ static int tail_used(struct volume *v, const struct inode *n, unsigned shard, bo
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct key key = key_block(shard, inode_content_id(n), (uint32_t)(n->size / FS_BLOCK));
-    txn_get_part(&t, key_view(&key), 0, 1);
+    txn_block_size(&t, key_view(&key));
     int rc = volume_run_reads(v, &t);
     if (rc)
         return rc;

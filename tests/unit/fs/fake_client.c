@@ -13,6 +13,7 @@
 #include "cluster/client/locality.h"
 #include "cluster/kv/kv.h"
 #include "cluster/kv/layout.h"
+#include "fs/volume.h"
 #include "tests/unit/fs/fake_impl.h"
 #include "tests/unit/kv/ram_store.h"
 
@@ -301,6 +302,32 @@ static bool finds_room(struct fake_cluster *k, const struct msg_txn *m)
     return true;
 }
 
+void fake_lose_blocks(struct fake_cluster *k, bool on)
+{
+    pthread_mutex_lock(&k->lock);
+    k->blocks_lost = on;
+    pthread_mutex_unlock(&k->lock);
+}
+
+static bool is_block(struct bytes key)
+{
+    return key.n > 2 && key.p[2] == 'C';
+}
+
+/* Whether the reply depends on the bytes of a block. */
+static bool needs_block_bytes(const struct msg_txn *m)
+{
+    bool needs = false;
+    for (const struct kv_compare *c = m->compares; c && c < m->compares + m->n_compares; c++)
+        needs |= is_block(c->key) && c->op == KV_BYTES;
+    for (const struct kv_read *r = m->reads; r && r < m->reads + m->n_reads; r++)
+        needs |= is_block(r->key) &&
+                 (r->op == KV_GET ? r->off < FS_BLOCK : r->op == KV_SCAN && r->off == KV_SCAN_ALL);
+    for (const struct kv_write *w = m->writes; w && w < m->writes + m->n_writes; w++)
+        needs |= is_block(w->key) && (w->op == KV_ADD64 || w->op == KV_MAX64 || w->op == KV_TIME64);
+    return needs;
+}
+
 static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
                    struct client_cancel *cancel)
 {
@@ -308,6 +335,8 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
     struct hook hook = {0};
     bool write = t->m.n_writes > 0;
     ASSERT(!reads_several_groups(c, t));
+    /* A replica must be able to apply an entry even if its copy of the block is damaged. */
+    ASSERT(!write || !needs_block_bytes(&t->m));
     if (write && k->shuffle)
         sched_yield();
     pthread_mutex_lock(&k->lock);
@@ -345,6 +374,8 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
         rc = write_locked(c, t);
         rc = fails ? c->fail_err : rc;
         t->undone &= !fails;
+    } else if (k->blocks_lost && needs_block_bytes(&t->m)) {
+        rc = -ERR_CORRUPT;
     } else if (t->snapshot) {
         if (counts)
             c->reads++;

@@ -68,6 +68,8 @@ void fake_finish_write(struct client *c);
 /* What c asks of keys that begin so (borrowed) gets no answer, as of a group without a quorum,
  * until this is called with others or BYTES_NONE. Of txn_run only. */
 void fake_mute(struct client *c, struct bytes prefix);
+/* Until this is false, a get of any bytes of a block fails with -ERR_CORRUPT. */
+void fake_lose_blocks(struct fake_cluster *k, bool on);
 /* The next list of sessions that c asks for does not come in time. */
 void fake_fail_sessions(struct client *c);
 /* The next scan by the thread that made c is answered with nonsense: there is more, and nothing

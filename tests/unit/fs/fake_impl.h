@@ -51,7 +51,7 @@ struct fake_cluster {
     struct store *store;
     struct kv *kv;
     uint64_t index, time;
-    bool shuffle, silent, full;
+    bool shuffle, silent, full, blocks_lost;
     uint64_t left; /* of room, while the disk is full */
     uint64_t disk_total, disk_free, disk_room;
     unsigned nodes;

@@ -62,6 +62,16 @@ TEST(without_promises_there_is_no_lease)
     pair_end(&w);
 }
 
+TEST(blocks_that_cannot_be_read_get_a_lease)
+{
+    struct pair w = begin();
+    fake_lose_blocks(w.k, true);
+    struct block_lease *h = block_lease_create(w.b.v, w.ino, SIZE);
+    assert_non_null(h);
+    block_lease_destroy(h);
+    pair_end(&w);
+}
+
 T_MAIN(T(a_changed_block_ends_the_lease_before_the_version_goes_up),
        T(blocks_of_other_files_may_change), T(a_new_leader_has_promised_nothing_of_the_blocks),
-       T(without_promises_there_is_no_lease))
+       T(without_promises_there_is_no_lease), T(blocks_that_cannot_be_read_get_a_lease))

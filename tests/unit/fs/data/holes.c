@@ -155,9 +155,36 @@ TEST(the_end_of_a_full_file_is_found_without_a_search)
     pair_end(&w);
 }
 
+TEST(a_file_with_holes_is_overwritten_without_reading_its_blocks)
+{
+    struct pair w = pair_with_file(O_RDWR);
+    put_many(w.f, 'd', MIB(2), 0);
+    resize(w.a.v, w.ino, MIB(4));
+    fake_lose_blocks(w.k, true);
+    put_many(w.f, 'e', MIB(3), 0);
+    assert_int_equal(blocks_at(&w.b, w.f), MIB(3) / 512);
+    pair_end(&w);
+}
+
+TEST(a_file_is_cut_within_a_block_without_reading_it)
+{
+    struct pair w = pair_with_file(O_RDWR);
+    put_many(w.f, 'd', MIB(2), 0);
+    T_OK(volume_flush(w.f));
+    fake_lose_blocks(w.k, true);
+    resize(w.a.v, w.ino, MIB(1) + 5);
+    resize(w.a.v, w.ino, MIB(2));
+    fake_lose_blocks(w.k, false);
+    assert_int_equal(byte_at(w.b.v, w.ino, MIB(1) + 4), 'd');
+    assert_int_equal(byte_at(w.b.v, w.ino, MIB(1) + 5), 0);
+    pair_end(&w);
+}
+
 T_MAIN(T(a_hole_takes_nothing), T(a_file_without_holes_takes_its_size),
        T(what_is_punched_is_given_back), T(an_append_behind_a_hole_is_counted),
        T(a_file_that_nobody_counted_takes_its_size_until_it_is_changed),
        T(nothing_is_counted_while_there_are_older_mounts), T(a_wrong_count_comes_right),
        T(data_and_holes_are_found), T(what_is_written_here_is_data_at_once),
-       T(the_end_of_a_full_file_is_found_without_a_search))
+       T(the_end_of_a_full_file_is_found_without_a_search),
+       T(a_file_with_holes_is_overwritten_without_reading_its_blocks),
+       T(a_file_is_cut_within_a_block_without_reading_it))

@@ -286,6 +286,19 @@ TEST(what_another_mount_syncs_at_any_step_of_that_stays)
     }
 }
 
+TEST(old_contents_that_cannot_be_read_are_replaced)
+{
+    struct pair w = emptied_large(MIB(2), 'o');
+    fake_full(w.k, true);
+    fake_lose_blocks(w.k, true);
+    put_many(w.f, 'n', MIB(2), 0);
+    T_OK(volume_flush(w.f));
+    volume_file_close(TAKE(w.f));
+    fake_lose_blocks(w.k, false);
+    assert_true(holds(w.b.v, w.ino, MIB(2), 'n'));
+    pair_end(&w);
+}
+
 T_MAIN(T(contents_of_any_size_replace_the_old_ones_if_they_fit_into_that_space_and_what_is_left),
        T(so_do_contents_that_are_longer_than_a_buffer), T(so_do_contents_with_holes),
        T(so_do_larger_blocks_if_there_is_space_for_the_difference),
@@ -298,4 +311,5 @@ T_MAIN(T(contents_of_any_size_replace_the_old_ones_if_they_fit_into_that_space_a
        T(they_do_not_stay_buffered_when_memory_is_short),
        T(a_close_before_the_first_write_keeps_the_old_contents_saved),
        T(other_mounts_never_see_the_old_contents_while_their_space_is_reused),
-       T(what_another_mount_syncs_at_any_step_of_that_stays))
+       T(what_another_mount_syncs_at_any_step_of_that_stays),
+       T(old_contents_that_cannot_be_read_are_replaced))

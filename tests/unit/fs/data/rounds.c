@@ -108,8 +108,27 @@ TEST(blocks_among_the_holes_are_found_and_freed)
     pair_end(&w);
 }
 
+TEST(small_writes_in_one_stripe_share_requests_and_are_all_counted)
+{
+    SKIP_WITH_WRITEBACK("it counts requests");
+    const unsigned blocks = TXN_READS_MAX + 10;
+    struct pair w = with_file();
+    put(w.f, "z", 2 * FS_STRIPE);
+    T_OK(volume_fsync(w.f));
+    for (uint64_t i = 0; i < blocks; i++) {
+        put_many(w.f, 'x', KIB(2), FS_STRIPE + 3 * i * FS_BLOCK);
+        put_many(w.f, 'y', KIB(2), FS_STRIPE + 3 * i * FS_BLOCK + KIB(32));
+    }
+    unsigned before = fake_writes(w.a.client);
+    T_OK(volume_fsync(w.f));
+    assert_int_equal(fake_writes(w.a.client) - before, 3); /* two for the blocks, and the inode */
+    assert_int_equal(attr_of(w.b.v, w.ino).blocks, (blocks + 1) * FS_BLOCK / 512);
+    pair_end(&w);
+}
+
 T_MAIN(T(all_blocks_of_a_full_buffer_are_in_flight_together),
        T(a_file_that_grows_by_full_buffers_needs_no_round_for_hi),
        T(cutting_off_a_hole_takes_one_round_for_all_its_stripes),
        T(growing_over_a_hole_takes_one_round_for_all_its_stripes), T(so_does_a_write_behind_a_hole),
-       T(blocks_among_the_holes_are_found_and_freed))
+       T(blocks_among_the_holes_are_found_and_freed),
+       T(small_writes_in_one_stripe_share_requests_and_are_all_counted))
