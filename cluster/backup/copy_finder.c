@@ -43,7 +43,9 @@ static void enc_number(struct enc *e, uint64_t n)
 
 static uint64_t dec_number(struct dec *d)
 {
-    return GUINT64_SWAP_LE_BE(dec_u64(d));
+    const uint8_t *p = dec_take(d, 8);
+    ASSERT(p);
+    return get_be64(p);
 }
 
 int copy_finder_add(struct copy_finder *f, const struct moment_row *row, struct errmsg *msg)
