@@ -154,6 +154,10 @@ allow() { # FOLDER: sets $allowed
     uses '\b(strcpy|strcat|sprintf|vsprintf|gets|rand|srand|random|gettimeofday)\(' \
         $(sources cluster fs mr | grep '\.[ch]$') >"$list"
     complain_of "a banned function" <"$list"
+    # GLib's macros evaluate an argument more than once; those for byte order do so only on some processors.
+    uses '\b(MIN|MAX|CLAMP|ABS|GU?INT[0-9]+_[A-Z_]+)\([^;]*\bdec_[a-z0-9]+\(' \
+        $(sources cluster fs mr tests | grep '\.[ch]$') >"$list"
+    complain_of "a macro would decode twice; use a variable" <"$list"
     # A job's patterns must match the same on every machine.
     uses '\b(setlocale|g_option_context_parse)\(' \
         $(sources cluster fs mr | grep '\.[ch]$' | grep -v base/command_line.c) >"$list"

@@ -55,7 +55,8 @@ void fuzz_one(struct bytes in)
     while (d.n && dec_ok(&d)) {
         e.index++;
         e.time_ns += 1000;
-        e.data = dec_raw(&d, MIN(dec_u16(&d), d.n));
+        size_t length = dec_u16(&d);
+        e.data = dec_raw(&d, MIN(length, d.n));
         ASSERT(kv_apply(kv, &e, 1, NULL) == 0);
         read_at_marks(kv, e.data);
     }

@@ -90,7 +90,8 @@ void fuzz_one(struct bytes in)
     s.k->rights.read_only = which & 2;
     for (unsigned i = 0; i < REQUESTS_MAX && d.n > 0; i++) {
         uint8_t opcode = dec_u8(&d), node = dec_u8(&d), handle = dec_u8(&d);
-        ask_one(&s, opcode, node, handle, dec_raw(&d, MIN(dec_u8(&d), d.n)));
+        size_t length = dec_u8(&d);
+        ask_one(&s, opcode, node, handle, dec_raw(&d, MIN(length, d.n)));
     }
     node_end(&n);
 }
