@@ -44,8 +44,8 @@ static void wait_cut(struct real *c)
         tick(c, d, "state stores are flushed and logs are cut");
 }
 
-/* So that one that is cut off needs a snapshot: what is on its way to it when the cut comes arrives
- * when it joins, and that is as much as a leader sends ahead. So the logs must be cut beyond that. */
+/* Writes until a node that is away needs a snapshot. What was on its way when the node was cut off
+ * arrives when it joins, so the logs must be cut beyond all that a leader sends ahead. */
 static void fill_past(struct real *c, unsigned n_nodes)
 {
     uint64_t sent_ahead = fill(c, n_nodes);
@@ -78,11 +78,7 @@ static void install(struct real *c, bool unreliable, bool crashes)
             crash(c, victim);
         else
             cut(c, victim);
-        if (crashes)
-            fill(c, 2);
-        else
-            fill_past(c, 2);
-        wait_cut(c);
+        fill_past(c, 2);
         uint64_t before = crashes ? 0 : counter_of(c, victim, "snapshots_installed");
         if (crashes)
             restart(c, victim);
