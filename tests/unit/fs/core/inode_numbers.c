@@ -71,6 +71,21 @@ TEST(write_back_goes_on_logging_in_a_new_range)
     pair_end(&p);
 }
 
+TEST(files_of_a_new_range_need_no_take_of_their_own)
+{
+    const unsigned files = 20;
+    struct pair p = writeback_pair();
+    leave_one_delegated_number(&p.a);
+    make_file(p.a.v, p.ino, "last");
+    make_file(p.a.v, p.ino, "first");
+    uint64_t takes = stats_of(&p.a).takes;
+    for (unsigned i = 0; i < files; i++)
+        make_file(p.a.v, p.ino, numbered(i));
+    /* The current shard is taken in the background, perhaps only now. */
+    assert_in_range(stats_of(&p.a).takes - takes, 0, files / 2);
+    pair_end(&p);
+}
+
 TEST(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone)
 {
     struct pair p = writeback_pair();
@@ -83,4 +98,5 @@ TEST(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone)
 T_MAIN(T(the_files_of_several_mounts_differ_in_32_bits_across_their_ranges),
        T(threads_that_run_out_together_take_one_range),
        T(write_back_goes_on_logging_in_a_new_range),
+       T(files_of_a_new_range_need_no_take_of_their_own),
        T(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone))
