@@ -95,8 +95,8 @@ build_and_test() { # DIR
     install -D "$build/gcc/tests/lib/emulated_task" "$task"
     ln -sf "$work/build/mr/raftfs-task" "$task.emulated"
     RAFTFS_SKIP=$not_emulated meson test -C "$work/build" --no-rebuild --suite unit --suite trace \
-        --wrapper "env RAFTFS_TASK=$task" --num-processes $(($(nproc) * 2)) --timeout-multiplier 5 --print-errorlogs \
-        >"$work/log" 2>&1 ||
+        --wrapper "env RAFTFS_TASK=$task GCONV_PATH=$work/sysroot/usr/lib/aarch64-linux-gnu/gconv" \
+        --num-processes $(($(nproc) * 2)) --timeout-multiplier 5 --print-errorlogs >"$work/log" 2>&1 ||
         fail "$(grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$work/log" | tail -n 80)"
     grep '^Ok:' "$work/log"
 
