@@ -359,8 +359,9 @@ int dump_wal(const char *dir, const struct dump_options *o, FILE *out, struct er
         return err;
     for (size_t i = 0; i < found.n_groups; i++)
         tell_group(&d, &found.groups[i]);
-    if (found.damaged)
-        err = errmsg_set(msg, -ERR_CORRUPT, "the log in %s is damaged: %s", dir, found.text);
+    if (found.damaged || found.bad_data)
+        err = errmsg_set(msg, -ERR_CORRUPT, "the log in %s is damaged: %s%s", dir, found.text,
+                         found.damaged ? "" : "; the node no longer needs that data");
     wal_recovery_finish(&found);
     return err;
 }

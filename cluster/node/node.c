@@ -165,6 +165,9 @@ static void tell_recovery(struct node *n, const struct wal_recovery *rec)
         node_log(n, LOG_INFO, "the last log write was torn by the crash and is discarded");
     if (rec->damaged)
         node_log(n, LOG_ERROR, "the log in %s/wal is damaged: %s", dir, rec->text);
+    else if (rec->bad_data)
+        node_log(n, LOG_WARN, "the log in %s/wal has bad data that is no longer needed: %s", dir,
+                 rec->text);
 }
 
 /* Group 0 names the others. */

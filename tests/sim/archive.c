@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Runs in which members catch up from the log on disk: their profile, damage to archived segments and
- * their catalog, and what must hold of the reads. Such damage may happen on any number of nodes, and
- * makes none of them suspect.
+ * their catalog and to the data of flushed entries, and what must hold of the reads. Such damage may
+ * happen on any number of nodes, and makes none of them suspect.
  */
 #include "cluster/node/member/membership.h"
 #include "cluster/store/wal/archive.h"
 #include "cluster/store/wal/archive_catalog.h"
+#include "tests/lib/logged_entries.h"
 #include "tests/sim/disk.h"
 
 #define LOG_DIR "/d/wal"
@@ -45,12 +46,31 @@ static void flip_bits(struct sim_node *sn, const char *path)
     sim_disk_forget_cache(sn->disk);
 }
 
+static void spoil_flushed_entries(struct sim_node *sn)
+{
+    struct rng *r = &sn->sim->disk_rng;
+    g_autoptr(GArray) all = logged_entries(&sn->disk->disk, LOG_DIR);
+    for (guint i = 0; i < all->len; i++) {
+        const struct logged_entry *e = &g_array_index(all, struct logged_entry, i);
+        if (!e->flushed || rng_below(r, 8) > 0)
+            continue;
+        g_autofree char *path = segment_path(LOG_DIR, e->seq);
+        sim_disk_durable(sn->disk, path)[e->offset + rng_below(r, e->bytes)] ^= 1;
+        trace_line(sn->sim, "FAULT n%u: flushed entry %" G_GUINT64_FORMAT " of group %u is bad",
+                   sn->id, e->index, e->gid);
+        sn->log_was_damaged = true;
+        sn->sim->counters.flushed_entries_damaged++;
+    }
+    sim_disk_forget_cache(sn->disk);
+}
+
 void archive_power_lost(struct sim_node *sn)
 {
     struct sim *s = sn->sim;
     struct rng *r = &s->disk_rng;
     if (s->profile.archive_damage == 0 || !rng_chance(r, s->profile.archive_damage))
         return;
+    spoil_flushed_entries(sn);
     GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
     sn->disk->disk.ops->list(&sn->disk->disk, LOG_DIR, note_file, paths);
     if (paths->len > 0) {

@@ -51,6 +51,7 @@
     X(log_reads, "reads-of-segments-in-use")                                                       \
     X(archive_reads, "reads-of-archived-segments")                                                 \
     X(archive_reads_restarted, "reads-of-archives-after-restarts")                                 \
+    X(flushed_entries_damaged, "flushed-entries-damaged")                                          \
     X(archives_damaged, "archives-damaged")                                                        \
     X(log_reads_failed, "reads-of-the-log-failed")                                                 \
     X(snapshots_begun, "snapshots-begun")                                                          \

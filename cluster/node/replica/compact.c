@@ -16,12 +16,14 @@
 #define MARKS_IN_ENTRIES 16
 /* At most so many times log_keep_bytes are held for a member that answers, but lags. */
 #define LAG_TIMES_MAX 16
+#define IDLE_TICKS    TICKS(10000)
 
 void compact_applied(struct group *g, uint64_t payload)
 {
     const struct node_config *config = &g->node->config;
     const struct log_mark *last = g_queue_peek_tail(&g->marks);
     g->bytes_applied += payload;
+    g->applied_at = g->node->now;
     space_taken(g->node, payload, true);
     space_taken(g->node, kv_take_copied(g->kv), false);
     /* A replica whose state says that it is alone does not start with a damaged log (damage.h). So
@@ -184,9 +186,20 @@ void compact_log_again(struct group *g)
     n->logged_again = n->n_logged + n->log_busy + 1;
 }
 
+/* Until the flush, one bad bit in these entries would make the replica a suspect (damage.h). */
+static void flush_if_idle(struct group *g)
+{
+    if (g->applied > g->flushed && !g->flushing && !g->flush_wanted &&
+        g->node->now - g->applied_at >= IDLE_TICKS)
+        group_want_flush(g);
+}
+
 void compact_house(struct group *g)
 {
-    if (g->paused || g->store_full || !g->store->ops->wants_flush)
+    if (g->paused || g->store_full)
+        return;
+    flush_if_idle(g);
+    if (!g->store->ops->wants_flush)
         return;
     /* kv_settle comes first, because the store knows only what was written to it. An error comes
      * again in the flush. */

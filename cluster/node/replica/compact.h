@@ -4,9 +4,9 @@
  *
  * The log is also the state store's log, so it may be cut only up to the applied index of the last
  * flush that completed. The store is flushed after each flush_log_bytes of applied log, when this
- * group alone keeps old segments alive, and when the members have changed. Then the log on disk is
- * cut at that index. The log in memory is cut a little behind it (node_config.log_keep_*). Members
- * that lack older entries get them from the disk (catchup.h).
+ * group alone keeps old segments alive, when the members have changed, and 10 s after the last
+ * entry. Then the log on disk is cut at that index. The log in memory is cut a little behind it
+ * (node_config.log_keep_*). Members that lack older entries get them from the disk (catchup.h).
  */
 #pragma once
 
@@ -17,7 +17,7 @@ void compact_applied(struct group *g, uint64_t payload);
 /* Starts a flush that is due, finishes one that is done. Not between collect and apply. */
 void compact_poll(struct group *g);
 /* At each housekeeping: has the store flushed if it wants that, so that deleted data gives its
- * space back though little is written. */
+ * space back though little is written; or if the group has become idle. */
 void compact_house(struct group *g);
 bool compact_has_work(const struct group *g);
 /* The store was closed and opened again: no flush is under way. */

@@ -34,8 +34,9 @@
  * `bytes` bytes. It is replayed as a whole or (torn) not at all.
  *
  * Recovery, in the order of seq. A segment is in use if its first batch is valid, or if any valid
- * batch head stands behind that (then the first batch is damaged); else it was made ready only, or
- * torn in its first batch. Let first(s) be the number in the first valid batch head of a segment s
+ * batch head stands behind that (then the first batch is damaged), or if only the data of entries is
+ * bad in that batch and the next segment in use begins with the next one; else it was made ready only,
+ * or torn in its first batch. Let first(s) be the number in the first valid batch head of a segment s
  * in use, and limit(s) the least first(t) of all later segments t in use, or infinity. From s the
  * batches expected, expected + 1, ... below limit(s) are taken. What stops that is
  *   - limit(s): go on with the next segment. Batches of s from there on were superseded;
@@ -45,7 +46,10 @@
  *   - anything else (a gap in the numbers, an invalid batch with a valid one behind it, a file that
  *     holds batches of a higher seq than its name's): damage. If the batch head and all record heads
  *     are valid, the groups of the bad records are damaged; else every group is.
- * One damaged batch does no harm: the first of the oldest segment in use, if a later one begins with
+ * Where only the data of entries is bad in such a batch, the entries are replayed by their heads. Their
+ * group is damaged only if one of them is among start + 1 .. last in the end. The others were flushed,
+ * truncated or reset, and may even be unreadable. Any other failed read fails the recovery.
+ * Another damaged batch does no harm: the first of the oldest segment in use, if a later one begins with
  * a valid head. The GROUP records there say all that it said; its entries, if they are still needed,
  * are missed by the rule that follows. (A first batch may be damaged that has a copy at the end of
  * the segment before: it is not missed until that segment has been recycled.)

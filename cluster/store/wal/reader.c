@@ -27,7 +27,33 @@ void reader_finish(struct reader *r)
         r->file->disk->ops->close(r->file);
     g_free(r->p);
     g_free(r->window);
+    if (r->unreadable)
+        g_array_free(r->unreadable, TRUE);
     *r = (struct reader){0};
+}
+
+static int read_at(const struct reader *r, uint8_t *to, size_t n, uint64_t at)
+{
+    int64_t got = r->file->disk->ops->read(r->file, to, n, at);
+    if (got == (int64_t)n)
+        return 0;
+    return got < 0 ? (int)got : -ERR_IO; /* or it became shorter */
+}
+
+static int load_by_block(struct reader *r, uint64_t end)
+{
+    for (uint64_t at = r->loaded; at < end; at += WAL_BLOCK) {
+        int err = read_at(r, r->p + at, WAL_BLOCK, at);
+        if (err == 0)
+            continue;
+        if (err != -ERR_IO)
+            return err;
+        memset(r->p + at, 0, WAL_BLOCK);
+        if (!r->unreadable)
+            r->unreadable = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        g_array_append_val(r->unreadable, at);
+    }
+    return 0;
 }
 
 static bool load(struct reader *r, uint64_t upto)
@@ -36,18 +62,33 @@ static bool load(struct reader *r, uint64_t upto)
         return false;
     while (r->err == 0 && r->loaded < upto) {
         size_t n = (size_t)MIN(PIECE, r->size - r->loaded);
-        int64_t got = r->file->disk->ops->read(r->file, r->p + r->loaded, n, r->loaded);
-        if (got == (int64_t)n)
+        r->err = read_at(r, r->p + r->loaded, n, r->loaded);
+        if (r->err == -ERR_IO)
+            r->err = load_by_block(r, r->loaded + n);
+        if (r->err == 0)
             r->loaded += n;
-        else
-            r->err = got < 0 ? (int)got : -ERR_IO; /* or it became shorter */
     }
     return r->err == 0;
 }
 
+bool reader_unreadable(const struct reader *r, struct bytes part)
+{
+    for (guint i = 0; r->unreadable && part.n > 0 && i < r->unreadable->len; i++) {
+        const uint8_t *block = r->p + g_array_index(r->unreadable, uint64_t, i);
+        if (block < part.p + part.n && part.p < block + WAL_BLOCK)
+            return true;
+    }
+    return false;
+}
+
 struct bytes reader_block(struct reader *r, uint64_t at)
 {
-    return load(r, at + WAL_BLOCK) ? bytes_of(r->p + at, WAL_BLOCK) : BYTES_NONE;
+    if (!load(r, at + WAL_BLOCK))
+        return BYTES_NONE;
+    const struct bytes block = bytes_of(r->p + at, WAL_BLOCK);
+    if (reader_unreadable(r, block))
+        r->err = -ERR_IO;
+    return r->err < 0 ? BYTES_NONE : block;
 }
 
 /* The block at `at`, in the window: a search goes through all that a segment does not use, and to
@@ -58,11 +99,13 @@ static const uint8_t *look_at(struct reader *r, uint64_t at)
         r->window = g_malloc(WINDOW);
     if (at < r->window_at || at + WAL_BLOCK > r->window_at + r->window_bytes) {
         size_t n = (size_t)MIN(WINDOW, r->size - at);
-        int64_t got = r->file->disk->ops->read(r->file, r->window, n, at);
+        r->err = read_at(r, r->window, n, at);
+        if (r->err == -ERR_IO) { /* perhaps of a later block */
+            n = WAL_BLOCK;
+            r->err = read_at(r, r->window, n, at);
+        }
         r->window_at = at;
-        r->window_bytes = got == (int64_t)n ? n : 0;
-        if (r->window_bytes == 0)
-            r->err = got < 0 ? (int)got : -ERR_IO; /* or it became shorter */
+        r->window_bytes = r->err < 0 ? 0 : n;
     }
     return r->err < 0 ? NULL : r->window + (at - r->window_at);
 }
@@ -71,7 +114,7 @@ enum batch_verdict reader_head(struct reader *r, uint64_t at, struct batch *ret)
 {
     if (r->err < 0 || at + WAL_BLOCK > r->size)
         return BATCH_NONE;
-    const uint8_t *p = at + WAL_BLOCK <= r->loaded ? r->p + at : look_at(r, at);
+    const uint8_t *p = at + WAL_BLOCK <= r->loaded ? reader_block(r, at).p : look_at(r, at);
     return p ? batch_decode(p, r->seq, at, r->size, ret) : BATCH_NONE;
 }
 
@@ -90,13 +133,26 @@ struct bytes reader_records(struct reader *r, const struct batch *b)
     return bytes_of(r->p + b->offset + sizeof(struct wal_batch_head), b->bytes);
 }
 
-bool reader_whole(struct reader *r, const struct batch *b)
+static bool is_valid(struct reader *r, const struct batch *b, bool with_entry_data)
 {
     struct bytes rest = reader_records(r, b);
     uint32_t salt = record_salt(b->seq, b->number);
-    struct record rec;
-    for (uint32_t i = 0; i < b->records; i++)
-        if (rest.n == 0 || record_next(&rest, salt, &rec) != RECORD_OK)
+    for (uint32_t i = 0; i < b->records; i++) {
+        struct record rec;
+        enum record_verdict v = rest.n > 0 ? record_next(&rest, salt, &rec) : RECORD_BAD_HEAD;
+        if (v == RECORD_BAD_HEAD ||
+            (v == RECORD_BAD_DATA && (with_entry_data || rec.type != WAL_RECORD_ENTRY)))
             return false;
+    }
     return rest.n == 0 && r->err == 0;
+}
+
+bool reader_whole(struct reader *r, const struct batch *b)
+{
+    return is_valid(r, b, true);
+}
+
+bool reader_heads_whole(struct reader *r, const struct batch *b)
+{
+    return is_valid(r, b, false);
 }

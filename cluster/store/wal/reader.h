@@ -5,6 +5,10 @@
  * Most of a segment is often not in use, so nothing is read that nobody needs. A failed read
  * sticks: from then on there are no batches, and reader_err tells; whoever acts on what was not
  * found asks for it first. Bytes stay at their place until reader_finish.
+ *
+ * There is one exception. An unreadable block among the records of a batch reads as zeroes, since it
+ * may hold only data that is no longer needed. Before a caller gives up anything else because of a
+ * bad checksum, it asks reader_unreadable.
  */
 #pragma once
 
@@ -18,6 +22,7 @@ struct reader {
     uint64_t loaded;
     uint8_t *window; /* a part that was looked at, but not loaded; NULL: none yet */
     uint64_t window_at, window_bytes;
+    GArray *unreadable; /* uint64_t: offsets of loaded blocks that gave an I/O error; or NULL */
     int err;
 };
 
@@ -34,3 +39,7 @@ bool reader_find(struct reader *r, uint64_t at, uint64_t number, struct batch *r
 struct bytes reader_records(struct reader *r, const struct batch *b);
 /* Is the batch valid (format.h)? */
 bool reader_whole(struct reader *r, const struct batch *b);
+/* Is it valid, except perhaps for the data of entries? */
+bool reader_heads_whole(struct reader *r, const struct batch *b);
+/* Does a part of these bytes, which reader_records has given, stand for an unreadable block? */
+bool reader_unreadable(const struct reader *r, struct bytes part);

@@ -15,7 +15,10 @@ struct found {
     bool in_use; /* see format.h */
     bool unsure; /* its first batch is not whole: one behind it would make it in use */
     bool headed; /* but has a valid head, with the number `first` */
+    bool heads_whole; /* of that batch, only the data of entries is bad */
+    bool unreadable;  /* a block of that batch is */
     uint64_t first;
+    uint64_t behind;      /* where a second batch would be, at the earliest */
     uint64_t size, holds; /* of another segment's head at its beginning, 0: none */
 };
 
@@ -127,7 +130,12 @@ static int classify(struct recovery *r, struct found *file)
     file->first = file->headed ? b.number : 0;
     file->in_use = file->headed && reader_whole(&r->reader, &b);
     file->unsure = !file->in_use;
-    r->torn |= file->headed && file->unsure;
+    file->behind = WAL_BLOCK;
+    if (file->headed && file->unsure) {
+        file->heads_whole = reader_heads_whole(&r->reader, &b);
+        file->unreadable = reader_unreadable(&r->reader, reader_records(&r->reader, &b));
+        file->behind = file->heads_whole ? batch_length(b.bytes) : WAL_BLOCK;
+    }
     err = close_reader(r);
     if (err == 0 && v == BATCH_NEWER)
         err = errmsg_set(r->msg, -ERR_FORMAT,
@@ -144,10 +152,31 @@ static int look_behind(struct recovery *r, struct found *file)
     if (err < 0)
         return err;
     struct batch b;
-    file->in_use = reader_find(&r->reader, WAL_BLOCK, file->headed ? file->first + 1 : 0, &b);
+    file->in_use = reader_find(&r->reader, file->behind, file->headed ? file->first + 1 : 0, &b);
     if (file->in_use && !file->headed)
         file->first = b.number;
     return close_reader(r);
+}
+
+/* Does the next file in use begin with the batch after this file's first? */
+static bool is_continued(const struct recovery *r, guint i)
+{
+    for (guint k = i + 1; k < r->files->len; k++)
+        if (file_at(r, k)->in_use)
+            return file_at(r, k)->headed && file_at(r, k)->first == file_at(r, i)->first + 1;
+    return false;
+}
+
+/* For a file whose first batch is not whole. The later files are settled. */
+static int settle(struct recovery *r, guint i)
+{
+    struct found *file = file_at(r, i);
+    file->in_use = file->heads_whole && is_continued(r, i);
+    int err = file->in_use ? 0 : look_behind(r, file);
+    if (err < 0 || file->in_use)
+        return err;
+    r->torn |= file->headed;
+    return file->unreadable ? segment_error(r, -ERR_IO, file->seq) : 0;
 }
 
 /* Each file is searched that does not begin as one in use: what a start before this one had found
@@ -157,9 +186,9 @@ static int classify_all(struct recovery *r)
     int err = 0;
     for (guint i = 0; err == 0 && i < r->files->len; i++)
         err = classify(r, file_at(r, i));
-    for (guint i = 0; err == 0 && i < r->files->len; i++)
+    for (guint i = r->files->len; err == 0 && i-- > 0;)
         if (file_at(r, i)->unsure)
-            err = look_behind(r, file_at(r, i));
+            err = settle(r, i);
     return err;
 }
 
@@ -266,15 +295,23 @@ static void take_batch(struct recovery *r, const struct batch *b, struct bytes r
     r->segment->used = b->offset + batch_length(b->bytes);
 }
 
-/* A damaged batch with a valid head: uses its good records, names the groups of the bad ones. */
-static void salvage_batch(struct recovery *r, const struct batch *b, struct bytes rest)
+/* A damaged batch with a valid head: uses its good records, names the groups of the bad ones. It is
+ * never written again, which would give its bad data a good checksum. */
+static void salvage_batch(struct recovery *r, const struct batch *b, struct bytes rest,
+                          bool heads_whole)
 {
     uint32_t salt = record_salt(b->seq, b->number);
     commit_pending(r);
-    replay_damage(&r->replay,
-                  "segment %016" G_GINT64_MODIFIER "x, offset %" G_GUINT64_FORMAT
-                  ": batch %" G_GUINT64_FORMAT " has a bad checksum, valid ones follow it",
-                  b->seq, b->offset, b->number);
+    struct bad_entry bad = {.seq = b->seq};
+    g_snprintf(bad.text, sizeof(bad.text),
+               "segment %016" G_GINT64_MODIFIER "x, offset %" G_GUINT64_FORMAT
+               ": batch %" G_GUINT64_FORMAT " has %s, valid ones follow it",
+               b->seq, b->offset, b->number,
+               reader_unreadable(&r->reader, rest) ? "an unreadable block" : "a bad checksum");
+    if (heads_whole)
+        replay_bad_data(&r->replay, bad.text);
+    else
+        replay_damage(&r->replay, "%s", bad.text);
     tell_batch(r, b, rest, BATCH_DAMAGED);
     r->replay.seq = b->seq;
     for (uint32_t i = 0; i < b->records; i++) {
@@ -285,10 +322,17 @@ static void salvage_batch(struct recovery *r, const struct batch *b, struct byte
             break;
         }
         mark_entry(r, &rec);
-        if (v == RECORD_OK)
+        if (heads_whole) /* else the index is discarded */
+            index_record(r, b, &rec);
+        if (v == RECORD_OK) {
             replay_record(&r->replay, &rec);
-        else
+        } else if (heads_whole) {
+            bad.index = rec.index;
+            bad.unreadable = reader_unreadable(&r->reader, rec.data);
+            replay_bad_entry(&r->replay, &rec, &bad);
+        } else {
             replay_damaged(&r->replay, rec.gid);
+        }
     }
     r->expected = b->number + 1;
     r->segment->used = b->offset + batch_length(b->bytes);
@@ -359,12 +403,17 @@ static bool replay_batch(struct recovery *r, const struct batch *b, uint64_t lim
     }
     bool last = limit == NO_LIMIT &&
                 !reader_find(&r->reader, b->offset + batch_length(b->bytes), b->number + 1, &later);
+    bool heads_whole = reader_heads_whole(&r->reader, b);
+    if ((last || !heads_whole) && reader_unreadable(&r->reader, records)) {
+        r->reader.err = -ERR_IO; /* the error may pass, so nothing is given up for it */
+        return true;
+    }
     if (last) {
         tell_batch(r, b, records, BATCH_TORN);
         r->torn = true;
         return false;
     }
-    salvage_batch(r, b, records);
+    salvage_batch(r, b, records, heads_whole);
     return true;
 }
 
@@ -445,6 +494,7 @@ static int replay_file(struct recovery *r, guint i)
     replay_segment(r, limit);
     keep_pending(r);
     r->segment->written = r->segment->used;
+    r->segment->unreadable = r->reader.unreadable != NULL;
     g_queue_push_tail(&r->pool->closed, TAKE(r->segment));
     return close_reader(r);
 }
@@ -505,8 +555,15 @@ int wal_recover(struct segment_pool *pool, const struct wal_observer *o, struct 
         r.replay.ctx = o->ctx;
     }
     int err = run(&r);
+    struct recovered writer = {0};
+    if (err == 0)
+        finish_writer(&r, &writer);
+    if (err == 0 && r.replay.unreadable_in > 0) {
+        err = segment_error(&r, -ERR_IO, r.replay.unreadable_in);
+        recovered_finish(&writer);
+    }
     if (err == 0) {
-        finish_writer(&r, ret_writer);
+        *ret_writer = writer;
         *ret = (struct wal_recovery){.torn_tail = r.torn};
         replay_result(&r.replay, ret);
     }

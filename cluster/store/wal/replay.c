@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include "cluster/base/search.h"
 
 static void drop_entry(gpointer p)
 {
@@ -14,6 +15,7 @@ static void destroy_group(gpointer p)
 {
     struct replay_group *g = p;
     g_array_free(g->entries, TRUE);
+    g_array_free(g->bad, TRUE);
     g_free(g);
 }
 
@@ -48,6 +50,7 @@ static struct replay_group *add_group(struct replay *r, uint32_t gid)
     g->partial = r->partial;
     g->entries = g_array_new(FALSE, FALSE, sizeof(struct wal_entry));
     g_array_set_clear_func(g->entries, drop_entry);
+    g->bad = g_array_new(FALSE, FALSE, sizeof(struct bad_entry));
     guint at = 0;
     while (at < r->groups->len &&
            ((struct replay_group *)g_ptr_array_index(r->groups, at))->state.gid < gid)
@@ -68,6 +71,15 @@ void replay_damage(struct replay *r, const char *fmt, ...)
     if (!r->damaged)
         g_strlcpy(r->text, text, sizeof(r->text));
     r->damaged = true;
+    if (r->on_damage)
+        r->on_damage(r->ctx, text);
+}
+
+void replay_bad_data(struct replay *r, const char *text)
+{
+    if (!r->damaged && !r->bad_data)
+        g_strlcpy(r->text, text, sizeof(r->text));
+    r->bad_data = true;
     if (r->on_damage)
         r->on_damage(r->ctx, text);
 }
@@ -122,6 +134,21 @@ static void drop_until(struct replay_group *g, uint64_t first)
     g->first = first;
 }
 
+static const struct bad_entry *bad_at(const struct replay_group *g, guint i)
+{
+    return &g_array_index(g->bad, struct bad_entry, i);
+}
+
+/* Forgets the bad entries that are no longer among the entries. */
+static void trim_bad(struct replay_group *g)
+{
+    const uint64_t end = g->first + g->entries->len;
+    g_array_set_size(g->bad, LOWER_BOUND(i, g->bad->len, bad_at(g, i)->index < end));
+    guint gone = LOWER_BOUND(i, g->bad->len, bad_at(g, i)->index < g->first);
+    if (gone > 0)
+        g_array_remove_range(g->bad, 0, gone);
+}
+
 /* Makes the entries agree with the state: none beyond last_index; up to start_index the last few,
  * if they go on without a gap. */
 static void trim(struct replay_group *g)
@@ -137,6 +164,7 @@ static void trim(struct replay_group *g)
         drop_until(g, end > s->start_index ? first_wanted(g) : end);
     if (g->entries->len == 0)
         g->first = s->last_index + 1;
+    trim_bad(g);
 }
 
 void replay_partial(struct replay *r)
@@ -186,11 +214,11 @@ static void replay_group_record(struct replay *r, const struct record *rec)
     trim(g);
 }
 
-void replay_record(struct replay *r, const struct record *rec)
+bool replay_record(struct replay *r, const struct record *rec)
 {
     if (rec->type == WAL_RECORD_GROUP) {
         replay_group_record(r, rec);
-        return;
+        return true;
     }
     struct replay_group *g = find_group(r, rec->gid);
     if (!g)
@@ -201,7 +229,7 @@ void replay_record(struct replay *r, const struct record *rec)
         replay_damage(r, "records of group %u are missing before index %" G_GUINT64_FORMAT,
                       rec->gid, rec->index);
         g->damaged = true;
-        return;
+        return false;
     }
     state_apply(&g->state, rec);
     if (record_restates(rec) && r->seq > r->lost_in)
@@ -215,11 +243,20 @@ void replay_record(struct replay *r, const struct record *rec)
             .data = rec->data.n > 0 ? buf_copy(rec->data) : NULL,
         };
         g_array_append_val(g->entries, e);
-        return;
+        return true;
     }
     if (record_forgets(rec))
         g_array_set_size(g->entries, 0);
     trim(g);
+    return true;
+}
+
+void replay_bad_entry(struct replay *r, const struct record *rec, const struct bad_entry *bad)
+{
+    struct record head = *rec;
+    head.data = BYTES_NONE;
+    if (replay_record(r, &head))
+        g_array_append_val(find_group(r, rec->gid)->bad, *bad);
 }
 
 /* --- the result ------------------------------------------------------------------------------- */
@@ -247,10 +284,29 @@ static void check_whole(struct replay *r, struct replay_group *g)
     g_array_set_size(g->entries, 0);
 }
 
+/* Leaves no entry that lacks its data, except as the first: of that, `begin` uses only the head. */
+static void check_data(struct replay *r, struct replay_group *g)
+{
+    const guint old = LOWER_BOUND(i, g->bad->len, bad_at(g, i)->index <= g->state.start_index);
+    if (old > 0)
+        drop_until(g, bad_at(g, old - 1)->index);
+    if (old == g->bad->len)
+        return;
+    if (!r->damaged)
+        g_strlcpy(r->text, bad_at(g, old)->text, sizeof(r->text));
+    r->damaged = g->damaged = true;
+    g_array_set_size(g->entries, (guint)(bad_at(g, old)->index - g->first));
+    for (guint i = old; i < g->bad->len; i++)
+        if (bad_at(g, i)->unreadable)
+            r->unreadable_in = bad_at(g, i)->seq;
+}
+
 void replay_check(struct replay *r)
 {
-    for (guint i = 0; i < r->groups->len; i++)
+    for (guint i = 0; i < r->groups->len; i++) {
+        check_data(r, g_ptr_array_index(r->groups, i));
         check_whole(r, g_ptr_array_index(r->groups, i));
+    }
 }
 
 bool replay_is_damaged(const struct replay *r, uint32_t gid)
@@ -302,6 +358,7 @@ void replay_result(struct replay *r, struct wal_recovery *ret)
         g->entries = g_array_new(FALSE, FALSE, sizeof(struct wal_entry));
     }
     ret->damaged = r->damaged;
+    ret->bad_data = r->bad_data;
     ret->all_damaged = r->all_damaged;
     g_strlcpy(ret->text, r->text, sizeof(ret->text));
 }

@@ -5,10 +5,19 @@
 #include "cluster/store/wal/record.h"
 #include "cluster/store/wal/wal.h"
 
+/* An entry with a valid head, whose data has a wrong checksum. */
+struct bad_entry {
+    uint64_t index;
+    uint64_t seq;    /* of its segment */
+    bool unreadable; /* the disk gave an error for it */
+    char text[160];  /* where it is */
+};
+
 struct replay_group {
     struct wal_state state;
     uint64_t first;  /* index of entries[0]; what lies before it was not found */
     GArray *entries; /* struct wal_entry, each holding a reference */
+    GArray *bad;     /* struct bad_entry, by index: those of `entries` that lack their data */
     bool damaged;
     bool partial; /* met in a log whose beginning is lost, before a GROUP record told its state */
 };
@@ -21,7 +30,10 @@ struct replay {
     uint64_t lost_in;  /* some batch of this segment is lost, not known which; 0: none */
     bool partial;      /* the log's beginning is lost, and no GROUP record has come yet */
     bool damaged;
-    char text[400]; /* of the first damage */
+    bool bad_data;
+    uint64_t
+        unreadable_in; /* after replay_check: a segment with needed, unreadable data; 0: none */
+    char text[400];    /* of the first damage, or else of the first bad data */
     /* Each is told here, too, if somebody wants to know. */
     void (*on_damage)(void *ctx, const char *text);
     void *ctx;
@@ -30,13 +42,18 @@ struct replay {
 void replay_init(struct replay *r);
 void replay_finish(struct replay *r);
 
-void replay_record(struct replay *r, const struct record *rec);
+/* False: it does not follow from the records before it, so its group is damaged. */
+bool replay_record(struct replay *r, const struct record *rec);
+/* An ENTRY record without its data. That is damage only if replay_check finds the entry needed. */
+void replay_bad_entry(struct replay *r, const struct record *rec, const struct bad_entry *bad);
 /* Before the first record: what comes until the next GROUP records is only the end of something,
  * which they will tell. Nothing older can be taken for newer, for there is nothing older; entries
  * that are needed and lie in what was lost are missed by replay_check. */
 void replay_partial(struct replay *r);
 /* Notes damage; the text of the first is kept. */
 void replay_damage(struct replay *r, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Notes a batch in which only the data of entries is bad. */
+void replay_bad_data(struct replay *r, const char *text);
 void replay_damaged(struct replay *r, uint32_t gid);
 void replay_damaged_all(struct replay *r); /* by what should stand between the last record and the
                                               next */

@@ -198,7 +198,8 @@ void segment_pool_discard(struct segment_pool *p, struct segment *s)
 int segment_pool_recycle(struct segment_pool *p, struct segment *s)
 {
     close_file(s);
-    if (p->ready.length + !!p->spare >= SEGMENTS_READY_MAX || s->size < p->segment_bytes) {
+    if (p->ready.length + !!p->spare >= SEGMENTS_READY_MAX || s->size < p->segment_bytes ||
+        s->unreadable) {
         if (s->archived) {
             segment_pool_discard(p, s);
             return 0;

@@ -41,6 +41,7 @@ struct segment {
     uint64_t seq, size;
     uint64_t first_number;  /* of its first batch; 0: not known */
     bool archived;          /* its file has WAL_ARCHIVE_SUFFIX */
+    bool unreadable;        /* a block of it is, so the file is not used again */
     uint64_t used;          /* end of the last batch */
     uint64_t written;       /* [0, written) had bytes on the disk before */
     uint64_t large;         /* end of the last batch that was not small */

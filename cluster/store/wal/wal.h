@@ -11,7 +11,7 @@
  * Recovery reads every segment: torn tail (cut, silently) and damage before it are told apart, see
  * format.h for the rule. Damage is reported in `struct wal_recovery` with the groups it touches.
  * Who goes on with such a log says wal_suspect of each of them before the first submit; else the
- * next opening finds the damage again.
+ * next opening finds the damage again. Bad data of an entry that is no longer needed is no damage.
  *
  * Each segment begins with the hard state of all groups (term, vote, log start), so a segment is
  * recycled once every group's log start has passed its last entry and a later segment's header is
@@ -37,7 +37,7 @@ struct wal_entry {
 };
 
 /* What recovery found for one group. Its log may begin before what wal_start said last, as far as
- * older entries are still there: so many at most, of so many bytes. A member that was away for a
+ * older entries are still there and intact: so many at most, of so many bytes. A member that was away for a
  * moment needs no more than these, and without them the whole state. */
 #define WAL_OLD_ENTRIES 4096
 #define WAL_OLD_BYTES   MIB(8)
@@ -57,7 +57,8 @@ struct wal_recovery {
     struct wal_group *groups;
     size_t n_groups;
     bool torn_tail;   /* the beginning of a batch was found at the end, and cut */
-    bool damaged;     /* some record before the end is bad; text says where */
+    bool damaged;     /* something that may be needed is bad or missing; text says where */
+    bool bad_data;    /* the data of some entry is bad, needed or not; text says where */
     bool all_damaged; /* it cannot be named: also groups of which nothing was found */
     char text[400];
 };

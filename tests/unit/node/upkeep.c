@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a node does for a store that is large, collects garbage, or is behind. */
 #include "cluster/node/replica/space.h"
+#include "cluster/node/replica/group.h"
 #include "tests/unit/node/cluster.h"
 
 #define FLUSH_BYTES 200000
@@ -148,8 +149,45 @@ TEST(on_a_full_disk_a_write_waits_for_the_room_that_collection_needs)
     cluster_destroy(c);
 }
 
+/* --- an idle group ---------------------------------------------------------------------------- */
+
+TEST(an_idle_group_is_flushed_once_and_then_writes_nothing)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(3, &k, &me);
+    struct node *n = c->nodes[0].node;
+    const struct group *g = node_group(n, 0);
+    assert_int_equal(client_put(k, me, 1, "a", "x"), 0);
+    cluster_run(c, TICKS(12000) + TICKS(SESSION_TIMEOUT_MS)); /* the session ends with an entry */
+    EVENTUALLY(c, g->flushed == g->applied);
+    cluster_run(c, 10);
+    const struct node_counters before = n->counters;
+    cluster_run(c, TICKS(40000));
+    assert_int_equal(n->counters.flushes, before.flushes);
+    assert_int_equal(n->counters.log_syncs, before.log_syncs);
+    cluster_destroy(c);
+}
+
+TEST(a_group_that_is_written_every_few_seconds_is_not_idle)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(1, &k, &me);
+    cluster_run(c, TICKS(2000));
+    const uint64_t flushes = c->nodes[0].node->counters.flushes;
+    for (unsigned seq = 1; seq <= 8; seq++) {
+        assert_int_equal(client_put(k, me, seq, "a", "x"), 0);
+        cluster_run(c, TICKS(3000));
+    }
+    assert_int_equal(c->nodes[0].node->counters.flushes, flushes);
+    cluster_destroy(c);
+}
+
 T_MAIN(T(a_leader_whose_store_is_behind_answers_busy_to_writes_and_serves_reads),
        T(a_follower_whose_store_is_behind_takes_no_entries_calls_no_election_and_catches_up),
        T(the_last_percent_of_a_large_disk_is_reserved_only_for_large_stores),
        T(a_large_store_is_flushed_less_often_unless_space_is_short),
-       T(on_a_full_disk_a_write_waits_for_the_room_that_collection_needs))
+       T(on_a_full_disk_a_write_waits_for_the_room_that_collection_needs),
+       T(an_idle_group_is_flushed_once_and_then_writes_nothing),
+       T(a_group_that_is_written_every_few_seconds_is_not_idle))

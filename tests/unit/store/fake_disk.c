@@ -9,6 +9,8 @@ struct inode {
     unsigned refs;
     GByteArray *now, *durable;
     GArray *dirty; /* struct range: written since the last sync */
+    bool unreadable;
+    uint64_t unreadable_at;
 };
 
 struct range {
@@ -191,9 +193,12 @@ static int fake_list(struct disk *disk, const char *path, disk_name_fn *each, vo
 
 static int64_t fake_read(struct disk_file *f, void *p, size_t n, uint64_t off)
 {
-    const GByteArray *b = inode_of(f)->now;
+    const struct inode *i = inode_of(f);
+    const GByteArray *b = i->now;
     if (off >= b->len)
         return 0;
+    if (i->unreadable && off <= i->unreadable_at && i->unreadable_at < off + n)
+        return -ERR_IO;
     n = MIN(n, (size_t)(b->len - off));
     memcpy(p, b->data + off, n);
     return (int64_t)n;
@@ -384,6 +389,21 @@ GByteArray *fake_disk_bytes(struct fake_disk *d, const char *path)
 {
     struct inode *i = g_hash_table_lookup(d->names, path);
     return i ? i->now : NULL;
+}
+
+void fake_disk_flip(struct fake_disk *d, const char *path, uint64_t off)
+{
+    struct inode *i = g_hash_table_lookup(d->names, path);
+    ASSERT(off < i->now->len && off < i->durable->len);
+    i->now->data[off] ^= 1;
+    i->durable->data[off] ^= 1;
+}
+
+void fake_disk_make_unreadable(struct fake_disk *d, const char *path, uint64_t off)
+{
+    struct inode *i = g_hash_table_lookup(d->names, path);
+    i->unreadable = true;
+    i->unreadable_at = off;
 }
 
 bool fake_disk_remove(struct fake_disk *d, const char *path)

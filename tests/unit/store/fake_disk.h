@@ -38,6 +38,9 @@ void fake_disk_crash(struct fake_disk *d, enum fake_loss loss);
 bool fake_disk_complete(struct fake_disk *d); /* the sync that waits, if any */
 /* The bytes of a file, to be looked at and damaged; NULL if there is none. */
 GByteArray *fake_disk_bytes(struct fake_disk *d, const char *path);
+/* Damage that outlasts crashes: a bit of the byte flips, or reads that include the byte fail. */
+void fake_disk_flip(struct fake_disk *d, const char *path, uint64_t off);
+void fake_disk_make_unreadable(struct fake_disk *d, const char *path, uint64_t off);
 bool fake_disk_remove(struct fake_disk *d, const char *path);
 void fake_disk_swap(struct fake_disk *d, const char *a, const char *b);
 unsigned fake_disk_files(struct fake_disk *d);

@@ -269,7 +269,7 @@ TEST(whatever_bits_are_flipped_what_is_told_is_what_a_start_would_find)
         T_OK_MSG(look(&l), &l.msg);
         bool damaged = l.rec.damaged, torn = l.rec.torn_tail;
         size_t entries = l.rec.n_groups > 0 ? l.rec.groups[0].n_entries : 0;
-        assert_int_equal(damaged, strstr(text->str, "damage ") != NULL);
+        assert_int_equal(damaged || l.rec.bad_data, strstr(text->str, "damage ") != NULL);
         wal_recovery_finish(&l.rec);
         T_OK(log_open(&l));
         assert_int_equal(l.rec.damaged, damaged);

@@ -7,6 +7,7 @@
 #include "tests/lib/t.h"
 
 #include "cluster/store/wal/archive.h"
+#include "tests/lib/logged_entries.h"
 #include "tests/unit/store/fake_disk.h"
 #include "tests/unit/store/wal/wal_model.h"
 
@@ -251,6 +252,49 @@ TEST(a_full_disk_loses_nothing_and_passes)
     }
 }
 
+/* After a crash. Returns how many entries it has spoiled. */
+static unsigned spoil_flushed_entries(struct run *r)
+{
+    g_autoptr(GArray) all = logged_entries(&r->disk.disk, DIR);
+    unsigned count = 0;
+    for (guint i = 0; i < all->len; i++) {
+        const struct logged_entry *e = &g_array_index(all, struct logged_entry, i);
+        if (!e->flushed || rng_below(&r->rng, 8) > 0)
+            continue;
+        g_autofree char *path = segment_path(DIR, e->seq);
+        fake_disk_flip(&r->disk, path, e->offset + rng_below(&r->rng, e->bytes));
+        count++;
+    }
+    return count;
+}
+
+TEST(bad_data_in_flushed_entries_loses_nothing_and_is_never_read_back)
+{
+    struct rng seeds = t_rng();
+    unsigned spoiled = 0;
+    for (unsigned k = 0; k < 30; k++) {
+        struct run r;
+        run_init(&r, rng_next(&seeds));
+        r.disk.deferred = k % 2;
+        for (unsigned life = 0; life < 10; life++) {
+            T_OK(run_open(&r));
+            if (run_steps(&r, 1 + (unsigned)rng_below(&r.rng, 30)) == 0)
+                for (uint32_t gid = 0; gid < MODEL_GROUPS; gid++) {
+                    uint64_t start = r.now.groups[gid].start;
+                    int err = model_read_back(&r.now, r.w, gid, start - MIN(start, life));
+                    assert_true(err == 0 || err == -ERR_NOT_FOUND || err == -ERR_CORRUPT);
+                }
+            wal_close(TAKE(r.w));
+            fake_disk_crash(&r.disk, (enum fake_loss)rng_below(&r.rng, 3));
+            spoiled += spoil_flushed_entries(&r);
+        }
+        T_OK(run_open(&r));
+        run_finish(&r);
+    }
+    assert_true(spoiled > 100);
+}
+
 T_MAIN(T(what_is_found_after_crashes_is_what_was_acknowledged), T(any_operation_may_fail),
        T(what_is_read_back_after_crashes_is_what_was_flushed),
-       T(a_full_disk_loses_nothing_and_passes))
+       T(a_full_disk_loses_nothing_and_passes),
+       T(bad_data_in_flushed_entries_loses_nothing_and_is_never_read_back))
