@@ -75,7 +75,7 @@ testing() {
         inside sh -c 'DEBIAN_FRONTEND=noninteractive apt-get -qq install libcmocka-dev >/dev/null' &&
         inside sh -c 'meson setup --reconfigure build/release -Dauto_features=enabled >/dev/null' &&
         inside meson test -C build/release --print-errorlogs --timeout-multiplier 3 \
-            store-collect store-gets store-names store-rocks store-store
+            store-collect store-flips store-gets store-names store-rocks store-store
 }
 
 parts=${*:-$all} results='' worst=0

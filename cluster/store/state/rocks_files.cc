@@ -155,8 +155,10 @@ void rocks_list_tables(rocksdb_t *db, rocks_table_fn *each, void *arg)
 
 bool rocks_table_counts(rocksdb_t *db, uint64_t number, struct rocks_counts *ret)
 {
-    rocksdb::SstFileReader reader{rocksdb::Options()};
+    rocksdb::Options options;
 
+    options.env = db->rep->GetEnv(); /* rocks_tail.h */
+    rocksdb::SstFileReader reader{options};
     if (!reader.Open(table_path(db, number)).ok())
         return false;
     const auto properties = reader.GetTableProperties();

@@ -8,6 +8,7 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
+#include <rocksdb/table.h>
 
 /* What the handles of the C API point to. They must match the definitions in RocksDB's c.cc. */
 struct rocksdb_t {
@@ -20,6 +21,12 @@ struct rocksdb_env_t {
     rocksdb::Env *rep;
     bool is_default;
 };
+
+namespace rocksdb
+{
+/* The checksum of a table's blocks. The library exports it, but no installed header declares it. */
+uint32_t ComputeBuiltinChecksum(ChecksumType type, const char *data, size_t size);
+} // namespace rocksdb
 
 /* RocksDB's ValueType, which is part of its format: a value in the table, or in a blob file.
  * For the latter the table has a reference: u8 1; the value's file, its place and its length there

@@ -12,6 +12,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/store/state/rocks_internals.h"
+#include "cluster/store/state/rocks_tail.h"
 
 namespace
 {
@@ -163,6 +164,10 @@ class Files final : public rocksdb::FileSystemWrapper
         const int fd = TEMP_FAILURE_RETRY(open(path.c_str(), O_RDONLY | O_CLOEXEC));
         if (fd < 0)
             return failure("open ", path, errno);
+        if (const char *part = path.ends_with(".sst") ? rocks_tail_damage(fd) : nullptr) {
+            close(fd);
+            return IOStatus::Corruption(path, std::string("damaged ") + part);
+        }
         *ret = std::make_unique<File>(fd, path);
         return IOStatus::OK();
     }

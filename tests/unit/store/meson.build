@@ -3,12 +3,12 @@ store_fake_lib = static_library('store_fake', 'fake_disk.c', 'wal/fake_log.c', '
   implicit_include_directories: false, dependencies: [store_dep, t_dep])
 store_fake_dep = declare_dependency(link_with: store_fake_lib, dependencies: [store_mem_dep, t_dep])
 
-foreach path : ['wal/archive', 'state/collect', 'state/collect_random', 'state/delta', 'state/gets', 'wal/inspect', 'state/names', 'state/nowait', 'state/rocks', 'state/store', 'state/tuning', 'state/verify', 'wal/wal', 'wal/wal_bad_data', 'wal/wal_damage', 'wal/wal_disk', 'wal/wal_random', 'wal/wal_suspect']
+foreach path : ['wal/archive', 'state/collect', 'state/collect_random', 'state/delta', 'state/flips', 'state/gets', 'wal/inspect', 'state/names', 'state/nowait', 'state/rocks', 'state/store', 'state/tuning', 'state/verify', 'wal/wal', 'wal/wal_bad_data', 'wal/wal_damage', 'wal/wal_disk', 'wal/wal_random', 'wal/wal_suspect']
   name = path.split('/')[-1]
   exe = executable('store-' + name, path + '.c',
     c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     implicit_include_directories: false, dependencies: store_fake_dep)
-  test('store-' + name, exe, suite: 'unit', timeout: 120)
+  test('store-' + name, exe, suite: 'unit', timeout: name == 'flips' ? 600 : 120)
   if name == 'rocks' # ASan needs memory of its own
     test('store-memory', exe, args: ['memory*'], suite: 'plain', timeout: 120)
   endif
