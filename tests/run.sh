@@ -227,14 +227,18 @@ lint_and_package() {
     echo $? >"$build/lint.status"
 }
 
-# Shell tests mostly wait, so the unit tests are built meanwhile.
+# Shell tests mostly wait, so the unit tests are built meanwhile. What is left is built at normal priority, for a busy
+# machine gives the lowest almost no time.
 default_tier() { # SUITE...
     build_plain
     tidy
     targets=$(needed "$@")
-    [ -z "$targets" ] || { yield_cpu >/dev/null && build_into "$build/gcc"; } 2>/dev/null &
+    # shellcheck disable=SC2086 # they are several
+    { [ -n "$targets" ] && yield_cpu && exec ninja -C "$build/gcc" $targets; } >/dev/null 2>&1 &
+    builder=$!
     shell_tests sh "$build/gcc"
     took shell
+    ! grep -qs "^PPid:.$$\$" "/proc/$builder/status" || kill "$builder" # its number may be another's by now
     wait
     [ -z "$targets" ] || build_into "$build/gcc" || exit 1
     took 'the rest of the build'
