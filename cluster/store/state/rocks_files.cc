@@ -157,7 +157,7 @@ bool rocks_table_counts(rocksdb_t *db, uint64_t number, struct rocks_counts *ret
 {
     rocksdb::Options options;
 
-    options.env = db->rep->GetEnv(); /* rocks_tail.h */
+    options.env = db->rep->GetEnv(); /* rocks_precheck.h */
     rocksdb::SstFileReader reader{options};
     if (!reader.Open(table_path(db, number)).ok())
         return false;

@@ -12,7 +12,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/store/state/rocks_internals.h"
-#include "cluster/store/state/rocks_tail.h"
+#include "cluster/store/state/rocks_precheck.h"
 
 namespace
 {
@@ -154,6 +154,16 @@ class Files final : public rocksdb::FileSystemWrapper
         return target()->GetFileSize(path, options, ret, debug);
     }
 
+    IOStatus NewSequentialFile(const std::string &path, const rocksdb::FileOptions &options,
+                               std::unique_ptr<rocksdb::FSSequentialFile> *ret,
+                               IODebugContext *debug) override
+    {
+        const std::string_view name = std::string_view(path).substr(path.rfind('/') + 1);
+        if (name.starts_with("MANIFEST-") && !rocks_precheck_manifest(path.c_str()))
+            return IOStatus::Corruption(path, "damaged record");
+        return target()->NewSequentialFile(path, options, ret, debug);
+    }
+
     IOStatus NewRandomAccessFile(const std::string &path, const rocksdb::FileOptions &,
                                  std::unique_ptr<rocksdb::FSRandomAccessFile> *ret,
                                  IODebugContext *) override
@@ -164,7 +174,7 @@ class Files final : public rocksdb::FileSystemWrapper
         const int fd = TEMP_FAILURE_RETRY(open(path.c_str(), O_RDONLY | O_CLOEXEC));
         if (fd < 0)
             return failure("open ", path, errno);
-        if (const char *part = path.ends_with(".sst") ? rocks_tail_damage(fd) : nullptr) {
+        if (const char *part = path.ends_with(".sst") ? rocks_precheck_table(fd) : nullptr) {
             close(fd);
             return IOStatus::Corruption(path, std::string("damaged ") + part);
         }

@@ -37,7 +37,7 @@ static rocksdb::Status verify(rocksdb::DB *db, const table &t)
     rocksdb::BlockBasedTableOptions uncached;
     rocksdb::Options options;
 
-    options.env = db->GetEnv(); /* rocks_tail.h */
+    options.env = db->GetEnv(); /* rocks_precheck.h */
     uncached.no_block_cache = true;
     options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(uncached));
     drop_cached_pages(path);

@@ -107,6 +107,15 @@ static uint64_t hash_index_bit(const struct scene *c)
     return 8 * (metaindex - TRAILER_BYTES) - 1;
 }
 
+/* In the type of the manifest's last record. Each has a header of 7 bytes, with its length at 4. */
+static uint64_t recycled_bit(const struct scene *c)
+{
+    uint64_t last = 0;
+    for (uint64_t at = 0; at < c->size; at += 7 + byte_at(c, at + 4) + 256u * byte_at(c, at + 5))
+        last = at;
+    return 8 * (last + 6) + 2;
+}
+
 static void flip_tail(const struct scene *c, reader_fn *reader)
 {
     T_ERR(ERR_CORRUPT, read_flipped(c, hash_index_bit(c), reader));
@@ -201,6 +210,7 @@ TEST(a_flip_around_a_blob_is_damage_or_harmless)
 TEST(a_flip_in_the_manifest_is_damage_or_a_torn_record)
 {
     const struct scene c = scene_with("MANIFEST-*");
+    T_ERR(ERR_CORRUPT, read_flipped(&c, recycled_bit(&c), open_any_flush));
     flip_bits(&c, 0, c.size, open_any_flush);
     close(c.fd);
 }

@@ -8,9 +8,13 @@
  *              its other bytes, and the value's bytes; those of the name; the value, a handle
  *   footer     u8 type of checksums, handles of metaindex and index padded to 40 bytes, u32 format,
  *              u64 magic
+ *
+ * A manifest has blocks of 32 KiB, each with whole records: u32 checksum, u16 length, u8 type, and
+ * that many bytes.
  */
-#include "cluster/store/state/rocks_tail.h"
+#include "cluster/store/state/rocks_precheck.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/store/state/rocks_internals.h"
@@ -20,6 +24,7 @@ namespace
 
 constexpr uint64_t MAGIC = 0x88e241b785f4cff7, FORMAT = 5;
 constexpr size_t FOOTER_BYTES = 53, FORMAT_AT = 41, MAGIC_AT = 45, TRAILER_BYTES = 5;
+constexpr size_t LOG_BLOCK_BYTES = 32 << 10, LENGTH_AT = 4, TYPE_AT = 6, RECORD_HEADER_BYTES = 7;
 
 struct Handle {
     uint64_t offset, size;
@@ -82,9 +87,14 @@ bool find_properties(const std::string &metaindex, Handle *ret)
     return false;
 }
 
+bool is_recycled(uint64_t type)
+{
+    return (type >= 5 && type <= 8) || type == 11 || type == 131;
+}
+
 } // namespace
 
-const char *rocks_tail_damage(int fd)
+const char *rocks_precheck_table(int fd)
 {
     struct stat st;
 
@@ -113,4 +123,22 @@ const char *rocks_tail_damage(int fd)
         fails_checksum(read_at(fd, properties.offset, properties.size + TRAILER_BYTES), type))
         return "properties";
     return nullptr;
+}
+
+bool rocks_precheck_manifest(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    std::string block(LOG_BLOCK_BYTES, '\0');
+    bool sound = true;
+
+    if (fd < 0)
+        return true;
+    for (ssize_t n = LOG_BLOCK_BYTES; sound && n == LOG_BLOCK_BYTES;) {
+        n = read(fd, block.data(), LOG_BLOCK_BYTES);
+        for (size_t at = 0; sound && (ssize_t)(at + RECORD_HEADER_BYTES) <= n;
+             at += RECORD_HEADER_BYTES + number_at(block, at + LENGTH_AT, 2))
+            sound = !is_recycled(number_at(block, at + TYPE_AT, 1));
+    }
+    close(fd);
+    return sound;
 }
