@@ -3,22 +3,10 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include "cluster/base/poison.h"
 
 /* Under AddressSanitizer what is not handed out is poisoned, so that a pointer that outlives a
  * reset is reported like any use after free. */
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define ARENA_ASAN 1
-#endif
-#elif defined(__SANITIZE_ADDRESS__)
-#define ARENA_ASAN 1
-#endif
-#ifdef ARENA_ASAN
-#include <sanitizer/asan_interface.h>
-#else
-#define ASAN_POISON_MEMORY_REGION(p, n)   ((void)(p), (void)(n))
-#define ASAN_UNPOISON_MEMORY_REGION(p, n) ((void)(p), (void)(n))
-#endif
 
 #define ALIGN     16
 #define CHUNK_MIN KIB(2)

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include "cluster/base/poison.h"
 #include "mr/base/escape.h"
 #include "mr/base/record.h"
 
@@ -115,9 +116,13 @@ static int not_convertible(const struct table_reader *r, struct errmsg *msg)
 /* Passes on the whole records of the buffer, and keeps the rest. */
 static int drain(struct table_reader *r, struct errmsg *msg)
 {
+    const size_t readable = r->length + PADDING;
     size_t used;
     memset(r->buffer + r->length, 0, PADDING);
+    /* The parsers use raw pointers, and the spare room would hide an overread. */
+    ASAN_POISON_MEMORY_REGION(r->buffer + readable, r->capacity - readable);
     int rc = records_read(r, &used, msg);
+    ASAN_UNPOISON_MEMORY_REGION(r->buffer + readable, r->capacity - readable);
     if (rc < 0)
         return rc;
     r->length -= used;
