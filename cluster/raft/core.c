@@ -234,6 +234,20 @@ void raft_set_commit(struct raft *r, raft_index index)
     r->commit = index;
 }
 
+/* The term comes first: a leader of an earlier one may lack the entry, and must not be followed any
+ * more. By log matching (paper 5.3), the entries before it are the committed ones, too. */
+void raft_learn_commit(struct raft *r, raft_term term, raft_index index, raft_term index_term)
+{
+    if (index <= r->commit || index_term == 0 || term > RAFT_NUMBER_MAX)
+        return;
+    if (term > r->hard.term)
+        raft_become_follower(r, term, RAFT_NONE);
+    if (r->role == RAFT_LEADER || raftlog_term_at(&r->log, index) != index_term)
+        return;
+    raft_set_commit(r, index);
+    r->matched = MAX(r->matched, r->commit);
+}
+
 static uint64_t match_of(const void *ctx, raft_id voter, raft_id fellow)
 {
     return raft_counts(ctx, voter, fellow) ? raft_member(ctx, voter)->match : 0;

@@ -327,6 +327,11 @@ NODISCARD int raft_read_any(struct raft *r, uint64_t ctx);
 bool raft_read_valid(const struct raft *r, const struct raft_read *read);
 bool raft_lease_holds(const struct raft *r); /* for `status` */
 
+/* A member in `term`, which need not lead, has told the host that this entry is committed. If that is
+ * news, the term is adopted, and if the log has the entry, all up to it is applied. A leader whose term
+ * is current commits only by counting. */
+void raft_learn_commit(struct raft *r, raft_term term, raft_index index, raft_term index_term);
+
 void raft_persisted(struct raft *r, uint64_t ticket);
 void raft_applied(struct raft *r, raft_index upto);
 
@@ -394,6 +399,10 @@ raft_term raft_term_at(const struct raft *r, raft_index index);
  * until the next input. */
 const struct raft_entry *raft_entries(const struct raft *r, raft_index from, raft_index upto,
                                       uint64_t bytes, unsigned *ret_n);
+/* What a restart would find if all that the core holds were durable, and its log began after `start`,
+ * which is in first - 1 .. commit. `applied` is `start`, and `conf` NULL. Borrowed until the next
+ * input. */
+void raft_save(const struct raft *r, raft_index start, struct raft_restore *ret);
 /* The configuration in force: the newest in the log, committed or not. */
 const struct raft_conf *raft_get_conf(const struct raft *r);
 /* As of an entry at or after the log's base and restore's `applied`, for a snapshot that ends

@@ -142,3 +142,21 @@ const struct raft_entry *raft_entries(const struct raft *r, raft_index from, raf
     *ret_n = (unsigned)raftlog_fit(&r->log, from, upto, bytes, UINT32_MAX, &sum);
     return raftlog_at(&r->log, from);
 }
+
+void raft_save(const struct raft *r, raft_index start, struct raft_restore *ret)
+{
+    const struct raftlog *log = &r->log;
+    size_t n = raftlog_last(log) - start;
+
+    ASSERT(start >= log->base && start <= r->commit);
+    *ret = (struct raft_restore){
+        .hard = r->hard,
+        .snap_index = start,
+        .snap_term = raftlog_term_at(log, start),
+        .snap_time_ns = start == log->base ? log->base_time : raftlog_at(log, start)->time_ns,
+        .applied = start,
+        .entries = n > 0 ? raftlog_at(log, start + 1) : NULL,
+        .n_entries = n,
+        .suspect = r->suspect,
+    };
+}

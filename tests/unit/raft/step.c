@@ -36,6 +36,30 @@ TEST(a_message_for_or_from_somebody_else_is_refused)
     raft_destroy(r);
 }
 
+TEST(a_commit_that_is_learned_without_a_leader_needs_the_same_entry)
+{
+    struct raft *r = lone_node("112", 2, false);
+    raft_learn_commit(r, 2, 3, 1);
+    raft_learn_commit(r, 2, 4, 2);
+    assert_int_equal(lone_status(r).commit, 0);
+    raft_learn_commit(r, 2, 2, 1);
+    assert_int_equal(lone_status(r).commit, 2);
+    raft_destroy(r);
+}
+
+/* Figure 8 of the paper: the leader of term 3 has another entry 3. */
+TEST(after_a_learned_commit_no_earlier_leader_is_followed)
+{
+    struct raft *r = lone_node("112", 3, false);
+    const struct raft_entry other = lone_entry(3, 3);
+    const struct raft_msg m = lone_append(3, 2, 1, &other, 1);
+    raft_learn_commit(r, 4, 3, 2);
+    assert_int_equal(lone_status(r).term, 4);
+    T_OK(raft_step(r, &m));
+    assert_int_equal(raft_term_at(r, 3), 2);
+    raft_destroy(r);
+}
+
 TEST(an_unknown_type_is_refused)
 {
     struct raft *r = lone_node("112", 2, false);
@@ -624,4 +648,5 @@ T_MAIN(T(a_member_that_others_had_better_lead_stands_later_but_stands),
        T(leadership_goes_to_voters_only_and_to_one_at_a_time),
        T(the_voter_with_the_longest_log_is_chosen),
        T(only_a_vote_can_be_for_a_transfer_and_only_the_leader_can_order_one),
-       T(nonsense_is_survived))
+       T(a_commit_that_is_learned_without_a_leader_needs_the_same_entry),
+       T(after_a_learned_commit_no_earlier_leader_is_followed), T(nonsense_is_survived))
