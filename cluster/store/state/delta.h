@@ -80,6 +80,8 @@ struct delta_plan {
 /* Will build the store in new_dir, whose contents it removes. Touches no file yet. */
 struct delta_writer *delta_writer_create(struct store_files *fs, const char *store_dir,
                                          const char *new_dir, uint32_t sender);
+/* Before the first chunk: the present store is damaged, so only files in `partial/` are reused. */
+void delta_writer_distrust_store(struct delta_writer *w);
 void delta_writer_destroy(struct delta_writer *w); /* leaves all files; NULL is fine */
 /* (job) The next chunk. -ERR_CORRUPT, -ERR_NO_SPACE, -ERR_IO: then the writer is of no more use. */
 NODISCARD int delta_write(struct delta_writer *w, struct bytes chunk, uint32_t crc);

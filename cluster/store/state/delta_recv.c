@@ -11,6 +11,7 @@ struct delta_writer {
     struct store_files *fs;
     char *store_dir, *partial_dir, *new_dir;
     uint32_t sender;
+    bool distrusts_store;
 
     struct enc list; /* as far as it has arrived */
     GArray *files;   /* struct listed_file; NULL until the list is whole */
@@ -40,6 +41,11 @@ struct delta_writer *delta_writer_create(struct store_files *fs, const char *sto
         .sender = sender,
     };
     return w;
+}
+
+void delta_writer_distrust_store(struct delta_writer *w)
+{
+    w->distrusts_store = true;
 }
 
 void delta_writer_destroy(struct delta_writer *w)
@@ -216,7 +222,8 @@ static int make_plan(struct delta_writer *w)
         err = w->fs->make_dir(w->fs, w->partial_dir);
     if (err < 0)
         return err;
-    reuse_from_store(w, shares);
+    if (!w->distrusts_store)
+        reuse_from_store(w, shares);
     return reuse_from_partial(w, shares);
 }
 

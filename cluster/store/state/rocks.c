@@ -256,6 +256,8 @@ static int error_code(const char *text)
         return -ERR_LOCKED;
     if (g_str_has_prefix(text, "Corruption") || strstr(text, "No such file"))
         return -ERR_CORRUPT; /* or a file that others name is missing */
+    if (strstr(text, "Input/output error") && (strstr(text, "pread") || strstr(text, "While read")))
+        return -ERR_CORRUPT; /* a bad sector, unlike a lack of memory or descriptors */
     return -ERR_IO;
 }
 
