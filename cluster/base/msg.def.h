@@ -121,6 +121,19 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
  * the bitmap; other: another node, of whose files the receiver has other_bytes, or 0. */
 #define SNAP_DELTA_FIELDS(F, L) SNAP_CHUNK_FIELDS(F, L) F(U32, crc)
 #define SNAP_NEED_FIELDS(F, L)  F(U32, gid) F(U64, id) F(U32, other) F(U64, other_bytes) F(BYTES, files)
+/* LEVEL_7 (cluster/node/replica/refill.h): the asker's state store is damaged or gone. Its log begins
+ * after the entry (index, index_term), which is committed. sender: the only member whose state it
+ * takes; 0: any. A member that would send its state answers REFILL_OFFER; verified: it has just read
+ * all of its store. */
+enum refill_wish {
+    REFILL_NOT_NOW = 0,
+    REFILL_WORKING = 1, /* it wants offers, and votes and applies until it takes one */
+    REFILL_HALTED = 2,  /* it wants offers, and is silent */
+    REFILL_SEND = 3,    /* it has taken the offer of `sender` */
+};
+#define REFILL_ASK_FIELDS(F, L)                                                                    \
+    F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U8, wish) F(U32, sender)
+#define REFILL_OFFER_FIELDS(F, L) F(U32, gid) F(U8, verified)
 
 /* Shuffle (mr/): a byte range of a map attempt's spill; answered by FETCH_REPLY. */
 #define FETCH_FIELDS(F, L)                                                                         \
@@ -438,6 +451,8 @@ enum snapshot_op {
     X(snap_ack, 32, SNAP_ACK_FIELDS)                                                               \
     X(snap_delta, 125, SNAP_DELTA_FIELDS)                                                          \
     X(snap_need, 126, SNAP_NEED_FIELDS)                                                            \
+    X(refill_ask, 127, REFILL_ASK_FIELDS)                                                          \
+    X(refill_offer, 128, REFILL_OFFER_FIELDS)                                                      \
     X(raft_batch, 34, RAFT_BATCH_FIELDS)                                                           \
     X(fetch, 40, FETCH_FIELDS)                                                                     \
     X(fetch_reply, 41, FETCH_REPLY_FIELDS)                                                         \

@@ -110,6 +110,10 @@ enum replica_state {
     REPLICA_APPLYING = 7,   /* has these entries, but has not applied them */
     REPLICA_DISK_FULL = 8,
     REPLICA_DISK_HUNG = 9,
+    /* Its state store is damaged or gone (cluster/node/replica/refill.h), and */
+    REPLICA_DAMAGED = 10,   /* it still votes and applies */
+    REPLICA_HALTED = 11,    /* it is silent, and no member has offered a state */
+    REPLICA_REFILLING = 12, /* it is silent, and receives or verifies a state */
 };
 /* A member as its leader sees it. roles: enum member_roles. bytes_done: of a snapshot; bytes_left:
  * of the snapshot or the log, about; rate: by so many bytes a second bytes_left shrinks, 0: it does

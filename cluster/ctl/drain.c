@@ -52,6 +52,9 @@ static const char *obstacle(const struct survey *s, const struct replica_view *r
     case REPLICA_DOWN:
         return "is disconnected";
     case REPLICA_SUSPECT:
+    case REPLICA_DAMAGED:
+    case REPLICA_HALTED:
+    case REPLICA_REFILLING:
         return "is damaged";
     case REPLICA_DISK_FULL:
         return "has a full disk";

@@ -109,8 +109,8 @@ static void job_step(struct group *g, struct check_job *j)
     int r = digest_step(j->digest, g->store, view, CHECK_TICK_ROWS, CHECK_TICK_BYTES);
     j->done = r != 0;
     j->err = MIN(r, 0);
-    if (r < 0 && !damage_is_alone(g))
-        group_fatal(g, r, "group %u: read the state store in %s for a check", g->gid, g->dir);
+    if (damage_shows(r))
+        damage_found(g, r, "a check");
     if (r < 0)
         node_log(g->node, LOG_ERROR,
                  "check-failed gid=%u index=%" G_GUINT64_FORMAT ": read the state store in %s: %s",

@@ -11,8 +11,7 @@
  *
  * Views and hashes are in memory only. They go when nobody has asked for CHECK_KEEP_MS, when two
  * newer checks have begun, and with the state machine (restart, snapshot). If the state cannot be
- * read, the process ends, as after any other such read, and the next start repairs it (damage.h).
- * But nobody could repair a lone replica, so its node answers with the error. Administrators only.
+ * read, the node answers with the error, and the replica is repaired (damage.h). Administrators only.
  */
 #pragma once
 

@@ -56,12 +56,10 @@ int serve_moment_mark(struct conn *c, uint64_t id, struct bytes body)
 
 /* --- requests to any replica ------------------------------------------------------------------ */
 
-/* As after any other read that fails: the next start repairs the state. But nobody could repair a
- * lone replica, so the asker hears of it. */
 static void unreadable(struct group *g, int err)
 {
-    if (!damage_is_alone(g))
-        group_fatal(g, err, "group %u: read the state store in %s for a backup", g->gid, g->dir);
+    if (damage_shows(err))
+        damage_found(g, err, "a read for a backup");
     node_log(g->node, LOG_ERROR, "backup-failed gid=%u: read the state store in %s: %s", g->gid,
              g->dir, err_text(err));
 }
@@ -124,7 +122,7 @@ static int serve_rows(struct conn *c, uint64_t id, unsigned type, struct bytes b
                                &reply.rows, &reply.n_rows, &end);
     if (err == STORE_MISS)
         return cold_read_park_frame(g, c, id, type, body);
-    if (err == -ERR_IO || err == -ERR_CORRUPT)
+    if (damage_shows(err))
         unreadable(g, err);
     if (err < 0)
         return err;

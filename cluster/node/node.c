@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Start and end of a node, the round over all groups, the one log write, time. */
 #include "cluster/base/level.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
 #include "cluster/node/invalidate.h"
@@ -86,6 +87,8 @@ static const struct replica_part *const parts[] = {
     &fence_part,
     &replica_move_part,
     &snapshot_part,
+    &refill_part,
+    &refill_offer_part,
     &heal_part,
     &bootstrap_part,
     &lock_queue_part,
@@ -178,7 +181,7 @@ static int open_groups(struct node *n, struct wal_recovery *rec, struct errmsg *
     for (size_t i = 0; i < rec->n_groups && !w; i++)
         if (rec->groups[i].gid == 0)
             w = &rec->groups[i];
-    int err = group_open(n, 0, w, &g, msg);
+    int err = group_open(n, 0, w, NULL, &g, msg);
     if (err < 0)
         return err;
     table_add(n, g);

@@ -35,6 +35,8 @@ struct replica_part {
     void (*yield)(struct group *g); /* leadership is gone: the next leader goes on */
     /* What this leader drives would begin anew under the next: it hands over only if it must. */
     bool (*keeps_leader)(const struct group *g);
+    /* The state may be wrong although it can be read: it differs from another replica's. */
+    bool (*distrusts)(const struct group *g);
     /* Answers all requests that wait with -err, for the leadership or the state is gone. */
     void (*fail)(struct group *g, int err);
     void (*conn_gone)(struct group *g, uint64_t token);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/loan.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
@@ -104,6 +105,8 @@ static const struct request_kind kinds[] = {
     {MSG_snap_ack, MAY(ROLE_NODE), true, serve_snap_ack},
     {MSG_snap_delta, MAY(ROLE_NODE), true, serve_snap_delta},
     {MSG_snap_need, MAY(ROLE_NODE), true, serve_snap_need},
+    {MSG_refill_ask, MAY(ROLE_NODE), true, serve_refill_ask},
+    {MSG_refill_offer, MAY(ROLE_NODE), true, serve_refill_offer},
     {MSG_fetch, ANYONE},
     {MSG_files, MAY(ROLE_GUEST)},
 };

@@ -138,12 +138,11 @@ void read_txn(struct group *g, struct request *r, const struct raft_read *read)
         cold_read_park(g, r, read);
         return;
     }
-    if (err == -ERR_IO || err == -ERR_CORRUPT)
-        group_fatal(g, err, "group %u: read the state store in %s", g->gid, g->dir);
     if (err == -ERR_BUSY) { /* a lock or a delegation: nothing was read */
         lock_queue_read(g->lock_queue, r, &t);
         return;
     }
+    err = damage_read_failed(g, err);
     if (!group_read_holds(g, read, r))
         return;
     if (err < 0) {
@@ -202,8 +201,7 @@ void read_snapshot(struct group *g, struct request *r, const struct raft_read *r
         cold_read_park(g, r, read);
         return;
     }
-    if (err == -ERR_IO || err == -ERR_CORRUPT)
-        group_fatal(g, err, "group %u: read the state store in %s", g->gid, g->dir);
+    err = damage_read_failed(g, err);
     if (err < 0 && r->lease_term) {
         group_read(g, r);
         return;

@@ -9,8 +9,10 @@
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/readiness.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/upkeep.h"
@@ -82,6 +84,29 @@ static const char *repair_note(struct node *n, const struct group *g, const stru
         s->persisted, s->repair_goal);
 }
 
+/* Of the first replica whose state store is damaged; NULL: there is none. */
+static const char *refill_note(struct node *n)
+{
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        uint64_t bytes = 0;
+        if (!g->damaged)
+            continue;
+        const char *how = g->halted            ? "waits for a sound member, does not vote"
+                          : damage_is_alone(g) ? "no other replica can repair it"
+                                               : "works on until a sound member can refill it";
+        (void)snapshot_incoming(g, &bytes);
+        if (refill_sender(g) != RAFT_NONE)
+            how = g->rebuild || snapshot_has_arrived(g)
+                      ? arena_printf(&n->scratch, "verifying the state of n%u", refill_sender(g))
+                      : arena_printf(&n->scratch,
+                                     "receiving the state of n%u: %" G_GUINT64_FORMAT " MiB so far",
+                                     refill_sender(g), bytes >> 20);
+        return arena_printf(&n->scratch, "damaged store in group %u: %s", g->gid, how);
+    }
+    return NULL;
+}
+
 static const char *clock_note(struct node *n)
 {
     int64_t ms = clocks_off_ms(n);
@@ -119,6 +144,9 @@ static const char *status_note(struct node *n, const struct group *g, const stru
         return "starting: the first log write is under way";
     if (n->too_old && s->leader == RAFT_NONE)
         return "too old for this cluster's feature level: upgrade raftfs on this machine";
+    const char *refill = refill_note(n);
+    if (refill)
+        return refill;
     if (s->suspect)
         return repair_note(n, g, s);
     if (snapshot_incoming(g, &bytes))
@@ -181,6 +209,11 @@ static void fill_group(struct node *n, struct group *g, struct group_status *ret
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
+    if (g->halted) { /* its core may still take itself for the leader */
+        s.role = RAFT_FOLLOWER;
+        s.leader = group_hint(g);
+        s.applied = g->applied;
+    }
     *ret = (struct group_status){
         .gid = g->gid,
         .role = (uint8_t)s.role,
@@ -194,7 +227,7 @@ static void fill_group(struct node *n, struct group *g, struct group_status *ret
         .sessions = kv_sessions(g->kv),
         .shards = (uint16_t)kv_shards_served(g->kv),
         .n_voters = raft_get_conf(g->raft)->n_voters,
-        .suspect = s.suspect,
+        .suspect = s.suspect || g->damaged,
         .repair_goal = s.repair_goal,
         .bytes = g->store ? g->store->ops->approximate_bytes(g->store) : 0,
         .requests = g->requests,

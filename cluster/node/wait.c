@@ -89,8 +89,6 @@ static int wait_look(struct wait_table *w, struct prefetch *p, struct bytes key,
     *ret = (struct msg_txn_reply){0};
     int err = p ? kv_try_read(w->group->kv, p, &txn, &w->arena, ret)
                 : kv_read(w->group->kv, &txn, &w->arena, ret);
-    if (err == -ERR_IO || err == -ERR_CORRUPT)
-        group_fatal(w->group, err, "group %u: read the state store", w->group->gid);
     if (err < 0)
         return err;
     return ret->n_reads != 1 || ret->reads[0].version != version;
@@ -107,7 +105,7 @@ static void wait_for_lock(struct wait_table *w, struct request *r, struct bytes 
 static void wait_answer(struct request *r, int got, const struct msg_txn_reply *reply)
 {
     if (got < 0) {
-        request_fail(r, got, 0, NULL);
+        request_fail(r, damage_read_failed(node_group(r->node, r->gid), got), 0, NULL);
         return;
     }
     CONN_ANSWER(r->node, r->token, txn_reply, r->id, reply);

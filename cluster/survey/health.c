@@ -111,6 +111,7 @@ static bool is_said_elsewhere(const struct status_node *n)
         {"no leader:"},
         {"the new leader's"},
         {"damaged:"},
+        {"damaged store", true},
         {"receiving a snapshot"},
         {"the disk is nearly full"},
         {"the disk is full", true},

@@ -132,6 +132,7 @@ static void judge_replicas(const struct health_view *v, GArray *first, GArray *r
     for (guint i = 0; i < all->len; i++) {
         const struct unready *u = &g_array_index(all, struct unready, i);
         bool disk = u->state == REPLICA_DISK_FULL || u->state == REPLICA_DISK_HUNG;
+        bool store = u->state == REPLICA_DAMAGED || replica_is_halted(u->state);
         if (!u->answers && status_node(v->groups, u->node))
             continue; /* judge_presence has said why */
         g_autoptr(GString) text = g_string_new(NULL);
@@ -143,7 +144,8 @@ static void judge_replicas(const struct health_view *v, GArray *first, GArray *r
         else if (u->state == REPLICA_DISK_HUNG)
             g_string_append(text, "; check the disk. A node that answers is not healed: if the disk "
                                   "is broken, kill its raftfsd");
-        findings_add(u->needed ? first : rest, u->needed || disk ? HEALTH_DEGRADED : HEALTH_WELL,
+        findings_add(u->needed ? first : rest,
+                     u->needed || disk || store ? HEALTH_DEGRADED : HEALTH_WELL,
                      u->state == REPLICA_DOWN ? "cut-off" : replica_state_name(u->state), u->node,
                      "%s", text->str);
     }
@@ -254,7 +256,9 @@ static enum effect outage_of(const struct health_view *v, const struct group_vie
         const struct group_status *s = status_replica(&v->nodes[i], g->gid);
         const struct status_node *leader = s ? status_node(v->groups, s->leader) : NULL;
         missing += misses(v, g, i);
-        able += s && (!s->suspect || s->n_voters == 2) && votes_in(v, g, v->nodes[i].node);
+        const unsigned state = s ? replica_own_state(&v->nodes[i], g->gid) : REPLICA_DOWN;
+        able += s && (!s->suspect || s->n_voters == 2 || state == REPLICA_DAMAGED) &&
+                !replica_is_halted(state) && votes_in(v, g, v->nodes[i].node);
         led |= leader && !leader->reply && is_heard_by_others(v, leader->node);
     }
     if (!g->leader && led)

@@ -20,8 +20,16 @@ const char *replica_state_name(unsigned state)
         [REPLICA_APPLYING] = "applying",
         [REPLICA_DISK_FULL] = "disk-full",
         [REPLICA_DISK_HUNG] = "disk-hung",
+        [REPLICA_DAMAGED] = "store-damaged",
+        [REPLICA_HALTED] = "store-halted",
+        [REPLICA_REFILLING] = "store-refilling",
     };
     return state < ARRAY_LEN(names) ? names[state] : "not-ready";
+}
+
+bool replica_is_halted(unsigned state)
+{
+    return state == REPLICA_HALTED || state == REPLICA_REFILLING;
 }
 
 uint64_t replica_seconds_left(const struct member_readiness *m)
@@ -39,8 +47,7 @@ static const struct group_readiness *find_readiness(const struct status_node *n,
     return NULL;
 }
 
-/* What a node that answers says of its own replica. */
-static uint8_t own_state(const struct status_node *n, uint32_t gid)
+uint8_t replica_own_state(const struct status_node *n, uint32_t gid)
 {
     const struct group_readiness *r = find_readiness(n, gid);
     const struct group_status *s = status_replica(n, gid);
@@ -99,11 +106,14 @@ static unsigned leaderless_members(const struct status_groups *g, const struct g
 /* The more specific of what the leader says and what the member says. */
 static uint8_t combine(uint8_t seen, const struct status_node *n, uint32_t gid)
 {
-    uint8_t own = own_state(n, gid);
+    uint8_t own = replica_own_state(n, gid);
     if (own == REPLICA_SUSPECT && (seen == REPLICA_SNAPSHOT || seen == REPLICA_QUEUED))
         return seen; /* that is its repair, and has a progress */
-    if (own == REPLICA_DISK_FULL || own == REPLICA_DISK_HUNG || own == REPLICA_SUSPECT)
+    if (own == REPLICA_DISK_FULL || own == REPLICA_DISK_HUNG || own == REPLICA_SUSPECT ||
+        replica_is_halted(own))
         return own;
+    if (own == REPLICA_DAMAGED)
+        return seen == REPLICA_DOWN ? seen : own;
     /* A replica is silent while it installs a snapshot. But if the leader has got it going from the
      * log, what it has of one is left over from an abandoned transfer. */
     if (own == REPLICA_SNAPSHOT)
@@ -163,7 +173,7 @@ bool redundancy_serves(const struct status_groups *g, const struct group_view *v
         unsigned state = all[i].is.state;
         /* Beside one other voter a suspect counts (cluster/raft/repair.c). */
         if (state == REPLICA_READY || state == REPLICA_APPLYING || state == REPLICA_CONNECTING ||
-            (state == REPLICA_SUSPECT && v->status->n_voters == 2))
+            state == REPLICA_DAMAGED || (state == REPLICA_SUSPECT && v->status->n_voters == 2))
             acknowledge |= UINT64_C(1) << i;
     }
     return v->leader && is_majority(all, n, acknowledge);
@@ -210,7 +220,8 @@ static enum outlook leaderless_outlook(const struct group_view *v, const struct 
 {
     unsigned left = 0;
     for (unsigned i = 0; i < n; i++)
-        left += !(absent >> i & 1) && all[i].is.state != REPLICA_SUSPECT;
+        left += !(absent >> i & 1) && all[i].is.state != REPLICA_SUSPECT &&
+                !replica_is_halted(all[i].is.state);
     return left * 2 > v->status->n_voters ? OUTLOOK_LATER : OUTLOOK_BLOCKED;
 }
 

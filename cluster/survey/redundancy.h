@@ -54,3 +54,8 @@ enum outlook redundancy_without(const struct status_groups *g, const struct grou
 
 /* Both nodes answer, and one says that it has no connection to the other. */
 bool redundancy_unlinked(const struct status_groups *g, uint32_t a, uint32_t b);
+
+/* What a node that answers says of its own replica: an enum replica_state. */
+uint8_t replica_own_state(const struct status_node *n, uint32_t gid);
+/* It neither votes nor acknowledges until it has another state store. */
+bool replica_is_halted(unsigned state);

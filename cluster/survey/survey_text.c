@@ -31,15 +31,12 @@ static void head_text(const struct survey *s, GString *out)
                                    : ", a quorum needs more than half");
         if (lost > 0)
             g_string_append_printf(
-                out,
-                "%u of them %s damaged and cannot vote before %s repaired, which needs a leader "
-                "elected by the others; %s\n",
-                s->n_suspect, s->n_suspect == 1 ? "is" : "are",
-                s->n_suspect == 1 ? "it is" : "they are",
+                out, "%u of them %s damaged and cannot vote before %s repaired; %s\n", s->n_suspect,
+                s->n_suspect == 1 ? "is" : "are", s->n_suspect == 1 ? "it is" : "they are",
                 s->n_suspect * 2 < s->n
                     ? "start those that are down"
-                    : "start those that are down, with their data directories; if half of the "
-                      "voters or more are damaged, a backup has to be restored");
+                    : "start those that are down, with their data directories; if the logs of "
+                      "half of the voters or more are damaged, a backup has to be restored");
     }
 }
 

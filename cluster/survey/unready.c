@@ -96,7 +96,8 @@ static void append_time_left(uint64_t s, GString *out)
 static void append_progress(const struct unready *u, GString *out)
 {
     char done[SIZE_TEXT], size[SIZE_TEXT];
-    if (u->state == REPLICA_SNAPSHOT && u->bytes_done + u->bytes_left > 0)
+    if ((u->state == REPLICA_SNAPSHOT || u->state == REPLICA_REFILLING) &&
+        u->bytes_done + u->bytes_left > 0)
         g_string_append_printf(out, ": %s of %s", size_text(u->bytes_done, done),
                                size_text(u->bytes_done + u->bytes_left, size));
     else if (u->bytes_left > 0)
@@ -120,6 +121,11 @@ void unready_describe(const struct unready *u, GString *out)
         [REPLICA_APPLYING] = {"is still applying the log of", ""},
         [REPLICA_DISK_FULL] = {"cannot write for", ", as its disk is full"},
         [REPLICA_DISK_HUNG] = {"cannot write for", ", as its disk hangs"},
+        [REPLICA_DAMAGED] = {"has a damaged store in",
+                             ", and works on until a sound member can refill it"},
+        [REPLICA_HALTED] = {"has a damaged store in",
+                            ", and does not vote until a sound member refills it"},
+        [REPLICA_REFILLING] = {"has a damaged store in", ", which is being refilled"},
     };
     unsigned state = u->state < ARRAY_LEN(words) ? u->state : REPLICA_READY;
     g_autofree char *groups = gid_list_text(&u->groups);

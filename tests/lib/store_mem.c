@@ -19,6 +19,8 @@ struct store_mem_disk {
     enum store_mem_room room;
     bool (*misses)(void *arg);
     void *misses_arg;
+    store_mem_bad_fn *is_bad;
+    void *bad_arg;
 };
 
 /* What is durable under a name. */
@@ -51,6 +53,8 @@ struct store_iter {
     size_t hi_n;
     struct store_mem_disk *tries; /* NULL: it never misses */
     bool missed;
+    const struct mem *of;
+    bool bad; /* it has ended at a bad row */
 };
 
 /* --- the disk --------------------------------------------------------------------------------- */
@@ -101,6 +105,17 @@ void store_mem_disk_set_misses(struct store_mem_disk *d, bool (*misses)(void *ar
     d->misses_arg = arg;
 }
 
+void store_mem_disk_set_bad(struct store_mem_disk *d, store_mem_bad_fn *is_bad, void *arg)
+{
+    d->is_bad = is_bad;
+    d->bad_arg = arg;
+}
+
+static bool row_is_bad(const struct mem *m, struct bytes key, struct bytes value)
+{
+    return m->disk->is_bad && m->disk->is_bad(m->disk->bad_arg, m->dir, key, value);
+}
+
 static bool disk_misses(const struct store_mem_disk *d)
 {
     return d->misses && d->misses(d->misses_arg);
@@ -132,6 +147,8 @@ static int mem_get(struct store *s, struct store_view *view, struct bytes key, s
     struct bytes value;
     if (!tree_get(root_of(s, view), key, &value))
         return -ERR_NOT_FOUND;
+    if (row_is_bad(mem_of(s), key, value))
+        return -ERR_CORRUPT;
     *ret = arena_copy(a, value);
     return 0;
 }
@@ -139,7 +156,8 @@ static int mem_get(struct store *s, struct store_view *view, struct bytes key, s
 static int mem_try_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
                        struct bytes *ret)
 {
-    return disk_misses(mem_of(s)->disk) ? STORE_MISS : mem_get(s, view, key, a, ret);
+    int err = disk_misses(mem_of(s)->disk) ? STORE_MISS : mem_get(s, view, key, a, ret);
+    return err == -ERR_CORRUPT ? STORE_MISS : err;
 }
 
 static int mem_write(struct store *s, const struct store_write *w, size_t n)
@@ -181,6 +199,7 @@ static struct store_iter *mem_iter_open(struct store *s, struct store_view *view
     it->root = tree_ref((struct tree *)(uintptr_t)root_of(s, view));
     it->hi = g_memdup2(hi.p, hi.n);
     it->hi_n = hi.n;
+    it->of = mem_of(s);
     tree_iter_init(&it->at, it->root, lo);
     return it;
 }
@@ -197,13 +216,14 @@ static bool mem_iter_next(struct store_iter *it, struct bytes *ret_key, struct b
 {
     struct bytes key, value;
     it->missed = it->missed || (it->tries && disk_misses(it->tries));
-    if (it->missed || !tree_iter_next(&it->at, &key, &value))
+    if (it->missed || it->bad || !tree_iter_next(&it->at, &key, &value))
         return false;
     if (it->hi_n > 0 && bytes_cmp(key, bytes_of(it->hi, it->hi_n)) >= 0)
         return false;
     *ret_key = key;
     *ret_value = value;
-    return true;
+    it->bad = row_is_bad(it->of, key, value);
+    return !it->bad;
 }
 
 static int mem_iter_close(struct store_iter *it)
@@ -212,7 +232,7 @@ static int mem_iter_close(struct store_iter *it)
         return 0;
     tree_iter_finish(&it->at);
     tree_unref(it->root);
-    int err = it->missed ? STORE_MISS : 0;
+    int err = it->missed || (it->bad && it->tries) ? STORE_MISS : it->bad ? -ERR_CORRUPT : 0;
     g_free(it->hi);
     g_free(it);
     return err;
@@ -344,12 +364,6 @@ static struct store_mem_disk *disk_of(struct store_maker *m)
     return maker_of(m)->disk;
 }
 
-static int maker_open(struct store_maker *m, const char *dir, struct store **ret,
-                      struct errmsg *msg UNUSED)
-{
-    return store_mem_open(disk_of(m), dir, ret);
-}
-
 static int maker_destroy(struct store_maker *m, const char *dir)
 {
     g_hash_table_remove(disk_of(m)->images, dir);
@@ -367,6 +381,13 @@ static int load_received(struct store_mem_disk *d, const char *dir)
     if (err == 0)
         disk_set(d, dir, root);
     return err;
+}
+
+static int maker_open(struct store_maker *m, const char *dir, struct store **ret,
+                      struct errmsg *msg UNUSED)
+{
+    int err = load_received(disk_of(m), dir);
+    return err < 0 && err != -ERR_NOT_FOUND ? err : store_mem_open(disk_of(m), dir, ret);
 }
 
 static int maker_replace(struct store_maker *m, const char *from, const char *to)

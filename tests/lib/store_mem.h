@@ -22,6 +22,11 @@ void store_mem_disk_set_room(struct store_mem_disk *d, enum store_mem_room room)
  * true makes it a STORE_MISS. NULL: nothing misses. */
 void store_mem_disk_set_misses(struct store_mem_disk *d, bool (*misses)(void *arg), void *arg);
 
+/* From now on `is_bad` is asked for each row that is read: true makes the read fail with -ERR_CORRUPT.
+ * `dir` is the store's. NULL: no row is bad. */
+typedef bool store_mem_bad_fn(void *arg, const char *dir, struct bytes key, struct bytes value);
+void store_mem_disk_set_bad(struct store_mem_disk *d, store_mem_bad_fn *is_bad, void *arg);
+
 int store_mem_open(struct store_mem_disk *d, const char *dir, struct store **ret);
 /* What a crash keeps of a store that is open: drops it without a flush; `extra_batches` of the
  * unflushed ones survive. */

@@ -17,7 +17,8 @@
 #         program, sim:N for N seeds, groups:N for N seeds with several groups, keepers:N for N whose clients
 #         keep what was promised, cold:N for N of these with cold stores, healing:N for N in which nodes
 #         heal, archive:N for N that catch up from the disk, writeback:N for N with write-back mounts,
-#         snapshots:N for N with users' snapshots, or sh:NAME for a shell test whose file begins so
+#         tables:N for N with damaged stores, snapshots:N for N with users' snapshots,
+#         or sh:NAME for a shell test whose file begins so
 #
 # A test that has found a bug must pass without any, or it has found nothing; nor has one that was
 # stopped because it took too long.
@@ -98,7 +99,7 @@ PY
 
 build_for() { # TEST
     case $1 in
-    sim:* | groups:* | keepers:* | cold:* | healing:* | archive:* | writeback:* | snapshots:* | seed:*) target=tests/sim/sim ;;
+    sim:* | groups:* | keepers:* | cold:* | healing:* | archive:* | tables:* | writeback:* | snapshots:* | seed:*) target=tests/sim/sim ;;
     sh:*) target=all ;;
     *) target=$(sed -n "s|^${1%/*} ||p" tests.list) ;;
     esac
@@ -117,6 +118,7 @@ run() { # TEST, built: its status; 124: it took too long; over 128: a signal end
     keepers:*) timeout 600 build/tests/sim/sim --seed $((1 << 46)) --seeds "${1#keepers:}" ;;
     cold:*) timeout 600 build/tests/sim/sim --seed $((1 << 48 | 1 << 46)) --seeds "${1#cold:}" ;;
     archive:*) timeout 600 build/tests/sim/sim --seed $((1 << 50)) --seeds "${1#archive:}" ;;
+    tables:*) timeout 600 build/tests/sim/sim --seed $((1 << 51)) --seeds "${1#tables:}" ;;
     healing:*) timeout 600 build/tests/sim/sim --seed $((1 << 52 | 1 << 40)) --seeds "${1#healing:}" ;;
     writeback:*) timeout 600 build/tests/sim/sim --seed $((1 << 53)) --seeds "${1#writeback:}" ;;
     snapshots:*) timeout 600 build/tests/sim/sim --seed $((1 << 54)) --seeds "${1#snapshots:}" ;;

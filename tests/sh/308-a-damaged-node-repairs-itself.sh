@@ -34,8 +34,7 @@ spoil_log() {
 
 # N is repaired, and a full member: all is there, and goes on, when another one dies.
 expect_repaired() {
-    wait_for 60 whole "$1" || { ctl status; fail "n$1 is not repaired"; }
-    expect_says "$1" 'repaired gid=0'
+    wait_for 60 says "$1" 'repaired gid=0' && wait_for 60 whole "$1" || { ctl status; fail "n$1 is not repaired"; }
     dead=$(leader)
     [ "$dead" = "$1" ] && dead=$((dead % 3 + 1))
     node_kill "$dead"
@@ -85,11 +84,8 @@ for f in "$T/cluster/n$victim/groups/0/"*.blob; do
 done
 node_start $victim
 wait_for 20 member $victim .reachable || fail "n$victim does not start"
-gone() { ! kill -0 "$(node_pid $victim)"; }
-reads_all() { ctl check; gone; }
+reads_all() { ctl check; says $victim 'damaged gid=0: the state store in .* failed in a check'; }
 wait_for 30 reads_all || fail "n$victim did not read what is damaged"
-node_start $victim
-wait_for 20 says $victim 'a part of its state store could not be read' || fail "it forgot that"
 expect_repaired $victim
 
 say "no log at all"

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: default. Folders: cluster/node
 # Bytes flip on the disks of running nodes: in a leader's blob file, then in a follower's table. A scrub finds and
-# repairs each, and no process ends. With two damaged replicas it changes nothing, and the manual's steps repair them.
+# repairs each, and no process ends. Two damaged replicas it only reports, and they repair themselves.
 . "$(dirname "$0")/lib.sh"
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 --shards 16 >init.log || fail "raftfsctl init"
 for i in 1 2 3; do printf 'scrub-rate 500\nlog-share 0\n' >>"cluster/n$i.conf"; done # repairs go by snapshots
@@ -46,7 +46,7 @@ has scrub.out "n$second: .* group 1 unreadable in .*; it was repaired"
 all_run
 
 say "a file that came with a snapshot, and that the next snapshot must not reuse"
-has "n$second.log" "snapshot-installed gid=1"
+has "n$second.log" "snapshot-verified gid=1"
 flip_blob $second
 ctl scrub >scrub.out || { cat scrub.out; fail "scrub"; }
 has scrub.out "n$second: .* unreadable in shard 7; it was repaired"
@@ -65,15 +65,8 @@ ctl health >health.out
 same $? 1 "the exit status of health"
 has health.out "n$second: .* unreadable in shard 7"
 all_run
-good_one_leads() { [ "$(leader_of_1)" = "$first" ]; }
-wait_for 30 good_one_leads || fail "a damaged replica leads"
-repaired() { grep -q "repaired gid=1" "n$1.log" && ctl status; }
-for i in $second $third; do
-    node_end "$i"
-    mv "$(store "$i")" "$T/aside$i"
-    : >"n$i.log"
-    node_start "$i"
-    wait_for 60 repaired "$i" || fail "n$i is not filled again"
-done
+repaired() { [ "$(grep -c "repaired gid=1: has a sound state" "n$1.log")" -ge "$2" ]; }
+wait_for 90 repaired $second 3 && wait_for 90 repaired $third 1 || { ctl status; fail "they are not refilled"; }
+all_run
 ctl scrub >scrub.out || { cat scrub.out; fail "scrub after the repair"; }
 for i in $(seq 18); do ctl get "7:k$i" | head -c 1000000 | cmp - million || fail "k$i"; done

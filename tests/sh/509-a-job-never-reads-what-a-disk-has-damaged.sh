@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: mr/service
-# Tasks read large files out of their own node's store. If its disk has changed bytes of one, that node stops, and
-# the job has its result from the others.
+# Tasks read large files out of their own node's store. If its disk has changed bytes of one, the job has its
+# result from the others, and that node repairs itself.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 groups=0
@@ -24,12 +24,13 @@ done
 node_start_and_meet $victim
 
 say "each job copies the file as it was written, also the one that meets the damage"
-gone() { ! kill -0 "$(node_pid $victim)" 2>/dev/null; }
 for job in $(seq 10); do
     printf 'input: /text\nsplit: 2M\nmap: @identity\n' >"$job.job"
     cp "$job.job" mnt/jobs/ || fail "submit: $(cat mnt/jobs/last-error)"
     timeout 120 cat "mnt/jobs/$job/wait" >said && grep -q '^done' said || fail "$(cat said "mnt/jobs/$job/error")"
     cat "mnt/jobs/$job/out"/part-* | cmp - text || fail "the result of job $job"
-    gone && exit 0
+    grep -q 'damaged gid=0' "n$victim.log" || continue
+    wait_for 60 grep -q 'repaired gid=0' "n$victim.log" || fail "n$victim is not repaired"
+    exit 0
 done
 fail "n$victim has not noticed the damage"

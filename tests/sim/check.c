@@ -91,6 +91,7 @@ static void check_progress(struct sim_node *sn, uint32_t gid, const struct raft_
     CHECK(s, st->term > seen->term || seen->vote == RAFT_NONE || st->vote == seen->vote,
           "node %u, group %u: takes its vote of term %" G_GUINT64_FORMAT " back", sn->id, gid,
           st->term);
+    sn->promised[gid].flushed = MAX(sn->promised[gid].flushed, st->first - 1);
     *seen = (struct seen){st->term,
                           st->vote,
                           st->commit,
@@ -106,7 +107,8 @@ static bool may_be_suspect(struct sim_node *sn)
     struct raft_status st;
     for (unsigned gid = 0; gid <= sn->sim->profile.groups; gid++)
         if (sim_has_replica(sn->sim, sn->id, gid) &&
-            (!node_group_status(sn->node, gid, &st) || st.suspect))
+            (!node_group_status(sn->node, gid, &st) || st.suspect ||
+             node_group(sn->node, gid)->halted))
             return true;
     return false;
 }
@@ -114,18 +116,18 @@ static bool may_be_suspect(struct sim_node *sn)
 /* While it runs it may find out what it forgot; no late message may make it believe that. */
 static void check_suspicion(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
 {
-    CHECK(sn->sim, !st->suspect || sn->damaged || sn->dropped[gid] || sn->wiped,
+    CHECK(sn->sim, !st->suspect || sn->damaged || sn->dropped[gid] || sn->forgot[gid] || sn->wiped,
           "node %u, group %u: is suspect, and was not damaged", sn->id, gid);
 }
 
-/* As after a start with a damaged store. */
+static void check_promises(struct sim_node *sn, uint32_t gid, const struct raft_status *st);
+
+/* As after a start. */
 static void note_rebuilt(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
 {
-    CHECK(sn->sim, st->suspect || st->applied == sn->seen[gid].applied,
-          "node %u, group %u: has discarded its store, and is not suspect", sn->id, gid);
     sn->rebuilt[gid] = false;
     sn->seen[gid] = (struct seen){.term = sn->seen[gid].term, .vote = sn->seen[gid].vote};
-    sn->promised[gid] = (struct promises){.erased = true};
+    check_promises(sn, gid, st);
     if (gid > 0)
         return;
     sn->from_snapshot = false;
@@ -138,6 +140,10 @@ static void check_group(struct sim_node *sn, uint32_t gid, const struct raft_sta
         note_rebuilt(sn, gid, st);
     bool commits = st->commit > sn->seen[gid].commit;
     check_suspicion(sn, gid, st);
+    if (node_group(sn->node, gid)->stateless) { /* it does not know the members */
+        CHECK(sn->sim, st->role == RAFT_FOLLOWER, "node %u campaigns without a state", sn->id);
+        return;
+    }
     if (st->suspect && gid > 0) /* it may have been opened long after the start */
         sn->promised[gid] = (struct promises){.erased = true};
     if (gid == 0)
@@ -292,6 +298,10 @@ static void check_promises(struct sim_node *sn, uint32_t gid, const struct raft_
     if (st->suspect) { /* what it promised it may have forgotten, and it says so */
         s->counters.suspects++;
         *p = (struct promises){.erased = true};
+    }
+    if (st->last < p->ack && p->ack <= p->flushed && (sn->damaged || sn->tables.present)) {
+        p->ack = st->last;
+        p->erased = sn->forgot[gid] = true;
     }
     CHECK(s, st->term >= MAX(p->vote_term, p->ack_term),
           "node %u, group %u: starts in term %" G_GUINT64_FORMAT ", it voted in %" G_GUINT64_FORMAT
@@ -474,8 +484,8 @@ static bool group_settled(struct sim *s, uint32_t gid)
         if (!has_replica(s, sn, gid))
             continue;
         if (!sn->node || !node_group_status(sn->node, gid, &st) || st.suspect ||
-            st.applied < s->check->groups[gid].applied->len || st.last != st.applied ||
-            st.applied == 0 || (applied > 0 && st.applied != applied))
+            node_group(sn->node, gid)->halted || st.applied < s->check->groups[gid].applied->len ||
+            st.last != st.applied || st.applied == 0 || (applied > 0 && st.applied != applied))
             return false;
         applied = st.applied;
     }

@@ -253,6 +253,10 @@ static void not_done(struct sim_client *k, struct client_request *r, unsigned st
         learn_leader(k, r, 0);
         again(k, r);
         return;
+    case ERR_CORRUPT:
+        CHECK(s, s->profile.tables, "client %u: CORRUPT", k->id);
+        again(k, r);
+        return;
     case ERR_BUSY:
     case ERR_NO_SPACE:
     case ERR_STOPPED:

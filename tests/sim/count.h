@@ -42,6 +42,13 @@
     X(partitions, "partitions")                                                                    \
     X(logs_damaged, "logs-damaged")                                                                \
     X(states_damaged, "states-damaged")                                                            \
+    X(majorities_damaged, "majorities-with-damaged-stores")                                        \
+    X(halts, "replicas-halted")                                                                    \
+    X(damaged_hand_overs, "hand-overs-of-damaged-leaders")                                         \
+    X(refills, "refills")                                                                          \
+    X(refills_by_followers, "refills-by-followers")                                                \
+    RARE(copies_rejected, "damaged-states-rejected")                                               \
+    RARE(read_errors_passed, "read-errors-passed")                                                 \
     X(suspects, "starts-suspect")                                                                  \
     X(torn_sectors, "torn-sectors")                                                                \
     X(frames_split, "raft-frames-split")                                                           \

@@ -185,6 +185,8 @@ void fault_draw(struct sim *s)
     p->scrub = s->features & SIM_SEED_SCRUB;
     s->scrub_period_s = p->scrub;
     p->levels = s->features & SIM_SEED_LEVELS;
+    p->tables = s->features & SIM_SEED_TABLES && !p->members &&
+                !(s->options.seed & (SIM_SEED_WRITEBACK | SIM_SEED_SNAPSHOTS));
     if (s->features & SIM_SEED_KEEPERS)
         draw_keepers(s, p);
     mounts_draw(s);

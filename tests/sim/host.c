@@ -92,6 +92,7 @@ static void env_log(void *ctx, int level, const char *text)
     trace_line(sn->sim, "n%u %s", sn->id, text);
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
     rot_logged(sn, text);
+    tables_logged(sn, text);
     healing_log(sn, text);
     archive_node_said(sn, text);
     struct sim_counters *c = &sn->sim->counters;

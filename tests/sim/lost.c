@@ -25,7 +25,15 @@ struct question {
 static bool is_lost(const struct sim *s, unsigned id)
 {
     const struct sim_node *sn = &s->nodes[id - 1];
-    return sn->damaged || sn->wiped || sn->rot.present;
+    return sn->damaged || sn->wiped || sn->rot.present || sn->tables.present;
+}
+
+bool lost_any(const struct sim *s)
+{
+    for (unsigned id = 1; id <= s->n; id++)
+        if (is_lost(s, id) && !host_is_gone(&s->nodes[id - 1]))
+            return true;
+    return false;
 }
 
 /* With some of what is pending done. */

@@ -220,6 +220,8 @@ static int run_many(const struct options *o, bool counted)
             kind = 0;
         if (o->covers && i % 15 == 0)
             kind |= SIM_SEED_SCRUB;
+        if (o->covers && i % 10 == 2)
+            kind |= SIM_SEED_TABLES;
         if (o->covers && i % 3 == 1)
             kind |= SIM_SEED_ARCHIVE;
         run(seed_of(o, i) | kind, (unsigned)o->nodes);

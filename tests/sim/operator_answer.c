@@ -342,8 +342,10 @@ static void on_pieces(struct sim_operator *o, struct task *t, const struct msg_c
             ask_next(o, t);
         return;
     }
-    CHECK(s, m->status == 0 || m->status == ERR_NOT_FOUND, "a check is answered %s",
-          err_name(m->status));
+    CHECK(s,
+          m->status == 0 || m->status == ERR_NOT_FOUND ||
+              (m->status == ERR_CORRUPT && s->profile.tables),
+          "a check is answered %s", err_name(m->status));
     for (uint32_t i = 0; m->status == 0 && i < m->n_pieces; i++) {
         const struct check_piece *p = &m->pieces[i];
         h = hash_bytes(hash_u64(hash_u64(hash_u64(h, p->hash), p->rows), p->bytes), p->at);

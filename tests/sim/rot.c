@@ -148,17 +148,16 @@ void rot_logged(struct sim_node *sn, const char *text)
     s->counters.scrubs += strstr(text, "scrub-end ") != NULL;
     s->counters.scrub_hand_overs += strstr(text, "the scrub found this replica damaged") != NULL;
     if (sscanf(text, "scrub-damaged gid=%u node=%u", &gid, &node) == 2 && node != 0)
-        CHECK(s, sim_node(s, node)->had_rot[gid], "the scrub blames node %u in group %u", node,
-              gid);
+        CHECK(s, sim_node(s, node)->had_rot[gid] || sim_node(s, node)->tables.ever >> gid & 1,
+              "the scrub blames node %u in group %u", node, gid);
     if (g_str_has_prefix(text, "scrub-start "))
         sim_post_node(sn, EVENT_NEW(struct event, skip_run), MS(50));
     if (g_str_has_prefix(text, "scrub-repair gid="))
         maybe_crash(sn);
-    if (sscanf(text, "rebuild gid=%u:", &gid) != 1)
+    if (sscanf(text, "discard gid=%u:", &gid) != 1)
         return;
     CHECK(s, sn->rot.present && sn->rot.gid == gid, "node %u discards a good replica of group %u",
           sn->id, gid);
-    sn->damaged = sn->rebuilt[gid] = true;
     s->counters.rebuilds++;
     s->counters.rebuilds_in_faults += !s->quiet;
     maybe_crash(sn);

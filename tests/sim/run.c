@@ -70,6 +70,7 @@ struct sim *sim_create(const struct sim_options *o)
     wide_init(s);
     operators_init(s);
     rot_init(s);
+    tables_init(s);
     arranger_init(s);
     taker_init(s);
     healing_init(s);
@@ -153,6 +154,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     sim_step(s, s->profile.fault_time);
     fault_heal(s);
     sim_step(s, s->outage_until);
+    tables_last(s);
     clients_last_ops(s);
     operators_last(s);
     arranger_last(s);

@@ -58,6 +58,9 @@
 /* With this one reads of the stores miss their caches (cold.c). */
 #define SIM_SEED_COLD (UINT64_C(1) << 48)
 
+/* With this one state stores are damaged, on several nodes at once (tables.c). */
+#define SIM_SEED_TABLES (UINT64_C(1) << 51)
+
 /* With this one, and several groups, nodes that stay down are healed (healing.h). */
 #define SIM_SEED_HEALING (UINT64_C(1) << 52)
 
@@ -122,6 +125,7 @@ struct profile {
     bool levels;            /* nodes are upgraded */
     bool keepers;           /* clients keep what was promised to them */
     bool scrub;             /* the nodes scrub, and stores go bad */
+    bool tables;            /* stores are damaged, also on most nodes at once */
     bool moments;           /* are taken */
     unsigned units;         /* for them; 1 or 2: which objects have several cells in one */
     unsigned wide;          /* per thousand requests: over many shards */
@@ -144,6 +148,7 @@ struct promises {
     raft_term vote_term, ack_term; /* of the newest vote; of the newest acknowledgements */
     raft_id vote;
     raft_index ack; /* the highest one of ack_term */
+    raft_index flushed; /* up to here entries were committed, and may be in the store alone */
     bool erased;    /* by damage: the leader may still count on earlier ones */
 };
 
@@ -160,6 +165,15 @@ struct rot {
     bool present;
     uint32_t gid;
     unsigned unit; /* of the scrub */
+};
+
+/* Of a node's replica of the group sim.tables_gid (tables.c). */
+struct bad_tables {
+    bool present;    /* it was damaged, and is not repaired yet */
+    uint32_t ever;   /* bits: groups in which that has happened */
+    unsigned one_in; /* so many rows cannot be read; 0: none */
+    uint64_t salt;
+    bool copy_is_bad, copy_failed; /* the state that it receives; a read of that has shown it */
 };
 
 /* What a node has sent to others, lost or not. */
@@ -215,6 +229,8 @@ struct sim_node {
     struct store_mem_disk *mem;
     struct store_maker *mem_stores, *stores;
     struct state_store *open[SIM_GROUPS]; /* by gid */
+    bool checking;                        /* a checker reads them, and sees no damage */
+    struct bad_tables tables;
     struct rot rot;
     bool had_rot[SIM_GROUPS];
     bool rebuilt[SIM_GROUPS]; /* the replica was rebuilt, and was not looked at since */
@@ -244,6 +260,7 @@ struct sim_node {
     struct traffic traffic;
     struct promises promised[SIM_GROUPS];
     struct seen seen[SIM_GROUPS];
+    bool forgot[SIM_GROUPS];    /* entries that were in its lost store alone: it may be suspect */
     bool dropped[SIM_GROUPS];   /* the group lived elsewhere for a time: it may be suspect */
     uint64_t state[SIM_GROUPS]; /* hash of the store's rows */
     bool conf_known;            /* what is in force was compared for seen first .. last */
@@ -257,7 +274,8 @@ struct sim {
     struct profile profile;
     struct rng rng; /* faults and everything else */
     struct rng net_rng, disk_rng, client_rng;
-    struct rng rot_rng;
+    struct rng rot_rng, tables_rng;
+    uint32_t tables_gid;     /* the group whose stores were damaged last */
     uint64_t scrub_period_s; /* of nodes that start */
     struct rng reads_rng; /* of what was added later: older seeds stay as they are */
     uint64_t now;         /* ns */
@@ -452,6 +470,15 @@ void rot_store_gone(struct sim_node *sn, const char *dir); /* it was replaced or
 void rot_logged(struct sim_node *sn, const char *text);
 void rot_last(struct sim *s); /* in peace: the scrub repairs what is left, and is turned off */
 
+/* --- tables.c --- */
+
+void tables_init(struct sim *s);
+void tables_disk_init(struct sim_node *sn); /* of a new disk */
+bool tables_are_bad(const struct sim_node *sn, uint32_t gid);
+void tables_store_gone(struct sim_node *sn, const char *dir); /* it was replaced or removed */
+void tables_logged(struct sim_node *sn, const char *text);
+void tables_last(struct sim *s); /* in peace: every replica becomes sound in bounded time */
+
 /* --- check_log.c: called by check.c --- */
 
 void check_log_init(struct sim *s);
@@ -512,6 +539,7 @@ void check_conf_said(struct sim *s, unsigned node, const struct msg_members_repl
 
 /* The others go on whatever configuration comes to be in force. */
 bool lost_allows(const struct sim *s, unsigned victim);
+bool lost_any(const struct sim *s);
 bool lost_allows_removal(const struct sim *s, unsigned id);
 /* All others have written down under which incarnation they met it, so they must refuse another.
  * A node that joins later could not know: cluster/node/member/met.h. */

@@ -42,7 +42,9 @@ static int op_get(struct store *s, struct store_view *view, struct bytes key, st
 static int op_write(struct store *s, const struct store_write *w, size_t n)
 {
     struct state_store *st = state_of(s);
+    st->sn->checking = true;
     uint64_t before = check_rows(st->real, w, n);
+    st->sn->checking = false;
     int err = st->real->ops->write(st->real, w, n);
     if (err == 0)
         check_batch(st->sn, st->gid, w, n, before);
@@ -75,7 +77,8 @@ static struct store_iter *op_iter_open(struct store *s, struct store_view *view,
 static int op_verify_tables(struct store *s, struct bytes from, uint64_t bytes_max, struct arena *a,
                             struct bytes *ret_next, uint64_t *ret_bytes)
 {
-    if (rot_in_tables(state_of(s)->sn, state_of(s)->gid))
+    const struct state_store *st = state_of(s);
+    if (rot_in_tables(st->sn, st->gid) || tables_are_bad(st->sn, st->gid))
         return -ERR_CORRUPT;
     *ret_next = BYTES_NONE;
     *ret_bytes = 0;
@@ -222,6 +225,8 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
     static struct store_ops ops;
     struct sim_node *sn = owner_of(m);
     struct store *real;
+    if (g_str_has_suffix(dir, ".recv")) /* only to be verified */
+        return sn->mem_stores->open(sn->mem_stores, dir, ret, msg);
     uint32_t gid = gid_of(dir);
     if (sn->state_bad && strcmp(dir, "/d/groups/0") == 0)
         return errmsg_set(msg, -ERR_CORRUPT, "a file of the store is damaged");
@@ -256,6 +261,7 @@ static int maker_destroy(struct store_maker *m, const char *dir)
 {
     struct store_maker *real = owner_of(m)->mem_stores;
     rot_store_gone(owner_of(m), dir);
+    tables_store_gone(owner_of(m), dir);
     return real->destroy(real, dir);
 }
 
@@ -267,6 +273,8 @@ static int maker_replace(struct store_maker *m, const char *from, const char *to
         sn->state_bad = false;
     rot_store_gone(sn, from);
     rot_store_gone(sn, to);
+    tables_store_gone(sn, from);
+    tables_store_gone(sn, to);
     return sn->mem_stores->replace(sn->mem_stores, from, to);
 }
 
@@ -402,6 +410,7 @@ void state_init(struct sim_node *sn)
     m->maker.free = maker_free;
     sn->stores = &m->maker;
     cold_init(sn);
+    tables_disk_init(sn);
 }
 
 void state_abandon(struct sim_node *sn)

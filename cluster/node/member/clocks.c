@@ -5,6 +5,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
 
 #define MS_NS     INT64_C(1000000)
@@ -174,7 +175,7 @@ static raft_id with_right_clock(const struct group *g)
         const struct raft_progress_view *v = &view[i];
         const struct peer *p = peer_find(n, v->id);
         if (p && is_known(n, p) && !differ(p->clock.distance, n->clocks.distance) && v->voter &&
-            v->caught_up && !v->suspect && !drain_has(n, v->id) &&
+            v->caught_up && !v->suspect && !drain_has(n, v->id) && !refill_is_asking(g, v->id) &&
             (!best || v->match > best->match))
             best = v;
     }

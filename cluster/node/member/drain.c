@@ -3,6 +3,7 @@
 #include "cluster/base/search.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
 
 bool drain_has(const struct node *n, uint32_t id)
@@ -29,13 +30,14 @@ raft_id drain_heir(const struct group *g)
     struct raft_progress_view view[RAFT_MEMBERS_MAX];
     const struct raft_progress_view *best = NULL;
     raft_id to = raft_transfer_choice(g->raft);
-    if (to == RAFT_NONE || !drain_has(g->node, to))
+    if (to == RAFT_NONE || (!drain_has(g->node, to) && !refill_is_asking(g, to)))
         return to;
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     for (unsigned i = 0; i < count; i++) {
         const struct raft_progress_view *v = &view[i];
         if (v->voter && v->caught_up && !v->suspect && v->id != g->node->config.id &&
-            !drain_has(g->node, v->id) && (!best || v->match > best->match))
+            !drain_has(g->node, v->id) && !refill_is_asking(g, v->id) &&
+            (!best || v->match > best->match))
             best = v;
     }
     return best ? best->id : to;
@@ -47,7 +49,8 @@ static void drain_hand_over(struct group *g)
     if (!group_is_leader(g) || group_hands_over(g))
         return;
     raft_id to = drain_heir(g);
-    if (to == RAFT_NONE || drain_has(n, to) || raft_transfer(g->raft, to) < 0)
+    if (to == RAFT_NONE || drain_has(n, to) || refill_is_asking(g, to) ||
+        raft_transfer(g->raft, to) < 0)
         return;
     group_touch(g);
     node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"this node is drained\"", g->gid, to);

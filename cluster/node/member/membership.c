@@ -9,7 +9,6 @@
 #include "cluster/node/member/level.h"
 #include "cluster/node/member/met.h"
 #include "cluster/node/member/revoke.h"
-#include "cluster/node/replica/damage.h"
 
 /* --- configurations --------------------------------------------------------------------------- */
 
@@ -179,7 +178,7 @@ void membership_applied(struct group *g)
     else if (err == -ERR_WRONG_CLUSTER)
         membership_end_as(g->node, met_anew_text(&g->node->memory, g->node->config.id));
     else if (err < 0)
-        group_fatal(g, err, "group %u: follow the membership", g->gid);
+        node_fatal(g->node, err, "group %u: follow the membership", g->gid);
     member_change_poll(g);
 }
 

@@ -39,11 +39,11 @@ static bool is_busy(const struct group *g)
            g->sends->len > 0;
 }
 
-/* The replica leads nothing. One that a full disk paused (store_full.h) may still take itself for
- * the leader, so its role says nothing. */
+/* The replica leads nothing. One that a full disk paused (store_full.h), or that has halted, may
+ * still take itself for the leader, so its role says nothing. */
 static bool is_idle(const struct group *g)
 {
-    return g->paused ? g->store_full : g->role != RAFT_LEADER;
+    return g->paused ? g->store_full || (g->halted && !g->rebuild) : g->role != RAFT_LEADER;
 }
 
 static bool is_left_behind(const struct group *g)
@@ -66,7 +66,8 @@ static void forget_log(struct group *g)
     node_log(n, LOG_INFO, "drop gid=%u: the group lives elsewhere", g->gid);
     group_fail_requests(g, -ERR_NOT_LEADER);
     g->paused = true;
-    g->store_full = false; /* else the replica would speak again when the disk has room */
+    g->store_full = g->halted = false; /* else the replica would speak, or log, again */
+    damage_forget(g);
     wal_suspect(n->wal, g->gid, s.term, s.vote, 0, 0, 0);
     node_log_ticket(n, g, 0);
     replicas_remember(
@@ -125,7 +126,8 @@ static void replica_drop_work(struct store_job *j)
     struct replica_drop *d = container_of(j, struct replica_drop, job);
     struct store_maker *stores = d->node->env.stores;
     struct store *store = TAKE(d->store);
-    store->ops->close(store);               /* waits for what it does in the background */
+    if (store)
+        store->ops->close(store);           /* waits for what it does in the background */
     (void)!stores->destroy(stores, d->dir); /* if that fails, the next start tries again */
 }
 
@@ -162,8 +164,7 @@ void replica_drop_tick(struct node *n)
     if (!replica_is_unused(g))
         return;
     d->dir = g_strdup(g->dir);
-    kv_detach(g->kv);
-    d->store = TAKE(g->store);
+    d->store = group_detach_store(g);
     damage_clean(g);
     table_remove(n, g);
     group_destroy(g);

@@ -73,7 +73,7 @@ static int replica_make(struct node *n, const struct kv_group *row, const struct
                         struct errmsg *msg)
 {
     struct group *g = NULL;
-    int err = group_open(n, row->gid, logged(rec, row->gid), &g, msg);
+    int err = group_open(n, row->gid, logged(rec, row->gid), NULL, &g, msg);
     if (err == 0)
         table_add(n, g);
     return err;

@@ -83,6 +83,14 @@ static void checkpoint_make_work(struct store_job *j)
         c->err = -ERR_IO;
 }
 
+static void checkpoint_failed(struct group *g, int err, const char *why)
+{
+    g_autofree char *what = g_strdup_printf("a checkpoint (%s)", why);
+    if (!damage_shows(err))
+        node_fatal(g->node, err, "group %u: %s of %s", g->gid, what, g->dir);
+    damage_found(g, err, what);
+}
+
 static void checkpoint_make_done(struct store_job *j)
 {
     struct checkpoint *c = container_of(j, struct checkpoint, job);
@@ -97,7 +105,7 @@ static void checkpoint_make_done(struct store_job *j)
     if (c->err == -ERR_NO_SPACE)
         store_full_flush_failed(g); /* a checkpoint flushes, too */
     else if (c->err < 0)
-        group_fatal(g, c->err, "group %u: checkpoint to %s: %s", g->gid, c->dir, c->msg.text);
+        checkpoint_failed(g, c->err, c->msg.text);
     const struct raft_conf *conf = c->err == 0 ? raft_conf_at(g->raft, c->index) : NULL;
     if (conf)
         c->conf = *conf;
@@ -139,14 +147,14 @@ static struct checkpoint *checkpoint_begin(struct group *g)
 
 /* --- users ------------------------------------------------------------------------------------ */
 
-struct checkpoint *checkpoint_take(struct group *g)
+struct checkpoint *checkpoint_take(struct group *g, raft_index least)
 {
     struct checkpoint *c = g->checkpoint;
     /* The entries after the checkpoint must still be in the log. */
-    if (!c || c->err < 0 || !compact_log_reaches(g, c->index)) {
+    if (!c || c->err < 0 || c->index < least || !compact_log_reaches(g, c->index)) {
         int err = kv_settle(g->kv);
         if (err < 0 && err != -ERR_NO_SPACE)
-            group_fatal(g, err, "group %u: write what was applied to %s", g->gid, g->dir);
+            checkpoint_failed(g, err, "write what was applied");
         c = g->checkpoint = checkpoint_begin(g);
     }
     c->users++;

@@ -38,8 +38,9 @@ struct checkpoint {
     uint64_t size;
 };
 
-/* Returns the checkpoint to send now, which may not be made yet. Begins a new one if need be. */
-struct checkpoint *checkpoint_take(struct group *g);
+/* Returns the checkpoint to send now, which may not be made yet. Begins a new one if need be.
+ * It holds at least the entry `least`, which is applied. */
+struct checkpoint *checkpoint_take(struct group *g, raft_index least);
 void checkpoint_drop(struct checkpoint *c); /* when the node ends its files stay */
 /* Is one being made? Then the store must stay open. */
 bool checkpoint_busy(const struct group *g);

@@ -3,6 +3,7 @@
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/upkeep.h"
@@ -40,7 +41,7 @@ void compact_applied(struct group *g, uint64_t payload)
 
 static bool flush_due(const struct group *g)
 {
-    if (g->flushing || g->store_full || !space_for_flush(g->node))
+    if (g->flushing || g->halted || g->store_full || !space_for_flush(g->node))
         return false;
     return (g->flush_wanted && g->applied > g->flushed) ||
            g->bytes_applied - g->bytes_flushed >= upkeep_flush_bytes(g);
@@ -122,8 +123,10 @@ static void flush_finish(struct group *g)
         store_full_flush_failed(g);
         return;
     }
-    if (g->flush_err < 0)
-        group_fatal(g, g->flush_err, "group %u: flush the state store in %s", g->gid, g->dir);
+    if (g->flush_err < 0) {
+        damage_halt(g, g->flush_err, "a flush");
+        return;
+    }
     g->flushed = g->flush_index;
     if (g->flushed == 0)
         return;
@@ -148,11 +151,14 @@ void compact_poll(struct group *g)
         flush_finish(g);
 }
 
-/* The entries that are not applied. NULL: there are none, or not all of them are durable. */
+/* The entries that are not applied; of a halted replica, all that it needs. NULL: there are none, or
+ * not all of them are durable. */
 static const struct raft_entry *tail_of(const struct group *g, unsigned *ret_n)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
+    if (g->halted)
+        return raft_entries(g->raft, g->log_start + 1, s.last, UINT64_MAX, ret_n);
     return s.persisted < s.last ? NULL
                                 : raft_entries(g->raft, g->applied + 1, s.last, UINT64_MAX, ret_n);
 }
@@ -174,15 +180,19 @@ void compact_log_again(struct group *g)
     struct node *n = g->node;
     unsigned count;
     const struct raft_entry *e = tail_of(g, &count);
-    if (!e || g->paused || g->starting || g->flushing || g->applied > g->flushed)
+    if (!g->halted && (!e || g->paused || g->starting || g->flushing || g->applied > g->flushed))
         return;
     /* If such entries are half of the log already, they would be written round and round. */
     if (n->n_logged < n->logged_again || wal_bytes(n->wal) < 2 * tail_bytes(n))
         return;
-    wal_join(n->wal); /* they may have been acknowledged */
-    wal_start(n->wal, g->gid, g->applied, g->applied_term, g->applied_time, true);
-    group_log_entries(g, e, count);
-    wal_joined(n->wal);
+    if (g->halted) {
+        rebuild_log_again(g);
+    } else {
+        wal_join(n->wal); /* they may have been acknowledged */
+        wal_start(n->wal, g->gid, g->applied, g->applied_term, g->applied_time, true);
+        group_log_entries(g, e, count);
+        wal_joined(n->wal);
+    }
     n->logged_again = n->n_logged + n->log_busy + 1;
 }
 

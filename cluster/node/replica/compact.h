@@ -24,7 +24,7 @@ bool compact_has_work(const struct group *g);
 void compact_reopened(struct group *g);
 /* Logs the entries that are not applied once more, so that old segments can go. For a group that
  * keeps these alive though all that it has applied is flushed: without a majority it can never cut
- * off what it could not commit. */
+ * off what it could not commit. Also for a halted one (rebuild.h), which flushes nothing. */
 void compact_log_again(struct group *g);
 /* About how many bytes of the group's log come after this entry: what a member lacks that has the
  * log up to it. Extrapolated where the log does not reach back so far. */

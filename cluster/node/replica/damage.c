@@ -3,21 +3,25 @@
 #include "cluster/node/link/incarnations.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/replicas.h"
+#include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/refill.h"
+#include "cluster/node/replica/snapshot.h"
 
-static const char *aside_of(const struct group *g)
+static char *aside_of(const struct group *g)
 {
-    return arena_printf(&g->node->memory, "%s.damaged", g->dir);
+    return g_strdup_printf("%s.damaged", g->dir);
 }
 
-static const char *note_of(const struct group *g)
+static char *note_of(const struct group *g)
 {
-    return arena_printf(&g->node->memory, "%s.unreadable", g->dir);
+    return g_strdup_printf("%s.unreadable", g->dir);
 }
 
 static int sync_names(struct node *n)
 {
     struct disk *d = n->env.disk;
-    return d->ops->sync_dir(d, arena_printf(&n->memory, "%s/groups", n->config.data_dir));
+    g_autofree char *dir = g_strdup_printf("%s/groups", n->config.data_dir);
+    return d->ops->sync_dir(d, dir);
 }
 
 static bool is_there(struct disk *d, const char *path)
@@ -92,53 +96,121 @@ static int damage_refuse(const struct group *g, const char *what, struct errmsg 
 
 /* --- the state store -------------------------------------------------------------------------- */
 
-bool damage_noted(const struct group *g)
+bool damage_shows(int err)
 {
-    return is_there(g->node->env.disk, note_of(g));
+    return err == -ERR_CORRUPT || err == -ERR_IO;
 }
 
-static void damage_note(const struct group *g)
+/* Earlier releases refuse to start the only replica if it has a note. */
+static void write_note(const struct group *g)
 {
     struct disk *d = g->node->env.disk;
     struct disk_file *f;
-    if (d->ops->open(d, note_of(g), DISK_CREATE, &f) < 0)
+    g_autofree char *note = note_of(g);
+    if (damage_is_alone(g) || d->ops->open(d, note, DISK_CREATE, &f) < 0)
         return; /* the next read of that part finds the damage again */
     d->ops->close(f);
     (void)!sync_names(g->node);
 }
 
-int damage_put_aside(struct group *g)
+void damage_found(struct group *g, int err, const char *what)
 {
-    struct node *n = g->node;
-    struct store_maker *stores = n->env.stores;
-    struct disk *d = n->env.disk;
-    const char *aside = aside_of(g);
-    group_close_state(g);
+    if (g->damaged || g->halted)
+        return;
+    g->damaged = true;
+    node_log(g->node, LOG_ERROR, "damaged gid=%u: the state store in %s failed in %s: %s; %s",
+             g->gid, g->dir, what, err_text(err),
+             damage_is_alone(g) ? "it is the only replica, so what cannot be read gives an error"
+                                : "it keeps its log and its vote, and asks the others for a state");
+    write_note(g);
+    if (!g->paused)
+        snapshot_recv_drop(g); /* that would keep files of this store */
+}
+
+int damage_read_failed(struct group *g, int err)
+{
+    if (!damage_shows(err))
+        return err;
+    damage_found(g, err, "a read");
+    return !group_is_leader(g) || refill_expects_heir(g) ? -ERR_BUSY : err;
+}
+
+void damage_halt(struct group *g, int err, const char *what)
+{
+    if (!damage_shows(err) || damage_is_alone(g))
+        node_fatal(g->node, err, "group %u: the state store in %s failed in %s", g->gid, g->dir,
+                   what);
+    damage_found(g, err, what);
+    node_log(g->node, LOG_ERROR,
+             "halted gid=%u: %s failed; it is silent until it has a sound state", g->gid, what);
+    rebuild_halt(g);
+}
+
+void damage_forget(struct group *g)
+{
+    struct disk *d = g->node->env.disk;
+    g_autofree char *note = note_of(g);
+    g->damaged = false;
+    if (d->ops->remove(d, note) == 0) /* a note that stays costs a refill, and no more */
+        (void)!sync_names(g->node);
+}
+
+void damage_recall(struct group *g, bool known)
+{
+    g_autofree char *note = note_of(g);
+    if (!known && !is_there(g->node->env.disk, note))
+        return;
+    if (g->applied == 0) {
+        damage_forget(g); /* that was another store */
+        return;
+    }
+    g->damaged = true;
+    node_log(g->node, LOG_ERROR, "damaged gid=%u: a part of its state store could not be read",
+             g->gid);
+}
+
+int damage_put_aside(const struct group *g)
+{
+    struct store_maker *stores = g->node->env.stores;
+    g_autofree char *aside = aside_of(g);
     int err = stores->destroy(stores, aside);
     if (err == 0)
         err = stores->replace(stores, g->dir, aside);
-    if (err == 0 || err == -ERR_NOT_FOUND)
-        err = d->ops->remove(d, note_of(g));
-    return err == 0 || err == -ERR_NOT_FOUND ? sync_names(g->node) : err;
+    return err == -ERR_NOT_FOUND ? 0 : err;
 }
 
 int damage_drop_store(struct group *g, struct errmsg *msg)
 {
-    struct node *n = g->node;
-    struct errmsg what = *msg;
-    if (!what.text[0])
-        (void)errmsg_set(&what, -ERR_CORRUPT, "a part of its state store could not be read");
+    const struct errmsg what = *msg;
     if (damage_is_alone(g))
         return damage_refuse(g, what.text, msg);
     int err = damage_put_aside(g);
     if (err < 0)
         return errmsg_set(msg, err, "put %s aside: %s", g->dir, err_text(err));
-    node_log(n, LOG_ERROR,
-             "damaged gid=%u: the state store is not readable (%s); it is put aside as %s, and "
-             "filled again from the log, or else from the other members",
-             g->gid, what.text, aside_of(g));
+    node_log(g->node, LOG_ERROR,
+             "damaged gid=%u: the state store is not readable (%s); it is put aside as %s.damaged, "
+             "and filled again from the log, or else from the other members",
+             g->gid, what.text, g->dir);
     g->store_dropped = true;
     return group_open_state(g, msg);
+}
+
+/* The log is whole, but entries before its start are in no store. */
+static int judge_store(struct group *g, const struct wal_group *w, struct errmsg *msg)
+{
+    if (!w || g->applied >= w->start_index)
+        return 0;
+    g_autofree char *what = g_strdup_printf(
+        "its state store is %s, and its log begins at entry %" G_GUINT64_FORMAT,
+        g->store_dropped ? "damaged" : "older than the start of its log", w->start_index + 1);
+    if (damage_is_alone(g))
+        return damage_refuse(g, what, msg);
+    g->damaged = g->stateless = true;
+    node_log(g->node, LOG_ERROR,
+             "damaged gid=%u: %s; it keeps its log and its vote, and is silent until another "
+             "member has sent it a state",
+             g->gid, what);
+    return 0;
 }
 
 /* --- the log ---------------------------------------------------------------------------------- */
@@ -178,11 +250,6 @@ static const char *doubt(const struct group *g, const struct wal_group *w)
         return "it has been in contact with other members, but its log is gone";
     if (!w && g->applied > 0)
         return "there is applied state, but no log of it";
-    if (w && g->applied < w->start_index)
-        return arena_printf(&g->node->memory,
-                            "its state store is %s, and its log begins at entry %" G_GUINT64_FORMAT,
-                            g->store_dropped ? "damaged" : "older than the start of its log",
-                            w->start_index + 1);
     return NULL;
 }
 
@@ -205,7 +272,7 @@ int damage_judge(struct group *g, const struct wal_group **w, struct wal_group *
     const char *what = doubt(g, *w);
     *ret_marked = false;
     if (!what)
-        return 0;
+        return judge_store(g, *w, msg);
     if (damage_is_alone(g))
         return damage_refuse(g, what, msg);
     int err = g->gid == 0 && n->log_lost ? note_lost(n) : 0;
@@ -276,16 +343,17 @@ void damage_repaired(struct group *g)
     damage_clean_later(g);
 }
 
-void damage_clean(struct group *g)
+void damage_clean(const struct group *g)
 {
     struct store_maker *stores = g->node->env.stores;
-    (void)!stores->destroy(stores, aside_of(g));
+    g_autofree char *aside = aside_of(g);
+    (void)!stores->destroy(stores, aside);
 }
 
 struct cleaning {
     struct store_job job;
     struct node *node;
-    const char *dir;
+    char *dir;
 };
 
 static void cleaning_work(struct store_job *j)
@@ -299,6 +367,7 @@ static void cleaning_done(struct store_job *j)
 {
     struct cleaning *c = container_of(j, struct cleaning, job);
     c->node->n_cleaning--;
+    g_free(c->dir);
     g_free(c);
 }
 
@@ -309,16 +378,4 @@ void damage_clean_later(struct group *g)
     *c = (struct cleaning){{.work = cleaning_work, .done = cleaning_done}, n, aside_of(g)};
     n->n_cleaning++;
     n->env.stores->submit(n->env.stores, &c->job);
-}
-
-NORETURN void group_fatal(struct group *g, int err, const char *fmt, ...)
-{
-    char what[600];
-    va_list ap;
-    va_start(ap, fmt);
-    g_vsnprintf(what, sizeof(what), fmt, ap);
-    va_end(ap);
-    if (err == -ERR_CORRUPT && !damage_is_alone(g))
-        damage_note(g);
-    node_fatal(g->node, err, "%s", what);
 }

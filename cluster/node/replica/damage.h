@@ -3,14 +3,15 @@
  * damage.h - replicas that find their log or their state store damaged, or one of them gone, and
  * repair themselves from their peers (why it is safe: cluster/raft/repair.c).
  *
- *   the log is damaged, or gone though the replica is known to have lived, or begins only after the
- *   last entry that the store has
+ *   the log is damaged, or gone though the replica is known to have lived
  *       -> the replica is suspect. It keeps what it has applied, for that is committed, drops its
  *          log, and starts with a mark in the log that outlives crashes (wal_suspect)
- *   the store is unreadable
+ *   the store cannot be opened
  *       -> the store is put aside (`<dir>.damaged`) and begins empty. A log that reaches back to
- *          its first entry fills it again; nothing that was promised is lost, and the replica goes
- *          on as ever. With a shorter log the replica is suspect, and a snapshot fills the store
+ *          its first entry fills it again
+ *   the store does not reach the start of the log
+ *       -> the replica has forgotten no promise, so it keeps log and vote, and a suspect's mark if
+ *          it has one. But it does not know the members, so it halts until it is refilled (refill.h)
  *   neither peers nor another voter are known, so nobody could repair the replica
  *       -> the start is refused, and nothing is touched
  *
@@ -25,9 +26,13 @@
  * other groups may have had a replica here (replica_drop.h), so the log then gets a mark for each
  * of them. From then on, a group that the log does not know is a new one.
  *
- * The store is read in parts as they are needed, so its damage may show while the node runs. Then
- * the process ends, and a note (`<dir>.unreadable`) tells the next start to put the store aside.
- * Damage that the scrub finds is repaired while the process goes on (rebuild.h).
+ * A store may be flushed ahead of a slow log, and the core acknowledges those entries, too. They were
+ * applied, and so committed without that, and their loss with the store breaks no promise that counted.
+ *
+ * The store is read in parts as they are needed, so its damage may show while the node runs. The
+ * replica is `damaged` then. It keeps its store, works as far as that allows, and asks to be refilled.
+ * A note (`<dir>.unreadable`) tells the next start. The only replica ends the process if it cannot
+ * apply or flush.
  *
  * If a crash interrupts these steps, the next start comes to the same result: a store that is gone
  * counts as damaged, and the marks are durable before a replica acts.
@@ -40,18 +45,33 @@
  * rec. */
 void damage_mark(struct node *n, struct wal_recovery *rec);
 
-/* The store cannot be read, as msg says (or the note). Puts it aside and opens an empty one.
- * -ERR_CORRUPT with text: refused. */
+/* Is this error of a store one of reading or of a checksum? */
+bool damage_shows(int err);
+/* The store is damaged, as `what` ("a read") has shown. Every finding ends here. It touches neither
+ * core nor store, so it may be called anywhere on the node's thread. */
+void damage_found(struct group *g, int err, const char *what);
+/* A request's read gave `err`, which may be any result. Returns what to answer: for damage -ERR_BUSY,
+ * if another replica is going to serve the request. */
+NODISCARD int damage_read_failed(struct group *g, int err);
+/* The replica cannot go on with this store, and halts. The process ends if the error is of another
+ * kind, or if this is the only replica. */
+void damage_halt(struct group *g, int err, const char *what);
+/* The store is sound again, or is another one. */
+void damage_forget(struct group *g);
+/* The store was just opened: is it known or noted as damaged? */
+void damage_recall(struct group *g, bool known);
+
+/* The store cannot be opened, as msg says. Puts it aside and opens an empty one. -ERR_CORRUPT with
+ * text: refused. */
 NODISCARD int damage_drop_store(struct group *g, struct errmsg *msg);
-bool damage_noted(const struct group *g);
-/* Closes the store and renames it to `<dir>.damaged`, durably. */
-NODISCARD int damage_put_aside(struct group *g);
+/* (job) Renames the closed store to `<dir>.damaged`, durably. */
+NODISCARD int damage_put_aside(const struct group *g);
 /* Is there no other node that could repair the replica, as far as is known? */
 bool damage_is_alone(const struct group *g);
 
-/* The store is open: do store and log cover all that may have been promised? If not, *w becomes
- * *anew, a suspect without entries, unless damage_mark has made it one. *ret_marked: its mark was
- * queued now. -ERR_CORRUPT: refused. */
+/* The store is open: does the log cover all that may have been promised? If not, *w becomes *anew, a
+ * suspect without entries, unless damage_mark has made it one. *ret_marked: its mark was queued now.
+ * Sets g->stateless. -ERR_CORRUPT: refused. */
 NODISCARD int damage_judge(struct group *g, const struct wal_group **w, struct wal_group *anew,
                            bool *ret_marked, struct errmsg *msg);
 
@@ -60,12 +80,9 @@ NODISCARD int damage_judge(struct group *g, const struct wal_group **w, struct w
 void damage_found_out(struct group *g, const struct raft_persist *p);
 /* The core is whole again. Adds a record of that to the ticket that is being queued. */
 void damage_repaired(struct group *g);
-/* Removes the store that was put aside: the replica has started well or is repaired, or the
+/* (job) Removes the store that was put aside: the replica has started well or is repaired, or the
  * snapshot that repairs it finds no room. */
-void damage_clean(struct group *g);
+void damage_clean(const struct group *g);
 /* The same in a job: a large store has so many files that the node would miss its heartbeats. */
 void damage_clean_later(struct group *g);
 void damage_house(struct node *n);
-
-/* The process ends because of this replica's store. */
-NORETURN void group_fatal(struct group *g, int err, const char *fmt, ...) PRINTF_LIKE(3, 4);

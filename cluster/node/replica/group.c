@@ -12,6 +12,8 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/loan.h"
+#include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/store_full.h"
@@ -19,19 +21,19 @@
 
 /* --- start ------------------------------------------------------------------------------------ */
 
-int group_open_store(const struct group *g, struct store **ret_store, struct kv **ret_kv,
-                     struct errmsg *msg)
+int group_open_store(const struct group *g, const char *dir, struct store **ret_store,
+                     struct kv **ret_kv, struct errmsg *msg)
 {
     struct node *n = g->node;
     struct store *store;
     struct kv *kv;
-    int err = n->env.stores->open(n->env.stores, g->dir, &store, msg);
+    int err = n->env.stores->open(n->env.stores, dir, &store, msg);
     if (err < 0)
-        return errmsg_prefix(msg, err, "open %s", g->dir);
+        return errmsg_prefix(msg, err, "open %s", dir);
     err = kv_open(store, g->gid, n->config.shards, &kv, msg);
     if (err < 0) {
         store->ops->close(store);
-        return errmsg_prefix(msg, err, "read %s", g->dir);
+        return errmsg_prefix(msg, err, "read %s", dir);
     }
     if (n->config.rows_held > 0)
         kv_hold_rows(kv, n->config.rows_held);
@@ -54,31 +56,41 @@ int group_open_state(struct group *g, struct errmsg *msg)
 {
     struct store *store;
     struct kv *kv;
-    int err = group_open_store(g, &store, &kv, msg);
+    int err = group_open_store(g, g->dir, &store, &kv, msg);
     if (err == 0)
         group_take_state(g, store, kv);
     return err;
 }
 
-void group_close_state(struct group *g)
+struct store *group_detach_store(struct group *g)
 {
     PARTS_CALL(g, store_closing);
     pinned_view_drop_all(g);
     loans_recall(g);
-    kv_close(g->kv);
-    g->kv = NULL;
     if (g->store)
-        g->store->ops->close(g->store);
-    g->store = NULL;
+        kv_detach(g->kv);
+    return TAKE(g->store);
 }
 
-void group_reopen(struct group *g)
+void group_close_state(struct group *g)
 {
-    struct errmsg msg = {""};
-    group_close_state(g);
-    int err = group_open_state(g, &msg);
+    struct store *store = group_detach_store(g);
+    kv_close(TAKE(g->kv));
+    if (store)
+        store->ops->close(store);
+}
+
+int group_reopen(struct group *g, struct errmsg *msg)
+{
+    struct store *store = group_detach_store(g);
+    struct kv *kv = NULL;
+    store->ops->close(store);
+    int err = group_open_store(g, g->dir, &store, &kv, msg);
     if (err < 0)
-        group_fatal(g, err, "%s", msg.text);
+        return err;
+    kv_close(TAKE(g->kv));
+    group_take_state(g, store, kv);
+    return 0;
 }
 
 /* Does the log hold the applied entry itself, so that what follows it belongs to it? */
@@ -105,6 +117,10 @@ static void reconcile(struct group *g, const struct wal_group *w, struct raft_en
         .entries = entries,
         .n_entries = w->n_entries,
     };
+    if (g->stateless) { /* its core only holds the log */
+        ret->applied = w->start_index;
+        return;
+    }
     if (g->applied_term > w->term) {
         /* Nothing of that term was promised yet: a promise leaves only after its log record. */
         ret->hard = (struct raft_hard){g->applied_term, RAFT_NONE};
@@ -122,11 +138,12 @@ static void reconcile(struct group *g, const struct wal_group *w, struct raft_en
     }
 }
 
-/* A suspect replica may have lost its record of a promise, too (promise.h). */
+/* A suspect replica may have lost its record of a promise, too (promise.h). One without a state knows
+ * only the first members: as their founder it would campaign at once. */
 static unsigned promised_ticks(const struct group *g, const struct raft_restore *restore)
 {
     const struct node *n = g->node;
-    return MAX(n->promised_ticks, restore->suspect ? n->config.election_ticks : 0);
+    return MAX(n->promised_ticks, restore->suspect || g->stateless ? n->config.election_ticks : 0);
 }
 
 static int open_core(struct group *g, const struct raft_restore *restore, struct errmsg *msg)
@@ -198,8 +215,8 @@ static int restore_core(struct group *g, const struct wal_group *w, struct errms
     return err;
 }
 
-int group_open(struct node *n, uint32_t gid, const struct wal_group *w, struct group **ret,
-               struct errmsg *msg)
+int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
+               const struct group_origin *origin, struct group **ret, struct errmsg *msg)
 {
     struct group *g = g_new0(struct group, 1);
     g->node = n;
@@ -212,20 +229,27 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w, struct g
     g->sends = g_ptr_array_new();
     cold_apply_init(g);
     PARTS_CALL(g, create);
-    int err = group_open_state(g, msg);
-    if (err == -ERR_CORRUPT || (err == 0 && damage_noted(g)))
+    int err = 0;
+    if (origin && origin->store)
+        group_take_state(g, origin->store, origin->kv);
+    else
+        err = group_open_state(g, msg);
+    if (err == -ERR_CORRUPT)
         err = damage_drop_store(g, msg);
     if (err < 0)
         goto fail;
+    damage_recall(g, origin && origin->damaged);
     err = restore_core(g, w, msg);
     if (err == 0)
         err = membership_load(g, msg);
     if (err < 0)
         goto fail;
+    if (g->stateless)
+        rebuild_halt(g);
     snapshots_restart(g);
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (!s.suspect && !g->store_dropped)
+    if (!s.suspect && !g->store_dropped && !g->damaged)
         damage_clean(g);
     node_log(n, LOG_INFO,
              "open gid=%u term=%" G_GUINT64_FORMAT " applied=%" G_GUINT64_FORMAT " log_entries=%zu",
@@ -263,6 +287,7 @@ void group_destroy(struct group *g)
         return;
     snapshots_free(g);
     snapshot_recv_drop(g);
+    rebuild_finish(g);
     free_requests(g);
     PARTS_CALL(g, destroy);
     cold_apply_finish(g);
@@ -306,7 +331,7 @@ static void campaign_at_start(struct group *g)
 {
     struct node *n = g->node;
     const struct raft_conf *conf = raft_get_conf(g->raft);
-    if (g->leader_seen || group_is_alone(g) || others_should_lead(n))
+    if (g->leader_seen || group_is_alone(g) || g->damaged || others_should_lead(n))
         return;
     if (!peers_reach_majority(n, conf)) {
         g->campaign_at = 0;
@@ -323,10 +348,13 @@ static void campaign_at_start(struct group *g)
 
 void group_tick(struct group *g)
 {
+    refill_tick(g);
+    if (g->halted)
+        snapshots_tick(g);
     if (g->paused || g->starting)
         return;
     group_clock(g);
-    raft_hold_back(g->raft, others_should_lead(g->node));
+    raft_hold_back(g->raft, g->damaged || others_should_lead(g->node));
     thrift_trial_tick(&g->trial);
     raft_be_thrifty(g->raft, thrift_trial_way(&g->trial));
     raft_tick(g->raft);
@@ -379,6 +407,9 @@ raft_id group_hint(const struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
+    if (g->halted) /* its core hears nothing */
+        return g->node->now - g->heard_at <= g->node->config.election_ticks ? g->heard_from
+                                                                            : RAFT_NONE;
     /* A lone replica is still the one to ask, if only for the reason of its refusal. */
     bool silent = g->paused && !group_is_alone(g);
     return s.leader == s.id && (s.role != RAFT_LEADER || silent) ? RAFT_NONE : s.leader;
@@ -389,7 +420,7 @@ static bool follows(const struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    return !g->paused && s.leader != RAFT_NONE && s.leader != s.id &&
+    return !g->paused && !g->damaged && s.leader != RAFT_NONE && s.leader != s.id &&
            conf_has(raft_get_conf(g->raft), s.id);
 }
 
@@ -401,8 +432,10 @@ void group_clock(struct group *g)
 
 void group_step(struct group *g, const struct raft_msg *m)
 {
-    if (m->type == RAFT_APPEND || m->type == RAFT_HEARTBEAT)
+    if (m->type == RAFT_APPEND || m->type == RAFT_HEARTBEAT) {
         g->heard_at = g->node->now;
+        g->heard_from = m->from;
+    }
     if (g->paused || g->starting)
         return;
     if (m->type == RAFT_APPEND && m->n_entries > 0 && upkeep_must_wait(g))
@@ -424,7 +457,7 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
     raft_index index;
     raft_term term;
     struct buf *data = kv_command(cmd, body);
-    int err = g->store_full ? -ERR_NO_SPACE : 0;
+    int err = g->store_full ? -ERR_NO_SPACE : g->halted ? -ERR_NOT_LEADER : 0;
     if (err == 0)
         err = raft_propose(g->raft, data, clocks_entry_time(g), &index, &term);
     buf_unref(data);

@@ -46,6 +46,9 @@ struct snapshot_server;
 struct reclaim;
 struct member_change;
 struct readiness;
+struct rebuild;
+struct refill;
+struct refill_offers;
 
 /* A read point that several reads share. */
 struct read_batch {
@@ -85,6 +88,7 @@ struct group {
     raft_id leader;
     uint64_t leader_at; /* tick since which it is known to lead in this term */
     uint64_t heard_at;  /* tick of the last message of a leader */
+    raft_id heard_from; /* that leader */
     uint64_t spread_at; /* tick: leader_spread.c does not ask to lead before */
     bool leading;       /* told to env.on_lead */
     bool leaving;       /* handed over by node_leave */
@@ -114,11 +118,17 @@ struct group {
     raft_index refused; /* the last entry that the store had no room for; 0: none */
 
     bool store_dropped; /* by this start, because it was damaged */
-    bool condemned;     /* its store is about to be put aside (rebuild.h) */
+    bool damaged;       /* its store is, or is gone (damage.h) */
+    bool stateless;     /* damaged and halted: its store does not reach the start of its log */
     bool store_full;    /* the state store refuses writes until it is opened again (store_full.h) */
     /* The core is left alone: an entry could not be applied, a snapshot is being installed (`store`
      * is NULL then), or the replica is about to be removed (replica_drop.h). */
     bool paused;
+    bool halted;             /* paused until a new replica takes its place (rebuild.h) */
+    raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
+    struct rebuild *rebuild; /* NULL unless that is under way; `store` may be NULL then */
+    struct refill *refill;
+    struct refill_offers *refill_offers;
 
     GQueue proposals;     /* struct proposal, by index */
     GPtrArray *new_reads; /* struct request; the next batch */
@@ -182,9 +192,17 @@ struct group {
     uint64_t return_again;   /* tick: transfer_policy.c does not hand over before */
 };
 
-/* w NULL: the log does not know the group (a new node). Queues what must be logged at once. */
+/* What a replica that is rebuilt (rebuild.h) leaves to the new one. */
+struct group_origin {
+    struct store *store; /* open already, and taken over; or NULL */
+    struct kv *kv;
+    bool damaged;
+};
+
+/* w NULL: the log does not know the group (a new node). origin NULL: it follows no other replica.
+ * Queues what must be logged at once. */
 NODISCARD int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
-                         struct group **ret, struct errmsg *msg);
+                         const struct group_origin *origin, struct group **ret, struct errmsg *msg);
 void group_destroy(struct group *g);
 
 void group_tick(struct group *g);
@@ -227,6 +245,7 @@ void group_fail_requests(struct group *g, int err);
 /* Flush the store and cut the log as soon as possible. */
 void group_want_flush(struct group *g);
 
+struct wal_entry group_log_entry(const struct raft_entry *e); /* borrows its data */
 /* Queues entries for the log, as the core has them. */
 void group_log_entries(struct group *g, const struct raft_entry *e, unsigned n);
 
@@ -238,14 +257,16 @@ void group_yield(struct group *g);
 NODISCARD int group_apply_to_state(struct group *g, const struct raft_entry *e, unsigned n,
                                    const struct kv_sink *sink, uint64_t *ret_payload);
 
-/* Opens the store and the state machine in g->dir. A job may call it, too, while g lives: it reads
+/* Opens a store and a state machine of this group. A job may call it, too, while g lives: it reads
  * only fields that never change. */
-NODISCARD int group_open_store(const struct group *g, struct store **ret_store, struct kv **ret_kv,
-                               struct errmsg *msg);
+NODISCARD int group_open_store(const struct group *g, const char *dir, struct store **ret_store,
+                               struct kv **ret_kv, struct errmsg *msg);
 /* Gives g, which has none, this store and state machine; g->applied follows. */
 void group_take_state(struct group *g, struct store *store, struct kv *kv);
 NODISCARD int group_open_state(struct group *g, struct errmsg *msg); /* does both */
 void group_close_state(struct group *g);
+/* Takes the store away, to be closed. What the state machine has in memory can still be read. */
+struct store *group_detach_store(struct group *g);
 /* Closes store and state machine and opens them again; the core is not touched. Nothing may be
- * under way on the store. */
-void group_reopen(struct group *g);
+ * under way on the store. After an error the replica has no store. */
+NODISCARD int group_reopen(struct group *g, struct errmsg *msg);

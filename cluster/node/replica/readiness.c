@@ -6,6 +6,7 @@
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/compact.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 
@@ -46,7 +47,8 @@ static struct lagging *find_lagging(const struct group *g, raft_id id)
 
 /* --- states ----------------------------------------------------------------------------------- */
 
-enum replica_state readiness_own(const struct group *g)
+/* Without regard to damage that does not keep it from working. */
+static enum replica_state own_state(const struct group *g)
 {
     const struct node *n = g->node;
     struct raft_status s;
@@ -56,6 +58,8 @@ enum replica_state readiness_own(const struct group *g)
         return REPLICA_DISK_FULL;
     if (node_log_overdue(n))
         return REPLICA_DISK_HUNG;
+    if (g->halted && g->damaged)
+        return refill_sender(g) != RAFT_NONE ? REPLICA_REFILLING : REPLICA_HALTED;
     if (s.suspect)
         return REPLICA_SUSPECT;
     if (snapshot_incoming(g, &bytes))
@@ -66,12 +70,22 @@ enum replica_state readiness_own(const struct group *g)
     return g->applied < due_index(g) ? REPLICA_APPLYING : REPLICA_READY;
 }
 
+enum replica_state readiness_own(const struct group *g)
+{
+    const enum replica_state state = own_state(g);
+    const bool works =
+        state == REPLICA_READY || state == REPLICA_APPLYING || state == REPLICA_CONNECTING;
+    return works && g->damaged ? REPLICA_DAMAGED : state;
+}
+
 static enum replica_state member_state(const struct group *g, const struct raft_progress_view *v)
 {
     struct node *n = g->node;
     const struct peer *p = peer_find(n, v->id);
     const struct lagging *l = find_lagging(g, v->id);
     struct snapshot_progress sent;
+    if (snapshot_refills(g, v->id))
+        return REPLICA_REFILLING;
     if ((p && !p->link) || peer_silent_ms(n, v) > (uint64_t)n->config.election_ticks * TICK_MS)
         return REPLICA_DOWN;
     if (v->state == 's')
@@ -95,7 +109,7 @@ static void measure_lag(const struct group *g, const struct raft_progress_view *
                         struct member_readiness *m)
 {
     struct snapshot_progress sent;
-    if (v->state == 's' && snapshot_progress(g, v->id, &sent) && sent.total > 0) {
+    if (snapshot_progress(g, v->id, &sent) && sent.total > 0) {
         m->bytes_done = MIN(sent.sent, sent.total);
         m->bytes_left = sent.total - m->bytes_done;
     } else if (v->state == 's' && g->store) {
@@ -127,12 +141,12 @@ unsigned readiness_members(const struct group *g, struct member_readiness ret[NO
     struct raft_progress_view view[NODES_MAX - 1];
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (s.role != RAFT_LEADER)
+    if (s.role != RAFT_LEADER || g->halted)
         return 0;
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     ret[0] = (struct member_readiness){.node = s.id,
                                        .roles = roles_in(raft_get_conf(g->raft), s.id),
-                                       .state = (uint8_t)readiness_own(g)};
+                                       .state = (uint8_t)own_state(g)};
     for (unsigned i = 0; i < count; i++)
         ret[i + 1] = describe_member(g, &view[i]);
     return count + 1;
@@ -187,7 +201,7 @@ static void readiness_tick(struct group *g)
 static void measure_rate(struct lagging *l, const struct member_readiness *m)
 {
     /* The size of a snapshot is a guess at first, so count what is sent of it. */
-    bool by_sent = m->state == REPLICA_SNAPSHOT;
+    bool by_sent = m->state == REPLICA_SNAPSHOT || m->state == REPLICA_REFILLING;
     if (l->state == m->state && l->left > 0 && m->bytes_done >= l->done) {
         int64_t gain = by_sent ? (int64_t)(m->bytes_done - l->done)
                                : (int64_t)l->left - (int64_t)m->bytes_left;

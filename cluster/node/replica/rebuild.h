@@ -1,20 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rebuild.h - a replica discards its state store while the node runs, and is filled again by its
- * leader. The scrub orders that (cluster/node/scrub) when the group can do without it.
+ * rebuild.h - a replica begins anew while the node runs, as it would after a crash, and perhaps with
+ * another state store.
  *
- * The replica falls silent until no job and no log write uses it. Then it does what a start does
- * with a store that cannot be read (damage.h): the store is put aside, and a new replica begins
- * empty, as a suspect with the old term and vote. A crash leaves the old store, or none, which the
- * next start takes for damaged.
+ * First it *halts*: it is as silent as if its process had been stopped, and its core never runs
+ * again. So its log keeps its start, whatever flush ends later. Then:
  *
- * The node's other replicas go on. If it is group 0's that is rebuilt, they see its state go back to
- * the beginning for a while, as they may after a restart; but they may then lack their own row in it.
+ *   1. What the core holds (term, vote, entries) is logged again. Now the log on disk is the one in
+ *      memory, and reaches back to both the old store and the new one.
+ *   2. When that is durable, a job closes the store, exchanges it, and opens the new one.
+ *   3. A new replica is made from that store and that log (group_open).
+ *
+ * A crash leaves the old store, the new one or none, and the log fits each of them (damage.h).
+ *
+ * The node's other replicas go on. If it is group 0's that is rebuilt, they may see its state go back
+ * for a while, as they may after a restart; but they may then lack their own row in it.
  */
 #pragma once
 
 #include "cluster/node/replica/group.h"
 
-/* Does nothing for a replica that leads, or whose disk is full. Not between collect and apply. */
-void rebuild_begin(struct group *g);
+enum rebuild_with {
+    REBUILD_OWN,      /* the store that it has */
+    REBUILD_RECEIVED, /* the one that a transfer has brought (snapshot_recv.h) */
+    REBUILD_EMPTY,    /* none: the store is removed */
+    /* The store is put aside, and the log is dropped. The new replica is a suspect with the old term
+     * and vote, which a leader of any release can fill. */
+    REBUILD_SUSPECT,
+};
+
+/* Fails the requests that wait. Not from inside the state machine. */
+void rebuild_halt(struct group *g);
+/* Halts the replica if need be. `index`: of the received state, which must reach the start of the
+ * log in memory; else 0. */
+void rebuild_begin(struct group *g, enum rebuild_with with, raft_index index);
 void rebuild_tick(struct node *n);
+/* When the replica is destroyed. */
+void rebuild_finish(struct group *g);
+
+/* Logs again what a halted replica's core holds, so that older segments can go. */
+void rebuild_log_again(struct group *g);

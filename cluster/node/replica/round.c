@@ -145,17 +145,22 @@ static void note_read_points(struct group *g, const struct raft_ready *rd)
         }
 }
 
+struct wal_entry group_log_entry(const struct raft_entry *e)
+{
+    return (struct wal_entry){
+        .term = e->term,
+        .index = e->index,
+        .time_ns = e->time_ns,
+        .type = (uint8_t)e->type,
+        .data = e->data,
+    };
+}
+
 void group_log_entries(struct group *g, const struct raft_entry *e, unsigned n)
 {
     struct wal_entry *entries = arena_array(&g->node->round, MAX(n, 1), sizeof(*entries));
     for (unsigned i = 0; i < n; i++)
-        entries[i] = (struct wal_entry){
-            .term = e[i].term,
-            .index = e[i].index,
-            .time_ns = e[i].time_ns,
-            .type = (uint8_t)e[i].type,
-            .data = e[i].data,
-        };
+        entries[i] = group_log_entry(&e[i]);
     wal_append(g->node->wal, g->gid, entries, n);
 }
 
@@ -185,6 +190,8 @@ void group_collect(struct group *g)
         return;
     ASSERT(g->n_to_apply == 0);
     compact_poll(g);
+    if (g->halted)
+        return;
     PARTS_CALL(g, propose);
     ask_read_point(g);
     if (!raft_has_ready(g->raft))
@@ -321,11 +328,12 @@ static void apply_entries(struct group *g)
         store_full_apply_failed(g);
         return;
     }
+    if (err < 0 && err != STORE_MISS) {
+        damage_halt(g, err, "applying entries");
+        return;
+    }
     if (err == STORE_MISS)
         cold_apply_stop(g, first + g->n_to_apply - 1);
-    else if (err < 0)
-        group_fatal(g, err, "group %u: apply entries %" G_GUINT64_FORMAT "..%" G_GUINT64_FORMAT,
-                    g->gid, first, first + g->n_to_apply - 1);
     g->to_apply = NULL;
     g->n_to_apply = 0;
     if (g->applied < first)
@@ -375,7 +383,7 @@ void group_apply(struct group *g)
 
 void group_persisted(struct group *g, uint64_t ticket)
 {
-    if (ticket > 0)
+    if (ticket > 0 && !g->halted)
         cold_apply_persisted(g, ticket);
     g->starting = false; /* log writes end in order, so its first record is durable, too */
     group_touch(g);

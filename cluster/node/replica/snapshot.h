@@ -25,6 +25,9 @@
  * image: if the sender still does). A crash after the rename leaves a store ahead of the log, which is a legal
  * state (group.h).
  *
+ * A damaged replica takes a state only from the member that it has chosen (refill.h). It reuses no
+ * file of its store, verifies what has arrived, and is rebuilt with it (rebuild.h).
+ *
  * All of this but the sending waits for the disk, so jobs do it (store.h), one after another. If a
  * transfer ends while a job of it is under way, it lets go of what the job works on, and the end of
  * the job frees that.
@@ -45,6 +48,12 @@ void snapshots_restart(struct group *g);
 
 /* --- leader --- */
 void snapshot_send(struct group *g, raft_id to);
+/* The same at any member, for a replica that has asked (refill.h). The state holds the entry `least`.
+ * Called for each of its asks, which shows that it is still there. */
+void snapshot_refill(struct group *g, raft_id to, raft_index least);
+void snapshot_refill_stop(struct group *g, raft_id to); /* it does not want the state any more */
+bool snapshot_refills(const struct group *g, raft_id to);
+bool snapshots_refill_any(const struct group *g); /* or pauses after a failed attempt */
 void snapshots_tick(struct group *g); /* also the follower's time-out */
 /* Leadership is gone. Transfers that have begun go on until the term ends: a leader that steps down
  * for want of a majority has no successor, and what it sends is committed. */
@@ -76,3 +85,5 @@ int serve_snap_chunk(struct conn *c, uint64_t id, struct bytes body);
 void snapshot_recv_drop(struct group *g);
 /* For `status`: bytes taken so far. False: nothing comes in. */
 bool snapshot_incoming(const struct group *g, uint64_t *ret_bytes);
+/* All of a state is here, so its sender is not needed any more. */
+bool snapshot_has_arrived(const struct group *g);

@@ -5,28 +5,11 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/wire.h"
-#include "cluster/node/member/membership.h"
-#include "cluster/node/part.h"
-#include "cluster/node/replica/checkpoint.h"
-#include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/pinned_view.h"
-#include "cluster/node/replica/loan.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/transfer_cleanup.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
-
-/* The files that jobs write; a job may outlive the transfer. */
-struct incoming {
-    unsigned users;         /* the transfer and each job */
-    struct snap_recv *recv; /* NULL: given up */
-    struct store_maker *stores;
-    char *dir;
-    struct enc tag;             /* what a restart needs to know to go on */
-    struct store_image *image;  /* of the jobs; NULL before the first and after the last piece */
-    struct delta_writer *delta; /* of the jobs, instead of tag and image */
-    int err;                    /* the first error of a job */
-};
 
 struct piece {
     struct store_job job;
@@ -40,37 +23,14 @@ struct piece {
     uint8_t data[];
 };
 
-struct snap_recv {
-    struct group *group;
-    raft_id from;
-    uint64_t link; /* conn token to acknowledge on */
-    uint64_t id;
-    raft_term term; /* the sender's */
-    raft_index index;
-    raft_term index_term;
-    uint64_t index_time;
-    struct raft_conf conf;
-    struct incoming *in;
-    bool is_delta;
-    const struct delta_plan *plan; /* NULL: an image, or the list of files is not written yet */
-    bool plan_sent;                /* on this link */
-    uint64_t offset;   /* bytes taken: written */
-    uint64_t received; /* the same, and bytes that are being written */
-    bool asked;        /* the sender asks where to go on: answered once no write is under way */
-    bool last_received;
-    bool complete;     /* all is there and durable; to be installed */
-    bool installing;   /* by a job; the group has no store meanwhile */
-    uint64_t heard_at; /* tick */
-};
-
-static char *recv_dir(const char *group_dir)
+char *snapshot_recv_dir(const char *group_dir)
 {
     return g_strdup_printf("%s.recv", group_dir);
 }
 
 void snapshot_recv_clean(struct store_maker *stores, const char *group_dir)
 {
-    char *dir = recv_dir(group_dir);
+    char *dir = snapshot_recv_dir(group_dir);
     stores->destroy(stores, dir);
     g_free(dir);
 }
@@ -121,13 +81,12 @@ static void incoming_remove(struct incoming *in)
     in->stores->submit(in->stores, &r->job);
 }
 
-void snapshot_recv_drop(struct group *g)
+static void recv_end(struct group *g, bool keep)
 {
     struct snap_recv *r = TAKE(g->recv);
-    if (!r)
-        return;
     r->in->recv = NULL;
-    if (!g->node->ending)
+    snapshot_install_stop(r);
+    if (!keep)
         incoming_remove(r->in);
     if (r->installing)
         g->has_partial = false; /* it went with the old store */
@@ -135,6 +94,17 @@ void snapshot_recv_drop(struct group *g)
         transfer_partial_left(g);
     incoming_unref(r->in);
     g_free(r);
+}
+
+void snapshot_recv_drop(struct group *g)
+{
+    if (g->recv)
+        recv_end(g, g->node->ending);
+}
+
+bool snapshot_has_arrived(const struct group *g)
+{
+    return g->recv && g->recv->last_received;
 }
 
 bool snapshot_incoming(const struct group *g, uint64_t *ret_bytes)
@@ -182,8 +152,7 @@ static void answer_offset(struct group *g)
     ack(g, g->recv->link, g->recv->id, g->recv->offset, 0);
 }
 
-/* Ends the transfer for good; the sender is told. */
-static void recv_refuse(struct group *g, int err)
+void snapshot_recv_refuse(struct group *g, int err)
 {
     struct snap_recv *r = g->recv;
     node_log(g->node, LOG_WARN,
@@ -193,12 +162,18 @@ static void recv_refuse(struct group *g, int err)
     snapshot_recv_drop(g);
 }
 
+void snapshot_recv_accept(struct group *g, bool keep)
+{
+    answer_offset(g);
+    recv_end(g, keep);
+}
+
 /* Files that only another sender could use go first: the next attempt may fit without them. */
 static void recv_refuse_for_space(struct group *g)
 {
     const struct snap_recv *r = g->recv;
     const raft_id keep = r->plan && r->plan->keeps_other ? r->from : RAFT_NONE;
-    recv_refuse(g, -ERR_NO_SPACE);
+    snapshot_recv_refuse(g, -ERR_NO_SPACE);
     if (g->has_partial)
         transfer_partial_discard(g, keep);
 }
@@ -212,117 +187,7 @@ static void recv_failed(struct group *g, int err)
     if (err == -ERR_NO_SPACE)
         recv_refuse_for_space(g);
     else
-        recv_refuse(g, err);
-}
-
-/* --- install ---------------------------------------------------------------------------------- */
-
-struct install {
-    struct store_job job;
-    struct group *group;
-    struct incoming *in;
-    struct store *old, *store; /* closed, opened */
-    struct kv *kv;             /* opened */
-    int err;
-    struct errmsg msg;
-};
-
-static void install_work(struct store_job *j)
-{
-    struct install *in = container_of(j, struct install, job);
-    const struct group *g = in->group;
-    struct store_maker *stores = in->in->stores;
-    in->old->ops->close(in->old);
-    in->old = NULL;
-    in->err = stores->replace(stores, in->in->dir, g->dir);
-    if (in->err < 0)
-        errmsg_set(&in->msg, in->err, "rename %s to %s: %s", in->in->dir, g->dir,
-                   err_text(in->err));
-    else
-        in->err = group_open_store(g, &in->store, &in->kv, &in->msg);
-}
-
-static void install_abandon(struct install *in)
-{
-    kv_close(in->kv);
-    if (in->store)
-        in->store->ops->close(in->store);
-    if (in->old)
-        in->old->ops->close(in->old);
-}
-
-/* The core has been left alone since snapshot_install(), so what was checked there still holds. */
-static void take_installed(struct group *g, struct install *in)
-{
-    struct node *n = g->node;
-    struct snap_recv *r = g->recv;
-    kv_close(TAKE(g->kv));
-    group_take_state(g, in->store, in->kv);
-    if (g->applied != r->index || g->applied_term != r->index_term)
-        node_fatal(n, -ERR_CORRUPT,
-                   "group %u: the snapshot of entry %" G_GUINT64_FORMAT
-                   " holds the state of entry %" G_GUINT64_FORMAT,
-                   g->gid, r->index, g->applied);
-    if (!raft_install(g->raft, r->from, r->term, r->index, r->index_term, r->index_time, &r->conf))
-        node_fatal(n, -ERR_CORRUPT,
-                   "group %u: the core does not take the snapshot of entry %" G_GUINT64_FORMAT,
-                   g->gid, r->index);
-    g->paused = false;
-    group_touch(g);
-    compact_reset(g);
-    membership_applied(g);
-    n->counters.snapshots_installed++;
-    node_log(n, LOG_INFO,
-             "snapshot-installed gid=%u from=%u index=%" G_GUINT64_FORMAT
-             " bytes=%" G_GUINT64_FORMAT " log=reset reused=%" G_GUINT64_FORMAT,
-             g->gid, r->from, r->index, r->offset, r->plan ? r->plan->reused : 0);
-    answer_offset(g);
-    snapshot_recv_drop(g);
-}
-
-static void install_done(struct store_job *j)
-{
-    struct install *in = container_of(j, struct install, job);
-    struct group *g = in->group;
-    if (g->node->ending)
-        install_abandon(in);
-    else if (in->err < 0)
-        group_fatal(g, in->err, "%s", in->msg.text);
-    else
-        take_installed(g, in);
-    incoming_unref(in->in);
-    g_free(in);
-}
-
-/* From here on to take_installed the replica is as silent as if its process had been stopped. */
-static void snapshot_install(struct group *g)
-{
-    struct snap_recv *r = g->recv;
-    if (g->store_full || !raft_wants_snapshot(g->raft, r->index, r->index_term)) {
-        recv_refuse(g, g->store_full ? -ERR_NO_SPACE : -ERR_STALE);
-        return;
-    }
-    group_fail_requests(g, -ERR_NOT_LEADER);
-    PARTS_CALL(g, store_closing);
-    pinned_view_drop_all(g);
-    loans_recall(g);
-    kv_detach(g->kv);
-    g->paused = r->installing = true;
-    r->in->users++;
-    struct install *in = g_new0(struct install, 1);
-    in->job = (struct store_job){.work = install_work, .done = install_done};
-    in->group = g;
-    in->in = r->in;
-    in->old = TAKE(g->store);
-    r->in->stores->submit(r->in->stores, &in->job);
-}
-
-/* The store cannot be closed during a flush, or while a checkpoint is made that this node began as
- * the leader. */
-static void install_if_possible(struct group *g)
-{
-    if (g->recv && g->recv->complete && !g->recv->installing && !g->flushing && !checkpoint_busy(g))
-        snapshot_install(g);
+        snapshot_recv_refuse(g, err);
 }
 
 void snapshot_recv_tick(struct group *g)
@@ -330,7 +195,7 @@ void snapshot_recv_tick(struct group *g)
     struct snap_recv *r = g->recv;
     if (!r)
         return;
-    install_if_possible(g);
+    snapshot_install_if_possible(g);
     if (g->recv && r->offset < r->received)
         r->heard_at = g->node->now; /* the sender waits for us */
     if (g->recv && !r->last_received && g->node->now - r->heard_at > TICKS(2 * SNAP_IDLE_MS)) {
@@ -401,12 +266,17 @@ static void piece_taken(struct group *g, const struct piece *p)
     g->node->counters.snapshot_bytes_received += p->n;
     r->complete = p->last;
     if (!has_room(g->node, p->size, r->offset)) {
-        damage_clean(g); /* it may fit then, when the sender comes again */
+        const uint64_t rest = p->size - r->offset + g->node->config.flush_log_bytes;
         recv_refuse_for_space(g);
+        /* It may fit without the damaged store, when the sender comes again. */
+        if (g->halted)
+            refill_lacks_room(g, rest - MIN(rest, g->node->free_bytes));
+        else
+            damage_clean(g);
         return;
     }
     if (r->complete)
-        install_if_possible(g);
+        snapshot_install_if_possible(g);
     else if (!r->asked || r->offset == r->received)
         answer_offset(g);
 }
@@ -484,11 +354,13 @@ static struct snap_recv *recv_create(struct group *g, const struct snap_recv *fr
     in->users = 1;
     in->recv = r;
     in->stores = g->node->env.stores;
-    in->dir = recv_dir(g->dir);
+    in->dir = snapshot_recv_dir(g->dir);
     if (r->is_delta)
         in->delta = delta_writer_create(in->stores->files, g->dir, in->dir, r->from);
     else
         put_tag(&in->tag, r);
+    if (r->is_delta && g->damaged)
+        delta_writer_distrust_store(in->delta);
     return r;
 }
 
@@ -499,7 +371,7 @@ bool snapshot_recv_resume(struct group *g)
     struct snap_recv known = {0};
     struct arena a = {0};
     struct bytes tag;
-    char *dir = recv_dir(g->dir);
+    char *dir = snapshot_recv_dir(g->dir);
     bool found = stores->image_resume(stores, dir, &a, &tag, &known.offset, &image) == 0;
     g_free(dir);
     if (found && !get_tag(tag, &known)) {
@@ -524,7 +396,7 @@ static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chu
 {
     struct node *n = g->node;
     struct raft_conf conf;
-    if (g->recv && m->term < g->recv->term)
+    if (g->recv && !g->halted && m->term < g->recv->term)
         return -ERR_STALE;
     if (wire_get_conf(m->conf, &conf) < 0)
         return -ERR_INVALID;
@@ -557,9 +429,14 @@ static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chu
         return g->recv->id == m->id ? 0 : -ERR_BUSY;
     if (g->store_full || !space_for_flush(g->node))
         return -ERR_NO_SPACE;
-    if (m->term < s.term || g->condemned) /* a delta would keep files of the damaged store */
+    if (g->damaged || g->halted) {
+        if (g->rebuild || c->peer->id != refill_sender(g))
+            return -ERR_BUSY;
+        if (m->index + 1 < s.first) /* the log must have all that follows the state */
+            return -ERR_STALE;
+    } else if (m->term < s.term) {
         return -ERR_STALE;
-    if (!raft_wants_snapshot(g->raft, m->index, m->index_term)) {
+    } else if (!raft_wants_snapshot(g->raft, m->index, m->index_term)) {
         if (g->recv && g->recv->id == m->id)
             snapshot_recv_drop(g);
         return -ERR_STALE;
@@ -590,7 +467,7 @@ static void snapshot_chunk(struct group *g, struct conn *c, const struct msg_sna
             answer_offset(g);
     } else if (m->offset == r->received) {
         if (r->received - r->offset > SNAP_DELTA_WINDOW * SNAPSHOT_CHUNK)
-            recv_refuse(g, -ERR_INVALID); /* the sender does not wait for our answers */
+            snapshot_recv_refuse(g, -ERR_INVALID); /* the sender does not wait for our answers */
         else
             take_piece(r, m->data, crc ? *crc : 0, m->last != 0);
     }

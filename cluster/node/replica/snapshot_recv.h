@@ -1,12 +1,64 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshot_recv.h - what the other snapshot files need of the follower's side. */
+/* snapshot_recv.h - the receiver's side of snapshot.h, for the files that have a part in it. */
 #pragma once
 
 #include "cluster/node/replica/snapshot.h"
+#include "cluster/store/state/delta.h"
 
+struct inspection;
+
+/* The files that jobs write; a job may outlive the transfer. */
+struct incoming {
+    unsigned users;         /* the transfer and each job */
+    struct snap_recv *recv; /* NULL: given up */
+    struct store_maker *stores;
+    char *dir;
+    struct enc tag;             /* what a restart needs to know to go on */
+    struct store_image *image;  /* of the jobs; NULL before the first and after the last piece */
+    struct delta_writer *delta; /* of the jobs, instead of tag and image */
+    int err;                    /* the first error of a job */
+};
+
+struct snap_recv {
+    struct group *group;
+    raft_id from;
+    uint64_t link; /* conn token to acknowledge on */
+    uint64_t id;
+    raft_term term; /* the sender's */
+    raft_index index;
+    raft_term index_term;
+    uint64_t index_time;
+    struct raft_conf conf;
+    struct incoming *in;
+    bool is_delta;
+    const struct delta_plan *plan; /* NULL: an image, or the list of files is not written yet */
+    bool plan_sent;                /* on this link */
+    uint64_t offset;               /* bytes taken: written */
+    uint64_t received;             /* the same, and bytes that are being written */
+    bool asked; /* the sender asks where to go on: answered once no write is under way */
+    bool last_received;
+    bool complete;                 /* all is there and durable; to be installed */
+    bool installing;               /* or being verified */
+    uint64_t heard_at;             /* tick */
+    struct inspection *inspection; /* of a refill that is complete; else NULL */
+};
+
+/* --- snapshot_recv.c: the state arrives --- */
+
+char *snapshot_recv_dir(const char *group_dir); /* where it is written; the caller frees it */
 /* Takes up a transfer that a restart interrupted; it goes on when its sender asks. False: there is
  * none. */
 bool snapshot_recv_resume(struct group *g);
 /* Called in a job (store.h): removes what an earlier run was receiving. */
 void snapshot_recv_clean(struct store_maker *stores, const char *group_dir);
 void snapshot_recv_tick(struct group *g);
+/* These end the transfer, and tell the sender. `keep`: the directory is still needed. */
+void snapshot_recv_refuse(struct group *g, int err);
+void snapshot_recv_accept(struct group *g, bool keep);
+
+/* --- snapshot_install.c: it takes the place of the store --- */
+
+/* Begins with that if all has arrived, and the store can be closed. */
+void snapshot_install_if_possible(struct group *g);
+/* The transfer ends: a job that is submitted after this finds the directory closed. */
+void snapshot_install_stop(struct snap_recv *r);

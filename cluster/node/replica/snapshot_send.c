@@ -6,6 +6,8 @@
 #include "cluster/node/link/wire.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/checkpoint.h"
+#include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/node/replica/table.h"
@@ -33,7 +35,7 @@ struct snap_piece {
     struct delta_chunk chunk; /* of an image only its length */
     uint32_t crc;
     bool read; /* the job has ended */
-    bool failed;
+    int err;
     uint8_t data[];
 };
 
@@ -43,6 +45,8 @@ struct snap_send {
     struct checkpoint *checkpoint; /* NULL: it waits for its turn */
     bool announced;                /* the checkpoint is there */
     bool urgent;                   /* as of the last tick */
+    bool refill;                   /* asked for by the receiver (refill.h), not by the core */
+    raft_index least;              /* the state must hold this entry */
     uint64_t id;
     raft_term term;
     uint64_t link;          /* conn token, 0: none */
@@ -136,22 +140,70 @@ static void drop_obsolete_sends(struct group *g)
 {
     for (guint i = g->sends->len; i-- > 0;) {
         struct snap_send *s = g_ptr_array_index(g->sends, i);
-        if (g->paused || s->term != g->term || (g->role != RAFT_LEADER && !s->checkpoint))
+        if (s->refill)
+            s->term = g->term; /* it depends on no leadership */
+        if (g->paused || s->term != g->term ||
+            (g->role != RAFT_LEADER && !s->checkpoint && !s->refill))
             send_drop(s);
     }
+}
+
+static struct snap_send *send_create(struct group *g, raft_id to)
+{
+    struct snap_send *s = g_new0(struct snap_send, 1);
+    s->group = g;
+    s->to = to;
+    s->term = g->term;
+    g_ptr_array_add(g->sends, s);
+    return s;
 }
 
 void snapshot_send(struct group *g, raft_id to)
 {
     /* Called in the middle of a ready: the work begins with the next tick. */
     drop_obsolete_sends(g);
-    if (send_to(g, to))
+    if (!send_to(g, to))
+        send_create(g, to);
+}
+
+bool snapshot_refills(const struct group *g, raft_id to)
+{
+    const struct snap_send *s = send_to(g, to);
+    return s && s->refill && s->give_up_at == 0;
+}
+
+bool snapshots_refill_any(const struct group *g)
+{
+    for (guint i = 0; i < g->sends->len; i++)
+        if (((const struct snap_send *)g_ptr_array_index(g->sends, i))->refill)
+            return true;
+    return false;
+}
+
+/* It takes the place of a transfer that the core has asked for, and its end is told to the core. */
+void snapshot_refill(struct group *g, raft_id to, raft_index least)
+{
+    struct snap_send *s = send_to(g, to);
+    if (s && s->refill) {
+        if (s->last_sent)
+            s->progress_at = g->node->now; /* the receiver verifies */
         return;
-    struct snap_send *s = g_new0(struct snap_send, 1);
-    s->group = g;
-    s->to = to;
-    s->term = g->term;
-    g_ptr_array_add(g->sends, s);
+    }
+    if (s)
+        send_drop(s);
+    s = send_create(g, to);
+    s->refill = true;
+    s->least = least;
+}
+
+/* After its last chunk the answer may still be on its way. */
+void snapshot_refill_stop(struct group *g, raft_id to)
+{
+    struct snap_send *s = send_to(g, to);
+    if (!snapshot_refills(g, to) || (s->last_sent && s->link))
+        return;
+    send_release(s);
+    s->give_up_at = g->node->now + TICKS(REFILL_ASK_MS);
 }
 
 void snapshots_stop(struct group *g)
@@ -219,7 +271,7 @@ static bool send_begin(struct snap_send *s)
     if (n->n_sends >= SNAP_SENDS_MAX && !s->urgent)
         return false;
     n->n_sends++;
-    s->checkpoint = checkpoint_take(s->group);
+    s->checkpoint = checkpoint_take(s->group, s->least);
     s->id = rng_next(n->env.rng) | 1;
     s->progress_at = n->now;
     return true;
@@ -283,9 +335,9 @@ static void read_work(struct store_job *j)
     struct checkpoint *c = p->checkpoint;
     const size_t n = p->chunk.n;
     if (c->offer)
-        p->failed = delta_read(c->offer, &p->chunk, p->data, &p->crc) < 0;
-    else
-        p->failed = c->stores->image_read(c->image, p->data, n, p->offset) != (int64_t)n;
+        p->err = delta_read(c->offer, &p->chunk, p->data, &p->crc);
+    else if (c->stores->image_read(c->image, p->data, n, p->offset) != (int64_t)n)
+        p->err = -ERR_IO;
 }
 
 static void read_done(struct store_job *j)
@@ -374,7 +426,9 @@ static void pump(struct snap_send *s)
         const struct snap_piece *p = g_queue_peek_head(&s->pieces);
         if (!p->read)
             return;
-        if (p->failed) {
+        if (p->err < 0) {
+            if (damage_shows(p->err))
+                damage_found(s->group, p->err, "a read for a transfer");
             send_failed(s, "cannot read the checkpoint", false);
             return;
         }
@@ -410,6 +464,9 @@ static void snapshot_ack(struct group *g, struct conn *c, const struct msg_snap_
     if (!s)
         return;
     uint64_t size = stream_end(s);
+    if (m->status == ERR_CORRUPT ||
+        (m->status == ERR_NO_SPACE && s->refill && !refill_is_verified(g)))
+        refill_verify_own(g);
     if (m->status != 0 || m->offset > size) {
         send_failed(s, m->status ? err_text(m->status) : "an offset beyond the end",
                     m->status == ERR_STALE);
@@ -534,7 +591,7 @@ static uint64_t idle_ticks(const struct snap_send *s)
 
 static void consider_other_sender(const struct snap_send *s)
 {
-    if (!s->selection || !s->synced)
+    if (!s->selection || !s->synced || s->refill)
         return;
     const uint64_t whole = s->checkpoint->size;
     const uint64_t has_ours = whole - s->size + s->taken, has_other = MIN(s->other_bytes, whole);
@@ -545,6 +602,11 @@ static void consider_other_sender(const struct snap_send *s)
 static void send_tick(struct snap_send *s)
 {
     struct node *n = s->group->node;
+    if (s->group->damaged && !damage_is_alone(s->group)) { /* the receiver's state may be sound */
+        send_release(s);
+        s->give_up_at = n->now + RETRY_TICKS;
+        return;
+    }
     s->urgent = transfer_is_urgent(s->group, s->to);
     if (!s->checkpoint && !send_begin(s))
         return;

@@ -8,6 +8,8 @@
 
 static void note_full(struct group *g)
 {
+    if (g->halted)
+        return;
     if (!g->store_full)
         node_log(g->node, LOG_ERROR, "store-full gid=%u: the state store waits for space in %s",
                  g->gid, g->dir);
@@ -73,16 +75,23 @@ static void end_outage(struct group *g)
     struct raft_status s;
     raft_get_status(g->raft, &s);
     fall_silent(g); /* the state goes back behind the core, and WAITs lose their watches */
-    group_reopen(g);
+    struct errmsg msg = {""};
+    int err = group_reopen(g, &msg);
     compact_reopened(g);
+    if (err < 0) {
+        damage_halt(g, err, msg.text);
+        return;
+    }
     raft_index flushed = g->applied;
     /* As at a start: a checkpoint may have flushed more than the log was told. */
     wal_start(g->node->wal, g->gid, flushed, g->applied_term, g->applied_time, false);
-    int err = apply_again(g, MAX(s.applied, g->refused));
+    err = apply_again(g, MAX(s.applied, g->refused));
     if (err == -ERR_NO_SPACE)
         return; /* again at the next housekeeping */
-    if (err < 0)
-        group_fatal(g, err, "group %u: apply again in %s", g->gid, g->dir);
+    if (err < 0) {
+        damage_halt(g, err, "applying entries");
+        return;
+    }
     raft_applied(g->raft, g->applied);
     g->refused = 0;
     send_again(g);

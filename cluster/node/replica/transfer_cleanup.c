@@ -57,7 +57,8 @@ static void restart_work(struct store_job *j)
 void snapshots_restart(struct group *g)
 {
     g->partial_last = last_index(g);
-    clean_submit(g, (struct clean){.job.work = restart_work, .received = !snapshot_recv_resume(g)});
+    clean_submit(g, (struct clean){.job.work = restart_work,
+                                   .received = g->damaged || !snapshot_recv_resume(g)});
 }
 
 void transfer_partial_left(struct group *g)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/transfer_policy.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/raft/quorum.h"
 
@@ -11,6 +12,7 @@ struct followers {
     const struct node *node;
     struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned n; /* 0 unless this replica leads */
+    raft_id spared;
 };
 
 static void followers_get(const struct group *g, struct followers *ret)
@@ -47,12 +49,28 @@ bool transfer_is_urgent(const struct group *g, raft_id to)
     return quorum_reached(conf, can_acknowledge, &f) == 0;
 }
 
+static uint64_t keeps_up(const void *ctx, raft_id voter, raft_id fellow)
+{
+    const struct followers *f = ctx;
+    const struct raft_progress_view *v = follower(f, voter);
+    return voter == f->node->config.id || (voter != f->spared && v && v->caught_up);
+}
+
+bool transfer_can_spare(const struct group *g, raft_id id)
+{
+    const struct raft_conf *conf = raft_get_conf(g->raft);
+    struct followers f = {.spared = id};
+    followers_get(g, &f);
+    const struct raft_progress_view *v = follower(&f, id);
+    return conf->n_voters <= 2 || !v || v->state == 's' || quorum_reached(conf, keeps_up, &f) > 0;
+}
+
 static bool can_lead(const struct group *g, raft_id id)
 {
     struct followers f;
     followers_get(g, &f);
     const struct raft_progress_view *v = follower(&f, id);
-    return v && v->caught_up && !drain_has(g->node, id);
+    return v && v->caught_up && !drain_has(g->node, id) && !refill_is_asking(g, id);
 }
 
 void transfer_return_leadership(struct group *g, raft_id to, raft_id other, uint64_t saved)

@@ -7,7 +7,9 @@
 #include "cluster/kv/layout.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/space.h"
 
 #define STEP_BYTES  MIB(1)
 #define STEP_ROWS   2000
@@ -39,6 +41,7 @@ struct scrub_replica {
     uint64_t ask;              /* the report is on its way; 0: it is not */
     uint64_t ticket;           /* of the last report; 0: none */
     uint64_t ticket_until;     /* node_clock */
+    int unreadable;            /* the error of a piece of this store; 0: none */
     bool ordered;              /* to repair itself; the next tick begins that */
 };
 
@@ -181,13 +184,23 @@ static void piece_report(struct scrub_piece *p)
     struct node *n = p->node;
     struct scrub_replica *s = g->scrub_replica;
     CLEANUP(enc_finish) struct enc e = {0};
-    if (p->report.status != 0)
+    if (p->report.status != 0) {
         node_log(n, LOG_ERROR, "scrub-unreadable gid=%u: read the state store in %s: %s", g->gid,
                  g->dir, err_text(p->report.status));
+        s->unreadable = -(int)p->report.status;
+    }
     s->ticket = p->report.ticket = rng_next(n->env.rng) | 1;
     s->ticket_until = node_clock(n) + TICKS(TICKET_MS);
     enc_scrub_report(&e, &p->report);
     s->ask = ask_group(n, g->gid, MSG_scrub_report, enc_view(&e), SCRUB_PIECE_MS, on_reported, s);
+}
+
+void scrub_piece_report_damage(struct group *g)
+{
+    const int err = g->scrub_replica->unreadable;
+    g->scrub_replica->unreadable = 0;
+    if (damage_shows(err))
+        damage_found(g, err, "the scrub");
 }
 
 /* --- taking turns ----------------------------------------------------------------------------- */
@@ -278,6 +291,7 @@ static void replica_store_closing(struct group *g)
         return;
     g->scrub_replica->ordered = false;
     g->scrub_replica->ticket = 0;
+    g->scrub_replica->unreadable = 0;
     piece_drop(g->scrub_replica);
     if (reading && reading->group == g)
         piece_leave_store(reading);
@@ -292,13 +306,24 @@ static void replica_destroy(struct group *g)
     g_free(TAKE(g->scrub_replica));
 }
 
+/* An unreadable replica is refilled, and keeps its vote. One that was outvoted discards all that it
+ * has: the scrub orders that only if the group can do without it. */
+static void obey_order(struct group *g)
+{
+    scrub_piece_report_damage(g);
+    if (group_is_leader(g) || g->damaged || g->store_full || !space_for_flush(g->node))
+        return;
+    node_log(g->node, LOG_ERROR, "discard gid=%u: the scrub found that its state differs", g->gid);
+    rebuild_begin(g, REBUILD_SUSPECT, 0);
+}
+
 static void replica_tick(struct group *g)
 {
     struct scrub_replica *s = g->scrub_replica;
     if (s->piece)
         read_next(g->node);
     if (s->ordered && node_clock(g->node) <= s->ticket_until)
-        rebuild_begin(g);
+        obey_order(g);
     s->ordered = false;
 }
 

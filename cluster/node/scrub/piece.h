@@ -25,3 +25,6 @@
 extern const struct replica_part scrub_piece_part;
 
 uint64_t scrub_rate(const struct node *n); /* bytes a second */
+
+/* If a piece of the present store was unreadable, reports that once as damage (replica/damage.h). */
+void scrub_piece_report_damage(struct group *g);

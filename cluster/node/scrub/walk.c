@@ -7,6 +7,7 @@
 #include "cluster/node/member/drain.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/readiness.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/scrub/pass.h"
 #include "cluster/node/scrub/piece.h"
@@ -123,9 +124,12 @@ static bool may_repair(const struct group *g, raft_id id)
     if (!g->leading || id == g->node->config.id || conf->n_voters < SCRUB_VOTERS_MIN ||
         conf->n_outgoing > 0 || !applied || memcmp(applied, conf, sizeof(*conf)) != 0)
         return false;
+    if (g->damaged || refill_is_asking(g, id))
+        return false; /* the refill comes first */
     for (unsigned i = 0; i < conf->n_voters; i++) {
         raft_id voter = conf->voters[i];
-        if (voter != id && (!is_ready(g, voter) || drain_has(g->node, voter)))
+        if (voter != id &&
+            (!is_ready(g, voter) || drain_has(g->node, voter) || refill_is_asking(g, voter)))
             return false;
     }
     return true;
@@ -450,18 +454,37 @@ static void walk_tick(struct group *g)
         step(g->scrub);
 }
 
-/* A damaged replica does not ask for the leadership back (member/leader_spread.h). */
+/* What the group's record says of the node, or with 0 of all; SCRUB_INTACT: nothing that is open. */
+static struct scrub_issue open_issue(const struct group *g, raft_id id)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct msg_scrub_progress m;
+    const struct kv_record *r = scrub_group_record(g->node, g->gid);
+    if (!r || dec_scrub_progress(r->value, &a, &m) < 0)
+        return (struct scrub_issue){0};
+    for (uint32_t i = 0; i < m.n_issues; i++)
+        if (m.issues[i].node == id && scrub_issue_is_open(&m.issues[i]))
+            return m.issues[i];
+    return (struct scrub_issue){0};
+}
+
+static bool walk_distrusts(const struct group *g)
+{
+    return open_issue(g, g->node->config.id).damage == SCRUB_DIFFERENT ||
+           open_issue(g, 0).damage == SCRUB_NO_MAJORITY;
+}
+
+/* A damaged replica does not ask for the leadership back (member/leader_spread.h). One that is
+ * unreadable, and that the scrub will not repair, asks for a refill. */
 static void walk_house(struct group *g)
 {
     struct node *n = g->node;
-    CLEANUP(arena_finish) struct arena a = {0};
-    struct msg_scrub_progress m;
-    const struct kv_record *r = scrub_group_record(n, g->gid);
-    if (!r || dec_scrub_progress(r->value, &a, &m) < 0)
+    const struct scrub_issue own = open_issue(g, n->config.id);
+    if (own.damage == SCRUB_INTACT)
         return;
-    for (uint32_t i = 0; i < m.n_issues; i++)
-        if (m.issues[i].node == n->config.id && scrub_issue_is_open(&m.issues[i]))
-            g->spread_at = MAX(g->spread_at, n->now + 2 * HOUSE_TICKS);
+    g->spread_at = MAX(g->spread_at, n->now + 2 * HOUSE_TICKS);
+    if (own.damage == SCRUB_UNREADABLE && own.outcome != SCRUB_PENDING)
+        scrub_piece_report_damage(g);
 }
 
 const struct replica_part scrub_walk_part = {
@@ -469,5 +492,6 @@ const struct replica_part scrub_walk_part = {
     .destroy = walk_destroy,
     .tick = walk_tick,
     .house = walk_house,
+    .distrusts = walk_distrusts,
     .yield = walk_yield,
 };

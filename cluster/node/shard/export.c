@@ -57,8 +57,7 @@ void read_shard_pull(struct group *g, struct request *r, const struct raft_read 
         cold_read_park(g, r, read);
         return;
     }
-    if (err == -ERR_IO || err == -ERR_CORRUPT)
-        group_fatal(g, err, "group %u: read the state store in %s", g->gid, g->dir);
+    err = damage_read_failed(g, err);
     if (!group_read_holds(g, read, r))
         return;
     if (err < 0) {

@@ -50,8 +50,7 @@ static void remove_log(const char *dir)
 /* It is a full member again: with another one gone, all that was acknowledged is there. */
 static void assert_repaired(struct cluster *c, unsigned id)
 {
-    EVENTUALLY(c, !cluster_status(c, id).suspect);
-    assert_true(cluster_logged(c, id, "repaired gid=0"));
+    EVENTUALLY(c, cluster_logged(c, id, "repaired gid=0") && !cluster_status(c, id).suspect);
     EVENTUALLY(c, cluster_leader(c) != 0);
     cluster_run(c, 100);
     unsigned leader = cluster_leader(c), gone = leader != id ? leader : id % c->n + 1;
@@ -154,7 +153,7 @@ TEST(a_state_store_that_is_gone_is_repaired_by_a_snapshot)
     struct test_node *tn = &c->nodes[2];
     T_OK(tn->stores->destroy(tn->stores, t_path(tn->dir, "groups/0")));
     cluster_start(c, 3);
-    assert_true(cluster_status(c, 3).suspect);
+    assert_false(cluster_status(c, 3).suspect);
     assert_true(cluster_logged(c, 3, "its state store is older than the start of its log"));
     assert_repaired(c, 3);
 }
@@ -180,9 +179,9 @@ TEST(a_state_store_that_cannot_be_opened_is_put_aside_and_filled_again)
         spoil_store(dir, ways[i]);
         cluster_start(c, 3);
         assert_true(cluster_logged(c, 3, "the state store is not readable"));
-        assert_true(cluster_status(c, 3).suspect);
+        assert_false(cluster_status(c, 3).suspect);
         assert_true(g_file_test(t_path(dir, "groups/0.damaged"), G_FILE_TEST_IS_DIR));
-        EVENTUALLY(c, !cluster_status(c, 3).suspect);
+        EVENTUALLY(c, cluster_logged(c, 3, "repaired gid=0"));
         assert_false(g_file_test(t_path(dir, "groups/0.damaged"), G_FILE_TEST_IS_DIR));
         assert_repaired(c, 3);
     }
@@ -207,19 +206,6 @@ TEST(a_log_that_has_all_entries_fills_a_damaged_state_store)
     cluster_destroy(c);
 }
 
-/* Found while it runs: the node ends, and this note is what it leaves. */
-TEST(a_state_store_that_could_not_be_read_is_put_aside_at_the_next_start)
-{
-    struct cluster *c = with_data(3, 20000, 3);
-    const char *note = t_path(c->nodes[2].dir, "groups/0.unreadable");
-    assert_true(g_file_set_contents(note, "", 0, NULL));
-    cluster_start(c, 3);
-    assert_true(cluster_logged(c, 3, "a part of its state store could not be read"));
-    assert_true(cluster_status(c, 3).suspect);
-    assert_false(g_file_test(note, G_FILE_TEST_EXISTS));
-    assert_repaired(c, 3);
-}
-
 TEST(a_crash_in_the_middle_of_a_repair_finds_the_mark_again)
 {
     struct cluster *c = with_data(3, 0, 1);
@@ -239,7 +225,7 @@ TEST(a_crash_in_the_middle_of_a_repair_finds_the_mark_again)
     assert_repaired(c, 1);
 }
 
-TEST(two_of_three_that_are_damaged_elect_nobody_and_lose_nothing)
+TEST(two_of_three_whose_logs_are_damaged_elect_nobody_and_lose_nothing)
 {
     struct cluster *c = with_data(3, 0, 1);
     cluster_kill(c, 2);
@@ -314,8 +300,7 @@ T_MAIN(T(a_damaged_log_is_repaired_from_the_peers),
        T(a_state_store_that_is_gone_is_repaired_by_a_snapshot),
        T(a_state_store_that_cannot_be_opened_is_put_aside_and_filled_again),
        T(a_log_that_has_all_entries_fills_a_damaged_state_store),
-       T(a_state_store_that_could_not_be_read_is_put_aside_at_the_next_start),
        T(a_crash_in_the_middle_of_a_repair_finds_the_mark_again),
-       T(two_of_three_that_are_damaged_elect_nobody_and_lose_nothing),
+       T(two_of_three_whose_logs_are_damaged_elect_nobody_and_lose_nothing),
        T(a_lone_replica_refuses_damage_and_touches_nothing),
        T(so_does_one_that_was_not_always_alone), T(so_does_one_that_others_learn_from))

@@ -495,7 +495,6 @@ TEST(so_is_one_that_has_lost_its_state)
     uint64_t client;
     struct cluster *c = with_data(&client);
     struct test_node *tn = &c->nodes[0];
-    struct raft_status s;
     multi_make(c, 2, "1");
     assert_int_equal(ask_home(c, 2, "123").status, 0);
     LIVES_AT(c, 2, "123");
@@ -506,8 +505,8 @@ TEST(so_is_one_that_has_lost_its_state)
     cluster_kill(c, 1);
     T_OK(tn->stores->destroy(tn->stores, t_path(tn->dir, "groups/2")));
     cluster_start(c, 1);
-    assert_true(node_group_status(tn->node, 2, &s) && s.suspect);
-    EVENTUALLY(c, node_group_status(tn->node, 2, &s) && !s.suspect);
+    assert_true(node_group(tn->node, 2)->stateless);
+    EVENTUALLY(c, !node_group(tn->node, 2)->damaged);
     cluster_destroy(c);
 }
 

@@ -149,7 +149,7 @@ static void damage_a_table(struct cluster *c, unsigned id)
 {
     static struct store_ops ops;
     struct store *s = node_group_store(node_of(c, id), 0);
-    if (s->ops == &ops)
+    if (!s || s->ops == &ops)
         return;
     real_ops = s->ops;
     ops = *s->ops;
@@ -354,7 +354,7 @@ TEST(a_repaired_replica_counts_for_no_majority_until_it_is_filled)
     change_row(c, id, 0, 7);
     start(c);
     EVENTUALLY(c, cluster_logged(c, cluster_leader(c), "scrub-repair gid=0") &&
-                      node_group(node_of(c, id), 0)->condemned);
+                      node_group(node_of(c, id), 0)->rebuild);
     cluster_cut_off(c, id, true);
     EVENTUALLY(c, rebuilds(c) == 1);
     assert_true(cluster_status(c, id).suspect);
@@ -365,6 +365,39 @@ TEST(a_repaired_replica_counts_for_no_majority_until_it_is_filled)
     cluster_cut_off(c, id, false);
     const struct msg_scrub_state s = result(c);
     assert_int_equal(issue_of(&s, id).outcome, SCRUB_REPAIRED);
+    cluster_destroy(c);
+}
+
+TEST(unreadable_replicas_are_refilled_also_where_the_scrub_orders_no_repair)
+{
+    for (unsigned n = 2; n <= 3; n++) {
+        struct cluster *c = in_one_group(n);
+        for (unsigned id = 2; id <= n; id++)
+            damage_a_table(c, id);
+        assert_int_equal(scrub(c).good_ended, 0);
+        EVENTUALLY(c, rebuilds(c) == n - 1 && cluster_leader(c) != 0);
+        cluster_run(c, 2 * ELECTION_TICKS);
+        assert_int_equal(scrub(c).n_issues, 0);
+        cluster_destroy(c);
+    }
+}
+
+TEST(a_follower_that_differed_refills_nobody)
+{
+    struct cluster *c =
+        filled(cluster_create(&(struct cluster_options){.n = 3, .flush_log_bytes = 20000}));
+    change_row(c, 1, 0, 7);
+    change_row(c, 2, 0, 7);
+    (void)scrub(c);
+    cluster_run(c, ELECTION_TICKS);
+    const unsigned id = a_follower(c);
+    struct test_node *tn = &c->nodes[id - 1];
+    cluster_kill(c, cluster_leader(c));
+    cluster_kill(c, id);
+    T_OK(tn->stores->destroy(tn->stores, t_path(tn->dir, "groups/0")));
+    cluster_start(c, id);
+    cluster_run(c, 10 * ELECTION_TICKS);
+    assert_true(node_group(tn->node, 0)->stateless);
     cluster_destroy(c);
 }
 
@@ -399,14 +432,12 @@ TEST(three_replicas_that_all_differ_are_not_repaired)
     assert_left_alone(c, 0, SCRUB_SEVERAL);
 }
 
-TEST(a_damaged_replica_of_one_or_two_is_not_repaired)
+TEST(the_only_replica_is_not_repaired)
 {
-    for (unsigned n = 1; n <= 2; n++) {
-        struct cluster *c = in_one_group(n);
-        damage_a_table(c, n);
-        start(c);
-        assert_left_alone(c, n, SCRUB_TOO_FEW);
-    }
+    struct cluster *c = in_one_group(1);
+    damage_a_table(c, 1);
+    start(c);
+    assert_left_alone(c, 1, SCRUB_TOO_FEW);
 }
 
 TEST(a_replica_is_not_repaired_while_another_is_down)
@@ -490,9 +521,10 @@ T_MAIN(T(a_scrub_reads_every_row_of_every_replica),
        T(a_log_that_is_replayed_repairs_nothing_again),
        T(the_other_groups_of_a_node_serve_on_while_its_group_0_is_repaired),
        T(a_repaired_replica_counts_for_no_majority_until_it_is_filled),
+       T(unreadable_replicas_are_refilled_also_where_the_scrub_orders_no_repair),
+       T(a_follower_that_differed_refills_nobody),
        T(two_replicas_that_are_damaged_in_different_shards_are_not_repaired),
-       T(three_replicas_that_all_differ_are_not_repaired),
-       T(a_damaged_replica_of_one_or_two_is_not_repaired),
+       T(three_replicas_that_all_differ_are_not_repaired), T(the_only_replica_is_not_repaired),
        T(a_replica_is_not_repaired_while_another_is_down),
        T(a_replica_is_not_repaired_from_one_that_missed_a_part_of_the_scrub),
        T(a_replica_is_not_repaired_while_another_node_is_drained),

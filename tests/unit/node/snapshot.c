@@ -371,8 +371,9 @@ TEST(a_transfer_outlasts_a_leadership_that_ends_for_want_of_a_majority)
     unsigned leader = cluster_leader(c), late = a_follower(c);
     write_many(c, k, me, 250);
     cluster_kill(c, late);
-    assert_true(
-        g_file_set_contents(t_path(c->nodes[late - 1].dir, "groups/0.unreadable"), "", 0, NULL));
+    struct test_node *tn = &c->nodes[late - 1];
+    T_OK(tn->stores->destroy(tn->stores, t_path(tn->dir, "groups/0")));
+    t_shell("rm -r %s/wal", tn->dir);
     cluster_start(c, late);
     EVENTUALLY(c, cluster_logged(c, late, "snapshot-receive"));
     cluster_cut_off(c, leader, true);
@@ -431,14 +432,14 @@ TEST(a_damaged_store_makes_room_for_the_state_that_replaces_it)
     write_many(c, k, me, 250);
     cluster_run(c, HOUSE_TICKS);
     cluster_kill(c, late);
-    assert_true(g_file_set_contents(t_path(spoilt->dir, "groups/0.unreadable"), "", 0, NULL));
+    T_OK(spoilt->stores->replace(spoilt->stores, t_path(spoilt->dir, "groups/0"),
+                                 t_path(spoilt->dir, "groups/0.damaged")));
     cluster_cut_off(c, late, true);
     spoilt->disk_ops.free_bytes = room_but_for_what_is_aside;
     cluster_start(c, late);
     cluster_run(c, HOUSE_TICKS); /* it has looked */
-    assert_true(cluster_status(c, late).suspect);
     cluster_cut_off(c, late, false);
-    EVENTUALLY(c, !cluster_status(c, late).suspect && caught_up(c, late));
+    EVENTUALLY(c, cluster_logged(c, late, "repaired gid=0") && caught_up(c, late));
     assert_true(cluster_logged(c, late, "snapshot-refused"));
     cluster_destroy(c);
 }

@@ -163,7 +163,7 @@ TEST(a_leader_is_not_moved_for_balance_while_it_sends)
     cluster_destroy(s.c);
 }
 
-TEST(no_file_of_a_store_that_was_put_aside_is_reused)
+TEST(no_file_of_a_damaged_store_is_reused)
 {
     struct scene s = one_is_behind(3, LEVEL_NEWEST);
     cluster_start(s.c, s.late);
@@ -171,7 +171,7 @@ TEST(no_file_of_a_store_that_was_put_aside_is_reused)
     cluster_kill(s.c, s.late);
     t_write_file(t_path(s.c->nodes[s.late - 1].dir, "groups/0.unreadable"), "", 0);
     cluster_start(s.c, s.late);
-    EVENTUALLY(s.c, caught_up(&s));
+    EVENTUALLY(s.c, cluster_logged(s.c, s.late, "repaired gid=0"));
     assert_true(received(&s) > STATE);
     cluster_destroy(s.c);
 }
@@ -181,7 +181,7 @@ TEST(a_replica_that_is_condemned_takes_no_snapshot)
 {
     struct scene s = half_is_sent(3, LEVEL_NEWEST);
     node_at(&s, s.late)->n_cleaning++;
-    rebuild_begin(node_group(node_at(&s, s.late), 0));
+    rebuild_begin(node_group(node_at(&s, s.late), 0), REBUILD_SUSPECT, 0);
     const uint64_t before = received(&s);
     cluster_run(s.c, 2 * STATE / TICK_BYTES);
     assert_int_equal(received(&s), before);
@@ -242,8 +242,7 @@ T_MAIN(T(a_transfer_converges_while_clients_write_at_half_its_rate),
        T(a_follower_keeps_what_it_has_after_its_leader_has_given_up),
        T(a_leader_that_restarts_gets_the_leadership_back_and_goes_on),
        T(a_new_leader_sends_its_own_files_if_the_former_one_stays_away),
-       T(a_leader_is_not_moved_for_balance_while_it_sends),
-       T(no_file_of_a_store_that_was_put_aside_is_reused),
+       T(a_leader_is_not_moved_for_balance_while_it_sends), T(no_file_of_a_damaged_store_is_reused),
        T(a_replica_that_is_condemned_takes_no_snapshot),
        T(files_that_were_received_go_when_the_log_reaches_the_replica_again),
        T(files_that_were_received_go_when_the_disk_fills_up),

@@ -1,0 +1,417 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The damaged replica's side of refill.h. */
+#include "cluster/node/replica/refill.h"
+#include "cluster/base/level.h"
+#include "cluster/node/link/peer.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/member/drain.h"
+#include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/snapshot.h"
+#include "cluster/node/replica/space.h"
+#include "cluster/node/replica/table.h"
+#include "cluster/node/replica/verify.h"
+#include "cluster/raft/quorum.h"
+
+#define RETRY_MS    30000 /* before something is tried again that has failed */
+#define VERIFIED_MS 60000
+#define VERIFY_PART 10 /* of its time, at most, a damaged replica verifies its store */
+/* In election time-outs: between two attempts to hand over; after which a leader that is still heard
+ * must have a majority without this replica. */
+#define HAND_OVER_AGAIN 4
+#define LEADER_LASTS    4
+
+/* All times are ticks. */
+struct refill {
+    uint64_t ask_at, hand_over_at;
+    uint64_t calm_until; /* a replica that works does not halt before */
+    uint64_t replay_at;  /* the log does not fill an empty store again before */
+    uint64_t reopen_at;  /* one that has halted by itself tries its store again; 0: not set yet */
+
+    raft_id sender;
+    bool sender_verified; /* its store, when it was chosen */
+    uint64_t chosen_at, offered_at;
+    uint64_t only_older_since; /* no node that it reaches knows asks; 0: some does */
+
+    struct verify *verify;            /* of the own store; NULL: none is under way */
+    uint64_t verify_at, verify_began; /* verify_at 0: not set yet */
+    uint64_t verified_until;
+};
+
+/* --- the own store ---------------------------------------------------------------------------- */
+
+static void on_verified(void *arg, int err)
+{
+    struct group *g = arg;
+    struct refill *r = g->refill;
+    const uint64_t now = g->node->now;
+    verify_destroy(TAKE(r->verify));
+    r->verify_at = now + MAX(TICKS(RETRY_MS), VERIFY_PART * (now - r->verify_began));
+    if (damage_shows(err))
+        damage_found(g, err, "a verification");
+    if (err < 0 || g->halted)
+        return;
+    r->verified_until = now + TICKS(VERIFIED_MS);
+    r->verify_at = 0;
+    if (!g->damaged)
+        return;
+    damage_forget(g);
+    node_log(g->node, LOG_INFO, "intact gid=%u: all of the state store can be read again", g->gid);
+}
+
+void refill_verify_own(struct group *g)
+{
+    struct refill *r = g->refill;
+    if (r->verify || g->paused)
+        return;
+    r->verify_began = g->node->now;
+    r->verified_until = 0;
+    r->verify = verify_create(g->node, g->store, on_verified, g);
+}
+
+bool refill_is_verifying(const struct group *g)
+{
+    return g->refill->verify != NULL;
+}
+
+bool refill_is_verified(const struct group *g)
+{
+    return g->node->now < g->refill->verified_until;
+}
+
+static void verify_if_due(struct group *g)
+{
+    struct refill *r = g->refill;
+    if (r->verify_at == 0)
+        r->verify_at = g->node->now + TICKS(RETRY_MS);
+    if (g->node->now >= r->verify_at)
+        refill_verify_own(g);
+}
+
+/* --- leading ---------------------------------------------------------------------------------- */
+
+/* The sound voter to which this leader can hand over now; RAFT_NONE: there is none, or it does not
+ * lead. A drained voter is better than a damaged one. */
+static raft_id heir_of(const struct group *g)
+{
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
+    const struct raft_conf *conf = raft_get_conf(g->raft);
+    unsigned count = g->paused ? 0 : raft_get_progress(g->raft, view, ARRAY_LEN(view));
+    raft_id heir = RAFT_NONE;
+    for (unsigned i = 0; i < count; i++) {
+        const raft_id id = view[i].id;
+        if (quorum_is_incoming(conf, id) && view[i].caught_up && !refill_is_asking(g, id) &&
+            (heir == RAFT_NONE || drain_has(g->node, heir)))
+            heir = id;
+    }
+    return heir;
+}
+
+/* One that needs a state transfer would wait in vain. */
+bool refill_expects_heir(const struct group *g)
+{
+    struct raft_progress_view view[RAFT_MEMBERS_MAX];
+    unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
+    for (unsigned i = 0; i < count; i++) {
+        const struct raft_progress_view *v = &view[i];
+        if (v->voter && v->state != 's' && !refill_is_asking(g, v->id) &&
+            peer_silent_ms(g->node, v) <= (uint64_t)g->node->config.election_ticks * TICK_MS)
+            return true;
+    }
+    return false;
+}
+
+static void hand_over(struct group *g)
+{
+    struct node *n = g->node;
+    raft_id to = n->now >= g->refill->hand_over_at ? heir_of(g) : RAFT_NONE;
+    if (to == RAFT_NONE || raft_transfer(g->raft, to) < 0)
+        return;
+    g->refill->hand_over_at = n->now + (uint64_t)HAND_OVER_AGAIN * n->config.election_ticks;
+    group_touch(g);
+    node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"the state store is damaged\"", g->gid, to);
+}
+
+/* --- the sender ------------------------------------------------------------------------------- */
+
+raft_id refill_sender(const struct group *g)
+{
+    return g->refill->sender;
+}
+
+/* Another member that leads; RAFT_NONE: none is heard. */
+static raft_id heard_leader(const struct group *g)
+{
+    const raft_id leader = group_hint(g);
+    return leader == g->node->config.id ? RAFT_NONE : leader;
+}
+
+/* The only member whose state it would take; RAFT_NONE: any. */
+static raft_id wanted_sender(const struct group *g)
+{
+    const raft_id leader = heard_leader(g);
+    if (g->refill->sender != RAFT_NONE)
+        return g->refill->sender;
+    return refill_is_asking(g, leader) ? RAFT_NONE : leader;
+}
+
+static bool may_choose(const struct group *g)
+{
+    if (!g->damaged || g->starting || g->rebuild || g->refill->sender != RAFT_NONE ||
+        !space_for_flush(g->node))
+        return false;
+    return g->halted ||
+           (!g->paused && g->node->now >= g->refill->calm_until && heir_of(g) == RAFT_NONE);
+}
+
+static void choose(struct group *g, raft_id sender, bool verified)
+{
+    struct refill *r = g->refill;
+    const uint64_t now = g->node->now;
+    if (!g->halted)
+        r->reopen_at = now; /* it worked, so it goes on at once if this comes to nothing */
+    rebuild_halt(g);
+    verify_destroy(TAKE(r->verify));
+    r->sender = sender;
+    r->sender_verified = verified;
+    r->chosen_at = r->offered_at = r->ask_at = now;
+    node_log(g->node, LOG_INFO, "refill gid=%u from=%u", g->gid, sender);
+}
+
+/* `calm`: the next attempt would fare no better. Chance keeps two replicas from halting together again. */
+static void lose_sender(struct group *g, bool calm)
+{
+    g->refill->sender = RAFT_NONE;
+    if (calm)
+        g->refill->calm_until =
+            g->node->now + TICKS(RETRY_MS) + rng_below(g->node->env.rng, TICKS(RETRY_MS));
+    snapshot_recv_drop(g);
+}
+
+int serve_refill_offer(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_refill_offer m;
+    if (dec_refill_offer(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    struct group *g = node_group(c->node, m.gid);
+    const raft_id from = c->peer->id;
+    if (g && from == g->refill->sender)
+        g->refill->offered_at = c->node->now;
+    else if (g && may_choose(g) && (wanted_sender(g) == RAFT_NONE || wanted_sender(g) == from))
+        choose(g, from, m.verified != 0);
+    return 0;
+}
+
+void refill_rejected(struct group *g)
+{
+    lose_sender(g, g->refill->sender_verified);
+}
+
+/* The damaged store may hold the only good copy of what the sender cannot read. So it goes only for a
+ * sender that has verified its own, which each does after a refusal for lack of room. */
+void refill_lacks_room(struct group *g, uint64_t missing)
+{
+    const bool verified = g->refill->sender_verified;
+    struct store *s = g->store;
+    const uint64_t own = s ? MAX(s->usage.bytes, s->ops->approximate_bytes(s)) : 0;
+    lose_sender(g, verified);
+    if (!verified || damage_is_alone(g))
+        return;
+    if (g->applied > 0 && own >= missing)
+        rebuild_begin(g, REBUILD_EMPTY, 0);
+    else
+        damage_clean_later(g);
+}
+
+/* --- members that know no asks ---------------------------------------------------------------- */
+
+/* Members and guests: without a state, the membership is unknown. NULL: i is past the last. */
+static const struct peer *nth_node(const struct node *n, unsigned i)
+{
+    if (i < n->n_peers)
+        return n->peers[i];
+    return i - n->n_peers < n->n_guests ? n->guests[i - n->n_peers] : NULL;
+}
+
+static bool is_older(const struct node *n, raft_id id)
+{
+    const struct peer *p;
+    for (unsigned i = 0; (p = nth_node(n, i)) != NULL; i++)
+        if (p->id == id)
+            return p->link && p->link->level < LEVEL_7;
+    return false;
+}
+
+/* The other one of two voters; else, or if that is unknown, RAFT_NONE. */
+static raft_id only_other_voter(const struct group *g)
+{
+    struct node *n = g->node;
+    const struct raft_conf *conf = raft_get_conf(g->raft);
+    const raft_id *ids = conf->voters;
+    unsigned count = conf->n_outgoing == 0 ? conf->n_voters : 0;
+    if (g->stateless) {
+        const struct kv_group *row = g->gid > 0 ? kv_group(node_group(n, 0)->kv, g->gid) : NULL;
+        ids = row ? row->held : NULL;
+        count = row ? row->n_held : 0;
+    }
+    if (count != 2)
+        return RAFT_NONE;
+    return ids[0] == n->config.id ? ids[1] : ids[1] == n->config.id ? ids[0] : RAFT_NONE;
+}
+
+static bool reaches_only_older(const struct node *n)
+{
+    const struct peer *p;
+    bool any = false;
+    for (unsigned i = 0; (p = nth_node(n, i)) != NULL; i++) {
+        if (p->link && p->link->level >= LEVEL_7)
+            return false;
+        any |= p->link != NULL;
+    }
+    return any;
+}
+
+/* Beside one other voter, which cannot be elected alone, a suspect counts. Group 0 without a state
+ * cannot tell how many voters there are. */
+static bool must_elect_older(struct group *g)
+{
+    struct node *n = g->node;
+    struct refill *r = g->refill;
+    if (!g->stateless || g->gid > 0)
+        return is_older(n, only_other_voter(g));
+    if (!reaches_only_older(n))
+        r->only_older_since = 0;
+    else if (r->only_older_since == 0)
+        r->only_older_since = n->now;
+    return r->only_older_since > 0 &&
+           n->now - r->only_older_since >= (uint64_t)LEADER_LASTS * n->config.election_ticks;
+}
+
+/* A suspect needs a leader that is elected without it. So the replica first halts, and sees whether
+ * this one lasts. */
+static void follow_older_leader(struct group *g)
+{
+    struct node *n = g->node;
+    struct refill *r = g->refill;
+    if (heard_leader(g) != r->sender)
+        lose_sender(g, true);
+    else if (n->now - r->chosen_at >= (uint64_t)LEADER_LASTS * n->config.election_ticks)
+        rebuild_begin(g, REBUILD_SUSPECT, 0);
+}
+
+/* --- asking ----------------------------------------------------------------------------------- */
+
+static enum refill_wish wish_of(const struct group *g)
+{
+    if (g->refill->sender != RAFT_NONE && !g->rebuild)
+        return REFILL_SEND;
+    if (!may_choose(g))
+        return REFILL_NOT_NOW;
+    return g->halted ? REFILL_HALTED : REFILL_WORKING;
+}
+
+static void ask_all(struct group *g)
+{
+    struct node *n = g->node;
+    struct raft_status s;
+    raft_get_status(g->raft, &s);
+    const struct msg_refill_ask m = {
+        .gid = g->gid,
+        .term = s.term,
+        .index = s.first - 1,
+        .index_term = raft_term_at(g->raft, s.first - 1),
+        .wish = (uint8_t)wish_of(g),
+        .sender = wanted_sender(g),
+    };
+    const struct peer *p;
+    for (unsigned i = 0; (p = nth_node(n, i)) != NULL; i++)
+        if (p->link && p->link->level >= LEVEL_7)
+            CONN_ANSWER(n, p->link->token, refill_ask, 0, &m);
+    g->refill->ask_at = n->now + TICKS(REFILL_ASK_MS);
+}
+
+static bool log_can_fill(const struct group *g)
+{
+    struct raft_status s;
+    raft_get_status(g->raft, &s);
+    return s.first == 1 && !s.suspect && g->node->now >= g->refill->replay_at &&
+           !damage_is_alone(g);
+}
+
+static void look_for_a_way(struct group *g)
+{
+    struct node *n = g->node;
+    if (log_can_fill(g)) {
+        g->refill->replay_at = n->now + TICKS(RETRY_MS);
+        rebuild_begin(g, REBUILD_EMPTY, 0);
+    } else if (must_elect_older(g)) {
+        rebuild_begin(g, REBUILD_SUSPECT, 0);
+    } else if (is_older(n, heard_leader(g))) {
+        choose(g, heard_leader(g), false);
+    }
+}
+
+/* Its vote and its log may be what the others need to get a leader, and a sound member. */
+static void reopen_if_due(struct group *g)
+{
+    struct refill *r = g->refill;
+    if (r->reopen_at == 0)
+        r->reopen_at = g->node->now + TICKS(RETRY_MS);
+    if (g->node->now >= r->reopen_at)
+        rebuild_begin(g, REBUILD_OWN, 0);
+}
+
+void refill_tick(struct group *g)
+{
+    struct node *n = g->node;
+    struct refill *r = g->refill;
+    if (!g->damaged)
+        return;
+    if (r->sender != RAFT_NONE && !g->rebuild && !snapshot_has_arrived(g)) {
+        if (is_older(n, r->sender))
+            follow_older_leader(g);
+        else if (n->now - r->offered_at > TICKS(REFILL_FORGET_MS))
+            lose_sender(g, false);
+    }
+    if (may_choose(g))
+        look_for_a_way(g);
+    if (g->halted && !g->stateless && !g->rebuild && r->sender == RAFT_NONE)
+        reopen_if_due(g);
+    if (!g->paused && !g->starting) {
+        hand_over(g);
+        verify_if_due(g);
+    }
+    if (n->now >= r->ask_at)
+        ask_all(g);
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+void refill_inherit(struct group *g, const struct group *old)
+{
+    g->refill->calm_until = old->refill->calm_until;
+    g->refill->replay_at = old->refill->replay_at;
+}
+
+static void refill_create(struct group *g)
+{
+    g->refill = g_new0(struct refill, 1);
+}
+
+static void refill_store_closing(struct group *g)
+{
+    if (g->refill)
+        verify_destroy(TAKE(g->refill->verify));
+}
+
+static void refill_destroy(struct group *g)
+{
+    refill_store_closing(g);
+    g_free(TAKE(g->refill));
+}
+
+const struct replica_part refill_part = {
+    .create = refill_create,
+    .destroy = refill_destroy,
+    .store_closing = refill_store_closing,
+};

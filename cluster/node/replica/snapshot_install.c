@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A state that has arrived takes the place of the store (snapshot.h). */
+#include "cluster/node/replica/snapshot_recv.h"
+#include "cluster/node/member/membership.h"
+#include "cluster/node/replica/checkpoint.h"
+#include "cluster/node/replica/compact.h"
+#include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/refill.h"
+#include "cluster/node/replica/table.h"
+#include "cluster/node/replica/transfer_cleanup.h"
+#include "cluster/node/replica/verify.h"
+
+/* A copy of the sender's damage must not wait in `partial/` for the next transfer. */
+static void refuse_damaged(struct group *g, const char *why)
+{
+    node_log(g->node, LOG_ERROR, "snapshot-damaged gid=%u from=%u: %s", g->gid, g->recv->from, why);
+    snapshot_recv_refuse(g, -ERR_CORRUPT);
+    transfer_partial_discard(g, RAFT_NONE);
+}
+
+/* --- behind the leader: the core goes on with the new state ------------------------------------ */
+
+struct install {
+    struct store_job job;
+    struct group *group;
+    struct store *old, *store; /* closed, opened */
+    struct kv *kv;             /* opened */
+    int err;
+    bool undone; /* the new state is damaged, and the old one is back in its place */
+    struct errmsg msg;
+};
+
+static void install_work(struct store_job *j)
+{
+    struct install *in = container_of(j, struct install, job);
+    const struct group *g = in->group;
+    struct store_maker *stores = g->node->env.stores;
+    g_autofree char *dir = snapshot_recv_dir(g->dir);
+    in->old->ops->close(in->old);
+    in->old = NULL;
+    in->err = stores->replace(stores, dir, g->dir);
+    if (in->err < 0) {
+        errmsg_set(&in->msg, in->err, "rename %s to %s: %s", dir, g->dir, err_text(in->err));
+        return;
+    }
+    in->err = group_open_store(g, g->dir, &in->store, &in->kv, &in->msg);
+    in->undone = damage_shows(in->err) && stores->replace(stores, dir, g->dir) == 0;
+}
+
+static void install_abandon(struct install *in)
+{
+    kv_close(in->kv);
+    if (in->store)
+        in->store->ops->close(in->store);
+    if (in->old)
+        in->old->ops->close(in->old);
+}
+
+/* The core has been left alone since install_begin(), so what was checked there still holds. */
+static void take_installed(struct group *g, struct install *in)
+{
+    struct node *n = g->node;
+    struct snap_recv *r = g->recv;
+    kv_close(TAKE(g->kv));
+    group_take_state(g, in->store, in->kv);
+    if (g->applied != r->index || g->applied_term != r->index_term)
+        node_fatal(n, -ERR_CORRUPT,
+                   "group %u: the snapshot of entry %" G_GUINT64_FORMAT
+                   " holds the state of entry %" G_GUINT64_FORMAT,
+                   g->gid, r->index, g->applied);
+    if (!raft_install(g->raft, r->from, r->term, r->index, r->index_term, r->index_time, &r->conf))
+        node_fatal(n, -ERR_CORRUPT,
+                   "group %u: the core does not take the snapshot of entry %" G_GUINT64_FORMAT,
+                   g->gid, r->index);
+    g->paused = false;
+    group_touch(g);
+    compact_reset(g);
+    membership_applied(g);
+    n->counters.snapshots_installed++;
+    node_log(n, LOG_INFO,
+             "snapshot-installed gid=%u from=%u index=%" G_GUINT64_FORMAT
+             " bytes=%" G_GUINT64_FORMAT " log=reset reused=%" G_GUINT64_FORMAT,
+             g->gid, r->from, r->index, r->offset, r->plan ? r->plan->reused : 0);
+    snapshot_recv_accept(g, false);
+}
+
+/* The damage may also be in a file of the own store that was reused. */
+static void take_undone(struct group *g, const struct install *in)
+{
+    if (g->recv->plan && g->recv->plan->reused > 0)
+        damage_found(g, in->err, "a transfer that reused its files");
+    refuse_damaged(g, in->msg.text);
+    rebuild_begin(g, REBUILD_OWN, 0);
+}
+
+static void install_done(struct store_job *j)
+{
+    struct install *in = container_of(j, struct install, job);
+    struct group *g = in->group;
+    if (g->node->ending)
+        install_abandon(in);
+    else if (in->undone)
+        take_undone(g, in);
+    else if (in->err < 0)
+        node_fatal(g->node, in->err, "%s", in->msg.text);
+    else
+        take_installed(g, in);
+    g_free(in);
+}
+
+/* From here on to take_installed the replica is as silent as if its process had been stopped. */
+static void install_begin(struct group *g)
+{
+    struct snap_recv *r = g->recv;
+    if (g->store_full || !raft_wants_snapshot(g->raft, r->index, r->index_term)) {
+        snapshot_recv_refuse(g, g->store_full ? -ERR_NO_SPACE : -ERR_STALE);
+        return;
+    }
+    group_fail_requests(g, -ERR_NOT_LEADER);
+    struct install *in = g_new0(struct install, 1);
+    in->job = (struct store_job){.work = install_work, .done = install_done};
+    in->group = g;
+    in->old = group_detach_store(g);
+    g->paused = r->installing = true;
+    r->in->stores->submit(r->in->stores, &in->job);
+}
+
+/* --- damaged: the new state is verified, and the replica rebuilt with it ------------------------ */
+
+/* The received store is opened by a job, verified, and closed by a job. */
+struct inspection {
+    struct store_job open, close;
+    struct node *node;
+    struct group *group; /* NULL: the transfer has ended */
+    uint32_t gid;
+    char *dir;
+    struct store *store; /* NULL: it is not open */
+    uint64_t index, term;
+    int err;
+    struct errmsg msg;
+    struct verify *verify;
+};
+
+static void open_work(struct store_job *j)
+{
+    struct inspection *i = container_of(j, struct inspection, open);
+    struct store_maker *stores = i->node->env.stores;
+    struct kv *kv = NULL;
+    uint64_t time;
+    i->err = stores->open(stores, i->dir, &i->store, &i->msg);
+    if (i->err == 0)
+        i->err = kv_open(i->store, i->gid, i->node->config.shards, &kv, &i->msg);
+    if (i->err < 0)
+        return;
+    kv_applied(kv, &i->index, &i->term, &time);
+    kv_close(kv);
+}
+
+static void close_work(struct store_job *j)
+{
+    struct store *store = TAKE(container_of(j, struct inspection, close)->store);
+    if (store)
+        store->ops->close(store);
+}
+
+static void close_done(struct store_job *j)
+{
+    struct inspection *i = container_of(j, struct inspection, close);
+    close_work(j); /* if the job was given up */
+    g_free(i->dir);
+    g_free(i);
+}
+
+static void inspection_end(struct inspection *i, int err)
+{
+    struct group *g = i->group;
+    const struct snap_recv *r = g->recv;
+    const raft_index index = r->index;
+    if (err == -ERR_NO_SPACE) {
+        snapshot_recv_refuse(g, err);
+        refill_rejected(g);
+    } else if (err < 0) {
+        refuse_damaged(g, i->msg.text[0] ? i->msg.text : err_text(err));
+        refill_rejected(g);
+    } else {
+        node_log(g->node, LOG_INFO,
+                 "snapshot-verified gid=%u from=%u index=%" G_GUINT64_FORMAT
+                 " bytes=%" G_GUINT64_FORMAT " reused=%" G_GUINT64_FORMAT,
+                 g->gid, r->from, index, r->offset, r->plan ? r->plan->reused : 0);
+        g->node->counters.snapshots_installed++;
+        raft_learn_commit(g->raft, r->term, index, r->index_term); /* logged before the exchange */
+        snapshot_recv_accept(g, true);
+        rebuild_begin(g, REBUILD_RECEIVED, index);
+    }
+}
+
+static void on_verified(void *arg, int err)
+{
+    inspection_end(arg, err);
+}
+
+static void open_done(struct store_job *j)
+{
+    struct inspection *i = container_of(j, struct inspection, open);
+    if (!i->group || i->node->ending)
+        return;
+    const struct snap_recv *r = i->group->recv;
+    if (i->err == 0 && (i->index != r->index || i->term != r->index_term))
+        i->err = errmsg_set(&i->msg, -ERR_CORRUPT, "it holds the state of another entry");
+    if (i->err < 0)
+        inspection_end(i, i->err);
+    else
+        i->verify = verify_create(i->node, i->store, on_verified, i);
+}
+
+static void inspection_begin(struct group *g)
+{
+    struct snap_recv *r = g->recv;
+    struct inspection *i = r->inspection = g_new(struct inspection, 1);
+    *i = (struct inspection){
+        .open = {.work = open_work, .done = open_done},
+        .close = {.work = close_work, .done = close_done},
+        .node = g->node,
+        .group = g,
+        .gid = g->gid,
+        .dir = snapshot_recv_dir(g->dir),
+    };
+    r->installing = true;
+    r->in->stores->submit(r->in->stores, &i->open);
+}
+
+void snapshot_install_stop(struct snap_recv *r)
+{
+    struct inspection *i = TAKE(r->inspection);
+    if (!i)
+        return;
+    i->group = NULL;
+    verify_destroy(TAKE(i->verify));
+    if (i->node->ending)
+        close_done(&i->close);
+    else
+        r->in->stores->submit(r->in->stores, &i->close);
+}
+
+/* The store cannot be closed during a flush, or while a checkpoint is made that this node began as
+ * the leader. A rebuild waits for both by itself. */
+void snapshot_install_if_possible(struct group *g)
+{
+    if (!g->recv || !g->recv->complete || g->recv->installing)
+        return;
+    if (g->halted)
+        inspection_begin(g);
+    else if (!g->flushing && !checkpoint_busy(g))
+        install_begin(g);
+}

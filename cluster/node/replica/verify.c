@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/replica/verify.h"
+#include "cluster/kv/digest.h"
+
+#define STEP_BYTES MIB(8)
+#define STEP_ROWS  20000
+
+struct verify {
+    struct store_job job;
+    struct node *node;
+    struct store *store;
+    verify_done_fn *done;
+    void *arg;
+    struct store_view *view; /* of the step under way; NULL: none is */
+
+    /* The job's, while a step is under way. */
+    bool tables_left;
+    struct buf *next_table;
+    struct digest *rows; /* reads as the scrub does; its hash is not used */
+    int result;          /* 1: all was read; 0: not yet; or an error */
+};
+
+static int step_tables(struct verify *v)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct bytes next;
+    uint64_t bytes;
+    int err = v->store->ops->verify_tables(v->store, buf_bytes(v->next_table), STEP_BYTES, &a,
+                                           &next, &bytes);
+    if (err < 0)
+        return err;
+    buf_unref(v->next_table);
+    v->next_table = next.n > 0 ? buf_copy(next) : NULL;
+    v->tables_left = next.n > 0;
+    return 0;
+}
+
+static void step_work(struct store_job *j)
+{
+    struct verify *v = container_of(j, struct verify, job);
+    v->result = v->tables_left ? step_tables(v)
+                               : digest_step(v->rows, v->store, v->view, STEP_ROWS, STEP_BYTES);
+}
+
+/* Each step has its own view: one for all would keep hours of garbage alive. */
+static void step_begin(struct verify *v)
+{
+    struct store_maker *stores = v->node->env.stores;
+    v->view = v->store->ops->view_open(v->store);
+    stores->submit_read(stores, &v->job, false);
+}
+
+static void step_done(struct store_job *j)
+{
+    struct verify *v = container_of(j, struct verify, job);
+    v->store->ops->view_close(v->store, TAKE(v->view));
+    if (v->node->ending)
+        return;
+    if (v->result == 0)
+        step_begin(v);
+    else
+        v->done(v->arg, MIN(v->result, 0));
+}
+
+struct verify *verify_create(struct node *n, struct store *store, verify_done_fn *done, void *arg)
+{
+    struct verify *v = g_new(struct verify, 1);
+    *v = (struct verify){
+        .job = {.work = step_work, .done = step_done},
+        .node = n,
+        .store = store,
+        .done = done,
+        .arg = arg,
+        .tables_left = store->ops->verify_tables != NULL,
+        .rows = digest_create(BYTES_NONE, BYTES_NONE, DIGEST_BOUNDS, 0, NULL, 0),
+    };
+    step_begin(v);
+    return v;
+}
+
+void verify_destroy(struct verify *v)
+{
+    if (!v)
+        return;
+    if (v->view) {
+        v->node->env.stores->forget_read(v->node->env.stores, &v->job);
+        v->store->ops->view_close(v->store, v->view);
+    }
+    buf_unref(v->next_table);
+    digest_destroy(v->rows);
+    g_free(v);
+}

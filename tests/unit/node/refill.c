@@ -1,0 +1,678 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A replica whose state store is damaged or gone keeps its log and its vote, and gets the state of a
+ * sound member. The stores are in memory; a row with the value BAD cannot be read, in any copy. */
+#include "cluster/base/level.h"
+#include "cluster/kv/layout.h"
+#include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/refill.h"
+#include "cluster/node/replica/table.h"
+#include "cluster/store/wal/wal.h"
+#include "tests/unit/node/multi.h"
+#include "tests/unit/node/operator.h"
+
+#define KEYS    100
+#define BAD     "unreadable"
+#define A_WHILE 500 /* ticks, in which whatever can happen does */
+
+/* The nodes by their first roles, and the frames that are lost. */
+struct scene {
+    struct cluster *c;
+    unsigned leader, a, b;
+    unsigned keys;               /* k1 and so on are acknowledged */
+    unsigned lost_type, lost_to; /* lost_to 0: to any node */
+    unsigned raft_frames_of_a;
+};
+
+static struct group *replica(const struct scene *s, unsigned id)
+{
+    return node_group(s->c->nodes[id - 1].node, 0);
+}
+
+static const char *path_of(const struct scene *s, unsigned id, const char *name)
+{
+    return t_path(s->c->nodes[id - 1].dir, name);
+}
+
+static bool watch(void *ctx, unsigned from, unsigned to, const struct frame *f)
+{
+    struct scene *s = ctx;
+    s->raft_frames_of_a += f->type == MSG_raft_batch && from == s->a;
+    return f->type != s->lost_type || (s->lost_to != 0 && to != s->lost_to);
+}
+
+static bool is_bad(void *arg, const char *dir, struct bytes key, struct bytes value)
+{
+    return bytes_eq(value, bytes_str(BAD));
+}
+
+static void write_keys(struct scene *s, unsigned count)
+{
+    struct test_client *k = client_at_leader(s->c, ROLE_CLIENT);
+    client_put_many(k, client_open_session(k), s->keys + 1, s->keys + count);
+    s->keys += count;
+    client_hang_up(k);
+}
+
+/* The logs are cut soon, on disk and in memory. */
+static struct cluster_options options(unsigned n)
+{
+    return (struct cluster_options){
+        .n = n, .flush_log_bytes = 20000, .segment_bytes = KIB(64), .log_keep_bytes = 4000};
+}
+
+static struct scene *scene_of(struct cluster_options o)
+{
+    struct cluster *c = cluster_create(&o);
+    struct scene *s = arena_zalloc(&c->arena, sizeof(*s));
+    for (unsigned i = 0; i < o.n; i++)
+        store_mem_disk_set_bad(c->nodes[i].mem, is_bad, NULL);
+    c->watch = watch;
+    c->watch_ctx = s;
+    s->c = c;
+    write_keys(s, KEYS);
+    cluster_run(c, 2 * HOUSE_TICKS);
+    s->leader = cluster_leader(c);
+    s->a = s->leader % o.n + 1;
+    s->b = s->a % o.n + 1;
+    return s;
+}
+
+static struct scene *three(void)
+{
+    return scene_of(options(3));
+}
+
+/* --- damage ----------------------------------------------------------------------------------- */
+
+static void kill_and_lose_store(struct scene *s, unsigned id)
+{
+    struct store_maker *stores = s->c->nodes[id - 1].stores;
+    cluster_kill(s->c, id);
+    T_OK(stores->destroy(stores, path_of(s, id, "groups/0")));
+}
+
+static void lose_store(struct scene *s, unsigned id)
+{
+    kill_and_lose_store(s, id);
+    cluster_start(s->c, id);
+    assert_true(replica(s, id)->stateless);
+}
+
+static void expect_success(void *arg, int err)
+{
+    T_OK(err);
+}
+
+/* The node does not know yet. */
+static void spoil(struct scene *s, unsigned id, const char *key)
+{
+    struct store *store = node_group_store(s->c->nodes[id - 1].node, 0);
+    const struct store_write w = {STORE_PUT, layout_data_key(&s->c->arena, test_key(s->c, key)),
+                                  bytes_str(BAD)};
+    T_OK(store->ops->write(store, &w, 1));
+    store->ops->flush(store, expect_success, NULL);
+}
+
+static void spoil_and_notice(struct scene *s, unsigned id, const char *key)
+{
+    spoil(s, id, key);
+    damage_found(replica(s, id), -ERR_CORRUPT, "a test");
+}
+
+static unsigned get_at(struct scene *s, unsigned id, const char *key)
+{
+    return client_get(client_connect_anywhere(s->c, id), key, NULL, NULL);
+}
+
+static bool has_state(const struct scene *s, unsigned id, const char *name)
+{
+    uint64_t index, term, time;
+    return kv_peek_applied(s->c->nodes[id - 1].stores, path_of(s, id, name), &index, &term,
+                           &time) == 0;
+}
+
+static bool is_sound(const struct scene *s, unsigned id)
+{
+    return !replica(s, id)->damaged && !replica(s, id)->paused;
+}
+
+static bool has_leader(const struct scene *s)
+{
+    return cluster_leader(s->c) != 0 && !replica(s, cluster_leader(s->c))->paused;
+}
+
+/* It comes to be a full member, and serves all keys from its own store. */
+static void assert_whole(struct scene *s, unsigned id)
+{
+    EVENTUALLY(s->c, is_sound(s, id) && has_leader(s) && has_all(s->c, id) &&
+                         cluster_status(s->c, id).leader != RAFT_NONE);
+    assert_false(cluster_status(s->c, id).suspect);
+    struct test_client *k = client_connect_anywhere(s->c, id);
+    for (unsigned i = 1; i <= s->keys; i++) {
+        uint64_t version;
+        assert_int_equal(client_get(k, arena_printf(&s->c->arena, "k%u", i), NULL, &version), 0);
+        assert_true(version > 0);
+    }
+}
+
+static void assert_all_whole(struct scene *s)
+{
+    for (unsigned id = 1; id <= s->c->n; id++)
+        assert_whole(s, id);
+    cluster_destroy(s->c);
+}
+
+/* --- a store that is gone --------------------------------------------------------------------- */
+
+TEST(a_replica_without_its_store_keeps_its_log_and_its_vote)
+{
+    struct scene *s = three();
+    const struct raft_status before = cluster_status(s->c, s->a);
+    s->lost_type = MSG_raft_batch;
+    s->lost_to = s->a;
+    lose_store(s, s->a);
+    EVENTUALLY(s->c, is_sound(s, s->a));
+    const struct raft_status after = cluster_status(s->c, s->a);
+    assert_false(after.suspect);
+    assert_int_equal(after.term, before.term);
+    assert_int_equal(after.vote, before.vote);
+    assert_int_equal(after.last, before.last);
+    s->lost_type = 0;
+    assert_all_whole(s);
+}
+
+TEST(a_replica_without_its_store_neither_votes_nor_campaigns)
+{
+    struct scene *s = three();
+    s->lost_type = MSG_refill_ask;
+    cluster_kill(s->c, s->leader);
+    lose_store(s, s->a);
+    s->raft_frames_of_a = 0;
+    cluster_run(s->c, A_WHILE);
+    assert_int_equal(s->raft_frames_of_a, 0);
+    assert_int_equal(cluster_leader(s->c), 0);
+    cluster_destroy(s->c);
+}
+
+/* Its configuration file names no other node. */
+TEST(a_founder_without_its_store_does_not_elect_itself_and_asks_whoever_dials_it)
+{
+    struct scene *s = scene_of(options(1));
+    for (unsigned i = 0; i < 2; i++) {
+        const unsigned id = cluster_join(s->c);
+        DONE(add(s->c, id));
+        DONE(promote(s->c, id));
+    }
+    write_keys(s, 3 * KEYS);
+    cluster_run(s->c, 2 * HOUSE_TICKS);
+    const struct raft_status before = cluster_status(s->c, 1);
+    cluster_cut_off(s->c, 1, true);
+    lose_store(s, 1);
+    assert_int_equal(raft_get_conf(replica(s, 1)->raft)->n_voters, 1);
+    cluster_run(s->c, A_WHILE);
+    assert_int_equal(cluster_status(s->c, 1).term, before.term);
+    assert_int_equal(cluster_status(s->c, 1).last, before.last);
+    cluster_cut_off(s->c, 1, false);
+    assert_all_whole(s);
+}
+
+TEST(a_suspect_stays_one_when_it_loses_its_store_and_is_refilled)
+{
+    struct scene *s = three();
+    s->lost_type = MSG_raft_batch;
+    s->lost_to = s->a;
+    cluster_kill(s->c, s->a);
+    t_shell("rm -r %s", path_of(s, s->a, "wal"));
+    cluster_start(s->c, s->a);
+    cluster_run(s->c, 10);
+    lose_store(s, s->a);
+    EVENTUALLY(s->c, is_sound(s, s->a));
+    assert_true(cluster_status(s->c, s->a).suspect);
+    cluster_run(s->c, 10);
+    cluster_kill(s->c, s->a);
+    cluster_start(s->c, s->a);
+    assert_true(cluster_status(s->c, s->a).suspect);
+    s->lost_type = 0;
+    EVENTUALLY(s->c, !cluster_status(s->c, s->a).suspect);
+    assert_all_whole(s);
+}
+
+/* The third one has restarted with a state that is older than the start of the others' logs. */
+TEST(two_replicas_without_stores_are_refilled_by_the_third_without_a_leader)
+{
+    struct scene *s = three();
+    cluster_kill(s->c, s->b);
+    s->c->options.flush_log_bytes = 0;
+    cluster_start(s->c, s->b);
+    write_keys(s, 3 * KEYS);
+    cluster_run(s->c, 2 * HOUSE_TICKS);
+    EVENTUALLY(s->c, has_all(s->c, s->b));
+    kill_and_lose_store(s, s->leader);
+    kill_and_lose_store(s, s->a);
+    cluster_kill(s->c, s->b);
+    for (unsigned id = 1; id <= 3; id++)
+        cluster_start(s->c, id);
+    assert_true(replica(s, s->b)->applied + 1 < cluster_status(s->c, s->a).first);
+    assert_true(replica(s, s->b)->applied + 1 < cluster_status(s->c, s->leader).first);
+    assert_all_whole(s);
+}
+
+TEST(one_of_two_voters_is_refilled_by_the_other)
+{
+    struct scene *s = scene_of(options(2));
+    lose_store(s, s->leader);
+    assert_all_whole(s);
+}
+
+TEST(a_store_that_was_put_aside_stays_until_the_repair_ends)
+{
+    struct scene *s = three();
+    struct store_maker *stores = s->c->nodes[s->a - 1].stores;
+    cluster_kill(s->c, s->a);
+    T_OK(stores->replace(stores, path_of(s, s->a, "groups/0"),
+                         path_of(s, s->a, "groups/0.damaged")));
+    cluster_start(s->c, s->a);
+    assert_true(has_state(s, s->a, "groups/0.damaged"));
+    assert_whole(s, s->a);
+    assert_false(has_state(s, s->a, "groups/0.damaged"));
+    cluster_destroy(s->c);
+}
+
+/* --- who sends -------------------------------------------------------------------------------- */
+
+TEST(a_follower_that_hears_a_sound_leader_sends_no_state)
+{
+    struct scene *s = three();
+    cluster_cut(s->c, s->a, s->leader, true);
+    lose_store(s, s->a);
+    cluster_run(s->c, A_WHILE);
+    assert_false(cluster_logged(s->c, s->a, "refill gid=0"));
+    cluster_cut(s->c, s->a, s->leader, false);
+    assert_all_whole(s);
+}
+
+TEST(nothing_is_discarded_while_no_sound_member_reaches_the_start_of_the_log)
+{
+    struct scene *s = three();
+    cluster_kill(s->c, s->b);
+    write_keys(s, KEYS);
+    spoil_and_notice(s, s->a, "k1");
+    cluster_kill(s->c, s->leader);
+    cluster_start(s->c, s->b);
+    cluster_run(s->c, A_WHILE);
+    assert_false(cluster_logged(s->c, s->a, "refill gid=0"));
+    assert_false(cluster_logged(s->c, s->b, "snapshot-receive"));
+    cluster_start(s->c, s->leader);
+    assert_all_whole(s);
+}
+
+TEST(two_damaged_replicas_take_turns_so_that_the_group_serves)
+{
+    struct scene *s = three();
+    const raft_term term = cluster_status(s->c, s->leader).term;
+    spoil_and_notice(s, s->a, "k1");
+    spoil_and_notice(s, s->b, "k2");
+    for (unsigned i = 0; !is_sound(s, s->a) || !is_sound(s, s->b); i++) {
+        assert_true(i < PATIENCE);
+        assert_false(replica(s, s->a)->halted && replica(s, s->b)->halted);
+        cluster_run(s->c, 1);
+    }
+    assert_int_equal(cluster_status(s->c, s->leader).term, term);
+    assert_all_whole(s);
+}
+
+TEST(a_damaged_replica_works_on_while_the_group_needs_it)
+{
+    struct scene *s = three();
+    cluster_kill(s->c, s->b);
+    cluster_run(s->c, 2 * ELECTION_TICKS);
+    spoil_and_notice(s, s->a, "k1");
+    cluster_run(s->c, A_WHILE);
+    write_keys(s, 1);
+    assert_false(cluster_logged(s->c, s->a, "refill gid=0"));
+    cluster_start(s->c, s->b);
+    assert_all_whole(s);
+}
+
+TEST(a_replica_goes_on_with_its_own_store_when_its_sender_dies)
+{
+    struct scene *s = three();
+    s->lost_type = MSG_snap_delta;
+    spoil_and_notice(s, s->a, "k1");
+    EVENTUALLY(s->c, replica(s, s->a)->halted);
+    s->lost_type = MSG_refill_ask;
+    cluster_kill(s->c, s->leader);
+    EVENTUALLY(s->c, has_leader(s));
+    write_keys(s, 1);
+    assert_true(replica(s, s->a)->damaged);
+    cluster_destroy(s->c);
+}
+
+/* --- the exchange ----------------------------------------------------------------------------- */
+
+TEST(a_state_that_cannot_be_read_replaces_no_store_and_its_sender_is_repaired_too)
+{
+    struct scene *s = three();
+    spoil(s, s->leader, "k2");
+    spoil_and_notice(s, s->a, "k1");
+    EVENTUALLY(s->c, cluster_logged(s->c, s->a, "snapshot-damaged gid=0"));
+    assert_true(has_state(s, s->a, "groups/0"));
+    EVENTUALLY(s->c, replica(s, s->leader)->damaged);
+    assert_all_whole(s);
+}
+
+TEST(a_refilled_replica_takes_the_term_of_its_sender_but_no_leader)
+{
+    struct scene *s = three();
+    kill_and_lose_store(s, s->a);
+    cluster_kill(s->c, s->leader);
+    const struct raft_status b = cluster_status(s->c, s->b);
+    const raft_term term = b.term + 5; /* in which it has no entry */
+    raft_learn_commit(replica(s, s->b)->raft, term, b.last + 1, term);
+    group_touch(replica(s, s->b));
+    s->lost_type = MSG_raft_batch;
+    cluster_start(s->c, s->a);
+    EVENTUALLY(s->c, is_sound(s, s->a));
+    assert_int_equal(cluster_status(s->c, s->a).term, term);
+    assert_int_equal(cluster_status(s->c, s->a).leader, RAFT_NONE);
+    cluster_destroy(s->c);
+}
+
+TEST(the_store_is_exchanged_only_when_the_log_is_durable)
+{
+    struct scene *s = three();
+    cluster_hold_syncs(s->c, s->a, true);
+    write_keys(s, 1);
+    spoil_and_notice(s, s->a, "k1");
+    EVENTUALLY(s->c, cluster_logged(s->c, s->a, "snapshot-verified"));
+    cluster_run(s->c, 20);
+    assert_false(cluster_logged(s->c, s->a, "rebuild gid=0"));
+    cluster_hold_syncs(s->c, s->a, false);
+    assert_all_whole(s);
+}
+
+static struct {
+    struct store_ops ops;
+    const struct store_ops *real;
+    store_done_fn *done;
+    void *arg;
+} held;
+
+static void hold_flush(struct store *store, store_done_fn *done, void *arg)
+{
+    store->ops = held.real;
+    store->ops->flush(store, expect_success, NULL);
+    held.done = done;
+    held.arg = arg;
+}
+
+/* The test tells its result. */
+static void hold_next_flush(struct scene *s, unsigned id)
+{
+    struct store *store = replica(s, id)->store;
+    held.real = store->ops;
+    held.ops = *store->ops;
+    held.ops.flush = hold_flush;
+    held.done = NULL;
+    store->ops = &held.ops;
+}
+
+/* Node b lacks the newest entries, which only a's log has once the leader is dead. */
+static struct scene *sender_is_behind(void)
+{
+    struct cluster_options o = options(3);
+    o.log_keep_bytes = 200000;
+    struct scene *s = scene_of(o);
+    write_keys(s, 2 * KEYS);
+    cluster_run(s->c, 10);
+    cluster_cut_off(s->c, s->b, true);
+    write_keys(s, KEYS / 2);
+    assert_true(replica(s, s->a)->flushed > replica(s, s->b)->applied);
+    return s;
+}
+
+static void halt_a_and_let_b_refill_it(struct scene *s)
+{
+    cluster_kill(s->c, s->leader);
+    damage_halt(replica(s, s->a), -ERR_CORRUPT, "a test");
+    s->lost_type = MSG_raft_batch;
+    cluster_cut_off(s->c, s->b, false);
+    EVENTUALLY(s->c, cluster_logged(s->c, s->a, "snapshot-verified"));
+}
+
+/* Its log on disk begins behind the old store's last flush. Older entries may be found, but need not. */
+static void assert_log_fits_the_new_store(struct scene *s)
+{
+    struct wal *log;
+    struct wal_recovery found;
+    EVENTUALLY(s->c, is_sound(s, s->a));
+    assert_int_equal(replica(s, s->a)->applied, replica(s, s->b)->applied);
+    const raft_index applied = replica(s, s->a)->applied;
+    assert_true(cluster_status(s->c, s->a).last > applied);
+    cluster_run(s->c, 2 * HOUSE_TICKS);
+    cluster_kill(s->c, s->a);
+    T_OK(wal_open(s->c->nodes[s->a - 1].disk, path_of(s, s->a, "wal"),
+                  &(struct wal_options){KIB(64)}, &log, &found, NULL));
+    assert_true(found.groups[0].start_index <= applied);
+    wal_recovery_finish(&found);
+    wal_close(log);
+    cluster_start(s->c, s->a);
+    s->lost_type = 0;
+    assert_whole(s, s->b);
+    cluster_destroy(s->c);
+}
+
+TEST(a_state_may_be_older_than_the_store_that_it_replaces)
+{
+    struct scene *s = sender_is_behind();
+    halt_a_and_let_b_refill_it(s);
+    assert_log_fits_the_new_store(s);
+}
+
+TEST(a_flush_of_the_old_store_that_ends_late_does_not_move_the_start_of_the_log)
+{
+    struct scene *s = sender_is_behind();
+    hold_next_flush(s, s->a);
+    write_keys(s, KEYS);
+    halt_a_and_let_b_refill_it(s);
+    cluster_run(s->c, 10);
+    held.done(held.arg, 0);
+    assert_log_fits_the_new_store(s);
+}
+
+/* Room for a state only while the node has no other. */
+static struct scene *cramped;
+
+static int room_for_one_state(struct disk *d, const char *path, uint64_t *ret)
+{
+    *ret = has_state(cramped, cramped->a, "groups/0") ? 200000 : GIB(1);
+    return 0;
+}
+
+TEST(a_damaged_store_makes_room_only_for_a_state_that_its_sender_has_verified)
+{
+    struct scene *s = cramped = three();
+    s->c->nodes[s->a - 1].disk_ops.free_bytes = room_for_one_state;
+    cluster_run(s->c, HOUSE_TICKS);
+    spoil(s, s->leader, "k2");
+    spoil_and_notice(s, s->a, "k1");
+    EVENTUALLY(s->c, replica(s, s->leader)->damaged);
+    cluster_run(s->c, 10);
+    assert_false(cluster_logged(s->c, s->a, "the state store was removed"));
+    assert_whole(s, s->a);
+    assert_true(cluster_logged(s->c, s->a, "the state store was removed"));
+    assert_all_whole(s);
+}
+
+TEST(a_halted_replica_keeps_no_old_segments_alive)
+{
+    struct cluster *c = multi_serving(3, 1);
+    const unsigned id = multi_leader(c, 1) % 3 + 1;
+    struct node *n = c->nodes[id - 1].node;
+    struct raft_status before, after;
+    EVENTUALLY(c, node_group_status(n, 1, &before) && before.persisted > node_group(n, 1)->flushed);
+    rebuild_halt(node_group(n, 1));
+    write_past_the_log(c);
+    EVENTUALLY(c, wal_bytes(n->wal) <= 5 * n->config.segment_bytes);
+    cluster_kill(c, id);
+    cluster_start(c, id);
+    assert_true(node_group_status(c->nodes[id - 1].node, 1, &after));
+    assert_int_equal(after.last, before.last);
+    cluster_destroy(c);
+}
+
+/* --- who meets the damage --------------------------------------------------------------------- */
+
+TEST(a_leader_that_cannot_read_hands_over)
+{
+    struct scene *s = three();
+    spoil(s, s->leader, "k1");
+    assert_int_equal(get_at(s, s->leader, "k1"), ERR_BUSY);
+    EVENTUALLY(s->c, cluster_leader(s->c) != 0 && cluster_leader(s->c) != s->leader);
+    assert_all_whole(s);
+}
+
+TEST(a_leader_without_a_sound_heir_gives_an_error_for_what_it_cannot_read)
+{
+    struct scene *s = three();
+    cluster_kill(s->c, s->b);
+    cluster_run(s->c, 2 * ELECTION_TICKS);
+    spoil_and_notice(s, s->a, "k2");
+    spoil(s, s->leader, "k1");
+    cluster_run(s->c, 1);
+    assert_int_equal(get_at(s, s->leader, "k1"), ERR_CORRUPT);
+    assert_int_equal(get_at(s, s->leader, "k2"), 0);
+    cluster_start(s->c, s->b);
+    assert_all_whole(s);
+}
+
+TEST(two_replicas_that_cannot_apply_are_refilled_while_their_nodes_run)
+{
+    struct scene *s = three();
+    struct test_client *k = client_at_leader(s->c, ROLE_CLIENT);
+    spoil(s, s->leader, "k1");
+    spoil(s, s->a, "k1");
+    struct kv_read read = {.op = KV_GET, .key = test_key(s->c, "k1")};
+    struct kv_write write = {.op = KV_PUT, .key = read.key, .value = bytes_str("new")};
+    const struct msg_txn txn = {.client = client_open_session(k),
+                                .seq = 1,
+                                .acked_below = 1,
+                                .n_reads = 1,
+                                .reads = &read,
+                                .n_writes = 1,
+                                .writes = &write};
+    (void)CLIENT_ASK(k, txn, &txn);
+    EVENTUALLY(s->c, cluster_logged(s->c, s->leader, "halted gid=0"));
+    assert_whole(s, s->leader);
+    assert_whole(s, s->a);
+    holds(s->c, "k1", "new");
+    cluster_destroy(s->c);
+}
+
+TEST(a_replica_that_cannot_flush_is_refilled)
+{
+    struct scene *s = three();
+    hold_next_flush(s, s->a);
+    write_keys(s, 20);
+    held.done(held.arg, -ERR_IO);
+    EVENTUALLY(s->c, cluster_logged(s->c, s->a, "halted gid=0"));
+    assert_all_whole(s);
+}
+
+TEST(a_restart_remembers_the_damage)
+{
+    struct scene *s = three();
+    spoil_and_notice(s, s->a, "k1");
+    cluster_kill(s->c, s->a);
+    cluster_start(s->c, s->a);
+    assert_true(replica(s, s->a)->damaged);
+    assert_whole(s, s->a);
+    assert_false(g_file_test(path_of(s, s->a, "groups/0.unreadable"), G_FILE_TEST_EXISTS));
+    cluster_destroy(s->c);
+}
+
+TEST(the_only_replica_serves_all_that_it_can_read_also_after_a_restart)
+{
+    struct scene *s = scene_of(options(1));
+    spoil(s, 1, "k1");
+    for (unsigned life = 0; life < 2; life++) {
+        EVENTUALLY(s->c, has_leader(s));
+        assert_int_equal(get_at(s, 1, "k1"), ERR_CORRUPT);
+        assert_int_equal(get_at(s, 1, "k2"), 0);
+        write_keys(s, 1);
+        cluster_restart(s->c);
+    }
+    cluster_destroy(s->c);
+}
+
+TEST(a_store_is_sound_again_when_the_error_has_passed)
+{
+    struct scene *s = scene_of(options(1));
+    damage_found(replica(s, 1), -ERR_IO, "a test");
+    assert_all_whole(s);
+}
+
+/* --- older releases --------------------------------------------------------------------------- */
+
+TEST(among_older_nodes_a_damaged_replica_is_filled_as_a_suspect)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        struct cluster_options o = options(2 + i % 2);
+        o.level_max = LEVEL_6;
+        struct scene *s = scene_of(o);
+        s->c->options.level_max = 0;
+        if (i < 2) {
+            kill_and_lose_store(s, s->a);
+        } else {
+            spoil_and_notice(s, s->a, "k1");
+            cluster_kill(s->c, s->a);
+        }
+        cluster_start(s->c, s->a);
+        EVENTUALLY(s->c, cluster_status(s->c, s->a).suspect);
+        EVENTUALLY(s->c, !cluster_status(s->c, s->a).suspect);
+        assert_all_whole(s);
+    }
+}
+
+TEST(an_upgraded_member_refills_another_before_the_level_has_risen)
+{
+    struct cluster_options o = options(3);
+    o.level_max = LEVEL_6;
+    struct scene *s = scene_of(o);
+    s->c->options.level_max = 0;
+    cluster_kill(s->c, s->leader);
+    cluster_kill(s->c, s->b);
+    cluster_start(s->c, s->b);
+    lose_store(s, s->a);
+    assert_whole(s, s->a);
+    assert_int_equal(node_level(s->c->nodes[s->a - 1].node), LEVEL_6);
+    cluster_destroy(s->c);
+}
+
+T_MAIN(T(a_replica_without_its_store_keeps_its_log_and_its_vote),
+       T(a_replica_without_its_store_neither_votes_nor_campaigns),
+       T(a_founder_without_its_store_does_not_elect_itself_and_asks_whoever_dials_it),
+       T(a_suspect_stays_one_when_it_loses_its_store_and_is_refilled),
+       T(two_replicas_without_stores_are_refilled_by_the_third_without_a_leader),
+       T(one_of_two_voters_is_refilled_by_the_other),
+       T(a_store_that_was_put_aside_stays_until_the_repair_ends),
+       T(a_follower_that_hears_a_sound_leader_sends_no_state),
+       T(nothing_is_discarded_while_no_sound_member_reaches_the_start_of_the_log),
+       T(two_damaged_replicas_take_turns_so_that_the_group_serves),
+       T(a_damaged_replica_works_on_while_the_group_needs_it),
+       T(a_replica_goes_on_with_its_own_store_when_its_sender_dies),
+       T(a_state_that_cannot_be_read_replaces_no_store_and_its_sender_is_repaired_too),
+       T(a_refilled_replica_takes_the_term_of_its_sender_but_no_leader),
+       T(the_store_is_exchanged_only_when_the_log_is_durable),
+       T(a_state_may_be_older_than_the_store_that_it_replaces),
+       T(a_flush_of_the_old_store_that_ends_late_does_not_move_the_start_of_the_log),
+       T(a_damaged_store_makes_room_only_for_a_state_that_its_sender_has_verified),
+       T(a_halted_replica_keeps_no_old_segments_alive), T(a_leader_that_cannot_read_hands_over),
+       T(a_leader_without_a_sound_heir_gives_an_error_for_what_it_cannot_read),
+       T(two_replicas_that_cannot_apply_are_refilled_while_their_nodes_run),
+       T(a_replica_that_cannot_flush_is_refilled), T(a_restart_remembers_the_damage),
+       T(the_only_replica_serves_all_that_it_can_read_also_after_a_restart),
+       T(a_store_is_sound_again_when_the_error_has_passed),
+       T(among_older_nodes_a_damaged_replica_is_filled_as_a_suspect),
+       T(an_upgraded_member_refills_another_before_the_level_has_risen))
