@@ -23,11 +23,15 @@ struct top {
     bool moved;
 };
 
+/* Without root's rights only a writable directory can be moved, for its ".." changes. */
 static void move_up(int at, const char *name, struct top *top)
 {
     char to[24];
     g_snprintf(to, sizeof to, ".%08x%08x", g_random_int(), g_random_int());
-    top->moved |= renameat(at, name, top->fd, to) == 0;
+    int rc = renameat(at, name, top->fd, to);
+    if (rc < 0 && errno == EACCES && fchmodat(at, name, 0700, AT_SYMLINK_NOFOLLOW) == 0)
+        rc = renameat(at, name, top->fd, to);
+    top->moved |= rc == 0;
 }
 
 /* If its owner has taken all rights from a directory, a process without root's rights must give
