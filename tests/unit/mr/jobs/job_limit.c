@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static bool is_in_state(struct rig *g, const char *job, const char *state)
 {
@@ -55,9 +56,11 @@ TEST(jobs_of_a_user_begin_in_the_order_of_their_submission_some_at_a_time)
         T_OK(rig_submit(&g, name, spec));
     }
     T_EVENTUALLY(is_in_state(&g, "x002", "running"));
-    g.who.uid++;
-    T_OK(rig_submit(&g, "other", spec));
-    T_EVENTUALLY(is_in_state(&g, "other", "running"));
+    if (geteuid() == 0) { /* else the node runs no jobs of other users */
+        g.who.uid++;
+        T_OK(rig_submit(&g, "other", spec));
+        T_EVENTUALLY(is_in_state(&g, "other", "running"));
+    }
     assert_true(is_in_state(&g, "x001", "queued"));
     assert_true(is_in_state(&g, "x000", "queued"));
     t_write_file(t_path(dir, "go"), "", 0);
