@@ -139,6 +139,8 @@ enum replica_state {
 #define HEAL_VOTER_FIELDS(F, L) F(U32, node) F(U8, caught_up)
 #define HEAL_LED_GROUP_FIELDS(F, L)                                                                \
     F(U32, gid) F(U64, term) F(U64, bytes) L(heal_voter, voters, VOTERS_MAX)
+/* shard_row.gone. DAMAGED, from LEVEL_7 on: a body with lost pages (cluster/kv/lost_body.h). */
+enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define GROUP_ID_FIELDS(F, L)     F(U32, gid)
 #define SHARD_ID_FIELDS(F, L)     F(U16, shard)
 #define SHARD_FROM_FIELDS(F, L)   F(U16, shard) F(U32, gid)

@@ -61,6 +61,7 @@ static unsigned message_of(enum kv_command command)
         return MSG_sessions_fenced;
     case KV_CMD_CHECK:
     case KV_CMD_BODIES:
+    case KV_CMD_PAGES:
         return 0;
     case KV_CMD_MARK:
         return MSG_mark_set;

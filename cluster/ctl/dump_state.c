@@ -291,7 +291,8 @@ static int see_all(struct state_dump *d, struct errmsg *msg)
 static int get_body(struct state_dump *d, unsigned shard, const struct value *v, struct bytes *ret)
 {
     struct bytes key = layout_body_key(&d->arena, shard, value_body_name(v));
-    return value_check_body(v, d->store->ops->get(d->store, NULL, key, &d->arena, ret), ret);
+    return value_check_body(value_size(v), d->store->ops->get(d->store, NULL, key, &d->arena, ret),
+                            ret);
 }
 
 static void tell_key(struct state_dump *d, struct bytes internal, struct bytes value)

@@ -378,6 +378,7 @@ static apply_fn *const of_format_2[] = {
     [KV_CMD_SCRUB] = apply_scrub,
     [KV_CMD_SCRUB_REPAIR] = apply_scrub,
     [KV_CMD_BODIES] = apply_bodies,
+    [KV_CMD_PAGES] = apply_pages,
     [KV_CMD_MARK] = apply_mark,
     [KV_CMD_MARK_DROP] = apply_mark_drop,
 };
@@ -505,7 +506,8 @@ int kv_try_apply(struct kv *kv, struct prefetch *p, const struct kv_entry *entri
             apply_tell_all(kv, sink);
             return err;
         }
-        kv->broken = err;
+        kv->broken =
+            store_is_value_damage(err) ? -ERR_CORRUPT : err; /* no entry waits for a repair */
         if (!kv->broken && round_full(&kv->round)) {
             written += kv->round.bytes + (size_t)kv->round.rows.slots->len * ROW_COST;
             kv->broken = round_write(&kv->round);

@@ -101,7 +101,9 @@ void apply_put_cow(struct kv *kv)
         const struct overlay_slot *row = overlay_at(&e->rows, i);
 
         apply_touched(kv, row->key);
-        if (row->exists)
+        if (row->edit)
+            round_edit(&kv->round, row->key, row->edit);
+        else if (row->exists)
             round_put(&kv->round, row->key, row->data);
         else
             round_delete(&kv->round, row->key);

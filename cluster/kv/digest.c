@@ -17,7 +17,8 @@ struct digest {
     GByteArray *last; /* the key of the last row seen; empty: none yet */
     bool done;
     GArray *pieces; /* struct digest_piece */
-    uint64_t rows;
+    uint64_t rows, lost;
+    bool skips_damaged;
 };
 
 /* --- the hash --------------------------------------------------------------------------------- */
@@ -44,7 +45,7 @@ static uint64_t mix_bytes(uint64_t h, struct bytes b)
 static void add_row(struct digest_piece *p, struct bytes key, struct bytes value)
 {
     p->hash = mix(p->hash, (uint64_t)key.n << 32 | value.n);
-    p->hash = mix_bytes(mix_bytes(p->hash, key), value);
+    p->hash = mix_bytes(mix_bytes(p->hash, key), value.p ? value : BYTES_NONE);
     p->rows++;
     p->keys += key.n >= 3 && key.p[2] == TABLE_DATA;
     p->bytes += key.n + value.n;
@@ -130,36 +131,46 @@ void digest_destroy(struct digest *d)
     g_free(d);
 }
 
+void digest_skip_damaged(struct digest *d)
+{
+    d->skips_damaged = true;
+}
+
+static bool next_row(struct digest *d, struct store *store, struct store_iter *it,
+                     struct bytes *ret_key, struct bytes *ret_value)
+{
+    size_t size;
+    if (store->ops->iter_next(it, ret_key, ret_value))
+        return true;
+    if (!store->ops->iter_skip || !store->ops->iter_skip(it, d->skips_damaged, ret_key, &size))
+        return false;
+    *ret_value = bytes_of(NULL, size);
+    d->lost++;
+    return true;
+}
+
 int digest_step(struct digest *d, struct store *store, struct store_view *view, unsigned rows_max,
                 size_t bytes_max)
 {
+    struct arena CLEANUP(arena_finish) a = {0};
     struct bytes key, value, from = d->lo;
     size_t bytes = 0;
     bool more = true;
     if (d->done)
         return 1;
-    /* No iterator is kept between steps: it would hold files and memory of its own. The row that
-     * was seen last is the first one now. */
-    bool again = d->last->len > 0;
-    if (again)
-        from = bytes_of(d->last->data, d->last->len);
+    /* No iterator is kept between steps: it would hold files and memory of its own. */
+    if (d->last->len > 0)
+        from = arena_key_after(&a, digest_last(d));
     struct store_iter *it = store->ops->iter_open(store, view, from, d->hi);
     for (unsigned rows = 0; rows < rows_max && bytes < bytes_max;) {
-        more = store->ops->iter_next(it, &key, &value);
+        more = next_row(d, store, it, &key, &value);
         if (!more)
             break;
-        if (again && bytes_eq(key, bytes_of(d->last->data, d->last->len))) {
-            again = false;
-            continue;
-        }
-        again = false;
         take_row(d, key, value);
         rows++;
         bytes += key.n + value.n;
-        if (rows == rows_max || bytes >= bytes_max) {
-            g_byte_array_set_size(d->last, 0);
-            g_byte_array_append(d->last, key.p, (guint)key.n);
-        }
+        g_byte_array_set_size(d->last, 0);
+        g_byte_array_append(d->last, key.p, (guint)key.n);
     }
     int err = store->ops->iter_close(it);
     if (err < 0)
@@ -172,6 +183,11 @@ int digest_step(struct digest *d, struct store *store, struct store_view *view, 
 uint64_t digest_rows(const struct digest *d)
 {
     return d->rows;
+}
+
+uint64_t digest_lost(const struct digest *d)
+{
+    return d->lost;
 }
 
 struct bytes digest_last(const struct digest *d)

@@ -48,9 +48,13 @@ struct digest *digest_create(struct bytes lo, struct bytes hi, enum digest_cut c
 void digest_destroy(struct digest *d);
 
 /* Goes on for at most so many rows, or until about so many bytes. 1: all is done, 0: not yet; the
- * store's error. The view must be the same each time. */
+ * store's error. After STORE_DAMAGED it can go on when that value is repaired. The view must be the
+ * same each time. */
 NODISCARD int digest_step(struct digest *d, struct store *store, struct store_view *view,
                           unsigned rows_max, size_t bytes_max);
+/* So many values were lost, and count only by their sizes. Such hashes may differ between replicas. */
+uint64_t digest_lost(const struct digest *d);
+void digest_skip_damaged(struct digest *d); /* from now on those count as lost, too */
 uint64_t digest_rows(const struct digest *d); /* so far: to show progress */
 /* After a step that returned 0: the key of its last row. Borrowed until the next step. */
 struct bytes digest_last(const struct digest *d);

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/kv/export.h"
 
+#include "cluster/kv/lost_body.h"
 #include "cluster/kv/state.h"
 
 #define CURSOR_HEAD 21
 #define ROW_HEAD    16 /* as encoded, about */
 /* What it takes to look at the record of a row that is not sent, in bytes that are. */
 #define SKIPPED 16
-/* A body of 64 KiB is about so many times as large as its index entry. */
-#define BODY_WEIGHT 2048
+/* A body of 64 KiB is about so many times as large as its index entry, or as its map of pages. */
+#define BODY_WEIGHT       2048
+#define PAGED_BODY_WEIGHT 400
 
 enum phase { PHASE_PAGES = 1, PHASE_TOUCHED = 2 };
 
@@ -112,25 +114,55 @@ static struct bytes row_of(struct bytes internal)
     return bytes_of(internal.p + 2, internal.n - 2);
 }
 
+/* An inline value cannot move while it is lost, for so is its version. */
+static int take_lost(struct export *x, struct bytes key, bool *ret_taken)
+{
+    const guint before = x->rows->len;
+    const struct page_set *lost;
+    struct bytes value;
+    int err = store_is_editable(key) ? lost_body_read(&x->kv->round, key, x->arena, &value, &lost)
+                                     : STORE_LOST;
+
+    if (err)
+        return err;
+    *ret_taken = take(x, row_of(key), false, value);
+    if (x->rows->len == before)
+        return 0;
+    struct shard_row *row = &g_array_index(x->rows, struct shard_row, before);
+    uint8_t *p = arena_alloc(x->arena, sizeof(*lost) + row->value.n);
+    memcpy(mempcpy(p, lost, sizeof(*lost)), row->value.p, row->value.n);
+    row->value = bytes_of(p, sizeof(*lost) + row->value.n);
+    row->gone = ROW_DAMAGED;
+    return 0;
+}
+
 /* 1: all were taken; 0: the piece is full; an error. */
 static int take_pages(struct export *x)
 {
     struct bytes lo = layout_row_key(x->arena, x->shard, x->c.row), hi, key, value;
     bool all = true;
+    int err = 0;
 
     layout_shard_bounds(x->arena, x->shard, TABLE_TOUCHED, &hi);
     struct round_iter *it = round_iter_open(&x->kv->round, lo, hi);
-    while (all && round_iter_next(it, &key, &value))
-        all = take(x, row_of(key), false, value);
-    int err = round_iter_close(it);
-    return err ? err : all;
+    round_iter_show_lost(it);
+    while (!err && all && round_iter_next(it, &key, &value)) {
+        if (!value.p && value.n > 0)
+            err = take_lost(x, key, &all);
+        else
+            all = take(x, row_of(key), false, value);
+    }
+    int broken = round_iter_close(it);
+    return err ? err : broken ? broken : all;
 }
 
 static int take_touched_row(struct export *x, struct bytes row, bool *ret_taken)
 {
-    struct bytes value = BYTES_NONE;
-    int err = round_get(&x->kv->round, layout_row_key(x->arena, x->shard, row), x->arena, &value);
+    struct bytes key = layout_row_key(x->arena, x->shard, row), value = BYTES_NONE;
+    int err = round_get(&x->kv->round, key, x->arena, &value);
 
+    if (err == STORE_LOST)
+        return take_lost(x, key, ret_taken);
     if (err && err != -ERR_NOT_FOUND)
         return err;
     *ret_taken = take(x, row, err == -ERR_NOT_FOUND, err ? BYTES_NONE : value);
@@ -201,7 +233,8 @@ static uint64_t weight_before(const struct export *x, struct bytes end)
     if (bytes_cmp(end, shared) > 0)
         end = shared;
     return s->ops->approximate_range(s, data, bodies) +
-           s->ops->approximate_range(s, bodies, end) * BODY_WEIGHT;
+           s->ops->approximate_range(s, bodies, end) *
+               (x->kv->round.has_pages ? PAGED_BODY_WEIGHT : BODY_WEIGHT);
 }
 
 /* Of the pages, what lies before the cursor: as far as they are data, which is most of a large

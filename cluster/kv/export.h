@@ -38,6 +38,7 @@ void export_bounds(unsigned shard, struct bytes cursor, struct arena *a, struct 
  * (SHARD_PIECE_LEAST to SHARD_PIECE_BYTES) of rows, or what is left of the pages or the
  * pass (ret->ends_pass). ret->time, as_of: for INSTALL. -ERR_CONFIG_NUM: the shard
  * is not leaving for this configuration (any more, or not yet: the replica may lag); -ERR_BUSY: the
- * replica lags behind the cursor; -ERR_INVALID: no such shard, no cursor. -ERR_IO, -ERR_CORRUPT. */
+ * replica lags behind the cursor; -ERR_INVALID: no such shard, no cursor. The store's errors; but a
+ * lost body gives a row with ROW_DAMAGED (lost_body.h). */
 NODISCARD int kv_export(struct kv *kv, unsigned shard, uint64_t num, struct bytes cursor,
                         size_t bytes, struct arena *a, struct msg_shard_piece *ret);

@@ -68,28 +68,29 @@ enum kv_command {
     KV_CMD_GROUP = 18,        /* msg_group_create; group 0 only */
     KV_CMD_MET = 19,          /* msg_node_met; group 0 only, proposed by its leader */
     KV_CMD_SESSION_SET = 22,  /* msg_session_set; of all groups but 0, proposed by their leaders */
-    KV_CMD_SESSIONS_FENCED = 23, /* msg_sessions_fenced; group 0 only, proposed by its leader */
-    KV_CMD_HOME = 20,            /* msg_group_home; group 0 only */
-    KV_CMD_HELD = 21,            /* the same, of the group's configuration; said by its leader */
-    KV_CMD_CONFIG = 24,          /* msg_config_change; group 0 only */
-    KV_CMD_MOVED = 25,           /* msg_config_moved; group 0 only, proposed by its leader */
-    KV_CMD_SESSION_RELEASE = 26, /* msg_session_release; answered by session_released */
-    KV_CMD_SESSION_SILENT = 27,  /* msg_session_silent; group 0 only, proposed by its leader */
-    KV_CMD_KEPT = 28,            /* msg_config_moved, of shards that were taken back */
-    KV_CMD_LEVEL = 29,           /* msg_level; group 0 only, proposed by its leader */
-    KV_CMD_CLOCK = 30,           /* msg_clock_ahead; LEVEL_2; proposed by the group's leader */
-    KV_CMD_LISTENER = 31,        /* msg_listener; LEVEL_2; proposed by the group's leader */
-    KV_CMD_MEMBER = 32,          /* msg_node_record; LEVEL_5; group 0 only: how a member is now */
-    KV_CMD_MOMENT = 33,          /* msg_moment_entry; LEVEL_5; changes nothing (kv_sink.moment) */
-    KV_CMD_REVOKE = 34,          /* msg_cert_revoke; LEVEL_5; group 0 only */
-    KV_CMD_SNAPSHOT = 46,        /* msg_snapshot_change; LEVEL_6; group 0 only */
-    KV_CMD_RECORD = 35,          /* msg_record_set; LEVEL_6; group 0 only */
+    KV_CMD_SESSIONS_FENCED = 23,   /* msg_sessions_fenced; group 0 only, proposed by its leader */
+    KV_CMD_HOME = 20,              /* msg_group_home; group 0 only */
+    KV_CMD_HELD = 21,              /* the same, of the group's configuration; said by its leader */
+    KV_CMD_CONFIG = 24,            /* msg_config_change; group 0 only */
+    KV_CMD_MOVED = 25,             /* msg_config_moved; group 0 only, proposed by its leader */
+    KV_CMD_SESSION_RELEASE = 26,   /* msg_session_release; answered by session_released */
+    KV_CMD_SESSION_SILENT = 27,    /* msg_session_silent; group 0 only, proposed by its leader */
+    KV_CMD_KEPT = 28,              /* msg_config_moved, of shards that were taken back */
+    KV_CMD_LEVEL = 29,             /* msg_level; group 0 only, proposed by its leader */
+    KV_CMD_CLOCK = 30,             /* msg_clock_ahead; LEVEL_2; proposed by the group's leader */
+    KV_CMD_LISTENER = 31,          /* msg_listener; LEVEL_2; proposed by the group's leader */
+    KV_CMD_MEMBER = 32,            /* msg_node_record; LEVEL_5; group 0 only: how a member is now */
+    KV_CMD_MOMENT = 33,            /* msg_moment_entry; LEVEL_5; changes nothing (kv_sink.moment) */
+    KV_CMD_REVOKE = 34,            /* msg_cert_revoke; LEVEL_5; group 0 only */
+    KV_CMD_SNAPSHOT = 46,          /* msg_snapshot_change; LEVEL_6; group 0 only */
+    KV_CMD_RECORD = 35,            /* msg_record_set; LEVEL_6; group 0 only */
     KV_CMD_DELEGATION_REVOKE = 41, /* msg_delegation_revoke; LEVEL_6; by the group's leader */
     /* Of users' snapshots (marks.h); LEVEL_6; proposed by the group's leader: */
     KV_CMD_BODIES = 42,    /* no message: all served shards store large values apart from now on */
     KV_CMD_MARK = 43,      /* msg_mark_set; answered by marked */
     KV_CMD_MARK_DROP = 44, /* msg_mark_drop: deletes these marks in all served shards */
     KV_CMD_SWEEP = 45,     /* msg_sweep: one step; answered BUSY: there is more */
+    KV_CMD_PAGES = 47, /* no message; LEVEL_7; by the leader: bodies go to page files from now on */
 };
 
 struct kv_entry {

@@ -226,6 +226,11 @@ struct bytes layout_ahead_key(struct arena *a)
     return key_u8(a, GROUP_SHARD, TABLE_META, 'd');
 }
 
+struct bytes layout_pages_key(struct arena *a)
+{
+    return key_u8(a, GROUP_SHARD, TABLE_META, 'e');
+}
+
 struct bytes layout_time_key(struct arena *a)
 {
     return key_u8(a, GROUP_SHARD, TABLE_META, 't');

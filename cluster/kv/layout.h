@@ -28,6 +28,7 @@
  *                         's'                      le64 entry of group 0 its sessions are as of
  *                         't'                      le64 time that has passed, if beyond applied
  *                         'd'                      le64 by which entry times are ahead of dates
+ *                         'e'                      le64 1: bodies are edited (KV_CMD_PAGES)
  *                         'l'                      le64 index, le32 feature level; of group 0
  *   TABLE_SESSION  0x50   client be64              le64 nonce, le64 time opened, name
  *   TABLE_TRACE    0x51   client be64, shard be16  empty: the client has a result row in the shard
@@ -131,6 +132,7 @@ struct bytes layout_record_key(struct arena *a, struct bytes name);
 struct bytes layout_sessions_as_of_key(struct arena *a);
 struct bytes layout_time_key(struct arena *a);
 struct bytes layout_ahead_key(struct arena *a);
+struct bytes layout_pages_key(struct arena *a);
 struct bytes layout_level_key(struct arena *a);
 struct bytes layout_session_key(struct arena *a, uint64_t client);
 struct bytes layout_trace_key(struct arena *a, uint64_t client, unsigned shard);

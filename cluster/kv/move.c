@@ -10,6 +10,7 @@
  * results, so here their requests would be executed once more.
  */
 #include "cluster/kv/apply.h"
+#include "cluster/kv/lost_body.h"
 
 static void set_state(struct kv *kv, const struct kv_entry *e, unsigned shard,
                       enum shard_state state, struct bytes cursor)
@@ -276,17 +277,18 @@ static bool is_unwanted(const struct kv *kv, const struct shard_row *row)
  * 0, -ERR_INVALID; an error of the store. */
 static int check_rest(struct kv *kv, const struct msg_shard_stage *m)
 {
-    struct bytes was;
+    size_t size = 0;
 
     for (uint32_t i = 1; i < m->n_rows; i++) {
         if (m->rows[i].at > 0)
             return -ERR_INVALID;
     }
-    if (m->n_rows == 0 || m->rows[0].at == 0 || m->rows[0].gone || is_unwanted(kv, &m->rows[0]))
+    if (m->n_rows == 0 || m->rows[0].at == 0 || m->rows[0].gone == ROW_GONE ||
+        is_unwanted(kv, &m->rows[0]))
         return 0;
-    int err = round_get(&kv->round, layout_row_key(&kv->arena, m->shard, m->rows[0].key),
-                        &kv->arena, &was);
-    return err == -ERR_NOT_FOUND || (err == 0 && was.n != m->rows[0].at) ? -ERR_INVALID : err;
+    int err =
+        round_get_size(&kv->round, layout_row_key(&kv->arena, m->shard, m->rows[0].key), &size);
+    return err == -ERR_NOT_FOUND || (err == 0 && size != m->rows[0].at) ? -ERR_INVALID : err;
 }
 
 /* The rest of a row that was too large for one piece. */
@@ -318,6 +320,37 @@ static void trace_row(struct kv *kv, unsigned shard, const struct shard_row *row
         round_put(&kv->round, key, BYTES_NONE);
 }
 
+static bool is_edit(const struct kv *kv, const struct shard_row *row)
+{
+    return kv->round.has_pages && row->key.p[0] == TABLE_BODY && row->gone != ROW_GONE &&
+           (row->gone == ROW_DAMAGED || row->at > 0 || row->value.n >= BODY_MIN);
+}
+
+static void stage_edit(struct kv *kv, struct bytes key, const struct shard_row *row)
+{
+    const size_t head = row->gone == ROW_DAMAGED ? sizeof(struct page_set) : 0;
+    const struct bytes data = bytes_of(row->value.p + head, row->value.n - head);
+    struct body_edit *edit = body_edit_create(&kv->arena, row->at > 0 ? key : BYTES_NONE, row->at);
+
+    body_edit_add(edit, &kv->arena, (struct store_patch){.off = row->at, .data = data});
+    if (head > 0)
+        lost_body_edit(edit, (const struct page_set *)row->value.p, row->at, &kv->arena);
+    round_edit(&kv->round, key, edit);
+}
+
+/* 0, or why a piece with this row is refused. */
+static int judge_row(const struct kv *kv, const struct shard_row *row)
+{
+    const size_t head = row->gone == ROW_DAMAGED ? sizeof(struct page_set) : 0;
+
+    if (!is_row(row->key) || row->gone > ROW_DAMAGED ||
+        (head > 0 && (row->key.p[0] != TABLE_BODY || row->value.n < head + (row->at == 0))))
+        return -ERR_INVALID;
+    if (is_edit(kv, row))
+        return row->at + (row->value.n - head) > VALUE_MAX ? -ERR_INVALID : 0;
+    return head > 0 ? -ERR_BUSY : 0; /* until this group has pages, too */
+}
+
 static int stage_row(struct kv *kv, unsigned shard, const struct shard_row *row)
 {
     struct bytes key = layout_row_key(&kv->arena, shard, row->key);
@@ -325,7 +358,9 @@ static int stage_row(struct kv *kv, unsigned shard, const struct shard_row *row)
     if (is_unwanted(kv, row))
         return 0;
     trace_row(kv, shard, row);
-    if (row->gone)
+    if (is_edit(kv, row))
+        stage_edit(kv, key, row);
+    else if (row->gone)
         round_delete(&kv->round, key);
     else if (row->at > 0)
         return append_row(kv, key, row);
@@ -340,8 +375,10 @@ static int judge_piece(const struct kv *kv, const struct msg_shard_stage *m)
     const struct kv_shard *s = kv_shard(kv, m->shard);
 
     for (uint32_t i = 0; i < m->n_rows; i++) {
-        if (!is_row(m->rows[i].key))
-            return -ERR_INVALID;
+        int err = judge_row(kv, &m->rows[i]);
+
+        if (err)
+            return err;
     }
     if (s->num > m->num)
         return -ERR_CONFIG_NUM;

@@ -46,6 +46,18 @@ int kv_try_export(struct kv *kv, struct prefetch *p, unsigned shard, uint64_t nu
     return err;
 }
 
+int kv_try_row(struct kv *kv, struct prefetch *p, struct bytes key, const struct store_part *part,
+               struct arena *a, struct bytes *ret)
+{
+    if (kv->broken)
+        return kv->broken;
+    round_try_begin(&kv->round, p);
+    int err =
+        part ? round_get_part(&kv->round, key, *part, a, ret) : round_get(&kv->round, key, a, ret);
+    round_try_end(&kv->round);
+    return err;
+}
+
 /* --- views ------------------------------------------------------------------------------------ */
 
 int kv_try_view_rows(struct kv *kv, struct prefetch *p, struct store_view *view,
@@ -75,7 +87,7 @@ int kv_try_view_counters(struct kv *kv, struct prefetch *p, struct store_view *v
 
     for (unsigned i = 0; i < n; i++) {
         struct bytes key = layout_counter_key(&a, shards[i].shard), value;
-        int err = prefetch_get(p, &kv->round.source, view, key, true, &a, &value);
+        int err = prefetch_get(p, &kv->round.source, view, key, NULL, true, &a, &value);
 
         if (err == 0 && value.n != 8)
             err = -ERR_CORRUPT;

@@ -22,6 +22,10 @@ NODISCARD int kv_try_result(struct kv *kv, struct prefetch *p, const struct msg_
 NODISCARD int kv_try_export(struct kv *kv, struct prefetch *p, unsigned shard, uint64_t num,
                             struct bytes cursor, size_t bytes, struct arena *a,
                             struct msg_shard_piece *ret);
+/* A row of the state by its internal key, for a replica that lacks it. As store_read; with a `part`
+ * the key must be a body's. After STORE_MISS it may be called for further parts. */
+NODISCARD int kv_try_row(struct kv *kv, struct prefetch *p, struct bytes key,
+                         const struct store_part *part, struct arena *a, struct bytes *ret);
 /* With STORE_MISS the entries before the one that missed are applied and answered (kv_applied), and
  * `p` has also collected what the entries behind it will read. It also stops like that, with no fetch
  * pending, once the call has written several MiB. */

@@ -151,8 +151,10 @@ static void watch_free(void *p)
 
 static int load_marks(struct kv *kv)
 {
-    int err = 0;
+    uint64_t has_pages = 0;
+    int err = load_number(kv, layout_pages_key(&kv->arena), &has_pages);
 
+    kv->round.has_pages = has_pages;
     for (unsigned i = 0; !err && i < kv->shards; i++) {
         if (shard_served(kv_shard(kv, i)))
             err = shard_marks_load(&kv->marks[i], i, &kv->round, &kv->arena);

@@ -14,12 +14,15 @@
 
 #include "cluster/base/bytes.h"
 
+struct body_edit;
+
 struct overlay_slot {
     struct bytes key;
     struct bytes data; /* when exists */
     uint64_t version;  /* in the store; 0 absent; meaningful while !dirty */
     size_t room;       /* > 0: data is the transaction's own, with room for so many bytes */
     struct bytes old;  /* if knows_old: the row in the store; empty: none, or none that matters */
+    struct body_edit *edit; /* of the body that `data` refers to; or, for a body's row, its value */
     uint32_t hash;
     bool exists;
     bool apart; /* data is the reference to a body (value.h) */

@@ -15,7 +15,7 @@ struct fetch {
     /* The reader thread's while it runs. */
     struct arena memory;
     bool has_result;
-    int err; /* 0 or -ERR_NOT_FOUND */
+    int err; /* 0, -ERR_NOT_FOUND, or that the value is damaged */
     struct bytes value;
 
     /* The owner's. */
@@ -31,10 +31,12 @@ struct fetch {
 
 static void read_key(struct fetch *f)
 {
+    const struct fetch_range *r = &f->range;
     struct bytes value = BYTES_NONE;
 
-    f->err = f->store->ops->get(f->store, f->range.view, f->range.lo, &f->memory, &value);
-    if (f->err < 0 && f->err != -ERR_NOT_FOUND)
+    f->err = store_read(f->store, r->view, r->lo, r->has_part ? &r->part : NULL, false, &f->memory,
+                        &value);
+    if (f->err < 0 && f->err != -ERR_NOT_FOUND && !store_is_value_damage(f->err))
         return;
     if (atomic_fetch_add(&f->by->bytes_kept, value.n) + value.n > PREFETCH_BYTES_MAX) {
         f->by->bytes_kept -= value.n;
@@ -147,16 +149,20 @@ static struct fetch *find(const struct prefetch *p, const struct fetch_source *f
         const struct fetch_range *r = &f->range;
 
         if (f->from == from && r->view == range->view && r->rows == range->rows &&
-            r->names == range->names && bytes_eq(r->lo, range->lo) && bytes_eq(r->hi, range->hi))
+            r->has_part == range->has_part && r->part.off == range->part.off &&
+            r->part.len == range->part.len && r->names == range->names &&
+            bytes_eq(r->lo, range->lo) && bytes_eq(r->hi, range->hi))
             return f;
     }
     return NULL;
 }
 
 int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_view *view,
-                 struct bytes key, bool no_wait, struct arena *a, struct bytes *ret)
+                 struct bytes key, const struct store_part *part, bool no_wait, struct arena *a,
+                 struct bytes *ret)
 {
-    const struct fetch_range range = {.view = view, .lo = key};
+    const struct fetch_range range = {
+        .view = view, .lo = key, .has_part = part, .part = part ? *part : (struct store_part){0}};
     const struct fetch *f = find(p, from, &range);
     struct store *s = from->store;
 
@@ -169,9 +175,7 @@ int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_vie
             *ret = arena_copy(a, f->value);
         return f->err;
     }
-    if (f || !no_wait || !s->ops->try_get)
-        return s->ops->get(s, view, key, a, ret);
-    int err = s->ops->try_get(s, view, key, a, ret);
+    int err = store_read(s, view, key, part, no_wait && !f && s->ops->try_get, a, ret);
     if (err == STORE_MISS)
         collect(p, from, &range);
     return err;

@@ -55,11 +55,16 @@ struct fetch_range {
     bool names;   /* without values */
     size_t rows;  /* it ends with so many, */
     size_t bytes; /* or with the first behind so many bytes of values */
+
+    /* Private, of the fetch of a key. */
+    bool has_part;
+    struct store_part part;
 };
 
-/* As store_ops.get. With `no_wait` STORE_MISS if a fetch of the key is pending now. */
+/* As store_read. With `no_wait` STORE_MISS if a fetch of the key is pending now. */
 NODISCARD int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_view *view,
-                           struct bytes key, bool no_wait, struct arena *a, struct bytes *ret);
+                           struct bytes key, const struct store_part *part, bool no_wait,
+                           struct arena *a, struct bytes *ret);
 /* Collects a fetch of the range, unless it is cached or p has one already. */
 void prefetch_range(struct prefetch *p, struct fetch_source *from, const struct fetch_range *range);
 void prefetch_drop_finished(struct prefetch *p);

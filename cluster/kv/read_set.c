@@ -41,16 +41,21 @@ static bool is_here(const struct kv *kv, struct bytes key)
     return shard_served(kv_shard(kv, layout_shard(key)));
 }
 
-/* Its row and, once that is there, its body. counter: of a mark, or HISTORY_NOW. */
-static void want_key(struct kv *kv, struct bytes key, uint64_t counter, bool body)
+/* Its row and, once that is there, what `read` reads of its body. counter: of a mark, or HISTORY_NOW. */
+static void want_read(struct kv *kv, struct bytes key, uint64_t counter, const struct kv_read *read)
 {
     struct arena CLEANUP(arena_finish) a = {0};
-    struct bytes contents;
+    struct bytes part;
     struct value v;
 
     if (is_here(kv, key) &&
-        history_get(&kv->round, layout_data_key(&a, key), counter, &a, &v) == 0 && body)
-        (void)!history_contents(&kv->round, layout_shard(key), &v, &a, &contents);
+        history_get(&kv->round, layout_data_key(&a, key), counter, &a, &v) == 0 && read)
+        (void)!history_part(&kv->round, layout_shard(key), &v, txn_part_read(read, &v), &a, &part);
+}
+
+static void want_key(struct kv *kv, struct bytes key, uint64_t counter, bool body)
+{
+    want_read(kv, key, counter, body ? &(struct kv_read){0} : NULL);
 }
 
 static void want_keys(struct kv *kv, struct arena *a, struct bytes lo, struct bytes hi,
@@ -109,10 +114,30 @@ void read_set_at_mark(struct kv *kv, uint64_t snapshot, const struct msg_txn *t)
         uint64_t counter = kv_mark(kv, layout_shard(r->key), snapshot)->counter;
 
         if (r->op == KV_GET)
-            want_key(kv, r->key, counter, true);
+            want_read(kv, r->key, counter, r);
         else
             want_keys_at(kv, &a, r->key, r->hi, range_of_scan(r).rows, counter);
     }
+}
+
+static bool edits_body(const struct kv *kv, const struct kv_write *w)
+{
+    return kv->round.has_pages && (w->op == KV_WRITE || w->op == KV_TRUNCATE);
+}
+
+/* The key's slot after the write, as far as that decides what cow_write reads. */
+static struct overlay_slot slot_after(struct kv *kv, const struct kv_write *w, struct arena *a)
+{
+    struct overlay_slot slot = {.key = layout_data_key(a, w->key)};
+    struct value v;
+
+    if (edits_body(kv, w) && history_get(&kv->round, slot.key, HISTORY_NOW, a, &v) == 0 &&
+        v.apart) {
+        slot.exists = slot.apart = true;
+        slot.data = v.data;
+        txn_edit(&slot, w, a);
+    }
+    return slot;
 }
 
 /* What retiring the old values of a write reads: a dry run of cow_write finds that out. */
@@ -126,7 +151,9 @@ static void want_old_values(struct kv *kv, struct arena *bounds, const struct kv
 
     cow_init(&e, &kv->round, kv->marks, &a);
     if (w->op != KV_DELETE_RANGE) {
-        cow_write(&e, &(struct overlay_slot){.key = layout_data_key(&a, w->key)}, HISTORY_NOW);
+        struct overlay_slot slot = slot_after(kv, w, &a);
+
+        cow_write(&e, &slot, HISTORY_NOW);
         return;
     }
     layout_data_range(bounds, w->key, w->hi, &lo, &hi);
@@ -168,7 +195,7 @@ static void want_write(struct kv *kv, struct arena *a, const struct kv_write *w)
     else if (w->op == KV_DELETE_RANGE)
         want_keys(kv, a, w->key, w->hi, names(w->arg + 1));
     else if (w->op != KV_PUT && w->op != KV_DELETE && !delegation_is_op(w->op))
-        want_key(kv, w->key, HISTORY_NOW, true);
+        want_key(kv, w->key, HISTORY_NOW, !edits_body(kv, w));
     if (kv->marks[shard].bodies && w->op != KV_CLONE && !delegation_is_op(w->op))
         want_old_values(kv, a, w);
     want_counter(kv, a, shard);
@@ -190,7 +217,7 @@ void read_set_of_txn(struct kv *kv, const struct msg_txn *t)
         const struct kv_read *r = &t->reads[i];
 
         if (r->op == KV_GET)
-            want_key(kv, r->key, HISTORY_NOW, true);
+            want_read(kv, r->key, HISTORY_NOW, r);
         else
             want_keys(kv, &a, r->key, r->hi, range_of_scan(r));
     }

@@ -51,17 +51,52 @@ void round_try_end(struct round *r)
 
 /* --- rows ------------------------------------------------------------------------------------- */
 
-int round_get(struct round *r, struct bytes key, struct arena *a, struct bytes *ret)
+static int get(struct round *r, struct bytes key, const struct store_part *part, struct arena *a,
+               struct bytes *ret)
 {
     struct overlay_slot *slot = overlay_find(&r->rows, key);
 
     if (!slot && r->prefetch)
-        return prefetch_get(r->prefetch, &r->source, NULL, key, r->no_wait, a, ret);
+        return prefetch_get(r->prefetch, &r->source, NULL, key, part, r->no_wait, a, ret);
     if (!slot)
-        return r->store->ops->get(r->store, NULL, key, a, ret);
+        return store_read(r->store, NULL, key, part, false, a, ret);
+    ASSERT(!slot->edit);
     if (!slot->exists)
         return -ERR_NOT_FOUND;
-    *ret = arena_copy(a, slot->data);
+    *ret = arena_copy(a, part ? store_part_of(slot->data, *part) : slot->data);
+    return 0;
+}
+
+int round_get(struct round *r, struct bytes key, struct arena *a, struct bytes *ret)
+{
+    return get(r, key, NULL, a, ret);
+}
+
+int round_get_part(struct round *r, struct bytes key, struct store_part part, struct arena *a,
+                   struct bytes *ret)
+{
+    return get(r, key, &part, a, ret);
+}
+
+int round_warm(struct round *r, struct bytes key, struct store_part part)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct bytes unused;
+
+    return r->no_wait && get(r, key, &part, &a, &unused) == STORE_MISS ? STORE_MISS : 0;
+}
+
+int round_get_size(struct round *r, struct bytes key, size_t *ret)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct round_iter *it = round_names_open(r, key, arena_key_after(&a, key));
+    struct bytes found, row;
+    bool exists = round_iter_next(it, &found, &row);
+    int err = round_iter_close(it);
+
+    if (err || !exists)
+        return err ? err : -ERR_NOT_FOUND;
+    *ret = row.n;
     return 0;
 }
 
@@ -75,6 +110,7 @@ static struct overlay_slot *slot_of(struct round *r, struct bytes key)
         r->bytes += key.n;
         slot->key = arena_copy(&r->arena, key);
     }
+    slot->edit = NULL;
     return slot;
 }
 
@@ -103,7 +139,19 @@ static void put(struct round *r, struct overlay_slot *slot, struct bytes value)
 
 void round_put(struct round *r, struct bytes key, struct bytes value)
 {
+    r->has_body |= r->has_pages && store_is_editable(key);
     put(r, slot_of(r, key), value);
+}
+
+void round_edit(struct round *r, struct bytes key, struct body_edit *edit)
+{
+    struct overlay_slot *slot = slot_of(r, key);
+
+    ASSERT(r->has_pages);
+    slot->exists = r->has_body = true;
+    slot->edit = edit;
+    if (!bytes_eq(edit->edit.from, key))
+        r->bytes += edit->size;
 }
 
 void round_put_at(struct round *r, struct round_place *at, struct bytes key, struct bytes value)
@@ -137,6 +185,7 @@ struct round_iter {
     struct bytes key, value; /* the store's next, if there is one */
     bool more;
     bool used; /* it was given or overruled: take another one */
+    bool shows_lost;
 };
 
 static struct round_iter *iter_open(struct round *r, struct bytes lo, struct bytes hi, bool names)
@@ -166,13 +215,28 @@ struct round_iter *round_names_open(struct round *r, struct bytes lo, struct byt
     return iter_open(r, lo, hi, true);
 }
 
+void round_iter_show_lost(struct round_iter *it)
+{
+    it->shows_lost = it->round->store->ops->iter_skip != NULL;
+}
+
+static bool next_stored(struct round_iter *it)
+{
+    const struct store_ops *ops = it->round->store->ops;
+
+    if (ops->iter_next(it->stored, &it->key, &it->value))
+        return true;
+    it->value = BYTES_NONE;
+    return it->shows_lost && ops->iter_skip(it->stored, false, &it->key, &it->value.n);
+}
+
 bool round_iter_next(struct round_iter *it, struct bytes *ret_key, struct bytes *ret_value)
 {
     for (;;) {
         struct overlay_slot *slot = NULL;
 
         if (it->more && it->used)
-            it->more = it->round->store->ops->iter_next(it->stored, &it->key, &it->value);
+            it->more = next_stored(it);
         it->used = false;
         if (it->at < it->rows->len)
             slot = overlay_at(&it->round->rows, g_array_index(it->rows, unsigned, it->at));
@@ -207,7 +271,7 @@ int round_iter_close(struct round_iter *it)
 
 bool round_full(const struct round *r)
 {
-    return r->rows.slots->len >= r->rows_max || r->bytes >= BYTES_MAX;
+    return r->rows.slots->len >= r->rows_max || r->bytes >= BYTES_MAX || r->has_body;
 }
 
 static int key_order(const void *a, const void *b)
@@ -227,11 +291,12 @@ int round_write(struct round *r)
     g_array_set_size(r->batch, 0);
     for (unsigned i = 0; i < r->rows.slots->len; i++) {
         const struct overlay_slot *slot = overlay_at(&r->rows, i);
-        struct store_write w = {
-            .op = slot->exists ? STORE_PUT : STORE_DELETE,
-            .key = slot->key,
-            .value = slot->exists ? slot->data : BYTES_NONE,
-        };
+        struct store_write w = {STORE_DELETE, slot->key};
+
+        if (slot->edit)
+            w = (struct store_write){STORE_EDIT, slot->key, .edit = &slot->edit->edit};
+        else if (slot->exists)
+            w = (struct store_write){STORE_PUT, slot->key, slot->data};
         g_array_append_val(r->batch, w);
     }
     g_array_sort(r->batch, key_order);
@@ -243,6 +308,7 @@ int round_write(struct round *r)
     overlay_reset(&r->rows);
     arena_reset(&r->arena);
     r->bytes = 0;
+    r->has_body = false;
     r->number++;
     return 0;
 }

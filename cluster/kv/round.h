@@ -11,11 +11,14 @@
  *
  * The state is "the store, except for these rows": round_get and round_iter show that.
  *
- * It copies what is put.
+ * It copies what is put, but only borrows the edit of a body. So in a group with pages it is full
+ * as soon as it has a body, and is written at the end of that entry. The next edit then finds its
+ * source in the store.
  */
 #pragma once
 
 #include "cluster/base/arena.h"
+#include "cluster/kv/body_edit.h"
 #include "cluster/kv/overlay.h"
 #include "cluster/kv/prefetch.h"
 #include "cluster/store/state/store.h"
@@ -28,6 +31,8 @@ struct round {
     size_t bytes;        /* in it */
     unsigned rows_max;   /* it is full with so many */
     uint64_t number;     /* steps when they are written */
+    bool has_pages;      /* the group has applied KV_CMD_PAGES */
+    bool has_body;       /* and among the rows is one */
 
     struct fetch_source source; /* the store, for reader threads */
     struct prefetch *prefetch;  /* of the attempt under way; NULL: none is */
@@ -52,7 +57,16 @@ void round_try_end(struct round *r);
 
 /* As the store's get: the value is copied into the arena. */
 NODISCARD int round_get(struct round *r, struct bytes key, struct arena *a, struct bytes *ret);
+/* The same for a part of a body (store_ops.get_part). */
+NODISCARD int round_get_part(struct round *r, struct bytes key, struct store_part part,
+                             struct arena *a, struct bytes *ret);
+/* Has that part in the caches, or gives STORE_MISS. Does nothing outside an attempt. */
+NODISCARD int round_warm(struct round *r, struct bytes key, struct store_part part);
+/* The size of a value, which is not read. -ERR_NOT_FOUND. */
+NODISCARD int round_get_size(struct round *r, struct bytes key, size_t *ret);
 void round_put(struct round *r, struct bytes key, struct bytes value);
+/* In a group with pages. The row cannot be read until the round is written. */
+void round_edit(struct round *r, struct bytes key, struct body_edit *edit);
 /* The same for a row that is put again and again: `at` remembers where it lies, so that most of the
  * time it need not be searched. */
 void round_put_at(struct round *r, struct round_place *at, struct bytes key, struct bytes value);
@@ -68,6 +82,8 @@ struct round_iter *round_iter_open(struct round *r, struct bytes lo, struct byte
 /* The same at a cost that goes by the number of keys, not by their bytes: of a value that is not at
  * hand it gives only the length, and p is NULL. */
 struct round_iter *round_names_open(struct round *r, struct bytes lo, struct bytes hi);
+/* From now on it gives a lost value (STORE_LOST) as round_names_open would, instead of failing. */
+void round_iter_show_lost(struct round_iter *it);
 bool round_iter_next(struct round_iter *it, struct bytes *ret_key, struct bytes *ret_value);
 NODISCARD int round_iter_close(struct round_iter *it);
 

@@ -50,6 +50,11 @@ static int load_row(struct txn_run *r, struct bytes client_key, struct overlay_s
     return 0;
 }
 
+static struct value value_of(const struct overlay_slot *slot)
+{
+    return (struct value){slot->version, slot->apart, slot->data};
+}
+
 /* The same with the value's bytes. */
 static int load(struct txn_run *r, struct bytes client_key, struct overlay_slot **ret)
 {
@@ -57,11 +62,13 @@ static int load(struct txn_run *r, struct bytes client_key, struct overlay_slot 
     int err = load_row(r, client_key, &slot);
 
     if (!err && slot->apart) {
-        const struct value v = {slot->version, true, slot->data};
+        const struct value v = value_of(slot);
 
         err = history_contents(r->round, layout_shard(client_key), &v, r->arena, &slot->data);
         slot->apart = err != 0;
     }
+    if (!err && slot->edit)
+        slot->data = body_edit_result(TAKE(slot->edit), slot->data, r->arena);
     if (!err)
         *ret = slot;
     return err;
@@ -161,20 +168,17 @@ static bool take(size_t *left, size_t n)
 static int read_get(struct txn_run *r, const struct kv_read *read, struct kv_result *ret)
 {
     struct overlay_slot *slot;
-    int err = load(r, read->key, &slot);
+    int err = load_row(r, read->key, &slot);
 
     if (err || !slot->exists)
         return err;
-    uint64_t off = MIN(read->off, slot->data.n);
-    uint64_t len = slot->data.n - off;
-    if (read->len && read->len < len)
-        len = read->len;
-    if (!take(&r->reply_left, len))
+    const struct value v = value_of(slot);
+    const struct store_part part = txn_part_read(read, &v);
+    if (!take(&r->reply_left, part.len))
         return ERR_TOO_BIG;
     ret->version = slot->version;
-    ret->size = slot->data.n;
-    ret->value = bytes_of(slot->data.p + off, len);
-    return 0;
+    ret->size = value_size(&v);
+    return history_part(r->round, layout_shard(read->key), &v, part, r->arena, &ret->value);
 }
 
 static int run_reads(struct txn_run *r)
@@ -224,28 +228,70 @@ static int own(struct txn_run *r, struct overlay_slot *slot, size_t n, uint8_t *
     return 0;
 }
 
-static int write_at(struct txn_run *r, const struct kv_write *w)
+static void replace(struct overlay_slot *slot, struct bytes value)
 {
+    slot->data = value;
+    slot->room = 0;
+    slot->edit = NULL;
+    slot->apart = false;
+    slot->exists = slot->dirty = true;
+}
+
+void txn_edit(struct overlay_slot *slot, const struct kv_write *w, struct arena *a)
+{
+    const struct value v = value_of(slot);
+    const bool truncates = w->op == KV_TRUNCATE;
+
+    if (!slot->edit)
+        slot->edit = body_edit_create(
+            a, layout_body_key(a, layout_shard(w->key), value_body_name(&v)), value_size(&v));
+    body_edit_add(slot->edit, a,
+                  (struct store_patch){.op = truncates ? PATCH_TRUNCATE : PATCH_WRITE,
+                                       .off = (uint32_t)w->arg,
+                                       .data = truncates ? BYTES_NONE : w->value});
+    slot->dirty = true;
+}
+
+/* The work is the body's size, for it may have to be copied, and then what it grows by. */
+static int edit_body(struct txn_run *r, struct overlay_slot *slot, const struct kv_write *w)
+{
+    const size_t before = slot->edit ? slot->edit->size : 0;
+
+    txn_edit(slot, w, r->arena);
+    return take(&r->work_left, MAX(slot->edit->size, before) - before) ? 0 : ERR_TOO_BIG;
+}
+
+static bool covers(const struct kv_write *w, const struct overlay_slot *slot)
+{
+    const struct value v = value_of(slot);
+
+    if (w->op == KV_TRUNCATE)
+        return w->arg == 0;
+    return w->arg == 0 && w->value.n >= (slot->edit ? slot->edit->size : value_size(&v));
+}
+
+/* WRITE and TRUNCATE. With pages, neither reads a body. So one stays a body however it shrinks. */
+static int write_part(struct txn_run *r, const struct kv_write *w)
+{
+    const bool truncates = w->op == KV_TRUNCATE;
     struct overlay_slot *slot;
     uint8_t *p;
-    int err = load(r, w->key, &slot);
+    int err = (r->round->has_pages ? load_row : load)(r, w->key, &slot);
 
-    if (err)
+    if (err || (truncates && !slot->exists))
         return err;
-    size_t size = slot->exists ? slot->data.n : 0;
-    err = own(r, slot, MAX(size, w->arg + w->value.n), &p);
+    if (r->round->has_pages && covers(w, slot)) {
+        replace(slot, truncates ? BYTES_NONE : w->value);
+        return 0;
+    }
+    if (slot->apart)
+        return edit_body(r, slot, w);
+    if (truncates)
+        return own(r, slot, w->arg, &p);
+    err = own(r, slot, MAX(slot->exists ? slot->data.n : 0, w->arg + w->value.n), &p);
     if (!err && w->value.n)
         memcpy(p + w->arg, w->value.p, w->value.n);
     return err;
-}
-
-static int write_truncate(struct txn_run *r, const struct kv_write *w)
-{
-    struct overlay_slot *slot;
-    uint8_t *p;
-    int err = load(r, w->key, &slot);
-
-    return err || !slot->exists ? err : own(r, slot, w->arg, &p);
 }
 
 /* ADD64, MAX64, TIME64. */
@@ -272,22 +318,10 @@ static int write_number(struct txn_run *r, const struct kv_write *w)
     return 0;
 }
 
-static void write_put(struct txn_run *r, const struct kv_write *w)
-{
-    struct overlay_slot *slot = touch(r, w->key);
-
-    slot->data = w->value;
-    slot->room = 0;
-    slot->apart = false;
-    slot->exists = slot->dirty = true;
-}
-
 static void drop(struct overlay_slot *slot)
 {
-    slot->data = BYTES_NONE;
-    slot->room = 0;
-    slot->exists = slot->apart = false;
-    slot->dirty = true;
+    replace(slot, BYTES_NONE);
+    slot->exists = false;
 }
 
 void txn_note_old(struct overlay_slot *slot, const struct shard_marks *marks, struct bytes row,
@@ -366,7 +400,7 @@ static int run_write(struct txn_run *r, const struct kv_write *w)
 {
     switch (w->op) {
     case KV_PUT:
-        write_put(r, w);
+        replace(touch(r, w->key), w->value);
         return 0;
     case KV_DELETE:
         drop(touch(r, w->key));
@@ -374,9 +408,8 @@ static int run_write(struct txn_run *r, const struct kv_write *w)
     case KV_DELETE_RANGE:
         return write_delete_range(r, w);
     case KV_WRITE:
-        return write_at(r, w);
     case KV_TRUNCATE:
-        return write_truncate(r, w);
+        return write_part(r, w);
     case KV_CLONE:
         return !w->arg || shard_marks_find(&r->marks[layout_shard(w->key)], w->arg) ? 0
                                                                                     : ERR_FAILED;

@@ -52,6 +52,15 @@ struct txn_run {
  * reads and deleted; versions are the caller's, and so is the work of a KV_CLONE (clone.h). Errors are the store's: -ERR_IO, -ERR_CORRUPT. */
 NODISCARD int kv_txn_run(struct txn_run *r, struct msg_txn_reply *ret);
 
+/* What a KV_GET returns of this value. */
+static inline struct store_part txn_part_read(const struct kv_read *read, const struct value *v)
+{
+    return value_part(v, read->off, read->len ? read->len : VALUE_MAX);
+}
+
+/* Adds a WRITE or TRUNCATE to the edit of the slot, whose value is a body. */
+void txn_edit(struct overlay_slot *slot, const struct kv_write *w, struct arena *a);
+
 /* The slot's key has this row, as round_names_open gives it: saves cow_write a get, if it can. */
 void txn_note_old(struct overlay_slot *slot, const struct shard_marks *marks, struct bytes row,
                   struct arena *a);

@@ -37,9 +37,17 @@ struct value value_apart(struct arena *a, uint64_t version, size_t size, struct 
     return (struct value){version, true, bytes_of(p, REFERENCE_SIZE)};
 }
 
-int value_check_body(const struct value *v, int err, const struct bytes *body)
+struct store_part value_part(const struct value *v, uint64_t off, uint64_t len)
 {
-    return err == -ERR_NOT_FOUND || (err == 0 && body->n != value_size(v)) ? -ERR_CORRUPT : err;
+    const size_t size = value_size(v);
+
+    off = MIN(off, size);
+    return (struct store_part){(uint32_t)off, (uint32_t)MIN(len, size - off)};
+}
+
+int value_check_body(size_t size, int err, const struct bytes *body)
+{
+    return err == -ERR_NOT_FOUND || (err == 0 && body->n != size) ? -ERR_CORRUPT : err;
 }
 
 int old_value_next(struct bytes *row, struct old_value *ret)

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "cluster/kv/layout.h"
+#include "cluster/store/state/store.h"
 
 /* In a shard that stores bodies, a value of this size is one. It is also the size from which RocksDB
  * keeps a row in a blob file. Part of the format, like the next. */
@@ -18,6 +19,9 @@
 /* A larger value becomes a body when it goes to history, whose rows are rewritten as a whole. */
 #define HISTORY_INLINE_MAX 256
 #define REFERENCE_SIZE     (4 + BODY_NAME)
+
+_Static_assert(TABLE_BODY == STORE_EDITABLE_TAG && 3 + BODY_NAME == STORE_EDITABLE_SIZE,
+               "the store can edit bodies");
 
 struct value {
     uint64_t version;
@@ -47,9 +51,11 @@ static inline struct bytes value_body_name(const struct value *v)
     return bytes_of(v->data.p + 4, BODY_NAME);
 }
 
-/* Checks the result of the get of v's body: a body that is missing or has another size is
- * -ERR_CORRUPT. */
-NODISCARD int value_check_body(const struct value *v, int err, const struct bytes *body);
+/* What the value has of `len` bytes from `off` on. */
+struct store_part value_part(const struct value *v, uint64_t off, uint64_t len);
+
+/* Checks the result of a read of `size` bytes that a body must have: -ERR_CORRUPT if it has not. */
+NODISCARD int value_check_body(size_t size, int err, const struct bytes *body);
 
 /* Takes the first old value off a history row. 1; 0: the row is empty; -ERR_CORRUPT. */
 NODISCARD int old_value_next(struct bytes *row, struct old_value *ret);

@@ -20,20 +20,19 @@ void view_bounds(const struct view_range *r, struct arena *a, struct bytes *ret_
     layout_shard_bounds(a, r->shard, TABLE_DATA + 1, ret_hi);
 }
 
-/* `r` may be NULL. */
 static int get_row(struct store *store, struct store_view *view, const struct view_range *r,
                    struct bytes key, struct arena *a, struct bytes *ret)
 {
-    return r && r->prefetch ? prefetch_get(r->prefetch, r->source, view, key, r->no_wait, a, ret)
-                            : store->ops->get(store, view, key, a, ret);
+    return r->prefetch ? prefetch_get(r->prefetch, r->source, view, key, NULL, r->no_wait, a, ret)
+                       : store->ops->get(store, view, key, a, ret);
 }
 
 static int get_body(struct store *store, struct store_view *view, const struct view_range *r,
-                    unsigned shard, const struct value *v, struct arena *a, struct bytes *ret)
+                    const struct value *v, struct arena *a, struct bytes *ret)
 {
-    int err = get_row(store, view, r, layout_body_key(a, shard, value_body_name(v)), a, ret);
+    int err = get_row(store, view, r, layout_body_key(a, r->shard, value_body_name(v)), a, ret);
 
-    return value_check_body(v, err, ret);
+    return value_check_body(value_size(v), err, ret);
 }
 
 static int count_shared(struct store *store, struct store_view *view, const struct view_range *r,
@@ -74,7 +73,7 @@ static int read_rows(struct store *store, struct store_view *view, const struct 
         if (r->body_names) {
             row->value = v.apart ? arena_copy(a, value_body_name(&v)) : BYTES_NONE;
         } else if (v.version > r->since && v.apart) {
-            err = get_body(store, view, r, r->shard, &v, a, &row->value);
+            err = get_body(store, view, r, &v, a, &row->value);
             bytes += value_size(&v);
         } else if (v.version > r->since) {
             row->value = arena_copy(a, v.data);
@@ -148,13 +147,17 @@ int view_walk_read(struct view_walk *w, struct local_read *read)
     int err = walk_to(w, key);
     if (err == 0 && !w->over && bytes_eq(w->key, key))
         err = value_decode(w->stored, &v);
-    struct bytes value = v.data;
-    if (err == 0 && v.apart)
-        err = get_body(w->store, w->view, NULL, layout_shard(key), &v, &a, &value);
+    const struct store_part part = value_part(&v, read->off, read->len);
+    struct bytes got = v.apart ? BYTES_NONE : store_part_of(v.data, part);
+    if (err == 0 && v.apart) {
+        key = layout_body_key(&a, layout_shard(key), value_body_name(&v));
+        err = store_read(w->store, w->view, key, &part, false, &a, &got);
+        err = value_check_body(part.len, err, &got);
+    }
     if (err < 0)
         return err;
-    read->got = value.n > read->off ? MIN(read->len, value.n - read->off) : 0;
+    read->got = got.n;
     if (read->got)
-        memcpy(read->to, value.p + read->off, read->got);
+        memcpy(read->to, got.p, got.n);
     return 0;
 }

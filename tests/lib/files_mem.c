@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/files_mem.h"
 
+#define SECTOR_BYTES 4096
+
 struct files_mem {
     struct store_files fs;
     GHashTable *dirs; /* char *path -> GHashTable: char *name -> struct store_file */
     uint64_t clock;   /* begins alike everywhere, so times do not tell two disks apart */
     bool full;
+    bool (*misses)(void *arg);
+    void *misses_arg;
 };
 
 /* An inode, counted by its names and its writer. */
@@ -14,6 +18,8 @@ struct store_file {
     struct enc data;
     size_t synced;
     uint64_t mtime_ns;
+    bool has_durable_name;
+    GArray *unreadable; /* uint64_t numbers of sectors; or NULL */
 };
 
 static struct files_mem *mem_of(struct store_files *fs)
@@ -23,7 +29,10 @@ static struct files_mem *mem_of(struct store_files *fs)
 
 static void inode_clear(gpointer p)
 {
-    enc_finish(&((struct store_file *)p)->data);
+    struct store_file *inode = p;
+    enc_finish(&inode->data);
+    if (inode->unreadable)
+        g_array_unref(inode->unreadable);
 }
 
 static void inode_unref(gpointer p)
@@ -76,9 +85,36 @@ static int mem_remove_dir(struct store_files *fs, const char *dir)
     return 0;
 }
 
-static int mem_sync_dir(struct store_files *fs UNUSED, const char *dir UNUSED)
+static int mem_sync_dir(struct store_files *fs, const char *dir)
 {
+    GHashTable *names = g_hash_table_lookup(mem_of(fs)->dirs, dir);
+    GHashTableIter it;
+    gpointer inode;
+    if (!names)
+        return -ERR_NOT_FOUND;
+    g_hash_table_iter_init(&it, names);
+    while (g_hash_table_iter_next(&it, NULL, &inode))
+        ((struct store_file *)inode)->has_durable_name = true;
     return 0;
+}
+
+void files_mem_crash(struct store_files *fs, const char *dir, const char *suffix)
+{
+    GHashTable *names = g_hash_table_lookup(mem_of(fs)->dirs, dir);
+    GHashTableIter it;
+    gpointer name, value;
+    if (!names)
+        return;
+    g_hash_table_iter_init(&it, names);
+    while (g_hash_table_iter_next(&it, &name, &value)) {
+        struct store_file *inode = value;
+        if (!g_str_has_suffix(name, suffix))
+            continue;
+        if (inode->data.n > inode->synced)
+            memset(inode->data.p + inode->synced, 0, inode->data.n - inode->synced);
+        if (!inode->has_durable_name)
+            g_hash_table_iter_remove(&it);
+    }
 }
 
 static GHashTable *dirs_create(void)
@@ -142,6 +178,23 @@ static int mem_link(struct store_files *fs, const char *from, const char *to)
     return find(fs, to) ? -ERR_EXISTS : set_name(fs, to, find(fs, from));
 }
 
+static gboolean is_that(gpointer name, gpointer inode, gpointer that)
+{
+    return inode == that;
+}
+
+static bool mem_has_other_links(struct store_files *fs, const char *path)
+{
+    struct store_file *inode = find(fs, path);
+    GHashTableIter it;
+    gpointer names;
+    g_hash_table_iter_init(&it, mem_of(fs)->dirs);
+    while (inode && g_hash_table_iter_next(&it, NULL, &names))
+        if (names != parent_of(fs, path) && g_hash_table_find(names, is_that, inode))
+            return true;
+    return false;
+}
+
 static int mem_rename(struct store_files *fs, const char *from, const char *to)
 {
     int err = set_name(fs, to, find(fs, from));
@@ -150,17 +203,37 @@ static int mem_rename(struct store_files *fs, const char *from, const char *to)
 
 /* --- contents --------------------------------------------------------------------------------- */
 
+static int mem_read_at(struct store_file *f, void *p, size_t n, uint64_t offset, enum file_read how)
+{
+    if (how == FILE_READ_CACHED && f->mem->misses && f->mem->misses(f->mem->misses_arg))
+        return -ERR_BUSY;
+    if (offset + n > f->data.n)
+        return -ERR_CORRUPT;
+    for (guint i = 0; f->unreadable && i < f->unreadable->len; i++) {
+        const uint64_t at = g_array_index(f->unreadable, uint64_t, i) * SECTOR_BYTES;
+        if (at < offset + n && offset < at + SECTOR_BYTES)
+            return -ERR_IO;
+    }
+    if (n > 0)
+        memcpy(p, f->data.p + offset, n);
+    return 0;
+}
+
 static int mem_read(struct store_files *fs, const char *path, void *p, size_t n, uint64_t offset)
 {
-    const struct store_file *inode = find(fs, path);
+    struct store_file *inode = find(fs, path);
+    int err = inode ? mem_read_at(inode, p, n, offset, FILE_READ_ANY) : -ERR_NOT_FOUND;
+    if (err == 0 && n > 0 && offset + n > inode->synced)
+        memset(p, 0, n);
+    return err;
+}
+
+static int mem_open(struct store_files *fs, const char *path, struct store_file **ret)
+{
+    struct store_file *inode = find(fs, path);
     if (!inode)
         return -ERR_NOT_FOUND;
-    if (offset + n > inode->data.n)
-        return -ERR_CORRUPT;
-    if (n > 0 && offset + n > inode->synced)
-        memset(p, 0, n);
-    else if (n > 0)
-        memcpy(p, inode->data.p + offset, n);
+    *ret = g_rc_box_acquire(inode);
     return 0;
 }
 
@@ -195,6 +268,30 @@ static void mem_close(struct store_file *f)
     inode_unref(f);
 }
 
+/* --- damage ----------------------------------------------------------------------------------- */
+
+void files_mem_flip(struct store_files *fs, const char *path, uint64_t offset)
+{
+    struct store_file *inode = find(fs, path);
+    ASSERT(inode && offset < inode->data.n);
+    inode->data.p[offset] ^= 1;
+}
+
+void files_mem_set_readable(struct store_files *fs, const char *path, uint64_t offset,
+                            bool readable)
+{
+    struct store_file *inode = find(fs, path);
+    const uint64_t sector = offset / SECTOR_BYTES;
+    ASSERT(inode);
+    if (!inode->unreadable)
+        inode->unreadable = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    for (guint i = inode->unreadable->len; i-- > 0;)
+        if (g_array_index(inode->unreadable, uint64_t, i) == sector)
+            g_array_remove_index_fast(inode->unreadable, i);
+    if (!readable)
+        g_array_append_val(inode->unreadable, sector);
+}
+
 /* --- life ------------------------------------------------------------------------------------- */
 
 struct store_files *files_mem_create(void)
@@ -206,12 +303,15 @@ struct store_files *files_mem_create(void)
         .remove_dir = mem_remove_dir,
         .sync_dir = mem_sync_dir,
         .read = mem_read,
+        .open = mem_open,
+        .read_at = mem_read_at,
         .create = mem_create,
         .append = mem_append,
         .sync = mem_sync,
         .close = mem_close,
         .rename = mem_rename,
         .link = mem_link,
+        .has_other_links = mem_has_other_links,
         .remove = mem_remove,
     };
     m->dirs = dirs_create();
@@ -222,6 +322,12 @@ void files_mem_destroy(struct store_files *fs)
 {
     g_hash_table_unref(mem_of(fs)->dirs);
     g_free(mem_of(fs));
+}
+
+void files_mem_set_misses(struct store_files *fs, bool (*misses)(void *arg), void *arg)
+{
+    mem_of(fs)->misses = misses;
+    mem_of(fs)->misses_arg = arg;
 }
 
 void files_mem_set_full(struct store_files *fs, bool full)

@@ -2,8 +2,8 @@
 /*
  * files_mem.h - the file system of cluster/store/state/files.h in memory.
  *
- * Names are durable at once. A file has its size as soon as it is written, but reads as zeros until
- * it is synced: that is the worst that a crash could leave.
+ * A file has its size as soon as it is written, but `read` gives zeros until it is synced: that is the
+ * worst that a crash could leave. `read_at` shows what was written, until files_mem_crash.
  */
 #pragma once
 
@@ -14,3 +14,12 @@ void files_mem_destroy(struct store_files *fs);
 void files_mem_set_full(struct store_files *fs, bool full); /* syncs fail while it is */
 /* The two directories, either of which may be absent, change places with all that is in them. */
 void files_mem_exchange(struct store_files *fs, const char *a, const char *b);
+/* Asked for each FILE_READ_CACHED: true makes it fail. NULL: none does. */
+void files_mem_set_misses(struct store_files *fs, bool (*misses)(void *arg), void *arg);
+
+/* The files of `dir` with this suffix lose all that was not synced: contents, or their names. */
+void files_mem_crash(struct store_files *fs, const char *dir, const char *suffix);
+/* Damage, under all names of the file: a bit of that byte; the 4 KiB around it give -ERR_IO. */
+void files_mem_flip(struct store_files *fs, const char *path, uint64_t offset);
+void files_mem_set_readable(struct store_files *fs, const char *path, uint64_t offset,
+                            bool readable);

@@ -7,15 +7,20 @@
 #include "tests/lib/store_mem.h"
 
 #include "cluster/base/codec.h"
+#include "cluster/store/pages/pages.h"
 #include "cluster/store/state/job_thread.h"
 #include "tests/lib/files_mem.h"
 #include "tests/lib/tables_mem.h"
 #include "tests/lib/tree.h"
 
+/* Small, so that tests see files fill and be collected. */
+#define FILE_PAGES 64
+
 struct store_mem_disk {
     GHashTable *images;   /* char *dir -> struct image */
     GHashTable *partials; /* char *dir -> struct partial */
-    struct store_files *files; /* of checkpoints, and of what is received as a delta */
+    struct store_files *files; /* page files; checkpoints, and what is received as a delta */
+    GHashTable *bad_values;    /* GBytes: the keys of values that cannot be read */
     enum store_mem_room room;
     bool (*misses)(void *arg);
     void *misses_arg;
@@ -51,10 +56,10 @@ struct store_iter {
     struct tree_iter at;
     uint8_t *hi;
     size_t hi_n;
-    struct store_mem_disk *tries; /* NULL: it never misses */
-    bool missed;
     const struct mem *of;
-    bool bad; /* it has ended at a bad row */
+    struct store_mem_disk *disk;
+    bool tries, names;
+    int err;
 };
 
 /* --- the disk --------------------------------------------------------------------------------- */
@@ -80,6 +85,8 @@ struct store_mem_disk *store_mem_disk_create(void)
     d->images = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, image_free);
     d->partials = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, partial_free);
     d->files = files_mem_create();
+    d->bad_values =
+        g_hash_table_new_full(g_bytes_hash, g_bytes_equal, (GDestroyNotify)g_bytes_unref, NULL);
     return d;
 }
 
@@ -89,6 +96,7 @@ void store_mem_disk_destroy(struct store_mem_disk *d)
         return;
     g_hash_table_destroy(d->images);
     g_hash_table_destroy(d->partials);
+    g_hash_table_destroy(d->bad_values);
     files_mem_destroy(d->files);
     g_free(d);
 }
@@ -103,6 +111,7 @@ void store_mem_disk_set_misses(struct store_mem_disk *d, bool (*misses)(void *ar
 {
     d->misses = misses;
     d->misses_arg = arg;
+    files_mem_set_misses(d->files, misses, arg);
 }
 
 void store_mem_disk_set_bad(struct store_mem_disk *d, store_mem_bad_fn *is_bad, void *arg)
@@ -119,6 +128,28 @@ static bool row_is_bad(const struct mem *m, struct bytes key, struct bytes value
 static bool disk_misses(const struct store_mem_disk *d)
 {
     return d->misses && d->misses(d->misses_arg);
+}
+
+struct store_files *store_mem_disk_files(struct store_mem_disk *d)
+{
+    return d->files;
+}
+
+static bool is_bad(const struct store_mem_disk *d, struct bytes key)
+{
+    if (g_hash_table_size(d->bad_values) == 0)
+        return false;
+    g_autoptr(GBytes) probe = g_bytes_new_static(key.p, key.n);
+    return g_hash_table_contains(d->bad_values, probe);
+}
+
+void store_mem_disk_set_readable(struct store_mem_disk *d, struct bytes key, bool readable)
+{
+    g_autoptr(GBytes) copy = g_bytes_new(key.p, key.n);
+    if (readable)
+        g_hash_table_remove(d->bad_values, copy);
+    else
+        g_hash_table_add(d->bad_values, g_bytes_ref(copy));
 }
 
 /* Takes the root. */
@@ -147,7 +178,7 @@ static int mem_get(struct store *s, struct store_view *view, struct bytes key, s
     struct bytes value;
     if (!tree_get(root_of(s, view), key, &value))
         return -ERR_NOT_FOUND;
-    if (row_is_bad(mem_of(s), key, value))
+    if (row_is_bad(mem_of(s), key, value) || is_bad(mem_of(s)->disk, key))
         return -ERR_CORRUPT;
     *ret = arena_copy(a, value);
     return 0;
@@ -171,6 +202,8 @@ static int mem_write(struct store *s, const struct store_write *w, size_t n)
             m->root = tree_put(m->root, w[i].key, w[i].value);
         else
             m->root = tree_delete(m->root, w[i].key);
+        if (is_bad(m->disk, w[i].key))
+            store_mem_disk_set_readable(m->disk, w[i].key, true);
     }
     /* The reference that the history takes makes the next batch copy instead of change. */
     g_queue_push_tail(&m->unflushed, tree_ref(m->root));
@@ -200,30 +233,43 @@ static struct store_iter *mem_iter_open(struct store *s, struct store_view *view
     it->hi = g_memdup2(hi.p, hi.n);
     it->hi_n = hi.n;
     it->of = mem_of(s);
+    it->disk = mem_of(s)->disk;
     tree_iter_init(&it->at, it->root, lo);
     return it;
 }
 
+static struct store_iter *mem_names_open(struct store *s, struct bytes lo, struct bytes hi)
+{
+    struct store_iter *it = mem_iter_open(s, NULL, lo, hi);
+    it->names = true;
+    return it;
+}
+
 static struct store_iter *mem_try_open(struct store *s, struct store_view *view, struct bytes lo,
-                                       struct bytes hi, bool names UNUSED)
+                                       struct bytes hi, bool names)
 {
     struct store_iter *it = mem_iter_open(s, view, lo, hi);
-    it->tries = mem_of(s)->disk;
+    it->tries = true;
+    it->names = names;
     return it;
 }
 
 static bool mem_iter_next(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value)
 {
     struct bytes key, value;
-    it->missed = it->missed || (it->tries && disk_misses(it->tries));
-    if (it->missed || it->bad || !tree_iter_next(&it->at, &key, &value))
+    if (it->err == 0 && it->tries && disk_misses(it->disk))
+        it->err = STORE_MISS;
+    if (it->err < 0 || !tree_iter_next(&it->at, &key, &value))
         return false;
     if (it->hi_n > 0 && bytes_cmp(key, bytes_of(it->hi, it->hi_n)) >= 0)
         return false;
+    if (row_is_bad(it->of, key, value) || (is_bad(it->disk, key) && !it->names)) {
+        it->err = it->tries ? STORE_MISS : -ERR_CORRUPT;
+        return false;
+    }
     *ret_key = key;
-    *ret_value = value;
-    it->bad = row_is_bad(it->of, key, value);
-    return !it->bad;
+    *ret_value = is_bad(it->disk, key) ? bytes_of(NULL, value.n) : value;
+    return true;
 }
 
 static int mem_iter_close(struct store_iter *it)
@@ -232,7 +278,7 @@ static int mem_iter_close(struct store_iter *it)
         return 0;
     tree_iter_finish(&it->at);
     tree_unref(it->root);
-    int err = it->missed || (it->bad && it->tries) ? STORE_MISS : it->bad ? -ERR_CORRUPT : 0;
+    int err = it->err;
     g_free(it->hi);
     g_free(it);
     return err;
@@ -248,21 +294,53 @@ static void forget_history(struct mem *m)
     g_queue_clear_full(&m->unflushed, drop_root);
 }
 
-static void mem_flush(struct store *s, store_done_fn *done, void *arg)
+static bool mem_first_key(struct store *s, struct bytes lo, struct arena *a, struct bytes *ret_key,
+                          size_t *ret_size)
+{
+    struct tree_iter it;
+    struct bytes key, value;
+    tree_iter_init(&it, mem_of(s)->root, lo);
+    const bool found = tree_iter_next(&it, &key, &value);
+    if (found) {
+        *ret_key = arena_copy(a, key);
+        *ret_size = value.n;
+    }
+    tree_iter_finish(&it);
+    return found;
+}
+
+static int pass_barrier(struct store *s)
+{
+    struct store_barrier *b = s->barrier;
+    return b ? b->sync(b) : 0;
+}
+
+static int mem_flush_now(struct store *s)
 {
     struct mem *m = mem_of(s);
     m->full |= m->disk->room != STORE_MEM_ROOM;
-    if (!m->full) {
+    int err = m->full ? -ERR_NO_SPACE : pass_barrier(s);
+    if (err == 0) {
         disk_set(m->disk, m->dir, tree_ref(m->root));
         forget_history(m);
     }
-    done(arg, m->full ? -ERR_NO_SPACE : 0);
+    return err;
+}
+
+static void mem_flush(struct store *s, store_done_fn *done, void *arg)
+{
+    done(arg, mem_flush_now(s));
+}
+
+static int mem_require_pages(struct store *s UNUSED)
+{
+    return 0;
 }
 
 static int mem_checkpoint(struct store *s, const char *dir, struct errmsg *msg)
 {
     struct mem *m = mem_of(s);
-    if (m->full || m->disk->room != STORE_MEM_ROOM)
+    if (m->full || m->disk->room != STORE_MEM_ROOM || pass_barrier(s) < 0)
         return errmsg_set(msg, -ERR_NO_SPACE, "checkpoint %s: no space", dir);
     if (g_hash_table_contains(m->disk->images, dir))
         return errmsg_set(msg, -ERR_EXISTS, "checkpoint %s: it exists", dir);
@@ -284,8 +362,12 @@ static uint64_t mem_approximate_range(struct store *s, struct bytes lo, struct b
 
 static void mem_close(struct store *s)
 {
-    if (s)
-        store_mem_crash(s, 0);
+    struct mem *m = mem_of(s);
+    files_mem_crash(m->disk->files, m->dir, PAGE_FILE_SUFFIX);
+    forget_history(m);
+    tree_unref(m->root);
+    g_free(m->dir);
+    g_free(m);
 }
 
 static const struct store_ops mem_ops = {
@@ -294,6 +376,7 @@ static const struct store_ops mem_ops = {
     .view_open = mem_view_open,
     .view_close = mem_view_close,
     .iter_open = mem_iter_open,
+    .names_open = mem_names_open,
     .try_get = mem_try_get,
     .try_open = mem_try_open,
     .iter_next = mem_iter_next,
@@ -303,9 +386,13 @@ static const struct store_ops mem_ops = {
     .close = mem_close,
     .approximate_bytes = mem_approximate_bytes,
     .approximate_range = mem_approximate_range,
+    .flush_now = mem_flush_now,
+    .first_key = mem_first_key,
+    .require_pages = mem_require_pages,
 };
 
-int store_mem_open(struct store_mem_disk *d, const char *dir, struct store **ret)
+static int open_store(struct store_mem_disk *d, const char *dir, struct store **ret,
+                      struct errmsg *msg)
 {
     struct image *i = g_hash_table_lookup(d->images, dir);
     if (!i)
@@ -318,21 +405,23 @@ int store_mem_open(struct store_mem_disk *d, const char *dir, struct store **ret
         .root = tree_ref(i ? i->root : NULL),
     };
     g_queue_init(&m->unflushed);
-    *ret = &m->store;
-    return 0;
+    ASSERT(d->files->make_dir(d->files, dir) == 0);
+    const struct pages_config config = {d->files, dir, .file_pages = FILE_PAGES};
+    return pages_open(&m->store, &config, ret, msg);
+}
+
+int store_mem_open(struct store_mem_disk *d, const char *dir, struct store **ret)
+{
+    return open_store(d, dir, ret, NULL);
 }
 
 void store_mem_crash(struct store *s, size_t extra_batches)
 {
-    struct mem *m = mem_of(s);
-    ASSERT(s->ops == &mem_ops);
+    struct mem *m = mem_of(s->tables);
     size_t kept = MIN(extra_batches, (size_t)m->unflushed.length);
-    if (kept > 0)
+    if (kept > 0 && pass_barrier(s->tables) == 0)
         disk_set(m->disk, m->dir, tree_ref(g_queue_peek_nth(&m->unflushed, (guint)kept - 1)));
-    forget_history(m);
-    tree_unref(m->root);
-    g_free(m->dir);
-    g_free(m);
+    s->ops->close(s);
 }
 
 /* --- the maker -------------------------------------------------------------------------------- */
@@ -384,10 +473,10 @@ static int load_received(struct store_mem_disk *d, const char *dir)
 }
 
 static int maker_open(struct store_maker *m, const char *dir, struct store **ret,
-                      struct errmsg *msg UNUSED)
+                      struct errmsg *msg)
 {
     int err = load_received(disk_of(m), dir);
-    return err < 0 && err != -ERR_NOT_FOUND ? err : store_mem_open(disk_of(m), dir, ret);
+    return err < 0 && err != -ERR_NOT_FOUND ? err : open_store(disk_of(m), dir, ret, msg);
 }
 
 static int maker_replace(struct store_maker *m, const char *from, const char *to)

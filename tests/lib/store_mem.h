@@ -27,6 +27,12 @@ void store_mem_disk_set_misses(struct store_mem_disk *d, bool (*misses)(void *ar
 typedef bool store_mem_bad_fn(void *arg, const char *dir, struct bytes key, struct bytes value);
 void store_mem_disk_set_bad(struct store_mem_disk *d, store_mem_bad_fn *is_bad, void *arg);
 
+/* Its file system, with the page files in each store's directory: files_mem.h can damage them. */
+struct store_files *store_mem_disk_files(struct store_mem_disk *d);
+/* The value of this key, in any of its table stores, gives -ERR_CORRUPT until it is written again. */
+void store_mem_disk_set_readable(struct store_mem_disk *d, struct bytes key, bool readable);
+
+/* A page store on top of the table store, as store_rocks_open gives. */
 int store_mem_open(struct store_mem_disk *d, const char *dir, struct store **ret);
 /* What a crash keeps of a store that is open: drops it without a flush; `extra_batches` of the
  * unflushed ones survive. */

@@ -432,16 +432,14 @@ uint64_t check_rows(struct store *real, const struct store_write *w, size_t n)
 }
 
 void check_batch(struct sim_node *sn, uint32_t gid, const struct store_write *w, size_t n,
-                 uint64_t before)
+                 uint64_t change)
 {
     struct sim *s = sn->sim;
     struct applied e = {.node = sn->id};
     uint64_t index = 0;
     CHECK(s, batch_entry(w, n, &index, &e) && index > 0,
           "node %u writes a batch without its applied index", sn->id);
-    for (size_t i = 0; i < n; i++)
-        sn->state[gid] += w[i].op == STORE_PUT ? row_hash(w[i].key, w[i].value) : 0;
-    e.state = sn->state[gid] -= before;
+    e.state = sn->state[gid] += change;
     if (s->on_batch && gid == 0)
         s->on_batch(sn, index, w, n);
     if (s->planted == sn->id && gid == 0)

@@ -443,8 +443,8 @@ void check_sent(struct sim_node *sn, unsigned to, struct bytes frame); /* to ano
 void check_lead(struct sim_node *sn, bool leading);
 /* The node's state store took a batch; it was opened, maybe with another node's state. */
 void check_batch(struct sim_node *sn, uint32_t gid, const struct store_write *w, size_t n,
-                 uint64_t before);
-/* `before`: the hash of what it overwrites or deletes, each key once. */
+                 uint64_t change);
+/* The hash of what the store has under the keys of a batch. `change` is after less before. */
 uint64_t check_rows(struct store *real, const struct store_write *w, size_t n);
 void check_state(struct sim_node *sn, uint32_t gid);
 /* The last configuration expects of it that it has everything. */

@@ -47,7 +47,7 @@ static int op_write(struct store *s, const struct store_write *w, size_t n)
     st->sn->checking = false;
     int err = st->real->ops->write(st->real, w, n);
     if (err == 0)
-        check_batch(st->sn, st->gid, w, n, before);
+        check_batch(st->sn, st->gid, w, n, check_rows(st->real, w, n) - before);
     return err;
 }
 
@@ -249,7 +249,10 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
     ops.approximate_bytes = op_approximate_bytes;
     ops.approximate_range = op_approximate_range;
     struct state_store *st = g_new0(struct state_store, 1);
-    *st = (struct state_store){.store = {.ops = &ops}, .real = real, .sn = sn, .gid = gid};
+    *st = (struct state_store){.store = {.ops = &ops, .pages = real->pages, .tables = real->tables},
+                               .real = real,
+                               .sn = sn,
+                               .gid = gid};
     ASSERT(!sn->open[gid]);
     sn->open[gid] = st;
     *ret = &st->store;

@@ -71,6 +71,7 @@ static void set(struct cow *e, struct bytes key, struct bytes row)
 
     slot->data = row;
     slot->exists = row.n > 0;
+    slot->edit = NULL;
 }
 
 /* --- bodies ----------------------------------------------------------------------------------- */
@@ -85,11 +86,57 @@ static struct bytes new_name(struct cow *e, uint64_t version)
     return bytes_of(p, BODY_NAME);
 }
 
-static struct value put_body(struct cow *e, unsigned shard, const struct value *v,
+static void warm(struct cow *e, struct bytes key, uint32_t off, uint32_t len)
+{
+    cow_fail(e, round_warm(e->round, key, (struct store_part){off, len}));
+}
+
+/* What the store will read for it: all of a body that is copied, else the pages that are written in
+ * part. A byte beyond the end stands for what it reads besides. */
+static void warm_edit(struct cow *e, const struct body_edit *edit, bool copies)
+{
+    const struct bytes from = edit->edit.from;
+
+    warm(e, from, copies ? 0 : edit->old_size, VALUE_MAX);
+    for (const struct store_patch *p = edit->edit.patches; p && !copies; p = p->next) {
+        const uint32_t end = p->off + (uint32_t)p->data.n;
+
+        if (p->off % PAGE_BYTES > 0)
+            warm(e, from, p->off - p->off % PAGE_BYTES, 1);
+        if (end % PAGE_BYTES > 0 && end < edit->old_size)
+            warm(e, from, end - end % PAGE_BYTES, 1);
+    }
+}
+
+/* Both return the reference. `name`: of a body that this entry has deleted; empty: it gets a new one. */
+static struct value edit_body(struct cow *e, unsigned shard, struct body_edit *edit,
+                              uint64_t version, struct bytes name)
+{
+    edit->edit.is_new = name.n == 0;
+    if (edit->edit.is_new)
+        name = new_name(e, version);
+    if (edit->edit.from.n > 0)
+        warm_edit(e, edit, edit->edit.is_new);
+    overlay_touch(&e->rows, layout_body_key(e->arena, shard, name))->edit = edit;
+    return value_apart(e->arena, version, edit->size, name);
+}
+
+static struct value put_body(struct cow *e, unsigned shard, struct bytes data, uint64_t version,
                              struct bytes name)
 {
-    set(e, layout_body_key(e->arena, shard, name), v->data);
-    return value_apart(e->arena, v->version, v->data.n, name);
+    if (e->round->has_pages && data.n >= BODY_MIN)
+        return edit_body(e, shard, body_edit_of(e->arena, data), version, name);
+    if (name.n == 0)
+        name = new_name(e, version);
+    set(e, layout_body_key(e->arena, shard, name), data);
+    return value_apart(e->arena, version, data.n, name);
+}
+
+/* The same value, in a new body. `version`: the transaction's. */
+static struct value set_apart(struct cow *e, unsigned shard, const struct value *v,
+                              uint64_t version)
+{
+    return (struct value){v->version, true, put_body(e, shard, v->data, version, BYTES_NONE).data};
 }
 
 /* References to the body of v beyond the first. */
@@ -130,17 +177,21 @@ static bool release(struct cow *e, unsigned shard, const struct value *v)
     if (!v->apart)
         return false;
     uint64_t others = get_shared(e, shard, v);
-    if (others > 0)
+    if (others > 0) {
         set_shared(e, shard, v, others, others - 1);
-    else
-        set(e, layout_body_key(e->arena, shard, value_body_name(v)), BYTES_NONE);
-    return others == 0;
+        return false;
+    }
+    const struct bytes key = layout_body_key(e->arena, shard, value_body_name(v));
+    if (e->round->has_pages)
+        warm(e, key, 0, 0);
+    set(e, key, BYTES_NONE);
+    return true;
 }
 
 struct value cow_move_apart(struct cow *e, struct bytes key, const struct value *v,
                             uint64_t version)
 {
-    const struct value apart = put_body(e, layout_shard(key), v, new_name(e, version));
+    const struct value apart = set_apart(e, layout_shard(key), v, version);
     uint8_t *p = arena_alloc(e->arena, VALUE_HEAD + REFERENCE_SIZE);
 
     tag_set_add(&cow_shard(e, layout_shard(key))->tags, key);
@@ -194,24 +245,12 @@ static void keep(struct cow *e, struct bytes data_key, struct value v, uint64_t 
 
     e->copied += v.apart ? 0 : v.data.n;
     if (!v.apart && v.data.n > HISTORY_INLINE_MAX)
-        v = put_body(e, shard, &v, new_name(e, died));
+        v = set_apart(e, shard, &v, died);
     set(e, key, prune(e, shard, get(e, key), old_value_encode(e->arena, &v, died), &count));
     cow_shard(e, shard)->history_bytes += old_value_bytes(&v);
 }
 
 /* --- writes ----------------------------------------------------------------------------------- */
-
-/* Asks only for the row's length, so a value in a blob file is not read. */
-static bool is_large(struct cow *e, struct bytes key)
-{
-    struct bytes found, row;
-
-    struct round_iter *it = round_names_open(e->round, key, arena_key_after(e->arena, key));
-    bool large = round_iter_next(it, &found, &row) && row.n >= BODY_MIN;
-    int err = round_iter_close(it);
-    cow_fail(e, err);
-    return large && !err;
-}
 
 /* The row that a blind write replaces. Without marks only a reference matters, so a large value that
  * cannot be read counts as absent: the result is that of an intact replica. */
@@ -219,13 +258,10 @@ static struct bytes get_replaced(struct cow *e, struct bytes key)
 {
     bool had_error = e->err != 0;
     struct bytes row = get(e, key);
-    int err = e->err;
 
-    if (had_error || (err != -ERR_CORRUPT && err != -ERR_IO) || e->marks[layout_shard(key)].n > 0)
+    if (had_error || !store_is_value_damage(e->err) || e->marks[layout_shard(key)].n > 0)
         return row;
     e->err = 0;
-    if (!is_large(e, key))
-        cow_fail(e, err);
     return BYTES_NONE;
 }
 
@@ -259,11 +295,10 @@ void cow_write(struct cow *e, struct overlay_slot *slot, uint64_t version)
     if (!slot->exists || (!slot->apart && slot->data.n < BODY_MIN))
         return;
     tag_set_add(&cow_shard(e, shard)->tags, slot->key);
-    if (slot->apart)
-        return;
-    /* With the old name, a block that is appended to replaces one row in the round and in the
-     * memtable, and leaves no tombstones. */
-    const struct value v = {.version = version, .data = slot->data};
-    slot->data = put_body(e, shard, &v, name.n ? name : new_name(e, version)).data;
+    /* With the old name, a block that is appended to replaces one row, and leaves no tombstones. */
+    if (slot->edit)
+        slot->data = edit_body(e, shard, slot->edit, version, name).data;
+    else if (!slot->apart)
+        slot->data = put_body(e, shard, slot->data, version, name).data;
     slot->apart = true;
 }

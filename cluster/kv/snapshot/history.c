@@ -37,19 +37,28 @@ int history_get(struct round *r, struct bytes key, uint64_t counter, struct aren
     return 0;
 }
 
+int history_part(struct round *r, unsigned shard, const struct value *v, struct store_part part,
+                 struct arena *a, struct bytes *ret)
+{
+    struct bytes got;
+
+    if (!v->apart || part.len == 0) {
+        *ret = store_part_of(v->data, part);
+        return 0;
+    }
+    const struct bytes key = layout_body_key(a, shard, value_body_name(v));
+    int err = part.len == value_size(v) ? round_get(r, key, a, &got)
+                                        : round_get_part(r, key, part, a, &got);
+    err = value_check_body(part.len, err, &got);
+    if (!err)
+        *ret = got;
+    return err;
+}
+
 int history_contents(struct round *r, unsigned shard, const struct value *v, struct arena *a,
                      struct bytes *ret)
 {
-    struct bytes body = v->data;
-    int err = 0;
-
-    if (v->apart) {
-        err = round_get(r, layout_body_key(a, shard, value_body_name(v)), a, &body);
-        err = value_check_body(v, err, &body);
-    }
-    if (!err)
-        *ret = body;
-    return err;
+    return history_part(r, shard, v, value_part(v, 0, VALUE_MAX), a, ret);
 }
 
 /* --- ranges ----------------------------------------------------------------------------------- */

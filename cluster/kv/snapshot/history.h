@@ -18,6 +18,9 @@ NODISCARD int history_get(struct round *r, struct bytes key, uint64_t counter, s
 /* The bytes of a value, from its body if it has one. Errors of the store. */
 NODISCARD int history_contents(struct round *r, unsigned shard, const struct value *v,
                                struct arena *a, struct bytes *ret);
+/* The same for a value_part of them. An empty one reads nothing. */
+NODISCARD int history_part(struct round *r, unsigned shard, const struct value *v,
+                           struct store_part part, struct arena *a, struct bytes *ret);
 
 struct history_iter {
     struct history_side {

@@ -19,6 +19,11 @@ bool kv_stores_bodies(const struct kv *kv, unsigned shard)
     return marks_of(kv, shard)->bodies;
 }
 
+bool kv_has_pages(const struct kv *kv)
+{
+    return kv->round.has_pages;
+}
+
 const struct kv_mark *kv_marks(const struct kv *kv, unsigned shard, unsigned *ret_n)
 {
     *ret_n = marks_of(kv, shard)->n;
@@ -119,6 +124,21 @@ int apply_bodies(struct kv *kv, const struct kv_entry *e, struct bytes in,
         if (shard_served(kv_shard(kv, i)) && !kv->marks[i].bodies)
             apply_put_marks_row(kv, i);
     }
+    return apply_status(kv, e, sink, 0);
+}
+
+/* A vote must hold at its OUTCOME, and edits count differently towards TXN_WORK_MAX. */
+int apply_pages(struct kv *kv, const struct kv_entry *e, struct bytes in,
+                const struct kv_sink *sink)
+{
+    const uint8_t one[8] = {1};
+
+    if (in.n > 0 || kv->round.has_pages)
+        return apply_status(kv, e, sink, in.n > 0 ? -ERR_INVALID : 0);
+    if (kv_prepared(kv) > 0)
+        return apply_status(kv, e, sink, -ERR_BUSY);
+    round_put(&kv->round, layout_pages_key(&kv->arena), bytes_of(one, sizeof(one)));
+    kv->round.has_pages = kv->round.has_body = true; /* earlier entries may have left some */
     return apply_status(kv, e, sink, 0);
 }
 

@@ -30,6 +30,7 @@ struct kv_mark {
 
 /* These read only memory, and describe a shard that is served. */
 bool kv_stores_bodies(const struct kv *kv, unsigned shard);
+bool kv_has_pages(const struct kv *kv); /* KV_CMD_PAGES has taken effect */
 /* Ascending by snapshot. Borrowed until the next kv_apply. */
 const struct kv_mark *kv_marks(const struct kv *kv, unsigned shard, unsigned *ret_n);
 const struct kv_mark *kv_mark(const struct kv *kv, unsigned shard, uint64_t snapshot); /* or NULL */

@@ -12,8 +12,10 @@ void upkeep_house(struct group *g, uint64_t room)
     s->short_of_room = space_is_short(g->node);
     if (s->ops->collect)
         s->ops->collect(s, room);
-    c->garbage_copied += atomic_exchange(&s->usage.copied, 0);
-    c->garbage_freed += atomic_exchange(&s->usage.freed, 0);
+    for (; s; s = s->tables) {
+        c->garbage_copied += atomic_exchange(&s->usage.copied, 0);
+        c->garbage_freed += atomic_exchange(&s->usage.freed, 0);
+    }
 }
 
 struct sums {
@@ -26,13 +28,13 @@ static struct sums sum_up(const struct node *n)
     struct sums sum = {0};
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = g_ptr_array_index(n->groups, i);
-        if (!g->store)
-            continue;
-        const uint64_t claimed = g->store_full ? 0 : g->store->usage.claimed;
-        const uint64_t expected = g->store->usage.expected;
-        sum.bytes += g->store->usage.bytes;
-        sum.garbage += g->store->usage.garbage;
-        sum.claimed = MAX(sum.claimed, MAX(claimed, expected));
+        for (const struct store *s = g->store; s; s = s->tables) {
+            const uint64_t claimed = g->store_full ? 0 : s->usage.claimed;
+            const uint64_t expected = s->usage.expected;
+            sum.bytes += s->usage.bytes;
+            sum.garbage += s->usage.garbage;
+            sum.claimed = MAX(sum.claimed, MAX(claimed, expected));
+        }
     }
     return sum;
 }
@@ -56,7 +58,8 @@ uint64_t upkeep_reserve(struct node *n)
 /* The reserve and the ballast are made for flushes of the configured size. */
 uint64_t upkeep_flush_bytes(const struct group *g)
 {
-    const uint64_t wanted = g->store && !space_is_short(g->node) ? g->store->usage.flush_bytes : 0;
+    const uint64_t wanted =
+        g->store && !space_is_short(g->node) ? g->store->tables->usage.flush_bytes : 0;
     return MAX(g->node->config.flush_log_bytes, wanted);
 }
 

@@ -69,6 +69,14 @@ static bool switch_bodies_on(struct group *g)
     return false;
 }
 
+static bool switch_pages_on(struct group *g)
+{
+    if (kv_has_pages(g->kv) || kv_prepared(g->kv) > 0 || node_level(g->node) < LEVEL_7)
+        return false;
+    propose(g, KV_CMD_PAGES, BYTES_NONE);
+    return true;
+}
+
 /* Shards have nearly the same marks, so the first one that has any to drop speaks for all. */
 static bool drop_marks(struct group *g)
 {
@@ -117,7 +125,7 @@ static void reclaim_work(struct group *g)
     if (!h || h->ask || !(h->check || h->sweep) || node_level(g->node) < LEVEL_6 ||
         !group_is_leader(g))
         return;
-    if (h->check && (switch_bodies_on(g) || drop_marks(g)))
+    if (h->check && (switch_bodies_on(g) || switch_pages_on(g) || drop_marks(g)))
         return;
     h->check = false;
     if (h->sweep && (now_ns(g) >= h->resume_ns || !budget_has_clients(g->node)))

@@ -1,25 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The collector's thread: whose turn it is, pauses, and the end of a pass when its store closes. */
-#include "cluster/store/state/collector_pass.h"
+#include "cluster/store/state/collector.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <time.h>
 #include "cluster/base/thread.h"
 
-#define NS_PER_S      UINT64_C(1000000000)
-#define CONFLICT_NS   (NS_PER_S / 20)
-#define CONFLICTS_MAX 200 /* in a row; then the pass ends, and other stores get their turn */
-/* With more than one part in so many of garbage the collector is falling behind: no pauses. */
-#define HURRY_PART 4
+#define NS_PER_S UINT64_C(1000000000)
 /* Passes that find nothing to do take at most one part in so many of a processor. */
 #define IDLE_PART 100
 
 struct collector {
-    struct pass pass;
-    struct rocks_tuned tuned;
+    collector_pass_fn *pass;
+    void *arg;
     bool paced;
-    unsigned conflicts;
+    uint64_t step_began_ns; /* if paced */
     _Atomic bool urgent, stop;
     uint64_t not_before_ns; /* under the lock */
 };
@@ -36,87 +31,49 @@ static struct {
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
-bool pass_stopped(const struct pass *p)
+bool collector_is_stopped(const struct collector *c)
 {
-    return container_of((struct pass *)p, struct collector, pass)->stop;
+    return c->stop;
 }
 
-uint64_t pass_room_given(void)
+bool collector_is_urgent(const struct collector *c)
+{
+    return c->urgent;
+}
+
+uint64_t collector_room_given(void)
 {
     return shared.room_given;
 }
 
-uint64_t pass_room(void)
+uint64_t collector_room(void)
 {
     return shared.room;
 }
 
 /* Until the owner looks at the disk again. What a pass frees is not added: an iterator may keep the
  * old files for a while. */
-static void take_room(uint64_t bytes)
+void collector_take_room(uint64_t bytes)
 {
     uint64_t room = shared.room;
     while (!atomic_compare_exchange_weak(&shared.room, &room, room - MIN(room, bytes)))
         continue;
 }
 
-static void pause_for(struct collector *c, uint64_t ns)
+void collector_pause(struct collector *c, uint64_t ns)
 {
     const uint64_t end = clock_mono_ns() + ns;
     pthread_mutex_lock(&shared.lock);
     while (!c->stop && cond_wait_until(&shared.changed, &shared.lock, end))
         continue;
     pthread_mutex_unlock(&shared.lock);
+    c->step_began_ns = clock_mono_ns();
 }
 
-static void measure(struct pass *p)
+void collector_end_step(struct collector *c, bool hurry)
 {
-    p->size = rocks_size(p->db);
-    p->garbage = rocks_number(p->db, "rocksdb.live-blob-file-garbage-size");
-    p->usage->bytes = p->size.tables + p->size.blobs;
-    p->usage->garbage = p->garbage;
-}
-
-/* A pause as long as the step leaves half of the disk's time to clients. */
-enum rocks_outcome pass_compact(struct pass *p, const struct compaction *plan,
-                                struct rocks_mover *mover)
-{
-    struct collector *c = container_of(p, struct collector, pass);
-    const uint64_t began = clock_mono_ns();
-    enum rocks_outcome outcome = table_list_compact(&p->tables, p->db, plan, mover);
-    take_room(mover ? mover->copied : 0);
-    c->conflicts = outcome == ROCKS_CONFLICT ? c->conflicts + 1 : 0;
-    if (outcome == ROCKS_CONFLICT)
-        pause_for(c, CONFLICT_NS);
-    else if (c->paced && !c->urgent && p->garbage <= p->size.blobs / HURRY_PART)
-        pause_for(c, clock_mono_ns() - began);
-    table_list_load(&p->tables, p->db);
-    return c->stop || c->conflicts > CONFLICTS_MAX ? ROCKS_FAILED : outcome;
-}
-
-static void tune(struct collector *c)
-{
-    measure(&c->pass);
-    rocks_tune(c->pass.db, c->pass.size, &c->tuned);
-    c->pass.usage->flush_bytes = c->tuned.settings.flush_bytes;
-}
-
-static bool run_pass(struct collector *c, bool paced)
-{
-    struct pass *p = &c->pass;
-    c->paced = paced;
-    c->conflicts = 0;
-    p->urgent = c->urgent;
-    tune(c);
-    table_list_load(&p->tables, p->db);
-    bool found = find_garbage(p);
-    if (found)
-        measure(p);
-    bool moved = !c->stop && move_blobs(p);
-    if (moved)
-        measure(p);
-    table_list_finish(&p->tables);
-    return found || moved;
+    if (c->paced)
+        collector_pause(c, c->urgent || hurry ? 0 : clock_mono_ns() - c->step_began_ns);
 }
 
 /* --- the thread ------------------------------------------------------------------------------- */
@@ -134,7 +91,9 @@ static void take_turn(struct collector *c)
     shared.running = c;
     pthread_mutex_unlock(&shared.lock);
     const uint64_t before = thread_time_ns();
-    bool again = run_pass(c, true);
+    c->paced = true;
+    c->step_began_ns = clock_mono_ns();
+    bool again = c->pass(c->arg);
     const uint64_t rest = MIN(IDLE_PART * (thread_time_ns() - before), 10 * NS_PER_S);
     pthread_mutex_lock(&shared.lock);
     shared.running = NULL;
@@ -170,7 +129,8 @@ void collector_run(struct collector *c, uint64_t room, bool urgent, bool backgro
     shared.room = room;
     c->urgent = urgent;
     if (!background) {
-        while (run_pass(c, false))
+        c->paced = false;
+        while (c->pass(c->arg))
             continue;
         return;
     }
@@ -187,35 +147,31 @@ void collector_run(struct collector *c, uint64_t room, bool urgent, bool backgro
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-struct collector *collector_create(rocksdb_t *db, const char *dir, struct store_usage *usage)
+struct collector *collector_create(collector_pass_fn *pass, void *arg)
 {
     struct collector *c = g_new0(struct collector, 1);
-    c->pass = (struct pass){
-        .db = db,
-        .dir = g_strdup(dir),
-        .usage = usage,
-        .counts = g_hash_table_new_full(NULL, NULL, NULL, g_free),
-        .postponed = g_hash_table_new(NULL, NULL),
-    };
-    tune(c);
+    c->pass = pass;
+    c->arg = arg;
     return c;
+}
+
+void collector_stop(struct collector *c)
+{
+    c->stop = true;
+    pthread_mutex_lock(&shared.lock);
+    g_queue_remove(&shared.waiting, c);
+    pthread_cond_broadcast(&shared.changed);
+    pthread_mutex_unlock(&shared.lock);
 }
 
 void collector_destroy(struct collector *c)
 {
     if (!c)
         return;
-    c->stop = true;
-    rocksdb_cancel_all_background_work(c->pass.db, false);
+    collector_stop(c);
     pthread_mutex_lock(&shared.lock);
-    g_queue_remove(&shared.waiting, c);
-    pthread_cond_broadcast(&shared.changed);
     while (shared.running == c)
         pthread_cond_wait(&shared.changed, &shared.lock);
     pthread_mutex_unlock(&shared.lock);
-    rocks_untune(&c->tuned);
-    g_hash_table_destroy(c->pass.counts);
-    g_hash_table_destroy(c->pass.postponed);
-    g_free(c->pass.dir);
     g_free(c);
 }

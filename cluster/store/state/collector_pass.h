@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * collector_pass.h - what the files of the collector share. A pass has two parts: find_garbage.c
- * and move_blobs.c. Everything here belongs to the thread that runs the pass.
+ * collector_pass.h - what the files of blob_collector.h share. A pass has two parts:
+ * find_garbage.c and move_blobs.c. Everything here belongs to the thread that runs the pass.
  */
 #pragma once
 
 #include "cluster/store/state/collector.h"
+#include "cluster/store/state/store.h"
 #include "cluster/store/state/table_list.h"
 
 struct pass {
     /* For the life of the store: */
+    struct collector *collector;
     rocksdb_t *db;
     char *dir;
     struct store_usage *usage;
@@ -28,9 +30,12 @@ struct pass {
 bool find_garbage(struct pass *p);
 bool move_blobs(struct pass *p);
 
-bool pass_stopped(const struct pass *p); /* the store is being closed */
-uint64_t pass_room_given(void);          /* bytes of the disk that the owner offered last */
-uint64_t pass_room(void);                /* what copies have left of that */
+/* The store is being closed. */
+static inline bool pass_stopped(const struct pass *p)
+{
+    return collector_is_stopped(p->collector);
+}
+
 /* One step: a compaction planned on p->tables, and the pause after it. Loads p->tables again. After
  * a conflict it waits a moment, so that the caller can plan again at once. */
 enum rocks_outcome pass_compact(struct pass *p, const struct compaction *c,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sender's side of delta.h. */
+#include "cluster/store/pages/pages.h"
 #include "cluster/store/state/delta.h"
 #include "cluster/store/state/file_ids.h"
 
@@ -20,9 +21,14 @@ struct delta_selection {
 
 /* --- the offer -------------------------------------------------------------------------------- */
 
+static bool is_page_file(const char *name)
+{
+    return g_str_has_suffix(name, PAGE_FILE_SUFFIX);
+}
+
 static bool is_immutable(const char *name)
 {
-    return g_str_has_suffix(name, ".sst") || g_str_has_suffix(name, ".blob");
+    return g_str_has_suffix(name, ".sst") || g_str_has_suffix(name, ".blob") || is_page_file(name);
 }
 
 /* RocksDB's lock and its log for people are of no use elsewhere. */
@@ -155,6 +161,17 @@ uint32_t delta_chunk_crc(const struct delta_chunk *c, const void *p)
     return crc32c(crc32c(0, place, sizeof(place)), p, c->n);
 }
 
+/* Each page has a checksum, so the receiver finds those that were unreadable, and repairs them. */
+static void read_around_damage(struct store_files *fs, const char *path,
+                               const struct delta_chunk *c, uint8_t *p)
+{
+    for (size_t at = 0, n; at < c->n; at += n) {
+        n = MIN(c->n - at, PAGE_BYTES - (c->offset + at) % PAGE_BYTES);
+        if (fs->read(fs, path, p + at, n, c->offset + at) < 0)
+            memset(p + at, 0, n);
+    }
+}
+
 int delta_read(const struct delta_offer *o, const struct delta_chunk *c, void *p, uint32_t *ret_crc)
 {
     if (c->file == DELTA_LIST) {
@@ -163,7 +180,9 @@ int delta_read(const struct delta_offer *o, const struct delta_chunk *c, void *p
         g_autofree char *path =
             g_build_filename(o->dir, file_list_at(o->files, c->file)->name, NULL);
         int err = o->fs->read(o->fs, path, p, c->n, c->offset);
-        if (err < 0)
+        if (err == -ERR_IO && is_page_file(path))
+            read_around_damage(o->fs, path, c, p);
+        else if (err < 0)
             return err;
     }
     *ret_crc = delta_chunk_crc(c, p);

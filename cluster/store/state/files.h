@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * files.h - the file system under the stores, as delta.h uses it: the real one, or the simulator's
- * (tests/lib/files_mem.h).
+ * files.h - the file system under the stores, for transfers and page files: the real one, or the
+ * simulator's (tests/lib/files_mem.h).
  *
- * Every call may wait for the disk, so only jobs (store.h) make them. All return 0 or a code of
+ * Any thread. Every call but a FILE_READ_CACHED may wait for the disk. All return 0 or a code of
  * err.h; -ERR_NOT_FOUND if a file or directory that must exist does not.
  */
 #pragma once
 
 #include "cluster/store/state/file_list.h"
 
-struct store_file; /* one that is being written */
+struct store_file; /* an open one: for appending, or for reading by several threads */
+
+enum file_read {
+    FILE_READ_CACHED, /* -ERR_BUSY instead of waiting for the disk */
+    FILE_READ_ANY,
+    FILE_READ_DISK, /* past the page cache, where that has nothing to write */
+};
 
 struct store_files {
     /* The regular files of dir, sorted, with name, size and mtime_ns (file_list.h). */
@@ -21,6 +27,9 @@ struct store_files {
 
     /* Exactly n bytes, or -ERR_CORRUPT. */
     int (*read)(struct store_files *fs, const char *path, void *p, size_t n, uint64_t offset);
+    int (*open)(struct store_files *fs, const char *path, struct store_file **ret); /* to read */
+    /* Exactly n bytes, or -ERR_CORRUPT; also of what is not synced yet. */
+    int (*read_at)(struct store_file *f, void *p, size_t n, uint64_t offset, enum file_read how);
     /* An empty file. One that had the name is unlinked, so its other links keep their contents. */
     int (*create)(struct store_files *fs, const char *path, struct store_file **ret);
     int (*append)(struct store_file *f, struct bytes data);
@@ -30,6 +39,7 @@ struct store_files {
     int (*rename)(struct store_files *fs, const char *from, const char *to);
     /* A hard link; a synced copy on a file system that has none. */
     int (*link)(struct store_files *fs, const char *from, const char *to);
+    bool (*has_other_links)(struct store_files *fs, const char *path);
     int (*remove)(struct store_files *fs, const char *path);
 };
 

@@ -4,9 +4,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/base/fd_write.h"
 #include "cluster/store/state/dir.h"
@@ -107,6 +110,39 @@ static int posix_read(struct store_files *fs UNUSED, const char *path, void *p, 
     return err;
 }
 
+static int posix_open(struct store_files *fs UNUSED, const char *path, struct store_file **ret)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return err_from_errno(errno);
+    *ret = g_new(struct store_file, 1);
+    **ret = (struct store_file){.fd = fd};
+    return 0;
+}
+
+/* tmpfs lacks RWF_NOWAIT, but never waits. */
+static int read_cached(int fd, void *p, size_t n, uint64_t offset)
+{
+    struct statfs fs;
+    const ssize_t got = preadv2(fd, &(struct iovec){p, n}, 1, (off_t)offset, RWF_NOWAIT);
+    if (got < 0 && errno == EOPNOTSUPP && fstatfs(fd, &fs) == 0 && fs.f_type == TMPFS_MAGIC)
+        return read_fully(fd, p, n, offset);
+    return got == (ssize_t)n ? 0 : -ERR_BUSY;
+}
+
+static int posix_read_at(struct store_file *f, void *p, size_t n, uint64_t offset,
+                         enum file_read how)
+{
+    /* The kernel evicts only whole folios, which may be this large. */
+    const uint64_t folio = MIB(2), first = offset - offset % folio;
+    if (how == FILE_READ_DISK)
+        (void)posix_fadvise(f->fd, (off_t)first, (off_t)(offset - first + n + folio),
+                            POSIX_FADV_DONTNEED);
+    if (how == FILE_READ_CACHED)
+        return read_cached(f->fd, p, n, offset);
+    return read_fully(f->fd, p, n, offset);
+}
+
 static int posix_create(struct store_files *fs UNUSED, const char *path, struct store_file **ret)
 {
     if (unlink(path) < 0 && errno != ENOENT)
@@ -179,6 +215,12 @@ static int posix_link(struct store_files *fs, const char *from, const char *to)
     return err;
 }
 
+static bool posix_has_other_links(struct store_files *fs UNUSED, const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && st.st_nlink > 1;
+}
+
 static int posix_remove(struct store_files *fs UNUSED, const char *path)
 {
     return result_of(unlink(path));
@@ -192,12 +234,15 @@ struct store_files *store_files_posix(void)
         .remove_dir = posix_remove_dir,
         .sync_dir = posix_sync_dir,
         .read = posix_read,
+        .open = posix_open,
+        .read_at = posix_read_at,
         .create = posix_create,
         .append = posix_append,
         .sync = posix_sync,
         .close = posix_close,
         .rename = posix_rename,
         .link = posix_link,
+        .has_other_links = posix_has_other_links,
         .remove = posix_remove,
     };
     return &posix;

@@ -78,7 +78,7 @@ static bool choose(const struct pass *p, struct compaction *ret)
         const struct compaction plan = table_list_plan(l, from, to);
         const uint64_t hidden = (c.deletions + references) * VALUE_BYTES;
         const double gain = (double)hidden / (double)plan.bytes;
-        if (plan.bytes <= MIN(hidden * least->cost, pass_room()) && gain > best) {
+        if (plan.bytes <= MIN(hidden * least->cost, collector_room()) && gain > best) {
             best = gain;
             *ret = plan;
         }

@@ -13,13 +13,6 @@
 #include <unistd.h>
 #include "cluster/store/state/blob_file.h"
 
-/* Collection begins when one part in so many of the store is garbage, and aims at the second. */
-#define BEGIN_PART 5
-#define END_PART   6
-/* A victim has at least one part in so many of garbage. */
-#define VICTIM_PART        8
-#define VICTIM_PART_URGENT 32
-#define GARBAGE_MIN        MIB(1)
 /* A pass may rewrite all tables once, so it may copy many times their size. */
 #define PASS_BYTES       MIB(256)
 #define PASS_TABLE_TIMES 16
@@ -174,13 +167,13 @@ static void sort_keys(struct move *m)
 static uint64_t goal(const struct pass *p)
 {
     const uint64_t all = p->size.tables + p->size.blobs;
-    if (p->garbage < GARBAGE_MIN)
+    if (p->garbage < COLLECT_GARBAGE_MIN)
         return 0;
     if (p->urgent)
         return p->garbage;
-    if (p->garbage <= all / BEGIN_PART)
+    if (p->garbage <= all / COLLECT_BEGIN_PART)
         return 0;
-    return MAX(p->garbage - all / END_PART, MIN(p->size.tables, p->garbage / 2));
+    return MAX(p->garbage - all / COLLECT_END_PART, MIN(p->size.tables, p->garbage / 2));
 }
 
 static double garbage_share(const struct rocks_blob_file *f)
@@ -210,8 +203,9 @@ static uint64_t room_for(const struct pass *p, uint64_t live)
 static uint64_t choose_victims(struct move *m, uint64_t goal_bytes)
 {
     struct pass *p = m->pass;
-    const uint64_t room = pass_room(), most = MAX(PASS_BYTES, PASS_TABLE_TIMES * p->size.tables);
-    double least = 1.0 / (p->urgent ? VICTIM_PART_URGENT : VICTIM_PART);
+    const uint64_t room = collector_room(),
+                   most = MAX(PASS_BYTES, PASS_TABLE_TIMES * p->size.tables);
+    double least = 1.0 / (p->urgent ? COLLECT_VICTIM_PART_URGENT : COLLECT_VICTIM_PART);
     uint64_t waiting = 0;
     GArray *files = g_array_new(FALSE, FALSE, sizeof(struct rocks_blob_file));
     rocks_list_blob_files(p->db, add_file, files);
@@ -224,7 +218,7 @@ static uint64_t choose_victims(struct move *m, uint64_t goal_bytes)
         const uint64_t needed = room_for(p, m->live + f->bytes - f->garbage);
         if (needed <= room && can_be_freed(p, f))
             add_victim(m, f);
-        else if (waiting == 0 && needed <= pass_room_given() && can_be_freed(p, f))
+        else if (waiting == 0 && needed <= collector_room_given() && can_be_freed(p, f))
             waiting = needed;
         if (m->victims->len == 1) /* cheap space must not wait for expensive space */
             least = MAX(least, garbage_share(f) / 2);
@@ -280,7 +274,7 @@ static size_t keys_up_to(const struct move *m, size_t next, const struct table *
 static struct compaction plan_step(const struct move *m, size_t from, size_t *next)
 {
     const struct table_list *l = &m->pass->tables;
-    const uint64_t most = MIN(STEP_TABLE_BYTES, pass_room() / 8);
+    const uint64_t most = MIN(STEP_TABLE_BYTES, collector_room() / 8);
     size_t to = from;
     uint64_t bytes = 0;
     do {
@@ -298,7 +292,7 @@ static bool compact_level(struct move *m, unsigned level)
     while ((table = next_table(m, level, &next)) != SIZE_MAX) {
         size_t behind = next;
         const struct compaction plan = plan_step(m, table, &behind);
-        const uint64_t room = pass_room();
+        const uint64_t room = collector_room();
         if (plan.bytes >= room) {
             next = behind;
             continue;

@@ -52,7 +52,7 @@ static void make_shared(void)
 {
     process_tuned = tuning_of_process(all_stores);
     shared_cache = make_cache();
-    shared_env = rocks_nowait_env_create();
+    shared_env = rocks_nowait_env_create(NULL, NULL);
     rocksdb_env_set_high_priority_background_threads(shared_env, 1); /* flushes */
     rocksdb_env_set_background_threads(shared_env, 1);               /* compactions */
 }

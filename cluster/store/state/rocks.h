@@ -12,6 +12,7 @@
 #pragma once
 
 #include <rocksdb/c.h>
+#include "cluster/store/state/store.h"
 #include "cluster/store/state/tuning.h"
 
 #define ROCKS_MEMTABLES        5 /* writes are slowed when all but one are full */
@@ -21,7 +22,7 @@
 #define ROCKS_L0_STOP          512
 #define ROCKS_CACHE_PART_BITS  2 /* in four parts, each with its own lock */
 
-#define ROCKS_BLOB_MIN     KIB(16) /* values from here on live in blob files */
+#define ROCKS_BLOB_MIN     STORE_LARGE /* values from here on live in blob files */
 #define ROCKS_NAMES_FIRST  32      /* keys that are listed at once, deleted ones among them, */
 #define ROCKS_NAMES        512     /* and later */
 #define ROCKS_LOG_NOTHING  5       /* its level for headers, above that for fatal errors */

@@ -128,6 +128,34 @@ static void leave_list(struct store_iter *it)
     arena_reset(&it->memory);
 }
 
+struct first_key {
+    struct arena *arena;
+    struct name name;
+    bool found;
+};
+
+static void take_first(void *arg, const char *key, size_t n, size_t value_n)
+{
+    struct first_key *f = arg;
+    if (!f->found)
+        f->name = (struct name){arena_copy(f->arena, bytes_of(key, n)), value_n};
+    f->found = true;
+}
+
+/* Deleted keys count towards a listing. */
+bool rocks_first_key(rocksdb_t *db, struct bytes lo, struct arena *a, struct bytes *ret_key,
+                     size_t *ret_size)
+{
+    struct first_key f = {.arena = a};
+    for (size_t most = ROCKS_NAMES_FIRST; !f.found && most <= MIB(1); most *= ROCKS_NAMES_FIRST)
+        rocks_names(db, chars(lo), lo.n, most, take_first, &f);
+    if (f.found) {
+        *ret_key = f.name.key;
+        *ret_size = f.name.value_n;
+    }
+    return f.found;
+}
+
 /* --- all -------------------------------------------------------------------------------------- */
 
 struct store_iter *rocks_try_create(rocksdb_t *db, const rocksdb_snapshot_t *snapshot,

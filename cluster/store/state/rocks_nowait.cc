@@ -135,7 +135,8 @@ class File final : public rocksdb::FSRandomAccessFile
 class Files final : public rocksdb::FileSystemWrapper
 {
   public:
-    Files() : FileSystemWrapper(rocksdb::FileSystem::Default())
+    Files(rocks_barrier_fn *fn, void *arg)
+        : FileSystemWrapper(rocksdb::FileSystem::Default()), barrier(fn), barrier_arg(arg)
     {
     }
 
@@ -181,13 +182,29 @@ class Files final : public rocksdb::FileSystemWrapper
         *ret = std::make_unique<File>(fd, path);
         return IOStatus::OK();
     }
+
+    /* RocksDB also flushes unasked, and a listener could not fail that. */
+    IOStatus NewWritableFile(const std::string &path, const rocksdb::FileOptions &options,
+                             std::unique_ptr<rocksdb::FSWritableFile> *ret,
+                             IODebugContext *debug) override
+    {
+        const int no = barrier && path.ends_with(".sst") ? barrier(barrier_arg) : 0;
+        if (no != 0)
+            return failure("sync the page files before ", path, no);
+        return target()->NewWritableFile(path, options, ret, debug);
+    }
+
+  private:
+    rocks_barrier_fn *const barrier;
+    void *const barrier_arg;
 };
 
 } // namespace
 
-rocksdb_env_t *rocks_nowait_env_create(void)
+rocksdb_env_t *rocks_nowait_env_create(rocks_barrier_fn *barrier, void *arg)
 {
-    return new rocksdb_env_t{rocksdb::NewCompositeEnv(std::make_shared<Files>()).release(), false};
+    const auto files = std::make_shared<Files>(barrier, arg);
+    return new rocksdb_env_t{rocksdb::NewCompositeEnv(files).release(), false};
 }
 
 void rocks_nowait_begin(void)

@@ -19,8 +19,12 @@
 extern "C" {
 #endif
 
-/* The default environment with that layer. Lives as long as the process. */
-rocksdb_env_t *rocks_nowait_env_create(void);
+/* Called before RocksDB creates a table, on its thread. 0, or an errno that fails the table. */
+typedef int rocks_barrier_fn(void *arg);
+
+/* The default environment with that layer; all share their threads. `barrier` may be NULL. Freed
+ * with rocksdb_env_destroy. */
+rocksdb_env_t *rocks_nowait_env_create(rocks_barrier_fn *barrier, void *arg);
 
 void rocks_nowait_begin(void);
 /* True: something was refused since begin, and whatever RocksDB returned must be discarded. */

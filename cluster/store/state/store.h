@@ -5,7 +5,8 @@
  *
  * Two implementations: RocksDB (store_rocks.c; its own WAL is off, because the Raft log is its
  * WAL), and memory with a crash model for the simulator and unit tests (tests/lib/store_mem.h).
- * Both order keys by memcmp.
+ * Both order keys by memcmp. Each is a *table store* with a page store on top (../pages/pages.h),
+ * which has the same interface and keeps edited values in page files.
  *
  * A batch is applied atomically and is readable at once, but survives a crash only once a flush
  * that began after it has completed; a crash leaves a state that is a prefix of the batches, never
@@ -25,7 +26,9 @@
 #include "cluster/base/arena.h"
 #include "cluster/base/bytes.h"
 #include "cluster/base/err.h"
+#include "cluster/store/state/page_set.h"
 
+struct pages;
 struct store;
 struct store_files;
 struct store_iter;
@@ -47,16 +50,84 @@ struct store_job {
  * never leaves the process. */
 #define STORE_MISS (-1001)
 
-struct store_write {
-    enum { STORE_PUT, STORE_DELETE } op;
-    struct bytes key, value;
+/* In place of an error, from reads: a large value is damaged, and the rest of the store is not
+ * (../pages/damage.h). DAMAGED: it may be repaired soon. LOST: it cannot be, for now; or the view
+ * shows contents that were replaced since. They never leave the process either. */
+#define STORE_DAMAGED (-1002)
+#define STORE_LOST    (-1003)
+
+static inline bool store_is_value_damage(int err)
+{
+    return err == STORE_DAMAGED || err == STORE_LOST;
+}
+
+/* A value of this size lies apart from the tables, and can be damaged alone. */
+#define STORE_LARGE KIB(16)
+
+/* Keys from this one on are the store's own. */
+#define STORE_KEYS_END "\xff\xff\xff\xff\xff\xff\xff\xff"
+
+/* Only values with such a key can be edited, and no other key may begin with one. */
+#define STORE_EDITABLE_TAG  0x14
+#define STORE_EDITABLE_SIZE 15
+static inline bool store_is_editable(struct bytes key)
+{
+    return key.n == STORE_EDITABLE_SIZE && key.p[2] == STORE_EDITABLE_TAG;
+}
+
+/* A value that ends before `off` grows by zeros. */
+struct store_patch {
+    struct store_patch *next;
+    enum {
+        PATCH_WRITE,    /* `data` at `off` */
+        PATCH_TRUNCATE, /* at `off` */
+        PATCH_LOSE,     /* the page that has `off`, which lies within the value, becomes bad */
+    } op;
+    uint32_t off;
+    struct bytes data;
 };
+
+static inline uint32_t store_patch_size(const struct store_patch *patch, uint32_t before)
+{
+    return patch->op == PATCH_TRUNCATE ? patch->off
+                                       : MAX(before, patch->off + (uint32_t)patch->data.n);
+}
+
+/* Makes a value of 1 to VALUE_MAX bytes out of another, at a cost that goes by the patches if it
+ * starts from its own key. It succeeds although the other is damaged, and inherits the damage. */
+struct store_edit {
+    struct bytes from; /* a key that has a value before the batch; empty: starts from no bytes */
+    bool is_new;       /* its own key is known to have no value, which saves a lookup */
+    struct store_patch *patches;
+};
+
+/* A batch names an editable key once at most. */
+struct store_write {
+    enum { STORE_PUT, STORE_DELETE, STORE_EDIT } op;
+    struct bytes key, value;
+    const struct store_edit *edit;
+};
+
+/* Of a value: as much of these bytes as it has. */
+struct store_part {
+    uint32_t off, len;
+};
+
+static inline struct bytes store_part_of(struct bytes value, struct store_part part)
+{
+    const size_t off = MIN(part.off, value.n);
+    return bytes_of(off > 0 ? value.p + off : value.p, MIN(part.len, value.n - off));
+}
 
 struct store_ops {
     /* -ERR_NOT_FOUND; else the value copied into the arena. view NULL: the newest state. Any
      * thread. */
     int (*get)(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
                struct bytes *ret);
+    /* The same for a part of the value of an editable key, and with no_wait as try_get. An empty
+     * part only brings into the caches what a write of the key will read besides its bytes. */
+    int (*get_part)(struct store *s, struct store_view *view, struct bytes key,
+                    struct store_part part, bool no_wait, struct arena *a, struct bytes *ret);
     int (*write)(struct store *s, const struct store_write *w, size_t n);
     struct store_view *(*view_open)(struct store *s);
     void (*view_close)(struct store *s, struct store_view *v);
@@ -65,6 +136,10 @@ struct store_ops {
     struct store_iter *(*iter_open)(struct store *s, struct store_view *view, struct bytes lo,
                                     struct bytes hi);
     bool (*iter_next)(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value);
+    /* After iter_next gave false. True: that was STORE_LOST, or with `any` also STORE_DAMAGED, for
+     * the value of this key, of this size, and the iterator goes on behind it. The key is borrowed
+     * until the next call. */
+    bool (*iter_skip)(struct store_iter *it, bool any, struct bytes *ret_key, size_t *ret_size);
     int (*iter_close)(struct store_iter *it); /* the error that ended it early, or 0 */
     /* The same over the newest state for callers that want keys only: costs by their number,
      * whatever the values hold. Of a value only its length is told, and p may be NULL. Nothing may
@@ -104,7 +179,26 @@ struct store_ops {
     /* To compare ranges that lie in each other, not to know how large [lo, hi) is: RocksDB counts
      * neither the values in blob files nor what is in memory only. */
     uint64_t (*approximate_range)(struct store *s, struct bytes lo, struct bytes hi);
+
+    /* A table store has these for the page store, which calls them on any thread, and also `write`,
+     * one call at a time. It lacks get_part and iter_skip, and takes no STORE_EDIT. */
+
+    /* Makes everything written so far durable, and waits for that. */
+    int (*flush_now)(struct store *s);
+    /* The first key from `lo` on, in the arena, and the size of its value, which is not read.
+     * False: there is none, or the tables are unreadable. Nothing may be written meanwhile. */
+    bool (*first_key)(struct store *s, struct bytes lo, struct arena *a, struct bytes *ret_key,
+                      size_t *ret_size);
+    /* From now on, programs that know no page files refuse the store and its checkpoints. */
+    int (*require_pages)(struct store *s);
 };
+
+/* What must be durable before the batches that refer to it. A table store calls `sync`, on any
+ * thread, before any batch can survive a crash. An error fails that flush. */
+struct store_barrier {
+    int (*sync)(struct store_barrier *b);
+};
+
 /* Bytes, set by the store on any thread; all 0 in one that does not collect. */
 struct store_usage {
     _Atomic uint64_t bytes, garbage; /* on disk; the part of that known to be dead */
@@ -116,12 +210,28 @@ struct store_usage {
 struct store {
     const struct store_ops *ops;
     /* Set by the owner: a flush gives back also the little that would wait for more otherwise. */
-    bool short_of_room;
-    struct store_usage usage;
+    _Atomic bool short_of_room;
+    struct store_usage usage; /* without that of `tables` */
+
+    /* Of a page store: */
+    struct pages *pages;
+    struct store *tables;
+    /* Of a table store, set by its page store: */
+    struct store_barrier *_Atomic barrier;
+    _Atomic uint64_t page_bytes; /* count towards its size for tuning.h */
 };
 static inline bool store_is_behind(struct store *s)
 {
     return s->ops->is_behind && s->ops->is_behind(s);
+}
+/* As get_part, for which `part` may be NULL: the whole value of any key. */
+static inline int store_read(struct store *s, struct store_view *view, struct bytes key,
+                             const struct store_part *part, bool no_wait, struct arena *a,
+                             struct bytes *ret)
+{
+    if (part)
+        return s->ops->get_part(s, view, key, *part, no_wait, a, ret);
+    return (no_wait ? s->ops->try_get : s->ops->get)(s, view, key, a, ret);
 }
 static inline struct store_iter *store_names_open(struct store *s, struct bytes lo, struct bytes hi)
 {
@@ -147,7 +257,7 @@ struct store_maker {
     /* Atomic, durable. What `to` was, if anything, is `from` now; but after a crash it may be gone,
      * or still be `to`. */
     int (*replace)(struct store_maker *m, const char *from, const char *to);
-    /* One value of a store that nobody has open: as store_ops.get. */
+    /* One value of a store that nobody has open: as store_ops.get, but not of an editable key. */
     int (*peek)(struct store_maker *m, const char *dir, struct bytes key, struct arena *a,
                 struct bytes *ret);
     /* A checkpoint as one byte stream, for snapshot transfer. */

@@ -8,27 +8,16 @@
  * its stores share as they share RocksDB's own; meanwhile batches go into the next memtable.
  * rocks.h says how many of those there may be before a write has to wait.
  */
-#include "cluster/store/state/store.h"
+#include "cluster/store/state/store_rocks.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <sys/stat.h>
-#include "cluster/store/state/collector.h"
+#include "cluster/store/state/blob_collector.h"
 #include "cluster/store/state/dir.h"
-#include "cluster/store/state/files.h"
-#include "cluster/store/state/image.h"
+#include "cluster/store/state/format.h"
 #include "cluster/store/state/rocks.h"
 #include "cluster/store/state/rocks_iter.h"
 #include "cluster/store/state/rocks_nowait.h"
 #include "cluster/store/state/rocks_verify.h"
-#include "cluster/store/state/job_thread.h"
-
-#define FORMAT_FILE    "FORMAT"
-#define FORMAT_TEXT    "raftfs store 1\n"
-#define FORMAT_PATTERN "raftfs store %u\n"
-#define FORMAT_VERSION 1u
-/* Enough to fill the queues of an array of disks. They are made as they are needed. */
-#define READER_THREADS 32
 
 /* RocksDB is asked whether it is behind each time that so much was written. */
 #define BEHIND_CHECK_BYTES MIB(1)
@@ -41,7 +30,10 @@
 
 struct rocks {
     struct store store;
+    char *dir;
+    _Atomic bool has_pages; /* says its format */
     rocksdb_t *db;
+    rocksdb_env_t *env;
     rocksdb_options_t *options;
     rocksdb_readoptions_t *read;
     rocksdb_writeoptions_t *write;
@@ -52,12 +44,13 @@ struct rocks {
     int flush_err;
     store_done_fn *done; /* of the flush under way */
     void *done_arg;
-    struct collector *collector;  /* NULL: opened for reading */
-    size_t deleted, deleted_seen; /* keys towards the next flush; at the last wants_flush */
-    unsigned expected_calls;      /* of collect, until usage.expected ends */
-    uint64_t unflushed_bytes;     /* written since the last flush began */
-    uint64_t room;                /* as of the last collect */
-    uint64_t unchecked_bytes;     /* written since RocksDB was last found not to be behind */
+    struct blob_collector *collector; /* NULL: opened for reading */
+    /* Estimates, which the owner shares with the threads on which the page store writes: */
+    _Atomic size_t deleted, deleted_seen; /* keys towards the next flush; at the last wants_flush */
+    _Atomic unsigned expected_calls;      /* of collect, until usage.expected ends */
+    _Atomic uint64_t unflushed_bytes;     /* written since the last flush began */
+    _Atomic uint64_t room;                /* as of the last collect */
+    _Atomic uint64_t unchecked_bytes; /* written since RocksDB was last found not to be behind */
     _Atomic int failed; /* the first error of a write or flush: it is unknown what is on disk */
 };
 
@@ -164,6 +157,12 @@ static struct store_iter *try_open(struct store *s, struct store_view *view, str
     return rocks_try_create(rocks_of(s)->db, view ? view->snapshot : NULL, lo, hi, names);
 }
 
+static bool first_key(struct store *s, struct bytes lo, struct arena *a, struct bytes *ret_key,
+                      size_t *ret_size)
+{
+    return rocks_first_key(rocks_of(s)->db, lo, a, ret_key, ret_size);
+}
+
 static uint64_t rocks_approximate_bytes(struct store *s)
 {
     uint64_t files = 0, memory = 0; /* of files with what lives in blobs */
@@ -201,8 +200,8 @@ static bool worth_a_compaction(const struct rocks *r)
  * blob file, or that space never comes back. */
 static void expect_garbage(struct rocks *r)
 {
-    const struct store_tuning t =
-        tuning_of_store((struct store_size){.blobs = r->store.usage.bytes}, 0);
+    const uint64_t bytes = r->store.usage.bytes + r->store.page_bytes;
+    const struct store_tuning t = tuning_of_store((struct store_size){.blobs = bytes}, 0);
     r->store.usage.expected = MIN(t.blob_file_bytes, r->room);
     r->expected_calls = DELETION_SEEN_CALLS;
 }
@@ -213,15 +212,17 @@ static int rocks_write(struct store *s, const struct store_write *w, size_t n)
     char *text = NULL;
     if (r->failed < 0)
         return r->failed;
-    const size_t deleted_before = r->deleted;
+    size_t deleted = 0, bytes = 0;
     rocksdb_writebatch_clear(r->batch);
     for (size_t i = 0; i < n; i++) {
         add_write(r->batch, &w[i]);
-        r->deleted += w[i].op == STORE_DELETE;
-        r->unchecked_bytes += w[i].key.n + w[i].value.n;
-        r->unflushed_bytes += w[i].key.n + w[i].value.n + ENTRY_EXTRA_BYTES;
+        deleted += w[i].op == STORE_DELETE;
+        bytes += w[i].key.n + w[i].value.n;
     }
-    if (s->short_of_room && r->deleted > deleted_before && worth_a_compaction(r))
+    r->deleted += deleted;
+    r->unchecked_bytes += bytes;
+    r->unflushed_bytes += bytes + n * ENTRY_EXTRA_BYTES;
+    if (s->short_of_room && deleted > 0 && worth_a_compaction(r))
         expect_garbage(r);
     rocksdb_write(r->db, r->write, r->batch, &text);
     if (text)
@@ -240,13 +241,35 @@ static bool is_behind(struct store *s)
     return false;
 }
 
+static int rocks_flush_now(struct store *s)
+{
+    char *text = NULL;
+    rocks_of(s)->unflushed_bytes = 0;
+    rocksdb_flush(rocks_of(s)->db, rocks_of(s)->flush, &text);
+    return text ? rocks_error(text, "flush", NULL) : 0;
+}
+
 /* On the flusher's thread: touches nothing of r that changes after opening but the result. */
 static void flush_now(struct store_job *j)
 {
     struct rocks *r = container_of(j, struct rocks, flushing);
-    char *text = NULL;
-    rocksdb_flush(r->db, r->flush, &text);
-    r->flush_err = text ? rocks_error(text, "flush", NULL) : 0;
+    r->flush_err = rocks_flush_now(&r->store);
+}
+
+static int pass_barrier(void *arg)
+{
+    struct store_barrier *b = ((struct store *)arg)->barrier;
+    int err = b ? b->sync(b) : 0;
+    return err == 0 ? 0 : err == -ERR_NO_SPACE ? ENOSPC : EIO;
+}
+
+static int require_pages(struct store *s)
+{
+    struct rocks *r = rocks_of(s);
+    int err = r->has_pages ? 0 : store_format_write(r->dir, true);
+    if (err == 0)
+        r->has_pages = true;
+    return err;
 }
 
 static void flush_ended(struct store_job *j)
@@ -277,7 +300,6 @@ static void rocks_flush(struct store *s, store_done_fn *done, void *arg)
     r->done = done;
     r->done_arg = arg;
     r->flushing = (struct store_job){.work = flush_now, .done = flush_ended};
-    r->unflushed_bytes = 0;
     if (worth_a_compaction(r))
         r->deleted = 0;
     if (r->failed == 0 && r->flusher) {
@@ -296,7 +318,7 @@ static void rocks_collect(struct store *s, uint64_t room)
     if (r->expected_calls > 0 && !r->done && --r->expected_calls == 0)
         s->usage.expected = 0;
     if (r->failed == 0 && r->collector)
-        collector_run(r->collector, room, s->short_of_room, r->flusher != NULL);
+        blob_collector_run(r->collector, room, s->short_of_room, r->flusher != NULL);
 }
 
 static int rocks_checkpoint(struct store *s, const char *dir, struct errmsg *msg)
@@ -311,7 +333,7 @@ static int rocks_checkpoint(struct store *s, const char *dir, struct errmsg *msg
         rocksdb_checkpoint_object_destroy(c);
     if (text)
         return rocks_error(text, dir, msg);
-    int err = dir_write_file(dir, FORMAT_FILE, bytes_str(FORMAT_TEXT));
+    int err = store_format_write(dir, rocks_of(s)->has_pages);
     if (err < 0)
         return errmsg_set(msg, err, "checkpoint %s: %s", dir, err_text(err));
     return 0;
@@ -340,14 +362,16 @@ static void rocks_close(struct store *s)
     struct rocks *r = rocks_of(s);
     if (r->flusher)
         job_thread_forget(r->flusher, &r->flushing);
-    collector_destroy(r->collector);
+    blob_collector_destroy(r->collector);
     if (r->db)
         rocksdb_close(r->db);
     rocksdb_options_destroy(r->options);
+    rocksdb_env_destroy(r->env);
     rocksdb_readoptions_destroy(r->read);
     rocksdb_writeoptions_destroy(r->write);
     rocksdb_flushoptions_destroy(r->flush);
     rocksdb_writebatch_destroy(r->batch);
+    g_free(r->dir);
     g_free(r);
 }
 
@@ -371,62 +395,10 @@ static const struct store_ops rocks_ops = {
     .close = rocks_close,
     .approximate_bytes = rocks_approximate_bytes,
     .approximate_range = rocks_approximate_range,
+    .flush_now = rocks_flush_now,
+    .first_key = first_key,
+    .require_pages = require_pages,
 };
-
-static bool is_of_a_store(const char *name)
-{
-    return g_str_has_suffix(name, ".sst") || g_str_has_suffix(name, ".blob") ||
-           g_str_has_prefix(name, "MANIFEST-");
-}
-
-/* A new directory gets the version file before anything else; any other must have it. */
-static int make_format(const char *dir, struct errmsg *msg)
-{
-    GPtrArray *files = NULL;
-    int err = dir_files(dir, &files);
-    if (err < 0)
-        return errmsg_set(msg, err, "list %s: %s", dir, err_text(err));
-    bool foreign = false, damaged = false;
-    for (guint i = 0; i < files->len; i++) {
-        foreign |= !g_str_has_prefix(files->pdata[i], FORMAT_FILE);
-        damaged |= is_of_a_store(files->pdata[i]);
-    }
-    g_ptr_array_free(files, TRUE);
-    if (damaged)
-        return errmsg_set(msg, -ERR_CORRUPT, "%s holds a store, but no %s file", dir, FORMAT_FILE);
-    if (foreign)
-        return errmsg_set(msg, -ERR_FORMAT,
-                          "%s is not empty and has no %s file: not a store of ours", dir,
-                          FORMAT_FILE);
-    err = dir_write_file(dir, FORMAT_FILE, bytes_str(FORMAT_TEXT));
-    if (err < 0)
-        return errmsg_set(msg, err, "write %s/%s: %s", dir, FORMAT_FILE, err_text(err));
-    return 0;
-}
-
-/* make: a new directory becomes a store. */
-static int check_format(const char *dir, bool make, struct errmsg *msg)
-{
-    char *path = g_strdup_printf("%s/%s", dir, FORMAT_FILE);
-    char *text = NULL;
-    unsigned version = 0;
-    bool there = g_file_get_contents(path, &text, NULL, NULL);
-    bool read = there && sscanf(text, FORMAT_PATTERN, &version) == 1;
-    int err = 0;
-    if (!there && make)
-        err = make_format(dir, msg);
-    else if (!there)
-        err = errmsg_set(msg, -ERR_NOT_FOUND, "%s has no %s file: not a store of ours", dir,
-                         FORMAT_FILE);
-    else if (!read)
-        err = errmsg_set(msg, -ERR_CORRUPT, "%s: not a version file", path);
-    else if (version != FORMAT_VERSION)
-        err = errmsg_set(msg, -ERR_FORMAT, "%s: store format %u, this version of raftfs knows %u",
-                         path, version, FORMAT_VERSION);
-    g_free(text);
-    g_free(path);
-    return err;
-}
 
 /* Opens the database of a directory whose format is known to be ours. */
 static int open_db(const char *dir, bool read_only, struct rocks **ret, struct errmsg *msg)
@@ -435,7 +407,10 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
     char *text = NULL;
     r->store.ops = &rocks_ops;
     r->room = UINT64_MAX;
+    r->dir = g_strdup(dir);
     r->options = rocks_options();
+    r->env = rocks_nowait_env_create(pass_barrier, &r->store);
+    rocksdb_options_set_env(r->options, r->env);
     r->read = rocksdb_readoptions_create();
     r->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(r->write, 1);
@@ -452,180 +427,28 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
         return rocks_error(text, dir, msg);
     }
     if (!read_only)
-        r->collector = collector_create(r->db, dir, &r->store.usage);
+        r->collector = blob_collector_create(r->db, dir, &r->store);
     *ret = r;
     return 0;
 }
 
-static int open_store(const char *dir, struct rocks **ret, struct errmsg *msg)
+int store_rocks_tables_open(const char *dir, bool read_only, struct job_thread *flusher,
+                            struct store **ret, struct errmsg *msg)
 {
-    int err = dir_heal(dir);
-    if (err == 0)
+    struct rocks *r = NULL;
+    bool has_pages = false;
+    int err = read_only ? 0 : dir_heal(dir);
+    if (err == 0 && !read_only)
         err = dir_make(dir);
     if (err < 0)
         return errmsg_set(msg, err, "make %s: %s", dir, err_text(err));
-    err = check_format(dir, true, msg);
-    return err < 0 ? err : open_db(dir, false, ret, msg);
-}
-
-int store_rocks_open(const char *dir, struct store **ret, struct errmsg *msg)
-{
-    struct rocks *r;
-    int err = open_store(dir, &r, msg);
+    err = store_format_check(dir, !read_only, &has_pages, msg);
     if (err == 0)
-        *ret = &r->store;
-    return err;
-}
-
-int store_rocks_open_read(const char *dir, struct store **ret, struct errmsg *msg)
-{
-    struct rocks *r;
-    int err = check_format(dir, false, msg);
-    if (err == 0)
-        err = open_db(dir, true, &r, msg);
-    if (err == 0)
-        *ret = &r->store;
-    return err;
-}
-
-/* --- the maker -------------------------------------------------------------------------------- */
-
-struct rocks_maker {
-    struct store_maker maker;
-    struct job_thread *flusher, *jobs; /* made when they are first needed: `wake` is set by then */
-    struct job_thread *readers;
-};
-
-static struct rocks_maker *maker_of(struct store_maker *m)
-{
-    return container_of(m, struct rocks_maker, maker);
-}
-
-static struct job_thread *thread_of(struct store_maker *m, struct job_thread **which)
-{
-    if (!*which)
-        *which = job_thread_create(m->wake, m->wake_arg);
-    return *which;
-}
-
-/* In a job, too: then an earlier opening has made the flusher, or m has no wake. */
-static int maker_open(struct store_maker *m, const char *dir, struct store **ret,
-                      struct errmsg *msg)
-{
-    struct rocks *r;
-    int err = open_store(dir, &r, msg);
+        err = open_db(dir, read_only, &r, msg);
     if (err < 0)
         return err;
-    if (m->wake)
-        r->flusher = thread_of(m, &maker_of(m)->flusher);
+    r->flusher = flusher;
+    r->has_pages = has_pages;
     *ret = &r->store;
     return 0;
-}
-
-static int maker_destroy(struct store_maker *m UNUSED, const char *dir)
-{
-    return dir_remove(dir);
-}
-
-static int maker_replace(struct store_maker *m UNUSED, const char *from, const char *to)
-{
-    return dir_replace(from, to);
-}
-
-static int maker_peek(struct store_maker *m UNUSED, const char *dir, struct bytes key,
-                      struct arena *a, struct bytes *ret)
-{
-    struct store *s;
-    int err = store_rocks_open_read(dir, &s, NULL);
-    if (err < 0)
-        return err;
-    err = rocks_get(s, NULL, key, a, ret);
-    rocks_close(s);
-    return err;
-}
-
-static struct store_image *maker_image_open(struct store_maker *m UNUSED, const char *dir)
-{
-    return image_open(dir);
-}
-
-static int maker_image_create(struct store_maker *m UNUSED, const char *dir, struct bytes tag,
-                              struct store_image **ret)
-{
-    return image_create(dir, tag, ret);
-}
-
-static int maker_image_resume(struct store_maker *m UNUSED, const char *dir, struct arena *a,
-                              struct bytes *ret_tag, uint64_t *ret_offset, struct store_image **ret)
-{
-    return image_resume(dir, a, ret_tag, ret_offset, ret);
-}
-
-static void maker_submit(struct store_maker *m, struct store_job *j)
-{
-    job_thread_submit(thread_of(m, &maker_of(m)->jobs), j);
-}
-
-static void maker_submit_read(struct store_maker *m, struct store_job *j, bool urgent)
-{
-    struct job_thread **readers = &maker_of(m)->readers;
-    if (!*readers)
-        *readers = job_thread_create_pool(READER_THREADS, m->wake, m->wake_arg);
-    (urgent ? job_thread_submit_urgent : job_thread_submit)(*readers, j);
-}
-
-static void maker_forget_read(struct store_maker *m, struct store_job *j)
-{
-    job_thread_forget(maker_of(m)->readers, j);
-}
-
-static void maker_poll(struct store_maker *m)
-{
-    if (maker_of(m)->readers)
-        job_thread_poll(maker_of(m)->readers);
-    if (maker_of(m)->flusher)
-        job_thread_poll(maker_of(m)->flusher);
-    if (maker_of(m)->jobs)
-        job_thread_poll(maker_of(m)->jobs);
-}
-
-static void maker_drain(struct store_maker *m)
-{
-    if (maker_of(m)->jobs)
-        job_thread_drain(maker_of(m)->jobs);
-}
-
-static void maker_free(struct store_maker *m)
-{
-    job_thread_destroy(maker_of(m)->flusher);
-    job_thread_destroy(maker_of(m)->jobs);
-    job_thread_destroy(maker_of(m)->readers);
-    g_free(maker_of(m));
-}
-
-struct store_maker *store_rocks_maker_create(void)
-{
-    struct rocks_maker *m = g_new0(struct rocks_maker, 1);
-    m->maker = (struct store_maker){
-        .open = maker_open,
-        .destroy = maker_destroy,
-        .replace = maker_replace,
-        .peek = maker_peek,
-        .image_open = maker_image_open,
-        .image_size = image_size,
-        .image_read = image_read,
-        .image_close = image_close,
-        .image_create = maker_image_create,
-        .image_resume = maker_image_resume,
-        .image_write = image_write,
-        .image_finish = image_finish,
-        .files = store_files_posix(),
-        .submit = maker_submit,
-        .submit_read = maker_submit_read,
-        .forget_read = maker_forget_read,
-        .poll = maker_poll,
-        .drain = maker_drain,
-        .free = maker_free,
-    };
-    return &m->maker;
 }

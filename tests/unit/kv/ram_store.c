@@ -76,6 +76,16 @@ static int ram_get(struct store *base, struct store_view *view, struct bytes key
     return 0;
 }
 
+static int ram_get_part(struct store *base, struct store_view *view, struct bytes key,
+                        struct store_part part, bool no_wait, struct arena *a, struct bytes *ret)
+{
+    int err = ram_get(base, view, key, a, ret);
+
+    if (err == 0)
+        *ret = store_part_of(*ret, part);
+    return err;
+}
+
 static void write_one(struct ram_store *s, const struct store_write *w)
 {
     unsigned i = lower_bound(s, w->key);
@@ -179,6 +189,7 @@ static void ram_close(struct store *base)
 
 static const struct store_ops ram_ops = {
     .get = ram_get,
+    .get_part = ram_get_part,
     .write = ram_write,
     .view_open = ram_view_open,
     .view_close = ram_view_close,

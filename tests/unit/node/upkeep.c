@@ -124,7 +124,7 @@ TEST(a_large_store_is_flushed_less_often_unless_space_is_short)
     uint64_t me;
     struct cluster *c = start(1, &k, &me);
     set_free(c, GIB(1000));
-    store_of(c, 1)->usage.flush_bytes = 4 * FLUSH_BYTES;
+    store_of(c, 1)->tables->usage.flush_bytes = 4 * FLUSH_BYTES;
     assert_in_range(flushes_for_a_megabyte(k, me, 1), 1, 2);
     store_of(c, 1)->usage.bytes = GIB(9000);
     set_free(c, GIB(150));

@@ -209,8 +209,8 @@ TEST(on_a_full_disk_deletions_reserve_room_for_their_collection_for_a_while)
     s->short_of_room = true;
     s->ops->collect(s, 2 * FILE_BYTES);
     delete_from(s, 0, PER_FILE, 1);
-    assert_in_range(s->usage.expected, FILE_BYTES, 2 * FILE_BYTES);
-    T_EVENTUALLY((s->ops->collect(s, 2 * FILE_BYTES), s->usage.expected == 0));
+    assert_in_range(s->tables->usage.expected, FILE_BYTES, 2 * FILE_BYTES);
+    T_EVENTUALLY((s->ops->collect(s, 2 * FILE_BYTES), s->tables->usage.expected == 0));
     s->ops->close(s);
 }
 
@@ -226,10 +226,10 @@ TEST(young_files_with_much_garbage_go_and_old_ones_with_little_are_not_copied)
     delete_from(s, 10000, 11000, 1); /* worth a compaction */
     T_OK(flush(s));
     s->ops->collect(s, GIB(1));
-    assert_true(s->usage.freed > 0);
-    assert_true(s->usage.copied <= s->usage.freed / 3);
-    assert_true(s->usage.garbage <= s->usage.bytes / 5);
-    T_EVENTUALLY(blob_files_bytes(dir) <= s->usage.bytes);
+    assert_true(s->tables->usage.freed > 0);
+    assert_true(s->tables->usage.copied <= s->tables->usage.freed / 3);
+    assert_true(s->tables->usage.garbage <= s->tables->usage.bytes / 5);
+    T_EVENTUALLY(blob_files_bytes(dir) <= s->tables->usage.bytes);
     s->ops->close(s);
 }
 
@@ -241,8 +241,8 @@ TEST(little_garbage_is_collected_only_when_the_disk_is_nearly_full)
     delete_from(s, 10000, 11000, 1);
     T_OK(flush(s));
     s->ops->collect(s, GIB(1));
-    assert_true(s->usage.garbage >= 4 * FILE_BYTES / 8);
-    assert_int_equal(s->usage.copied, 0);
+    assert_true(s->tables->usage.garbage >= 4 * FILE_BYTES / 8);
+    assert_int_equal(s->tables->usage.copied, 0);
     T_EVENTUALLY(shrinks_to(s, dir, GIB(1), 4 * FILE_BYTES / 8 * 7));
     s->ops->close(s);
 }
@@ -254,9 +254,10 @@ TEST(with_room_for_one_file_all_are_collected_one_after_another)
     const uint64_t room = FILE_BYTES / 4 * 3;
     for (unsigned i = 1; i <= 4; i++) {
         collect_urgently(s, room);
-        assert_int_equal(s->usage.copied, i * FILE_BYTES / 2);
+        assert_int_equal(s->tables->usage.copied, i * FILE_BYTES / 2);
         /* Clients must not take the room for the next one. */
-        assert_true(i < 4 ? s->usage.claimed >= FILE_BYTES / 2 : s->usage.claimed == 0);
+        assert_true(i < 4 ? s->tables->usage.claimed >= FILE_BYTES / 2
+                          : s->tables->usage.claimed == 0);
     }
     T_EVENTUALLY(shrinks_to(s, dir, room, 2 * FILE_BYTES));
     s->ops->close(s);
@@ -267,9 +268,9 @@ TEST(without_room_for_any_file_nothing_is_copied_or_claimed)
     const char *dir;
     struct store *s = half_deleted(&dir, 2);
     collect_urgently(s, FILE_BYTES / 4);
-    assert_true(s->usage.garbage >= FILE_BYTES);
-    assert_int_equal(s->usage.copied, 0);
-    assert_int_equal(s->usage.claimed, 0);
+    assert_true(s->tables->usage.garbage >= FILE_BYTES);
+    assert_int_equal(s->tables->usage.copied, 0);
+    assert_int_equal(s->tables->usage.claimed, 0);
     s->ops->close(s);
 }
 
@@ -279,7 +280,7 @@ TEST(files_that_a_checkpoint_shares_are_not_copied_until_it_is_removed)
     struct store *s = half_deleted(&dir, 2);
     T_OK(s->ops->checkpoint(s, checkpoint, NULL));
     collect_urgently(s, GIB(1));
-    assert_int_equal(s->usage.copied, 0);
+    assert_int_equal(s->tables->usage.copied, 0);
     T_OK(dir_remove(checkpoint));
     T_EVENTUALLY(shrinks_to(s, dir, GIB(1), FILE_BYTES));
     s->ops->close(s);
@@ -293,8 +294,8 @@ TEST(a_file_that_a_view_needs_is_not_copied_until_it_is_closed)
     delete_from(s, 1, 2, 1);
     T_OK(flush(s));
     collect_urgently(s, GIB(1));
-    assert_true(s->usage.garbage >= FILE_BYTES / 2);
-    assert_int_equal(s->usage.copied, 0);
+    assert_true(s->tables->usage.garbage >= FILE_BYTES / 2);
+    assert_int_equal(s->tables->usage.copied, 0);
     s->ops->view_close(s, view);
     T_EVENTUALLY(shrinks_to(s, dir, GIB(1), FILE_BYTES / 2));
     s->ops->close(s);
@@ -307,7 +308,7 @@ TEST(a_value_that_is_overwritten_only_in_memory_does_not_keep_its_file)
     struct store *s = half_deleted(&dir, 1);
     delete_from(s, 1, 2, 1);
     collect_urgently(s, GIB(1));
-    assert_true(s->usage.freed >= FILE_BYTES / 2);
+    assert_true(s->tables->usage.freed >= FILE_BYTES / 2);
     s->ops->close(s);
 }
 

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
-#include "cluster/store/state/collector.h"
+#include "cluster/store/state/blob_collector.h"
 #include "cluster/store/state/rocks.h"
 #include "tests/unit/store/state/disk_store.h"
 
@@ -30,8 +30,8 @@ struct model {
 struct rig {
     const char *dir;
     rocksdb_t *db;
-    struct store_usage usage;
-    struct collector *collector;
+    struct store store; /* for its usage */
+    struct blob_collector *collector;
     struct model model;
     uint64_t flushed;
 };
@@ -130,7 +130,7 @@ static void rig_open(struct rig *r)
     r->db = rocksdb_open(o, r->dir, &text);
     no_error(text);
     rocksdb_options_destroy(o);
-    r->collector = collector_create(r->db, r->dir, &r->usage);
+    r->collector = blob_collector_create(r->db, r->dir, &r->store);
     const uint64_t applied = applied_in(r->db);
     assert_true(applied >= r->flushed);
     r->model = (struct model){.seed = r->model.seed};
@@ -142,7 +142,7 @@ static void rig_open(struct rig *r)
 /* Like a crash: nothing is flushed. */
 static void rig_close(struct rig *r)
 {
-    collector_destroy(r->collector);
+    blob_collector_destroy(r->collector);
     rocksdb_close(r->db);
 }
 
@@ -176,7 +176,7 @@ static void rig_step(struct rig *r, struct rng *rng)
     if (rng_below(rng, 3) > 0)
         rig_flush(r);
     const uint64_t room = rng_below(rng, 3) == 0 ? rng_below(rng, MIB(1)) : GIB(1);
-    collector_run(r->collector, room, rng_below(rng, 2) == 0, true);
+    blob_collector_run(r->collector, room, rng_below(rng, 2) == 0, true);
 }
 
 static uint64_t live_blob_bytes(const struct model *m)
@@ -193,7 +193,7 @@ static uint64_t live_blob_bytes(const struct model *m)
 /* Less than 1 MiB of garbage is never collected, nor are a few entries in each upper table. */
 static bool is_collected(struct rig *r, uint64_t live)
 {
-    collector_run(r->collector, GIB(1), true, true);
+    blob_collector_run(r->collector, GIB(1), true, true);
     return blob_files_bytes(r->dir) < live + live / 8 + MIB(1);
 }
 
@@ -228,7 +228,7 @@ TEST(collection_changes_nothing_that_reads_views_or_restarts_show)
     }
     check_that_all_is_collected(&r);
     rig_close(&r);
-    assert_true(r.usage.copied > 0);
+    assert_true(r.store.usage.copied > 0);
 }
 
 #define CHILD "--write-for-ever" /* DIR SEED */
@@ -243,7 +243,7 @@ static NORETURN void write_for_ever(const char *dir, uint64_t seed)
     rng_seed(&rng, seed + r.model.applied);
     for (;;) {
         rig_step(&r, &rng);
-        if (r.usage.copied > 0 && write(STDOUT_FILENO, &r.flushed, 8) != 8)
+        if (r.store.usage.copied > 0 && write(STDOUT_FILENO, &r.flushed, 8) != 8)
             _exit(1);
     }
 }

@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * collect.c - the passes over page files: copies the live pages out of those with much garbage, and
+ * removes those without any. Only this file removes one, so its pointers to them stay valid.
+ */
+#include "cluster/store/pages/impl.h"
+
+#define STEP_PAGES 256u /* are read without a lock, and then moved in one batch */
+#define STEP_KEYS  64u
+/* A value in more runs than this is moved as a whole, so that reading it takes few seeks. */
+#define RUNS_MAX 8
+/* Files below one part in so many of the usual size are joined once there are so many of them. */
+#define SMALL_PART 16
+#define SMALL_MANY 16
+/* A view that is older than so many calls of collect belongs to a backup or the like. */
+#define LONG_VIEW_COLLECTS 15
+/* What the rows of a moved page take on the disk, at most; and a flush besides its rows. */
+#define ROW_PART          8
+#define FLUSH_EXTRA_BYTES KIB(256)
+
+/* --- the values in a file --------------------------------------------------------------------- */
+
+static int add_keys(void *keys, struct bytes rest, struct bytes list)
+{
+    if (list.n % STORE_EDITABLE_SIZE != 0)
+        return -ERR_CORRUPT;
+    g_array_append_vals(keys, list.p, (guint)(list.n / STORE_EDITABLE_SIZE));
+    return 0;
+}
+
+static int by_key(const void *a, const void *b)
+{
+    return memcmp(a, b, STORE_EDITABLE_SIZE);
+}
+
+int file_keys(struct pages *p, uint64_t id, GArray **ret)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    g_autoptr(GArray) all = g_array_new(FALSE, FALSE, STORE_EDITABLE_SIZE);
+    int err = own_rows(p, file_row_key(&a, ROW_LIST, id), add_keys, all);
+    if (err < 0)
+        return err;
+    g_array_sort(all, by_key);
+    *ret = g_array_new(FALSE, FALSE, STORE_EDITABLE_SIZE);
+    for (guint i = 0; i < all->len; i++)
+        if (i == 0 || !bytes_eq(file_key_at(all, i - 1), file_key_at(all, i)))
+            g_array_append_vals(*ret, file_key_at(all, i).p, 1);
+    return 0;
+}
+
+static bool has_pages_in(const struct page_map *m, uint64_t file)
+{
+    for (unsigned i = 0; i < pages_for(m->size); i++)
+        if (m->pages[i].place.file == file)
+            return true;
+    return false;
+}
+
+/* --- removing empty files --------------------------------------------------------------------- */
+
+/* With `lock`. A crash must not bring back a map that needs it. */
+static bool may_remove(const struct pages *p, const struct page_file *f)
+{
+    return f->counts.live == 0 && !f->is_open && f->last_batch <= p->durable_batch &&
+           !file_is_pinned(p, f);
+}
+
+static struct page_file *next_to_remove(struct pages *p)
+{
+    struct page_file *found = NULL;
+    pthread_mutex_lock(&p->lock);
+    for (GList *l = p->empty.head, *next; l && !found; l = next) {
+        struct page_file *f = l->data;
+        next = l->next;
+        if (may_remove(p, f)) {
+            found = f;
+        } else if (f->counts.live > 0) {
+            f->is_queued = false;
+            g_queue_delete_link(&p->empty, l);
+        }
+    }
+    pthread_mutex_unlock(&p->lock);
+    return found;
+}
+
+/* A wrong count would destroy data here, so the maps have the last word. */
+static int check_unused(struct pages *p, uint64_t file)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    const struct reading r = {.pages = p, .arena = &a};
+    g_autoptr(GArray) keys = NULL;
+    struct page_map m;
+    int err = file_keys(p, file, &keys);
+    for (guint i = 0; err == 0 && i < keys->len; i++) {
+        arena_reset(&a);
+        err = read_map(&r, file_key_at(keys, i), &m);
+        if (err == 0 && has_pages_in(&m, file))
+            return -ERR_CORRUPT;
+        err = err == -ERR_NOT_FOUND ? 0 : err;
+    }
+    return err;
+}
+
+static int forget_file(struct pages *p, struct page_file *f)
+{
+    CLEANUP(batch_finish) struct batch b;
+    struct store_write w = {.op = STORE_DELETE};
+    batch_init(&b, p);
+    for (uint32_t i = 0; i < f->counts.n_lists; i++) {
+        w.key = list_row_key(b.reading.arena, f->id, i);
+        batch_add_row(&b, w);
+    }
+    w.key = file_row_key(b.reading.arena, ROW_FILE, f->id);
+    batch_add_row(&b, w);
+    int err = batch_write(&b);
+    if (err == 0)
+        file_forget(p, f);
+    return err;
+}
+
+static int remove_file(struct pages *p, struct page_file *f)
+{
+    g_autofree char *path = file_path(p->config.dir, f->id);
+    const uint64_t bytes = (uint64_t)f->size * PAGE_BYTES;
+    int err = check_unused(p, f->id);
+    if (err == 0)
+        err = p->config.files->remove(p->config.files, path);
+    if (err == 0 || err == -ERR_NOT_FOUND)
+        err = forget_file(p, f);
+    p->store.usage.freed += err == 0 ? bytes : 0;
+    return err;
+}
+
+static bool remove_empty_files(struct pages *p)
+{
+    bool removed = false;
+    struct page_file *f;
+    while (!collector_is_stopped(p->collector) && (f = next_to_remove(p)) != NULL) {
+        if (remove_file(p, f) == 0) {
+            removed = true;
+            continue;
+        }
+        pthread_mutex_lock(&p->lock); /* it stays until the store is opened again */
+        g_queue_remove(&p->empty, f);
+        pthread_mutex_unlock(&p->lock);
+    }
+    return removed;
+}
+
+/* --- moving pages ----------------------------------------------------------------------------- */
+
+/* A value, with `contents` for the pages that are to be moved. */
+struct moving {
+    struct bytes key;
+    struct page_map map;
+};
+
+struct step {
+    struct pages *pages;
+    uint64_t victim;
+    struct arena arena;
+    struct moving values[STEP_KEYS];
+    unsigned n_values, n_pages;
+};
+
+/* Pages that turn out to be bad stay where they are: the error may pass. */
+static void read_run(struct step *s, struct moving *v, unsigned first, unsigned n)
+{
+    const struct reading r = {.pages = s->pages, .arena = &s->arena};
+    uint8_t *to = arena_alloc(&s->arena, (size_t)n * PAGE_BYTES);
+    struct page_set bad = {0};
+    ASSERT(read_pages(&r, &v->map, first, first + n, to, &bad) == 0);
+    if (page_set_count(&bad) > 0)
+        (void)damage_report_pages(s->pages, v->key, &v->map, &bad);
+    for (unsigned i = 0; i < n; i++)
+        if (!page_set_has(&bad, first + i))
+            v->map.pages[first + i].contents = to + (size_t)i * PAGE_BYTES;
+    s->n_pages += n;
+}
+
+static int read_for_step(struct step *s, struct bytes key, bool joins_runs)
+{
+    const struct reading r = {.pages = s->pages, .arena = &s->arena};
+    struct moving *v = &s->values[s->n_values];
+    v->key = key;
+    int err = read_map(&r, key, &v->map);
+    if (err < 0 || !has_pages_in(&v->map, s->victim))
+        return err == -ERR_NOT_FOUND ? 0 : err;
+    const bool moves_all = joins_runs && page_map_count_runs(&v->map) > RUNS_MAX;
+    for (unsigned i = 0, end = pages_for(v->map.size), n; i < end; i += n) {
+        n = page_map_run(&v->map, i, end);
+        if (moves_all || v->map.pages[i].place.file == s->victim)
+            read_run(s, v, i, n);
+    }
+    s->n_values++;
+    return 0;
+}
+
+/* A place is written once, so a page that still has it still has the contents that were read. */
+static int move_value(struct batch *b, const struct moving *v)
+{
+    struct draft *d;
+    int err = batch_change_map(b, v->key, &d);
+    if (err < 0)
+        return err == -ERR_NOT_FOUND ? 0 : err;
+    for (unsigned i = 0; i < pages_for(MIN(v->map.size, d->map.size)); i++) {
+        const struct page *read = &v->map.pages[i];
+        struct page *page = &d->map.pages[i];
+        if (read->contents && !page->is_bad && page_place_equal(page->place, read->place))
+            page->contents = read->contents;
+    }
+    return 0;
+}
+
+static int write_step(struct step *s)
+{
+    CLEANUP(batch_finish) struct batch b;
+    int err = 0;
+    batch_init(&b, s->pages);
+    for (unsigned i = 0; err == 0 && i < s->n_values; i++)
+        err = move_value(&b, &s->values[i]);
+    return err < 0 || s->n_values == 0 ? err : batch_write(&b);
+}
+
+static void empty_file(struct pages *p, const struct page_file *victim, bool hurry)
+{
+    const uint64_t spare_room = 2 * (uint64_t)files_pages_each(p) * PAGE_BYTES;
+    g_autoptr(GArray) keys = NULL;
+    int err = file_keys(p, victim->id, &keys);
+    for (guint next = 0; err == 0 && next < keys->len && !collector_is_stopped(p->collector);) {
+        const bool joins_runs = !collector_is_urgent(p->collector) && collector_room() > spare_room;
+        struct step s = {.pages = p, .victim = victim->id};
+        while (err == 0 && next < keys->len && s.n_values < STEP_KEYS && s.n_pages < STEP_PAGES)
+            err = read_for_step(&s, file_key_at(keys, next++), joins_runs);
+        if (err == 0)
+            err = write_step(&s);
+        if (err == 0 && appender_is_behind(p))
+            err = appender_sync(p);
+        arena_finish(&s.arena);
+        collector_take_room((uint64_t)s.n_pages * PAGE_BYTES);
+        p->store.usage.copied += (uint64_t)s.n_pages * PAGE_BYTES;
+        collector_end_step(p->collector, hurry);
+    }
+}
+
+/* --- choosing --------------------------------------------------------------------------------- */
+
+/* The store as a pass finds it. All in pages. */
+struct survey {
+    uint64_t all, garbage; /* in files with live pages */
+    uint64_t unflushed;    /* in files that a flush would let go */
+    unsigned n_small;
+    struct page_file *most_garbage, *smallest; /* of those that may be emptied; or NULL */
+};
+
+static uint32_t garbage_of(const struct page_file *f)
+{
+    return f->size - MIN(f->counts.live, f->size);
+}
+
+/* With `lock`. Copying a file that something else keeps would only take more space. The open file
+ * waits while it is written to: most of its garbage may still be to come. */
+static bool may_empty(const struct pages *p, const struct page_file *f, bool is_urgent)
+{
+    if (f->is_open && !(appender_is_at(p, f) && (is_urgent || p->pass.is_calm)))
+        return false;
+    if (f->stuck_live == f->counts.live && p->n_collects < f->stuck_until)
+        return false;
+    for (const GList *l = p->pins.head; l; l = l->next) {
+        const struct pin *pin = l->data;
+        if (pin->batch >= f->first_batch && p->n_collects - pin->since_collect > LONG_VIEW_COLLECTS)
+            return false;
+    }
+    return true;
+}
+
+static void survey_file(const struct pages *p, struct page_file *f, struct survey *s)
+{
+    const struct page_file *best = s->most_garbage;
+    if (f->counts.live == 0 && !f->is_open) {
+        s->unflushed += f->last_batch > p->durable_batch ? f->size : 0;
+        return;
+    }
+    s->all += f->size;
+    s->garbage += garbage_of(f);
+    const bool is_small = !f->is_open && f->size < files_pages_each(p) / SMALL_PART;
+    const bool has_more =
+        !best || (uint64_t)garbage_of(f) * best->size > (uint64_t)garbage_of(best) * f->size;
+    if ((!has_more && !is_small) || !may_empty(p, f, collector_is_urgent(p->collector)))
+        return;
+    s->n_small += is_small;
+    if (has_more && garbage_of(f) > 0)
+        s->most_garbage = f;
+    if (is_small && (!s->smallest || f->size < s->smallest->size))
+        s->smallest = f;
+}
+
+/* With `lock`. */
+static struct survey survey_files(struct pages *p)
+{
+    struct survey s = {0};
+    GHashTableIter it;
+    gpointer f;
+    if (p->pass.seen_collect != p->n_collects) {
+        p->pass.is_calm = p->pass.seen_batch == p->batch;
+        p->pass.seen_collect = p->n_collects;
+        p->pass.seen_batch = p->batch;
+    }
+    g_hash_table_iter_init(&it, p->files);
+    while (g_hash_table_iter_next(&it, NULL, &f))
+        survey_file(p, f, &s);
+    return s;
+}
+
+/* With `lock`. NULL: none is worth it. */
+static struct page_file *choose_victim(struct pages *p, const struct survey *s, bool is_urgent)
+{
+    const struct page_file *f = s->most_garbage;
+    const unsigned part = p->pass.is_collecting ? COLLECT_END_PART : COLLECT_BEGIN_PART;
+    const uint64_t least = MIN(COLLECT_GARBAGE_MIN / PAGE_BYTES, files_pages_each(p) / SMALL_PART);
+    p->pass.is_collecting = s->garbage >= least && (is_urgent || s->garbage > s->all / part);
+    p->pass.is_joining = !is_urgent && s->n_small >= (p->pass.is_joining ? 1 : SMALL_MANY);
+    if (p->pass.is_collecting && f &&
+        garbage_of(f) >= f->size / (is_urgent ? COLLECT_VICTIM_PART_URGENT : COLLECT_VICTIM_PART))
+        return s->most_garbage;
+    return p->pass.is_joining ? s->smallest : NULL;
+}
+
+/* --- a pass ----------------------------------------------------------------------------------- */
+
+/* With `lock`. */
+static uint64_t room_for_flush(const struct pages *p)
+{
+    return p->appender.unwritten * PAGE_BYTES + p->unflushed_bytes + FLUSH_EXTRA_BYTES;
+}
+
+static void note_stuck(struct pages *p, struct page_file *f)
+{
+    pthread_mutex_lock(&p->lock);
+    f->stuck_live = f->counts.live;
+    f->stuck_until = p->n_collects + LONG_VIEW_COLLECTS;
+    pthread_mutex_unlock(&p->lock);
+}
+
+static void collect_file(struct pages *p, struct page_file *f, bool hurry)
+{
+    g_autofree char *path = file_path(p->config.dir, f->id);
+    pthread_mutex_lock(&p->write_lock);
+    if (appender_is_at(p, f))
+        appender_close_file(p);
+    pthread_mutex_unlock(&p->write_lock);
+    if (!p->config.files->has_other_links(p->config.files, path)) {
+        empty_file(p, f, hurry);
+        p->pass.owes_flush = true;
+    }
+    note_stuck(p, f);
+}
+
+/* Nothing is freed before a flush, and the owner flushes only after entries of its log. */
+static bool flush_is_due(const struct pages *p, const struct survey *s, bool has_victim)
+{
+    if (s->unflushed >= files_pages_each(p) && (p->pass.owes_flush || !has_victim))
+        return true;
+    if (collector_is_urgent(p->collector))
+        return p->pass.owes_flush || s->unflushed > 0;
+    return !has_victim && (p->pass.owes_flush ||
+                           (p->pass.is_calm && s->unflushed * PAGE_BYTES >= COLLECT_GARBAGE_MIN));
+}
+
+bool collect_pass(void *pages)
+{
+    struct pages *p = pages;
+    const bool removed = remove_empty_files(p);
+    if (pages_error(p) < 0 || collector_is_stopped(p->collector))
+        return false;
+
+    pthread_mutex_lock(&p->lock);
+    const struct survey s = survey_files(p);
+    struct page_file *victim = choose_victim(p, &s, collector_is_urgent(p->collector));
+    const uint64_t live = victim ? (uint64_t)victim->counts.live * PAGE_BYTES : 0;
+    const uint64_t flush = room_for_flush(p), needed = flush + live + live / ROW_PART;
+    pthread_mutex_unlock(&p->lock);
+
+    p->store.usage.claimed = victim && needed <= collector_room_given() ? needed : 0;
+    if (needed > collector_room())
+        victim = NULL;
+    /* The collector's own copies have been taken from the room already. */
+    if (flush_is_due(p, &s, victim != NULL) && flush <= collector_room_given()) {
+        p->pass.owes_flush = false;
+        return pages_flush_now(p) == 0;
+    }
+    if (victim)
+        collect_file(p, victim, s.garbage > s.all / COLLECT_HURRY_PART);
+    return removed || victim;
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pages.h - the page store: a store (state/store.h) that keeps edited values in page files, and all
+ * else in the table store below it. README.md has the design.
+ *
+ * Callers see keys and values only. Where the pages of a value lie, and whether it has any, differs
+ * between replicas and changes at any time.
+ */
+#pragma once
+
+#include "cluster/store/state/files.h"
+#include "cluster/store/state/store.h"
+
+#define PAGE_FILE_SUFFIX ".pages"
+
+struct pages_config {
+    struct store_files *files;
+    const char *dir; /* of the table store; copied */
+    bool read_only;
+    bool has_threads;     /* false: the calls that cause work also do it */
+    uint64_t descriptors; /* how many files the process may have open */
+    uint32_t file_pages;  /* for tests: the size of a page file; 0: by the store's size */
+};
+
+/* Takes `tables`, and closes it also on failure. Changes no file. -ERR_CORRUPT, with text: a page
+ * file is absent or short, unless the store is only to be read. -ERR_IO. */
+NODISCARD int pages_open(struct store *tables, const struct pages_config *config,
+                         struct store **ret, struct errmsg *msg);
+
+/* For tests. Recomputes the counts and lists of all page files from the maps. -ERR_CORRUPT, with
+ * text: they differ from the stored ones. */
+NODISCARD int pages_audit(struct pages *p, struct errmsg *msg);

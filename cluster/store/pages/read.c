@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* read.c - reads values, and verifies every page that it reads. */
+#include "cluster/store/pages/impl.h"
+
+/* --- rows ------------------------------------------------------------------------------------- */
+
+struct bytes map_key(struct arena *a, struct bytes key)
+{
+    return arena_key_after(a, key);
+}
+
+int read_row(const struct reading *r, struct bytes key, struct bytes *ret)
+{
+    struct store *t = r->pages->tables;
+    struct store_view *view = r->view ? r->view->tables : NULL;
+    return (r->no_wait ? t->ops->try_get : t->ops->get)(t, view, key, r->arena, ret);
+}
+
+int read_map(const struct reading *r, struct bytes key, struct page_map *ret)
+{
+    struct bytes row;
+    int err = r->pages->has_maps ? read_row(r, map_key(r->arena, key), &row) : -ERR_NOT_FOUND;
+    return err < 0 ? err : page_map_decode(row, r->arena, ret);
+}
+
+bool plain_is_large(struct pages *p, struct bytes key, size_t *ret_size)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct bytes found;
+    size_t size;
+    if (!p->tables->ops->first_key(p->tables, key, &a, &found, &size) || !bytes_eq(found, key) ||
+        size < STORE_LARGE)
+        return false;
+    *ret_size = size;
+    return true;
+}
+
+int read_plain(const struct reading *r, struct bytes key, struct bytes *ret)
+{
+    int err = r->view ? 0 : damage_status(r->pages, key);
+    if (err < 0)
+        return err;
+    err = read_row(r, key, ret);
+    if (is_read_error(err))
+        err = read_row(r, key, ret);
+    return is_read_error(err) ? damage_report_plain(r->pages, key, err) : err;
+}
+
+/* --- pages ------------------------------------------------------------------------------------ */
+
+static bool is_sound(const struct page *page, const uint8_t *contents)
+{
+    return page_checksum(contents) == page->checksum;
+}
+
+/* Alone, for the error of a run may be a neighbour's. And past the cache, which may be what failed. */
+static bool read_again(struct pages *p, const struct page *page, uint8_t *to)
+{
+    return file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 && is_sound(page, to);
+}
+
+static unsigned unmarked_run(const struct page_map *m, unsigned first, unsigned end)
+{
+    const unsigned most = page_map_run(m, first, end);
+    unsigned n = 0;
+    while (n < most && !m->pages[first + n].is_bad)
+        n++;
+    return n;
+}
+
+int read_pages(const struct reading *r, const struct page_map *m, unsigned first, unsigned end,
+               uint8_t *to, struct page_set *bad)
+{
+    for (unsigned i = first; i < end;) {
+        const unsigned n = unmarked_run(m, i, end);
+        if (n == 0) {
+            page_set_add(bad, i++);
+            continue;
+        }
+        int err = file_read(r->pages, m->pages[i].place, n, to + (size_t)(i - first) * PAGE_BYTES,
+                            r->no_wait ? FILE_READ_CACHED : FILE_READ_ANY);
+        for (const unsigned run_end = i + n; i < run_end; i++) {
+            uint8_t *contents = to + (size_t)(i - first) * PAGE_BYTES;
+            if (err == 0 && is_sound(&m->pages[i], contents))
+                continue;
+            if (r->no_wait)
+                return STORE_MISS;
+            if (!read_again(r->pages, &m->pages[i], contents))
+                page_set_add(bad, i);
+        }
+    }
+    return 0;
+}
+
+/* A view keeps its old map. But a page that is bad there may have been repaired since, and then the
+ * newest map has it with the same checksum. Leaves the others in *bad, or gives STORE_LOST if one
+ * of them has been replaced. */
+static int read_repaired(const struct reading *old, struct bytes key, const struct page_map *m,
+                         unsigned first, uint8_t *to, struct page_set *bad)
+{
+    const struct reading r = {old->pages, NULL, old->no_wait, old->arena};
+    struct page_set still_bad = {0};
+    struct page_map newest;
+    struct pin pin;
+    pin_take(r.pages, &pin, false);
+    int err = read_map(&r, key, &newest);
+    for (unsigned i = 0; err == 0 && i < pages_for(m->size); i++) {
+        const struct page *page = &m->pages[i];
+        if (!page_set_has(bad, i))
+            continue;
+        if (i >= pages_for(newest.size) || page->writes || page->place.file == 0 ||
+            newest.pages[i].checksum != page->checksum || newest.pages[i].writes)
+            err = STORE_LOST;
+        else
+            err = read_pages(&r, &newest, i, i + 1, to + (size_t)(i - first) * PAGE_BYTES,
+                             &still_bad);
+    }
+    pin_release(r.pages, &pin);
+    if (err == 0)
+        *bad = still_bad;
+    return err == -ERR_NOT_FOUND ? STORE_LOST : err;
+}
+
+static bool are_marked(const struct page_map *m, const struct page_set *bad)
+{
+    for (unsigned i = 0; i < pages_for(m->size); i++)
+        if (page_set_has(bad, i) && !m->pages[i].is_bad)
+            return false;
+    return true;
+}
+
+/* What a read with these bad pages gives, or 0 after it has found them elsewhere. */
+static int meet_damage(const struct reading *r, struct bytes key, const struct page_map *m,
+                       unsigned first, uint8_t *to, struct page_set *bad)
+{
+    int err = are_marked(m, bad) ? damage_status(r->pages, key)
+                                 : damage_report_pages(r->pages, key, m, bad);
+    if (err == 0) /* it was repaired or replaced a moment ago */
+        err = STORE_DAMAGED;
+    if (!r->view || !store_is_value_damage(err))
+        return err;
+    int found = read_repaired(r, key, m, first, to, bad);
+    return found < 0 ? found : page_set_count(bad) > 0 ? err : 0;
+}
+
+/* --- values ----------------------------------------------------------------------------------- */
+
+int read_mapped(const struct reading *r, struct bytes key, const struct page_map *m,
+                struct store_part part, struct bytes *ret)
+{
+    const uint32_t off = MIN(part.off, m->size), len = MIN(part.len, m->size - off);
+    const unsigned first = off / PAGE_BYTES, end = len > 0 ? pages_for(off + len) : first;
+    uint8_t *to = arena_alloc(r->arena, (size_t)(end - first) * PAGE_BYTES);
+    struct page_set bad = {0};
+    int err = read_pages(r, m, first, end, to, &bad);
+    if (err == 0 && page_set_count(&bad) > 0)
+        err = meet_damage(r, key, m, first, to, &bad);
+    if (err == 0)
+        *ret = bytes_of(len > 0 ? to + off % PAGE_BYTES : to, len);
+    return err;
+}
+
+static int read_editable(const struct reading *r, struct bytes key, struct store_part part,
+                         struct bytes *ret)
+{
+    struct bytes value = bytes_str("");
+    struct page_map m;
+    int err = read_map(r, key, &m);
+    if (err != -ERR_NOT_FOUND)
+        return err < 0 ? err : read_mapped(r, key, &m, part, ret);
+    err = part.len > 0 ? read_plain(r, key, &value) : 0;
+    if (err == 0)
+        *ret = store_part_of(value, part);
+    return err;
+}
+
+int read_value(const struct reading *r, struct bytes key, struct store_part part, struct bytes *ret)
+{
+    struct pin pin;
+    if (!store_is_editable(key))
+        return read_plain(r, key, ret);
+    pin_take(r->pages, &pin, false);
+    int err = read_editable(r, key, part, ret);
+    pin_release(r->pages, &pin);
+    return err;
+}

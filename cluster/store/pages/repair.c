@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* repair.c - gives bad pages their contents back: from their old places, a peer, or an old store. */
+#include "cluster/store/pages/impl.h"
+
+static void count_repaired(struct pages *p, unsigned n)
+{
+    pthread_mutex_lock(&p->lock);
+    p->damage.repaired += n;
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* --- from a copy ------------------------------------------------------------------------------ */
+
+static int repair_plain(struct batch *b, const struct value_copy *copy)
+{
+    batch_add_row(b, (struct store_write){.op = STORE_PUT, .key = copy->key, .value = copy->bytes});
+    batch_set_damage(b, copy->key, NULL);
+    int err = batch_write(b);
+    count_repaired(b->pages, err == 0);
+    return err;
+}
+
+/* A copy that is vouched for may have some of the page's writes, or all. Writing them again in
+ * order gives the newest contents either way. */
+static bool repair_page(struct arena *a, struct page *page, const uint8_t *copy, bool is_vouched)
+{
+    const bool matches = page->place.file != 0 && page_checksum(copy) == page->checksum;
+    const bool has_checksum = page->place.file != 0 && !page->writes;
+    if (!page->is_bad || !(matches || (is_vouched && !has_checksum)))
+        return false;
+    uint8_t *contents = memcpy(arena_alloc(a, PAGE_BYTES), copy, PAGE_BYTES);
+    if (page->writes)
+        page_writes_apply(page->writes, contents);
+    *page = (struct page){.contents = contents};
+    return true;
+}
+
+static int repair_pages(struct batch *b, const struct value_copy *copy, bool is_vouched)
+{
+    const uint8_t *next = copy->bytes.p;
+    unsigned n = 0;
+    struct draft *d;
+    int err = batch_change_map(b, copy->key, &d);
+    if (err < 0)
+        return err == -ERR_NOT_FOUND ? -ERR_CORRUPT : err;
+    for (unsigned i = 0; i < pages_for(d->map.size); i++) {
+        if (!page_set_has(&copy->pages, i))
+            continue;
+        n += repair_page(b->reading.arena, &d->map.pages[i], next, is_vouched);
+        next += PAGE_BYTES;
+    }
+    err = n > 0 ? batch_write(b) : 0;
+    count_repaired(b->pages, err == 0 ? n : 0);
+    return err;
+}
+
+int pages_repair(struct pages *p, const struct value_copy *copy)
+{
+    const unsigned n_pages = page_set_count(&copy->pages);
+    if (n_pages > 0 && copy->bytes.n != (size_t)n_pages * PAGE_BYTES)
+        return -ERR_INVALID;
+    CLEANUP(batch_finish) struct batch b;
+    batch_init(&b, p);
+    const struct damaged_value *v = damage_find(p, copy->key);
+    if (!v || (n_pages == 0) != (page_set_count(&v->pages) == 0))
+        return 0;
+    const bool is_vouched = copy->serial == v->serial;
+    if (n_pages > 0)
+        return repair_pages(&b, copy, is_vouched);
+    return is_vouched ? repair_plain(&b, copy) : 0;
+}
+
+/* --- from the old places ---------------------------------------------------------------------- */
+
+/* The contents that a bad page had before its writes. `base`: empty if it is unreadable. */
+static bool read_old_page(struct pages *p, const struct page_map *m, unsigned i, struct bytes base,
+                          uint8_t *to)
+{
+    const struct page *page = &m->pages[i];
+    const size_t off = (size_t)i * PAGE_BYTES;
+    if (page->place.file != 0)
+        return file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 &&
+               page_checksum(to) == page->checksum;
+    if (base.n <= off)
+        return false;
+    memset(to, 0, PAGE_BYTES);
+    memcpy(to, base.p + off, MIN(base.n - off, PAGE_BYTES));
+    return true;
+}
+
+static int reread_pages(const struct reading *r, struct value_copy *copy)
+{
+    struct bytes base = BYTES_NONE;
+    struct page_map m;
+    int err = read_map(r, copy->key, &m);
+    if (err < 0)
+        return err;
+    if (m.base.n > 0)
+        (void)!read_row(r, m.base, &base);
+    uint8_t *to = arena_alloc(r->arena, (size_t)pages_for(m.size) * PAGE_BYTES);
+    copy->bytes = bytes_of(to, 0);
+    for (unsigned i = 0; i < pages_for(m.size); i++) {
+        if (!m.pages[i].is_bad || !read_old_page(r->pages, &m, i, base, to + copy->bytes.n))
+            continue;
+        page_set_add(&copy->pages, i);
+        copy->bytes.n += PAGE_BYTES;
+    }
+    return 0;
+}
+
+int pages_reread(struct pages *p, struct bytes key)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    const struct reading r = {.pages = p, .arena = &a};
+    struct damaged_value v;
+    struct pin pin;
+    if (!pages_find_damage(p, key, &a, &v) || !bytes_eq(v.key, key))
+        return 0;
+    struct value_copy copy = {.key = key, .serial = v.serial};
+    if (page_set_count(&v.pages) == 0)
+        return read_row(&r, key, &copy.bytes) < 0 ? 0 : pages_repair(p, &copy);
+    pin_take(p, &pin, false);
+    int err = reread_pages(&r, &copy);
+    pin_release(p, &pin);
+    if (err < 0)
+        return err == -ERR_NOT_FOUND ? 0 : err;
+    return copy.bytes.n > 0 ? pages_repair(p, &copy) : 0;
+}
+
+/* --- a store that has arrived ----------------------------------------------------------------- */
+
+static int repair_from_store(struct pages *p, struct pages *old, struct bytes key)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    const struct reading r = {.pages = old, .arena = &a};
+    struct value_copy copy = {.key = key};
+    struct damaged_value v;
+    struct bytes part;
+    ASSERT(pages_find_damage(p, key, &a, &v));
+    uint8_t *to = arena_zalloc(&a, (size_t)page_set_count(&v.pages) * PAGE_BYTES);
+    copy.bytes = bytes_of(to, 0);
+    for (unsigned i = 0; i < VALUE_PAGES_MAX; i++) {
+        if (!page_set_has(&v.pages, i) ||
+            read_value(&r, key, (struct store_part){i * PAGE_BYTES, PAGE_BYTES}, &part) < 0)
+            continue;
+        memcpy(to + copy.bytes.n, part.p, part.n);
+        page_set_add(&copy.pages, i);
+        copy.bytes.n += PAGE_BYTES;
+    }
+    return copy.bytes.n > 0 ? pages_repair(p, &copy) : 0;
+}
+
+/* Reads the pages that this value has in that file. */
+static int verify_value(struct pages *p, uint64_t file, struct bytes key)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    const struct reading r = {.pages = p, .arena = &a};
+    struct bytes unused;
+    struct page_map m;
+    int err = read_map(&r, key, &m);
+    for (unsigned i = 0, n; err == 0 && i < pages_for(m.size); i += n) {
+        n = page_map_run(&m, i, pages_for(m.size));
+        const struct store_part run = {i * PAGE_BYTES, n * PAGE_BYTES};
+        err = m.pages[i].place.file == file ? read_mapped(&r, key, &m, run, &unused) : 0;
+        err = store_is_value_damage(err) ? pages_error(p) : err;
+    }
+    return err == -ERR_NOT_FOUND ? 0 : err;
+}
+
+static int verify_file(struct pages *p, uint64_t file, const _Atomic bool *cancel)
+{
+    g_autoptr(GArray) keys = NULL;
+    int err = file_keys(p, file, &keys);
+    for (guint i = 0; err == 0 && i < keys->len; i++)
+        err = *cancel ? -ERR_CANCELED : verify_value(p, file, file_key_at(keys, i));
+    return err;
+}
+
+/* A file that a transfer has reused is a link to the old store's. */
+static bool is_shared(const GArray *old, const struct listed_file *f)
+{
+    guint at;
+    return old && file_list_find(old, f->name, &at) && file_list_at(old, at)->size == f->size &&
+           file_list_at(old, at)->mtime_ns == f->mtime_ns;
+}
+
+int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct store_files *fs = p->config.files;
+    g_autoptr(GArray) files = NULL;
+    g_autoptr(GArray) old_files = NULL;
+    struct damaged_value v = {0};
+    uint64_t id;
+    if (old)
+        (void)fs->list(fs, old->config.dir, &old_files); /* else all is read */
+    int err = fs->list(fs, p->config.dir, &files);
+    for (guint i = 0; err == 0 && i < files->len; i++) {
+        const struct listed_file *f = file_list_at(files, i);
+        if (file_name_parse(f->name, &id) && !is_shared(old_files, f))
+            err = verify_file(p, id, cancel);
+    }
+    while (err == 0 && old && pages_find_damage(p, arena_key_after(&a, v.key), &a, &v))
+        err = *cancel ? -ERR_CANCELED : repair_from_store(p, old, v.key);
+    return err < 0 || p->batch == 0 ? err : pages_flush_now(p);
+}
