@@ -135,6 +135,12 @@ enum refill_wish {
     F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U8, wish) F(U32, sender)
 #define REFILL_OFFER_FIELDS(F, L) F(U32, gid) F(U8, verified)
 
+/* From LEVEL_7 on (cluster/node/replica/page_repair.h). key: an internal one. pages: a struct page_set,
+ * the wanted ones, or those in `bytes`; none: the whole value. index: the sender's applied index.
+ * ticket: a random number, which the copy repeats. A member that cannot say yet does not answer. */
+#define PAGE_ASK_FIELDS(F, L)  F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, key) F(BYTES, pages)
+#define PAGE_COPY_FIELDS(F, L) F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, pages) F(BYTES, bytes)
+
 /* Shuffle (mr/): a byte range of a map attempt's spill; answered by FETCH_REPLY. */
 #define FETCH_FIELDS(F, L)                                                                         \
     F(BYTES, job) F(U64, epoch) F(U32, task) F(U32, attempt) F(U32, partition) F(U64, off) F(U32, len)
@@ -453,6 +459,8 @@ enum snapshot_op {
     X(snap_need, 126, SNAP_NEED_FIELDS)                                                            \
     X(refill_ask, 127, REFILL_ASK_FIELDS)                                                          \
     X(refill_offer, 128, REFILL_OFFER_FIELDS)                                                      \
+    X(page_ask, 129, PAGE_ASK_FIELDS) \
+    X(page_copy, 130, PAGE_COPY_FIELDS) \
     X(raft_batch, 34, RAFT_BATCH_FIELDS)                                                           \
     X(fetch, 40, FETCH_FIELDS)                                                                     \
     X(fetch_reply, 41, FETCH_REPLY_FIELDS)                                                         \

@@ -107,10 +107,15 @@ static void job_step(struct group *g, struct check_job *j)
 {
     struct store_view *view = kv_kept_view(g->kv, j->index);
     int r = digest_step(j->digest, g->store, view, CHECK_TICK_ROWS, CHECK_TICK_BYTES);
-    j->done = r != 0;
-    j->err = MIN(r, 0);
+    if (r == STORE_DAMAGED)
+        return; /* until it is repaired, or lost */
+    const bool has_lost = r >= 0 && digest_lost(j->digest) > 0;
     if (damage_shows(r))
         damage_found(g, r, "a check");
+    if (has_lost)
+        r = -ERR_CORRUPT;
+    j->done = r != 0;
+    j->err = MIN(r, 0);
     if (r < 0)
         node_log(g->node, LOG_ERROR,
                  "check-failed gid=%u index=%" G_GUINT64_FORMAT ": read the state store in %s: %s",

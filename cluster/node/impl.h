@@ -62,6 +62,7 @@ struct node_counters {
     uint64_t log_bytes_read, log_reads_failed; /* for members that catch up */
     uint64_t snapshots_sent, snapshots_installed, snapshots_resumed, flushes, repairs;
     uint64_t checkpoints, snapshot_bytes_sent, snapshot_bytes_received, snapshot_bytes_reused;
+    uint64_t pages_damaged, pages_repaired;  /* page_repair.h; also whole values in blob files */
     uint64_t garbage_copied, garbage_freed; /* bytes, by the stores' collectors */
     uint64_t store_waits;                   /* writes and appends put off: a store was behind */
 };

@@ -122,6 +122,8 @@ static int serve_rows(struct conn *c, uint64_t id, unsigned type, struct bytes b
                                &reply.rows, &reply.n_rows, &end);
     if (err == STORE_MISS)
         return cold_read_park_frame(g, c, id, type, body);
+    if (store_is_value_damage(err))
+        return damage_read_failed(g, err);
     if (damage_shows(err))
         unreadable(g, err);
     if (err < 0)

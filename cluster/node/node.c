@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Start and end of a node, the round over all groups, the one log write, time. */
 #include "cluster/base/level.h"
+#include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
@@ -89,6 +90,7 @@ static const struct replica_part *const parts[] = {
     &snapshot_part,
     &refill_part,
     &refill_offer_part,
+    &page_repair_part,
     &heal_part,
     &bootstrap_part,
     &lock_queue_part,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/loan.h"
+#include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/snapshot/reclaim.h"
@@ -107,6 +108,8 @@ static const struct request_kind kinds[] = {
     {MSG_snap_need, MAY(ROLE_NODE), true, serve_snap_need},
     {MSG_refill_ask, MAY(ROLE_NODE), true, serve_refill_ask},
     {MSG_refill_offer, MAY(ROLE_NODE), true, serve_refill_offer},
+    {MSG_page_ask, MAY(ROLE_NODE), true, serve_page_ask},
+    {MSG_page_copy, MAY(ROLE_NODE), true, serve_page_copy},
     {MSG_fetch, ANYONE},
     {MSG_files, MAY(ROLE_GUEST)},
 };

@@ -129,6 +129,8 @@ void damage_found(struct group *g, int err, const char *what)
 
 int damage_read_failed(struct group *g, int err)
 {
+    if (store_is_value_damage(err))
+        return err == STORE_LOST ? -ERR_CORRUPT : -ERR_BUSY;
     if (!damage_shows(err))
         return err;
     damage_found(g, err, "a read");

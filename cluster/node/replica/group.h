@@ -45,6 +45,7 @@ struct hold;
 struct snapshot_server;
 struct reclaim;
 struct member_change;
+struct page_repair;
 struct readiness;
 struct rebuild;
 struct refill;
@@ -127,6 +128,7 @@ struct group {
     bool halted;             /* paused until a new replica takes its place (rebuild.h) */
     raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
     struct rebuild *rebuild; /* NULL unless that is under way; `store` may be NULL then */
+    struct page_repair *page_repair;
     struct refill *refill;
     struct refill_offers *refill_offers;
 

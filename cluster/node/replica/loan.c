@@ -31,7 +31,7 @@ int loan_read(struct loan *l, struct local_read *read)
     pthread_mutex_lock(&l->lock);
     int err = l->open ? view_walk_read(&l->walk, read) : -ERR_CLOSED;
     pthread_mutex_unlock(&l->lock);
-    return err;
+    return store_is_value_damage(err) ? -ERR_BUSY : err; /* a request can wait for the repair */
 }
 
 void loan_end(struct loan *l)

@@ -10,6 +10,7 @@
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/transfer_cleanup.h"
 #include "cluster/node/replica/verify.h"
+#include "cluster/store/pages/damage.h"
 
 /* A copy of the sender's damage must not wait in `partial/` for the next transfer. */
 static void refuse_damaged(struct group *g, const char *why)
@@ -126,11 +127,13 @@ static void install_begin(struct group *g)
     r->in->stores->submit(r->in->stores, &in->job);
 }
 
-/* --- damaged: the new state is verified, and the replica rebuilt with it ------------------------ */
+/* --- before that, the new state is read -------------------------------------------------------- */
 
-/* The received store is opened by a job, verified, and closed by a job. */
+/* The received store is opened by a job, verified, and closed by a job. A damaged replica verifies all
+ * of it. Any replica reads the pages that have arrived, for they may be bad at the sender, and the own
+ * store, which is about to go, may have the only sound copy. */
 struct inspection {
-    struct store_job open, close;
+    struct store_job open, read_pages, close;
     struct node *node;
     struct group *group; /* NULL: the transfer has ended */
     uint32_t gid;
@@ -139,8 +142,22 @@ struct inspection {
     uint64_t index, term;
     int err;
     struct errmsg msg;
+    bool is_refill;
     struct verify *verify;
+    bool is_reading_pages;
+    struct pages *own; /* for that job; may be NULL */
+    _Atomic bool cancel;
 };
+
+static bool has_page_files(struct store_files *fs, const char *dir)
+{
+    g_autoptr(GArray) files = NULL;
+    int err = fs->list(fs, dir, &files);
+    for (guint i = 0; err == 0 && i < files->len; i++)
+        if (g_str_has_suffix(file_list_at(files, i)->name, PAGE_FILE_SUFFIX))
+            return true;
+    return false;
+}
 
 static void open_work(struct store_job *j)
 {
@@ -148,6 +165,8 @@ static void open_work(struct store_job *j)
     struct store_maker *stores = i->node->env.stores;
     struct kv *kv = NULL;
     uint64_t time;
+    if (!i->is_refill && !has_page_files(stores->files, i->dir))
+        return;
     i->err = stores->open(stores, i->dir, &i->store, &i->msg);
     if (i->err == 0)
         i->err = kv_open(i->store, i->gid, i->node->config.shards, &kv, &i->msg);
@@ -172,7 +191,7 @@ static void close_done(struct store_job *j)
     g_free(i);
 }
 
-static void inspection_end(struct inspection *i, int err)
+static void end_refill(struct inspection *i, int err)
 {
     struct group *g = i->group;
     const struct snap_recv *r = g->recv;
@@ -195,9 +214,74 @@ static void inspection_end(struct inspection *i, int err)
     }
 }
 
+static void inspection_end(struct inspection *i, int err)
+{
+    struct group *g = i->group;
+    if (i->is_refill) {
+        end_refill(i, err);
+    } else if (err == -ERR_NO_SPACE) {
+        snapshot_recv_refuse(g, err);
+    } else if (err < 0) {
+        if (g->recv->plan && g->recv->plan->reused > 0)
+            refill_verify_own(g); /* the damage may be in a file that was reused */
+        refuse_damaged(g, i->msg.text[0] ? i->msg.text : err_text(err));
+    } else {
+        snapshot_install_stop(g->recv);
+        g->recv->installing = false;
+        g->recv->is_inspected = true;
+        snapshot_install_if_possible(g);
+    }
+}
+
+static void read_pages_work(struct store_job *j)
+{
+    struct inspection *i = container_of(j, struct inspection, read_pages);
+    i->err = pages_verify(i->store->pages, i->own, &i->cancel);
+}
+
+static void read_pages_done(struct store_job *j)
+{
+    struct inspection *i = container_of(j, struct inspection, read_pages);
+    i->is_reading_pages = false;
+    if (!i->node->ending)
+        inspection_end(i, i->err);
+}
+
+static void read_pages(struct inspection *i)
+{
+    struct store_maker *stores = i->node->env.stores;
+    i->own = i->group->store ? i->group->store->pages : NULL;
+    i->is_reading_pages = true;
+    stores->submit_read(stores, &i->read_pages, false);
+}
+
+static void stop_reading_pages(struct inspection *i)
+{
+    struct store_maker *stores = i->node->env.stores;
+    i->cancel = true;
+    if (TAKE(i->is_reading_pages))
+        stores->forget_read(stores, &i->read_pages);
+}
+
+/* The job begins anew, without the own store. */
+void snapshot_install_store_closing(struct group *g)
+{
+    struct inspection *i = g->recv ? g->recv->inspection : NULL;
+    if (!i || !i->is_reading_pages || !i->own)
+        return;
+    stop_reading_pages(i);
+    i->cancel = false;
+    i->own = NULL;
+    i->is_reading_pages = true;
+    i->node->env.stores->submit_read(i->node->env.stores, &i->read_pages, false);
+}
+
 static void on_verified(void *arg, int err)
 {
-    inspection_end(arg, err);
+    if (err < 0)
+        inspection_end(arg, err);
+    else
+        read_pages(arg);
 }
 
 static void open_done(struct store_job *j)
@@ -206,12 +290,14 @@ static void open_done(struct store_job *j)
     if (!i->group || i->node->ending)
         return;
     const struct snap_recv *r = i->group->recv;
-    if (i->err == 0 && (i->index != r->index || i->term != r->index_term))
+    if (i->err == 0 && i->store && (i->index != r->index || i->term != r->index_term))
         i->err = errmsg_set(&i->msg, -ERR_CORRUPT, "it holds the state of another entry");
-    if (i->err < 0)
+    if (i->err < 0 || !i->store)
         inspection_end(i, i->err);
-    else
+    else if (i->is_refill)
         i->verify = verify_create(i->node, i->store, on_verified, i);
+    else
+        read_pages(i);
 }
 
 static void inspection_begin(struct group *g)
@@ -220,6 +306,8 @@ static void inspection_begin(struct group *g)
     struct inspection *i = r->inspection = g_new(struct inspection, 1);
     *i = (struct inspection){
         .open = {.work = open_work, .done = open_done},
+        .read_pages = {.work = read_pages_work, .done = read_pages_done},
+        .is_refill = g->halted,
         .close = {.work = close_work, .done = close_done},
         .node = g->node,
         .group = g,
@@ -237,6 +325,7 @@ void snapshot_install_stop(struct snap_recv *r)
         return;
     i->group = NULL;
     verify_destroy(TAKE(i->verify));
+    stop_reading_pages(i);
     if (i->node->ending)
         close_done(&i->close);
     else
@@ -249,7 +338,7 @@ void snapshot_install_if_possible(struct group *g)
 {
     if (!g->recv || !g->recv->complete || g->recv->installing)
         return;
-    if (g->halted)
+    if (g->halted || !g->recv->is_inspected)
         inspection_begin(g);
     else if (!g->flushing && !checkpoint_busy(g))
         install_begin(g);

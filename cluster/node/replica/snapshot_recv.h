@@ -37,10 +37,11 @@ struct snap_recv {
     uint64_t received;             /* the same, and bytes that are being written */
     bool asked; /* the sender asks where to go on: answered once no write is under way */
     bool last_received;
-    bool complete;                 /* all is there and durable; to be installed */
-    bool installing;               /* or being verified */
-    uint64_t heard_at;             /* tick */
-    struct inspection *inspection; /* of a refill that is complete; else NULL */
+    bool complete;     /* all is there and durable; to be installed */
+    bool installing;   /* or being verified */
+    bool is_inspected; /* its pages were read */
+    uint64_t heard_at; /* tick */
+    struct inspection *inspection; /* while it is being verified; else NULL */
 };
 
 /* --- snapshot_recv.c: the state arrives --- */
@@ -62,3 +63,4 @@ void snapshot_recv_accept(struct group *g, bool keep);
 void snapshot_install_if_possible(struct group *g);
 /* The transfer ends: a job that is submitted after this finds the directory closed. */
 void snapshot_install_stop(struct snap_recv *r);
+void snapshot_install_store_closing(struct group *g); /* the replica's own */

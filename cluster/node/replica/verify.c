@@ -74,6 +74,7 @@ struct verify *verify_create(struct node *n, struct store *store, verify_done_fn
         .tables_left = store->ops->verify_tables != NULL,
         .rows = digest_create(BYTES_NONE, BYTES_NONE, DIGEST_BOUNDS, 0, NULL, 0),
     };
+    digest_skip_damaged(v->rows); /* those are repaired one by one (page_repair.h) */
     step_begin(v);
     return v;
 }

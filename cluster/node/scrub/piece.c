@@ -33,6 +33,7 @@ struct scrub_piece {
     uint64_t bytes_max, rows_max;
     uint64_t cost; /* of the last step, against the rate */
     bool ended;
+    bool awaits_repair; /* the last step met a damaged value */
     struct msg_scrub_report report;
 };
 
@@ -63,7 +64,10 @@ static int step_rows(struct scrub_piece *p)
                         (size_t)MIN(p->bytes_max - bytes, STEP_BYTES));
     p->cost = MAX(sum->bytes - bytes, (sum->rows - rows) * SCRUB_ROW_BYTES);
     p->report.bytes = sum->bytes;
-    p->report.hash = sum->hash;
+    p->report.hash = digest_lost(p->digest) > 0 ? SCRUB_NO_HASH : sum->hash;
+    p->awaits_repair = r == STORE_DAMAGED;
+    if (p->awaits_repair)
+        return 0;
     p->ended = r != 0 || sum->rows >= p->rows_max || sum->bytes >= p->bytes_max;
     if (p->ended)
         p->report.next = r == 0 ? arena_key_after(&p->arena, digest_last(p->digest)) : BYTES_NONE;
@@ -227,6 +231,8 @@ static void step_done(struct store_job *j)
     struct node *n = p->node;
     n->scrub_reads.reading = NULL;
     n->scrub_reads.budget -= (int64_t)p->cost;
+    if (p->awaits_repair)
+        n->scrub_reads.budget = MIN(n->scrub_reads.budget, 0); /* not before the next tick */
     if (p->dropped) {
         piece_destroy(p);
     } else if (p->ended && !n->ending) {

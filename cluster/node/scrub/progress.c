@@ -160,23 +160,31 @@ static bool has_read(const struct scrub_answer *a)
     return a->reported && a->err == 0;
 }
 
-/* Each store has table files of its own, so these are not compared. */
-static bool agree(const struct scrub_progress *p, const struct scrub_answer *a,
-                  const struct scrub_answer *b)
+/* Each store has table files of its own. And a replica that lacks a page must not outvote the one that
+ * has it. */
+static bool is_comparable(const struct scrub_progress *p, const struct scrub_answer *all, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (has_read(&all[i]) && all[i].hash == SCRUB_NO_HASH)
+            return false;
+    return p->unit != SCRUB_UNIT_TABLES;
+}
+
+static bool agree(bool compares, const struct scrub_answer *a, const struct scrub_answer *b)
 {
     return has_read(a) && has_read(b) &&
-           (p->unit == SCRUB_UNIT_TABLES || (a->hash == b->hash && bytes_eq(a->next, b->next)));
+           (!compares || (a->hash == b->hash && bytes_eq(a->next, b->next)));
 }
 
 /* An answer that more than half of all voters gave, and at least two; NULL: there is none. */
-static const struct scrub_answer *majority_of(const struct scrub_progress *p,
+static const struct scrub_answer *majority_of(bool compares,
                                               const struct scrub_answer *all, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         unsigned voters = 0, same = 0;
         for (unsigned k = 0; k < n; k++) {
             voters += all[k].voter;
-            same += all[k].voter && agree(p, &all[i], &all[k]);
+            same += all[k].voter && agree(compares, &all[i], &all[k]);
         }
         if (same >= 2 && same * 2 > voters)
             return &all[i];
@@ -186,14 +194,14 @@ static const struct scrub_answer *majority_of(const struct scrub_progress *p,
 
 /* Of the answers that count, the one that has come least far, so that nothing is skipped. NULL:
  * nobody could read the piece. */
-static const struct scrub_answer *slowest_of(const struct scrub_progress *p,
+static const struct scrub_answer *slowest_of(bool compares,
                                              const struct scrub_answer *all, unsigned n,
                                              const struct scrub_answer *majority)
 {
     const struct scrub_answer *slowest = NULL;
     for (unsigned i = 0; i < n; i++) {
         const struct scrub_answer *a = &all[i];
-        if (!has_read(a) || (majority && !agree(p, a, majority)))
+        if (!has_read(a) || (majority && !agree(compares, a, majority)))
             continue;
         if (!slowest || slowest->next.n == 0 ||
             (a->next.n > 0 && bytes_cmp(a->next, slowest->next) < 0))
@@ -233,22 +241,23 @@ const struct scrub_answer *scrub_progress_take(struct scrub_progress *p,
                                                const struct scrub_answer *all, unsigned n)
 {
     const struct scrub_issue *issue = scrub_progress_patient(p);
-    const struct scrub_answer *majority = majority_of(p, all, n);
-    const struct scrub_answer *slowest = slowest_of(p, all, n, majority), *patient = NULL;
+    const bool compares = is_comparable(p, all, n);
+    const struct scrub_answer *majority = majority_of(compares, all, n);
+    const struct scrub_answer *slowest = slowest_of(compares, all, n, majority), *patient = NULL;
     for (unsigned i = 0; i < n; i++) {
         const struct scrub_answer *a = &all[i];
         if (!a->reported)
             continue;
         if (a->err < 0)
             note_damage(p, a->node, SCRUB_UNREADABLE);
-        else if (!agree(p, a, slowest) && majority)
+        else if (!agree(compares, a, slowest) && majority)
             note_damage(p, a->node, SCRUB_DIFFERENT);
-        else if (!agree(p, a, slowest))
+        else if (!agree(compares, a, slowest))
             note_damage(p, 0, SCRUB_NO_MAJORITY);
         if (issue && a->node == issue->node)
             patient = a;
     }
-    if (patient && judge_patient(p, all, n, patient, majority && agree(p, patient, majority)))
+    if (patient && judge_patient(p, all, n, patient, majority && agree(compares, patient, majority)))
         return patient;
     move_on(p, slowest);
     return NULL;

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/export.h"
+#include "cluster/base/level.h"
 #include "cluster/kv/export.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/page_repair.h"
 #include "cluster/node/shard/throttle.h"
 
 /* Clients' puts wait behind a piece on the links and in the log, so a piece is no larger than a
@@ -44,6 +46,14 @@ size_t piece_bytes(const struct msg_shard_piece *p)
     return n;
 }
 
+static bool has_lost_pages(const struct msg_shard_piece *p)
+{
+    for (uint32_t i = 0; i < p->n_rows; i++)
+        if (p->rows[i].gone == ROW_DAMAGED)
+            return true;
+    return false;
+}
+
 void read_shard_pull(struct group *g, struct request *r, const struct raft_read *read)
 {
     struct node *n = g->node;
@@ -57,6 +67,9 @@ void read_shard_pull(struct group *g, struct request *r, const struct raft_read 
         cold_read_park(g, r, read);
         return;
     }
+    if (err == 0 && has_lost_pages(&piece) &&
+        (!page_repair_is_exhausted(g) || node_level(n) < LEVEL_7))
+        err = -ERR_BUSY;
     err = damage_read_failed(g, err);
     if (!group_read_holds(g, read, r))
         return;

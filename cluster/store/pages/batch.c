@@ -220,6 +220,7 @@ static void update_memory(struct batch *b)
     struct pages *p = b->pages;
     pthread_mutex_lock(&p->lock);
     p->batch += b->drafts != NULL;
+    p->has_unflushed_damage |= b->damage != NULL;
     for (const struct file_change *c = b->files; c; c = c->next)
         file_set_counts(p, c->file, counts_after(c));
     for (const struct damage_change *c = b->damage; c; c = c->next)

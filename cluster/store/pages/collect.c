@@ -250,6 +250,7 @@ struct survey {
     uint64_t all, garbage; /* in files with live pages */
     uint64_t unflushed;    /* in files that a flush would let go */
     unsigned n_small;
+    bool has_new_damage;
     struct page_file *most_garbage, *smallest; /* of those that may be emptied; or NULL */
 };
 
@@ -305,6 +306,7 @@ static struct survey survey_files(struct pages *p)
         p->pass.is_calm = p->pass.seen_batch == p->batch;
         p->pass.seen_collect = p->n_collects;
         p->pass.seen_batch = p->batch;
+        s.has_new_damage = p->has_unflushed_damage;
     }
     g_hash_table_iter_init(&it, p->files);
     while (g_hash_table_iter_next(&it, NULL, &f))
@@ -359,6 +361,8 @@ static void collect_file(struct pages *p, struct page_file *f, bool hurry)
 /* Nothing is freed before a flush, and the owner flushes only after entries of its log. */
 static bool flush_is_due(const struct pages *p, const struct survey *s, bool has_victim)
 {
+    if (s->has_new_damage)
+        return true;
     if (s->unflushed >= files_pages_each(p) && (p->pass.owes_flush || !has_victim))
         return true;
     if (collector_is_urgent(p->collector))

@@ -107,6 +107,7 @@ struct pages {
     _Atomic size_t n_damaged;
     struct damage_counts damage; /* but for `damaged` */
     uint64_t last_serial;
+    bool has_unflushed_damage; /* the list has changed, which no entry of the log brings back */
 
     struct appender appender;
     struct arena batch_arena;         /* write_lock */

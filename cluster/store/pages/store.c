@@ -135,6 +135,7 @@ static uint64_t begin_flush(struct pages *p)
 {
     pthread_mutex_lock(&p->lock);
     const uint64_t batch = p->batch;
+    p->has_unflushed_damage = false;
     pthread_mutex_unlock(&p->lock);
     p->unflushed_bytes = 0;
     return batch;
@@ -197,11 +198,11 @@ static void collect(struct store *s, uint64_t room)
     pthread_mutex_lock(&p->lock);
     p->n_collects++;
     p->room = room;
-    const bool has_files = g_hash_table_size(p->files) > 0;
+    const bool has_work = g_hash_table_size(p->files) > 0 || p->has_unflushed_damage;
     pthread_mutex_unlock(&p->lock);
     if (p->tables->ops->collect)
         p->tables->ops->collect(p->tables, room);
-    if (has_files)
+    if (has_work)
         collector_run(p->collector, room, p->store.short_of_room, p->config.has_threads);
 }
 
