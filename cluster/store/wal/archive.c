@@ -252,6 +252,11 @@ uint64_t archive_bytes(const struct archive *a)
     return a->bytes;
 }
 
+uint64_t archive_free_bytes(const struct archive *a)
+{
+    return a->bytes;
+}
+
 const struct log_index *archive_index(const struct archive *a)
 {
     return &a->index;

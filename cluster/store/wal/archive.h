@@ -30,6 +30,8 @@ void archive_configure(struct archive *a, uint64_t limit_bytes, archive_needed_f
                        void *ctx);
 uint64_t archive_limit(const struct archive *a);
 uint64_t archive_bytes(const struct archive *a);
+/* The part of them that would become free: not the side files that have another link. */
+uint64_t archive_free_bytes(const struct archive *a);
 /* Of the archive and the segments in use, as far as they are written. */
 const struct log_index *archive_index(const struct archive *a);
 /* About how many bytes were written to the log since this segment. */

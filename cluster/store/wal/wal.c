@@ -33,6 +33,9 @@ struct wal {
     wal_done_fn *done;
     void *done_arg;
     struct enc groups; /* scratch: the GROUP records of a first batch */
+    struct wal_options options;
+    GArray *wished; /* struct wal_placement: of the entries with ranges that are not durable */
+    guint n_sealed; /* how many of them are in `sealed` */
 };
 
 /* --- opening and closing ---------------------------------------------------------------------- */
@@ -132,6 +135,8 @@ int wal_open(struct disk *disk, const char *dir, const struct wal_options *optio
     struct wal *w = g_new0(struct wal, 1);
     struct wal_recovery recovery = {0};
     struct recovered found = {0};
+    w->options = options ? *options : (struct wal_options){0};
+    w->wished = g_array_new(FALSE, FALSE, sizeof(struct wal_placement));
     w->cuts = g_array_new(FALSE, FALSE, sizeof(struct segment_mark));
     segment_pool_init(&w->pool, disk, dir, MAX(segment_bytes, SEGMENT_BYTES_MIN));
     err = wal_recover(&w->pool, NULL, &recovery, &found, msg);
@@ -173,6 +178,7 @@ void wal_close(struct wal *w)
     enc_finish(&w->sealed);
     enc_finish(&w->groups);
     g_array_free(w->cuts, TRUE);
+    g_array_free(w->wished, TRUE);
     g_free(w);
 }
 
@@ -218,6 +224,9 @@ void wal_append(struct wal *w, uint32_t gid, const struct wal_entry *e, size_t n
             .time = e[i].time_ns,
             .data = buf_bytes(e[i].data),
         };
+        const struct wal_placement whole = {.gid = gid, .index = r.index, .term = r.term};
+        if (e[i].n_ranges > 0)
+            g_array_append_val(w->wished, whole);
         add(w, &r);
     }
 }
@@ -520,6 +529,10 @@ static int write_batch(struct wal *w, size_t n)
 static void submit_done(struct wal *w, int err)
 {
     if (err == 0) {
+        for (guint i = 0; i < w->n_sealed && w->options.placed; i++)
+            w->options.placed(w->options.arg, &g_array_index(w->wished, struct wal_placement, i));
+        if (w->n_sealed > 0)
+            g_array_remove_range(w->wished, 0, w->n_sealed);
         w->sealed_done = 0;
         enc_reset(&w->sealed);
         if (w->sealed.cap > BUFFER_KEEP)
@@ -596,6 +609,7 @@ void wal_submit(struct wal *w, wal_done_fn *done, void *arg)
     w->busy = true;
     w->done = done;
     w->done_arg = arg;
+    w->n_sealed = w->wished->len;
     if (w->sealed.n == 0) {
         struct enc empty = w->sealed;
         w->sealed = w->queue;
@@ -641,4 +655,28 @@ uint32_t wal_pinning_group(const struct wal *w, uint64_t *ret_bytes)
     for (GList *l = w->pool.closed.head; l && pinning_mark(w, l->data, &m->gid); l = l->next)
         *ret_bytes += ((const struct segment *)l->data)->size;
     return m->gid;
+}
+
+/* --- side files ------------------------------------------------------------------------------- */
+
+void wal_use_side_files(struct wal *w, bool use)
+{
+}
+
+void wal_house(struct wal *w)
+{
+}
+
+char *wal_side_path(const struct wal *w, uint64_t file)
+{
+    return g_strdup_printf("%s/%016" G_GINT64_MODIFIER "x.pages", w->pool.dir, file);
+}
+
+uint64_t wal_side_reserved(const struct wal *w)
+{
+    return 0;
+}
+
+void wal_side_leave(struct wal *w, uint64_t free_bytes)
+{
 }

@@ -28,12 +28,32 @@
 #include "cluster/base/err.h"
 
 struct archive;
+struct rng;
 struct wal;
+
+#define WAL_PAGE 4096u
+
+/* Whole pages within an entry's data, from byte `off` on. */
+struct wal_range {
+    uint32_t off, pages;
+};
 
 struct wal_entry {
     uint64_t term, index, time_ns;
     uint8_t type;
     struct buf *data; /* may be NULL */
+    /* A wish to have these pages in a side file: ascending, disjoint, none empty (asserted). Copied
+     * by wal_append, which may keep a reference to `data`. Never set by recovery. */
+    const struct wal_range *ranges;
+    unsigned n_ranges;
+};
+
+/* Where the ranges of an entry went: one after another, from `page` of side file `file` on. */
+struct wal_placement {
+    uint32_t gid;
+    uint64_t index, term;
+    uint64_t file; /* 0: the entry was written whole */
+    uint32_t page;
 };
 
 /* What recovery found for one group. Its log may begin before what wal_start said last, as far as
@@ -64,7 +84,15 @@ struct wal_recovery {
 };
 
 struct wal_options {
-    uint64_t segment_bytes; /* 0: 64 MiB; tests use small ones */
+    uint64_t segment_bytes;   /* 0: 64 MiB; tests use small ones */
+    uint64_t side_file_bytes; /* 0: 64 MiB */
+    /* Borrowed, for the ids of side files. It must differ between nodes, and between the lives of a
+     * node. NULL: there are no side files. */
+    struct rng *rng;
+    /* Called for each entry that had ranges, in order, once its batch is durable and before `done`;
+     * also if it has been truncated since. It may call only wal_side_path. May be NULL. */
+    void (*placed)(void *arg, const struct wal_placement *p);
+    void *arg;
 };
 
 typedef void wal_done_fn(void *arg, int err);
@@ -119,6 +147,26 @@ void wal_submit(struct wal *w, wal_done_fn *done, void *arg);
  */
 uint64_t wal_space(const struct wal *w);
 NODISCARD int wal_reserve(struct wal *w); /* 0, -ERR_NO_SPACE, -ERR_IO (final) */
+
+/*
+ * Side files. The ranges of an entry may go to `<id>.pages`, a file of its group, where others can
+ * link them. Such a file is only appended to, in whole pages, and never recycled or continued after
+ * a restart. Placed bytes never change, and the size never covers bytes that are still to be
+ * written. An id is random, with its top bit set. The name stays at least until the entry is
+ * flushed or truncated, and then goes soon.
+ *
+ * The log may always write an entry whole instead, and does so for the first ones of a group. To
+ * free side files it may queue a record of its own, so look at wal_queued_bytes after wal_trim.
+ */
+/* Off at first. Until it is on and used, nothing of format 3 is written. */
+void wal_use_side_files(struct wal *w, bool use);
+/* To be called each second: closes the side files that were idle for 10 calls. */
+void wal_house(struct wal *w);
+char *wal_side_path(const struct wal *w, uint64_t file); /* to be freed with g_free */
+/* Bytes that are allocated ahead. The log allocates only what leaves so many bytes of the disk free
+ * as wal_side_leave said last (at first 0). */
+uint64_t wal_side_reserved(const struct wal *w);
+void wal_side_leave(struct wal *w, uint64_t free_bytes);
 
 /* Old segments, and the way to read entries back. Lives as long as the log. */
 struct archive *wal_archive(const struct wal *w);
