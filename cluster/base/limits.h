@@ -88,6 +88,9 @@
 #define CONN_OUT_BYTES_MAX    MIB(32)
 #define HANDSHAKE_TIMEOUT_MS  5000
 
+/* Below this, a second file to sync costs more than writing the pages twice. */
+#define WRITE_ONCE_BYTES KIB(256)
+
 /* Times. Ticks are what raft counts; the node's host calls node_tick each TICK_MS. */
 #define TICK_MS               20
 #define HEARTBEAT_TICKS       6  /* 120 ms: two frames each make 17 a second per pair of nodes */

@@ -3,6 +3,7 @@
 #include "cluster/base/level.h"
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
+#include "cluster/node/replica/write_once.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
 #include "cluster/node/invalidate.h"
@@ -67,37 +68,14 @@
 
 /* In `destroy` a part may use those behind it: the coordinator's attempts leave the lock queue. */
 static const struct replica_part *const parts[] = {
-    &member_change_part,
-    &level_part,
-    &cold_read_part,
-    &wait_part,
-    &session_part,
-    &readiness_part,
-    &check_part,
-    &scrub_pass_part,
-    &scrub_walk_part,
-    &scrub_piece_part,
-    &catchup_part,
-    &snapshot_server_part,
-    &reclaim_part,
-    &hold_part,
-    &coordinator_part,
-    &import_part,
-    &export_part,
-    &throttle_part,
-    &fence_part,
-    &replica_move_part,
-    &snapshot_part,
-    &refill_part,
-    &refill_offer_part,
-    &page_repair_part,
-    &heal_part,
-    &bootstrap_part,
-    &lock_queue_part,
-    &invalidate_part,
-    &recall_part,
-    &listen_part,
-    NULL,
+    &member_change_part, &level_part,       &cold_read_part,    &wait_part,
+    &session_part,       &readiness_part,   &check_part,        &scrub_pass_part,
+    &scrub_walk_part,    &scrub_piece_part, &catchup_part,      &snapshot_server_part,
+    &reclaim_part,       &hold_part,        &coordinator_part,  &import_part,
+    &export_part,        &throttle_part,    &fence_part,        &replica_move_part,
+    &snapshot_part,      &refill_part,      &refill_offer_part, &page_repair_part,
+    &write_once_part,    &heal_part,        &bootstrap_part,    &lock_queue_part,
+    &invalidate_part,    &recall_part,      &listen_part,       NULL,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -193,7 +171,13 @@ static int open_groups(struct node *n, struct wal_recovery *rec, struct errmsg *
 static int open_log(struct node *n, struct errmsg *msg)
 {
     struct wal_recovery rec = {0};
-    const struct wal_options options = {.segment_bytes = n->config.segment_bytes};
+    const struct wal_options options = {
+        .segment_bytes = n->config.segment_bytes,
+        .side_file_bytes = n->config.segment_bytes,
+        .rng = n->env.rng,
+        .placed = write_once_placed,
+        .arg = n,
+    };
     const char *dir = arena_printf(&n->memory, "%s/wal", n->config.data_dir);
     int err = wal_open(n->env.disk, dir, &options, &n->wal, &rec, msg);
     if (err < 0)

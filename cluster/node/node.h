@@ -59,6 +59,8 @@ struct node_config {
     /* Snapshots go in chunks of so many bytes, up to so many a tick; 0: SNAPSHOT_CHUNK,
      * SNAP_TICK_BYTES. */
     unsigned snapshot_chunk, snapshot_tick_bytes;
+    /* An entry with so many bytes of pages is written once (replica/write_once.h); 0: none is. */
+    uint64_t write_once_bytes;
     /* The scrub (scrub/README.md) starts every so many seconds, 0: on request only, and reads so many
      * bytes a second, 0: SCRUB_RATE. */
     uint64_t scrub_period_s, scrub_rate;

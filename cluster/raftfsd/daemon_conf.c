@@ -9,14 +9,12 @@
 #include "cluster/base/proto/zones.h"
 
 static const char *const known_keys[] = {
-    "scrub-period",  "scrub-rate",  "scrub-max-age", "backup-max-age",
-    "log-share",
-    "store-cache",
-    "cluster",       "node",        "data",        "listen+",     "peer+",        "ca",
-    "cert",          "key",         "shards",      "election-ms", "heartbeat-ms", "lease-reads",
-    "heal-after",    "zone",
-    "read-from",     "clock-drift", "job-user",    "job-slots",   "log-level",    "join",
-    "snapshot-rate", "groups",      "job-min-uid", "http",        NULL,
+    "scrub-period", "scrub-rate", "scrub-max-age", "backup-max-age", "log-share",   "store-cache",
+    "write-once",   "cluster",    "node",          "data",           "listen+",     "peer+",
+    "ca",           "cert",       "key",           "shards",         "election-ms", "heartbeat-ms",
+    "lease-reads",  "heal-after", "zone",          "read-from",      "clock-drift", "job-user",
+    "job-slots",    "log-level",  "join",          "snapshot-rate",  "groups",      "job-min-uid",
+    "http",         NULL,
 };
 
 /* On Debian the users below this are the system's. */
@@ -280,6 +278,12 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
     return conf_error(e, msg, "log-level: expected error, warn, info or debug");
 }
 
+static int parse_write_once(struct daemon_conf *c, struct errmsg *msg)
+{
+    c->write_once = true;
+    return conf_bool(c->conf, "write-once", msg, &c->write_once);
+}
+
 static int parse_scrub(struct daemon_conf *c, struct errmsg *msg)
 {
     uint64_t rate = 0;
@@ -317,6 +321,8 @@ int daemon_conf_load(const char *path, struct daemon_conf *ret, struct errmsg *m
         err = parse_healing(&c, msg);
     if (err == 0)
         err = parse_scrub(&c, msg);
+    if (err == 0)
+        err = parse_write_once(&c, msg);
     if (err == 0)
         err = parse_rest(&c, msg);
     if (err < 0) {

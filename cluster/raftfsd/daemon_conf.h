@@ -40,6 +40,7 @@ struct daemon_conf {
     unsigned snapshot_tick_bytes; /* 0: the node's default */
     const char *http;             /* where to serve pages; NULL: nowhere */
     uint64_t scrub_period_s, scrub_rate, scrub_max_age_s, backup_max_age_s; /* as node_config */
+    bool write_once;
     enum log_level log_level;
 };
 

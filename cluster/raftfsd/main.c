@@ -247,6 +247,7 @@ static int start_node(struct daemon *d, struct errmsg *msg)
         .scrub_max_age_s = c->scrub_max_age_s,
         .backup_max_age_s = c->backup_max_age_s,
         .log_share = c->log_share,
+        .write_once_bytes = c->write_once ? WRITE_ONCE_BYTES : 0,
         .snapshot_tick_bytes = c->snapshot_tick_bytes,
         .segment_bytes = c->ca ? 0 : PRIVATE_SEGMENT_BYTES,
     };

@@ -311,6 +311,7 @@ struct store_files *files_mem_create(void)
         .close = mem_close,
         .rename = mem_rename,
         .link = mem_link,
+        .hard_link = mem_link,
         .has_other_links = mem_has_other_links,
         .remove = mem_remove,
     };

@@ -3,6 +3,7 @@
 
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/replica/write_once.h"
 
 /* Small entries are a backlog by their number: each may cost a read. */
 #define BACKLOG_ENTRIES 16384
@@ -36,7 +37,8 @@ static bool is_stopped(const struct group *g)
 
 bool cold_apply_is_ready(const struct group *g)
 {
-    return is_stopped(g) && g->cold_apply.prefetch.n_pending == 0;
+    return is_stopped(g) && g->cold_apply.prefetch.n_pending == 0 &&
+           write_once_awaited(g) != g->applied + 1;
 }
 
 static bool has_backlog(const struct group *g)

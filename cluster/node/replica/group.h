@@ -116,6 +116,7 @@ struct group {
     const struct raft_entry *to_apply; /* borrowed between collect and apply */
     unsigned n_to_apply;
     struct cold_apply cold_apply;
+    GQueue large_entries; /* write_once.c; by index */
     raft_index refused; /* the last entry that the store had no room for; 0: none */
 
     bool store_dropped; /* by this start, because it was damaged */

@@ -13,6 +13,7 @@
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/replica/write_once.h"
 
 /* --- collect ---------------------------------------------------------------------------------- */
 
@@ -159,8 +160,10 @@ struct wal_entry group_log_entry(const struct raft_entry *e)
 void group_log_entries(struct group *g, const struct raft_entry *e, unsigned n)
 {
     struct wal_entry *entries = arena_array(&g->node->round, MAX(n, 1), sizeof(*entries));
-    for (unsigned i = 0; i < n; i++)
+    for (unsigned i = 0; i < n; i++) {
         entries[i] = group_log_entry(&e[i]);
+        write_once_plan(g, &e[i], &entries[i]);
+    }
     wal_append(g->node->wal, g->gid, entries, n);
 }
 
@@ -320,10 +323,13 @@ static void apply_entries(struct group *g)
         .scrub = on_scrub,
         .ctx = g,
     };
-    raft_index first = g->to_apply[0].index;
-    uint64_t payload;
+    const raft_index first = g->to_apply[0].index;
+    const unsigned n = (unsigned)MIN(g->n_to_apply, MAX(write_once_awaited(g), first) - first);
+    uint64_t payload = 0;
+    write_once_begin(g, g->to_apply, n);
     int err =
-        apply_to_state(g, &g->cold_apply.prefetch, g->to_apply, g->n_to_apply, &sink, &payload);
+        n > 0 ? apply_to_state(g, &g->cold_apply.prefetch, g->to_apply, n, &sink, &payload) : 0;
+    write_once_end(g);
     if (err == -ERR_NO_SPACE) {
         store_full_apply_failed(g);
         return;
@@ -332,7 +338,7 @@ static void apply_entries(struct group *g)
         damage_halt(g, err, "applying entries");
         return;
     }
-    if (err == STORE_MISS)
+    if (err == STORE_MISS || n < g->n_to_apply)
         cold_apply_stop(g, first + g->n_to_apply - 1);
     g->to_apply = NULL;
     g->n_to_apply = 0;

@@ -11,6 +11,8 @@
 #define LITTLE_BYTES KIB(16)
 /* The archive leaves so many reserves free, so it is gone before anything else gives way. */
 #define ARCHIVE_LEAVES_RESERVES 3
+/* And room that is allocated ahead for side files must not be what makes it give way. */
+#define SIDE_LEAVES_RESERVES 4
 
 uint64_t space_free(struct node *n)
 {
@@ -193,6 +195,9 @@ void space_house(struct node *n)
                  low ? "disk-nearly-full: writes are refused" : "disk-has-room-again",
                  n->config.data_dir, free >> 20, reserve(n) >> 20);
     n->low_space = low;
+    wal_side_leave(n->wal, SIDE_LEAVES_RESERVES * reserve(n));
+    wal_use_side_files(n->wal, n->config.write_once_bytes > 0 && !space_is_short(n));
+    wal_house(n->wal);
     if (free >= 2 * reserve(n))
         n->freed_bytes = 0; /* that room has come back */
     for (guint i = 0; i < n->groups->len; i++) {

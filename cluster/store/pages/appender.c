@@ -3,6 +3,7 @@
  * appender.c - new pages wait in a buffer, and a thread appends them to the open page file. Even a
  * write to the page cache may wait for the disk, and batches are written on the node's event loop.
  */
+#include <stdatomic.h>
 #include "cluster/base/thread.h"
 #include "cluster/store/pages/impl.h"
 
@@ -37,9 +38,9 @@ static int sync_out(struct pages *p)
     struct appender *a = &p->appender;
     struct store_files *fs = p->config.files;
     int err = a->needs_sync ? fs->sync(a->out) : 0;
-    if (err == 0 && a->needs_dir_sync)
+    if (err == 0 && atomic_exchange(&a->needs_dir_sync, false))
         err = fs->sync_dir(fs, p->config.dir);
-    a->needs_sync = a->needs_dir_sync = false;
+    a->needs_sync = false;
     return err;
 }
 
@@ -94,8 +95,10 @@ static int drain(struct pages *p, bool sync)
     struct appender *a = &p->appender;
     pthread_mutex_lock(&p->disk_lock);
     int err = a->err;
-    if (err == 0 && p->has_maps)
+    if (err == 0 && p->has_maps && !a->has_format) {
         err = p->tables->ops->require_pages(p->tables);
+        a->has_format = err == 0;
+    }
     pthread_mutex_lock(&p->lock);
     for (guint left = a->chunks.length - (a->tail && !sync); err == 0 && left > 0; left--)
         err = a->is_stopped && !sync ? -ERR_STOPPED : write_chunk(p, g_queue_peek_head(&a->chunks));

@@ -181,8 +181,12 @@ static void place_pages(struct pages *p, struct page_map *m)
 {
     for (unsigned i = 0; i < pages_for(m->size); i++) {
         const uint8_t *contents = m->pages[i].contents;
-        if (contents)
-            m->pages[i] = (struct page){appender_add(p, contents), page_checksum(contents)};
+        struct page_place at;
+        if (!contents)
+            continue;
+        if (!offer_take(p, contents, &at))
+            at = appender_add(p, contents);
+        m->pages[i] = (struct page){at, page_checksum(contents)};
     }
 }
 

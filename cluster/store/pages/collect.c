@@ -74,6 +74,7 @@ static struct page_file *next_to_remove(struct pages *p)
         next = l->next;
         if (may_remove(p, f)) {
             found = f;
+            f->is_linked = false;
         } else if (f->counts.live > 0) {
             f->is_queued = false;
             g_queue_delete_link(&p->empty, l);

@@ -47,6 +47,9 @@ struct page_file {
     uint32_t size;             /* in pages, with garbage and with what is still in the buffer */
     uint32_t written;          /* the pages before this one are in the file */
     bool is_open;              /* it may get more pages, or is not synced yet */
+    /* It is an offered file itself, so it may take more of that file's pages. One that was there at the
+     * opening may be a shorter copy, which a transfer has brought. False once it is being removed. */
+    bool is_linked;
     bool is_queued;            /* in pages.empty */
     struct store_file *reader; /* NULL: it has no descriptor */
     unsigned n_reading;
@@ -79,8 +82,10 @@ struct appender {
     pthread_t thread;
     /* disk_lock: */
     struct store_file *out;
-    bool needs_sync, needs_dir_sync;
+    bool needs_sync;
 
+    _Atomic bool needs_dir_sync;
+    _Atomic bool has_format; /* store_ops.require_pages has succeeded */
     _Atomic int err; /* stays: a second sync could succeed without the data */
 };
 
@@ -110,6 +115,12 @@ struct pages {
     bool has_unflushed_damage; /* the list has changed, which no entry of the log brings back */
 
     struct appender appender;
+    struct {         /* write_lock */
+        GArray *all; /* struct page_offer */
+        struct arena arena;
+        guint next;
+        uint64_t unlinkable; /* the last file that could not be linked */
+    } offers;
     struct arena batch_arena;         /* write_lock */
     _Atomic uint64_t unflushed_bytes; /* of rows, since a flush began */
 
@@ -181,6 +192,11 @@ void appender_kick(struct pages *p); /* after a batch: has the complete chunks w
 /* Makes all pages durable that were added before. */
 NODISCARD int appender_sync(struct pages *p);
 bool appender_is_behind(struct pages *p);
+
+/* --- offers.c --------------------------------------------------------------------------------- */
+
+/* With write_lock. False: these contents were not offered, or must be copied all the same. */
+bool offer_take(struct pages *p, const uint8_t *contents, struct page_place *ret);
 
 /* --- read.c ----------------------------------------------------------------------------------- */
 

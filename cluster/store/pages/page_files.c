@@ -101,7 +101,8 @@ struct page_file *file_add(struct pages *p, uint64_t id)
     f->id = id;
     f->reader_link.data = f;
     ASSERT(g_hash_table_insert(p->files, &f->id, f));
-    p->next_id = MAX(p->next_id, id + 1);
+    if (!(id & FOREIGN_FILE_BIT))
+        p->next_id = MAX(p->next_id, id + 1);
     return f;
 }
 

@@ -27,6 +27,21 @@ struct pages_config {
 NODISCARD int pages_open(struct store *tables, const struct pages_config *config,
                          struct store **ret, struct errmsg *msg);
 
+/* Pages in memory that are also, durably, in a file that is only appended to. */
+struct page_offer {
+    const uint8_t *contents;
+    uint32_t n;
+    const char *path; /* of the file; copied */
+    uint64_t file;    /* its id: unique in the cluster, with FOREIGN_FILE_BIT */
+    uint32_t page;    /* the first one's number in it */
+};
+#define FOREIGN_FILE_BIT (UINT64_C(1) << 63)
+
+/* Until the offers are withdrawn, a patch whose data is this very memory may take those pages by a hard
+ * link to the file, instead of a copy. No page may be in two patches. The owner's thread. */
+void pages_offer(struct pages *p, const struct page_offer *o);
+void pages_withdraw_offers(struct pages *p);
+
 /* For tests. Recomputes the counts and lists of all page files from the maps. -ERR_CORRUPT, with
  * text: they differ from the stored ones. */
 NODISCARD int pages_audit(struct pages *p, struct errmsg *msg);

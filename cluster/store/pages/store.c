@@ -270,6 +270,8 @@ static void close_store(struct store *s)
     files_finish(p);
     damage_finish(p);
     arena_finish(&p->batch_arena);
+    arena_finish(&p->offers.arena);
+    g_array_free(p->offers.all, TRUE);
     pthread_mutex_destroy(&p->write_lock);
     pthread_mutex_destroy(&p->disk_lock);
     pthread_mutex_destroy(&p->lock);
@@ -314,6 +316,7 @@ int pages_open(struct store *tables, const struct pages_config *config, struct s
         .lock = PTHREAD_MUTEX_INITIALIZER,
         .files = g_hash_table_new(g_int64_hash, g_int64_equal),
         .next_id = 1,
+        .offers.all = g_array_new(FALSE, FALSE, sizeof(struct page_offer)),
         .room = UINT64_MAX,
         .collector = collector_create(collect_pass, p),
     };
@@ -329,6 +332,7 @@ int pages_open(struct store *tables, const struct pages_config *config, struct s
         return err;
     }
     p->has_maps = g_hash_table_size(p->files) > 0 || damage_lists_pages(p);
+    p->appender.has_format = p->live_pages > 0;
     tables->barrier = &p->appender.barrier;
     *ret = &p->store;
     return 0;

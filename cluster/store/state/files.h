@@ -39,6 +39,7 @@ struct store_files {
     int (*rename)(struct store_files *fs, const char *from, const char *to);
     /* A hard link; a synced copy on a file system that has none. */
     int (*link)(struct store_files *fs, const char *from, const char *to);
+    int (*hard_link)(struct store_files *fs, const char *from, const char *to); /* or an error */
     bool (*has_other_links)(struct store_files *fs, const char *path);
     int (*remove)(struct store_files *fs, const char *path);
 };

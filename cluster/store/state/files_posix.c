@@ -215,6 +215,11 @@ static int posix_link(struct store_files *fs, const char *from, const char *to)
     return err;
 }
 
+static int posix_hard_link(struct store_files *fs UNUSED, const char *from, const char *to)
+{
+    return result_of(link(from, to));
+}
+
 static bool posix_has_other_links(struct store_files *fs UNUSED, const char *path)
 {
     struct stat st;
@@ -242,6 +247,7 @@ struct store_files *store_files_posix(void)
         .close = posix_close,
         .rename = posix_rename,
         .link = posix_link,
+        .hard_link = posix_hard_link,
         .has_other_links = posix_has_other_links,
         .remove = posix_remove,
     };
