@@ -91,9 +91,8 @@ void cold_init(struct sim_node *sn)
     static const uint64_t times[] = {US(100), MS(1), MS(10)};
     uint64_t seed = sn->sim->options.seed;
     rng_seed(&sn->cold.rng, ~(seed * SIM_NODES + sn->id));
-    if (!(sn->sim->features & SIM_SEED_COLD))
-        return;
     sn->cold.miss_one_in = one_in[rng_below(&sn->cold.rng, ARRAY_LEN(one_in))];
     sn->cold.read_time = times[rng_below(&sn->cold.rng, ARRAY_LEN(times))];
-    store_mem_disk_set_misses(sn->mem, misses, sn);
+    if (sn->sim->features & SIM_SEED_COLD) /* else only the first read of a page file misses */
+        store_mem_disk_set_misses(sn->mem, misses, sn);
 }
