@@ -274,6 +274,8 @@ int kv_open(struct store *store, uint32_t gid, uint16_t shards, struct kv **ret,
         err = level_load(kv, msg);
     if (!err) {
         err = load_tables(kv, &what);
+        if (store_is_value_damage(err))
+            err = -ERR_CORRUPT; /* nothing is repaired in a replica that does not run */
         if (err)
             errmsg_set(msg, err, "group %u: its %s cannot be read: %s", gid, what, err_text(err));
     }

@@ -123,6 +123,7 @@ static int carry_out(struct kv *kv, const struct kv_entry *e, const struct kv_si
         .marks = kv->marks,
         .txn = &writes,
         .part = true,
+        .is_voted = true,
         .time = time,
         .range = kv->range,
     };

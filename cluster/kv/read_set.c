@@ -128,15 +128,15 @@ static bool edits_body(const struct kv *kv, const struct kv_write *w)
 /* The key's slot after the write, as far as that decides what cow_write reads. */
 static struct overlay_slot slot_after(struct kv *kv, const struct kv_write *w, struct arena *a)
 {
-    struct overlay_slot slot = {.key = layout_data_key(a, w->key)};
+    const struct overlay_slot gone = {.key = layout_data_key(a, w->key)};
     struct value v;
 
-    if (edits_body(kv, w) && history_get(&kv->round, slot.key, HISTORY_NOW, a, &v) == 0 &&
-        v.apart) {
-        slot.exists = slot.apart = true;
-        slot.data = v.data;
-        txn_edit(&slot, w, a);
-    }
+    if (!edits_body(kv, w) || history_get(&kv->round, gone.key, HISTORY_NOW, a, &v) < 0 || !v.apart)
+        return gone;
+    struct overlay_slot slot = {.key = gone.key, .data = v.data, .exists = true, .apart = true};
+    if (txn_covers(w, &slot))
+        return gone;
+    txn_edit(&slot, w, a);
     return slot;
 }
 
@@ -356,8 +356,24 @@ static void want_move_stage(struct kv *kv, struct arena *a, struct bytes in)
 {
     struct msg_shard_stage m;
 
-    if (dec_shard_stage(in, a, &m) == 0 && m.n_rows > 0 && m.rows[0].at > 0)
-        want_row(kv, layout_row_key(a, m.shard, m.rows[0].key));
+    if (dec_shard_stage(in, a, &m) < 0)
+        return;
+    for (uint32_t i = 0; i < m.n_rows; i++) {
+        const struct shard_row *row = &m.rows[i];
+        const struct bytes key = layout_row_key(a, m.shard, row->key);
+        const bool goes_on = i == 0 && row->at > 0;
+
+        if (goes_on)
+            want_range(kv, &(struct fetch_range){.lo = key,
+                                                 .hi = arena_key_after(a, key),
+                                                 .names = true,
+                                                 .rows = 1,
+                                                 .bytes = SIZE_MAX});
+        if (kv->round.has_pages && store_is_editable(key))
+            (void)!round_warm(&kv->round, key, (struct store_part){row->at - goes_on, goes_on});
+        else if (goes_on)
+            want_row(kv, key);
+    }
 }
 
 static void want_move_install(struct kv *kv, struct arena *a, struct bytes in)

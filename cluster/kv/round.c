@@ -150,8 +150,7 @@ void round_edit(struct round *r, struct bytes key, struct body_edit *edit)
     ASSERT(r->has_pages);
     slot->exists = r->has_body = true;
     slot->edit = edit;
-    if (!bytes_eq(edit->edit.from, key))
-        r->bytes += edit->size;
+    r->bytes += edit->size; /* the most that the store may write for it */
 }
 
 void round_put_at(struct round *r, struct round_place *at, struct bytes key, struct bytes value)

@@ -261,7 +261,7 @@ static int edit_body(struct txn_run *r, struct overlay_slot *slot, const struct 
     return take(&r->work_left, MAX(slot->edit->size, before) - before) ? 0 : ERR_TOO_BIG;
 }
 
-static bool covers(const struct kv_write *w, const struct overlay_slot *slot)
+bool txn_covers(const struct kv_write *w, const struct overlay_slot *slot)
 {
     const struct value v = value_of(slot);
 
@@ -280,7 +280,7 @@ static int write_part(struct txn_run *r, const struct kv_write *w)
 
     if (err || (truncates && !slot->exists))
         return err;
-    if (r->round->has_pages && covers(w, slot)) {
+    if (r->round->has_pages && txn_covers(w, slot)) {
         replace(slot, truncates ? BYTES_NONE : w->value);
         return 0;
     }
@@ -462,7 +462,7 @@ int kv_txn_run(struct txn_run *r, struct msg_txn_reply *ret)
     *ret = (struct msg_txn_reply){.time = r->time};
     r->reply = ret;
     r->reply_left = limit - REPLY_ROOM - (size_t)r->txn->n_reads * RESULT_HEAD;
-    r->work_left = TXN_WORK_MAX;
+    r->work_left = r->is_voted ? SIZE_MAX : TXN_WORK_MAX;
     r->kept_left = TXN_KEPT_MAX;
     int outcome = run_all(r, &failed);
     if (outcome < 0)

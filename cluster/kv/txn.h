@@ -41,6 +41,9 @@ struct txn_run {
     uint64_t snapshot; /* not 0: reads at this mark, which all its shards have */
     const struct msg_txn *txn;
     bool part; /* of a transaction with writes, which may lie elsewhere */
+    /* Its vote was OK, so TXN_WORK_MAX is not checked again: PAGES, or a clone that has made a body
+     * of an inline value, may have changed how its writes count. */
+    bool is_voted;
     uint64_t time;
     /* Private. */
     struct msg_txn_reply *reply;
@@ -58,6 +61,8 @@ static inline struct store_part txn_part_read(const struct kv_read *read, const 
     return value_part(v, read->off, read->len ? read->len : VALUE_MAX);
 }
 
+/* This WRITE or TRUNCATE leaves no byte of the slot's value. */
+bool txn_covers(const struct kv_write *w, const struct overlay_slot *slot);
 /* Adds a WRITE or TRUNCATE to the edit of the slot, whose value is a body. */
 void txn_edit(struct overlay_slot *slot, const struct kv_write *w, struct arena *a);
 

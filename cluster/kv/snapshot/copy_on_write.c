@@ -88,16 +88,17 @@ static struct bytes new_name(struct cow *e, uint64_t version)
 
 static void warm(struct cow *e, struct bytes key, uint32_t off, uint32_t len)
 {
-    cow_fail(e, round_warm(e->round, key, (struct store_part){off, len}));
+    if (e->round->has_pages)
+        cow_fail(e, round_warm(e->round, key, (struct store_part){off, len}));
 }
 
-/* What the store will read for it: all of a body that is copied, else the pages that are written in
- * part. A byte beyond the end stands for what it reads besides. */
+/* What the store will read for it: what is left of a body that is copied, else the pages that are
+ * written in part. A byte beyond the end stands for what it reads besides. */
 static void warm_edit(struct cow *e, const struct body_edit *edit, bool copies)
 {
     const struct bytes from = edit->edit.from;
 
-    warm(e, from, copies ? 0 : edit->old_size, VALUE_MAX);
+    warm(e, from, copies ? 0 : edit->old_size, copies ? edit->size : 1);
     for (const struct store_patch *p = edit->edit.patches; p && !copies; p = p->next) {
         const uint32_t end = p->off + (uint32_t)p->data.n;
 
@@ -128,7 +129,9 @@ static struct value put_body(struct cow *e, unsigned shard, struct bytes data, u
         return edit_body(e, shard, body_edit_of(e->arena, data), version, name);
     if (name.n == 0)
         name = new_name(e, version);
-    set(e, layout_body_key(e->arena, shard, name), data);
+    const struct bytes key = layout_body_key(e->arena, shard, name);
+    warm(e, key, 0, 0);
+    set(e, key, data);
     return value_apart(e->arena, version, data.n, name);
 }
 
@@ -182,8 +185,7 @@ static bool release(struct cow *e, unsigned shard, const struct value *v)
         return false;
     }
     const struct bytes key = layout_body_key(e->arena, shard, value_body_name(v));
-    if (e->round->has_pages)
-        warm(e, key, 0, 0);
+    warm(e, key, 0, 0);
     set(e, key, BYTES_NONE);
     return true;
 }

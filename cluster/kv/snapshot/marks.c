@@ -127,7 +127,6 @@ int apply_bodies(struct kv *kv, const struct kv_entry *e, struct bytes in,
     return apply_status(kv, e, sink, 0);
 }
 
-/* A vote must hold at its OUTCOME, and edits count differently towards TXN_WORK_MAX. */
 int apply_pages(struct kv *kv, const struct kv_entry *e, struct bytes in,
                 const struct kv_sink *sink)
 {
@@ -135,8 +134,6 @@ int apply_pages(struct kv *kv, const struct kv_entry *e, struct bytes in,
 
     if (in.n > 0 || kv->round.has_pages)
         return apply_status(kv, e, sink, in.n > 0 ? -ERR_INVALID : 0);
-    if (kv_prepared(kv) > 0)
-        return apply_status(kv, e, sink, -ERR_BUSY);
     round_put(&kv->round, layout_pages_key(&kv->arena), bytes_of(one, sizeof(one)));
     kv->round.has_pages = kv->round.has_body = true; /* earlier entries may have left some */
     return apply_status(kv, e, sink, 0);

@@ -71,7 +71,7 @@ static bool switch_bodies_on(struct group *g)
 
 static bool switch_pages_on(struct group *g)
 {
-    if (kv_has_pages(g->kv) || kv_prepared(g->kv) > 0 || node_level(g->node) < LEVEL_7)
+    if (kv_has_pages(g->kv) || node_level(g->node) < LEVEL_7)
         return false;
     propose(g, KV_CMD_PAGES, BYTES_NONE);
     return true;
