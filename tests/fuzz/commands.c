@@ -6,6 +6,8 @@
 #include "cluster/base/proto/delegation.h"
 #include "cluster/base/buf.h"
 #include "cluster/kv/snapshot/marks.h"
+#include "cluster/kv/value.h"
+#include "cluster/store/pages/pages.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/store_mem.h"
 
@@ -66,6 +68,7 @@ void fuzz_one(struct bytes in)
     }
     /* What it has written it can read. */
     ASSERT(kv_settle(kv) == 0);
+    ASSERT(pages_audit(store->pages, NULL) == 0);
     kv_close(kv);
     kv_close(open_kv(store, gid));
     store->ops->close(store);
@@ -97,7 +100,7 @@ static void add(struct enc *e, enum kv_command cmd, struct enc *body)
 #define KEY(text) bytes_of("\0" text, sizeof("\0" text) - 1)
 
 /* Large values are kept by marks, cloned, read and swept. */
-static void seed_snapshots(void)
+static void seed_snapshots(bool has_pages)
 {
     struct enc e CLEANUP(enc_finish) = {0}, body CLEANUP(enc_finish) = {0};
 
@@ -108,6 +111,8 @@ static void seed_snapshots(void)
             LIST(kv_write, writes, {KV_WRITE, KEY("\1a1"), .arg = KIB(20)},
                  {KV_WRITE, KEY("\1a2"), .arg = 300}, {KV_PUT, KEY("\1b3")}));
         add(&e, KV_CMD_BODIES, &body);
+        if (has_pages)
+            add(&e, KV_CMD_PAGES, &body);
         ADD(KV_CMD_MARK, mark_set, .snapshot = i, .until = 9);
     }
     for (uint64_t i = 0; i <= 1; i++)
@@ -117,9 +122,32 @@ static void seed_snapshots(void)
         LIST(kv_read, reads, {KV_GET, KEY("\1a1")}, {KV_SCAN_CHANGED, KEY("\1"), KEY("\2"), 1},
              {KV_SCAN_SINCE, KEY("\1"), KEY("\2"), 1, 2}, {KV_SCAN_BODIES, KEY("\1"), KEY("\2")}));
     ADD(KV_CMD_TXN, txn, .client = 1, .seq = 5,
+        LIST(kv_read, reads, {KV_GET, KEY("\1a1"), .off = 4000, .len = 200}),
+        LIST(kv_write, writes, {KV_WRITE, KEY("\1a1"), .arg = 4095, .value = bytes_str("xy")},
+             {KV_TRUNCATE, KEY("\1b1"), .arg = 5000}, {KV_TIME64, KEY("\1b1"), .arg = 9}));
+    ADD(KV_CMD_TXN, txn, .client = 1, .seq = 6,
         LIST(kv_write, writes, {KV_DELETE_RANGE, KEY("\1"), KEY("\2"), .arg = 3}));
     ADD(KV_CMD_MARK_DROP, mark_drop, LIST(mark_id, marks, {1}));
     ADD(KV_CMD_SWEEP, sweep, .shard = 1);
+    fuzz_seed(enc_view(&e));
+}
+
+/* A body arrives in pieces, with a lost page, and is sent again. */
+static void seed_staged_bodies(void)
+{
+    struct enc e CLEANUP(enc_finish) = {0}, body CLEANUP(enc_finish) = {0};
+    const uint8_t name[1 + BODY_NAME] = {TABLE_BODY}, rest[sizeof(struct page_set) + 9] = {1};
+    const struct shard_row rows[] = {
+        {ROW_THERE, 0, bytes_of(name, sizeof(name)), bytes_str("start")},
+        {ROW_DAMAGED, 5, bytes_of(name, sizeof(name)), bytes_of(rest, sizeof(rest))},
+        {ROW_GONE, 0, bytes_of(name, sizeof(name))},
+    };
+
+    enc_u8(&e, 1);
+    add(&e, KV_CMD_PAGES, &body);
+    for (uint32_t i = 0; i < ARRAY_LEN(rows); i++)
+        ADD(KV_CMD_MOVE_STAGE, shard_stage, .shard = 1, .num = 1, .seq = i, .next = bytes_str("n"),
+            LIST(shard_row, rows, rows[i]));
     fuzz_seed(enc_view(&e));
 }
 
@@ -129,7 +157,9 @@ void fuzz_seeds(void)
     uint64_t one = GUINT64_TO_LE(1);
     struct bytes number = bytes_of(&one, sizeof(one));
 
-    seed_snapshots();
+    seed_snapshots(false);
+    seed_snapshots(true);
+    seed_staged_bodies();
     enc_u8(&e, 0);
     ADD(KV_CMD_SESSION_OPEN, session_open, .nonce = 7, .name = bytes_str("m")); /* client 1 */
     ADD(KV_CMD_TXN, txn, .client = 1, .seq = 1, .acked_below = 1,

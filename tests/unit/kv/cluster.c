@@ -12,7 +12,7 @@ static void open_group(struct kvc_group *g)
         kv_hold_rows(g->kv, g->rows);
 }
 
-struct kvc *kvc_create(unsigned n)
+struct kvc *kvc_create_on(struct store *const *stores, unsigned n)
 {
     struct kvc *c = g_new0(struct kvc, 1);
 
@@ -24,10 +24,15 @@ struct kvc *kvc_create(unsigned n)
         g->term = 1;
         g->time = 1000;
         g->log = g_array_new(false, false, sizeof(struct kv_entry));
-        g->store = ram_store_create();
+        g->store = stores ? stores[i] : ram_store_create();
         open_group(g);
     }
     return c;
+}
+
+struct kvc *kvc_create(unsigned n)
+{
+    return kvc_create_on(NULL, n);
 }
 
 void kvc_destroy(struct kvc *c)

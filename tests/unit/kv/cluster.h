@@ -40,6 +40,8 @@ struct kvc {
 };
 
 struct kvc *kvc_create(unsigned n);
+/* On these stores, which it takes over. kvc_own and kvc_check_replica need ram_stores. */
+struct kvc *kvc_create_on(struct store *const *stores, unsigned n);
 void kvc_destroy(struct kvc *c);
 /* Before anything else happens. */
 void kvc_own(struct kvc *c, unsigned group, unsigned shard);

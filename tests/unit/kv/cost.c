@@ -87,7 +87,8 @@ static struct kvt *with_damaged_values(void)
     t_shell("for f in %s/*.blob; do dd if=/dev/zero of=$f bs=64k seek=1 count=4 conv=notrunc "
             "status=none; done",
             dir);
-    T_ERR(ERR_CORRUPT, kv_read(f->kv, &(struct msg_txn){READ(get(key_of(f, 2)))}, &f->arena, &r));
+    assert_int_equal(kv_read(f->kv, &(struct msg_txn){READ(get(key_of(f, 2)))}, &f->arena, &r),
+                     STORE_DAMAGED);
     kvt_bodies(f);
     EXEC(f, WRITE(put_bytes(key_of(f, 9), bytes_of(arena_zalloc(&f->arena, VALUE), VALUE))));
     return f;

@@ -320,7 +320,7 @@ TEST(a_store_of_a_newer_format_is_refused_with_file_and_versions)
     t_write_file(t_path(dir, "FORMAT"), "raftfs store 7\n", 15);
     T_ERR(ERR_FORMAT, store_rocks_open(dir, &s, &msg));
     T_CONTAINS(msg.text, t_path(dir, "FORMAT"));
-    T_CONTAINS(msg.text, "store format 7, this version of raftfs knows 1");
+    T_CONTAINS(msg.text, "store format 7, this version of raftfs knows 2");
 }
 
 /* A stream comes from a member, which logs the code's text. */

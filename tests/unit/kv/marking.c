@@ -2,10 +2,16 @@
 #include "tests/unit/kv/marking.h"
 
 #include "cluster/kv/layout.h"
+#include "cluster/store/pages/damage.h"
 
 void kvt_bodies(struct kvt *f)
 {
     assert_int_equal(kvt_command(f, KV_CMD_BODIES, BYTES_NONE), 0);
+}
+
+void kvt_pages(struct kvt *f)
+{
+    assert_int_equal(kvt_command(f, KV_CMD_PAGES, BYTES_NONE), 0);
 }
 
 struct msg_marked kvt_mark(struct kvt *f, uint64_t snapshot)
@@ -51,6 +57,14 @@ void kvt_audit(struct kv *kv, unsigned shard)
     struct errmsg msg = {""};
 
     T_OK_MSG(kv_audit(kv, shard, &msg), &msg);
+}
+
+void pages_check_sound(struct store *s)
+{
+    struct errmsg msg = {""};
+
+    T_OK_MSG(pages_audit(s->pages, &msg), &msg);
+    assert_int_equal(pages_count_damage(s->pages).found, 0);
 }
 
 struct msg_txn_reply *kvt_read_at(struct kvt *f, uint64_t snapshot, struct msg_txn t)

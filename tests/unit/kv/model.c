@@ -2,6 +2,10 @@
 #include "tests/unit/kv/model.h"
 
 #include "cluster/base/rng.h"
+#include "cluster/store/state/page_set.h"
+
+#define SMALL_MAX 64
+#define LARGE_MAX (6 * PAGE_BYTES) /* two of them fit a stored result */
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
@@ -92,20 +96,22 @@ static void read_one(struct model *m, const struct kv_read *r, struct arena *a,
     }
 }
 
-static void resize(struct model_value *v, size_t n)
+static void resize(struct model_value *v, size_t n, struct arena *a)
 {
-    size_t old = v->exists ? v->n : 0;
+    uint8_t *p = arena_zalloc(a, n + 1);
 
-    if (n > old)
-        memset(v->p + old, 0, n - old);
+    if (v->exists)
+        memcpy(p, v->p, MIN(v->n, n));
+    v->p = p;
     v->n = n;
     v->exists = true;
 }
 
-static bool number(struct model_value *v, const struct kv_write *w, uint64_t time)
+static bool number(struct model_value *v, const struct kv_write *w, uint64_t time, struct arena *a)
 {
     if (!v->exists || w->arg + 8 > v->n)
         return false;
+    resize(v, v->n, a);
     uint64_t x = get_le64(v->p + w->arg);
     if (w->op == KV_ADD64)
         x += get_le64(w->value.p);
@@ -132,7 +138,7 @@ static uint64_t delete_range(struct model *m, const struct kv_write *w)
     return count;
 }
 
-static bool write_one(struct model *m, const struct kv_write *w, uint64_t time,
+static bool write_one(struct model *m, const struct kv_write *w, uint64_t time, struct arena *a,
                       struct msg_txn_reply *r)
 {
     struct model_value *v = w->op == KV_DELETE_RANGE ? NULL : value_of(m, w->key);
@@ -140,7 +146,7 @@ static bool write_one(struct model *m, const struct kv_write *w, uint64_t time,
     switch (w->op) {
     case KV_PUT:
         v->exists = false;
-        resize(v, w->value.n);
+        resize(v, w->value.n, a);
         memcpy(v->p, w->value.p, w->value.n);
         break;
     case KV_DELETE:
@@ -150,16 +156,16 @@ static bool write_one(struct model *m, const struct kv_write *w, uint64_t time,
         r->deleted[r->n_deleted++].value = delete_range(m, w);
         return true;
     case KV_WRITE:
-        resize(v, MAX(v->exists ? v->n : 0, w->arg + w->value.n));
+        resize(v, MAX(v->exists ? v->n : 0, w->arg + w->value.n), a);
         memcpy(v->p + w->arg, w->value.p, w->value.n);
         break;
     case KV_TRUNCATE:
         if (!v->exists)
             return true;
-        resize(v, w->arg);
+        resize(v, w->arg, a);
         break;
     default:
-        if (!number(v, w, time))
+        if (!number(v, w, time, a))
             return false;
     }
     v->version = UINT64_MAX; /* marks: given below, when all have succeeded */
@@ -206,7 +212,7 @@ static void execute(struct model *m, const struct msg_txn *t, uint64_t time, str
     r->deleted = arena_array(a, t->n_writes, sizeof(*r->deleted));
     r->versions = arena_array(a, MODEL_SHARDS, sizeof(*r->versions));
     for (unsigned i = 0; i < t->n_writes; i++) {
-        if (write_one(m, &t->writes[i], time, r))
+        if (write_one(m, &t->writes[i], time, a, r))
             continue;
         m->now = before;
         r->status = ERR_FAILED;
@@ -303,13 +309,24 @@ static struct bytes draw_key(struct rng *rng, struct arena *a)
     return key_of(a, (unsigned)rng_below(rng, MODEL_SHARDS), (unsigned)rng_below(rng, MODEL_KEYS));
 }
 
+/* Large ones are mostly at the edge of a page. */
+static size_t draw_size(struct rng *rng, size_t max)
+{
+    const size_t n = rng_below(rng, max + 1);
+
+    if (max < PAGE_BYTES || rng_below(rng, 3) == 0)
+        return n;
+    const size_t edge = (max - n) / PAGE_BYTES * PAGE_BYTES + PAGE_BYTES - 1 + rng_below(rng, 3);
+    return MIN(edge, max);
+}
+
 static struct bytes draw_value(struct rng *rng, struct arena *a, size_t max)
 {
-    size_t n = rng_below(rng, max + 1);
-    uint8_t *p = arena_alloc(a, max + 1);
+    size_t n = draw_size(rng, max);
+    uint8_t *p = arena_alloc(a, n + 8);
 
-    for (size_t i = 0; i < n; i++)
-        p[i] = (uint8_t)rng_below(rng, 3); /* few, so that BYTES holds at times */
+    for (size_t i = 0; i < n; i += 8) /* few values, so that BYTES holds at times */
+        put_le64(p + i, rng_next(rng) & UINT64_C(0x0303030303030303));
     return bytes_of(p, n);
 }
 
@@ -325,48 +342,50 @@ static void draw_range(struct rng *rng, struct arena *a, struct bytes *ret_lo, s
     *ret_hi = hi == MODEL_KEYS ? arena_copy(a, bytes_of(next, 2)) : key_of(a, shard, hi);
 }
 
-static void draw_compare(struct rng *rng, struct arena *a, struct kv_compare *c)
+static void draw_compare(struct rng *rng, struct arena *a, size_t max, struct kv_compare *c)
 {
     c->op = (uint8_t)rng_between(rng, KV_ABSENT, KV_EMPTY_RANGE);
     c->key = draw_key(rng, a);
     if (c->op == KV_VERSION) {
         c->arg = rng_below(rng, 3);
     } else if (c->op == KV_BYTES) {
-        c->arg = rng_below(rng, 3);
+        c->arg = draw_size(rng, max / 32);
         c->value = draw_value(rng, a, 1);
     } else if (c->op == KV_EMPTY_RANGE) {
         draw_range(rng, a, &c->key, &c->hi);
     }
 }
 
-static void draw_read(struct rng *rng, struct arena *a, struct kv_read *r)
+static void draw_read(struct rng *rng, struct arena *a, size_t max, struct kv_read *r)
 {
     r->op = (uint8_t)rng_between(rng, KV_GET, KV_SCAN);
     if (r->op == KV_GET) {
         r->key = draw_key(rng, a);
-        r->off = rng_below(rng, 3) * rng_below(rng, 10);
-        r->len = rng_below(rng, 10);
+        r->off = rng_below(rng, 3) ? draw_size(rng, max) : 0;
+        r->len = rng_below(rng, 4) ? draw_size(rng, max / 3) : 0;
     } else {
         draw_range(rng, a, &r->key, &r->hi);
-        r->off = rng_below(rng, 3);
+        do
+            r->off = rng_below(rng, 3);
+        while (r->off == KV_SCAN_ALL && max > SMALL_MAX); /* the reply might not fit */
         r->len = rng_below(rng, MODEL_KEYS);
     }
 }
 
-static void draw_write(struct rng *rng, struct arena *a, struct kv_write *w)
+static void draw_write(struct rng *rng, struct arena *a, size_t max, struct kv_write *w)
 {
     w->op = (uint8_t)rng_between(rng, KV_PUT, KV_TIME64);
     w->key = draw_key(rng, a);
     switch (w->op) {
     case KV_PUT:
-        w->value = draw_value(rng, a, MODEL_VALUE_MAX);
+        w->value = draw_value(rng, a, max);
         break;
     case KV_WRITE:
-        w->arg = rng_below(rng, MODEL_VALUE_MAX / 2);
-        w->value = draw_value(rng, a, MODEL_VALUE_MAX / 2);
+        w->arg = rng_below(rng, 4) ? draw_size(rng, max) : 0;
+        w->value = draw_value(rng, a, max - w->arg);
         break;
     case KV_TRUNCATE:
-        w->arg = rng_below(rng, MODEL_VALUE_MAX + 1);
+        w->arg = rng_below(rng, 16) ? draw_size(rng, max) : 0;
         break;
     case KV_DELETE_RANGE:
         draw_range(rng, a, &w->key, &w->hi);
@@ -376,27 +395,35 @@ static void draw_write(struct rng *rng, struct arena *a, struct kv_write *w)
     case KV_MAX64:
         w->value = bytes_of(arena_zalloc(a, 8), 8);
         put_le64((uint8_t *)w->value.p, rng_next(rng) >> rng_below(rng, 64));
-        w->arg = rng_below(rng, 4);
+        w->arg = draw_size(rng, max / 16);
         break;
     }
 }
 
-void model_draw(struct rng *rng, struct arena *a, bool writes, struct msg_txn *ret)
+void model_draw(struct rng *rng, struct arena *a, enum model_writes writes, struct msg_txn *ret)
 {
+    const size_t max = writes == MODEL_LARGE ? LARGE_MAX : SMALL_MAX;
+
     *ret = (struct msg_txn){
         .n_compares = (uint32_t)(rng_below(rng, 2) * rng_below(rng, 3)),
         .n_reads = (uint32_t)rng_below(rng, 3),
-        .n_writes = writes ? (uint32_t)rng_between(rng, 1, 8) : 0,
+        .n_writes = writes == MODEL_READS_ONLY ? 0 : (uint32_t)rng_between(rng, 1, 8),
     };
     ret->compares = arena_array(a, ret->n_compares, sizeof(*ret->compares));
     ret->reads = arena_array(a, ret->n_reads, sizeof(*ret->reads));
     ret->writes = arena_array(a, ret->n_writes, sizeof(*ret->writes));
     for (unsigned i = 0; i < ret->n_compares; i++)
-        draw_compare(rng, a, &ret->compares[i]);
+        draw_compare(rng, a, max, &ret->compares[i]);
     for (unsigned i = 0; i < ret->n_reads; i++)
-        draw_read(rng, a, &ret->reads[i]);
+        draw_read(rng, a, max, &ret->reads[i]);
     for (unsigned i = 0; i < ret->n_writes; i++)
-        draw_write(rng, a, &ret->writes[i]);
+        draw_write(rng, a, max, &ret->writes[i]);
+    for (unsigned i = 1; writes == MODEL_LARGE && i < ret->n_writes; i++) {
+        struct kv_write *w = &ret->writes[i]; /* several patches of one body */
+
+        if (w->op != KV_DELETE_RANGE && w[-1].op != KV_DELETE_RANGE && rng_below(rng, 2))
+            w->key = w[-1].key;
+    }
 }
 
 void model_all_keys(struct arena *a, struct msg_txn *ret)

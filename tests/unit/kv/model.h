@@ -4,8 +4,8 @@
  * keys, copied before each transaction and put back if it fails. What it answers, cluster/kv must
  * answer byte for byte.
  *
- * Universe: MODEL_KEYS keys in each of MODEL_SHARDS shards, named "a" "b" ...; values of at most
- * MODEL_VALUE_MAX bytes. Replies live in the arena given.
+ * Universe: MODEL_KEYS keys in each of MODEL_SHARDS shards, named "a" "b" ... Values and replies
+ * live in the arena given.
  */
 #pragma once
 
@@ -15,13 +15,12 @@
 #define MODEL_KEYS      6
 #define MODEL_CLIENTS   4
 #define MODEL_WINDOW    4 /* requests a client has under way */
-#define MODEL_VALUE_MAX 64
 
 struct model_value {
     bool exists;
     uint64_t version;
     size_t n;
-    uint8_t p[MODEL_VALUE_MAX];
+    uint8_t *p; /* each write makes a new one */
 };
 
 struct model {
@@ -44,6 +43,7 @@ bool model_agrees(const struct model *m, const struct msg_txn_reply *got);
 
 /* A random transaction over the universe, with its bytes in the arena; no client or numbers. */
 struct rng;
-void model_draw(struct rng *rng, struct arena *a, bool writes, struct msg_txn *ret);
+enum model_writes { MODEL_READS_ONLY, MODEL_SMALL, MODEL_LARGE /* of up to six pages */ };
+void model_draw(struct rng *rng, struct arena *a, enum model_writes writes, struct msg_txn *ret);
 /* GETs of all keys. */
 void model_all_keys(struct arena *a, struct msg_txn *ret);

@@ -112,6 +112,39 @@ static void batch_free(void *p)
     g_array_free(batch, true);
 }
 
+static bool has_key(struct ram_store *s, struct bytes key)
+{
+    unsigned i = lower_bound(s, key);
+
+    return i < s->pairs->len && bytes_eq(at(s, i)->key, key);
+}
+
+/* The value that an edit makes, which must keep the contract of store.h. */
+static struct bytes edited(struct ram_store *s, const struct store_write *w)
+{
+    const struct store_edit *edit = w->edit;
+    struct bytes old = BYTES_NONE;
+
+    ASSERT(store_is_editable(w->key) && !(edit->is_new && has_key(s, w->key)));
+    ASSERT(edit->from.n == 0 || has_key(s, edit->from));
+    if (edit->from.n > 0)
+        old = at(s, lower_bound(s, edit->from))->value;
+    uint8_t *p = g_memdup2(old.p, old.n);
+    uint32_t size = (uint32_t)old.n;
+    for (const struct store_patch *patch = edit->patches; patch; patch = patch->next) {
+        const uint32_t before = size;
+
+        ASSERT(patch->op != PATCH_LOSE);
+        size = store_patch_size(patch, before);
+        p = g_realloc(p, size + 1);
+        memset(p + MIN(before, size), 0, size - MIN(before, size));
+        if (patch->data.n > 0)
+            memcpy(p + patch->off, patch->data.p, patch->data.n);
+    }
+    ASSERT(size > 0 && size <= VALUE_MAX);
+    return bytes_of(p, size);
+}
+
 static int ram_write(struct store *base, const struct store_write *w, size_t n)
 {
     struct ram_store *s = ram(base);
@@ -122,10 +155,13 @@ static int ram_write(struct store *base, const struct store_write *w, size_t n)
         return -ERR_IO;
     }
     for (size_t i = 0; i < n; i++) {
-        write_one(s, &w[i]);
-        struct store_write copy = {w[i].op, own(w[i].key), own(w[i].value)};
+        const bool edits = w[i].op == STORE_EDIT;
+        const struct store_write copy = {edits ? STORE_PUT : w[i].op, own(w[i].key),
+                                         edits ? edited(s, &w[i]) : own(w[i].value)};
         g_array_append_val(batch, copy);
     }
+    for (unsigned i = 0; i < batch->len; i++)
+        write_one(s, &g_array_index(batch, struct store_write, i));
     if (s->batches)
         g_ptr_array_add(s->batches, batch);
     else

@@ -2,7 +2,8 @@
 /*
  * ram_store.h - a store for tests of the state machine that remembers its batches, so that a test
  * can ask for the state after each prefix of them, and that fails on demand. Its views are names
- * only: they show the newest state (store_mem.c has real ones).
+ * only: they show the newest state (store_mem.c has real ones). It has no pages: an edit makes a
+ * whole new value.
  */
 #pragma once
 

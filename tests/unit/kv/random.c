@@ -4,12 +4,13 @@
  * in other portions; bytes that mean nothing.
  */
 #include "tests/unit/kv/claim.h"
-#include "tests/unit/kv/fixture.h"
+#include "tests/unit/kv/marking.h"
 #include "tests/unit/kv/model.h"
 #include "cluster/kv/layout.h"
 #include "tests/lib/store_mem.h"
 
 #define MODEL_RUNS   20
+#define LARGE_RUNS   4
 #define MODEL_STEPS  400
 #define SCRIPT_STEPS 800
 #define FUZZ_STEPS   20000
@@ -17,6 +18,7 @@
 /* A client as it should be: numbers its requests, repeats some, releases what it has heard of. */
 struct client {
     uint64_t id, next, acked_below;
+    enum model_writes writes;
     struct msg_txn window[MODEL_WINDOW]; /* drawn; sent once or more */
     bool heard[MODEL_WINDOW];
     struct msg_txn released; /* the last one; a duplicate of it may still be on the wire */
@@ -24,7 +26,7 @@ struct client {
 
 static void client_draw(struct client *c, struct rng *rng, struct arena *a, unsigned i)
 {
-    model_draw(rng, a, true, &c->window[i]);
+    model_draw(rng, a, c->writes, &c->window[i]);
     c->window[i].client = c->id;
     c->window[i].seq = c->next++;
     c->heard[i] = false;
@@ -40,9 +42,10 @@ static struct buf *client_release(const struct client *c, struct rng *rng)
     return kv_command(KV_CMD_SESSION_RELEASE, enc_view(&e));
 }
 
-static void client_init(struct client *c, uint64_t id, struct rng *rng, struct arena *a)
+static void client_init(struct client *c, uint64_t id, enum model_writes writes, struct rng *rng,
+                        struct arena *a)
 {
-    *c = (struct client){.id = id, .next = 1, .acked_below = 1};
+    *c = (struct client){.id = id, .next = 1, .acked_below = 1, .writes = writes};
     for (unsigned i = 0; i < MODEL_WINDOW; i++)
         client_draw(c, rng, a, i);
 }
@@ -93,25 +96,41 @@ static unsigned rows_drawn(struct rng *rng)
     return of[rng_below(rng, ARRAY_LEN(of))];
 }
 
-static void model_run(struct rng *rng)
+static void check_all_keys(struct kvt *f, const struct model *m)
 {
-    struct kvt *f = kvt_on(ram_store_create());
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct msg_txn_reply reply;
+    struct msg_txn all;
+
+    model_all_keys(&a, &all);
+    T_OK(kv_read(f->kv, &all, &a, &reply));
+    assert_true(model_agrees(m, &reply));
+}
+
+/* Closes the store. */
+static void model_run(struct rng *rng, struct store *store, enum model_writes writes)
+{
+    const uint64_t bodies_at = rng_below(rng, MODEL_STEPS / 4);
+    const uint64_t pages_at = rng_below(rng, MODEL_STEPS / 2);
+    struct kvt *f = kvt_on(store);
     struct client clients[MODEL_CLIENTS];
     struct model m;
 
-    ram_store_forget(f->store);
     kvt_hold_rows(f, rows_drawn(rng));
     model_init(&m);
     for (unsigned i = 0; i < MODEL_CLIENTS; i++)
-        client_init(&clients[i], kvt_session(f, "c"), rng, &f->arena);
+        client_init(&clients[i], kvt_session(f, "c"), writes, rng, &f->arena);
     for (unsigned step = 0; step < MODEL_STEPS; step++) {
         struct client *c = &clients[rng_below(rng, MODEL_CLIENTS)];
-        struct msg_txn t = client_pick(c, rng, &f->arena), all;
+        struct msg_txn t = client_pick(c, rng, &f->arena);
+        if (step == bodies_at)
+            kvt_bodies(f);
+        if (step == pages_at)
+            kvt_pages(f);
         kvt_txn(f, &t);
         struct bytes want = model_txn(&m, &t, f->time, &f->arena);
         assert_true(same_reply(f->reply_body, want));
-        model_all_keys(&f->arena, &all);
-        assert_true(model_agrees(&m, kvt_read(f, all)));
+        check_all_keys(f, &m);
         if (rng_below(rng, 50) == 0)
             kvt_reopen(f);
         if (rng_below(rng, 10) == 0) {
@@ -120,6 +139,10 @@ static void model_run(struct rng *rng)
             model_release(&m, c->id, c->acked_below);
         }
     }
+    for (unsigned shard = 0; shard < MODEL_SHARDS; shard++)
+        kvt_audit(f->kv, shard);
+    if (store->pages)
+        pages_check_sound(store);
     model_finish(&m);
     kvt_destroy(f);
 }
@@ -127,8 +150,23 @@ static void model_run(struct rng *rng)
 TEST(random_transactions_do_what_the_model_does)
 {
     struct rng rng = t_rng();
-    for (unsigned i = 0; i < MODEL_RUNS; i++)
-        model_run(&rng);
+    for (unsigned i = 0; i < MODEL_RUNS; i++) {
+        struct store *store = ram_store_create();
+        ram_store_forget(store);
+        model_run(&rng, store, MODEL_SMALL);
+    }
+}
+
+TEST(values_of_several_pages_do_what_the_model_does)
+{
+    struct rng rng = t_rng();
+    for (unsigned i = 0; i < LARGE_RUNS; i++) {
+        struct store_mem_disk *disk = store_mem_disk_create();
+        struct store *store;
+        T_OK(store_mem_open(disk, "group", &store));
+        model_run(&rng, store, MODEL_LARGE);
+        store_mem_disk_destroy(disk);
+    }
 }
 
 /* --- determinism ------------------------------------------------------------------------------ */
@@ -265,7 +303,7 @@ static void script_step(struct script *s, struct rng *rng, struct client *c)
         enc_session_close(&e, &m);
         script_add(s, KV_CMD_SESSION_CLOSE, &e);
         if (rng_below(rng, 2))
-            client_init(c, script_open(s), rng, &s->arena);
+            client_init(c, script_open(s), c->writes, rng, &s->arena);
         return;
     }
     if (rng_below(rng, 60) == 0) {
@@ -276,6 +314,10 @@ static void script_step(struct script *s, struct rng *rng, struct client *c)
     }
     if (rng_below(rng, 40) == 0) {
         script_add(s, KV_CMD_CHECK, &e);
+        return;
+    }
+    if (rng_below(rng, 40) == 0) {
+        script_add(s, rng_below(rng, 4) ? KV_CMD_BODIES : KV_CMD_PAGES, &e);
         return;
     }
     if (rng_below(rng, 20) == 0) {
@@ -293,7 +335,7 @@ static void script_init(struct script *s, struct rng *rng)
 
     *s = (struct script){.data = g_ptr_array_new_with_free_func((GDestroyNotify)buf_unref)};
     for (unsigned i = 0; i < MODEL_CLIENTS; i++)
-        client_init(&clients[i], script_open(s), rng, &s->arena);
+        client_init(&clients[i], script_open(s), i ? MODEL_SMALL : MODEL_LARGE, rng, &s->arena);
     for (size_t i = 0; i < ARRAY_LEN(s->holders); i++)
         s->holders[i] = script_open(s);
     while (s->data->len < SCRIPT_STEPS)
@@ -431,6 +473,7 @@ TEST(a_store_that_crashes_again_and_again_ends_with_the_same_bytes)
         }
     }
     assert_true(same_content(whole, store));
+    pages_check_sound(store);
     store->ops->close(store);
     store_mem_disk_destroy(disk);
     whole->ops->close(whole);
@@ -496,7 +539,7 @@ static bool is_well_formed(struct bytes entry)
     unsigned command = entry.p[0];
     g_autoptr(GString) printed = g_string_new(NULL);
 
-    if (command == KV_CMD_CHECK || command == KV_CMD_BODIES)
+    if (command == KV_CMD_CHECK || command == KV_CMD_BODIES || command == KV_CMD_PAGES)
         return entry.n == 1;
     if (command == KV_CMD_SCRUB || command == KV_CMD_SCRUB_REPAIR)
         return true; /* the node decodes these */
@@ -539,7 +582,7 @@ TEST(damaged_transactions_are_answered)
     ram_store_forget(f->store);
     for (unsigned i = 0; i < FUZZ_STEPS; i++) {
         struct msg_txn t;
-        model_draw(&rng, &f->arena, rng_below(&rng, 8) != 0, &t);
+        model_draw(&rng, &f->arena, rng_below(&rng, 8) ? MODEL_SMALL : MODEL_READS_ONLY, &t);
         t.client = f->client;
         t.seq = t.acked_below = i;
         enc_reset(&e);
@@ -557,6 +600,7 @@ TEST(damaged_transactions_are_answered)
 }
 
 T_MAIN(T(random_transactions_do_what_the_model_does),
+       T(values_of_several_pages_do_what_the_model_does),
        T(the_same_entries_make_the_same_bytes_and_answers_however_they_are_portioned),
        T(a_replica_that_crashed_anywhere_replays_to_the_same_bytes),
        T(a_store_that_crashes_again_and_again_ends_with_the_same_bytes),

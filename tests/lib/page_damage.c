@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/lib/page_damage.h"
+
+#include "cluster/base/rng.h"
+#include "cluster/store/pages/impl.h"
+#include "tests/lib/files_mem.h"
+
+static uint64_t size_of_file(struct store_files *fs, const char *dir, const char *path)
+{
+    g_autoptr(GArray) files = NULL;
+    guint at;
+    ASSERT(fs->list(fs, dir, &files) == 0);
+    return file_list_find(files, strrchr(path, '/') + 1, &at) ? file_list_at(files, at)->size : 0;
+}
+
+bool page_damage_plant(struct store_mem_disk *d, const char *dir, struct store *s,
+                       struct page_damage damage)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct store_files *fs = store_mem_disk_files(d);
+    struct page_map m;
+    if (read_map(&(struct reading){.pages = s->pages, .arena = &a}, damage.key, &m) < 0 ||
+        damage.off >= m.size)
+        return false;
+    const struct page_place place = m.pages[damage.off / PAGE_BYTES].place;
+    const uint64_t at = (uint64_t)place.page * PAGE_BYTES + damage.off % PAGE_BYTES;
+    g_autofree char *path = file_path(dir, place.file);
+    if (at >= size_of_file(fs, dir, path))
+        return false;
+    if (damage.is_unreadable)
+        files_mem_set_readable(fs, path, at, false);
+    else
+        files_mem_flip(fs, path, at);
+    return true;
+}
+
+bool page_damage_draw(struct store *s, struct rng *rng, struct arena *a, struct page_damage *ret)
+{
+    struct store_iter *it = store_names_open(s, BYTES_NONE, BYTES_NONE);
+    struct bytes key, value;
+    uint64_t seen = 0;
+    while (s->ops->iter_next(it, &key, &value))
+        if (store_is_editable(key) && !value.p && rng_below(rng, ++seen) == 0)
+            *ret = (struct page_damage){arena_copy(a, key), (uint32_t)rng_below(rng, value.n),
+                                        rng_below(rng, 2) == 0};
+    (void)s->ops->iter_close(it);
+    return seen > 0;
+}
