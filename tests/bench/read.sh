@@ -15,7 +15,7 @@
 mib=${1:-512}
 rounds=${2:-3}
 
-stored() { find "$T/cluster/n$1" -name '*.blob' -o -name '*.sst'; }
+stored() { find "$T/cluster/n$1" -name '*.pages' -o -name '*.sst'; }
 forget() { # what the page cache has of the nodes' files
     sync -f "$T"
     find "$T/cluster" -type f -exec dd if={} iflag=nocache count=0 status=none \;

@@ -27,7 +27,7 @@ writer=$!
 nodes="$nodes $writer"
 
 mkdir links copy
-wait_for 20 cp -lf "$store"/*.sst "$store"/*.blob links || fail "cannot link the files of $store"
+wait_for 20 cp -lf "$store"/*.sst "$store"/*.pages links || fail "cannot link the files of $store"
 copied=$(du -sb links | cut -f 1)
 began=$(now)
 tlscopy cluster/n1.crt cluster/n1.key links copy || fail "tlscopy"

@@ -3,9 +3,9 @@
  * slow_disk.so - with LD_PRELOAD, puts a node's state stores on a slow disk that has no page cache.
  * Files in the directory $SLOW_DISK control it:
  *
- *   slow    while it exists, each read of a table or blob file takes 10 ms, any number at a time,
+ *   slow    while it exists, each read of a table or page file takes 10 ms, any number at a time,
  *           and one that must not wait fails
- *   stuck   the same for blob files, but reads wait until it is removed
+ *   stuck   the same for page files, but reads wait until it is removed
  *   hung-PID  syncs of that process wait until it is removed; those on its loop are only slow, so
  *           that the node goes on answering
  *   reads   each read that waits appends a line: its process, and "loop" or "thread"
@@ -51,12 +51,12 @@ static bool has_suffix(int fd, const char *suffix)
 
 static bool is_stuck(int fd)
 {
-    return is_set("stuck") && has_suffix(fd, ".blob");
+    return is_set("stuck") && has_suffix(fd, ".pages");
 }
 
 static bool waits(int fd)
 {
-    return is_stuck(fd) || (is_set("slow") && (has_suffix(fd, ".blob") || has_suffix(fd, ".sst")));
+    return is_stuck(fd) || (is_set("slow") && (has_suffix(fd, ".pages") || has_suffix(fd, ".sst")));
 }
 
 static void note_read(void)

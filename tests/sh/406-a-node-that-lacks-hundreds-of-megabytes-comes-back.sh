@@ -40,7 +40,7 @@ writer_pid=$!
 say "it comes back, and dies in the middle of what n$from sends"
 node_start "$away"
 # Group 0 is so small that its transfer may be complete by the kill, with nothing to resume.
-has_a_file() { ls "cluster/n$away"/groups/[1-3]/partial/*.blob; }
+has_a_file() { ls "cluster/n$away"/groups/[1-3]/partial/*.pages; }
 wait_for 90 has_a_file || fail "no whole file comes in"
 node_kill "$away"
 node_start "$away"

@@ -10,7 +10,7 @@ transfer_cluster 5 8
 node_kill 5
 put_mib 96
 
-arrived() { find cluster/n5/groups/0/partial -name '1-*.blob' -printf '%s\n' | awk '{ n += $1 } END { print n + 0 }'; }
+arrived() { find cluster/n5/groups/0/partial -name '1-*.pages' -printf '%s\n' | awk '{ n += $1 } END { print n + 0 }'; }
 has_arrived() { [ "$(arrived)" -gt $(($1 * 1048576)) ]; }
 plans() { grep -c 'snapshot-plan gid=0 from=1 ' n5.log; }
 goes_on() { # BYTES PLANS: n1 begins again, and leaves out so much

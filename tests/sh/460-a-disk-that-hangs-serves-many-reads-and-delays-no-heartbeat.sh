@@ -12,7 +12,7 @@ cluster_start 3
 cluster_mount a || fail "mount"
 
 term() { ctl status --json | jq -er '.groups[0].term'; }
-has_blobs() { find "$T/cluster/n$1" -name '*.blob' | grep -q .; }
+has_pages() { find "$T/cluster/n$1/groups" -name '*.pages' -size +2M | grep -q .; }
 waiting() { [ "$(grep -c "^$(node_pid "$1") " disk/reads)" -ge "$2" ]; } # NODE READS
 is_after() { [ "$(date +%s)" -gt "$1" ]; }
 patch() { printf patch | dd of="$1" bs=5 seek=100 conv=notrunc,fsync status=none; }
@@ -21,8 +21,8 @@ mkdir local
 for i in $(seq 18); do
     head -c 64K /dev/urandom >"local/$i" && cp "local/$i" "a/$i" || fail "write"
 done
-say "more is written, until these files are in the stores' blob files"
-flushed() { head -c 8M /dev/urandom >>a/filler && has_blobs 1 && has_blobs 2 && has_blobs 3; }
+say "more is written, until these files are in the stores' page files"
+flushed() { head -c 8M /dev/urandom >>a/filler && has_pages 1 && has_pages 2 && has_pages 3; }
 wait_for 30 flushed || fail "no flush"
 head -c 24M /dev/urandom >>a/filler || fail "write"
 cluster_mount b || fail "mount"
