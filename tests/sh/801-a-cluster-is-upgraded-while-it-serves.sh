@@ -167,6 +167,22 @@ if [ $its_level -ge 6 ]; then
 fi
 ctl check >/dev/null || fail "replicas differ"
 
+say "what $release stored is repaired on two nodes, and is part of a state transfer and a shard move"
+has_blobs() { find "cluster/n$1/groups" -name '*.blob' -size +200k | grep . >blobs; }
+for i in 1 2; do
+    wait_for 60 has_blobs $i || fail "n$i has no blob file"
+    while read -r f; do printf XXXX | dd of="$f" bs=1 seek=$((i * 90000)) conv=notrunc 2>/dev/null; done <blobs
+done
+ctl check >check.txt || fail "the damaged replicas differ: $(cat check.txt)"
+node_end 3
+rm -r cluster/n3/groups/1 || fail "n3 has no store of group 1"
+node_start_and_meet 3
+await_level cluster
+ctl shard move 3 2 >/dev/null && ctl shard move 3 1 >/dev/null || fail "shard move"
+cluster_mount fresh && same "$(cksum <fresh/large)" "$sum" "the large file" && diff -r before fresh/old/.snap/upgraded &&
+    unmount fresh || fail "the old files"
+ctl check >check.txt || fail "replicas differ: $(cat check.txt)"
+
 if [ $its_level -ge 5 ]; then
     ctl backup --snapshot upgraded --json backups | jq -e .since >/dev/null || fail "build on the backup of $release"
     say "an older guest still mounts"
