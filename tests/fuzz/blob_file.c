@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include "tests/fuzz/fuzz.h"
 
-static int add_key(void *sum, struct bytes key)
+static int add_key(void *sum, struct bytes key, uint64_t offset)
 {
     *(size_t *)sum += key.n;
     g_free(g_memdup2(key.p, key.n));

@@ -3,7 +3,8 @@
  * Version 1 of the format, little endian:
  *
  *   header   u32 magic, u32 version, 22 bytes more
- *   records  u64 key length, u64 value length, 16 bytes more, key, value
+ *   records  u64 key length, u64 value length, 8 bytes more, u32 checksum of these three,
+ *            u32 checksum of the next two, key, value
  *   footer   32 bytes
  */
 #include "cluster/store/state/blob_file.h"
@@ -17,6 +18,7 @@
 #define HEADER_BYTES 30
 #define RECORD_BYTES 32
 #define FOOTER_BYTES 32
+#define CRCS_AT      24      /* in a record */
 #define KEY_BYTES    KIB(16) /* more than any key of a store */
 #define KEY_USUAL    224     /* read together with the lengths */
 
@@ -75,9 +77,32 @@ int blob_file_keys(int fd, blob_key_fn *each, void *arg)
         struct bytes key;
         if (prefetched < offset + PREFETCH_BYTES / 2)
             prefetched = prefetch(fd, prefetched, MIN(offset + PREFETCH_BYTES, end));
+        const uint64_t begin = offset;
         err = read_record(fd, &offset, end, p, &key);
         if (err == 0)
-            err = each(arg, key);
+            err = each(arg, key, begin);
     }
     return err;
+}
+
+/* As RocksDB stores a CRC32C. */
+static uint32_t masked(uint32_t crc)
+{
+    return (crc >> 15 | crc << 17) + 0xa282ead8u;
+}
+
+bool blob_file_is_sound_at(int fd, uint64_t offset)
+{
+    uint8_t head[RECORD_BYTES], p[KIB(64)];
+    uint32_t crc = 0;
+    if (read_at(fd, head, sizeof(head), offset) < 0 ||
+        masked(crc32c(0, head, CRCS_AT)) != get_le32(head + CRCS_AT))
+        return false;
+    for (uint64_t done = 0, n, size = get_le64(head) + get_le64(head + 8); done < size; done += n) {
+        n = MIN(size - done, sizeof(p));
+        if (read_at(fd, p, n, offset + RECORD_BYTES + done) < 0)
+            return false;
+        crc = crc32c(crc, p, n);
+    }
+    return masked(crc) == get_le32(head + CRCS_AT + 4);
 }

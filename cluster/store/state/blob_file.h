@@ -10,9 +10,11 @@
 #include "cluster/base/bytes.h"
 #include "cluster/base/err.h"
 
-/* key is borrowed. A negative result ends the listing. */
-typedef int blob_key_fn(void *arg, struct bytes key);
+/* key is borrowed. offset: of its record. A negative result ends the listing. */
+typedef int blob_key_fn(void *arg, struct bytes key, uint64_t offset);
 
 /* Calls `each` for every record of the open file, whether its value is live or not. Returns 0, the
  * error of `each`, -ERR_IO, or -ERR_FORMAT if the file is damaged or has an unknown version. */
 NODISCARD int blob_file_keys(int fd, blob_key_fn *each, void *arg);
+/* Can that record be read, and does it match its checksums? */
+bool blob_file_is_sound_at(int fd, uint64_t offset);

@@ -71,6 +71,7 @@ static void resume_postponed(struct pass *p)
 struct scan {
     struct move *move;
     uint64_t file, snapshot;
+    int fd;
     /* Of the key at hand: */
     uint64_t replaced; /* sequence number of the last version seen, if it is in a table; else 0 */
     bool refers, live;
@@ -89,7 +90,7 @@ static void look_at_version(void *arg, uint64_t sequence, uint64_t blob_file)
         s->replaced = sequence;
 }
 
-static int look_at_key(void *arg, struct bytes name)
+static int look_at_key(void *arg, struct bytes name, uint64_t offset)
 {
     struct scan *s = arg;
     struct move *m = s->move;
@@ -103,6 +104,9 @@ static int look_at_key(void *arg, struct bytes name)
         return 0;
     if (s->replaced > s->snapshot)
         return -ERR_BUSY; /* a snapshot may need the old value, so the file would stay */
+    /* It would fail the compaction, and with it the store. The file waits for the value's repair. */
+    if (s->live && !blob_file_is_sound_at(s->fd, offset))
+        return -ERR_CORRUPT;
     const struct key k = {arena_copy(&m->memory, name), s->live};
     g_array_append_val(m->keys, k);
     m->key_bytes += sizeof(k) + name.n;
@@ -129,10 +133,10 @@ static void add_victim(struct move *m, const struct rocks_blob_file *f)
     struct scan scan = {.move = m, .file = f->number, .snapshot = rocks_oldest_snapshot(p->db)};
     const guint keys_before = m->keys->len;
     g_autofree char *path = path_of(p, f);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    int err = fd < 0 ? -ERR_IO : blob_file_keys(fd, look_at_key, &scan);
-    if (fd >= 0)
-        close(fd);
+    scan.fd = open(path, O_RDONLY | O_CLOEXEC);
+    int err = scan.fd < 0 ? -ERR_IO : blob_file_keys(scan.fd, look_at_key, &scan);
+    if (scan.fd >= 0)
+        close(scan.fd);
     if (err < 0) {
         g_array_set_size(m->keys, keys_before);
         postpone(p, f->number);

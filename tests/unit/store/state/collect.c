@@ -324,7 +324,7 @@ static const char *first_blob_file(const char *dir)
 }
 
 /* Each second key is deleted, so key 1 is the first that is copied. */
-TEST(a_damaged_value_is_reported_and_not_copied_under_a_new_checksum)
+TEST(a_damaged_value_is_not_copied_and_does_not_fail_the_store)
 {
     const char *dir;
     struct store *s = half_deleted(&dir, 1);
@@ -336,9 +336,12 @@ TEST(a_damaged_value_is_reported_and_not_copied_under_a_new_checksum)
     fputs("damage", f);
     fclose(f);
     collect_urgently(s, GIB(1));
-    T_ERR(ERR_CORRUPT, s->ops->get(s, NULL, bytes_str("00000001"), &a, &value));
-    const struct store_write w = {STORE_DELETE, bytes_str("any"), BYTES_NONE};
-    T_ERR(ERR_CORRUPT, s->ops->write(s, &w, 1));
+    assert_int_equal(s->ops->get(s, NULL, bytes_str("00000001"), &a, &value), STORE_DAMAGED);
+    const struct store_write w = {STORE_DELETE, bytes_str("00000001"), BYTES_NONE};
+    T_OK(s->ops->write(s, &w, 1));
+    T_OK(flush(s));
+    const char *damaged = first_blob_file(dir);
+    T_EVENTUALLY((collect_urgently(s, GIB(1)), !g_file_test(damaged, G_FILE_TEST_EXISTS)));
     s->ops->close(s);
 }
 
@@ -384,5 +387,4 @@ T_MAIN(T(keys_deleted_before_a_restart_give_their_space_back),
        T(files_that_a_checkpoint_shares_are_not_copied_until_it_is_removed),
        T(a_file_that_a_view_needs_is_not_copied_until_it_is_closed),
        T(a_value_that_is_overwritten_only_in_memory_does_not_keep_its_file),
-       T(a_damaged_value_is_reported_and_not_copied_under_a_new_checksum),
-       T(closing_waits_for_no_copy))
+       T(a_damaged_value_is_not_copied_and_does_not_fail_the_store), T(closing_waits_for_no_copy))
