@@ -294,12 +294,12 @@ static void forget_history(struct mem *m)
     g_queue_clear_full(&m->unflushed, drop_root);
 }
 
-static bool mem_first_key(struct store *s, struct bytes lo, struct arena *a, struct bytes *ret_key,
-                          size_t *ret_size)
+static bool mem_first_key(struct store *s, struct store_view *view, struct bytes lo,
+                          struct arena *a, struct bytes *ret_key, size_t *ret_size)
 {
     struct tree_iter it;
     struct bytes key, value;
-    tree_iter_init(&it, mem_of(s)->root, lo);
+    tree_iter_init(&it, root_of(s, view), lo);
     const bool found = tree_iter_next(&it, &key, &value);
     if (found) {
         *ret_key = arena_copy(a, key);
@@ -432,7 +432,8 @@ struct mem_maker {
     struct job_thread *jobs; /* without a thread */
 };
 
-/* Stream: count u64, then key and value as bytes fields, in order, then the CRC32C of it all. */
+/* Stream: its size u64; count u64, then key and value as bytes fields, in order; name and contents of
+ * each page file, likewise; the CRC32C of it all. */
 struct store_image {
     struct store_mem_disk *disk;
     char *dir;
@@ -525,6 +526,23 @@ static void image_close(struct store_image *i)
     g_free(i);
 }
 
+static int encode_page_files(struct store_files *fs, const char *dir, struct enc *e)
+{
+    g_autoptr(GArray) files = NULL;
+    int err = fs->list(fs, dir, &files);
+    for (guint i = 0; err == 0 && i < files->len; i++) {
+        const struct listed_file *f = file_list_at(files, i);
+        if (!g_str_has_suffix(f->name, PAGE_FILE_SUFFIX))
+            continue;
+        g_autofree char *path = g_build_filename(dir, f->name, NULL);
+        g_autofree uint8_t *contents = g_malloc0(f->size);
+        err = fs->read(fs, path, contents, f->size, 0);
+        enc_bytes(e, bytes_str(f->name));
+        enc_bytes(e, bytes_of(contents, f->size));
+    }
+    return err == -ERR_NOT_FOUND ? 0 : err;
+}
+
 static struct store_image *image_open(struct store_maker *m, const char *dir)
 {
     struct image *from = g_hash_table_lookup(disk_of(m)->images, dir);
@@ -541,6 +559,10 @@ static struct store_image *image_open(struct store_maker *m, const char *dir)
         enc_bytes(&i->stream, value);
     }
     tree_iter_finish(&it);
+    if (encode_page_files(i->disk->files, dir, &i->stream) < 0) {
+        image_close(i);
+        return NULL;
+    }
     put_le64(i->stream.p, i->stream.n + 4);
     enc_u32(&i->stream, crc32c(0, i->stream.p, i->stream.n));
     return i;
@@ -594,8 +616,25 @@ static int image_write(struct store_image *i, const void *p, size_t n)
     return 0;
 }
 
-static int decode_image(struct bytes in, struct tree **ret)
+static void decode_page_files(struct store_files *fs, const char *dir, struct dec *d)
 {
+    ASSERT(fs->make_dir(fs, dir) == 0);
+    while (dec_ok(d) && d->n > 0) {
+        const struct bytes name = dec_bytes(d), contents = dec_bytes(d);
+        if (!dec_ok(d))
+            return;
+        g_autofree char *path = g_strdup_printf("%s/%.*s", dir, (int)name.n, (const char *)name.p);
+        struct store_file *f;
+        ASSERT(fs->create(fs, path, &f) == 0);
+        ASSERT(fs->append(f, contents) == 0 && fs->sync(f) == 0);
+        fs->close(f);
+    }
+    ASSERT(fs->sync_dir(fs, dir) == 0);
+}
+
+static int decode_image(const struct store_image *i, struct tree **ret)
+{
+    const struct bytes in = enc_view(&i->partial->stream);
     if (in.n < 20)
         return -ERR_CORRUPT;
     struct dec d = dec_of(bytes_of(in.p, in.n - 4));
@@ -609,6 +648,7 @@ static int decode_image(struct bytes in, struct tree **ret)
         if (dec_ok(&d))
             root = tree_put(root, key, value);
     }
+    decode_page_files(i->disk->files, i->dir, &d);
     if (!dec_done(&d)) {
         tree_unref(root);
         return -ERR_CORRUPT;
@@ -620,8 +660,7 @@ static int decode_image(struct bytes in, struct tree **ret)
 static int image_finish(struct store_image *i)
 {
     struct tree *root = NULL;
-    int err = i->disk->room == STORE_MEM_ROOM ? decode_image(enc_view(&i->partial->stream), &root)
-                                              : -ERR_NO_SPACE;
+    int err = i->disk->room == STORE_MEM_ROOM ? decode_image(i, &root) : -ERR_NO_SPACE;
     if (err == 0)
         disk_set(i->disk, i->dir, root);
     g_hash_table_remove(i->disk->partials, i->dir);

@@ -47,10 +47,9 @@ static int audit_place(struct audit *a, struct bytes key, struct page_place at)
     return 0;
 }
 
-static int audit_row(void *arg, struct bytes key, struct bytes row)
+static int audit_row(struct audit *a, struct bytes key, struct bytes row)
 {
     CLEANUP(arena_finish) struct arena arena = {0};
-    struct audit *a = arg;
     struct page_map m;
     if (!is_map_key(key))
         return 0;
@@ -65,6 +64,30 @@ static int audit_row(void *arg, struct bytes key, struct bytes row)
     if (memcmp(v ? &v->pages : &none, &bad, sizeof(bad)) != 0)
         return errmsg_set(a->msg, -ERR_CORRUPT, "a map and the list of damaged values differ");
     return 0;
+}
+
+/* Passes over damaged plain values. */
+static int audit_rows(struct audit *a)
+{
+    CLEANUP(arena_finish) struct arena arena = {0};
+    struct store *t = a->pages->tables;
+    struct bytes from = BYTES_NONE, key, row;
+    for (;;) {
+        struct store_iter *it = t->ops->iter_open(t, NULL, from, BYTES_NONE);
+        int err = 0;
+        while (err == 0 && t->ops->iter_next(it, &key, &row)) {
+            arena_reset(&arena);
+            from = arena_key_after(&arena, key);
+            err = audit_row(a, key, row);
+        }
+        const int broken = t->ops->iter_close(it);
+        if (err < 0 || broken == 0)
+            return err;
+        if (!t->ops->first_key(t, NULL, from, &arena, &key, &row.n) || is_map_key(key) ||
+            row.n < STORE_LARGE)
+            return errmsg_set(a->msg, broken, "read the maps: %s", err_text(broken));
+        from = arena_key_after(&arena, key);
+    }
 }
 
 static int audit_counts(const struct audit *a)
@@ -87,7 +110,7 @@ int pages_audit(struct pages *p, struct errmsg *msg)
     g_autoptr(GHashTable) files = g_hash_table_new_full(NULL, NULL, NULL, audited_file_destroy);
     struct audit a = {.pages = p, .files = files, .msg = msg};
     pthread_mutex_lock(&p->write_lock);
-    int err = own_rows(p, BYTES_NONE, audit_row, &a);
+    int err = audit_rows(&a);
     if (err == 0)
         err = audit_counts(&a);
     pthread_mutex_unlock(&p->write_lock);

@@ -36,6 +36,7 @@ void batch_init(struct batch *b, struct pages *p)
         .reading = {.pages = p, .arena = &p->batch_arena},
         .rows = g_array_new(FALSE, FALSE, sizeof(struct store_write)),
         .last_draft = &b->drafts,
+        .last_damage = &b->damage,
     };
 }
 
@@ -107,8 +108,9 @@ void batch_set_damage(struct batch *b, struct bytes key, const struct page_set *
     if (!bad && !damage_find(b->pages, key))
         return;
     struct damage_change *c = arena_alloc(a, sizeof(*c));
-    *c = (struct damage_change){.next = b->damage, .key = key};
-    b->damage = c;
+    *c = (struct damage_change){.key = key};
+    *b->last_damage = c;
+    b->last_damage = &c->next;
     if (bad) {
         c->bad = memcpy(arena_alloc(a, sizeof(*bad)), bad, sizeof(*bad));
         put_row(b, own_key(a, ROW_DAMAGE, key), bytes_of(c->bad, sizeof(*bad)));
@@ -193,8 +195,6 @@ static void place_pages(struct pages *p, struct page_map *m)
 static int put_draft(struct batch *b, struct draft *d)
 {
     struct arena *a = b->reading.arena;
-    if (d->map.size > 0)
-        b->pages->has_maps = true;
     place_pages(b->pages, &d->map);
     const struct page_set bad = page_map_bad(&d->map);
     if (d->has_plain && !(page_map_needs_base(&d->map) && bytes_eq(d->map.base, d->key)))
@@ -203,6 +203,8 @@ static int put_draft(struct batch *b, struct draft *d)
         put_row(b, map_key(a, d->key), page_map_encode(&d->map, a));
     else if (d->old.size > 0)
         delete_row(b, map_key(a, d->key));
+    if (d->has_new_damage) /* a new serial, so that no older copy counts as vouched for */
+        batch_set_damage(b, d->key, NULL);
     batch_set_damage(b, d->key, page_set_count(&bad) > 0 ? &bad : NULL);
     int err = count_pages(b, d, &d->old);
     return err < 0 ? err : count_pages(b, d, &d->map);
@@ -235,7 +237,7 @@ static void update_memory(struct batch *b)
 int batch_write(struct batch *b)
 {
     struct pages *p = b->pages;
-    int err = pages_error(p);
+    int err = p->config.read_only ? -ERR_IO : pages_error(p);
     for (struct draft *d = b->drafts; d && err == 0; d = d->next)
         err = put_draft(b, d);
     for (const struct file_change *c = b->files; c && err == 0; c = c->next)

@@ -7,8 +7,9 @@
 
 #define STEP_PAGES 256u /* are read without a lock, and then moved in one batch */
 #define STEP_KEYS  64u
-/* A value in more runs than this is moved as a whole, so that reading it takes few seeks. */
-#define RUNS_MAX 8
+/* A value in more runs than this is moved as a whole, so that reading it takes few seeks; but only
+ * if most of it has to move anyway. Else small overwrites would cost more than twice as much. */
+#define RUNS_MAX 4
 /* Files below one part in so many of the usual size are joined once there are so many of them. */
 #define SMALL_PART 16
 #define SMALL_MANY 16
@@ -17,6 +18,11 @@
 /* What the rows of a moved page take on the disk, at most; and a flush besides its rows. */
 #define ROW_PART          8
 #define FLUSH_EXTRA_BYTES KIB(256)
+#define SHARED_MANY       8
+#define HURRY_NINTHS                                                                               \
+    2 /* with more garbage it makes no pauses: the files take 1.29 times the data */
+#define SURVEY_FILES 1024 /* are looked at under the lock at a time */
+#define REMOVALS_MAX 64   /* in a pass */
 
 /* --- the values in a file --------------------------------------------------------------------- */
 
@@ -48,12 +54,12 @@ int file_keys(struct pages *p, uint64_t id, GArray **ret)
     return 0;
 }
 
-static bool has_pages_in(const struct page_map *m, uint64_t file)
+static unsigned pages_in(const struct page_map *m, uint64_t file)
 {
+    unsigned n = 0;
     for (unsigned i = 0; i < pages_for(m->size); i++)
-        if (m->pages[i].place.file == file)
-            return true;
-    return false;
+        n += m->pages[i].place.file == file;
+    return n;
 }
 
 /* --- removing empty files --------------------------------------------------------------------- */
@@ -61,27 +67,8 @@ static bool has_pages_in(const struct page_map *m, uint64_t file)
 /* With `lock`. A crash must not bring back a map that needs it. */
 static bool may_remove(const struct pages *p, const struct page_file *f)
 {
-    return f->counts.live == 0 && !f->is_open && f->last_batch <= p->durable_batch &&
+    return f->counts.live == 0 && !f->is_open && !f->is_kept && f->last_batch <= p->durable_batch &&
            !file_is_pinned(p, f);
-}
-
-static struct page_file *next_to_remove(struct pages *p)
-{
-    struct page_file *found = NULL;
-    pthread_mutex_lock(&p->lock);
-    for (GList *l = p->empty.head, *next; l && !found; l = next) {
-        struct page_file *f = l->data;
-        next = l->next;
-        if (may_remove(p, f)) {
-            found = f;
-            f->is_linked = false;
-        } else if (f->counts.live > 0) {
-            f->is_queued = false;
-            g_queue_delete_link(&p->empty, l);
-        }
-    }
-    pthread_mutex_unlock(&p->lock);
-    return found;
 }
 
 /* A wrong count would destroy data here, so the maps have the last word. */
@@ -95,14 +82,15 @@ static int check_unused(struct pages *p, uint64_t file)
     for (guint i = 0; err == 0 && i < keys->len; i++) {
         arena_reset(&a);
         err = read_map(&r, file_key_at(keys, i), &m);
-        if (err == 0 && has_pages_in(&m, file))
+        if (err == 0 && pages_in(&m, file) > 0)
             return -ERR_CORRUPT;
         err = err == -ERR_NOT_FOUND ? 0 : err;
     }
     return err;
 }
 
-static int forget_file(struct pages *p, struct page_file *f)
+/* If the store takes no more batches, the rows stay: they do no harm. */
+static void forget_file(struct pages *p, struct page_file *f)
 {
     CLEANUP(batch_finish) struct batch b;
     struct store_write w = {.op = STORE_DELETE};
@@ -113,39 +101,23 @@ static int forget_file(struct pages *p, struct page_file *f)
     }
     w.key = file_row_key(b.reading.arena, ROW_FILE, f->id);
     batch_add_row(&b, w);
-    int err = batch_write(&b);
-    if (err == 0)
-        file_forget(p, f);
-    return err;
+    (void)!batch_write(&b);
+    file_forget(p, f);
 }
 
-static int remove_file(struct pages *p, struct page_file *f)
+static void remove_file(struct pages *p, struct page_file *f)
 {
     g_autofree char *path = file_path(p->config.dir, f->id);
-    const uint64_t bytes = (uint64_t)f->size * PAGE_BYTES;
     int err = check_unused(p, f->id);
+    file_close_reader(p, f);
     if (err == 0)
         err = p->config.files->remove(p->config.files, path);
-    if (err == 0 || err == -ERR_NOT_FOUND)
-        err = forget_file(p, f);
-    p->store.usage.freed += err == 0 ? bytes : 0;
-    return err;
-}
-
-static bool remove_empty_files(struct pages *p)
-{
-    bool removed = false;
-    struct page_file *f;
-    while (!collector_is_stopped(p->collector) && (f = next_to_remove(p)) != NULL) {
-        if (remove_file(p, f) == 0) {
-            removed = true;
-            continue;
-        }
-        pthread_mutex_lock(&p->lock); /* it stays until the store is opened again */
-        g_queue_remove(&p->empty, f);
-        pthread_mutex_unlock(&p->lock);
+    if (err < 0 && err != -ERR_NOT_FOUND) {
+        f->is_kept = true;
+        return;
     }
-    return removed;
+    p->store.usage.freed += (uint64_t)f->size * PAGE_BYTES;
+    forget_file(p, f);
 }
 
 /* --- moving pages ----------------------------------------------------------------------------- */
@@ -176,7 +148,7 @@ static void read_run(struct step *s, struct moving *v, unsigned first, unsigned 
     for (unsigned i = 0; i < n; i++)
         if (!page_set_has(&bad, first + i))
             v->map.pages[first + i].contents = to + (size_t)i * PAGE_BYTES;
-    s->n_pages += n;
+    s->n_pages += n - page_set_count(&bad);
 }
 
 static int read_for_step(struct step *s, struct bytes key, bool joins_runs)
@@ -185,9 +157,11 @@ static int read_for_step(struct step *s, struct bytes key, bool joins_runs)
     struct moving *v = &s->values[s->n_values];
     v->key = key;
     int err = read_map(&r, key, &v->map);
-    if (err < 0 || !has_pages_in(&v->map, s->victim))
+    const unsigned n_inside = err < 0 ? 0 : pages_in(&v->map, s->victim);
+    if (n_inside == 0)
         return err == -ERR_NOT_FOUND ? 0 : err;
-    const bool moves_all = joins_runs && page_map_count_runs(&v->map) > RUNS_MAX;
+    const bool moves_all = joins_runs && 2 * n_inside > pages_for(v->map.size) &&
+                           page_map_count_runs(&v->map) > RUNS_MAX;
     for (unsigned i = 0, end = pages_for(v->map.size), n; i < end; i += n) {
         n = page_map_run(&v->map, i, end);
         if (moves_all || v->map.pages[i].place.file == s->victim)
@@ -220,7 +194,7 @@ static int write_step(struct step *s)
     batch_init(&b, s->pages);
     for (unsigned i = 0; err == 0 && i < s->n_values; i++)
         err = move_value(&b, &s->values[i]);
-    return err < 0 || s->n_values == 0 ? err : batch_write(&b);
+    return err < 0 || s->n_pages == 0 ? err : batch_write(&b);
 }
 
 static void empty_file(struct pages *p, const struct page_file *victim, bool hurry)
@@ -238,6 +212,7 @@ static void empty_file(struct pages *p, const struct page_file *victim, bool hur
         if (err == 0 && appender_is_behind(p))
             err = appender_sync(p);
         arena_finish(&s.arena);
+        p->pass.owes_flush |= s.n_pages > 0;
         collector_take_room((uint64_t)s.n_pages * PAGE_BYTES);
         p->store.usage.copied += (uint64_t)s.n_pages * PAGE_BYTES;
         collector_end_step(p->collector, hurry);
@@ -250,8 +225,10 @@ static void empty_file(struct pages *p, const struct page_file *victim, bool hur
 struct survey {
     uint64_t all, garbage; /* in files with live pages */
     uint64_t unflushed;    /* in files that a flush would let go */
-    unsigned n_small;
     bool has_new_damage;
+    uint32_t small_below;
+    unsigned n_small, n_removable;
+    struct page_file *removable[REMOVALS_MAX];
     struct page_file *most_garbage, *smallest; /* of those that may be emptied; or NULL */
 };
 
@@ -281,11 +258,17 @@ static void survey_file(const struct pages *p, struct page_file *f, struct surve
     const struct page_file *best = s->most_garbage;
     if (f->counts.live == 0 && !f->is_open) {
         s->unflushed += f->last_batch > p->durable_batch ? f->size : 0;
+        if (s->n_removable < REMOVALS_MAX && may_remove(p, f)) {
+            f->is_linked = false;
+            s->removable[s->n_removable++] = f;
+        }
         return;
     }
+    if (p->n_collects < f->shared_until)
+        return;
     s->all += f->size;
     s->garbage += garbage_of(f);
-    const bool is_small = !f->is_open && f->size < files_pages_each(p) / SMALL_PART;
+    const bool is_small = !f->is_open && f->size < s->small_below;
     const bool has_more =
         !best || (uint64_t)garbage_of(f) * best->size > (uint64_t)garbage_of(best) * f->size;
     if ((!has_more && !is_small) || !may_empty(p, f, collector_is_urgent(p->collector)))
@@ -297,21 +280,27 @@ static void survey_file(const struct pages *p, struct page_file *f, struct surve
         s->smallest = f;
 }
 
-/* With `lock`. */
+/* Every read and batch needs the lock, and a large store has more than 100,000 files. */
 static struct survey survey_files(struct pages *p)
 {
-    struct survey s = {0};
-    GHashTableIter it;
-    gpointer f;
+    struct survey s = {.small_below = files_pages_each(p) / SMALL_PART};
+    unsigned n = 0;
+    pthread_mutex_lock(&p->lock);
     if (p->pass.seen_collect != p->n_collects) {
         p->pass.is_calm = p->pass.seen_batch == p->batch;
         p->pass.seen_collect = p->n_collects;
         p->pass.seen_batch = p->batch;
         s.has_new_damage = p->has_unflushed_damage;
     }
-    g_hash_table_iter_init(&it, p->files);
-    while (g_hash_table_iter_next(&it, NULL, &f))
-        survey_file(p, f, &s);
+    for (const GList *l = p->in_order.head; l; l = l->next) {
+        survey_file(p, l->data, &s);
+        if (++n % SURVEY_FILES > 0)
+            continue;
+        pthread_mutex_unlock(&p->lock);
+        g_thread_yield();
+        pthread_mutex_lock(&p->lock);
+    }
+    pthread_mutex_unlock(&p->lock);
     return s;
 }
 
@@ -320,7 +309,7 @@ static struct page_file *choose_victim(struct pages *p, const struct survey *s, 
 {
     const struct page_file *f = s->most_garbage;
     const unsigned part = p->pass.is_collecting ? COLLECT_END_PART : COLLECT_BEGIN_PART;
-    const uint64_t least = MIN(COLLECT_GARBAGE_MIN / PAGE_BYTES, files_pages_each(p) / SMALL_PART);
+    const uint64_t least = MIN(COLLECT_GARBAGE_MIN / PAGE_BYTES, s->small_below);
     p->pass.is_collecting = s->garbage >= least && (is_urgent || s->garbage > s->all / part);
     p->pass.is_joining = !is_urgent && s->n_small >= (p->pass.is_joining ? 1 : SMALL_MANY);
     if (p->pass.is_collecting && f &&
@@ -337,6 +326,30 @@ static uint64_t room_for_flush(const struct pages *p)
     return p->appender.unwritten * PAGE_BYTES + p->unflushed_bytes + FLUSH_EXTRA_BYTES;
 }
 
+/* Does it have another link, as in a checkpoint or the log? */
+static bool check_shared(struct pages *p, struct page_file *f)
+{
+    g_autofree char *path = file_path(p->config.dir, f->id);
+    if (!p->config.files->has_other_links(p->config.files, path))
+        return false;
+    pthread_mutex_lock(&p->lock);
+    f->shared_until = p->n_collects + LONG_VIEW_COLLECTS;
+    pthread_mutex_unlock(&p->lock);
+    return true;
+}
+
+/* A checkpoint links them all, and finding that out victim by victim would take a survey each. */
+static void check_all_shared(struct pages *p)
+{
+    pthread_mutex_lock(&p->lock);
+    for (const GList *l = p->in_order.head; l && !collector_is_stopped(p->collector); l = l->next) {
+        pthread_mutex_unlock(&p->lock);
+        check_shared(p, l->data);
+        pthread_mutex_lock(&p->lock);
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
 static void note_stuck(struct pages *p, struct page_file *f)
 {
     pthread_mutex_lock(&p->lock);
@@ -347,15 +360,19 @@ static void note_stuck(struct pages *p, struct page_file *f)
 
 static void collect_file(struct pages *p, struct page_file *f, bool hurry)
 {
-    g_autofree char *path = file_path(p->config.dir, f->id);
+    if (check_shared(p, f)) {
+        if (++p->pass.n_shared % SHARED_MANY == 0)
+            check_all_shared(p);
+        return;
+    }
+    p->pass.n_shared = 0;
     pthread_mutex_lock(&p->write_lock);
-    if (appender_is_at(p, f))
+    if (appender_is_at(p, f)) {
         appender_close_file(p);
-    pthread_mutex_unlock(&p->write_lock);
-    if (!p->config.files->has_other_links(p->config.files, path)) {
-        empty_file(p, f, hurry);
         p->pass.owes_flush = true;
     }
+    pthread_mutex_unlock(&p->write_lock);
+    empty_file(p, f, hurry);
     note_stuck(p, f);
 }
 
@@ -375,12 +392,14 @@ static bool flush_is_due(const struct pages *p, const struct survey *s, bool has
 bool collect_pass(void *pages)
 {
     struct pages *p = pages;
-    const bool removed = remove_empty_files(p);
-    if (pages_error(p) < 0 || collector_is_stopped(p->collector))
-        return false;
+    const struct survey s = survey_files(p);
+    for (unsigned i = 0; i < s.n_removable && !collector_is_stopped(p->collector); i++)
+        remove_file(p, s.removable[i]);
+    const bool removes_more = s.n_removable == REMOVALS_MAX;
+    if (removes_more || pages_error(p) < 0 || collector_is_stopped(p->collector))
+        return removes_more;
 
     pthread_mutex_lock(&p->lock);
-    const struct survey s = survey_files(p);
     struct page_file *victim = choose_victim(p, &s, collector_is_urgent(p->collector));
     const uint64_t live = victim ? (uint64_t)victim->counts.live * PAGE_BYTES : 0;
     const uint64_t flush = room_for_flush(p), needed = flush + live + live / ROW_PART;
@@ -395,6 +414,6 @@ bool collect_pass(void *pages)
         return pages_flush_now(p) == 0;
     }
     if (victim)
-        collect_file(p, victim, s.garbage > s.all / COLLECT_HURRY_PART);
-    return removed || victim;
+        collect_file(p, victim, s.garbage * 9 > s.all * HURRY_NINTHS);
+    return victim != NULL;
 }

@@ -7,6 +7,9 @@ struct listed {
     uint8_t key[];
 };
 
+/* Of the process: a copy may arrive after its store was opened again or replaced. */
+static _Atomic uint64_t last_serial;
+
 static int by_key(const void *a, const void *b, void *unused)
 {
     return bytes_cmp(*(const struct bytes *)a, *(const struct bytes *)b);
@@ -57,7 +60,7 @@ void damage_set(struct pages *p, struct bytes key, const struct page_set *bad)
         v = add(p, key);
     v->pages = *bad;
     if (n_new > 0)
-        v->serial = ++p->last_serial;
+        v->serial = ++last_serial;
     p->damage.found += n_new;
 }
 
@@ -169,15 +172,15 @@ int damage_report_pages(struct pages *p, struct bytes key, const struct page_map
     return has_changed ? write_report(&b, key) : damage_status(p, key);
 }
 
-int damage_report_plain(struct pages *p, struct bytes key, int err)
+int damage_report_plain(struct pages *p, struct bytes key)
 {
     CLEANUP(batch_finish) struct batch b;
     size_t size;
     batch_init(&b, p);
     if (damage_find(p, key))
         return damage_status(p, key);
-    if (!plain_is_large(p, key, &size))
-        return err;
+    if (!plain_is_large(&b.reading, key, &size))
+        return 0;
     batch_set_damage(&b, key, &(struct page_set){0});
     return write_report(&b, key);
 }

@@ -70,6 +70,7 @@ static void apply_patch(const struct reading *r, struct page_map *m,
     if (patch->op == PATCH_LOSE) {
         ASSERT(patch->off < size);
         m->pages[patch->off / PAGE_BYTES] = (struct page){.is_bad = true};
+        m->base = BYTES_NONE; /* which has other contents for this page */
         return;
     }
     m->size = store_patch_size(patch, size);
@@ -105,7 +106,9 @@ static int start_from_plain(struct batch *b, const struct store_edit *edit, stru
     const struct reading *r = &b->reading;
     struct bytes value = BYTES_NONE;
     int err = damage_find(b->pages, edit->from) ? -ERR_CORRUPT : read_row(r, edit->from, &value);
-    const bool is_bad = is_read_error(err) && plain_is_large(b->pages, edit->from, &value.n);
+    if (is_read_error(err) && !damage_find(b->pages, edit->from))
+        err = read_row(r, edit->from, &value);
+    const bool is_bad = is_read_error(err) && plain_is_large(r, edit->from, &value.n);
     if ((err < 0 && !is_bad) || value.n > VALUE_MAX)
         return err == 0 || err == -ERR_NOT_FOUND ? -ERR_CORRUPT : err;
     *ret = map_with_room(r->arena, &(struct page_map){0}, value.n, edit->patches);
@@ -159,8 +162,11 @@ int batch_add_edit(struct batch *b, struct bytes key, const struct store_edit *e
         d->map = map_with_room(r->arena, &from, from.size, edit->patches);
     if (err < 0)
         return err;
-    for (const struct store_patch *patch = edit->patches; patch; patch = patch->next)
+    d->has_new_damage = is_copy;
+    for (const struct store_patch *patch = edit->patches; patch; patch = patch->next) {
         apply_patch(r, &d->map, patch);
+        d->has_new_damage |= patch->op == PATCH_LOSE;
+    }
     ASSERT(d->map.size > 0);
     if (is_copy)
         copy_pages(r, &d->map);

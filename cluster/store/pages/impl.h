@@ -10,7 +10,8 @@
  *   STORE_KEYS_END 'd' key of a value       its struct page_set (damage.h)
  *   STORE_KEYS_END 'f' file be64            le32 live, le32 length, le32 n_lists (struct page_file)
  *
- * A key has a map or a plain row. It has both only while the plain row is the map's base.
+ * A key has a map or a plain row. It has both only while the plain row is the map's base. Once the
+ * store has maps, an editable key gets no new large plain row, so a base never changes.
  *
  * Locks are taken in this order:
  *
@@ -50,7 +51,7 @@ struct page_file {
     /* It is an offered file itself, so it may take more of that file's pages. One that was there at the
      * opening may be a shorter copy, which a transfer has brought. False once it is being removed. */
     bool is_linked;
-    bool is_queued;            /* in pages.empty */
+    GList link;                /* in pages.in_order */
     struct store_file *reader; /* NULL: it has no descriptor */
     unsigned n_reading;
     GList reader_link; /* in pages.readers */
@@ -59,6 +60,9 @@ struct page_file {
     /* The collector's: it could not be emptied, and waits for another count or this n_collects. */
     uint32_t stuck_live;
     uint64_t stuck_until;
+    uint64_t
+        shared_until; /* it had another link, so copying it frees nothing before this n_collects */
+    bool is_kept;     /* it could not be removed, and stays until the store is opened again */
 };
 
 /* Keeps page files from being removed. A view needs those that had live pages when it was opened.
@@ -104,14 +108,13 @@ struct pages {
     /* lock: */
     uint64_t durable_batch;
     uint64_t all_pages, live_pages; /* sums over the files */
-    GQueue empty;                   /* files without live pages, and maybe others */
+    GQueue in_order;                /* the files, for a walk during which others may be added */
     GQueue pins;
     GQueue readers;            /* files with a descriptor, the one used last at the tail */
     uint64_t n_collects, room; /* calls of store_ops.collect; what the last one offered */
     GTree *damaged;            /* (both, but for is_lost) struct damaged_value by key */
     _Atomic size_t n_damaged;
     struct damage_counts damage; /* but for `damaged` */
-    uint64_t last_serial;
     bool has_unflushed_damage; /* the list has changed, which no entry of the log brings back */
 
     struct appender appender;
@@ -136,6 +139,7 @@ struct pages {
         bool owes_flush;                /* it has emptied a file since its last flush */
         uint64_t seen_collect, seen_batch;
         bool is_calm; /* no map has changed for a second */
+        unsigned n_shared; /* victims in a row that had another link */
     } pass;
 };
 
@@ -149,7 +153,7 @@ static inline struct pages *pages_of(struct store *s)
 struct bytes own_key(struct arena *a, char kind, struct bytes rest);
 struct bytes file_row_key(struct arena *a, char kind, uint64_t id);
 struct bytes list_row_key(struct arena *a, uint64_t id, uint32_t n);
-/* Calls `each` with the rows whose keys begin with `prefix`, until it gives an error. */
+/* Calls `each` with the store's own rows whose keys begin with `prefix`, until it gives an error. */
 typedef int own_row_fn(void *arg, struct bytes rest, struct bytes value);
 NODISCARD int own_rows(struct pages *p, struct bytes prefix, own_row_fn *each, void *arg);
 
@@ -167,7 +171,9 @@ void file_set_counts(struct pages *p, struct page_file *f, struct file_counts co
 /* With `lock`: */
 void file_grow(struct pages *p, struct page_file *f, uint32_t size);
 bool file_is_pinned(const struct pages *p, const struct page_file *f);
-/* With write_lock. Frees it; nothing may refer to it. */
+/* Of a file that nobody reads any more. Without a lock. */
+void file_close_reader(struct pages *p, struct page_file *f);
+/* With write_lock, after that. Frees it; nothing may refer to it. */
 void file_forget(struct pages *p, struct page_file *f);
 
 void pin_take(struct pages *p, struct pin *pin, bool is_view); /* a view's: with write_lock */
@@ -210,6 +216,7 @@ struct reading {
     struct store_view *view; /* NULL: the newest state */
     bool no_wait;
     struct arena *arena;
+    struct store_view *snapshot; /* without `view`: of the table store, for reads that must agree */
 };
 
 struct bytes map_key(struct arena *a, struct bytes key);
@@ -233,8 +240,15 @@ NODISCARD int read_value(const struct reading *r, struct bytes key, struct store
                          struct bytes *ret);
 #define WHOLE_VALUE ((struct store_part){0, UINT32_MAX})
 
-/* With write_lock: is the newest plain row of this key large, and how large? It is not read. */
-bool plain_is_large(struct pages *p, struct bytes key, size_t *ret_size);
+/* Is the plain row of this key large, and how large? It is not read. With write_lock, a view or a
+ * snapshot. */
+bool plain_is_large(const struct reading *r, struct bytes key, size_t *ret_size);
+
+/* Of the size of a plain value. */
+static inline bool may_be_base(size_t size)
+{
+    return size >= STORE_LARGE && size <= VALUE_MAX;
+}
 
 static inline bool is_read_error(int err)
 {
@@ -257,6 +271,7 @@ struct draft {
     struct bytes key;
     struct page_map old, map; /* before and after; size 0: it has no map */
     bool has_plain;           /* maybe; that row goes, unless it is the base of `map` */
+    bool has_new_damage;      /* its bad pages may stand for other contents than those of `old` */
 };
 
 /* Has write_lock from its init to its finish. */
@@ -266,7 +281,7 @@ struct batch {
     GArray *rows;           /* struct store_write */
     struct draft *drafts, **last_draft;
     struct file_change *files;
-    struct damage_change *damage;
+    struct damage_change *damage, **last_damage;
 };
 
 void batch_init(struct batch *b, struct pages *p);
@@ -305,11 +320,12 @@ void damage_set(struct pages *p, struct bytes key, const struct page_set *bad);
 /* STORE_DAMAGED or STORE_LOST, as the list says; 0: it is not on the list. */
 int damage_status(struct pages *p, struct bytes key);
 /* A read has found these pages of map `seen` bad. Marks those that the newest map still has.
- * Returns what the reader shall: STORE_DAMAGED, STORE_LOST, or an error of the table store. */
+ * Returns what the reader shall: STORE_DAMAGED, STORE_LOST, or an error of the table store.
+ * 0: the value was repaired or replaced meanwhile. */
 int damage_report_pages(struct pages *p, struct bytes key, const struct page_map *seen,
                         const struct page_set *bad);
-/* The same for a plain row that gave `err` twice. That is the result unless the row is large. */
-int damage_report_plain(struct pages *p, struct bytes key, int err);
+/* The same for a large plain row. */
+int damage_report_plain(struct pages *p, struct bytes key);
 
 /* --- collect.c -------------------------------------------------------------------------------- */
 

@@ -51,16 +51,17 @@ static bool has_no_row_before(const struct store_iter *it, struct bytes hi)
     return ops->iter_close(rows) == 0 && !has_row;
 }
 
-/* The table store's iterator fails at a damaged large value without naming it. This finds its key
- * in the newest state, and makes sure that a view has no other row before it. */
+/* The table store's iterator fails at a damaged large value without naming it. This finds its key,
+ * and makes sure that the failure was not that of a table before it. */
 static bool find_damaged_row(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value)
 {
-    struct pages *p = it->reading.pages;
+    struct store *t = it->reading.pages->tables;
+    struct store_view *snapshot = it->reading.view ? NULL : t->ops->view_open(t);
     struct bytes key;
     size_t size;
-    pthread_mutex_lock(&p->write_lock);
-    bool found = p->tables->ops->first_key(p->tables, enc_view(&it->from), &it->arena, &key, &size);
-    pthread_mutex_unlock(&p->write_lock);
+    const bool found = t->ops->first_key(t, snapshot ? snapshot : it->reading.view->tables,
+                                         enc_view(&it->from), &it->arena, &key, &size);
+    t->ops->view_close(t, snapshot);
     if (!found || size < STORE_LARGE || bytes_cmp(key, enc_view(&it->hi)) >= 0 ||
         !has_no_row_before(it, key))
         return false;
@@ -73,11 +74,16 @@ static bool find_damaged_row(struct store_iter *it, struct bytes *ret_key, struc
 static bool next_row(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value)
 {
     const struct store_ops *ops = it->reading.pages->tables->ops;
-    if (!it->rows)
-        it->rows = open_rows(it, enc_view(&it->hi));
-    if (!ops->iter_next(it->rows, ret_key, ret_value)) {
+    /* Twice: the value at which it failed may have been replaced since it was opened. */
+    for (bool is_last_try = false;; is_last_try = true) {
+        if (!it->rows)
+            it->rows = open_rows(it, enc_view(&it->hi));
+        if (ops->iter_next(it->rows, ret_key, ret_value))
+            break;
         int err = ops->iter_close(TAKE(it->rows));
-        if (!is_read_error(err) || !find_damaged_row(it, ret_key, ret_value)) {
+        if (is_read_error(err) && find_damaged_row(it, ret_key, ret_value))
+            break;
+        if (!is_read_error(err) || is_last_try) {
             it->err = err;
             it->has_ended = true;
             return false;

@@ -37,10 +37,16 @@ struct bytes list_row_key(struct arena *a, uint64_t id, uint32_t n)
 int own_rows(struct pages *p, struct bytes prefix, own_row_fn *each, void *arg)
 {
     const struct store_ops *ops = p->tables->ops;
-    struct store_iter *it = ops->iter_open(p->tables, NULL, prefix, BYTES_NONE);
+    CLEANUP(enc_finish)
+    struct enc hi = {0}; /* or it would walk over the deleted rows that follow */
+    enc_raw(&hi, prefix.p, prefix.n);
+    while (hi.p[hi.n - 1] == UINT8_MAX)
+        hi.n--;
+    hi.p[hi.n - 1]++;
+    struct store_iter *it = ops->iter_open(p->tables, NULL, prefix, enc_view(&hi));
     struct bytes key, value;
     int err = 0;
-    while (err == 0 && ops->iter_next(it, &key, &value) && bytes_has_prefix(key, prefix))
+    while (err == 0 && ops->iter_next(it, &key, &value))
         err = each(arg, bytes_of(key.p + prefix.n, key.n - prefix.n), value);
     int broken = ops->iter_close(it);
     return err ? err : broken;
@@ -87,19 +93,12 @@ struct page_file *file_find(const struct pages *p, uint64_t id)
     return g_hash_table_lookup(p->files, &id);
 }
 
-static void queue_if_empty(struct pages *p, struct page_file *f)
-{
-    if (f->counts.live > 0 || f->is_queued)
-        return;
-    f->is_queued = true;
-    g_queue_push_tail(&p->empty, f);
-}
-
 struct page_file *file_add(struct pages *p, uint64_t id)
 {
     struct page_file *f = g_new0(struct page_file, 1);
     f->id = id;
-    f->reader_link.data = f;
+    f->link.data = f->reader_link.data = f;
+    g_queue_push_tail_link(&p->in_order, &f->link);
     ASSERT(g_hash_table_insert(p->files, &f->id, f));
     if (!(id & FOREIGN_FILE_BIT))
         p->next_id = MAX(p->next_id, id + 1);
@@ -111,7 +110,6 @@ void file_set_counts(struct pages *p, struct page_file *f, struct file_counts co
     p->live_pages = p->live_pages - f->counts.live + counts.live;
     f->counts = counts;
     f->last_batch = p->batch;
-    queue_if_empty(p, f);
     publish_usage(p);
 }
 
@@ -129,14 +127,23 @@ static void file_destroy(struct pages *p, struct page_file *f)
     g_free(f);
 }
 
+void file_close_reader(struct pages *p, struct page_file *f)
+{
+    pthread_mutex_lock(&p->lock);
+    struct store_file *reader = f->n_reading == 0 ? TAKE(f->reader) : NULL;
+    if (reader)
+        g_queue_unlink(&p->readers, &f->reader_link);
+    pthread_mutex_unlock(&p->lock);
+    if (reader)
+        p->config.files->close(reader);
+}
+
 void file_forget(struct pages *p, struct page_file *f)
 {
     pthread_mutex_lock(&p->lock);
-    ASSERT(f->counts.live == 0 && !f->is_open && f->n_reading == 0);
+    ASSERT(f->counts.live == 0 && !f->is_open && f->n_reading == 0 && !f->reader);
     g_hash_table_remove(p->files, &f->id);
-    g_queue_remove(&p->empty, f);
-    if (f->reader)
-        g_queue_unlink(&p->readers, &f->reader_link);
+    g_queue_unlink(&p->in_order, &f->link);
     p->all_pages -= f->size;
     publish_usage(p);
     pthread_mutex_unlock(&p->lock);
@@ -166,7 +173,6 @@ static void note_file(struct pages *p, const struct listed_file *listed)
     if (!f)
         f = file_add(p, id);
     file_grow(p, f, (uint32_t)MIN(listed->size / PAGE_BYTES, UINT32_MAX));
-    queue_if_empty(p, f);
 }
 
 int files_load(struct pages *p, struct errmsg *msg)
@@ -204,7 +210,6 @@ void files_finish(struct pages *p)
     while (g_hash_table_iter_next(&it, NULL, &f))
         file_destroy(p, f);
     g_hash_table_destroy(p->files);
-    g_queue_clear(&p->empty);
 }
 
 /* --- pins ------------------------------------------------------------------------------------- */

@@ -9,11 +9,29 @@ struct bytes map_key(struct arena *a, struct bytes key)
     return arena_key_after(a, key);
 }
 
+static struct store_view *tables_view(const struct reading *r)
+{
+    return r->view ? r->view->tables : r->snapshot;
+}
+
+/* The same reading, of a state that no longer changes. */
+static struct reading reading_freeze(const struct reading *r)
+{
+    struct store *t = r->pages->tables;
+    struct reading frozen = *r;
+    frozen.snapshot = r->view ? NULL : t->ops->view_open(t);
+    return frozen;
+}
+
+static void reading_thaw_p(struct reading *r)
+{
+    r->pages->tables->ops->view_close(r->pages->tables, r->snapshot);
+}
+
 int read_row(const struct reading *r, struct bytes key, struct bytes *ret)
 {
     struct store *t = r->pages->tables;
-    struct store_view *view = r->view ? r->view->tables : NULL;
-    return (r->no_wait ? t->ops->try_get : t->ops->get)(t, view, key, r->arena, ret);
+    return (r->no_wait ? t->ops->try_get : t->ops->get)(t, tables_view(r), key, r->arena, ret);
 }
 
 int read_map(const struct reading *r, struct bytes key, struct page_map *ret)
@@ -23,16 +41,31 @@ int read_map(const struct reading *r, struct bytes key, struct page_map *ret)
     return err < 0 ? err : page_map_decode(row, r->arena, ret);
 }
 
-bool plain_is_large(struct pages *p, struct bytes key, size_t *ret_size)
+bool plain_is_large(const struct reading *r, struct bytes key, size_t *ret_size)
 {
-    CLEANUP(arena_finish) struct arena a = {0};
+    struct store *t = r->pages->tables;
     struct bytes found;
     size_t size;
-    if (!p->tables->ops->first_key(p->tables, key, &a, &found, &size) || !bytes_eq(found, key) ||
-        size < STORE_LARGE)
+    if (!t->ops->first_key(t, tables_view(r), key, r->arena, &found, &size) ||
+        !bytes_eq(found, key) || size < STORE_LARGE)
         return false;
     *ret_size = size;
     return true;
+}
+
+static int read_plain_again(const struct reading *r, struct bytes key, struct bytes *ret)
+{
+    CLEANUP(reading_thaw) struct reading frozen = reading_freeze(r);
+    const struct reading newest = {.pages = r->pages, .arena = r->arena};
+    struct bytes unused;
+    int err = read_row(&frozen, key, ret);
+    if (!is_read_error(err) || !plain_is_large(&frozen, key, &unused.n))
+        return err;
+    /* A repair would not help a view: it keeps its row. */
+    if (r->view && !is_read_error(read_row(&newest, key, &unused)))
+        return STORE_LOST;
+    err = damage_report_plain(r->pages, key);
+    return err < 0 ? err : STORE_DAMAGED;
 }
 
 int read_plain(const struct reading *r, struct bytes key, struct bytes *ret)
@@ -41,9 +74,7 @@ int read_plain(const struct reading *r, struct bytes key, struct bytes *ret)
     if (err < 0)
         return err;
     err = read_row(r, key, ret);
-    if (is_read_error(err))
-        err = read_row(r, key, ret);
-    return is_read_error(err) ? damage_report_plain(r->pages, key, err) : err;
+    return is_read_error(err) ? read_plain_again(r, key, ret) : err;
 }
 
 /* --- pages ------------------------------------------------------------------------------------ */
@@ -181,6 +212,11 @@ int read_value(const struct reading *r, struct bytes key, struct store_part part
         return read_plain(r, key, ret);
     pin_take(r->pages, &pin, false);
     int err = read_editable(r, key, part, ret);
+    /* The plain row may have become a map between the two lookups. */
+    if (err == -ERR_NOT_FOUND && !r->view && r->pages->has_maps) {
+        CLEANUP(reading_thaw) struct reading frozen = reading_freeze(r);
+        err = read_editable(&frozen, key, part, ret);
+    }
     pin_release(r->pages, &pin);
     return err;
 }

@@ -81,7 +81,7 @@ static bool read_old_page(struct pages *p, const struct page_map *m, unsigned i,
     if (page->place.file != 0)
         return file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 &&
                page_checksum(to) == page->checksum;
-    if (base.n <= off)
+    if (!may_be_base(base.n) || base.n <= off)
         return false;
     memset(to, 0, PAGE_BYTES);
     memcpy(to, base.p + off, MIN(base.n - off, PAGE_BYTES));

@@ -88,6 +88,12 @@ static uint64_t approximate_range(struct store *s, struct bytes lo, struct bytes
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
+static int add_put_as_edit(struct batch *b, const struct store_write *w)
+{
+    struct store_patch patch = {.data = w->value};
+    return batch_add_edit(b, w->key, &(struct store_edit){.patches = &patch});
+}
+
 static int add_write(struct batch *b, const struct store_write *w)
 {
     struct draft *d;
@@ -101,6 +107,8 @@ static int add_write(struct batch *b, const struct store_write *w)
         batch_set_damage(b, w->key, NULL);
         return 0;
     }
+    if (w->op == STORE_PUT && may_be_base(w->value.n))
+        return add_put_as_edit(b, w);
     int err = batch_add_draft(b, w->key, false, &d);
     if (err == 0 && w->op == STORE_PUT) {
         d->has_plain = false; /* the new row takes its place */
@@ -116,6 +124,9 @@ static int write_batch(struct store *s, const struct store_write *w, size_t n)
     int err = 0;
     batch_init(&b, p);
     p->tables->short_of_room = p->store.short_of_room;
+    for (size_t i = 0; i < n && !p->has_maps; i++)
+        if (w[i].op == STORE_EDIT)
+            p->has_maps = true;
     for (size_t i = 0; i < n && err == 0; i++)
         err = add_write(&b, &w[i]);
     if (err < 0)

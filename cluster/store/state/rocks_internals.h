@@ -14,6 +14,9 @@
 struct rocksdb_t {
     rocksdb::DB *rep;
 };
+struct rocksdb_snapshot_t {
+    const rocksdb::Snapshot *rep;
+};
 struct rocksdb_options_t {
     rocksdb::Options rep;
 };

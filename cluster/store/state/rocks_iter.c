@@ -91,7 +91,7 @@ static void list_names(struct store_iter *it)
     size_t n = 0;
     const char *p = rocksdb_iter_key(it->it, &n);
     struct bytes from = arena_key_after(&it->memory, bytes_of(p, n));
-    rocks_names(it->db, chars(from), from.n, it->most, add_name, it);
+    rocks_names(it->db, NULL, chars(from), from.n, it->most, add_name, it);
     it->most = MIN(2 * it->most, ROCKS_NAMES);
     it->behind_blob = false;
 }
@@ -110,7 +110,7 @@ struct store_iter *rocks_names_create(rocksdb_t *db, struct bytes lo, struct byt
     it->most = ROCKS_NAMES_FIRST;
     /* The iterator would begin by reading its value. */
     if (is_one_key(lo, hi))
-        rocks_names(db, chars(lo), lo.n, 1, add_name, it);
+        rocks_names(db, NULL, chars(lo), lo.n, 1, add_name, it);
     if (it->names->len == 0)
         seek(it, lo);
     return it;
@@ -143,12 +143,12 @@ static void take_first(void *arg, const char *key, size_t n, size_t value_n)
 }
 
 /* Deleted keys count towards a listing. */
-bool rocks_first_key(rocksdb_t *db, struct bytes lo, struct arena *a, struct bytes *ret_key,
-                     size_t *ret_size)
+bool rocks_first_key(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, struct bytes lo,
+                     struct arena *a, struct bytes *ret_key, size_t *ret_size)
 {
     struct first_key f = {.arena = a};
     for (size_t most = ROCKS_NAMES_FIRST; !f.found && most <= MIB(1); most *= ROCKS_NAMES_FIRST)
-        rocks_names(db, chars(lo), lo.n, most, take_first, &f);
+        rocks_names(db, snapshot, chars(lo), lo.n, most, take_first, &f);
     if (f.found) {
         *ret_key = f.name.key;
         *ret_size = f.name.value_n;

@@ -13,7 +13,7 @@ struct store_iter *rocks_names_create(rocksdb_t *db, struct bytes lo, struct byt
 struct store_iter *rocks_try_create(rocksdb_t *db, const rocksdb_snapshot_t *snapshot,
                                     struct bytes lo, struct bytes hi, bool names);
 /* As store_ops.first_key. */
-bool rocks_first_key(rocksdb_t *db, struct bytes lo, struct arena *a, struct bytes *ret_key,
-                     size_t *ret_size);
+bool rocks_first_key(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, struct bytes lo,
+                     struct arena *a, struct bytes *ret_key, size_t *ret_size);
 bool rocks_iter_next(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value);
 int rocks_iter_close(struct store_iter *it);

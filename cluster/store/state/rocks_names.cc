@@ -18,8 +18,8 @@ static bool value_length(const rocksdb::KeyVersion &v, uint64_t *ret)
            at + 1 == v.value.size() && v.value[at] == rocksdb::kNoCompression;
 }
 
-void rocks_names(rocksdb_t *db, const char *lo, size_t lo_n, size_t most, rocks_name_fn *each,
-                 void *arg)
+void rocks_names(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, const char *lo, size_t lo_n,
+                 size_t most, rocks_name_fn *each, void *arg)
 {
     std::vector<rocksdb::KeyVersion> found;
     const rocksdb::KeyVersion *last = nullptr;
@@ -28,6 +28,8 @@ void rocks_names(rocksdb_t *db, const char *lo, size_t lo_n, size_t most, rocks_
     /* {} is "no end" in every release; from 10.1 on an empty Slice is an end before all keys. */
     rocksdb::GetAllKeyVersions(db->rep, rocksdb::Slice(lo, lo_n), {}, most, &found);
     for (const rocksdb::KeyVersion &v : found) {
+        if (snapshot && v.sequence > snapshot->rep->GetSequenceNumber())
+            continue;
         /* Of one key the newest comes first, and is what counts. */
         if (last && last->user_key == v.user_key)
             continue;

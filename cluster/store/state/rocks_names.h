@@ -17,11 +17,11 @@ extern "C" {
 /* value_n: how long its value is. */
 typedef void rocks_name_fn(void *arg, const char *key, size_t n, size_t value_n);
 
-/* Calls `each` with keys from `lo` on, in order, as of now: at most `most`. Where it ends says
+/* Calls `each` with keys from `lo` on, in order: at most `most`. Where it ends says
  * nothing about what follows: an error of the disk ends it, too, and it looks at so many deleted
- * keys only. Nobody may write meanwhile. */
-void rocks_names(rocksdb_t *db, const char *lo, size_t lo_n, size_t most, rocks_name_fn *each,
-                 void *arg);
+ * keys only. snapshot NULL: as of now, and nobody may write meanwhile. */
+void rocks_names(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, const char *lo, size_t lo_n,
+                 size_t most, rocks_name_fn *each, void *arg);
 
 #ifdef __cplusplus
 }

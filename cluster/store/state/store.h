@@ -132,7 +132,8 @@ struct store_ops {
     struct store_view *(*view_open)(struct store *s);
     void (*view_close)(struct store *s, struct store_view *v);
     /* Iterates [lo, hi) in order; hi empty: to the end. key and value are borrowed until next.
-     * One over a view may be used by any thread, as long as the view is open. */
+     * One over a view may be used by any thread, as long as the view is open. One without may
+     * miss or repeat an editable key that is written meanwhile. */
     struct store_iter *(*iter_open)(struct store *s, struct store_view *view, struct bytes lo,
                                     struct bytes hi);
     bool (*iter_next)(struct store_iter *it, struct bytes *ret_key, struct bytes *ret_value);
@@ -186,9 +187,10 @@ struct store_ops {
     /* Makes everything written so far durable, and waits for that. */
     int (*flush_now)(struct store *s);
     /* The first key from `lo` on, in the arena, and the size of its value, which is not read.
-     * False: there is none, or the tables are unreadable. Nothing may be written meanwhile. */
-    bool (*first_key)(struct store *s, struct bytes lo, struct arena *a, struct bytes *ret_key,
-                      size_t *ret_size);
+     * False: there is none, or the tables are unreadable. Without a view, nothing may be written
+     * meanwhile. */
+    bool (*first_key)(struct store *s, struct store_view *view, struct bytes lo, struct arena *a,
+                      struct bytes *ret_key, size_t *ret_size);
     /* From now on, programs that know no page files refuse the store and its checkpoints. */
     int (*require_pages)(struct store *s);
 };

@@ -157,10 +157,10 @@ static struct store_iter *try_open(struct store *s, struct store_view *view, str
     return rocks_try_create(rocks_of(s)->db, view ? view->snapshot : NULL, lo, hi, names);
 }
 
-static bool first_key(struct store *s, struct bytes lo, struct arena *a, struct bytes *ret_key,
-                      size_t *ret_size)
+static bool first_key(struct store *s, struct store_view *view, struct bytes lo, struct arena *a,
+                      struct bytes *ret_key, size_t *ret_size)
 {
-    return rocks_first_key(rocks_of(s)->db, lo, a, ret_key, ret_size);
+    return rocks_first_key(rocks_of(s)->db, view ? view->snapshot : NULL, lo, a, ret_key, ret_size);
 }
 
 static uint64_t rocks_approximate_bytes(struct store *s)

@@ -337,9 +337,9 @@ TEST(the_format_file_is_written_first_and_a_newer_one_refused)
     struct store *s = open_store(dir);
     struct errmsg msg = {""};
     s->ops->close(s);
-    t_write_file(t_path(dir, "FORMAT"), "raftfs store 2\n", 15);
+    t_write_file(t_path(dir, "FORMAT"), "raftfs store 3\n", 15);
     T_ERR(ERR_FORMAT, store_rocks_open(dir, &s, &msg));
-    T_CONTAINS(msg.text, "format 2");
+    T_CONTAINS(msg.text, "format 3");
     t_write_file(t_path(dir, "FORMAT"), "what", 4);
     T_ERR(ERR_CORRUPT, store_rocks_open(dir, &s, &msg));
 }
