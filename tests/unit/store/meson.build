@@ -13,3 +13,15 @@ foreach path : ['wal/archive', 'state/collect', 'state/collect_random', 'state/d
     test('store-memory', exe, args: ['memory*'], suite: 'plain', timeout: 120)
   endif
 endforeach
+
+pages_fixture_lib = static_library('pages_fixture', 'pages/fixture.c',
+  implicit_include_directories: false, dependencies: [store_mem_dep, t_dep])
+foreach name : ['page_damage', 'page_files', 'page_random', 'page_rocks']
+  exe = executable('store-' + name, 'pages' / name + '.c', link_with: pages_fixture_lib,
+    c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
+    implicit_include_directories: false, dependencies: [store_mem_dep, t_dep])
+  test('store-' + name, exe, suite: 'unit', timeout: 120)
+  if name == 'page_rocks'
+    test('store-page_threads', exe, args: ['threads*'], suite: 'threads', timeout: 120)
+  endif
+endforeach
