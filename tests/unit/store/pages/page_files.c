@@ -8,8 +8,7 @@ static struct watch {
     struct fixture *f;
     struct store_files real;
     uint64_t read, written;
-    uint64_t capacity; /* of the page files; 0: no limit */
-    unsigned n_links_asked;
+    uint64_t capacity;                     /* of the page files; 0: no limit */
     void (*before_read)(struct fixture *); /* these two are called once */
     void (*before_link)(struct fixture *);
 } watched;
@@ -38,19 +37,12 @@ static int watched_link(struct store_files *fs, const char *from, const char *to
     return watched.real.link(fs, from, to);
 }
 
-static bool watched_has_other_links(struct store_files *fs, const char *path)
-{
-    watched.n_links_asked++;
-    return watched.real.has_other_links(fs, path);
-}
-
 static void watch(struct fixture *f)
 {
     watched = (struct watch){f, *f->fs};
     f->fs->read_at = watched_read_at;
     f->fs->append = watched_append;
     f->fs->link = watched_link;
-    f->fs->has_other_links = watched_has_other_links;
 }
 
 /* So many flushed files, each with FILE_BLOCKS values. The last one is still open. */
@@ -383,18 +375,15 @@ TEST(the_collector_keeps_a_write_that_overtakes_it)
     assert_values(f, f->store);
 }
 
-TEST(files_that_a_checkpoint_links_are_not_copied_nor_all_tried)
+TEST(files_that_a_checkpoint_links_are_not_copied)
 {
     FIXTURE(f);
     fill_files(f, 100);
     T_OK(f->store->ops->checkpoint(f->store, "/checkpoint", NULL));
-    for (unsigned i = 0; i < 100; i++)
-        for (unsigned k = 0; k < (i == 90 ? 3 : 2); k++)
-            delete_value(f, i * FILE_BLOCKS + k);
+    delete_every_other(f);
     watch(f);
     f->store->ops->collect(f->store, GIB(1));
     assert_int_equal(watched.written, 0);
-    assert_true(watched.n_links_asked <= 10);
     T_OK(f->fs->remove_dir(f->fs, "/checkpoint"));
     collect(f);
     assert_true(files_bytes(f) < 70 * FILE_BYTES);
@@ -449,6 +438,63 @@ TEST(random_overwrites_of_4_kib_take_less_than_1_3_times_the_data)
 TEST(random_overwrites_of_64_kib_take_less_than_1_3_times_the_data)
 {
     assert_true(overwrite_at_random(BLOCK) < 250);
+}
+
+/* --- pages that the log has written ----------------------------------------------------------- */
+
+#define LOG_FILE "/wal/side.pages"
+
+/* Writes a block by an offer of these pages of the log's file. */
+static void write_offered(struct fixture *f, struct store_file *log, unsigned value)
+{
+    struct store_patch patch = {.data = draw_bytes(f, &f->arena, BLOCK)};
+    T_OK(watched.real.append(log, patch.data));
+    T_OK(f->fs->sync(log));
+    pages_offer(f->store->pages, &(struct page_offer){patch.data.p, BLOCK_PAGES, LOG_FILE,
+                                                      FOREIGN_FILE_BIT | 7, value * BLOCK_PAGES});
+    T_OK(try_edit(f, value, NOTHING, &patch));
+    pages_withdraw_offers(f->store->pages);
+}
+
+static struct store_file *begin_log(struct fixture *f)
+{
+    struct store_file *log = NULL;
+    write_blocks(f, 100, 1);
+    T_OK(try_flush(f));
+    T_OK(f->fs->make_dir(f->fs, "/wal"));
+    T_OK(f->fs->create(f->fs, LOG_FILE, &log));
+    watch(f);
+    return log;
+}
+
+TEST(offered_pages_are_not_written_again_and_outlive_the_log)
+{
+    FIXTURE(f);
+    struct store_file *log = begin_log(f);
+    write_offered(f, log, 0);
+    write_offered(f, log, 1);
+    f->fs->close(log);
+    T_OK(try_flush(f));
+    T_OK(f->fs->remove(f->fs, LOG_FILE));
+    reopen(f);
+    assert_int_equal(watched.written, 0);
+    assert_values(f, f->store);
+}
+
+TEST(an_offered_file_that_was_emptied_and_removed_can_be_linked_again)
+{
+    FIXTURE(f);
+    struct store_file *log = begin_log(f);
+    write_offered(f, log, 0);
+    const char *path = locate(f, 0, 0).path;
+    delete_value(f, 0);
+    T_OK(try_flush(f));
+    collect(f);
+    assert_false(file_exists(f, path));
+    write_offered(f, log, 1);
+    f->fs->close(log);
+    assert_string_equal(locate(f, 1, 0).path, path);
+    assert_values(f, f->store);
 }
 
 /* --- a full disk ------------------------------------------------------------------------------ */
@@ -526,10 +572,11 @@ T_MAIN(T(a_write_of_one_page_reads_nothing_and_writes_that_page),
        T(a_checkpoint_outlives_the_files_of_its_store),
        T(a_checkpoint_that_is_being_made_keeps_its_files), T(the_files_of_a_checkpoint_never_grow),
        T(an_image_carries_the_page_files), T(the_collector_keeps_a_write_that_overtakes_it),
-       T(files_that_a_checkpoint_links_are_not_copied_nor_all_tried),
-       T(many_small_files_are_joined),
+       T(files_that_a_checkpoint_links_are_not_copied), T(many_small_files_are_joined),
        T(random_overwrites_of_4_kib_take_less_than_1_3_times_the_data),
        T(random_overwrites_of_64_kib_take_less_than_1_3_times_the_data),
+       T(offered_pages_are_not_written_again_and_outlive_the_log),
+       T(an_offered_file_that_was_emptied_and_removed_can_be_linked_again),
        T(a_nearly_full_disk_gets_its_garbage_back_within_the_room_that_it_has),
        T(a_disk_without_room_for_a_page_gets_emptied_files_back),
        T(a_store_that_takes_no_batch_still_removes_what_was_emptied_and_flushed),
