@@ -165,6 +165,37 @@ static int posix_size(struct disk_file *f, uint64_t *ret)
     return 0;
 }
 
+static int posix_reserve(struct disk_file *f, uint64_t size)
+{
+    int r;
+    do
+        r = fallocate(fd_of(f), FALLOC_FL_KEEP_SIZE, 0, (off_t)size);
+    while (r < 0 && errno == EINTR);
+    /* Without a journal, a sync of the directory would leave a name without an inode. */
+    while (r == 0 && fsync(fd_of(f)) < 0)
+        r = errno == EINTR ? 0 : -1;
+    return r < 0 ? disk_err(errno) : 0;
+}
+
+/* A truncation frees the blocks beyond the length even if that stays the same. */
+static int posix_release(struct disk_file *f)
+{
+    uint64_t size = 0;
+    int err = posix_size(f, &size);
+    while (err == 0 && ftruncate(fd_of(f), (off_t)size) < 0)
+        err = errno == EINTR ? 0 : disk_err(errno);
+    return err;
+}
+
+static int posix_stat(struct disk *d, const char *path, struct disk_stat *ret)
+{
+    struct stat st;
+    if (lstat(path, &st) < 0)
+        return disk_err(errno);
+    *ret = (struct disk_stat){.size = (uint64_t)st.st_size, .links = st.st_nlink};
+    return 0;
+}
+
 static void posix_sync(struct disk_file *f, disk_done_fn *done, void *arg)
 {
     struct posix_file *p = posix_file_of(f);
@@ -278,6 +309,9 @@ struct disk *disk_posix_create(void)
         .read = posix_read,
         .write = posix_write,
         .allocate = posix_allocate,
+        .reserve = posix_reserve,
+        .release = posix_release,
+        .stat = posix_stat,
         .size = posix_size,
         .sync = posix_sync,
         .rename = posix_rename,

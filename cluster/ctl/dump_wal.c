@@ -6,10 +6,14 @@
 #include "cluster/base/json.h"
 #include "cluster/base/key_text.h"
 #include "cluster/store/wal/inspect.h"
+#include "cluster/store/wal/side_file.h"
 
 struct wal_dump {
     const struct dump_options *o;
     FILE *out;
+    struct disk *disk;
+    const char *dir;
+    uint64_t bad_side;  /* a side file with bad pages outside a torn tail; 0: none */
     struct batch batch; /* the one whose records come now */
     enum wal_batch_state state;
     bool batch_told;
@@ -179,7 +183,7 @@ static bool wanted(const struct dump_options *o, const struct record *r)
     if (!r || !filtered(o))
         return true;
     return r->type == WAL_RECORD_ENTRY && r->index >= o->from &&
-           (o->shard < 0 || entry_touches(r, (unsigned)o->shard));
+           (o->shard < 0 || (!r->split && entry_touches(r, (unsigned)o->shard)));
 }
 
 /* Does the record carry a group's whole state? */
@@ -192,6 +196,11 @@ static bool has_index(const struct record *r)
 {
     return r->type == WAL_RECORD_ENTRY || r->type == WAL_RECORD_TRUNCATE ||
            r->type == WAL_RECORD_START;
+}
+
+static size_t entry_length(const struct record *r)
+{
+    return r->split && r->place.file ? split_entry_bytes(r->data) : r->data.n;
 }
 
 static void json_record(struct json *j, const struct record *r)
@@ -210,6 +219,11 @@ static void json_record(struct json *j, const struct record *r)
         json_bool(j, "suspect", r->kind);
     if (r->type == WAL_RECORD_START)
         json_bool(j, "reset", r->kind);
+    if (r->place.file) {
+        json_seq(j, "side_file", r->place.file);
+        json_number(j, "side_page", r->place.page);
+        json_number(j, "side_pages", r->place.pages);
+    }
 }
 
 static void json_data(struct json *j, const struct record *r)
@@ -225,7 +239,11 @@ static void json_data(struct json *j, const struct record *r)
     if (r->type != WAL_RECORD_ENTRY)
         return;
     json_string(j, "kind", entry_kind(r));
-    json_number(j, "length", r->data.n);
+    json_number(j, "length", entry_length(r));
+    if (r->split) {
+        json_bool(j, "side_absent", true);
+        return;
+    }
     entry_text(says, r);
     json_string(j, "says", says->str);
 }
@@ -263,9 +281,13 @@ static void record_text(GString *s, const struct record *r)
         g_string_append_printf(s, " term=%" PRIu64 " vote=%" PRIu32, r->term, r->vote);
         break;
     case WAL_RECORD_ENTRY:
+    case WAL_RECORD_SPLIT:
         g_string_append_printf(s, " index=%" PRIu64 " term=%" PRIu64 " time=", r->index, r->term);
         append_time(s, r->time);
-        g_string_append_printf(s, " %s length=%zu", entry_kind(r), r->data.n);
+        g_string_append_printf(s, " %s length=%zu", entry_kind(r), entry_length(r));
+        if (r->place.file)
+            g_string_append_printf(s, " side=%016" PRIx64 " pages=%" PRIu32 "+%" PRIu32,
+                                   r->place.file, r->place.page, r->place.pages);
         break;
     case WAL_RECORD_TRUNCATE:
         g_string_append_printf(s, " from index=%" PRIu64, r->index);
@@ -284,9 +306,9 @@ static void record_text(GString *s, const struct record *r)
     }
 }
 
-static void on_record(void *ctx, const struct record *r, const char *fault)
+/* A record that is still split lacks its pages. */
+static void tell_record(struct wal_dump *d, const struct record *r, const char *fault)
 {
-    struct wal_dump *d = ctx;
     if (!wanted(d->o, fault ? NULL : r))
         return;
     tell_batch(d);
@@ -305,11 +327,37 @@ static void on_record(void *ctx, const struct record *r, const char *fault)
         group_data_text(s, r);
         if (r->type == WAL_RECORD_GROUP && r->kind)
             g_string_append(s, " suspect");
+    } else if (r->split) {
+        g_string_append(s, ": its side file is absent");
     } else if (r->type == WAL_RECORD_ENTRY && r->data.n > 0) {
         g_string_append(s, ": ");
         entry_text(s, r);
     }
     fprintf(d->out, "%s\n", s->str);
+}
+
+/* An absent side file is no fault here: it was freed, or else recovery reports the damage. */
+static void on_record(void *ctx, const struct record *r, const char *fault)
+{
+    struct wal_dump *d = ctx;
+    if (fault || !r->split) {
+        tell_record(d, r, fault);
+        return;
+    }
+    struct buf *data = NULL;
+    struct record whole = *r;
+    const int err = side_read(d->disk, d->dir, r->data, &data);
+    g_autofree char *why = NULL;
+    if (err == 0) {
+        whole.split = false;
+        whole.data = buf_bytes(data);
+    } else if (err != -ERR_NOT_FOUND) {
+        why = g_strdup_printf("its side file %s", side_fault(err));
+        if (d->state != BATCH_TORN)
+            d->bad_side = r->place.file;
+    }
+    tell_record(d, &whole, why);
+    buf_unref(data);
 }
 
 /* --- the whole -------------------------------------------------------------------------------- */
@@ -342,7 +390,7 @@ static void tell_group(const struct wal_dump *d, const struct wal_group *g)
 
 int dump_wal(const char *dir, const struct dump_options *o, FILE *out, struct errmsg *msg)
 {
-    struct wal_dump d = {.o = o, .out = out};
+    struct wal_dump d = {.o = o, .out = out, .disk = disk_posix_create(), .dir = dir};
     const struct wal_observer observer = {
         .segment = on_segment,
         .batch = on_batch,
@@ -352,9 +400,8 @@ int dump_wal(const char *dir, const struct dump_options *o, FILE *out, struct er
         .ctx = &d,
     };
     struct wal_recovery found = {0};
-    struct disk *disk = disk_posix_create();
-    int err = wal_inspect(disk, dir, &observer, &found, msg);
-    disk_posix_destroy(disk);
+    int err = wal_inspect(d.disk, dir, &observer, &found, msg);
+    disk_posix_destroy(d.disk);
     if (err < 0)
         return err;
     for (size_t i = 0; i < found.n_groups; i++)
@@ -362,6 +409,11 @@ int dump_wal(const char *dir, const struct dump_options *o, FILE *out, struct er
     if (found.damaged || found.bad_data)
         err = errmsg_set(msg, -ERR_CORRUPT, "the log in %s is damaged: %s%s", dir, found.text,
                          found.damaged ? "" : "; the node no longer needs that data");
+    else if (d.bad_side)
+        err = errmsg_set(msg, -ERR_CORRUPT,
+                         "the log in %s is damaged: side file %016" PRIx64 WAL_SIDE_SUFFIX
+                         " has bad pages; the node no longer needs that data",
+                         dir, d.bad_side);
     wal_recovery_finish(&found);
     return err;
 }

@@ -73,7 +73,8 @@ struct host {
     _Atomic uint64_t sync_ns; /* time of one sync, smoothed; set by the thread that syncs */
     struct histogram sync_times, stalls;
     _Atomic uint64_t longest_stall_ns;
-    struct sync_thread *syncs;
+    struct sync_thread *syncs; /* one thread, so they stay in order */
+    struct sync_thread *sides; /* for the side files of the log: a batch's writes, and one chore */
 };
 
 /* The disk has no place for a context; there is one host in a process. */
@@ -302,25 +303,44 @@ int host_watch_parent(struct host *h, int fd, struct errmsg *msg)
 
 /* --- disk ------------------------------------------------------------------------------------- */
 
+static void before_write(struct host *h, const struct iovec *iov, int n)
+{
+    net_uv_flush(h->net);
+    for (int i = 0; i < n; i++) {
+        h->unsynced += iov[i].iov_len;
+        h->written += iov[i].iov_len;
+    }
+}
+
 static int write_after_flush(struct disk_file *f, const struct iovec *iov, int n, uint64_t off)
 {
-    net_uv_flush(the_host->net);
-    for (int i = 0; i < n; i++) {
-        the_host->unsynced += iov[i].iov_len;
-        the_host->written += iov[i].iov_len;
-    }
+    before_write(the_host, iov, n);
     return the_host->disk_write(f, iov, n, off);
 }
 
-/* There is one sync at a time, so one thread that writes sync_ns. */
-static void timed_sync(struct disk_file *f, disk_done_fn *done, void *arg)
+static void note_result(void *result, int err)
+{
+    *(int *)result = err;
+}
+
+/* The real disk has synced when it returns. */
+static int plain_sync(struct disk_file *f)
+{
+    int err = -ERR_IO;
+    the_host->disk_sync(f, note_result, &err);
+    return err;
+}
+
+/* There is one such sync at a time, so one thread that writes sync_ns. */
+static int timed_sync(void *file)
 {
     struct host *h = the_host;
     uint64_t began = clock_mono_ns(), mean = h->sync_ns;
-    h->disk_sync(f, done, arg);
+    int err = plain_sync(file);
     uint64_t took = clock_mono_ns() - began;
     h->sync_ns = mean - mean / 8 + took / 8;
     histogram_add(&h->sync_times, took);
+    return err;
 }
 
 /* A brief sync runs on this thread: a lone request waits for the disk anyway, and two hand-overs
@@ -334,9 +354,49 @@ static void sync_after_flush(struct disk_file *f, disk_done_fn *done, void *arg)
     h->unsynced = 0;
     net_uv_flush(h->net);
     if (brief || !h->node)
-        timed_sync(f, done, arg);
+        done(arg, timed_sync(f));
     else
         sync_thread_submit(h->syncs, timed_sync, f, done, arg);
+}
+
+static void run_beside(struct disk *d, disk_work_fn *work, disk_done_fn *done, void *arg)
+{
+    if (the_host->node)
+        sync_thread_submit(the_host->sides, work, arg, done, arg);
+    else
+        done(arg, work(arg));
+}
+
+struct synced_write {
+    struct disk_file *file;
+    const struct iovec *iov;
+    int n;
+    uint64_t off;
+    disk_done_fn *done;
+    void *arg;
+};
+
+static int write_and_sync(void *arg)
+{
+    const struct synced_write *w = arg;
+    int err = the_host->disk_write(w->file, w->iov, w->n, w->off);
+    return err < 0 ? err : plain_sync(w->file);
+}
+
+static void on_write_synced(void *arg, int err)
+{
+    g_autofree struct synced_write *w = arg;
+    w->done(w->arg, err);
+}
+
+/* Its bytes count as unsynced, so the loop does not wait for the sync that runs beside this one. */
+static void write_synced_beside(struct disk_file *f, const struct iovec *iov, int n, uint64_t off,
+                                disk_done_fn *done, void *arg)
+{
+    struct synced_write *w = g_new(struct synced_write, 1);
+    *w = (struct synced_write){f, iov, n, off, done, arg};
+    before_write(the_host, iov, n);
+    run_beside(f->disk, write_and_sync, on_write_synced, w);
 }
 
 struct disk *host_disk(struct host *h, struct disk *disk)
@@ -346,6 +406,8 @@ struct disk *host_disk(struct host *h, struct disk *disk)
     h->disk_write = disk->ops->write;
     h->disk_ops.sync = sync_after_flush;
     h->disk_ops.write = write_after_flush;
+    h->disk_ops.write_synced = write_synced_beside;
+    h->disk_ops.run = run_beside;
     disk->ops = &h->disk_ops;
     return disk;
 }
@@ -380,7 +442,8 @@ struct host *host_create(struct tls_ctx *tls)
     pthread_mutex_init(&h->lock, NULL);
     h->posts = g_array_new(FALSE, FALSE, sizeof(struct post));
     h->net = net_uv_create(&h->loop, tls);
-    h->syncs = sync_thread_create(&h->loop);
+    h->syncs = sync_thread_create(&h->loop, 1);
+    h->sides = sync_thread_create(&h->loop, SYNC_THREADS_MAX);
     return h;
 }
 
@@ -396,6 +459,7 @@ void host_destroy(struct host *h)
         return;
     net_uv_destroy(h->net);
     sync_thread_destroy(h->syncs);
+    sync_thread_destroy(h->sides);
     uv_walk(&h->loop, close_handle, NULL);
     uv_run(&h->loop, UV_RUN_DEFAULT);
     int r = uv_loop_close(&h->loop);
@@ -428,7 +492,7 @@ int host_run(struct host *h, struct node *node)
     if (h->parent_fd >= 0 && !h->parent_ended)
         uv_poll_start(&h->parent, UV_READABLE | UV_DISCONNECT, on_parent);
     uv_run(&h->loop, UV_RUN_DEFAULT);
-    while (sync_thread_busy(h->syncs))
+    while (sync_thread_busy(h->syncs) || sync_thread_busy(h->sides))
         uv_run(&h->loop, UV_RUN_ONCE);
     net_uv_flush(h->net);
     net_uv_set_handler(h->net, NULL);

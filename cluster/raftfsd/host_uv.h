@@ -28,8 +28,8 @@ void host_destroy(struct host *h);
 struct net_uv *host_net(struct host *h);
 /* Returns disk (disk_posix, borrowed). From now on its write and sync first send what the net
  * holds, so that the followers' disk writes run beside ours. A sync of more than a few small
- * entries, or on a slow disk, runs on another thread (sync_thread.h). Its file may be closed only
- * after host_run, which waits for the sync. */
+ * entries, or on a slow disk, runs on another thread (sync_thread.h), as do write_synced and run.
+ * Their files may be closed only after host_run, which waits for them all. */
 struct disk *host_disk(struct host *h, struct disk *disk);
 
 /* How long syncs of that disk took. Any thread may read it. */

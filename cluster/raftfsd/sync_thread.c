@@ -7,15 +7,16 @@
 #include <unistd.h>
 
 struct job {
-    sync_fn *sync;
-    struct disk_file *file;
+    disk_work_fn *work;
+    void *work_arg;
     disk_done_fn *done;
     void *arg;
     int err;
 };
 
 struct sync_thread {
-    pthread_t thread;
+    pthread_t threads[SYNC_THREADS_MAX];
+    unsigned n_threads, max_threads;
     uv_poll_t *bell; /* of fd; on the heap of its own, as libuv closes late */
     int fd;          /* eventfd: a job has ended */
     unsigned n_jobs; /* submitted, and `done` not called yet */
@@ -27,11 +28,6 @@ struct sync_thread {
 };
 
 /* --- the thread ------------------------------------------------------------------------------- */
-
-static void note_result(void *arg, int err)
-{
-    ((struct job *)arg)->err = err;
-}
 
 static void *thread_main(void *arg)
 {
@@ -45,7 +41,7 @@ static void *thread_main(void *arg)
         if (!job)
             break;
         pthread_mutex_unlock(&t->lock);
-        job->sync(job->file, note_result, job);
+        job->err = job->work(job->work_arg);
         pthread_mutex_lock(&t->lock);
         g_queue_push_tail(&t->ended, job);
         pthread_mutex_unlock(&t->lock);
@@ -80,13 +76,17 @@ static void on_bell(uv_poll_t *p, int status, int events)
     }
 }
 
-void sync_thread_submit(struct sync_thread *t, sync_fn *sync, struct disk_file *f,
+void sync_thread_submit(struct sync_thread *t, disk_work_fn *work, void *work_arg,
                         disk_done_fn *done, void *arg)
 {
     struct job *job = g_new(struct job, 1);
 
-    *job = (struct job){.sync = sync, .file = f, .done = done, .arg = arg};
+    *job = (struct job){.work = work, .work_arg = work_arg, .done = done, .arg = arg};
     t->n_jobs++;
+    /* If none can be started, the job waits for one of the others. */
+    if (t->n_threads < MIN(t->n_jobs, t->max_threads) &&
+        thread_start_masked(&t->threads[t->n_threads], thread_main, t) == 0)
+        t->n_threads++;
     pthread_mutex_lock(&t->lock);
     g_queue_push_tail(&t->todo, job);
     pthread_cond_signal(&t->work);
@@ -100,10 +100,12 @@ bool sync_thread_busy(const struct sync_thread *t)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-struct sync_thread *sync_thread_create(uv_loop_t *loop)
+struct sync_thread *sync_thread_create(uv_loop_t *loop, unsigned max_threads)
 {
     struct sync_thread *t = g_new0(struct sync_thread, 1);
 
+    ASSERT(max_threads <= SYNC_THREADS_MAX);
+    t->max_threads = max_threads;
     g_queue_init(&t->todo);
     g_queue_init(&t->ended);
     pthread_mutex_init(&t->lock, NULL);
@@ -114,7 +116,7 @@ struct sync_thread *sync_thread_create(uv_loop_t *loop)
     ASSERT(r == 0); /* fails for want of memory or descriptors only */
     t->bell->data = t;
     uv_poll_start(t->bell, UV_READABLE, on_bell);
-    r = thread_start_masked(&t->thread, thread_main, t);
+    r = thread_start_masked(&t->threads[t->n_threads++], thread_main, t);
     ASSERT(r == 0);
     return t;
 }
@@ -131,9 +133,10 @@ void sync_thread_destroy(struct sync_thread *t)
     ASSERT(t->n_jobs == 0);
     pthread_mutex_lock(&t->lock);
     t->stopping = true;
-    pthread_cond_signal(&t->work);
+    pthread_cond_broadcast(&t->work);
     pthread_mutex_unlock(&t->lock);
-    (void)pthread_join(t->thread, NULL);
+    for (unsigned i = 0; i < t->n_threads; i++)
+        (void)pthread_join(t->threads[i], NULL);
     uv_close((uv_handle_t *)t->bell, on_closed);
     close(t->fd);
     pthread_cond_destroy(&t->work);

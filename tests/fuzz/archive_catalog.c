@@ -38,7 +38,7 @@ void fuzz_seeds(void)
         const struct log_span span = {
             .first = seq * 10, .last = seq * 10 + 9, .term = seq, .seq = seq, .bytes = 1000};
         log_index_add_span(&x, 1, &span);
-        catalog_put(&e, &(struct catalog_item){.seq = seq, .next_seq = seq + 1}, &x);
+        catalog_put(&e, &(struct catalog_item){.seq = seq, .next_seq = seq + 1}, NULL, &x);
     }
     fuzz_seed(enc_view(&e));
     enc_finish(&e);

@@ -42,6 +42,7 @@ static void on_record(void *ctx, const struct record *r, const char *fault UNUSE
         .seq = s->batch.seq,
         .offset = s->at + sizeof(struct wal_record_head),
         .bytes = r->data.n,
+        .place = r->place,
     };
     if (r->type == WAL_RECORD_ENTRY && e.bytes > 0)
         g_array_append_val(s->entries, e);

@@ -3,12 +3,14 @@
 #pragma once
 
 #include "cluster/base/disk.h"
+#include "cluster/store/wal/split.h"
 
 struct logged_entry {
     uint32_t gid;
     uint64_t index;
     uint64_t batch;
     uint64_t seq, offset, bytes; /* the segment, and the data in it */
+    struct split_place place;    /* of its pages, if they are in a side file */
     bool flushed;                /* it is at or below its group's start */
 };
 

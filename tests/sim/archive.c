@@ -29,7 +29,9 @@ void archive_draw(struct sim *s, struct profile *p)
 
 static void note_file(void *paths, const char *name)
 {
-    if (segment_parse_archived_name(name) > 0 || strcmp(name, CATALOG_NAME) == 0)
+    bool archived = false;
+    (void)side_parse_name(name, &archived);
+    if (archived || segment_parse_archived_name(name) > 0 || strcmp(name, CATALOG_NAME) == 0)
         g_ptr_array_add(paths, g_strdup_printf(LOG_DIR "/%s", name));
 }
 
@@ -101,7 +103,7 @@ void archive_node_said(struct sim_node *sn, const char *text)
 
 void archive_file_opened(struct sim_node *sn, const char *path)
 {
-    if (!sn->node || !g_str_has_prefix(path, LOG_DIR "/"))
+    if (!sn->node || !g_str_has_prefix(path, LOG_DIR "/") || strstr(path, WAL_SIDE_SUFFIX))
         return;
     struct sim_counters *c = &sn->sim->counters;
     uint64_t seq = segment_parse_archived_name(path + strlen(LOG_DIR "/"));

@@ -165,7 +165,7 @@ static int op_write(struct disk_file *file, const struct iovec *iov, int n, uint
     uint64_t end = off;
     for (int k = 0; k < n; k++)
         end += iov[k].iov_len;
-    if (d->full && end > i->cache->len)
+    if (d->full && end > MAX(i->cache->len, i->reserved))
         return -ERR_NO_SPACE;
     if ((power || failed) && end > off)
         end = off + rng_below(&d->node->sim->disk_rng, end - off + 1);
@@ -188,6 +188,36 @@ static int op_allocate(struct disk_file *file, uint64_t size)
     if (size <= i->cache->len)
         return 0;
     inode_extend(i, size);
+    return 0;
+}
+
+static int op_reserve(struct disk_file *file, uint64_t size)
+{
+    struct sim_disk *d = disk_of(file->disk);
+    int err = change_begins(d);
+    if (err < 0)
+        return err;
+    if (d->full)
+        return -ERR_NO_SPACE;
+    file_of(file)->inode->reserved = size;
+    return 0;
+}
+
+static int op_release(struct disk_file *file)
+{
+    file_of(file)->inode->reserved = 0;
+    return 0;
+}
+
+static int op_stat(struct disk *disk, const char *path, struct disk_stat *ret)
+{
+    struct sim_disk *d = disk_of(disk);
+    const struct inode *i = g_hash_table_lookup(d->names, path);
+    if (!i)
+        return -ERR_NOT_FOUND;
+    if (fails(d))
+        return -ERR_IO;
+    *ret = (struct disk_stat){.size = i->cache->len, .links = 1};
     return 0;
 }
 
@@ -391,12 +421,56 @@ static void op_sync(struct disk_file *file, disk_done_fn *done, void *arg)
                       rng_below(&s->disk_rng, latency));
 }
 
+/* --- work on another thread ------------------------------------------------------------------- */
+
+/* The work takes effect at one moment, and the node learns of it at a later one. */
+struct work_event {
+    struct event event;
+    disk_work_fn *work; /* NULL: it is done */
+    struct sync_answer answer;
+};
+
+static void work_run(struct sim *s, struct event *e);
+
+static void post_work(struct sim_disk *d, disk_work_fn *work, struct sync_answer answer)
+{
+    struct work_event *e = EVENT_NEW(struct work_event, work_run);
+    e->work = work;
+    e->answer = answer;
+    sim_post_node(d->node, &e->event, US(50) + sync_latency(d));
+}
+
+static void call_work(struct sim_node *sn, void *arg)
+{
+    struct work_event *e = arg;
+    if (!e->work) {
+        call_done(sn, &e->answer);
+        return;
+    }
+    e->answer.err = e->work(e->answer.arg);
+    post_work(sn->disk, NULL, e->answer);
+}
+
+static void work_run(struct sim *s, struct event *e)
+{
+    host_enter(e->node, call_work, e);
+}
+
+static void op_run(struct disk *disk, disk_work_fn *work, disk_done_fn *done, void *arg)
+{
+    post_work(disk_of(disk), work, (struct sync_answer){done, arg, 0});
+}
+
 static const struct disk_ops disk_ops = {
     .open = op_open,
     .close = op_close,
     .read = op_read,
     .write = op_write,
     .allocate = op_allocate,
+    .reserve = op_reserve,
+    .release = op_release,
+    .stat = op_stat,
+    .run = op_run,
     .size = op_size,
     .sync = op_sync,
     .rename = op_rename,

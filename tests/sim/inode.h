@@ -12,6 +12,7 @@ struct inode {
     unsigned refs;
     unsigned readers; /* files that are open for reading only */
     bool dir;
+    uint64_t reserved; /* bytes that can be written also on a full disk */
     GByteArray *cache, *disk;
     GPtrArray *writes; /* struct dirty, in order: not durable yet */
 };

@@ -96,7 +96,7 @@ static bool is_worth_keeping(struct group *g, const struct raft_status *s,
     const struct log_span *span = log_index_from(index_of(g), g->gid, from);
     if (!span)
         return true;
-    if (member->match > 0 && span->first > from)
+    if (member->match > 0 && (span->first > from || log_index_floor(index_of(g), g->gid) >= from))
         return false;
     return !snapshot_is_shorter(g, s, from - 1) &&
            !is_much_longer_than_state(g, archive_bytes_since(wal_archive(n->wal), span->seq),

@@ -3,6 +3,7 @@
 
 #include "cluster/base/search.h"
 #include "cluster/store/wal/archive_catalog.h"
+#include "cluster/store/wal/side_archive.h"
 
 /* In a healthy cluster a node hears within a heartbeat that all members have a segment. So it leaves
  * so many closed segments as they are before it takes the trouble to archive one. */
@@ -14,7 +15,9 @@ struct archive {
     struct segment_pool *pool;
     struct log_index index;
     GQueue segments; /* struct segment *, oldest first */
-    uint64_t bytes, limit;
+    uint64_t bytes;  /* of these */
+    struct side_archive sides;
+    uint64_t limit;
     archive_needed_fn *needed; /* NULL: not configured */
     void *ctx;
     GArray *reading;       /* uint64_t seq, once for each read under way */
@@ -78,7 +81,7 @@ static void catalog_update(struct archive *a)
             .next_seq = next->seq,
             .next_number = next->first_number,
         };
-        catalog_put(&items, &item, &a->index);
+        catalog_put(&items, &item, s->sides, &a->index);
         a->catalog_items++;
     }
     a->catalog_end = catalog_append(a, enc_view(&items)) < 0 ? 0 : a->catalog_end + items.n;
@@ -180,6 +183,7 @@ static void load_catalog(struct archive *a)
             break;
         s->size = item->size;
         s->first_number = item->first_number;
+        catalog_add_sides(item, s);
         next = s;
     }
     for (guint i = first; i < end; i++)
@@ -199,13 +203,15 @@ static void add_live(struct archive *a, const struct log_index *live)
     }
 }
 
-struct archive *archive_open(struct segment_pool *pool, const struct log_index *live, bool damaged)
+struct archive *archive_open(struct segment_pool *pool, struct chores *chores,
+                             const struct log_index *live, bool damaged)
 {
     struct archive *a = g_new0(struct archive, 1);
     a->pool = pool;
     a->reading = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     a->catalog_path = g_strdup_printf("%s/" CATALOG_NAME, pool->dir);
     g_queue_init(&a->segments);
+    side_archive_init(&a->sides, chores);
     log_index_init(&a->index, live->span_bytes);
     const bool has_catalog = find_files(a);
     /* The records that a damaged log has lost may have replaced entries that are still there. */
@@ -226,6 +232,7 @@ void archive_close(struct archive *a)
         return;
     while (a->segments.length > 0)
         segment_destroy(g_queue_pop_head(&a->segments));
+    side_archive_finish(&a->sides);
     log_index_finish(&a->index);
     g_array_free(a->reading, TRUE);
     g_free(a->catalog_path);
@@ -249,12 +256,12 @@ uint64_t archive_limit(const struct archive *a)
 
 uint64_t archive_bytes(const struct archive *a)
 {
-    return a->bytes;
+    return a->bytes + a->sides.bytes;
 }
 
 uint64_t archive_free_bytes(const struct archive *a)
 {
-    return a->bytes;
+    return a->bytes + a->sides.sole_bytes;
 }
 
 const struct log_index *archive_index(const struct archive *a)
@@ -262,10 +269,33 @@ const struct log_index *archive_index(const struct archive *a)
     return &a->index;
 }
 
+void archive_each_segment(const struct archive *a, void (*each)(void *arg, const struct segment *s),
+                          void *arg)
+{
+    for (const GList *l = a->segments.head; l; l = l->next)
+        each(arg, l->data);
+    for (const GList *l = a->pool->closed.head; l; l = l->next)
+        each(arg, l->data);
+    if (a->pool->current)
+        each(arg, a->pool->current);
+}
+
+static uint64_t side_bytes_after(const GQueue *segments, uint64_t seq)
+{
+    uint64_t sum = 0;
+    for (const GList *l = segments->tail; l && ((const struct segment *)l->data)->seq > seq;
+         l = l->prev)
+        sum += ((const struct segment *)l->data)->side_bytes;
+    return sum;
+}
+
 uint64_t archive_bytes_since(const struct archive *a, uint64_t seq)
 {
     const struct segment *current = a->pool->current;
-    return current && current->seq > seq ? (current->seq - seq) * a->pool->segment_bytes : 0;
+    if (!current || current->seq <= seq)
+        return 0;
+    return (current->seq - seq) * a->pool->segment_bytes + current->side_bytes +
+           side_bytes_after(&a->pool->closed, seq) + side_bytes_after(&a->segments, seq);
 }
 
 void archive_note_entry(struct archive *a, const struct wal_state *before, const struct record *r)
@@ -274,6 +304,34 @@ void archive_note_entry(struct archive *a, const struct wal_state *before, const
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
+
+/* Of a segment that the index knows. */
+static const GArray *sides_of(const struct archive *a, uint64_t seq)
+{
+    const GQueue *in = seq < first_in_use(a)->seq ? &a->segments : &a->pool->closed;
+    for (const GList *l = in->head; l; l = l->next)
+        if (((const struct segment *)l->data)->seq == seq)
+            return ((const struct segment *)l->data)->sides;
+    return a->pool->current->sides;
+}
+
+/* Now, since they may be removed during the read. It fails only if it needs one that is absent. */
+static int open_sides(const struct archive *a, struct span_read *r)
+{
+    const GArray *sides = sides_of(a, r->span.seq);
+    for (guint i = 0; i < sides->len; i++) {
+        const struct segment_side *s = &g_array_index(sides, struct segment_side, i);
+        struct span_side side = {.id = s->file};
+        if (s->gid != r->gid || s->first > r->span.last || s->last < r->span.first)
+            continue;
+        int err = side_open(a->pool->disk, a->pool->dir, side.id, &side.file);
+        if (err == 0)
+            g_array_append_val(r->sides, side);
+        else if (err != -ERR_NOT_FOUND)
+            return err;
+    }
+    return 0;
+}
 
 int archive_read_begin(struct archive *a, uint32_t gid, const struct log_span *span,
                        struct span_read *ret)
@@ -287,7 +345,15 @@ int archive_read_begin(struct archive *a, uint32_t gid, const struct log_span *s
     if (err < 0)
         return err;
     g_array_append_val(a->reading, span->seq);
-    span_read_init(ret, f, gid, span);
+    struct span_read r;
+    span_read_init(&r, f, gid, span);
+    err = open_sides(a, &r);
+    if (err < 0) {
+        archive_read_end(a, &r);
+        span_read_finish(&r);
+        return err;
+    }
+    *ret = r;
     return 0;
 }
 
@@ -304,11 +370,92 @@ void archive_read_end(struct archive *a, struct span_read *r)
 {
     g_array_remove_index_fast(a->reading, find_read(a, r->span.seq));
     a->pool->disk->ops->close(TAKE(r->file));
+    for (guint i = 0; i < r->sides->len; i++)
+        a->pool->disk->ops->close(g_array_index(r->sides, struct span_side, i).file);
+    g_array_set_size(r->sides, 0);
 }
 
 static bool is_being_read(const struct archive *a, const struct segment *s)
 {
     return find_read(a, s->seq) < a->reading->len;
+}
+
+/* --- side files come and go ------------------------------------------------------------------- */
+
+/* Above the group's start, a freed file has only entries that were truncated or logged again. */
+static uint64_t last_flushed(uint32_t gid, uint64_t last, const struct wal_states *states)
+{
+    const struct wal_state *g = states_find(states, gid);
+    return MIN(last, g ? g->start_index : 0);
+}
+
+void archive_side_is_gone(struct archive *a, uint32_t gid, uint64_t last,
+                          const struct wal_states *states)
+{
+    log_index_raise_floor(&a->index, gid, last_flushed(gid, last, states));
+}
+
+void archive_adopt_side(struct archive *a, struct side_file *f, const struct wal_states *states)
+{
+    f->last = last_flushed(f->gid, f->last, states);
+    side_archive_add(&a->sides, f);
+}
+
+static bool side_is_needed(const struct archive *a, const struct side_file *f)
+{
+    const uint64_t needed = MAX(a->needed(a->ctx, f->gid), log_index_floor(&a->index, f->gid) + 1);
+    const struct log_span *from = log_index_from(&a->index, f->gid, needed);
+    return f->last >= needed && from && from->seq <= f->seq;
+}
+
+/* Takes f. */
+static void remove_side(struct archive *a, struct side_file *f, bool at_once)
+{
+    log_index_raise_floor(&a->index, f->gid, f->last);
+    if (at_once)
+        (void)side_remove(a->pool->disk, a->pool->dir, f->id); /* else the next start finds it */
+    else
+        chores_add(a->sides.chores, &(struct chore){.kind = CHORE_REMOVE, .id = f->id});
+    g_free(f);
+}
+
+/* The oldest file of the archive, if it is a side file. These go before their last segment. */
+static const struct side_file *oldest_is_side(const struct archive *a)
+{
+    const struct side_file *f = side_archive_oldest(&a->sides);
+    const struct segment *s = a->segments.head ? a->segments.head->data : NULL;
+    return f && (!s || f->seq <= s->seq) ? f : NULL;
+}
+
+static void trim_sides(struct archive *a)
+{
+    const struct side_file *f;
+    for (guint i = 0; (f = side_archive_head(&a->sides, i)) != NULL;) {
+        if (side_is_needed(a, f))
+            i++;
+        else
+            remove_side(a, side_archive_pop(&a->sides, f), false);
+    }
+    while (archive_bytes(a) > a->limit && (f = oldest_is_side(a)) != NULL)
+        remove_side(a, side_archive_pop(&a->sides, f), false);
+}
+
+void archive_retire_side(struct archive *a, struct side_file *f, const struct wal_states *states,
+                         bool full)
+{
+    f->last = last_flushed(f->gid, f->last, states);
+    if (full || !a->needed || f->bytes > a->limit || !side_is_needed(a, f)) {
+        remove_side(a, f, false);
+        return;
+    }
+    side_archive_add(&a->sides, f);
+    trim_sides(a);
+}
+
+void archive_house(struct archive *a)
+{
+    if (chores_idle(a->sides.chores))
+        side_archive_look(&a->sides);
 }
 
 /* --- segments come and go --------------------------------------------------------------------- */
@@ -330,8 +477,15 @@ static bool is_needed(const struct archive *a, const struct segment *s)
 
 int archive_trim(struct archive *a, bool full)
 {
+    const struct side_file *side = full ? oldest_is_side(a) : NULL;
+    if (side) {
+        remove_side(a, side_archive_pop(&a->sides, side), true);
+        return 1;
+    }
+    if (a->needed)
+        trim_sides(a);
     struct segment *s = g_queue_peek_head(&a->segments);
-    if (!s || !(full || (a->needed && (a->bytes > a->limit || !is_needed(a, s)))))
+    if (!s || !(full || (a->needed && (archive_bytes(a) > a->limit || !is_needed(a, s)))))
         return 0;
     g_queue_pop_head(&a->segments);
     a->bytes -= s->size;

@@ -11,10 +11,15 @@
  * trusts only as much of it as the catalog shows to be such a row. The oldest segment goes when
  * nobody needs it, when the archive is over its limit, and when the log finds the disk full.
  *
+ * A side file that the log lets go of is renamed to `<id>.pages.old` while a member may need it, also
+ * if its segments are still in use. It counts fully against the limit. When one goes, the index no
+ * longer finds the entries of its group up to the file's last.
+ *
  * Threads: the log's.
  */
 #pragma once
 
+#include "cluster/store/wal/chores.h"
 #include "cluster/store/wal/segment.h"
 #include "cluster/store/wal/span_read.h"
 
@@ -37,7 +42,7 @@ const struct log_index *archive_index(const struct archive *a);
 /* About how many bytes were written to the log since this segment. */
 uint64_t archive_bytes_since(const struct archive *a, uint64_t seq);
 
-/* Opens the segment of a span that the index has just given; then span_read_run. The segment is not
+/* Opens the files of a span that the index has just given; then span_read_run. The segment is not
  * recycled before archive_read_end, which must precede wal_close, and leaves the entries to
  * span_read_finish. -ERR_NOT_FOUND, -ERR_IO. */
 NODISCARD int archive_read_begin(struct archive *a, uint32_t gid, const struct log_span *span,
@@ -46,14 +51,30 @@ void archive_read_end(struct archive *a, struct span_read *r);
 
 /* --- for the log --- */
 
-/* After recovery, which has filled the pool and the index `live`. The pool is borrowed. */
-struct archive *archive_open(struct segment_pool *pool, const struct log_index *live, bool damaged);
+/* After recovery, which has filled the pool and the index `live`. The pool and the chores are
+ * borrowed; the caller runs those that the archive adds. */
+struct archive *archive_open(struct segment_pool *pool, struct chores *chores,
+                             const struct log_index *live, bool damaged);
 void archive_close(struct archive *a); /* NULL is fine */
 /* An ENTRY record goes into the next batch of the current segment. */
 void archive_note_entry(struct archive *a, const struct wal_state *before, const struct record *r);
 /* The oldest closed segment is no longer needed here: archives or recycles it. `full`: the log needs
  * its space. 1: done. 0: not yet, ask again. An error is final for the log. */
 NODISCARD int archive_retire(struct archive *a, bool full);
-/* Gives up the oldest archived segment if it is due, or if `full`. 1: one went. 0: none. Errors as
- * above. */
+/* Gives up the side files that are due, and the oldest segment if it is. If `full`, the oldest file
+ * of either kind goes at once. 1: that one went, or a segment. 0: none. Errors as above. */
 NODISCARD int archive_trim(struct archive *a, bool full);
+
+/* Takes a side file that the log has let go of: archives or removes it. `states` are the log's. */
+void archive_retire_side(struct archive *a, struct side_file *f, const struct wal_states *states,
+                         bool full);
+/* For a start: takes a file that has the archive's name; and learns that one is absent which had
+ * entries up to `last`. */
+void archive_adopt_side(struct archive *a, struct side_file *f, const struct wal_states *states);
+void archive_side_is_gone(struct archive *a, uint32_t gid, uint64_t last,
+                          const struct wal_states *states);
+/* The archived segments and those in use, oldest first. */
+void archive_each_segment(const struct archive *a, void (*each)(void *arg, const struct segment *s),
+                          void *arg);
+/* Each second: keeps archive_free_bytes up to date. */
+void archive_house(struct archive *a);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * format.h - the bytes of the write-ahead log, format version 2. Version 1 is still read: it has no
- * SUSPECT record, and the kind of its GROUP records is 0.
+ * format.h - the bytes of the write-ahead log, format version 3. Version 2 has no SPLIT records and no
+ * side files, and is written until these are used. Version 1 is still read: it also has no SUSPECT
+ * record, and the kind of its GROUP records is 0. All batches of a segment have the same version.
  *
  * Files. `wal/<seq, 16 hex digits>.seg`. Sequence numbers are never used twice; a segment that is
  * no longer needed gets its next life by a rename to the next number, with its old bytes still in
@@ -68,6 +69,20 @@
  * sync failed: the kernel then marks the pages clean). So the next segment begins with that batch
  * again, under its number: first(new) = its number, which supersedes the old copy.
  *
+ * Side files. `wal/<id, 16 hex digits>.pages` holds nothing but pages of 4096 bytes, of one group's
+ * entries. The id is random, with its top bit set. A SPLIT record is an ENTRY record whose data is
+ *
+ *   [wal_split_head][wal_split_range] ... [the entry's bytes outside the ranges, in order]
+ *
+ * The pages of the ranges lie one after another in the side file. The data of such a record is valid
+ * only if it has a range, the ranges ascend without overlap within the entry, none is empty, and their
+ * pages add up. The pages are written and synced along with the batch, into a file whose name is
+ * already durable. They have no part in the validity of the batch, with one exception: if no valid
+ * batch head follows it, and it is not the first of its segment, then a side file that is too short or
+ * has a wrong checksum makes all of the batch a torn tail. An absent file never does. Otherwise, bad or
+ * absent pages are bad data of their entry. The last batch is written again with its entries whole;
+ * a record whose pages are bad or absent stays as it is.
+ *
  * Not detected: damage to the very last batch (it looks torn), and the loss of the newest files
  * together with all they hold. (The raft leader to which it was acknowledged tells: raft/repair.c.)
  *
@@ -79,14 +94,17 @@
 #include "cluster/base/defs.h"
 
 #define WAL_MAGIC          "raftfsWL"
-#define WAL_VERSION        2u
+#define WAL_VERSION        3u
+#define WAL_VERSION_PLAIN  2u /* written by a log that has never used side files */
 #define WAL_VERSION_OLD    1u /* the oldest that is read */
 #define WAL_BLOCK          4096u
 #define WAL_BATCH_FIRST    1u /* flag: first batch of its segment, begins with the GROUP records */
 #define WAL_RECORD_ALIGN   8u
 #define WAL_SEQ_DIGITS     16
 #define WAL_SEGMENT_SUFFIX ".seg"
-#define WAL_ARCHIVE_SUFFIX ".old" /* of a segment that is no part of the log any more (archive.h) */
+#define WAL_ARCHIVE_SUFFIX ".old" /* of a file that is no part of the log any more (archive.h) */
+#define WAL_SIDE_SUFFIX    ".pages"
+#define WAL_SIDE_ID_BIT    (UINT64_C(1) << 63)
 
 struct wal_batch_head {
     uint8_t magic[8];   /*  0 WAL_MAGIC without a final zero: staleness of another program's file */
@@ -111,6 +129,7 @@ enum wal_record_type {
     WAL_RECORD_SUSPECT = 6, /* kind 1: term, vote; data: struct wal_group_data, without entries: the
                                group is suspect, and this is all that is known of it; kind 0: it is
                                suspect no longer */
+    WAL_RECORD_SPLIT = 7,   /* as ENTRY, with pages in a side file; data: see above */
 };
 
 struct wal_record_head {
@@ -134,6 +153,21 @@ struct wal_group_data {
     uint8_t last_index[8]; /* 24 the log's end: where the last truncation and the appends left it */
 };
 
+struct wal_split_head {
+    uint8_t file[8];   /*  0 the id of the side file */
+    uint8_t page[4];   /*  8 the first one in that file */
+    uint8_t pages[4];  /* 12 of all ranges */
+    uint8_t crc[4];    /* 16 of these pages */
+    uint8_t ranges[4]; /* 20 */
+};
+
+struct wal_split_range {
+    uint8_t offset[4]; /* 0 in the entry's data, in bytes */
+    uint8_t pages[4];  /* 4 */
+};
+
+_Static_assert(sizeof(struct wal_split_head) == 24, "no padding");
+_Static_assert(sizeof(struct wal_split_range) == 8, "no padding");
 _Static_assert(sizeof(struct wal_batch_head) == 64, "no padding");
 _Static_assert(offsetof(struct wal_batch_head, seq) == 16, "as documented");
 _Static_assert(offsetof(struct wal_batch_head, bytes) == 40, "as documented");

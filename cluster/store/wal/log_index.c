@@ -32,10 +32,16 @@ static size_t place_of(const struct log_index *x, uint32_t gid)
 }
 
 /* NULL: the group has never had an entry. */
-static GArray *spans_of(const struct log_index *x, uint32_t gid)
+static struct log_group *group_of(const struct log_index *x, uint32_t gid)
 {
     size_t i = place_of(x, gid);
-    return i < x->n_groups && x->groups[i].gid == gid ? x->groups[i].spans : NULL;
+    return i < x->n_groups && x->groups[i].gid == gid ? &x->groups[i] : NULL;
+}
+
+static GArray *spans_of(const struct log_index *x, uint32_t gid)
+{
+    const struct log_group *g = group_of(x, gid);
+    return g ? g->spans : NULL;
 }
 
 static GArray *spans_made(struct log_index *x, uint32_t gid)
@@ -82,6 +88,8 @@ void log_index_add_span(struct log_index *x, uint32_t gid, const struct log_span
 {
     GArray *spans = spans_made(x, gid);
     struct log_span s = *span;
+    struct log_group *g = group_of(x, gid);
+    g->floor = MIN(g->floor, s.first - 1);
     truncate_from(spans, s.first);
     const struct log_span *before = last_span(spans);
     s.bytes_before = before ? before->bytes_before + before->bytes : 0;
@@ -104,7 +112,7 @@ void log_index_add_entry(struct log_index *x, const struct wal_state *before,
         .prev_term = before->start_index + 1 == entry->index ? before->start_term : 0,
         .seq = seq,
         .offset = offset,
-        .bytes = record_bytes(entry->data.n),
+        .bytes = record_whole_bytes(entry),
     };
     struct log_span *open = last_span(spans_made(x, entry->gid));
     if (follows(&s, open) && open->seq == seq && open->term == s.term &&
@@ -126,7 +134,20 @@ void log_index_drop(struct log_index *x, uint64_t seq)
     }
 }
 
+void log_index_raise_floor(struct log_index *x, uint32_t gid, uint64_t index)
+{
+    struct log_group *g = group_of(x, gid);
+    if (g)
+        g->floor = MAX(g->floor, index);
+}
+
 /* --- questions -------------------------------------------------------------------------------- */
+
+uint64_t log_index_floor(const struct log_index *x, uint32_t gid)
+{
+    const struct log_group *g = group_of(x, gid);
+    return g ? g->floor : 0;
+}
 
 const struct log_span *log_group_in_segment(const struct log_group *g, uint64_t seq, size_t *ret_n)
 {
@@ -162,7 +183,7 @@ bool log_index_find(const struct log_index *x, const struct log_query *q, struct
         return false;
     for (uint64_t after = q->after;;) {
         const struct log_span *s = log_index_from(x, q->gid, after + 1);
-        if (s->first > after + 1 || s->chain != end->chain)
+        if (s->first > after + 1 || s->chain != end->chain || after < log_index_floor(x, q->gid))
             return false;
         uint64_t term = after >= s->first ? s->term : s->prev_term;
         if (term == 0 && after > 0)

@@ -19,7 +19,7 @@ struct log_span {
     uint64_t first, last, term;
     uint64_t prev_term;   /* of the entry first - 1; 0: not known, or there is none */
     uint64_t seq, offset; /* the segment, and the batch in it that holds the first entry */
-    uint64_t bytes;       /* of the records */
+    uint64_t bytes;       /* of the records, with their pages in side files */
     /* Set by the index. */
     uint64_t bytes_before; /* of the group's earlier spans, dropped ones included */
     uint64_t chain;        /* the same in all spans of a chain */
@@ -27,7 +27,8 @@ struct log_span {
 
 struct log_group {
     uint32_t gid;
-    GArray *spans; /* struct log_span */
+    GArray *spans;  /* struct log_span */
+    uint64_t floor; /* the entries up to it cannot be read, since a side file is gone */
 };
 
 struct log_index {
@@ -47,6 +48,9 @@ void log_index_add_entry(struct log_index *x, const struct wal_state *before,
 void log_index_add_span(struct log_index *x, uint32_t gid, const struct log_span *span);
 /* Forgets the spans in the segments up to seq. */
 void log_index_drop(struct log_index *x, uint64_t seq);
+/* The group's entries up to `index` are no longer found. Their spans stay, for the terms. */
+void log_index_raise_floor(struct log_index *x, uint32_t gid, uint64_t index);
+uint64_t log_index_floor(const struct log_index *x, uint32_t gid);
 
 /* Pointers that these return live until the index changes. */
 const struct log_span *log_group_in_segment(const struct log_group *g, uint64_t seq, size_t *ret_n);
@@ -58,8 +62,9 @@ uint64_t log_index_count(const struct log_index *x, uint32_t gid, uint64_t after
 
 struct log_query {
     uint32_t gid;
-    uint64_t after;    /* the entries after this one are wanted, */
-    uint64_t term_max; /* or after the newest one before it whose term is not greater; 0: any term */
+    uint64_t after; /* the entries after this one are wanted, */
+    uint64_t
+        term_max; /* or after the newest one before it whose term is not greater; 0: any term */
     uint64_t upto, upto_term; /* a committed entry: none behind it is wanted */
 };
 /* The first of the wanted entries, as far as they lie in one span. False: the log does not have all

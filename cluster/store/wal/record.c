@@ -15,12 +15,17 @@ size_t record_bytes(size_t data)
     return HEAD + padded(data);
 }
 
-void record_add(struct enc *e, const struct record *r)
+size_t record_whole_bytes(const struct record *r)
 {
-    static const uint8_t zeroes[WAL_RECORD_ALIGN];
-    struct wal_record_head h = {.type = (uint8_t)r->type, .kind = r->kind};
-    ASSERT(r->data.n <= UINT32_MAX - WAL_RECORD_ALIGN);
-    put_le32(h.data_bytes, (uint32_t)r->data.n);
+    return record_bytes(r->place.pages > 0 ? split_entry_bytes(r->data) : r->data.n);
+}
+
+static void add_head(struct enc *e, const struct record *r, bool split, size_t data)
+{
+    struct wal_record_head h = {.type = split ? WAL_RECORD_SPLIT : (uint8_t)r->type,
+                                .kind = r->kind};
+    ASSERT(data <= UINT32_MAX - WAL_RECORD_ALIGN);
+    put_le32(h.data_bytes, (uint32_t)data);
     put_le32(h.gid, r->gid);
     put_le64(h.term, r->term);
     put_le64(h.index, r->index);
@@ -28,10 +33,29 @@ void record_add(struct enc *e, const struct record *r)
     put_le32(h.vote, r->vote);
     h.crc[0] = r->joined; /* its place is free until the record is sealed */
     enc_raw(e, &h, sizeof(h));
+}
+
+static void add_padding(struct enc *e, size_t data)
+{
+    static const uint8_t zeroes[WAL_RECORD_ALIGN];
+    if (padded(data) > data)
+        enc_raw(e, zeroes, padded(data) - data);
+}
+
+void record_add(struct enc *e, const struct record *r)
+{
+    add_head(e, r, r->split, r->data.n);
     if (r->data.n > 0)
         enc_raw(e, r->data.p, r->data.n);
-    if (padded(r->data.n) > r->data.n)
-        enc_raw(e, zeroes, padded(r->data.n) - r->data.n);
+    add_padding(e, r->data.n);
+}
+
+void record_add_split(struct enc *e, const struct record *r, const struct wal_entry *entry)
+{
+    const size_t data = split_stored_bytes(entry);
+    add_head(e, r, true, data);
+    split_encode(e, entry);
+    add_padding(e, data);
 }
 
 uint32_t record_salt(uint64_t seq, uint64_t number)
@@ -44,8 +68,10 @@ uint32_t record_salt(uint64_t seq, uint64_t number)
 
 static struct record decode(const struct wal_record_head *h)
 {
+    const bool split = h->type == WAL_RECORD_SPLIT;
     return (struct record){
-        .type = (enum wal_record_type)h->type,
+        .type = split ? WAL_RECORD_ENTRY : (enum wal_record_type)h->type,
+        .split = split,
         .kind = h->kind,
         .gid = get_le32(h->gid),
         .vote = get_le32(h->vote),
@@ -116,6 +142,9 @@ enum record_verdict record_next(struct bytes *rest, uint32_t salt, struct record
     const struct wal_record_head *h = (const struct wal_record_head *)rest->p;
     struct record r = decode(h);
     bool good = get_le32(h->data_crc) == crc32c(salt, r.data.p, padded(r.data.n));
+    good = good && (!r.split || split_is_valid(r.data));
+    if (good && r.split)
+        r.place = split_place(r.data);
     advance(rest, &r);
     *ret = r;
     return good ? RECORD_OK : RECORD_BAD_DATA;
@@ -135,6 +164,8 @@ void record_next_own(struct bytes *rest, struct record *ret)
     const struct wal_record_head *h = (const struct wal_record_head *)rest->p;
     *ret = decode(h);
     ret->joined = h->crc[0];
+    if (ret->split)
+        ret->place = split_place(ret->data);
     advance(rest, ret);
 }
 
@@ -184,6 +215,7 @@ void state_apply(struct wal_state *s, const struct record *r)
         s->suspect = r->kind;
         break;
     case WAL_RECORD_ENTRY:
+    case WAL_RECORD_SPLIT:
         s->last_index = r->index;
         break;
     case WAL_RECORD_HARD:

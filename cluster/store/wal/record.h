@@ -9,6 +9,7 @@
 
 #include "cluster/base/codec.h"
 #include "cluster/store/wal/format.h"
+#include "cluster/store/wal/split.h"
 
 struct record {
     enum wal_record_type type;
@@ -17,12 +18,19 @@ struct record {
     uint64_t term, index, time;
     struct bytes data; /* borrowed */
     bool joined;       /* in a queue: it goes into the batch of the record before it */
+    /* A SPLIT record has the type ENTRY here, and its data as it is stored (split.h). */
+    bool split;
+    struct split_place place; /* zero unless it is split and its data is valid */
 };
 
 /* Bytes of a record with so much data. */
 size_t record_bytes(size_t data);
+/* The same of an entry's record, had it been written whole. */
+size_t record_whole_bytes(const struct record *r);
 
 void record_add(struct enc *e, const struct record *r);
+/* A SPLIT record without a place, with the head of `r` and the data and ranges of `entry`. */
+void record_add_split(struct enc *e, const struct record *r, const struct wal_entry *entry);
 
 /* The checksum all records of a batch start from. */
 uint32_t record_salt(uint64_t seq, uint64_t number);

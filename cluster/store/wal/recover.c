@@ -2,6 +2,7 @@
 #include "cluster/store/wal/recover.h"
 
 #include "cluster/store/wal/inspect.h"
+#include "cluster/store/wal/last_batch.h"
 #include "cluster/store/wal/reader.h"
 #include "cluster/store/wal/replay.h"
 
@@ -12,9 +13,9 @@
 /* A file of the log, before and while it is replayed. */
 struct found {
     uint64_t seq;
-    bool in_use; /* see format.h */
-    bool unsure; /* its first batch is not whole: one behind it would make it in use */
-    bool headed; /* but has a valid head, with the number `first` */
+    bool in_use;      /* see format.h */
+    bool unsure;      /* its first batch is not whole: one behind it would make it in use */
+    bool headed;      /* but has a valid head, with the number `first` */
     bool heads_whole; /* of that batch, only the data of entries is bad */
     bool unreadable;  /* a block of that batch is */
     uint64_t first;
@@ -29,7 +30,9 @@ struct recovery {
     GArray *files; /* struct found, by seq */
     struct replay replay;
     uint64_t expected; /* number of the next batch; 0: none seen yet */
+    uint32_t version;  /* the highest of a batch that counts */
     bool torn;
+    int side_err; /* of a side file of the last batch; `msg` is set */
     struct log_index index;
     struct wal_states indexed; /* as of the last record that the index has seen */
 
@@ -40,6 +43,7 @@ struct recovery {
 
     /* The last valid batch, held back until it is known not to be the last one of all. */
     bool pending;
+    bool pending_followed; /* by a valid head, so it was durable */
     uint64_t pending_seq, pending_number;
     uint32_t pending_salt;
     struct bytes pending_records; /* in the reader's, or in pending_copy */
@@ -243,7 +247,7 @@ static void tell_rest(struct recovery *r, uint64_t at, uint64_t limit, bool torn
 static void mark_entry(struct recovery *r, const struct record *rec)
 {
     if (rec->type == WAL_RECORD_ENTRY)
-        segment_mark(r->segment, rec->gid, rec->index);
+        segment_mark(r->segment, rec);
     uint64_t left = record_leaves(rec);
     if (left == UINT64_MAX)
         return;
@@ -392,27 +396,60 @@ static void note_gap(struct recovery *r, uint64_t at, uint64_t next, bool here)
     r->expected = next;
 }
 
+static bool end_torn(struct recovery *r, const struct batch *b, struct bytes records)
+{
+    if (r->side_err == 0)
+        tell_batch(r, b, records, BATCH_TORN);
+    r->torn = true;
+    return false;
+}
+
+static bool is_last(struct recovery *r, const struct batch *b, uint64_t limit)
+{
+    struct batch later;
+    return limit == NO_LIMIT &&
+           !reader_find(&r->reader, b->offset + batch_length(b->bytes), b->number + 1, &later);
+}
+
+/* Of a batch that is valid in its segment. The search for a later batch costs most, so it is last. */
+static bool side_is_torn(struct recovery *r, const struct batch *b, struct bytes records,
+                         uint64_t limit, bool followed)
+{
+    if (followed || b->offset == 0 || b->version <= WAL_VERSION_PLAIN)
+        return false;
+    int torn = last_batch_is_torn(r->pool, records, record_salt(b->seq, b->number), r->msg);
+    if (torn == 0 || !is_last(r, b, limit))
+        return false;
+    r->side_err = MIN(torn, 0);
+    return true;
+}
+
 /* A batch with a valid head at its place. False: the log ends here, torn. */
 static bool replay_batch(struct recovery *r, const struct batch *b, uint64_t limit)
 {
     struct bytes records = reader_records(&r->reader, b);
-    struct batch later;
+    r->version = MAX(r->version, b->version);
     if (reader_whole(&r->reader, b)) {
+        struct batch next;
+        const bool followed =
+            limit != NO_LIMIT ||
+            (b->version > WAL_VERSION_PLAIN &&
+             reader_head(&r->reader, b->offset + batch_length(b->bytes), &next) == BATCH_OK &&
+             next.number > b->number);
+        if (side_is_torn(r, b, records, limit, followed))
+            return end_torn(r, b, records);
         take_batch(r, b, records);
+        r->pending_followed = followed;
         return true;
     }
-    bool last = limit == NO_LIMIT &&
-                !reader_find(&r->reader, b->offset + batch_length(b->bytes), b->number + 1, &later);
+    bool last = is_last(r, b, limit);
     bool heads_whole = reader_heads_whole(&r->reader, b);
     if ((last || !heads_whole) && reader_unreadable(&r->reader, records)) {
         r->reader.err = -ERR_IO; /* the error may pass, so nothing is given up for it */
         return true;
     }
-    if (last) {
-        tell_batch(r, b, records, BATCH_TORN);
-        r->torn = true;
-        return false;
-    }
+    if (last)
+        return end_torn(r, b, records);
     salvage_batch(r, b, records, heads_whole);
     return true;
 }
@@ -496,12 +533,13 @@ static int replay_file(struct recovery *r, guint i)
     r->segment->written = r->segment->used;
     r->segment->unreadable = r->reader.unreadable != NULL;
     g_queue_push_tail(&r->pool->closed, TAKE(r->segment));
-    return close_reader(r);
+    err = close_reader(r);
+    return err < 0 ? err : r->side_err;
 }
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
-static void finish_writer(struct recovery *r, struct recovered *ret)
+static int finish_writer(struct recovery *r, struct recovered *ret)
 {
     *ret = (struct recovered){.unused = g_array_new(FALSE, FALSE, sizeof(uint64_t))};
     for (guint i = 0; i < r->files->len; i++) {
@@ -516,13 +554,13 @@ static void finish_writer(struct recovery *r, struct recovered *ret)
     commit_pending(r);
     replay_check(&r->replay);
     ret->number = again ? r->pending_number : MAX(r->expected, 1);
-    struct bytes rest = again ? r->pending_records : BYTES_NONE;
-    struct record rec;
-    while (rest.n > 0 && record_next(&rest, r->pending_salt, &rec) == RECORD_OK)
-        if (rec.type != WAL_RECORD_GROUP && !replay_is_damaged(&r->replay, rec.gid)) {
-            rec.joined = ret->again.n > 0; /* a part of it would count in place of the whole */
-            record_add(&ret->again, &rec);
-        }
+    ret->version = MAX(r->version, WAL_VERSION_PLAIN);
+    if (r->replay.unreadable_in > 0)
+        return segment_error(r, -ERR_IO, r->replay.unreadable_in);
+    /* Before the pages are judged: a record with bad ones must stay, or its damage would vanish. */
+    int err = last_batch_again(r->pool, again ? r->pending_records : BYTES_NONE, r->pending_salt,
+                               &r->replay, r->pending_followed, &ret->again, r->msg);
+    return err < 0 ? err : replay_join(&r->replay, r->pool->disk, r->pool->dir, r->msg);
 }
 
 static int run(struct recovery *r)
@@ -557,11 +595,9 @@ int wal_recover(struct segment_pool *pool, const struct wal_observer *o, struct 
     int err = run(&r);
     struct recovered writer = {0};
     if (err == 0)
-        finish_writer(&r, &writer);
-    if (err == 0 && r.replay.unreadable_in > 0) {
-        err = segment_error(&r, -ERR_IO, r.replay.unreadable_in);
+        err = finish_writer(&r, &writer);
+    if (err < 0)
         recovered_finish(&writer);
-    }
     if (err == 0) {
         *ret_writer = writer;
         *ret = (struct wal_recovery){.torn_tail = r.torn};

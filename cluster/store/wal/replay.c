@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include "cluster/base/search.h"
+#include "cluster/store/wal/side_file.h"
 
 static void drop_entry(gpointer p)
 {
@@ -119,7 +120,8 @@ static uint64_t first_wanted(const struct replay_group *g)
     if (entry_at(g, at - 1)->term != g->state.start_term)
         return at; /* another history */
     while (at > g->first && g->state.start_index + 1 - at < WAL_OLD_ENTRIES) {
-        bytes += buf_bytes(entry_at(g, at - 1)->data).n;
+        const struct wal_entry *e = entry_at(g, at - 1);
+        bytes += e->n_ranges ? split_entry_bytes(buf_bytes(e->data)) : buf_bytes(e->data).n;
         if (bytes > WAL_OLD_BYTES)
             break;
         at--;
@@ -241,6 +243,7 @@ bool replay_record(struct replay *r, const struct record *rec)
             .time_ns = rec->time,
             .type = rec->kind,
             .data = rec->data.n > 0 ? buf_copy(rec->data) : NULL,
+            .n_ranges = rec->split,
         };
         g_array_append_val(g->entries, e);
         return true;
@@ -255,6 +258,7 @@ void replay_bad_entry(struct replay *r, const struct record *rec, const struct b
 {
     struct record head = *rec;
     head.data = BYTES_NONE;
+    head.split = false;
     if (replay_record(r, &head))
         g_array_append_val(find_group(r, rec->gid)->bad, *bad);
 }
@@ -307,6 +311,73 @@ void replay_check(struct replay *r)
         check_data(r, g_ptr_array_index(r->groups, i));
         check_whole(r, g_ptr_array_index(r->groups, i));
     }
+}
+
+struct join {
+    struct disk *disk;
+    const char *dir;
+    char text[200]; /* of the last failure */
+};
+
+static int join_entry(struct join *j, struct replay_group *g, uint64_t index)
+{
+    struct wal_entry *e = &g_array_index(g->entries, struct wal_entry, index - g->first);
+    struct buf *whole;
+    if (!e->n_ranges)
+        return 0;
+    int err = side_read(j->disk, j->dir, buf_bytes(e->data), &whole);
+    if (err < 0) {
+        g_snprintf(j->text, sizeof(j->text),
+                   "side file %016" G_GINT64_MODIFIER "x" WAL_SIDE_SUFFIX
+                   ", with entry %" G_GUINT64_FORMAT " of group %u, %s",
+                   split_place(buf_bytes(e->data)).file, index, g->state.gid, side_fault(err));
+        return err;
+    }
+    buf_unref(e->data);
+    e->data = whole;
+    e->n_ranges = 0;
+    return 0;
+}
+
+/* As in check_data, the first one is left without its data. */
+static void join_old(struct replay *r, struct join *j, struct replay_group *g)
+{
+    for (uint64_t index = g->state.start_index; index > g->first; index--) {
+        int err = join_entry(j, g, index);
+        if (err == 0)
+            continue;
+        if (err != -ERR_NOT_FOUND) /* else the file was freed */
+            replay_bad_data(r, j->text);
+        drop_until(g, index);
+    }
+}
+
+static int join_needed(struct replay *r, struct join *j, struct replay_group *g)
+{
+    for (guint i = 0; i < g->entries->len; i++) {
+        int err = g->first + i > g->state.start_index ? join_entry(j, g, g->first + i) : 0;
+        if (err == 0)
+            continue;
+        if (err != -ERR_NOT_FOUND && err != -ERR_CORRUPT)
+            return err; /* it may pass, so nothing is given up for it */
+        replay_damage(r, "%s", j->text);
+        g->damaged = true;
+        g_array_set_size(g->entries, i);
+    }
+    return 0;
+}
+
+int replay_join(struct replay *r, struct disk *disk, const char *dir, struct errmsg *msg)
+{
+    struct join j = {.disk = disk, .dir = dir};
+    for (guint i = 0; i < r->groups->len; i++) {
+        struct replay_group *g = g_ptr_array_index(r->groups, i);
+        join_old(r, &j, g);
+        int err = join_needed(r, &j, g);
+        if (err < 0)
+            return errmsg_set(msg, err, "in %s, %s: %s", dir, j.text, err_text(err));
+    }
+    return 0;
 }
 
 bool replay_is_damaged(const struct replay *r, uint32_t gid)

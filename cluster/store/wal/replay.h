@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* replay.h - the groups of a log as recovery rebuilds them, record by record. Pure. */
+/* replay.h - the groups of a log as recovery rebuilds them, record by record. */
 #pragma once
 
 #include "cluster/store/wal/record.h"
@@ -15,9 +15,11 @@ struct bad_entry {
 
 struct replay_group {
     struct wal_state state;
-    uint64_t first;  /* index of entries[0]; what lies before it was not found */
-    GArray *entries; /* struct wal_entry, each holding a reference */
-    GArray *bad;     /* struct bad_entry, by index: those of `entries` that lack their data */
+    uint64_t first; /* index of entries[0]; what lies before it was not found */
+    GArray *
+        entries; /* struct wal_entry, each holding a reference. Until replay_join, one with n_ranges set has
+                        the data of its SPLIT record */
+    GArray *bad; /* struct bad_entry, by index: those of `entries` that lack their data */
     bool damaged;
     bool partial; /* met in a log whose beginning is lost, before a GROUP record told its state */
 };
@@ -64,5 +66,8 @@ void replay_states(const struct replay *r, struct wal_states *ret);
 /* After the last record: those that are not whole are damaged too. */
 void replay_check(struct replay *r);
 bool replay_is_damaged(const struct replay *r, uint32_t gid);
+/* After replay_check: reads the pages of the entries that are left from the side files in `dir`.
+ * Bad or absent ones are bad data. An error is that of a failed read of needed pages. */
+NODISCARD int replay_join(struct replay *r, struct disk *disk, const char *dir, struct errmsg *msg);
 /* Moves everything to ret. */
 void replay_result(struct replay *r, struct wal_recovery *ret);

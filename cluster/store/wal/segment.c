@@ -10,6 +10,7 @@ struct segment *segment_create(uint64_t seq)
     struct segment *s = g_new0(struct segment, 1);
     s->seq = seq;
     s->marks = g_array_new(FALSE, FALSE, sizeof(struct segment_mark));
+    s->sides = g_array_new(FALSE, FALSE, sizeof(struct segment_side));
     return s;
 }
 
@@ -26,6 +27,7 @@ void segment_destroy(struct segment *s)
         return;
     close_file(s);
     g_array_free(s->marks, TRUE);
+    g_array_free(s->sides, TRUE);
     g_free(s);
 }
 
@@ -39,8 +41,29 @@ static struct segment_mark *find_mark(const struct segment *s, uint32_t gid)
     return NULL;
 }
 
-void segment_mark(struct segment *s, uint32_t gid, uint64_t index)
+void segment_add_side(struct segment *s, const struct segment_side *side)
 {
+    s->side_bytes += side->bytes;
+    for (guint i = s->sides->len; i-- > 0;) {
+        struct segment_side *known = &g_array_index(s->sides, struct segment_side, i);
+        if (known->file != side->file)
+            continue;
+        known->first = MIN(known->first, side->first);
+        known->last = MAX(known->last, side->last);
+        known->kept = MAX(known->kept, side->kept);
+        known->bytes += side->bytes;
+        return;
+    }
+    g_array_append_val(s->sides, *side);
+}
+
+void segment_mark(struct segment *s, const struct record *entry)
+{
+    const uint32_t gid = entry->gid;
+    const uint64_t index = entry->index, bytes = (uint64_t)entry->place.pages * WAL_PAGE;
+    if (entry->place.file)
+        segment_add_side(
+            s, &(struct segment_side){entry->place.file, gid, index, index, index, bytes});
     struct segment_mark *m = find_mark(s, gid);
     if (m) {
         m->index = MAX(m->index, index);
@@ -55,6 +78,11 @@ void segment_cut(struct segment *s, uint32_t gid, uint64_t last)
     struct segment_mark *m = find_mark(s, gid);
     if (m)
         m->index = MIN(m->index, last);
+    for (guint i = 0; i < s->sides->len; i++) {
+        struct segment_side *side = &g_array_index(s->sides, struct segment_side, i);
+        if (side->gid == gid)
+            side->kept = last < side->first ? 0 : MIN(side->kept, last);
+    }
 }
 
 static char *path_with(const char *dir, uint64_t seq, const char *suffix)
@@ -220,7 +248,8 @@ int segment_pool_recycle(struct segment_pool *p, struct segment *s)
     if (err == 0) {
         s->archived = false;
         s->seq = p->next_seq++;
-        s->used = s->large = 0;
+        s->used = s->large = s->side_bytes = 0;
+        g_array_set_size(s->sides, 0);
         g_array_set_size(s->marks, 0);
         err = allocate_file(p, s, 0, 0);
     }
@@ -279,7 +308,7 @@ void batch_encode(const struct batch *b, struct wal_batch_head *ret)
 {
     *ret = (struct wal_batch_head){0};
     memcpy(ret->magic, WAL_MAGIC, sizeof(ret->magic));
-    put_le32(ret->version, WAL_VERSION);
+    put_le32(ret->version, b->version);
     put_le32(ret->flags, b->flags);
     put_le64(ret->seq, b->seq);
     put_le64(ret->number, b->number);

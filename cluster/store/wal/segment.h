@@ -24,7 +24,7 @@
 
 #include "cluster/base/disk.h"
 #include "cluster/base/err.h"
-#include "cluster/store/wal/format.h"
+#include "cluster/store/wal/record.h"
 
 /* Segments kept ready, and as the spare; more that become free are removed. */
 #define SEGMENTS_READY_MAX 3
@@ -37,9 +37,19 @@ struct segment_mark {
     uint64_t index;
 };
 
+/* The entries of a segment that have pages in one side file. */
+struct segment_side {
+    uint64_t file;
+    uint32_t gid;
+    uint64_t first, last; /* the lowest and the highest of them */
+    uint64_t kept;        /* none above it is left, after truncations and resets */
+    uint64_t bytes;       /* of their pages */
+};
+
 struct segment {
     uint64_t seq, size;
     uint64_t first_number;  /* of its first batch; 0: not known */
+    uint32_t version;       /* of the format, while it is current */
     bool archived;          /* its file has WAL_ARCHIVE_SUFFIX */
     bool unreadable;        /* a block of it is, so the file is not used again */
     uint64_t used;          /* end of the last batch */
@@ -47,11 +57,14 @@ struct segment {
     uint64_t large;         /* end of the last batch that was not small */
     struct disk_file *file; /* open while ready or current */
     GArray *marks;          /* struct segment_mark */
+    GArray *sides;          /* struct segment_side */
+    uint64_t side_bytes;    /* of all of them */
 };
 
 struct segment *segment_create(uint64_t seq);
 void segment_destroy(struct segment *s); /* closes the file */
-void segment_mark(struct segment *s, uint32_t gid, uint64_t index);
+void segment_mark(struct segment *s, const struct record *entry);
+void segment_add_side(struct segment *s, const struct segment_side *side);
 void segment_cut(struct segment *s, uint32_t gid, uint64_t last); /* none above it is left */
 
 /* "dir/<seq>.seg", to be freed with g_free. */

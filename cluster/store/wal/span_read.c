@@ -36,6 +36,16 @@ static uint64_t next_wanted(const struct span_read *r)
     return r->span.first + r->entries->len;
 }
 
+static int join_pages(const struct span_read *r, const struct record *rec, struct buf **ret)
+{
+    for (guint i = 0; i < r->sides->len; i++) {
+        const struct span_side *side = &g_array_index(r->sides, struct span_side, i);
+        if (side->id == rec->place.file)
+            return split_join(rec->data, side->file, ret);
+    }
+    return -ERR_NOT_FOUND;
+}
+
 static int take_entry(struct span_read *r, struct window *w, uint64_t at, size_t n, uint32_t salt)
 {
     struct bytes whole = {.n = n};
@@ -45,15 +55,21 @@ static int take_entry(struct span_read *r, struct window *w, uint64_t at, size_t
         return err;
     if (record_next(&whole, salt, &rec) != RECORD_OK)
         return -ERR_CORRUPT;
-    const struct wal_entry e = {
+    struct wal_entry e = {
         .term = rec.term,
         .index = rec.index,
         .time_ns = rec.time,
         .type = rec.kind,
-        .data = rec.data.n > 0 ? buf_copy(rec.data) : NULL,
     };
-    g_array_append_val(r->entries, e);
-    return 0;
+    if (rec.split)
+        err = join_pages(r, &rec, &e.data);
+    else if (rec.data.n > 0)
+        e.data = buf_copy(rec.data);
+    if (err == 0)
+        g_array_append_val(r->entries, e);
+    /* The entry may have been logged again, and this copy freed. */
+    r->side_absent |= err == -ERR_NOT_FOUND;
+    return err == -ERR_NOT_FOUND ? 0 : err;
 }
 
 static int read_batch(struct span_read *r, struct window *w, const struct batch *b)
@@ -105,13 +121,19 @@ int span_read_run(struct span_read *r)
     if (err == 0)
         err = read_batches(r, &w);
     enc_finish(&w.bytes);
-    return err;
+    return err == -ERR_CORRUPT && r->side_absent ? -ERR_NOT_FOUND : err;
 }
 
 void span_read_init(struct span_read *r, struct disk_file *file, uint32_t gid,
                     const struct log_span *span)
 {
-    *r = (struct span_read){file, gid, *span, g_array_new(FALSE, FALSE, sizeof(struct wal_entry))};
+    *r = (struct span_read){
+        .file = file,
+        .sides = g_array_new(FALSE, FALSE, sizeof(struct span_side)),
+        .gid = gid,
+        .span = *span,
+        .entries = g_array_new(FALSE, FALSE, sizeof(struct wal_entry)),
+    };
 }
 
 void span_read_finish(struct span_read *r)
@@ -119,5 +141,6 @@ void span_read_finish(struct span_read *r)
     for (guint i = 0; i < r->entries->len; i++)
         buf_unref(g_array_index(r->entries, struct wal_entry, i).data);
     g_array_free(r->entries, TRUE);
+    g_array_free(r->sides, TRUE);
     *r = (struct span_read){0};
 }

@@ -18,8 +18,9 @@
  * durable. Truncations are logged, so replay never brings back what was overwritten. A
  * segment that other members may still need goes to the archive first (archive.h).
  *
- * Threads: one. Memory: queued entries are copied into the write buffer; nothing else is kept per
- * entry (the raft core keeps the entries it may need again).
+ * Threads: one; the disk may use more for side files. Memory: queued entries are copied into the write
+ * buffer, except for their ranges; nothing else is kept per entry (the raft core keeps the entries it
+ * may need again).
  */
 #pragma once
 
@@ -170,10 +171,10 @@ void wal_side_leave(struct wal *w, uint64_t free_bytes);
 
 /* Old segments, and the way to read entries back. Lives as long as the log. */
 struct archive *wal_archive(const struct wal *w);
-/* To be called often: frees one segment that is due, though nothing is written. */
+/* To be called often: frees the side files and one segment that are due, though nothing is written. */
 void wal_trim(struct wal *w);
 
-/* Bytes of segments in use, and the group that pins the oldest one, with the bytes of the segments
- * it holds from there on (flush it; 0 bytes: none). */
+/* Bytes of segments and side files in use. And the group that pins the oldest closed segment, or else
+ * the oldest closed side file, with the bytes of such files that it holds (flush it; 0 bytes: none). */
 uint64_t wal_bytes(const struct wal *w);
 uint32_t wal_pinning_group(const struct wal *w, uint64_t *ret_bytes);

@@ -11,6 +11,7 @@ struct inode {
     GArray *dirty; /* struct range: written since the last sync */
     bool unreadable;
     uint64_t unreadable_at;
+    uint64_t reserved;
 };
 
 struct range {
@@ -20,6 +21,12 @@ struct range {
 struct change {
     char *from, *to; /* from NULL: create `to` as inode; to NULL: remove from */
     struct inode *inode;
+};
+
+struct waiting_sync {
+    struct disk_file *file;
+    disk_done_fn *done;
+    void *arg;
 };
 
 struct fake_file {
@@ -126,8 +133,9 @@ static void fake_close(struct disk_file *f)
     if (!f)
         return;
     struct fake_disk *d = disk_of(f->disk);
-    if (d->waiting == f)
-        d->waiting = NULL;
+    for (guint k = d->waiting.length; k-- > 0;)
+        if (((struct waiting_sync *)g_queue_peek_nth(&d->waiting, k))->file == f)
+            g_free(g_queue_pop_nth(&d->waiting, k));
     inode_unref(inode_of(f));
     g_free(container_of(f, struct fake_file, file));
 }
@@ -233,8 +241,52 @@ static uint64_t used_bytes(struct fake_disk *d)
     uint64_t n = 0;
     g_hash_table_iter_init(&it, d->names);
     while (g_hash_table_iter_next(&it, NULL, &i))
-        n += ((struct inode *)i)->now->len;
+        n += MAX(((struct inode *)i)->now->len, ((struct inode *)i)->reserved);
     return n;
+}
+
+uint64_t fake_disk_reserved(struct fake_disk *d)
+{
+    GHashTableIter it;
+    gpointer i;
+    uint64_t n = used_bytes(d);
+    g_hash_table_iter_init(&it, d->names);
+    while (g_hash_table_iter_next(&it, NULL, &i))
+        n -= ((struct inode *)i)->now->len;
+    return n;
+}
+
+static int fake_reserve(struct disk_file *f, uint64_t size)
+{
+    struct fake_disk *d = disk_of(f->disk);
+    if (fails(d))
+        return -ERR_IO;
+    if (used_bytes(d) + size > d->space)
+        return -ERR_NO_SPACE;
+    inode_of(f)->reserved = size;
+    return 0;
+}
+
+static int fake_release(struct disk_file *f)
+{
+    if (fails(disk_of(f->disk)))
+        return -ERR_IO;
+    inode_of(f)->reserved = 0;
+    return 0;
+}
+
+static int fake_stat(struct disk *disk, const char *path, struct disk_stat *ret)
+{
+    GHashTableIter it;
+    gpointer each;
+    const struct inode *i = g_hash_table_lookup(disk_of(disk)->names, path);
+    if (!i)
+        return -ERR_NOT_FOUND;
+    *ret = (struct disk_stat){.size = i->now->len};
+    g_hash_table_iter_init(&it, disk_of(disk)->names);
+    while (g_hash_table_iter_next(&it, NULL, &each))
+        ret->links += each == i;
+    return 0;
 }
 
 static int fake_allocate(struct disk_file *f, uint64_t size)
@@ -289,19 +341,41 @@ static void fake_sync(struct disk_file *f, disk_done_fn *done, void *arg)
         done(arg, sync_now(f));
         return;
     }
-    ASSERT(!d->waiting);
-    d->waiting = f;
-    d->waiting_done = done;
-    d->waiting_arg = arg;
+    const struct waiting_sync sync = {f, done, arg};
+    g_queue_push_tail(&d->waiting, g_memdup2(&sync, sizeof(sync)));
+}
+
+bool fake_disk_complete_nth(struct fake_disk *d, unsigned n)
+{
+    g_autofree struct waiting_sync *sync = g_queue_pop_nth(&d->waiting, n);
+    if (sync)
+        sync->done(sync->arg, sync_now(sync->file));
+    return sync != NULL;
 }
 
 bool fake_disk_complete(struct fake_disk *d)
 {
-    struct disk_file *f = TAKE(d->waiting);
-    if (!f)
-        return false;
-    d->waiting_done(d->waiting_arg, sync_now(f));
-    return true;
+    return fake_disk_complete_nth(d, 0);
+}
+
+static void fake_run(struct disk *disk, disk_work_fn *work, disk_done_fn *done, void *arg)
+{
+    struct fake_disk *d = disk_of(disk);
+    ASSERT(!d->work);
+    d->work = work;
+    d->work_done = done;
+    d->work_arg = arg;
+    if (!d->slow_work)
+        fake_disk_work(d);
+}
+
+bool fake_disk_work(struct fake_disk *d)
+{
+    disk_work_fn *work = d->work;
+    d->work = NULL;
+    if (work)
+        d->work_done(d->work_arg, work(d->work_arg));
+    return work != NULL;
 }
 
 static int fake_free_bytes(struct disk *disk, const char *path UNUSED, uint64_t *ret)
@@ -319,6 +393,10 @@ static const struct disk_ops fake_ops = {
     .read = fake_read,
     .write = fake_write,
     .allocate = fake_allocate,
+    .reserve = fake_reserve,
+    .release = fake_release,
+    .stat = fake_stat,
+    .run = fake_run,
     .size = fake_size,
     .sync = fake_sync,
     .rename = fake_rename,
@@ -341,6 +419,7 @@ void fake_disk_init(struct fake_disk *d, uint64_t seed)
     d->names = new_names();
     d->durable = new_names();
     g_queue_init(&d->changes);
+    g_queue_init(&d->waiting);
 }
 
 void fake_disk_finish(struct fake_disk *d)
@@ -370,7 +449,6 @@ void fake_disk_crash(struct fake_disk *d, enum fake_loss loss)
 {
     GHashTableIter it;
     gpointer name, inode;
-    d->waiting = NULL;
     /* A journal keeps the order of changes of names: a prefix of them survives. */
     guint n = d->changes.length;
     settle(d, loss == FAKE_KEEP_ALL ? n
@@ -404,6 +482,13 @@ void fake_disk_make_unreadable(struct fake_disk *d, const char *path, uint64_t o
     struct inode *i = g_hash_table_lookup(d->names, path);
     i->unreadable = true;
     i->unreadable_at = off;
+}
+
+void fake_disk_link(struct fake_disk *d, const char *from, const char *to)
+{
+    struct inode *i = g_hash_table_lookup(d->names, from);
+    g_hash_table_replace(d->names, g_strdup(to), inode_ref(i));
+    g_hash_table_replace(d->durable, g_strdup(to), inode_ref(i));
 }
 
 bool fake_disk_remove(struct fake_disk *d, const char *path)

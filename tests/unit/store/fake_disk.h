@@ -24,18 +24,25 @@ struct fake_disk {
     unsigned ops;        /* changing operations so far */
     unsigned fail_at;    /* the operation with this number fails with -ERR_IO; 0: none */
     unsigned syncs, writes;
-    uint64_t written; /* bytes, by all writes */
-    bool deferred;    /* syncs wait for fake_disk_complete */
-    struct disk_file *waiting;
-    disk_done_fn *waiting_done;
-    void *waiting_arg;
+    uint64_t written;   /* bytes, by all writes */
+    bool deferred;      /* syncs wait for fake_disk_complete */
+    GQueue waiting;     /* these syncs, oldest first */
+    bool slow_work;     /* the work of `run` waits for fake_disk_work */
+    disk_work_fn *work; /* that waits; NULL: none. Whoever closes the log must clear it. */
+    disk_done_fn *work_done;
+    void *work_arg;
 };
 
 void fake_disk_init(struct fake_disk *d, uint64_t seed);
 void fake_disk_finish(struct fake_disk *d);
 /* All files must be closed. */
 void fake_disk_crash(struct fake_disk *d, enum fake_loss loss);
-bool fake_disk_complete(struct fake_disk *d); /* the sync that waits, if any */
+bool fake_disk_complete(struct fake_disk *d); /* the oldest sync that waits, if any */
+bool fake_disk_complete_nth(struct fake_disk *d, unsigned n);
+bool fake_disk_work(struct fake_disk *d); /* the work that waits, if any */
+/* Space that files hold beyond their length. */
+uint64_t fake_disk_reserved(struct fake_disk *d);
+void fake_disk_link(struct fake_disk *d, const char *from, const char *to); /* durable */
 /* The bytes of a file, to be looked at and damaged; NULL if there is none. */
 GByteArray *fake_disk_bytes(struct fake_disk *d, const char *path);
 /* Damage that outlasts crashes: a bit of the byte flips, or reads that include the byte fail. */

@@ -5,10 +5,12 @@
 #include <stdio.h>
 #include "cluster/base/codec.h"
 #include "cluster/store/wal/format.h"
+#include "cluster/store/wal/side_files.h"
 
 void log_init(struct log *l)
 {
-    *l = (struct log){0};
+    *l = (struct log){.placed = g_array_new(FALSE, FALSE, sizeof(struct wal_placement))};
+    rng_seed(&l->ids, t_seed());
     fake_disk_init(&l->disk, t_seed());
     model_init(&l->model);
     T_OK_MSG(log_open(l), &l->msg);
@@ -19,17 +21,30 @@ void log_finish(struct log *l)
     log_close(l);
     fake_disk_finish(&l->disk);
     model_finish(&l->model);
+    g_array_free(l->placed, TRUE);
+}
+
+static void on_placed(void *arg, const struct wal_placement *p)
+{
+    g_array_append_val(((struct log *)arg)->placed, *p);
 }
 
 int log_open(struct log *l)
 {
-    const struct wal_options options = {.segment_bytes = SEGMENT_BYTES};
+    const struct wal_options options = {
+        .segment_bytes = SEGMENT_BYTES,
+        .side_file_bytes = SIDE_FILE_BYTES,
+        .rng = &l->ids,
+        .placed = on_placed,
+        .arg = l,
+    };
     return wal_open(&l->disk.disk, LOG_DIR, &options, &l->w, &l->rec, &l->msg);
 }
 
 void log_close(struct log *l)
 {
     wal_close(TAKE(l->w));
+    l->disk.work = NULL;
     wal_recovery_finish(&l->rec);
 }
 
@@ -106,4 +121,49 @@ uint64_t log_batch_at(struct log *l, uint64_t seq, uint64_t number)
     }
     fail_msg("no batch %" PRIu64 " in segment %" PRIu64, number, seq);
     return 0;
+}
+
+/* --- side files ------------------------------------------------------------------------------- */
+
+struct wal_placement log_last_placed(const struct log *l)
+{
+    assert_true(l->placed->len > 0);
+    return g_array_index(l->placed, struct wal_placement, l->placed->len - 1);
+}
+
+struct wal_placement log_append_paged(struct log *l, uint32_t gid)
+{
+    model_append(&l->model, l->w, gid, MODEL_PAGED_TERM, 1);
+    T_OK(log_submit(l));
+    return log_last_placed(l);
+}
+
+void log_use_sides(struct log *l, uint32_t gid)
+{
+    wal_use_side_files(l->w, true);
+    log_append_paged(l, gid);
+}
+
+void log_idle(struct log *l)
+{
+    for (unsigned i = 0; i < SIDE_IDLE_CALLS; i++)
+        wal_house(l->w);
+}
+
+void log_empty_batch(struct log *l)
+{
+    model_hard(&l->model, l->w, 0, l->model.groups[0].term, l->model.groups[0].vote);
+    T_OK(log_submit(l));
+}
+
+void log_flush(struct log *l, uint32_t gid)
+{
+    model_flushed(&l->model, l->w, gid, model_last(&l->model, gid));
+    T_OK(log_submit(l));
+}
+
+GByteArray *log_side(struct log *l, uint64_t file, bool archived)
+{
+    g_autofree char *path = side_path(LOG_DIR, file, archived);
+    return fake_disk_bytes(&l->disk, path);
 }

@@ -11,8 +11,9 @@
 #include "tests/unit/store/fake_disk.h"
 #include "tests/unit/store/wal/wal_model.h"
 
-#define LOG_DIR       "/node/wal"
-#define SEGMENT_BYTES KIB(64)
+#define LOG_DIR         "/node/wal"
+#define SEGMENT_BYTES   KIB(64)
+#define SIDE_FILE_BYTES KIB(32)
 
 struct log {
     struct fake_disk disk;
@@ -20,6 +21,8 @@ struct log {
     struct wal *w; /* NULL: closed */
     struct wal_recovery rec;
     struct errmsg msg; /* of the last log_open that failed */
+    struct rng ids;
+    GArray *placed; /* struct wal_placement: all that were reported */
 };
 
 void log_init(struct log *l);
@@ -43,3 +46,17 @@ const struct wal_group *log_found(struct log *l, uint32_t gid); /* as recovered 
 GByteArray *log_segment(struct log *l, uint64_t seq);
 /* Where a batch stands in a segment. */
 uint64_t log_batch_at(struct log *l, uint64_t seq, uint64_t number);
+
+/* Switches side files on, and appends entries until the group's next one would go to one. */
+void log_use_sides(struct log *l, uint32_t gid);
+/* One entry with ranges, submitted. */
+struct wal_placement log_append_paged(struct log *l, uint32_t gid);
+struct wal_placement log_last_placed(const struct log *l);
+/* Ten seconds pass without a large entry. */
+void log_idle(struct log *l);
+/* A batch that changes nothing. */
+void log_empty_batch(struct log *l);
+/* All entries of the group, submitted. */
+void log_flush(struct log *l, uint32_t gid);
+/* As log_segment. */
+GByteArray *log_side(struct log *l, uint64_t file, bool archived);

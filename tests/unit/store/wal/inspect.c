@@ -249,8 +249,8 @@ TEST(a_newer_format_is_refused_with_file_and_versions)
     put_le32(byte_of(&l, 1, offsetof(struct wal_batch_head, crc)),
              crc32c(0, byte_of(&l, 1, 0), offsetof(struct wal_batch_head, crc)));
     T_ERR(ERR_FORMAT, look(&l));
-    T_CONTAINS(l.msg.text, "0000000000000001.seg has log format 3");
-    T_CONTAINS(l.msg.text, "knows 2");
+    T_CONTAINS(l.msg.text, "0000000000000001.seg has log format 4");
+    T_CONTAINS(l.msg.text, "knows 3");
     log_finish(&l);
 }
 

@@ -169,8 +169,8 @@ TEST(a_newer_format_is_refused_with_file_and_versions)
     put_le32(h->version, WAL_VERSION + 1);
     put_le32(h->crc, crc32c(0, h, offsetof(struct wal_batch_head, crc)));
     T_ERR(ERR_FORMAT, log_open(&l));
-    T_CONTAINS(l.msg.text, "/0000000000000001.seg has log format 3, ");
-    T_CONTAINS(l.msg.text, "knows 2");
+    T_CONTAINS(l.msg.text, "/0000000000000001.seg has log format 4, ");
+    T_CONTAINS(l.msg.text, "knows 3");
     T_CONTAINS(l.msg.text, "newer version");
     log_finish(&l);
 }

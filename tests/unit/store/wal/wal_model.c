@@ -45,23 +45,54 @@ uint64_t model_last(const struct model *m, uint32_t gid)
     return m->groups[gid].start + m->groups[gid].terms->len;
 }
 
-static struct buf *payload(uint32_t gid, uint64_t index, uint64_t term)
+/* Ranges may touch each other and either end. Returns the entry's length. */
+static uint64_t draw_ranges(struct rng *r, struct wal_entry *e, struct wal_range *ranges)
 {
+    uint64_t at = 0;
+    e->ranges = ranges;
+    e->n_ranges = (unsigned)rng_between(r, 1, MODEL_RANGES);
+    for (unsigned i = 0; i < e->n_ranges; i++) {
+        at += rng_below(r, 3) * rng_below(r, 50);
+        ranges[i] = (struct wal_range){(uint32_t)at, rng_below(r, 8) == 0 ? 2 : 1};
+        at += (uint64_t)ranges[i].pages * WAL_PAGE;
+    }
+    return at + rng_below(r, 3) * rng_below(r, 50);
+}
+
+struct wal_entry model_entry(uint32_t gid, uint64_t index, uint64_t term, struct wal_range *ranges)
+{
+    struct wal_entry e = {term, index, index * 10, (uint8_t)(index % 3 + 1)};
     struct rng r;
     rng_seed(&r, gid * 1000003 + index * 1009 + term);
-    uint64_t n = rng_below(&r, 12) == 0 ? rng_below(&r, 9000) : rng_below(&r, 200);
-    if (n == 0)
-        return NULL;
-    struct buf *b = buf_alloc(n);
+    const bool paged = term >= MODEL_PAGED_TERM;
+    uint64_t n = !paged && rng_below(&r, 12) == 0 ? rng_below(&r, 9000) : rng_below(&r, 200);
+    if (paged && (term == MODEL_PAGED_TERM || rng_below(&r, 6) == 0))
+        n = draw_ranges(&r, &e, ranges);
+    e.data = n > 0 ? buf_alloc(n) : NULL;
     for (size_t i = 0; i < n; i++)
-        b->data[i] = (uint8_t)rng_next(&r);
-    return b;
+        e.data->data[i] = (uint8_t)rng_next(&r);
+    return e;
+}
+
+bool model_is_placed(const struct wal_placement *p, struct bytes file)
+{
+    struct wal_range ranges[MODEL_RANGES];
+    const struct wal_entry e = model_entry(p->gid, p->index, p->term, ranges);
+    size_t at = (size_t)p->page * WAL_PAGE;
+    bool same = e.n_ranges > 0;
+    for (unsigned i = 0; same && i < e.n_ranges; i++) {
+        const size_t n = (size_t)ranges[i].pages * WAL_PAGE;
+        same = at + n <= file.n && memcmp(file.p + at, e.data->data + ranges[i].off, n) == 0;
+        at += n;
+    }
+    buf_unref(e.data);
+    return same;
 }
 
 static void log_entry(struct wal *w, uint32_t gid, uint64_t index, uint64_t term)
 {
-    struct wal_entry e = {term, index, index * 10, (uint8_t)(index % 3 + 1),
-                          payload(gid, index, term)};
+    struct wal_range ranges[MODEL_RANGES];
+    const struct wal_entry e = model_entry(gid, index, term, ranges);
     wal_append(w, gid, &e, 1);
     buf_unref(e.data);
 }
@@ -142,7 +173,7 @@ void model_random(struct model *m, struct wal *w, struct rng *rng)
     struct model_group *g = &m->groups[gid];
     uint64_t last = model_last(m, gid);
     if (!g->known) { /* no entry has term 0 */
-        model_hard(m, w, gid, 1, 0);
+        model_hard(m, w, gid, m->paged ? MODEL_PAGED_TERM + 1 : 1, 0);
         return;
     }
     switch (rng_below(rng, 12)) {
@@ -170,9 +201,11 @@ void model_random(struct model *m, struct wal *w, struct rng *rng)
 
 static bool entry_is(uint32_t gid, const struct wal_entry *e, uint64_t index, uint64_t term)
 {
-    struct buf *want = payload(gid, index, term);
-    bool same = e->index == index && e->term == term && e->time_ns == index * 10 &&
-                e->type == index % 3 + 1 && bytes_eq(buf_bytes(e->data), buf_bytes(want));
+    struct wal_range ranges[MODEL_RANGES];
+    struct buf *want = model_entry(gid, index, term, ranges).data;
+    bool same = e->n_ranges == 0 && e->index == index && e->term == term &&
+                e->time_ns == index * 10 && e->type == index % 3 + 1 &&
+                bytes_eq(buf_bytes(e->data), buf_bytes(want));
     buf_unref(want);
     return same;
 }

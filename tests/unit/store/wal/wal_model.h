@@ -3,14 +3,17 @@
  * wal_model.h - what a log should hold, as plainly as possible: the oracle of the log's tests.
  *
  * Each change is made to the model and to the log together. An entry's payload is a function of
- * (gid, index, term), so the model keeps terms only.
+ * (gid, index, term), so the model keeps terms only. All entries of MODEL_PAGED_TERM have ranges
+ * of pages, and some of the later terms.
  */
 #pragma once
 
 #include "cluster/base/rng.h"
 #include "cluster/store/wal/wal.h"
 
-#define MODEL_GROUPS 3
+#define MODEL_GROUPS     3
+#define MODEL_PAGED_TERM 1000
+#define MODEL_RANGES     2
 
 struct model_group {
     bool known;
@@ -22,6 +25,7 @@ struct model_group {
 };
 
 struct model {
+    bool paged; /* model_random begins after MODEL_PAGED_TERM */
     struct model_group groups[MODEL_GROUPS];
 };
 
@@ -29,6 +33,11 @@ void model_init(struct model *m);
 void model_finish(struct model *m);
 void model_copy(struct model *to, const struct model *from);
 uint64_t model_last(const struct model *m, uint32_t gid);
+
+/* The entry, whose data the caller must unref. `ranges` has room for MODEL_RANGES. */
+struct wal_entry model_entry(uint32_t gid, uint64_t index, uint64_t term, struct wal_range *ranges);
+/* Do these bytes of a side file hold the entry's pages where the placement says? */
+bool model_is_placed(const struct wal_placement *p, struct bytes file);
 
 void model_append(struct model *m, struct wal *w, uint32_t gid, uint64_t term, unsigned n);
 void model_hard(struct model *m, struct wal *w, uint32_t gid, uint64_t term, uint32_t vote);
