@@ -2,7 +2,7 @@
 fs_lib = static_library('fs',
   'path.c', 'restored.c', 'snapshot_access.c', 'snapshot_catalog.c', 'snapshot_diff.c', 'snapshot_pool.c',
   'statx.c', 'volume.c',
-  'salvage/salvage.c', 'salvage/salvage_rows.c',
+  'salvage/damaged_files.c', 'salvage/salvage.c', 'salvage/salvage_rows.c',
   'file/fallocate.c', 'file/file.c', 'file/holders.c', 'file/pinned.c', 'file/seek.c',
   'tree/access.c', 'tree/acl.c', 'tree/attr.c', 'tree/dir.c', 'tree/name.c', 'tree/prefetch.c',
   'tree/remove.c', 'tree/rename.c', 'tree/snapdir.c', 'tree/xattr.c',

@@ -428,6 +428,13 @@ enum snapshot_op {
 #define MOMENT_READ_FIELDS(F, L)                                                                   \
     F(U32, gid) F(U64, name) F(U16, shard) F(U64, since) F(BYTES, after)
 #define MOMENT_ROWS_FIELDS(F, L) F(U16, status) F(U8, end) L(kv_pair, rows, SCAN_ENTRIES_MAX)
+/* LEVEL_7, in place of ROWS: the next row's value is lost on this replica. version: 0 if that is lost, too. */
+#define MOMENT_LOST_FIELDS(F, L) F(U16, status) F(BYTES, key) F(U64, version)
+
+/* From LEVEL_7 on: the keys whose values a replica has lost (cluster/kv/lost_keys.h). Any member answers
+ * for one piece, from `cursor` on (empty: the first); `next` is empty after the last piece. */
+#define LOST_LIST_FIELDS(F, L) F(U32, gid) F(BYTES, cursor)
+#define LOST_KEYS_FIELDS(F, L) F(U16, status) F(BYTES, next) L(lost_key, keys, SCAN_ENTRIES_MAX)
 
 /*  name, type number, field list (30 and 33 were raft's before its messages shared frames) */
 #define MSG_LIST(X)                                                                                \
@@ -524,6 +531,9 @@ enum snapshot_op {
     X(moment_read, 107, MOMENT_READ_FIELDS)                                                        \
     X(moment_rows, 108, MOMENT_ROWS_FIELDS)                                                        \
     X(moment_bodies, 109, MOMENT_READ_FIELDS)                                                      \
+    X(moment_lost, 140, MOMENT_LOST_FIELDS)                                                        \
+    X(lost_list, 141, LOST_LIST_FIELDS)                                                            \
+    X(lost_keys, 142, LOST_KEYS_FIELDS)                                                            \
     X(cert_revoke, 110, CERT_REVOKE_FIELDS)                                                        \
     X(record_set, 111, RECORD_SET_FIELDS)                                                          \
     X(record_list, 112, RECORD_LIST_FIELDS)                                                        \

@@ -174,6 +174,8 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define DELEGATION_LOSS_FIELDS(F, L) F(U64, client) F(BYTES, name) F(U64, time)
 /* This holder has said lately that it is held up, and may be waiting for this group. */
 #define AWAITED_GROUP_FIELDS(F, L) F(U64, client) F(U32, gid)
+/* snapshot: the number of one that has the lost value under this key; 0: the key has it now. */
+#define LOST_KEY_FIELDS(F, L) F(BYTES, key) F(U64, snapshot)
 
 #define MSG_PARTS(X)                                                                               \
     X(kv_compare, KV_COMPARE_FIELDS)                                                               \
@@ -215,6 +217,7 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(client_id, CLIENT_ID_FIELDS)                                                                 \
     X(recall_number, RECALL_NUMBER_FIELDS)                                                         \
     X(recalled_key, RECALLED_KEY_FIELDS)                                                           \
+    X(lost_key, LOST_KEY_FIELDS)                                                                   \
     X(txid, TXID_FIELDS)                                                                           \
     X(decide_vote, DECIDE_VOTE_FIELDS)                                                             \
     X(moment_view, MOMENT_VIEW_FIELDS)

@@ -6,6 +6,7 @@
 #include "cluster/base/duration.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
+#include "cluster/ctl/lost_files.h"
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/survey/health_certs.h"
 
@@ -98,6 +99,7 @@ int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char *
     if (!c)
         return HEALTH_DOWN;
     g_autoptr(GArray) findings = wait_given ? await_redundancy(ctl, c) : examine(ctl, c);
+    lost_files_explain(ctl, c, findings);
     struct json j;
     json_init(&j);
     if (as_json)

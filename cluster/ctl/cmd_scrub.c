@@ -5,6 +5,9 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/ctl_survey.h"
+#include "cluster/ctl/lost_files.h"
+#include "cluster/survey/health_pages.h"
 #include "cluster/survey/health_scrub.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/records.h"
@@ -107,13 +110,22 @@ static void print_json(const struct look *l, const GArray *findings)
     json_finish(&j);
 }
 
-static int show(struct look *l, bool as_json)
+static int show(const struct ctl *ctl, struct client *c, struct look *l, bool as_json)
 {
     g_autoptr(GArray) findings = findings_new();
     struct scrub_issue *issues;
-    bool good = true;
+    g_autofree struct answers *answers = g_new0(struct answers, 1);
+    struct status_node nodes[NODES_MAX];
+    answers_ask(c, MIN(ctl_survey_ms(ctl), ASK_MS), answers);
+    const unsigned n_nodes = answers_nodes(answers, nodes);
+    const bool has_lost = pages_are_lost(nodes, n_nodes);
+    bool good = !has_lost;
     if (!as_json)
-        scrub_passes_judge(&l->summary, l->shards, clock_wall_ns() / SECOND_NS, findings);
+        scrub_passes_judge(&l->summary, l->shards, clock_wall_ns() / SECOND_NS, has_lost, findings);
+    if (has_lost)
+        health_pages(nodes, n_nodes, findings);
+    answers_finish(answers);
+    lost_files_explain(ctl, c, findings);
     unsigned n = scrub_issues_now(&l->summary, &l->arena, &issues);
     for (unsigned i = 0; i < n; i++) {
         scrub_issue_judge(&issues[i], findings);
@@ -203,6 +215,6 @@ int cmd_scrub(struct ctl *ctl, const struct ctl_command *self, int argc, char **
         return ctl_error("scrub: %s; all nodes and mounts must be upgraded first", msg.text);
     if (err < 0)
         return ctl_error("scrub: %s", msg.text);
-    int status = show(&l, as_json);
+    int status = show(ctl, client, &l, as_json);
     return no_wait && !only_show ? CTL_OK : status;
 }

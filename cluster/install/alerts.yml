@@ -67,6 +67,18 @@ groups:
 
   - name: raftfs-data
     rules:
+      - alert: RaftfsDataLost
+        expr: max by (job) (raftfs_lost_blocks) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: File data is damaged, and there is no good copy
+          description: raftfsctl health names the files. Start all nodes; else remove, replace or restore the files.
+      - alert: RaftfsPagesDamaged
+        expr: increase(raftfs_pages_damaged_total[1h]) > 0 or raftfs_damaged_blocks > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged file data"
+          description: It repairs that from other replicas. Check its disk and memory.
       - alert: RaftfsScrubFoundDamage
         expr: max by (job) (raftfs_scrub_damaged_replicas) > 0
         labels: {severity: critical}

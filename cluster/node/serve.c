@@ -14,6 +14,7 @@
 #include "cluster/node/link/inbox.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/listen.h"
+#include "cluster/node/lost_values.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/leader_move.h"
@@ -66,6 +67,7 @@ static const struct request_kind kinds[] = {
     {MSG_locate, ANYONE | MAY(ROLE_GUEST), false, serve_locate},
     {MSG_node_status, ANYONE, false, serve_node_status},
     {MSG_readiness, ANYONE, false, serve_readiness},
+    {MSG_lost_list, ANYONE, false, serve_lost_list},
     {MSG_check, MAY(ROLE_ADMIN), false, serve_check},
     {MSG_check_ask, MAY(ROLE_ADMIN), false, serve_check_ask},
     {MSG_scrub_report, MAY(ROLE_NODE), true, serve_scrub_report},

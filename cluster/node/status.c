@@ -3,6 +3,7 @@
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/level_raise.h"
 #include "cluster/node/listen.h"
+#include "cluster/node/lost_values.h"
 #include "cluster/node/recall.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/route.h"
@@ -25,7 +26,7 @@
 #include "cluster/node/wait.h"
 #include "cluster/store/wal/archive.h"
 
-#define COUNTERS 128 /* room for all of them */
+#define COUNTERS 160 /* room for all of them */
 
 int serve_locate(struct conn *c, uint64_t id, struct bytes body)
 {
@@ -358,6 +359,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
     if (n->env.more_counters)
         count += n->env.more_counters(n->env.ctx, ret + count, max - count);
+    count = lost_values_counters(n, ret, count, max);
     count = reclaim_counters(n, ret, count, max);
     return fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
 }

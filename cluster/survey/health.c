@@ -10,6 +10,7 @@
 #include "cluster/survey/health_delegation.h"
 #include "cluster/survey/health_heal.h"
 #include "cluster/survey/health_jobs.h"
+#include "cluster/survey/health_pages.h"
 #include "cluster/survey/health_redundancy.h"
 #include "cluster/survey/health_scrub.h"
 #include "cluster/survey/snapshot_list.h"
@@ -208,6 +209,7 @@ void health_judge(const struct health_view *v, GArray *ret)
             judge_node(&v->nodes[i], first, ret);
             any_short |= disk_is_short(&v->nodes[i]);
         }
+    health_pages(v->nodes, v->n, ret);
     health_snapshots(v, any_short, ret);
     health_certs(v, ret);
     judge_level(v->level, ret);

@@ -5,6 +5,7 @@
 #include "cluster/base/duration.h"
 #include "cluster/survey/age.h"
 #include "cluster/survey/finding.h"
+#include "cluster/survey/health_pages.h"
 
 /* --- issues ----------------------------------------------------------------------------------- */
 
@@ -105,15 +106,19 @@ const char *scrub_result_name(enum scrub_result result)
     return results[result].name;
 }
 
-void scrub_passes_judge(const struct scrub_summary *s, unsigned shards, uint64_t now_s, GArray *ret)
+void scrub_passes_judge(const struct scrub_summary *s, unsigned shards, uint64_t now_s,
+                        bool has_lost, GArray *ret)
 {
     char age[AGE_TEXT_MAX];
     if (s->state.last_ended > 0) {
         const enum scrub_result result = scrub_result_of(&s->state);
         const uint64_t age_s = age_of(s->state.last_ended, now_s);
+        const char *text = has_lost && result < SCRUB_RESULT_INCOMPLETE
+                               ? "the replicas agree, but some file data is lost"
+                               : results[result].text;
         findings_add(ret, HEALTH_WELL, "scrub", 0,
                      "the last scrub ended %s ago, after %" PRIu64 " MiB: %s", age_text(age_s, age),
-                     s->state.last_bytes >> 20, results[result].text);
+                     s->state.last_bytes >> 20, text);
         findings_set_result(ret, results[result].name, age_s);
     }
     if (s->state.running)
@@ -139,7 +144,7 @@ void health_scrub(const struct health_view *v, GArray *ret)
                      duration_text(limit, text),
                      s.state.running ? "if the running one is too slow, raise scrub-rate"
                                      : "run: raftfsctl scrub");
-    scrub_passes_judge(&s, v->members->shards, v->now_s, ret);
+    scrub_passes_judge(&s, v->members->shards, v->now_s, pages_are_lost(v->nodes, v->n), ret);
     unsigned n = scrub_issues_now(&s, &a, &issues);
     for (unsigned i = 0; i < n; i++)
         if (is_current(v, &issues[i]))

@@ -22,6 +22,7 @@ enum scrub_result {
 /* Of the last pass that ended. */
 enum scrub_result scrub_result_of(const struct msg_scrub_state *s);
 const char *scrub_result_name(enum scrub_result result); /* for programs: "ok" */
-/* Adds the notices about the last pass and the running one, where there are any. */
+/* Adds the notices about the last pass and the running one, where there are any. has_lost: see
+ * pages_are_lost. */
 void scrub_passes_judge(const struct scrub_summary *s, unsigned shards, uint64_t now_s,
-                        GArray *ret);
+                        bool has_lost, GArray *ret);

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/lost_values.h"
+
+#include "cluster/kv/lost_keys.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/replica/cold_read.h"
+#include "cluster/node/replica/damage.h"
+#include "cluster/store/pages/damage.h"
+
+uint32_t lost_values_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+{
+    uint64_t damaged = 0, lost = 0;
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        if (!g->store)
+            continue;
+        const struct damage_counts counts = pages_count_damage(g->store->pages);
+        damaged += counts.damaged - counts.lost;
+        lost += counts.lost;
+    }
+    const struct counter all[] = {
+        {bytes_str("pages_damaged"), n->counters.pages_damaged},
+        {bytes_str("pages_repaired"), n->counters.pages_repaired},
+        {bytes_str("values_damaged"), damaged},
+        {bytes_str("values_lost"), lost},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
+        ret[count++] = all[i];
+    return count;
+}
+
+int serve_lost_list(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_lost_list m;
+    struct msg_lost_keys reply;
+    if (dec_lost_list(body, &n->scratch, &m) < 0)
+        return MALFORMED;
+    struct group *g = node_group(n, m.gid);
+    if (!g)
+        return -ERR_NOT_FOUND;
+    if (g->paused || g->store_full || !g->store)
+        return -ERR_BUSY;
+    int err = kv_lost_keys(g->kv, cold_read_prefetch(g), m.cursor, &n->scratch, &reply);
+    if (err == STORE_MISS)
+        return cold_read_park_frame(g, c, id, MSG_lost_list, body);
+    if (err < 0)
+        return damage_read_failed(g, err);
+    CONN_ANSWER(n, c->token, lost_keys, id, &reply);
+    return 0;
+}

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lost_values.h - what a node tells about the damaged values of its stores (replica/page_repair.h). */
+#pragma once
+
+#include "cluster/node/link/conn.h"
+
+/* Adds to the `count` counters of a status, and returns their new number. */
+uint32_t lost_values_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+/* LOST_LIST, for the table of serve.c. */
+int serve_lost_list(struct conn *c, uint64_t id, struct bytes body);
