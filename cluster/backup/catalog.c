@@ -51,10 +51,12 @@ static int add_file(struct backup_catalog *s, const char *name, struct errmsg *m
     if (fd < 0 || fstat(fd, &st) < 0) {
         err = errmsg_set(msg, err_from_errno(errno), "%s: %s", path, strerror(errno));
     } else {
+        const enum stream_ending ending = stream_ending_of(fd);
         struct backup_file *f = g_new0(struct backup_file, 1);
         *f = (struct backup_file){.name = g_strdup(name),
                                   .bytes = (uint64_t)st.st_size,
-                                  .cut = !stream_is_whole(fd),
+                                  .cut = ending == STREAM_CUT,
+                                  .has_gaps = ending == STREAM_WITH_GAPS,
                                   .head = *stream_head(stream)};
         g_ptr_array_add(s->files, f);
     }
@@ -173,8 +175,15 @@ int backup_catalog_lock(struct backup_catalog *s, struct errmsg *msg)
 
 void backup_catalog_accept_cut(struct backup_catalog *s)
 {
-    for (guint i = 0; i < s->files->len; i++)
-        ((struct backup_file *)s->files->pdata[i])->cut = false;
+    for (guint i = 0; i < s->files->len; i++) {
+        struct backup_file *f = s->files->pdata[i];
+        f->cut = f->has_gaps = false;
+    }
+}
+
+static bool is_complete(const struct backup_file *f)
+{
+    return !f->cut && !f->has_gaps;
 }
 
 struct backup_file *backup_catalog_newest(const struct backup_catalog *s, const char *name,
@@ -182,7 +191,7 @@ struct backup_file *backup_catalog_newest(const struct backup_catalog *s, const 
 {
     for (guint i = s->files->len; i-- > 0;) {
         struct backup_file *f = s->files->pdata[i];
-        if (!f->cut && (!name || g_str_has_prefix(f->name, name)) &&
+        if (is_complete(f) && (!name || g_str_has_prefix(f->name, name)) &&
             (!cluster || f->head.cluster == cluster))
             return f;
     }
@@ -193,7 +202,7 @@ struct backup_file *backup_catalog_base(const struct backup_catalog *s, const st
 {
     for (guint i = 0; f->head.base && i < s->files->len; i++) {
         struct backup_file *b = s->files->pdata[i];
-        if (b->head.id == f->head.base && !b->cut)
+        if (b->head.id == f->head.base && is_complete(b))
             return b;
     }
     return NULL;
@@ -209,11 +218,26 @@ unsigned backup_catalog_depth(const struct backup_catalog *s, const struct backu
     return n;
 }
 
+bool backup_catalog_is_recent(const struct backup_catalog *s, const struct backup_file *f,
+                              unsigned keep)
+{
+    unsigned n_newer = 0;
+    for (guint i = s->files->len; i-- > 0 && s->files->pdata[i] != f;) {
+        const struct backup_file *newer = s->files->pdata[i];
+        if (newer->head.cluster != f->head.cluster)
+            continue;
+        if (newer->has_gaps && f->has_gaps)
+            return false;
+        n_newer += !newer->has_gaps;
+    }
+    return n_newer < keep;
+}
+
 bool backup_catalog_is_base(const struct backup_catalog *s, const struct backup_file *f)
 {
     for (guint i = 0; i < s->files->len; i++) {
         const struct backup_file *other = s->files->pdata[i];
-        if (!other->cut && backup_catalog_base(s, other) == f)
+        if (is_complete(other) && backup_catalog_base(s, other) == f)
             return true;
     }
     return false;

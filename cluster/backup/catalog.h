@@ -15,6 +15,7 @@ struct backup_file {
     char *name; /* relative to the directory */
     uint64_t bytes;
     bool cut;     /* truncated: its end is missing */
+    bool has_gaps; /* stream.h; it is never a base */
     bool checked; /* verify.h has run, and has set damage */
     char *damage; /* the first error, with the file's path; NULL: none */
     struct backup_head head;
@@ -38,7 +39,7 @@ DEFINE_CLEANUP(struct backup_catalog *, backup_catalog_close)
  * all backup_file pointers. -ERR_LOCKED: msg names the process that holds the lock. */
 NODISCARD int backup_catalog_lock(struct backup_catalog *s, struct errmsg *msg);
 
-/* Treats truncated files as complete from now on: for a restore that skips damage. */
+/* Treats truncated files and those with gaps as complete from now on: for a restore that skips damage. */
 void backup_catalog_accept_cut(struct backup_catalog *s);
 
 /* The newest complete backup with this name prefix (NULL: any) and of this cluster (0: any). */
@@ -49,6 +50,10 @@ struct backup_file *backup_catalog_base(const struct backup_catalog *s,
                                         const struct backup_file *f);
 /* The number of files that a restore of f reads; 0: one of them is missing. */
 unsigned backup_catalog_depth(const struct backup_catalog *s, const struct backup_file *f);
+/* Does `prune` keep f for its own sake? It keeps the newest `keep` backups of each cluster. Those with gaps do
+ * not count; of them only the newest stays, until that many without gaps have followed it. */
+bool backup_catalog_is_recent(const struct backup_catalog *s, const struct backup_file *f,
+                              unsigned keep);
 /* True if f is the base of a complete backup, and so is read together with that one. */
 bool backup_catalog_is_base(const struct backup_catalog *s, const struct backup_file *f);
 NODISCARD int backup_catalog_chain(const struct backup_catalog *s, const struct backup_file *f,

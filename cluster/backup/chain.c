@@ -168,13 +168,19 @@ static int seek(struct chain *c, struct link *l, struct bytes key, struct errmsg
     return err;
 }
 
+/* A row stays without its value, for the reason in msg. */
+static int skip_value(struct chain *c, struct link *l, int err, const struct errmsg *msg)
+{
+    if (c->on_damage && !l->damaged)
+        report_damage(c, l, msg);
+    return c->on_damage ? 0 : err;
+}
+
 static int lacks_value(struct chain *c, struct link *l, unsigned upper, struct errmsg *msg)
 {
     int err = errmsg_set(msg, -ERR_CORRUPT, "%s lacks a value that %s builds on", stream_name(l->s),
                          stream_name(c->links[upper].s));
-    if (c->on_damage && !l->damaged)
-        report_damage(c, l, msg);
-    return c->on_damage ? 0 : err;
+    return skip_value(c, l, err, msg);
 }
 
 /* The value that link `upper` leaves out at the row where it stands. It stays without one if damage is
@@ -190,7 +196,7 @@ static int find_value(struct chain *c, unsigned upper, struct bytes *ret, struct
         if (err < 0)
             return err;
         if (i == c->n || l->ended || !bytes_eq(l->row.key, want->key) ||
-            l->row.version != want->version || l->row.source.n > 0)
+            l->row.version != want->version || l->row.source.n > 0 || l->row.is_lost)
             return lacks_value(c, l, upper, msg);
         *ret = l->row.value;
     } while (!ret->p);
@@ -214,6 +220,8 @@ static int next_of_shard(struct chain *c, struct moment_row *ret, struct errmsg 
         return err < 0 ? err : 1;
     l->given = true;
     *ret = l->row;
+    if (ret->is_lost)
+        return skip_value(c, l, stream_gap_error(l->s, msg), msg);
     return ret->value.p || ret->source.n > 0 ? 0 : find_value(c, i, &ret->value, msg);
 }
 

@@ -198,8 +198,14 @@ static void forget_source(struct moment *m, unsigned shard, unsigned place, int 
     g_mutex_unlock(&m->lock);
 }
 
+/* What a node has answered: rows, or that it has lost the value of the next one. */
+struct piece {
+    struct msg_moment_rows rows;
+    struct msg_moment_lost lost; /* without a key: it has not */
+};
+
 static int ask_rows(struct moment *m, unsigned place, const struct msg_moment_read *read,
-                    struct arena *a, struct msg_moment_rows *ret, struct errmsg *msg)
+                    struct arena *a, struct piece *ret, struct errmsg *msg)
 {
     struct enc CLEANUP(enc_finish) e = {0};
     struct buf *CLEANUP(buf_unref) answer = NULL;
@@ -212,7 +218,10 @@ static int ask_rows(struct moment *m, unsigned place, const struct msg_moment_re
     if (err < 0)
         return err;
     struct bytes body = arena_copy(a, buf_bytes(answer));
-    if (type == MSG_moment_rows && dec_moment_rows(body, a, ret) == 0)
+    if (type == MSG_moment_rows && dec_moment_rows(body, a, &ret->rows) == 0)
+        return 0;
+    if (type == MSG_moment_lost && dec_moment_lost(body, a, &ret->lost) == 0 &&
+        bytes_cmp(ret->lost.key, read->after) > 0)
         return 0;
     err = -ERR_INVALID;
     if (type == MSG_status && dec_status(body, a, &status) == 0 && status.status)
@@ -233,34 +242,49 @@ static int nobody_has_it(const struct moment *m, unsigned shard, struct errmsg *
         "all nodes that held the state being backed up have restarted: run the backup again");
 }
 
-/* One answer, from whichever node can give it. */
+/* One answer, from whichever node can give it. A loss counts only if no node has rows, or may soon have. */
 static int read_piece(struct moment *m, const struct msg_moment_read *read, struct arena *a,
-                      struct msg_moment_rows *ret, struct errmsg *msg)
+                      struct piece *ret, struct errmsg *msg)
 {
     uint64_t until = clock_mono_ms() + READ_LIMIT_MS;
     for (;;) {
         unsigned places[NODES_MAX], n = sources(m, read->shard, places);
         int err = n > 0 ? -ERR_UNREACHABLE : nobody_has_it(m, read->shard, msg);
+        struct piece loss = {0};
+        bool any_busy = false;
         for (unsigned i = 0; i < n; i++) {
+            struct piece piece = {0};
             if (is_canceled(m))
                 return errmsg_set(msg, -ERR_CANCELED, "%s", err_text(ERR_CANCELED));
-            err = ask_rows(m, places[i], read, a, ret, msg);
-            if (err == 0)
+            err = ask_rows(m, places[i], read, a, &piece, msg);
+            if (err == 0 && piece.lost.key.n == 0) {
+                *ret = piece;
                 return 0;
+            }
+            if (err == 0)
+                loss = piece;
+            any_busy |= err == -ERR_BUSY;
             if (err == -ERR_NOT_FOUND || err == -ERR_NO_SPACE)
                 forget_source(m, read->shard, places[i], err);
         }
-        if (n == 0 || clock_mono_ms() >= until)
+        const bool is_over = n == 0 || clock_mono_ms() >= until;
+        if (loss.lost.key.n > 0 && (!any_busy || is_over)) {
+            *ret = loss;
+            return 0;
+        }
+        if (is_over)
             return err;
         g_usleep(PAUSE_US);
     }
 }
 
-static void take_rows(GArray *rows, const struct msg_moment_rows *piece, uint64_t since,
-                      size_t *bytes)
+static void take_rows(GArray *rows, const struct piece *piece, uint64_t since, size_t *bytes)
 {
-    for (uint32_t i = 0; i < piece->n_rows; i++) {
-        const struct kv_pair *p = &piece->rows[i];
+    const struct moment_row lost = {piece->lost.key, piece->lost.version, .is_lost = true};
+    if (lost.key.n > 0)
+        g_array_append_val(rows, lost);
+    for (uint32_t i = 0; i < piece->rows.n_rows; i++) {
+        const struct kv_pair *p = &piece->rows.rows[i];
         struct moment_row row = {p->key, p->version, BYTES_NONE};
         if (p->version > since || since == BODY_NAMES)
             row.value = p->value.n > 0 ? p->value : bytes_of("", 0);
@@ -279,21 +303,21 @@ int moment_read(struct moment *m, unsigned shard, uint64_t since, struct bytes a
                                    .shard = (uint16_t)shard,
                                    .since = since,
                                    .after = after};
-    struct msg_moment_rows piece = {0};
+    struct piece piece = {0};
     size_t bytes = 0;
-    while (!piece.end && bytes < PIECE_BYTES && rows->len < PIECE_ROWS) {
+    while (!piece.rows.end && bytes < PIECE_BYTES && rows->len < PIECE_ROWS) {
         int err = read_piece(m, &read, a, &piece, msg);
         if (err < 0)
             return err;
         take_rows(rows, &piece, since, &bytes);
-        if (piece.n_rows > 0)
-            read.after = piece.rows[piece.n_rows - 1].key;
+        if (rows->len > 0)
+            read.after = g_array_index(rows, struct moment_row, rows->len - 1).key;
     }
     struct moment_row *all = arena_array(a, rows->len, sizeof(*all));
     if (rows->len > 0)
         memcpy(all, rows->data, rows->len * sizeof(*all));
     *ret = all;
     *ret_n = rows->len;
-    *ret_end = piece.end;
+    *ret_end = piece.rows.end;
     return 0;
 }

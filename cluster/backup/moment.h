@@ -30,6 +30,7 @@ struct moment_row {
      * that of this key, which is of the same shard and length, and is no copy. */
     struct bytes source;
     bool follows; /* the row before is a copy, too, and no key lies between their sources */
+    bool is_lost; /* no replica could read its value; it has none, and its version may be 0 */
 };
 
 /* As `since`, from LEVEL_7 on: the rows are those of a KV_SCAN_BODIES. */
@@ -55,7 +56,8 @@ uint64_t moment_counter(const struct moment *m, unsigned shard);
 /* The next rows of a shard behind key `after` (empty: from its beginning), in order of keys, about
  * 1 MiB of them; an empty array only at the end. Values whose version is `since` or lower are left
  * out: the reader has them from an earlier moment with that counter. Rows and what they point to
- * live in `a`. -ERR_NOT_FOUND: no replica has the moment any more, -ERR_NO_SPACE: for the
+ * live in `a`. It waits for a value that is being repaired, and gives a row `is_lost` if no replica's
+ * view has it. -ERR_NOT_FOUND: no replica has the moment any more, -ERR_NO_SPACE: for the
  * disks became nearly full; -ERR_UNREACHABLE: for a minute; -ERR_CANCELED. */
 NODISCARD int moment_read(struct moment *m, unsigned shard, uint64_t since, struct bytes after,
                           struct arena *a, struct moment_row **ret, size_t *ret_n, bool *ret_end,

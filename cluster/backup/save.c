@@ -135,6 +135,8 @@ static int add_row(struct save *s, const struct moment_row *row, struct errmsg *
         return errmsg_set(msg, -ERR_LOCKED,
                           "this cluster is being restored, so its files are incomplete; let "
                           "raftfsctl restore finish first");
+    if (row->is_lost && s->o->on_lost)
+        s->o->on_lost(s->o->ctx, row->key);
     int err = writer_add(s->out, row);
     return err < 0 ? errmsg_set(msg, err, "write the backup: %s", err_text(err)) : 0;
 }
@@ -182,12 +184,13 @@ static int add_page(struct save *s, struct shard_save *sh, struct errmsg *msg)
             err = add_copy(s, sh, msg);
             continue;
         }
-        bool is_old = row.version <= sh->since;
+        bool is_old = row.version > 0 && row.version <= sh->since;
         bool in_base = is_old && !base_copies_may_have(s->base_copies, row.key);
         sh->reads_old |= is_old && !in_base;
         if (in_base) {
             row.value = BYTES_NONE;
-        } else if (!row.value.p) {
+            row.is_lost = false;
+        } else if (!row.value.p && !row.is_lost) {
             sh->at.end = false;
             break;
         }

@@ -18,10 +18,12 @@ struct save_options {
     const char *const *base_paths;  /* with a base: its files, as for base_copies_create */
     uint64_t rate;                  /* bytes a second that are read at most; 0: no limit */
     void (*tell)(void *ctx, const struct save_progress *p); /* after each MiB or so; or NULL */
+    void (*on_lost)(void *ctx, struct bytes key);           /* for each gap; or NULL */
     void *ctx;
 };
 
 /* The stream goes to fd and is not synced. It is a full one if the base is of another cluster, or if
- * the cluster is behind it: then what it counts on is not there. Errors have text. */
+ * the cluster is behind it: then what it counts on is not there. A value that the cluster has lost is no error:
+ * it becomes a gap, and counts in the totals. Errors have text. */
 NODISCARD int save_run(struct client *c, int fd, const struct save_options *o,
                        struct backup_head *ret_head, struct save_progress *ret, struct errmsg *msg);

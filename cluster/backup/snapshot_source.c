@@ -77,34 +77,111 @@ static struct bytes key_after(struct bytes key, struct arena *a)
     return bytes_of(p, n);
 }
 
-int snapshot_source_read(struct client *c, const struct snapshot_info *snapshot, unsigned shard,
-                         uint64_t since, struct bytes after, struct arena *a,
-                         struct moment_row **ret, size_t *ret_n, bool *ret_end, struct errmsg *msg)
+/* One call of snapshot_source_read. */
+struct reading {
+    struct client *client;
+    const struct snapshot_info *snapshot;
+    uint64_t since;
+    struct arena *arena;
+    struct errmsg *msg;
+    struct moment_row *rows;
+    size_t n;
+    bool more; /* in the range that was read last */
+};
+
+static int read_range(struct reading *r, struct bytes lo, struct bytes hi, uint64_t limit)
 {
     struct txn t CLEANUP(txn_finish) = {0};
-    uint8_t first[2], next[2];
-    const struct bytes lo = after.n > 0 ? key_after(after, a) : shard_start(first, shard);
-    const struct bytes hi = shard_start(next, shard + 1);
     const struct kv_result *page = &(const struct kv_result){0};
     if (bytes_cmp(lo, hi) < 0) {
-        if (since == BODY_NAMES)
-            txn_scan_bodies(&t, lo, hi, 0);
+        if (r->since == BODY_NAMES)
+            txn_scan_bodies(&t, lo, hi, limit);
         else
-            txn_scan_since(&t, lo, hi, since, 0);
-        int err = run(c, snapshot, &t, msg);
+            txn_scan_since(&t, lo, hi, r->since, limit);
+        int err = run(r->client, r->snapshot, &t, r->msg);
         if (err < 0)
             return err;
         page = &t.reply.reads[0];
     }
-    struct moment_row *rows = arena_array(a, page->n_pairs, sizeof(*rows));
+    r->rows = arena_array(r->arena, page->n_pairs, sizeof(*r->rows));
     for (uint32_t i = 0; i < page->n_pairs; i++) {
         const struct kv_pair *p = &page->pairs[i];
-        rows[i] = (struct moment_row){arena_copy(a, p->key), p->version, BYTES_NONE};
-        if (p->version > since || since == BODY_NAMES)
-            rows[i].value = p->value.n > 0 ? arena_copy(a, p->value) : bytes_of("", 0);
+        r->rows[i] = (struct moment_row){arena_copy(r->arena, p->key), p->version, BYTES_NONE};
+        if (p->version > r->since || r->since == BODY_NAMES)
+            r->rows[i].value = p->value.n > 0 ? arena_copy(r->arena, p->value) : bytes_of("", 0);
     }
-    *ret = rows;
-    *ret_n = page->n_pairs;
-    *ret_end = !page->more;
+    r->n = page->n_pairs;
+    r->more = page->more;
+    return 0;
+}
+
+/* The first row of a range that cannot be read, without its value. A large value from before bodies
+ * is lost with its version, and stops every scan of the snapshot. But it is still the present one, or it would
+ * have become a body, and present keys can be listed without their values. */
+static int find_first(struct reading *r, struct bytes lo, struct bytes hi, struct moment_row *ret)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    txn_scan_since(&t, lo, hi, UINT64_MAX, 1);
+    int err = run(r->client, r->snapshot, &t, r->msg);
+    if (err == -ERR_CORRUPT) {
+        txn_reset(&t);
+        txn_keys(&t, lo, hi, 1, client_level(r->client));
+        err = txn_run(r->client, &t, SNAPSHOT_SOURCE_WAIT_S * 1000, NULL);
+    }
+    if (err < 0 || t.reply.reads[0].n_pairs == 0)
+        return err < 0 ? err : -ERR_CORRUPT; /* the text is that of a read before */
+    const struct kv_pair *first = &t.reply.reads[0].pairs[0];
+    *ret = (struct moment_row){arena_copy(r->arena, first->key), first->version};
+    return 0;
+}
+
+/* A scan that meets a lost value fails as a whole. So this reads fewer rows, and in the end one key. It
+ * may find no row; the range then goes on at *lo. */
+static int read_around_loss(struct reading *r, struct bytes *lo, struct bytes hi)
+{
+    struct moment_row first;
+    int err = -ERR_CORRUPT;
+    for (uint64_t limit = SCAN_ENTRIES_MAX / 4; limit > 0 && err == -ERR_CORRUPT; limit /= 4)
+        err = read_range(r, *lo, hi, limit);
+    if (err != -ERR_CORRUPT)
+        return err;
+    err = find_first(r, *lo, hi, &first);
+    if (err == 0)
+        err = read_range(r, *lo, first.key, 1);
+    if (err == 0 && r->n == 0) {
+        *lo = key_after(first.key, r->arena);
+        err = read_range(r, first.key, *lo, 1);
+        first.is_lost = err == -ERR_CORRUPT;
+        if (first.is_lost) {
+            r->rows = arena_array(r->arena, 1, sizeof(first));
+            r->rows[0] = first;
+            r->n = 1;
+            err = 0;
+        }
+    }
+    r->more = true;
+    return err;
+}
+
+int snapshot_source_read(struct client *c, const struct snapshot_info *snapshot, unsigned shard,
+                         uint64_t since, struct bytes after, struct arena *a,
+                         struct moment_row **ret, size_t *ret_n, bool *ret_end, struct errmsg *msg)
+{
+    struct reading r = {c, snapshot, since, a, msg};
+    uint8_t first[2], next[2];
+    struct bytes lo = after.n > 0 ? key_after(after, a) : shard_start(first, shard);
+    const struct bytes hi = shard_start(next, shard + 1);
+    int err;
+    do {
+        err = read_range(&r, lo, hi, 0);
+        if (err != -ERR_CORRUPT)
+            break;
+        err = read_around_loss(&r, &lo, hi);
+    } while (err == 0 && r.n == 0 && r.more);
+    if (err < 0)
+        return err;
+    *ret = r.rows;
+    *ret_n = r.n;
+    *ret_end = !r.more;
     return 0;
 }

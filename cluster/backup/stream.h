@@ -3,14 +3,14 @@
  * stream.h - a backup as a stream of bytes, which a file holds or a pipe carries.
  *
  *   stream:  [head section][rows section] ... [end section], and nothing behind
- *   section:   u8 kind ('H', 'R', 'E'), u8 packing (0: as it is, 1: zstd), u8 1 if it has copies, u8 0,
+ *   section:   u8 kind ('H', 'R', 'E', 'G'), u8 packing (0: as it is, 1: zstd), u8 1 if it has copies, u8 0,
  *            u32 bytes stored, u32 bytes unpacked, u32 number of the section, u32 CRC32C of all before;
  *            u32 CRC32C of the backup's id (of the head: 0) and what is stored; what is stored
  *   head:    "raftfsBK", u32 format, u32 feature level, u64 cluster, u64 id, u64 time, u64 id and
  *            u64 time of the backup that this one builds on (0: of none), u16 shards, and for each
  *            shard u64 counter, u64 since, and in format 2 u8 `shares`
  *   rows:    per row u16 length and key, u64 version, u32 length and value; length ~0: left out;
- *            length ~1: a copy (moment.h), with u8 `follows` and its source key
+ *            length ~1: a copy (moment.h), with u8 `follows` and its source key; length ~2: lost
  *   end:     u64 rows, u64 values, u64 bytes of these values; never packed
  *
  * Numbers are little endian. A shard's `counter` is that of the moment, its `since` that of the
@@ -21,6 +21,9 @@
  * A copy's source is a row of the same stream. A value is never left out if the key is a copy in the
  * backup below. Format 2 is written only if some shard `shares`, so older programs can read all other
  * backups.
+ *
+ * A backup *with gaps* has lost rows: keys whose values the cluster could not read. Its end section has the
+ * kind 'G'. So older programs take it for truncated, and for damaged at each lost row, which ends its section.
  *
  * Rows come in the order of their keys, so several streams can be read side by side (chain.h).
  */
@@ -43,6 +46,7 @@ struct backup_head {
 
 struct backup_totals {
     uint64_t rows, values, bytes;
+    uint64_t lost; /* of the rows */
 };
 
 /* Whether the stream tells what the shard holds; else the backup below does. */
@@ -76,7 +80,7 @@ void stream_close(struct stream *s);
 DEFINE_CLEANUP(struct stream *, stream_close)
 const struct backup_head *stream_head(const struct stream *s);
 const char *stream_name(const struct stream *s);
-/* The next row, which lives until the next call; 1: there is none.
+/* The next row, which lives until the next call, and may be a lost one; 1: there is none.
  * -ERR_CORRUPT: damaged or cut off, msg says where; -ERR_IO. After an error the next call goes on at the
  * next intact section, so a caller that ignores errors gets all rows that are left, and then 1. */
 NODISCARD int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg);
@@ -84,5 +88,9 @@ NODISCARD int stream_next(struct stream *s, struct moment_row *ret, struct errms
 void stream_seek_copies(struct stream *s);
 const struct backup_totals *stream_totals(const struct stream *s); /* of what was read */
 
-/* Whether the file ends as a whole stream does. Looks at its last bytes only. */
-bool stream_is_whole(int fd);
+/* Says that the stream has gaps. Returns -ERR_CORRUPT. */
+int stream_gap_error(const struct stream *s, struct errmsg *msg);
+
+/* How a file ends. Looks at its last bytes only. */
+enum stream_ending { STREAM_WHOLE, STREAM_WITH_GAPS, STREAM_CUT };
+enum stream_ending stream_ending_of(int fd);

@@ -13,6 +13,7 @@
 #define END_BYTES         24
 #define LEFT_OUT          UINT32_MAX
 #define COPY              (UINT32_MAX - 1)
+#define LOST              (UINT32_MAX - 2)
 
 _Static_assert(SECTION_FULL + KEY_MAX + VALUE_MAX + 14 < SECTION_BYTES_MAX,
                "a section holds a row more");
@@ -23,6 +24,10 @@ struct section {
     uint32_t stored, bytes, number;
     uint32_t crc; /* of what is stored */
 };
+static inline bool section_is_end(char kind)
+{
+    return kind == 'E' || kind == 'G';
+}
 void section_encode(const struct section *f, uint8_t ret[SECTION_HEAD]);
 bool section_decode(const uint8_t p[SECTION_HEAD], struct section *ret); /* false: damaged */
 uint32_t section_crc(uint64_t id, struct bytes stored);

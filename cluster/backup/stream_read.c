@@ -29,7 +29,7 @@ struct stream {
     bool ended;
     bool seeks_copies;
     bool lost;     /* the last call failed: `at` may be anywhere */
-    bool has_gaps; /* some call did */
+    bool has_failed; /* some call did */
     size_t last_n; /* the key of the row before */
     uint8_t last[KEY_MAX];
 };
@@ -158,7 +158,7 @@ static int find_section(struct stream *s, struct errmsg *msg)
             s->ended = true;
             return err;
         }
-        if ((b.p[0] == 'R' || b.p[0] == 'E') && section_decode(b.p, &f) &&
+        if ((b.p[0] == 'R' || section_is_end((char)b.p[0])) && section_decode(b.p, &f) &&
             f.number >= s->sections && peek_stored(s, &f, &b, NULL) == 0) {
             s->sections = f.number;
             return 0;
@@ -269,9 +269,10 @@ static bool can_be(const struct stream *s, const struct moment_row *r)
         return false;
     unsigned shard = get_be16(r->key.p);
     if (shard >= h->shards || !head_has(h, shard) ||
-        bytes_cmp(bytes_of(s->last, s->last_n), r->key) >= 0 || r->version == 0 ||
-        r->version > h->counter[shard])
+        bytes_cmp(bytes_of(s->last, s->last_n), r->key) >= 0 || r->version > h->counter[shard])
         return false;
+    if (r->is_lost || r->version == 0)
+        return r->is_lost;
     if (r->source.n == 0)
         return r->value.p || r->version <= h->since[shard];
     return h->shares[shard] && r->key.n < KEY_MAX && get_be16(r->source.p) == shard &&
@@ -286,6 +287,8 @@ static int take_row(struct stream *s, struct moment_row *ret, struct errmsg *msg
     if (n == COPY) {
         r.follows = dec_u8(&s->rows) != 0;
         r.source = dec_raw(&s->rows, r.key.n);
+    } else if (n == LOST) {
+        r.is_lost = true;
     } else if (n != LEFT_OUT) {
         r.value = dec_raw(&s->rows, n);
         if (!r.value.p)
@@ -296,6 +299,7 @@ static int take_row(struct stream *s, struct moment_row *ret, struct errmsg *msg
     memcpy(s->last, r.key.p, r.key.n);
     s->last_n = r.key.n;
     s->totals.rows++;
+    s->totals.lost += r.is_lost;
     s->totals.values += r.value.p != NULL;
     s->totals.bytes += r.value.n;
     *ret = r;
@@ -303,16 +307,16 @@ static int take_row(struct stream *s, struct moment_row *ret, struct errmsg *msg
 }
 
 /* Behind the end section there is nothing. */
-static int check_end(struct stream *s, struct bytes end, struct errmsg *msg)
+static int check_end(struct stream *s, char kind, struct bytes end, struct errmsg *msg)
 {
     struct dec d = dec_of(end);
     uint64_t rows = dec_u64(&d), values = dec_u64(&d), bytes = dec_u64(&d);
     struct bytes more = BYTES_NONE;
     s->ended = true;
-    if (s->has_gaps || s->seeks_copies)
+    if (s->has_failed || s->seeks_copies)
         return 0;
     if (!dec_done(&d) || rows != s->totals.rows || values != s->totals.values ||
-        bytes != s->totals.bytes)
+        bytes != s->totals.bytes || (kind == 'G') != (s->totals.lost > 0))
         return damaged(s, msg, "its totals are wrong");
     int err = peek(s, 1, &more, msg);
     return err == 0 && more.n > 0 ? damaged(s, msg, "data follows its end") : err;
@@ -326,8 +330,8 @@ static int next_row(struct stream *s, struct moment_row *ret, struct errmsg *msg
         int err = read_section(s, &kind, &b, msg);
         if (err < 0)
             return err;
-        if (kind == 'E')
-            err = check_end(s, b, msg);
+        if (section_is_end(kind))
+            err = check_end(s, kind, b, msg);
         else if (kind == 'R')
             s->rows = dec_of(b);
         else
@@ -345,19 +349,27 @@ int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg)
     if (rc == 0)
         rc = next_row(s, ret, msg);
     if (rc < 0) {
-        s->lost = s->has_gaps = true;
+        s->lost = s->has_failed = true;
         s->rows = dec_of(BYTES_NONE);
     }
     return rc;
 }
 
-bool stream_is_whole(int fd)
+int stream_gap_error(const struct stream *s, struct errmsg *msg)
+{
+    return errmsg_set(msg, -ERR_CORRUPT, "%s has gaps: it lacks data that its cluster had lost",
+                      s->name);
+}
+
+enum stream_ending stream_ending_of(int fd)
 {
     uint8_t p[SECTION_HEAD];
     struct section f;
     struct stat st;
     off_t end = SECTION_HEAD + END_BYTES;
-    return fstat(fd, &st) == 0 && st.st_size > end &&
-           pread(fd, p, sizeof(p), st.st_size - end) == sizeof(p) && section_decode(p, &f) &&
-           f.kind == 'E' && f.stored == END_BYTES;
+    if (fstat(fd, &st) < 0 || st.st_size <= end ||
+        pread(fd, p, sizeof(p), st.st_size - end) != sizeof(p) || !section_decode(p, &f) ||
+        !section_is_end(f.kind) || f.stored != END_BYTES)
+        return STREAM_CUT;
+    return f.kind == 'E' ? STREAM_WHOLE : STREAM_WITH_GAPS;
 }

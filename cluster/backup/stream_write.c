@@ -40,8 +40,9 @@ static void write_section(struct stream_writer *w, char kind, struct bytes b)
     struct section f = {
         .kind = kind, .has_copies = w->has_copies, .bytes = (uint32_t)b.n, .number = w->sections++};
     /* No room for more than would gain anything: then it is an error, and b goes as it is. */
-    size_t n =
-        kind == 'E' ? b.n : ZSTD_compressCCtx(w->zstd, w->packed, b.n - 1, b.p, b.n, PACK_LEVEL);
+    size_t n = section_is_end(kind)
+                   ? b.n
+                   : ZSTD_compressCCtx(w->zstd, w->packed, b.n - 1, b.p, b.n, PACK_LEVEL);
     if (n < b.n && !ZSTD_isError(n)) {
         f.packed = true;
         b = bytes_of(w->packed, n);
@@ -109,7 +110,11 @@ int writer_add(struct stream_writer *w, const struct moment_row *row)
     enc_u16(&w->rows, (uint16_t)row->key.n);
     enc_raw(&w->rows, row->key.p, row->key.n);
     enc_u64(&w->rows, row->version);
-    if (row->source.n > 0) {
+    if (row->is_lost) {
+        ASSERT(row->source.n == 0 && !row->value.p);
+        enc_u32(&w->rows, LOST);
+        w->totals.lost++;
+    } else if (row->source.n > 0) {
         ASSERT(row->source.n == row->key.n && !row->value.p);
         enc_u32(&w->rows, COPY);
         enc_u8(&w->rows, row->follows);
@@ -123,7 +128,7 @@ int writer_add(struct stream_writer *w, const struct moment_row *row)
     w->totals.rows++;
     w->totals.values += row->value.p != NULL;
     w->totals.bytes += row->value.n;
-    if (w->rows.n >= SECTION_FULL)
+    if (w->rows.n >= SECTION_FULL || row->is_lost)
         write_rows(w);
     return w->err;
 }
@@ -135,7 +140,7 @@ int writer_end(struct stream_writer *w)
     put_le64(end + 8, w->totals.values);
     put_le64(end + 16, w->totals.bytes);
     write_rows(w);
-    write_section(w, 'E', bytes_of(end, sizeof(end)));
+    write_section(w, w->totals.lost > 0 ? 'G' : 'E', bytes_of(end, sizeof(end)));
     return w->err;
 }
 

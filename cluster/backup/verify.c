@@ -27,7 +27,7 @@ int verify_stream(struct stream *s, struct errmsg *msg)
     int rc = 0;
     while (rc == 0)
         rc = stream_next(s, &row, msg);
-    return MIN(rc, 0);
+    return rc == 1 && stream_totals(s)->lost > 0 ? stream_gap_error(s, msg) : MIN(rc, 0);
 }
 
 static void read_alone(const struct backup_catalog *s, struct backup_file *f)

@@ -19,5 +19,6 @@ struct verify_totals {
 const struct backup_file *verify_backup(const struct backup_catalog *s, struct backup_file *f,
                                         struct verify_totals *ret);
 
-/* Reads the rest of one stream, whatever it builds on, up to its first fault. */
+/* Reads the rest of one stream, whatever it builds on, up to its first fault. Gaps are one, at
+ * the end. */
 NODISCARD int verify_stream(struct stream *s, struct errmsg *msg);

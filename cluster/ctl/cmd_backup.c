@@ -7,12 +7,16 @@
 #include "cluster/backup/save.h"
 #include "cluster/backup/snapshot_source.h"
 #include "cluster/backup/verify.h"
+#include "cluster/base/clock.h"
 #include "cluster/base/json.h"
 #include "cluster/base/key_text.h"
 #include "cluster/ctl/backup_meter.h"
 #include "cluster/ctl/backup_record.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/lost_files.h"
 #include "cluster/ctl/mounts.h"
+
+#define NAMING_MS 600000 /* for the paths of lost data */
 
 struct given {
     gboolean full, json, trust_base;
@@ -36,9 +40,66 @@ static const struct backup_file *verify_first(const struct backup_catalog *s, st
 
 /* --- making one ------------------------------------------------------------------------------- */
 
+/* What came of an attempt. */
+struct outcome {
+    bool made;         /* a backup that can be restored was added */
+    struct errmsg why; /* not empty: the command fails, for this reason */
+};
+
+/* While it runs. */
+struct saving {
+    struct backup_meter meter;
+    uint64_t snapshot;
+    struct lost_files *lost;
+};
+
 static void tell(void *ctx, const struct save_progress *p)
 {
-    backup_meter_show(ctx, p->shard, p->shards, p->totals.bytes, NULL);
+    struct saving *s = ctx;
+    backup_meter_show(&s->meter, p->shard, p->shards, p->totals.bytes, NULL);
+}
+
+static void on_lost(void *ctx, struct bytes key)
+{
+    const struct saving *s = ctx;
+    lost_files_add(s->lost, key, s->snapshot);
+}
+
+static void saving_finish_p(struct saving *s)
+{
+    lost_files_destroy(s->lost);
+}
+
+/* Sets the callbacks of `o`. */
+static int saving_run(struct saving *s, struct client *c, int fd, struct save_options o,
+                      struct backup_head *ret_head, struct save_progress *ret, struct errmsg *msg)
+{
+    s->snapshot = o.snapshot ? o.snapshot->number : 0;
+    s->lost = lost_files_create();
+    o.tell = tell;
+    o.on_lost = on_lost;
+    o.ctx = s;
+    backup_meter_begin(&s->meter);
+    int err = save_run(c, fd, &o, ret_head, ret, msg);
+    backup_meter_end(&s->meter);
+    return err;
+}
+
+/* The stream is written. The reason is recorded in the cluster and shown on the status page, so it has no path. */
+static void judge_saved(struct client *c, const struct saving *s, uint64_t n_lost,
+                        struct outcome *out)
+{
+    g_autoptr(GArray) files = findings_new();
+    *out = (struct outcome){.made = n_lost == 0};
+    if (n_lost == 0)
+        return;
+    lost_files_judge(s->lost, c, clock_mono_ms() + NAMING_MS, files);
+    for (guint i = 0; i < files->len; i++)
+        (void)ctl_error("backup: %s", g_array_index(files, struct finding, i).text);
+    (void)errmsg_set(&out->why, -ERR_CORRUPT,
+                     "it has everything but %" G_GUINT64_FORMAT " block%s that the cluster has "
+                     "lost, and only restore --skip-damaged uses it; see raftfsctl health",
+                     n_lost, n_lost == 1 ? "" : "s");
 }
 
 static void print_made(const struct given *g, const char *name, const char *base,
@@ -48,8 +109,9 @@ static void print_made(const struct given *g, const char *name, const char *base
     if (!g->json) {
         g_autoptr(GString) s = g_string_new(NULL);
         backup_speed(m, p->totals.bytes, s);
-        printf("%s: %s%s, %s; the file has %s\n", name, base ? "what changed since " : "all",
-               base ? base : "", s->str, size_text(p->stream_bytes, size));
+        printf("%s: %s%s%s, %s; the file has %s\n", name, base ? "what changed since " : "all",
+               base ? base : "", p->totals.lost ? ", with gaps" : "", s->str,
+               size_text(p->stream_bytes, size));
         return;
     }
     struct json j;
@@ -63,25 +125,22 @@ static void print_made(const struct given *g, const char *name, const char *base
     json_number(&j, "keys", p->totals.rows);
     json_number(&j, "values", p->totals.values);
     json_number(&j, "bytes", p->totals.bytes);
+    json_number(&j, "gaps", p->totals.lost);
     json_number(&j, "file_bytes", p->stream_bytes);
     json_close(&j, '}');
     puts(j.text->str);
     json_finish(&j);
 }
 
-/* What came of an attempt. */
-struct outcome {
-    bool made;         /* a backup that can be restored was added */
-    struct errmsg why; /* not empty: the command fails, for this reason */
-};
-
-/* The newest backup of this cluster that is not later than the snapshot (may be NULL). */
+/* The newest backup of this cluster that is not later than the snapshot (may be NULL), and has no gaps unless
+ * `any`. */
 static struct backup_file *find_previous(const struct backup_catalog *s, uint64_t cluster,
-                                         const struct snapshot_info *snapshot)
+                                         const struct snapshot_info *snapshot, bool any)
 {
     for (guint i = s->files->len; i-- > 0;) {
         struct backup_file *f = s->files->pdata[i];
-        if (f->head.cluster == cluster && (!snapshot || f->head.time_ns <= snapshot->time))
+        if (f->head.cluster == cluster && (any || !f->has_gaps) &&
+            (!snapshot || f->head.time_ns <= snapshot->time))
             return f;
     }
     return NULL;
@@ -118,14 +177,14 @@ static void save_to_dir(struct client *c, const struct given *g,
     struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
     g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
     struct errmsg fault = {""};
-    struct backup_meter meter;
+    struct saving CLEANUP(saving_finish) saving = {0};
     struct save_progress p;
     g_autofree char *name = NULL;
     int fd = -1;
     if (backup_catalog_make_dir(dir, &out->why) < 0 ||
         backup_catalog_open(dir, bad, &s, &out->why) < 0 || backup_catalog_lock(s, &out->why) < 0)
         return;
-    struct backup_file *previous = find_previous(s, client_cluster(c), snapshot);
+    struct backup_file *previous = find_previous(s, client_cluster(c), snapshot, true);
     if (snapshot && previous && previous->head.time_ns == snapshot->time) {
         (void)errmsg_set(&out->why, -ERR_EXISTS,
                          "%s/%s is already a backup of snapshot \"%s\"; to repeat it, delete that "
@@ -137,18 +196,15 @@ static void save_to_dir(struct client *c, const struct given *g,
         return;
     for (guint i = 0; i < bad->len; i++)
         (void)ctl_error("backup: %s; nothing builds on it", (char *)bad->pdata[i]);
+    previous = find_previous(s, client_cluster(c), snapshot, false);
     const struct backup_file *base = g->full ? NULL : choose_base(s, g, previous, &fault);
     g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
     g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {.snapshot = snapshot,
                                    .base = base ? &base->head : NULL,
                                    .base_paths = list_chain(s, base, paths),
-                                   .rate = g->bytes_s,
-                                   .tell = tell,
-                                   .ctx = &meter};
-    backup_meter_begin(&meter);
-    int err = save_run(c, fd, &o, head, &p, &out->why);
-    backup_meter_end(&meter);
+                                   .rate = g->bytes_s};
+    int err = saving_run(&saving, c, fd, o, head, &p, &out->why);
     if (err == 0)
         err = backup_catalog_end(s, fd, head, &name, &out->why);
     close(fd);
@@ -158,9 +214,11 @@ static void save_to_dir(struct client *c, const struct given *g,
             (void)fail("", &fault);
         return;
     }
-    print_made(g, name, base && head->base ? base->name : NULL, &p, &meter);
-    *out = (struct outcome){.made = true};
-    if (fault.text[0])
+    print_made(g, name, base && head->base ? base->name : NULL, &p, &saving.meter);
+    judge_saved(c, &saving, p.totals.lost, out);
+    if (fault.text[0] && !out->made)
+        (void)fail("", &fault);
+    else if (fault.text[0])
         (void)errmsg_set(&out->why, -ERR_CORRUPT,
                          "%s; a full backup was made instead of one that builds on it. Check that "
                          "disk; raftfsctl backup verify names all damaged files",
@@ -189,8 +247,11 @@ static int open_since(const struct given *g, struct stream **ret, struct errmsg 
     int err = stream_open(g->since, fd, &base, msg);
     if (err < 0)
         return err;
-    if (!stream_is_whole(fd))
+    const enum stream_ending ending = stream_ending_of(fd);
+    if (ending == STREAM_CUT)
         err = errmsg_set(msg, -ERR_CORRUPT, "%s is truncated", g->since);
+    else if (ending == STREAM_WITH_GAPS)
+        err = stream_gap_error(base, msg);
     else if (!g->trust_base)
         err = verify_since(g->since, base, msg);
     if (err < 0)
@@ -218,7 +279,7 @@ static void save_to_stdout(struct client *c, const struct given *g,
 {
     struct stream *CLEANUP(stream_close) base = NULL;
     g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
-    struct backup_meter meter;
+    struct saving CLEANUP(saving_finish) saving = {0};
     struct save_progress p;
     if (g->since && open_since(g, &base, &out->why) < 0)
         return;
@@ -226,13 +287,9 @@ static void save_to_stdout(struct client *c, const struct given *g,
     const struct save_options o = {.snapshot = snapshot,
                                    .base = base ? stream_head(base) : NULL,
                                    .base_paths = base ? list_since(g->since, base, paths) : NULL,
-                                   .rate = g->bytes_s,
-                                   .tell = tell,
-                                   .ctx = &meter};
-    backup_meter_begin(&meter);
-    if (save_run(c, STDOUT_FILENO, &o, head, &p, &out->why) == 0)
-        *out = (struct outcome){.made = true};
-    backup_meter_end(&meter);
+                                   .rate = g->bytes_s};
+    if (saving_run(&saving, c, STDOUT_FILENO, o, head, &p, &out->why) == 0)
+        judge_saved(c, &saving, p.totals.lost, out);
 }
 
 /* dir NULL: standard output. Such a backup is still of use against a wrong rm, or to be copied away. */
@@ -317,7 +374,8 @@ static void list_json(const struct backup_catalog *s)
             json_string(&j, "since", base->name);
         else
             json_null(&j, "since");
-        json_bool(&j, "usable", backup_catalog_depth(s, f) > 0);
+        json_bool(&j, "usable", backup_catalog_depth(s, f) > 0 && !f->has_gaps);
+        json_bool(&j, "has_gaps", f->has_gaps);
         json_printf_string(&j, "cluster", "%016" G_GINT64_MODIFIER "x", f->head.cluster);
         json_close(&j, '}');
     }
@@ -337,8 +395,9 @@ static int list(const struct given *g, const char *dir)
     for (guint i = 0; i < s->files->len && !g->json; i++) {
         const struct backup_file *f = s->files->pdata[i], *base = backup_catalog_base(s, f);
         char size[SIZE_TEXT];
-        printf("%-30s %8s  %s%s\n", f->name, size_text(f->bytes, size), state_of(s, f),
-               base && backup_catalog_depth(s, f) ? base->name : "");
+        printf("%-30s %8s  %s%s%s\n", f->name, size_text(f->bytes, size), state_of(s, f),
+               base && backup_catalog_depth(s, f) ? base->name : "",
+               f->has_gaps ? ", with gaps" : "");
     }
     return status;
 }
@@ -415,21 +474,13 @@ static int verify(const char *what)
 
 /* --- removing --------------------------------------------------------------------------------- */
 
-/* Whether the file is among the newest `keep` of its cluster. */
-static bool is_recent(const struct backup_catalog *s, guint at, int keep)
-{
-    const struct backup_file *f = s->files->pdata[at];
-    int newer = 0;
-    for (guint i = at + 1; i < s->files->len; i++)
-        newer += ((const struct backup_file *)s->files->pdata[i])->head.cluster == f->head.cluster;
-    return newer < keep;
-}
-
 /* Adds the recent files, and what they build on. */
-static void mark_kept(const struct backup_catalog *s, int keep, GHashTable *kept)
+static void mark_kept(const struct backup_catalog *s, unsigned keep, GHashTable *kept)
 {
     for (guint i = 0; i < s->files->len; i++) {
-        struct backup_file *f = is_recent(s, i, keep) ? s->files->pdata[i] : NULL;
+        struct backup_file *f = s->files->pdata[i];
+        if (!backup_catalog_is_recent(s, f, keep))
+            continue;
         while (f && g_hash_table_add(kept, f))
             f = backup_catalog_base(s, f);
     }
@@ -445,12 +496,14 @@ static int prune(const struct given *g, const char *dir)
     if (!s || backup_catalog_lock(s, &msg) < 0)
         return s ? fail(" prune", &msg) : status;
     g_autoptr(GHashTable) kept = g_hash_table_new(NULL, NULL);
-    mark_kept(s, g->keep, kept);
+    mark_kept(s, (unsigned)g->keep, kept);
     if (g_hash_table_size(kept) == s->files->len)
         return status;
-    for (guint i = s->files->len; i-- > 0;)
-        if (is_recent(s, i, g->keep))
-            (void)verify_first(s, s->files->pdata[i]);
+    for (guint i = s->files->len; i-- > 0;) {
+        struct backup_file *f = s->files->pdata[i];
+        if (!f->has_gaps && backup_catalog_is_recent(s, f, (unsigned)g->keep))
+            (void)verify_first(s, f);
+    }
     if (report_damage(" prune", s) != CTL_OK)
         return ctl_error("backup prune: nothing was removed, because some of the backups to keep "
                          "cannot be restored: take a new one with backup --full, then remove the "

@@ -94,9 +94,9 @@ static void warn_of_unusable(const struct backup_catalog *s, const struct backup
         (void)ctl_error("restore: %s; it cannot be used", (char *)bad->pdata[i]);
     for (guint i = s->files->len; i-- > 0 && s->files->pdata[i] != chosen;) {
         const struct backup_file *f = s->files->pdata[i];
-        if (f->cut && (!g->at || g_str_has_prefix(f->name, g->at)))
-            (void)ctl_error("restore: %s/%s is truncated; only --skip-damaged can use it", s->dir,
-                            f->name);
+        if ((f->cut || f->has_gaps) && (!g->at || g_str_has_prefix(f->name, g->at)))
+            (void)ctl_error("restore: %s/%s %s; only --skip-damaged can use it", s->dir, f->name,
+                            f->cut ? "is truncated" : "has gaps");
     }
 }
 

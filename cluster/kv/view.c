@@ -61,10 +61,15 @@ static int read_rows(struct store *store, struct store_view *view, const struct 
                                 ? store->ops->try_open(store, view, lo, hi, false)
                                 : store->ops->iter_open(store, view, lo, hi);
     while (err == 0 && n < r->rows_max && bytes < r->bytes_max) {
+        struct kv_pair *row = &rows[n];
         more = store->ops->iter_next(it, &key, &stored);
+        if (!more && r->ret_lost && store->ops->iter_skip &&
+            store->ops->iter_skip(it, false, &key, &stored.n)) {
+            *row = (struct kv_pair){.key = layout_client_key(a, key)};
+            err = STORE_LOST;
+        }
         if (!more)
             break;
-        struct kv_pair *row = &rows[n];
         struct value v;
         err = value_decode(stored, &v);
         if (err < 0)
@@ -81,13 +86,19 @@ static int read_rows(struct store *store, struct store_view *view, const struct 
         missed |= err == STORE_MISS; /* the other bodies shall be fetched with it */
         err = err == STORE_MISS ? 0 : err;
         bytes += key.n + stored.n;
-        n++;
+        n += err == 0;
     }
     int broken = store->ops->iter_close(it);
-    if (err < 0 || broken < 0)
-        return err < 0 ? err : broken;
-    if (missed)
+    if (err == STORE_LOST && r->ret_lost) {
+        *r->ret_lost = rows[n];
+        err = n > 0 ? 0 : err;
+        more = true;
+    }
+    err = err < 0 ? err : broken;
+    if (missed && (err == 0 || store_is_value_damage(err)))
         return STORE_MISS;
+    if (err < 0)
+        return err;
     *ret = rows;
     *ret_n = n;
     *ret_end = !more;

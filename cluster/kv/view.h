@@ -20,6 +20,9 @@ struct view_range {
     struct prefetch *prefetch;
     struct fetch_source *source;
     bool body_names; /* the rows of a KV_SCAN_BODIES; `since` is ignored */
+    /* Not NULL: the rows end before one whose value is lost. If that is the first, the result is
+     * STORE_LOST, and this gets its key and its version, or 0. */
+    struct kv_pair *ret_lost;
 };
 
 /* The range of the store in which these rows lie. */

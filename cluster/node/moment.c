@@ -114,14 +114,24 @@ static int serve_rows(struct conn *c, uint64_t id, unsigned type, struct bytes b
         return -ERR_NOT_FOUND;
     if (!k->view)
         return -ERR_NO_SPACE;
-    const struct view_range range = {m.shard,           m.after,
-                                     m.since,           MOMENT_READ_ROWS,
-                                     MOMENT_READ_BYTES, .body_names = type == MSG_moment_bodies};
+    struct kv_pair lost = {0};
+    const struct view_range range = {.shard = m.shard,
+                                     .after = m.after,
+                                     .since = m.since,
+                                     .rows_max = MOMENT_READ_ROWS,
+                                     .bytes_max = MOMENT_READ_BYTES,
+                                     .body_names = type == MSG_moment_bodies,
+                                     .ret_lost = &lost};
     k->asked_at = n->now;
     int err = kv_try_view_rows(g->kv, cold_read_prefetch(g), k->view, &range, &n->scratch,
                                &reply.rows, &reply.n_rows, &end);
     if (err == STORE_MISS)
         return cold_read_park_frame(g, c, id, type, body);
+    if (err == STORE_LOST && lost.key.n > 0 && c->level >= LEVEL_7) {
+        const struct msg_moment_lost told = {ERR_CORRUPT, lost.key, lost.version};
+        CONN_ANSWER(n, c->token, moment_lost, id, &told);
+        return 0;
+    }
     if (store_is_value_damage(err))
         return damage_read_failed(g, err);
     if (damage_shows(err))

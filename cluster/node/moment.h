@@ -9,6 +9,7 @@
  *      term, logs a KV_CMD_MOMENT and ends the hold. Each replica that applies this entry pins a view
  *      of its state exactly as of the entry (replica/pinned_view.h).
  *   3. KEEP asks which views a node has pinned, and keeps them pinned. READ reads their rows.
+ *      It is BUSY while the next value is being repaired, and is answered by LOST if that has failed.
  *
  * A hold (hold.h) expires after HOLD_MS, and ends with the leadership. Taking a snapshot uses the
  * same steps 1 and 2 (snapshot/take.h).
