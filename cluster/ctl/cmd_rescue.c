@@ -63,6 +63,10 @@ static void tell(const struct rescue_cmd *c)
         printf("%u of %" PRIu64 " shards are old copies from before they moved to another group: "
                                 "later writes to them are lost\n",
                r->behind, c->shards);
+    if (r->patched_files > 0 || r->damaged_values > 0)
+        printf("Some file data is damaged (known blocks: %zu; absent, short or unreadable page "
+               "files: %u): in the new cluster, raftfsctl scrub names the files\n",
+               r->damaged_values, r->patched_files);
     if (r->snapshots > 0)
         printf("%u of %u snapshots are complete%s\n", r->snapshots - r->lost_snapshots,
                r->snapshots, r->lost_snapshots > 0 ? "; the others are lost" : "");

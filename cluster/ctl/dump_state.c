@@ -275,13 +275,32 @@ static void see_row(struct state_dump *d, struct bytes key, struct bytes value)
         s->others++;
 }
 
+/* Goes on past a large value that cannot be read; its p is NULL. */
+static bool next_row(struct state_dump *d, struct store_iter *it, struct bytes *ret_key,
+                     struct bytes *ret_value)
+{
+    if (d->store->ops->iter_next(it, ret_key, ret_value))
+        return true;
+    ret_value->p = NULL;
+    return d->store->ops->iter_skip(it, true, ret_key, &ret_value->n);
+}
+
+static bool is_unreadable(struct bytes value)
+{
+    return !value.p && value.n > 0;
+}
+
 static int see_all(struct state_dump *d, struct errmsg *msg)
 {
     const struct store_ops *ops = d->store->ops;
     struct bytes key, value;
     struct store_iter *it = ops->iter_open(d->store, NULL, BYTES_NONE, BYTES_NONE);
-    while (ops->iter_next(it, &key, &value))
-        see_row(d, key, value);
+    while (next_row(d, it, &key, &value)) {
+        if (is_unreadable(value))
+            damaged(d, key, "its value cannot be read");
+        else
+            see_row(d, key, value);
+    }
     int err = ops->iter_close(it);
     return err < 0 ? errmsg_set(msg, err, "read its rows: %s", err_text(err)) : 0;
 }
@@ -298,7 +317,7 @@ static int get_body(struct state_dump *d, unsigned shard, const struct value *v,
 static void tell_key(struct state_dump *d, struct bytes internal, struct bytes value)
 {
     struct value v;
-    if (value_decode(value, &v) < 0)
+    if (is_unreadable(value) || value_decode(value, &v) < 0)
         return; /* told already */
     arena_reset(&d->arena);
     struct bytes data = v.apart ? BYTES_NONE : v.data;
@@ -336,7 +355,7 @@ static int tell_keys(struct state_dump *d, unsigned shard, struct errmsg *msg)
     struct bytes key, value;
     struct store_iter *it =
         ops->iter_open(d->store, NULL, bytes_of(lo, sizeof(lo)), bytes_of(hi, sizeof(hi)));
-    while (ops->iter_next(it, &key, &value))
+    while (next_row(d, it, &key, &value))
         tell_key(d, key, value);
     int err = ops->iter_close(it);
     return err < 0 ? errmsg_set(msg, err, "read its rows: %s", err_text(err)) : 0;

@@ -2,7 +2,7 @@
 # What a stopped node's files hold, and how replicas are compared. They know the rows of kv, not its
 # life; so they want no node.
 ctl_dump_lib = static_library('ctl_dump',
-  'compare.c', 'compare_text.c', 'config_text.c', 'dump_entry.c', 'dump_own.c', 'dump_place.c', 'dump_state.c', 'dump_wal.c', 'progress.c', 'rescue.c', 'rescue_replica.c',
+  'compare.c', 'compare_text.c', 'config_text.c', 'dump_entry.c', 'dump_own.c', 'dump_place.c', 'dump_state.c', 'dump_wal.c', 'progress.c', 'rescue.c', 'rescue_copy.c', 'rescue_replica.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [survey_dep, kv_dep, raft_dep, store_dep, base_dep])
 ctl_dump_dep = declare_dependency(link_with: ctl_dump_lib, include_directories: root,

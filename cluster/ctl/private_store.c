@@ -177,6 +177,11 @@ static int put_data(void *arg, const struct cluster_init_node *nodes, unsigned n
     bool lacks = report.lost > 0 || report.behind > 0;
     for (unsigned i = 0; i < report.n_groups; i++)
         lacks |= report.groups[i].suspect;
+    if (err == 0 && (report.patched_files > 0 || report.damaged_values > 0))
+        return errmsg_set(msg, -ERR_CORRUPT,
+                          "%s has damaged file data: mount the store, and see raftfsctl health; if "
+                          "it cannot be mounted, see raftfsctl rescue",
+                          r->dir);
     if (err == 0 && lacks)
         return errmsg_set(
             msg, -ERR_CORRUPT,

@@ -98,6 +98,8 @@ static int open_replica(struct rescuer *r, uint32_t gid, struct errmsg *msg)
     if (err < 0)
         return err;
     r->n++;
+    r->report->patched_files += g->n_patched_files;
+    r->report->damaged_values += g->n_damaged_values;
     r->report->groups[r->report->n_groups++] = (struct rescue_group){
         .gid = gid,
         .found = g->found,
@@ -349,7 +351,7 @@ static int settle_shard(struct rescuer *r, unsigned shard, uint64_t num, uint32_
         kv_rescue_shard(owner->kv, shard, SHARD_OWNED, num, owner->gid);
     }
     owners[shard] = owner->gid;
-    int err = lost ? kv_rescue_lost_shard(owner->kv, shard) : 0;
+    int err = lost ? rescue_error(kv_rescue_lost_shard(owner->kv, shard)) : 0;
     return err < 0 ? err : give_up(r, shard, num, owner->gid);
 }
 

@@ -21,6 +21,7 @@
  *                  In such a shard, keys whose large value is missing are deleted.
  *   snapshots      One stays if it is listed and every shard has its mark. Then it is complete, even if
  *                  the live keys are not. A lost shard has no marks. Numbers jump ahead.
+ *   pages          Bad ones stay bad, and those of an absent or short page file become so.
  *   transactions   One that is prepared here ends as its coordinator's group, which is here, too, has
  *                  decided; what that did not decide is aborted, as ever.
  *
@@ -52,6 +53,8 @@ struct rescue_report {
     unsigned lost;   /* shards that are empty now, or lack something */
     unsigned behind; /* shards that are as they were before another group got them */
     unsigned snapshots, lost_snapshots; /* that group 0 lists; of these, the removed ones */
+    unsigned patched_files;             /* page files that were absent, short or partly unreadable */
+    size_t damaged_values;              /* that the stores have listed; no page is read to find more */
 };
 
 /* from: the old data directory, which nobody has open, of the node that `id` names. to: has nothing

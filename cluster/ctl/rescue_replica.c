@@ -1,70 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/rescue_replica.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
+#include "cluster/ctl/rescue_copy.h"
 #include "cluster/kv/layout.h"
 #include "cluster/raft/raft.h"
-#include "cluster/store/state/dir.h"
+#include "cluster/store/pages/damage.h"
 
 #define NOOPS_AT_ONCE 1024
-#define COPY_BYTES    MIB(1)
-
-/* --- the copy --------------------------------------------------------------------------------- */
-
-/* RocksDB never writes these again once it has closed them. */
-static bool is_final(const char *name)
-{
-    return g_str_has_suffix(name, ".sst") || g_str_has_suffix(name, ".blob");
-}
-
-/* All of it, and durable. An error is errno's. */
-static int copy_bytes(int from, int to)
-{
-    g_autofree char *p = g_malloc(COPY_BYTES);
-    ssize_t n, done;
-    while ((n = read(from, p, COPY_BYTES)) > 0)
-        for (ssize_t at = 0; at < n; at += done)
-            if ((done = write(to, p + at, (size_t)(n - at))) < 0)
-                return errno;
-    return n < 0 || fsync(to) < 0 ? errno : 0;
-}
-
-static int copy_file(const char *from, const char *to, const char *name, struct errmsg *msg)
-{
-    g_autofree char *a = g_build_filename(from, name, NULL), *b = g_build_filename(to, name, NULL);
-    if (is_final(name) && link(a, b) == 0)
-        return 0;
-    int source = open(a, O_RDONLY | O_CLOEXEC);
-    int target = open(b, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    int failed = source < 0 || target < 0 ? errno : copy_bytes(source, target);
-    if (source >= 0)
-        close(source);
-    if (target >= 0)
-        close(target);
-    return failed ? errmsg_set(msg, err_from_errno(failed), "copy %s to %s: %s", a, b,
-                               strerror(failed))
-                  : 0;
-}
-
-static int copy_store(const char *from, const char *to, struct errmsg *msg)
-{
-    g_autoptr(GPtrArray) names = NULL;
-    int err = dir_files(from, &names);
-    if (err == -ERR_NOT_FOUND)
-        return 0;
-    if (err == 0)
-        err = dir_make(to);
-    for (guint i = 0; err == 0 && i < names->len; i++)
-        if (strcmp(names->pdata[i], "LOCK") != 0)
-            err = copy_file(from, to, names->pdata[i], msg);
-    if (err == 0)
-        err = dir_sync(to);
-    return err < 0 && !msg->text[0] ? errmsg_set(msg, err, "copy %s: %s", from, err_text(err))
-                                    : err;
-}
 
 /* --- the log ---------------------------------------------------------------------------------- */
 
@@ -72,7 +15,7 @@ static int apply(struct rescue_replica *r, const struct kv_entry *e, size_t n,
                  const struct kv_sink *sink)
 {
     ASSERT(n > 0);
-    int err = kv_apply(r->kv, e, n, sink);
+    int err = rescue_error(kv_apply(r->kv, e, n, sink));
     if (err == 0) {
         r->index = e[n - 1].index;
         r->term = e[n - 1].term;
@@ -116,11 +59,9 @@ int rescue_replica_open(uint32_t gid, uint16_t shards, const char *from, const c
                         const struct wal_group *log, struct rescue_replica *ret, struct errmsg *msg)
 {
     struct rescue_replica r = {.gid = gid};
-    int err = copy_store(from, to, msg);
+    int err = rescue_copy_open(from, to, &r.store, &r.n_patched_files, msg);
     if (err == 0)
-        err = store_rocks_open(to, &r.store, msg);
-    if (err == 0)
-        err = kv_open(r.store, gid, shards, &r.kv, msg);
+        err = rescue_error(kv_open(r.store, gid, shards, &r.kv, msg));
     if (err == 0) {
         kv_applied(r.kv, &r.index, &r.term, &r.time);
         err = replay(&r, log);
@@ -130,6 +71,7 @@ int rescue_replica_open(uint32_t gid, uint16_t shards, const char *from, const c
         return msg->text[0] ? err : errmsg_set(msg, err, "group %u: %s", gid, err_text(err));
     }
     r.found = r.index > 0;
+    r.n_damaged_values = pages_count_damage(r.store->pages).damaged;
     *ret = r;
     return 0;
 }
@@ -192,7 +134,7 @@ int rescue_replica_add(struct rescue_replica *r, struct bytes key, uint64_t n)
     struct store_write w = {.op = STORE_PUT, .key = layout_data_key(&a, key)};
     int err = kv_settle(r->kv);
     if (err == 0)
-        err = ops->get(r->store, NULL, w.key, &a, &w.value);
+        err = rescue_error(ops->get(r->store, NULL, w.key, &a, &w.value));
     if (err == -ERR_NOT_FOUND || (err == 0 && w.value.n < VALUE_HEAD + 8))
         return 0;
     if (err < 0)
@@ -219,7 +161,7 @@ int rescue_replica_flag(struct rescue_replica *r, struct bytes lo, struct bytes 
         ops->iter_open(r->store, NULL, layout_data_key(&a, lo), layout_data_key(&a, hi));
     if (ops->iter_next(it, &found, &value) && value.n >= VALUE_HEAD) /* for a valid version */
         w.value = arena_copy(&a, bytes_of(value.p, VALUE_HEAD));
-    err = ops->iter_close(it);
+    err = rescue_error(ops->iter_close(it));
     return err == 0 && w.value.n ? ops->write(r->store, &w, 1) : err;
 }
 

@@ -2,9 +2,6 @@
 /*
  * rescue_replica.h - one replica of a stopped node, copied and brought up to the end of its log, so
  * that commands can be applied to it without a cluster (rescue.h).
- *
- * The copy shares the store's large files with the original where both lie on one filesystem: they
- * are never written again, only removed.
  */
 #pragma once
 
@@ -19,7 +16,15 @@ struct rescue_replica {
     struct store *store;
     struct kv *kv;
     uint64_t index, term, time; /* of the last entry */
+    unsigned n_patched_files;   /* rescue_copy.h */
+    size_t n_damaged_values;    /* as far as the store knows */
 };
+
+/* Nobody will repair a damaged value here. */
+static inline int rescue_error(int err)
+{
+    return store_is_value_damage(err) ? -ERR_CORRUPT : err;
+}
 
 /* Copies the store in `from`, if there is one, to `to`, and applies what `log` holds behind it; NULL:
  * nothing. -ERR_CORRUPT, -ERR_IO ..., with text. */
