@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# flip.sh - damages file data on the disk of a stopped node. For shell tests, after sh/lib.sh.
+# flip.sh - damages file data on the disk of a node, which may be running. For shell tests, after sh/lib.sh.
 
 command -v python3 >/dev/null || skip "no python3"
 
@@ -16,3 +16,6 @@ for path in pathlib.Path(sys.argv[1]).glob("groups/*/*.pages"):
 sys.exit(not found)
 END
 }
+
+# The same, once the node has written that page.
+damage() { wait_for 60 flip_page "$@" || fail "$1 has no page with byte $3 of $2"; }

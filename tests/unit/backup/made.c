@@ -49,7 +49,8 @@ void made_write(struct made *m, const struct backup_head *base, int fd, struct b
             const struct made_row *r = &m->rows[s][k];
             uint8_t p[3];
             struct moment_row row = {.key = made_key(s, k, p), .version = r->version};
-            if (r->version > h.since[s])
+            row.is_lost = r->is_lost;
+            if (r->version > h.since[s] && !r->is_lost)
                 row.value = bytes_of(r->value, r->n);
             if (r->version)
                 T_OK(writer_add(w, &row));

@@ -20,6 +20,10 @@ test('ctl_config_text',
   executable('ctl_config_text', 'config_text.c',
     implicit_include_directories: false, dependencies: [ctl_dump_dep, t_dep]),
   suite: 'unit')
+test('ctl_page_files',
+  executable('ctl_page_files', 'page_files.c',
+    implicit_include_directories: false, dependencies: [ctl_dump_dep, kv_dep, store_dep, t_dep]),
+  suite: 'unit')
 # It ends and starts clusters whose states are real stores.
 test('ctl_rescue',
   executable('ctl_rescue', 'rescue.c',

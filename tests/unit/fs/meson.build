@@ -33,7 +33,7 @@ fs_promises = {'files': ['none'], 'model': ['none', 'reads'], 'names': ['none'],
 fs_writeback = {'clone': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
 foreach path : [
   'model', 'restored', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
-  'salvage/salvage',
+  'salvage/damaged_files', 'salvage/salvage',
   'file/files', 'file/pinned', 'file/races',
   'tree/names', 'tree/placement', 'tree/privilege', 'tree/snapdir',
   'lock/lock_delegation', 'lock/locks', 'lock/range',

@@ -181,10 +181,31 @@ TEST(an_older_node_that_tells_less_is_well)
     finds(&p, "well\n");
 }
 
+TEST(a_node_that_repairs_a_page_makes_the_cluster_degraded)
+{
+    struct play p;
+    begin(&p);
+    p.counters[1][3] = (struct counter){bytes_str("values_damaged"), 1};
+    finds(&p, "degraded\nn2: it is repairing 1 damaged block of file data from other replicas; "
+              "check its disk\n");
+}
+
+TEST(lost_data_is_one_finding_for_all_nodes)
+{
+    struct play p;
+    begin(&p);
+    p.counters[0][3] = p.counters[2][3] = (struct counter){bytes_str("values_lost"), 2};
+    finds(&p, "degraded\nfile data is damaged on n1, n3, and there is no good copy, so reading it "
+              "gives EIO; remove, replace or restore the files that raftfsctl health names, and "
+              "check the disks\n");
+}
+
 T_MAIN(T(a_cluster_without_findings_is_well), T(with_one_node_down_no_other_may_fail),
        T(a_drained_node_is_to_be_resumed_and_started_if_it_is_down),
        T(without_a_majority_the_nodes_to_start_come_first), T(a_disk_is_named_before_it_is_full),
        T(a_full_disk_stops_writes_if_its_node_has_to_lead),
        T(a_certificate_is_named_a_month_before_its_end), T(a_slow_disk_is_named),
        T(what_a_node_notes_is_a_finding), T(a_half_done_upgrade_is_a_finding),
-       T(an_older_node_that_tells_less_is_well))
+       T(an_older_node_that_tells_less_is_well),
+       T(a_node_that_repairs_a_page_makes_the_cluster_degraded),
+       T(lost_data_is_one_finding_for_all_nodes))
