@@ -349,9 +349,9 @@ TEST(strangers_and_newer_formats_are_refused)
     T_CONTAINS(msg.text, "holds no log segments");
     T_ERR(ERR_NOT_FOUND, dump(dump_state, t_path(data, "wal"), &everything, &msg));
     T_CONTAINS(msg.text, "not a store of ours");
-    t_write_file(t_path(data, "groups/0/FORMAT"), "raftfs store 2\n", 15);
+    t_write_file(t_path(data, "groups/0/FORMAT"), "raftfs store 3\n", 15);
     T_ERR(ERR_FORMAT, dump(dump_state, t_path(data, "groups/0"), &everything, &msg));
-    T_CONTAINS(msg.text, "store format 2, this version of raftfs knows 1");
+    T_CONTAINS(msg.text, "store format 3, this version of raftfs knows");
     t_write_file(t_path(data, "identity"), "raftfs-identity 3\n", 18);
     T_ERR(ERR_FORMAT, dump_place_open(data, DUMP_WAL, &p, &msg));
 }
