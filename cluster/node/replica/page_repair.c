@@ -14,10 +14,12 @@
 #define RETRY_MS     5000
 #define RETRY_MAX_MS 300000
 
+/* A member's answer. One that lacks the pages also counts only at its index: the value may have been
+ * deleted or cut by then. */
 struct copy {
     raft_index index;
     struct page_set pages;
-    struct buf *bytes;
+    struct buf *bytes; /* NULL: it has none of them */
 };
 
 /* Of one value. */
@@ -143,9 +145,11 @@ static void repair_work(struct store_job *j)
 {
     struct repair *r = container_of(j, struct repair, job);
     const struct copy *c = r->copy;
-    r->err = c ? pages_repair(r->store, &(struct value_copy){r->value.key, c->pages,
-                                                             buf_bytes(c->bytes), r->value.serial})
-               : pages_reread(r->store, r->value.key);
+    if (!c)
+        r->err = pages_reread(r->store, r->value.key);
+    else if (c->bytes)
+        r->err = pages_repair(r->store, &(struct value_copy){r->value.key, c->pages,
+                                                             buf_bytes(c->bytes), r->value.serial});
 }
 
 static void repairs_advance(struct group *g);
@@ -321,6 +325,8 @@ static struct damage_counts count_damage(struct group *g)
 static void page_repair_tick(struct group *g)
 {
     struct page_repair *all = g->page_repair;
+    if (!g->store)
+        return;
     const struct damage_counts counts = count_damage(g);
     if (counts.lost == 0) {
         all->is_unsure = false;
@@ -354,11 +360,10 @@ int serve_page_copy(struct conn *c, uint64_t id, struct bytes body)
         if (r->ticket != m.ticket || m.index < r->index || has_answered(r, c->peer->id))
             continue;
         g_array_append_val(r->answered, c->peer->id);
-        if (m.bytes.n > 0) {
-            struct copy *copy = g_new(struct copy, 1);
-            *copy = (struct copy){m.index, *(const struct page_set *)m.pages.p, buf_copy(m.bytes)};
-            g_queue_push_tail(&r->copies, copy);
-        }
+        struct copy *copy = g_new(struct copy, 1);
+        *copy = (struct copy){m.index, *(const struct page_set *)m.pages.p,
+                              m.bytes.n > 0 ? buf_copy(m.bytes) : NULL};
+        g_queue_push_tail(&r->copies, copy);
         repairs_advance(g);
         break;
     }

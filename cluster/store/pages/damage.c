@@ -147,10 +147,10 @@ static int write_report(struct batch *b, struct bytes key)
     struct pages *p = b->pages;
     if (p->n_damaged >= DAMAGED_VALUES_MAX && !damage_find(p, key))
         return -ERR_CORRUPT;
-    /* A store that takes no batch takes no repair either. */
-    if (p->config.read_only || batch_write(b) < 0)
+    if (p->config.read_only)
         return STORE_LOST;
-    return damage_status(p, key);
+    /* Not lost if that fails: no other replica was asked, and a shard move would leave the page behind. */
+    return batch_write(b) < 0 ? STORE_DAMAGED : damage_status(p, key);
 }
 
 int damage_report_pages(struct pages *p, struct bytes key, const struct page_map *seen,
