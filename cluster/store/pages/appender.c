@@ -105,8 +105,10 @@ static int drain(struct pages *p, bool sync)
     pthread_mutex_unlock(&p->lock);
     if (err == 0 && sync)
         err = sync_out(p);
-    if (err < 0 && err != -ERR_STOPPED)
-        err = a->err = err == -ERR_NO_SPACE ? err : -ERR_IO;
+    if (err < 0 && err != -ERR_STOPPED) {
+        err = err == -ERR_NO_SPACE ? err : -ERR_IO;
+        a->err = err;
+    }
     pthread_mutex_unlock(&p->disk_lock);
     return err;
 }
