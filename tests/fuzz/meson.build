@@ -16,6 +16,7 @@ fuzz_targets = {
   'task': [[], [base_dep]],
   'stderr': [[], [base_dep]],
   'spill': [['no_crc.c'], [mr_base_dep]],
+  'page_map': [[], [store_dep]],
   'blob_file': [[], [store_dep]],
   'image': [['no_crc.c'], [store_dep]],
   'delta': [['no_crc.c'], [store_mem_dep]],

@@ -35,6 +35,7 @@ struct fixture *fixture_create(void);
 struct fixture *fixture_create_rocks(const char *dir, bool has_threads);
 void fixture_destroy(struct fixture *f); /* audits the store first, if it is open */
 DEFINE_CLEANUP(struct fixture *, fixture_destroy)
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): it declares f */
 #define FIXTURE(f) CLEANUP(fixture_destroy) struct fixture *f = fixture_create()
 
 struct bytes key_of(unsigned value); /* editable; lives for ever */

@@ -7,9 +7,11 @@
 #include "cluster/store/state/image.h"
 #include "tests/unit/store/pages/fixture.h"
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): it declares f */
 #define ROCKS(f, has_threads)                                                                      \
     CLEANUP(fixture_destroy)                                                                       \
     struct fixture *f = fixture_create_rocks(t_path(t_tmpdir(), "store"), has_threads)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 static struct store *open_to_read(const char *dir)
 {
@@ -335,6 +337,15 @@ TEST(the_barrier_does_not_wait_for_a_batch)
 /* --- threads ---------------------------------------------------------------------------------- */
 
 #define SHARED_VALUES 24u
+
+#ifdef __SANITIZE_THREAD__
+/* RocksDB is not instrumented, so TSan does not see the atomics that order its own accesses. */
+const char *__tsan_default_suppressions(void);
+const char *__tsan_default_suppressions(void)
+{
+    return "race:librocksdb.so\n";
+}
+#endif
 
 struct crowd {
     struct fixture *f;
