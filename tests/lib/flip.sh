@@ -1,21 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# flip.sh - damages file data on the disk of a node, which may be running. For shell tests, after sh/lib.sh.
+# flip.sh - damages the files of a store. Sourced after lib.sh.
+#
+#   flip FILE OFFSET
+#   has_maps STORE    it has flushed the maps of a dozen values of 1 MB, which fill most of such a table
+#   flip_maps STORE   damages each such table in a block that opening the store does not read
 
-command -v python3 >/dev/null || skip "no python3"
+# shellcheck shell=sh
 
-# Flips a bit in each page file under DIR that has the 32 bytes which FILE has at OFFSET. Fails if none has.
-flip_page() { # DIR FILE OFFSET
-    python3 - "$@" <<'END'
-import pathlib, re, sys
-wanted, found = open(sys.argv[2], "rb").read()[int(sys.argv[3]):][:32], 0
-for path in pathlib.Path(sys.argv[1]).glob("groups/*/*.pages"):
-    with open(path, "r+b") as f:
-        for match in re.finditer(re.escape(wanted), f.read()):
-            f.seek(match.start())
-            found += f.write(bytes([wanted[0] ^ 4]))
-sys.exit(not found)
-END
-}
-
-# The same, once the node has written that page.
-damage() { wait_for 60 flip_page "$@" || fail "$1 has no page with byte $3 of $2"; }
+flip() { printf XXXX | dd of="$1" bs=1 seek="$2" conv=notrunc 2>/dev/null; }
+tables_of_maps() { find "$1" -maxdepth 1 -name '*.sst' -size +24k; }
+has_maps() { tables_of_maps "$1" | grep -q .; }
+flip_maps() { tables_of_maps "$1" | while read -r table; do flip "$table" $(($(stat -c %s "$table") / 2)); done; }

@@ -4,6 +4,7 @@
 # A node whose log is damaged in the middle, whose state cannot be read, or whose log is gone says so,
 # repairs itself from the others, and counts again: then another one may die. A lone node refuses.
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/flip.sh"
 groups=0 # what is damaged is group 0
 cluster_start 3
 head -c 1000000 /dev/urandom >million
@@ -66,7 +67,7 @@ node_start $third
 expect_repaired $victim
 
 say "a state that cannot be opened"
-for i in $(seq 18); do ctl put 7:million - <million || fail "put"; done # so that it is flushed
+for i in $(seq 18); do ctl put "7:million$i" - <million || fail "put"; done # so that it is flushed
 put_some 3
 flushed() { ls "$T/cluster/n$victim/groups/0/"*.sst; }
 wait_for 30 flushed || fail "nothing was flushed"
@@ -77,11 +78,9 @@ expect_repaired $victim
 [ -e "$T/cluster/n$victim/groups/0.damaged" ] && fail "what was put aside is still there"
 
 say "a state in which something cannot be read"
-wait_for 30 flushed || fail "nothing was flushed"
+wait_for 30 has_maps "cluster/n$victim/groups/0" || fail "nothing was flushed"
 node_kill $victim
-for f in "$T/cluster/n$victim/groups/0/"*.blob; do
-    printf XXXX | dd of="$f" bs=1 seek=500000 conv=notrunc 2>/dev/null
-done
+flip_maps "cluster/n$victim/groups/0"
 node_start $victim
 wait_for 20 member $victim .reachable || fail "n$victim does not start"
 reads_all() { ctl check; says $victim 'damaged gid=0: the state store in .* failed in a check'; }

@@ -1,20 +1,20 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: default. Folders: cluster/node
-# The stores of two nodes of three are damaged at once: first by flipped bytes in different values, then so that they
+# The stores of two nodes of three are damaged at once: first by flipped bytes in their tables, then so that they
 # do not open. The third node repairs both, no process ends, and every value is read back. The only node of a cluster
-# gives an error for the damaged value, and serves the others.
+# gives an error for the values that a damaged table names, and serves the others.
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/flip.sh"
 groups=0
 cluster_start 3
 head -c 1000000 /dev/urandom >million
 store() { echo "$T/cluster/n$1/groups/0"; }
-flushed() { ls "$(store "$1")"/*.blob; }
 fill() { # NODE...: so much that it is flushed
+    await_level cluster
     for i in $(seq 18); do ctl put "7:k$i" - <million || fail "put"; done
-    for i; do wait_for 30 flushed "$i" || fail "n$i has flushed nothing"; done
+    for i; do wait_for 30 has_maps "$(store "$i")" || fail "n$i has flushed nothing"; done
 }
-flip() { for f in "$(store "$1")"/*.blob; do printf XXXX | dd of="$f" bs=1 seek="$2" conv=notrunc 2>/dev/null; done; }
 readable() { ctl get "7:k$1" | head -c 1000000 | cmp -s - million; }
 all_there() { for i in $(seq 18); do wait_for 60 readable "$i" || fail "k$i"; done; }
 all_run() { for i; do kill -0 "$(node_pid "$i")" || fail "n$i has ended"; done; }
@@ -30,8 +30,8 @@ fill 1 2 3
 
 say "flipped bytes on two nodes"
 for i in 1 2 3; do node_kill $i; done
-flip 1 500000
-flip 2 2500000
+flip_maps "$(store 1)"
+flip_maps "$(store 2)"
 restart 1 2 3
 all_there
 both_know() { ctl check; grep -q 'damaged gid=0' n1.log && grep -q 'damaged gid=0' n2.log; }
@@ -53,7 +53,7 @@ rm -r cluster
 cluster_start 1
 fill 1
 node_kill 1
-flip 1 500000
+flip_maps "$(store 1)"
 restart 1
 wait_for 30 ctl status || fail "no leader"
 lost=0

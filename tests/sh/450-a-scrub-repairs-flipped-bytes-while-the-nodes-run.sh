@@ -1,26 +1,26 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: default. Folders: cluster/node
-# Bytes flip on the disks of running nodes: in a leader's blob file, then in a follower's table. A scrub finds and
+# Bytes flip on the disks of running nodes: in a leader's page file, then in its table and a follower's. A scrub finds and
 # repairs each, and no process ends. Two damaged replicas it only reports, and they repair themselves.
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/flip.sh"
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 --shards 16 >init.log || fail "raftfsctl init"
 for i in 1 2 3; do printf 'scrub-rate 500\nlog-share 0\n' >>"cluster/n$i.conf"; done # repairs go by snapshots
 nodes_start 3
 head -c 1000000 /dev/urandom >million
 owned() { ctl status --json | jq -e '.groups[] | select(.gid == 1) | .shards == 16'; }
 wait_for 60 owned || fail "group 1 does not get the shards"
+await_level cluster
 for i in $(seq 18); do ctl put "7:k$i" - <million || fail "put"; done # so many that they are flushed
 
 store() { echo "$T/cluster/n$1/groups/1"; }
-flushed() { ls "$(store "$1")"/*.sst; }
-flip() { printf XXXX | dd of="$1" bs=1 seek="$2" conv=notrunc 2>/dev/null; }
-flip_blob() { for f in "$(store "$1")"/*.blob; do flip "$f" 500000; done; }
+flip_pages() { for f in "$(store "$1")"/*.pages; do flip "$f" 500000; done; }
 leader_of_1() { ctl status --json | jq -er '.groups[] | select(.gid == 1) | .leader | select(. > 0)'; }
 has() { grep -q -- "$2" "$1" || { cat "$1"; fail "no \"$2\" in $1"; }; }
 well() { ctl health >health.out; }
 all_run() { for i in 1 2 3; do kill -0 "$(node_pid $i)" || fail "n$i has ended"; done; }
-for i in 1 2 3; do wait_for 30 flushed $i || fail "n$i has flushed nothing"; done
+for i in 1 2 3; do wait_for 30 has_maps "$(store $i)" || fail "n$i has flushed nothing"; done
 
 say "intact replicas"
 same "$(ctl scrub status)" "no scrub has run yet" "before the first"
@@ -30,12 +30,17 @@ wait_for 20 well || { cat health.out; fail "health"; }
 same "$(head -n 1 health.out)" well "the first line"
 has health.out "the last scrub ended .* ago.*all replicas are intact"
 
-say "a blob file of the leader"
+say "a page file of the leader"
 wait_for 20 leader_of_1 || fail "no leader"
 first=$(leader_of_1)
-flip_blob "$first"
+flip_pages "$first"
 ctl scrub >scrub.out || { cat scrub.out; fail "scrub"; }
-has scrub.out "n$first: .* group 1 unreadable in shard 7; it was repaired"
+has "n$first.log" "page-repaired gid=1 shard=7"
+
+say "a table of the leader"
+flip_maps "$(store "$first")"
+ctl scrub >scrub.out || { cat scrub.out; fail "scrub"; }
+has scrub.out "n$first: .* group 1 unreadable in .*; it was repaired"
 all_run
 
 say "a table of a follower, in a part that no read of rows meets"
@@ -47,23 +52,23 @@ all_run
 
 say "a file that came with a snapshot, and that the next snapshot must not reuse"
 has "n$second.log" "snapshot-verified gid=1"
-flip_blob $second
+flip_maps "$(store $second)"
 ctl scrub >scrub.out || { cat scrub.out; fail "scrub"; }
-has scrub.out "n$second: .* unreadable in shard 7; it was repaired"
+has scrub.out "n$second: .* unreadable in .*; it was repaired"
 same "$(grep -c "rebuild gid=1" "n$second.log")" 2 "its repairs"
 ctl check >check.out || { cat check.out; fail "the replicas differ"; }
 
 say "two replicas"
 third=$((second % 3 + 1))
 for i in $second $third; do
-    wait_for 30 flushed "$i" || fail "n$i has flushed nothing"
-    flip_blob "$i"
+    wait_for 30 has_maps "$(store "$i")" || fail "n$i has flushed nothing"
+    flip_maps "$(store "$i")"
 done
 ctl scrub >scrub.out && fail "it ends with status 0"
 has scrub.out "n$third: .* it was not repaired, as the group has more damage"
 ctl health >health.out
 same $? 1 "the exit status of health"
-has health.out "n$second: .* unreadable in shard 7"
+has health.out "n$second: .* unreadable in .*"
 all_run
 repaired() { [ "$(grep -c "repaired gid=1: has a sound state" "n$1.log")" -ge "$2" ]; }
 wait_for 90 repaired $second 3 && wait_for 90 repaired $third 1 || { ctl status; fail "they are not refilled"; }

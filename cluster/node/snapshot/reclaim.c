@@ -69,14 +69,6 @@ static bool switch_bodies_on(struct group *g)
     return false;
 }
 
-static bool switch_pages_on(struct group *g)
-{
-    if (kv_has_pages(g->kv) || node_level(g->node) < LEVEL_7)
-        return false;
-    propose(g, KV_CMD_PAGES, BYTES_NONE);
-    return true;
-}
-
 /* Shards have nearly the same marks, so the first one that has any to drop speaks for all. */
 static bool drop_marks(struct group *g)
 {
@@ -122,10 +114,15 @@ static bool sweep(struct group *g)
 static void reclaim_work(struct group *g)
 {
     struct reclaim *h = g->reclaim;
-    if (!h || h->ask || !(h->check || h->sweep) || node_level(g->node) < LEVEL_6 ||
-        !group_is_leader(g))
+    if (!h || h->ask || node_level(g->node) < LEVEL_6 || !group_is_leader(g))
         return;
-    if (h->check && (switch_bodies_on(g) || switch_pages_on(g) || drop_marks(g)))
+    /* At once, for what is written before stays in blob files. */
+    if (node_level(g->node) >= LEVEL_7 && !kv_has_pages(g->kv)) {
+        h->check = true;
+        propose(g, KV_CMD_PAGES, BYTES_NONE);
+        return;
+    }
+    if (h->check && (switch_bodies_on(g) || drop_marks(g)))
         return;
     h->check = false;
     if (h->sweep && (now_ns(g) >= h->resume_ns || !budget_has_clients(g->node)))
