@@ -1,11 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The write-ahead log: recovery of one segment with these bytes. */
+/* The write-ahead log: recovery of one segment with these bytes, beside one side file; and these
+ * bytes as the data of a SPLIT record, which in a segment only its checksum would let through. */
 #include "cluster/store/wal/wal.h"
 #include <unistd.h>
+#include "cluster/base/rng.h"
 #include "cluster/store/wal/inspect.h"
+#include "cluster/store/wal/side_file.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SEGMENT "0000000000000001.seg"
+#define ID_SEED 1
+
+static const uint8_t pages[2 * WAL_PAGE];
+
+/* The one that the seeds name. */
+static uint64_t side_id(void)
+{
+    struct rng ids;
+
+    rng_seed(&ids, ID_SEED);
+    return rng_next(&ids) | WAL_SIDE_ID_BIT;
+}
 
 static void on_record(void *ctx, const struct record *r UNUSED, const char *fault)
 {
@@ -42,9 +57,19 @@ static void write_segment(const char *path, struct bytes in)
     g_free(p);
 }
 
+static void join(struct disk *disk, struct bytes stored)
+{
+    struct buf *whole = NULL;
+
+    if (split_is_valid(stored) && side_read(disk, fuzz_dir(), stored, &whole) == 0)
+        ASSERT(whole->len == split_entry_bytes(stored));
+    buf_unref(whole);
+}
+
 void fuzz_one(struct bytes in)
 {
     char *path = g_build_filename(fuzz_dir(), SEGMENT, NULL);
+    char *side = side_path(fuzz_dir(), side_id(), false);
     struct disk *disk = disk_posix_create();
     struct wal_recovery found = {0};
     struct errmsg msg;
@@ -53,11 +78,15 @@ void fuzz_one(struct bytes in)
                                       on_damage,  on_rest,  &records};
 
     write_segment(path, in);
+    fuzz_write(side, bytes_of(pages, sizeof(pages)));
+    join(disk, in);
     if (wal_inspect(disk, fuzz_dir(), &look, &found, &msg) == 0)
         wal_recovery_finish(&found);
     disk_posix_destroy(disk);
     (void)unlink(path);
+    (void)unlink(side);
     g_free(path);
+    g_free(side);
 }
 
 /* --- seeds --- */
@@ -101,6 +130,35 @@ static void remove_all(const char *dir)
     g_dir_close(d);
 }
 
+static void seed_side_files(struct disk *disk)
+{
+    struct rng ids;
+    const struct wal_options small = {KIB(64), KIB(64), &ids};
+    const struct wal_range range = {3, 1};
+    struct wal_entry e = {1, 1, 5, 2, buf_copy(bytes_of(pages, WAL_PAGE + 9)), &range, 1};
+    struct split_place place = {side_id(), 1, 1, crc32c(0, pages, WAL_PAGE)};
+    struct enc stored = {0};
+    struct wal_recovery found;
+    struct errmsg msg;
+    struct wal *w;
+
+    rng_seed(&ids, ID_SEED);
+    ASSERT(wal_open(disk, fuzz_dir(), &small, &w, &found, &msg) == 0);
+    wal_recovery_finish(&found);
+    wal_use_side_files(w, true);
+    for (; e.index <= 3; e.index++) {
+        wal_append(w, 1, &e, 1);
+        submit(w);
+    }
+    seed_segment(fuzz_dir());
+    wal_close(w);
+    split_encode(&stored, &e);
+    split_set_place(stored.p, &place);
+    fuzz_seed(enc_view(&stored));
+    enc_finish(&stored);
+    buf_unref(e.data);
+}
+
 void fuzz_seeds(void)
 {
     struct disk *disk = disk_posix_create();
@@ -126,6 +184,8 @@ void fuzz_seeds(void)
     seed_segment(fuzz_dir());
     wal_close(w);
     buf_unref(data);
+    remove_all(fuzz_dir());
+    seed_side_files(disk);
     disk_posix_destroy(disk);
     remove_all(fuzz_dir());
 }

@@ -101,8 +101,6 @@ static int add_zeroes(struct iovec *iov, int n, struct segment *s, uint64_t from
 static int write_segment(struct wal *w, uint8_t *records, size_t n)
 {
     struct segment *s = w->pool.current;
-    if (s->used == 0)
-        s->version = w->version;
     struct batch b = {.seq = s->seq, .number = w->number, .offset = s->used, .version = s->version};
     enc_reset(&w->groups);
     if (s->used == 0) {
@@ -164,6 +162,8 @@ static void write_batch(struct wal *w, size_t n)
     struct wishes *q = &w->wishes;
     uint8_t *records = w->sealed.p + w->sealed_done;
     w->batch_bytes = n;
+    if (s->used == 0)
+        s->version = w->version;
     wishes_plan(q, may_use_sides(s) ? &w->sides : NULL, records, n, w->position);
     w->sides.writing = q->n_writes > 0;
     w->syncs = 1 + q->n_writes;

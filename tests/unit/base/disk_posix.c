@@ -184,6 +184,22 @@ TEST(allocated_space_has_its_length_and_reads_zero)
     disk->ops->close(f);
 }
 
+TEST(reserved_space_leaves_the_length_and_release_leaves_the_bytes)
+{
+    const char *path = t_path(dir, "f");
+    struct disk_file *f = open_new(path);
+    struct disk_stat st;
+    write_str(f, "hello", 0);
+    if (disk->ops->reserve(f, MIB(1)) == 0) /* not every file system can */
+        T_OK(disk->ops->release(f));
+    disk->ops->close(f);
+    assert_int_equal(link(path, t_path(dir, "g")), 0);
+    T_OK(disk->ops->stat(disk, path, &st));
+    assert_int_equal(st.size, 5);
+    assert_int_equal(st.links, 2);
+    T_ERR(ERR_NOT_FOUND, disk->ops->stat(disk, t_path(dir, "absent"), &st));
+}
+
 TEST(files_and_directories_are_private_from_the_start)
 {
     mode_t old = umask(0);
@@ -269,6 +285,7 @@ T_MAIN(D(what_is_written_is_read_back_after_reopening),
        D(a_log_has_after_its_sync_all_that_was_written_wherever_and_however_long),
        D(the_sync_of_a_log_writes_what_it_can_and_tells_that_the_rest_failed),
        D(allocated_space_has_its_length_and_reads_zero),
+       D(reserved_space_leaves_the_length_and_release_leaves_the_bytes),
        D(files_and_directories_are_private_from_the_start),
        D(opening_says_what_is_missing_or_there_already),
        D(a_link_or_a_directory_in_a_files_place_is_not_opened),

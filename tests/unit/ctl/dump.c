@@ -8,11 +8,12 @@
 #include <sys/file.h>
 #include <unistd.h>
 #include "cluster/base/identity.h"
+#include "cluster/base/rng.h"
 #include "cluster/ctl/dump_entry.h"
 #include "cluster/kv/kv.h"
 #include "cluster/raft/raft.h"
 #include "cluster/store/state/image.h"
-#include "cluster/store/wal/wal.h"
+#include "cluster/store/wal/side_file.h"
 #include "tests/lib/t.h"
 
 #define IMAGE_V1 DATA_DIR "/wal-v1-0000000000000001.seg"
@@ -71,7 +72,7 @@ static void on_done(void *arg, int err)
 
 static void make_log(const char *dir)
 {
-    struct wal_entry e[N_ENTRIES];
+    struct wal_entry e[N_ENTRIES] = {0};
     struct disk *disk = disk_posix_create();
     struct wal_recovery rec;
     struct wal *w;
@@ -94,7 +95,7 @@ static void make_log(const char *dir)
 
 static void make_state(const char *dir)
 {
-    struct wal_entry e[N_ENTRIES];
+    struct wal_entry e[N_ENTRIES] = {0};
     struct store *store;
     struct kv *kv;
     struct errmsg msg = {""};
@@ -167,6 +168,74 @@ TEST(a_shard_or_an_index_narrows_it_down)
     T_CONTAINS(text, "index=2 ");
     T_CONTAINS(text, "index=3 ");
     assert_null(strstr(text, "index=1 "));
+}
+
+static void note_file(void *file, const struct wal_placement *p)
+{
+    *(uint64_t *)file = p->file;
+}
+
+/* Entry 2 has a page in a side file, whose path is returned, and is flushed if `flushed`. */
+static char *make_paged_log(const char *dir, bool flushed)
+{
+    static const uint8_t value[2 * WAL_PAGE];
+    const struct wal_range range = {100, 1};
+    struct wal_entry e = {.term = 4, .type = 2, .ranges = &range, .n_ranges = 1};
+    struct disk *disk = disk_posix_create();
+    struct rng rng = t_rng();
+    struct wal_recovery rec;
+    struct wal *w;
+    uint64_t file = 0;
+    const struct wal_options o = {4 * SEGMENT, SEGMENT, &rng, note_file, &file};
+    e.data = put_command(bytes_of("\0\7large", 7), bytes_of(value, sizeof(value)), 1);
+    T_OK(wal_open(disk, dir, &o, &w, &rec, NULL));
+    wal_use_side_files(w, true);
+    for (e.index = 1; e.index <= 3; e.index++) {
+        int result = 1;
+        if (e.index < 3)
+            wal_append(w, 0, &e, 1);
+        else
+            wal_start(w, 0, flushed ? 2 : 1, 4, 0, false);
+        wal_submit(w, on_done, &result);
+        assert_int_equal(result, 0);
+    }
+    wal_close(w);
+    wal_recovery_finish(&rec);
+    disk_posix_destroy(disk);
+    buf_unref(e.data);
+    return side_path(dir, file, false);
+}
+
+TEST(an_entry_with_pages_in_a_side_file_is_told_whole)
+{
+    const char *dir = t_path(t_tmpdir(), "wal");
+    g_autofree char *side = make_paged_log(dir, false);
+    const char *text = dump_ok(dump_wal, dir, &(struct dump_options){.shard = 7, .from = 2});
+    T_CONTAINS(text, " pages=0+1: txn client=1 ");
+    text = dump_ok(dump_wal, dir, &(struct dump_options){.shard = -1, .json = true});
+    T_CONTAINS(text, "\"side_pages\":");
+}
+
+TEST(an_absent_side_file_is_damage_only_if_it_is_needed)
+{
+    struct errmsg msg;
+    const char *freed = t_path(t_tmpdir(), "freed"), *needed = t_path(t_tmpdir(), "needed");
+    g_autofree char *a = make_paged_log(freed, true), *b = make_paged_log(needed, false);
+    assert_true(unlink(a) == 0 && unlink(b) == 0);
+    T_CONTAINS(dump_ok(dump_wal, freed, &everything), "its side file is absent");
+    T_ERR(ERR_CORRUPT, dump(dump_wal, needed, &everything, &msg));
+    T_CONTAINS(printed, ".pages, with entry 2 of group 0, is absent");
+}
+
+TEST(bad_pages_fail_the_dump_also_if_they_are_not_needed)
+{
+    struct errmsg msg;
+    const char *dir = t_path(t_tmpdir(), "wal");
+    g_autofree char *side = make_paged_log(dir, true);
+    t_write_file(side, "x", 1);
+    T_ERR(ERR_CORRUPT, dump(dump_wal, dir, &everything, &msg));
+    T_CONTAINS(printed, "BAD: its side file is too short or has a wrong checksum");
+    T_CONTAINS(msg.text, "no longer needs");
 }
 
 /* --- what entries say ------------------------------------------------------------------------- */
@@ -448,7 +517,9 @@ TEST(rows_of_no_sense_are_named)
 }
 
 T_MAIN(T(each_entry_is_told_with_time_kind_and_what_it_says),
-       T(a_shard_or_an_index_narrows_it_down), T(each_command_is_known_by_its_name),
+       T(a_shard_or_an_index_narrows_it_down), T(an_entry_with_pages_in_a_side_file_is_told_whole),
+       T(an_absent_side_file_is_damage_only_if_it_is_needed),
+       T(bad_pages_fail_the_dump_also_if_they_are_not_needed), T(each_command_is_known_by_its_name),
        T(a_change_of_members_is_told_in_words),
        T(a_shard_is_named_by_the_steps_of_its_move_and_by_parts_of_requests),
        T(a_state_is_told_with_sessions_shards_keys_and_values),

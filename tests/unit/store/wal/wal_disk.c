@@ -2,28 +2,47 @@
 /* The log on the real disk, and the images of its format versions that tests/data keeps. */
 #include "tests/lib/t.h"
 
-#include "cluster/store/wal/format.h"
+#include <sys/stat.h>
+#include <unistd.h>
+#include "cluster/store/wal/side_files.h"
 #include "tests/unit/store/wal/wal_model.h"
 
-#define IMAGE_V1      DATA_DIR "/wal-v1-0000000000000001.seg"
-#define IMAGE_V2      DATA_DIR "/wal-v2-0000000000000001.seg"
-#define SEGMENT_BYTES KIB(16)
+#define IMAGE_V1        DATA_DIR "/wal-v1-0000000000000001.seg"
+#define IMAGE_V2        DATA_DIR "/wal-v2-0000000000000001.seg"
+#define IMAGE_V3        DATA_DIR "/wal-v3-0000000000000001.seg"
+#define IMAGE_V3_SIDE   DATA_DIR "/wal-v3.pages"
+#define SEGMENT_BYTES   KIB(16)
+#define SIDE_FILE_BYTES KIB(256)
 
 struct place {
     struct disk *disk;
     const char *dir;
     struct wal *w;
     struct wal_recovery rec;
+    struct rng ids;
+    struct wal_placement placed; /* the last one */
 };
 
 static void place_init(struct place *p)
 {
     *p = (struct place){.disk = disk_posix_create(), .dir = t_path(t_tmpdir(), "wal")};
+    rng_seed(&p->ids, 1); /* the image of format 3 has the first id */
+}
+
+static void on_placed(void *arg, const struct wal_placement *placed)
+{
+    ((struct place *)arg)->placed = *placed;
 }
 
 static void place_open(struct place *p, uint64_t segment_bytes)
 {
-    const struct wal_options options = {.segment_bytes = segment_bytes};
+    const struct wal_options options = {
+        .segment_bytes = segment_bytes,
+        .side_file_bytes = SIDE_FILE_BYTES,
+        .rng = &p->ids,
+        .placed = on_placed,
+        .arg = p,
+    };
     struct errmsg msg = {""};
     T_OK_MSG(wal_open(p->disk, p->dir, &options, &p->w, &p->rec, &msg), &msg);
 }
@@ -60,15 +79,17 @@ static void assert_model(const struct model *m, const struct place *p)
         fail_msg("%s", why);
 }
 
-TEST(a_real_disk_keeps_a_random_history)
+static void keep_a_random_history(bool paged)
 {
     struct rng rng = t_rng();
     struct place p;
     struct model m;
     place_init(&p);
     model_init(&m);
+    m.paged = paged;
     for (unsigned life = 0; life < 5; life++) {
         place_open(&p, KIB(256));
+        wal_use_side_files(p.w, paged);
         assert_model(&m, &p);
         for (unsigned i = 0; i < 60; i++) {
             for (unsigned k = 0; k < 6; k++)
@@ -79,6 +100,60 @@ TEST(a_real_disk_keeps_a_random_history)
     }
     place_open(&p, KIB(256));
     assert_model(&m, &p);
+    model_finish(&m);
+    place_finish(&p);
+}
+
+TEST(a_real_disk_keeps_a_random_history)
+{
+    keep_a_random_history(false);
+}
+
+TEST(a_real_disk_keeps_a_random_history_with_side_files)
+{
+    keep_a_random_history(true);
+}
+
+static struct stat stat_of(const char *path)
+{
+    struct stat st;
+    assert_int_equal(stat(path, &st), 0);
+    return st;
+}
+
+TEST(another_link_keeps_the_pages_of_a_side_file_but_not_its_unused_room)
+{
+    struct place p;
+    struct model m;
+    place_init(&p);
+    model_init(&m);
+    place_open(&p, KIB(256));
+    wal_use_side_files(p.w, true);
+    for (unsigned i = 0; i < 2; i++) {
+        model_append(&m, p.w, 1, MODEL_PAGED_TERM, 1);
+        submit(&p);
+    }
+    if (p.placed.file == 0) { /* this file system cannot reserve room */
+        model_finish(&m);
+        place_finish(&p);
+        skip();
+    }
+    g_autofree char *path = wal_side_path(p.w, p.placed.file);
+    const char *other = t_path(t_tmpdir(), "link");
+    assert_int_equal(link(path, other), 0);
+    const off_t size = stat_of(other).st_size;
+    assert_true(size <= 4 * WAL_PAGE);
+    for (unsigned i = 0; i < SIDE_IDLE_CALLS; i++)
+        wal_house(p.w);
+    model_flushed(&m, p.w, 1, 2);
+    submit(&p);
+    wal_trim(p.w);
+    submit(&p);
+    assert_int_equal(stat_of(other).st_nlink, 1);
+    assert_true((uint64_t)stat_of(other).st_blocks * 512 < SIDE_FILE_BYTES);
+    g_autofree char *pages = NULL;
+    assert_true(g_file_get_contents(other, &pages, NULL, NULL));
+    assert_true(model_is_placed(&p.placed, bytes_of(pages, (size_t)size)));
     model_finish(&m);
     place_finish(&p);
 }
@@ -108,6 +183,17 @@ static void write_v2(struct model *m, struct place *p)
     submit(p);
 }
 
+/* Version 3: an entry that is whole, and two with their pages in a side file. */
+static void write_v3(struct model *m, struct place *p)
+{
+    wal_use_side_files(p->w, true);
+    model_hard(m, p->w, 1, MODEL_PAGED_TERM, 2);
+    for (unsigned i = 0; i < 3; i++) {
+        model_append(m, p->w, 1, MODEL_PAGED_TERM, 1);
+        submit(p);
+    }
+}
+
 static GBytes *read_file(const char *path)
 {
     char *p = NULL;
@@ -117,16 +203,32 @@ static GBytes *read_file(const char *path)
     return g_bytes_new_take(p, n);
 }
 
-/* The log of one segment, which is this image. */
-static void open_image(struct place *p, const char *path)
+static void copy_file(const char *from, const char *to)
+{
+    g_autoptr(GBytes) bytes = read_file(from);
+    t_write_file(to, g_bytes_get_data(bytes, NULL), g_bytes_get_size(bytes));
+}
+
+static void assert_same_file(const char *image, const char *path)
+{
+    g_autoptr(GBytes) want = read_file(image);
+    g_autoptr(GBytes) now = read_file(path);
+    if (!g_bytes_equal(want, now))
+        fail_msg("the log's bytes changed: format.h needs a new version");
+}
+
+/* Leaves a log of one segment, which is this image. */
+static void put_image(struct place *p, const char *path)
 {
     place_close(p);
     t_rmtree(p->dir);
     T_OK(p->disk->ops->make_dir(p->disk, p->dir));
-    GBytes *image = read_file(path);
-    t_write_file(t_path(p->dir, "0000000000000001.seg"), g_bytes_get_data(image, NULL),
-                 g_bytes_get_size(image));
-    g_bytes_unref(image);
+    copy_file(path, t_path(p->dir, "0000000000000001.seg"));
+}
+
+static void open_image(struct place *p, const char *path)
+{
+    put_image(p, path);
     place_open(p, SEGMENT_BYTES);
 }
 
@@ -176,18 +278,57 @@ TEST(format_2_is_written_as_it_always_was)
     model_init(&m);
     place_open(&p, SEGMENT_BYTES);
     write_v2(&m, &p);
-    GBytes *now = read_file(t_path(p.dir, "0000000000000001.seg"));
+    const char *now = t_path(p.dir, "0000000000000001.seg");
     const char *keep = g_getenv("WAL_V2_WRITE"); /* how the image was made */
     if (keep)
-        t_write_file(keep, g_bytes_get_data(now, NULL), g_bytes_get_size(now));
-    GBytes *image = read_file(IMAGE_V2);
-    if (!g_bytes_equal(image, now))
-        fail_msg("the log's bytes changed: format.h needs a new version");
-    g_bytes_unref(image);
-    g_bytes_unref(now);
+        copy_file(now, keep);
+    assert_same_file(IMAGE_V2, now);
     model_finish(&m);
     place_finish(&p);
 }
 
-T_MAIN(T(a_real_disk_keeps_a_random_history), T(the_image_of_format_1_is_still_read),
-       T(the_image_of_format_2_is_still_read), T(format_2_is_written_as_it_always_was))
+TEST(the_image_of_format_3_is_still_read)
+{
+    struct place p;
+    struct model m;
+    place_init(&p);
+    model_init(&m);
+    struct rng ids = p.ids;
+    g_autofree char *side = side_path(p.dir, rng_next(&ids) | WAL_SIDE_ID_BIT, false);
+    place_open(&p, 2 * SEGMENT_BYTES);
+    write_v3(&m, &p); /* for the model only */
+    put_image(&p, IMAGE_V3);
+    copy_file(IMAGE_V3_SIDE, side);
+    place_open(&p, 2 * SEGMENT_BYTES);
+    assert_model(&m, &p);
+    model_finish(&m);
+    place_finish(&p);
+}
+
+TEST(format_3_is_written_as_it_always_was)
+{
+    struct place p;
+    struct model m;
+    place_init(&p);
+    model_init(&m);
+    place_open(&p, 2 * SEGMENT_BYTES);
+    write_v3(&m, &p);
+    const char *now = t_path(p.dir, "0000000000000001.seg");
+    g_autofree char *side = wal_side_path(p.w, p.placed.file);
+    if (g_getenv("WAL_V3_WRITE")) { /* how the image was made */
+        copy_file(now, IMAGE_V3);
+        copy_file(side, IMAGE_V3_SIDE);
+    }
+    if (p.placed.file != 0) { /* else this file system cannot reserve room */
+        assert_same_file(IMAGE_V3, now);
+        assert_same_file(IMAGE_V3_SIDE, side);
+    }
+    model_finish(&m);
+    place_finish(&p);
+}
+
+T_MAIN(T(a_real_disk_keeps_a_random_history), T(a_real_disk_keeps_a_random_history_with_side_files),
+       T(another_link_keeps_the_pages_of_a_side_file_but_not_its_unused_room),
+       T(the_image_of_format_1_is_still_read), T(the_image_of_format_2_is_still_read),
+       T(format_2_is_written_as_it_always_was), T(format_3_is_written_as_it_always_was),
+       T(the_image_of_format_3_is_still_read))

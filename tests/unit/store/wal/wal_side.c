@@ -93,15 +93,19 @@ TEST(format_3_begins_with_a_new_segment_where_an_older_program_sees_it)
     log_finish(&l);
 }
 
+static void append_paged_at_once(void *l, int err)
+{
+    T_OK(err);
+    log_use_sides(l, 1);
+}
+
 TEST(a_segment_of_format_2_gets_no_side_data_if_no_other_is_ready)
 {
     struct log l;
     log_init(&l);
-    l.disk.space = 2 * SEGMENT_BYTES - 1;
-    log_append(&l, 1, 1);
-    l.disk.space = UINT64_MAX;
-    log_use_sides(&l, 1);
-    assert_int_equal(log_append_paged(&l, 1).file, 0);
+    model_append(&l.model, l.w, 1, 1, 1);
+    wal_submit(l.w, append_paged_at_once, &l); /* the next segment is made after `done` */
+    assert_int_equal(log_last_placed(&l).file, 0);
     log_finish(&l);
 }
 
