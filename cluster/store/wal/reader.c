@@ -156,3 +156,18 @@ bool reader_heads_whole(struct reader *r, const struct batch *b)
 {
     return is_valid(r, b, false);
 }
+
+const char *reader_gap_reason(struct reader *r, uint64_t at)
+{
+    struct batch b;
+    uint64_t head = at + sizeof(struct wal_batch_head);
+    enum batch_verdict v = reader_head(r, at, &b);
+    if (v == BATCH_OTHER)
+        return "a batch of another segment is there: a write was lost or misdirected";
+    if (v == BATCH_OK)
+        return "a batch with another number is there";
+    for (uint64_t i = at; i < head && head <= r->loaded; i++)
+        if (r->p[i] != 0)
+            return "no valid batch header is there";
+    return at < r->size ? "only zeroes are there: a write was lost" : "the file ends there";
+}

@@ -43,3 +43,5 @@ bool reader_whole(struct reader *r, const struct batch *b);
 bool reader_heads_whole(struct reader *r, const struct batch *b);
 /* Does a part of these bytes, which reader_records has given, stand for an unreadable block? */
 bool reader_unreadable(const struct reader *r, struct bytes part);
+/* What stands at `at` in place of the batch expected there, in words. */
+const char *reader_gap_reason(struct reader *r, uint64_t at);

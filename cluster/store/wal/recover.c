@@ -356,22 +356,6 @@ static bool file_missing(const struct recovery *r)
     return next > r->file->seq + 1;
 }
 
-/* What stands at `at` in place of the batch expected there. */
-static const char *gap_reason(struct recovery *r, uint64_t at)
-{
-    struct batch b;
-    uint64_t head = at + sizeof(struct wal_batch_head);
-    enum batch_verdict v = reader_head(&r->reader, at, &b);
-    if (v == BATCH_OTHER)
-        return "a batch of another segment is there: a write was lost or misdirected";
-    if (v == BATCH_OK)
-        return "a batch with another number is there";
-    for (uint64_t i = at; i < head && head <= r->reader.loaded; i++)
-        if (r->reader.p[i] != 0)
-            return "no valid batch header is there";
-    return at < r->reader.size ? "only zeroes are there: a write was lost" : "the file ends there";
-}
-
 static void note_gap(struct recovery *r, uint64_t at, uint64_t next, bool here)
 {
     uint64_t seq = r->file->seq;
@@ -385,13 +369,13 @@ static void note_gap(struct recovery *r, uint64_t at, uint64_t next, bool here)
         replay_damage(&r->replay,
                       "segment %016" G_GINT64_MODIFIER "x: its first batch is damaged (%s), valid "
                       "ones follow it",
-                      seq, gap_reason(r, at));
+                      seq, reader_gap_reason(&r->reader, at));
     else
         replay_damage(&r->replay,
                       "segment %016" G_GINT64_MODIFIER "x, offset %" G_GUINT64_FORMAT
                       ": batches %" G_GUINT64_FORMAT "..%" G_GUINT64_FORMAT
                       " are damaged or missing (%s), valid ones follow them",
-                      seq, at, r->expected, next - 1, gap_reason(r, at));
+                      seq, at, r->expected, next - 1, reader_gap_reason(&r->reader, at));
     replay_damaged_all(&r->replay);
     r->expected = next;
 }
