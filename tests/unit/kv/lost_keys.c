@@ -2,6 +2,7 @@
 /* Lost values, as health and a backup see them. */
 #include "cluster/kv/lost_keys.h"
 
+#include "cluster/kv/inline_damage.h"
 #include "cluster/kv/view.h"
 #include "cluster/store/pages/damage.h"
 #include "tests/lib/page_damage.h"
@@ -142,7 +143,38 @@ TEST(a_view_gives_all_rows_around_lost_values)
     teardown(f);
 }
 
+#define JUDGES(f, expected, ...)                                                                   \
+    assert_int_equal(kv_check_inline_damage((f)->kv, &(struct msg_txn){__VA_ARGS__}), (expected))
+
+TEST(a_transaction_that_needs_a_damaged_inline_value_is_not_logged)
+{
+    struct kvt *f = setup();
+    (void)damage(f, A);
+    lose(f, B);
+    lose(f, C);
+    JUDGES(f, STORE_DAMAGED, WRITE(write_at(A, 5, "x")));
+    JUDGES(f, STORE_LOST, WRITE(trunc_to(B, 5)));
+    JUDGES(f, STORE_LOST, COMPARE(version(B, 1)), WRITE(del(D)));
+    JUDGES(f, STORE_LOST, READ(get(B)), WRITE(del(D)));
+    JUDGES(f, STORE_LOST, WRITE(clone_of(D, KEY("\1", "d\1"), B, 0)));
+    JUDGES(f, 0, WRITE(write_at(C, 5, "x")));
+    teardown(f);
+}
+
+TEST(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it)
+{
+    struct kvt *f = setup();
+    lose(f, B);
+    JUDGES(f, 0, WRITE(put(B, "new"), del_range(A, D, 9)));
+    (void)kvt_mark(f, 1);
+    JUDGES(f, STORE_LOST, WRITE(put(B, "new")));
+    JUDGES(f, STORE_LOST, WRITE(del_range(A, D, 9)));
+    teardown(f);
+}
+
 T_MAIN(T(a_value_that_may_still_be_repaired_is_not_listed),
        T(lost_bodies_and_inline_values_are_listed_by_their_keys),
        T(a_deleted_value_is_listed_for_each_snapshot_that_has_it),
-       T(a_key_is_found_behind_many_pieces), T(a_view_gives_all_rows_around_lost_values))
+       T(a_key_is_found_behind_many_pieces), T(a_view_gives_all_rows_around_lost_values),
+       T(a_transaction_that_needs_a_damaged_inline_value_is_not_logged),
+       T(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it))
