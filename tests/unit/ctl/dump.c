@@ -48,6 +48,7 @@ static struct buf *put_command(struct bytes key, struct bytes value, uint64_t se
 #define N_ENTRIES 3
 static void make_entries(struct wal_entry *ret)
 {
+    memset(ret, 0, N_ENTRIES * sizeof(*ret));
     ret[0].data = session_command();
     ret[1].data = put_command(bytes_of("\0\7hello", 7), bytes_str("world"), 1);
     ret[2].data = put_command(bytes_of("\0\11\0\\", 4), bytes_of("\xff", 1), 2);
