@@ -27,7 +27,8 @@ static bool is_final(const char *name)
 /* All of it. With `holes`, a page that cannot be read becomes one, and sets that. An error is errno's. */
 static int copy_bytes(int from, int to, bool *holes)
 {
-    g_autofree char *p = g_malloc(COPY_BYTES);
+    struct arena a CLEANUP(arena_finish) = {0};
+    void *p = arena_alloc(&a, COPY_BYTES);
     struct stat st;
     if (fstat(from, &st) < 0)
         return errno;

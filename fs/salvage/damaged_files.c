@@ -289,7 +289,8 @@ static void name_files(struct search *s, damaged_file_fn *report, void *ctx)
 void damaged_files_name(struct damaged_files *all, struct client *c, size_t max,
                         uint64_t deadline_ms, damaged_file_fn *report, void *ctx)
 {
-    g_autofree struct file **files = g_new(struct file *, max);
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct file **files = arena_array(&a, max, sizeof(struct file *));
     size_t n = 0;
     for (GTreeNode *at = g_tree_node_first(all->files); at && n < max; at = g_tree_node_next(at))
         files[n++] = g_tree_node_value(at);

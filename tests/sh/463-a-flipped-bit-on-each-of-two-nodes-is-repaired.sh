@@ -4,15 +4,14 @@
 # Pages are damaged on one or two of three nodes. A backup and a reader get the right bytes, and the cluster is well
 # after a scrub. A page whose only good copy is on a node that is down is lost until that returns.
 . "$(dirname "$0")/lib.sh"
-. "$top/tests/lib/flip.sh"
+. "$top/tests/lib/flip_page.sh"
 need_fuse
-groups=0
-raftfsctl init cluster --nodes 3 --port "$(free_port 3)" --groups 0 >init.log || fail "raftfsctl init"
+raftfsctl init cluster --nodes 3 --shards 16 --port "$(free_port 3)" --groups 0 >init.log || fail "raftfsctl init"
 for i in 1 2 3; do echo 'scrub-rate 500' >>"cluster/n$i.conf"; done
 nodes_start 3
 await_level cluster
 cluster_mount mnt || fail "mount"
-head -c 1M /dev/urandom >data
+head -c 3M /dev/urandom >data # a store writes its first MiB at once, and may keep the last in memory
 cp data mnt/file && unmount mnt || fail "cp"
 
 say "a backup reads a page that two nodes have damaged, whichever it asks"

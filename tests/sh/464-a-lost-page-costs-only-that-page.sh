@@ -4,7 +4,7 @@
 # The only copy of a page is damaged. Only that page gives EIO, and health, scrub and backup name its file. The rest
 # can be backed up, restored and rescued, and the cluster is well when no file or snapshot has the page any more.
 . "$(dirname "$0")/lib.sh"
-. "$top/tests/lib/flip.sh"
+. "$top/tests/lib/flip_page.sh"
 need_fuse
 says() { grep -qF -- "$2" "$1" || fail "it does not say '$2': $(cat "$1")"; }
 fails() { "$@" >out 2>&1; same $? 1 "the status of $* ($(cat out))"; }
@@ -22,7 +22,7 @@ new_cluster() { # DIR: starts its only node
 }
 
 port=$(free_port)
-raftfsctl init cluster --nodes 1 --port "$(free_port)" >init.log || fail "raftfsctl init"
+raftfsctl init cluster --nodes 1 --shards 16 --port "$(free_port)" >init.log || fail "raftfsctl init"
 printf 'scrub-rate 500\nhttp 127.0.0.1:%s\n' "$port" >>cluster/n1.conf
 nodes_start 1
 await_level cluster
@@ -66,7 +66,7 @@ same "$(raftfsctl backup list --json backups | jq -c 'map(.has_gaps)')" "[false,
 
 say "only --skip-damaged restores it"
 for from in backups of-snapshot; do
-    raftfsctl init "new-$from" --nodes 1 --port "$(free_port)" >init.log || fail "raftfsctl init"
+    raftfsctl init "new-$from" --nodes 1 --shards 16 --port "$(free_port)" >init.log || fail "raftfsctl init"
     new_cluster "new-$from"
     [ $from = backups ] || expect_fail raftfsctl -c "new-$from/admin.conf" restore $from -- "has gaps"
     fails raftfsctl -c "new-$from/admin.conf" restore --skip-damaged $from
