@@ -373,7 +373,8 @@ static void take_answer(struct caller *c, struct call *call, const struct frame 
     } else {
         CHECK(c->sim,
               status == ERR_BUSY || status == ERR_DELEGATED || status == ERR_STOPPED ||
-                  status == ERR_NO_SPACE,
+                  status == ERR_NO_SPACE ||
+                  (status == ERR_CORRUPT && is_read(call) && c->sim->counters.pages_given_up > 0),
               "%s: call %" G_GUINT64_FORMAT " of kind %d is answered %s", c->name, call->number,
               (int)call->kind, err_name((int)status));
         c->sim->counters.delegation_waits += status == ERR_DELEGATED;

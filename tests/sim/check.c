@@ -344,25 +344,31 @@ void check_lead(struct sim_node *sn, bool leading)
 
 static uint64_t row_hash(struct bytes key, struct bytes value)
 {
-    return hash_bytes(hash_bytes(1, key), value);
+    return hash_bytes(hash_bytes(value.n, key), value.p ? value : BYTES_NONE);
+}
+
+/* The sum over the rows in [lo, hi). Where pages go bad, a body counts only by its size: a read would
+ * find the damage before the node does. */
+static uint64_t rows_hash(struct sim *s, struct store *real, struct bytes lo, struct bytes hi)
+{
+    struct store_iter *it =
+        pages_go_bad(s) ? store_names_open(real, lo, hi) : real->ops->iter_open(real, NULL, lo, hi);
+    struct bytes key, value;
+    uint64_t h = 0;
+    while (real->ops->iter_next(it, &key, &value))
+        h += row_hash(key, value);
+    real->ops->iter_close(it);
+    return h;
 }
 
 /* The sum over all rows, so that each batch can bring it up to date. */
-static uint64_t state_hash(struct store *real, uint64_t *ret_index)
+static uint64_t state_hash(struct sim *s, struct store *real, uint64_t *ret_index)
 {
-    struct arena a = {0};
-    struct bytes key, value, applied = layout_applied_key(&a);
-    uint64_t h = 0;
-    *ret_index = 0;
-    struct store_iter *it = real->ops->iter_open(real, NULL, BYTES_NONE, BYTES_NONE);
-    while (real->ops->iter_next(it, &key, &value)) {
-        h += row_hash(key, value);
-        if (bytes_eq(key, applied))
-            *ret_index = get_le64(value.p);
-    }
-    real->ops->iter_close(it);
-    arena_finish(&a);
-    return h;
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct bytes row;
+    int err = real->ops->get(real, NULL, layout_applied_key(&a), &a, &row);
+    *ret_index = err == 0 ? get_le64(row.p) : 0;
+    return rows_hash(s, real, BYTES_NONE, BYTES_NONE);
 }
 
 static struct applied *applied_at(const struct check_group *c, uint64_t index)
@@ -374,7 +380,7 @@ void check_state(struct sim_node *sn, uint32_t gid)
 {
     struct sim *s = sn->sim;
     uint64_t index;
-    uint64_t h = sn->state[gid] = state_hash(state_real(sn, gid), &index);
+    uint64_t h = sn->state[gid] = state_hash(s, state_real(sn, gid), &index);
     const struct applied *known = applied_at(&s->check->groups[gid], index);
     if (index == 0 || (s->planted == sn->id && gid == 0))
         return;
@@ -420,14 +426,18 @@ static void first_there(struct sim *s, uint32_t gid, uint64_t index, const struc
     trace_mix(s, e->state);
 }
 
-uint64_t check_rows(struct store *real, const struct store_write *w, size_t n)
+/* Other rows than bodies are read past the page store, which refuses what it has listed as damaged. */
+uint64_t check_rows(struct sim *s, struct store *real, const struct store_write *w, size_t n)
 {
     struct arena CLEANUP(arena_finish) a = {0};
     struct bytes value;
     uint64_t h = 0;
-    for (size_t i = 0; i < n; i++)
-        if (real->ops->get(real, NULL, w[i].key, &a, &value) == 0)
+    for (size_t i = 0; i < n; i++) {
+        if (store_is_editable(w[i].key))
+            h += rows_hash(s, real, w[i].key, arena_key_after(&a, w[i].key));
+        else if (real->tables->ops->get(real->tables, NULL, w[i].key, &a, &value) == 0)
             h += row_hash(w[i].key, value);
+    }
     return h;
 }
 
@@ -526,7 +536,7 @@ static void group_equal(struct sim *s, uint32_t gid)
         uint64_t index;
         if (!has_replica(s, &s->nodes[i], gid))
             continue;
-        uint64_t h = state_hash(state_real(&s->nodes[i], gid), &index);
+        uint64_t h = state_hash(s, state_real(&s->nodes[i], gid), &index);
         CHECK(s, index == want, "node %u ends group %u at entry %" G_GUINT64_FORMAT, i + 1, gid,
               index);
         CHECK(s, h == applied_at(c, index)->state, "node %u ends group %u with another state",

@@ -176,6 +176,19 @@
     X(marks_delayed, "marks-delayed")                                                              \
     X(clones, "clones")                                                                            \
     X(clones_from_snapshots, "clones-from-snapshots")                                              \
+    X(bodies_put, "bodies-put-in-pages")                                                           \
+    X(bodies_patched, "bodies-patched-in-place")                                                   \
+    X(bodies_copied, "bodies-copied-for-a-patch")                                                  \
+    X(bodies_cut, "bodies-truncated")                                                              \
+    X(bodies_staged, "bodies-staged-in-pages")                                                     \
+    X(bodies_read, "bodies-read-in-part")                                                          \
+    X(page_collections, "stores-whose-pages-were-collected")                                       \
+    X(pages_flipped, "pages-with-a-flipped-bit")                                                   \
+    X(pages_unreadable, "pages-made-unreadable")                                                   \
+    X(pages_with_one_copy, "pages-left-with-one-copy")                                             \
+    X(bad_bodies_edited, "damaged-bodies-edited")                                                  \
+    X(pages_repaired, "pages-repaired")                                                            \
+    RARE(pages_given_up, "pages-given-up-for-a-while")                                             \
     X(replicas_removed, "replicas-removed")                                                        \
     X(asked_to_lead, "asked-to-lead")                                                              \
     X(clocks_off, "clocks-off")                                                                    \

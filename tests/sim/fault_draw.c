@@ -192,6 +192,7 @@ void fault_draw(struct sim *s)
     mounts_draw(s);
     snapshots_draw(s);
     healing_draw(s);
+    pages_draw(s);
     trace_line(s,
                "%s nodes %u clients %u ops %u window %u flush %" G_GUINT64_FORMAT
                " segment %" G_GUINT64_FORMAT " keep %" G_GUINT64_FORMAT

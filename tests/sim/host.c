@@ -91,6 +91,7 @@ static void env_log(void *ctx, int level, const char *text)
     unsigned gid;
     trace_line(sn->sim, "n%u %s", sn->id, text);
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
+    pages_logged(sn, text);
     rot_logged(sn, text);
     tables_logged(sn, text);
     healing_log(sn, text);

@@ -114,6 +114,8 @@ static bool ask(struct question *q)
 
 bool lost_allows(const struct sim *s, unsigned victim)
 {
+    if (pages_go_bad(s)) /* it may have the only sound copy of one */
+        return false;
     /* Healing may leave three voters of five at any time, so only one may be lost. */
     for (unsigned id = 1; s->healing && id <= s->n; id++)
         if (id != victim && is_lost(s, id))

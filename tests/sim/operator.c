@@ -223,7 +223,7 @@ static void plan_change(struct sim_operator *o)
     struct rng *r = &s->client_rng;
     const struct raft_conf *conf = check_conf_committed(s);
     unsigned id = operator_some_node(o), lost = lost_member(s), leader = host_leader(s);
-    if (!may_plan_change(s))
+    if (!may_plan_change(s) || pages_go_bad(s))
         return;
     if (lost && rng_below(r, 2)) {
         plan_replace(o, lost);

@@ -342,9 +342,10 @@ static void on_pieces(struct sim_operator *o, struct task *t, const struct msg_c
             ask_next(o, t);
         return;
     }
+    /* A page that is bad in the check's view cannot be repaired once it has been overwritten. */
     CHECK(s,
           m->status == 0 || m->status == ERR_NOT_FOUND ||
-              (m->status == ERR_CORRUPT && s->profile.tables),
+              (m->status == ERR_CORRUPT && (s->profile.tables || pages_go_bad(s))),
           "a check is answered %s", err_name(m->status));
     for (uint32_t i = 0; m->status == 0 && i < m->n_pieces; i++) {
         const struct check_piece *p = &m->pieces[i];

@@ -182,7 +182,8 @@ static void put_txn(const struct sim_client *k, struct client_request *r, struct
             .op = KV_PUT, .key = request_command_key(a, r->slot), .value = bytes_of(p, n)};
     } else if (r->ballast > 0) {
         uint8_t *p = arena_zalloc(a, r->ballast);
-        put_le64(p, r->number);
+        for (size_t at = 0; at + 8 <= r->ballast; at += PAGE_BYTES) /* no two pages are alike */
+            put_le64(p + at, r->number + (at << 32));
         t.n_writes = 1;
         t.writes = arena_array(a, 1, sizeof(*t.writes));
         t.writes[0] = (struct kv_write){

@@ -70,6 +70,7 @@ struct sim *sim_create(const struct sim_options *o)
     wide_init(s);
     operators_init(s);
     rot_init(s);
+    pages_init(s);
     tables_init(s);
     arranger_init(s);
     taker_init(s);
@@ -167,6 +168,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     wait_idle(s, "the last reads are not answered");
     healing_return_node(s);
     sim_settle(s);
+    pages_last(s);
     const struct raft_conf *conf = check_conf_committed(s);
     CHECK(s, conf->n_voters + conf->n_learners >= s->profile.grow_to, "the cluster has only %u nodes",
           conf->n_voters + conf->n_learners);
@@ -182,6 +184,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     trace_mix(s, s->counters.events);
     *ret_hash = s->trace.hash;
     s->counters.simulated = s->now;
+    pages_end(s);
     count_add(counters, &s->counters);
     sim_destroy(s);
 }

@@ -140,6 +140,7 @@ struct profile {
     /* Per thousand: lives of nodes with lease reads, clients that ask any node for reads. */
     unsigned lease, anywhere;
     unsigned lease_drift; /* node_config's */
+    uint64_t page_damage_pause; /* mean time between bad pages; 0: none go bad */
     unsigned weight[FAULT_KINDS];
 };
 
@@ -273,7 +274,7 @@ struct sim {
     uint16_t shards;   /* at most SIM_SHARDS */
     struct profile profile;
     struct rng rng; /* faults and everything else */
-    struct rng net_rng, disk_rng, client_rng;
+    struct rng net_rng, disk_rng, client_rng, pages_rng;
     struct rng rot_rng, tables_rng;
     uint32_t tables_gid;     /* the group whose stores were damaged last */
     uint64_t scrub_period_s; /* of nodes that start */
@@ -445,7 +446,7 @@ void check_lead(struct sim_node *sn, bool leading);
 void check_batch(struct sim_node *sn, uint32_t gid, const struct store_write *w, size_t n,
                  uint64_t change);
 /* The hash of what the store has under the keys of a batch. `change` is after less before. */
-uint64_t check_rows(struct store *real, const struct store_write *w, size_t n);
+uint64_t check_rows(struct sim *s, struct store *real, const struct store_write *w, size_t n);
 void check_state(struct sim_node *sn, uint32_t gid);
 /* The last configuration expects of it that it has everything. */
 bool check_is_replica(const struct sim *s, const struct sim_node *sn);
@@ -460,6 +461,19 @@ bool check_has_led(const struct sim *s, unsigned node, raft_term since);
 /* Of a node that has lost its power. False: there is nothing to damage. */
 bool damage_log(struct sim_node *sn);
 void damage_state(struct sim_node *sn);
+
+/* --- pages.c --- */
+
+static inline bool pages_go_bad(const struct sim *s)
+{
+    return s->profile.page_damage_pause > 0;
+}
+void pages_draw(struct sim *s); /* adapts the profile, which is complete otherwise */
+void pages_init(struct sim *s);
+void pages_logged(struct sim_node *sn, const char *text);
+void pages_store_closing(struct sim_node *sn, struct store *real); /* in every run */
+void pages_last(struct sim *s); /* all is settled: reads everything until nothing is bad */
+void pages_end(struct sim *s);  /* as if the stores that are open were closed */
 
 /* --- rot.c --- */
 

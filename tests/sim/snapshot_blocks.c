@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Clients that use keys as files use blocks: they write values of all sizes, also in several groups at
- * once, cut and delete them, and clone files, live or from a snapshot. Each has its own keys. So the
+ * once, patch, cut, read and delete them, and clone files, live or from a snapshot. Each has its own keys. So the
  * model is exact: a snapshot must have one of the writer's states, whole.
  *
  * A key is the shard, 'f', the writer, the file and the block.
@@ -13,6 +13,9 @@
 
 #define FILE_PREFIX 5       /* bytes of a key, without the block */
 #define LARGE       KIB(16) /* from this size on, a value is a body */
+#define LARGEST     (LARGE + 2 * PAGE_BYTES + 1000)
+#define WHOLE       ((struct store_part){0, VALUE_MAX})
+#define NO_BYTES    ((struct store_part){VALUE_MAX - 1, 1})
 #define WRITES_MAX  3
 /* Small keys behind the files, which only the reader checks. More than one step of a sweep handles. */
 #define FILLERS         1500
@@ -82,8 +85,25 @@ static struct kv_write *add_write(struct call *call, uint8_t op, struct bytes ke
 /* History stores a small value itself, and a medium one as a body. */
 static size_t draw_size(struct rng *r)
 {
-    static const size_t least[] = {8, 240, 1000, LARGE - 8, LARGE};
+    static const size_t least[] = {
+        8, 240, 1000, LARGE - 8, LARGE, LARGE, LARGE + PAGE_BYTES - 8, LARGEST};
     return least[rng_below(r, ARRAY_LEN(least))] + rng_below(r, 32);
+}
+
+/* A few bytes, whole pages, or parts of several. */
+static struct store_part draw_part(struct rng *r)
+{
+    const uint32_t off = (uint32_t)rng_below(r, LARGEST - 2 * PAGE_BYTES);
+    switch (rng_below(r, 4)) {
+    case 0:
+        return (struct store_part){(uint32_t)draw_size(r) - 8, 8};
+    case 1:
+        return (struct store_part){off, 8};
+    case 2:
+        return (struct store_part){off - off % PAGE_BYTES, PAGE_BYTES};
+    default:
+        return (struct store_part){off, (uint32_t)rng_between(r, 1, 2 * PAGE_BYTES)};
+    }
 }
 
 static struct bytes draw_value(struct rng *r, size_t n, struct arena *a)
@@ -113,8 +133,9 @@ static void write_block(struct block_writer *w, struct call *call, struct block_
     struct arena *a = &call->memory;
     GBytes *old = next->blocks[block];
     struct kv_write *write = add_write(call, KV_PUT, key_of(w, block, 0, a));
+    const struct store_part part = draw_part(r);
     size_t size = draw_size(r);
-    switch (rng_below(r, 8)) {
+    switch (rng_below(r, 12)) {
     case 0:
         write->op = KV_DELETE;
         set_block(next, block, NULL);
@@ -127,16 +148,16 @@ static void write_block(struct block_writer *w, struct call *call, struct block_
             set_block(next, i, NULL);
         return;
     case 2:
+    case 3:
         write->op = KV_TRUNCATE;
         write->arg = size;
         set_block(next, block, old ? rewritten(old, size, 0, BYTES_NONE) : NULL);
         return;
-    case 3:
-    case 4:
+    case 4 ... 7:
         write->op = KV_WRITE;
-        write->arg = size - 8;
-        write->value = draw_value(r, 8, a);
-        size = MAX(size, old ? g_bytes_get_size(old) : 0);
+        write->arg = part.off;
+        write->value = draw_value(r, part.len, a);
+        size = MAX(part.off + part.len, old ? g_bytes_get_size(old) : 0);
         set_block(next, block, rewritten(old, size, write->arg, write->value));
         return;
     default:
@@ -198,7 +219,41 @@ static void write_fillers(struct block_writer *w, struct call *call)
     w->fillers_written += FILLERS_AT_ONCE;
 }
 
-/* Each transaction also reads a block, in a shard that it writes. */
+static void add_read(struct block_writer *w, struct call *call, unsigned block,
+                     struct store_part part)
+{
+    w->reads = block;
+    call->txn.reads[call->txn.n_reads++] = (struct kv_read){
+        .op = KV_GET, .key = key_of(w, block, 0, &call->memory), .off = part.off, .len = part.len};
+}
+
+static void check_read(struct block_writer *w)
+{
+    struct sim *s = w->caller.sim;
+    const struct kv_read *read = &w->call->txn.reads[0];
+    const struct kv_result *got = &w->call->reply.reads[0];
+    GBytes *block = state_at(w, w->acked)->blocks[w->reads];
+    const struct bytes whole = block ? bytes_in(block) : BYTES_NONE;
+    const struct store_part part = {(uint32_t)read->off, (uint32_t)read->len};
+    CHECK(s,
+          w->call->reply.n_reads == 1 && (got->version > 0) == (block != NULL) &&
+              got->size == whole.n && bytes_eq(got->value, store_part_of(whole, part)),
+          "%s: block %u is not as it was written", w->caller.name, w->reads);
+    s->counters.bodies_read += whole.n >= LARGE && got->value.n > 0 && got->value.n < whole.n;
+}
+
+static void begin_read(struct block_writer *w)
+{
+    struct sim_snapshots *all = w->all;
+    struct call *call = sim_call_create(CALL_READ, 1);
+    const unsigned block = (unsigned)rng_below(&all->rng, BLOCKS);
+    add_read(w, call, block, snapshots_chance(all, 2) ? draw_part(&all->rng) : WHOLE);
+    call->anywhere = w->caller.reads_anywhere && snapshots_chance(all, 2);
+    w->call = caller_start(&w->caller, call);
+}
+
+/* A transaction may also read a block, in a shard that it writes. Where pages go bad, it asks only for
+ * the size, as a mount does: an entry that needs a bad page costs the replica its store. */
 static void begin(struct block_writer *w)
 {
     struct sim_snapshots *all = w->all;
@@ -209,10 +264,8 @@ static void begin(struct block_writer *w)
     copy_state(next, state_at(w, w->acked));
     g_ptr_array_add(w->states, next);
     w->source = NULL;
-    w->reads = block;
     if (snapshots_chance(all, 2)) /* else the writes are blind */
-        call->txn.reads[call->txn.n_reads++] =
-            (struct kv_read){.op = KV_GET, .key = key_of(w, block, 0, &call->memory)};
+        add_read(w, call, block, pages_go_bad(all->sim) ? NO_BYTES : WHOLE);
     if (fills) {
         write_fillers(w, call);
     } else if (snapshots_chance(all, 4) && mounts_have_level(all->sim, LEVEL_6)) {
@@ -242,11 +295,8 @@ static void end(struct block_writer *w)
         CHECK(s, w->source && w->source->removing, "%s: a transaction has failed", w->caller.name);
         copy_state(state_at(w, w->acked + 1), before);
     } else {
-        CHECK(s,
-              w->call->txn.n_reads == 0 ||
-                  (reply->n_reads == 1 && is_block(before->blocks[w->reads],
-                                                   reply->reads[0].version, reply->reads[0].value)),
-              "%s: block %u is not as it was written", w->caller.name, w->reads);
+        if (w->call->txn.n_reads > 0)
+            check_read(w);
         CHECK(s, !clones || (reply->n_deleted == 2 && reply->deleted[0].name.n == 0),
               "%s: a small clone is not done at once", w->caller.name);
         s->counters.clones += clones;
@@ -265,8 +315,10 @@ static void writer_run(struct caller *c)
     if (call_is_done(w->call)) {
         if (w->call->kind == CALL_WRITE)
             end(w);
-        else
+        else if (w->call->kind == CALL_CLOSE)
             c->session = 0;
+        else if (w->call->status != ERR_NO_SESSION)
+            check_read(w);
         caller_drop(c, &w->call);
         bool hurries = s->now < w->all->delayed_until || snapshots_chance(w->all, 3);
         w->next_at = s->now + (hurries ? 0 : sim_spread(&w->all->rng, w->think));
@@ -277,7 +329,7 @@ static void writer_run(struct caller *c)
     w->ended |= w->all->phase != SNAPSHOTS_RUNNING;
     c->wants_session = !w->ended;
     if (!w->ended && c->session > 0)
-        begin(w);
+        (s->now >= w->all->delayed_until && snapshots_chance(w->all, 4) ? begin_read : begin)(w);
     else if (w->ended && c->session > 0)
         w->call = caller_start(c, sim_call_create(CALL_CLOSE, 0));
     else if (w->ended)
@@ -295,6 +347,7 @@ void block_writer_init(struct sim_snapshots *all, unsigned id)
     g_ptr_array_add(w->states, g_new0(struct block_state, 1));
     caller_init(&w->caller, all->sim, &all->rng, ROLE_CLIENT);
     g_snprintf(w->caller.name, sizeof(w->caller.name), "block writer %u", id);
+    w->caller.reads_anywhere = id > 0;
     w->caller.on_run = writer_run;
 }
 

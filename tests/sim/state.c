@@ -4,7 +4,8 @@
  * shows every batch to the checkers, and on a crash keeps the last flush and some of what came
  * after it.
  */
-#include "cluster/store/state/store.h"
+#include "cluster/node/replica/group.h"
+#include "cluster/store/pages/damage.h"
 #include "tests/sim/sim.h"
 
 struct state_store {
@@ -39,15 +40,41 @@ static int op_get(struct store *s, struct store_view *view, struct bytes key, st
     return real->ops->get(real, view, key, a, ret);
 }
 
+static void count_edit(const struct state_store *st, const struct store_write *w)
+{
+    struct sim_counters *c = &st->sn->sim->counters;
+    const struct store_edit *edit = w->edit;
+    const bool is_served =
+        shard_served(kv_shard(node_group(st->sn->node, st->gid)->kv, get_be16(w->key.p)));
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct damaged_value v;
+    c->bodies_staged += !is_served;
+    c->bodies_put += is_served && edit->from.n == 0;
+    c->bodies_patched += is_served && bytes_eq(edit->from, w->key);
+    c->bodies_copied += edit->from.n > 0 && !bytes_eq(edit->from, w->key);
+    c->bodies_cut += edit->patches->op == PATCH_TRUNCATE;
+    c->bad_bodies_edited +=
+        pages_find_damage(st->real->pages, w->key, &a, &v) && bytes_eq(v.key, w->key);
+}
+
+static uint64_t hash_of_rows(struct state_store *st, const struct store_write *w, size_t n)
+{
+    st->sn->checking = true;
+    const uint64_t hash = check_rows(st->sn->sim, st->real, w, n);
+    st->sn->checking = false;
+    return hash;
+}
+
 static int op_write(struct store *s, const struct store_write *w, size_t n)
 {
     struct state_store *st = state_of(s);
-    st->sn->checking = true;
-    uint64_t before = check_rows(st->real, w, n);
-    st->sn->checking = false;
+    const uint64_t before = hash_of_rows(st, w, n);
     int err = st->real->ops->write(st->real, w, n);
+    for (size_t i = 0; err == 0 && i < n; i++)
+        if (w[i].op == STORE_EDIT)
+            count_edit(st, &w[i]);
     if (err == 0)
-        check_batch(st->sn, st->gid, w, n, check_rows(st->real, w, n) - before);
+        check_batch(st->sn, st->gid, w, n, hash_of_rows(st, w, n) - before);
     return err;
 }
 
@@ -176,6 +203,7 @@ static void state_drop(struct state_store *st)
     struct rng *r = &st->sn->sim->disk_rng;
     /* Flushes happen by themselves too, and a checkpoint is one: any later prefix may survive. */
     uint64_t extra = rng_below(r, 2) ? rng_below(r, 200) : 0;
+    pages_store_closing(st->sn, st->real);
     store_mem_crash(st->real, (size_t)extra);
     if (st->pending)
         st->pending->store = NULL;
@@ -189,6 +217,13 @@ static void op_close(struct store *s)
     if (!s)
         return;
     state_drop(state_of(s)); /* closing is no flush */
+}
+
+static void op_collect(struct store *s, uint64_t room)
+{
+    struct store *real = state_of(s)->real;
+    real->short_of_room = s->short_of_room;
+    real->ops->collect(real, room);
 }
 
 static uint64_t op_approximate_bytes(struct store *s)
@@ -219,14 +254,43 @@ static uint32_t gid_of(const char *dir)
     return (uint32_t)gid;
 }
 
+/* A store that has arrived is opened only to be verified, which may repair pages. */
+struct received_ops {
+    struct store_ops ops;
+    const struct store_ops *real;
+    struct sim_node *sn;
+};
+
+static void received_close(struct store *s)
+{
+    struct received_ops *r = container_of((struct store_ops *)s->ops, struct received_ops, ops);
+    s->ops = r->real;
+    pages_store_closing(r->sn, s);
+    s->ops->close(s);
+    g_free(r);
+}
+
+static int open_received(struct sim_node *sn, const char *dir, struct store **ret,
+                         struct errmsg *msg)
+{
+    int err = sn->mem_stores->open(sn->mem_stores, dir, ret, msg);
+    if (err < 0)
+        return err;
+    struct received_ops *r = g_new(struct received_ops, 1);
+    *r = (struct received_ops){*(*ret)->ops, (*ret)->ops, sn};
+    r->ops.close = received_close;
+    (*ret)->ops = &r->ops;
+    return 0;
+}
+
 static int maker_open(struct store_maker *m, const char *dir, struct store **ret,
                       struct errmsg *msg)
 {
     static struct store_ops ops;
     struct sim_node *sn = owner_of(m);
     struct store *real;
-    if (g_str_has_suffix(dir, ".recv")) /* only to be verified */
-        return sn->mem_stores->open(sn->mem_stores, dir, ret, msg);
+    if (g_str_has_suffix(dir, ".recv"))
+        return open_received(sn, dir, ret, msg);
     uint32_t gid = gid_of(dir);
     if (sn->state_bad && strcmp(dir, "/d/groups/0") == 0)
         return errmsg_set(msg, -ERR_CORRUPT, "a file of the store is damaged");
@@ -245,6 +309,7 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
     ops.flush = op_flush;
     ops.checkpoint = op_checkpoint;
     ops.verify_tables = op_verify_tables;
+    ops.collect = op_collect;
     ops.close = op_close;
     ops.approximate_bytes = op_approximate_bytes;
     ops.approximate_range = op_approximate_range;

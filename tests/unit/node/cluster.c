@@ -3,6 +3,8 @@
 #include "tests/unit/node/cluster.h"
 #include "cluster/base/level.h"
 #include "cluster/base/log.h"
+#include "cluster/node/replica/group.h"
+#include "cluster/store/pages/damage.h"
 
 struct test_net {
     struct net net;
@@ -270,9 +272,23 @@ void cluster_start(struct cluster *c, unsigned id)
     T_OK_MSG(cluster_try_start(c, id, &msg), &msg);
 }
 
+/* Repair would hide a page that the product itself has spoilt. */
+static void check_pages(const struct test_node *tn)
+{
+    for (guint i = 0; tn->node && !tn->cluster->has_damage && i < tn->node->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(tn->node->groups, i);
+        struct errmsg msg = {""};
+        if (!g->store || g->paused || g->damaged)
+            continue;
+        assert_int_equal(pages_count_damage(g->store->pages).found, 0);
+        T_OK_MSG(pages_audit(g->store->pages, &msg), &msg);
+    }
+}
+
 void cluster_kill(struct cluster *c, unsigned id)
 {
     struct test_node *tn = &c->nodes[id - 1];
+    check_pages(tn);
     node_destroy(tn->node);
     tn->node = NULL;
     test_disk_crash(tn);
@@ -368,6 +384,7 @@ void cluster_destroy(struct cluster *c)
 {
     for (unsigned i = 0; i < c->n; i++) {
         struct test_node *tn = &c->nodes[i];
+        check_pages(tn);
         node_destroy(tn->node);
         tn->node = NULL;
         test_disk_crash(tn);

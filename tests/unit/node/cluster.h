@@ -70,6 +70,7 @@ struct cluster {
     GQueue events;
     GPtrArray *conns;
     bool cut[9][9];
+    bool has_damage; /* the test damages stores; else no node may end with a bad or repaired page */
     frame_watch *watch; /* NULL: all arrive */
     void *watch_ctx;
     uint64_t now, last_nonce;

@@ -67,6 +67,7 @@ static struct scene *scene_of(struct cluster_options o)
     struct scene *s = arena_zalloc(&c->arena, sizeof(*s));
     for (unsigned i = 0; i < o.n; i++)
         store_mem_disk_set_bad(c->nodes[i].mem, is_bad, NULL);
+    c->has_damage = true;
     c->watch = watch;
     c->watch_ctx = s;
     s->c = c;
