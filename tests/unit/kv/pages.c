@@ -230,6 +230,9 @@ TEST(a_body_stays_one_however_it_shrinks_and_grows_by_zeros)
 TEST(a_write_that_leaves_nothing_of_a_body_replaces_it)
 {
     struct kvt *f = setup();
+    EXEC(f, WRITE(write_bytes(B, 0, noise(&f->arena, 2, BLOCK - 1))));
+    assert_int_equal(value_of(f, B).p[BLOCK - 1], block(f).p[BLOCK - 1]);
+    assert_int_equal(value_of(f, B).n, BLOCK);
     EXEC(f, WRITE(trunc_to(A, 0), trunc_to(B, 3), write_at(B, 0, "four")));
     assert_string_equal(kvt_get(f, A), "");
     assert_string_equal(kvt_get(f, B), "four");
@@ -242,6 +245,8 @@ TEST(a_number_in_a_body_sees_the_patches_before_it)
     struct kvt *f = setup();
     EXEC(f, WRITE(write_bytes(B, 5000, le64_bytes(f, 40)), number(f, KV_ADD64, B, 5000, 2)));
     assert_int_equal(get_le64(value_of(f, B).p + 5000), 42);
+    EXEC(f, WRITE(trunc_to(B, 5000), trunc_to(B, BLOCK), number(f, KV_ADD64, B, 5000, 2)));
+    assert_int_equal(get_le64(value_of(f, B).p + 5000), 2);
     teardown(f);
 }
 
