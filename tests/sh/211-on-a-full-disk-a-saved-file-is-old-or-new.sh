@@ -17,9 +17,11 @@ seq 500001 999999 | head -c "$(stat -c %s long)" >long_too
 cp long mnt/long || fail "write"
 
 say "something else fills the disk up to 40 MB"
-free=$(df --output=avail -B 1M small | tail -n 1)
-fallocate -l $((free - 40))M small/other || fail "fallocate"
-refused() { ! mkdir "mnt/$(date +%N)" 2>/dev/null; }
+fill() { # again and again, for the log gives back room that it had reserved
+    free=$(df --output=avail -B 1M small | tail -n 1)
+    [ "$free" -le 40 ] || fallocate -l $((free - 40))M "small/other$(date +%N)" || fail "fallocate"
+}
+refused() { fill && ! mkdir "mnt/$(date +%N)" 2>/dev/null; }
 wait_for 20 refused || fail "directories are still made"
 full() { [ "$(df --output=pcent mnt | tail -n 1 | tr -d ' ')" = 100% ]; }
 wait_for 5 full || fail "df says $(df mnt | tail -n 1)"

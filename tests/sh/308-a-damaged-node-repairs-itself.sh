@@ -67,7 +67,7 @@ node_start $third
 expect_repaired $victim
 
 say "a state that cannot be opened"
-for i in $(seq 18); do ctl put "7:million$i" - <million || fail "put"; done # so that it is flushed
+for i in $(seq 18); do value "$i" | ctl put "7:million$i" - || fail "put"; done # so that it is flushed
 put_some 3
 flushed() { ls "$T/cluster/n$victim/groups/0/"*.sst; }
 wait_for 30 flushed || fail "nothing was flushed"

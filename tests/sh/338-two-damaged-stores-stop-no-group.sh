@@ -12,10 +12,10 @@ head -c 1000000 /dev/urandom >million
 store() { echo "$T/cluster/n$1/groups/0"; }
 fill() { # NODE...: so much that it is flushed
     await_level cluster
-    for i in $(seq 18); do ctl put "7:k$i" - <million || fail "put"; done
+    for i in $(seq 18); do value "$i" | ctl put "7:k$i" - || fail "put"; done
     for i; do wait_for 30 has_maps "$(store "$i")" || fail "n$i has flushed nothing"; done
 }
-readable() { ctl get "7:k$1" | head -c 1000000 | cmp -s - million; }
+readable() { has_value "$1" "7:k$1"; }
 all_there() { for i in $(seq 18); do wait_for 60 readable "$i" || fail "k$i"; done; }
 all_run() { for i; do kill -0 "$(node_pid "$i")" || fail "n$i has ended"; done; }
 restart() { for i; do : >"n$i.log" && node_start "$i"; done; }

@@ -12,7 +12,7 @@ head -c 1000000 /dev/urandom >million
 owned() { ctl status --json | jq -e '.groups[] | select(.gid == 1) | .shards == 16'; }
 wait_for 60 owned || fail "group 1 does not get the shards"
 await_level cluster
-for i in $(seq 18); do ctl put "7:k$i" - <million || fail "put"; done # so many that they are flushed
+for i in $(seq 18); do value "$i" | ctl put "7:k$i" - || fail "put"; done # so many that they are flushed
 
 store() { echo "$T/cluster/n$1/groups/1"; }
 flip_pages() { for f in "$(store "$1")"/*.pages; do flip "$f" 500000; done; }
@@ -74,4 +74,4 @@ repaired() { [ "$(grep -c "repaired gid=1: has a sound state" "n$1.log")" -ge "$
 wait_for 90 repaired $second 3 && wait_for 90 repaired $third 1 || { ctl status; fail "they are not refilled"; }
 all_run
 ctl scrub >scrub.out || { cat scrub.out; fail "scrub after the repair"; }
-for i in $(seq 18); do ctl get "7:k$i" | head -c 1000000 | cmp - million || fail "k$i"; done
+for i in $(seq 18); do has_value "$i" "7:k$i" || fail "k$i"; done

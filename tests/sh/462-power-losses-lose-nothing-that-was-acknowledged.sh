@@ -31,12 +31,11 @@ for fd in [os.open(d, os.O_RDONLY) for d in sys.argv[1:]]: fcntl.ioctl(fd, 0x800
 
 for round in $(seq "$(by_tier 2 100)"); do
     wait_for 120 has_grown $(($(stat -c %s copy) + $(by_tier 4000000 1500000))) || fail "the load has stalled in round $round"
+    for i in 1 2 3; do node_kill $i STOP; done # or they would answer reads with the errors of their disks
     power_off cluster/n1 cluster/n2 cluster/n3 || fail "shutdown"
     for i in 1 2 3; do
-        kill -KILL "$(node_pid $i)" 2>/dev/null # unless a failed sync has ended it
-        wait "$(node_pid $i)" 2>/dev/null
+        node_kill $i
         wait_for 30 umount cluster/n$i && power_on $i || fail "mount the disk of n$i again"
-        : >n$i.log # it may have blamed the disk for being off
     done
     for i in 1 2 3; do node_start $i; done
     await_level cluster

@@ -126,6 +126,7 @@ static unsigned free_slot(const struct group *g)
 
 static struct checkpoint *checkpoint_begin(struct group *g)
 {
+    wal_end_side_file(g->node->wal, g->gid); /* or the next round would send it again */
     struct checkpoint *c = g_new0(struct checkpoint, 1);
     unsigned slot = free_slot(g);
     *c = (struct checkpoint){

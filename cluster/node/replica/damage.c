@@ -127,10 +127,16 @@ void damage_found(struct group *g, int err, const char *what)
         snapshot_recv_drop(g); /* that would keep files of this store */
 }
 
+/* A store without room cannot repair anything, but the next leader's can. */
+static bool is_final(const struct group *g, int err)
+{
+    return err == STORE_LOST && (!g->store_full || damage_is_alone(g));
+}
+
 int damage_read_failed(struct group *g, int err)
 {
     if (store_is_value_damage(err))
-        return err == STORE_LOST ? -ERR_CORRUPT : -ERR_BUSY;
+        return is_final(g, err) ? -ERR_CORRUPT : -ERR_BUSY;
     if (!damage_shows(err))
         return err;
     damage_found(g, err, "a read");

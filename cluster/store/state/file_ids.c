@@ -1,6 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/store/state/file_ids.h"
 
+#include "cluster/store/pages/pages.h"
+
+/* The log touches such a file when it gives back its unused room. Its name is never used again, and it
+ * only grows, so its size tells its contents. */
+static bool is_from_log(const char *name)
+{
+    return g_str_has_suffix(name, PAGE_FILE_SUFFIX) &&
+           g_ascii_strtoull(name, NULL, 16) & FOREIGN_FILE_BIT;
+}
+
 void file_ids_assign(const GArray *catalog, GArray *list)
 {
     for (guint i = 0, at; i < list->len; i++) {
@@ -8,7 +18,7 @@ void file_ids_assign(const GArray *catalog, GArray *list)
         if (!file_list_find(catalog, f->name, &at))
             continue;
         const struct listed_file *entry = file_list_at(catalog, at);
-        if (entry->size == f->size && entry->mtime_ns == f->mtime_ns) {
+        if (entry->size == f->size && (entry->mtime_ns == f->mtime_ns || is_from_log(f->name))) {
             f->id = entry->id;
             f->source = entry->source;
         }

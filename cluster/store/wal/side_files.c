@@ -11,6 +11,7 @@ struct side_group {
     struct side_file *current; /* in `used`; or NULL */
     struct side_file *next;    /* owned, empty; or NULL */
     bool making;               /* a chore makes the next one */
+    bool ending;               /* the current one takes no more */
     unsigned idle;             /* calls of side_files_house since its last large entry */
 };
 
@@ -135,11 +136,20 @@ void side_files_house(struct side_files *s)
         group_at(s, i)->idle++;
 }
 
+void side_files_end(struct side_files *s, uint32_t gid)
+{
+    struct side_group *g = find_group(s, gid);
+    if (g)
+        g->ending = true;
+}
+
 struct side_file *side_files_take(struct side_files *s, uint32_t gid, uint64_t bytes)
 {
     struct side_group *g = s->use ? find_group(s, gid) : NULL;
     if (!g)
         return NULL;
+    if (TAKE(g->ending) && g->current)
+        close_file(s, TAKE(g->current));
     if (g->next && (!g->current || g->current->bytes + bytes > s->file_bytes)) {
         if (g->current)
             close_file(s, g->current);

@@ -42,6 +42,7 @@ void side_files_want(struct side_files *s, uint32_t gid);
 /* Makes the files that are wanted, and closes those that are not. */
 void side_files_tend(struct side_files *s);
 void side_files_house(struct side_files *s);
+void side_files_end(struct side_files *s, uint32_t gid); /* as wal_end_side_file */
 /* The file for the group's pages in the next batch. It may have less room than `bytes`. NULL: there
  * is none. */
 struct side_file *side_files_take(struct side_files *s, uint32_t gid, uint64_t bytes);

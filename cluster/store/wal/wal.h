@@ -163,6 +163,8 @@ NODISCARD int wal_reserve(struct wal *w); /* 0, -ERR_NO_SPACE, -ERR_IO (final) *
 void wal_use_side_files(struct wal *w, bool use);
 /* To be called each second: closes the side files that were idle for 10 calls. */
 void wal_house(struct wal *w);
+/* The group's present side file grows by no further batch. */
+void wal_end_side_file(struct wal *w, uint32_t gid);
 char *wal_side_path(const struct wal *w, uint64_t file); /* to be freed with g_free */
 /* Bytes that are allocated ahead. The log allocates only what leaves so many bytes of the disk free
  * as wal_side_leave said last (at first 0). */

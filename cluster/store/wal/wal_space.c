@@ -217,6 +217,11 @@ void wal_use_side_files(struct wal *w, bool use)
     wal_tend_sides(w);
 }
 
+void wal_end_side_file(struct wal *w, uint32_t gid)
+{
+    side_files_end(&w->sides, gid);
+}
+
 void wal_house(struct wal *w)
 {
     side_files_house(&w->sides);
