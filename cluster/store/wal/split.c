@@ -39,7 +39,7 @@ size_t split_page_bytes(const struct wal_entry *e)
         end = e->ranges[i].off + range_bytes(e->ranges[i]);
         sum += range_bytes(e->ranges[i]);
     }
-    ASSERT(end <= buf_bytes(e->data).n);
+    ASSERT(e->data && end <= e->data->len);
     return (size_t)sum;
 }
 
