@@ -208,6 +208,10 @@ static uint64_t read_back(struct run *r, bool all)
     for (uint32_t gid = 0; gid < MODEL_GROUPS; gid++) {
         const struct model_group *g = &r->now.groups[gid];
         uint64_t n = all ? g->old->len : rng_below(&r->rng, g->start + 1);
+        /* A side file of replaced entries may go, and its floor hides their successors, too. */
+        const uint64_t floor = log_index_floor(archive_index(wal_archive(r->w)), gid);
+        if (all && r->paged)
+            n = MIN(n, g->start - MIN(floor, g->start));
         int err = model_read_back(&r->now, r->w, gid, g->start - n);
         if (all || err != -ERR_NOT_FOUND)
             T_OK(err);
