@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/command.h"
+#include "cluster/kv/inline_damage.h"
+#include "cluster/node/replica/damage.h"
 #include "cluster/node/invalidate.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
@@ -47,6 +49,8 @@ static int serve_change(struct group *g, struct conn *c, uint64_t id,
 {
     bool prepare = m->cmd == KV_CMD_PREPARE;
     int err = prepare ? kv_check(g->kv, part) : 0;
+    if (err == 0 && prepare)
+        err = damage_read_failed(g, kv_check_inline_damage(g->kv, part));
     if (err == 0 && prepare)
         err = m->wait & PREPARE_OF_BATCH ? space_check_owed(g, part) : space_check(g, part, true);
     if (err < 0)

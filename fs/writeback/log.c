@@ -318,7 +318,7 @@ static int send_batch(struct writeback *wb, struct log_batch *b, uint64_t *ret_t
 static bool is_final(int err)
 {
     return err == -ERR_FAILED || err == -ERR_NO_SESSION || err == -ERR_TOO_BIG ||
-           err == -ERR_INVALID || err == -ERR_FORMAT;
+           err == -ERR_INVALID || err == -ERR_FORMAT || err == -ERR_CORRUPT;
 }
 
 /* Locked, and unlocks meanwhile. */

@@ -12,6 +12,7 @@
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/verify.h"
 #include "cluster/raft/quorum.h"
+#include "cluster/store/pages/damage.h"
 
 #define RETRY_MS    30000 /* before something is tried again that has failed */
 #define VERIFIED_MS 60000
@@ -29,6 +30,7 @@ struct refill {
     uint64_t reopen_at;  /* one that has halted by itself tries its store again; 0: not set yet */
 
     raft_id sender;
+    bool has_rejected;
     bool sender_verified; /* its store, when it was chosen */
     uint64_t chosen_at, offered_at;
     uint64_t only_older_since; /* no node that it reaches knows asks; 0: some does */
@@ -76,7 +78,8 @@ bool refill_is_verifying(const struct group *g)
 
 bool refill_is_verified(const struct group *g)
 {
-    return g->node->now < g->refill->verified_until;
+    return g->node->now < g->refill->verified_until && g->store &&
+           pages_count_damage(g->store->pages).damaged == 0;
 }
 
 static void verify_if_due(struct group *g)
@@ -202,8 +205,14 @@ int serve_refill_offer(struct conn *c, uint64_t id, struct bytes body)
     return 0;
 }
 
+bool refill_has_rejected(const struct group *g)
+{
+    return g->refill->has_rejected;
+}
+
 void refill_rejected(struct group *g)
 {
+    g->refill->has_rejected = true;
     lose_sender(g, g->refill->sender_verified);
 }
 
@@ -391,6 +400,7 @@ void refill_inherit(struct group *g, const struct group *old)
 {
     g->refill->calm_until = old->refill->calm_until;
     g->refill->replay_at = old->refill->replay_at;
+    g->refill->has_rejected = g->damaged && old->refill->has_rejected;
 }
 
 static void refill_create(struct group *g)

@@ -52,6 +52,7 @@ bool refill_expects_heir(const struct group *g);
 raft_id refill_sender(const struct group *g);
 /* That state failed to verify; it is `missing` bytes too large for the disk. The transfer is over. */
 void refill_rejected(struct group *g);
+bool refill_has_rejected(const struct group *g); /* any state, since it was found damaged */
 void refill_lacks_room(struct group *g, uint64_t missing);
 int serve_refill_offer(struct conn *c, uint64_t id, struct bytes body);
 

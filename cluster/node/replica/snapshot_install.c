@@ -123,7 +123,7 @@ static void install_begin(struct group *g)
     in->job = (struct store_job){.work = install_work, .done = install_done};
     in->group = g;
     in->old = group_detach_store(g);
-    g->paused = r->installing = true;
+    g->paused = r->installing = r->replaces_store = true;
     r->in->stores->submit(r->in->stores, &in->job);
 }
 
@@ -142,7 +142,7 @@ struct inspection {
     uint64_t index, term;
     int err;
     struct errmsg msg;
-    bool is_refill;
+    bool is_refill, may_reject;
     struct verify *verify;
     bool is_reading_pages;
     struct pages *own; /* for that job; may be NULL */
@@ -237,6 +237,9 @@ static void read_pages_work(struct store_job *j)
 {
     struct inspection *i = container_of(j, struct inspection, read_pages);
     i->err = pages_verify(i->store->pages, i->own, &i->cancel);
+    /* A blob has no checksum by which the own copy could be taken. But the sender can ask for it. */
+    if (i->err == 0 && i->may_reject && i->own && pages_lack_plain_value(i->store->pages, i->own))
+        i->err = errmsg_set(&i->msg, -ERR_CORRUPT, "it lacks a value that this store can read");
 }
 
 static void read_pages_done(struct store_job *j)
@@ -308,6 +311,7 @@ static void inspection_begin(struct group *g)
         .open = {.work = open_work, .done = open_done},
         .read_pages = {.work = read_pages_work, .done = read_pages_done},
         .is_refill = g->halted,
+        .may_reject = g->halted && !refill_has_rejected(g),
         .close = {.work = close_work, .done = close_done},
         .node = g->node,
         .group = g,

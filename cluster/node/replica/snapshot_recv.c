@@ -88,7 +88,7 @@ static void recv_end(struct group *g, bool keep)
     snapshot_install_stop(r);
     if (!keep)
         incoming_remove(r->in);
-    if (r->installing)
+    if (r->replaces_store)
         g->has_partial = false; /* it went with the old store */
     else if (r->is_delta)
         transfer_partial_left(g);
@@ -165,6 +165,7 @@ void snapshot_recv_refuse(struct group *g, int err)
 void snapshot_recv_accept(struct group *g, bool keep)
 {
     answer_offset(g);
+    g->recv->replaces_store = true;
     recv_end(g, keep);
 }
 

@@ -39,6 +39,7 @@ struct snap_recv {
     bool last_received;
     bool complete;     /* all is there and durable; to be installed */
     bool installing;   /* or being verified */
+    bool replaces_store; /* that has begun */
     bool is_inspected; /* its pages were read */
     uint64_t heard_at; /* tick */
     struct inspection *inspection; /* while it is being verified; else NULL */

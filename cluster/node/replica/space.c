@@ -20,7 +20,7 @@ uint64_t space_free(struct node *n)
     struct disk *d = n->env.disk;
     if (!d->ops->free_bytes || d->ops->free_bytes(d, n->config.data_dir, &bytes) < 0)
         return SPACE_UNKNOWN;
-    return bytes + (n->wal ? archive_bytes(wal_archive(n->wal)) : 0);
+    return bytes + (n->wal ? archive_free_bytes(wal_archive(n->wal)) : 0);
 }
 
 static uint64_t reserve(const struct node *n)
@@ -53,6 +53,9 @@ static void limit_archive(struct node *n)
 {
     uint64_t share = MAX(space_total(n) / 100 * n->config.log_share, n->config.log_share_bytes);
     uint64_t free = space_free(n), untouched = ARCHIVE_LEAVES_RESERVES * reserve(n);
+    const struct archive *a = wal_archive(n->wal);
+    if (free > untouched && free != SPACE_UNKNOWN) /* what the stores have linked takes no room */
+        free += archive_bytes(a) - archive_free_bytes(a);
     catchup_set_limit(n, MIN(share, free - MIN(free, untouched)));
 }
 

@@ -59,3 +59,5 @@ NODISCARD int pages_repair(struct pages *p, const struct value_copy *copy);
  * same contents, and are listed otherwise. Then it is flushed. `old` may be NULL. -ERR_CANCELED:
  * `cancel` was set. */
 NODISCARD int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel);
+/* (job) Does `p` list a plain value as damaged, under whose key `old` has a readable one? */
+bool pages_lack_plain_value(struct pages *p, struct pages *old);

@@ -202,5 +202,19 @@ int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel)
     }
     while (err == 0 && old && pages_find_damage(p, arena_key_after(&a, v.key), &a, &v))
         err = *cancel ? -ERR_CANCELED : repair_from_store(p, old, v.key);
-    return err < 0 || p->batch == 0 ? err : pages_flush_now(p);
+    return err < 0 || (p->batch == 0 && p->n_damaged == 0) ? err : pages_flush_now(p);
+}
+
+bool pages_lack_plain_value(struct pages *p, struct pages *old)
+{
+    CLEANUP(arena_finish) struct arena keys = {0};
+    struct damaged_value v = {0};
+    while (pages_find_damage(p, arena_key_after(&keys, v.key), &keys, &v)) {
+        CLEANUP(arena_finish) struct arena a = {0};
+        const struct reading r = {.pages = old, .arena = &a};
+        struct bytes unused;
+        if (page_set_count(&v.pages) == 0 && read_value(&r, v.key, WHOLE_VALUE, &unused) == 0)
+            return true;
+    }
+    return false;
 }

@@ -161,6 +161,17 @@ TEST(a_transaction_that_needs_a_damaged_inline_value_is_not_logged)
     teardown(f);
 }
 
+TEST(a_transaction_that_needs_the_bytes_of_a_lost_body_is_not_logged)
+{
+    const struct kv_write time = {.op = KV_TIME64, .key = C};
+    const struct kv_compare bytes = {.op = KV_BYTES, .key = C, .value = bytes_str("x")};
+    struct kvt *f = setup();
+    lose(f, C);
+    JUDGES(f, STORE_LOST, WRITE(time));
+    JUDGES(f, STORE_LOST, COMPARE(bytes), WRITE(del(D)));
+    teardown(f);
+}
+
 TEST(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it)
 {
     struct kvt *f = setup();
@@ -177,4 +188,5 @@ T_MAIN(T(a_value_that_may_still_be_repaired_is_not_listed),
        T(a_deleted_value_is_listed_for_each_snapshot_that_has_it),
        T(a_key_is_found_behind_many_pieces), T(a_view_gives_all_rows_around_lost_values),
        T(a_transaction_that_needs_a_damaged_inline_value_is_not_logged),
+       T(a_transaction_that_needs_the_bytes_of_a_lost_body_is_not_logged),
        T(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it))

@@ -46,6 +46,11 @@ static bool is_bad(void *arg, const char *dir, struct bytes key, struct bytes va
     return bytes_eq(value, bytes_str(BAD));
 }
 
+static bool is_bad_when_received(void *arg, const char *dir, struct bytes key, struct bytes value)
+{
+    return is_bad(arg, dir, key, value) || (value.n == STORE_LARGE && !g_str_has_suffix(dir, "/0"));
+}
+
 static void write_keys(struct scene *s, unsigned count)
 {
     struct test_client *k = client_at_leader(s->c, ROLE_CLIENT);
@@ -491,6 +496,25 @@ static int room_for_one_state(struct disk *d, const char *path, uint64_t *ret)
     return 0;
 }
 
+TEST(a_state_that_lacks_a_blob_does_not_replace_the_store_that_has_it)
+{
+    static uint8_t large[STORE_LARGE];
+    struct scene *s = three();
+    const struct bytes key = layout_data_key(&s->c->arena, test_key(s->c, "large"));
+    for (unsigned id = 1; id <= 3; id++) {
+        struct store *store = node_group_store(s->c->nodes[id - 1].node, 0);
+        T_OK(store->ops->write(
+            store, &(struct store_write){STORE_PUT, key, bytes_of(large, sizeof(large))}, 1));
+        store->ops->flush(store, expect_success, NULL);
+    }
+    store_mem_disk_set_bad(s->c->nodes[s->a - 1].mem, is_bad_when_received, NULL);
+    spoil_and_notice(s, s->a, "k1");
+    EVENTUALLY(s->c, cluster_logged(s->c, s->a, "it lacks a value that this store can read"));
+    assert_true(has_state(s, s->a, "groups/0"));
+    store_mem_disk_set_bad(s->c->nodes[s->a - 1].mem, is_bad, NULL);
+    assert_all_whole(s);
+}
+
 TEST(a_damaged_store_makes_room_only_for_a_state_that_its_sender_has_verified)
 {
     struct scene *s = cramped = three();
@@ -668,6 +692,7 @@ T_MAIN(T(a_replica_without_its_store_keeps_its_log_and_its_vote),
        T(the_store_is_exchanged_only_when_the_log_is_durable),
        T(a_state_may_be_older_than_the_store_that_it_replaces),
        T(a_flush_of_the_old_store_that_ends_late_does_not_move_the_start_of_the_log),
+       T(a_state_that_lacks_a_blob_does_not_replace_the_store_that_has_it),
        T(a_damaged_store_makes_room_only_for_a_state_that_its_sender_has_verified),
        T(a_halted_replica_keeps_no_old_segments_alive), T(a_leader_that_cannot_read_hands_over),
        T(a_leader_without_a_sound_heir_gives_an_error_for_what_it_cannot_read),
