@@ -4,7 +4,7 @@
  * once, patch, cut, read and delete them, and clone files, live or from a snapshot. Each has its own keys. So the
  * model is exact: a snapshot must have one of the writer's states, whole.
  *
- * A key is the shard, 'f', the writer, the file and the block.
+ * A key is the shard, 'p', the writer, the file and the block. So they lie behind accounts and lists.
  */
 #include "cluster/base/level.h"
 #include "cluster/node/replica/group.h"
@@ -61,7 +61,7 @@ static struct bytes key_of(const struct block_writer *w, unsigned block, unsigne
 {
     uint8_t *p = arena_alloc(a, FILE_PREFIX + 1);
     put_be16(p, (uint16_t)snapshots_shard(w->all, place_of(block)));
-    p[2] = 'f';
+    p[2] = 'p';
     p[3] = (uint8_t)w->id;
     p[4] = (uint8_t)(block / FILE_BLOCKS);
     p[5] = (uint8_t)(block % FILE_BLOCKS + beyond);

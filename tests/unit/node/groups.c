@@ -333,6 +333,7 @@ TEST(a_group_without_a_majority_does_not_hold_the_log)
         .n = 5, .segment_bytes = SMALL_SEGMENT, .flush_log_bytes = 20000});
     multi_make(c, 1, "123");
     unsigned left = multi_leader(c, 1);
+    cluster_run(c, 2 * HOUSE_TICKS); /* the leader logs PAGES */
     for (unsigned id = 1; id <= 3; id++)
         if (id != left)
             cluster_kill(c, id);
