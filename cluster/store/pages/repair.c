@@ -150,6 +150,88 @@ static int repair_from_store(struct pages *p, struct pages *old, struct bytes ke
     return copy.bytes.n > 0 ? pages_repair(p, &copy) : 0;
 }
 
+/* A value may be a copy of one that the old store has under another key. Such keys begin alike. */
+#define KIN_PREFIX 3
+
+struct wanted_page {
+    uint64_t checksum;
+    struct bytes key;
+    unsigned number;
+    struct wanted_page *next; /* with the same checksum */
+};
+
+struct kin_search {
+    struct pages *pages, *old;
+    const _Atomic bool *cancel;
+    struct bytes prefix;
+    GHashTable *wanted; /* &checksum -> struct wanted_page */
+    int err;            /* of `pages`; those of the old store only end the search */
+};
+
+static void want_bad_pages(struct kin_search *s, struct bytes key, struct arena *a)
+{
+    struct page_map m;
+    if (read_map(&(struct reading){.pages = s->pages, .arena = a}, key, &m) < 0)
+        return;
+    for (unsigned i = 0; i < pages_for(m.size); i++) {
+        if (!m.pages[i].is_bad || m.pages[i].place.file == 0)
+            continue;
+        struct wanted_page *w = arena_alloc(a, sizeof(*w));
+        *w = (struct wanted_page){m.pages[i].checksum, key, i,
+                                  g_hash_table_lookup(s->wanted, &m.pages[i].checksum)};
+        g_hash_table_insert(s->wanted, &w->checksum, w);
+    }
+}
+
+static int search_row(void *arg, struct bytes rest, struct bytes row)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct kin_search *s = arg;
+    const struct reading r = {.pages = s->old, .arena = &a};
+    uint8_t key[STORE_EDITABLE_SIZE];
+    struct bytes part;
+    struct page_map m;
+    if (*s->cancel)
+        return s->err = -ERR_CANCELED;
+    if (KIN_PREFIX + rest.n != sizeof(key) + 1 || page_map_decode(row, &a, &m) < 0)
+        return 0;
+    memcpy(mempcpy(key, s->prefix.p, KIN_PREFIX), rest.p, rest.n - 1);
+    for (unsigned i = 0; s->err == 0 && i < pages_for(m.size); i++) {
+        const struct wanted_page *w = g_hash_table_lookup(s->wanted, &m.pages[i].checksum);
+        if (!w || read_value(&r, bytes_of(key, sizeof(key)),
+                             (struct store_part){i * PAGE_BYTES, PAGE_BYTES}, &part) < 0)
+            continue;
+        const uint8_t *page = memcpy(arena_zalloc(&a, PAGE_BYTES), part.p, part.n);
+        for (; w && s->err == 0; w = w->next) {
+            struct value_copy copy = {.key = w->key, .bytes = bytes_of(page, PAGE_BYTES)};
+            page_set_add(&copy.pages, w->number);
+            s->err = pages_repair(s->pages, &copy);
+        }
+    }
+    return s->err;
+}
+
+/* The old store may have the last sound copy of a page, so its maps are searched by checksum. */
+static int repair_from_kin(struct pages *p, struct pages *old, const _Atomic bool *cancel)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    g_autoptr(GHashTable) wanted = g_hash_table_new(g_int64_hash, g_int64_equal);
+    struct kin_search s = {p, old, cancel, .wanted = wanted};
+    struct damaged_value v;
+    for (bool more = pages_find_damage(p, BYTES_NONE, &a, &v); more && s.err == 0;) {
+        s.prefix = bytes_of(v.key.p, MIN(v.key.n, KIN_PREFIX));
+        do {
+            if (store_is_editable(v.key))
+                want_bad_pages(&s, v.key, &a);
+            more = pages_find_damage(p, arena_key_after(&a, v.key), &a, &v);
+        } while (more && s.prefix.n == KIN_PREFIX && bytes_has_prefix(v.key, s.prefix));
+        if (g_hash_table_size(wanted) > 0)
+            (void)!own_rows(old, s.prefix, search_row, &s);
+        g_hash_table_remove_all(wanted);
+    }
+    return s.err;
+}
+
 /* Reads the pages that this value has in that file. */
 static int verify_value(struct pages *p, uint64_t file, struct bytes key)
 {
@@ -202,6 +284,8 @@ int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel)
     }
     while (err == 0 && old && pages_find_damage(p, arena_key_after(&a, v.key), &a, &v))
         err = *cancel ? -ERR_CANCELED : repair_from_store(p, old, v.key);
+    if (err == 0 && old)
+        err = repair_from_kin(p, old, cancel);
     return err < 0 || (p->batch == 0 && p->n_damaged == 0) ? err : pages_flush_now(p);
 }
 
