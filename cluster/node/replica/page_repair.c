@@ -222,7 +222,7 @@ static bool repair_advance(struct repair *r)
         log_value(r, LOG_WARN, "page-repaired", "was damaged, and is sound again");
         return false;
     }
-    if (now.serial != r->value.serial)
+    if (now.serial != r->value.serial || r->err < 0) /* a copy that found no room is not a lack */
         return false;
     struct copy *c = take_copy(r);
     if (c) {
