@@ -204,8 +204,10 @@ static void heard_rows(struct sim_taker *t, int err, unsigned type, struct bytes
         return;
     }
     err = dec_moment_rows(arena_copy(&t->memory, body), &t->memory, &m);
-    /* Behind the list there may be more keys than one answer holds (snapshot_blocks.c). */
-    CHECK(t->sim, err == 0 && (m.end || (m.n_rows > 0 && m.rows[m.n_rows - 1].key.p[2] > 'l')),
+    /* Behind the list there may be more keys than one answer holds (snapshot_blocks.c). It also
+     * ends before one whose page is bad in the view. */
+    const bool has_all = err == 0 && (m.end || pages_go_bad(t->sim));
+    CHECK(t->sim, has_all || (err == 0 && m.n_rows > 0 && m.rows[m.n_rows - 1].key.p[2] > 'l'),
           "the rows of a moment make no sense");
     for (uint32_t i = 0; i < m.n_rows; i++) {
         const struct kv_pair *row = &m.rows[i];
