@@ -16,13 +16,14 @@ static int check_keys(const struct kv *kv, struct bytes lo, struct bytes hi)
     return v.is_lost ? STORE_LOST : STORE_DAMAGED;
 }
 
-/* For an operation that needs all bytes of the value. */
-static int check_body(struct kv *kv, struct bytes key)
+/* For an operation that needs bytes of the value from `off` on. */
+static int check_body(struct kv *kv, struct bytes key, uint64_t off)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct damaged_value damaged;
     struct value v;
-    if (history_get(&kv->round, layout_data_key(&a, key), HISTORY_NOW, &a, &v) < 0 || !v.apart)
+    if (history_get(&kv->round, layout_data_key(&a, key), HISTORY_NOW, &a, &v) < 0 || !v.apart ||
+        off >= value_size(&v))
         return 0;
     key = layout_body_key(&a, layout_shard(key), value_body_name(&v));
     if (!pages_find_damage(kv->store->pages, key, &a, &damaged) || !bytes_eq(damaged.key, key))
@@ -46,7 +47,7 @@ static int check_write(struct kv *kv, const struct kv_write *w)
     const bool is_range = w->op == KV_DELETE_RANGE || w->op == KV_CLONE;
     int err = check_keys(kv, w->key, is_range ? w->hi : BYTES_NONE);
     if (err == 0 && (w->op == KV_ADD64 || w->op == KV_MAX64 || w->op == KV_TIME64))
-        err = check_body(kv, w->key);
+        err = check_body(kv, w->key, 0);
     if (err == 0 && w->op == KV_CLONE)
         err = check_keys(kv, in_source(&a, w->key, w->value), in_source(&a, w->hi, w->value));
     return err;
@@ -62,12 +63,14 @@ int kv_check_inline_damage(struct kv *kv, const struct msg_txn *t)
         if (c->op != KV_EMPTY_RANGE)
             err = check_keys(kv, c->key, BYTES_NONE);
         if (err == 0 && c->op == KV_BYTES)
-            err = check_body(kv, c->key);
+            err = check_body(kv, c->key, 0);
     }
     for (uint32_t i = 0; i < t->n_reads && err == 0; i++) {
         const struct kv_read *r = &t->reads[i];
         if (r->op == KV_GET || r->off != KV_SCAN_KEYS)
             err = check_keys(kv, r->key, r->op == KV_GET ? BYTES_NONE : r->hi);
+        if (err == 0 && r->op == KV_GET)
+            err = check_body(kv, r->key, r->off);
     }
     for (uint32_t i = 0; i < t->n_writes && err == 0; i++)
         err = check_write(kv, &t->writes[i]);

@@ -27,5 +27,5 @@ same "$(cat out)" mine "content"
 same "$(as stat -c %U "$T/home/mnt/f")" nobody "owner"
 as sh -c 'cd "$HOME/mnt/.snap" && mkdir s && cmp s/f ../f && rmdir s' || fail "a snapshot of the private store"
 as fusermount3 -u "$T/home/mnt" || fail "unmount as nobody"
-gone() { ! pgrep -u nobody raftfs >/dev/null; }
+gone() { ! pgrep -u nobody -f -- "^raftfs.*$T/" >/dev/null; }
 wait_for 15 gone || fail "a daemon of nobody is left"

@@ -168,6 +168,7 @@ TEST(a_transaction_that_needs_the_bytes_of_a_lost_body_is_not_logged)
     struct kvt *f = setup();
     lose(f, C);
     JUDGES(f, STORE_LOST, WRITE(time));
+    JUDGES(f, STORE_LOST, READ(get(C)), WRITE(del(D)));
     JUDGES(f, STORE_LOST, COMPARE(bytes), WRITE(del(D)));
     teardown(f);
 }
