@@ -50,6 +50,7 @@ struct node_counters {
     uint64_t log_sync_us; /* that a write of the log takes, on average of the last ones */
     uint64_t lease_reads, follower_reads; /* answered so */
     uint64_t apply_backlogs;              /* cold_apply.h: began */
+    uint64_t entries_split, log_waits_expired; /* write_once.h */
     uint64_t client_requests, client_bytes_received, client_bytes_sent;
     uint64_t lock_waits, lock_refusals;   /* lock_queue.h: had to wait; were BUSY all the same */
     uint64_t delegation_recalls, delegation_revocations, delegation_evictions; /* recall.h */

@@ -86,6 +86,7 @@ void write_once_placed(void *node, const struct wal_placement *p)
         large->is_awaited = false;
         large->file = p->file;
         large->page = p->page;
+        g->node->counters.entries_split += p->file != 0;
         group_touch(g);
         return;
     }
@@ -147,6 +148,7 @@ static void write_once_tick(struct group *g)
         struct large_entry *large = l->data;
         if (large->is_awaited && g->node->now - large->logged_at >= most) {
             large->is_awaited = false;
+            g->node->counters.log_waits_expired++;
             group_touch(g);
         }
     }

@@ -123,6 +123,7 @@ struct pages {
         struct arena arena;
         guint next;
         uint64_t unlinkable; /* the last file that could not be linked */
+        uint64_t taken; /* lock: pages so far */
     } offers;
     struct arena batch_arena;         /* write_lock */
     _Atomic uint64_t unflushed_bytes; /* of rows, since a flush began */

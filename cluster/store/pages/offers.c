@@ -21,6 +21,14 @@ void pages_withdraw_offers(struct pages *p)
     pthread_mutex_unlock(&p->write_lock);
 }
 
+uint64_t pages_count_taken(struct pages *p)
+{
+    pthread_mutex_lock(&p->lock);
+    const uint64_t n = p->offers.taken;
+    pthread_mutex_unlock(&p->lock);
+    return n;
+}
+
 /* Pages come in the order of their offers, or nearly so. */
 static const struct page_offer *find_offer(struct pages *p, const uint8_t *contents)
 {
@@ -72,6 +80,7 @@ bool offer_take(struct pages *p, const uint8_t *contents, struct page_place *ret
         f->last_batch =
             p->batch + 1; /* the collector must not remove it before its counts are set */
         file_grow(p, f, MAX(f->size, page + 1));
+        p->offers.taken++;
         *ret = (struct page_place){f->id, page};
     }
     pthread_mutex_unlock(&p->lock);

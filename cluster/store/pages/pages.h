@@ -41,6 +41,7 @@ struct page_offer {
  * link to the file, instead of a copy. No page may be in two patches. The owner's thread. */
 void pages_offer(struct pages *p, const struct page_offer *o);
 void pages_withdraw_offers(struct pages *p);
+uint64_t pages_count_taken(struct pages *p); /* offered pages, since the opening */
 
 /* For tests. Recomputes the counts and lists of all page files from the maps. -ERR_CORRUPT, with
  * text: they differ from the stored ones. */
