@@ -237,15 +237,20 @@ static int mem_open(struct store_files *fs, const char *path, struct store_file 
     return 0;
 }
 
+static struct store_file *inode_create(struct store_files *fs)
+{
+    struct store_file *inode = g_rc_box_new0(struct store_file);
+    inode->mem = mem_of(fs);
+    inode->mtime_ns = ++inode->mem->clock;
+    return inode;
+}
+
 static int mem_create(struct store_files *fs, const char *path, struct store_file **ret)
 {
     if (!parent_of(fs, path))
         return -ERR_NOT_FOUND;
-    struct store_file *inode = g_rc_box_new0(struct store_file);
-    inode->mem = mem_of(fs);
-    inode->mtime_ns = ++inode->mem->clock;
-    *ret = inode;
-    return set_name(fs, path, inode);
+    *ret = inode_create(fs);
+    return set_name(fs, path, *ret);
 }
 
 static int mem_append(struct store_file *f, struct bytes data)
@@ -266,6 +271,29 @@ static int mem_sync(struct store_file *f)
 static void mem_close(struct store_file *f)
 {
     inode_unref(f);
+}
+
+/* --- files of others --------------------------------------------------------------------------- */
+
+struct store_file *files_mem_foreign_create(struct store_files *fs)
+{
+    return inode_create(fs);
+}
+
+void files_mem_foreign_link(struct store_file *f, const char *path)
+{
+    ASSERT(set_name(&f->mem->fs, path, f) == 0);
+}
+
+void files_mem_foreign_append(struct store_file *f, struct bytes data)
+{
+    ASSERT(mem_append(f, data) == 0);
+    f->synced = f->data.n;
+}
+
+void files_mem_foreign_close(struct store_file *f)
+{
+    mem_close(f);
 }
 
 /* --- damage ----------------------------------------------------------------------------------- */

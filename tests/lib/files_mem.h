@@ -17,6 +17,13 @@ void files_mem_exchange(struct store_files *fs, const char *a, const char *b);
 /* Asked for each FILE_READ_CACHED: true makes it fail. NULL: none does. */
 void files_mem_set_misses(struct store_files *fs, bool (*misses)(void *arg), void *arg);
 
+/* A file that somebody else writes. It has no name at first, and what is appended is durable at once,
+ * also on a full disk. It may be closed after the file system is destroyed. */
+struct store_file *files_mem_foreign_create(struct store_files *fs);
+void files_mem_foreign_link(struct store_file *f, const char *path);
+void files_mem_foreign_append(struct store_file *f, struct bytes data);
+void files_mem_foreign_close(struct store_file *f);
+
 /* The files of `dir` with this suffix lose all that was not synced: contents, or their names. */
 void files_mem_crash(struct store_files *fs, const char *dir, const char *suffix);
 /* Damage, under all names of the file: a bit of that byte; the 4 KiB around it give -ERR_IO. */

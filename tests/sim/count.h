@@ -189,6 +189,10 @@
     X(bad_bodies_edited, "damaged-bodies-edited")                                                  \
     X(pages_repaired, "pages-repaired")                                                            \
     RARE(pages_given_up, "pages-given-up-for-a-while")                                             \
+    X(entries_split, "entries-split")                                                              \
+    X(pages_linked, "pages-taken-by-a-link")                                                       \
+    X(log_waits_expired, "waits-for-the-log-timed-out")                                            \
+    RARE(bad_pages_in_logs, "bad-pages-read-by-the-log")                                           \
     X(replicas_removed, "replicas-removed")                                                        \
     X(asked_to_lead, "asked-to-lead")                                                              \
     X(clocks_off, "clocks-off")                                                                    \

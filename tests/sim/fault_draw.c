@@ -4,6 +4,7 @@
  * have all: a bug often needs one kind to be rare.
  */
 #include "tests/sim/healing.h"
+#include "tests/sim/side_files.h"
 #include "tests/sim/sim.h"
 
 /* Besides group 0, at most. */
@@ -193,6 +194,7 @@ void fault_draw(struct sim *s)
     snapshots_draw(s);
     healing_draw(s);
     pages_draw(s);
+    side_files_draw(s);
     trace_line(s,
                "%s nodes %u clients %u ops %u window %u flush %" G_GUINT64_FORMAT
                " segment %" G_GUINT64_FORMAT " keep %" G_GUINT64_FORMAT

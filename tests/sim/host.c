@@ -6,6 +6,7 @@
 #include "cluster/node/impl.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/healing.h"
+#include "tests/sim/side_files.h"
 #include "tests/sim/sim.h"
 
 #define CATCH_UP_TICKS HEARTBEAT_TICKS /* as host_uv.c */
@@ -192,6 +193,7 @@ static bool enter(struct sim_node *sn, void (*fn)(struct sim_node *sn, void *arg
     fn(sn, arg);
     sn->inside = false;
     check_node(sn);
+    side_files_count(sn);
     healing_check(sn);
     return true;
 }
@@ -349,6 +351,7 @@ void host_start(struct sim_node *sn)
         .heartbeat_ticks = s->profile.heartbeat_ticks,
         .flush_log_bytes = s->profile.flush_log_bytes,
         .segment_bytes = s->profile.segment_bytes,
+        .write_once_bytes = s->profile.write_once_bytes,
         .rows_held = rows_held(s),
         .lease = rng_below(&s->reads_rng, 1000) < s->profile.lease,
         .lease_drift_ticks = s->profile.lease_drift,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/inode.h"
 #include <string.h>
+#include "tests/lib/files_mem.h"
 #include "tests/sim/disk.h"
 
 /* Whole sectors as they were after the write. */
@@ -32,6 +33,8 @@ void inode_unref(gpointer p)
     struct inode *i = p;
     if (!i || --i->refs > 0)
         return;
+    if (i->twin)
+        files_mem_foreign_close(i->twin);
     g_byte_array_unref(i->cache);
     g_byte_array_unref(i->disk);
     g_ptr_array_unref(i->writes);
@@ -73,6 +76,15 @@ static void lose_write(struct sim *s, struct inode *i, const struct dirty *w)
     }
 }
 
+static void extend_twin(struct inode *i)
+{
+    if (!i->twin || i->disk->len == i->twin_bytes)
+        return;
+    files_mem_foreign_append(i->twin,
+                             bytes_of(i->disk->data + i->twin_bytes, i->disk->len - i->twin_bytes));
+    i->twin_bytes = i->disk->len;
+}
+
 void inode_settle(struct sim *s, struct inode *i, guint n, bool durable)
 {
     for (guint k = 0; k < n; k++) {
@@ -84,6 +96,7 @@ void inode_settle(struct sim *s, struct inode *i, guint n, bool durable)
     }
     if (n > 0)
         g_ptr_array_remove_range(i->writes, 0, n);
+    extend_twin(i);
 }
 
 static void note_write(struct inode *i, uint64_t off, uint64_t end)

@@ -15,6 +15,8 @@ struct inode {
     uint64_t reserved; /* bytes that can be written also on a full disk */
     GByteArray *cache, *disk;
     GPtrArray *writes; /* struct dirty, in order: not durable yet */
+    struct store_file *twin; /* side_files.h; NULL: it is no side file */
+    size_t twin_bytes;
 };
 
 struct inode *inode_new(bool dir);

@@ -10,6 +10,7 @@
 #include "cluster/kv/layout.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/store/pages/damage.h"
+#include "cluster/store/pages/pages.h"
 #include "tests/lib/page_damage.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/hash.h"
@@ -132,6 +133,7 @@ void pages_store_closing(struct sim_node *sn, struct store *real)
           "node %u has found %" G_GUINT64_FORMAT " bad pages, and none was damaged", sn->id,
           counts.found);
     s->counters.pages_repaired += counts.repaired;
+    s->counters.pages_linked += pages_count_taken(real->pages);
     s->counters.page_collections += real->usage.copied > 0;
 }
 

@@ -140,6 +140,7 @@ struct profile {
     /* Per thousand: lives of nodes with lease reads, clients that ask any node for reads. */
     unsigned lease, anywhere;
     unsigned lease_drift; /* node_config's */
+    uint64_t write_once_bytes; /* node_config's */
     uint64_t page_damage_pause; /* mean time between bad pages; 0: none go bad */
     unsigned weight[FAULT_KINDS];
 };

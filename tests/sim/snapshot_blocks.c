@@ -106,6 +106,16 @@ static struct store_part draw_part(struct rng *r)
     }
 }
 
+/* Where large entries are written once, some have enough whole pages for that. */
+static struct store_part draw_patch(struct block_writer *w)
+{
+    struct rng *r = &w->all->rng;
+    if (w->all->sim->profile.write_once_bytes == 0 || rng_below(r, 3) > 0)
+        return draw_part(r);
+    const uint32_t off = (uint32_t)rng_below(r, 2 * PAGE_BYTES);
+    return (struct store_part){off, (uint32_t)rng_between(r, LARGE, LARGEST - off)};
+}
+
 static struct bytes draw_value(struct rng *r, size_t n, struct arena *a)
 {
     uint8_t *p = arena_alloc(a, n + 8);
@@ -133,8 +143,10 @@ static void write_block(struct block_writer *w, struct call *call, struct block_
     struct arena *a = &call->memory;
     GBytes *old = next->blocks[block];
     struct kv_write *write = add_write(call, KV_PUT, key_of(w, block, 0, a));
-    const struct store_part part = draw_part(r);
+    const struct store_part part = draw_patch(w);
     size_t size = draw_size(r);
+    if (w->all->sim->profile.write_once_bytes > 0 && rng_below(r, 2))
+        size = MAX(size, LARGE);
     switch (rng_below(r, 12)) {
     case 0:
         write->op = KV_DELETE;
