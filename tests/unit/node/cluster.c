@@ -242,6 +242,7 @@ int cluster_try_start(struct cluster *c, unsigned id, struct errmsg *msg)
         .log_keep_bytes = c->options.log_keep_bytes,
         .log_share_bytes = c->options.log_share_bytes,
         .log_hold_bytes = c->options.log_hold_bytes,
+        .write_once_bytes = c->options.write_once_bytes,
         .rows_held = c->options.rows_held,
         .lease = c->options.lease,
         .lease_drift_ticks = 2,

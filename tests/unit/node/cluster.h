@@ -29,6 +29,7 @@ struct cluster_options {
     unsigned snapshot_tick_bytes; /* 0: the node's default */
     uint64_t log_keep_bytes, log_hold_bytes; /* 0: the node's default */
     uint64_t log_share_bytes;                /* 0: entries are sent from memory only */
+    uint64_t write_once_bytes;               /* 0: no entry is written once */
     unsigned level_max; /* the same, of nodes that start from now on: the newest that they speak */
     unsigned heal_after_s;
     const char *zones[8]; /* of node 1 and so on, when it starts; NULL: none */
