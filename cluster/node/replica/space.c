@@ -187,6 +187,9 @@ static void space_give_way(struct group *g)
 
 void space_house(struct node *n)
 {
+    /* What is not flushed takes no room yet. Without a flush, a disk just above the reserve would seem
+     * full after each write, and have room again a second later, for minutes. */
+    const bool seemed_full = space_refuses(n);
     n->large_reserve = upkeep_reserve(n);
     ballast_house(n, space_free(n));
     bool room = log_has_room(n);
@@ -214,7 +217,7 @@ void space_house(struct node *n)
     }
     if (room)
         n->log_full = false;
-    if (low)
+    if (low || seemed_full)
         free_room(n);
 }
 
