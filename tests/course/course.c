@@ -25,7 +25,8 @@ static void on_batch(struct sim_node *sn, uint64_t index, const struct store_wri
 {
     const struct course *c = sn->sim->user;
     for (size_t i = 0; i < n; i++) {
-        uint64_t command = w[i].op == STORE_PUT ? command_in(w[i].key, w[i].value) : 0;
+        const struct bytes value = w[i].op == STORE_EDIT ? w[i].edit->patches->data : w[i].value;
+        uint64_t command = w[i].op != STORE_DELETE ? command_in(w[i].key, value) : 0;
         if (command == 0)
             continue;
         const uint64_t *known = g_hash_table_lookup(c->applied, &command);

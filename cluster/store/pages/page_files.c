@@ -81,6 +81,13 @@ uint32_t files_pages_each(const struct pages *p)
     return (uint32_t)(MAX(tuning(p).flush_bytes, FILE_BYTES_MIN) / PAGE_BYTES);
 }
 
+void pages_set_file_pages(struct pages *p, uint32_t n)
+{
+    pthread_mutex_lock(&p->lock);
+    p->config.file_pages = n;
+    pthread_mutex_unlock(&p->lock);
+}
+
 static void publish_usage(struct pages *p)
 {
     p->tables->page_bytes = p->store.usage.bytes = p->all_pages * PAGE_BYTES;

@@ -43,6 +43,8 @@ void pages_offer(struct pages *p, const struct page_offer *o);
 void pages_withdraw_offers(struct pages *p);
 uint64_t pages_count_taken(struct pages *p); /* offered pages, since the opening */
 
+/* For tests. Changes pages_config.file_pages. */
+void pages_set_file_pages(struct pages *p, uint32_t n);
 /* For tests. Recomputes the counts and lists of all page files from the maps. -ERR_CORRUPT, with
  * text: they differ from the stored ones. */
 NODISCARD int pages_audit(struct pages *p, struct errmsg *msg);

@@ -4,6 +4,7 @@
 #include "cluster/node/member/leader_spread.h"
 #include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/snapshot.h"
+#include "cluster/store/pages/pages.h"
 #include "cluster/store/state/delta.h"
 #include "tests/unit/node/cluster.h"
 
@@ -56,6 +57,8 @@ static struct scene one_is_behind(unsigned nodes, unsigned level)
     s.late = s.leader % nodes + 1;
     for (unsigned id = 1; id <= nodes; id++)
         EVENTUALLY(s.c, node_level(node_at(&s, id)) == level);
+    for (unsigned id = 1; id <= nodes; id++) /* only whole files are kept */
+        pages_set_file_pages(node_group_store(node_at(&s, id), 0)->pages, KIB(256) / PAGE_BYTES);
     s.session = client_open_session(s.client);
     cluster_kill(s.c, s.late);
     cluster_run(s.c, HOUSE_TICKS);

@@ -139,7 +139,7 @@ static int open_and_get(const struct scene *c)
         assert_true(err < 0 || bytes_eq(value, value_of(i)));
     }
     s->ops->close(s);
-    return err;
+    return store_is_value_damage(err) ? -ERR_CORRUPT : err;
 }
 
 /* A record whose length is too great looks like one that a crash has torn. The store is then as of
