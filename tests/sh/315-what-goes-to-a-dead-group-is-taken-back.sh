@@ -54,6 +54,8 @@ same "$(ctl config --json)" "$before" "the configuration"
 
 say "it comes back, gives its shards away, and dies: its node can go"
 node_start 4
+leads_again() { ctl status --json | jq -e '.groups[] | select(.gid == 9) | .leader == 4'; }
+wait_for 60 leads_again || fail "group 9 has no leader"
 ctl --timeout 60 group leave 9 >said 2>&1 || fail "group leave 9: $(cat said)"
 node_kill 4
 ctl --timeout 60 node remove n4 >said 2>&1 || fail "node remove n4: $(cat said)"
