@@ -102,15 +102,23 @@ void records_seal(uint8_t *p, size_t n, uint32_t salt)
     }
 }
 
+/* A log does not end before its start, and its indexes do not wrap. */
+static bool is_group_data(struct bytes data)
+{
+    const struct wal_group_data *d = (const struct wal_group_data *)data.p;
+    return data.n == sizeof(*d) && get_le64(d->start_index) <= get_le64(d->last_index) &&
+           get_le64(d->last_index) <= INT64_MAX;
+}
+
 static bool known_shape(const struct record *r)
 {
     switch (r->type) {
     case WAL_RECORD_GROUP:
-        return r->data.n == sizeof(struct wal_group_data);
+        return is_group_data(r->data);
     case WAL_RECORD_ENTRY:
         return true;
     case WAL_RECORD_SUSPECT:
-        return r->data.n == (r->kind ? sizeof(struct wal_group_data) : 0);
+        return r->kind ? is_group_data(r->data) : r->data.n == 0;
     case WAL_RECORD_HARD:
     case WAL_RECORD_TRUNCATE:
     case WAL_RECORD_START:

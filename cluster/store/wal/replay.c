@@ -391,7 +391,7 @@ bool replay_is_damaged(const struct replay *r, uint32_t gid)
 static void begin(struct replay_group *g)
 {
     struct wal_state *s = &g->state;
-    if (g->first > s->start_index)
+    if (g->first > s->start_index || g->entries->len == 0)
         return;
     if (g->damaged || s->suspect) {
         drop_until(g, s->start_index + 1);

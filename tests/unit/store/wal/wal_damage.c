@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include "cluster/base/codec.h"
 #include "cluster/store/wal/format.h"
+#include "cluster/store/wal/record.h"
 #include "tests/unit/store/wal/fake_log.h"
 
 /* Batches 1, 2, 3 of groups 0, 1, 2 in segment 1; the log is closed. */
@@ -29,6 +30,24 @@ TEST(a_flipped_bit_in_data_names_its_group)
     assert_false(log_found(&l, 2)->damaged);
     assert_int_equal(log_found(&l, 2)->n_entries, 2);
     log_finish(&l);
+}
+
+static enum record_verdict verdict_of_state(uint64_t start, uint64_t last)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    struct wal_group_data data;
+    struct record r =
+        state_record(&(struct wal_state){.start_index = start, .last_index = last}, &data);
+    record_add(&e, &r);
+    records_seal(e.p, e.n, 1);
+    struct bytes rest = enc_view(&e);
+    return record_next(&rest, 1, &r);
+}
+
+TEST(a_state_whose_log_ends_before_its_start_is_no_valid_record)
+{
+    assert_int_equal(verdict_of_state(7, 7), RECORD_OK);
+    assert_int_not_equal(verdict_of_state(7, 0), RECORD_OK);
 }
 
 TEST(a_flipped_bit_in_a_head_damages_every_group)
@@ -176,6 +195,7 @@ TEST(a_newer_format_is_refused_with_file_and_versions)
 }
 
 T_MAIN(T(a_flipped_bit_in_data_names_its_group), T(a_flipped_bit_in_a_head_damages_every_group),
+       T(a_state_whose_log_ends_before_its_start_is_no_valid_record),
        T(any_flipped_bit_is_damage_or_a_cut_tail_but_never_believed),
        T(damage_is_found_again_at_the_next_start), T(a_missing_segment_is_damage),
        T(the_missing_oldest_segment_is_damage_to_the_groups_that_need_it),
