@@ -6,6 +6,8 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/transfer.sh"
 # Of five, so that there is a majority without sender and receiver, and the rate limit holds.
+# shellcheck disable=SC2034 # transfer.sh reads it
+more_conf="write-once no" # only whole files are kept, and those from the log are too large for this test
 transfer_cluster 5 8
 node_kill 5
 put_mib 96
