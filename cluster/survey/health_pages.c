@@ -20,7 +20,7 @@ bool pages_are_lost(const struct status_node *nodes, unsigned n)
 
 static void judge_lost(const struct status_node *nodes, unsigned n, GArray *ret)
 {
-    uint32_t losers[NODES_MAX];
+    uint32_t losers[NODES_MAX] = {0};
     unsigned n_losers = 0;
     bool any_down = false;
     for (unsigned i = 0; i < n; i++) {

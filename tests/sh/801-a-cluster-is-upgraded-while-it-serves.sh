@@ -173,7 +173,7 @@ for i in 1 2; do
     wait_for 60 has_blobs $i || fail "n$i has no blob file"
     while read -r f; do printf XXXX | dd of="$f" bs=1 seek=$((i * 90000)) conv=notrunc 2>/dev/null; done <blobs
 done
-ctl check >check.txt || fail "the damaged replicas differ: $(cat check.txt)"
+wait_for 60 ctl check || fail "the damaged replicas differ: $(ctl check)" # the one that finds the damage fails
 node_end 3
 rm -r cluster/n3/groups/1 || fail "n3 has no store of group 1"
 node_start_and_meet 3
