@@ -210,7 +210,7 @@ static char *make_paged_log(const char *dir, bool flushed)
 TEST(an_entry_with_pages_in_a_side_file_is_told_whole)
 {
     const char *dir = t_path(t_tmpdir(), "wal");
-    g_autofree char *side = make_paged_log(dir, false);
+    g_free(make_paged_log(dir, false));
     const char *text = dump_ok(dump_wal, dir, &(struct dump_options){.shard = 7, .from = 2});
     T_CONTAINS(text, " pages=0+1: txn client=1 ");
     text = dump_ok(dump_wal, dir, &(struct dump_options){.shard = -1, .json = true});
