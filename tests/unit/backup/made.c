@@ -16,6 +16,7 @@ void made_put(struct made *m, unsigned shard, unsigned key, const char *value)
 {
     struct made_row *r = &m->rows[shard][key];
     r->version = ++m->counter[shard];
+    assert_true(strlen(value) <= sizeof(r->value));
     r->n = (uint8_t)strlen(value);
     memcpy(r->value, value, r->n);
 }

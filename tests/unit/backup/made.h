@@ -11,7 +11,7 @@
 struct made {
     struct made_row {
         uint64_t version; /* 0: not there */
-        uint8_t n, value[24];
+        uint8_t n, value[40];
         bool is_lost;
     } rows[MADE_SHARDS][MADE_KEYS];
     uint64_t counter[MADE_SHARDS];
