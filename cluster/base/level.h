@@ -57,7 +57,8 @@
 /* A write-back mount reports that it waits for the cluster; backups store shared values once; group 0
  * records when a snapshot was last removed; quotas count extended attributes, and limit each user; a
  * job records its submitter's umask, and whether root submitted it without privileges; any sound
- * member refills a damaged state store; bodies in page files, their repair, and side files of the log. */
+ * member refills a damaged state store; bodies in page files, their repair, and side files of the log.
+ * Connections through a third node. */
 #define LEVEL_7 7
 
 #define LEVEL_OLDEST LEVEL_1

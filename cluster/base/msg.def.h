@@ -98,7 +98,7 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
     F(U16, status) F(U32, node) F(U64, uptime_ms) F(BYTES, note) F(U64, disk_free)                 \
     L(group_status, groups, GROUPS_MAX + 1) L(counter, counters, 256)
 /* NODE_STATUS and more, as of one moment; older nodes refuse it. node_status: the body of a
- * NODE_STATUS_REPLY. unlinked: the members to which this node has no connection. */
+ * NODE_STATUS_REPLY. unlinked: the members to which this node has no direct connection. */
 #define READINESS_FIELDS(F, L) F(U8, unused)
 #define READINESS_REPLY_FIELDS(F, L)                                                               \
     F(U16, status) F(BYTES, node_status) L(group_readiness, groups, GROUPS_MAX + 1)                \
@@ -436,6 +436,19 @@ enum snapshot_op {
 #define LOST_LIST_FIELDS(F, L) F(U32, gid) F(BYTES, cursor)
 #define LOST_KEYS_FIELDS(F, L) F(U16, status) F(BYTES, next) L(lost_key, keys, SCAN_ENTRIES_MAX)
 
+/* Connections through a third node (detour.h), from LEVEL_7 on. ASK: would you forward to `node`? OFFER
+ * answers; started: as in that node's hello. OPEN and PROBE come in place of a hello. OPEN: forward this
+ * connection (net.h), if that process still runs there; started 0: any. PROBE is sent back once. PING: the
+ * dialer tells the target that this connection goes through `via`, and gets a STATUS. LIST: the detours
+ * that end at the node that is asked. */
+#define DETOUR_ASK_FIELDS(F, L)        F(U32, node)
+#define DETOUR_OFFER_FIELDS(F, L)      F(U16, status) F(U32, node) F(U64, started)
+#define DETOUR_OPEN_FIELDS(F, L)       F(U32, node) F(U64, started)
+#define DETOUR_PROBE_FIELDS(F, L)      F(BYTES, padding)
+#define DETOUR_PING_FIELDS(F, L)       F(U32, via) F(BYTES, name)
+#define DETOUR_LIST_FIELDS(F, L)       F(U8, unused)
+#define DETOUR_LIST_REPLY_FIELDS(F, L) F(U16, status) L(detour_report, all, CONNECTIONS_MAX)
+
 /*  name, type number, field list (30 and 33 were raft's before its messages shared frames) */
 #define MSG_LIST(X)                                                                                \
     X(hello, 1, HELLO_FIELDS)                                                                      \
@@ -544,6 +557,13 @@ enum snapshot_op {
     X(held_up, 153, HELD_UP_FIELDS)                                                                \
     X(held_up_list, 154, HELD_UP_LIST_FIELDS)                                                      \
     X(held_up_list_reply, 155, HELD_UP_LIST_REPLY_FIELDS)                                          \
+    X(detour_ask, 230, DETOUR_ASK_FIELDS)                                                          \
+    X(detour_offer, 231, DETOUR_OFFER_FIELDS)                                                      \
+    X(detour_open, 232, DETOUR_OPEN_FIELDS)                                                        \
+    X(detour_probe, 233, DETOUR_PROBE_FIELDS)                                                      \
+    X(detour_ping, 234, DETOUR_PING_FIELDS)                                                        \
+    X(detour_list, 235, DETOUR_LIST_FIELDS)                                                        \
+    X(detour_list_reply, 236, DETOUR_LIST_REPLY_FIELDS)                                            \
     X(leased_read, 160, LEASED_READ_FIELDS)                                                        \
     X(snapshot_read, 170, SNAPSHOT_READ_FIELDS)                                                    \
     X(mark_set, 171, MARK_SET_FIELDS)                                                              \

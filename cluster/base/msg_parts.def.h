@@ -177,6 +177,9 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 /* snapshot: the number of one that has the lost value under this key; 0: the key has it now. */
 #define LOST_KEY_FIELDS(F, L) F(BYTES, key) F(U64, snapshot)
 
+/* Who reaches a node only through `via`: another node, or (node 0) the client with this name. */
+#define DETOUR_REPORT_FIELDS(F, L) F(U32, node) F(U32, via) F(BYTES, name)
+
 #define MSG_PARTS(X)                                                                               \
     X(kv_compare, KV_COMPARE_FIELDS)                                                               \
     X(kv_read, KV_READ_FIELDS)                                                                     \
@@ -214,6 +217,7 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(delegation_holder, DELEGATION_HOLDER_FIELDS)                                                 \
     X(delegation_loss, DELEGATION_LOSS_FIELDS)                                                     \
     X(awaited_group, AWAITED_GROUP_FIELDS)                                                         \
+    X(detour_report, DETOUR_REPORT_FIELDS)                                                         \
     X(client_id, CLIENT_ID_FIELDS)                                                                 \
     X(recall_number, RECALL_NUMBER_FIELDS)                                                         \
     X(recalled_key, RECALLED_KEY_FIELDS)                                                           \

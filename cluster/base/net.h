@@ -56,9 +56,22 @@ struct net_ops {
     int (*send)(struct net_conn *c, struct bytes frame);
     size_t (*queued)(const struct net_conn *c);
     void (*close)(struct net_conn *c); /* on_close follows later with -ERR_CANCELED */
+
+    /* For detours (detour.h). A net without them leaves all three NULL. */
+    /* The other machine acknowledges nothing, or does not answer the dial. A process that is slow or
+     * stopped does not cause that. */
+    bool (*stalled)(const struct net_conn *c);
+    /* As dial, but first sends the frame `request` to the node at `address`, which is to forward the
+     * connection. on_open tells of the node behind it. */
+    struct net_conn *(*dial_via)(struct net *n, const char *address, struct bytes request,
+                                 void *user);
+    /* From the on_frame of such a request: joins c to a new TCP connection to `address`. No more frames
+     * come or can be sent. on_close follows when either side ends, or if the dial fails. */
+    void (*forward)(struct net_conn *c, const char *address);
 };
 struct net {
     const struct net_ops *ops;
+    uint64_t forwarded_bytes;
 };
 struct net_conn {
     struct net *net;

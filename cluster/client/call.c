@@ -138,6 +138,8 @@ static int send_once(struct client *c, struct client_call *call, uint64_t deadli
     call->sent_ns = clock_mono_ns();
     call->hearsay_ns = call->sent_ns + call->patience_ms * UINT64_C(1000000);
     r = pool_send(call, deadline_first(deadline_ns, deadline_in(call->attempt_ms)), cancel);
+    if (r == -ERR_TIMEOUT)
+        pool_check_silence(c, call);
     if (r < 0) {
         pool_quit(c, call, false);
         return r;
@@ -163,13 +165,28 @@ static bool take_promise(struct client *c, struct client_call *call, struct buf 
     return true;
 }
 
+/* As mux_recv. */
+static int await_reply(struct client *c, struct client_call *call, uint64_t deadline_ns,
+                       struct client_cancel *cancel)
+{
+    for (;;) {
+        int r = mux_recv(&call->ticket, deadline_first(deadline_ns, deadline_in(call->patience_ms)),
+                         cancel);
+        if (r != -ERR_TIMEOUT)
+            return r;
+        pool_check_silence(c, call);
+        if (deadline_over(deadline_ns))
+            return r;
+    }
+}
+
 /* The answer, which ends the call's use of the connection. After -ERR_TIMEOUT and -ERR_CANCELED it
  * may still come. */
 static int receive_frame(struct client *c, struct client_call *call, uint64_t deadline_ns,
                          struct client_cancel *cancel)
 {
     call->ticket.polling = c->options.polls && call->kind == CALL_SMALL ? &c->polling : NULL;
-    int r = mux_recv(&call->ticket, deadline_ns, cancel);
+    int r = await_reply(c, call, deadline_ns, cancel);
 
     if (r < 0)
         return r;
@@ -238,6 +255,9 @@ static int recover(struct client *c, struct client_call *call, int err, uint64_t
     bool stale = err == -ERR_CLOSED && call->reused && !call->stale_tried;
 
     count_retry(c);
+    /* If only large packets are lost, and only the reply is large, TCP shows nothing at this end. */
+    if (err == -ERR_TIMEOUT && call->conn)
+        path_suspect(c, &c->nodes[call->node], false);
     if (err == -ERR_TIMEOUT) /* its other connections may well be all right */
         pool_quit(c, call, true);
     else
@@ -397,6 +417,7 @@ int call_ask(struct client *c, struct client_call *call, unsigned node, uint64_t
     call->node = node;
     do {
         struct errmsg why = {0};
+        uint32_t via = path_via(&c->nodes[node].path);
         r = send_once(c, call, deadline_ns, cancel, &why);
         if (r == 0)
             r = receive_frame(c, call, deadline_ns, cancel);
@@ -414,7 +435,7 @@ int call_ask(struct client *c, struct client_call *call, unsigned node, uint64_t
             pool_quit(c, call, false);
         else
             pool_failed(c, call);
-        if (!stale)
+        if (!stale && !(call->patient && path_await_other(c, &c->nodes[node], via, deadline_ns)))
             return r;
     } while (true);
 }

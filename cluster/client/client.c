@@ -40,6 +40,7 @@ void client_destroy(struct client *c)
     announce_finish(c);
     listen_finish(c);
     session_finish(c);
+    paths_finish(c);
     pool_finish(c);
     tls_ctx_destroy(c->tls);
     client_cancel_finish(&c->keeper_cancel);
@@ -440,6 +441,7 @@ int client_ask_node_msg(struct client *c, uint32_t node, unsigned type, struct b
 
     if (at < 0)
         return errmsg_set(msg, -ERR_NOT_FOUND, "no node n%u in the configuration", node);
+    call->patient = true;
     size_t begin = frame_begin(&call->frame);
     enc_raw(&call->frame, body.p, body.n);
     frame_end(&call->frame, begin, type, call->ticket.id);

@@ -4,6 +4,7 @@
  *
  *   conf.c          reads the conf
  *   pool.c          which connection a call goes on
+ *   path.c          detours to nodes that cannot be reached directly (path.h)
  *   mux.c           calls on one connection (mux.h)
  *   wire.c          one connection's bytes (wire.h)
  *   cancel.c        what ends a wait
@@ -29,6 +30,7 @@
 #include "cluster/client/client.h"
 #include "cluster/client/locality.h"
 #include "cluster/client/mux.h"
+#include "cluster/client/path.h"
 
 #define WIRES_MAX                                                                                  \
     1 /* per node, before small calls share them; more were slower, also for 4 threads */
@@ -78,6 +80,8 @@ struct client_node {
     uint64_t avoid_ns;              /* atomic, see closest_node.c: until then */
     uint64_t seen;                  /* atomic, see cluster_time.c: the newest time that it told */
     enum locality locality;         /* atomic: as of the last connection that was opened */
+    GQueue all;                     /* lock; struct conn: every open one */
+    struct client_path path;
 };
 
 struct ear; /* listen.c */
@@ -171,6 +175,7 @@ struct client_call {
     bool delegates;   /* a batch, TAKE, CLEAN or RETURN (base/proto/delegation.h) */
     bool speculative; /* a read for which ERR_DELEGATED is final */
     bool once;        /* call_ask: it must not be executed twice, and has no name */
+    bool patient;     /* call_ask: no other node will do, so it waits for the search for a detour */
     bool timeout_is_answer;
     bool anywhere;  /* a read that is asked of the closest node; not any more if that fails */
     bool of_leader; /* nobody else can answer it */
@@ -219,6 +224,11 @@ void pool_give(struct client *c, struct client_call *call); /* after mux_recv ga
 void pool_quit(struct client *c, struct client_call *call, bool silent);
 /* Breaks call->conn, if any, and gives up those that were opened before it or with it. */
 void pool_failed(struct client *c, struct client_call *call);
+/* The call's connection has been silent for a while: checks whether the network is the cause. */
+void pool_check_silence(struct client *c, const struct client_call *call);
+/* Of any node: new connections go through `via` (0: directly), and the present ones take no more calls.
+ * With `broken` their calls fail at once. */
+void pool_reroute(struct client *c, struct client_node *n, uint32_t via, bool broken);
 void pool_finish(struct client *c);
 int pool_find(struct client *c, uint32_t id); /* index or -1 */
 

@@ -21,6 +21,8 @@
  * A node's generation steps when one of its connections breaks. All that were opened before are
  * then as good as broken, too: idle ones are closed at once, those in use take no more calls.
  */
+#include <sys/socket.h>
+#include "cluster/base/tcp_stall.h"
 #include "cluster/client/impl.h"
 
 /* The node cuts off a client for which 32 MiB lie queued (CONN_OUT_BYTES_MAX). */
@@ -34,6 +36,9 @@ static const unsigned at_once[CALL_KINDS] = {
 
 struct conn {
     struct mux *mux;
+    int fd;       /* its wire's */
+    bool watched; /* atomic: see tcp_watch */
+    GList all_link;
     enum call_kind kind;
     uint64_t generation;
     bool anywhere;       /* the node may follow, and answers reads all the same */
@@ -53,10 +58,13 @@ int pool_find(struct client *c, uint32_t id)
     return -1;
 }
 
-static void conn_close(struct conn *x)
+static void conn_close(struct client *c, struct client_node *n, struct conn *x)
 {
     if (!x)
         return;
+    pthread_mutex_lock(&c->lock);
+    g_queue_unlink(&n->all, &x->all_link);
+    pthread_mutex_unlock(&c->lock);
     mux_destroy(x->mux);
     g_free(x);
 }
@@ -197,17 +205,22 @@ static int open_one(struct client *c, struct client_call *call, uint64_t deadlin
     struct client_node *n = &c->nodes[call->node];
     uint64_t generation = call->generation;
     bool anywhere = closest_asks(c, call);
-    const char *address = __atomic_load_n(&n->address, __ATOMIC_ACQUIRE);
+    struct wire_dial dial = path_dial(c, n, path_via(&n->path));
     struct wire *wire;
     struct mux *mux;
 
     if (c->tls) /* if the new ones are wrong, those before may still do */
         (void)tls_ctx_refresh(c->tls, msg);
-    int r = wire_open(address, c->tls, c->cluster, n->id,
-                      anywhere ? HELLO_READ_ANYWHERE : HELLO_MAIN, &c->levels,
-                      deadline_first(deadline_ns, deadline_in(CONNECT_MS)), cancel, &wire, msg);
+    dial.purpose = anywhere ? HELLO_READ_ANYWHERE : HELLO_MAIN;
+    uint64_t until_ns = deadline_in(dial.via ? DETOUR_DIAL_MS : CONNECT_MS);
+    int r = wire_open(&dial, deadline_first(deadline_ns, until_ns), cancel, &wire, msg);
+    if (r < 0 && dial.via)
+        (void)errmsg_prefix(msg, r, "through n%u", dial.via);
+    else if (dial.broken)
+        path_suspect(c, n, true);
     if (r == 0) {
-        __atomic_store_n(&n->locality, wire_is_local(wire) ? LOCALITY_LOCAL : LOCALITY_REMOTE,
+        __atomic_store_n(&n->locality,
+                         !dial.via && wire_is_local(wire) ? LOCALITY_LOCAL : LOCALITY_REMOTE,
                          __ATOMIC_RELAXED);
         r = mux_create(wire, &mux);
     }
@@ -215,13 +228,15 @@ static int open_one(struct client *c, struct client_call *call, uint64_t deadlin
 
     pthread_mutex_lock(&c->lock);
     n->n_opening[call->kind]--;
-    if (r < 0 && !own)
-        try_elsewhere(n, address);
+    if (r < 0 && !own && !dial.via)
+        try_elsewhere(n, dial.address);
     if (r == 0) {
         struct conn *x = g_new0(struct conn, 1);
         *x = (struct conn){
             .mux = mux, .kind = call->kind, .generation = generation, .anywhere = anywhere};
-        x->link.data = x;
+        x->fd = wire_socket(wire);
+        x->link.data = x->all_link.data = x;
+        g_queue_push_tail_link(&n->all, &x->all_link);
         if (generation == n->generation)
             list(n, x, call->kind);
         join(call, x);
@@ -270,6 +285,18 @@ bool pool_ended(const struct client_call *call)
     return mux_ended(call->conn->mux);
 }
 
+void pool_check_silence(struct client *c, const struct client_call *call)
+{
+    struct conn *x = call->conn;
+
+    if (!path_may_change(c))
+        return;
+    if (!__atomic_exchange_n(&x->watched, true, __ATOMIC_RELAXED))
+        tcp_watch(x->fd, true);
+    if (tcp_is_stalled(x->fd))
+        path_suspect(c, &c->nodes[call->node], true);
+}
+
 /* --- leaving ---------------------------------------------------------------------------------- */
 
 /* lost: its answer may still come. */
@@ -289,13 +316,16 @@ static void leave(struct client *c, struct client_call *call, bool lost, bool cl
     if (x->n_calls == 0) {
         bool keep = x->listed && x->n_lost == 0 && n->idle.length < IDLE_WIRES_MAX;
         unlist(n, x);
+        if (x->watched)
+            tcp_watch(x->fd, false);
+        x->watched = false;
         if (keep && mux_rest(x->mux))
             g_queue_push_head_link(&n->idle, &x->link);
         else
             dead = x;
     }
     pthread_mutex_unlock(&c->lock);
-    conn_close(dead);
+    conn_close(c, n, dead);
 }
 
 void pool_give(struct client *c, struct client_call *call)
@@ -309,6 +339,35 @@ void pool_quit(struct client *c, struct client_call *call, bool silent)
         leave(c, call, mux_leave(&call->ticket), silent);
 }
 
+/* Returns the idle connections, to be closed. The lock is held. */
+static GQueue next_generation(struct client_node *n)
+{
+    GQueue idle = n->idle;
+
+    n->generation++;
+    g_queue_init(&n->idle);
+    for (unsigned kind = 0; kind < CALL_KINDS; kind++)
+        while (n->busy[kind].head)
+            unlist(n, n->busy[kind].head->data);
+    return idle;
+}
+
+void pool_reroute(struct client *c, struct client_node *n, uint32_t via, bool broken)
+{
+    GList *l;
+
+    pthread_mutex_lock(&c->lock);
+    __atomic_store_n(&n->path.via, via, __ATOMIC_RELEASE);
+    __atomic_store_n(&n->seen, 0, __ATOMIC_RELAXED);
+    GQueue dead = next_generation(n);
+    /* Unlike mux_break, this also wakes a thread that waits for room to write. */
+    for (l = n->all.head; broken && l; l = l->next)
+        (void)shutdown(((struct conn *)l->data)->fd, SHUT_RDWR);
+    pthread_mutex_unlock(&c->lock);
+    while ((l = g_queue_pop_head_link(&dead)))
+        conn_close(c, n, l->data);
+}
+
 void pool_failed(struct client *c, struct client_call *call)
 {
     struct client_node *n = &c->nodes[call->node];
@@ -319,18 +378,13 @@ void pool_failed(struct client *c, struct client_call *call)
         mux_break(call->conn->mux, -ERR_CLOSED);
     pthread_mutex_lock(&c->lock);
     if (call->generation == n->generation) {
-        n->generation++;
         __atomic_store_n(&n->seen, 0, __ATOMIC_RELAXED); /* another process may come */
-        dead = n->idle;
-        g_queue_init(&n->idle);
-        for (unsigned kind = 0; kind < CALL_KINDS; kind++)
-            while ((l = n->busy[kind].head))
-                unlist(n, l->data);
+        dead = next_generation(n);
     }
     pthread_mutex_unlock(&c->lock);
     pool_quit(c, call, true);
     while ((l = g_queue_pop_head_link(&dead)))
-        conn_close(l->data);
+        conn_close(c, n, l->data);
 }
 
 void pool_finish(struct client *c)
@@ -339,7 +393,7 @@ void pool_finish(struct client *c)
 
     for (unsigned i = 0; i < client_known(c); i++)
         while ((l = g_queue_pop_head_link(&c->nodes[i].idle)))
-            conn_close(l->data);
+            conn_close(c, &c->nodes[i], l->data);
 }
 
 int pool_send(struct client_call *call, uint64_t deadline_ns, struct client_cancel *cancel)

@@ -7,8 +7,10 @@
 #include <unistd.h>
 #include "cluster/base/addr.h"
 #include "cluster/base/clock.h"
+#include "cluster/base/detour.h"
 #include "cluster/base/level.h"
 #include "cluster/base/resolve.h"
+#include "cluster/base/tcp_stall.h"
 #include "cluster/base/tcp_window.h"
 #include "cluster/client/wire.h"
 
@@ -191,6 +193,11 @@ bool wire_ended(const struct wire *w)
     return poll(&p, 1, 0) > 0;
 }
 
+int wire_socket(const struct wire *w)
+{
+    return w->fd;
+}
+
 /* The kernel connects to one of its own addresses from that same address, or within 127.0.0.0/8. */
 bool wire_is_local(const struct wire *w)
 {
@@ -255,7 +262,10 @@ static int connect_to(struct wire *w, const struct addr_sock *to, uint64_t deadl
         return 0;
     if (errno != EINPROGRESS)
         return errmsg_set(msg, -ERR_UNREACHABLE, "%s", strerror(errno));
-    int r = wire_poll(w, POLLOUT, -1, deadline_ns, cancel);
+    uint64_t lost_ns = clock_mono_ns() + TCP_CONNECT_MS * UINT64_C(1000000);
+    int r = wire_poll(w, POLLOUT, -1, deadline_ns ? MIN(deadline_ns, lost_ns) : lost_ns, cancel);
+    if (r == -ERR_TIMEOUT && !tcp_is_stalled(w->fd)) /* this thread was late */
+        r = 0;
     if (r < 0)
         return errmsg_set(msg, r, "%s", err_text(r));
     if (getsockopt(w->fd, SOL_SOCKET, SO_ERROR, &err, &n) < 0 || err)
@@ -309,8 +319,8 @@ int wire_write_all(struct wire *w, struct bytes *frame, uint64_t deadline_ns,
     return 0;
 }
 
-static int recv_hello(struct wire *w, struct frame *ret, uint64_t deadline_ns,
-                      struct client_cancel *cancel)
+int wire_receive(struct wire *w, struct frame *ret, uint64_t deadline_ns,
+                 struct client_cancel *cancel)
 {
     int r;
 
@@ -370,7 +380,7 @@ static int exchange_hellos(struct wire *w, uint64_t cluster, uint32_t node,
     struct bytes frame = enc_view(&e);
     r = wire_write_all(w, &frame, deadline_ns, cancel);
     if (r == 0)
-        r = recv_hello(w, &f, deadline_ns, cancel);
+        r = wire_receive(w, &f, deadline_ns, cancel);
     if (r < 0)
         return errmsg_set(msg, r, "hello: %s", r == -ERR_TLS ? tls_reason(w->tls) : err_text(r));
     if (f.type == MSG_status)
@@ -398,18 +408,41 @@ static uint64_t share_of(uint64_t deadline_ns, int n)
     return deadline_ns > now ? now + (deadline_ns - now) / (unsigned)n : deadline_ns;
 }
 
-int wire_open(const char *address, struct tls_ctx *tls, uint64_t cluster, uint32_t node,
-              enum hello_purpose purpose, struct wire_levels *levels, uint64_t deadline_ns,
-              struct client_cancel *cancel, struct wire **ret, struct errmsg *msg)
+/* Has the third node forward the connection, which then has no TLS until the next handshake. */
+static int pass_through(struct wire *w, const struct wire_dial *d, uint64_t deadline_ns,
+                        struct client_cancel *cancel, struct errmsg *msg)
+{
+    const struct msg_detour_open m = {d->node, d->started};
+    struct enc e CLEANUP(enc_finish) = {0};
+    uint8_t answer = 0;
+    int r = handshake(w, d->tls, d->cluster, d->via, deadline_ns, cancel, msg);
+
+    if (r < 0)
+        return r;
+    FRAME(&e, detour_open, 0, &m);
+    struct bytes frame = enc_view(&e);
+    r = wire_write_all(w, &frame, deadline_ns, cancel);
+    tls_conn_destroy(TAKE(w->tls));
+    w->more = false;
+    if (r == 0)
+        r = wire_poll(w, POLLIN, -1, deadline_ns, cancel);
+    if (r >= 0 && (recv(w->fd, &answer, 1, 0) != 1 || answer != DETOUR_GO_AHEAD))
+        r = -ERR_UNREACHABLE;
+    return r < 0 ? errmsg_set(msg, r, "%s", err_text(r)) : 0;
+}
+
+int wire_open(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *cancel,
+              struct wire **ret, struct errmsg *msg)
 {
     struct wire *w CLEANUP(wire_close) = NULL;
     struct addr_sock to[ADDRS_MAX];
     struct addr addr;
-    int r = addr_parse(address, msg, &addr), n;
+    int r = addr_parse(d->address, msg, &addr), n;
 
     if (r < 0)
         return r;
     n = look_up(&addr, deadline_ns, cancel, to, msg);
+    d->broken = n == -ERR_UNREACHABLE;
     if (n < 0)
         return n;
     r = -ERR_UNREACHABLE;
@@ -417,14 +450,18 @@ int wire_open(const char *address, struct tls_ctx *tls, uint64_t cluster, uint32
         wire_close(TAKE(w));
         w = g_new0(struct wire, 1);
         w->want_input = POLLIN;
-        w->levels = levels;
+        w->levels = d->levels;
         pthread_mutex_init(&w->io, NULL);
         r = connect_to(w, &to[i], share_of(deadline_ns, n - i), cancel, msg);
     }
+    if (r == 0 && d->via)
+        r = pass_through(w, d, deadline_ns, cancel, msg);
     if (r == 0 && !addr.local)
-        r = handshake(w, tls, cluster, node, deadline_ns, cancel, msg);
-    if (r == 0)
-        r = exchange_hellos(w, cluster, node, purpose, deadline_ns, cancel, msg);
+        r = handshake(w, d->tls, d->cluster, d->node, deadline_ns, cancel, msg);
+    if (r == 0 && !d->probe)
+        r = exchange_hellos(w, d->cluster, d->node, d->purpose, deadline_ns, cancel, msg);
+    d->broken =
+        !addr.local && (r == -ERR_UNREACHABLE || (r == -ERR_TIMEOUT && tcp_is_stalled(w->fd)));
     if (r < 0)
         return r;
     *ret = TAKE(w);

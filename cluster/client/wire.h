@@ -26,13 +26,23 @@ struct wire_levels {
     unsigned newest; /* that a node and this program speak: the cluster may rise to it */
 };
 
-/* Connects, handshakes and exchanges hellos. tls may be NULL for unix: addresses. `node` is the id
- * that must answer; purpose is told to it. *levels outlives the wire and rises to what the node
- * says. msg gets the reason; of a node that refuses: what it says, and an error of its own. */
-NODISCARD int wire_open(const char *address, struct tls_ctx *tls, uint64_t cluster, uint32_t node,
-                        enum hello_purpose purpose, struct wire_levels *levels,
-                        uint64_t deadline_ns, struct client_cancel *cancel, struct wire **ret,
-                        struct errmsg *msg);
+struct wire_dial {
+    const char *address; /* of `via`, if that is set */
+    struct tls_ctx *tls; /* may be NULL for unix: addresses */
+    uint64_t cluster;
+    uint32_t node; /* the id that must answer */
+    enum hello_purpose purpose;
+    struct wire_levels *levels; /* outlives the wire, and rises to what the node says */
+    uint32_t via;               /* the third node of a detour (base/detour.h); 0: none */
+    uint64_t started;           /* see DETOUR_OPEN */
+    bool probe;                 /* no hellos are exchanged */
+    bool broken;                /* set by a failure for which TCP blames the path */
+};
+
+/* Connects, handshakes and exchanges hellos. msg gets the reason; of a node that refuses: what it says,
+ * and an error of its own. */
+NODISCARD int wire_open(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *cancel,
+                        struct wire **ret, struct errmsg *msg);
 void wire_close(struct wire *w);
 DEFINE_CLEANUP(struct wire *, wire_close)
 
@@ -53,10 +63,14 @@ NODISCARD int wire_poll(struct wire *w, short events, int other, uint64_t deadli
 /* Writes the whole frame, waiting for room. After an error *frame is the part that was not written. */
 NODISCARD int wire_write_all(struct wire *w, struct bytes *frame, uint64_t deadline_ns,
                              struct client_cancel *cancel);
+/* As wire_next, but waits for a frame. */
+NODISCARD int wire_receive(struct wire *w, struct frame *ret, uint64_t deadline_ns,
+                           struct client_cancel *cancel);
 /* Before wire_poll, for an answer that may come within a moment: so that this need not sleep. */
 void wire_busy_poll(struct wire *w, struct busy_poll *account);
 /* The peer has ended the connection, whatever of it was read. Any thread. */
 bool wire_ended(const struct wire *w);
+int wire_socket(const struct wire *w);    /* borrowed; not for reading or writing */
 bool wire_is_local(const struct wire *w); /* the peer is on this machine */
 /* Before it lies idle: gives back the memory of large frames. False: the peer has sent more than it
  * was asked for, the connection is out of step. */

@@ -123,6 +123,8 @@ static void judge(struct drain *d, const struct survey *s)
             explain(d, s, g);
         }
     }
+    if (d->outlook != OUTLOOK_BLOCKED && detours_need(&s->detours, &s->groups, d->node, &d->why))
+        d->outlook = OUTLOOK_LATER;
     (void)errmsg_set(&d->silent, 0, "its address is not known here");
     for (unsigned i = 0; i < s->n; i++)
         if (s->seen[i].answer->node == d->node)

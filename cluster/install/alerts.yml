@@ -50,6 +50,13 @@ groups:
         annotations:
           summary: "{{ $value }} replicas of {{ $labels.node }} do not count toward a majority ({{ $labels.reason }})"
           description: raftfsctl health shows their progress, and what to do.
+      - alert: RaftfsLinkBroken
+        expr: count by (job, from, to) (raftfs_detour)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.from }} reaches {{ $labels.to }} only through another node"
+          description: Check routes, firewalls and the MTU between the two machines.
       - alert: RaftfsHealingBlocked
         expr: max by (job) (raftfs_heal_blocked_groups) > 0
         for: 10m

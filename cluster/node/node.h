@@ -147,6 +147,7 @@ const struct node_times *node_times(const struct node *n);
 /* What it answers to READINESS, a message's body, behind what is in `ret`. */
 struct enc;
 void node_tell_status(struct node *n, struct enc *ret);
+void node_tell_detours(struct node *n, struct enc *ret); /* the same for DETOUR_LIST */
 
 /* Answers a request of on_other; the conn may be gone (then nothing happens): name it by its token.
  */

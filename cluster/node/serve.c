@@ -11,6 +11,8 @@
 #include "cluster/node/leased_read.h"
 #include "cluster/node/level_raise.h"
 #include "cluster/node/link/ask.h"
+#include "cluster/node/link/detour_list.h"
+#include "cluster/node/link/forward.h"
 #include "cluster/node/link/inbox.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/listen.h"
@@ -112,6 +114,10 @@ static const struct request_kind kinds[] = {
     {MSG_refill_offer, MAY(ROLE_NODE), true, serve_refill_offer},
     {MSG_page_ask, MAY(ROLE_NODE), true, serve_page_ask},
     {MSG_page_copy, MAY(ROLE_NODE), true, serve_page_copy},
+    {MSG_detour_ask, ANYONE, false, serve_detour_ask},
+    {MSG_detour_offer, MAY(ROLE_NODE), true, serve_detour_offer},
+    {MSG_detour_ping, ANYONE, false, serve_detour_ping},
+    {MSG_detour_list, ANYONE, false, serve_detour_list},
     {MSG_fetch, ANYONE},
     {MSG_files, MAY(ROLE_GUEST)},
 };

@@ -5,6 +5,8 @@
 #include "cluster/node/listen.h"
 #include "cluster/node/lost_values.h"
 #include "cluster/node/recall.h"
+#include "cluster/node/link/detour_list.h"
+#include "cluster/node/link/forward.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/member/clocks.h"
@@ -313,6 +315,9 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"delegation_recalls", c->delegation_recalls},
         {"delegation_revocations", c->delegation_revocations},
         {"delegation_evictions", c->delegation_evictions},
+        {"detours", detour_list(n).n_all},
+        {"forwarded_connections", forward_count(n)},
+        {"forwarded_bytes", n->env.net->forwarded_bytes},
         {"connections", g_queue_get_length(&n->conn_list)},
         {"bootstrap_pending", bootstrap_is_pending(first)},
         {"heal_after_s", n->config.heal_after_s},
@@ -426,7 +431,7 @@ static struct msg_readiness_reply describe_readiness(struct node *n)
         memcpy(reply.groups[i].members, members, count * sizeof(*members));
     }
     for (unsigned i = 0; i < n->n_peers; i++)
-        if (!n->peers[i]->link)
+        if (!n->peers[i]->link || n->peers[i]->link->via)
             reply.unlinked[reply.n_unlinked++].node = n->peers[i]->id;
     return reply;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/buf.h"
 #include "cluster/base/clock.h"
+#include "cluster/raftfsd/metrics_detours.h"
 #include "cluster/raftfsd/metrics_readiness.h"
 #include "cluster/survey/status_groups.h"
 
@@ -19,10 +20,14 @@ struct metrics {
 
 /* --- the loop --------------------------------------------------------------------------------- */
 
+/* A copy is the list of detours with its length, and then the status. */
 static void copy(void *arg)
 {
     struct metrics *m = arg;
     enc_reset(&m->enc);
+    struct enc detours CLEANUP(enc_finish) = {0};
+    node_tell_detours(m->node, &detours);
+    enc_bytes(&m->enc, enc_view(&detours));
     node_tell_status(m->node, &m->enc);
     buf_unref(__atomic_exchange_n(&m->fresh, buf_copy(enc_view(&m->enc)), __ATOMIC_ACQ_REL));
     __atomic_store_n(&m->copied_ns, clock_mono_ns(), __ATOMIC_RELAXED);
@@ -59,6 +64,10 @@ static const struct {
     {"client_bytes_received", "raftfs_client_received_bytes_total", COUNTER,
      "Bytes received from clients."},
     {"client_bytes_sent", "raftfs_client_sent_bytes_total", COUNTER, "Bytes sent to clients."},
+    {"forwarded_connections", "raftfs_forwarded_connections", GAUGE,
+     "Connections of others that go through this node."},
+    {"forwarded_bytes", "raftfs_forwarded_bytes_total", COUNTER,
+     "Bytes that this node has copied for such connections."},
     {"refused", "raftfs_requests_refused_total", COUNTER, "Requests that were invalid or denied."},
     {"reads", "raftfs_reads_total", COUNTER, "Reads that this node accepted."},
     {"lease_reads", "raftfs_lease_reads_total", COUNTER, "Reads answered under a lease."},
@@ -334,9 +343,13 @@ void metrics_write(struct metrics *m, struct exposition *e)
         m->shown = fresh;
     }
     write_times(m, e);
-    if (!m->shown || dec_readiness_reply(buf_bytes(m->shown), &a, &r) < 0 ||
-        dec_node_status_reply(r.node_status, &a, &s) < 0)
+    if (!m->shown)
         return; /* the loop has not begun */
+    struct dec d = dec_of(buf_bytes(m->shown));
+    struct bytes detours = dec_bytes(&d);
+    if (dec_readiness_reply(dec_raw(&d, d.n), &a, &r) < 0 ||
+        dec_node_status_reply(r.node_status, &a, &s) < 0)
+        return;
     uint64_t copied = __atomic_load_n(&m->copied_ns, __ATOMIC_RELAXED);
     expose(e, "raftfs_figures_age_seconds", GAUGE,
            "Age of the node's counters and gauges; far above 1 means that it hangs.");
@@ -344,4 +357,5 @@ void metrics_write(struct metrics *m, struct exposition *e)
     write_counters(&s, e);
     write_groups(&s, e);
     metrics_write_readiness(&r, e);
+    metrics_write_detours(s.node, detours, e);
 }

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/tcp_stall.h"
 #include "cluster/raftfsd/net_impl.h"
 
 static void dial_failed(struct uv_conn *c, const char *why)
@@ -21,6 +23,7 @@ static bool try_next(struct uv_conn *c)
             continue;
         if (connect(fd, &s->any, s->len) == 0 || errno == EINPROGRESS) {
             c->stage = STAGE_CONNECT; /* young before and after */
+            c->connect_ms = clock_mono_ms();
             conn_attach(c, fd);
             conn_poll(c);
             return true;
@@ -48,7 +51,20 @@ void dial_connected(struct uv_conn *c)
         dial_failed(c, strerror(errno));
 }
 
-/* Each dial begins with another address by chance: a silent one takes all the time that a dial
+void dial_tick(struct uv_conn *c)
+{
+    if (c->stage != STAGE_CONNECT || clock_mono_ms() - c->connect_ms < TCP_CONNECT_MS)
+        return;
+    /* The dialer of a forwarded connection cannot see this stall, and has other nodes to try. */
+    if ((c->next_sock == c->n_socks && !c->onward) || !tcp_is_stalled(c->fd))
+        return;
+    conn_detach(c);
+    errno = ETIMEDOUT;
+    if (!try_next(c))
+        dial_failed(c, strerror(errno));
+}
+
+/* Each dial begins with another address by chance: silent ones may take all the time that a dial
  * has. */
 static void shuffle(struct uv_conn *c)
 {

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * net_impl.h - shared by net_uv.c (the life of a connection), net_dial.c (going out), net_listen.c
- * (coming in) and net_stream.c (bytes and frames).
+ * (coming in), net_stream.c (bytes and frames) and net_detour.c (through a third node).
  *
  * Stages of a connection, in order:
  *
  *     RESOLVE    dialed by name: `lookup` asks the resolver, fd is its descriptor
  *     CONNECT    dialed: connect(2) is under way
  *     HANDSHAKE  TLS
+ *     DETOUR     dialed through a third node: waits for its go-ahead; then HANDSHAKE again
  *     OPEN       on_open was called
+ *     FORWARD    its bytes are copied to and from `partner`, below TLS
  *     DEAD       socket closed; on_close is still to be delivered: by net_uv_deliver, never from
  *                inside a call of the handler's
  *
@@ -21,6 +23,7 @@
 #pragma once
 
 #include "cluster/base/addr.h"
+#include "cluster/base/buf.h"
 #include "cluster/base/log.h"
 #include "cluster/base/resolve.h"
 #include "cluster/base/tls.h"
@@ -36,7 +39,15 @@
 #define DIAL_ADDRESSES_MAX 4
 #define LISTENERS_MAX      4
 
-enum stage { STAGE_RESOLVE, STAGE_CONNECT, STAGE_HANDSHAKE, STAGE_OPEN, STAGE_DEAD };
+enum stage {
+    STAGE_RESOLVE,
+    STAGE_CONNECT,
+    STAGE_HANDSHAKE,
+    STAGE_DETOUR,
+    STAGE_OPEN,
+    STAGE_FORWARD,
+    STAGE_DEAD
+};
 
 /* Bytes [head, head + n) of p are input not yet used or output not yet sent. */
 struct queue {
@@ -63,6 +74,10 @@ struct uv_conn {
     struct resolve_request *lookup; /* RESOLVE */
     struct addr_sock socks[DIAL_ADDRESSES_MAX];
     int n_socks, next_sock;
+    uint64_t connect_ms;     /* CONNECT: when it began */
+    struct buf *request;     /* for the third node, until it is sent */
+    struct uv_conn *partner; /* the other half of a forwarded connection; they die together */
+    bool onward;             /* the half that this node has dialed; the handler does not know it */
     GList life_link, dirty_link, more_link;
     char text[ADDR_TEXT_MAX + 40]; /* address, and name once known */
 };
@@ -100,6 +115,7 @@ void conn_attach(struct uv_conn *c, int fd);    /* fd is the connection's now; n
 void conn_detach(struct uv_conn *c);            /* closes it again */
 void conn_ready(struct uv_conn *c, bool local); /* the socket is connected: TLS, or open */
 void conn_opened(struct uv_conn *c, const struct net_peer *peer);
+void conn_set_stage(struct uv_conn *c, enum stage stage);
 void conn_die(struct uv_conn *c, int err);
 void conn_poll(struct uv_conn *c); /* tells libuv what is waited for now */
 
@@ -107,6 +123,18 @@ void conn_poll(struct uv_conn *c); /* tells libuv what is waited for now */
 struct net_conn *dial_start(struct net *net, const char *address, void *user);
 void dial_resolved(struct uv_conn *c);  /* RESOLVE: there is an answer */
 void dial_connected(struct uv_conn *c); /* CONNECT: the socket has become writable */
+void dial_tick(struct uv_conn *c);      /* gives a silent address up, if there is another one */
+
+/* net_detour.c */
+bool detour_stalled(const struct net_conn *conn);
+struct net_conn *detour_dial(struct net *net, const char *address, struct bytes request,
+                             void *user);
+void detour_send_request(struct uv_conn *c); /* HANDSHAKE with the third node is done */
+void detour_read_answer(struct uv_conn *c);  /* DETOUR: the socket has become readable */
+void forward_start(struct net_conn *conn, const char *address);
+void forward_connected(struct uv_conn *onward);
+void forward_copy(struct uv_conn *c, int status, int events); /* FORWARD: as the poll says */
+bool forward_may_read(const struct uv_conn *c);
 
 /* net_listen.c */
 void listener_resume(struct listener *l);

@@ -24,12 +24,12 @@ static GQueue *life_queue(struct uv_conn *c)
 {
     if (c->stage == STAGE_DEAD)
         return &c->net->dead;
-    return c->stage == STAGE_OPEN ? &c->net->open : &c->net->young;
+    return c->stage >= STAGE_OPEN ? &c->net->open : &c->net->young;
 }
 
-static void set_stage(struct uv_conn *c, enum stage stage)
+void conn_set_stage(struct uv_conn *c, enum stage stage)
 {
-    ASSERT(c->stage < stage || (c->stage == stage && stage == STAGE_CONNECT));
+    ASSERT(c->stage < stage || (c->stage == STAGE_DETOUR && stage == STAGE_HANDSHAKE));
     GQueue *from = life_queue(c);
     c->stage = stage;
     GQueue *to = life_queue(c);
@@ -73,6 +73,10 @@ static void on_poll(uv_poll_t *h, int status, int events)
         dial_connected(c);
     else if (c->stage == STAGE_HANDSHAKE)
         stream_handshake(c);
+    else if (c->stage == STAGE_DETOUR)
+        detour_read_answer(c);
+    else if (c->stage == STAGE_FORWARD)
+        forward_copy(c, status, events);
     if (c->stage == STAGE_OPEN && (events & UV_WRITABLE))
         stream_flush(c);
     if (c->stage == STAGE_OPEN && (status < 0 || (events & UV_READABLE) || c->tls))
@@ -105,6 +109,8 @@ void conn_detach(struct uv_conn *c)
 void conn_poll(struct uv_conn *c)
 {
     int events = c->stage == STAGE_CONNECT ? UV_WRITABLE : UV_READABLE;
+    if (c->stage == STAGE_FORWARD && !forward_may_read(c))
+        events = 0;
     if (c->want_write)
         events |= UV_WRITABLE;
     if (c->fd < 0 || events == c->events)
@@ -144,9 +150,9 @@ static void set_local_options(int fd)
 /* Connections of a former authority; a client with a new certificate comes again. */
 static void end_former(struct net_uv *n)
 {
-    for (GList *l = n->open.head, *next; l; l = next) {
+    g_autoptr(GList) all = g_list_copy(n->open.head); /* one that dies takes its partner along */
+    for (GList *l = all; l; l = l->next) {
         struct uv_conn *c = l->data;
-        next = l->next;
         if (c->tls && !tls_still_holds(c->tls, n->tls))
             conn_die(c, -ERR_TLS);
     }
@@ -172,7 +178,11 @@ void conn_ready(struct uv_conn *c, bool local)
         return;
     }
     set_tcp_options(c->fd);
-    set_stage(c, STAGE_HANDSHAKE);
+    if (c->onward) {
+        forward_connected(c);
+        return;
+    }
+    conn_set_stage(c, STAGE_HANDSHAKE);
     refresh_tls(c->net);
     c->tls = tls_conn_create(c->net->tls, c->fd, !c->dialed);
     stream_handshake(c);
@@ -181,19 +191,23 @@ void conn_ready(struct uv_conn *c, bool local)
 void conn_opened(struct uv_conn *c, const struct net_peer *peer)
 {
     struct net_uv *n = c->net;
-    set_stage(c, STAGE_OPEN);
+    if (c->request) {
+        detour_send_request(c);
+        return;
+    }
+    conn_set_stage(c, STAGE_OPEN);
     c->opened = true;
     n->active = true;
     if (n->handler)
         n->handler->on_open(n->handler->ctx, &c->conn, peer, c->dialed);
 }
 
-void conn_die(struct uv_conn *c, int err)
+static void die_alone(struct uv_conn *c, int err)
 {
     if (c->stage == STAGE_DEAD)
         return;
     struct net_uv *n = c->net;
-    set_stage(c, STAGE_DEAD);
+    conn_set_stage(c, STAGE_DEAD);
     c->error = err;
     if (c->is_dirty)
         g_queue_unlink(&n->dirty, &c->dirty_link);
@@ -206,9 +220,20 @@ void conn_die(struct uv_conn *c, int err)
         n->n_accepted--;
 }
 
+void conn_die(struct uv_conn *c, int err)
+{
+    struct uv_conn *partner = TAKE(c->partner);
+    die_alone(c, err);
+    if (partner) {
+        partner->partner = NULL;
+        die_alone(partner, err);
+    }
+}
+
 static void conn_free(struct uv_conn *c)
 {
     stream_finish(c);
+    buf_unref(c->request);
     g_free(c);
 }
 
@@ -232,6 +257,9 @@ static const struct net_ops uv_net_ops = {
     .send = stream_send,
     .queued = uv_queued,
     .close = uv_close_conn,
+    .stalled = detour_stalled,
+    .dial_via = detour_dial,
+    .forward = forward_start,
 };
 
 /* --- the whole -------------------------------------------------------------------------------- */
@@ -277,7 +305,7 @@ static void deliver_dead(struct net_uv *n)
     GList *link;
     while ((link = g_queue_pop_head_link(&n->dead)) != NULL) {
         struct uv_conn *c = link->data;
-        if ((c->opened || c->dialed) && n->handler) {
+        if ((c->opened || c->dialed) && !c->onward && n->handler) {
             n->active = true;
             n->handler->on_close(n->handler->ctx, &c->conn, c->error);
         }
@@ -335,6 +363,10 @@ void net_uv_tick(struct net_uv *n)
                         "drop from=\"%s\" why=\"no TLS handshake within %d ms\"", c->text,
                         HANDSHAKE_TIMEOUT_MS);
         conn_die(c, -ERR_TIMEOUT);
+    }
+    for (GList *l = n->young.head, *next; l; l = next) {
+        next = l->next;
+        dial_tick(l->data);
     }
     for (unsigned i = 0; i < n->n_listeners; i++)
         listener_resume(&n->listeners[i]);

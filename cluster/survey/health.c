@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
+#include "cluster/survey/detours.h"
 #include "cluster/survey/finding.h"
 #include "cluster/survey/health_backup.h"
 #include "cluster/survey/health_certs.h"
@@ -197,6 +198,7 @@ void health_judge(const struct health_view *v, GArray *ret)
         return;
     /* Its findings move to `ret`, so it frees none. */
     g_autoptr(GArray) first = g_array_new(FALSE, FALSE, sizeof(struct finding));
+    health_detours(v, first, ret);
     health_redundancy(v, first, ret);
     judge_bootstrap(v, first);
     if (v->restoring)

@@ -19,6 +19,7 @@ struct finding {
 };
 
 struct delegation_list;
+struct detours;
 
 struct health_view {
     const struct status_node *nodes; /* members only */
@@ -34,6 +35,7 @@ struct health_view {
     const char *cert_name;
     uint64_t cert_ends, authority_ends; /* since 1970; 0: there is none */
     const struct delegation_list *delegations; /* may be NULL */
+    const struct detours *detours;             /* may be NULL */
 };
 
 /* Adds findings to `ret`. First come the nodes and replicas that do not count, then what follows for

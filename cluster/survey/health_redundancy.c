@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health_redundancy.h"
 
+#include "cluster/survey/detours.h"
 #include "cluster/survey/unready.h"
 
 #define REPLICAS 3
@@ -173,6 +174,7 @@ static void judge_links(const struct health_view *v, unsigned i, GArray *first)
     g_autoptr(GString) others = g_string_new(NULL);
     for (unsigned k = i + 1; k < v->n; k++)
         if (redundancy_unlinked(v->groups, node, v->nodes[k].node) &&
+            !detours_connect(v->detours, node, v->nodes[k].node) &&
             need_each_other(v, node, v->nodes[k].node))
             append_node(others, v->nodes[k].node);
     if (others->len == 0)

@@ -52,7 +52,7 @@ enum outlook {
 enum outlook redundancy_without(const struct status_groups *g, const struct group_view *v,
                                 const uint32_t *nodes, unsigned n);
 
-/* Both nodes answer, and one says that it has no connection to the other. */
+/* Both nodes answer, and one says that it has no direct connection to the other. */
 bool redundancy_unlinked(const struct status_groups *g, uint32_t a, uint32_t b);
 
 /* What a node that answers says of its own replica: an enum replica_state. */

@@ -162,6 +162,7 @@ static bool survey_once(struct client *c, unsigned timeout_ms, struct survey *s)
     status_judge(s, timeout_ms);
     ask_places(s, timeout_ms);
     ask_delegations(s, timeout_ms);
+    detours_ask(c, s->nodes, s->n, timeout_ms, &s->detours);
     return missed_a_member(s, &asked);
 }
 
@@ -289,6 +290,7 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .members = best_members(s),
                             .records = &s->records,
                             .restoring = is_restoring(s),
+                            .detours = &s->detours,
                             .delegations = &s->delegations};
     see_certificates(s->client, &v);
     for (unsigned i = 0; i < s->n; i++) {
@@ -309,4 +311,5 @@ void survey_finish(struct survey *s)
     owners_finish(&s->owners);
     arena_finish(&s->places_arena);
     delegation_list_finish(&s->delegations);
+    detours_finish(&s->detours);
 }

@@ -7,6 +7,7 @@
 
 #include "cluster/survey/answers.h"
 #include "cluster/survey/delegation_list.h"
+#include "cluster/survey/detours.h"
 #include "cluster/survey/health.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/owners.h"
@@ -39,6 +40,7 @@ struct survey {
     struct status_node nodes[NODES_MAX];
     struct status_groups groups;
     struct delegation_list delegations;
+    struct detours detours;
 };
 
 /* Asks every node, and waits for each so long at most. If it meets a change of leader, it asks again

@@ -2,6 +2,7 @@
 #include "cluster/node/link/conn.h"
 #include "cluster/base/level.h"
 #include "cluster/node/link/ask.h"
+#include "cluster/node/link/forward.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/snapshot.h"
@@ -27,24 +28,63 @@ static void conn_destroy(struct conn *c)
     g_hash_table_remove(c->node->conns, &c->token);
     g_queue_delete_link(&c->node->conn_list, c->link);
     g_free((char *)c->guest.directory);
+    g_free(c->via_name);
     g_free(c);
 }
 
-struct conn *conn_dial(struct node *n, struct peer *p, enum hello_purpose purpose)
+/* With a request, `address` is that of a third node. */
+static struct conn *dial(struct node *n, struct peer *p, const char *address, struct bytes request)
 {
+    struct net *net = n->env.net;
     struct conn *c = conn_create(n);
     c->dialed = true;
     c->peer = p;
-    c->purpose = (uint8_t)purpose;
-    const char *address = peer_where(n, p);
-    g_snprintf(c->text, sizeof(c->text), "node %u at %s", p->id, address);
-    c->net = n->env.net->ops->dial(n->env.net, address, c);
+    g_snprintf(c->text, sizeof(c->text), "node %u %s %s", p->id, request.n ? "through" : "at",
+               address);
+    c->net =
+        request.n ? net->ops->dial_via(net, address, request, c) : net->ops->dial(net, address, c);
     if (!c->net) {
         conn_destroy(c);
         return NULL;
     }
     c->net->user = c;
     return c;
+}
+
+struct conn *conn_dial_via(struct node *n, struct peer *p, uint32_t via, uint64_t started)
+{
+    if (!via)
+        return dial(n, p, peer_where(n, p), BYTES_NONE);
+    CLEANUP(enc_finish) struct enc e = {0};
+    const struct msg_detour_open m = {p->id, started};
+    const struct peer *third = peer_find(n, via);
+    FRAME(&e, detour_open, 0, &m);
+    struct conn *c = third ? dial(n, p, peer_where(n, third), enc_view(&e)) : NULL;
+    if (c)
+        c->via = via;
+    return c;
+}
+
+struct conn *conn_dial(struct node *n, struct peer *p, enum hello_purpose purpose)
+{
+    struct conn *c = conn_dial_via(n, p, p->link ? p->link->via : 0, 0);
+    if (c)
+        c->purpose = (uint8_t)purpose;
+    return c;
+}
+
+struct conn *conn_dial_probe(struct node *n, struct peer *p, const char *address)
+{
+    struct conn *c = dial(n, p, address, BYTES_NONE);
+    if (c)
+        c->probe = true;
+    return c;
+}
+
+bool conn_is_stalled(const struct conn *c)
+{
+    const struct net_ops *ops = c->node->env.net->ops;
+    return ops->stalled && !c->closing && ops->stalled(c->net);
 }
 
 struct conn *conn_to_self(struct node *n)
@@ -155,7 +195,9 @@ static void on_open(void *ctx, struct net_conn *nc, const struct net_peer *peer,
     c->guest.directory = g_strdup(peer->guest.directory);
     if (!dialed)
         g_strlcpy(c->text, peer->text ? peer->text : "?", sizeof(c->text));
-    if (dialed)
+    if (c->probe)
+        path_send_probe(c);
+    else if (dialed)
         say_hello(c, HELLO_PROTOCOL);
 }
 
@@ -218,7 +260,10 @@ static void on_frame(void *ctx, struct net_conn *nc, unsigned type, uint64_t id,
         return;
     arena_reset(&n->scratch);
     if (!c->greeted) {
-        on_hello(c, type, id, body);
+        if (c->probe)
+            path_probe_answered(c, type);
+        else if (!forward_first_frame(c, type, body))
+            on_hello(c, type, id, body);
         return;
     }
     if (c->peer)
@@ -237,7 +282,9 @@ static void on_close(void *ctx, struct net_conn *nc, int err)
         node_log(n, c->peer ? LOG_INFO : LOG_DEBUG, "closed peer=\"%s\" why=\"%s\"", c->text,
                  err_text(err));
     c->closing = true;
-    if (c->peer) {
+    if (c->peer)
+        path_closed(c, err);
+    if (c->peer && !c->probe) {
         snapshot_link_down(c);
         peer_closed(c);
     }
@@ -269,8 +316,10 @@ void conns_tick(struct node *n)
 {
     for (GList *l = n->conn_list.head; l; l = l->next) {
         struct conn *c = l->data;
-        unsigned ms = c->dialed ? DIAL_TIMEOUT_MS : HANDSHAKE_TIMEOUT_MS;
-        if (!c->greeted && !c->closing && n->now - c->opened_at > TICKS(ms))
+        unsigned ms = !c->dialed           ? HANDSHAKE_TIMEOUT_MS
+                      : c->via || c->probe ? DETOUR_DIAL_MS
+                                           : DIAL_TIMEOUT_MS;
+        if (!c->greeted && !c->forwarded_to && !c->closing && n->now - c->opened_at > TICKS(ms))
             conn_close(c, LOG_INFO, "no hello in time");
     }
 }

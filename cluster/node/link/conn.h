@@ -37,14 +37,26 @@ struct conn {
     uint64_t opened_at;  /* tick */
     unsigned n_requests; /* waiting here for an answer */
     GList *link;         /* in node.conn_list */
+
+    /* Detours (path.h, forward.h). A probe and a forwarded connection are never greeted. */
+    uint32_t via;       /* the third node that it goes through; 0: none, or not told */
+    char *via_name;     /* of a client that has told so; owned */
+    uint64_t pinged_at; /* tick at which it did so last */
+    bool probe;
+    uint32_t forwarded_to; /* this node is the third one */
 };
 
 void conns_init(struct node *n);   /* also fills node.handler */
 void conns_finish(struct node *n); /* frees all; the net is not told */
 void conns_tick(struct node *n);   /* ends connections without a hello */
 
-/* NULL: the net could not even try. A dial that fails later ends in on_close. */
+/* NULL: the net could not even try. A dial that fails later ends in on_close. It takes the same path
+ * as the peer's link. */
 struct conn *conn_dial(struct node *n, struct peer *p, enum hello_purpose purpose);
+/* The same for a new link through `via` (0: directly). started: see DETOUR_OPEN. */
+struct conn *conn_dial_via(struct node *n, struct peer *p, uint32_t via, uint64_t started);
+struct conn *conn_dial_probe(struct node *n, struct peer *p, const char *address);
+bool conn_is_stalled(const struct conn *c);             /* see net.h */
 struct conn *conn_find(struct node *n, uint64_t token); /* NULL: gone, closing or not greeted */
 
 /* The node's connection with itself, which looks like a member's link (ask.h). */

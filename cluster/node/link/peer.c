@@ -2,6 +2,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/conn.h"
+#include "cluster/node/link/forward.h"
 #include "cluster/node/link/incarnations.h"
 #include "cluster/node/member/level.h"
 #include "cluster/node/member/membership.h"
@@ -160,6 +161,7 @@ void peer_remove(struct node *n, uint32_t id)
         guest_drop(n, guest);
     }
     end_as_client(n, id, text);
+    forward_end_node(n, id, text);
     if (!p)
         return;
     unsigned at = place_of(n, id);
@@ -215,12 +217,17 @@ int peers_init(struct node *n, struct errmsg *msg)
     return 0;
 }
 
-const char *peer_where(const struct node *n, const struct peer *p)
+const char *peer_address(const struct node *n, const struct peer *p, bool by_file)
 {
-    for (unsigned i = 0; p->by_file && i < n->config.n_peers; i++)
+    for (unsigned i = 0; by_file && i < n->config.n_peers; i++)
         if (n->config.peers[i].id == p->id)
             return n->config.peers[i].address;
     return p->address;
+}
+
+const char *peer_where(const struct node *n, const struct peer *p)
+{
+    return peer_address(n, p, p->by_file);
 }
 
 static void dial_later(struct node *n, struct peer *p)
@@ -234,8 +241,9 @@ void peers_tick(struct node *n)
 {
     for (unsigned i = 0; i < n->n_peers; i++) {
         struct peer *p = n->peers[i];
+        path_tick(n, p);
         bool ours = p->id > n->config.id || n->now - p->missed_at > TICKS(MISSED_MS);
-        if (p->link || p->dialing || n->now < p->retry_at || !ours)
+        if (p->link || p->dialing || n->now < p->retry_at || !ours || path_is_connecting(p))
             continue;
         p->dialing = conn_dial(n, p, HELLO_MAIN);
         if (!p->dialing)
@@ -308,9 +316,12 @@ static void link_up(struct peer *p, struct conn *c)
     p->failures = 0;
     p->reported = false;
     p->clients_speak = p->told_clients_speak = 0;
-    if (old && old != c)
+    if (old && old != c) {
         conn_close(old, LOG_INFO, "replaced by a newer link");
+        asks_link_down(n, p->id);
+    }
     node_log(n, LOG_INFO, "link node=%u peer=\"%s\"", p->id, c->text);
+    path_link_up(c);
 }
 
 static int greet_client(struct conn *c, const struct msg_hello *h, struct errmsg *msg)
@@ -395,7 +406,7 @@ void peer_closed(struct conn *c)
 {
     struct peer *p = c->peer;
     struct node *n = c->node;
-    if (c->dialed && !c->greeted)
+    if (c->dialed && !c->greeted && !c->via)
         p->by_file = !p->by_file;
     if (p->link == c) {
         p->link = NULL;

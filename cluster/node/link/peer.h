@@ -5,7 +5,7 @@
  * Dialing: of two members the one with the lower id dials, again and again with a growing pause. So
  * there is one link, without a race of two. A newer link replaces the older one, because the other
  * side may have gone without a word. For a snapshot the leader dials a second one (HELLO_BULK,
- * snapshot.h).
+ * snapshot.h). If the network between the two is broken, both go through a third node (path.h).
  *
  * Members: those that the configuration file names, and those that were added since (records,
  * membership.h). A record's address is the newer one, as a rule. But if all machines get new
@@ -31,6 +31,7 @@
 #pragma once
 
 #include "cluster/node/link/outbox.h"
+#include "cluster/node/link/path.h"
 
 /* A member's time of day (clocks.h). */
 struct peer_clock {
@@ -57,6 +58,7 @@ struct peer {
      * ours speak, as we told it; both on this link, 0: not yet (level_raise.c). */
     unsigned clients_speak, told_clients_speak;
     struct peer_clock clock;
+    struct peer_path path;
     struct outbox outbox; /* the messages that wait for it */
 };
 
@@ -77,6 +79,8 @@ void peer_met(struct node *n, uint32_t id, uint64_t incarnation);
 struct peer *peer_find(struct node *n, uint32_t id); /* a member, no guest */
 void peers_tick(struct node *n);
 const char *peer_where(const struct node *n, const struct peer *p); /* to dial it now */
+/* In the configuration file if by_file and it is there, else in its record. */
+const char *peer_address(const struct node *n, const struct peer *p, bool by_file);
 
 /* A hello arrived on c: 0 and c is greeted, or an error with text for both sides. */
 NODISCARD int peer_greet(struct conn *c, const struct msg_hello *hello, struct errmsg *msg);

@@ -10,8 +10,8 @@ static int open_wire(uint64_t deadline_ns, struct client_cancel *cancel, struct 
     struct wire *w = NULL;
     struct wire_levels levels = {0};
     resolver_hangs = true;
-    int err =
-        wire_open("hangs.test:1", NULL, 1, 1, HELLO_MAIN, &levels, deadline_ns, cancel, &w, msg);
+    int err = wire_open(&(struct wire_dial){.address = "hangs.test:1", .levels = &levels},
+                        deadline_ns, cancel, &w, msg);
     T_EVENTUALLY(n_hanging == 1); /* nobody has waited for it */
     resolver_hangs = false;
     T_EVENTUALLY(n_hanging == 0);

@@ -66,7 +66,7 @@ test('host_local_reader',
   suite: 'unit')
 test('host_net_uv_tiny_share',
   executable('host_net_uv_tiny_share', 'net_uv.c', host_dir / 'net_dial.c', host_dir / 'net_listen.c',
-    host_dir / 'net_stream.c', host_dir / 'net_uv.c',
+    host_dir / 'net_detour.c', host_dir / 'net_stream.c', host_dir / 'net_uv.c',
     '../../../cluster/base/tls.c',
     c_args: ['-DREAD_BUDGET=3000', '-DTLS_KEY_RECORDS=7'],
     include_directories: root, implicit_include_directories: false,

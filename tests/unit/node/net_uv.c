@@ -41,6 +41,7 @@ static uv_loop_t loop;
 static struct end server, client;
 static struct tls_ctx *server_tls, *client_tls;
 static char address[200];
+static const char *forward_to;
 
 static void on_open(void *ctx, struct net_conn *c, const struct net_peer *peer, bool dialed)
 {
@@ -56,6 +57,10 @@ static void on_frame(void *ctx, struct net_conn *c, unsigned type, uint64_t id, 
 {
     struct end *e = ctx;
     assert_false(e->busy);
+    if (type == MSG_detour_open) {
+        c->net->ops->forward(c, forward_to);
+        return;
+    }
     e->frames++;
     e->ordered = e->ordered && id == e->last_id + 1;
     e->last_id = id;
@@ -587,6 +592,58 @@ TEST(nobody_waits_for_a_resolver_that_does_not_answer)
     T_EVENTUALLY(n_hanging == 0);
 }
 
+/* --- detours ---------------------------------------------------------------------------------- */
+
+/* The server is the third node. */
+static void dial_through_server(const char *target)
+{
+    struct net *n = net_uv_net(client.net);
+    struct enc CLEANUP(enc_finish) e = {0};
+    const struct msg_detour_open m = {.node = 1};
+    FRAME(&e, detour_open, 0, &m);
+    forward_to = target;
+    assert_non_null(n->ops->dial_via(n, address, enc_view(&e), NULL));
+}
+
+TEST(a_detour_carries_more_than_its_sockets_hold_and_shows_the_dialers_certificate)
+{
+    up_tls();
+    dial_through_server(address);
+    RUN_UNTIL(client.opened == 1 && server.opened == 2);
+    assert_int_equal(server.peer.role, ROLE_CLIENT);
+    for (uint64_t id = 1; id <= 4; id++) {
+        T_OK(send_frame(&client, id, FRAME_BODY_MAX));
+        T_OK(send_frame(&server, id, FRAME_BODY_MAX));
+    }
+    RUN_UNTIL(client.frames == 4 && server.frames == 4);
+    assert_true(client.ordered && server.ordered);
+    assert_true(net_uv_net(server.net)->forwarded_bytes > client.bytes + server.bytes);
+    down();
+}
+
+TEST(the_end_of_a_detour_reaches_the_third_node_and_the_target)
+{
+    up_tls();
+    dial_through_server(address);
+    RUN_UNTIL(client.opened == 1 && server.opened == 2);
+    close_conn(&client);
+    RUN_UNTIL(server.closed == 2);
+    down();
+}
+
+TEST(nothing_is_forwarded_to_a_unix_socket)
+{
+    struct errmsg msg = {""};
+    g_autofree char *local = g_strdup_printf("unix:%s", t_path(t_tmpdir(), "s"));
+    up_tls();
+    T_OK_MSG(net_uv_bind(client.net, local, &msg), &msg);
+    T_OK_MSG(net_uv_listen(client.net, &msg), &msg);
+    dial_through_server(local);
+    RUN_UNTIL(client.closed && server.closed);
+    assert_int_equal(client.opened, 0);
+    down();
+}
+
 T_MAIN(T(frames_arrive_whole_and_in_order_over_tls),
        T(frames_arrive_whole_and_in_order_over_a_unix_socket),
        T(over_its_bound_a_queue_refuses_frames_and_later_takes_them_again),
@@ -602,4 +659,7 @@ T_MAIN(T(frames_arrive_whole_and_in_order_over_tls),
        T(a_file_that_is_no_socket_is_left_alone), T(tcp_without_certificates_is_refused),
        T(a_dial_that_fails_ends_in_on_close), T(a_name_is_resolved_beside_the_loop),
        T(nobody_waits_for_a_resolver_that_does_not_answer),
-       T(a_net_can_go_while_a_name_is_being_resolved))
+       T(a_net_can_go_while_a_name_is_being_resolved),
+       T(a_detour_carries_more_than_its_sockets_hold_and_shows_the_dialers_certificate),
+       T(the_end_of_a_detour_reaches_the_third_node_and_the_target),
+       T(nothing_is_forwarded_to_a_unix_socket))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['health', 'health_delegation', 'health_heal', 'health_scrub', 'redundancy', 'status_groups', 'status_level']
+foreach name : ['detours', 'health', 'health_delegation', 'health_heal', 'health_scrub', 'redundancy', 'status_groups', 'status_level']
   test('survey_' + name,
     executable('survey_' + name, name + '.c',
       implicit_include_directories: false, dependencies: [survey_dep, t_dep]),

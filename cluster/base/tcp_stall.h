@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tcp_stall.h - tells a broken path from a slow peer.
+ *
+ * Both are silent. But the kernel of a process that is overloaded or stopped still accepts connections
+ * and acknowledges segments. Any thread. A socket that is not TCP never stalls.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+/* A connect that takes longer has lost its SYN, which TCP repeats only after a second. */
+#define TCP_CONNECT_MS 400
+
+/* The connect has no answer yet, or two retransmissions or probes in a row were needed and none is
+ * acknowledged. On a local network that takes less than a second from the first lost segment. */
+bool tcp_is_stalled(int fd);
+/* While on, an idle connection is probed every second, so that it can stall, too. Best effort. */
+void tcp_watch(int fd, bool on);
