@@ -10,6 +10,7 @@
 #   net_mount DIR         the cluster on DIR, as the client c; to be seen from everywhere
 #   net_node I            what raftfsctl calls node I: nI=ADDRESS
 #   cut_way A B           A's packets to B are lost; B's still arrive
+#   drop_way A B          the same, but A gets no error when it sends or dials
 #   cut_link X            nothing reaches X, nothing leaves it
 #   cut_off X             nothing of other nodes reaches X, nor X's them; clients reach it
 #   net_heal              all links work again
@@ -54,6 +55,7 @@ net_mount() {
 }
 
 cut_way() { ip -n "$net_tag.$1" route add blackhole "$(net_address "$2")/32"; }
+drop_way() { ip -n "$net_tag.$1" neigh replace "$(net_address "$2")" lladdr 02:00:00:00:00:01 dev eth0; }
 cut_link() { ip -n "$net_tag.s" link set "p$1" down; }
 cut_off() {
     for x in $net_names; do
@@ -66,6 +68,7 @@ net_heal() {
     for x in $net_names; do
         ip -n "$net_tag.s" link set "p$x" up
         ip -n "$net_tag.$x" route flush type blackhole 2>/dev/null
+        ip -n "$net_tag.$x" neigh flush dev eth0 nud permanent
     done
     :
 }

@@ -40,6 +40,8 @@
     X(recovered, "parts-recovered-by-asking")                                                      \
     X(forgets, "decisions-forgotten")                                                              \
     X(partitions, "partitions")                                                                    \
+    X(lasting_cuts, "lasting-cuts")                                                                \
+    X(forwarded, "connections-forwarded")                                                          \
     X(logs_damaged, "logs-damaged")                                                                \
     X(states_damaged, "states-damaged")                                                            \
     X(majorities_damaged, "majorities-with-damaged-stores")                                        \

@@ -47,6 +47,8 @@ static void end_run(struct sim *s, struct event *e)
         store_mem_disk_set_room(d->node->mem, STORE_MEM_ROOM);
         break;
     default:
+        if (s->cuts_stay)
+            break;
         trace_line(s, "links are whole again");
         block_all(s, end->mask, false);
         break;

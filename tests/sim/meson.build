@@ -5,7 +5,7 @@ endif
 # The simulated machine, for sim itself and for the scripts of tests/course.
 sim_dep = declare_dependency(
   link_with: static_library('simulator',
-    'archive.c',
+    'archive.c', 'cuts.c',
     'caller.c', 'check_mounts.c', 'mount.c', 'mount_history.c', 'mount_log.c', 'mount_thread.c', 'mounts.c',
     'check_snapshots.c', 'snapshot_blocks.c', 'snapshot_reader.c', 'snapshots.c',
     '../../fs/writeback/batch.c', '../../fs/writeback/evaluate.c', # pure: the rest of fs/ is not needed
@@ -44,6 +44,10 @@ test('sim-large',
 test('sim-health',
   executable('health', 'health.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep, survey_dep]),
+  suite: 'sim', timeout: 300)
+test('sim-detours',
+  executable('detours', 'detours.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'sim', timeout: 300)
 test('sim-last-replica',
   executable('last_replica', 'last_replica.c',

@@ -5,13 +5,18 @@
  * ends give up. Besides that, messages of raft between nodes may be lost, doubled or overtaken
  * without any harm to the connection: more than TCP does, but no more than raft must bear. It
  * happens to whole frames, and to single messages of a frame: then each travels in its own.
+ *
+ * A detour is two connections. The third node decides with its real code; its two ends then pass frames on.
  */
 #include "cluster/base/level.h"
+#include "cluster/base/tcp_stall.h"
 #include "cluster/node/impl.h"
+#include "tests/sim/cuts.h"
 #include "tests/sim/sim.h"
 
 #define UNACKED   SEC(10) /* as net_uv.c */
 #define DIAL_WAIT SEC(3)  /* into the void */
+#define STALL     MS(800) /* two retransmissions */
 #define NET_CHECK MS(500)
 
 struct sim_net {
@@ -34,6 +39,11 @@ struct sim_conn {
     uint64_t last_arrival, resumed_at;
     size_t queued; /* bytes on their way from here */
     GQueue held;   /* struct arrival: behind a blocked link */
+
+    uint64_t stalls_at;       /* since something was sent into a blocked link; 0: nothing was */
+    unsigned end;             /* the place at the other end; differs from `far` on a detour */
+    struct buf *request;      /* for the third node, until it is sent */
+    struct sim_conn *partner; /* at the third node */
 };
 
 enum arrival_kind { ARRIVE_OPEN, ARRIVE_FRAME, ARRIVE_END };
@@ -114,6 +124,8 @@ static void note_frame(struct sim *s, const struct sim_conn *c, const struct fra
     g_string_free(text, TRUE);
 }
 
+static bool deliver_on_detour(struct arrival *a);
+
 static void deliver(struct sim *s, struct arrival *a)
 {
     struct sim_conn *c = a->to;
@@ -122,6 +134,8 @@ static void deliver(struct sim *s, struct arrival *a)
     if (c->closed || !owner_alive(c))
         return;
     if (a->kind != ARRIVE_END && (c->broken || c->closing))
+        return;
+    if (deliver_on_detour(a))
         return;
     if (a->kind == ARRIVE_FRAME) {
         if (!c->opened)
@@ -292,6 +306,15 @@ void net_block(struct sim *s, unsigned from, unsigned to, bool blocked)
     }
 }
 
+void net_break_between(struct sim *s, unsigned a, unsigned b)
+{
+    for (guint i = 0; i < s->conns->len; i++) {
+        struct sim_conn *c = g_ptr_array_index(s->conns, i);
+        if (!c->closed && c->at == a && c->far == b)
+            conn_break(c);
+    }
+}
+
 void net_break_some(struct sim *s)
 {
     for (guint i = 0; i < s->conns->len; i++) {
@@ -305,8 +328,8 @@ bool net_linked(const struct sim *s, unsigned a, unsigned b)
 {
     for (guint i = 0; i < s->conns->len; i++) {
         const struct sim_conn *c = g_ptr_array_index(s->conns, i);
-        if (c->at == a && c->far == b && c->opened && !c->closed && !c->broken && c->other &&
-            c->other->opened && !c->other->closed && !c->other->broken)
+        if (c->at == a && c->far == b && c->end == b && !c->partner && c->opened && !c->closed &&
+            !c->broken && c->other && c->other->opened && !c->other->closed && !c->other->broken)
             return true;
     }
     return false;
@@ -332,7 +355,7 @@ static struct sim_conn *conn_new(struct sim *s, unsigned at, unsigned far)
     struct sim_conn *c = g_new0(struct sim_conn, 1);
     c->sim = s;
     c->at = at;
-    c->far = far;
+    c->far = c->end = far;
     if (at > 0) {
         c->node = sim_node(s, at);
         c->conn.net = c->node->net;
@@ -350,7 +373,11 @@ static void connect_to(struct sim_conn *c, const struct net_peer *me)
     struct sim_node *far = sim_node(s, c->far);
     if (!far->node || s->blocked[c->at][c->far] || s->blocked[c->far][c->at]) {
         bool refused = !far->node && !s->blocked[c->at][c->far];
-        post_kind(c, ARRIVE_END, -ERR_UNREACHABLE, refused ? net_delay(s) : DIAL_WAIT);
+        post_kind(c, ARRIVE_END, -ERR_UNREACHABLE,
+                  refused      ? net_delay(s)
+                  : c->partner ? MS(TCP_CONNECT_MS)
+                               : DIAL_WAIT);
+        c->stalls_at = s->now + MS(TCP_CONNECT_MS);
         return;
     }
     struct sim_conn *o = conn_new(s, c->far, c->at);
@@ -364,10 +391,15 @@ static void connect_to(struct sim_conn *c, const struct net_peer *me)
 
 static struct net client_net; /* the interface, for the clients' ends */
 
+static unsigned node_at(const char *address)
+{
+    return (unsigned)g_ascii_strtoull(address + strlen("node:"), NULL, 10);
+}
+
 static struct net_conn *op_dial(struct net *net, const char *address, void *user)
 {
     struct sim_node *from = container_of(net, struct sim_net, net)->node;
-    unsigned to = (unsigned)g_ascii_strtoull(address + strlen("node:"), NULL, 10);
+    unsigned to = node_at(address);
     struct sim_conn *c = conn_new(from->sim, from->id, to);
     const struct net_peer me = {.role = ROLE_NODE, .node = from->id, .text = "a node"};
     c->dialed = true;
@@ -379,8 +411,20 @@ static struct net_conn *op_dial(struct net *net, const char *address, void *user
 
 struct net_conn *net_user_dial(struct sim *s, struct net_user *u, unsigned node)
 {
-    struct sim_conn *c = conn_new(s, 0, node);
-    const struct net_peer me = {.role = u->role, .text = "a user"};
+    return net_user_dial_via(s, u, node, cuts_third_node(s, 0, node), 0);
+}
+
+struct net_conn *net_user_dial_via(struct sim *s, struct net_user *u, unsigned node, unsigned via,
+                                   uint64_t started)
+{
+    struct sim_conn *c = conn_new(s, 0, via ? via : node);
+    if (via) {
+        CLEANUP(enc_finish) struct enc e = {0};
+        const struct msg_detour_open m = {node, started};
+        FRAME(&e, detour_open, 0, &m);
+        c->request = buf_copy(enc_view(&e));
+    }
+    const struct net_peer me = {.role = u->role, .key = u->key, .text = "a user"};
     c->user = u;
     c->conn.net = &client_net;
     c->dialed = true;
@@ -504,8 +548,12 @@ static int op_send(struct net_conn *nc, struct bytes frame)
         return -ERR_CLOSED;
     if (c->queued + frame.n > CONN_OUT_BYTES_MAX)
         return -ERR_BUSY;
-    if (c->node && c->far > 0)
-        check_sent(c->node, c->far, frame);
+    if (c->node && c->end > 0)
+        check_sent(c->node, c->end, frame);
+    if (!net_is_cut(s, c->at, c->far))
+        c->stalls_at = 0;
+    else if (!c->stalls_at)
+        c->stalls_at = s->now + STALL;
     if (!c->other || c->other->closed || c->broken || c->other->broken)
         return 0; /* into the void: the close is on its way */
     if (costs_connection(s, c, frame)) {
@@ -532,12 +580,72 @@ static void op_close(struct net_conn *nc)
     if (c->closed || c->closing)
         return;
     c->closing = true;
+    if (!c->other) /* do not wait for the dial to time out */
+        c->last_arrival = 0;
     post_kind(c, ARRIVE_END, -ERR_CANCELED, 0);
     if (c->other && !c->other->closed)
         post_kind(c->other, ARRIVE_END, -ERR_CLOSED, net_delay(c->sim));
 }
 
-static const struct net_ops net_ops = {op_dial, op_send, op_queued, op_close};
+/* --- detours ---------------------------------------------------------------------------------- */
+
+static bool op_stalled(const struct net_conn *nc)
+{
+    const struct sim_conn *c = conn_of(nc);
+    return c->stalls_at && c->sim->now >= c->stalls_at &&
+           (!c->other || net_is_cut(c->sim, c->at, c->far));
+}
+
+static struct net_conn *op_dial_via(struct net *net, const char *address, struct bytes request,
+                                    void *user)
+{
+    struct net_conn *nc = op_dial(net, address, user);
+    conn_of(nc)->request = buf_copy(request);
+    return nc;
+}
+
+static void op_forward(struct net_conn *nc, const char *address)
+{
+    struct sim_conn *c = conn_of(nc), *dialer = c->other;
+    struct sim_conn *onward = conn_new(c->sim, c->at, node_at(address));
+    onward->dialed = true;
+    onward->partner = c;
+    c->partner = onward;
+    connect_to(onward, &c->peer);
+    if (!onward->other)
+        return;
+    onward->other->end = dialer->at;
+    dialer->end = dialer->peer.node = onward->far;
+    c->sim->counters.forwarded++;
+}
+
+/* True: the owner of the connection sees nothing of it. */
+static bool deliver_on_detour(struct arrival *a)
+{
+    struct sim_conn *c = a->to, *partner = c->partner;
+    if (c->request && a->kind == ARRIVE_OPEN) {
+        (void)op_send(&c->conn, buf_bytes(c->request));
+        buf_unref(TAKE(c->request));
+        return true;
+    }
+    if (!partner)
+        return false;
+    if (a->kind == ARRIVE_END) {
+        op_close(&partner->conn);
+        c->closed = c->dialed;
+        return c->dialed;
+    }
+    if (a->kind == ARRIVE_OPEN)
+        post_kind(partner->other, ARRIVE_OPEN, 0, net_delay(c->sim));
+    else
+        post_frame(partner->other, a->frame, false, net_delay(c->sim));
+    return true;
+}
+
+/* --- the whole -------------------------------------------------------------------------------- */
+
+static const struct net_ops net_ops = {op_dial,    op_send,     op_queued, op_close,
+                                       op_stalled, op_dial_via, op_forward};
 
 void net_init(struct sim *s)
 {
@@ -553,8 +661,11 @@ void net_init(struct sim *s)
 
 void net_finish(struct sim *s)
 {
-    for (guint i = 0; i < s->conns->len; i++)
-        g_queue_clear_full(&((struct sim_conn *)g_ptr_array_index(s->conns, i))->held, held_free);
+    for (guint i = 0; i < s->conns->len; i++) {
+        struct sim_conn *c = g_ptr_array_index(s->conns, i);
+        g_queue_clear_full(&c->held, held_free);
+        buf_unref(c->request);
+    }
     g_ptr_array_free(s->conns, TRUE);
     for (unsigned i = 0; i < SIM_NODES; i++)
         g_free(container_of(s->nodes[i].net, struct sim_net, net));

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * One run: the cluster starts; clients work while faults happen; the faults end, and everybody must
- * finish in bounded time; all replicas become equal; the histories are judged.
+ * finish in bounded time, even if some links stay cut; all replicas become equal; the histories are judged.
  */
 #include "tests/sim/client.h"
+#include "tests/sim/cuts.h"
 #include "tests/sim/healing.h"
 #include "tests/sim/wide.h"
 
@@ -154,6 +155,8 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     struct sim *s = sim_create(o);
     sim_step(s, s->profile.fault_time);
     fault_heal(s);
+    if (cuts_are_drawn(s))
+        cuts_begin(s);
     sim_step(s, s->outage_until);
     tables_last(s);
     clients_last_ops(s);
@@ -161,6 +164,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     arranger_last(s);
     taker_last(s);
     wait_idle(s, "a client or operator is not finished");
+    cuts_end(s);
     if (!has_lost_member(s))
         rot_last(s);
     healing_lose_node(s);

@@ -292,6 +292,7 @@ struct sim {
     GPtrArray *conns;
     bool blocked[SIM_NODES + 1][SIM_NODES + 1]; /* from, to; 0 is the clients' place */
     uint64_t blocked_since[SIM_NODES + 1][SIM_NODES + 1];
+    bool cuts_stay; /* cuts.h */
     bool quiet; /* the faults are over: no more losses */
     /* Even then, all Raft messages of this group are lost until that time. */
     uint32_t outage_gid;
@@ -402,7 +403,13 @@ void net_finish(struct sim *s);
 void net_node_gone(struct sim_node *sn, bool silently);
 void net_block(struct sim *s, unsigned from, unsigned to, bool blocked);
 void net_break_some(struct sim *s);
-/* Two nodes have a connection, and both know it. */
+void net_break_between(struct sim *s, unsigned a, unsigned b);
+/* One direction is enough to stop TCP. */
+static inline bool net_is_cut(const struct sim *s, unsigned a, unsigned b)
+{
+    return s->blocked[a][b] || s->blocked[b][a];
+}
+/* Two nodes have a direct connection, and both know it. */
 bool net_linked(const struct sim *s, unsigned a, unsigned b);
 /* When a paused node gets an event that waited for it: the sockets are read in any order. */
 uint64_t net_resume_at(struct sim *s, struct event *e);
@@ -414,8 +421,12 @@ struct net_user {
     void (*on_open)(struct net_user *u, struct net_conn *nc);
     void (*on_frame)(struct net_user *u, struct net_conn *nc, const struct frame *f);
     void (*on_close)(struct net_user *u, struct net_conn *nc);
+    uint64_t key; /* of its certificate */
 };
 struct net_conn *net_user_dial(struct sim *s, struct net_user *u, unsigned node); /* never NULL */
+/* Through a third node; 0: directly. started: see DETOUR_OPEN. */
+struct net_conn *net_user_dial_via(struct sim *s, struct net_user *u, unsigned node, unsigned via,
+                                   uint64_t started);
 /* From on_open: says hello as somebody who is no node. */
 void net_user_hello(struct net_conn *nc, enum hello_purpose purpose);
 
