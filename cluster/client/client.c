@@ -306,6 +306,24 @@ static int take_reply(struct client *c, struct txn *t, struct client_call *call,
     return -(int)status;
 }
 
+/* `answered` had to look for its leader. The thread's other requests to that group follow it now,
+ * or each would do so only when it is waited for, one commit after the other. */
+static void redirect_started(struct client *c, const struct client_call *answered,
+                             uint64_t deadline_ns, struct client_cancel *cancel)
+{
+    for (GList *l = started.head; l; l = l->next) {
+        struct client_call *call = l->data;
+        if (call->owner != c || !call->frame.n || call->reply || call->anywhere ||
+            call->node == answered->node || leader_group(c, call) != answered->group)
+            continue;
+        pool_quit(c, call, false);
+        call_aim(c, call);
+        call_send(c, call, deadline_ns, cancel);
+        if (!call->conn) /* each further attempt might wait as long */
+            return;
+    }
+}
+
 /* 1: it must run again: a write needs another name (blank.c), or a scan has not come far enough. */
 static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
                       struct client_cancel *cancel)
@@ -321,6 +339,8 @@ static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
     if (r == 0)
         r = run_and_release(c, call, deadline_ns, cancel);
     started_remove(call);
+    if (r == 0 && call->sent_again && call->seq)
+        redirect_started(c, call, deadline_ns, cancel);
     if (r < 0 && call->seq && call->ever_sent) {
         session_abandon(c, call);
         return r;

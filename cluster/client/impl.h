@@ -124,7 +124,8 @@ struct client {
     unsigned n_nodes; /* atomic, see client_known; written under lock */
     uint16_t shards;  /* atomic; 0 until known */
     struct wire_levels levels;
-    bool shards_asked;  /* atomic, see leader_learn_shards */
+    uint64_t map_asked_ns; /* atomic, see leader_learn_shards */
+    bool map_is_current;   /* the same */
     bool level_awaited; /* atomic, see client_probe */
     uint32_t
         gids[SHARDS_MAX]; /* atomic each, by shard: the group that has it, as far as is known */
@@ -275,8 +276,8 @@ NODISCARD int leader_of_other_group(struct client *c, struct client_call *call,
                                     uint64_t deadline_ns, struct client_cancel *cancel);
 /* The call's node said that the call's shard lies with this group. */
 void leader_learn_group(struct client *c, struct client_call *call, uint32_t gid);
-/* Asks group 0 once for the groups of all shards, unless some are moving. Without that, the first request
- * for each shard is redirected, and names the lease of the wrong group. */
+/* Asks group 0 for the groups of all shards, unless it has them and none was seen to move since. Without that,
+ * the first requests for each shard are redirected, and name the lease of the wrong group. */
 void leader_learn_shards(struct client *c, struct client_cancel *cancel);
 void leader_learn(struct client_group *g, uint32_t id); /* 0: unknown */
 /* The index of a node that `node` says leads, asking it for the address if that is not known yet;

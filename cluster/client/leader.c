@@ -5,6 +5,7 @@
 
 #define LEVEL_MS   250                   /* while an upgrade is half done it is in vain */
 #define SHARD_MAP_MS 250                   /* the first lease waits for it */
+#define SHARD_MAP_PAUSE_MS 1000                  /* between two requests for it */
 #define HOLDERS_NS UINT64_C(10000000000) /* replicas move rarely, and who asks asks for many */
 
 /* Made when it is first heard of. There are never more than the cluster may have; should a node say
@@ -60,12 +61,15 @@ enum locality client_leader_locality(struct client *c, uint16_t shard)
 
 void leader_learn_group(struct client *c, struct client_call *call, uint32_t gid)
 {
-    if (call->shard < SHARDS_MAX && !call->only)
-        __atomic_store_n(&c->gids[call->shard], gid, __ATOMIC_RELAXED);
+    /* Shards rarely move alone. */
+    if (call->shard < SHARDS_MAX && !call->only &&
+        __atomic_exchange_n(&c->gids[call->shard], gid, __ATOMIC_RELAXED) != gid)
+        __atomic_store_n(&c->map_is_current, false, __ATOMIC_RELAXED);
     call->group = leader_group(c, call);
 }
 
-void leader_learn_shards(struct client *c, struct client_cancel *cancel)
+/* False: there was no answer, or shards are still moving. */
+static bool fetch_shard_map(struct client *c, struct client_cancel *cancel)
 {
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_config_reply);
     struct arena a CLEANUP(arena_finish) = {0};
@@ -78,12 +82,30 @@ void leader_learn_shards(struct client *c, struct client_cancel *cancel)
     if (call_run(c, call, deadline_in(SHARD_MAP_MS), cancel) < 0 ||
         call->reply_type != MSG_config_reply ||
         dec_config_reply(buf_bytes(call->reply), &a, &reply) < 0 || reply.n_pending > 0)
+        return false;
+    for (uint32_t shard = 0; shard < reply.n_owners; shard++)
+        __atomic_store_n(&c->gids[shard], reply.owners[shard].gid, __ATOMIC_RELAXED);
+    return true;
+}
+
+/* True for one caller in so many milliseconds: what it hears serves all. */
+static bool may_ask(uint64_t *asked_ns, unsigned ms)
+{
+    uint64_t now = clock_mono_ns(), last = __atomic_load_n(asked_ns, __ATOMIC_RELAXED);
+
+    return now - last >= ms * UINT64_C(1000000) &&
+           __atomic_compare_exchange_n(asked_ns, &last, now, false, __ATOMIC_RELAXED,
+                                       __ATOMIC_RELAXED);
+}
+
+void leader_learn_shards(struct client *c, struct client_cancel *cancel)
+{
+    if (__atomic_load_n(&c->map_is_current, __ATOMIC_RELAXED) ||
+        !may_ask(&c->map_asked_ns, SHARD_MAP_PAUSE_MS))
         return;
-    for (uint32_t shard = 0; shard < reply.n_owners; shard++) {
-        uint32_t unknown = 0; /* what a node has said meanwhile may be newer */
-        __atomic_compare_exchange_n(&c->gids[shard], &unknown, reply.owners[shard].gid, false,
-                                    __ATOMIC_RELAXED, __ATOMIC_RELAXED);
-    }
+    __atomic_store_n(&c->map_is_current, true, __ATOMIC_RELAXED); /* a redirect meanwhile counts */
+    if (!fetch_shard_map(c, cancel))
+        __atomic_store_n(&c->map_is_current, false, __ATOMIC_RELAXED);
 }
 
 void leader_learn(struct client_group *g, uint32_t id)
@@ -215,16 +237,6 @@ bool leader_lacks(struct client *c, const struct client_call *call, uint16_t sha
     return locate(c, call->node, shard, until_ns, cancel, &place, NULL) == 0 && !place.leader;
 }
 
-/* True for one caller per HEARSAY_MS: what it hears serves all. */
-static bool may_ask(struct client_group *g)
-{
-    uint64_t now = clock_mono_ns(), last = __atomic_load_n(&g->hearsay_ns, __ATOMIC_RELAXED);
-
-    return now - last >= HEARSAY_MS * UINT64_C(1000000) &&
-           __atomic_compare_exchange_n(&g->hearsay_ns, &last, now, false, __ATOMIC_RELAXED,
-                                       __ATOMIC_RELAXED);
-}
-
 /* By which others are asked about the call's group. */
 static uint16_t shard_to_ask(struct client *c, const struct client_call *call)
 {
@@ -249,7 +261,7 @@ int leader_elsewhere(struct client *c, struct client_call *call, uint64_t deadli
     /* Not always the same first: it could be the one that eats all the time. */
     unsigned first =
         (unsigned)(__atomic_load_n(&c->next_request, __ATOMIC_RELAXED) % client_known(c));
-    bool ask = (known < 0 || (unsigned)known == node) && may_ask(g);
+    bool ask = (known < 0 || (unsigned)known == node) && may_ask(&g->hearsay_ns, HEARSAY_MS);
     uint16_t shard = shard_to_ask(c, call);
     /* Only the group's voters: if every client of a slow leader connected to every node, the TLS
      * handshakes would keep a large cluster slow. They are unknown again if none answers. */

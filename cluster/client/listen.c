@@ -161,6 +161,8 @@ static int listen_or_rest(struct ear *e)
 
     if (idle && !e->term)
         return cancel_sleep(&e->cancel, TOLD_MS, 0);
+    if (!idle && client_level(e->client) >= LEVEL_6)
+        leader_learn_shards(e->client, &e->cancel);
     int r = need_session(e);
     return r < 0 ? r : listen_once(e, idle ? LISTEN_IDLE : LISTEN_LEASE);
 }
@@ -170,9 +172,6 @@ static void *ear_main(void *arg)
     struct ear *e = arg;
     unsigned pause_ms = BACKOFF_MIN_MS;
 
-    if (client_level(e->client) >= LEVEL_6 &&
-        !__atomic_exchange_n(&e->client->shards_asked, true, __ATOMIC_RELAXED))
-        leader_learn_shards(e->client, &e->cancel);
     while (!__atomic_load_n(&e->over, __ATOMIC_ACQUIRE)) {
         int r = listen_or_rest(e);
         if (r == 0)

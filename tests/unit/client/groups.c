@@ -44,6 +44,21 @@ static struct bytes key_in(struct txn *t, unsigned shard, char name)
     return arena_copy(&t->arena, bytes_of(key, sizeof(key)));
 }
 
+TEST(writes_that_were_started_together_follow_the_first_to_their_leader)
+{
+    struct txn t[4] = {0};
+    T_OK(put_in(0)); /* opens the session */
+    for (size_t i = 0; i < ARRAY_LEN(t); i++) {
+        txn_put(&t[i], key_in(&t[i], 3, 'k'), bytes_str("value"));
+        T_OK(txn_start(x.client, &t[i]));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(t); i++) {
+        T_OK(txn_wait(x.client, &t[i], 10000, NULL));
+        txn_finish(&t[i]);
+        T_EVENTUALLY(fake_executed(x.fake) == 1 + ARRAY_LEN(t));
+    }
+}
+
 TEST(a_snapshot_is_read_from_each_shards_group_and_answered_in_order)
 {
     struct txn t CLEANUP(txn_finish) = {.snapshot = 9, .keep = true};
@@ -250,6 +265,7 @@ T_MAIN(S(a_shard_is_asked_of_its_groups_leader_from_the_second_time_on),
        S(nobody_is_asked_where_a_shard_lies_as_long_as_requests_are_answered),
        S(a_snapshot_is_read_from_each_shards_group_and_answered_in_order),
        S(a_scan_of_a_snapshot_that_has_found_nothing_yet_goes_on),
+       S(writes_that_were_started_together_follow_the_first_to_their_leader),
        S(each_shard_goes_to_its_own_leader),
        S(a_new_leader_of_one_group_says_nothing_about_the_others),
        S(sessions_are_group_0s_wherever_the_first_write_goes),

@@ -372,6 +372,24 @@ TEST(a_client_that_listens_knows_the_group_of_a_shard_that_it_has_never_used)
     assert_int_equal(fake_count(x.fake, MSG_config_get), 1);
 }
 
+static uint32_t group_after_renewal(uint16_t shard)
+{
+    (void)promised_term(); /* an idle client asks nothing */
+    fake_renew(x.fake, 0);
+    return x.client->groups[client_group(x.client, shard)].gid;
+}
+
+TEST(a_client_that_finds_one_shard_moved_learns_where_the_others_went)
+{
+    struct promise unused;
+    begin();
+    fake_lead_group(x.fake, 2, 3);
+    fake_own(x.fake, 7, 2);
+    fake_own(x.fake, 8, 2);
+    T_OK(read_in(7, &unused));
+    T_EVENTUALLY(group_after_renewal(8) == 2);
+}
+
 #define N(fn) cmocka_unit_test_setup_teardown(fn, set_up_new, end)
 #define S(fn) cmocka_unit_test_setup_teardown(fn, set_up, end)
 T_MAIN(S(a_client_that_only_reads_opens_a_session_and_is_given_promises),
@@ -382,6 +400,7 @@ T_MAIN(S(a_client_that_only_reads_opens_a_session_and_is_given_promises),
            the_leader_is_asked_for_promises_though_any_node_may_answer_reads, set_up_any, end),
        cmocka_unit_test_setup_teardown(nobody_listens_in_a_cluster_of_level_1, set_up_old, end),
        N(a_client_that_listens_knows_the_group_of_a_shard_that_it_has_never_used),
+       N(a_client_that_finds_one_shard_moved_learns_where_the_others_went),
        N(a_read_names_the_lease_only_if_it_may_rely_on_it),
        N(a_read_names_no_lease_that_has_expired), N(a_read_names_no_lease_that_was_given_up),
        S(a_read_names_no_lease_to_nodes_that_would_not_understand),
