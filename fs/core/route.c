@@ -52,7 +52,7 @@ int route_begin(struct volume *v, struct txn *t, bool pipelined)
     struct writeback_caller caller = session_caller(v);
     struct writeback_change change;
     int route;
-    caller.pipelined = pipelined;
+    caller.pipelined |= pipelined;
     do
         route = writeback_route(v->core->writeback, t, &caller, &change);
     while (route == WRITEBACK_LOG && !log_change(v, t, &change));

@@ -16,6 +16,7 @@ static __thread struct client_cancel *thread_cancel;
 static __thread unsigned thread_patience_ms;
 static __thread uint64_t thread_session; /* 0: whichever is open */
 static __thread bool thread_fails_fast, thread_is_background;
+static __thread unsigned thread_in_flight; /* started, and not yet waited for */
 static __thread struct rng thread_rng;
 static __thread bool thread_rng_seeded;
 
@@ -76,7 +77,8 @@ struct writeback_caller session_caller(struct volume *v)
     return (struct writeback_caller){.session = thread_session ? thread_session : volume_session(v),
                                      .cancel = thread_cancel,
                                      .deadline_ns = ms ? clock_mono_ns() + ms * 1000000 : 0,
-                                     .background = thread_is_background};
+                                     .background = thread_is_background,
+                                     .pipelined = thread_in_flight > 0};
 }
 
 int session_lock_patiently(pthread_mutex_t *lock)
@@ -248,6 +250,8 @@ int volume_start(struct volume *v, struct txn *t, uint64_t session)
     rc = txn_start(v->client, t);
     if (rc)
         route_end(v, t, rc);
+    else
+        thread_in_flight++;
     return txn_outcome(v, t, rc, session);
 }
 
@@ -257,6 +261,7 @@ static int wait_for(struct volume *v, struct txn *t, uint64_t session, unsigned 
     if (!t->call && !t->parts) /* volume_start has answered it */
         return 0;
     int rc = txn_wait(v->client, t, ms, cancel);
+    thread_in_flight--;
     route_end(v, t, rc);
     if (rc == 0)
         hide_removed(v, t);

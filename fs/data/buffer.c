@@ -146,6 +146,35 @@ void buffer_merge(struct buffer *b, struct buffer *over)
     buffer_finish(over);
 }
 
+bool buffer_continues(const struct buffer *b, const struct buffer *next)
+{
+    const uint64_t end = buffer_end(b);
+    return !next->tail && buffer_count(next) > 0 && at(next, 0)->off == end &&
+           buffer_covers(next, end, buffer_end(next) - end);
+}
+
+void buffer_extend(struct buffer *b, struct buffer *next)
+{
+    g_array_append_vals(b->extents, next->extents->data, next->extents->len);
+    b->bytes += next->bytes;
+    b->plain |= next->plain;
+    b->touch |= next->touch;
+    g_array_free(next->extents, TRUE);
+    *next = (struct buffer){0};
+}
+
+uint64_t buffer_drop_first(struct buffer *b, unsigned count)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < count; i++) {
+        bytes += at(b, i)->cap + EXTENT_OVERHEAD;
+        g_free(at(b, i)->data);
+    }
+    g_array_remove_range(b->extents, 0, count);
+    b->bytes -= bytes;
+    return bytes;
+}
+
 void buffer_finish(struct buffer *b)
 {
     for (unsigned i = 0; i < buffer_count(b); i++)

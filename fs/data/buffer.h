@@ -47,6 +47,11 @@ bool buffer_gap(const struct buffer *b, uint64_t off, uint64_t end, uint64_t *re
 uint64_t buffer_end(const struct buffer *b); /* behind the last byte; 0 without any */
 /* Lays `over` on b and empties it. */
 void buffer_merge(struct buffer *b, struct buffer *over);
+/* Whether `next` begins where b ends, and has no gap. */
+bool buffer_continues(const struct buffer *b, const struct buffer *next);
+/* Moves the extents of such a buffer to b without copying them. The two that meet stay apart, even in one block. */
+void buffer_extend(struct buffer *b, struct buffer *next);
+uint64_t buffer_drop_first(struct buffer *b, unsigned count); /* extents; returns their memory */
 void buffer_finish(struct buffer *b); /* empty again, memory freed */
 static inline UNUSED void buffer_finish_p(struct buffer *b)
 {

@@ -248,23 +248,53 @@ static int take_holes(void *arg, struct piece *piece)
     return 0;
 }
 
-int data_write(struct volume *v, struct content c, const struct buffer *b, struct block_count *y)
+struct block_writer {
+    struct pipeline q;
+    struct content content;
+};
+
+struct block_writer *block_writer_create(struct volume *v, struct content c, struct block_count *y)
 {
-    struct pipeline q = pipeline_of(v, PIPELINE_MAX, take_holes, y);
+    struct block_writer *w = g_new(struct block_writer, 1);
+    *w = (struct block_writer){pipeline_of(v, PIPELINE_MAX, take_holes, y), c};
+    return w;
+}
+
+int block_writer_send(struct block_writer *w, const struct buffer *b, unsigned first,
+                      struct block_count *y)
+{
     int rc = 0;
-    unsigned i = 0;
+    unsigned i = first, sent = 0;
     while (i < buffer_count(b) && buffer_at(b, i)->off < FS_INODE_STRIPE)
         i++;
-    while (i < buffer_count(b) && rc == 0) {
+    for (; i < buffer_count(b) && rc == 0; sent++) {
         struct piece *piece;
-        rc = pipeline_next(&q, false, &piece);
+        rc = pipeline_next(&w->q, false, &piece);
         if (rc)
             break;
-        i = fill_piece(c, b, i, piece, y);
-        rc = pipeline_start(&q, piece);
+        i = fill_piece(w->content, b, i, piece, y);
+        rc = pipeline_start(&w->q, piece);
     }
+    while (rc == 0 && w->q.count > sent)
+        rc = block_writer_wait(w);
+    return rc;
+}
+
+bool block_writer_is_busy(const struct block_writer *w)
+{
+    return w->q.count > 0;
+}
+
+int block_writer_wait(struct block_writer *w)
+{
+    return pipeline_wait(&w->q, false);
+}
+
+void block_writer_destroy(struct block_writer *w)
+{
     /* Never given up: a request left behind could land on top of a later write. */
-    return pipeline_end(&q, false, rc);
+    (void)pipeline_end(&w->q, false, 0);
+    g_free(w);
 }
 
 int scan_blocks(struct volume *v, fs_ino content_id, const struct block_range *r, uint64_t *from,

@@ -80,10 +80,17 @@ NODISCARD int data_read(struct volume *v, struct content c, void *p, size_t n, u
 /* Appends a get of a block's size and version. It asks for none of the bytes, so it succeeds even if they are
  * damaged. Returns its index. */
 unsigned txn_block_size(struct txn *t, struct bytes key);
-/* Writes the extents that lie outside the inode's shard, several requests at a time. */
+/* Writes blocks, several requests at a time. It belongs to one thread, and its waits cannot be interrupted. The holes
+ * that it fills are added to *y. */
 struct block_count;
-NODISCARD int data_write(struct volume *v, struct content c, const struct buffer *b,
-                         struct block_count *y);
+struct block_writer *block_writer_create(struct volume *v, struct content c, struct block_count *y);
+/* Sends b's extents from `first` on that lie outside the inode's shard, and counts them in *y. They must stay until they
+ * are stored. 0: those of all earlier calls are stored. */
+NODISCARD int block_writer_send(struct block_writer *w, const struct buffer *b, unsigned first,
+                                struct block_count *y);
+bool block_writer_is_busy(const struct block_writer *w);
+NODISCARD int block_writer_wait(struct block_writer *w); /* for the oldest request of a busy one */
+void block_writer_destroy(struct block_writer *w); /* waits for all, and ignores their results */
 /* Makes the blocks of each struct block_range a copy of those under `source`, as they are in `snapshot` (0: now).
  * It uses the ranges up. *blocks grows by the number of blocks in them. */
 NODISCARD int data_clone(struct volume *v, fs_ino content_id, fs_ino source, uint64_t snapshot,
@@ -147,6 +154,9 @@ NODISCARD int raise_hi(struct vnode *vn, struct inode *n, uint64_t end);
 /* --- flusher.c --- */
 /* For a writer that finds the buffer full: true if a flusher is about to empty it, or just has. */
 bool flusher_will_drain(struct vnode *vn);
+/* With vnode.lock held, during a flush: whether that may take the dirty buffer, too. Only a flusher's may, and only
+ * while nothing waits for its end. */
+bool flusher_may_continue(struct vnode *vn);
 void vnode_mark_dirty(struct vnode *vn, bool urgent);
 uint64_t *
 vnode_bytes(const struct vnode *vn); /* atomic: the total that its buffers count towards */

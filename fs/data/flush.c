@@ -7,6 +7,11 @@
  * The transaction compares the size, so that it is known which bytes it makes visible, and when it
  * raises the size the data version, too (truncate.c says why). When it loses a race, all is done
  * again with what is then known: blocks are written by extents and hold the same bytes again.
+ *
+ * A file that grows without a pause has the blocks of its next buffer sent while those of the last
+ * are still under way, or network and disks would idle between the two. Each buffer keeps its own
+ * last transaction, so no write is torn. That compares the data version which the one before left,
+ * so it notices any change by another mount since before its blocks were sent.
  */
 #include "fs/data/data_impl.h"
 
@@ -97,7 +102,7 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_inode(n->ino));
-    uint64_t end = buffer_end(b), reach = reach_after(vn, n, b);
+    uint64_t end = buffer_end(b), reach = reach_after(vn, n, &vn->flushing);
     bool raise = end > n->size;
     if (raise)
         txn_same_data(&t, n);
@@ -136,6 +141,74 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
     return 0;
 }
 
+/* --- blocks ----------------------------------------------------------------------------------- */
+
+/* Adds the dirty buffer to `flushing`, if it is large and extends the file n further. */
+static bool take_next(struct vnode *vn, const struct inode *n)
+{
+    struct buffer *b = &vn->flushing;
+    const uint64_t full = vn->v->data->buffer_inode_max;
+    if (MIN(n->size, buffer_at(b, 0)->off) < FS_INODE_STRIPE || buffer_end(b) <= n->size ||
+        b->bytes > full)
+        return false;
+    pthread_mutex_lock(&vn->lock);
+    /* After a loss was reported, that of later writes would not be. */
+    bool takes = vn->dirty.bytes >= full / 2 && !vn->loss_reported &&
+                 buffer_continues(b, &vn->dirty) && flusher_may_continue(vn);
+    if (takes) {
+        buffer_extend(b, &vn->dirty);
+        pthread_cond_broadcast(&vn->changed); /* there is room */
+    }
+    pthread_mutex_unlock(&vn->lock);
+    return takes;
+}
+
+/* Ends the flush of the first `count` extents of `flushing`, whose blocks are stored. */
+static int finish_first(struct vnode *vn, struct inode *n, unsigned count, struct block_count *y)
+{
+    g_autoptr(GArray) first = g_array_set_size(g_array_copy(vn->flushing.extents), count);
+    int rc = finish_flush(vn, n, &(struct buffer){.extents = first}, FS_INODE_STRIPE, y);
+    if (rc)
+        return rc;
+    vnode_learn(vn, n);
+    pthread_mutex_lock(&vn->lock);
+    __atomic_sub_fetch(vnode_bytes(vn), buffer_drop_first(&vn->flushing, count), __ATOMIC_RELAXED);
+    vn->drops++;
+    vnode_trim_hold(vn);
+    pthread_mutex_unlock(&vn->lock);
+    return inode_drop_privilege(vn, vn->flushing.plain);
+}
+
+/* After take_next: sends the extents from `first` on, and ends the flush of those before. */
+static int overlap(struct vnode *vn, struct inode *n, struct block_writer *w, unsigned first,
+                   struct block_count *y)
+{
+    struct block_count next = *y;
+    next.delta = 0;
+    int rc = raise_hi(vn, n, buffer_end(&vn->flushing));
+    if (rc == 0)
+        rc = block_writer_send(w, &vn->flushing, first, &next);
+    if (rc == 0)
+        rc = finish_first(vn, n, first, y);
+    y->delta = next.delta;
+    y->last = next.last;
+    return rc;
+}
+
+/* Stores the blocks of `flushing` outside the inode's shard. It may hold a later buffer by then. */
+static int write_blocks(struct vnode *vn, struct inode *n, struct block_count *y)
+{
+    struct block_writer *w = block_writer_create(vn->v, inode_content(n), y);
+    int rc = block_writer_send(w, &vn->flushing, 0, y);
+    while (rc == 0 && block_writer_is_busy(w)) {
+        const unsigned sent = buffer_count(&vn->flushing);
+        rc = take_next(vn, n) ? overlap(vn, n, w, sent, y) : block_writer_wait(w);
+    }
+    block_writer_destroy(w);
+    return rc;
+}
+
+/* b is vn->flushing. */
 static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b)
 {
     struct block_count y;
@@ -147,7 +220,7 @@ static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b)
     if (rc == 0 && end > FS_INODE_STRIPE) {
         rc = raise_hi(vn, n, end);
         if (rc == 0)
-            rc = data_write(vn->v, inode_content(n), b, &y);
+            rc = write_blocks(vn, n, &y);
     }
     return rc ? rc : finish_flush(vn, n, b, FS_INODE_STRIPE, &y);
 }

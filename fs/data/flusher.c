@@ -290,6 +290,27 @@ static void go_on(struct vnode *vn)
     pthread_mutex_unlock(&vn->lock);
 }
 
+bool flusher_may_continue(struct vnode *vn)
+{
+    struct volume *v = vn->v;
+    struct flusher *self = NULL;
+    if (vn->claimants > 0)
+        return false;
+    const struct group_set groups = groups_of(vn);
+    pthread_mutex_lock(&v->lock);
+    for (unsigned i = 0; i < v->data->n_flushers; i++)
+        if (pthread_equal(v->data->flushers[i].thread, pthread_self()))
+            self = &v->data->flushers[i];
+    const unsigned others = v->data->dirty.length - (g_queue_peek_head(&v->data->dirty) == vn);
+    const bool may = self && others == 0 && self->aside.length == 0;
+    if (may) { /* it counts as a new flush */
+        self->since_ns = clock_mono_ns();
+        self->groups = groups;
+    }
+    pthread_mutex_unlock(&v->lock);
+    return may;
+}
+
 /* No writer waits for the flush of another file: if nobody takes this one soon, it does so itself. */
 bool flusher_will_drain(struct vnode *vn)
 {
