@@ -113,7 +113,7 @@ build_fuzz() {
 
 # --- testing ---
 
-# Runs these tests, and prints a line for each that did not pass.
+# Runs these tests, and prints a line for each that did not pass. Several for each core, for many wait for timers or syncs.
 meson_tests() { # LABEL DIR SUITE...
     label=$1 dir=$2
     shift 2
@@ -124,7 +124,7 @@ meson_tests() { # LABEL DIR SUITE...
     fi
     rm -f "$dir/meson-logs/testlog.json" # of an earlier run
     # shellcheck disable=SC2086
-    ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes $((cores + 1)) \
+    ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes $((2 * cores + 1)) \
         --timeout-multiplier 3 $names >"$dir.test.log" 2>&1
     status=$? failed_before=$(counted failed)
     count_meson "$label" "$dir/meson-logs/testlog.json"
