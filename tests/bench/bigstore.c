@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * bigstore - three stores with the rows and the page files that a node has for so many GiB of blocks of
- * 64 KiB. The page files are holes, so 1 TiB takes about 3.5 GB.
+ * 64 KiB. The page files are holes, so 1 TiB takes about 3 GB.
  *
  *   bigstore make DIR GIB
  *   bigstore measure DIR GIB
@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
@@ -111,6 +112,17 @@ static void make_file(struct store *s, struct rows *r, uint64_t number)
     ASSERT(fd >= 0 && ftruncate(fd, FILE_BLOCKS * BLOCK) == 0 && close(fd) == 0);
 }
 
+/* The rows come thousands of times as fast as a node's, so compactions lag as they never do there.
+ * They have ended when the process is idle. */
+static void await_compactions(void)
+{
+    clock_t before;
+    do {
+        before = clock();
+        g_usleep(G_USEC_PER_SEC);
+    } while (clock() - before > CLOCKS_PER_SEC / 200);
+}
+
 static void make(struct store *s, uint64_t blocks)
 {
     struct rows r = {.all = g_array_new(FALSE, FALSE, sizeof(struct store_write))};
@@ -125,6 +137,7 @@ static void make(struct store *s, uint64_t blocks)
             g_usleep(10000);
     }
     ASSERT(t->ops->require_pages(t) == 0 && t->ops->flush_now(t) == 0);
+    await_compactions();
     g_array_free(r.all, TRUE);
     arena_finish(&r.arena);
 }

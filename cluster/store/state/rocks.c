@@ -43,6 +43,7 @@ static rocksdb_cache_t *make_cache(void)
     rocksdb_lru_cache_options_t *o = rocksdb_lru_cache_options_create();
     rocksdb_lru_cache_options_set_capacity(o, process_tuned.cache_bytes);
     rocksdb_lru_cache_options_set_num_shard_bits(o, ROCKS_CACHE_PART_BITS);
+    rocks_protect_filters(o, 0.9); /* those of large stores take that much (tuning.c) */
     rocksdb_cache_t *cache = rocksdb_cache_create_lru_opts(o);
     rocksdb_lru_cache_options_destroy(o);
     return cache;

@@ -132,6 +132,11 @@ bool rocks_set_open_files(rocksdb_t *db, unsigned n)
     return db->rep->SetDBOptions({{"max_open_files", std::to_string(n)}}).ok();
 }
 
+void rocks_protect_filters(rocksdb_lru_cache_options_t *o, double share)
+{
+    o->rep.high_pri_pool_ratio = share;
+}
+
 void rocks_list_tables(rocksdb_t *db, rocks_table_fn *each, void *arg)
 {
     std::vector<rocksdb::LiveFileMetaData> files;

@@ -18,6 +18,8 @@ extern "C" {
 /* Before opening: installs what rocks_table_counts and rocks_compact rely on. */
 void rocks_files_prepare(rocksdb_options_t *o);
 bool rocks_set_open_files(rocksdb_t *db, unsigned n);
+/* Blocks that are read only once do not evict filters and indexes from this share of the cache. */
+void rocks_protect_filters(rocksdb_lru_cache_options_t *o, double share);
 
 struct rocks_table {
     uint64_t number, bytes;

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/table.h>
@@ -19,6 +20,9 @@ struct rocksdb_snapshot_t {
 };
 struct rocksdb_options_t {
     rocksdb::Options rep;
+};
+struct rocksdb_lru_cache_options_t {
+    rocksdb::LRUCacheOptions rep;
 };
 struct rocksdb_env_t {
     rocksdb::Env *rep;

@@ -37,7 +37,8 @@ struct store_tuning tuning_of_store(struct store_size size, uint64_t descriptors
 }
 
 /* The cache must hold all filters and indexes, or most gets read one. These take 21 MB for each TiB
- * of blobs of 64 KiB, and about a thousandth of tables with small values. */
+ * of blobs of 64 KiB, a good twice that for page files, whose blocks have two rows each, and about a
+ * thousandth of tables with small values. */
 struct process_tuning tuning_of_process(struct store_size all)
 {
     uint64_t cache = all.blobs / (GIB(1024) / MIB(48)) + all.tables / 512;
