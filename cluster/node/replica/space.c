@@ -297,7 +297,7 @@ static int reuse(const struct group *g, const struct msg_txn *t, bool part)
 int space_check(const struct group *g, const struct msg_txn *t, bool part)
 {
     const struct node *n = g->node;
-    if (upkeep_must_wait(g))
+    if (upkeep_write_must_wait(g, bytes_written(t)))
         return -ERR_BUSY;
     int err = space_paused(n) ? -ERR_NO_SPACE : space_refuses(n) ? reuse(g, t, part) : 0;
     /* Busy also if the disk only seems to be full: the next look is soon. */
@@ -307,7 +307,7 @@ int space_check(const struct group *g, const struct msg_txn *t, bool part)
 int space_check_owed(const struct group *g, const struct msg_txn *t)
 {
     const struct node *n = g->node;
-    if (upkeep_must_wait(g) || space_paused(n))
+    if (upkeep_write_must_wait(g, bytes_written(t)) || space_paused(n))
         return -ERR_BUSY;
     if (!space_refuses(n) || space_for(n, 2 * bytes_written(t) + upkeep_claimed(n)))
         return 0;

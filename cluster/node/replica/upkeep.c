@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 #include "cluster/node/replica/space.h"
+#include "cluster/store/pages/pages.h"
 #include "cluster/store/state/tuning.h"
 
 void upkeep_house(struct group *g, uint64_t room)
@@ -68,4 +69,11 @@ bool upkeep_must_wait(const struct group *g)
     const bool behind = g->store && store_is_behind(g->store);
     g->node->counters.store_waits += behind;
     return behind;
+}
+
+bool upkeep_write_must_wait(const struct group *g, uint64_t bytes)
+{
+    const bool lags = bytes >= PAGE_BYTES && g->store && pages_collector_lags(g->store->pages);
+    g->node->counters.store_waits += lags;
+    return lags || upkeep_must_wait(g);
 }

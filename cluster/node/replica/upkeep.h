@@ -16,6 +16,9 @@ uint64_t upkeep_claimed(const struct node *n); /* free space that collection nee
 uint64_t upkeep_reserve(struct node *n);       /* to keep free for large stores; 0: none is large */
 
 uint64_t upkeep_flush_bytes(const struct group *g); /* of log between two flushes */
-/* The store is behind, and more writes would make RocksDB hold up the loop. So a leader answers
- * BUSY, and a follower takes no entries. Counts each true result. */
+/* The store is behind, and more writes would make RocksDB hold up the loop, or pile up garbage. So a
+ * leader answers BUSY, and a follower takes no entries. Counts each true result. */
 bool upkeep_must_wait(const struct group *g);
+/* The same for a leader that is asked to write so many bytes. File data waits earlier, for garbage
+ * collection, so that other writes and the followers seldom have to. */
+bool upkeep_write_must_wait(const struct group *g, uint64_t bytes);

@@ -37,6 +37,7 @@ static int audit_place(struct audit *a, struct bytes key, struct page_place at)
         int err = file_keys(a->pages, f->id, &keys);
         if (err < 0)
             return err;
+        g_array_sort(keys, by_key);
         seen = g_new(struct audited_file, 1);
         *seen = (struct audited_file){.keys = keys};
         g_hash_table_insert(a->files, f, seen);

@@ -179,8 +179,9 @@ static int put_file_rows(struct batch *b, const struct file_change *c)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-static void place_pages(struct pages *p, struct page_map *m)
+static void place_pages(struct batch *b, struct page_map *m)
 {
+    struct pages *p = b->pages;
     for (unsigned i = 0; i < pages_for(m->size); i++) {
         const uint8_t *contents = m->pages[i].contents;
         struct page_place at;
@@ -189,13 +190,14 @@ static void place_pages(struct pages *p, struct page_map *m)
         if (!offer_take(p, contents, &at))
             at = appender_add(p, contents);
         m->pages[i] = (struct page){at, page_checksum(contents)};
+        b->n_placed++;
     }
 }
 
 static int put_draft(struct batch *b, struct draft *d)
 {
     struct arena *a = b->reading.arena;
-    place_pages(b->pages, &d->map);
+    place_pages(b, &d->map);
     const struct page_set bad = page_map_bad(&d->map);
     if (d->has_plain && !(page_map_needs_base(&d->map) && bytes_eq(d->map.base, d->key)))
         delete_row(b, d->key);

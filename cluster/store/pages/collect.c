@@ -19,8 +19,6 @@
 #define ROW_PART          8
 #define FLUSH_EXTRA_BYTES KIB(256)
 #define SHARED_MANY       8
-#define HURRY_NINTHS                                                                               \
-    2 /* with more garbage it makes no pauses: the files take 1.29 times the data */
 #define SURVEY_FILES 1024 /* are looked at under the lock at a time */
 #define REMOVALS_MAX 64   /* in a pass */
 
@@ -46,11 +44,15 @@ int file_keys(struct pages *p, uint64_t id, GArray **ret)
     int err = own_rows(p, file_row_key(&a, ROW_LIST, id), add_keys, all);
     if (err < 0)
         return err;
-    g_array_sort(all, by_key);
+    g_autoptr(GTree) seen = g_tree_new(by_key);
     *ret = g_array_new(FALSE, FALSE, STORE_EDITABLE_SIZE);
-    for (guint i = 0; i < all->len; i++)
-        if (i == 0 || !bytes_eq(file_key_at(all, i - 1), file_key_at(all, i)))
-            g_array_append_vals(*ret, file_key_at(all, i).p, 1);
+    for (guint i = 0; i < all->len; i++) {
+        void *key = (void *)file_key_at(all, i).p;
+        if (g_tree_lookup(seen, key))
+            continue;
+        g_tree_insert(seen, key, key);
+        g_array_append_vals(*ret, key, 1);
+    }
     return 0;
 }
 
@@ -116,7 +118,8 @@ static void remove_file(struct pages *p, struct page_file *f)
         f->is_kept = true;
         return;
     }
-    p->store.usage.freed += (uint64_t)f->size * PAGE_BYTES;
+    p->store.usage.freed += (uint64_t)(f->size - MIN(f->copied, f->size)) * PAGE_BYTES;
+    pace_count_gain(p, f->copied > 0 ? 0 : f->size); /* else its steps have counted it */
     forget_file(p, f);
 }
 
@@ -197,7 +200,7 @@ static int write_step(struct step *s)
     return err < 0 || s->n_pages == 0 ? err : batch_write(&b);
 }
 
-static void empty_file(struct pages *p, const struct page_file *victim, bool hurry)
+static void empty_file(struct pages *p, struct page_file *victim, uint64_t garbage)
 {
     const uint64_t spare_room = 2 * (uint64_t)files_pages_each(p) * PAGE_BYTES;
     g_autoptr(GArray) keys = NULL;
@@ -205,6 +208,7 @@ static void empty_file(struct pages *p, const struct page_file *victim, bool hur
     for (guint next = 0; err == 0 && next < keys->len && !collector_is_stopped(p->collector);) {
         const bool joins_runs = !collector_is_urgent(p->collector) && collector_room() > spare_room;
         struct step s = {.pages = p, .victim = victim->id};
+        const guint first = next;
         while (err == 0 && next < keys->len && s.n_values < STEP_KEYS && s.n_pages < STEP_PAGES)
             err = read_for_step(&s, file_key_at(keys, next++), joins_runs);
         if (err == 0)
@@ -212,10 +216,12 @@ static void empty_file(struct pages *p, const struct page_file *victim, bool hur
         if (err == 0 && appender_is_behind(p))
             err = appender_sync(p);
         arena_finish(&s.arena);
+        victim->copied += s.n_pages;
         p->pass.owes_flush |= s.n_pages > 0;
         collector_take_room((uint64_t)s.n_pages * PAGE_BYTES);
         p->store.usage.copied += (uint64_t)s.n_pages * PAGE_BYTES;
-        collector_end_step(p->collector, hurry);
+        pace_count_gain(p, garbage * next / keys->len - garbage * first / keys->len);
+        collector_end_step(p->collector, pace_must_hurry(p));
     }
 }
 
@@ -225,6 +231,7 @@ static void empty_file(struct pages *p, const struct page_file *victim, bool hur
 struct survey {
     uint64_t all, garbage; /* in files with live pages */
     uint64_t unflushed;    /* in files that a flush would let go */
+    uint64_t held;         /* garbage that cannot be freed for now */
     bool has_new_damage;
     uint32_t small_below;
     unsigned n_small, n_removable;
@@ -237,20 +244,23 @@ static uint32_t garbage_of(const struct page_file *f)
     return f->size - MIN(f->counts.live, f->size);
 }
 
-/* With `lock`. Copying a file that something else keeps would only take more space. The open file
- * waits while it is written to: most of its garbage may still be to come. */
+/* With `lock`. */
+static bool has_long_pin(const struct pages *p, const struct page_file *f)
+{
+    for (const GList *l = p->pins.head; l; l = l->next) {
+        const struct pin *pin = l->data;
+        if (pin->batch >= f->first_batch && p->n_collects - pin->since_collect > LONG_VIEW_COLLECTS)
+            return true;
+    }
+    return false;
+}
+
+/* With `lock`. The open file waits while it is written to: most of its garbage may be to come. */
 static bool may_empty(const struct pages *p, const struct page_file *f, bool is_urgent)
 {
     if (f->is_open && !(appender_is_at(p, f) && (is_urgent || p->pass.is_calm)))
         return false;
-    if (f->stuck_live == f->counts.live && p->n_collects < f->stuck_until)
-        return false;
-    for (const GList *l = p->pins.head; l; l = l->next) {
-        const struct pin *pin = l->data;
-        if (pin->batch >= f->first_batch && p->n_collects - pin->since_collect > LONG_VIEW_COLLECTS)
-            return false;
-    }
-    return true;
+    return f->stuck_live != f->counts.live || p->n_collects >= f->stuck_until;
 }
 
 static void survey_file(const struct pages *p, struct page_file *f, struct survey *s)
@@ -258,14 +268,18 @@ static void survey_file(const struct pages *p, struct page_file *f, struct surve
     const struct page_file *best = s->most_garbage;
     if (f->counts.live == 0 && !f->is_open) {
         s->unflushed += f->last_batch > p->durable_batch ? f->size : 0;
+        s->held += f->is_kept || has_long_pin(p, f) ? f->size : 0;
         if (s->n_removable < REMOVALS_MAX && may_remove(p, f)) {
             f->is_linked = false;
             s->removable[s->n_removable++] = f;
         }
         return;
     }
-    if (p->n_collects < f->shared_until)
+    /* Copying a file that something else keeps would only take more space. */
+    if (p->n_collects < f->shared_until || has_long_pin(p, f)) {
+        s->held += garbage_of(f);
         return;
+    }
     s->all += f->size;
     s->garbage += garbage_of(f);
     const bool is_small = !f->is_open && f->size < s->small_below;
@@ -300,6 +314,7 @@ static struct survey survey_files(struct pages *p)
         g_thread_yield();
         pthread_mutex_lock(&p->lock);
     }
+    p->pace.held = s.held;
     pthread_mutex_unlock(&p->lock);
     return s;
 }
@@ -309,8 +324,9 @@ static struct page_file *choose_victim(struct pages *p, const struct survey *s, 
 {
     const struct page_file *f = s->most_garbage;
     const unsigned part = p->pass.is_collecting ? COLLECT_END_PART : COLLECT_BEGIN_PART;
+    const uint64_t tolerated = MIN(s->all / part, pace_limit(p) / 8 * 7);
     const uint64_t least = MIN(COLLECT_GARBAGE_MIN / PAGE_BYTES, s->small_below);
-    p->pass.is_collecting = s->garbage >= least && (is_urgent || s->garbage > s->all / part);
+    p->pass.is_collecting = s->garbage >= least && (is_urgent || s->garbage > tolerated);
     p->pass.is_joining = !is_urgent && s->n_small >= (p->pass.is_joining ? 1 : SMALL_MANY);
     if (p->pass.is_collecting && f &&
         garbage_of(f) >= f->size / (is_urgent ? COLLECT_VICTIM_PART_URGENT : COLLECT_VICTIM_PART))
@@ -326,14 +342,16 @@ static uint64_t room_for_flush(const struct pages *p)
     return p->appender.unwritten * PAGE_BYTES + p->unflushed_bytes + FLUSH_EXTRA_BYTES;
 }
 
-/* Does it have another link, as in a checkpoint or the log? */
+/* Does it have another link, as in a checkpoint or the log? The log's mostly goes within a second,
+ * so the first waits are short. */
 static bool check_shared(struct pages *p, struct page_file *f)
 {
     g_autofree char *path = file_path(p->config.dir, f->id);
     if (!p->config.files->has_other_links(p->config.files, path))
         return false;
     pthread_mutex_lock(&p->lock);
-    f->shared_until = p->n_collects + LONG_VIEW_COLLECTS;
+    f->shared_for = (uint8_t)CLAMP(2 * f->shared_for, 1, LONG_VIEW_COLLECTS);
+    f->shared_until = p->n_collects + f->shared_for;
     pthread_mutex_unlock(&p->lock);
     return true;
 }
@@ -358,7 +376,7 @@ static void note_stuck(struct pages *p, struct page_file *f)
     pthread_mutex_unlock(&p->lock);
 }
 
-static void collect_file(struct pages *p, struct page_file *f, bool hurry)
+static void collect_file(struct pages *p, struct page_file *f, uint64_t garbage)
 {
     if (check_shared(p, f)) {
         if (++p->pass.n_shared % SHARED_MANY == 0)
@@ -372,7 +390,7 @@ static void collect_file(struct pages *p, struct page_file *f, bool hurry)
         p->pass.owes_flush = true;
     }
     pthread_mutex_unlock(&p->write_lock);
-    empty_file(p, f, hurry);
+    empty_file(p, f, garbage);
     note_stuck(p, f);
 }
 
@@ -389,9 +407,8 @@ static bool flush_is_due(const struct pages *p, const struct survey *s, bool has
                            (p->pass.is_calm && s->unflushed * PAGE_BYTES >= COLLECT_GARBAGE_MIN));
 }
 
-bool collect_pass(void *pages)
+static bool run_pass(struct pages *p)
 {
-    struct pages *p = pages;
     const struct survey s = survey_files(p);
     for (unsigned i = 0; i < s.n_removable && !collector_is_stopped(p->collector); i++)
         remove_file(p, s.removable[i]);
@@ -402,6 +419,7 @@ bool collect_pass(void *pages)
     pthread_mutex_lock(&p->lock);
     struct page_file *victim = choose_victim(p, &s, collector_is_urgent(p->collector));
     const uint64_t live = victim ? (uint64_t)victim->counts.live * PAGE_BYTES : 0;
+    const uint64_t garbage = victim ? garbage_of(victim) : 0;
     const uint64_t flush = room_for_flush(p), needed = flush + live + live / ROW_PART;
     pthread_mutex_unlock(&p->lock);
 
@@ -414,6 +432,14 @@ bool collect_pass(void *pages)
         return pages_flush_now(p) == 0;
     }
     if (victim)
-        collect_file(p, victim, s.garbage * 9 > s.all * HURRY_NINTHS);
+        collect_file(p, victim, garbage);
     return victim != NULL;
+}
+
+bool collect_pass(void *pages)
+{
+    const bool goes_on = run_pass(pages);
+    if (!goes_on)
+        pace_rest(pages);
+    return goes_on;
 }

@@ -60,8 +60,10 @@ struct page_file {
     /* The collector's: it could not be emptied, and waits for another count or this n_collects. */
     uint32_t stuck_live;
     uint64_t stuck_until;
-    uint64_t
-        shared_until; /* it had another link, so copying it frees nothing before this n_collects */
+    /* It had another link, so copying it frees nothing. That is believed until this n_collects. */
+    uint64_t shared_until;
+    uint8_t shared_for; /* the length of that wait */
+    uint32_t copied;    /* pages, to empty it */
     bool is_kept;     /* it could not be removed, and stays until the store is opened again */
 };
 
@@ -93,6 +95,15 @@ struct appender {
     _Atomic int err; /* stays: a second sync could succeed without the data */
 };
 
+/* With `lock`. In pages. */
+struct pace {
+    int64_t debt;         /* negative: a credit */
+    uint64_t unreplaced;  /* the owner has freed them of late, and not written as many since */
+    uint64_t unannounced; /* replaced since the collector was last woken */
+    uint64_t held;        /* garbage that the last survey found out of the collector's reach */
+    uint64_t works_until; /* the debt counts before this n_collects */
+};
+
 struct pages {
     struct store store;
     struct store *tables;
@@ -107,7 +118,7 @@ struct pages {
     uint64_t next_id;
     /* lock: */
     uint64_t durable_batch;
-    uint64_t all_pages, live_pages; /* sums over the files */
+    uint64_t all_pages, live_pages; /* sums over the files; the second is (both) */
     GQueue in_order;                /* the files, for a walk during which others may be added */
     GQueue pins;
     GQueue readers;            /* files with a descriptor, the one used last at the tail */
@@ -118,6 +129,7 @@ struct pages {
     bool has_unflushed_damage; /* the list has changed, which no entry of the log brings back */
 
     struct appender appender;
+    struct pace pace;
     struct {         /* write_lock */
         GArray *all; /* struct page_offer */
         struct arena arena;
@@ -283,6 +295,7 @@ struct batch {
     struct draft *drafts, **last_draft;
     struct file_change *files;
     struct damage_change *damage, **last_damage;
+    uint64_t n_placed; /* new pages, after batch_write */
 };
 
 void batch_init(struct batch *b, struct pages *p);
@@ -331,12 +344,24 @@ int damage_report_plain(struct pages *p, struct bytes key);
 /* --- collect.c -------------------------------------------------------------------------------- */
 
 bool collect_pass(void *pages);
-/* The keys in the lists of this file, each STORE_EDITABLE_SIZE bytes, sorted and once each. */
+/* The keys in the lists of this file, each STORE_EDITABLE_SIZE bytes, once each. They are in the
+ * order of their first pages in it, which lets the kernel read ahead. */
 NODISCARD int file_keys(struct pages *p, uint64_t id, GArray **ret);
 static inline struct bytes file_key_at(const GArray *keys, guint i)
 {
     return bytes_of(keys->data + (size_t)i * STORE_EDITABLE_SIZE, STORE_EDITABLE_SIZE);
 }
+
+/* --- pace.c: back pressure on overwrites; all in pages ---------------------------------------- */
+
+uint64_t pace_limit(const struct pages *p); /* with `lock`: more garbage slows writers down */
+/* Without it: */
+void pace_count_write(struct pages *p, uint64_t added, uint64_t freed); /* the owner's batch */
+bool pace_is_far_behind(struct pages *p);
+/* The collector has done the work that frees so much garbage, and goes on. */
+void pace_count_gain(struct pages *p, uint64_t gain);
+void pace_rest(struct pages *p); /* it can do no more for now */
+bool pace_must_hurry(struct pages *p);
 
 /* --- store.c ---------------------------------------------------------------------------------- */
 

@@ -43,6 +43,10 @@ void pages_offer(struct pages *p, const struct page_offer *o);
 void pages_withdraw_offers(struct pages *p);
 uint64_t pages_count_taken(struct pages *p); /* offered pages, since the opening */
 
+/* Overwrites are outrunning garbage collection: take no writes of pages for now. If they go on all
+ * the same, the store soon is_behind. Cheap enough for each request. */
+bool pages_collector_lags(struct pages *p);
+
 /* For tests. Changes pages_config.file_pages. */
 void pages_set_file_pages(struct pages *p, uint32_t n);
 /* For tests. Recomputes the counts and lists of all page files from the maps. -ERR_CORRUPT, with

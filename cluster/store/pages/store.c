@@ -131,13 +131,18 @@ static int write_batch(struct store *s, const struct store_write *w, size_t n)
         err = add_write(&b, &w[i]);
     if (err < 0)
         p->err = err;
-    return batch_write(&b);
+    const uint64_t live_before = p->live_pages;
+    err = batch_write(&b);
+    const uint64_t unless_freed = live_before + b.n_placed;
+    if (err == 0 && b.drafts)
+        pace_count_write(p, b.n_placed, unless_freed - MIN(unless_freed, p->live_pages));
+    return err;
 }
 
 static bool is_behind(struct store *s)
 {
     struct pages *p = pages_of(s);
-    return store_is_behind(p->tables) || appender_is_behind(p);
+    return store_is_behind(p->tables) || appender_is_behind(p) || pace_is_far_behind(p);
 }
 
 /* --- flushing --------------------------------------------------------------------------------- */

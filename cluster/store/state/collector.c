@@ -123,6 +123,17 @@ static void start_thread(void)
     shared.started = true;
 }
 
+/* With the lock. */
+static void enqueue(struct collector *c)
+{
+    if (!shared.started)
+        start_thread();
+    if (shared.running == c || g_queue_find(&shared.waiting, c))
+        return;
+    g_queue_push_tail(&shared.waiting, c);
+    pthread_cond_broadcast(&shared.changed);
+}
+
 void collector_run(struct collector *c, uint64_t room, bool urgent, bool background)
 {
     shared.room_given = room;
@@ -135,13 +146,15 @@ void collector_run(struct collector *c, uint64_t room, bool urgent, bool backgro
         return;
     }
     pthread_mutex_lock(&shared.lock);
-    if (!shared.started)
-        start_thread();
-    if (shared.running != c && clock_mono_ns() >= c->not_before_ns &&
-        !g_queue_find(&shared.waiting, c)) {
-        g_queue_push_tail(&shared.waiting, c);
-        pthread_cond_broadcast(&shared.changed);
-    }
+    if (clock_mono_ns() >= c->not_before_ns)
+        enqueue(c);
+    pthread_mutex_unlock(&shared.lock);
+}
+
+void collector_wake(struct collector *c)
+{
+    pthread_mutex_lock(&shared.lock);
+    enqueue(c);
     pthread_mutex_unlock(&shared.lock);
 }
 

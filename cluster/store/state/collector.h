@@ -35,6 +35,8 @@ void collector_destroy(struct collector *c);
  * urgent: the disk is nearly full, so small gains count and there are no pauses.
  * background: returns at once. Otherwise the passes run on the calling thread. */
 void collector_run(struct collector *c, uint64_t room, bool urgent, bool background);
+/* After a collector_run in the background: asks for passes again, with the room that is left. */
+void collector_wake(struct collector *c);
 
 /* --- for a pass ------------------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
 /* What a node does for a store that is large, collects garbage, or is behind. */
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/group.h"
+#include "cluster/store/pages/impl.h"
 #include "tests/unit/node/cluster.h"
 
 #define FLUSH_BYTES 200000
@@ -69,6 +70,22 @@ TEST(a_follower_whose_store_is_behind_takes_no_entries_calls_no_election_and_cat
     assert_int_equal(cluster_status(c, slow).term, before.term);
     store_of(c, slow)->ops = usual_ops;
     EVENTUALLY(c, cluster_status(c, slow).applied == cluster_status(c, leader).applied);
+    cluster_destroy(c);
+}
+
+TEST(a_leader_whose_collector_lags_puts_off_only_writes_of_pages)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(1, &k, &me);
+    struct pages *p = store_of(c, 1)->pages;
+    g_autofree char *page = g_strnfill(PAGE_BYTES, 'x');
+    p->all_pages = UINT32_MAX;
+    p->pace = (struct pace){.debt = 1, .works_until = UINT64_MAX};
+    assert_int_equal(client_put(k, me, 1, "a", "x"), 0);
+    assert_int_equal(client_put(k, me, 2, "a", page), ERR_BUSY);
+    p->all_pages = 0;
+    assert_int_equal(client_put(k, me, 2, "a", page), 0);
     cluster_destroy(c);
 }
 
@@ -186,6 +203,7 @@ TEST(a_group_that_is_written_every_few_seconds_is_not_idle)
 
 T_MAIN(T(a_leader_whose_store_is_behind_answers_busy_to_writes_and_serves_reads),
        T(a_follower_whose_store_is_behind_takes_no_entries_calls_no_election_and_catches_up),
+       T(a_leader_whose_collector_lags_puts_off_only_writes_of_pages),
        T(the_last_percent_of_a_large_disk_is_reserved_only_for_large_stores),
        T(a_large_store_is_flushed_less_often_unless_space_is_short),
        T(on_a_full_disk_a_write_waits_for_the_room_that_collection_needs),

@@ -16,7 +16,7 @@ endforeach
 
 pages_fixture_lib = static_library('pages_fixture', 'pages/fixture.c',
   implicit_include_directories: false, dependencies: [store_mem_dep, t_dep])
-foreach name : ['page_damage', 'page_files', 'page_random', 'page_rocks']
+foreach name : ['page_damage', 'page_files', 'page_pace', 'page_random', 'page_rocks']
   exe = executable('store-' + name, 'pages' / name + '.c', link_with: pages_fixture_lib,
     c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     implicit_include_directories: false, dependencies: [store_mem_dep, t_dep])

@@ -389,6 +389,15 @@ TEST(files_that_a_checkpoint_links_are_not_copied)
     assert_true(files_bytes(f) < 70 * FILE_BYTES);
 }
 
+TEST(pages_that_were_copied_do_not_count_as_freed)
+{
+    FIXTURE(f);
+    fill_files(f, 20);
+    delete_every_other(f);
+    collect(f);
+    assert_int_equal(f->store->usage.freed, 20 * FILE_BYTES - files_bytes(f));
+}
+
 TEST(many_small_files_are_joined)
 {
     FIXTURE(f);
@@ -497,6 +506,22 @@ TEST(an_offered_file_that_was_emptied_and_removed_can_be_linked_again)
     assert_values(f, f->store);
 }
 
+TEST(the_logs_file_is_collected_as_soon_as_the_log_lets_go_of_it)
+{
+    FIXTURE(f);
+    struct store_file *log = begin_log(f);
+    write_offered(f, log, 0);
+    write_offered(f, log, 1);
+    f->fs->close(log);
+    const char *path = locate(f, 0, 0).path;
+    delete_value(f, 0);
+    f->store->ops->collect(f->store, GIB(1));
+    assert_true(file_exists(f, path));
+    T_OK(f->fs->remove(f->fs, LOG_FILE));
+    f->store->ops->collect(f->store, GIB(1));
+    assert_false(file_exists(f, path));
+}
+
 /* --- a full disk ------------------------------------------------------------------------------ */
 
 TEST(a_nearly_full_disk_gets_its_garbage_back_within_the_room_that_it_has)
@@ -573,8 +598,10 @@ T_MAIN(T(a_write_of_one_page_reads_nothing_and_writes_that_page),
        T(a_checkpoint_that_is_being_made_keeps_its_files), T(the_files_of_a_checkpoint_never_grow),
        T(an_image_carries_the_page_files), T(the_collector_keeps_a_write_that_overtakes_it),
        T(files_that_a_checkpoint_links_are_not_copied), T(many_small_files_are_joined),
+       T(pages_that_were_copied_do_not_count_as_freed),
        T(random_overwrites_of_4_kib_take_less_than_1_3_times_the_data),
        T(random_overwrites_of_64_kib_take_less_than_1_3_times_the_data),
+       T(the_logs_file_is_collected_as_soon_as_the_log_lets_go_of_it),
        T(offered_pages_are_not_written_again_and_outlive_the_log),
        T(an_offered_file_that_was_emptied_and_removed_can_be_linked_again),
        T(a_nearly_full_disk_gets_its_garbage_back_within_the_room_that_it_has),
