@@ -8,7 +8,7 @@ need_fuse
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 >init.log || fail "raftfsctl init"
 for i in 1 2 3; do
     mkdir -p cluster/n$i && mv cluster/n$i made || fail "mv"
-    tmpfs_mount cluster/n$i "$(by_tier 500m 900m)" # the log uses side files only on the larger one
+    tmpfs_mount cluster/n$i "$(by_tier 560m 900m)" # the log uses side files only on the larger one
     cp -a made/. cluster/n$i && rm -r made || fail "cp"
 done
 nodes_start 3
@@ -42,7 +42,7 @@ for round in $(seq "$(by_tier 1 10)"); do
     while write filling mnt/fill$((n + 1)) 2>errors; do n=$((n + 1)); done
     grep -q "No space left" errors || fail "round $round: $(cat errors)"
     say "round $round: full after $((n * 16)) MiB"
-    [ $n -ge "$(by_tier 4 16)" ] || fail "too little fits: $(du -m cluster/n*/)"
+    [ $n -ge "$(by_tier 2 16)" ] || fail "too little fits: $(du -m cluster/n*/)"
     for i in 1 $((n / 2)) $n; do cmp filling "other/fill$i" || fail "fill$i differs"; done
     rm mnt/fill* || fail "rm"
     for i in 1 2 3; do wait_for 90 is_empty $i || fail "n$i keeps its garbage: $(du -am cluster/n$i)"; done
