@@ -176,6 +176,8 @@ static int mem_write(struct store *s, const struct store_write *w, size_t n)
             m->root = tree_put(m->root, w[i].key, w[i].value);
         else
             m->root = tree_delete(m->root, w[i].key);
+        if (w[i].value.n >= STORE_LARGE)
+            s->lacks_blobs = false;
         if (is_bad(m->disk, w[i].key))
             store_mem_disk_set_readable(m->disk, w[i].key, true);
     }
@@ -365,6 +367,17 @@ static const struct store_ops mem_ops = {
     .require_pages = mem_require_pages,
 };
 
+static bool has_large_value(const struct tree *root)
+{
+    struct bytes key, value = BYTES_NONE;
+    struct tree_iter it;
+    tree_iter_init(&it, root, BYTES_NONE);
+    while (value.n < STORE_LARGE && tree_iter_next(&it, &key, &value))
+        continue;
+    tree_iter_finish(&it);
+    return value.n >= STORE_LARGE;
+}
+
 int store_mem_open_msg(struct store_mem_disk *d, const char *dir, struct store **ret,
                        struct errmsg *msg)
 {
@@ -378,6 +391,7 @@ int store_mem_open_msg(struct store_mem_disk *d, const char *dir, struct store *
         .dir = g_strdup(dir),
         .root = tree_ref(i ? i->root : NULL),
     };
+    m->store.lacks_blobs = !has_large_value(m->root);
     g_queue_init(&m->unflushed);
     ASSERT(d->files->make_dir(d->files, dir) == 0);
     const struct pages_config config = {d->files, dir, .file_pages = FILE_PAGES};

@@ -113,7 +113,8 @@ void batch_set_damage(struct batch *b, struct bytes key, const struct page_set *
     b->last_damage = &c->next;
     if (bad) {
         c->bad = memcpy(arena_alloc(a, sizeof(*bad)), bad, sizeof(*bad));
-        put_row(b, own_key(a, ROW_DAMAGE, key), bytes_of(c->bad, sizeof(*bad)));
+        if (b->pages->has_maps || b->pages->stores_list)
+            put_row(b, own_key(a, ROW_DAMAGE, key), bytes_of(c->bad, sizeof(*bad)));
     } else {
         delete_row(b, own_key(a, ROW_DAMAGE, key));
     }

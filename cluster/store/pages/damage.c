@@ -108,6 +108,11 @@ int damage_status(struct pages *p, struct bytes key)
 
 /* --- for the owner ---------------------------------------------------------------------------- */
 
+void pages_store_list(struct pages *p)
+{
+    p->stores_list = true;
+}
+
 struct damage_counts pages_count_damage(struct pages *p)
 {
     pthread_mutex_lock(&p->lock);

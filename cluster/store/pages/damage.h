@@ -3,7 +3,7 @@
  * damage.h - the list of a store's damaged values, and their repair.
  *
  * A value gets on the list when a read of it fails twice. The list survives a restart if the store
- * was flushed. A value leaves it when its bad pages are repaired or overwritten, or when it is
+ * was flushed (but see pages_store_list). A value leaves it when its bad pages are repaired or overwritten, or when it is
  * deleted. Reads of bad pages give STORE_DAMAGED meanwhile, or STORE_LOST, without asking the disk.
  *
  * A *plain* value is one that is no map: a large row of the table store. It is damaged as a whole.
@@ -28,6 +28,10 @@ struct damage_counts {
     size_t damaged, lost;     /* values on the list; those of them that are lost */
     uint64_t found, repaired; /* pages and plain values, since the store was opened */
 };
+
+/* A store without maps keeps the list in memory until this is called: an older program may still open
+ * it, and would take the list's rows for a difference between replicas. */
+void pages_store_list(struct pages *p);
 
 struct damage_counts pages_count_damage(struct pages *p);
 /* The first value on the list whose key is not below `lo`. Its key is copied to the arena. */
@@ -55,9 +59,14 @@ struct value_copy {
 NODISCARD int pages_repair(struct pages *p, const struct value_copy *copy);
 
 /* (job) For a store that has arrived from another node, and is not in use yet: reads all its pages
- * but those in files that it shares with `old`. Bad ones are taken from `old` where that has the
- * same contents, and are listed otherwise. Then it is flushed. `old` may be NULL. -ERR_CANCELED:
+ * and blobs but those in files that it shares with `old`. Bad pages are taken from `old` where that has
+ * the same contents; other damage is listed. Then it is flushed. `old` may be NULL. -ERR_CANCELED:
  * `cancel` was set. */
 NODISCARD int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel);
+/* (job) After that: takes damaged plain values from `old`, and flushes. They have no checksums, so
+ * `is_same` must vouch that plain values of this key and size are equal in both stores. */
+typedef bool same_value_fn(const void *arg, struct bytes key, size_t size);
+NODISCARD int pages_take_plain_values(struct pages *p, struct pages *old, same_value_fn *is_same,
+                                      const void *arg);
 /* (job) Does `p` list a plain value as damaged, under whose key `old` has a readable one? */
 bool pages_lack_plain_value(struct pages *p, struct pages *old);

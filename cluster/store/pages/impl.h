@@ -110,6 +110,7 @@ struct pages {
     struct pages_config config; /* with a copy of `dir` */
     pthread_mutex_t write_lock, disk_lock, lock;
     _Atomic bool has_maps; /* false: it has never had any, so none is looked for */
+    _Atomic bool stores_list; /* pages_store_list */
     _Atomic int err;       /* of a write or flush: nothing more is written */
 
     /* (both) */
@@ -140,6 +141,10 @@ struct pages {
     struct arena batch_arena;         /* write_lock */
     _Atomic uint64_t unflushed_bytes; /* of rows, since a flush began */
 
+    /* The callers' puts of large plain rows, which tell a view whether such a row may have changed. */
+    uint64_t n_large_puts;                /* write_lock */
+    _Atomic uint64_t last_large_put[512]; /* its number, by a hash of the key */
+
     /* The owner's flush. */
     uint64_t flushing_batch;
     store_done_fn *flush_done;
@@ -159,6 +164,11 @@ struct pages {
 static inline struct pages *pages_of(struct store *s)
 {
     return s->pages;
+}
+
+static inline _Atomic uint64_t *last_large_put(struct pages *p, struct bytes key)
+{
+    return &p->last_large_put[crc32c(0, key.p, key.n) % ARRAY_LEN(p->last_large_put)];
 }
 
 /* --- page_files.c: the table of files, pins, descriptors -------------------------------------- */
@@ -222,6 +232,7 @@ bool offer_take(struct pages *p, const uint8_t *contents, struct page_place *ret
 struct store_view {
     struct store_view *tables;
     struct pin pin;
+    uint64_t n_large_puts; /* when it was opened */
 };
 
 struct reading {

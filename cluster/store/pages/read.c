@@ -53,17 +53,32 @@ bool plain_is_large(const struct reading *r, struct bytes key, size_t *ret_size)
     return true;
 }
 
+/* A view keeps its damaged row. The newest one has the same contents if only a repair has written it.
+ * STORE_LOST: it may have been replaced. */
+static int read_repaired_plain(const struct reading *r, struct bytes key, size_t size,
+                               struct bytes *ret)
+{
+    struct bytes value = BYTES_NONE;
+    int err = read_row(&(struct reading){.pages = r->pages, .arena = r->arena}, key, &value);
+    if (is_read_error(err))
+        return err;
+    if (value.n != size || *last_large_put(r->pages, key) > r->view->n_large_puts)
+        return STORE_LOST;
+    *ret = value;
+    return 0;
+}
+
 static int read_plain_again(const struct reading *r, struct bytes key, struct bytes *ret)
 {
     CLEANUP(reading_thaw) struct reading frozen = reading_freeze(r);
-    const struct reading newest = {.pages = r->pages, .arena = r->arena};
-    struct bytes unused;
+    size_t size;
     int err = read_row(&frozen, key, ret);
-    if (!is_read_error(err) || !plain_is_large(&frozen, key, &unused.n))
+    if (!is_read_error(err) || !plain_is_large(&frozen, key, &size))
         return err;
-    /* A repair would not help a view: it keeps its row. */
-    if (r->view && !is_read_error(read_row(&newest, key, &unused)))
-        return STORE_LOST;
+    if (r->view)
+        err = read_repaired_plain(r, key, size, ret);
+    if (!is_read_error(err))
+        return err;
     err = damage_report_plain(r->pages, key);
     return err < 0 ? err : STORE_DAMAGED;
 }

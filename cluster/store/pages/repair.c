@@ -258,6 +258,18 @@ static int verify_file(struct pages *p, uint64_t file, const _Atomic bool *cance
     return err;
 }
 
+/* For a damaged blob file, whose own list of keys cannot be trusted. */
+static int verify_all_values(struct pages *p, const _Atomic bool *cancel)
+{
+    struct store_iter *it = pages_iter_open(p, NULL, BYTES_NONE, BYTES_NONE, false, false);
+    struct bytes key, value;
+    while (!*cancel &&
+           (pages_iter_next(it, &key, &value) || pages_iter_skip(it, true, &key, &value.n)))
+        continue;
+    int err = pages_iter_close(it);
+    return *cancel ? -ERR_CANCELED : err;
+}
+
 /* A file that a transfer has reused is a link to the old store's. */
 static bool is_shared(const GArray *old, const struct listed_file *f)
 {
@@ -273,20 +285,49 @@ int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel)
     g_autoptr(GArray) files = NULL;
     g_autoptr(GArray) old_files = NULL;
     struct damaged_value v = {0};
+    const struct store_ops *tables = p->tables->ops;
+    bool has_bad_blob = false;
     uint64_t id;
     if (old)
         (void)fs->list(fs, old->config.dir, &old_files); /* else all is read */
     int err = fs->list(fs, p->config.dir, &files);
     for (guint i = 0; err == 0 && i < files->len; i++) {
         const struct listed_file *f = file_list_at(files, i);
-        if (file_name_parse(f->name, &id) && !is_shared(old_files, f))
+        if (is_shared(old_files, f))
+            continue;
+        if (*cancel)
+            err = -ERR_CANCELED;
+        else if (file_name_parse(f->name, &id))
             err = verify_file(p, id, cancel);
+        else if (!has_bad_blob && tables->is_damaged_blob_file)
+            has_bad_blob = tables->is_damaged_blob_file(p->tables, f->name);
     }
+    if (err == 0 && has_bad_blob)
+        err = verify_all_values(p, cancel);
     while (err == 0 && old && pages_find_damage(p, arena_key_after(&a, v.key), &a, &v))
         err = *cancel ? -ERR_CANCELED : repair_from_store(p, old, v.key);
     if (err == 0 && old)
         err = repair_from_kin(p, old, cancel);
     return err < 0 || (p->batch == 0 && p->n_damaged == 0) ? err : pages_flush_now(p);
+}
+
+int pages_take_plain_values(struct pages *p, struct pages *old, same_value_fn *is_same,
+                            const void *arg)
+{
+    CLEANUP(arena_finish) struct arena keys = {0};
+    struct damaged_value v = {0};
+    int err = 0;
+    while (err == 0 && pages_find_damage(p, arena_key_after(&keys, v.key), &keys, &v)) {
+        CLEANUP(arena_finish) struct arena a = {0};
+        struct value_copy copy = {.key = v.key, .serial = v.serial};
+        size_t size;
+        if (plain_is_large(&(struct reading){.pages = p, .arena = &a}, v.key, &size) &&
+            is_same(arg, v.key, size) &&
+            read_row(&(struct reading){.pages = old, .arena = &a}, v.key, &copy.bytes) == 0 &&
+            copy.bytes.n == size)
+            err = pages_repair(p, &copy);
+    }
+    return err < 0 || v.key.n == 0 ? err : pages_flush_now(p);
 }
 
 bool pages_lack_plain_value(struct pages *p, struct pages *old)

@@ -28,6 +28,7 @@ static struct store_view *view_open(struct store *s)
     struct store_view *v = g_new(struct store_view, 1);
     pthread_mutex_lock(&p->write_lock);
     pin_take(p, &v->pin, true);
+    v->n_large_puts = p->n_large_puts;
     v->tables = p->tables->ops->view_open(p->tables);
     pthread_mutex_unlock(&p->write_lock);
     return v;
@@ -102,6 +103,8 @@ static int add_write(struct batch *b, const struct store_write *w)
         ASSERT(store_is_editable(w->key));
         return batch_add_edit(b, w->key, w->edit);
     }
+    if (w->op == STORE_PUT && w->value.n >= STORE_LARGE)
+        *last_large_put(b->pages, w->key) = ++b->pages->n_large_puts;
     if (!store_is_editable(w->key) || !b->pages->has_maps) {
         batch_add_row(b, *w);
         batch_set_damage(b, w->key, NULL);

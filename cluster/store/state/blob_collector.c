@@ -40,6 +40,7 @@ static void tune(struct blob_collector *b)
 {
     measure(&b->pass);
     struct store_size size = b->pass.size;
+    b->store->lacks_blobs = size.blobs == 0;
     size.blobs += b->store->page_bytes;
     rocks_tune(b->pass.db, size, &b->tuned);
     b->pass.usage->flush_bytes = b->tuned.settings.flush_bytes;

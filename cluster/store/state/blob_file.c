@@ -2,10 +2,10 @@
 /*
  * Version 1 of the format, little endian:
  *
- *   header   u32 magic, u32 version, 22 bytes more
+ *   header   u32 magic, u32 version, 22 bytes that are zero with our options
  *   records  u64 key length, u64 value length, 8 bytes more, u32 checksum of these three,
  *            u32 checksum of the next two, key, value
- *   footer   32 bytes
+ *   footer   28 bytes, u32 checksum of them
  */
 #include "cluster/store/state/blob_file.h"
 
@@ -105,4 +105,33 @@ bool blob_file_is_sound_at(int fd, uint64_t offset)
         crc = crc32c(crc, p, n);
     }
     return masked(crc) == get_le32(head + CRCS_AT + 4);
+}
+
+bool blob_file_has_sound_ends(int fd)
+{
+    uint8_t expected[HEADER_BYTES] = {0}, header[HEADER_BYTES], footer[FOOTER_BYTES];
+    struct stat st;
+    put_le32(expected, MAGIC);
+    put_le32(expected + 4, 1);
+    if (fstat(fd, &st) < 0 || read_at(fd, header, sizeof(header), 0) < 0 ||
+        read_at(fd, footer, sizeof(footer), (uint64_t)st.st_size - FOOTER_BYTES) < 0)
+        return false;
+    return memcmp(header, expected, sizeof(header)) == 0 &&
+           masked(crc32c(0, footer, FOOTER_BYTES - 4)) == get_le32(footer + FOOTER_BYTES - 4);
+}
+
+static int check_record(void *fd, struct bytes key, uint64_t offset)
+{
+    return blob_file_is_sound_at(*(int *)fd, offset) ? 0 : -ERR_CORRUPT;
+}
+
+bool blob_file_is_sound(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    const bool is_sound =
+        blob_file_has_sound_ends(fd) && blob_file_keys(fd, check_record, &fd) == 0;
+    close(fd);
+    return is_sound;
 }

@@ -18,3 +18,6 @@ typedef int blob_key_fn(void *arg, struct bytes key, uint64_t offset);
 NODISCARD int blob_file_keys(int fd, blob_key_fn *each, void *arg);
 /* Can that record be read, and does it match its checksums? */
 bool blob_file_is_sound_at(int fd, uint64_t offset);
+/* The same for header and footer, without which RocksDB reads no record. */
+bool blob_file_has_sound_ends(int fd);
+bool blob_file_is_sound(const char *path); /* all of it */

@@ -134,7 +134,9 @@ static void add_victim(struct move *m, const struct rocks_blob_file *f)
     const guint keys_before = m->keys->len;
     g_autofree char *path = path_of(p, f);
     scan.fd = open(path, O_RDONLY | O_CLOEXEC);
-    int err = scan.fd < 0 ? -ERR_IO : blob_file_keys(scan.fd, look_at_key, &scan);
+    int err = scan.fd < 0 || !blob_file_has_sound_ends(scan.fd)
+                  ? -ERR_IO
+                  : blob_file_keys(scan.fd, look_at_key, &scan);
     if (scan.fd >= 0)
         close(scan.fd);
     if (err < 0) {

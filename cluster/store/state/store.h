@@ -193,6 +193,8 @@ struct store_ops {
                       struct bytes *ret_key, size_t *ret_size);
     /* From now on, programs that know no page files refuse the store and its checkpoints. */
     int (*require_pages)(struct store *s);
+    /* Reads the file of this name, if it is one with large values. NULL: the store has none. */
+    bool (*is_damaged_blob_file)(struct store *s, const char *name);
 };
 
 /* What must be durable before the batches that refer to it. A table store calls `sync`, on any
@@ -221,6 +223,11 @@ struct store {
     /* Of a table store, set by its page store: */
     struct store_barrier *_Atomic barrier;
     _Atomic uint64_t page_bytes; /* count towards its size for tuning.h */
+    /* Of a table store, set by itself: */
+    _Atomic bool lacks_blobs; /* it had flushed no large value when it last collected */
+    /* It was last closed after a compaction had met damage. So it runs none until it is opened again,
+     * and gets slower with each flush. */
+    bool skips_compactions;
 };
 static inline bool store_is_behind(struct store *s)
 {

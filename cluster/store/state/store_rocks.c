@@ -11,7 +11,9 @@
 #include "cluster/store/state/store_rocks.h"
 
 #include <errno.h>
+#include <unistd.h>
 #include "cluster/store/state/blob_collector.h"
+#include "cluster/store/state/blob_file.h"
 #include "cluster/store/state/dir.h"
 #include "cluster/store/state/format.h"
 #include "cluster/store/state/rocks.h"
@@ -44,13 +46,14 @@ struct rocks {
     int flush_err;
     store_done_fn *done; /* of the flush under way */
     void *done_arg;
-    struct blob_collector *collector; /* NULL: opened for reading */
+    struct blob_collector *collector; /* NULL: opened for reading, or without compactions */
     /* Estimates, which the owner shares with the threads on which the page store writes: */
     _Atomic size_t deleted, deleted_seen; /* keys towards the next flush; at the last wants_flush */
     _Atomic unsigned expected_calls;      /* of collect, until usage.expected ends */
     _Atomic uint64_t unflushed_bytes;     /* written since the last flush began */
     _Atomic uint64_t room;                /* as of the last collect */
     _Atomic uint64_t unchecked_bytes; /* written since RocksDB was last found not to be behind */
+    _Atomic bool has_met_damage; /* in a compaction, which fails all later writes and flushes */
     _Atomic int failed; /* the first error of a write or flush: it is unknown what is on disk */
 };
 
@@ -206,6 +209,14 @@ static void expect_garbage(struct rocks *r)
     r->expected_calls = DELETION_SEEN_CALLS;
 }
 
+static int write_error(struct rocks *r, char *text)
+{
+    int err = rocks_error(text, "write", NULL);
+    if (err == -ERR_CORRUPT)
+        r->has_met_damage = true;
+    return err;
+}
+
 static int rocks_write(struct store *s, const struct store_write *w, size_t n)
 {
     struct rocks *r = rocks_of(s);
@@ -226,14 +237,14 @@ static int rocks_write(struct store *s, const struct store_write *w, size_t n)
         expect_garbage(r);
     rocksdb_write(r->db, r->write, r->batch, &text);
     if (text)
-        r->failed = rocks_error(text, "write", NULL);
+        r->failed = write_error(r, text);
     return r->failed;
 }
 
 static bool is_behind(struct store *s)
 {
     struct rocks *r = rocks_of(s);
-    if (r->unchecked_bytes < BEHIND_CHECK_BYTES || r->failed < 0)
+    if (r->unchecked_bytes < BEHIND_CHECK_BYTES || r->failed < 0 || s->skips_compactions)
         return false;
     if (rocks_is_behind(r->db))
         return true;
@@ -246,7 +257,7 @@ static int rocks_flush_now(struct store *s)
     char *text = NULL;
     rocks_of(s)->unflushed_bytes = 0;
     rocksdb_flush(rocks_of(s)->db, rocks_of(s)->flush, &text);
-    return text ? rocks_error(text, "flush", NULL) : 0;
+    return text ? write_error(rocks_of(s), text) : 0;
 }
 
 /* On the flusher's thread: touches nothing of r that changes after opening but the result. */
@@ -353,7 +364,19 @@ static int verify_tables(struct store *s, struct bytes from, uint64_t bytes_max,
     return 0;
 }
 
+static bool is_damaged_blob_file(struct store *s, const char *name)
+{
+    g_autofree char *path = g_strdup_printf("%s/%s", rocks_of(s)->dir, name);
+    return g_str_has_suffix(name, ".blob") && !blob_file_is_sound(path);
+}
+
 /* --- opening ---------------------------------------------------------------------------------- */
+
+/* An empty file, by which a closing tells the next opening to skip compactions. */
+static char *damage_note(const char *dir)
+{
+    return g_strconcat(dir, "/DAMAGED", NULL);
+}
 
 static void rocks_close(struct store *s)
 {
@@ -365,6 +388,9 @@ static void rocks_close(struct store *s)
     blob_collector_destroy(r->collector);
     if (r->db)
         rocksdb_close(r->db);
+    g_autofree char *note = damage_note(r->dir);
+    if (r->has_met_damage) /* without the note, the same compaction fails once more */
+        (void)g_file_set_contents_full(note, "", 0, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
     rocksdb_options_destroy(r->options);
     rocksdb_env_destroy(r->env);
     rocksdb_readoptions_destroy(r->read);
@@ -398,6 +424,7 @@ static const struct store_ops rocks_ops = {
     .flush_now = rocks_flush_now,
     .first_key = first_key,
     .require_pages = require_pages,
+    .is_damaged_blob_file = is_damaged_blob_file,
 };
 
 /* Opens the database of a directory whose format is known to be ours. */
@@ -408,7 +435,10 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
     r->store.ops = &rocks_ops;
     r->room = UINT64_MAX;
     r->dir = g_strdup(dir);
+    g_autofree char *note = damage_note(dir);
+    r->store.skips_compactions = !read_only && unlink(note) == 0;
     r->options = rocks_options();
+    rocksdb_options_set_disable_auto_compactions(r->options, r->store.skips_compactions);
     r->env = rocks_nowait_env_create(pass_barrier, &r->store);
     rocksdb_options_set_env(r->options, r->env);
     r->read = rocksdb_readoptions_create();
@@ -426,7 +456,7 @@ static int open_db(const char *dir, bool read_only, struct rocks **ret, struct e
         rocks_close(&r->store);
         return rocks_error(text, dir, msg);
     }
-    if (!read_only)
+    if (!read_only && !r->store.skips_compactions)
         r->collector = blob_collector_create(r->db, dir, &r->store);
     *ret = r;
     return 0;

@@ -313,7 +313,7 @@ TEST(a_view_reads_a_repaired_page_but_not_one_that_was_replaced)
     assert_int_equal(read_error(f, view, 0), STORE_DAMAGED);
     repair(f, 0, f->expected[0], 0);
     assert_shows(f->store, view, 0, f->expected[0]);
-    write_at(f, 0, BAD * PAGE_BYTES, 1);
+    write_at(f, 0, BAD * PAGE_BYTES, 16); /* one random byte may be the old one */
     assert_int_equal(read_error(f, view, 0), STORE_LOST);
     f->store->ops->view_close(f->store, view);
 }

@@ -522,6 +522,33 @@ TEST(the_logs_file_is_collected_as_soon_as_the_log_lets_go_of_it)
     assert_false(file_exists(f, path));
 }
 
+static struct {
+    struct fixture *f;
+    struct store_file *log;
+} overtaking;
+
+static int offer_and_remove(struct store_files *fs, const char *path)
+{
+    fs->remove = watched.real.remove;
+    write_offered(overtaking.f, overtaking.log, 1);
+    return fs->remove(fs, path);
+}
+
+TEST(an_offered_file_that_is_being_removed_takes_no_more_pages)
+{
+    FIXTURE(f);
+    overtaking.f = f;
+    overtaking.log = begin_log(f);
+    write_offered(f, overtaking.log, 0);
+    delete_value(f, 0);
+    T_OK(try_flush(f));
+    f->fs->remove = offer_and_remove;
+    collect(f);
+    f->fs->close(overtaking.log);
+    assert_int_equal(f->expected[1].n, BLOCK);
+    assert_values(f, f->store);
+}
+
 /* --- a full disk ------------------------------------------------------------------------------ */
 
 TEST(a_nearly_full_disk_gets_its_garbage_back_within_the_room_that_it_has)
@@ -604,6 +631,7 @@ T_MAIN(T(a_write_of_one_page_reads_nothing_and_writes_that_page),
        T(the_logs_file_is_collected_as_soon_as_the_log_lets_go_of_it),
        T(offered_pages_are_not_written_again_and_outlive_the_log),
        T(an_offered_file_that_was_emptied_and_removed_can_be_linked_again),
+       T(an_offered_file_that_is_being_removed_takes_no_more_pages),
        T(a_nearly_full_disk_gets_its_garbage_back_within_the_room_that_it_has),
        T(a_disk_without_room_for_a_page_gets_emptied_files_back),
        T(a_store_that_takes_no_batch_still_removes_what_was_emptied_and_flushed),

@@ -233,6 +233,21 @@ TEST(a_damaged_blob_that_only_a_view_has_is_lost_and_no_damage_to_the_store)
     f->store->ops->view_close(f->store, view);
 }
 
+TEST(an_older_program_finds_no_list_of_damaged_values)
+{
+    ROCKS(f, false);
+    put_value(f, 0, BLOCK);
+    damage_the_blob_file(f);
+    for (size_t is_stored = 0; is_stored <= 1; is_stored++) {
+        if (is_stored)
+            pages_store_list(f->store->pages);
+        assert_int_equal(read_error(f, NULL, 0), STORE_DAMAGED);
+        T_OK(try_flush(f));
+        reopen(f);
+        assert_int_equal(pages_count_damage(f->store->pages).damaged, is_stored);
+    }
+}
+
 /* --- the barrier ------------------------------------------------------------------------------ */
 
 #define CHILD        "--overflow-the-memtable" /* DIR WHEN */
@@ -478,6 +493,7 @@ int main(int argc, char **argv)
         T(a_store_that_is_opened_to_read_changes_no_file),
         T(a_damaged_blob_costs_its_value_and_no_other),
         T(a_damaged_blob_that_only_a_view_has_is_lost_and_no_damage_to_the_store),
+        T(an_older_program_finds_no_list_of_damaged_values),
         T(a_flush_that_rocksdb_begins_by_itself_has_its_pages_after_a_kill),
         T(a_kill_in_the_barrier_leaves_no_map),
         T(a_failed_barrier_fails_the_table),

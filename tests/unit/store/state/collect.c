@@ -345,6 +345,20 @@ TEST(a_damaged_value_is_not_copied_and_does_not_fail_the_store)
     s->ops->close(s);
 }
 
+TEST(a_blob_file_with_a_damaged_footer_does_not_fail_the_store)
+{
+    const char *dir;
+    struct store *s = half_deleted(&dir, 1);
+    FILE *f = fopen(first_blob_file(dir), "r+e");
+    assert_non_null(f);
+    assert_int_equal(fseek(f, -20, SEEK_END), 0);
+    fputs("damage", f);
+    fclose(f);
+    collect_urgently(s, GIB(1));
+    T_OK(s->ops->write(s, &(struct store_write){STORE_DELETE, bytes_str("absent")}, 1));
+    s->ops->close(s);
+}
+
 /* --- closing ---------------------------------------------------------------------------------- */
 
 #define COPY_FILES 16
@@ -387,4 +401,5 @@ T_MAIN(T(keys_deleted_before_a_restart_give_their_space_back),
        T(files_that_a_checkpoint_shares_are_not_copied_until_it_is_removed),
        T(a_file_that_a_view_needs_is_not_copied_until_it_is_closed),
        T(a_value_that_is_overwritten_only_in_memory_does_not_keep_its_file),
+       T(a_blob_file_with_a_damaged_footer_does_not_fail_the_store),
        T(a_damaged_value_is_not_copied_and_does_not_fail_the_store), T(closing_waits_for_no_copy))
