@@ -314,11 +314,11 @@ static int send_batch(struct writeback *wb, struct log_batch *b, uint64_t *ret_t
     return rc;
 }
 
-/* After any other error the batch is sent again. */
+/* After any other error the batch is sent again. Damage, for one, may be repaired. */
 static bool is_final(int err)
 {
     return err == -ERR_FAILED || err == -ERR_NO_SESSION || err == -ERR_TOO_BIG ||
-           err == -ERR_INVALID || err == -ERR_FORMAT || err == -ERR_CORRUPT;
+           err == -ERR_INVALID || err == -ERR_FORMAT;
 }
 
 /* Locked, and unlocks meanwhile. */

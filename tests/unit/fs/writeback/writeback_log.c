@@ -223,6 +223,17 @@ TEST(nothing_is_logged_on_an_inode_that_an_abandoned_write_compares)
     pair_end(&p);
 }
 
+TEST(a_batch_that_is_refused_for_damage_is_sent_again)
+{
+    struct pair p = writeback_pair();
+    T_OK(volume_sync(p.a.v));
+    const fs_ino file = make_file(p.a.v, p.ino, "f");
+    fake_fail_write(p.a.client, 1, -ERR_CORRUPT);
+    T_OK(volume_sync(p.a.v));
+    assert_int_equal(find(p.b.v, p.ino, "f"), file);
+    pair_end(&p);
+}
+
 TEST(blocks_in_other_shards_are_logged_only_for_a_new_file)
 {
     struct pair p = writeback_pair();
@@ -444,6 +455,7 @@ T_MAIN(T(changes_return_before_they_are_sent_and_leave_in_one_batch),
        T(a_file_is_not_reclaimed_before_its_unlink_has_landed),
        T(a_read_does_not_wait_for_changes_of_other_keys),
        T(nothing_is_logged_on_an_inode_that_an_abandoned_write_compares),
+       T(a_batch_that_is_refused_for_damage_is_sent_again),
        T(blocks_in_other_shards_are_logged_only_for_a_new_file),
        T(a_file_that_is_part_logged_and_part_direct_is_whole),
        T(extended_attributes_are_known_to_be_absent_only_until_one_is_set),
