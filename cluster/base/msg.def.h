@@ -140,6 +140,10 @@ enum refill_wish {
  * ticket: a random number, which the copy repeats. A member that cannot say yet does not answer. */
 #define PAGE_ASK_FIELDS(F, L)  F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, key) F(BYTES, pages)
 #define PAGE_COPY_FIELDS(F, L) F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, pages) F(BYTES, bytes)
+/* To the leader of a group that moves (cluster/node/replica/last_copy.h). */
+#define STORE_VERIFIED_FIELDS(F, L) F(U32, gid) F(U64, applied) F(U8, is_repaired)
+/* In the log (cluster/kv/lost_inline.h). key: a client's. counter: its shard's, as the leader saw it. */
+#define ABANDON_FIELDS(F, L) F(BYTES, key) F(U64, counter)
 
 /* Shuffle (mr/): a byte range of a map attempt's spill; answered by FETCH_REPLY. */
 #define FETCH_FIELDS(F, L)                                                                         \
@@ -481,6 +485,8 @@ enum snapshot_op {
     X(refill_offer, 128, REFILL_OFFER_FIELDS)                                                      \
     X(page_ask, 129, PAGE_ASK_FIELDS) \
     X(page_copy, 130, PAGE_COPY_FIELDS) \
+    X(store_verified, 143, STORE_VERIFIED_FIELDS)                                                  \
+    X(abandon, 144, ABANDON_FIELDS)                                                                \
     X(raft_batch, 34, RAFT_BATCH_FIELDS)                                                           \
     X(fetch, 40, FETCH_FIELDS)                                                                     \
     X(fetch_reply, 41, FETCH_REPLY_FIELDS)                                                         \

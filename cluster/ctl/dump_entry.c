@@ -67,6 +67,8 @@ static unsigned message_of(enum kv_command command)
         return MSG_mark_set;
     case KV_CMD_MARK_DROP:
         return MSG_mark_drop;
+    case KV_CMD_ABANDON:
+        return MSG_abandon;
     case KV_CMD_SWEEP:
         return MSG_sweep;
     case KV_CMD_SCRUB:

@@ -379,6 +379,7 @@ static apply_fn *const of_format_2[] = {
     [KV_CMD_SCRUB_REPAIR] = apply_scrub,
     [KV_CMD_BODIES] = apply_bodies,
     [KV_CMD_PAGES] = apply_pages,
+    [KV_CMD_ABANDON] = apply_abandon,
     [KV_CMD_MARK] = apply_mark,
     [KV_CMD_MARK_DROP] = apply_mark_drop,
 };
@@ -448,20 +449,53 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
     return apply_of_format_2(kv, e, body, sink);
 }
 
+static unsigned command_of(const struct kv_entry *e)
+{
+    return !e->conf && e->data.n > 0 ? e->data.p[0] : 0;
+}
+
+/* What these change before their last read, a second attempt would change in the same way. */
+static bool can_await_repair(const struct kv_entry *e)
+{
+    const unsigned c = command_of(e);
+
+    return c == KV_CMD_TXN || c == KV_CMD_SWEEP || c == KV_CMD_PREPARE || c == KV_CMD_DECIDE ||
+           c == KV_CMD_OUTCOME;
+}
+
+/* Prepared parts are left out: each large write across groups has one, for a moment. */
+static void tell_input(struct round *r, struct bytes key, struct bytes row)
+{
+    const struct kv *kv = container_of(r, struct kv, round);
+
+    if (layout_shard(key) != GROUP_SHARD)
+        kv->sink->input(kv->sink->ctx, kv->index, key, row);
+}
+
+static int apply_and_tell_inputs(struct kv *kv, const struct kv_entry *e,
+                                 const struct kv_sink *sink)
+{
+    kv->sink = sink;
+    kv->round.on_large_row = sink && sink->input && can_await_repair(e) ? tell_input : NULL;
+    int err = apply_one(kv, e, sink);
+    kv->round.on_large_row = NULL;
+    return err;
+}
+
 /* A transaction or a sweep reads all that it needs before it changes anything, so it is simply
  * tried. Other commands cannot be stopped halfway: what they will read is looked up first. */
 static int apply_if_cached(struct kv *kv, struct prefetch *p, const struct kv_entry *e,
                            const struct kv_sink *sink)
 {
-    unsigned command = !e->conf && e->data.n > 0 ? e->data.p[0] : 0;
+    unsigned command = command_of(e);
     bool reads_first = command == KV_CMD_TXN || command == KV_CMD_SWEEP;
 
     round_try_begin(&kv->round, p);
-    int err = reads_first ? apply_one(kv, e, sink) : STORE_MISS;
+    int err = reads_first ? apply_and_tell_inputs(kv, e, sink) : STORE_MISS;
     if (err == STORE_MISS) {
         read_set_of_entry(kv, e);
         if (round_try_may_wait(&kv->round))
-            err = apply_one(kv, e, sink);
+            err = apply_and_tell_inputs(kv, e, sink);
     }
     round_try_end(&kv->round);
     return err;
@@ -506,8 +540,12 @@ int kv_try_apply(struct kv *kv, struct prefetch *p, const struct kv_entry *entri
             apply_tell_all(kv, sink);
             return err;
         }
-        kv->broken =
-            store_is_value_damage(err) ? -ERR_CORRUPT : err; /* no entry waits for a repair */
+        if (p && store_is_value_damage(err) && can_await_repair(&e)) {
+            prefetch_clear(p);
+            apply_tell_all(kv, sink);
+            return STORE_DAMAGED;
+        }
+        kv->broken = store_is_value_damage(err) ? -ERR_CORRUPT : err;
         if (!kv->broken && round_full(&kv->round)) {
             written += kv->round.bytes + (size_t)kv->round.rows.slots->len * ROW_COST;
             kv->broken = round_write(&kv->round);

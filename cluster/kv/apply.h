@@ -28,7 +28,7 @@ apply_fn apply_snapshot;
 apply_fn apply_prepare, apply_outcome, apply_decide, apply_forget;
 apply_fn apply_move_begin, apply_move_close, apply_move_freeze, apply_move_delete;
 apply_fn apply_move_keep, apply_move_stage, apply_move_install, apply_move_drop;
-apply_fn apply_bodies, apply_pages, apply_mark, apply_mark_drop, apply_sweep;
+apply_fn apply_bodies, apply_pages, apply_mark, apply_mark_drop, apply_sweep, apply_abandon;
 
 /* Sets a record of group 0, whose limits the caller has checked. An empty value removes it. */
 void apply_put_record(struct kv *kv, const struct kv_entry *e, struct bytes name,

@@ -89,7 +89,7 @@ static uint64_t decision_time(struct deciding *d)
 {
     for (uint32_t v = 0; v < d->m.n_votes; v++)
         apply_time_passed(d->kv, d->e, d->votes[v].time);
-    return apply_time(d->kv, d->e);
+    return apply_time_peek(d->kv, d->e);
 }
 
 static void record_commit(struct deciding *d, uint64_t time)
@@ -129,12 +129,16 @@ static int decide(struct deciding *d)
     replies[0] = &own;
     for (uint32_t v = 0; v < d->m.n_votes; v++)
         replies[v + 1] = &d->votes[v];
-    if (part_merge(&d->t, d->map, replies, d->m.n_votes + 1, time, &kv->arena, &whole) < 0)
+    const bool merges =
+        part_merge(&d->t, d->map, replies, d->m.n_votes + 1, time, &kv->arena, &whole) >= 0;
+    if (merges && whole.status == 0)
+        err = apply_edit_overlay(kv, &own);
+    if (err)
+        return err;
+    (void)apply_time(kv, d->e);
+    if (!merges)
         return abort_with(d, ERR_INVALID);
     if (whole.status == 0) {
-        err = apply_edit_overlay(kv, &own);
-        if (err)
-            return err;
         apply_put_counters(kv, &own);
         apply_put_overlay(kv, &own, d->sink);
         record_commit(d, time);

@@ -114,7 +114,7 @@ static struct bytes row_of(struct bytes internal)
     return bytes_of(internal.p + 2, internal.n - 2);
 }
 
-/* An inline value cannot move while it is lost, for so is its version. */
+/* A lost inline value cannot move until it is given up (lost_inline.h). */
 static int take_lost(struct export *x, struct bytes key, bool *ret_taken)
 {
     const guint before = x->rows->len;

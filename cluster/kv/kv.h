@@ -91,6 +91,7 @@ enum kv_command {
     KV_CMD_MARK_DROP = 44, /* msg_mark_drop: deletes these marks in all served shards */
     KV_CMD_SWEEP = 45,     /* msg_sweep: one step; answered BUSY: there is more */
     KV_CMD_PAGES = 47, /* no message; LEVEL_7; by the leader: bodies go to page files from now on */
+    KV_CMD_ABANDON = 48, /* msg_abandon; LEVEL_7; by the leader (lost_inline.h) */
 };
 
 struct kv_entry {
@@ -122,6 +123,9 @@ struct kv_sink {
     void (*moment)(void *ctx, const struct msg_moment_entry *m);
     /* The same for a KV_CMD_SCRUB or a KV_CMD_SCRUB_REPAIR, whose body is not checked here. */
     void (*scrub)(void *ctx, const struct kv_entry *e);
+    /* The entry after `index` has read this large row, which a replica with a damaged copy needs to
+     * apply it. Told at once, and maybe more than once; it must not call kv. */
+    void (*input)(void *ctx, uint64_t index, struct bytes key, struct bytes row);
     void *ctx;
 };
 

@@ -29,6 +29,18 @@ int kv_try_result(struct kv *kv, struct prefetch *p, const struct msg_txn *t, st
     return p->n_pending > 0 ? STORE_MISS : kept;
 }
 
+int kv_try_inputs(struct kv *kv, struct prefetch *p, const struct msg_txn *t, bool thorough)
+{
+    if (!thorough && kv->store->tables->lacks_blobs && !read_set_may_have_body(kv, t))
+        return 0;
+    round_try_begin(&kv->round, p);
+    int err = read_set_verify(kv, t);
+    if (err == STORE_MISS && round_try_may_wait(&kv->round))
+        err = read_set_verify(kv, t);
+    round_try_end(&kv->round);
+    return p->n_pending > 0 ? STORE_MISS : err;
+}
+
 int kv_try_export(struct kv *kv, struct prefetch *p, unsigned shard, uint64_t num,
                   struct bytes cursor, size_t bytes, struct arena *a, struct msg_shard_piece *ret)
 {

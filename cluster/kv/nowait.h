@@ -19,6 +19,11 @@ NODISCARD int kv_try_read(struct kv *kv, struct prefetch *p, const struct msg_tx
 /* 1: there is a kept result; 0: there is none. */
 NODISCARD int kv_try_result(struct kv *kv, struct prefetch *p, const struct msg_txn *t,
                             struct arena *a, struct bytes *ret_body);
+/* For a leader, which must not log what perhaps no replica can apply: reads what applying `t` would read
+ * now, and gives the first error. `t` has passed kv_check. Unless it is `thorough`, it does nothing
+ * where `t` can need no large value. */
+NODISCARD int kv_try_inputs(struct kv *kv, struct prefetch *p, const struct msg_txn *t,
+                            bool thorough);
 NODISCARD int kv_try_export(struct kv *kv, struct prefetch *p, unsigned shard, uint64_t num,
                             struct bytes cursor, size_t bytes, struct arena *a,
                             struct msg_shard_piece *ret);
@@ -28,7 +33,8 @@ NODISCARD int kv_try_row(struct kv *kv, struct prefetch *p, struct bytes key,
                          const struct store_part *part, struct arena *a, struct bytes *ret);
 /* With STORE_MISS the entries before the one that missed are applied and answered (kv_applied), and
  * `p` has also collected what the entries behind it will read. It also stops like that, with no fetch
- * pending, once the call has written several MiB. */
+ * pending, once the call has written several MiB; and with STORE_DAMAGED before an entry that needs a
+ * damaged value. */
 NODISCARD int kv_try_apply(struct kv *kv, struct prefetch *p, const struct kv_entry *entries,
                            size_t n, const struct kv_sink *sink);
 

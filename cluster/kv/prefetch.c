@@ -15,7 +15,7 @@ struct fetch {
     /* The reader thread's while it runs. */
     struct arena memory;
     bool has_result;
-    int err; /* 0, -ERR_NOT_FOUND, or that the value is damaged */
+    int err; /* with a result: 0, -ERR_NOT_FOUND, or that the value is damaged */
     struct bytes value;
 
     /* The owner's. */
@@ -68,7 +68,7 @@ static void read_range(struct fetch *f)
     struct store_iter *it = r->names ? store_names_open(f->store, r->lo, r->hi)
                                      : f->store->ops->iter_open(f->store, r->view, r->lo, r->hi);
 
-    (void)walk(f->store, it, r, &f->canceled); /* the next attempt meets an error, too */
+    f->err = walk(f->store, it, r, &f->canceled);
 }
 
 static void fetch_work(struct store_job *j)
@@ -181,16 +181,21 @@ int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_vie
     return err;
 }
 
-void prefetch_range(struct prefetch *p, struct fetch_source *from, const struct fetch_range *range)
+int prefetch_range(struct prefetch *p, struct fetch_source *from, const struct fetch_range *range)
 {
     struct store *s = from->store;
 
     ASSERT(range->rows > 0);
-    if (!s->ops->try_open || bytes_cmp(range->lo, range->hi) >= 0 || find(p, from, range))
-        return;
+    if (!s->ops->try_open || bytes_cmp(range->lo, range->hi) >= 0)
+        return 0;
+    const struct fetch *f = find(p, from, range);
+    if (f)
+        return f->state == FETCH_FINISHED ? f->err : STORE_MISS;
     struct store_iter *it = s->ops->try_open(s, range->view, range->lo, range->hi, range->names);
-    if (walk(s, it, range, NULL) == STORE_MISS)
+    int err = walk(s, it, range, NULL);
+    if (err == STORE_MISS)
         collect(p, from, range);
+    return err;
 }
 
 void prefetch_start(struct prefetch *p, bool urgent)

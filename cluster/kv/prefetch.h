@@ -65,8 +65,9 @@ struct fetch_range {
 NODISCARD int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_view *view,
                            struct bytes key, const struct store_part *part, bool no_wait,
                            struct arena *a, struct bytes *ret);
-/* Collects a fetch of the range, unless it is cached or p has one already. */
-void prefetch_range(struct prefetch *p, struct fetch_source *from, const struct fetch_range *range);
+/* Collects a fetch of the range, unless it is cached or p has one already. Returns STORE_MISS
+ * while that is pending, and else the error that reading the range gave. */
+int prefetch_range(struct prefetch *p, struct fetch_source *from, const struct fetch_range *range);
 void prefetch_drop_finished(struct prefetch *p);
 
 /* After a batch: `written` says which keys it had. */

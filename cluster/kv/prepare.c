@@ -52,13 +52,15 @@ static int vote(struct kv *kv, const struct kv_entry *e, const struct msg_txn *p
         .marks = kv->marks,
         .txn = part,
         .part = true,
-        .time = apply_time(kv, e),
+        .time = apply_time_peek(kv, e),
         .range = kv->range,
     };
     int err = kv_txn_run(&run, ret);
 
     if (!err && ret->status == 0)
         err = apply_step_counters(kv, shards, txn_shards_written(part, shards), ret);
+    if (!err)
+        (void)apply_time(kv, e);
     if (!err && ret->status == 0)
         apply_put_counters(kv, ret);
     return err;

@@ -2,15 +2,24 @@
 #include "cluster/kv/read_set.h"
 
 #include "cluster/kv/apply.h"
+#include "cluster/kv/scan.h"
 #include "cluster/kv/snapshot/history.h"
 
-/* Errors are left to the read that counts. Values get an arena each, for they may be large. */
+/* For read_set_verify. Otherwise errors are left to the read that counts. */
+static int note(struct kv *kv, int err)
+{
+    if (!kv->forecast_err && err != -ERR_NOT_FOUND)
+        kv->forecast_err = err;
+    return err;
+}
+
+/* Values get an arena each, for they may be large. */
 static void want_row(struct kv *kv, struct bytes key)
 {
     struct arena CLEANUP(arena_finish) a = {0};
     struct bytes value;
 
-    (void)!round_get(&kv->round, key, &a, &value);
+    note(kv, round_get(&kv->round, key, &a, &value));
 }
 
 static void want_result(struct kv *kv, unsigned shard, uint64_t client)
@@ -19,7 +28,7 @@ static void want_result(struct kv *kv, unsigned shard, uint64_t client)
     struct bytes row;
 
     if (shard_served(kv_shard(kv, shard)))
-        (void)!results_get(&kv->results, shard, client, &a, &row);
+        note(kv, results_get(&kv->results, shard, client, &a, &row));
 }
 
 static void want_counter(struct kv *kv, struct arena *a, unsigned shard)
@@ -30,7 +39,7 @@ static void want_counter(struct kv *kv, struct arena *a, unsigned shard)
 
 static void want_range(struct kv *kv, const struct fetch_range *range)
 {
-    prefetch_range(kv->round.prefetch, &kv->round.source, range);
+    note(kv, prefetch_range(kv->round.prefetch, &kv->round.source, range));
 }
 
 /* --- transactions ----------------------------------------------------------------------------- */
@@ -49,8 +58,9 @@ static void want_read(struct kv *kv, struct bytes key, uint64_t counter, const s
     struct value v;
 
     if (is_here(kv, key) &&
-        history_get(&kv->round, layout_data_key(&a, key), counter, &a, &v) == 0 && read)
-        (void)!history_part(&kv->round, layout_shard(key), &v, txn_part_read(read, &v), &a, &part);
+        note(kv, history_get(&kv->round, layout_data_key(&a, key), counter, &a, &v)) == 0 && read)
+        note(kv,
+             history_part(&kv->round, layout_shard(key), &v, txn_part_read(read, &v), &a, &part));
 }
 
 static void want_key(struct kv *kv, struct bytes key, uint64_t counter, bool body)
@@ -147,31 +157,35 @@ static void want_old_values(struct kv *kv, struct arena *bounds, const struct kv
     struct cow e CLEANUP(cow_finish);
     const struct shard_marks *marks = &kv->marks[layout_shard(w->key)];
     struct bytes lo, hi, key, row;
+    const bool clones = w->op == KV_CLONE;
     size_t kept = 0;
 
     cow_init(&e, &kv->round, kv->marks, &a);
-    if (w->op != KV_DELETE_RANGE) {
+    if (w->op != KV_DELETE_RANGE && !clones) {
         struct overlay_slot slot = slot_after(kv, w, &a);
 
         cow_write(&e, &slot, HISTORY_NOW);
+        note(kv, e.err);
         return;
     }
     layout_data_range(bounds, w->key, w->hi, &lo, &hi);
     if (bytes_cmp(lo, hi) >= 0)
         return;
     struct round_iter *it = round_names_open(&kv->round, lo, hi);
-    for (uint64_t n = 0; n < w->arg && round_iter_next(it, &key, &row); n++) {
+    for (uint64_t n = 0; n < (clones ? CLONE_KEYS_MAX : w->arg) && round_iter_next(it, &key, &row);
+         n++) {
         struct overlay_slot slot = {.key = key};
 
         kept += txn_kept_bytes(marks, row);
-        if (kept > TXN_KEPT_MAX)
+        if (kept > (clones ? CLONE_BYTES_MAX + VALUE_MAX : TXN_KEPT_MAX))
             break;
         txn_note_old(&slot, marks, row, &a);
         cow_write(&e, &slot, HISTORY_NOW);
+        note(kv, e.err);
         cow_reset(&e);
         arena_reset(&a);
     }
-    (void)!round_iter_close(it);
+    note(kv, round_iter_close(it));
 }
 
 /* The ranges. The attempt itself then collects the reference counts and history rows. */
@@ -225,6 +239,54 @@ void read_set_of_txn(struct kv *kv, const struct msg_txn *t)
         if (is_here(kv, t->writes[i].key))
             want_write(kv, &a, &t->writes[i]);
     }
+}
+
+int read_set_verify(struct kv *kv, const struct msg_txn *t)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct txn_run run = {
+        .round = &kv->round, .arena = &a, .marks = kv->marks, .reply_left = RESULT_BYTES_MAX};
+    uint16_t shards[VERSIONS_MAX + 1];
+
+    kv->forecast_err = 0;
+    read_set_of_txn(kv, t);
+    if (txn_shards_written(t, shards) > 0)
+        want_result(kv, shards[0], t->client);
+    if (clone_write(t) && is_here(kv, clone_write(t)->key))
+        want_old_values(kv, &a, clone_write(t));
+    for (uint32_t i = 0; i < t->n_reads; i++) {
+        if (t->reads[i].op != KV_GET && is_here(kv, t->reads[i].key))
+            note(kv, scan_run(&run, &t->reads[i], &(struct kv_result){0}));
+    }
+    return kv->forecast_err;
+}
+
+static bool may_be_body(const struct kv *kv, struct bytes key)
+{
+    const uint8_t head[] = {key.p[0], key.p[1], TABLE_DATA, key.n > 2 ? key.p[2] : 0};
+
+    return tag_set_has(&kv->marks[layout_shard(key)].tags, bytes_of(head, sizeof(head)));
+}
+
+bool read_set_may_have_body(const struct kv *kv, const struct msg_txn *t)
+{
+    bool may = false;
+
+    for (uint32_t i = 0; i < t->n_compares; i++)
+        may |= t->compares[i].op == KV_BYTES && may_be_body(kv, t->compares[i].key);
+    for (uint32_t i = 0; i < t->n_reads; i++) {
+        const struct kv_read *r = &t->reads[i];
+
+        may |=
+            r->op == KV_GET ? may_be_body(kv, r->key) : r->op != KV_SCAN || r->off == KV_SCAN_ALL;
+    }
+    for (uint32_t i = 0; i < t->n_writes; i++) {
+        const unsigned op = t->writes[i].op;
+
+        may |= (op == KV_ADD64 || op == KV_MAX64 || op == KV_TIME64) &&
+               may_be_body(kv, t->writes[i].key);
+    }
+    return may;
 }
 
 /* `whole`: the request itself, whose kept result is looked for; else a part of it. */

@@ -14,7 +14,11 @@
 /* `t` has passed kv_check. */
 void read_set_of_txn(struct kv *kv, const struct msg_txn *t);
 void read_set_of_entry(struct kv *kv, const struct kv_entry *e);
-/* The same for a read at a mark that all its shards have. */
+/* As read_set_of_txn, and also what only the attempt itself would collect. Returns the first error. */
+NODISCARD int read_set_verify(struct kv *kv, const struct msg_txn *t);
+/* False: `t` needs no bytes of a body. Reads nothing. */
+bool read_set_may_have_body(const struct kv *kv, const struct msg_txn *t);
+/* As read_set_of_txn, for a read at a mark that all its shards have. */
 void read_set_at_mark(struct kv *kv, uint64_t snapshot, const struct msg_txn *t);
 
 /* The history rows that one step of a sweep reads from this cursor on. Collects nothing. */

@@ -67,9 +67,19 @@ static int get(struct round *r, struct bytes key, const struct store_part *part,
     return 0;
 }
 
+static void note_read(struct round *r, struct bytes key, struct bytes row)
+{
+    if (r->on_large_row && row.p && (row.n >= STORE_LARGE || store_is_editable(key)))
+        r->on_large_row(r, key, row);
+}
+
 int round_get(struct round *r, struct bytes key, struct arena *a, struct bytes *ret)
 {
-    return get(r, key, NULL, a, ret);
+    int err = get(r, key, NULL, a, ret);
+
+    if (!err)
+        note_read(r, key, *ret);
+    return err;
 }
 
 int round_get_part(struct round *r, struct bytes key, struct store_part part, struct arena *a,
@@ -82,8 +92,9 @@ int round_warm(struct round *r, struct bytes key, struct store_part part)
 {
     struct arena CLEANUP(arena_finish) a = {0};
     struct bytes unused;
+    int err = r->no_wait ? get(r, key, &part, &a, &unused) : 0;
 
-    return r->no_wait && get(r, key, &part, &a, &unused) == STORE_MISS ? STORE_MISS : 0;
+    return err == -ERR_NOT_FOUND || store_is_value_damage(err) ? 0 : err;
 }
 
 int round_get_size(struct round *r, struct bytes key, size_t *ret)
@@ -223,8 +234,10 @@ static bool next_stored(struct round_iter *it)
 {
     const struct store_ops *ops = it->round->store->ops;
 
-    if (ops->iter_next(it->stored, &it->key, &it->value))
+    if (ops->iter_next(it->stored, &it->key, &it->value)) {
+        note_read(it->round, it->key, it->value);
         return true;
+    }
     it->value = BYTES_NONE;
     return it->shows_lost && ops->iter_skip(it->stored, false, &it->key, &it->value.n);
 }

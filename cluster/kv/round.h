@@ -37,6 +37,9 @@ struct round {
     struct fetch_source source; /* the store, for reader threads */
     struct prefetch *prefetch;  /* of the attempt under way; NULL: none is */
     bool no_wait;               /* its reads do not wait for the disk */
+
+    /* Not NULL: gets the large rows and whole bodies that are read. */
+    void (*on_large_row)(struct round *r, struct bytes key, struct bytes row);
 };
 
 /* Of one row, owned by whoever puts it. Zero: not known. */
@@ -60,7 +63,7 @@ NODISCARD int round_get(struct round *r, struct bytes key, struct arena *a, stru
 /* The same for a part of a body (store_ops.get_part). */
 NODISCARD int round_get_part(struct round *r, struct bytes key, struct store_part part,
                              struct arena *a, struct bytes *ret);
-/* Has that part in the caches, or gives STORE_MISS. Does nothing outside an attempt. */
+/* Has that part in the caches, or gives STORE_MISS or an error of the tables. Does nothing outside an attempt. */
 NODISCARD int round_warm(struct round *r, struct bytes key, struct store_part part);
 /* The size of a value, which is not read. -ERR_NOT_FOUND. */
 NODISCARD int round_get_size(struct round *r, struct bytes key, size_t *ret);

@@ -81,6 +81,8 @@ struct kv {
     struct overlay overlay;
     struct cow cow;
     struct enc reply, row;
+    const struct kv_sink *sink;
+    int forecast_err; /* read_set.c */
 
     /* Reads have their own: a sink's callback may read. */
     struct overlay read_overlay;

@@ -4,6 +4,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/store/pages/damage.h"
 
 /* One question about a kept state. */
 struct check_job {
@@ -112,10 +113,12 @@ static void job_step(struct group *g, struct check_job *j)
     const bool has_lost = r >= 0 && digest_lost(j->digest) > 0;
     if (damage_shows(r))
         damage_found(g, r, "a check");
-    if (has_lost)
-        r = -ERR_CORRUPT;
+    if (has_lost) /* STALE: only in the view, for it was overwritten before its repair */
+        r = pages_count_damage(g->store->pages).lost > 0 ? -ERR_CORRUPT : -ERR_STALE;
     j->done = r != 0;
     j->err = MIN(r, 0);
+    if (r == -ERR_STALE)
+        return;
     if (r < 0)
         node_log(g->node, LOG_ERROR,
                  "check-failed gid=%u index=%" G_GUINT64_FORMAT ": read the state store in %s: %s",

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/command.h"
-#include "cluster/kv/inline_damage.h"
-#include "cluster/node/replica/damage.h"
 #include "cluster/node/invalidate.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
-#include "cluster/node/replica/group.h"
+#include "cluster/node/replica/cold_read.h"
+#include "cluster/node/replica/inputs.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/txn/lock_queue.h"
@@ -50,7 +49,9 @@ static int serve_change(struct group *g, struct conn *c, uint64_t id,
     bool prepare = m->cmd == KV_CMD_PREPARE;
     int err = prepare ? kv_check(g->kv, part) : 0;
     if (err == 0 && prepare)
-        err = damage_read_failed(g, kv_check_inline_damage(g->kv, part));
+        err = inputs_check(g, part);
+    if (err == STORE_MISS)
+        return cold_read_park_frame(g, c, id, MSG_group_command, body);
     if (err == 0 && prepare)
         err = m->wait & PREPARE_OF_BATCH ? space_check_owed(g, part) : space_check(g, part, true);
     if (err < 0)

@@ -161,6 +161,8 @@ struct node {
     struct known_leader leaders[GROUPS_MAX];
     struct asks *asks; /* ask.h */
     struct prefetcher prefetcher; /* reads that missed the caches (replica/cold_read.h) */
+    GQueue inputs;                /* replica/inputs.c; oldest first */
+    size_t input_bytes;
     struct budget budget;
     struct scrub_reads scrub_reads;
     struct clocks clocks;

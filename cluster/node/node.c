@@ -34,6 +34,8 @@
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/inputs.h"
+#include "cluster/node/replica/last_copy.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/promise.h"
 #include "cluster/node/replica/rebuild.h"
@@ -68,14 +70,17 @@
 
 /* In `destroy` a part may use those behind it: the coordinator's attempts leave the lock queue. */
 static const struct replica_part *const parts[] = {
-    &member_change_part, &level_part,       &cold_read_part,    &wait_part,
-    &session_part,       &readiness_part,   &check_part,        &scrub_pass_part,
-    &scrub_walk_part,    &scrub_piece_part, &catchup_part,      &snapshot_server_part,
-    &reclaim_part,       &hold_part,        &coordinator_part,  &import_part,
-    &export_part,        &throttle_part,    &fence_part,        &replica_move_part,
-    &snapshot_part,      &refill_part,      &refill_offer_part, &page_repair_part,
-    &write_once_part,    &heal_part,        &bootstrap_part,    &lock_queue_part,
-    &invalidate_part,    &recall_part,      &listen_part,       NULL,
+    &member_change_part, &level_part,        &cold_read_part,
+    &wait_part,          &session_part,      &readiness_part,
+    &check_part,         &scrub_pass_part,   &scrub_walk_part,
+    &scrub_piece_part,   &catchup_part,      &snapshot_server_part,
+    &reclaim_part,       &hold_part,         &coordinator_part,
+    &import_part,        &export_part,       &throttle_part,
+    &fence_part,         &replica_move_part, &snapshot_part,
+    &refill_part,        &refill_offer_part, &page_repair_part,
+    &write_once_part,    &heal_part,         &bootstrap_part,
+    &lock_queue_part,    &invalidate_part,   &recall_part,
+    &listen_part,        &last_copy_part,    NULL,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -244,6 +249,7 @@ void node_destroy(struct node *n)
     table_each(n, group_destroy);
     table_finish(n);
     replica_drop_finish(n);
+    inputs_finish(n);
     replicas_finish(n);
     if (n->wal)
         wal_close(n->wal);
@@ -479,6 +485,7 @@ void node_tick(struct node *n)
         return;
     clocks_house(n);
     damage_house(n);
+    inputs_house(n);
     drain_house(n);
     zone_house(n);
     leader_spread_house(n);

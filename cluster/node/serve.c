@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/loan.h"
+#include "cluster/node/replica/last_copy.h"
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/serve.h"
@@ -113,6 +114,7 @@ static const struct request_kind kinds[] = {
     {MSG_refill_ask, MAY(ROLE_NODE), true, serve_refill_ask},
     {MSG_refill_offer, MAY(ROLE_NODE), true, serve_refill_offer},
     {MSG_page_ask, MAY(ROLE_NODE), true, serve_page_ask},
+    {MSG_store_verified, MAY(ROLE_NODE), true, serve_store_verified},
     {MSG_page_copy, MAY(ROLE_NODE), true, serve_page_copy},
     {MSG_detour_ask, ANYONE, false, serve_detour_ask},
     {MSG_detour_offer, MAY(ROLE_NODE), true, serve_detour_offer},

@@ -2,7 +2,6 @@
 /* TXN, SNAPSHOT_READ and WAIT: what clients do with keys. */
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
-#include "cluster/kv/inline_damage.h"
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
@@ -12,6 +11,7 @@
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/inputs.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/serve.h"
@@ -116,9 +116,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     }
     if (clone_write(&t) && node_level(n) < LEVEL_6)
         return -ERR_BUSY;
-    err = kv_check_inline_damage(g->kv, &t);
+    err = inputs_check(g, &t);
     if (err < 0)
-        return damage_read_failed(g, err);
+        return err == STORE_MISS ? cold_read_park_frame(g, c, id, MSG_txn, body) : err;
     if (delegation_is_used(&t))
         return serve_delegated(g, c, id, &t, body);
     err = space_check(g, &t, false);

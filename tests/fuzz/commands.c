@@ -109,11 +109,13 @@ static void seed_snapshots(bool has_pages)
     for (uint64_t i = 1; i <= 2; i++) {
         ADD(KV_CMD_TXN, txn, .client = 1, .seq = i,
             LIST(kv_write, writes, {KV_WRITE, KEY("\1a1"), .arg = KIB(20)},
-                 {KV_WRITE, KEY("\1a2"), .arg = 300}, {KV_PUT, KEY("\1b3")}));
+                 {KV_WRITE, KEY("\1a2"), .arg = 300}, {KV_PUT, KEY("\1b3")},
+                 {KV_WRITE, KEY("\1a4"), .arg = KIB(20)}));
         add(&e, KV_CMD_BODIES, &body);
         if (has_pages)
             add(&e, KV_CMD_PAGES, &body);
         ADD(KV_CMD_MARK, mark_set, .snapshot = i, .until = 9);
+        ADD(KV_CMD_ABANDON, abandon, .key = KEY("\1a4"));
     }
     for (uint64_t i = 0; i <= 1; i++)
         ADD(KV_CMD_TXN, txn, .client = 1, .seq = 3 + i,

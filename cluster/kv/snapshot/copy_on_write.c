@@ -190,15 +190,21 @@ static bool release(struct cow *e, unsigned shard, const struct value *v)
     return true;
 }
 
+static void set_reference(struct cow *e, struct bytes key, const struct value *apart)
+{
+    uint8_t *p = arena_alloc(e->arena, VALUE_HEAD + REFERENCE_SIZE);
+
+    tag_set_add(&cow_shard(e, layout_shard(key))->tags, key);
+    value_encode(p, apart);
+    set(e, key, bytes_of(p, VALUE_HEAD + REFERENCE_SIZE));
+}
+
 struct value cow_move_apart(struct cow *e, struct bytes key, const struct value *v,
                             uint64_t version)
 {
     const struct value apart = set_apart(e, layout_shard(key), v, version);
-    uint8_t *p = arena_alloc(e->arena, VALUE_HEAD + REFERENCE_SIZE);
 
-    tag_set_add(&cow_shard(e, layout_shard(key))->tags, key);
-    value_encode(p, &apart);
-    set(e, key, bytes_of(p, VALUE_HEAD + REFERENCE_SIZE));
+    set_reference(e, key, &apart);
     return apart;
 }
 
@@ -303,4 +309,20 @@ void cow_write(struct cow *e, struct overlay_slot *slot, uint64_t version)
     else if (!slot->apart)
         slot->data = put_body(e, shard, slot->data, version, name).data;
     slot->apart = true;
+}
+
+void cow_abandon(struct cow *e, struct bytes key, uint32_t size, uint64_t version)
+{
+    const unsigned shard = layout_shard(key);
+    struct body_edit *edit = body_edit_create(e->arena, BYTES_NONE, 0);
+
+    body_edit_add(edit, e->arena, (struct store_patch){.op = PATCH_TRUNCATE, .off = size});
+    for (uint32_t off = 0; off < size; off += PAGE_BYTES)
+        body_edit_add(edit, e->arena, (struct store_patch){.op = PATCH_LOSE, .off = off});
+    const struct value lost = edit_body(e, shard, edit, version, BYTES_NONE);
+    set_reference(e, key, &lost);
+    if (e->marks[shard].n == 0)
+        return;
+    cow_share(e, shard, &lost);
+    keep(e, key, (struct value){VERSION_LOST, true, lost.data}, version);
 }

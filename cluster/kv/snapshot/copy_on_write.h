@@ -55,5 +55,8 @@ void cow_share(struct cow *e, unsigned shard, const struct value *v);
 struct value cow_move_apart(struct cow *e, struct bytes key, const struct value *v,
                             uint64_t version);
 
+/* The live row `key` has an inline value of this size, which all marks see (../lost_inline.h). */
+void cow_abandon(struct cow *e, struct bytes key, uint32_t size, uint64_t version);
+
 /* Releases the old values of this history row that no mark sees. Returns how many it had. */
 unsigned cow_sweep_row(struct cow *e, struct bytes key, struct bytes row);

@@ -33,6 +33,8 @@ int history_get(struct round *r, struct bytes key, uint64_t counter, struct aren
     int found = find_old(row, counter, &old);
     if (found <= 0)
         return found ? found : -ERR_NOT_FOUND;
+    if (old.value.version == VERSION_LOST) /* which a reply could not tell from an absent key */
+        return STORE_LOST;
     *ret = old.value;
     return 0;
 }

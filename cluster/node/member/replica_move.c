@@ -7,6 +7,7 @@
 #include "cluster/node/member/drain.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/last_copy.h"
 #include "cluster/node/replica/table.h"
 
 #define LOOK_TICKS 5
@@ -173,7 +174,7 @@ static void change_voters(struct group *g, const struct kv_group *row, const str
         return;
     }
     look_at(g, row, &behind, &unable);
-    if (behind > 0 || unable * 2 >= to.n_voters)
+    if (behind > 0 || unable * 2 >= to.n_voters || !last_copy_stays(g, &to))
         return;
     change_conf(g, &to, "voters", 0);
 }

@@ -2,11 +2,13 @@
 #include "cluster/node/replica/cold_apply.h"
 
 #include "cluster/node/replica/group.h"
+#include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/write_once.h"
 
 /* Small entries are a backlog by their number: each may cost a read. */
 #define BACKLOG_ENTRIES 16384
+#define REPAIR_WAIT_MS  5000
 
 static void on_fetched(struct prefetch *p)
 {
@@ -30,6 +32,18 @@ void cold_apply_stop(struct group *g, raft_index upto)
         prefetch_start(&g->cold_apply.prefetch, true);
 }
 
+bool cold_apply_await_repair(struct group *g)
+{
+    struct cold_apply *c = &g->cold_apply;
+    if (c->awaits_repair != g->applied + 1) {
+        c->awaits_repair = g->applied + 1;
+        c->give_up_at = g->node->now + TICKS(REPAIR_WAIT_MS);
+        page_repair_restart(g);
+    }
+    c->retry_at = g->node->now + 1;
+    return g->node->now < c->give_up_at;
+}
+
 static bool is_stopped(const struct group *g)
 {
     return g->applied < g->cold_apply.upto;
@@ -38,7 +52,7 @@ static bool is_stopped(const struct group *g)
 bool cold_apply_is_ready(const struct group *g)
 {
     return is_stopped(g) && g->cold_apply.prefetch.n_pending == 0 &&
-           write_once_awaited(g) != g->applied + 1;
+           g->node->now >= g->cold_apply.retry_at && write_once_awaited(g) != g->applied + 1;
 }
 
 static bool has_backlog(const struct group *g)

@@ -145,7 +145,7 @@ int damage_read_failed(struct group *g, int err)
 
 void damage_halt(struct group *g, int err, const char *what)
 {
-    if (!damage_shows(err) || damage_is_alone(g))
+    if (!damage_shows(err) || (err == -ERR_IO && damage_is_alone(g)))
         node_fatal(g->node, err, "group %u: the state store in %s failed in %s", g->gid, g->dir,
                    what);
     damage_found(g, err, what);
@@ -166,7 +166,7 @@ void damage_forget(struct group *g)
 void damage_recall(struct group *g, bool known)
 {
     g_autofree char *note = note_of(g);
-    if (!known && !is_there(g->node->env.disk, note))
+    if (!known && !g->store->tables->skips_compactions && !is_there(g->node->env.disk, note))
         return;
     if (g->applied == 0) {
         damage_forget(g); /* that was another store */

@@ -31,8 +31,8 @@
  *
  * The store is read in parts as they are needed, so its damage may show while the node runs. The
  * replica is `damaged` then. It keeps its store, works as far as that allows, and asks to be refilled.
- * A note (`<dir>.unreadable`) tells the next start. The only replica ends the process if it cannot
- * apply or flush.
+ * A note (`<dir>.unreadable`) tells the next start. One that cannot apply or flush halts, and
+ * opens its store again if nobody refills it.
  *
  * If a crash interrupts these steps, the next start comes to the same result: a store that is gone
  * counts as damaged, and the marks are durable before a replica acts.
@@ -54,7 +54,7 @@ void damage_found(struct group *g, int err, const char *what);
  * if another replica is going to serve the request. */
 NODISCARD int damage_read_failed(struct group *g, int err);
 /* The replica cannot go on with this store, and halts. The process ends if the error is of another
- * kind, or if this is the only replica. */
+ * kind, or if the only replica cannot write. */
 void damage_halt(struct group *g, int err, const char *what);
 /* The store is sound again, or is another one. */
 void damage_forget(struct group *g);

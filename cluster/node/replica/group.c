@@ -10,6 +10,7 @@
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/last_copy.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/loan.h"
 #include "cluster/node/replica/rebuild.h"
@@ -239,6 +240,8 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
     if (err < 0)
         goto fail;
     damage_recall(g, origin && origin->damaged);
+    if (g->applied == 0)
+        last_copy_verified(g);
     err = restore_core(g, w, msg);
     if (err == 0)
         err = membership_load(g, msg);

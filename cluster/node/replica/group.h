@@ -45,6 +45,7 @@ struct hold;
 struct snapshot_server;
 struct reclaim;
 struct member_change;
+struct last_copy;
 struct page_repair;
 struct readiness;
 struct rebuild;
@@ -130,6 +131,7 @@ struct group {
     raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
     struct rebuild *rebuild; /* NULL unless that is under way; `store` may be NULL then */
     struct page_repair *page_repair;
+    struct last_copy *last_copy;
     struct refill *refill;
     struct refill_offers *refill_offers;
 

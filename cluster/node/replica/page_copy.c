@@ -4,6 +4,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/inputs.h"
 
 /* One that has been deleted or truncated here soon is at the asker, too. */
 static bool is_lacking(int err)
@@ -11,7 +12,9 @@ static bool is_lacking(int err)
     return store_is_value_damage(err) || err == -ERR_NOT_FOUND;
 }
 
-static int read_pages(struct group *g, const struct msg_page_ask *m, struct msg_page_copy *copy)
+/* `input`: the value, if it is remembered. */
+static int read_pages(struct group *g, const struct msg_page_ask *m, struct bytes input,
+                      struct msg_page_copy *copy)
 {
     struct arena *a = &g->node->scratch;
     const struct page_set *wanted = (const struct page_set *)m->pages.p;
@@ -20,10 +23,11 @@ static int read_pages(struct group *g, const struct msg_page_ask *m, struct msg_
     int result = 0;
     for (unsigned i = 0; i < VALUE_PAGES_MAX; i++) {
         const struct store_part part = {i * PAGE_BYTES, PAGE_BYTES};
-        struct bytes page = BYTES_NONE;
+        struct bytes page = store_part_of(input, part);
         if (!page_set_has(wanted, i))
             continue;
-        int err = kv_try_row(g->kv, cold_read_prefetch(g), m->key, &part, a, &page);
+        int err =
+            input.n > 0 ? 0 : kv_try_row(g->kv, cold_read_prefetch(g), m->key, &part, a, &page);
         if (err < 0 && !is_lacking(err) && result != STORE_MISS)
             result = err;
         if (page.n == 0)
@@ -36,9 +40,13 @@ static int read_pages(struct group *g, const struct msg_page_ask *m, struct msg_
     return result;
 }
 
-static int read_plain(struct group *g, const struct msg_page_ask *m, struct msg_page_copy *copy)
+static int read_plain(struct group *g, const struct msg_page_ask *m, struct bytes input,
+                      struct msg_page_copy *copy)
 {
-    int err = kv_try_row(g->kv, cold_read_prefetch(g), m->key, NULL, &g->node->scratch, &copy->bytes);
+    copy->bytes = input;
+    int err = input.n > 0 ? 0
+                          : kv_try_row(g->kv, cold_read_prefetch(g), m->key, NULL,
+                                       &g->node->scratch, &copy->bytes);
     copy->pages = m->pages;
     return is_lacking(err) ? 0 : err;
 }
@@ -62,8 +70,10 @@ int serve_page_ask(struct conn *c, uint64_t id, struct bytes body)
     struct group *g = node_group(n, m.gid);
     if (!can_answer(g, m.index))
         return 0; /* it asks again */
-    struct msg_page_copy copy = {.gid = m.gid, .ticket = m.ticket, .index = g->applied};
-    int err = (is_plain ? read_plain : read_pages)(g, &m, &copy);
+    const struct bytes input = inputs_find(g, m.index, m.key);
+    struct msg_page_copy copy = {
+        .gid = m.gid, .ticket = m.ticket, .index = input.n > 0 ? m.index : g->applied};
+    int err = (is_plain ? read_plain : read_pages)(g, &m, input, &copy);
     if (err == STORE_MISS)
         (void)!cold_read_park_frame(g, c, id, MSG_page_ask, body);
     else if (err < 0)

@@ -2,6 +2,7 @@
 /* The asker's side of page_repair.h. It walks the list of damaged values in passes. */
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/base/level.h"
+#include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/membership.h"
@@ -20,6 +21,7 @@ struct copy {
     raft_index index;
     struct page_set pages;
     struct buf *bytes; /* NULL: it has none of them */
+    bool is_ahead;     /* of the store: only checksums can tell whether it fits */
 };
 
 /* Of one value. */
@@ -48,6 +50,8 @@ struct page_repair {
     /* Some member has not answered about a lost value: about any; since this pass began. */
     bool is_unsure, pass_is_unsure;
     uint64_t retry_at, retry_ms;
+    /* Ticks: a value was lost; a pass began that retries; the last one began that has ended. */
+    uint64_t lost_at, retry_began, retried_at;
     uint64_t links; /* the sum of the members' links: it changes when one returns */
     struct damage_counts counted; /* in the node's counters */
 };
@@ -148,8 +152,9 @@ static void repair_work(struct store_job *j)
     if (!c)
         r->err = pages_reread(r->store, r->value.key);
     else if (c->bytes)
-        r->err = pages_repair(r->store, &(struct value_copy){r->value.key, c->pages,
-                                                             buf_bytes(c->bytes), r->value.serial});
+        r->err =
+            pages_repair(r->store, &(struct value_copy){r->value.key, c->pages, buf_bytes(c->bytes),
+                                                        c->is_ahead ? 0 : r->value.serial});
 }
 
 static void repairs_advance(struct group *g);
@@ -189,15 +194,20 @@ static void give_up(struct repair *r, struct silence s)
     pages_set_lost(r->store, r->value.key, r->value.serial);
     all->is_unsure |= s.any;
     all->pass_is_unsure |= s.any;
-    if (!r->value.is_lost)
+    if (!r->value.is_lost) {
+        all->lost_at = r->group->node->now;
+        all->retry_ms = RETRY_MS / 2;
+        all->retry_at = MIN(all->retry_at, all->lost_at + TICKS(RETRY_MS));
         log_value(r, LOG_ERROR, "page-lost",
                   s.any ? "is damaged, and no member that answers has a sound copy"
                         : "is damaged, and there is no sound copy");
+    }
     if (s.is_older)
         damage_found(r->group, -ERR_CORRUPT, "a read of a large value");
 }
 
-/* The first copy whose state the store has reached; NULL: there is none. */
+/* The first copy whose state the store has reached; NULL: there is none. A store that cannot get there
+ * without a repair tries each copy once before. */
 static struct copy *take_copy(struct repair *r)
 {
     struct group *g = r->group;
@@ -205,7 +215,13 @@ static struct copy *take_copy(struct repair *r)
         struct copy *c = l->data;
         if (c->index <= g->applied && kv_settle(g->kv) == 0) {
             g_queue_delete_link(&r->copies, l);
+            c->is_ahead = false;
             return c;
+        }
+        if (g->cold_apply.awaits_repair > g->applied && c->bytes && !c->is_ahead) {
+            c->is_ahead = true;
+            buf_ref(c->bytes);
+            return g_memdup2(c, sizeof(*c));
         }
     }
     return NULL;
@@ -297,6 +313,7 @@ static void repairs_advance(struct group *g)
     begin_repairs(g);
     if (all->retries_lost && !all->is_passing && all->repairs->len == 0) {
         all->retries_lost = false;
+        all->retried_at = all->retry_began;
         all->is_unsure = all->pass_is_unsure;
     }
 }
@@ -327,6 +344,8 @@ static void page_repair_tick(struct group *g)
     struct page_repair *all = g->page_repair;
     if (!g->store)
         return;
+    if (kv_has_pages(g->kv))
+        pages_store_list(g->store->pages);
     const struct damage_counts counts = count_damage(g);
     if (counts.lost == 0) {
         all->is_unsure = false;
@@ -335,6 +354,7 @@ static void page_repair_tick(struct group *g)
     const bool retries = counts.lost > 0 && is_retry_due(g);
     if (retries) {
         all->retries_lost = true;
+        all->retry_began = g->node->now;
         all->pass_is_unsure = false;
     }
     if (retries || (!all->is_passing && counts.damaged > counts.lost)) {
@@ -347,6 +367,27 @@ static void page_repair_tick(struct group *g)
 bool page_repair_is_exhausted(const struct group *g)
 {
     return !g->page_repair->is_unsure;
+}
+
+bool page_repair_is_confirmed(const struct group *g)
+{
+    return g->page_repair->retried_at >= g->page_repair->lost_at + TICKS(RETRY_MS);
+}
+
+bool page_repair_is_idle(const struct group *g)
+{
+    const struct page_repair *all = g->page_repair;
+    const struct damage_counts counts = pages_count_damage(g->store->pages);
+    return counts.damaged == 0 ||
+           (counts.damaged == counts.lost && !all->retries_lost && all->links == sum_of_links(g));
+}
+
+void page_repair_restart(struct group *g)
+{
+    struct page_repair *all = g->page_repair;
+    g_ptr_array_set_size(all->repairs, 0);
+    all->is_passing = all->retries_lost = false;
+    all->retry_at = 0;
 }
 
 int serve_page_copy(struct conn *c, uint64_t id, struct bytes body)

@@ -28,6 +28,12 @@ extern const struct replica_part page_repair_part;
 /* Has every member said of each lost value that it lacks it, too? Only then may a shard move go on
  * without those pages, for it deletes all copies of them. */
 bool page_repair_is_exhausted(const struct group *g);
+/* Were all lost values read and asked for once more, some seconds after the last was lost? */
+bool page_repair_is_confirmed(const struct group *g);
+/* Does the replica lack nothing that a member which it reaches could give it, as far as it knows? */
+bool page_repair_is_idle(const struct group *g);
+/* Asks for all damaged values anew, as of the present entry. */
+void page_repair_restart(struct group *g);
 
 int serve_page_ask(struct conn *c, uint64_t id, struct bytes body);
 int serve_page_copy(struct conn *c, uint64_t id, struct bytes body);

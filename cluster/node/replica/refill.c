@@ -6,6 +6,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/last_copy.h"
 #include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
@@ -55,6 +56,7 @@ static void on_verified(void *arg, int err)
         return;
     r->verified_until = now + TICKS(VERIFIED_MS);
     r->verify_at = 0;
+    last_copy_verified(g);
     if (!g->damaged)
         return;
     damage_forget(g);
@@ -364,6 +366,10 @@ static void look_for_a_way(struct group *g)
 static void reopen_if_due(struct group *g)
 {
     struct refill *r = g->refill;
+    if (r->reopen_at == 0 && damage_is_alone(g)) {
+        r->reopen_at = MAX(g->node->now, r->calm_until); /* there is no offer to wait for */
+        r->calm_until = r->reopen_at + TICKS(RETRY_MS);
+    }
     if (r->reopen_at == 0)
         r->reopen_at = g->node->now + TICKS(RETRY_MS);
     if (g->node->now >= r->reopen_at)
@@ -374,6 +380,8 @@ void refill_tick(struct group *g)
 {
     struct node *n = g->node;
     struct refill *r = g->refill;
+    if (!g->damaged && !g->paused && !g->starting && g->store->tables->skips_compactions)
+        rebuild_begin(g, REBUILD_OWN, 0); /* it has passed a verification */
     if (!g->damaged)
         return;
     if (r->sender != RAFT_NONE && !g->rebuild && !snapshot_has_arrived(g)) {

@@ -9,6 +9,7 @@
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/inputs.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/store_full.h"
@@ -270,6 +271,11 @@ static void on_scrub(void *ctx, const struct kv_entry *e)
     PARTS_CALL(g, scrub, e);
 }
 
+static void on_input(void *ctx, uint64_t index, struct bytes key, struct bytes row)
+{
+    inputs_remember(ctx, index, key, row);
+}
+
 /* The first n of these entries were applied. Returns their payload. */
 static uint64_t note_applied(struct group *g, const struct kv_entry *entries, size_t n)
 {
@@ -283,7 +289,7 @@ static uint64_t note_applied(struct group *g, const struct kv_entry *entries, si
     return payload;
 }
 
-/* With a prefetch it may give STORE_MISS: then only some were applied, perhaps none. */
+/* With a prefetch it may give STORE_MISS or STORE_DAMAGED: then only some were applied, perhaps none. */
 static int apply_to_state(struct group *g, struct prefetch *p, const struct raft_entry *e,
                           unsigned n, const struct kv_sink *sink, uint64_t *ret_payload)
 {
@@ -297,7 +303,7 @@ static int apply_to_state(struct group *g, struct prefetch *p, const struct raft
             .conf = e[i].type == RAFT_ENTRY_CONF,
         };
     int err = kv_try_apply(g->kv, p, entries, n, sink);
-    if (err < 0 && err != STORE_MISS)
+    if (err < 0 && err != STORE_MISS && err != STORE_DAMAGED)
         return err;
     kv_applied(g->kv, &g->applied, &g->applied_term, &g->applied_time);
     clocks_saw(g->node, kv_date(g->kv));
@@ -321,6 +327,7 @@ static void apply_entries(struct group *g)
         .shard = on_shard,
         .moment = on_moment,
         .scrub = on_scrub,
+        .input = on_input,
         .ctx = g,
     };
     const raft_index first = g->to_apply[0].index;
@@ -330,6 +337,8 @@ static void apply_entries(struct group *g)
     int err =
         n > 0 ? apply_to_state(g, &g->cold_apply.prefetch, g->to_apply, n, &sink, &payload) : 0;
     write_once_end(g);
+    if (err == STORE_DAMAGED)
+        err = cold_apply_await_repair(g) ? STORE_MISS : -ERR_CORRUPT;
     if (err == -ERR_NO_SPACE) {
         store_full_apply_failed(g);
         return;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A state that has arrived takes the place of the store (snapshot.h). */
 #include "cluster/node/replica/snapshot_recv.h"
+#include "cluster/kv/snapshot/marks.h"
+#include "cluster/kv/value.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/node/replica/compact.h"
@@ -130,7 +132,7 @@ static void install_begin(struct group *g)
 /* --- before that, the new state is read -------------------------------------------------------- */
 
 /* The received store is opened by a job, verified, and closed by a job. A damaged replica verifies all
- * of it. Any replica reads the pages that have arrived, for they may be bad at the sender, and the own
+ * of it. Any replica reads the pages and blobs that have arrived, for they may be bad at the sender, and the own
  * store, which is about to go, may have the only sound copy. */
 struct inspection {
     struct store_job open, read_pages, close;
@@ -146,15 +148,18 @@ struct inspection {
     struct verify *verify;
     bool is_reading_pages;
     struct pages *own; /* for that job; may be NULL */
+    bool has_pages;    /* says the state; else a member may be too old to repair a value */
+    bool is_paged[SHARDS_MAX]; /* is_same_in_own */
     _Atomic bool cancel;
 };
 
-static bool has_page_files(struct store_files *fs, const char *dir)
+static bool has_large_values(struct store_files *fs, const char *dir)
 {
     g_autoptr(GArray) files = NULL;
     int err = fs->list(fs, dir, &files);
     for (guint i = 0; err == 0 && i < files->len; i++)
-        if (g_str_has_suffix(file_list_at(files, i)->name, PAGE_FILE_SUFFIX))
+        if (g_str_has_suffix(file_list_at(files, i)->name, PAGE_FILE_SUFFIX) ||
+            g_str_has_suffix(file_list_at(files, i)->name, ".blob"))
             return true;
     return false;
 }
@@ -165,7 +170,7 @@ static void open_work(struct store_job *j)
     struct store_maker *stores = i->node->env.stores;
     struct kv *kv = NULL;
     uint64_t time;
-    if (!i->is_refill && !has_page_files(stores->files, i->dir))
+    if (!i->is_refill && !has_large_values(stores->files, i->dir))
         return;
     i->err = stores->open(stores, i->dir, &i->store, &i->msg);
     if (i->err == 0)
@@ -173,6 +178,9 @@ static void open_work(struct store_job *j)
     if (i->err < 0)
         return;
     kv_applied(kv, &i->index, &i->term, &time);
+    i->has_pages = kv_has_pages(kv);
+    if (i->has_pages)
+        pages_store_list(i->store->pages);
     kv_close(kv);
 }
 
@@ -233,11 +241,32 @@ static void inspection_end(struct inspection *i, int err)
     }
 }
 
+/* Once a shard has bodies and pages, a write turns a plain body or a large inline value into pages. So
+ * one that a later state still has is unchanged. */
+static bool is_same_in_own(const void *arg, struct bytes key, size_t size)
+{
+    const struct inspection *i = arg;
+    return key.n >= 3 && layout_shard(key) < SHARDS_MAX && i->is_paged[layout_shard(key)] &&
+           (key.p[2] == TABLE_BODY || (key.p[2] == TABLE_DATA && size >= VALUE_HEAD + BODY_MIN));
+}
+
+static void find_paged_shards(struct inspection *i)
+{
+    struct group *g = i->group;
+    if (!i->own || g->applied > i->index || !kv_has_pages(g->kv) || PARTS_ANY(g, distrusts) ||
+        kv_settle(g->kv) < 0)
+        return;
+    for (unsigned shard = 0; shard < i->node->config.shards; shard++)
+        i->is_paged[shard] = kv_stores_bodies(g->kv, shard);
+}
+
 static void read_pages_work(struct store_job *j)
 {
     struct inspection *i = container_of(j, struct inspection, read_pages);
     i->err = pages_verify(i->store->pages, i->own, &i->cancel);
-    /* A blob has no checksum by which the own copy could be taken. But the sender can ask for it. */
+    if (i->err == 0 && i->own)
+        i->err = pages_take_plain_values(i->store->pages, i->own, is_same_in_own, i);
+    /* Nothing vouches for the own copies of the others. But the sender can ask for them. */
     if (i->err == 0 && i->may_reject && i->own && pages_lack_plain_value(i->store->pages, i->own))
         i->err = errmsg_set(&i->msg, -ERR_CORRUPT, "it lacks a value that this store can read");
 }
@@ -254,6 +283,7 @@ static void read_pages(struct inspection *i)
 {
     struct store_maker *stores = i->node->env.stores;
     i->own = i->group->store ? i->group->store->pages : NULL;
+    find_paged_shards(i);
     i->is_reading_pages = true;
     stores->submit_read(stores, &i->read_pages, false);
 }
@@ -295,7 +325,7 @@ static void open_done(struct store_job *j)
     const struct snap_recv *r = i->group->recv;
     if (i->err == 0 && i->store && (i->index != r->index || i->term != r->index_term))
         i->err = errmsg_set(&i->msg, -ERR_CORRUPT, "it holds the state of another entry");
-    if (i->err < 0 || !i->store)
+    if (i->err < 0 || !(i->is_refill || i->has_pages))
         inspection_end(i, i->err);
     else if (i->is_refill)
         i->verify = verify_create(i->node, i->store, on_verified, i);

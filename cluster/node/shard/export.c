@@ -7,6 +7,7 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/inputs.h"
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/shard/throttle.h"
 
@@ -54,6 +55,14 @@ static bool has_lost_pages(const struct msg_shard_piece *p)
     return false;
 }
 
+static bool abandon_lost_values(struct group *g, unsigned shard)
+{
+    uint8_t lo[2], hi[2];
+    put_be16(lo, (uint16_t)shard);
+    put_be16(hi, (uint16_t)(shard + 1));
+    return inputs_abandon(g, bytes_of(lo, sizeof(lo)), bytes_of(hi, sizeof(hi)));
+}
+
 void read_shard_pull(struct group *g, struct request *r, const struct raft_read *read)
 {
     struct node *n = g->node;
@@ -69,6 +78,8 @@ void read_shard_pull(struct group *g, struct request *r, const struct raft_read 
     }
     if (err == 0 && has_lost_pages(&piece) &&
         (!page_repair_is_exhausted(g) || node_level(n) < LEVEL_7))
+        err = -ERR_BUSY;
+    if (err == STORE_LOST && abandon_lost_values(g, m.shard))
         err = -ERR_BUSY;
     err = damage_read_failed(g, err);
     if (!group_read_holds(g, read, r))

@@ -2,8 +2,8 @@
 /* Lost values, as health and a backup see them. */
 #include "cluster/kv/lost_keys.h"
 
-#include "cluster/kv/inline_damage.h"
-#include "cluster/kv/view.h"
+#include "cluster/kv/lost_inline.h"
+#include "cluster/kv/nowait.h"
 #include "cluster/store/pages/damage.h"
 #include "tests/lib/page_damage.h"
 #include "tests/unit/kv/paged.h"
@@ -143,8 +143,26 @@ TEST(a_view_gives_all_rows_around_lost_values)
     teardown(f);
 }
 
+static void on_fetched(struct prefetch *p)
+{
+}
+
+static int judge(struct kvt *f, struct msg_txn t)
+{
+    struct prefetcher by = {store_mem_maker_create(disk)};
+    struct prefetch p = {&by, on_fetched};
+    int err;
+    while ((err = kv_try_inputs(f->kv, &p, &t, true)) == STORE_MISS) {
+        prefetch_start(&p, false);
+        by.stores->poll(by.stores);
+    }
+    prefetch_clear(&p);
+    store_maker_destroy(by.stores);
+    return err;
+}
+
 #define JUDGES(f, expected, ...)                                                                   \
-    assert_int_equal(kv_check_inline_damage((f)->kv, &(struct msg_txn){__VA_ARGS__}), (expected))
+    assert_int_equal(judge((f), (struct msg_txn){__VA_ARGS__}), (expected))
 
 TEST(a_transaction_that_needs_a_damaged_inline_value_is_not_logged)
 {
@@ -184,7 +202,56 @@ TEST(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it)
     teardown(f);
 }
 
-T_MAIN(T(a_value_that_may_still_be_repaired_is_not_listed),
+/* --- giving up -------------------------------------------------------------------------------- */
+
+static struct msg_abandon find_lost(struct kvt *f)
+{
+    struct msg_abandon m;
+    assert_true(kv_find_lost_inline(f->kv, A, E, &f->arena, &m));
+    return m;
+}
+
+static unsigned abandon(struct kvt *f, struct msg_abandon m)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    enc_abandon(&e, &m);
+    return kvt_command(f, KV_CMD_ABANDON, enc_view(&e));
+}
+
+TEST(a_value_that_was_given_up_can_be_deleted_and_stays_lost_in_its_snapshot)
+{
+    struct kvt *f = setup();
+    struct msg_txn_reply reply;
+    lose(f, B);
+    (void)kvt_mark(f, 1);
+    assert_int_equal(abandon(f, find_lost(f)), 0);
+    JUDGES(f, 0, WRITE(del(B)));
+    EXEC(f, WRITE(del(B)));
+    kvt_audit(f->kv, 1);
+    assert_int_equal(kv_read_at(f->kv, NULL, 1, &(struct msg_txn){READ(get(B))}, &f->arena, &reply),
+                     STORE_LOST);
+    kvt_drop(f, 1);
+    kvt_sweep(f, 1);
+    store_flush_now(f->store);
+    assert_int_equal(pages_count_damage(f->store->pages).damaged, 0);
+    teardown(f);
+}
+
+TEST(a_value_that_has_replaced_a_lost_one_is_not_given_up)
+{
+    for (size_t size = BODY_MIN - 1; size <= BODY_MIN; size++) {
+        struct kvt *f = setup();
+        lose(f, B);
+        const struct msg_abandon m = find_lost(f);
+        EXEC(f, WRITE(put_bytes(B, noise(&f->arena, 2, size))));
+        assert_int_equal(abandon(f, m), ERR_STALE);
+        teardown(f);
+    }
+}
+
+T_MAIN(T(a_value_that_was_given_up_can_be_deleted_and_stays_lost_in_its_snapshot),
+       T(a_value_that_has_replaced_a_lost_one_is_not_given_up),
+       T(a_value_that_may_still_be_repaired_is_not_listed),
        T(lost_bodies_and_inline_values_are_listed_by_their_keys),
        T(a_deleted_value_is_listed_for_each_snapshot_that_has_it),
        T(a_key_is_found_behind_many_pieces), T(a_view_gives_all_rows_around_lost_values),

@@ -20,13 +20,15 @@ test('node_upkeep',
     link_with: node_cluster,
     dependencies: [node_dep, store_mem_dep, kv_dep, backup_dep, t_dep]),
   suite: 'unit', timeout: 120)
-# The stores must be on the log's file system to link its files.
-test('node_write_once',
-  executable('node_write_once', 'write_once.c',
-    include_directories: root, implicit_include_directories: false,
-    link_with: node_cluster,
-    dependencies: [node_dep, store_mem_dep, kv_dep, backup_dep, t_dep]),
-  suite: 'plain', env: ['NODE_STORE=rocks'], timeout: 120)
+# Only on the real store: to link the log's files; to damage its own.
+foreach name : ['write_once', 'value_damage']
+  test('node_' + name,
+    executable('node_' + name, name + '.c',
+      include_directories: root, implicit_include_directories: false,
+      link_with: node_cluster,
+      dependencies: [node_dep, store_mem_dep, kv_dep, backup_dep, t_dep]),
+    suite: 'plain', env: ['NODE_STORE=rocks'], timeout: 120)
+endforeach
 # A pure module: it needs nothing of a node. tests/unit/fs/cache/cache_model.c plays it with mounts.
 test('node_callbacks',
   executable('node_callbacks', 'callbacks.c',
