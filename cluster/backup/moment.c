@@ -11,6 +11,7 @@
 #define LET_GO_MS     500
 #define READ_ASK_MS   10000
 #define READ_LIMIT_MS 60000 /* so long may all replicas be out of reach */
+#define ABSENCE_MS    10000 /* and so long one that may have a value which the others lack */
 #define PAUSE_US      200000
 #define PIECE_BYTES   MIB(1)
 #define PIECE_ROWS    4096
@@ -23,6 +24,7 @@ struct moment {
     GMutex lock; /* of the rest, once it is taken */
     GCond ends;
     bool ending;
+    uint64_t silent_since[NODES_MAX]; /* ms, by place; 0: its last read was answered */
     struct capture capture;
 };
 
@@ -242,6 +244,19 @@ static int nobody_has_it(const struct moment *m, unsigned shard, struct errmsg *
         "all nodes that held the state being backed up have restarted: run the backup again");
 }
 
+/* After a read at this node: may a later one have rows? */
+static bool is_worth_waiting(struct moment *m, unsigned place, int err)
+{
+    const bool is_silent = err == -ERR_UNREACHABLE || err == -ERR_TIMEOUT || err == -ERR_CLOSED;
+    const uint64_t now = clock_mono_ms();
+    g_mutex_lock(&m->lock);
+    if (!is_silent || m->silent_since[place] == 0)
+        m->silent_since[place] = is_silent ? now : 0;
+    const uint64_t until = m->silent_since[place] + ABSENCE_MS;
+    g_mutex_unlock(&m->lock);
+    return is_silent ? now < until : err == -ERR_BUSY;
+}
+
 /* One answer, from whichever node can give it. A loss counts only if no node has rows, or may soon have. */
 static int read_piece(struct moment *m, const struct msg_moment_read *read, struct arena *a,
                       struct piece *ret, struct errmsg *msg)
@@ -257,13 +272,13 @@ static int read_piece(struct moment *m, const struct msg_moment_read *read, stru
             if (is_canceled(m))
                 return errmsg_set(msg, -ERR_CANCELED, "%s", err_text(ERR_CANCELED));
             err = ask_rows(m, places[i], read, a, &piece, msg);
+            any_busy |= is_worth_waiting(m, places[i], err);
             if (err == 0 && piece.lost.key.n == 0) {
                 *ret = piece;
                 return 0;
             }
             if (err == 0)
                 loss = piece;
-            any_busy |= err == -ERR_BUSY;
             if (err == -ERR_NOT_FOUND || err == -ERR_NO_SPACE)
                 forget_source(m, read->shard, places[i], err);
         }

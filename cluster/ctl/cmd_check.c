@@ -8,6 +8,7 @@
 #include "cluster/ctl/compare.h"
 #include "cluster/ctl/compare_text.h"
 
+#define ATTEMPTS      3
 #define PAUSE_MS      100
 #define ASK_TIMEOUT_S 5 /* for one answer of one node; none of them takes long to make */
 
@@ -140,6 +141,13 @@ static int check_group(struct check *k, uint32_t gid, const uint32_t *nodes, uns
     struct compare *c = g_new(struct compare, 1);
     compare_init(c, nodes, n);
     compare_run(c, &io, gid, index);
+    for (unsigned i = 1; i < ATTEMPTS && c->is_outdated; i++) {
+        if (check_start(k, gid, nodes, n, &index, &msg) < 0)
+            break;
+        compare_finish(c);
+        compare_init(c, nodes, n);
+        compare_run(c, &io, gid, index);
+    }
     bool good = c->differences->len == 0 && compare_checked(c) == c->n;
     g_autofree char *text = k->as_json ? compare_json(c, gid, index) : compare_text(c, index);
     if (gid && !k->as_json)

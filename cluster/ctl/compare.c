@@ -50,7 +50,10 @@ static bool compare_judge(const struct run *r, const struct msg_check_pieces *a,
         return true;
     if (a->status == ERR_BUSY || (a->status == ERR_NOT_FOUND && a->applied < r->index))
         return false;
-    if (a->status == ERR_NOT_FOUND)
+    r->c->is_outdated |= a->status == ERR_STALE;
+    if (a->status == ERR_STALE)
+        (void)errmsg_set(msg, -ERR_STALE, "damaged data was overwritten during the check");
+    else if (a->status == ERR_NOT_FOUND)
         (void)errmsg_set(msg, -ERR_NOT_FOUND,
                          "it no longer has that state: it was restarted, or got a snapshot");
     else

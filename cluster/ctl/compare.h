@@ -56,6 +56,7 @@ struct compare_difference {
 struct compare {
     struct compare_replica replicas[NODES_MAX];
     unsigned n;
+    bool is_outdated; /* a replica has damage only in this state, so a later one is worth a try */
     GArray *differences; /* struct compare_difference */
     struct arena arena;
 };
