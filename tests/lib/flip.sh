@@ -9,6 +9,7 @@
 
 # shellcheck shell=sh
 
+expect_damage
 flip() { printf XXXX | dd of="$1" bs=1 seek="$2" conv=notrunc 2>/dev/null; }
 value() { tail -c +$(($1 + 1)) million; }
 has_value() { value "$1" >"$T/.value" && ctl get "$2" | head -c $((1000000 - $1)) | cmp -s - "$T/.value"; }

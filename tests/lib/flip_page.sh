@@ -3,13 +3,14 @@
 # flip_page.sh - damages file data on the disk of a node, which may be running. For shell tests, after sh/lib.sh.
 
 command -v python3 >/dev/null || skip "no python3"
+expect_damage
 
-# Flips a bit in each page file under DIR that has the 32 bytes which FILE has at OFFSET. Fails if none has.
+# Flips a bit in each page file and blob file under DIR that has the 32 bytes which FILE has at OFFSET. Fails if none has.
 flip_page() { # DIR FILE OFFSET
     python3 - "$@" <<'END'
 import pathlib, re, sys
 wanted, found = open(sys.argv[2], "rb").read()[int(sys.argv[3]):][:32], 0
-for path in pathlib.Path(sys.argv[1]).glob("groups/*/*.pages"):
+for path in [p for kind in ("pages", "blob") for p in pathlib.Path(sys.argv[1]).glob("groups/*/*." + kind)]:
     with open(path, "r+b") as f:
         for match in re.finditer(re.escape(wanted), f.read()):
             f.seek(match.start())

@@ -4,6 +4,7 @@
 # An idle group flushes its store. After that, a bad bit in the same log entry of two nodes makes
 # neither a suspect: the two alone start and serve. `dump wal` still reports the bad checksum.
 . "$(dirname "$0")/lib.sh"
+expect_damage
 groups=0
 cluster_start 3
 ctl put 7:key "a value to be found in the log" || fail "put"

@@ -4,6 +4,7 @@
 # Bits flip in the file data of all three nodes, but never in all copies of a page, while a file is written and read.
 # No call fails, no byte is wrong, no node ends, and no store is replaced.
 . "$(dirname "$0")/lib.sh"
+expect_damage
 need_fuse
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 >init.log || fail "raftfsctl init"
 for i in 1 2 3; do echo 'scrub-rate 500' >>"cluster/n$i.conf"; done

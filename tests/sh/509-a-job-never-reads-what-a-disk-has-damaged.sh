@@ -4,6 +4,7 @@
 # Tasks read large files out of their own node's store. If its disk has changed bytes of one, the job has its
 # result all the same, and that node repairs those pages.
 . "$(dirname "$0")/lib.sh"
+expect_damage
 need_fuse
 groups=0
 cluster_start 3

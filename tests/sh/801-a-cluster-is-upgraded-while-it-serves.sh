@@ -9,6 +9,7 @@ d97c76f) its_level=1 refusal="speaks protocol" ;;
 *) its_level=6 refusal="upgrade raftfs on this machine" ;;
 esac
 . "$(dirname "$0")/lib.sh"
+expect_damage
 need_fuse
 git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null ||
     skip "this clone has no commit $release: it is not whole"
@@ -57,6 +58,21 @@ snapshot_keeps_old() {
     diff -r before "$1/.snap/upgraded" || fail "the snapshot of $1 differs"
     diff -r after "$1" || fail "$1 differs"
 }
+has_blobs() { find "cluster/n$1/groups" -name '*.blob' -size +200k | grep . >blobs; }
+transfers() { grep -cE 'snapshot-(installed|verified) ' n3.log; }
+has_more_transfers() { [ "$(transfers)" -gt "$1" ]; }
+# n3 loses its store of group 1, whose log has been cut.
+transfer_and_move() { # MB to write before
+    await_shards
+    ctl shard move 3 2 >/dev/null && ctl shard move 3 1 >/dev/null || fail "shard move"
+    for _ in $(seq "$1"); do head -c 1000000 /dev/zero | ctl put 3:filler - >/dev/null || fail "put"; done
+    wait_for 60 has_blobs 3 && ctl check >check.txt || fail "before a transfer: $(cat check.txt)"
+    node_end 3
+    count=$(transfers)
+    rm -r cluster/n3/groups/1 || fail "n3 has no store of group 1"
+    node_start_and_meet 3
+    wait_for 60 has_more_transfers "$count" || fail "n3 gets no state"
+}
 stop_writing() {
     : >"$T/stop-$1"
     wait "$2" || fail "the writer of $1"
@@ -70,7 +86,9 @@ has_all_of() {
 
 say "three nodes and a mount of $release, and a present mount"
 PATH=$released
-cluster_start 3
+raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" >init.log || fail "raftfsctl init"
+[ $its_level -lt 6 ] || for i in 1 2; do echo 'log-share 0' >>cluster/n$i.conf; done # to send a state, not old log
+nodes_start 3
 cluster_mount older || fail "mount"
 PATH=$present
 cluster_mount newer || fail "a present mount of older nodes"
@@ -110,6 +128,7 @@ for i in 3 2; do
     node_end $i
     node_start_and_meet $i
     same "$(cksum <newer/large)" "$sum" "the large file with n$i upgraded"
+    [ $i = 2 ] || transfer_and_move 20 # from a node of the release
 done
 for dir in older newer; do change_much $dir || fail "changes on $dir"; done
 ctl check >check.txt || fail "nodes of both releases differ: $(cat check.txt)"
@@ -168,17 +187,13 @@ fi
 ctl check >/dev/null || fail "replicas differ"
 
 say "what $release stored is repaired on two nodes, and is part of a state transfer and a shard move"
-has_blobs() { find "cluster/n$1/groups" -name '*.blob' -size +200k | grep . >blobs; }
 for i in 1 2; do
     wait_for 60 has_blobs $i || fail "n$i has no blob file"
     while read -r f; do printf XXXX | dd of="$f" bs=1 seek=$((i * 90000)) conv=notrunc 2>/dev/null; done <blobs
 done
-wait_for 60 ctl check || fail "the damaged replicas differ: $(ctl check)" # the one that finds the damage fails
-node_end 3
-rm -r cluster/n3/groups/1 || fail "n3 has no store of group 1"
-node_start_and_meet 3
+ctl check >check.txt || fail "the damaged replicas differ: $(cat check.txt)"
+transfer_and_move 0
 await_level cluster
-ctl shard move 3 2 >/dev/null && ctl shard move 3 1 >/dev/null || fail "shard move"
 cluster_mount fresh && same "$(cksum <fresh/large)" "$sum" "the large file" && diff -r before fresh/old/.snap/upgraded &&
     unmount fresh || fail "the old files"
 ctl check >check.txt || fail "replicas differ: $(cat check.txt)"

@@ -41,6 +41,7 @@
 #                                   `acknowledged` lists the numbers that were acknowledged
 #   wait_for SECONDS CONDITION...   polls a command until it succeeds
 #   expect_fail WORDS... -- TEXT    the command fails and its stderr contains TEXT
+#   expect_damage                   the test damages stores; otherwise it fails if a node has logged a bad page
 #   same A B WHAT                   compares two strings
 #   by_tier SHORT LONG              prints LONG in `run.sh --long` (RAFTFS_TIER=long), else SHORT
 #   say TEXT                        what is being shown now
@@ -61,6 +62,7 @@ cd "$T" || exit 1
 mounts=
 tmpfs=
 nodes=
+damages=
 : "${groups=}"
 namespaces= # of lib/namespaces.sh
 
@@ -100,11 +102,19 @@ unmount() {
     ! is_mounted "$1"
 }
 
+# Repair would hide a page that the product itself has spoilt.
+found_damage() { grep -sE 'page-(repaired|lost) ' "$T"/*.log "$T/store/n1.log" "$T/small/store/n1.log" | grep .; }
+expect_damage() { damages=yes; }
+
 cleanup() {
     status=$?
     trap '' INT TERM
     cd / || :
     [ $status -eq 0 ] && [ -s "$T/.failed" ] && status=1 && cat "$T/.failed"
+    if [ $status -eq 0 ] && [ -z "$damages" ] && found_damage; then
+        echo "FAILED: a node has found a bad page, and the test has damaged none"
+        status=1
+    fi
     # A mount whose cluster is gone cannot be unmounted in order: end the daemons first.
     for pid in $nodes; do kill -CONT "$pid"; kill -KILL "$pid"; done 2>/dev/null
     for pid in $(pgrep -f -- "$T/" 2>/dev/null); do
