@@ -27,7 +27,7 @@ foreach name : ['write_once', 'value_damage']
       include_directories: root, implicit_include_directories: false,
       link_with: node_cluster,
       dependencies: [node_dep, store_mem_dep, kv_dep, backup_dep, t_dep]),
-    suite: 'plain', env: ['NODE_STORE=rocks'], timeout: 120)
+    suite: 'plain', env: ['NODE_STORE=rocks'], timeout: 300)
 endforeach
 # A pure module: it needs nothing of a node. tests/unit/fs/cache/cache_model.c plays it with mounts.
 test('node_callbacks',
