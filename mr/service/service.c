@@ -132,6 +132,7 @@ void mr_service_destroy(struct mr_service *s)
     worker_destroy(s->worker);
     cgroup_remove(s->cgroup);
     door_leave(s->door);
+    door_leave(s->waiting);
     pthread_mutex_destroy(&s->lock);
     pthread_mutex_destroy(&s->lead_lock);
     pthread_mutex_destroy(&s->results_lock);

@@ -28,6 +28,8 @@ struct mr_service {
     char *cgroup;                /* for those of the tasks; NULL: none to be had (cgroup.h) */
     pthread_mutex_t lock;
     struct door *door; /* under lock; NULL or lost: to be opened */
+    struct door *waiting;   /* under lock; connected, while there is no volume to open; or NULL */
+    _Atomic bool no_volume; /* as the last attempt found */
     _Atomic bool stopping;
     struct worker *worker;
     pthread_mutex_t lead_lock;

@@ -24,33 +24,45 @@ void door_leave(struct door *d)
         door_close(d);
 }
 
-static int door_open(struct mr_service *s, struct door **ret, struct errmsg *msg)
+static int door_connect(struct mr_service *s, struct door **ret, struct errmsg *msg)
 {
     struct door *d = g_new0(struct door, 1);
     d->refs = 1;
-    char *name = g_strdup_printf("raftfsd jobs on node %u", s->o.node);
+    g_autofree char *name = g_strdup_printf("raftfsd jobs on node %u", s->o.node);
     struct client_options co = {.conf = s->o.conf,
                                 .name = name,
                                 .on_session_lost = session_lost,
                                 .ctx = d,
                                 .near = s->o.node};
     int rc = client_create(&co, &d->client, msg);
-    g_free(name);
+    if (rc == 0)
+        rc = client_probe(d->client, 2000, msg);
     if (rc < 0) {
-        g_free(d);
+        door_close(d);
         return rc;
     }
-    rc = client_probe(d->client, 2000, msg);
-    if (rc == 0) {
-        struct volume_options vo = {.client = d->client, .near = s->o.near, .existing = true};
-        int no = volume_open(&vo, &d->volume, msg);
-        /* No file system, so no jobs yet. The caller retries. */
-        rc = no == -ENOENT || no == -EBUSY ? -ERR_CANCELED : no < 0 ? err_from_errno(-no) : 0;
-    }
-    if (rc < 0) {
-        client_destroy(d->client);
-        g_free(d);
+    *ret = d;
+    return 0;
+}
+
+/* Without a file system there are no jobs yet, and the callers retry, perhaps for days. The client is
+ * kept meanwhile: a new one for each attempt would cost several TLS handshakes. */
+static int door_open(struct mr_service *s, struct door **ret, struct errmsg *msg)
+{
+    struct door *d = TAKE(s->waiting);
+    int rc = d ? 0 : door_connect(s, &d, msg);
+    if (rc < 0)
         return rc;
+    struct volume_options vo = {.client = d->client, .near = s->o.near, .existing = true};
+    int no = volume_open(&vo, &d->volume, msg);
+    s->no_volume = no == -ENOENT || no == -EBUSY;
+    if (s->no_volume) {
+        s->waiting = d;
+        return -ERR_CANCELED;
+    }
+    if (no < 0) {
+        door_close(d);
+        return err_from_errno(-no);
     }
     *ret = d;
     return 0;
