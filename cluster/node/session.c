@@ -91,6 +91,7 @@ struct spoken {
     const struct session_clock *clock;
     unsigned level, least, behind;
     struct bytes name; /* of one that is behind */
+    unsigned mounts;   /* among those behind */
 };
 
 static void note_level(void *arg, uint64_t client, struct bytes name)
@@ -100,6 +101,7 @@ static void note_level(void *arg, uint64_t client, struct bytes name)
     unsigned level = h ? h->level : 0;
     all->least = MIN(all->least, level);
     all->behind += level < all->level;
+    all->mounts += level < all->level && bytes_has_prefix(name, bytes_str("raftfs "));
     if (level > 0 && level < all->level)
         all->name = name;
 }
@@ -111,6 +113,13 @@ unsigned sessions_speak(const struct session_clock *s, unsigned level, unsigned 
     if (ret_behind)
         *ret_behind = all.behind;
     return all.least;
+}
+
+unsigned sessions_mounts_behind(const struct session_clock *s, unsigned level)
+{
+    struct spoken all = {s, level, level, 0, BYTES_NONE};
+    kv_each_session(s->group->kv, note_level, &all);
+    return all.mounts;
 }
 
 /* A client may send any bytes as its name, and operators read them on terminals. */

@@ -329,6 +329,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"level_newest", n->config.level_max},
         {"older_clients", level_older_clients(n)},
         {"older_sessions", behind},
+        {"older_mounts", behind ? sessions_mounts_behind(first->sessions, n->config.level_max) : 0},
         {"request_bytes", n->request_bytes},
         {"raft_frames_sent", c->raft_frames_sent},
         {"raft_frames_received", c->raft_frames_received},

@@ -144,7 +144,7 @@ static void judge_node(const struct status_node *n, const GArray *causes, GArray
 /* A new cluster begins at the lowest level, too. That is no upgrade. */
 static void judge_level(const struct status_level *l, GArray *ret)
 {
-    bool older = l->n_older + l->mounts + l->clients > 0;
+    bool older = l->n_older + l->sessions + l->clients > 0;
     if (l->level >= l->next || (!older && l->n_away > 0))
         return;
     g_autoptr(GString) line = g_string_new(NULL);

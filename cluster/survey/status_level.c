@@ -12,7 +12,8 @@ void status_level_make(struct status_level *l, const struct status_node *nodes, 
             continue;
         l->level = MAX(l->level, (unsigned)status_counter(r, "level", LEVEL_1));
         l->next = MAX(l->next, (unsigned)status_counter(r, "level_newest", LEVEL_1));
-        l->mounts += (unsigned)status_counter(r, "older_sessions", 0);
+        l->sessions += (unsigned)status_counter(r, "older_sessions", 0);
+        l->mounts += (unsigned)status_counter(r, "older_mounts", 0);
         l->clients += (unsigned)status_counter(r, "older_clients", 0);
     }
     for (unsigned i = 0; i < n && l->level < l->next; i++) {
@@ -43,7 +44,10 @@ void status_level_text(const struct status_level *l, GString *out)
         if (l->mounts)
             g_string_append_printf(out, "; %u mount%s older or of unknown version", l->mounts,
                                    l->mounts == 1 ? " is" : "s are");
-        else if (l->clients)
+        else if (l->sessions && l->n_older == 0) /* an older node is also an older client */
+            g_string_append_printf(out, "; %u session%s of older programs must end first",
+                                   l->sessions, l->sessions == 1 ? "" : "s");
+        else if (l->clients && l->n_older == 0)
             g_string_append(out, "; an older mount is connected");
     }
     g_string_append_c(out, '\n');

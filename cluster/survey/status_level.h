@@ -12,7 +12,8 @@ struct status_level {
     unsigned level, next;
     uint32_t older[NODES_MAX], away[NODES_MAX]; /* nodes that speak less; that do not answer */
     unsigned n_older, n_away;
-    unsigned mounts;  /* sessions of older programs, or not heard yet */
+    unsigned sessions; /* of older programs, or not heard yet */
+    unsigned mounts;   /* those of them that are known to belong to mounts */
     unsigned clients; /* connections of older programs */
 };
 

@@ -75,7 +75,7 @@ TEST(older_mounts_are_counted)
     all_run(&p, 1, 2);
     p.counters[1][2] = (struct counter){bytes_str("older_clients"), 7};
     tells(&p, "feature level 1, 2 is to come; an older mount is connected\n");
-    p.counters[0][3] = (struct counter){bytes_str("older_sessions"), 1};
+    p.counters[0][3] = (struct counter){bytes_str("older_mounts"), 1};
     tells(&p, "feature level 1, 2 is to come; 1 mount is older or of unknown version\n");
     p.counters[0][3].value = 4;
     tells(&p, "feature level 1, 2 is to come; 4 mounts are older or of unknown version\n");
@@ -100,6 +100,17 @@ TEST(programs_get_the_same_as_numbers)
     json_finish(&j);
 }
 
-T_MAIN(T(a_cluster_at_its_newest_level_names_no_other), T(nodes_that_are_older_or_away_are_named),
+TEST(the_sessions_of_nodes_are_not_counted_as_mounts)
+{
+    struct play p;
+    all_run(&p, 1, 2);
+    p.counters[0][2] = (struct counter){bytes_str("older_sessions"), 4};
+    tells(&p, "feature level 1, 2 is to come; 4 sessions of older programs must end first\n");
+    p.counters[0][3] = (struct counter){bytes_str("older_mounts"), 1};
+    tells(&p, "feature level 1, 2 is to come; 1 mount is older or of unknown version\n");
+}
+
+T_MAIN(T(the_sessions_of_nodes_are_not_counted_as_mounts),
+       T(a_cluster_at_its_newest_level_names_no_other), T(nodes_that_are_older_or_away_are_named),
        T(it_is_unknown_if_no_node_answers), T(older_mounts_are_counted),
        T(programs_get_the_same_as_numbers))
