@@ -14,6 +14,7 @@
 #include "cluster/survey/health_pages.h"
 #include "cluster/survey/health_redundancy.h"
 #include "cluster/survey/health_scrub.h"
+#include "cluster/survey/redundancy.h"
 #include "cluster/survey/snapshot_list.h"
 
 #define ROOM_PERCENT 10 /* of a disk, that should be left for data */
@@ -59,11 +60,34 @@ void findings_set_result(GArray *to, const char *result, uint64_t age_s)
 
 /* --- nodes ------------------------------------------------------------------------------------ */
 
-static bool leads(const struct status_node *n)
+static bool disk_is_full(const struct status_node *n)
 {
-    for (uint32_t i = 0; i < n->reply->n_groups; i++)
-        if (n->reply->groups[i].role == ROLE_LEADER)
+    return n && n->reply && status_counter(n->reply, "disk_total", 0) > 0 &&
+           status_counter(n->reply, "disk_room", 0) == 0;
+}
+
+/* A leader without room hands over. It may pick any voter that is ready, so all of them need room. */
+static bool has_successor(const struct status_groups *groups, const struct group_view *g)
+{
+    struct replica_view all[NODES_MAX];
+    unsigned n = redundancy_members(groups, g, all), ready = 0;
+    for (unsigned i = 0; i < n; i++) {
+        if (all[i].is.node == g->leader || !replica_counts(&all[i].is))
+            continue;
+        if (disk_is_full(status_node(groups, all[i].is.node)))
+            return false;
+        ready++;
+    }
+    return ready > 0;
+}
+
+static bool stops_writes(const struct status_groups *groups, const struct status_node *n)
+{
+    for (guint i = 0; disk_is_full(n) && i < groups->all->len; i++) {
+        const struct group_view *g = &g_array_index(groups->all, struct group_view, i);
+        if (g->leader == n->node && g->status->shards > 0 && !has_successor(groups, g))
             return true;
+    }
     return false;
 }
 
@@ -73,8 +97,7 @@ static bool disk_is_short(const struct status_node *n)
     return total > 0 && status_counter(n->reply, "disk_room", 0) <= total / 100 * ROOM_PERCENT;
 }
 
-/* A node without room gives way to others as a leader, if these have some. */
-static void judge_disk(const struct status_node *n, GArray *ret)
+static void judge_disk(const struct status_node *n, bool stops, GArray *ret)
 {
     uint64_t total = status_counter(n->reply, "disk_total", 0),
              room = status_counter(n->reply, "disk_room", 0);
@@ -82,7 +105,7 @@ static void judge_disk(const struct status_node *n, GArray *ret)
         return;
     if (room == 0)
         findings_add(
-            ret, leads(n) ? HEALTH_DOWN : HEALTH_DEGRADED, "disk-full", n->node,
+            ret, stops ? HEALTH_DOWN : HEALTH_DEGRADED, "disk-full", n->node,
             "n%u: its disk is full, so it accepts no writes; remove files, or enlarge the disk",
             n->node);
     else
@@ -125,13 +148,15 @@ static bool is_said_elsewhere(const struct status_node *n)
     return false;
 }
 
-static void judge_node(const struct status_node *n, const GArray *causes, GArray *ret)
+static void judge_node(const struct health_view *v, const struct status_node *n,
+                       const GArray *causes, GArray *ret)
 {
     if (n->reply->note.n && !is_said_elsewhere(n))
         findings_add(ret, HEALTH_DEGRADED, "note", n->node, "n%u: %.*s", n->node,
                      (int)MIN(n->reply->note.n, 400u), (const char *)n->reply->note.p);
-    if (leads(n) || !has_finding(causes, n->node, "disk-full"))
-        judge_disk(n, ret);
+    bool stops = stops_writes(v->groups, n);
+    if (stops || !has_finding(causes, n->node, "disk-full"))
+        judge_disk(n, stops, ret);
     uint64_t log_ms = status_counter(n->reply, "log_sync_us", 0) / 1000;
     if (log_ms >= SLOW_LOG_MS)
         findings_add(ret, HEALTH_DEGRADED, "slow-disk", n->node,
@@ -208,7 +233,7 @@ void health_judge(const struct health_view *v, GArray *ret)
     bool any_short = false;
     for (unsigned i = 0; i < v->n; i++)
         if (v->nodes[i].reply) {
-            judge_node(&v->nodes[i], first, ret);
+            judge_node(v, &v->nodes[i], first, ret);
             any_short |= disk_is_short(&v->nodes[i]);
         }
     health_pages(v->nodes, v->n, ret);

@@ -13,6 +13,8 @@
 #define ARCHIVE_LEAVES_RESERVES 3
 /* And room that is allocated ahead for side files must not be what makes it give way. */
 #define SIDE_LEAVES_RESERVES 4
+/* A leader that has not given way for so long will not do so. */
+#define KEPT_LEAD_MS 5000
 
 uint64_t space_free(struct node *n)
 {
@@ -173,9 +175,11 @@ static uint64_t room_to_collect(const struct node *n)
 }
 
 /* Another member may have room. Each replica gives way once, or members without room would pass the
- * leadership to and fro. */
+ * leadership to and fro. Once another has kept it, this one gives way again if it is elected. */
 static void space_give_way(struct group *g)
 {
+    if (!group_is_leader(g) && g->node->now - g->leader_at >= TICKS(KEPT_LEAD_MS))
+        g->gave_way = false;
     raft_id to = group_is_leader(g) ? drain_heir(g) : RAFT_NONE;
     if (to == RAFT_NONE || g->gave_way)
         return;

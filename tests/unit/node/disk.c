@@ -561,7 +561,25 @@ TEST(stores_that_run_out_of_room_now_and_then_lose_nothing)
     cluster_destroy(c);
 }
 
-T_MAIN(T(nothing_is_answered_before_it_is_on_disk), T(a_quorum_of_disks_is_enough),
+TEST(a_full_node_that_comes_to_lead_again_hands_over_again)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(3, &k, &me);
+    unsigned full = cluster_leader(c);
+    cluster_fill_disk(c, full, true);
+    cluster_run(c, TICKS(10000));
+    unsigned other = cluster_leader(c);
+    raft_term term = cluster_status(c, other).term;
+    T_OK(raft_transfer(node_group(c->nodes[other - 1].node, 0)->raft, full));
+    cluster_run(c, TICKS(3000));
+    assert_int_not_equal(cluster_leader(c), full);
+    assert_int_equal(cluster_status(c, other).term, term + 2);
+    cluster_destroy(c);
+}
+
+T_MAIN(T(a_full_node_that_comes_to_lead_again_hands_over_again),
+       T(nothing_is_answered_before_it_is_on_disk), T(a_quorum_of_disks_is_enough),
        T(a_put_does_not_wait_for_the_leaders_own_disk),
        T(a_leader_whose_disk_hangs_makes_room_for_another),
        T(a_full_disk_refuses_writes_and_serves_again_when_there_is_room),

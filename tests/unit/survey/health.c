@@ -121,17 +121,17 @@ TEST(a_disk_is_named_before_it_is_full)
         "n2: its disk has only 70 MiB left (7%); remove files, enlarge the disk, or add a node\n");
 }
 
+#define IS_FULL ": its disk is full, so it accepts no writes; remove files, or enlarge the disk\n"
+
 TEST(a_full_disk_stops_writes_if_its_node_has_to_lead)
 {
     struct play p;
     begin(&p);
-    p.counters[1][1].value = 0;
-    finds(&p, "degraded\n"
-              "n2: its disk is full, so it accepts no writes; remove files, or enlarge the disk\n");
-    begin(&p);
+    p.replicas[0].shards = 1;
     p.counters[0][1].value = 0;
-    finds(&p, "not serving\n"
-              "n1: its disk is full, so it accepts no writes; remove files, or enlarge the disk\n");
+    finds(&p, "degraded\nn1" IS_FULL);
+    p.counters[1][1].value = p.counters[2][1].value = 0;
+    finds(&p, "not serving\nn1" IS_FULL "n2" IS_FULL "n3" IS_FULL);
 }
 
 TEST(a_certificate_is_named_a_month_before_its_end)
@@ -200,7 +200,16 @@ TEST(lost_data_is_one_finding_for_all_nodes)
               "check the disks\n");
 }
 
-T_MAIN(T(a_cluster_without_findings_is_well), T(with_one_node_down_no_other_may_fail),
+TEST(full_disks_stop_no_writes_in_a_group_without_shards)
+{
+    struct play p;
+    begin(&p);
+    p.counters[0][1].value = p.counters[1][1].value = 0;
+    finds(&p, "degraded\nn1" IS_FULL "n2" IS_FULL);
+}
+
+T_MAIN(T(full_disks_stop_no_writes_in_a_group_without_shards),
+       T(a_cluster_without_findings_is_well), T(with_one_node_down_no_other_may_fail),
        T(a_drained_node_is_to_be_resumed_and_started_if_it_is_down),
        T(without_a_majority_the_nodes_to_start_come_first), T(a_disk_is_named_before_it_is_full),
        T(a_full_disk_stops_writes_if_its_node_has_to_lead),
