@@ -255,7 +255,7 @@ static uint32_t fill_sent(struct node *n, struct counter *ret, uint32_t count, u
     return count;
 }
 
-/* disk_total and disk_room are for df(1) at mounts (fs/core/statfs.c). */
+/* disk_total and disk_room are for df(1) at mounts (fs/core/disks.c). */
 static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
 {
     const struct node_counters *c = &n->counters;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Creates and destroys struct volume. */
 #include "fs/core/core_impl.h"
+#include "fs/core/disks.h"
 
 #define SPACE_WAIT_NS UINT64_C(10000000000) /* longer than reclaiming and a flush take */
 
@@ -35,6 +36,7 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
 
 void core_destroy(struct volume *v)
 {
+    disks_destroy(v->core->disks);
     write_through_finish(v);
     if (v->core->own_cache)
         cache_destroy(v->cache);

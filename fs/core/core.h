@@ -36,10 +36,11 @@ static inline bool group_set_has(const struct group_set *s, unsigned group)
     return s->bits[group / 64] >> group % 64 & 1;
 }
 
-/* Bytes on the disk of the node that has the least space. */
+/* The cluster's space in bytes, counting one copy of everything. */
 struct space {
-    uint64_t total, free;
-    uint64_t left; /* the part of `free` that can be written before writes are refused */
+    uint64_t used;
+    uint64_t available; /* what fits until the first disk is full, if it spreads over all shards */
+    uint64_t left;      /* what fits wherever it lands: the room on the fullest disk */
 };
 
 /* Unlinked inodes that this mount is to reclaim. Any layer adds to it, and the keeper thread

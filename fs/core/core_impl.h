@@ -26,6 +26,7 @@ struct core_state {
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
     uint64_t dirs, shard_dirs[SHARDS_MAX];
 
+    struct disks *disks;    /* volume.lock: NULL until the first use, then constant */
     struct space space;     /* volume.lock */
     uint64_t space_ns;      /* volume.lock: when it was fetched */
     uint64_t freed_ns;      /* atomic: when this mount last deleted file data; 0: never */

@@ -2,66 +2,34 @@
 #include "fs/core/core_impl.h"
 
 #include "cluster/base/thread.h"
+#include "fs/core/disks.h"
 
-#define ASK_MS    1000
 #define FRESH_NS  UINT64_C(1000000000)
 #define PAUSE_MAX_S 10 /* between two refreshes while files are written */
 #define FILES_MAX (UINT64_C(1) << 40)
 
-/* An older node tells only what is free. */
-static int ask_node(struct client *c, uint32_t id, struct space *ret)
+static bool get_space(struct volume *v, enum disks_wait wait, struct space *ret)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct buf *reply CLEANUP(buf_unref) = NULL;
-    struct msg_node_status ask = {0};
-    struct msg_node_status_reply status;
-    unsigned type;
-    enc_node_status(&e, &ask);
-    int err = client_ask_node(c, id, MSG_node_status, enc_view(&e), ASK_MS, &type, &reply);
-    if (err < 0)
-        return err;
-    if (type != MSG_node_status_reply || dec_node_status_reply(buf_bytes(reply), &a, &status) ||
-        status.status)
-        return -ERR_INVALID;
-    ret->free = status.disk_free;
-    ret->total = MAX(counters_get(status.counters, status.n_counters, "disk_total", 0), ret->free);
-    ret->left =
-        MIN(counters_get(status.counters, status.n_counters, "disk_room", ret->free), ret->free);
-    return 0;
-}
-
-/* The fullest node decides: each keeps a replica of what its groups hold. */
-static bool ask_nodes(struct client *c, struct space *ret)
-{
-    uint32_t ids[NODES_MAX];
-    unsigned n = client_nodes(c, ids, NODES_MAX);
-    bool told = false;
-    for (unsigned i = 0; i < n; i++) {
-        struct space r;
-        if (ask_node(c, ids[i], &r) < 0 || (told && r.left >= ret->left))
-            continue;
-        *ret = r;
-        told = true;
-    }
-    return told;
+    struct core_state *c = v->core;
+    pthread_mutex_lock(&v->lock);
+    if (!c->disks)
+        c->disks = disks_create(v->client);
+    bool stale = c->space_ns == 0 || clock_mono_ns() - c->space_ns > FRESH_NS;
+    pthread_mutex_unlock(&v->lock);
+    if (stale)
+        disks_ask(c->disks, wait);
+    bool known = disks_space(c->disks, ret);
+    pthread_mutex_lock(&v->lock);
+    c->space = *ret;
+    if (stale)
+        c->space_ns = clock_mono_ns();
+    pthread_mutex_unlock(&v->lock);
+    return known;
 }
 
 bool volume_space(struct volume *v, struct space *ret)
 {
-    pthread_mutex_lock(&v->lock);
-    *ret = v->core->space;
-    uint64_t asked = v->core->space_ns;
-    pthread_mutex_unlock(&v->lock);
-    uint64_t now = clock_mono_ns();
-    if (asked == 0 || now - asked > FRESH_NS) {
-        (void)ask_nodes(v->client, ret); /* if none tells, what the last one did */
-        pthread_mutex_lock(&v->lock);
-        v->core->space = *ret;
-        v->core->space_ns = clock_mono_ns();
-        pthread_mutex_unlock(&v->lock);
-    }
-    return ret->total > 0;
+    return get_space(v, DISKS_WAIT_ALL, ret);
 }
 
 /* A disk takes at least a second to lose a GiB. */
@@ -97,7 +65,7 @@ static void await_refresh(struct volume *v)
         ;
 }
 
-/* In a thread of its own, because it waits for every node that is down. After a pause in which the disk may have
+/* In a thread of its own, because it may wait for a node that hangs. After a pause in which the disk may have
  * filled, the caller waits briefly for the new figure, unless the nodes are known to be too slow. */
 static void start_refresh(struct volume *v, uint64_t due_ns)
 {
@@ -143,13 +111,13 @@ void volume_space_stop(struct volume *v)
 int volume_statfs(struct volume *v, struct statvfs *ret)
 {
     struct space space;
-    (void)volume_space(v, &space);
+    (void)get_space(v, DISKS_WAIT_MOST, &space);
     *ret = (struct statvfs){
         .f_bsize = FS_BLOCK,
         .f_frsize = KIB(4),
-        .f_blocks = space.total / KIB(4),
-        .f_bfree = space.free / KIB(4),
-        .f_bavail = space.left / KIB(4),
+        .f_blocks = (space.used + KIB(4) - 1) / KIB(4) + space.available / KIB(4),
+        .f_bfree = space.available / KIB(4),
+        .f_bavail = space.available / KIB(4),
         .f_files = FILES_MAX,
         .f_ffree = FILES_MAX,
         .f_favail = FILES_MAX,

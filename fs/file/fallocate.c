@@ -32,7 +32,7 @@ static int check_space(struct vnode *vn, uint64_t off, uint64_t end)
     if (rc)
         return rc;
     uint64_t need = missing(&a, off, end);
-    return need && volume_space(vn->v, &space) && space.left < need ? -ENOSPC : 0;
+    return need && volume_space(vn->v, &space) && space.available < need ? -ENOSPC : 0;
 }
 
 int volume_fallocate(struct volume_file *f, int mode, uint64_t off, uint64_t len,

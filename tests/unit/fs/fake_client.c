@@ -643,6 +643,12 @@ unsigned client_nodes(struct client *c UNUSED, uint32_t *ret_ids, unsigned max U
     return 1;
 }
 
+int client_learn_nodes(struct client *c UNUSED, uint32_t node UNUSED,
+                       struct client_cancel *cancel UNUSED)
+{
+    return 0;
+}
+
 int client_ask_node(struct client *c, uint32_t node UNUSED, unsigned type UNUSED,
                     struct bytes body UNUSED, unsigned timeout_ms UNUSED, unsigned *ret_type,
                     struct buf **ret)
@@ -653,8 +659,13 @@ int client_ask_node(struct client *c, uint32_t node UNUSED, unsigned type UNUSED
     uint64_t total = k->full ? MAX(k->disk_total, GIB(1)) : k->disk_total;
     uint64_t room = k->full ? k->left : k->disk_room;
     struct counter counters[] = {{bytes_str("disk_total"), total}, {bytes_str("disk_room"), room}};
-    struct msg_node_status_reply r = {
-        .node = 1, .disk_free = MAX(k->disk_free, room), .counters = counters, .n_counters = 2};
+    struct group_status all = {.shards = SHARDS_MAX, .bytes = total - MAX(k->disk_free, room)};
+    struct msg_node_status_reply r = {.node = 1,
+                                      .groups = &all,
+                                      .n_groups = 1,
+                                      .disk_free = MAX(k->disk_free, room),
+                                      .counters = counters,
+                                      .n_counters = 2};
     pthread_mutex_unlock(&k->lock);
     if (total == 0)
         return -ERR_UNREACHABLE;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Free space: df(1), and posix_fallocate(3) that asks for some. */
 #include <linux/falloc.h>
+#include "fs/core/disks.h"
 #include "tests/unit/fs/volume_t.h"
 
 static void forget_space(struct mount *m)
@@ -14,7 +15,7 @@ TEST(df_tells_what_is_used_and_that_a_disk_is_full)
     struct statvfs s;
     fake_disk(w.k, GIB(100), GIB(40), GIB(39));
     T_OK(volume_statfs(w.a.v, &s));
-    assert_int_equal(s.f_blocks * s.f_frsize, GIB(100));
+    assert_int_equal(s.f_blocks * s.f_frsize, GIB(99));
     assert_int_equal((s.f_blocks - s.f_bfree) * s.f_frsize, GIB(60));
     assert_int_equal(s.f_bavail * s.f_frsize, GIB(39));
     fake_disk(w.k, GIB(100), MIB(200), 0); /* writes are refused */
@@ -109,7 +110,42 @@ TEST(a_full_disk_is_reported_though_others_go_on_removing_files)
     pair_end(&w);
 }
 
-T_MAIN(T(df_tells_what_is_used_and_that_a_disk_is_full), T(what_does_not_fit_cannot_be_reserved),
+/* Of a cluster with 8 shards. */
+static const struct disk_report reports[] = {
+    {1, 10, 1, {{.gid = 1, .shards = 2, .applied = 5, .bytes = 900}}},
+    {2, 30, 2, {{1, 2, 6, 100}, {2, 6, 1, 300}}},
+    {2, 0, 1, {{.gid = 0}}},
+};
+
+TEST(the_node_that_fills_first_limits_what_is_available)
+{
+    struct space s;
+    assert_true(disks_combine(reports, 1, 8, 2, &s));
+    assert_int_equal(s.available, 40);
+    assert_true(disks_combine(reports, 3, 8, 2, &s));
+    assert_int_equal(s.available, 30);
+    assert_int_equal(s.left, 10);
+}
+
+TEST(each_group_counts_once_with_its_most_advanced_replica)
+{
+    struct space s;
+    assert_true(disks_combine(reports, 3, 8, 2, &s));
+    assert_int_equal(s.used, 400);
+}
+
+TEST(the_last_answer_of_a_silent_node_expires)
+{
+    struct space s;
+    assert_true(disks_combine(reports, 3, 8, DISK_REPORT_LIFE_NS + 2, &s));
+    assert_int_equal(s.left, 30);
+    assert_false(disks_combine(reports, 3, 8, DISK_REPORT_LIFE_NS + 3, &s));
+}
+
+T_MAIN(T(the_node_that_fills_first_limits_what_is_available),
+       T(each_group_counts_once_with_its_most_advanced_replica),
+       T(the_last_answer_of_a_silent_node_expires),
+       T(df_tells_what_is_used_and_that_a_disk_is_full), T(what_does_not_fit_cannot_be_reserved),
        T(existing_blocks_need_no_space),
        T(a_write_waits_for_the_space_of_a_file_that_was_just_removed),
        T(a_full_disk_is_reported_though_others_go_on_removing_files))
