@@ -17,10 +17,11 @@ static const char script[] =
 #include "cluster/page/status.js.h"
     ;
 
-enum document { STATUS, HEALTH, SESSIONS, JOBS, HISTORY, QUOTAS, DOCUMENTS };
+enum document { STATUS, HEALTH, SESSIONS, JOBS, HISTORY, QUOTAS, KNOWN, DOCUMENTS };
 static const char *const paths[DOCUMENTS] = {
     [STATUS] = "/status.json", [HEALTH] = "/health.json",   [SESSIONS] = "/sessions.json",
     [JOBS] = "/jobs.json",     [HISTORY] = "/history.json", [QUOTAS] = "/quotas.json",
+    [KNOWN] = "/known.json",
 };
 
 struct shown {
@@ -76,12 +77,13 @@ static void show(struct page *p, enum document which, struct json *j)
     json_finish(&old);
 }
 
-static void write_sessions(struct page *p, struct json *j)
+static bool write_sessions(struct page *p, struct json *j)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct counter *live;
     size_t n = 0;
-    if (client_sessions(p->client, &a, &live, &n) < 0)
+    bool known = client_sessions(p->client, &a, &live, &n) == 0;
+    if (!known)
         n = 0;
     json_open(j, NULL, '{');
     json_open(j, "sessions", '[');
@@ -93,6 +95,7 @@ static void write_sessions(struct page *p, struct json *j)
     }
     json_close(j, ']');
     json_close(j, '}');
+    return known;
 }
 
 static void look(struct page *p, bool watched)
@@ -112,10 +115,12 @@ static void look(struct page *p, bool watched)
     survey_json(&s, &docs[STATUS]);
     load_samples_json(p->history, &docs[HISTORY]);
     /* Without a leader these two would wait for one. */
-    if (watched && survey_well(&s)) {
-        write_sessions(p, &docs[SESSIONS]);
-        p->o.jobs(p->o.ctx, &docs[JOBS]);
-    }
+    bool asks = watched && survey_well(&s);
+    json_open(&docs[KNOWN], NULL, '{');
+    json_bool(&docs[KNOWN], "sessions", asks && write_sessions(p, &docs[SESSIONS]));
+    json_bool(&docs[KNOWN], "jobs", asks && p->o.jobs(p->o.ctx, &docs[JOBS]));
+    json_bool(&docs[KNOWN], "quotas", asks);
+    json_close(&docs[KNOWN], '}');
     if (survey_well(&s))
         p->o.quotas(p->o.quotas_ctx, watched, &docs[QUOTAS]);
     survey_finish(&s);

@@ -5,6 +5,7 @@
 "use strict";
 
 const PAUSE_MS = 2000;
+const UNKNOWN = "Not known at the moment.";
 const HEALTH = {
     "well": ["well", "All is well"],
     "degraded": ["degraded", "Available, but needs attention"],
@@ -53,38 +54,52 @@ function bar(part) {
 
 const sum = (list, value) => list.reduce((s, x) => s + (value(x) || 0), 0);
 
+// A notice leaves the cluster well, but is no good news.
+function findingClass(f) {
+    if (f.health !== "well")
+        return HEALTH[f.health][0];
+    return ["heal-blocked", "heal-paused", "heal-off"].includes(f.kind) ? "degraded" : "dim";
+}
+
 function showHealth(health, status) {
     const [className, text] = HEALTH[health.health];
     place("health").className = className;
     place("health").textContent = text;
     place("cluster").textContent = `cluster ${status.cluster}`;
     place("findings").replaceChildren(
-        ...health.findings.map(f => el("li", HEALTH[f.health][0], el("span", "", f.text))));
+        ...health.findings.map(f => el("li", findingClass(f), el("span", "", f.text))));
 }
 
+// A group of which no replica answers has zeros for its figures.
+const answers = group => group.members.some(m => m.role);
+
+// `mounts` and `jobs` are null while they are unknown.
 function showFigures(status, mounts, jobs) {
     const nodes = status.nodes.filter(n => n.reachable);
-    const running = jobs.filter(j => !j.ended).length;
+    const running = jobs?.filter(j => !j.ended).length;
+    const total = (value, text) => status.groups.every(answers) ? text(sum(status.groups, value)) : "?";
     place("figures").replaceChildren(
-        figure(count(sum(status.groups, g => g.requests_per_s)), "requests per second"),
-        figure(bytes(sum(status.groups, g => g.bytes)), "stored"),
-        figure(nodes.length ? bytes(Math.min(...nodes.map(n => n.disk_free))) : "?", "free on the fullest disk"),
+        figure(total(g => g.requests_per_s, count), "requests per second"),
+        figure(total(g => g.bytes, bytes), "stored"),
+        figure(nodes.length ? bytes(Math.min(...nodes.map(n => n.disk_free))) : "?",
+               `free on the fullest disk${nodes.length < status.nodes.length ? " that is up" : ""}`),
         figure(`${nodes.length} of ${status.nodes.length}`, "nodes up"),
-        figure(String(mounts.length), mounts.length === 1 ? "mount" : "mounts"),
-        figure(String(running), running === 1 ? "job running" : "jobs running"));
+        figure(String(mounts?.length ?? "?"), mounts?.length === 1 ? "mount" : "mounts"),
+        figure(String(running ?? "?"), running === 1 ? "job running" : "jobs running"));
 }
 
 // A line over the last hour. Where the node knows nothing, the line has a gap.
 function chart(name, values, text) {
-    const most = Math.max(...values, 1);
+    const most = Math.max(...values, 0);
     const now = values[values.length - 1];
+    const summary = values.some(v => v !== null) ? `${now === null ? "?" : text(now)}, peak ${text(most)}` : "no data yet";
     let d = "", pen = "M";
     values.forEach((v, i) => {
         if (v === null) {
             pen = "M";
             return;
         }
-        const y = (99 - 95 * v / most).toFixed(1);
+        const y = (99 - 95 * v / (most || 1)).toFixed(1);
         d += pen === "M" ? `M${i} ${y}h.1` : `L${i} ${y}`; // a single value is a point
         pen = "L";
     });
@@ -93,12 +108,11 @@ function chart(name, values, text) {
     svg.setAttribute("viewBox", `0 0 ${Math.max(values.length - 1, 1)} 100`);
     svg.setAttribute("preserveAspectRatio", "none");
     svg.setAttribute("role", "img");
-    svg.setAttribute("aria-label", `${name} in the last hour, peak ${text(most)}`);
+    svg.setAttribute("aria-label", `${name} in the last hour: ${summary}`);
     path.setAttribute("d", d);
     svg.append(path);
     return el("div", "card",
-              el("div", "title", el("b", "", name),
-                 el("span", "dim", `${now === null || now === undefined ? "?" : text(now)}, peak ${text(most)}`)),
+              el("div", "title", el("b", "", name), el("span", "dim", summary)),
               svg);
 }
 
@@ -115,8 +129,8 @@ function node(n, groups) {
         return el("div", "card", title, el("span", "down", n.error));
     const total = n.counters.disk_total;
     const leads = groups.filter(g => g.leader === n.node).length;
-    return el("div", "card", title, bar(1 - n.disk_free / total),
-              el("div", "", `${bytes(n.disk_free)} of ${bytes(total)} free`),
+    return el("div", "card", title, total ? bar(1 - n.disk_free / total) : null,
+              el("div", "", `${bytes(n.disk_free)} of ${total ? bytes(total) : "?"} free`),
               el("div", "dim", `leads ${leads} ${leads === 1 ? "group" : "groups"}, up for ${duration(n.uptime_ms / 1000)}`),
               n.note ? el("div", "degraded", n.note) : null);
 }
@@ -125,10 +139,10 @@ function showGroups(groups) {
     const row = (tag, cells) => el("tr", "", ...cells.map(c => el(tag, "", c)));
     place("groups").replaceChildren(
         row("th", ["Group", "Leader", "Replicas up", "Shards", "Size", "Requests"]),
-        ...groups.map(g => row("td", [
-            String(g.gid), g.leader ? `n${g.leader}` : "none", `${g.voters_up} of ${g.voters}`, String(g.shards),
-            g.bytes === undefined ? "?" : bytes(g.bytes), `${count(g.requests_per_s || 0)}/s`,
-        ])));
+        ...groups.map(g => row("td", answers(g) ? [
+            String(g.gid), g.leader ? `n${g.leader}` : "none", `${g.leader ? g.voters_up : "?"} of ${g.voters}`,
+            String(g.shards), bytes(g.bytes), `${count(g.requests_per_s)}/s`,
+        ] : [String(g.gid), "?", "?", "?", "?", "?"])));
 }
 
 // Ready learners are left out: a large cluster has dozens.
@@ -145,14 +159,15 @@ function showReplicas(status) {
 }
 
 // The newest first.
-function showSnapshots(catalog) {
+function showSnapshots({catalog, groups}) {
     const SHOWN = 12;
     const row = (tag, cells) => el("tr", "", ...cells.map(c => el(tag, "", c)));
     const all = catalog.snapshots;
     const periods = Object.entries(catalog.schedule).filter(([, n]) => n > 0).map(([name, n]) => `${n} ${name}`);
     const schedule = periods.length ? `The schedule keeps ${periods.join(", ")}.` : "There is no schedule.";
-    const held = `${all.length} ${all.length === 1 ? "snapshot holds" : "snapshots hold"} ${bytes(catalog.held_bytes)} of old data.`;
-    place("snapshots-summary").textContent = `${all.length ? held : "None."} ${schedule}`;
+    const size = groups.every(g => g.leader) ? bytes(catalog.held_bytes) : "an unknown amount";
+    const held = `${all.length} ${all.length === 1 ? "snapshot holds" : "snapshots hold"} ${size} of old data.`;
+    place("snapshots-summary").textContent = answers(groups[0]) ? `${all.length ? held : "None."} ${schedule}` : UNKNOWN;
     place("snapshots-card").hidden = all.length === 0;
     place("snapshots").replaceChildren(
         row("th", ["Name", "Kind", "Taken"]),
@@ -183,10 +198,11 @@ function quota(q) {
 }
 
 // The fullest first.
-function showQuotas(all) {
+function showQuotas(all, current) {
     const SHOWN = 48;
     place("limited").hidden = all.length === 0;
     place("quotas").replaceChildren(
+        ...(current ? [] : [el("span", "degraded", "These figures may be out of date.")]),
         ...all.sort((a, b) => fullness(b) - fullness(a)).slice(0, SHOWN).map(quota),
         ...(all.length > SHOWN ? [el("span", "dim", `and ${all.length - SHOWN} more`)] : []));
 }
@@ -202,7 +218,7 @@ function mount(m, holders) {
 }
 
 const list = (id, cards, none) =>
-    place(id).replaceChildren(...(cards.length ? cards : [el("span", "dim", none)]));
+    place(id).replaceChildren(...(cards?.length ? cards : [el("span", "dim", cards ? none : UNKNOWN)]));
 
 // --- asking -----------------------------------------------------------------------------------
 
@@ -213,22 +229,32 @@ async function ask(name) {
     return answer.json();
 }
 
+async function refresh() {
+    const known = await ask("known");
+    if (!known) {
+        place("health").className = "dim";
+        place("health").textContent = "Asking the nodes…";
+        return;
+    }
+    const [health, status, history] = await Promise.all(["health", "status", "history"].map(ask));
+    // The node asks for these two only while somebody looks, and while there is a leader.
+    const jobs = known.jobs ? (await ask("jobs")).jobs : null;
+    const mounts = known.sessions ? (await ask("sessions")).sessions.filter(s => isMount(s.name)) : null;
+    showHealth(health, status);
+    showFigures(status, mounts, jobs);
+    showHistory(history);
+    list("nodes", status.nodes.map(n => node(n, status.groups)), "None.");
+    showGroups(status.groups);
+    showReplicas(status);
+    showSnapshots(status);
+    list("jobs", jobs?.map(job), "None. Copy a job file to /jobs to start one.");
+    showQuotas((await ask("quotas"))?.quotas ?? [], known.quotas);
+    list("mounts", mounts?.map(m => mount(m, status.delegations.holders)), "None.");
+}
+
 async function look() {
     try {
-        const [health, status, history] = await Promise.all(["health", "status", "history"].map(ask));
-        // The node asks for these two only while somebody looks, and while there is a leader.
-        const jobs = (await ask("jobs"))?.jobs ?? [];
-        const mounts = ((await ask("sessions"))?.sessions ?? []).filter(s => isMount(s.name));
-        showHealth(health, status);
-        showFigures(status, mounts, jobs);
-        showHistory(history);
-        list("nodes", status.nodes.map(n => node(n, status.groups)), "None.");
-        showGroups(status.groups);
-        showReplicas(status);
-        showSnapshots(status.catalog);
-        list("jobs", jobs.map(job), "None. Copy a job file to /jobs to start one.");
-        showQuotas((await ask("quotas"))?.quotas ?? []);
-        list("mounts", mounts.map(m => mount(m, status.delegations.holders)), "None.");
+        await refresh();
     } catch (error) {
         place("health").className = "down";
         place("health").textContent = `This node does not answer (${error.message}). The data below is out of date.`;

@@ -152,20 +152,30 @@ bool job_service_serve(struct job_service *s, struct net_conn *c, unsigned type,
 
 /* --- overview --- */
 
+struct overview {
+    struct json *json;
+    bool known;
+};
+
 static void write_jobs(void *ctx, struct client *c, struct volume *v)
 {
-    jobs_overview(c, v, ctx);
+    struct overview *o = ctx;
+    o->known = jobs_overview(c, v, o->json);
 }
 
-void job_service_overview(void *service, struct json *j)
+bool job_service_overview(void *service, struct json *j)
 {
     struct job_service *s = service;
-    if (mr_service_visit(s->mr, write_jobs, j))
-        return;
+    struct overview o = {.json = j};
+    struct mr_figures f;
+    if (mr_service_visit(s->mr, write_jobs, &o))
+        return o.known;
     json_open(j, NULL, '{');
     json_open(j, "jobs", '[');
     json_close(j, ']');
     json_close(j, '}');
+    mr_service_get_figures(s->mr, &f);
+    return f.no_volume;
 }
 
 void job_service_visit(struct job_service *s,

@@ -27,8 +27,8 @@ bool job_service_serve(struct job_service *s, struct net_conn *c, unsigned type,
 /* node_env.more_counters: the results of incremental jobs, for cluster/survey/health_jobs.h. */
 uint32_t job_service_counters(const struct job_service *s, struct counter *ret, uint32_t max);
 /* Writes an object with the jobs of the cluster, as far as they can be read within some seconds. Any
- * thread but the loop's. */
-void job_service_overview(void *service, struct json *j);
+ * thread but the loop's. False: they could not be read. */
+bool job_service_overview(void *service, struct json *j);
 /* Lends the service's client and volume to another thread than the loop's, unless it has none now. */
 struct client;
 struct volume;

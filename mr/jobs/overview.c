@@ -120,7 +120,7 @@ static void write_job(struct json *j, const struct seen_job *job)
     json_close(j, '}');
 }
 
-void jobs_overview(struct client *c, struct volume *v, struct json *j)
+bool jobs_overview(struct client *c, struct volume *v, struct json *j)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct state st;
@@ -144,4 +144,5 @@ void jobs_overview(struct client *c, struct volume *v, struct json *j)
     }
     json_close(j, ']');
     json_close(j, '}');
+    return rc == 0;
 }

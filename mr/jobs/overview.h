@@ -7,5 +7,5 @@
 
 /* An object with the list `jobs`: those that are under way, then the newest of the others. What went
  * wrong is told only of jobs whose directory everybody may reach and read. It gives up after some seconds
- * without an answer. */
-void jobs_overview(struct client *c, struct volume *v, struct json *j);
+ * without an answer; then the list is empty, and it returns false. */
+bool jobs_overview(struct client *c, struct volume *v, struct json *j);

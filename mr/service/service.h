@@ -63,6 +63,7 @@ struct mr_figures {
     unsigned running; /* attempts, here */
     uint64_t started; /* the same, since the service was made */
     unsigned jobs;    /* that are not over, in the cluster; 0 if no coordinator runs here */
+    bool no_volume;   /* the cluster has no file system yet, and so no jobs */
 };
 void mr_service_get_figures(const struct mr_service *s, struct mr_figures *ret);
 /* The result of an incremental job. */

@@ -39,3 +39,15 @@ wait_for 20 page_is_whole || { cat page.html browser.log; fail "something is mis
 say "what a user wrote is text there"
 grep -q '&lt;script&gt;document.title=1&lt;/script&gt;' page.html || { cat page.html; fail "the error is not shown as it is"; }
 grep -q '<title>raftfs</title>' page.html || fail "the script of a job ran"
+
+say "a node without a quorum does not claim that there are no mounts or jobs"
+raftfsctl init "$T/lone" --nodes 3 --port "$(free_port 3)" >init.log || fail "raftfsctl init"
+port=$(free_port)
+echo "http 127.0.0.1:$port" | cat lone/n1.conf - >cluster/n2.conf
+node_start 2
+page_is_down() {
+    browse --virtual-time-budget=1000 --dump-dom "http://127.0.0.1:$port/" >page.html && grep -q '>Not available<' page.html
+}
+wait_for 20 page_is_down || { cat page.html; fail "the page does not report the outage"; }
+same "$(grep -cE 'id="(mounts|jobs)".*>Not known' page.html)" 2 "lists that are unknown"
+grep -q '<b>?</b><span class="dim">mounts<' page.html || fail "the mounts are counted"
