@@ -326,6 +326,27 @@ static int change_voters(struct group *g0, const struct heal_change *c)
     return raft_change_conf(g0->raft, &to, clocks_entry_time(g0), &index, &term);
 }
 
+/* The first members have no record, and the file of a node that joins names only voters. Without a
+ * record it would never hear of a first member that is a learner. True: one was proposed. */
+static bool record_learner(struct group *g0)
+{
+    const struct raft_conf *conf = raft_get_conf(g0->raft);
+    for (unsigned i = 0; i < conf->n_learners; i++) {
+        const struct peer *p = peer_find(g0->node, conf->learners[i]);
+        if (!p || kv_node(g0->kv, p->id) ||
+            kv_node_check(g0->kv, p->id, NODE_MEMBER, bytes_str(p->address)) < 0)
+            continue;
+        CLEANUP(enc_finish) struct enc e = {0};
+        const struct msg_node_record m = {
+            .node = p->id, .state = NODE_MEMBER, .address = bytes_str(p->address)};
+        enc_node_record(&e, &m);
+        int err = group_propose(g0, KV_CMD_NODE, enc_view(&e), NULL);
+        g0->heal->proposed = last_index(g0);
+        return err == 0;
+    }
+    return false;
+}
+
 static void log_phases(struct node *n, const struct heal_state *before,
                        const struct heal_state *after)
 {
@@ -391,7 +412,7 @@ static void heal_tick(struct group *g)
         heal_state_decode(recorded_state(g), &g->heal->state);
     }
     /* A new leader does not know yet who answers it. */
-    if (n->now - g->heal->began_at >= down_ticks(n) && is_settled(g))
+    if (n->now - g->heal->began_at >= down_ticks(n) && is_settled(g) && !record_learner(g))
         look(g);
 }
 

@@ -268,7 +268,17 @@ TEST(a_new_cluster_spreads_its_groups_over_the_zones_even_if_a_node_starts_late)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_dead_nodes_replica_is_rebuilt_so_that_another_node_may_fail),
+TEST(a_node_that_joins_can_learn_the_address_of_a_demoted_first_member)
+{
+    struct cluster *c = healing(5);
+    cluster_kill(c, 1);
+    cluster_run(c, LONG);
+    EVENTUALLY(c, kv_node(multi_kv(c, 0), 1) != NULL);
+    cluster_destroy(c);
+}
+
+T_MAIN(T(a_node_that_joins_can_learn_the_address_of_a_demoted_first_member),
+       T(a_dead_nodes_replica_is_rebuilt_so_that_another_node_may_fail),
        T(a_healed_node_that_returns_votes_again_and_deletes_its_replica),
        T(nothing_is_healed_below_level_6), T(a_drained_node_is_left_alone),
        T(the_count_survives_a_restart_and_stands_still_without_a_leader),
