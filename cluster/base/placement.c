@@ -86,3 +86,40 @@ bool placement_spread(const struct placement *p, const struct node_set *members,
     }
     return best_cost < 0;
 }
+
+uint32_t placement_decisive(const struct zones *z, const struct node_set *voters)
+{
+    uint32_t found = 0;
+    for (unsigned i = 0; i < voters->n; i++)
+        if (2 * (1 + zones_shared(z, voters->ids[i], voters->ids, voters->n)) >= voters->n)
+            found = MAX(found, voters->ids[i]);
+    return found;
+}
+
+static bool promotion_is_enough(const struct zones *z, const struct node_set *voters, uint32_t node)
+{
+    if (voters->n == VOTERS_MAX)
+        return false;
+    const struct node_set more = node_set_replace(voters, 0, node);
+    return placement_decisive(z, &more) == 0;
+}
+
+bool placement_votes(const struct placement *p, const struct node_set *voters, uint32_t *ret_from,
+                     uint32_t *ret_to)
+{
+    uint32_t from = placement_decisive(p->zones, voters);
+    if (from == 0 || voters->n < 2 || p->zones->n == 0 ||
+        zones_count(p->zones, p->nodes, p->n) < PLACEMENT_REPLICAS)
+        return false;
+    for (unsigned i = 0; i < voters->n; i++)
+        if (!ids_have(p->nodes, p->n, voters->ids[i]))
+            return false;
+    uint32_t to = placement_choose(p, voters);
+    if (to != 0 && promotion_is_enough(p->zones, voters, to))
+        from = 0;
+    else if (to != 0 && placement_cost(p->zones, voters, from, to) >= 0)
+        to = 0;
+    *ret_from = from;
+    *ret_to = to;
+    return true;
+}

@@ -44,3 +44,12 @@ bool placement_spread(const struct placement *p, const struct node_set *members,
 /* How many more pairs of members share a zone once `to` has replaced `from`; negative: fewer. */
 int placement_cost(const struct zones *z, const struct node_set *members, uint32_t from,
                    uint32_t to);
+
+/* A voter whose zone has half of the votes or more, so that the others are no majority without that
+ * zone; 0: there is none. Of several, the one with the highest id. */
+uint32_t placement_decisive(const struct zones *z, const struct node_set *voters);
+/* The next step towards voters of group 0 that can do without any one zone: a promotion (*ret_from 0) if
+ * that is enough, else a swap, else a demotion (*ret_to 0), which leaves three voters or more. False:
+ * none is needed; or the candidates are in fewer than three zones, or lack one of the voters. */
+bool placement_votes(const struct placement *p, const struct node_set *voters, uint32_t *ret_from,
+                     uint32_t *ret_to);

@@ -12,6 +12,7 @@
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/zone.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/readiness.h"
@@ -320,6 +321,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"forwarded_bytes", n->env.net->forwarded_bytes},
         {"connections", g_queue_get_length(&n->conn_list)},
         {"bootstrap_pending", bootstrap_is_pending(first)},
+        {"zone_pending", zone_is_pending(n)},
         {"heal_after_s", n->config.heal_after_s},
         {"heal_nodes_due", healing.nodes_due},
         {"heal_groups_rebuilding", healing.rebuilding},

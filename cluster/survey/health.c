@@ -14,6 +14,7 @@
 #include "cluster/survey/health_pages.h"
 #include "cluster/survey/health_redundancy.h"
 #include "cluster/survey/health_scrub.h"
+#include "cluster/survey/health_zones.h"
 #include "cluster/survey/redundancy.h"
 #include "cluster/survey/snapshot_list.h"
 
@@ -226,6 +227,7 @@ void health_judge(const struct health_view *v, GArray *ret)
     health_detours(v, first, ret);
     health_redundancy(v, first, ret);
     judge_bootstrap(v, first);
+    health_zones(v, first, ret);
     if (v->restoring)
         findings_add(ret, HEALTH_DOWN, "restoring", 0,
                      "the cluster is being restored from a backup, and cannot be mounted yet; if "

@@ -40,7 +40,7 @@ struct health_view {
 
 /* Adds findings to `ret`. First come the nodes and replicas that do not count, then what follows for
  * the groups, then all others, the worst first. If none is worse than HEALTH_WELL, any one node may
- * fail now, unless it is the only one. */
+ * fail now, unless it is the only one; and any one zone, if there are three or more. */
 void health_judge(const struct health_view *v, GArray *ret);
 GArray *findings_new(void); /* of struct finding; g_array_unref frees their texts */
 enum health findings_worst(const GArray *findings);

@@ -148,8 +148,11 @@ static void judge_nodes(const struct health_view *v, const struct heal_state *s,
 
 /* --- groups ----------------------------------------------------------------------------------- */
 
-static const char *obstacle_text(unsigned status)
+static const char *obstacle_text(unsigned status, bool zoned)
 {
+    if (zoned && status == HEAL_NO_SPACE)
+        return "no node in a suitable zone has the space; remove files, or add a node to its zone: "
+               "raftfsctl node add --zone";
     switch (status) {
     case HEAL_NO_NODE:
         return "no other node can take its place; start it, or add one: raftfsctl node add";
@@ -163,7 +166,8 @@ static const char *obstacle_text(unsigned status)
 }
 
 /* One line for all groups from the first-th on that have its status and its old node. */
-static void judge_alike(const struct heal_state *s, unsigned first, GArray *ret)
+static void judge_alike(const struct heal_state *s, const struct zones *zones, unsigned first,
+                        GArray *ret)
 {
     const struct heal_group *g = &s->groups[first];
     g_autoptr(GString) list = g_string_new(NULL);
@@ -185,7 +189,7 @@ static void judge_alike(const struct heal_state *s, unsigned first, GArray *ret)
     else
         findings_add(ret, HEALTH_WELL, "heal-blocked", g->from,
                      "n%u cannot be healed in group%s %s: %s", g->from, n == 1 ? "" : "s",
-                     list->str, obstacle_text(g->status));
+                     list->str, obstacle_text(g->status, zones_name(zones, g->from) != NULL));
 }
 
 /* --- zones ------------------------------------------------------------------------------------ */
@@ -264,7 +268,7 @@ void health_judge_healing(const struct health_view *v, GArray *ret)
         judge_pause(&s, &zones, ret);
     judge_nodes(v, &s, after_s, ret);
     for (unsigned i = 0; i < s.n_groups; i++)
-        judge_alike(&s, i, ret);
+        judge_alike(&s, &zones, i, ret);
     judge_zones(v, &zones, ret);
     if (after_s > 0)
         judge_lone_nodes(v, &zones, ret);

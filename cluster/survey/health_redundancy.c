@@ -2,6 +2,7 @@
 #include "cluster/survey/health_redundancy.h"
 
 #include "cluster/survey/detours.h"
+#include "cluster/survey/health_zones.h"
 #include "cluster/survey/unready.h"
 
 #define REPLICAS 3
@@ -190,7 +191,8 @@ static void judge_learners(const struct health_view *v, GArray *rest)
     const struct group_view *zero = status_group(v->groups, 0);
     g_autoptr(GString) list = g_string_new(NULL);
     for (uint32_t i = 0; i < v->members->n_members; i++)
-        if (v->members->members[i].roles & MEMBER_LEARNER)
+        if ((v->members->members[i].roles & MEMBER_LEARNER) &&
+            !health_zones_explain_learner(v, v->members->members[i].node))
             append_node(list, v->members->members[i].node);
     if (list->len > 0 && zero && zero->status->n_voters < VOTERS_MAX)
         findings_add(rest, HEALTH_WELL, "learner", 0, "learners, which do not vote in group 0: %s",

@@ -174,7 +174,8 @@ static bool is_healing(struct sim_node *sn, const struct raft_conf *before,
     }
     CHECK(sn->sim, demoted <= promoted || to->n_voters >= 3, "node %u demotes down to %s", sn->id,
           conf_text(to));
-    return sn->sim->healing && demoted <= 1 && promoted <= 1 && demoted + promoted > 0;
+    return (sn->sim->healing || sn->sim->profile.zones) && demoted <= 1 && promoted <= 1 &&
+           demoted + promoted > 0;
 }
 
 static void check_change(struct sim_node *sn, const struct raft_conf *before,

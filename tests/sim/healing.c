@@ -41,6 +41,8 @@ void healing_draw(struct sim *s)
 const char *healing_zone(const struct sim *s, unsigned node)
 {
     static const char *const names[] = {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"};
+    if (s->profile.zones == 3 && s->options.seed % 2 == 0) /* one machine has most of the disks */
+        return names[node < 3 ? node : 0];
     return s->profile.zones ? names[node % s->profile.zones % ARRAY_LEN(names)] : NULL;
 }
 
@@ -194,6 +196,30 @@ void healing_log(struct sim_node *sn, const char *text)
 
 /* --- at the end ------------------------------------------------------------------------------- */
 
+static bool has_three_zones(const struct sim *s)
+{
+    return s->profile.zones == 3 && !s->profile.members && s->n >= 3;
+}
+
+static bool depends_on_a_zone(const struct sim *s)
+{
+    const struct raft_conf *conf = check_conf_committed(s);
+    for (unsigned id = 1; has_three_zones(s) && id <= s->n; id++) {
+        unsigned votes = 0;
+        for (unsigned i = 0; i < conf->n_voters; i++)
+            votes += g_strcmp0(healing_zone(s, conf->voters[i]), healing_zone(s, id)) == 0;
+        if (2 * votes >= conf->n_voters || conf->n_outgoing > 0)
+            return true;
+    }
+    return false;
+}
+
+static void await_votes(struct sim *s)
+{
+    for (uint64_t began = s->now; depends_on_a_zone(s); sim_step(s, s->now + MS(100)))
+        CHECK(s, s->now - began < HEALED_WITHIN, "a zone keeps half of the votes of group 0");
+}
+
 bool healing_settled(struct sim *s)
 {
     const struct kv *kv = s->healing ? check_owner_state(s, 0) : NULL;
@@ -221,12 +247,22 @@ static bool pauses_healing(const struct sim *s, unsigned id)
     return s->profile.zones <= PLACEMENT_REPLICAS;
 }
 
+/* With three zones: only nodes of other zones could take the lost node's place. */
+static bool may_lack_target(const struct sim *s, const struct raft_conf *conf)
+{
+    for (unsigned id = 1; id <= s->n; id++)
+        if (!check_conf_is_voter(conf, id) &&
+            g_strcmp0(healing_zone(s, id), healing_zone(s, s->healing->lost)) == 0)
+            return false;
+    return has_three_zones(s) && conf->n_voters > PLACEMENT_REPLICAS;
+}
+
 /* voters: how many each group had before. One that is on all nodes has nowhere to go. */
 static bool is_healed(const struct sim *s, const unsigned *voters)
 {
     const struct sim_healing *h = s->healing;
     for (uint32_t gid = 1; gid <= s->profile.groups; gid++)
-        if (voters[gid] < s->n &&
+        if (voters[gid] < s->n && !may_lack_target(s, &h->conf[gid]) &&
             (check_conf_has(&h->conf[gid], h->lost) || h->conf[gid].n_voters != voters[gid]))
             return false;
     return !check_conf_is_voter(check_conf_committed(s), h->lost);
@@ -243,6 +279,7 @@ void healing_lose_node(struct sim *s)
     unsigned id = 1 + (unsigned)rng_below(&h->rng, s->n);
     if (!may_lose(s, id) || !healing_settled(s))
         return;
+    await_votes(s);
     for (uint32_t gid = 1; gid <= s->profile.groups; gid++)
         voters[gid] = h->conf[gid].n_voters;
     h->lost = id;
@@ -261,6 +298,7 @@ void healing_lose_node(struct sim *s)
               id, (double)HEALED_WITHIN / 1e9);
         sim_step(s, s->now + MS(100));
     }
+    await_votes(s);
     s->counters.nodes_healed++;
 }
 
@@ -274,6 +312,7 @@ void healing_return_node(struct sim *s)
     host_restart_later(sim_node(s, id), 0);
     sim_step(s, s->now + MS(100));
     sim_settle(s);
+    await_votes(s);
     CHECK(s, check_conf_is_voter(check_conf_committed(s), id) == h->lost_voted,
           "node %u has returned, and has another role than before", id);
 }

@@ -2,6 +2,7 @@
 /*
  * Whenever `health` finds redundancy whole, any one node may be killed, and all groups serve again within
  * the time of an election. And a cluster in which nothing is wrong is never found otherwise.
+ * In runs with zones, the node's whole zone is killed.
  *
  * Clients work and shards move all the time. Each round harms one node or link, and feeds the real judge
  * (cluster/survey) from the nodes' real answers until it is content. At that very moment the process forks
@@ -12,13 +13,15 @@
 #include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/proto/zones.h"
 #include "cluster/kv/kv.h"
 #include "cluster/survey/health.h"
 #include "tests/lib/draw.h"
 #include "tests/sim/disk.h"
+#include "tests/sim/healing.h"
 #include "tests/sim/sim.h"
 
-#define SEEDS     4
+#define SEEDS     5
 #define NODES     5 /* at most */
 #define GROUPS    2 /* besides group 0, at most */
 #define LOOK      MS(40)
@@ -68,6 +71,20 @@ static bool is_content(struct sim *s, GString *said)
     struct group_id used[GROUPS];
     struct msg_config_reply config = {.groups = used};
     struct status_groups groups;
+    struct member members[NODES];
+    struct kv_record zones[NODES];
+    char names[NODES][ZONE_RECORD_MAX];
+    unsigned zoned = s->profile.zones ? s->n : 0;
+    for (unsigned id = 1; id <= zoned; id++) {
+        bool votes = check_conf_is_voter(check_conf_committed(s), id);
+        members[id - 1] =
+            (struct member){.node = id, .roles = votes ? MEMBER_VOTER : MEMBER_LEARNER};
+        zones[id - 1] = (struct kv_record){zone_record_name(id, names[id - 1]), 1,
+                                           bytes_str(healing_zone(s, id))};
+    }
+    const struct msg_members_reply known = {
+        .leader = zoned ? host_leader(s) : 0, .n_members = zoned, .members = members};
+    const struct msg_record_list_reply records = {.n_records = zoned, .records = zones};
     for (unsigned i = 0; i < s->n; i++) {
         nodes[i] = ask(&s->nodes[i], &a);
         errors[i] = "no answer";
@@ -78,7 +95,7 @@ static bool is_content(struct sim *s, GString *said)
     status_groups_make(&groups, nodes, s->n, 3000);
     groups.config = &config;
     health_judge(&(struct health_view){nodes, errors, s->n, &groups, &(struct status_level){0}, 0,
-                                       &(struct msg_members_reply){0}},
+                                       &known, &records},
                  findings);
     status_groups_finish(&groups);
     g_string_truncate(said, 0);
@@ -106,7 +123,12 @@ static void check_serves_without(struct sim *s, unsigned victim)
     raft_index goal[GROUPS + 1] = {0};
     struct raft_status st;
     trace_line(s, "health is content: n%u is killed", victim);
-    host_stop(sim_node(s, victim), END_KILLED);
+    for (unsigned id = 1; id <= s->n; id++) {
+        bool with_it =
+            s->profile.zones && strcmp(healing_zone(s, id), healing_zone(s, victim)) == 0;
+        if ((id == victim || with_it) && sim_node(s, id)->node)
+            host_stop(sim_node(s, id), END_KILLED);
+    }
     uint64_t deadline = s->now + ELECTION;
     sim_step(s, s->now + TIME_OUT);
     for (uint32_t gid = 0; gid <= s->profile.groups; gid++) {
@@ -141,7 +163,8 @@ static void check_all_have(struct sim *s, const raft_index committed[GROUPS + 1]
     for (uint32_t gid = 0; gid <= s->profile.groups; gid++)
         for (unsigned i = 0; i < s->n && committed[gid] > 0 && in_use(s, gid); i++) {
             struct raft_status st;
-            if (check_owner_is_replica(s, gid, &s->nodes[i]))
+            if (gid == 0 ? check_conf_is_voter(check_conf_committed(s), i + 1)
+                         : check_owner_is_replica(s, gid, &s->nodes[i]))
                 CHECK(s,
                       s->nodes[i].node && node_group_status(s->nodes[i].node, gid, &st) &&
                           !st.suspect && MAX(st.persisted, st.applied) >= committed[gid],
@@ -202,6 +225,8 @@ static void play_round(struct sim *s, enum harm harm)
     check_all_have(s, committed);
     check_any_node_may_fail(s);
     cut_link(s, false, leader);
+    if (s->profile.zones) /* health does not wait for a learner */
+        sim_step(s, s->now + HARM_TIME);
 }
 
 static void check_no_alarm(struct sim *s, uint64_t time)
@@ -220,6 +245,7 @@ static struct profile draw_profile(uint64_t seed)
     return (struct profile){
         .nodes = seed % 4 == 0 ? NODES : 3,
         .groups = (unsigned)(seed / 4 % (GROUPS + 1)),
+        .zones = seed % 12 == 0 ? 3 : 0, /* five nodes and group 0 alone */
         .arrange_pause = SEC(3),
         .clients = 3,
         .ops_per_client = 3000,
@@ -252,11 +278,13 @@ static void run(uint64_t seed)
                                                      .replay = replay});
     s->options.profile = NULL; /* or the arranger would leave the groups to us */
     arranger_init(s);
-    sim_step(s, SEC(5));
+    sim_step(s, profile.zones ? LOOK : SEC(5));
     while (!is_content(s, said)) {
         CHECK(s, s->now < RECOVERY, "a new cluster stays %s", said->str);
         sim_step(s, s->now + LOOK);
     }
+    if (profile.zones)
+        check_any_node_may_fail(s);
     check_no_alarm(s, SEC(10));
     for (enum harm harm = 0; harm < HARMS; harm++)
         play_round(s, harm);
@@ -272,7 +300,7 @@ int main(void)
     if (given)
         run(g_ascii_strtoull(given, NULL, 10));
     /* Together they have each number of nodes and groups, and both ways to catch up. */
-    static const unsigned kinds[SEEDS] = {1, 13, 18, 8};
+    static const unsigned kinds[SEEDS] = {1, 13, 18, 8, 0};
     for (unsigned i = 0; !given && i < SEEDS; i++)
         run(draw_seed(32) * 24 + kinds[i]);
     return 0;

@@ -31,7 +31,7 @@ enum heal_phase {
 /* heal_group.status */
 enum heal_status {
     HEAL_REBUILDING = 0,   /* the replica of `from` is being rebuilt on `to` */
-    HEAL_NO_NODE = 1,      /* every node that is up, and not drained, is a member already */
+    HEAL_NO_NODE = 1,      /* every usable node is a member already, or in the wrong zone */
     HEAL_NO_SPACE = 2,     /* those that are not lack the space */
     HEAL_NO_MAJORITY = 3,  /* the group has no leader, or too few voters that are up to date */
     HEAL_OTHER_CHANGE = 4, /* another replica of the group is catching up first */

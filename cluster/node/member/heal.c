@@ -18,6 +18,7 @@
 #define DOWN_TIMEOUTS  2    /* election time-outs of silence after which a node is down */
 #define REPORTS_DUE_MS 2500 /* after they were asked for, all nodes that are up have reported */
 #define REPORT_OLD_MS  5000
+#define ZONES_DUE_MS   3000 /* nodes that start together publish their zones within this time */
 #define COUNT_STEPS    32 /* in which the time up to heal-after is logged */
 #define STEP_MAX_MS    10000
 /* Percent of a disk below which a node receives no more. The gap to PLACEMENT_SPACE_KEPT absorbs
@@ -45,6 +46,8 @@ struct heal {
     uint64_t began_at, looked_at; /* ticks */
     uint64_t reports_since;       /* tick since which the record asks for reports; 0: it does not */
     raft_index proposed;          /* the newest entry of healing */
+    unsigned n_zoned;             /* nodes that have a zone */
+    uint64_t zoned_at;            /* tick at which that number changed */
     struct node_report nodes[NODES_MAX];
     struct group_report groups[GROUPS_MAX];
 };
@@ -375,6 +378,11 @@ static void look(struct group *g0)
     else if (h->reports_since == 0)
         h->reports_since = n->now;
     view_cluster(g0, view);
+    if (view->zones.n != h->n_zoned)
+        h->zoned_at = n->now;
+    h->n_zoned = view->zones.n;
+    view->zones_changing =
+        h->n_zoned < view->n_members && n->now - h->zoned_at < TICKS(ZONES_DUE_MS);
     /* Nobody knows what happened while this leader could not look. */
     uint64_t elapsed = MIN(n->now - h->looked_at, LOOK_TICKS + down_ticks(n));
     const struct heal_change c = heal_plan(view, (uint32_t)(elapsed * TICK_MS), &next);

@@ -218,6 +218,19 @@ static void spread_voters(struct plan *p)
         (void)choose_change(p, 0, &p->voters, from, to, "too many voters share a zone");
 }
 
+static void limit_votes_of_zones(struct plan *p)
+{
+    struct placement candidates = {.zones = &p->view->zones};
+    uint32_t from, to;
+    for (unsigned i = 0; i < p->view->n_members; i++) {
+        const struct heal_member *m = &p->view->members[i];
+        if (is_usable(m) && (m->voter || !m->full))
+            placement_add(&candidates, m->id, 0);
+    }
+    if (placement_votes(&candidates, &p->voters, &from, &to))
+        (void)choose_change(p, 0, &p->voters, from, to, "a zone has half of the votes");
+}
+
 static void plan_voters(struct plan *p)
 {
     const struct heal_view *v = p->view;
@@ -231,6 +244,8 @@ static void plan_voters(struct plan *p)
     }
     if (p->voters.n == VOTERS_MAX)
         spread_voters(p);
+    if (!v->zones_changing)
+        limit_votes_of_zones(p);
 }
 
 /* --- other groups ----------------------------------------------------------------------------- */
@@ -264,6 +279,23 @@ static unsigned replica_count(const struct heal_view *v, uint32_t id)
     return n;
 }
 
+static unsigned zone_count(const struct heal_view *v)
+{
+    uint32_t all[NODES_MAX];
+    for (unsigned i = 0; i < v->n_members; i++)
+        all[i] = v->members[i].id;
+    return zones_count(&v->zones, all, v->n_members);
+}
+
+/* Would the group come to depend on one zone, in a cluster that has enough of them? */
+static bool crowds_zone(const struct heal_view *v, const struct node_set *home, uint32_t from,
+                        uint32_t to)
+{
+    const struct node_set next = node_set_replace(home, from, to);
+    return placement_cost(&v->zones, home, from, to) > 0 &&
+           placement_decisive(&v->zones, &next) != 0 && zone_count(v) >= PLACEMENT_REPLICAS;
+}
+
 /* The node to take the place of `from` in the group's home; 0: there is none, for *ret_why. */
 static uint32_t choose_target(const struct heal_view *v, const struct heal_replicas *g,
                               uint32_t from, enum heal_status *ret_why)
@@ -273,7 +305,8 @@ static uint32_t choose_target(const struct heal_view *v, const struct heal_repli
     *ret_why = HEAL_NO_NODE;
     for (unsigned i = 0; i < v->n_members; i++) {
         const struct heal_member *m = &v->members[i];
-        if (!is_usable(m) || !m->reported || node_set_has(&g->home, m->id))
+        if (!is_usable(m) || !m->reported || node_set_has(&g->home, m->id) ||
+            crowds_zone(v, &g->home, from, m->id))
             continue;
         *ret_why = HEAL_NO_SPACE;
         if (has_space(v, m, g))

@@ -8,7 +8,8 @@
  *     nothing is begun. A node that no group counts on any more is not among these. A zone's last
  *     node pauses healing only if fewer than PLACEMENT_REPLICAS zones are left.
  *   - In a group's home a due node is replaced by one that is up, not drained and has the space
- *     (placement.h). A home keeps its size, and a group gets one new replica at a time.
+ *     (placement.h). A home keeps its size, and a group gets one new replica at a time. With three
+ *     zones or more, it waits rather than give one zone half of its replicas.
  *   - If the new node is due itself, or fills up, another takes its place. If there is none, or if
  *     the old node returns and catches up first, the old home is restored.
  *   - In group 0 a due voter is demoted. A learner takes its vote if the remaining voters would
@@ -16,7 +17,9 @@
  *     and caught up, both are undone.
  *   - With VOTERS_MAX voters in group 0 and no node down, a learner takes the vote of a node in a
  *     zone that has too many.
- * Undoing, and the last rule, do not depend on heal-after.
+ *   - With three zones or more and all voters up, no zone keeps half of group 0's votes
+ *     (placement_votes).
+ * Undoing, and the last two rules, do not depend on heal-after.
  */
 #pragma once
 
@@ -49,6 +52,7 @@ struct heal_view {
     struct heal_member members[NODES_MAX];
     struct heal_replicas groups[GROUPS_MAX];
     struct zones zones;
+    bool zones_changing; /* nodes without a zone may be about to publish one */
 };
 
 enum heal_change_kind { HEAL_CHANGE_NONE, HEAL_CHANGE_HOME, HEAL_CHANGE_VOTERS };

@@ -12,6 +12,8 @@
 #define AGAIN   (20 * SPREAD_CALM)
 #define ASK_MS  5000
 #define TURN_NS UINT64_C(2000000000)
+/* More nodes than this share their turns. */
+#define TURNS_MAX 9
 
 static uint64_t ticks(const struct node *n, unsigned timeouts)
 {
@@ -59,7 +61,8 @@ static bool has_turn(const struct node *n)
 {
     const struct raft_conf *all = raft_get_conf(node_group((struct node *)n, 0)->raft);
     uint64_t turn = n->env.wall_ns(n->env.ctx) / TURN_NS;
-    return turn % MAX(all->n_voters, 1) == replicas_turn(n, 0, n->config.id);
+    unsigned turns = CLAMP(all->n_voters + all->n_learners, 1, TURNS_MAX);
+    return turn % turns == replicas_turn(n, 0, n->config.id) % turns;
 }
 
 static bool lives_at_home(const struct kv_group *row)

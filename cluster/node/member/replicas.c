@@ -32,9 +32,11 @@ struct raft_conf replicas_first_conf(const struct group *g)
 unsigned replicas_turn(const struct node *n, uint32_t gid, uint32_t id)
 {
     const struct raft_conf *all = raft_get_conf(node_group((struct node *)n, 0)->raft);
-    unsigned count = MAX(all->n_voters, 1), before = 0;
+    unsigned count = MAX(all->n_voters + all->n_learners, 1), before = 0;
     for (unsigned i = 0; i < all->n_voters; i++)
         before += all->voters[i] < id;
+    for (unsigned i = 0; i < all->n_learners; i++)
+        before += all->learners[i] < id;
     return (before + count - gid % count) % count;
 }
 

@@ -40,7 +40,7 @@ bool replicas_doubt_others(struct node *n);
 
 /* The configuration of index 0: from the file for group 0, else from the group's row. */
 struct raft_conf replicas_first_conf(const struct group *g);
-/* How many voters of group 0 come before the node, counted by id, round and round, from the gid-th:
+/* How many members of group 0 come before the node, counted by id, round and round, from the gid-th:
  * the first of them leads the group at its start, if it is a member. */
 unsigned replicas_turn(const struct node *n, uint32_t gid, uint32_t id);
 

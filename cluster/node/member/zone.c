@@ -19,17 +19,27 @@ static void on_zone_set(void *ctx, int err, unsigned type, struct bytes body)
     /* The next look at the record shows whether it worked. */
 }
 
-void zone_house(struct node *n)
+static struct bytes own_zone(const struct node *n)
+{
+    return n->config.zone ? bytes_str(n->config.zone) : BYTES_NONE;
+}
+
+bool zone_is_pending(struct node *n)
 {
     const struct group *g0 = node_group(n, 0);
+    return node_level(n) >= LEVEL_6 && g0->kv && !g0->paused && g0->leader != RAFT_NONE &&
+           !bytes_eq(recorded_zone(g0, n->config.id), own_zone(n));
+}
+
+void zone_house(struct node *n)
+{
     char name[ZONE_RECORD_MAX];
     const struct msg_record_set m = {
         .name = zone_record_name(n->config.id, name),
         .expect = RECORD_ANY,
-        .value = n->config.zone ? bytes_str(n->config.zone) : BYTES_NONE,
+        .value = own_zone(n),
     };
-    if (node_level(n) < LEVEL_6 || !g0->kv || g0->paused || g0->leader == RAFT_NONE ||
-        bytes_eq(recorded_zone(g0, n->config.id), m.value))
+    if (!zone_is_pending(n))
         return;
     CLEANUP(enc_finish) struct enc e = {0};
     enc_record_set(&e, &m);

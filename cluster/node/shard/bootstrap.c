@@ -2,6 +2,7 @@
 #include "cluster/node/shard/bootstrap.h"
 #include "cluster/base/level.h"
 #include "cluster/base/placement.h"
+#include "cluster/base/search.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/member/replicas.h"
@@ -98,19 +99,40 @@ static void again_later(struct bootstrap *b)
 
 /* --- making ----------------------------------------------------------------------------------- */
 
-/* Chooses among the voters, in the order of their turns. Without zones that alone spreads the
- * groups evenly; with zones `loads`, by a voter's place in the configuration, has to. */
-static struct node_set place_group(const struct group *g0, uint32_t gid, const struct zones *zones,
-                                   const unsigned *loads)
+/* The nodes that get replicas. */
+struct hosts {
+    unsigned n;
+    raft_id ids[NODES_MAX];
+};
+
+/* The voters, and the learners that the cluster began with. One that was added since may not run yet. */
+static struct hosts list_hosts(const struct group *g0)
 {
     const struct raft_conf *conf = raft_get_conf(g0->raft);
+    const struct node_config *file = &g0->node->config;
+    struct hosts h = {.n = conf->n_voters};
+    memcpy(h.ids, conf->voters, h.n * sizeof(h.ids[0]));
+    for (unsigned i = 0; i < file->n_peers; i++)
+        if (ids_have(conf->learners, conf->n_learners, file->peers[i].id))
+            h.ids[h.n++] = file->peers[i].id;
+    return h;
+}
+
+/* Chooses among the hosts, in the order of their turns. Without zones that alone spreads the
+ * groups evenly; with zones `loads`, by a host's place in the list, has to. */
+static struct node_set place_group(const struct group *g0, uint32_t gid, const struct hosts *hosts,
+                                   const struct zones *zones, const unsigned *loads)
+{
     struct placement candidates = {.zones = zones};
     struct node_set members = {0};
-    for (unsigned turn = 0; turn < conf->n_voters; turn++)
-        for (unsigned i = 0; i < conf->n_voters; i++)
-            if (replicas_turn(g0->node, gid, conf->voters[i]) == turn)
-                placement_add(&candidates, conf->voters[i], zones->n > 0 ? loads[i] : 0);
-    while (members.n < MIN(conf->n_voters, PLACEMENT_REPLICAS))
+    unsigned turns[NODES_MAX];
+    for (unsigned i = 0; i < hosts->n; i++)
+        turns[i] = replicas_turn(g0->node, gid, hosts->ids[i]);
+    for (unsigned turn = 0; candidates.n < hosts->n; turn++)
+        for (unsigned i = 0; i < hosts->n; i++)
+            if (turns[i] == turn)
+                placement_add(&candidates, hosts->ids[i], zones->n > 0 ? loads[i] : 0);
+    while (members.n < MIN(candidates.n, PLACEMENT_REPLICAS))
         members = node_set_replace(&members, 0, placement_choose(&candidates, &members));
     return members;
 }
@@ -118,15 +140,15 @@ static struct node_set place_group(const struct group *g0, uint32_t gid, const s
 /* The groups before this one may not be applied yet, so their placement is repeated. */
 static void choose_members(const struct group *g0, uint32_t gid, struct msg_group_create *m)
 {
-    const struct raft_conf *conf = raft_get_conf(g0->raft);
-    unsigned loads[VOTERS_MAX] = {0};
+    const struct hosts hosts = list_hosts(g0);
+    unsigned loads[NODES_MAX] = {0};
     struct node_set members = {0};
     struct zones zones;
     zone_list(g0->node, &zones);
     for (uint32_t each = 1; each <= gid; each++) {
-        members = place_group(g0, each, &zones, loads);
-        for (unsigned i = 0; i < conf->n_voters; i++)
-            loads[i] += node_set_has(&members, conf->voters[i]);
+        members = place_group(g0, each, &hosts, &zones, loads);
+        for (unsigned i = 0; i < hosts.n; i++)
+            loads[i] += node_set_has(&members, hosts.ids[i]);
     }
     *m = (struct msg_group_create){.gid = gid, .n_members = members.n, .members = m->members};
     for (unsigned i = 0; i < members.n; i++)
@@ -160,15 +182,15 @@ static void make_one(struct bootstrap *b, uint32_t gid)
 static bool waits_for_zones(struct bootstrap *b)
 {
     struct node *n = b->group->node;
-    const struct raft_conf *conf = raft_get_conf(b->group->raft);
+    const struct hosts hosts = list_hosts(b->group);
     struct zones zones;
     zone_list(n, &zones);
     if (!n->config.zone && zones.n == 0)
         return false;
-    if (node_level(n) >= LEVEL_6) /* a voter that has no record by then has no zone */
+    if (node_level(n) >= LEVEL_6) /* a node that has no record by then has no zone */
         b->zones_due = MIN(b->zones_due, n->now + TICKS(PATIENCE_MS));
-    for (unsigned i = 0; i < conf->n_voters; i++)
-        if (!zones_name(&zones, conf->voters[i]))
+    for (unsigned i = 0; i < hosts.n; i++)
+        if (!zones_name(&zones, hosts.ids[i]))
             return n->now < b->zones_due;
     return false;
 }
@@ -178,7 +200,7 @@ static void make_missing(struct bootstrap *b)
     struct group *g0 = b->group;
     if (g0->node->now < b->patience && peers_silent(g0->node, raft_get_conf(g0->raft)) > 0)
         return;
-    if (waits_for_zones(b))
+    if (raft_get_conf(g0->raft)->n_outgoing > 0 || waits_for_zones(b))
         return;
     for (uint32_t gid = 1; gid <= wanted(b); gid++)
         if (!kv_group(g0->kv, gid))

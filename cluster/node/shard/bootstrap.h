@@ -4,7 +4,7 @@
  * joins them without an operator.
  *
  * Where the configuration file says `groups N`, the leader of group 0
- *   1. waits for all voters and their zones, but not for ever: nobody knows whether they will come;
+ *   1. waits for all voters and all zones, but not for ever: nobody knows whether they will come;
  *   2. makes those of the groups 1 to N that are not there, each with up to three replicas, spread
  *      as base/placement.h and replicas_turn say; a group waits until a majority of its members is
  *      up;

@@ -277,7 +277,24 @@ TEST(a_node_that_joins_can_learn_the_address_of_a_demoted_first_member)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_node_that_joins_can_learn_the_address_of_a_demoted_first_member),
+TEST(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes)
+{
+    struct cluster *c = cluster_create(
+        &(struct cluster_options){.n = 5, .groups = 5, .zones = {"a", "a", "a", "b", "c"}});
+    cluster_run(c, LONG);
+    EVENTUALLY(c, multi_config_num(c) > 0 && multi_settled(c));
+    for (unsigned id = 1; id <= 3; id++) {
+        assert_true(c->nodes[id - 1].node->groups->len > 1);
+        cluster_kill(c, id);
+    }
+    uint64_t client = multi_session(c);
+    for (unsigned i = 0; i < KEYS; i++)
+        assert_int_equal(multi_put(c, client, i + 1, i, "key", bytes_str("value")), 0);
+    cluster_destroy(c);
+}
+
+T_MAIN(T(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes),
+       T(a_node_that_joins_can_learn_the_address_of_a_demoted_first_member),
        T(a_dead_nodes_replica_is_rebuilt_so_that_another_node_may_fail),
        T(a_healed_node_that_returns_votes_again_and_deletes_its_replica),
        T(nothing_is_healed_below_level_6), T(a_drained_node_is_left_alone),

@@ -432,7 +432,11 @@ static void check_voters(struct world *w, const struct heal_change *c, const uns
     assert_true(c->nodes.n >= 3);
     assert_true(count_up(w, &c->nodes) * 2 > c->nodes.n);
     assert_true(c->to == 0 || (node(w, c->to)->up && !node(w, c->to)->voter));
-    if (c->to == 0)
+    if (c->to == 0 && node(w, c->from)->up) {
+        const struct node_set before = node_set_replace(&c->nodes, 0, c->from);
+        assert_int_equal(placement_decisive(&w->view.zones, &before), c->from);
+        assert_int_equal(count_up(w, &before), before.n);
+    } else if (c->to == 0)
         assert_true(down_ms[c->from] >= AFTER_MS && !node(w, c->from)->drained);
 }
 
@@ -460,6 +464,18 @@ TEST(whatever_happens_each_change_keeps_the_rules)
     assert_true(changes > 300);
 }
 
+static void check_any_zone_may_fail(struct world *w)
+{
+    const struct zones *z = &w->view.zones;
+    for (unsigned i = 0; i < z->n && zones_count(z, z->nodes, z->n) >= 3; i++) {
+        int margin = 0;
+        for (unsigned k = 0; k < z->n; k++)
+            if (node(w, z->nodes[k])->voter)
+                margin += z->names[k][0] == z->names[i][0] ? -1 : 1;
+        assert_true(margin > 0);
+    }
+}
+
 TEST(whatever_has_happened_all_comes_to_rest_when_the_nodes_are_back)
 {
     struct rng r = t_rng();
@@ -476,6 +492,7 @@ TEST(whatever_has_happened_all_comes_to_rest_when_the_nodes_are_back)
         settle(w);
         assert_int_equal(heal_plan(&w->view, LOOK_MS, &w->state).kind, HEAL_CHANGE_NONE);
         assert_int_equal(w->state.n_nodes + w->state.n_groups, 0);
+        check_any_zone_may_fail(w);
     }
 }
 
@@ -510,7 +527,51 @@ TEST(the_state_of_the_largest_cluster_fits_a_record)
     assert_int_equal(back.nodes[NODES_MAX - 1].down_ms, 5);
 }
 
-T_MAIN(T(a_node_is_healed_after_heal_after_and_not_before),
+/* --- the loss of a zone ----------------------------------------------------------------------- */
+
+TEST(none_of_three_zones_keeps_half_of_the_votes)
+{
+    static const char *const cases[][2] = {
+        {"aaabc", "145:"}, {"aa--", "134:"},    {"aabcB", "12345:"}, {"aaaBC", "145:"},
+        {"Abc", "123:"},   {"aabbc", "12345:"}, {"aaab", "1234:"},   {"--L", "12:"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct world *w = world(cases[i][0], "");
+        w->view.heal_after_ms = 0;
+        SETTLES_AS(w, cases[i][1]);
+    }
+}
+
+TEST(no_vote_is_taken_from_a_zone_while_a_voter_is_drained)
+{
+    struct world *w = world("aaabcd", "");
+    node(w, 6)->drained = true;
+    SETTLES_AS(w, "123456:");
+}
+
+TEST(the_votes_follow_when_a_node_is_healed_and_returns)
+{
+    struct world *w = world("aabbc", "");
+    set_up(w, 1, false);
+    SETTLES_AS(w, "235:");
+    set_up(w, 1, true);
+    SETTLES_AS(w, "12345:");
+}
+
+TEST(a_lack_of_space_puts_no_two_replicas_into_one_zone)
+{
+    struct world *w = world("aabbcc", "135");
+    node(w, 6)->space = 0;
+    set_up(w, 5, false);
+    SETTLES_AS(w, "12346: 135");
+    assert_int_equal(status_of(w, 1), HEAL_NO_SPACE);
+}
+
+T_MAIN(T(none_of_three_zones_keeps_half_of_the_votes),
+       T(no_vote_is_taken_from_a_zone_while_a_voter_is_drained),
+       T(the_votes_follow_when_a_node_is_healed_and_returns),
+       T(a_lack_of_space_puts_no_two_replicas_into_one_zone),
+       T(a_node_is_healed_after_heal_after_and_not_before),
        T(the_count_starts_again_when_the_node_was_up_in_between),
        T(with_never_nothing_is_healed_or_recorded),
        T(a_drained_node_is_neither_healed_nor_given_a_replica),
