@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include "cluster/base/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/private_store.h"
+#include "cluster/setup/machine.h"
 
 struct init_options {
     char **nodes, **zones;
@@ -19,46 +19,44 @@ struct init_options {
 #define PORT_DEFAULT 7001
 #define PORT_MAX     65535
 
-/* Do all nodes run on one machine, as far as their addresses tell? */
-static bool one_machine(const struct cluster_init_node *nodes, unsigned n)
+static bool has_disks(const struct cluster_init *o)
 {
-    struct addr first, other;
-    bool same = addr_parse(nodes[0].address, NULL, &first) == 0;
-    for (unsigned i = 1; i < n && same; i++)
-        same =
-            addr_parse(nodes[i].address, NULL, &other) == 0 && strcmp(first.host, other.host) == 0;
-    return same;
+    for (unsigned i = 0; i < o->n_nodes; i++)
+        if (o->nodes[i].disk)
+            return true;
+    return false;
 }
 
-/* The files that the other machines need. */
-static void print_copies(const struct cluster_init *o, const char *dir)
+/* Prints how the other machines get their files; false: there are none. Without disks, the first node's
+ * machine is taken for this one. */
+static bool print_copies(const struct cluster_init *o, const char *dir)
 {
-    struct addr first, other;
-    printf("Copy each node's files to its machine, at the same path. From n%u's machine:\n\n"
-           "    cd %s\n",
-           o->nodes[0].id, dir);
-    if (addr_parse(o->nodes[0].address, NULL, &first) < 0)
-        return;
-    for (unsigned i = 1; i < o->n_nodes; i++)
-        if (addr_parse(o->nodes[i].address, NULL, &other) == 0 &&
-            strcmp(first.host, other.host) != 0)
-            printf("    tar c ca.crt client.* n%u n%u.* | ssh %s 'mkdir -p %s && tar x -C %s'\n",
-                   o->nodes[i].id, o->nodes[i].id, other.host, dir, dir);
-    printf("\n");
+    g_autoptr(GString) commands = g_string_new(NULL);
+    for (const struct cluster_init_node *n = o->nodes; n < o->nodes + o->n_nodes; n++)
+        if (has_disks(o) ? !machine_is_here(n->address)
+                         : !machine_is_same(n->address, o->nodes[0].address))
+            machine_copy_commands(dir, n, commands);
+    if (commands->len == 0)
+        return false;
+    if (has_disks(o))
+        printf("Copy each node's files to its machine, and its data directory to its disk:");
+    else
+        printf("Copy each node's files to its machine, at the same path. From n%u's machine:",
+               o->nodes[0].id);
+    printf("\n\n    cd %s\n%s\n", dir, commands->str);
+    return true;
 }
 
 static void print_next_steps(const struct cluster_init *o)
 {
     g_autofree char *dir = realpath(o->dir, NULL);
     unsigned counted = o->embedded ? o->embedded : o->local, n = counted ? counted : o->n_nodes;
-    bool spread = !counted && !one_machine(o->nodes, n);
     printf("A new cluster of %u %s in %s.", n, n == 1 ? "node" : "nodes", dir);
     if (o->groups > 0)
         printf(" It will share its data among %u %s; group 0 records where it is.", o->groups,
                o->groups == 1 ? "group" : "groups");
     printf("\n");
-    if (spread)
-        print_copies(o, dir);
+    bool spread = print_copies(o, dir);
     printf("Start its nodes%s:\n\n", spread ? ", each on its machine" : "");
     for (unsigned i = 0; i < n; i++)
         printf("    raftfsd -c %s/n%u.conf &\n", dir, counted ? i + 1 : o->nodes[i].id);
@@ -120,21 +118,42 @@ static int parse_zone(const char *text, struct zones *zones)
     return CTL_OK;
 }
 
-static int run_init(const struct init_options *in, const char *dir)
+/* A node without a zone gets that of the other nodes of its machine, or one named after the host. */
+static int add_machine_zones(const struct node_list *list, struct zones *zones)
 {
-    struct cluster_init_node nodes[VOTERS_MAX];
+    for (const struct cluster_init_node *n = list->nodes; n < list->nodes + list->n; n++) {
+        const char *zone = NULL;
+        if (zones_name(zones, n->id))
+            continue;
+        for (const struct cluster_init_node *o = list->nodes; o < list->nodes + list->n; o++) {
+            const char *other =
+                machine_is_same(n->address, o->address) ? zones_name(zones, o->id) : NULL;
+            if (zone && other && strcmp(zone, other) != 0)
+                return ctl_usage(
+                    "init: the machine of n%u is in the zones %s and %s; name its zone with --zone",
+                    n->id, zone, other);
+            zone = other ? other : zone;
+        }
+        g_autofree char *name = zone ? g_strdup(zone) : machine_zone(n->address);
+        zones_add(zones, n->id, bytes_str(name));
+    }
+    return CTL_OK;
+}
+
+static int run_init(const struct init_options *in, struct node_list *list, const char *dir)
+{
     struct zones zones = {0};
-    struct cluster_init o = {.dir = dir, .name = in->name, .nodes = nodes, .zones = &zones};
+    struct cluster_init o = {.dir = dir, .name = in->name, .nodes = list->nodes, .zones = &zones};
     struct errmsg msg = {""};
     for (char **at = in->zones; at && *at; at++)
         if (parse_zone(*at, &zones) != CTL_OK)
             return CTL_USAGE;
-    for (char **at = in->nodes; at && *at; at++) {
-        if (o.n_nodes == VOTERS_MAX)
-            return ctl_usage("init: more than %d nodes", VOTERS_MAX);
-        if (cluster_init_parse_node(*at, &nodes[o.n_nodes++], &msg) < 0)
+    for (char **at = in->nodes; at && *at; at++)
+        if (machine_parse(*at, list, &msg) < 0)
             return ctl_usage("init: %s", msg.text);
-    }
+    o.n_nodes = list->n;
+    if (has_disks(&o) && add_machine_zones(list, &zones) != CTL_OK)
+        return CTL_USAGE;
     if (check_nodes(in, o.n_nodes > 0) != CTL_OK || check_shards(in) != CTL_OK)
         return CTL_USAGE;
     o.embedded = (unsigned)in->embedded;
@@ -166,8 +185,9 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
 {
     struct init_options o = {.shards = SHARDS_DEFAULT, .groups = -1};
     const GOptionEntry entries[] = {
-        {"node", 'n', 0, G_OPTION_ARG_STRING_ARRAY, &o.nodes, "A node and its address",
-         "nID=HOST:PORT"},
+        {"node", 'n', 0, G_OPTION_ARG_STRING_ARRAY, &o.nodes,
+         "A node and its address; with directories, a node for each disk",
+         "nID=HOST:PORT[,DIR...]"},
         {"nodes", 0, 0, G_OPTION_ARG_INT, &o.local,
          "Instead of --node: N nodes on 127.0.0.1, for a trial", "N"},
         {"port", 0, 0, G_OPTION_ARG_INT, &o.port,
@@ -185,9 +205,11 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "N nodes on Unix sockets in DIR, without certificates", "N"},
         {NULL},
     };
+    struct node_list list = {0};
     int status = CTL_USAGE;
     if (ctl_parse(ctl, self, entries, &argc, &argv, 1, 1))
-        status = run_init(&o, argv[1]);
+        status = run_init(&o, &list, argv[1]);
+    arena_finish(&list.arena);
     g_strfreev(o.nodes);
     g_strfreev(o.zones);
     g_free(o.name);

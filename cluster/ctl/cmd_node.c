@@ -16,6 +16,7 @@
 #include "cluster/ctl/rebalance.h"
 #include "cluster/ctl/vacate.h"
 #include "cluster/ctl/homes.h"
+#include "cluster/ctl/newcomer.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/records.h"
@@ -33,9 +34,11 @@ struct node_cmd {
     struct client *client;
     uint64_t deadline_ns;
     bool learner, force;
-    char *zone; /* of the node that is added; NULL: none */
+    struct node_list added; /* all on one machine */
+    uint32_t leaving;       /* the node that is replaced, or 0 */
+    char *zone;             /* of those added; NULL: none */
     enum vacate_mode vacate;
-    bool full; /* the one that was added cannot vote: there are VOTERS_MAX already */
+    bool full; /* the one that was added got no vote: group 0 or its zone has enough */
 };
 
 static bool open_cmd(struct node_cmd *c)
@@ -60,6 +63,7 @@ static void close_cmd(struct node_cmd *c)
     free(c->conf);
     g_free(c->dir);
     g_free(c->zone);
+    arena_finish(&c->added.arena);
 }
 
 /* --- configurations of clients ---------------------------------------------------------------- */
@@ -80,6 +84,19 @@ static int tell_clients(struct node_cmd *c, uint32_t node, const char *address)
 }
 
 /* --- the leader ------------------------------------------------------------------------------- */
+
+/* homes_look, repeated if the leader goes away in the middle of it. */
+static int look(struct node_cmd *c, struct homes *now, struct errmsg *msg)
+{
+    for (;; g_usleep(RETRY_US)) {
+        int err = members_ask(c->client, c->deadline_ns, &now->members, msg);
+        if (err < 0)
+            return err;
+        err = homes_look(c->client, now, msg);
+        if (err == 0 || clock_mono_ns() >= c->deadline_ns)
+            return err;
+    }
+}
 
 struct delay {
     struct errmsg now;   /* why it is not done yet */
@@ -213,59 +230,129 @@ static void tell_rebalance(struct node_cmd *c)
     struct owners CLEANUP(owners_finish) o = {0};
     struct errmsg msg;
     if (owners_get(c->client, CONFIG_LATEST, c->deadline_ns, &o, &msg) == 0 && o.reply.n_groups > 0)
-        printf("Run raftfsctl rebalance to give it its share of the groups.\n");
+        printf("Run raftfsctl rebalance to give %s share of the groups.\n",
+               c->added.n == 1 ? "it its" : "them their");
     (void)fflush(stdout);
     homes_hint(c->client, c->deadline_ns);
 }
 
-static int node_add(struct node_cmd *c, const struct cluster_init_node *node)
+/* Makes the nodes learners and writes their files. What can be refused here is refused first. */
+static int add_learners(struct node_cmd *c, const struct homes *now)
 {
-    struct cluster_add o = {.dir = c->dir, .cluster = client_cluster(c->client), .node = *node};
-    struct members m CLEANUP(members_finish) = {0};
+    const struct node_list *all = &c->added;
+    struct cluster_add o = {.dir = c->dir, .cluster = client_cluster(c->client)};
     struct errmsg msg = {""};
-    if (cluster_add_check(&o, &msg) < 0)
-        return ctl_error("node add n%u: %s", node->id, msg.text);
-    if (members_ask(c->client, c->deadline_ns, &m, &msg) < 0)
-        return ctl_error("node add n%u: %s", node->id, msg.text);
-    int status = node_change(c, MEMBER_ADD, node, "add");
-    if (status == CTL_OK)
-        status = add_files(c, &o, &m);
-    if (status != CTL_OK)
-        return status;
-    if (member_roles(&m.reply, node->id) & MEMBER_VOTER) {
-        printf("n%u is a voter already.\n", node->id);
-        return CTL_OK;
+    int status = CTL_OK;
+    for (unsigned i = 0; i < all->n; i++) {
+        o.node = all->nodes[i];
+        if (cluster_add_check(&o, &msg) < 0)
+            return ctl_error("node add n%u: %s", o.node.id, msg.text);
     }
-    printf("n%u is added as a learner. Start it where %s is:\n\n    raftfsd -c %s/n%u.conf &\n\n",
-           node->id, node->address, c->dir, node->id);
-    printf("On another machine it needs, at the same paths: n%u.conf, n%u.crt, n%u.key, ca.crt and "
-           "the directory n%u.\n",
-           node->id, node->id, node->id, node->id);
+    if (!c->zone && newcomer_zone(now, &all->nodes[0], c->leaving, &c->zone, &msg) < 0)
+        return ctl_error("node add n%u: %s", all->nodes[0].id, msg.text);
+    if (all->nodes[0].disk)
+        o.machine_nodes = newcomer_machine_nodes(now, all, c->leaving);
+    for (unsigned i = 0; i < all->n && status == CTL_OK; i++) {
+        struct cluster_add one = o;
+        one.node = all->nodes[i];
+        status = node_change(c, MEMBER_ADD, &one.node, "add");
+        if (status == CTL_OK)
+            status = add_files(c, &one, &now->members);
+    }
+    return status;
+}
+
+static void tell_start(const struct node_cmd *c, const struct cluster_init_node *node)
+{
+    printf("n%u is added as a learner. ", node->id);
+    if (node->disk && !machine_is_here(node->address)) {
+        g_autoptr(GString) commands = g_string_new(NULL);
+        machine_copy_commands(c->dir, node, commands);
+        printf("Copy its files:\n\n    cd %s\n%s\n", c->dir, commands->str);
+    }
+    printf("Start it where %s is:\n\n    raftfsd -c %s/n%u.conf &\n\n", node->address, c->dir,
+           node->id);
+    if (!node->disk)
+        printf("On another machine it needs, at the same paths: n%u.conf, n%u.crt, n%u.key, ca.crt "
+               "and "
+               "the directory n%u.\n",
+               node->id, node->id, node->id, node->id);
     fflush(stdout);
-    if (c->learner)
-        return CTL_OK;
-    printf("Waiting until it has caught up:\n");
-    fflush(stdout);
-    status = node_change(c, MEMBER_PROMOTE, node, "add");
-    if (status != CTL_OK)
-        return status;
-    if (c->full)
+}
+
+/* Waits until the learner has caught up, and promotes it if group 0 can use its vote. */
+static int await_learner(struct node_cmd *c, const struct cluster_init_node *node)
+{
+    struct homes now CLEANUP(homes_finish) = {0};
+    struct errmsg msg = {""};
+    while (c->zone && homes_look(c->client, &now, &msg) == 0 &&
+           newcomer_crowds_zone(&now, node->id)) {
+        if (member_find(&now.members.reply, node->id)->caught_up) {
+            printf("n%u has caught up. Its zone has enough votes in group 0, so it stays a learner "
+                   "there;\n"
+                   "it gets replicas of the other groups like any node.\n",
+                   node->id);
+            c->full = true;
+            return CTL_OK;
+        }
+        if (clock_mono_ns() >= c->deadline_ns)
+            return ctl_error("node add n%u: not finished within %u s: it has not caught up; is its "
+                             "raftfsd running? Run the same command again to continue",
+                             node->id, c->ctl->timeout_s);
+        g_usleep(RETRY_US);
+    }
+    c->full = false;
+    int status = node_change(c, MEMBER_PROMOTE, node, "add");
+    if (status == CTL_OK && c->full)
         printf("n%u has caught up. Group 0 already has the maximum of %d voters, so it stays a "
                "learner there;\n"
                "it gets replicas of the other groups like any node.\n",
                node->id, VOTERS_MAX);
-    else
+    else if (status == CTL_OK)
         printf("n%u has caught up and is a voter.\n", node->id);
-    if (c->vacate != VACATE_FOR_SUCCESSOR)
+    return status;
+}
+
+/* Adds all of c->added, which begins with `first`. */
+static int node_add(struct node_cmd *c, const struct cluster_init_node *first)
+{
+    struct homes now CLEANUP(homes_finish) = {0};
+    struct errmsg msg = {""};
+    unsigned learners = 0;
+    if (look(c, &now, &msg) < 0)
+        return ctl_error("node add n%u: %s", first->id, msg.text);
+    int status = add_learners(c, &now);
+    for (unsigned i = 0; i < c->added.n && status == CTL_OK; i++) {
+        const struct cluster_init_node *node = &c->added.nodes[i];
+        bool votes = member_roles(&now.members.reply, node->id) & MEMBER_VOTER;
+        if (votes)
+            printf("n%u is a voter already.\n", node->id);
+        else
+            tell_start(c, node);
+        learners += !votes;
+    }
+    if (learners == 0 || c->learner)
+        return status;
+    printf("Waiting until %s caught up:\n", learners == 1 ? "it has" : "they have");
+    fflush(stdout);
+    for (unsigned i = 0; i < c->added.n && status == CTL_OK; i++)
+        status = await_learner(c, &c->added.nodes[i]);
+    if (status == CTL_OK && c->vacate != VACATE_FOR_SUCCESSOR)
         tell_rebalance(c);
-    return CTL_OK;
+    return status;
 }
 
 static int node_promote(struct node_cmd *c, const struct cluster_init_node *node)
 {
+    struct homes now CLEANUP(homes_finish) = {0};
+    struct errmsg msg = {""};
+    if (look(c, &now, &msg) < 0)
+        return ctl_error("node promote n%u: %s", node->id, msg.text);
     int status = node_change(c, MEMBER_PROMOTE, node, "promote");
     if (status == CTL_OK)
         printf("n%u is a voter.\n", node->id);
+    if (status == CTL_OK && newcomer_crowds_zone(&now, node->id))
+        printf("Its zone now has too many votes, so the cluster will demote one of its nodes.\n");
     return status;
 }
 
@@ -335,6 +422,9 @@ static int replace_remove_first(struct node_cmd *c, const struct cluster_init_no
     c->vacate = VACATE_FOR_SUCCESSOR;
     if (!c->zone)
         c->zone = recorded_zone(now, old->id);
+    struct errmsg msg = {""};
+    if (!c->zone && newcomer_zone(now, node, old->id, &c->zone, &msg) < 0)
+        return ctl_error("node replace n%u: %s", old->id, msg.text);
     int status = check_successor(c, old, node, &now->members);
     if (status == CTL_OK)
         status = node_change(c, MEMBER_REMOVE, old, "replace");
@@ -353,10 +443,10 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     struct homes now = {0};
     struct errmsg msg = {""};
     int status;
+    c->leaving = old->id;
     /* If the old node is no member, an earlier call may have removed it; if it never was one, asking
      * for its removal fails, and nothing is added in its place. */
-    if (members_ask(c->client, c->deadline_ns, &now.members, &msg) < 0 ||
-        homes_look(c->client, &now, &msg) < 0)
+    if (look(c, &now, &msg) < 0)
         status = ctl_error("node replace n%u: %s", old->id, msg.text);
     else if (member_roles(&now.members.reply, old->id) == 0 ||
              strcmp(members_address(&now.members, old->id), node->address) == 0)
@@ -414,11 +504,12 @@ static bool parse_id(const char *text, struct cluster_init_node *ret)
     return true;
 }
 
-static bool parse_node(char *text, struct cluster_init_node *ret)
+static bool parse_added(struct node_cmd *c, const char *text, struct cluster_init_node *ret_first)
 {
     struct errmsg msg = {""};
-    if (cluster_init_parse_node(text, ret, &msg) < 0)
+    if (machine_parse(text, &c->added, &msg) < 0)
         return ctl_usage("node: %s", msg.text), false;
+    *ret_first = c->added.nodes[0];
     return true;
 }
 
@@ -454,10 +545,12 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
         return ctl_usage("node %s: --zone: a name has " ZONE_NAME_RULE, verb);
     if (c->force && strcmp(verb, "drain") != 0)
         return ctl_usage("node %s: --force is for node drain", verb);
-    if (is_add ? !parse_node(argv[2], &a) : !parse_id(argv[2], &a))
+    if (is_add ? !parse_added(c, argv[2], &a) : !parse_id(argv[2], &a))
         return CTL_USAGE;
-    if (is_replace && !parse_node(argv[3], &b))
+    if (is_replace && !parse_added(c, argv[3], &b))
         return CTL_USAGE;
+    if (is_replace && c->added.n > 1)
+        return ctl_usage("node replace: a node has one directory; add further disks with node add");
     if (is_address)
         a.address = argv[3];
     if (is_replace && a.id == b.id) /* it would be found there, and then removed */

@@ -12,6 +12,7 @@
 #include "cluster/setup/cluster_init.h"
 
 struct rescue_cmd {
+    char *conf; /* the node's file */
     char *from; /* the old data directory */
     struct identity id;
     char *address, *give_up; /* as given */
@@ -21,13 +22,32 @@ struct rescue_cmd {
 
 /* --- the old configuration -------------------------------------------------------------------- */
 
-/* Beside the data directory lies the node's file. It tells the number of shards, and where the node
- * listened. */
+/* The command was given the node's file, or the data directory that lies beside that file. */
+static int find_data(struct rescue_cmd *c, struct errmsg *msg)
+{
+    struct conf *conf CLEANUP(conf_free) = NULL;
+    bool is_file = g_file_test(c->from, G_FILE_TEST_IS_REGULAR);
+    c->conf = g_strconcat(c->from, is_file ? "" : ".conf", NULL);
+    int err = is_file ? conf_load(c->conf, msg, &conf) : 0;
+    if (err < 0 || !is_file)
+        return err;
+    free(c->from);
+    c->from = conf_get(conf, "data") ? realpath(conf_get(conf, "data"), NULL) : NULL;
+    return c->from
+               ? 0
+               : errmsg_set(msg, -ERR_CONFIG, "%s names no data directory that exists", c->conf);
+}
+
+/* The node's file tells the number of shards, and where the node listened. */
 static int read_conf(struct rescue_cmd *c, struct errmsg *msg)
 {
     struct conf *conf CLEANUP(conf_free) = NULL;
-    g_autofree char *path = g_strdup_printf("%s.conf", c->from);
-    int err = conf_load(path, msg, &conf);
+    if (!g_file_test(c->conf, G_FILE_TEST_EXISTS))
+        return errmsg_set(
+            msg, -ERR_NOT_FOUND,
+            "there is no %s: give the node's configuration file in place of its directory",
+            c->conf);
+    int err = conf_load(c->conf, msg, &conf);
     if (err == 0)
         err = conf_number(conf, "shards", 1, SHARDS_MAX, msg, &c->shards);
     const struct conf_entry *listen = err == 0 ? conf_next(conf, "listen", NULL) : NULL;
@@ -119,7 +139,9 @@ static int run_rescue(struct rescue_cmd *c, const char *dir)
 {
     struct errmsg msg = {""};
     struct dump_place place;
-    int err = identity_read(c->from, &c->id, &msg);
+    int err = find_data(c, &msg);
+    if (err == 0)
+        err = identity_read(c->from, &c->id, &msg);
     if (err == 0)
         err = read_conf(c, &msg);
     if (err == 0)
@@ -161,6 +183,7 @@ int cmd_rescue(struct ctl *ctl, const struct ctl_command *self, int argc, char *
             c.from ? run_rescue(&c, argv[2]) : ctl_error("rescue: %s: no such directory", argv[1]);
     }
     free(c.from);
+    g_free(c.conf);
     g_free(c.address);
     g_free(c.give_up);
     return status;

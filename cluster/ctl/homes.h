@@ -20,6 +20,10 @@ struct homes {
 /* Asks the leader of group 0, and replaces what *h holds. Errors with text. */
 NODISCARD int homes_look(struct client *c, struct homes *h, struct errmsg *msg);
 void homes_finish(struct homes *h);
+static inline UNUSED void homes_finish_p(struct homes *h)
+{
+    homes_finish(h);
+}
 /* The nodes, their zones and the groups, to plan with. */
 void homes_balance(const struct homes *h, struct balance *ret);
 /* Adds the sizes of the replicas and the nodes' free space to a plan. */

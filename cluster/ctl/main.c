@@ -42,6 +42,7 @@ static const struct ctl_command commands[] = {
     {"version", "", "print the version", NULL, cmd_version},
     {"node", "VERB ...", "add, remove, replace or drain a node",
      "node add nID=HOST:PORT [--learner]    add a node; it votes once it has caught up\n"
+     "node add nID=HOST:PORT,DIR,DIR...     add a machine, with a node for each disk\n"
      "node promote nID                      make a learner that has caught up a voter\n"
      "node remove nID                       remove a node permanently; its id is never reused\n"
      "node replace nOLD nNEW=HOST:PORT      add the new node and remove the old one;\n"

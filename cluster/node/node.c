@@ -115,9 +115,10 @@ static int check_config(const struct node_config *c, struct errmsg *msg)
 {
     if (c->id == 0)
         return errmsg_set(msg, -ERR_CONFIG, "node id 0; ids begin at 1");
-    unsigned voters = c->n_peers - (c->join && c->n_peers > 0);
-    if (voters == 0 || voters > VOTERS_MAX)
-        return errmsg_set(msg, -ERR_CONFIG, "%u members; a group has 1 to %d", voters, VOTERS_MAX);
+    unsigned members = c->n_peers - (c->join && c->n_peers > 0);
+    if (members == 0 || members > NODES_MAX)
+        return errmsg_set(msg, -ERR_CONFIG, "%u members; a cluster has 1 to %d", members,
+                          NODES_MAX);
     if (c->shards == 0 || c->shards > SHARDS_MAX)
         return errmsg_set(msg, -ERR_CONFIG, "%u shards; there may be 1 to %d", c->shards,
                           SHARDS_MAX);

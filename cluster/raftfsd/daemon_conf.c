@@ -9,12 +9,15 @@
 #include "cluster/base/proto/zones.h"
 
 static const char *const known_keys[] = {
-    "scrub-period", "scrub-rate", "scrub-max-age", "backup-max-age", "log-share",   "store-cache",
-    "write-once",   "cluster",    "node",          "data",           "listen+",     "peer+",
-    "ca",           "cert",       "key",           "shards",         "election-ms", "heartbeat-ms",
-    "lease-reads",  "heal-after", "zone",          "read-from",      "clock-drift", "job-user",
-    "job-slots",    "log-level",  "join",          "snapshot-rate",  "groups",      "job-min-uid",
-    "http",         NULL,
+    "scrub-period", "scrub-rate",   "scrub-max-age", "backup-max-age",
+    "log-share",    "store-cache",  "write-once",    "cluster",
+    "node",         "data",         "listen+",       "peer+",
+    "ca",           "cert",         "key",           "shards",
+    "election-ms",  "heartbeat-ms", "lease-reads",   "heal-after",
+    "zone",         "read-from",    "clock-drift",   "job-user",
+    "job-slots",    "log-level",    "join",          "snapshot-rate",
+    "groups",       "job-min-uid",  "http",          "machine-nodes",
+    NULL,
 };
 
 /* On Debian the users below this are the system's. */
@@ -176,7 +179,7 @@ static int parse_peers(struct daemon_conf *c, const char *path, struct errmsg *m
     if (c->join && c->n_peers == 1)
         return errmsg_set(msg, -ERR_CONFIG,
                           "%s: \"join\" needs a \"peer\" line of a member to join", path);
-    if (c->n_peers - c->join > VOTERS_MAX)
+    if (c->join && c->n_peers - 1 > VOTERS_MAX)
         return errmsg_set(msg, -ERR_CONFIG, "%s: more than %d peers", path, VOTERS_MAX);
     return 0;
 }
@@ -233,10 +236,24 @@ static int parse_healing(struct daemon_conf *c, struct errmsg *msg)
     return err;
 }
 
+/* The nodes of one machine share its processors. */
+static int parse_job_slots(struct daemon_conf *c, struct errmsg *msg)
+{
+    uint64_t nodes = 1, slots = 0;
+    int err = conf_number(c->conf, "machine-nodes", 1, NODES_MAX, msg, &nodes);
+    if (err < 0)
+        return err;
+    if (nodes > 1)
+        slots = (g_get_num_processors() + nodes - 1) / nodes;
+    err = conf_number(c->conf, "job-slots", 1, 1024, msg, &slots);
+    c->job_slots = (unsigned)slots;
+    return err;
+}
+
 static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
 {
     static const char *const levels[] = {"error", "warn", "info", "debug"};
-    uint64_t shards = SHARDS_DEFAULT, slots = 0, rate = 0, groups = 0;
+    uint64_t shards = SHARDS_DEFAULT, rate = 0, groups = 0;
     uint64_t log_share = LOG_SHARE_DEFAULT;
     /* A private store has only this machine's own users: no other machine can speak for one. */
     uint64_t min_uid = c->ca ? JOB_MIN_UID_DEFAULT : 1;
@@ -248,7 +265,7 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
     if (err == 0)
         err = conf_number(c->conf, "store-cache", 8, 1048576, msg, &c->store_cache_mib);
     if (err == 0)
-        err = conf_number(c->conf, "job-slots", 1, 1024, msg, &slots);
+        err = parse_job_slots(c, msg);
     if (err == 0)
         err = conf_number(c->conf, "job-min-uid", 1, UINT32_MAX, msg, &min_uid);
     if (err == 0)
@@ -258,7 +275,6 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
     c->shards = (uint16_t)shards;
     c->groups = (unsigned)groups;
     c->log_share = (unsigned)log_share;
-    c->job_slots = (unsigned)slots;
     c->job_min_uid = (uint32_t)min_uid;
     c->snapshot_tick_bytes = (unsigned)(MIB(rate) * TICK_MS / 1000);
     c->job_user = conf_get(c->conf, "job-user");

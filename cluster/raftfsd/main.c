@@ -192,13 +192,14 @@ static int check_identity(struct daemon *d, struct errmsg *msg)
 {
     const struct daemon_conf *c = &d->conf;
     uint32_t voters[VOTERS_MAX] = {0};
-    for (unsigned i = 0; i < c->n_peers && !c->join; i++)
+    unsigned n_voters = MIN(c->n_peers, VOTERS_MAX); /* further peers begin as learners */
+    for (unsigned i = 0; i < n_voters && !c->join; i++)
         voters[i] = c->peers[i].id;
     int err = identity_read(c->data, &d->identity, msg);
     if (err == 0)
         err = identity_check(c->data, &d->identity, c->cluster, c->node, msg);
     if (err == 0)
-        err = identity_check_voters(c->data, &d->identity, voters, c->join ? 1 : c->n_peers, msg);
+        err = identity_check_voters(c->data, &d->identity, voters, c->join ? 1 : n_voters, msg);
     return err;
 }
 

@@ -12,10 +12,16 @@
 #include "cluster/base/conf.h"
 #include "cluster/base/identity.h"
 #include "cluster/setup/cluster_files.h"
+#include "cluster/setup/machine.h"
 
 static char *file_of(const struct cluster_add *o, const char *suffix)
 {
     return g_strdup_printf("%s/n%u%s", o->dir, o->node.id, suffix);
+}
+
+static const char *parent_of_data(const struct cluster_add *o)
+{
+    return o->node.disk ? o->node.disk : o->dir;
 }
 
 static bool is_there(const char *path)
@@ -60,6 +66,12 @@ static int look_at_conf(const struct cluster_add *o, const char *path, struct er
     int err = conf_load(path, msg, &conf);
     if (err < 0)
         return err;
+    g_autofree char *data = g_strdup_printf("%s/n%u", parent_of_data(o), o->node.id);
+    if (o->node.disk && g_strcmp0(conf_get(conf, "data"), data) != 0)
+        return errmsg_set(msg, -ERR_EXISTS,
+                          "%s exists and does not contain \"data %s\": give the same directory as "
+                          "before, or a new id",
+                          path, data);
     for (const struct conf_entry *e = NULL; (e = conf_next(conf, "peer", e)) != NULL;)
         if (strcmp(e->value, want) == 0)
             return 1;
@@ -72,7 +84,7 @@ static int look_at_conf(const struct cluster_add *o, const char *path, struct er
 int cluster_add_check(const struct cluster_add *o, struct errmsg *msg)
 {
     g_autofree char *ca_key = g_strdup_printf("%s/ca.key", o->dir);
-    g_autofree char *data = file_of(o, ""), *conf = file_of(o, ".conf");
+    g_autofree char *data = machine_data_dir(o->dir, &o->node), *conf = file_of(o, ".conf");
     struct addr addr;
     int err = addr_parse(o->node.address, msg, &addr);
     if (err < 0)
@@ -87,6 +99,8 @@ int cluster_add_check(const struct cluster_add *o, struct errmsg *msg)
                           ca_key, strerror(errno));
     err = files_check_text("directory", o->dir, PATH_MAX, msg);
     if (err == 0)
+        err = machine_check_disk(&o->node, msg);
+    if (err == 0)
         err = look_at_data(o, data, msg);
     if (err >= 0)
         err = look_at_conf(o, conf, msg);
@@ -97,7 +111,7 @@ int cluster_add_check(const struct cluster_add *o, struct errmsg *msg)
 
 static int make_data(const struct cluster_add *o, struct errmsg *msg)
 {
-    g_autofree char *dir = file_of(o, "");
+    g_autofree char *dir = machine_data_dir(o->dir, &o->node);
     int there = look_at_data(o, dir, msg);
     if (there != 0)
         return MIN(there, 0);
@@ -113,7 +127,9 @@ static int make_data(const struct cluster_add *o, struct errmsg *msg)
         .voters = {0}, /* it came later */
         .n_voters = 1,
     };
-    return identity_write(dir, &id, msg);
+    g_autofree char *parent = g_path_get_dirname(dir);
+    int err = identity_write(dir, &id, msg);
+    return err < 0 ? err : files_sync(parent, msg);
 }
 
 /* If only one of the two files is there, it is left from an interrupted call and useless. */
@@ -138,8 +154,9 @@ static int make_conf(const struct cluster_add *o, struct errmsg *msg)
                            "# raftfsd n%u, written by raftfsctl node add; see raftfs.conf(5).\n"
                            "node n%u\njoin yes\ndata %s/n%u\nlisten %s\nshards %u\n"
                            "cluster %016" PRIx64 "\n",
-                           o->node.id, o->node.id, o->dir, o->node.id, o->node.address, o->shards,
-                           o->cluster);
+                           o->node.id, o->node.id, parent_of_data(o), o->node.id, o->node.address,
+                           o->shards, o->cluster);
+    files_add_machine(s, o->machine_nodes);
     files_add_healing(s, o->zone, o->heal_after_s);
     for (unsigned i = 0; i < o->n_peers; i++)
         if (o->peers[i].id != o->node.id)

@@ -17,6 +17,7 @@ struct cluster_add {
     const struct cluster_init_node *peers; /* the voters */
     unsigned n_peers;
     unsigned shards;
+    unsigned machine_nodes; /* on its machine, itself included; 0: not to be written */
     const char *zone;      /* NULL: none */
     uint64_t heal_after_s; /* 0: never */
 };

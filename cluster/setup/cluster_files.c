@@ -35,6 +35,12 @@ void files_add_healing(GString *conf, const char *zone, uint64_t heal_after_s)
         g_string_append_printf(conf, "heal-after %s\n", duration_text(heal_after_s, text));
 }
 
+void files_add_machine(GString *conf, unsigned machine_nodes)
+{
+    if (machine_nodes > 1)
+        g_string_append_printf(conf, "machine-nodes %u\n", machine_nodes);
+}
+
 int files_sync(const char *path, struct errmsg *msg)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);

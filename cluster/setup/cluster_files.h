@@ -24,6 +24,9 @@ bool files_only(const char *dir, const char *const *names);
 /* Appends these two settings to a node's configuration, unless they are NULL or 0 (never). */
 void files_add_healing(GString *conf, const char *zone, uint64_t heal_after_s);
 
+/* The same for the number of nodes on its machine, unless that is 1 or unknown (0). */
+void files_add_machine(GString *conf, unsigned machine_nodes);
+
 uint64_t files_draw_id(struct rng *rng); /* not 0 */
 
 /* A node's certificate and key, signed with DIR/ca.key. */

@@ -17,6 +17,7 @@
 #include "cluster/base/rng.h"
 #include "cluster/base/tlsgen.h"
 #include "cluster/setup/cluster_files.h"
+#include "cluster/setup/machine.h"
 
 #define NAME_MAX_BYTES 64
 
@@ -27,7 +28,7 @@ struct maker {
     uint64_t cluster;
     unsigned shards;
     struct rng rng;
-    struct cluster_init_node nodes[VOTERS_MAX];
+    struct cluster_init_node nodes[NODES_MAX]; /* the voters first */
     unsigned n_nodes;
     GPtrArray *addresses; /* owns those that were not given */
     GPtrArray *made;      /* paths, to be removed in reverse order if we fail */
@@ -66,7 +67,7 @@ static int check_node(const struct maker *m, unsigned at, struct errmsg *msg)
             return errmsg_set(msg, -ERR_CONFIG, "nodes n%u and n%u have the same address %s",
                               m->nodes[i].id, node->id, node->address);
     }
-    return 0;
+    return machine_check_disk(node, msg);
 }
 
 /* Of a node that was not given but counted. */
@@ -89,14 +90,33 @@ static int check_zones(const struct maker *m, struct errmsg *msg)
     return 0;
 }
 
+/* The first VOTERS_MAX nodes vote, so the zones take turns in those places. */
+static void put_voters_first(struct maker *m)
+{
+    uint32_t voters[VOTERS_MAX] = {0};
+    for (unsigned n = 0; n < VOTERS_MAX; n++) {
+        unsigned best = n;
+        for (unsigned i = n + 1; i < m->n_nodes; i++)
+            if (zones_shared(m->o->zones, m->nodes[i].id, voters, n) <
+                zones_shared(m->o->zones, m->nodes[best].id, voters, n))
+                best = i;
+        const struct cluster_init_node chosen = m->nodes[best];
+        memmove(&m->nodes[n + 1], &m->nodes[n], (best - n) * sizeof(chosen));
+        m->nodes[n] = chosen;
+        voters[n] = chosen.id;
+    }
+}
+
 static int take_nodes(struct maker *m, struct errmsg *msg)
 {
     const struct cluster_init *o = m->o;
     unsigned counted = o->embedded ? o->embedded : o->local;
     m->n_nodes = counted ? counted : o->n_nodes;
-    if (m->n_nodes == 0 || m->n_nodes > VOTERS_MAX)
-        return errmsg_set(msg, -ERR_CONFIG, "%u nodes: a cluster has 1 to %d (3 or 5 are usual)",
-                          m->n_nodes, VOTERS_MAX);
+    unsigned most = counted || o->fill ? VOTERS_MAX : NODES_MAX;
+    if (m->n_nodes == 0 || m->n_nodes > most)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "%u nodes: such a cluster begins with 1 to %u (3 or 5 are usual)",
+                          m->n_nodes, most);
     for (unsigned i = 0; i < m->n_nodes; i++) {
         if (counted) {
             char *address = make_address(m, i + 1);
@@ -109,6 +129,8 @@ static int take_nodes(struct maker *m, struct errmsg *msg)
         if (err < 0)
             return err;
     }
+    if (o->zones && m->n_nodes > VOTERS_MAX)
+        put_voters_first(m);
     return check_zones(m, msg);
 }
 
@@ -207,16 +229,20 @@ static int make_data_dirs(struct maker *m, struct errmsg *msg)
             .cluster = m->cluster,
             .node = m->nodes[i].id,
             .incarnation = known ? known : files_draw_id(&m->rng),
-            .n_voters = m->n_nodes,
+            .n_voters = MIN(m->n_nodes, VOTERS_MAX),
         };
-        for (unsigned k = 0; k < m->n_nodes; k++)
+        for (unsigned k = 0; k < id.n_voters; k++)
             id.voters[k] = m->nodes[k].id;
-        const char *dir = path_of(m, "n%u", id.node);
+        g_autofree char *dir = machine_data_dir(m->dir, &m->nodes[i]);
         if (mkdir(dir, 0700) < 0)
             return errmsg_set(msg, err_from_errno(errno), "make directory %s: %s", dir,
                               strerror(errno));
-        (void)path_of(m, "n%u/identity", id.node);
+        g_ptr_array_add(m->made, g_strdup(dir));
+        g_ptr_array_add(m->made, g_strdup_printf("%s/identity", dir));
+        g_autofree char *parent = g_path_get_dirname(dir);
         int err = identity_write(dir, &id, msg);
+        if (err == 0 && m->nodes[i].disk)
+            err = files_sync(parent, msg);
         if (err < 0)
             return err;
     }
@@ -270,8 +296,12 @@ static int make_node_conf(struct maker *m, const struct cluster_init_node *node,
                            "# raftfsd %s of cluster %s, written by raftfsctl init; see "
                            "raftfs.conf(5).\n",
                            file, m->name);
-    g_string_append_printf(s, "node %s\ndata %s/%s\nlisten %s\nshards %u\n", file, m->dir, file,
-                           node->address, m->shards);
+    g_string_append_printf(s, "node %s\ndata %s/%s\nlisten %s\nshards %u\n", file,
+                           node->disk ? node->disk : m->dir, file, node->address, m->shards);
+    unsigned machine_nodes = 0;
+    for (unsigned i = 0; node->disk && i < m->n_nodes; i++)
+        machine_nodes += machine_is_same(node->address, m->nodes[i].address);
+    files_add_machine(s, machine_nodes);
     if (m->o->groups > 0)
         g_string_append_printf(s, "groups %u\n", m->o->groups);
     files_add_healing(s, m->o->zones ? zones_name(m->o->zones, node->id) : NULL,
@@ -318,13 +348,13 @@ static int make_all(struct maker *m, struct errmsg *msg)
     if (err < 0)
         return err;
     for (unsigned i = 0; fill && i < m->n_nodes && err == 0; i++) {
-        g_autofree char *data = g_strdup_printf("%s/n%u", m->dir, m->nodes[i].id);
+        g_autofree char *data = machine_data_dir(m->dir, &m->nodes[i]);
         err = fill->put(fill->arg, m->nodes, m->n_nodes, data, msg);
     }
     if (err == 0)
         err = make_confs(m, msg);
     for (unsigned i = 0; fill && i < m->n_nodes && err < 0; i++) {
-        g_autofree char *data = g_strdup_printf("%s/n%u", m->dir, m->nodes[i].id);
+        g_autofree char *data = machine_data_dir(m->dir, &m->nodes[i]);
         fill->undo(data);
     }
     if (err < 0)

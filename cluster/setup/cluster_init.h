@@ -25,6 +25,7 @@
 struct cluster_init_node {
     uint32_t id;
     const char *address; /* where it listens and where the others find it */
+    const char *disk;    /* the parent of its data directory (machine.h); NULL: DIR */
 };
 
 /* Puts data into the directory of each node, before any configuration is there. */
@@ -40,7 +41,7 @@ struct cluster_init {
     const char *dir;
     const char *name; /* for comments in the files; NULL: the directory's name */
     const struct cluster_init_node *nodes;
-    unsigned n_nodes;
+    unsigned n_nodes;  /* beyond VOTERS_MAX, some begin as learners; not so with `fill` */
     unsigned embedded; /* not 0: so many nodes on Unix sockets; nodes is not looked at */
     unsigned local;    /* the same on 127.0.0.1, with certificates; n1 listens on `port`, n2 on */
     unsigned port;     /* the next one, and so on */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-setup_lib = static_library('setup', 'cluster_add.c', 'cluster_cert.c', 'cluster_files.c', 'cluster_init.c',
+setup_lib = static_library('setup', 'cluster_add.c', 'cluster_cert.c', 'cluster_files.c', 'cluster_init.c', 'machine.c',
   include_directories: root, implicit_include_directories: false, dependencies: [base_dep])
 setup_dep = declare_dependency(link_with: setup_lib, include_directories: root,
   dependencies: [base_dep])

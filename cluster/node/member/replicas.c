@@ -17,9 +17,15 @@ struct raft_conf replicas_first_conf(const struct group *g)
     const struct node *n = g->node;
     struct raft_conf conf = {0};
     if (g->gid == 0) {
-        for (unsigned i = 0; i < n->config.n_peers; i++)
-            if (!n->config.join || n->config.peers[i].id != n->config.id)
-                conf.voters[conf.n_voters++] = n->config.peers[i].id;
+        for (unsigned i = 0; i < n->config.n_peers; i++) {
+            raft_id id = n->config.peers[i].id;
+            if (n->config.join && id == n->config.id)
+                continue;
+            if (conf.n_voters < VOTERS_MAX)
+                conf.voters[conf.n_voters++] = id;
+            else
+                conf.learners[conf.n_learners++] = id;
+        }
         return conf;
     }
     const struct kv_group *row = kv_group(node_group((struct node *)n, 0)->kv, g->gid);

@@ -38,7 +38,8 @@ void replicas_remember(struct node *n, const struct wal_group *w);
  * a replica here is marked as suspect in the log. False: all were marked already. */
 bool replicas_doubt_others(struct node *n);
 
-/* The configuration of index 0: from the file for group 0, else from the group's row. */
+/* The configuration of index 0: from the file for group 0, where the first VOTERS_MAX peers
+ * vote; else from the group's row. */
 struct raft_conf replicas_first_conf(const struct group *g);
 /* How many members of group 0 come before the node, counted by id, round and round, from the gid-th:
  * the first of them leads the group at its start, if it is a member. */
