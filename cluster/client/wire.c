@@ -360,15 +360,14 @@ static int check_levels(struct wire *w, struct bytes software, struct errmsg *ms
     return 0;
 }
 
-static int exchange_hellos(struct wire *w, uint64_t cluster, uint32_t node,
-                           enum hello_purpose purpose, uint64_t deadline_ns,
+static int exchange_hellos(struct wire *w, const struct wire_dial *d, uint64_t deadline_ns,
                            struct client_cancel *cancel, struct errmsg *msg)
 {
     const struct levels levels = {.oldest = LEVEL_OLDEST, .newest = LEVEL_NEWEST};
     char text[LEVELS_TEXT_MAX];
     struct msg_hello ours = {.protocol = HELLO_PROTOCOL,
-                             .cluster = cluster,
-                             .purpose = (uint8_t)purpose,
+                             .cluster = d->cluster,
+                             .purpose = (uint8_t)d->purpose,
                              .software = levels_say(&levels, text)};
     struct arena a CLEANUP(arena_finish) = {0};
     struct enc e CLEANUP(enc_finish) = {0};
@@ -390,11 +389,13 @@ static int exchange_hellos(struct wire *w, uint64_t cluster, uint32_t node,
     if (theirs.protocol != HELLO_PROTOCOL)
         return errmsg_set(msg, -ERR_FORMAT, "speaks protocol %u, this program %u", theirs.protocol,
                           HELLO_PROTOCOL);
-    if (theirs.cluster != cluster || theirs.node != node)
+    if (theirs.cluster != d->cluster || theirs.node != d->node)
         return errmsg_set(msg, -ERR_WRONG_CLUSTER,
                           "node n%u of cluster %016llx answers there, not n%u of %016llx",
-                          theirs.node, (unsigned long long)theirs.cluster, node,
-                          (unsigned long long)cluster);
+                          theirs.node, (unsigned long long)theirs.cluster, d->node,
+                          (unsigned long long)d->cluster);
+    if (d->started && theirs.started != d->started)
+        return errmsg_set(msg, -ERR_CLOSED, "has restarted");
     return check_levels(w, theirs.software, msg);
 }
 
@@ -459,7 +460,7 @@ int wire_open(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *c
     if (r == 0 && !addr.local)
         r = handshake(w, d->tls, d->cluster, d->node, deadline_ns, cancel, msg);
     if (r == 0 && !d->probe)
-        r = exchange_hellos(w, d->cluster, d->node, d->purpose, deadline_ns, cancel, msg);
+        r = exchange_hellos(w, d, deadline_ns, cancel, msg);
     d->broken =
         !addr.local && (r == -ERR_UNREACHABLE || (r == -ERR_TIMEOUT && tcp_is_stalled(w->fd)));
     if (r < 0)

@@ -19,11 +19,14 @@ work() {
     python3 - <<'PY'
 import os, time
 began, longest, n = time.monotonic(), 0, 0
-while (before := time.monotonic()) < began + 7:
+while (before := time.monotonic()) < began + 6 or n <= 40:
     with open(f"mnt/d{n % 40}/new", "wb") as f:
         f.write(b"x" * 100000)
     os.rename(f"mnt/d{n % 40}/new", f"mnt/d{(n + 1) % 40}/old")
     longest, n = max(longest, time.monotonic() - before), n + 1
+    if n == 40:
+        open("working", "w").close()
+        began = time.monotonic()
     time.sleep(0.01)
 print(f"longest stall {longest:.2f} s, {n} files")
 PY
@@ -36,8 +39,9 @@ for cut; do
     wait_for 90 has_no_detour || fail "a detour stays"
     for g in 1 2 3; do wait_for 20 ctl leader move -g "$g" "n$g" || fail "leader move"; done
     printf '%-36s' "$cut"
+    rm -f working
     work &
-    sleep 1
+    wait_for 20 test -e working || fail "the program does not start"
     eval "$cut"
     wait $! || fail "the program got an error"
     net_heal

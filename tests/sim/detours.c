@@ -5,6 +5,7 @@
  *     detours          fresh seeds; RAFTFS_SEED=n replays, RAFTFS_SIM_LOG=1 prints everything
  */
 #include <stdio.h>
+#include "cluster/node/link/detour_list.h"
 #include "cluster/node/link/forward.h"
 #include "cluster/node/link/peer.h"
 #include "tests/lib/draw.h"
@@ -47,8 +48,8 @@ static void nodes_that_pause_or_restart_cause_no_detour(struct sim *s)
             host_restart_later(sn, time);
         }
         pass(s, time + MS(100));
+        CHECK(s, !sn->node || detour_list(sn->node).n_all == 0, "a sound network has a detour");
     }
-    CHECK(s, s->counters.forwarded == 0, "a sound network has a detour");
 }
 
 static void a_link_in_use_is_bridged_within_three_seconds(struct sim *s)
@@ -231,6 +232,8 @@ int main(void)
 {
     const char *given = g_getenv("RAFTFS_SEED");
     trace_catch_signals();
+    if (!given) /* a node starts while a third one still has a link to its earlier process */
+        run(6, nodes_that_pause_or_restart_cause_no_detour, false);
     for (unsigned i = 0; i < (given ? 1 : SEEDS); i++) {
         uint64_t seed = given ? g_ascii_strtoull(given, NULL, 10) : draw_seed(32) * SEEDS + i;
         for (size_t k = 0; k < ARRAY_LEN(scripts); k++)

@@ -293,6 +293,10 @@ static int check_member(struct conn *c, const struct msg_hello *h, struct peer *
                           "node %u has another data directory than before; remove the node and add "
                           "it under a new id",
                           h->node);
+    /* After a power loss the third node may still have a link to the process before. */
+    if (c == p->path.attempt && c->via && h->started != p->path.started)
+        return errmsg_set(msg, -ERR_UNREACHABLE, "node %u has restarted, and needs no detour",
+                          h->node);
     if (runs_already(p, n, h))
         return errmsg_set(msg, -ERR_LOCKED,
                           "node n%u runs already, linked as %s: is a copy of its data directory "
