@@ -6,6 +6,7 @@
 #define LEVEL_MS   250                   /* while an upgrade is half done it is in vain */
 #define SHARD_MAP_MS 250                   /* the first lease waits for it */
 #define SHARD_MAP_PAUSE_MS 1000                  /* between two requests for it */
+#define SHARD_MAP_RETRY_MS 10000 /* after one without an answer, which has delayed recalls */
 #define HOLDERS_NS UINT64_C(10000000000) /* replicas move rarely, and who asks asks for many */
 
 /* Made when it is first heard of. There are never more than the cluster may have; should a node say
@@ -79,8 +80,10 @@ static bool fetch_shard_map(struct client *c, struct client_cancel *cancel)
     call->of_leader = true;
     call_is_small(call);
     FRAME(&call->frame, config_get, call->ticket.id, &m);
-    if (call_run(c, call, deadline_in(SHARD_MAP_MS), cancel) < 0 ||
-        call->reply_type != MSG_config_reply ||
+    int r = call_run(c, call, deadline_in(SHARD_MAP_MS), cancel);
+    if (r == -ERR_TIMEOUT)
+        __atomic_store_n(&c->map_asked_ns, deadline_in(SHARD_MAP_RETRY_MS), __ATOMIC_RELAXED);
+    if (r < 0 || call->reply_type != MSG_config_reply ||
         dec_config_reply(buf_bytes(call->reply), &a, &reply) < 0 || reply.n_pending > 0)
         return false;
     for (uint32_t shard = 0; shard < reply.n_owners; shard++)
@@ -93,7 +96,7 @@ static bool may_ask(uint64_t *asked_ns, unsigned ms)
 {
     uint64_t now = clock_mono_ns(), last = __atomic_load_n(asked_ns, __ATOMIC_RELAXED);
 
-    return now - last >= ms * UINT64_C(1000000) &&
+    return now >= last + ms * UINT64_C(1000000) &&
            __atomic_compare_exchange_n(asked_ns, &last, now, false, __ATOMIC_RELAXED,
                                        __ATOMIC_RELAXED);
 }
