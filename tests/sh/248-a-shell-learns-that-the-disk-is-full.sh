@@ -5,7 +5,7 @@
 # mount, a write-back mount and a guest, and also where a clone or a snapshot shares the old contents.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/writeback.sh"
-tmpfs_mount cluster 500m
+tmpfs_mount cluster 600m # a snapshot needs 288 MiB beside the ballast and three segments
 cluster_start 1
 writeback_mount back && cluster_mount plain || fail "mount"
 ctl cert add guest --subtree / >/dev/null && guest_mount guest || fail "mount a guest"
