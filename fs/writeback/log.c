@@ -328,10 +328,12 @@ static void send_oldest(struct writeback *wb)
     int rc;
     wb->log.sending = true;
     /* The time behind earlier batches counts too, or several slow ones could outlast a recall. */
-    for (uint64_t since_ns = oldest(wb)->began_ns;; since_ns = clock_mono_ns()) {
+    wb->log.asked_ns = oldest(wb)->began_ns;
+    for (;;) {
         struct log_batch *b = oldest(wb);
         client_cancel_reset(&wb->log.give_up);
-        wb->log.asked_ns = since_ns;
+        if (wb->log.asked_ns == 0)
+            wb->log.asked_ns = clock_mono_ns();
         held_up_watch(wb);
         pthread_mutex_unlock(&wb->lock);
         uint64_t sent_ns = clock_mono_ns();
@@ -339,7 +341,8 @@ static void send_oldest(struct writeback *wb)
         pthread_mutex_lock(&wb->lock);
         if (rc == 0)
             workers_note_round_trip(wb, clock_mono_ns() - sent_ns);
-        wb->log.asked_ns = 0;
+        if (rc != -ERR_CORRUPT) /* else it still waits for the cluster: for a repair */
+            wb->log.asked_ns = 0;
         if (rc == 0 || is_final(rc))
             break;
         writeback_sleep(wb, &wb->log.wake, clock_mono_ns() + RETRY_NS);

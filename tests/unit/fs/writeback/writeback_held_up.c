@@ -129,6 +129,19 @@ TEST(the_wait_of_a_batch_begins_again_after_an_error)
     pair_end(&p);
 }
 
+TEST(the_wait_of_a_batch_goes_on_when_it_is_refused_for_damage)
+{
+    struct pair p = writeback_pair();
+    log_a_change(&p, hold_directory(&p, HEALTHY));
+    uint64_t logged_ns = clock_mono_ns();
+    fake_fail_write(p.a.client, 1, -ERR_CORRUPT);
+    struct observation retry = {&p.a};
+    fake_before_write(p.a.client, 2, observe, &retry);
+    T_OK(volume_sync(p.a.v));
+    assert_in_range(retry.asked_ns, 1, logged_ns);
+    pair_end(&p);
+}
+
 TEST(nothing_is_reported_below_level_7)
 {
     struct pair p = writeback_pair();
@@ -148,4 +161,5 @@ T_MAIN(T(a_batch_for_a_silent_group_is_reported_to_the_other_group),
        T(a_clean_for_a_silent_group_is_reported),
        T(reports_are_repeated_until_the_batch_has_landed),
        T(the_wait_of_a_batch_counts_from_its_first_change),
-       T(the_wait_of_a_batch_begins_again_after_an_error), T(nothing_is_reported_below_level_7))
+       T(the_wait_of_a_batch_begins_again_after_an_error), T(nothing_is_reported_below_level_7),
+       T(the_wait_of_a_batch_goes_on_when_it_is_refused_for_damage))
