@@ -88,6 +88,29 @@ static int remove_found(struct volume *v, const struct inode *n, unsigned shard,
     return 0;
 }
 
+/* A lost inline block has no version until a write makes the cluster give it up
+ * (cluster/kv/lost_inline.h). These writes change nothing else: they delete only absent blocks. */
+static int give_up_lost(struct volume *v, const struct inode *n, const struct block_range *r,
+                        uint64_t from)
+{
+    g_autoptr(GArray) found = g_array_new(FALSE, FALSE, sizeof(struct found));
+    int rc = 0;
+    while (from < r->to && rc >= 0) {
+        struct txn t CLEANUP(txn_finish) = {0};
+        g_array_set_size(found, 0);
+        rc = scan_blocks(v, inode_content_id(n), r, &from, TXN_COMPARES_MAX, false, found);
+        for (unsigned i = 0; i < found->len; i++) {
+            struct key key = key_block(r->shard, inode_content_id(n),
+                                       g_array_index(found, struct found, i).block);
+            txn_version(&t, key_view(&key), 0);
+            txn_delete(&t, key_view(&key));
+        }
+        if (rc == 0 && found->len)
+            rc = volume_run(v, &t);
+    }
+    return MIN(rc, 0);
+}
+
 static int clean_range(struct volume *v, struct inode *n, uint64_t end, const struct buffer *except,
                        const struct block_range *r)
 {
@@ -96,6 +119,8 @@ static int clean_range(struct volume *v, struct inode *n, uint64_t end, const st
     for (uint64_t from = r->from; from < r->to && rc == 0;) {
         g_array_set_size(found, 0);
         rc = scan_blocks(v, inode_content_id(n), r, &from, SCAN_ENTRIES_MAX, true, found);
+        if (rc == -EIO && give_up_lost(v, n, r, from) == 0)
+            rc = scan_blocks(v, inode_content_id(n), r, &from, SCAN_ENTRIES_MAX, true, found);
         if (rc == 0)
             rc = keep_garbage(v, n, end, r->shard, except, found);
         if (rc == 0 && found->len)
@@ -161,16 +186,15 @@ int clean_tail(struct volume *v, struct inode *n, uint64_t end, const struct buf
     GArray *ranges =
         data_ranges(v, inode_content(n), n->size / FS_BLOCK, (end + FS_BLOCK - 1) / FS_BLOCK);
     int unseen = drop_empty(v, n, ranges), rc = 0;
-    for (unsigned i = 0; i < ranges->len && rc == 0; i++) {
-        struct block_range r = g_array_index(ranges, struct block_range, i), whole = r;
-        if (!except) {
-            whole.from = MAX(r.from, (n->size + FS_BLOCK - 1) / FS_BLOCK);
-            r.to = MIN(r.to, whole.from);
-            rc = whole.from < whole.to ? remove_range(v, n, &whole) : 0;
-        }
-        if (rc == 0 && r.from < r.to)
-            rc = clean_range(v, n, end, except, &r);
+    /* Whole blocks first: the one that is cut may have to wait for a repair. */
+    for (unsigned i = 0; i < ranges->len && rc == 0 && !except; i++) {
+        struct block_range *r = &g_array_index(ranges, struct block_range, i), whole = *r;
+        whole.from = MAX(r->from, (n->size + FS_BLOCK - 1) / FS_BLOCK);
+        r->to = MIN(r->to, whole.from);
+        rc = whole.from < whole.to ? remove_range(v, n, &whole) : 0;
     }
+    for (unsigned i = 0; i < ranges->len && rc == 0; i++)
+        rc = clean_range(v, n, end, except, &g_array_index(ranges, struct block_range, i));
     g_array_free(ranges, TRUE);
     return rc ? rc : unseen;
 }

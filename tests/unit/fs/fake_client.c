@@ -302,11 +302,21 @@ static bool finds_room(struct fake_cluster *k, const struct msg_txn *m)
     return true;
 }
 
-void fake_lose_blocks(struct fake_cluster *k, bool on)
+static void abandon_written(struct fake_cluster *k, const struct msg_txn *m)
 {
-    pthread_mutex_lock(&k->lock);
-    k->blocks_lost = on;
-    pthread_mutex_unlock(&k->lock);
+    for (uint32_t i = 0; i < m->n_writes; i++)
+        if (bytes_eq(m->writes[i].key, k->lost_inline))
+            k->lost_inline = BYTES_NONE;
+}
+
+static bool reads_version(const struct msg_txn *m, struct bytes key)
+{
+    bool reads = false;
+    for (const struct kv_read *r = m->reads; r && r < m->reads + m->n_reads; r++)
+        reads |= r->op == KV_GET ? bytes_eq(r->key, key)
+                                 : r->off != KV_SCAN_KEYS && bytes_cmp(r->key, key) <= 0 &&
+                                       bytes_cmp(key, r->hi) < 0;
+    return reads;
 }
 
 static bool is_block(struct bytes key)
@@ -371,10 +381,12 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
     } else if (write) {
         if (counts)
             c->writes++;
+        abandon_written(k, &t->m);
         rc = write_locked(c, t);
         rc = fails ? c->fail_err : rc;
         t->undone &= !fails;
-    } else if (k->blocks_lost && needs_block_bytes(&t->m)) {
+    } else if ((k->blocks_lost && needs_block_bytes(&t->m)) ||
+               reads_version(&t->m, k->lost_inline)) {
         rc = -ERR_CORRUPT;
     } else if (t->snapshot) {
         if (counts)

@@ -70,6 +70,8 @@ void fake_finish_write(struct client *c);
 void fake_mute(struct client *c, struct bytes prefix);
 /* Until this is false, a get of any bytes of a block fails with -ERR_CORRUPT. */
 void fake_lose_blocks(struct fake_cluster *k, bool on);
+/* Reads of this key's version fail with -ERR_CORRUPT, until a write names the key, which is borrowed. */
+void fake_lose_inline(struct fake_cluster *k, struct bytes key);
 /* The next list of sessions that c asks for does not come in time. */
 void fake_fail_sessions(struct client *c);
 /* The next scan by the thread that made c is answered with nonsense: there is more, and nothing

@@ -172,3 +172,17 @@ unsigned fake_count_blocks(struct fake_cluster *k, uint64_t text, uint64_t end)
     pthread_mutex_unlock(&k->lock);
     return n;
 }
+
+void fake_lose_blocks(struct fake_cluster *k, bool on)
+{
+    pthread_mutex_lock(&k->lock);
+    k->blocks_lost = on;
+    pthread_mutex_unlock(&k->lock);
+}
+
+void fake_lose_inline(struct fake_cluster *k, struct bytes key)
+{
+    pthread_mutex_lock(&k->lock);
+    k->lost_inline = key;
+    pthread_mutex_unlock(&k->lock);
+}

@@ -52,6 +52,7 @@ struct fake_cluster {
     struct kv *kv;
     uint64_t index, time;
     bool shuffle, silent, full, blocks_lost;
+    struct bytes lost_inline; /* a key; empty: none */
     uint64_t left; /* of room, while the disk is full */
     uint64_t disk_total, disk_free, disk_room;
     unsigned nodes;

@@ -180,6 +180,36 @@ TEST(a_file_is_cut_within_a_block_without_reading_it)
     pair_end(&w);
 }
 
+static struct pair with_lost_inline_block(unsigned block)
+{
+    static struct key key;
+    struct pair w = pair_with_file(O_RDWR);
+    put_many(w.f, 'd', MIB(20), 0);
+    T_OK(volume_flush(w.f));
+    T_OK(volume_sync(w.a.v));
+    key = schema_block_key(content_default(w.ino), block, FAKE_SHARDS);
+    fake_lose_inline(w.k, key_view(&key));
+    return w;
+}
+
+TEST(a_file_that_is_cut_within_a_lost_inline_block_is_freed_behind_it)
+{
+    struct pair w = with_lost_inline_block(2);
+    resize(w.a.v, w.ino, 2 * BLOCK + 5);
+    assert_int_equal(fake_count_keys(w.k, 'C'), 3);
+    pair_end(&w);
+}
+
+TEST(a_file_that_is_cut_within_a_lost_inline_block_can_grow_again)
+{
+    struct pair w = with_lost_inline_block(2);
+    resize(w.a.v, w.ino, 2 * BLOCK + 5);
+    put(w.f, "x", MIB(1));
+    T_OK(volume_flush(w.f));
+    assert_int_equal(byte_at(w.b.v, w.ino, 3 * BLOCK - 1), 0);
+    pair_end(&w);
+}
+
 T_MAIN(T(a_hole_takes_nothing), T(a_file_without_holes_takes_its_size),
        T(what_is_punched_is_given_back), T(an_append_behind_a_hole_is_counted),
        T(a_file_that_nobody_counted_takes_its_size_until_it_is_changed),
@@ -187,4 +217,6 @@ T_MAIN(T(a_hole_takes_nothing), T(a_file_without_holes_takes_its_size),
        T(data_and_holes_are_found), T(what_is_written_here_is_data_at_once),
        T(the_end_of_a_full_file_is_found_without_a_search),
        T(a_file_with_holes_is_overwritten_without_reading_its_blocks),
-       T(a_file_is_cut_within_a_block_without_reading_it))
+       T(a_file_is_cut_within_a_block_without_reading_it),
+       T(a_file_that_is_cut_within_a_lost_inline_block_is_freed_behind_it),
+       T(a_file_that_is_cut_within_a_lost_inline_block_can_grow_again))
