@@ -7,7 +7,8 @@
 /* The size of the value if it can be given up, else 0; or an error of the store.
  *
  * One of BODY_MIN bytes is older than BODIES, and so than all marks and than the command. One whose
- * row is large only with its head may have been written at any time. */
+ * row is large only with its head may have been written at any time. A mark from before that keeps its
+ * old value, which comes first in the history row. If it had none, it cannot be told from a later mark. */
 static int size_to_abandon(struct kv *kv, const struct msg_abandon *m, struct arena *a)
 {
     const unsigned shard = layout_shard(m->key);
@@ -22,7 +23,7 @@ static int size_to_abandon(struct kv *kv, const struct msg_abandon *m, struct ar
     if (err || size < STORE_LARGE || size > VALUE_HEAD + VALUE_MAX)
         return err == -ERR_NOT_FOUND ? 0 : err;
     size -= VALUE_HEAD;
-    return size >= BODY_MIN || (counter == m->counter && kv->marks[shard].n == 0) ? (int)size : 0;
+    return size >= BODY_MIN || counter == m->counter ? (int)size : 0;
 }
 
 bool kv_find_lost_inline(struct kv *kv, struct bytes lo, struct bytes hi, struct arena *a,

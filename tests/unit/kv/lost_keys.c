@@ -237,6 +237,24 @@ TEST(a_value_that_was_given_up_can_be_deleted_and_stays_lost_in_its_snapshot)
     teardown(f);
 }
 
+TEST(a_value_that_is_newer_than_a_snapshot_is_given_up_without_harm_to_that)
+{
+    struct kvt *f = setup();
+    const struct msg_txn read = {READ(get(B))};
+    struct msg_txn_reply reply;
+    (void)kvt_mark(f, 1);
+    EXEC(f, WRITE(put_bytes(B, noise(&f->arena, 2, BODY_MIN - 1))));
+    (void)kvt_mark(f, 2);
+    lose(f, B);
+    assert_int_equal(abandon(f, find_lost(f)), 0);
+    EXEC(f, WRITE(del(B)));
+    kvt_audit(f->kv, 1);
+    assert_int_equal(kv_read_at(f->kv, NULL, 2, &read, &f->arena, &reply), STORE_LOST);
+    T_OK(kv_read_at(f->kv, NULL, 1, &read, &f->arena, &reply));
+    assert_true(bytes_eq(reply.reads[0].value, noise(&f->arena, 1, BLOCK)));
+    teardown(f);
+}
+
 TEST(a_value_that_has_replaced_a_lost_one_is_not_given_up)
 {
     for (size_t size = BODY_MIN - 1; size <= BODY_MIN; size++) {
@@ -257,4 +275,5 @@ T_MAIN(T(a_value_that_was_given_up_can_be_deleted_and_stays_lost_in_its_snapshot
        T(a_key_is_found_behind_many_pieces), T(a_view_gives_all_rows_around_lost_values),
        T(a_transaction_that_needs_a_damaged_inline_value_is_not_logged),
        T(a_transaction_that_needs_the_bytes_of_a_lost_body_is_not_logged),
-       T(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it))
+       T(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it),
+       T(a_value_that_is_newer_than_a_snapshot_is_given_up_without_harm_to_that))
