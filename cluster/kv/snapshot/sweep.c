@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sweep.c - walks a shard's history in bounded steps: to release old values, or to add them up. */
 #include "cluster/kv/apply.h"
+#include "cluster/kv/nowait.h"
 #include "cluster/kv/read_set.h"
 
 /* Returns how many old values the row had, or an error. */
@@ -70,6 +71,32 @@ int apply_sweep(struct kv *kv, const struct kv_entry *e, struct bytes in,
     apply_put_cow(kv);
     advance(kv, m.shard, next);
     return apply_status(kv, e, sink, kv_sweep_due(kv, m.shard) ? -ERR_BUSY : 0);
+}
+
+static int dry_run(struct kv *kv, unsigned shard, struct arena *a)
+{
+    struct cow cow CLEANUP(cow_finish);
+    struct bytes next;
+
+    cow_init(&cow, &kv->round, kv->marks, a);
+    int err = walk(kv, shard, kv->marks[shard].cursor, sweep_row, &cow, a, &next);
+    return err ? err : cow.err;
+}
+
+int kv_try_sweep_inputs(struct kv *kv, struct prefetch *p, unsigned shard)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    const struct fetch_range range = read_set_of_sweep(&a, shard, kv->marks[shard].cursor);
+    int err = prefetch_range(p, &kv->round.source, &range);
+
+    if (err)
+        return err;
+    round_try_begin(&kv->round, p);
+    err = dry_run(kv, shard, &a);
+    if (err == STORE_MISS && round_try_may_wait(&kv->round))
+        err = dry_run(kv, shard, &a);
+    round_try_end(&kv->round);
+    return p->n_pending > 0 ? STORE_MISS : err;
 }
 
 /* --- what marks hold -------------------------------------------------------------------------- */

@@ -47,11 +47,19 @@ static bool abandon_written(struct group *g, const struct msg_txn *t)
 }
 
 /* Tables that are damaged only here cost a refill. The only replica would halt for good. */
+static bool is_thorough(const struct group *g)
+{
+    return group_is_alone(g) || g->damaged || pages_count_damage(g->store->pages).damaged > 0;
+}
+
+bool inputs_checks_inline(const struct group *g)
+{
+    return is_thorough(g) || !g->store->tables->lacks_blobs;
+}
+
 int inputs_check(struct group *g, const struct msg_txn *t)
 {
-    const bool thorough =
-        group_is_alone(g) || g->damaged || pages_count_damage(g->store->pages).damaged > 0;
-    int err = kv_try_inputs(g->kv, cold_read_prefetch(g), t, thorough);
+    int err = kv_try_inputs(g->kv, cold_read_prefetch(g), t, is_thorough(g));
     return err == STORE_LOST && abandon_written(g, t) ? -ERR_BUSY : damage_read_failed(g, err);
 }
 

@@ -16,6 +16,8 @@
 /* May this leader log `t`, which has passed kv_check? 0; STORE_MISS, as in cold_read.h; or the error to
  * answer with. A lost inline value that `t` writes is given up. */
 NODISCARD int inputs_check(struct group *g, const struct msg_txn *t);
+/* False: inputs_check has no reason to read inline values. */
+bool inputs_checks_inline(const struct group *g);
 /* A lost value stands in this leader's way. Gives up the inline ones among the client keys [lo, hi)
  * (kv/lost_inline.h), once the loss is confirmed. True: there are some, so it is worth trying again. */
 bool inputs_abandon(struct group *g, struct bytes lo, struct bytes hi);

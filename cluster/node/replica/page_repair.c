@@ -42,13 +42,18 @@ struct repair {
     int err;
 };
 
+/* The members that have not answered. */
+struct silence {
+    bool any, is_linked, is_awaited, is_older;
+};
+
 struct page_repair {
     GPtrArray *repairs;
     struct enc cursor; /* the pass goes on at this key */
     bool is_passing;
     bool retries_lost; /* in this pass */
-    /* Some member has not answered about a lost value: about any; since this pass began. */
-    bool is_unsure, pass_is_unsure;
+    /* About any lost value; about those that were asked for since this pass began. */
+    struct silence silence, pass_silence;
     uint64_t retry_at, retry_ms;
     /* Ticks: a value was lost; a pass began that retries; the last one began that has ended. */
     uint64_t lost_at, retry_began, retried_at;
@@ -80,11 +85,6 @@ static bool has_answered(const struct repair *r, raft_id id)
     return false;
 }
 
-/* The members that have not answered. */
-struct silence {
-    bool any, is_awaited, is_older;
-};
-
 static struct silence ask_members(struct repair *r)
 {
     struct node *n = r->group->node;
@@ -98,6 +98,7 @@ static struct silence ask_members(struct repair *r)
         if (has_answered(r, ids[i]))
             continue;
         s.any = true;
+        s.is_linked |= p && p->link;
         if (p && p->link && p->link->level < LEVEL_7) {
             s.is_older = true;
         } else if (p) {
@@ -188,12 +189,18 @@ static void log_value(const struct repair *r, enum log_level level, const char *
              get_be16(r->value.key.p), page_set_count(&r->value.pages), g->dir, what);
 }
 
+static void add_silence(struct silence *sum, struct silence s)
+{
+    sum->any |= s.any;
+    sum->is_linked |= s.is_linked;
+}
+
 static void give_up(struct repair *r, struct silence s)
 {
     struct page_repair *all = r->group->page_repair;
     pages_set_lost(r->store, r->value.key, r->value.serial);
-    all->is_unsure |= s.any;
-    all->pass_is_unsure |= s.any;
+    add_silence(&all->silence, s);
+    add_silence(&all->pass_silence, s);
     if (!r->value.is_lost) {
         all->lost_at = r->group->node->now;
         all->retry_ms = RETRY_MS / 2;
@@ -314,7 +321,7 @@ static void repairs_advance(struct group *g)
     if (all->retries_lost && !all->is_passing && all->repairs->len == 0) {
         all->retries_lost = false;
         all->retried_at = all->retry_began;
-        all->is_unsure = all->pass_is_unsure;
+        all->silence = all->pass_silence;
     }
 }
 
@@ -348,14 +355,14 @@ static void page_repair_tick(struct group *g)
         pages_store_list(g->store->pages);
     const struct damage_counts counts = count_damage(g);
     if (counts.lost == 0) {
-        all->is_unsure = false;
+        all->silence = (struct silence){0};
         all->retry_ms = all->retry_at = 0;
     }
     const bool retries = counts.lost > 0 && is_retry_due(g);
     if (retries) {
         all->retries_lost = true;
         all->retry_began = g->node->now;
-        all->pass_is_unsure = false;
+        all->pass_silence = (struct silence){0};
     }
     if (retries || (!all->is_passing && counts.damaged > counts.lost)) {
         all->is_passing = true;
@@ -366,7 +373,7 @@ static void page_repair_tick(struct group *g)
 
 bool page_repair_is_exhausted(const struct group *g)
 {
-    return !g->page_repair->is_unsure;
+    return !g->page_repair->silence.any;
 }
 
 bool page_repair_is_confirmed(const struct group *g)
@@ -378,8 +385,8 @@ bool page_repair_is_idle(const struct group *g)
 {
     const struct page_repair *all = g->page_repair;
     const struct damage_counts counts = pages_count_damage(g->store->pages);
-    return counts.damaged == 0 ||
-           (counts.damaged == counts.lost && !all->retries_lost && all->links == sum_of_links(g));
+    return counts.damaged == 0 || (counts.damaged == counts.lost && !all->retries_lost &&
+                                   !all->silence.is_linked && all->links == sum_of_links(g));
 }
 
 void page_repair_restart(struct group *g)

@@ -5,6 +5,7 @@
 #include "cluster/node/hold.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/space.h"
+#include "cluster/node/snapshot/reclaim.h"
 
 int serve_snapshot_probe(struct conn *c, uint64_t id, struct bytes body)
 {
@@ -57,6 +58,7 @@ int serve_snapshot_mark(struct conn *c, uint64_t id, struct bytes body)
         return -ERR_STALE;
     enc_mark_set(&e, &entry);
     int err = group_propose_for(g, c, id, KV_CMD_MARK, enc_view(&e));
+    reclaim_mark_logged(g);
     hold_release(g, owner);
     return err;
 }

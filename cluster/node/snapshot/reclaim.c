@@ -9,17 +9,27 @@
 #include "cluster/node/link/route.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/cold_read.h"
+#include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/inputs.h"
 #include "cluster/node/shard/budget.h"
 
 #define REST_PER_SWEEP 2
 
 struct reclaim {
     uint64_t ask;       /* for the entry in the log; 0: there is none */
+    enum kv_command cmd; /* that entry's */
     uint64_t asked_ns;  /* when it was proposed */
     uint64_t resume_ns; /* while clients write, the next sweep waits until then */
     bool check;         /* bodies and marks are to be looked at */
     bool sweep;         /* a shard may need a sweep */
     unsigned shard;     /* the one that was swept last */
+
+    struct group *group;
+    struct prefetch inputs;      /* of the next sweep */
+    bool unreadable[SHARDS_MAX]; /* these are passed over until the next housekeeping */
+
+    raft_index first_mark; /* a MARK that overtakes writes; 0: it is applied */
+    uint64_t marked_ns;    /* when it was */
 };
 
 static uint64_t now_ns(const struct group *g)
@@ -54,6 +64,7 @@ static void propose(struct group *g, enum kv_command cmd, struct bytes body)
     if (!r)
         return;
     g->reclaim->ask = r->id;
+    g->reclaim->cmd = cmd;
     g->reclaim->asked_ns = now_ns(g);
     (void)group_propose(g, cmd, body, r); /* an error is answered */
 }
@@ -93,6 +104,24 @@ static bool drop_marks(struct group *g)
     return true;
 }
 
+/* 0: the shard needs a sweep, and this replica could apply it (../replica/inputs.h). STORE_MISS: its
+ * inputs are being read. */
+static int check_sweep(struct group *g, unsigned shard)
+{
+    struct reclaim *h = g->reclaim;
+
+    if (!serves(g, shard) || !kv_sweep_due(g->kv, shard) || h->unreadable[shard])
+        return -ERR_NOT_FOUND;
+    int err = kv_try_sweep_inputs(g->kv, &h->inputs, shard);
+    if (err == STORE_MISS) {
+        prefetch_start(&h->inputs, false);
+        return err;
+    }
+    prefetch_clear(&h->inputs);
+    h->unreadable[shard] = err < 0;
+    return damage_read_failed(g, err);
+}
+
 /* The shards take turns, so one that needs pass after pass does not starve the others. */
 static bool sweep(struct group *g)
 {
@@ -100,10 +129,16 @@ static bool sweep(struct group *g)
     struct reclaim *h = g->reclaim;
     unsigned shards = g->node->config.shards;
 
+    if (h->inputs.n_pending > 0)
+        return true;
     for (unsigned i = 0; i < shards; i++) {
-        h->shard = (h->shard + 1) % shards;
-        if (serves(g, h->shard) && kv_sweep_due(g->kv, h->shard)) {
-            enc_sweep(&e, &(struct msg_sweep){(uint16_t)h->shard});
+        const unsigned shard = (h->shard + 1) % shards;
+        int err = check_sweep(g, shard);
+        if (err == STORE_MISS)
+            return true;
+        h->shard = shard;
+        if (err == 0) {
+            enc_sweep(&e, &(struct msg_sweep){(uint16_t)shard});
             propose(g, KV_CMD_SWEEP, enc_view(&e));
             return true;
         }
@@ -129,6 +164,14 @@ static void reclaim_work(struct group *g)
         h->sweep = sweep(g);
 }
 
+static void on_fetched(struct prefetch *p)
+{
+    struct group *g = container_of(p, struct reclaim, inputs)->group;
+
+    if (!g->node->ending)
+        reclaim_work(g);
+}
+
 static void on_applied(void *ctx, int err, unsigned type, struct bytes body)
 {
     struct group *g = ctx;
@@ -143,12 +186,48 @@ static void on_applied(void *ctx, int err, unsigned type, struct bytes body)
         h->check = h->sweep = false;
 }
 
+/* --- first marks ------------------------------------------------------------------------------ */
+
+/* Now, or by the end of the log. */
+static bool may_lack_marks(const struct group *g)
+{
+    unsigned n = 1;
+    for (unsigned shard = 0; shard < g->node->config.shards && n > 0; shard++)
+        if (serves(g, shard))
+            (void)kv_marks(g->kv, shard, &n);
+    return n == 0 || (g->reclaim->ask && g->reclaim->cmd == KV_CMD_MARK_DROP);
+}
+
+void reclaim_mark_logged(struct group *g)
+{
+    struct raft_status s;
+    raft_get_status(g->raft, &s);
+    if (s.last > g->applied && may_lack_marks(g) && inputs_checks_inline(g))
+        g->reclaim->first_mark = s.last;
+}
+
+bool reclaim_mark_overtakes(const struct group *g, const struct request *r)
+{
+    return g->reclaim && (g->reclaim->first_mark > 0 || r->began_ns < g->reclaim->marked_ns);
+}
+
+static void reclaim_applied(struct group *g)
+{
+    struct reclaim *h = g->reclaim;
+    if (h && h->first_mark > 0 && g->applied >= h->first_mark) {
+        h->first_mark = 0;
+        h->marked_ns = now_ns(g);
+    }
+}
+
 /* --- the part --------------------------------------------------------------------------------- */
 
 static void reclaim_house(struct group *g)
 {
-    if (g->reclaim)
-        g->reclaim->check = g->reclaim->sweep = true;
+    if (!g->reclaim)
+        return;
+    g->reclaim->check = g->reclaim->sweep = true;
+    memset(g->reclaim->unreadable, 0, sizeof(g->reclaim->unreadable));
 }
 
 static void reclaim_shard_changed(struct group *g, unsigned shard)
@@ -158,16 +237,20 @@ static void reclaim_shard_changed(struct group *g, unsigned shard)
 
 static void history_destroy(struct group *g)
 {
-    if (g->reclaim)
-        ask_drop(g->node, g->reclaim->ask);
+    if (!g->reclaim)
+        return;
+    ask_drop(g->node, g->reclaim->ask);
+    prefetch_clear(&g->reclaim->inputs);
     g_free(TAKE(g->reclaim));
 }
 
 static void reclaim_lead(struct group *g)
 {
     history_destroy(g);
-    if (g->leading)
-        g->reclaim = g_new0(struct reclaim, 1);
+    if (!g->leading)
+        return;
+    g->reclaim = g_new(struct reclaim, 1);
+    *g->reclaim = (struct reclaim){.group = g, .inputs = {&g->node->prefetcher, on_fetched}};
     reclaim_house(g);
 }
 
@@ -175,6 +258,7 @@ const struct replica_part reclaim_part = {
     .destroy = history_destroy,
     .tick = reclaim_work,
     .house = reclaim_house,
+    .applied = reclaim_applied,
     .lead = reclaim_lead,
     .shard_changed = reclaim_shard_changed,
 };

@@ -4,6 +4,7 @@
 #include "cluster/node/link/route.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/part.h"
+#include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/txn/coordinate_impl.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/txn/owners.h"
@@ -326,6 +327,11 @@ static void attempt_decide(struct attempt *a)
     struct msg_txn t;
     int err = dec_txn(buf_bytes(a->request->body), &arena, &t);
     ASSERT(err == 0); /* it was decoded when it came */
+    if (reclaim_mark_overtakes(g, a->request)) {
+        abort_parts(a);
+        attempt_fail(a, -ERR_BUSY);
+        return;
+    }
     err = await_own(a, &t, true);
     if (err < 0)
         attempt_try_again(a, err);

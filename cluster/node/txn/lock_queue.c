@@ -8,6 +8,7 @@
 #include "cluster/node/part.h"
 #include "cluster/node/recall.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/snapshot/reclaim.h"
 
 /* So many wait in one group at once; beyond that they are BUSY. */
 #define LOCK_WAITS_MAX 4096
@@ -225,11 +226,20 @@ static void remember_age(struct lock_queue *q, const struct lock_wait *h)
 
 /* --- in and out ------------------------------------------------------------------------------- */
 
+/* As group_propose. */
+static int propose(struct group *g, enum kv_command cmd, struct bytes body, struct request *r)
+{
+    if (!reclaim_mark_overtakes(g, r))
+        return group_propose(g, cmd, body, r);
+    request_fail(r, -ERR_BUSY, 0, NULL);
+    return -ERR_BUSY;
+}
+
 static void propose_prepare(struct lock_wait *h)
 {
     struct lock_queue *q = h->queue;
-    if (group_propose(q->group, KV_CMD_PREPARE, h->command, h->request) < 0) {
-        lock_wait_free(h); /* group_propose answered the request */
+    if (propose(q->group, KV_CMD_PREPARE, h->command, h->request) < 0) {
+        lock_wait_free(h); /* propose answered the request */
         return;
     }
     locks_take(&q->locks, &h->t, h);
@@ -253,7 +263,7 @@ static void lock_wait_go_on(struct lock_wait *h)
         if (!kv_serves(g->kv, &h->t)) /* its shard has left this group */
             request_fail(r, -ERR_WRONG_GROUP, 0, NULL);
         else if (r->change)
-            (void)group_propose(g, KV_CMD_TXN, buf_bytes(h->body), r);
+            (void)propose(g, KV_CMD_TXN, buf_bytes(h->body), r);
         else /* it was taken back: its change ended with its first entry */
             invalidate_txn(g, r, &h->t, buf_bytes(h->body));
         lock_wait_free(h);
@@ -345,7 +355,7 @@ void lock_queue_txn(struct group *g, struct request *r, const struct msg_txn *t,
     const struct txid nobody = {0};
     struct txid by;
     if (!q->held && !meets(q, t, &nobody, &by) && !recall_for(q->group, t)) {
-        (void)group_propose(g, KV_CMD_TXN, body, r);
+        (void)propose(g, KV_CMD_TXN, body, r);
         return;
     }
     if (!request_keep(r, body)) {

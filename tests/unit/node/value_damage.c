@@ -4,7 +4,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include "cluster/base/level.h"
+#include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
+#include "cluster/node/hold.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/store/pages/damage.h"
@@ -266,6 +268,50 @@ TEST(a_write_does_not_give_up_a_value_that_an_absent_member_may_have)
     teardown(&s, "123");
 }
 
+TEST(a_write_whose_compare_fails_gives_up_a_lost_inline_value_too)
+{
+    struct scene s = setup(1, "1", INLINE);
+    struct kv_compare absent = {KV_VERSION, s.key};
+    struct kv_write w = {KV_DELETE, s.key};
+    struct kv_read size = {KV_GET, s.key, .off = SIZE, .len = 1};
+    flip(&s, 1);
+    assert_int_equal(
+        run(&s,
+            (struct msg_txn){.n_compares = 1, .compares = &absent, .n_writes = 1, .writes = &w}),
+        ERR_FAILED);
+    assert_int_equal(multi_txn(s.c, &(struct msg_txn){.n_reads = 1, .reads = &size}, NULL), 0);
+    teardown(&s, "");
+}
+
+static void take_snapshot(struct scene *s)
+{
+    struct test_client *k = client_at_leader(s->c, ROLE_ADMIN);
+    const struct msg_snapshot_take m = {1, SNAPSHOT_MANUAL, bytes_str("first")};
+    assert_int_equal(client_wait(k, CLIENT_ASK(k, snapshot_take, &m)).type, MSG_snapshot_taken);
+}
+
+/* Alone in its group, and on each side of a transaction across groups. */
+TEST(a_write_that_the_first_snapshot_overtakes_is_checked_again)
+{
+    for (unsigned other = SHARD - 1; other <= SHARD + 1; other++) {
+        struct scene s = setup(3, "123", INLINE);
+        struct kv_write w[] = {{KV_DELETE, s.key}, {KV_PUT, multi_key(s.c, other, "small")}};
+        const struct msg_txn t = {.client = s.client, .seq = ++s.seq, .n_writes = 2, .writes = w};
+        if (other != SHARD)
+            move_shard(&s, other);
+        flip_all_but(&s, 0);
+        struct test_client *k =
+            client_connect(s.c, multi_leader(s.c, other < SHARD ? 2 : 1), ROLE_CLIENT, false);
+        T_OK(hold_begin(replica(&s, leader(&s)), (struct hold_owner){HOLD_FOR_SNAPSHOT}));
+        (void)CLIENT_ASK(k, txn, &t);
+        cluster_run(s.c, 5);
+        take_snapshot(&s);
+        assert_int_equal(multi_txn(s.c, &t, NULL), 0);
+        assert_null(multi_get(s.c, SHARD, "large"));
+        teardown(&s, "");
+    }
+}
+
 TEST(a_shard_moves_with_a_lost_inline_value)
 {
     struct scene s = setup(3, "123", INLINE);
@@ -313,6 +359,36 @@ TEST(a_member_stays_until_its_successor_has_fetched_the_last_copy)
         assert_false(cluster_logged(s.c, leader(&s), "verify gid="));
         teardown(&s, "4");
     }
+}
+
+TEST(a_member_stays_while_it_is_connected_and_does_not_answer)
+{
+    struct scene s = setup(4, "123", PAGED);
+    const unsigned leaving = leader(&s) % 3 + 1;
+    flip_all_but(&s, leaving);
+    s.c->watch = loses_copies;
+    move_to(&s, arena_printf(&s.c->arena, "%s4", others[leaving]));
+    EVENTUALLY(s.c, cluster_logged(s.c, 4, "page-lost"));
+    cluster_run(s.c, 6 * A_WHILE);
+    assert_true(is_member(&s, leaving));
+    s.c->watch = NULL;
+    EVENTUALLY(s.c, !is_member(&s, leaving));
+    teardown(&s, "4");
+}
+
+static bool fills_store_of_3(void *scene, unsigned from, unsigned to, const struct frame *f)
+{
+    replica(scene, 3)->store_full |= to == 3 && f->type == MSG_page_ask;
+    return true;
+}
+
+TEST(a_member_with_a_full_store_gives_its_copy)
+{
+    struct scene s = setup(3, "123", PAGED);
+    flip_all_but(&s, 3);
+    s.c->watch = fills_store_of_3;
+    s.c->watch_ctx = &s;
+    teardown(&s, "12");
 }
 
 TEST(a_group_that_shrinks_keeps_the_last_copy)
@@ -425,6 +501,36 @@ TEST(the_only_replica_refuses_a_write_that_needs_a_damaged_table)
     cluster_destroy(s.c);
 }
 
+TEST(the_only_replica_sweeps_all_shards_but_one_with_damaged_history)
+{
+    struct scene s = setup(1, "1", PAGED);
+    const size_t size = 200, keys = 200;
+    for (unsigned pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < keys; i++)
+            put(&s, 8, arena_printf(&s.c->arena, "%03zu", i),
+                bytes_of(s.value + i * size, pass ? 1 : size));
+        put(&s, 9, "other", bytes_str("before"));
+        if (pass == 0)
+            take_snapshot(&s);
+    }
+    flush(&s);
+    cluster_kill(s.c, 1);
+    s.value += keys / 2 * size;
+    flip(&s, 1);
+    cluster_start(s.c, 1);
+    CLEANUP(enc_finish) struct enc e = {0};
+    struct group *g = replica(&s, leader(&s));
+    struct mark_id mark = {kv_marks(g->kv, 8, &(unsigned){0})->snapshot};
+    enc_mark_drop(&e, &(struct msg_mark_drop){.n_marks = 1, .marks = &mark});
+    T_OK(group_propose(g, KV_CMD_MARK_DROP, enc_view(&e), NULL));
+    cluster_run(s.c, A_WHILE);
+    assert_false(cluster_logged(s.c, 1, "applying entries failed"));
+    assert_true(kv_sweep_due(multi_kv(s.c, 1), 8));
+    assert_int_equal(kv_history_bytes(multi_kv(s.c, 1), 9), 0);
+    put(&s, SHARD, "other", bytes_str("after"));
+    cluster_destroy(s.c);
+}
+
 TEST(the_only_replica_serves_without_compactions_while_they_meet_damage)
 {
     struct scene s = with_damaged_table();
@@ -459,4 +565,9 @@ T_MAIN(T(followers_fetch_an_inline_value_that_the_leader_has_patched_since),
        T(a_check_goes_on_with_a_repaired_blob),
        T(a_check_is_stale_if_damage_is_overwritten_before_its_repair),
        T(the_only_replica_refuses_a_write_that_needs_a_damaged_table),
-       T(the_only_replica_serves_without_compactions_while_they_meet_damage))
+       T(the_only_replica_serves_without_compactions_while_they_meet_damage),
+       T(a_write_whose_compare_fails_gives_up_a_lost_inline_value_too),
+       T(a_write_that_the_first_snapshot_overtakes_is_checked_again),
+       T(a_member_stays_while_it_is_connected_and_does_not_answer),
+       T(a_member_with_a_full_store_gives_its_copy),
+       T(the_only_replica_sweeps_all_shards_but_one_with_damaged_history))
