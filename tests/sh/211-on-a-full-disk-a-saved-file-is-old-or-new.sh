@@ -16,10 +16,10 @@ seq 900000 >longer
 seq 500001 999999 | head -c "$(stat -c %s long)" >long_too
 cp long mnt/long || fail "write"
 
-say "something else fills the disk up to 40 MB"
+say "something else fills the disk up to 30 MB" # below the reserve of 48, even if the log frees a segment later
 fill() { # again and again, for the log gives back room that it had reserved
     free=$(df --output=avail -B 1M small | tail -n 1)
-    [ "$free" -le 40 ] || fallocate -l $((free - 40))M "small/other$(date +%N)" || fail "fallocate"
+    [ "$free" -le 30 ] || fallocate -l $((free - 30))M "small/other$(date +%N)" || fail "fallocate"
 }
 refused() { fill && ! mkdir "mnt/$(date +%N)" 2>/dev/null; }
 wait_for 20 refused || fail "directories are still made"
