@@ -6,6 +6,7 @@
 # gives an error for the values that a damaged table names, and serves the others.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/flip.sh"
+. "$top/tests/lib/flip_page.sh"
 groups=0
 cluster_start 3
 head -c 1000000 /dev/urandom >million
@@ -38,8 +39,9 @@ both_know() { ctl check; grep -q 'damaged gid=0' n1.log && grep -q 'damaged gid=
 wait_for 60 both_know || fail "the damage is not found"
 expect_repaired
 
-say "two stores that do not open"
+say "two stores that do not open, and have the only good copies of some pages"
 for i in 1 2 3; do node_kill $i; done
+damage cluster/n3 million 500000
 for f in "$(store 1)"/MANIFEST-* "$(store 2)"/MANIFEST-*; do echo rubbish >"$f"; done
 restart 1 2
 told() { ctl health | grep -q 'n1 has a damaged store in group 0, and does not vote'; }
