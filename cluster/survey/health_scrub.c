@@ -29,7 +29,8 @@ static const char *outcome_of(const struct scrub_issue *i)
         return "it was not repaired, as the group has fewer than three replicas; see \"Scrub\" in "
                "raftfsd(8)";
     case SCRUB_SEVERAL:
-        return "it was not repaired, as the group has more damage; see \"Scrub\" in raftfsd(8)";
+        return "it was not repaired, as the group has more damage; the nodes may have repaired it "
+               "since, so run raftfsctl scrub again; see \"Scrub\" in raftfsd(8)";
     case SCRUB_UNSAFE:
         return "it was not repaired, as a replica was away, drained or behind; when all are back, "
                "run: raftfsctl scrub";
@@ -114,7 +115,7 @@ void scrub_passes_judge(const struct scrub_summary *s, unsigned shards, uint64_t
         const enum scrub_result result = scrub_result_of(&s->state);
         const uint64_t age_s = age_of(s->state.last_ended, now_s);
         const char *text = has_lost && result < SCRUB_RESULT_INCOMPLETE
-                               ? "the replicas agree, but some file data is lost"
+                               ? "the replicas agreed, but some file data is lost now"
                                : results[result].text;
         findings_add(ret, HEALTH_WELL, "scrub", 0,
                      "the last scrub ended %s ago, after %" PRIu64 " MiB: %s", age_text(age_s, age),
