@@ -7,7 +7,7 @@
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
 
-static char *aside_of(const struct group *g)
+char *damage_aside_dir(const struct group *g)
 {
     return g_strdup_printf("%s.damaged", g->dir);
 }
@@ -180,7 +180,7 @@ void damage_recall(struct group *g, bool known)
 int damage_put_aside(const struct group *g)
 {
     struct store_maker *stores = g->node->env.stores;
-    g_autofree char *aside = aside_of(g);
+    g_autofree char *aside = damage_aside_dir(g);
     int err = stores->destroy(stores, aside);
     if (err == 0)
         err = stores->replace(stores, g->dir, aside);
@@ -354,7 +354,7 @@ void damage_repaired(struct group *g)
 void damage_clean(const struct group *g)
 {
     struct store_maker *stores = g->node->env.stores;
-    g_autofree char *aside = aside_of(g);
+    g_autofree char *aside = damage_aside_dir(g);
     (void)!stores->destroy(stores, aside);
 }
 
@@ -383,7 +383,7 @@ void damage_clean_later(struct group *g)
 {
     struct node *n = g->node;
     struct cleaning *c = g_new(struct cleaning, 1);
-    *c = (struct cleaning){{.work = cleaning_work, .done = cleaning_done}, n, aside_of(g)};
+    *c = (struct cleaning){{.work = cleaning_work, .done = cleaning_done}, n, damage_aside_dir(g)};
     n->n_cleaning++;
     n->env.stores->submit(n->env.stores, &c->job);
 }

@@ -140,6 +140,7 @@ struct inspection {
     struct group *group; /* NULL: the transfer has ended */
     uint32_t gid;
     char *dir;
+    char *own_dir, *aside_dir;
     struct store *store; /* NULL: it is not open */
     uint64_t index, term;
     int err;
@@ -196,6 +197,8 @@ static void close_done(struct store_job *j)
     struct inspection *i = container_of(j, struct inspection, close);
     close_work(j); /* if the job was given up */
     g_free(i->dir);
+    g_free(i->own_dir);
+    g_free(i->aside_dir);
     g_free(i);
 }
 
@@ -264,6 +267,10 @@ static void read_pages_work(struct store_job *j)
 {
     struct inspection *i = container_of(j, struct inspection, read_pages);
     i->err = pages_verify(i->store->pages, i->own, &i->cancel);
+    if (i->err == 0 && (i->is_refill || !i->own)) /* else its maps have told */
+        i->err = pages_salvage(i->store->pages, i->own_dir, &i->cancel);
+    if (i->err == 0)
+        i->err = pages_salvage(i->store->pages, i->aside_dir, &i->cancel);
     if (i->err == 0 && i->own)
         i->err = pages_take_plain_values(i->store->pages, i->own, is_same_in_own, i);
     /* Nothing vouches for the own copies of the others. But the sender can ask for them. */
@@ -347,6 +354,8 @@ static void inspection_begin(struct group *g)
         .group = g,
         .gid = g->gid,
         .dir = snapshot_recv_dir(g->dir),
+        .own_dir = g_strdup(g->dir),
+        .aside_dir = damage_aside_dir(g),
     };
     r->installing = true;
     r->in->stores->submit(r->in->stores, &i->open);

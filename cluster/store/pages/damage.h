@@ -63,6 +63,9 @@ NODISCARD int pages_repair(struct pages *p, const struct value_copy *copy);
  * the same contents; other damage is listed. Then it is flushed. `old` may be NULL. -ERR_CANCELED:
  * `cancel` was set. */
 NODISCARD int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel);
+/* (job) After that: searches the page files in `dir` for the pages that are still bad, by their checksums,
+ * and flushes. For an old store whose tables cannot tell. `dir` may be absent, and may be read whole. */
+NODISCARD int pages_salvage(struct pages *p, const char *dir, const _Atomic bool *cancel);
 /* (job) After that: takes damaged plain values from `old`, and flushes. They have no checksums, so
  * `is_same` must vouch that plain values of this key and size are equal in both stores. */
 typedef bool same_value_fn(const void *arg, struct bytes key, size_t size);

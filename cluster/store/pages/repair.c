@@ -183,6 +183,15 @@ static void want_bad_pages(struct kin_search *s, struct bytes key, struct arena 
     }
 }
 
+static void repair_wanted(struct kin_search *s, const struct wanted_page *w, const uint8_t *page)
+{
+    for (; w && s->err == 0; w = w->next) {
+        struct value_copy copy = {.key = w->key, .bytes = bytes_of(page, PAGE_BYTES)};
+        page_set_add(&copy.pages, w->number);
+        s->err = pages_repair(s->pages, &copy);
+    }
+}
+
 static int search_row(void *arg, struct bytes rest, struct bytes row)
 {
     CLEANUP(arena_finish) struct arena a = {0};
@@ -201,12 +210,7 @@ static int search_row(void *arg, struct bytes rest, struct bytes row)
         if (!w || read_value(&r, bytes_of(key, sizeof(key)),
                              (struct store_part){i * PAGE_BYTES, PAGE_BYTES}, &part) < 0)
             continue;
-        const uint8_t *page = memcpy(arena_zalloc(&a, PAGE_BYTES), part.p, part.n);
-        for (; w && s->err == 0; w = w->next) {
-            struct value_copy copy = {.key = w->key, .bytes = bytes_of(page, PAGE_BYTES)};
-            page_set_add(&copy.pages, w->number);
-            s->err = pages_repair(s->pages, &copy);
-        }
+        repair_wanted(s, w, memcpy(arena_zalloc(&a, PAGE_BYTES), part.p, part.n));
     }
     return s->err;
 }
@@ -230,6 +234,48 @@ static int repair_from_kin(struct pages *p, struct pages *old, const _Atomic boo
         g_hash_table_remove_all(wanted);
     }
     return s.err;
+}
+
+/* Page by page, so that an unreadable sector hides no other. */
+static void search_file(struct kin_search *s, const char *path, uint64_t size)
+{
+    struct store_files *fs = s->pages->config.files;
+    struct store_file *f;
+    uint8_t page[PAGE_BYTES];
+    if (fs->open(fs, path, &f) < 0)
+        return;
+    for (uint64_t at = 0; at + PAGE_BYTES <= size && s->err == 0; at += PAGE_BYTES) {
+        if (*s->cancel) {
+            s->err = -ERR_CANCELED;
+        } else if (fs->read_at(f, page, PAGE_BYTES, at, FILE_READ_ANY) == 0) {
+            const uint64_t checksum = page_checksum(page);
+            repair_wanted(s, g_hash_table_lookup(s->wanted, &checksum), page);
+            g_hash_table_remove(s->wanted, &checksum);
+        }
+    }
+    fs->close(f);
+}
+
+int pages_salvage(struct pages *p, const char *dir, const _Atomic bool *cancel)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    g_autoptr(GHashTable) wanted = g_hash_table_new(g_int64_hash, g_int64_equal);
+    g_autoptr(GArray) files = NULL;
+    struct kin_search s = {.pages = p, .cancel = cancel, .wanted = wanted};
+    struct damaged_value v = {0};
+    uint64_t id;
+    while (pages_find_damage(p, arena_key_after(&a, v.key), &a, &v))
+        if (store_is_editable(v.key))
+            want_bad_pages(&s, v.key, &a);
+    if (g_hash_table_size(wanted) == 0 || p->config.files->list(p->config.files, dir, &files) < 0)
+        return 0;
+    for (guint i = 0; i < files->len && s.err == 0 && g_hash_table_size(wanted) > 0; i++) {
+        if (!file_name_parse(file_list_at(files, i)->name, &id))
+            continue;
+        g_autofree char *path = file_path(dir, id);
+        search_file(&s, path, file_list_at(files, i)->size);
+    }
+    return s.err < 0 ? s.err : pages_flush_now(p);
 }
 
 /* Reads the pages that this value has in that file. */
