@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes and reads a file of a mount, and keeps a local copy of all that was acknowledged.
 
-    page_load.py load FILE COPY STOP     until the file STOP exists; any error or difference ends it with 1
+    page_load.py load FILE COPY STOP     until the file STOP exists; any error or difference ends it with 1;
+                                         COPY.writes grows by a byte with each write
     page_load.py flip N DIR...           flips N bits in the page files under the nodes' DIRs
 
 Each page begins with its number, so `flip` can spare one copy of it. RAFTFS_SEED=n repeats the choices.
@@ -15,7 +16,7 @@ import sys
 PAGE = 4096
 MARK = b"page of page_load"
 HEAD = len(MARK) + 8
-SIZE_MAX = 256 << 20
+SIZE_MAX = 64 << 20
 
 
 def pages(rng, first, count):
@@ -35,13 +36,14 @@ def choose_write(rng, size):
 
 
 def load(rng, name, copy_name, stop):
-    file, copy = (os.open(n, os.O_RDWR | os.O_CREAT, 0o644) for n in (name, copy_name))
+    file, copy, writes = (os.open(n, os.O_RDWR | os.O_CREAT, 0o644) for n in (name, copy_name, copy_name + ".writes"))
     while not os.path.exists(stop):
         offset, data = choose_write(rng, os.fstat(copy).st_size)
         if os.pwrite(file, data, offset) != len(data):
             sys.exit(f"a short write at {offset}")
         os.fsync(file)
         os.pwrite(copy, data, offset)
+        os.write(writes, b".")
         offset = rng.randrange(os.fstat(copy).st_size)
         os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
         if os.pread(file, 1 << 18, offset) != os.pread(copy, 1 << 18, offset):

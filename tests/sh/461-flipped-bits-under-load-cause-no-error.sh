@@ -15,14 +15,14 @@ cluster_mount mnt || fail "mount"
 page_load() { python3 "$top/tests/lib/page_load.py" "$@"; }
 page_load load mnt/file copy stop >load.log 2>&1 &
 load=$!
-has_grown() { [ "$(stat -c %s copy)" -gt "$1" ] || ! kill -0 $load; }
+has_written() { [ "$(stat -c %s copy.writes)" -gt "$1" ] || ! kill -0 $load; }
 has_pages() { find "cluster/n$1/groups" -name '*.pages' -size +512k | grep -q .; }
 for i in 1 2 3; do wait_for 120 has_pages $i || fail "n$i has no page file"; done
 
 for round in $(seq "$(by_tier 4 50)"); do
     page_load flip 20 cluster/n1 cluster/n2 cluster/n3 || fail "flip"
     ctl leader move -g 1 n$((round % 3 + 1)) >/dev/null || fail "leader move"
-    wait_for 120 has_grown $(($(stat -c %s copy) + 1000000)) || fail "the load has stalled"
+    wait_for 120 has_written $(($(stat -c %s copy.writes) + 12)) || fail "the load has stalled"
 done
 : >stop
 wait $load || fail "the load: $(cat load.log)"

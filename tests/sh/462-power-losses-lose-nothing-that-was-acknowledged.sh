@@ -21,8 +21,8 @@ await_level cluster
 cluster_mount mnt || fail "mount"
 python3 "$top/tests/lib/page_load.py" load mnt/file copy stop >load.log 2>&1 &
 load=$!
-: >>copy
-has_grown() { [ "$(stat -c %s copy)" -gt "$1" ] || ! kill -0 $load; }
+: >>copy.writes
+has_written() { [ "$(stat -c %s copy.writes)" -gt "$1" ] || ! kill -0 $load; }
 # FS_IOC_SHUTDOWN, with the flag NOLOGFLUSH.
 power_off() {
     python3 -c 'import fcntl, os, struct, sys
@@ -30,7 +30,7 @@ for fd in [os.open(d, os.O_RDONLY) for d in sys.argv[1:]]: fcntl.ioctl(fd, 0x800
 }
 
 for round in $(seq "$(by_tier 2 100)"); do
-    wait_for 120 has_grown $(($(stat -c %s copy) + $(by_tier 4000000 1500000))) || fail "the load has stalled in round $round"
+    wait_for 120 has_written $(($(stat -c %s copy.writes) + $(by_tier 50 20))) || fail "the load has stalled in round $round"
     for i in 1 2 3; do node_kill $i STOP; done # or they would answer reads with the errors of their disks
     power_off cluster/n1 cluster/n2 cluster/n3 || fail "shutdown"
     for i in 1 2 3; do
