@@ -25,7 +25,7 @@ done
 
 say "cp over a file on a full disk"
 refused() { # the node may still be freeing space
-    spare=$(($(df --output=avail -B 1M small | tail -n 1) - 40))
+    spare=$(($(df --output=avail -B 1M small | tail -n 1) - 30))
     [ "$spare" -le 0 ] || fallocate -l "${spare}M" "small/other$(date +%N)"
     ! mkdir "mnt/$(date +%N)"
 }

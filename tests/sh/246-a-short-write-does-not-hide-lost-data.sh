@@ -7,7 +7,7 @@
 need_fuse
 tmpfs_mount small 400m
 embedded_mount "$T/mnt" -o data="$T/small/store" && echo old >mnt/file || fail "mount"
-fallocate -l $(($(df --output=avail -B 1M small | tail -n 1) - 40))M small/other || fail "fallocate"
+fallocate -l $(($(df --output=avail -B 1M small | tail -n 1) - 30))M small/other || fail "fallocate"
 refused() { ! mkdir "mnt/$(date +%N)" 2>/dev/null; }
 wait_for 20 refused || fail "directories are still made"
 has_space() { [ ! -e small/other ] && mkdir mnt/space; }

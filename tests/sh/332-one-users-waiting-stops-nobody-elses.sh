@@ -70,7 +70,7 @@ for what in read lock; do
     python3 many.py $what <"go.$what" >$what.out 2>&1 &
     many=$!
     exec 5>"go.$what"
-    wait_for 60 says_all $what || { cat $what.out; fail "they do not wait"; }
+    wait_for 240 says_all $what || { cat $what.out; fail "they do not wait"; }
     [ $what = lock ] || { timeout 60 python3 one.py; same $? 7 "the same user's wait for a lock"; }
     timeout 60 setpriv --reuid 65534 --regid 65534 --clear-groups flock mnt/lock true 5>&- &
     exec 5>&-

@@ -8,9 +8,9 @@ tmpfs_mount small 400m
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 for f in kept cut gone; do echo $f >mnt/$f || fail "write"; done
 
-say "something else fills the disk up to 40 MB"
+say "something else fills the disk up to 30 MB"
 free=$(df --output=avail -B 1M small | tail -n 1)
-fallocate -l $((free - 40))M small/other || fail "fallocate"
+fallocate -l $((free - 30))M small/other || fail "fallocate"
 n=0
 refused() {
     n=$((n + 1))

@@ -10,7 +10,7 @@ embedded_mount "$T/mnt" -o data="$T/small/store,replicas=1" || fail "mount"
 ctl() { raftfsctl -c "$T/small/store/admin.conf" "$@"; }
 free_mib() { df --output=avail -B 1M small | tail -n 1 | tr -d ' '; }
 fill_disk() { # again and again, for the node may still be freeing space
-    spare=$(($(free_mib) - 40))
+    spare=$(($(free_mib) - 30))
     [ $spare -le 0 ] || fallocate -l ${spare}M "small/other$(date +%N)"
 }
 health_has() { ctl health >health.out; grep -q -- "$1" health.out; }
@@ -21,7 +21,7 @@ rm mnt/old || fail "rm"
 holds_it() { ctl snapshot list --json | jq -e '.held_bytes >= 64 * 1048576'; }
 wait_for 30 holds_it || fail "the snapshot does not hold the file"
 
-say "something else fills the disk up to 40 MB"
+say "something else fills the disk up to 30 MB"
 fill_disk || fail "fallocate"
 # Not through the mount, which waits some seconds for space before it reports ENOSPC.
 n=0
