@@ -245,7 +245,12 @@ static bool repair_advance(struct repair *r)
         log_value(r, LOG_WARN, "page-repaired", "was damaged, and is sound again");
         return false;
     }
-    if (now.serial != r->value.serial || r->err < 0) /* a copy that found no room is not a lack */
+    if (r->err < 0) { /* a copy that found no room is not a lack: its holder must stay */
+        const struct silence unused_copy = {.any = true, .is_linked = true};
+        add_silence(&r->group->page_repair->silence, unused_copy);
+        add_silence(&r->group->page_repair->pass_silence, unused_copy);
+    }
+    if (now.serial != r->value.serial || r->err < 0)
         return false;
     struct copy *c = take_copy(r);
     if (c) {
