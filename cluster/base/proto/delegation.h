@@ -56,7 +56,7 @@
  *
  * Outages, from LEVEL_7 on. The holder's log is ordered, so a batch for a group that is down, or has no
  * space, delays RETURNs in all groups. That must not cost it its session. A holder is *held up* while a
- * batch, TAKE, CLEAN or RETURN has had neither a result nor an error for DELEGATION_HELD_UP_MS. It then
+ * batch, TAKE, CLEAN or RETURN has had no answer, or only ERR_CORRUPT, for DELEGATION_HELD_UP_MS. It then
  * sends HELD_UP at that interval to each group in which it has a delegation. Others wait for as long.
  */
 #pragma once

@@ -32,7 +32,7 @@ bool page_repair_is_exhausted(const struct group *g);
 bool page_repair_is_confirmed(const struct group *g);
 /* Does the replica lack nothing that a member which it reaches could give it, as far as it knows? */
 bool page_repair_is_idle(const struct group *g);
-/* Asks for all damaged values anew, as of the present entry. */
+/* Asks for all damaged values again, as of the present entry. */
 void page_repair_restart(struct group *g);
 
 int serve_page_ask(struct conn *c, uint64_t id, struct bytes body);
