@@ -295,8 +295,8 @@ static void step_save(struct world *w, unsigned m)
     fake_fail_write(w->m[m].client, 0, 0);
     say(w, "save %d on %u: %zu, %d", i, m, (size_t)len, rc);
     SAME(w, rc, rc ? -ENOSPC : 0);
-    if (rc && n->open[m])
-        T_ERRNO(ENOSPC, volume_flush(n->open[m]));
+    if (rc && n->open[m]) /* a close would report it again and again */
+        T_ERRNO(ENOSPC, volume_fsync(n->open[m]));
     volume_file_close(f);
     if (rc)
         return;
