@@ -25,6 +25,7 @@ struct glob_file {
     /* Of large files, by mr/service/compressed_split.h: */
     bool members;    /* compressed so that it can be cut */
     bool compressed; /* by its contents, whatever its name says */
+    bool container;  /* not text, so it stays whole (mr/base/container.h) */
     uint64_t snapshot; /* as in mr/source.h */
 };
 

@@ -58,7 +58,7 @@ static void add_files(const struct preview *p, struct enc *e)
         struct bytes head = read_head(p, f, buf);
         struct enc segment CLEANUP(enc_finish) = {0};
         uint8_t compression = (uint8_t)compression_detect(head);
-        if (!head.n || compression_unsupported(head))
+        if (!head.n)
             continue;
         if (compression)
             add_frame(e, TASK_COMPRESSION, bytes_of(&compression, 1));
@@ -137,8 +137,9 @@ int preview_input(const struct preview *p, GString *out, struct errmsg *msg)
 {
     const struct spec *s = p->spec;
     struct enc request CLEANUP(enc_finish) = {0};
-    if (!p->program || !s->table.syntax ||
-        !(s->check || s->select.n || s->table.where.n || s->table.same_columns))
+    bool has_columns = s->select.n || s->table.where.n || s->table.same_columns;
+    if (!p->program ||
+        !(s->table.syntax ? s->check || has_columns : s->check && input_is_detected(s)))
         return 0;
     add_frame(&request, TASK_SPEC, p->text);
     add_files(p, &request);

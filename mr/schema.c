@@ -509,6 +509,12 @@ struct bytes key_headings(struct arena *a, uint16_t shards, struct bytes name, u
     return run_key(a, shards, 's', name, epoch, 'h', preliminary, 14);
 }
 
+struct bytes key_header_row(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                            enum task_kind kind)
+{
+    return run_key(a, shards, 's', name, epoch, 'o', kind, 14);
+}
+
 static uint8_t extra_kind(enum task_kind kind)
 {
     return kind == TASK_MAP ? 'M' : 'R';

@@ -21,6 +21,7 @@
  *     's' name 0 epoch(be64) 'v' 0(be32)       u64 time at which the result of an incremental job was
  *                                              last known to match its input
  *     's' name 0 epoch(be64) 'h' 0 or 1(be32)  headings; 1: preliminary (level 6, mr/task/builtin/headings.h)
+ *     's' name 0 epoch(be64) 'o' kind(be32)    the header row of a phase (level 7, mr/service/header_row.h)
  *     's' name 0 epoch(be64) 'M' or 'R' task(be32) attempt(be32) n(be32)
  *                                  files that an attempt has left in $MR_OUT, as splits (level 5):
  *                                  their names there, and their inodes in the work directory
@@ -246,6 +247,8 @@ struct bytes key_bounds(struct arena *a, uint16_t shards, struct bytes name, uin
 struct bytes key_verified(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch);
 struct bytes key_headings(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                           bool preliminary);
+struct bytes key_header_row(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                            enum task_kind kind);
 struct bytes key_extra(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                        enum task_kind kind, uint32_t task, uint32_t attempt, uint32_t n);
 /* All of these of the run's tasks of one kind. */

@@ -15,11 +15,13 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/fd_write.h"
 #include "mr/glob.h"
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/compressed_split.h"
 #include "mr/service/coord/plan.h"
 #include "mr/service/first_files.h"
+#include "mr/service/header_row.h"
 #include "mr/preview.h"
 #include "mr/side_inputs.h"
 #include "mr/base/spill.h"
@@ -42,6 +44,11 @@ struct run {
     uint64_t sections_end;
     GArray *runs;          /* of struct fetched_run: what is in there */
     struct bytes headings; /* of this stage, if it needs them */
+    struct enc header;     /* the row that the present task has reported (header_row.h) */
+    struct bytes first_header; /* the first one of its phase; or none */
+    struct bytes map_header;
+    unsigned headers_due;  /* for parts that have ended before there was one */
+    int part;              /* where the task writes, if not straight to standard output; -1 */
     uint64_t skipped;      /* records, of this stage */
     struct errmsg *msg;
 };
@@ -112,6 +119,16 @@ static int io_error(struct run *r, const char *what)
     return errmsg_set(r->msg, -ERR_IO, "%s: %s", what, strerror(errno));
 }
 
+/* A file in the directory that has no name there. */
+static int scratch_file(const struct run *r)
+{
+    char *path = g_strdup_printf("%s/file", r->dir);
+    int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    (void)unlink(path);
+    g_free(path);
+    return fd;
+}
+
 /* Copies the file, as a node does, so that a script finds the same files next to itself. */
 static int put_side(struct run *r, const char *dir, const struct split_record *s, const char *name)
 {
@@ -177,6 +194,12 @@ static int open_output(struct run *r, const struct task *t)
 {
     if (t->kind == TASK_MAP && t->file >= 0) /* it feeds the reduce */
         return open("/dev/null", O_WRONLY | O_CLOEXEC);
+    /* `disk` limits only files, and the header of an earlier part may still be due. */
+    if (spec_is_last_stage(r->spec) &&
+        (r->spec->own_disk || spec_part_has_printed_header(r->spec, true))) {
+        r->part = scratch_file(r);
+        return r->part < 0 ? -1 : fcntl(r->part, F_DUPFD_CLOEXEC, 0);
+    }
     if (spec_is_last_stage(r->spec))
         return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
     struct glob_file f = {
@@ -196,8 +219,8 @@ static int start(struct run *r, const struct task *t, const char *dir, int in, i
     int out = open_output(r, t);
     const int fds[] = {in, out, STDERR_FILENO, status, t->file};
     char **argv = make_argv(r, t, dir);
-    char **env = task_environment(r->j->name, t->name, 1, r->spec->reduce.text ? 1 : 0,
-                                  t->kind == TASK_MAP ? NULL : &(uint32_t){0});
+    char **env = task_environment(r->spec, r->j->name, t->name, 1, r->spec->reduce.text ? 1 : 0,
+                                  t->kind == TASK_MAP ? NULL : &(uint32_t){0}, 1);
     sigset_t all, before;
     pid_t pid = 0;
     sigfillset(&all);
@@ -224,6 +247,8 @@ static int take_frame(struct run *r, const struct task *t, enum task_frame type,
         return 0;
     if (type == TASK_COUNTER && b.n > 8 && bytes_eq(bytes_of(b.p + 8, b.n - 8), skipped))
         r->skipped += get_le64(b.p);
+    if (type == TASK_HEADER)
+        enc_raw(&r->header, b.p, b.n);
     if (type == TASK_SKIPPED)
         (void)fwrite(b.p, 1, b.n, stderr);
     if (type == TASK_FAILED && b.n > 9)
@@ -253,12 +278,15 @@ static int listen(struct run *r, const struct task *t, int fd)
     return rc;
 }
 
-static int wait_for(int rc)
+static int wait_for(struct run *r, const struct task *t, int rc)
 {
     int status = 0;
     while (waitpid(task_pid, &status, 0) < 0 && errno == EINTR)
         ;
     task_pid = 0;
+    if (WIFSIGNALED(status) && task_limit(WTERMSIG(status)))
+        return errmsg_set(r->msg, -ERR_FAILED, "%s: the task was killed by signal %d%s", t->name,
+                          WTERMSIG(status), task_limit(WTERMSIG(status)));
     return rc == 0 && status ? -ERR_FAILED : rc;
 }
 
@@ -277,6 +305,7 @@ static int talk(struct run *r, const struct task *t, int in, int status)
                         .who.reads = r->who,
                         .rec.spec = r->j->text,
                         .headings = r->headings,
+                        .map_header = r->map_header,
                         .sampling = t->finds_headings,
                         .finds_headings = t->finds_headings};
     struct feeder f = {.a = &a,
@@ -286,13 +315,47 @@ static int talk(struct run *r, const struct task *t, int in, int status)
                        .runs = t->kind == TASK_REDUCE ? r->runs : NULL};
     int rc = feeder_start(&f); /* closes `in` in any case */
     if (rc < 0)
-        return wait_for(errmsg_set(r->msg, rc, "no thread to feed the task"));
-    rc = wait_for(listen(r, t, status));
+        return wait_for(r, t, errmsg_set(r->msg, rc, "no thread to feed the task"));
+    rc = wait_for(r, t, listen(r, t, status));
     feeder_join(&f);
     if (f.error)
         return errmsg_set(r->msg, f.error, "%s", f.msg.text);
     if (rc < 0)
         feed_locate_error(&a, t->splits, t->n_splits, r->msg);
+    return rc;
+}
+
+static int check_header(struct run *r, const struct task *t)
+{
+    if (!r->first_header.n)
+        r->first_header = arena_copy(&r->arena, enc_view(&r->header));
+    return header_row_check(r->spec, t->kind, r->first_header, enc_view(&r->header), r->msg);
+}
+
+static int print_part(struct run *r, const struct task *t)
+{
+    uint8_t buf[KIB(64)];
+    ssize_t k;
+    int no = 0;
+    r->headers_due += !r->header.n && spec_part_has_printed_header(r->spec, t->index == 0);
+    for (; r->headers_due && r->first_header.n && no == 0; r->headers_due--)
+        no = fd_write_all(STDOUT_FILENO, r->first_header);
+    for (off_t at = 0; no == 0 && (k = pread(r->part, buf, sizeof buf, at)); at += k)
+        no = k < 0 ? -errno : fd_write_all(STDOUT_FILENO, bytes_of(buf, (size_t)k));
+    return no < 0 ? errmsg_set(r->msg, -ERR_IO, "output: %s", strerror(-no)) : 0;
+}
+
+/* rc: how the task has ended. */
+static int end_output(struct run *r, const struct task *t, int rc)
+{
+    if (rc == 0 && r->header.n)
+        rc = check_header(r, t);
+    if (rc == 0 && r->part >= 0)
+        rc = print_part(r, t);
+    if (r->part >= 0)
+        close(r->part);
+    r->part = -1;
+    r->header.n = 0;
     return rc;
 }
 
@@ -312,22 +375,13 @@ static int run_task(struct run *r, struct task *t)
     else
         close(in[1]);
     close(status[0]);
+    rc = end_output(r, t, rc);
     remove_tree(dir);
     g_free(dir);
     return rc < 0 && (stopped || nobody_reads()) ? -ERR_CANCELED : rc;
 }
 
 /* --- the job ---------------------------------------------------------------------------------- */
-
-/* A file in the directory that has no name there. */
-static int scratch_file(const struct run *r)
-{
-    char *path = g_strdup_printf("%s/file", r->dir);
-    int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    (void)unlink(path);
-    g_free(path);
-    return fd;
-}
 
 /* Appends the output of a map, of which there is one partition, to the sections. */
 static int map_output_id(struct run *r, int file)
@@ -396,6 +450,8 @@ static int run_tasks(struct run *r, const struct plan *p)
     int rc = spec_needs_headings(r->spec) ? find_headings(r, p) : 0;
     for (guint i = 0; i < p->tasks->len && rc == 0; i++)
         rc = run_map(r, p, i);
+    r->map_header = r->first_header;
+    r->first_header = BYTES_NONE;
     return rc == 0 && r->sections >= 0 ? run_task(r, &reduce) : rc;
 }
 
@@ -454,8 +510,9 @@ static int run_stage(struct run *r)
         compressed_split_probe(r->j->v, &r->who, s->split, true, r->files);
     plan_keep_members_together(s, r->files);
     if (rc == 0) {
-        rc = plan_maps((struct glob_file *)(void *)r->files->data, r->files->len, s->split, s->pack,
-                       &p);
+        const struct glob_file *files = (const void *)r->files->data;
+        rc = s->even_splits ? plan_even_maps(s, files, r->files->len, 1, &p)
+                            : plan_maps(files, r->files->len, s->split, s->pack, &p);
         if (rc < 0)
             errmsg_set(r->msg, rc, "split: more than %d tasks", PLAN_MAPS_MAX);
     }
@@ -466,6 +523,7 @@ static int run_stage(struct run *r)
         close(r->sections);
     r->sections = -1;
     r->sections_end = r->skipped = 0;
+    r->first_header = BYTES_NONE;
     g_array_set_size(r->runs, 0);
     return rc;
 }
@@ -485,7 +543,7 @@ static int run_stages(struct run *r)
 
 int local_run(const struct local_job *j, struct errmsg *msg)
 {
-    struct run r = {.j = j, .msg = msg, .sections = -1};
+    struct run r = {.j = j, .msg = msg, .sections = -1, .part = -1};
     gid_t groups[NGROUPS_MAX];
     int n = getgroups(NGROUPS_MAX, groups), rc = 0;
     r.who = (struct volume_caller){.uid = geteuid(),
@@ -512,6 +570,7 @@ int local_run(const struct local_job *j, struct errmsg *msg)
     else if (r.dir)
         remove_tree(r.dir);
     arena_finish(&r.arena);
+    enc_finish(&r.header);
     g_array_unref(r.runs);
     g_array_unref(r.files);
     g_array_unref(r.made);

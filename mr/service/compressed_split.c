@@ -2,6 +2,7 @@
 #include "mr/service/compressed_split.h"
 
 #include <fcntl.h>
+#include "mr/base/container.h"
 
 int compressed_split_next(struct volume_file *f, enum compression p, uint64_t at, uint64_t end,
                           uint8_t *buf, uint64_t *ret)
@@ -41,9 +42,11 @@ static void probe(struct volume *v, const struct volume_caller *who, bool detect
     if ((!p && !detect) || source_open(v, f->snapshot, &from) < 0 ||
         volume_file_open(from.v, f->ino, O_RDONLY, who, &file) < 0)
         return;
-    int64_t k = detect ? volume_read_pinned(file, buf, COMPRESSION_MARK, 0) : 0;
-    enum compression found = compression_detect(bytes_of(buf, (size_t)MAX(k, 0)));
+    int64_t k = detect ? volume_read_pinned(file, buf, CONTAINER_HEAD, 0) : 0;
+    struct bytes head = bytes_of(buf, (size_t)MAX(k, 0));
+    enum compression found = compression_detect(head);
     f->compressed = found || p;
+    f->container = !f->compressed && container_detect(bytes_str(f->path), head);
     f->members = f->compressed && has_members(file, found ? found : p, f->size, buf);
     volume_file_close(file);
 }

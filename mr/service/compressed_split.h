@@ -15,6 +15,6 @@
 NODISCARD int compressed_split_next(struct volume_file *f, enum compression p, uint64_t at,
                                     uint64_t end, uint8_t *buf, uint64_t *ret);
 /* Sets `members` for the compressed files of more than `size` bytes that can be split. With
- * `detect` it also sets `compressed` for files of that size. */
+ * `detect` it also sets `compressed` and `container` for files of that size. */
 void compressed_split_probe(struct volume *v, const struct volume_caller *who, uint64_t size,
                             bool detect, GArray *files);

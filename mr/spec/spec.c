@@ -3,6 +3,14 @@
 
 #include <string.h>
 
+/* The text of a stage, between two lines `then:`. */
+struct section {
+    unsigned more;        /* stages after the first, by `repeat` */
+    unsigned repeat_line; /* of that key */
+    bool header;
+};
+
+/* While lines are read, spec->stage and spec->stages count sections. */
 struct parser {
     const char *file;
     struct errmsg *msg;
@@ -11,6 +19,9 @@ struct parser {
     GHashTable *seen;  /* the line of each key that was given, to this stage or to the whole job */
     unsigned end;      /* the line that ends this stage; 0: none yet */
     const char *whole; /* a key of the whole job that was given to a later stage */
+    struct section sections[SPEC_STAGES_MAX];
+    bool runs_again;  /* the next stage has the same section */
+    bool next_header; /* it reads a header */
 };
 
 /* --- errors ----------------------------------------------------------------------------------- */
@@ -54,6 +65,22 @@ static int end_stage(struct parser *p)
                     "applies to the whole job, and belongs in its first or last stage");
 }
 
+/* What a stage must know of the other sections. */
+static char *note_section(struct parser *p, const struct spec_key *key, const char *value)
+{
+    if (key->set != spec_set_repeat && key->set != spec_set_header)
+        return NULL;
+    struct spec said = {.stage = p->spec->stages - 1};
+    struct section *x = &p->sections[said.stage];
+    char *why = key->set(&said, value);
+    x->header |= said.table.header > 0;
+    if (said.repeat) {
+        x->more = said.repeat - 1;
+        x->repeat_line = p->line;
+    }
+    return why;
+}
+
 /* What is said of other stages is not wanted here. */
 static int set_key(struct parser *p, const char *name, const char *value)
 {
@@ -68,6 +95,8 @@ static int set_key(struct parser *p, const char *name, const char *value)
     }
     if (key->set == spec_set_map && p->spec->stage >= p->spec->stages)
         p->spec->after_select |= g_str_has_prefix(value, "@select");
+    if ((why = note_section(p, key, value)))
+        return fail_with(p, name, why);
     if (!key->whole && p->spec->stage != p->spec->stages - 1)
         return 0;
     if (line_of(p, key->name))
@@ -231,6 +260,21 @@ static int add_library(struct parser *p, const char *key, const struct spec_comm
     return fail_with(p, key, why);
 }
 
+/* Between the runs of a repeated stage, and from a command that prints one, a header is passed on if
+ * the next stage reads it. */
+static void pass_header(struct parser *p)
+{
+    struct spec *s = p->spec;
+    const struct spec_command *last = s->reduce.text ? &s->reduce : &s->map;
+    bool known = spec_prints_header(s) || last->builtin || s->out_columns.n;
+    if (p->runs_again && !p->next_header) {
+        selection_finish(&s->out_columns);
+        s->out_columns = (struct selection){0};
+    }
+    if (p->runs_again || (spec_prints_header(s) && !line_of(p, "out-header")))
+        s->out_header = p->next_header && known ? OUT_HEADER_ALL : OUT_HEADER_NONE;
+}
+
 static int check_formats(struct parser *p)
 {
     bool own_sep = line_of(p, "sep") && !p->spec->blanks;
@@ -294,6 +338,7 @@ static int check_stage(struct parser *p, unsigned lines)
         s->every_ms = EVERY_MS;
     if (!spec_adds_up(s) && !s->reduce.library)
         s->combine = false;
+    pass_header(p);
     if ((rc = check_formats(p)) < 0)
         return rc;
     if ((rc = add_library(p, "map", &s->map)) < 0 ||
@@ -317,19 +362,19 @@ static int check_stage(struct parser *p, unsigned lines)
         s->out_compression = COMPRESSION_NONE;
     const char *key;
     char *why = spec_check_order(s, &key);
+    if (!why)
+        why = spec_check_feed(s, line_of(p, "split"), &key);
     if (why)
         p->line = line_of(p, key);
     return fail_with(p, key, why);
 }
 
-int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stage,
-                     struct spec **ret, struct errmsg *msg)
+static struct spec *create_default(unsigned section)
 {
-    struct errmsg own;
     struct spec *s = g_new0(struct spec, 1);
     *s = (struct spec){
         .level = LEVEL_1,
-        .stage = stage,
+        .stage = section,
         .stages = 1,
         .inputs = g_ptr_array_new_with_free_func(g_free),
         .files = spec_files_create(),
@@ -350,25 +395,71 @@ int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stag
         .disk = GIB(10),
         .keep_runs = SPEC_KEEP,
     };
-    struct parser p = {.file = file, .msg = msg ? msg : &own, .spec = s, .line = 1};
-    p.seen = g_hash_table_new(g_str_hash, g_str_equal);
-    int rc = check_text(&p, text, n);
-    if (rc == 0) {
-        char *copy = plain_text(&p, text, n);
-        char **lines = g_strsplit(copy, "\n", -1);
-        unsigned i = 0;
-        for (; lines[i] && rc == 0; i++)
-            rc = parse_line(&p, lines, &i);
-        if (rc == 0)
-            rc = check_stage(&p, MAX(1, n && text[n - 1] == '\n' ? i - 1 : i));
-        g_strfreev(lines);
-        g_free(copy);
+    return s;
+}
+
+/* Makes p->spec of one section, and fills p->sections. Returns the number of lines. */
+static int read_section(struct parser *p, const char *text, size_t n, unsigned section)
+{
+    spec_destroy(p->spec);
+    g_hash_table_remove_all(p->seen);
+    *p = (struct parser){.file = p->file, .msg = p->msg, .seen = p->seen, .line = 1};
+    p->spec = create_default(section);
+    int rc = check_text(p, text, n);
+    if (rc < 0)
+        return rc;
+    g_autofree char *copy = plain_text(p, text, n);
+    g_auto(GStrv) lines = g_strsplit(copy, "\n", -1);
+    unsigned i = 0;
+    for (; lines[i] && rc == 0; i++)
+        rc = parse_line(p, lines, &i);
+    return rc < 0 ? rc : (int)MAX(1, n && text[n - 1] == '\n' ? i - 1 : i);
+}
+
+/* After the last stage, the number of sections. */
+static unsigned section_of(const struct parser *p, unsigned stage)
+{
+    unsigned i = 0;
+    while (i < p->spec->stages && stage > p->sections[i].more)
+        stage -= 1 + p->sections[i++].more;
+    return i;
+}
+
+/* Changes from counting sections to counting stages. */
+static int number_stage(struct parser *p, unsigned stage)
+{
+    struct spec *s = p->spec;
+    unsigned sections = s->stages, next = section_of(p, stage + 1);
+    p->runs_again = next == s->stage;
+    p->next_header = next < sections && p->sections[next].header;
+    s->after_select |= stage && section_of(p, stage - 1) == s->stage && s->select.n;
+    s->stage = stage;
+    for (unsigned i = 0; i < sections; i++) {
+        s->stages += p->sections[i].more;
+        p->line = p->sections[i].repeat_line;
+        if (s->stages > SPEC_STAGES_MAX)
+            return fail_key(p, "repeat", "makes more than %d stages", SPEC_STAGES_MAX);
     }
+    return 0;
+}
+
+int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stage,
+                     struct spec **ret, struct errmsg *msg)
+{
+    struct errmsg own;
+    struct parser p = {.file = file, .msg = msg ? msg : &own};
+    p.seen = g_hash_table_new(g_str_hash, g_str_equal);
+    int lines = read_section(&p, text, n, stage);
+    if (lines >= 0 && section_of(&p, stage) != stage)
+        lines = read_section(&p, text, n, section_of(&p, stage));
+    int rc = lines < 0 ? lines : number_stage(&p, stage);
+    if (rc == 0)
+        rc = check_stage(&p, (unsigned)lines);
     g_hash_table_unref(p.seen);
     if (rc < 0)
-        spec_destroy(s);
+        spec_destroy(p.spec);
     else
-        *ret = s;
+        *ret = p.spec;
     return rc;
 }
 

@@ -8,6 +8,7 @@
  *
  * A line `then:` begins another stage of the job: a map and a reduce of its own for what the stage
  * before has made. A struct spec is about one stage. Keys of the whole job say the same in each.
+ * A stage with `repeat: N` counts as N stages.
  */
 #pragma once
 
@@ -16,6 +17,7 @@
 #include "mr/base/format.h"
 #include "mr/base/order.h"
 #include "mr/base/compression.h"
+#include "mr/base/container.h"
 #include "mr/base/table_options.h"
 #include "mr/base/pipeline.h"
 
@@ -30,6 +32,7 @@
 #define SPEC_STAGES_MAX 100
 #define PRIORITY_MAX    1000
 #define TOP_MAX         100000
+#define SPEC_IN_DIR     "in" /* where `feed: files` puts the input */
 #define SPLIT_DEFAULT   MIB(16)
 #define EVERY_MS        10000 /* if the key `every` does not say */
 
@@ -82,6 +85,7 @@ struct spec {
     unsigned level;    /* that nodes must speak to read this text (cluster/base/level.h) */
     unsigned stage;    /* the one that this is about: 0, 1, ... */
     unsigned stages;   /* of the job */
+    unsigned repeat;   /* stages that have the same text; 0: the key is not given */
     bool check;        /* the job ends once it is planned */
     bool in_order;     /* one task at a time, for debugging */
     GPtrArray *inputs; /* of char *: globs or directories; of later stages: none */
@@ -95,6 +99,8 @@ struct spec {
     unsigned reduces; /* 0: to be chosen at planning */
     uint64_t split;   /* bytes of a map task's input; 0: no file is cut */
     uint64_t pack;    /* small files share a task up to so many bytes; 0: one task per file */
+    bool feeds_files; /* commands find their input in SPEC_IN_DIR */
+    bool even_splits; /* their size is chosen at planning, from about `pack` up */
     struct format format;  /* of what the map gets */
     struct format records; /* of what it makes, and of all that is made of that */
     char sep;
@@ -125,6 +131,7 @@ struct spec {
     uint64_t memory;     /* that each of the commands' processes may use */
     uint64_t cpu_s;      /* 0: no limit */
     uint64_t disk;       /* the largest file a command may write */
+    bool own_disk;       /* the spec sets that, so it holds for all that a task writes */
     GPtrArray *env;      /* of char *: NAME=value */
     char *output;        /* where the result goes besides /jobs/NAME/out; NULL: nowhere */
     unsigned output_line;
@@ -229,6 +236,30 @@ static inline bool spec_part_has_header(const struct spec *s, bool first_part)
     return s->out_header == OUT_HEADER_ALL || (s->out_header == OUT_HEADER_FIRST && first_part);
 }
 
+/* c: its map or its reduce. */
+static inline bool spec_gets_files(const struct spec *s, const struct spec_command *c)
+{
+    return s->feeds_files && spec_runs(c);
+}
+/* The bytes of input to plan for such a command, at most. */
+uint64_t spec_files_budget(const struct spec *s);
+/* Do reduce tasks get the header row of the map output (mr/service/header_row.h)? */
+static inline bool spec_passes_header(const struct spec *s)
+{
+    return s->feeds_files && s->table.header && s->reduce.text;
+}
+/* Does a command print the header row of what the stage makes? */
+static inline bool spec_prints_header(const struct spec *s)
+{
+    return s->table.header && spec_gets_files(s, s->reduce.text ? &s->reduce : &s->map);
+}
+static inline bool spec_part_has_printed_header(const struct spec *s, bool first_part)
+{
+    return spec_prints_header(s) && spec_part_has_header(s, first_part) && !s->out_columns.n;
+}
+/* NULL if the map gets such a file, whole and unchanged. Otherwise what the user can do. */
+const char *spec_container_remedy(const struct spec *s, const struct container *c);
+
 /* `split: file` gives a command each file as it is. */
 static inline bool input_is_verbatim(const struct spec *s)
 {
@@ -250,6 +281,12 @@ static inline bool input_is_detected(const struct spec *s)
 {
     return !s->stage && s->format.kind != FORMAT_FIXED && !input_is_verbatim(s) &&
            !(spec_runs(&s->map) && pipeline_decompresses(s->map.text));
+}
+
+/* True if they decide whether it is a container (mr/base/container.h). */
+static inline bool input_is_examined(const struct spec *s)
+{
+    return input_is_detected(s) || (s->feeds_files && input_is_verbatim(s));
 }
 
 /* Can a compressed file be split between its members? Quotes and titles need the text before them. */

@@ -139,7 +139,8 @@ static char *check_reduce(const struct spec *s)
 /* Earlier releases gave a map whole CSV files, and their commands may rely on that (awk 'NR > 1'). */
 static bool splits_csv(const struct spec *s)
 {
-    return s->table.strict || (s->table.syntax && s->map.builtin && s->reduce.builtin);
+    return s->table.strict ||
+           (s->table.syntax && (s->feeds_files || (s->map.builtin && s->reduce.builtin)));
 }
 
 char *spec_check_format(struct spec *s, bool own_sep, bool own_split)

@@ -14,7 +14,7 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
 /* Name; the feature level that brought the key; function. A level that only some values need is the
  * function's to say (spec_needs). */
 #define SPEC_KEYS(KEY)                                                                             \
-    /* spec_io.c: what is read and written */                                                    \
+    /* spec_io.c: what is read and written */                                                      \
     KEY("input", LEVEL_1, spec_set_input)                                                          \
     KEY("files", LEVEL_2, spec_set_files)                                                          \
     KEY("split", LEVEL_1, spec_set_split)                                                          \
@@ -26,7 +26,7 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("encoding", LEVEL_6, spec_set_encoding)                                                    \
     KEY("decimal", LEVEL_6, spec_set_decimal)                                                      \
     KEY("null", LEVEL_6, spec_set_null)                                                            \
-    /* spec_out_header.c: the header row of the result */                                              \
+    /* spec_out_header.c: the header row of the result */                                          \
     KEY("out-header", LEVEL_6, spec_set_out_header)                                                \
     KEY("out-columns", LEVEL_6, spec_set_out_columns)                                              \
     /* spec_work.c: what is done */                                                                \
@@ -34,6 +34,9 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("reduce", LEVEL_1, spec_set_reduce)                                                        \
     KEY("combine", LEVEL_1, spec_set_combine)                                                      \
     KEY("reduces", LEVEL_1, spec_set_reduces)                                                      \
+    KEY("repeat", LEVEL_7, spec_set_repeat)                                                        \
+    /* spec_feed.c: how commands get their input */                                                \
+    KEY("feed", LEVEL_7, spec_set_feed)                                                            \
     /* spec_order.c: in which order */                                                             \
     KEY("sort", LEVEL_1, spec_set_sort)                                                            \
     KEY("partition", LEVEL_1, spec_set_partition)                                                  \
@@ -133,6 +136,9 @@ char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret
 /* Does a stage expect a header if and only if the one before writes one? */
 char *spec_check_header_passed(const struct spec *before, const struct spec *s);
 void spec_print_result(const struct spec *s, GString *out);
+
+/* spec_feed.c. Once the formats and the side inputs are known; *ret_key is the one that is wrong. */
+char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key);
 
 /* spec_order.c. Once all else is known; *ret_key is the one that is wrong. */
 char *spec_check_order(struct spec *s, const char **ret_key);

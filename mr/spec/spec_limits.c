@@ -60,6 +60,7 @@ char *spec_set_memory(struct spec *s, const char *value)
 
 char *spec_set_disk(struct spec *s, const char *value)
 {
+    s->own_disk = true;
     return spec_read_size(value, MIB(1), &s->disk);
 }
 

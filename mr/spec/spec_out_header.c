@@ -38,7 +38,7 @@ char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret
         return g_strdup("fixed records have no columns (remove this key)");
     if (s->out_header == OUT_HEADER_FIRST && !spec_is_last_stage(s))
         return g_strdup("the next stage needs a header in each part (write yes)");
-    if (s->out_columns.n)
+    if (s->out_columns.n || spec_prints_header(s))
         return NULL;
     if (s->map.builtin == BUILTIN_IDENTITY && s->table.header)
         spec_select_all(s);
@@ -56,7 +56,8 @@ char *spec_check_header_passed(const struct spec *before, const struct spec *s)
                                s->stage + 1);
     /* A command may write a header of its own. */
     const struct spec_command *last = before->reduce.text ? &before->reduce : &before->map;
-    if (!before->out_header && s->table.header && last->builtin != BUILTIN_NONE)
+    if (!before->out_header && s->table.header &&
+        (last->builtin != BUILTIN_NONE || spec_prints_header(before)))
         return g_strdup_printf("stage %u would take data for a header (give the previous one "
                                "out-header: yes)",
                                s->stage + 1);
@@ -77,7 +78,8 @@ bool spec_selects_rest(const struct spec *s)
 bool spec_needs_headings(const struct spec *s)
 {
     bool join = spec_joins_columns(s);
-    return (s->out_header && !s->out_columns.n) || (join && s->table.header && s->table.where.n) ||
+    bool named = spec_prints_header(s) ? s->select.n : s->out_header && !s->out_columns.n;
+    return named || (join && s->table.header && s->table.where.n) ||
            ((join || s->table.header) && spec_selects_rest(s));
 }
 

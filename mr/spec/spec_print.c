@@ -78,7 +78,13 @@ void spec_print(const struct spec *s, GString *out)
     print_block(out, "map", s->map.text);
     print_block(out, "reduce", s->reduce.text ? s->reduce.text : "none");
     print_block(out, "combine", s->combiner ? s->combiner : s->combine ? "auto" : "none");
-    if (s->pack)
+    if (s->feeds_files)
+        g_string_append(out, "feed       files\n");
+    if (s->repeat)
+        g_string_append_printf(out, "repeat     %u\n", s->repeat);
+    if (s->even_splits)
+        g_string_append(out, "split      by slots\n");
+    else if (s->pack)
         g_string_append_printf(out, "split      %" PRIu64 "%s\n", s->pack,
                                s->split ? "" : " (whole files)");
     else

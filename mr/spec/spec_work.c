@@ -57,6 +57,13 @@ char *spec_set_reduces(struct spec *s, const char *value)
                                       : spec_read_number(value, 1, PARTITIONS_MAX, &s->reduces);
 }
 
+char *spec_set_repeat(struct spec *s, const char *value)
+{
+    if (!s->stage)
+        return g_strdup("only a later stage can read its own output (put it after then:)");
+    return spec_read_number(value, 1, SPEC_STAGES_MAX - 1, &s->repeat);
+}
+
 char *spec_set_mode(struct spec *s, const char *value)
 {
     bool keep = strcmp(value, "keep") == 0;

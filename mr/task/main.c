@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "cluster/base/command_line.h"
 #include "cluster/base/version.h"
+#include "mr/task/process/command.h"
 #include "mr/task/process/native_proxy.h"
 #include "mr/task/process/reaper.h"
 #include "mr/task/process/sandbox.h"
@@ -193,6 +194,27 @@ static int map_shm(struct task *t, int fd)
     return 0;
 }
 
+/* Built-ins, sorting and decompression run in this process. */
+static void limit_task(const struct spec *s)
+{
+    signal(SIGXFSZ, SIG_DFL);
+    command_limit(&(struct command_limits){.cpu_s = s->cpu_s, .disk = s->own_disk ? s->disk : 0});
+}
+
+static int read_map_header(struct task *t)
+{
+    enum task_frame type;
+    size_t n;
+    int rc = task_read_head(t, &type, &n);
+    if (rc < 0)
+        return rc;
+    if (type != TASK_HEADER)
+        return errmsg_set(&t->msg, -ERR_INVALID, "the header of the map output is missing");
+    rc = task_read_body(t, enc_room(&t->map_header, n + 1), n);
+    t->map_header.n = rc == 0 ? n : 0;
+    return rc;
+}
+
 static int task_run(struct task *t, const struct arguments *a)
 {
     int rc = a->shm ? map_shm(t, a->shm) : 0;
@@ -204,11 +226,16 @@ static int task_run(struct task *t, const struct arguments *a)
         t->budget = MIN(t->budget, t->spec->memory / 3);
     if (rc == 0 && a->check)
         return task_check(t);
+    if (rc == 0)
+        limit_task(t->spec);
     if (rc == 0 && a->headings)
         return task_find_headings(t);
     if (rc == 0 && spec_needs_headings(t->spec) && !t->raw)
         rc = task_read_headings(t);
-    if (rc == 0 && (!a->map || !t->partitions) && !t->candidates)
+    if (rc == 0 && !a->map && spec_passes_header(t->spec) && !t->raw)
+        rc = read_map_header(t);
+    if (rc == 0 && (!a->map || !t->partitions) && !t->candidates &&
+        !spec_part_has_printed_header(t->spec, true))
         rc = task_write_header(t);
     if (rc == 0 && calls_library(t, a->map))
         rc = native_proxy_start(t);

@@ -128,13 +128,6 @@ static void tell_missing(const char *command)
     g_strfreev(words);
 }
 
-const char *task_limit(int signal)
-{
-    return signal == SIGXCPU   ? " (the cpu limit is reached)"
-           : signal == SIGXFSZ ? " (the disk limit is reached)"
-                               : NULL;
-}
-
 static const char *exit_hint(const char *command, int code)
 {
     if (code > 128 && task_limit(code - 128)) /* as shells tell of it */

@@ -18,6 +18,7 @@
 struct task {
     struct spec *spec;
     struct headings headings;
+    struct enc map_header; /* in a reduce: the frame TASK_HEADER */
     uint32_t partitions; /* 0: map-only */
     size_t budget;       /* bytes for collecting */
     int in, out;         /* TASK_IN and TASK_OUT, unless functions have these (native_proxy.h) */
@@ -75,8 +76,6 @@ void task_progress(struct task *t, bool force);
 void task_counter(const char *name, uint64_t value);
 /* The last frame: how it went, with the task's msg if rc is an error. */
 void task_report(struct task *t, int rc);
-/* Which limit a signal means, as text that follows its name; NULL: none. */
-const char *task_limit(int signal);
 
 /* Checks how a command ended; sets msg, exit_code, signal when that is a failure. input: the file
  * that it was given, or NULL. */

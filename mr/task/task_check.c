@@ -182,6 +182,18 @@ static const struct column *column_of(const struct spec *s, unsigned i)
     return i < s->table.where.n ? &s->table.where.conditions[i].column : NULL;
 }
 
+/* A file that the map gets as it is, or cannot read. */
+static int show_container(struct check *c, const char *path)
+{
+    const struct container *found = c->input.container;
+    if (spec_container_remedy(c->t->spec, found))
+        g_string_append_printf(c->out, "file       %s\n" TASK_CHECK_ERROR "%s\n", path,
+                               c->t->msg.text);
+    else
+        g_string_append_printf(c->out, "whole      %s is %s\n", path, found->name);
+    return 0;
+}
+
 static int check_file(void *check, const char *path, uint64_t size)
 {
     struct check *c = check;
@@ -192,6 +204,10 @@ static int check_file(void *check, const char *path, uint64_t size)
     input_end(&c->input);
     if (rc < 0)
         return rc;
+    if (c->input.container)
+        return show_container(c, path);
+    if (!s->table.syntax)
+        return 0;
     bool whole = rc, shown = show_records(c, path, whole);
     map_table_begin_file(c->reader, s, path);
     if (spec_joins_columns(s)) /* a condition may be for the other side */

@@ -5,9 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 #include "mr/task/builtin/builtin.h"
+#include "mr/task/builtin/row_text.h"
 #include "mr/task/io/input.h"
 #include "mr/task/io/map_table.h"
 #include "mr/task/process/command.h"
+#include "mr/task/process/file_command.h"
 #include "mr/task/process/native.h"
 #include "mr/task/process/skip.h"
 #include "mr/task/sort/spill_scan.h"
@@ -37,12 +39,15 @@ struct map {
     uint64_t lines_at;       /* where they are in the text */
     struct format_scan scan; /* of the present file */
     uint64_t bytes_in;
+    struct in_files files; /* with `feed: files` */
+    bool header_sent;
 };
 
 static void took_input(struct map *m, struct bytes b)
 {
     uint64_t before = m->scan.records;
-    (void)format_scan(&m->t->format, &m->scan, b.p, b.n);
+    if (!m->input.container)
+        (void)format_scan(&m->t->format, &m->scan, b.p, b.n);
     m->t->records_in += m->scan.records - before;
     m->bytes_in += b.n;
     task_progress(m->t, false);
@@ -219,10 +224,28 @@ static uint8_t *reserve_data(void *map, size_t n)
     return m->data;
 }
 
+static bool reads_table(const struct map *m)
+{
+    return m->table.reader && !m->input.container;
+}
+
+static int begin_command_input(struct map *m, uint64_t off)
+{
+    int rc = input_examine(&m->input);
+    m->t->one_record = input_is_verbatim(m->t->spec) || m->input.container;
+    return rc == 0 && reads_table(m) ? map_table_begin(&m->table, off) : rc;
+}
+
+static int check_fixed_input(struct map *m, const char *path)
+{
+    bool checked = m->t->format.kind == FORMAT_FIXED && !m->t->one_record && !m->t->sample;
+    return checked && m->scan.rest ? not_whole(m, path, &m->t->format) : 0;
+}
+
 static int map_feed_command(void *ctx, struct bytes *ret)
 {
     struct map *m = ctx;
-    if (m->table.reader)
+    if (reads_table(m))
         return map_table_next(&m->table, ret);
     int rc = input_next(&m->input, reserve_data, m, ret);
     if (rc <= 0)
@@ -258,7 +281,7 @@ static int take_output(void *ctx, struct bytes b)
 static int map_run_command(struct map *m, const char *path, uint64_t off, uint64_t length)
 {
     const struct spec *s = m->t->spec;
-    int rc = m->table.reader ? map_table_begin(&m->table, off) : 0;
+    int rc = begin_command_input(m, off);
     if (rc < 0)
         return rc;
     const char *header = s->table.header ? table_header(m->table.reader) : NULL;
@@ -278,9 +301,8 @@ static int map_run_command(struct map *m, const char *path, uint64_t off, uint64
         g_free(more[i]);
     if (rc == 0)
         rc = task_judge(m->t, s->map.text, path, status);
-    bool checked = m->t->format.kind == FORMAT_FIXED && !m->t->one_record && !m->t->sample;
-    if (rc == 0 && checked && m->scan.rest)
-        rc = not_whole(m, path, &m->t->format);
+    if (rc == 0)
+        rc = check_fixed_input(m, path);
     if (rc == 0 && m->out.collector) {
         struct bytes whole;
         rc = lines_end(&m->from, &whole) < 0 && !m->t->sample
@@ -288,6 +310,53 @@ static int map_run_command(struct map *m, const char *path, uint64_t off, uint64
                  : collect_lines(m, whole);
     }
     return rc;
+}
+
+/* --- feed: files ------------------------------------------------------------------------------ */
+
+static int map_add_file(struct map *m, const char *path, uint64_t off)
+{
+    const struct spec *s = m->t->spec;
+    int rc = begin_command_input(m, off);
+    if (rc < 0)
+        return rc;
+    const char *names = reads_table(m) ? table_header(m->table.reader) : NULL;
+    g_autofree char *header = names ? g_strconcat(names, "\n", NULL) : g_strdup("");
+    g_autofree char *suffix = in_files_map_suffix(s, path);
+    const struct container *c = m->input.container;
+    bool own_suffix = c && (c->is_table || !input_is_verbatim(s));
+    const struct in_file file = {path, own_suffix ? c->suffix : suffix, bytes_str(header)};
+    rc = in_files_add(&m->files, &file, map_feed_command, m);
+    return rc < 0 ? rc : check_fixed_input(m, path);
+}
+
+static int map_run_on_files(struct map *m)
+{
+    const char *name = g_getenv("MR_TASK");
+    m->t->place = name ? name : "-";
+    return file_command_run(&m->files, true, &m->out);
+}
+
+/* For the reduce command: the names of the selected columns, or else the header of the input. */
+static int send_builtin_header(struct map *m)
+{
+    const struct spec *s = m->t->spec;
+    struct enc row CLEANUP(enc_finish) = {0};
+    const char *header = table_header(m->table.reader);
+    char *const *names = m->t->headings.names[JOIN_LEFT];
+    if (m->header_sent || !header)
+        return 0;
+    m->header_sent = true;
+    if (!s->select.n)
+        return file_command_send_header(m->t, bytes_str(header));
+    if (!names)
+        names = table_headings(m->table.reader);
+    for (unsigned i = 0; names[i]; i++) {
+        if (i)
+            enc_u8(&row, (uint8_t)s->sep);
+        row_text_append_flat(s, bytes_str(names[i]), &row);
+    }
+    return file_command_send_header(m->t, enc_view(&row));
 }
 
 /* --- segments --------------------------------------------------------------------------------- */
@@ -298,9 +367,12 @@ static int map_run_segment(struct map *m, const char *path, uint64_t off, uint64
         sort_key_begin_file(m->out.sort_key_builder, path);
     m->scan = (struct format_scan){0};
     input_begin(&m->input, path, off);
-    int rc = m->native || m->t->spec->map.builtin != BUILTIN_NONE
-                 ? map_run_builtin(m, path, off)
-                 : map_run_command(m, path, off, length);
+    const struct spec *s = m->t->spec;
+    int rc = !spec_runs(&s->map) ? map_run_builtin(m, path, off)
+             : s->feeds_files    ? map_add_file(m, path, off)
+                                 : map_run_command(m, path, off, length);
+    if (rc == 0 && s->map.builtin && spec_passes_header(s))
+        rc = send_builtin_header(m);
     input_end(&m->input);
     return rc;
 }
@@ -400,7 +472,7 @@ int task_map(struct task *t)
     struct map m = {.t = t, .input = {.t = t}, .out = {.lines = &m.lines, .sep = t->spec->sep}};
     if (t->spec->skip_bad || t->sample) /* the last record of a sample may be cut */
         m.out.skipper = (struct skipper){skip_line, &m};
-    t->one_record = input_is_verbatim(t->spec);
+    in_files_init(&m.files, t, t->spec->map.text);
     t->format = m.in.format = t->spec->format;
     m.from.format = t->spec->records;
     outbuf_init(&m.lines, t->out, OUT_BYTES);
@@ -431,6 +503,8 @@ int task_map(struct task *t)
         rc = load_functions(&m);
     if (rc == 0)
         rc = map_run_segments(&m);
+    if (rc == 0 && m.files.n)
+        rc = map_run_on_files(&m);
     if (rc == 0 && m.native)
         rc = native_end(m.native);
     if (rc == 0)
@@ -447,6 +521,7 @@ int task_map(struct task *t)
     lines_finish(&m.in);
     lines_finish(&m.from);
     g_free(m.data);
+    in_files_finish(&m.files);
     input_finish(&m.input);
     return rc;
 }

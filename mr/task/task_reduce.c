@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "mr/task/sort/sort_key.h"
 #include "mr/task/process/command.h"
+#include "mr/task/process/file_command.h"
 #include "mr/task/process/native.h"
 #include "mr/task/builtin/reducer.h"
 #include "mr/task/process/scratch.h"
@@ -149,8 +150,6 @@ static int reduce_run_command(struct reduce *r)
     struct command_limits limits = {s->memory, s->cpu_s, s->disk};
     struct command_io io = {reduce_feed_command, NULL, r};
     int status;
-    outbuf_init(&r->feed, -1, 2 * FEED_BYTES);
-    r->feed.format = s->records;
     int rc = s->skip_bad ? skip_run_command(r->t, s->reduce.text, env, &limits, &io, &status)
                          : command_run(s->reduce.text, env, &limits, &io, &status, &r->t->msg);
     g_strfreev(env);
@@ -210,6 +209,21 @@ static int reduce_complete(struct reduce *r)
     return 0;
 }
 
+static int reduce_run_on_file(struct reduce *r)
+{
+    struct task *t = r->t;
+    const struct in_file file = {t->place, in_files_reduce_suffix(t->spec),
+                                 enc_view(&t->map_header)};
+    struct map_out out = {.lines = &r->lines, .sep = t->spec->sep};
+    struct in_files files;
+    in_files_init(&files, t, t->spec->reduce.text);
+    int rc = in_files_add(&files, &file, reduce_feed_command, r);
+    if (rc == 0)
+        rc = file_command_run(&files, false, &out);
+    in_files_finish(&files);
+    return rc < 0 ? rc : reduce_complete(r);
+}
+
 /* --- functions of a library ------------------------------------------------------------------- */
 
 static int put_emitted(void *reduce, const struct record *rec, struct errmsg *msg)
@@ -259,7 +273,9 @@ static int reduce(struct reduce *r)
     if (rc < 0)
         return errmsg_set(&r->t->msg, rc, "merging: %s", err_text(rc));
     if (spec_runs(&r->t->spec->reduce)) {
-        rc = reduce_run_command(r);
+        outbuf_init(&r->feed, -1, 2 * FEED_BYTES);
+        r->feed.format = r->t->spec->records;
+        rc = r->t->spec->feeds_files ? reduce_run_on_file(r) : reduce_run_command(r);
     } else {
         rc = r->t->spec->reduce.library ? reduce_run_function(r) : reduce_run_builtin(r);
         if (rc == 0)

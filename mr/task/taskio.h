@@ -9,7 +9,7 @@
  *   fd 3  frames to the worker: progress, counters, and last DONE or FAILED
  *   fd 4  a regular file: the map output to write, or the fetched sections to merge
  *
- * A map that calls neither commands nor libraries gets most of its input through memory that the worker
+ * A map that feeds neither a pipe nor a library gets most of its input through memory that the worker
  * shares with it (--tray names the descriptor). A frame says which piece is filled. The task works on the
  * text where it lies, may change it, and writes one byte to fd 0, then a socket, when the worker may fill the
  * piece anew. Pieces are filled and given back in turn.
@@ -20,6 +20,7 @@
  */
 #pragma once
 
+#include <signal.h>
 #include "cluster/base/codec.h"
 #include "cluster/base/err.h"
 
@@ -45,6 +46,9 @@ enum task_frame {
     TASK_SEGMENT_END = 'e',
     TASK_RUN = 'r', /* u64 offset, u64 bytes: a section in fd 4 */
     TASK_END = 'z',
+    /* Both ways: a header row with its line end (mr/service/header_row.h). A task sends its own in
+     * pieces. A reduce gets that of the maps before the runs, if spec_passes_header. */
+    TASK_HEADER = 't',
     /* task -> worker */
     TASK_PROGRESS = 'p', /* u64 records in, u64 records out */
     TASK_COUNTER = 'c',  /* u64 value, name */
@@ -72,6 +76,14 @@ enum task_frame {
 #define INPUT_SHM_HEADROOM KIB(64)
 #define INPUT_SHM_PIECE    MIB(1)
 #define INPUT_SHM_BYTES    (INPUT_SHM_PIECES * (INPUT_SHM_HEADROOM + INPUT_SHM_PIECE) + 1)
+
+/* Which limit a signal means, as text that follows its name; NULL: none. */
+static inline const char *task_limit(int signal)
+{
+    return signal == SIGXCPU   ? " (the cpu limit is reached)"
+           : signal == SIGXFSZ ? " (the disk limit is reached)"
+                               : NULL;
+}
 
 static inline void task_frame_head(uint8_t *p, enum task_frame type, size_t n)
 {

@@ -4,6 +4,7 @@
 #include "mr/service/coord/speculate.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
+#include "mr/service/header_row.h"
 #include "mr/stage.h"
 
 #include <errno.h>
@@ -187,6 +188,32 @@ static bool is_done(const struct coord_job *j)
     return all_done(j->maps, j->rec.maps) && all_done(j->reduces, j->rec.reduces);
 }
 
+static bool lacks_header(const struct task_record *t)
+{
+    for (uint32_t i = 0; i < t->n_counters; i++)
+        if (bytes_eq(t->counters[i].name, bytes_str(NO_HEADER_COUNTER)))
+            return true;
+    return false;
+}
+
+/* Empty parts that were finished before the header row was known (mr/service/header_row.h). */
+static int restart_headerless(struct coord *c, struct coord_job *j)
+{
+    struct state_task *t = j->rec.reduces ? j->reduces : j->maps;
+    uint32_t n = j->rec.reduces ? j->rec.reduces : j->rec.maps;
+    struct bytes row, key = key_header_row(&c->arena, c->state.shards, j->name, j->rec.epoch,
+                                           j->rec.reduces ? TASK_REDUCE : TASK_MAP);
+    uint64_t version;
+    int rc = state_get(&c->state, &c->arena, key, &row, &version);
+    for (uint32_t i = 0; rc == 0 && version && i < n; i++) {
+        if (!lacks_header(&t[i].rec))
+            continue;
+        task_restart(&t[i].rec);
+        t[i].changed = true;
+    }
+    return rc;
+}
+
 static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
 {
     speculate_end_losers(j->maps, j->rec.maps, clock_wall_ns());
@@ -202,6 +229,9 @@ static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
     if (bad)
         return incremental_fail_task(c, j, bad);
     int rc = is_done(j) && incremental_has_result(j) ? incremental_reuse_reduces(c, j) : 0;
+    if (rc == 0 && is_done(j) && spec_is_last_stage(j->spec) &&
+        spec_part_has_printed_header(j->spec, true))
+        rc = restart_headerless(c, j);
     if (rc < 0)
         return rc;
     if (is_done(j) && reduces_agree(j)) {

@@ -215,15 +215,23 @@ static int make_place(struct coord *c, struct coord_job *j, const struct job_ide
     return 0;
 }
 
+static unsigned count_reduces(const struct coord *c, const struct spec *s, const struct plan *p)
+{
+    unsigned slots;
+    if (!s->reduce.text || p->shared)
+        return 0;
+    if (s->reduces)
+        return s->reduces;
+    coord_live(c, &slots);
+    return spec_runs(&s->reduce) ? plan_command_reduces(s, p->text, MAX(slots, 1))
+                                 : plan_reduces(p->text, MAX(slots, 1));
+}
+
 /* inputs: the digest for struct incremental, or none. */
 static int start_job(struct coord *c, struct coord_job *j, const struct plan *p,
                      const struct search_result *found, struct bytes inputs)
 {
-    unsigned slots;
-    coord_live(c, &slots);
-    unsigned reduces = !j->spec->reduce.text || p->shared ? 0
-                       : j->spec->reduces                 ? j->spec->reduces
-                                                          : plan_reduces(p->text, MAX(slots, 1));
+    unsigned reduces = count_reduces(c, j->spec, p);
     reduces = MAX(reduces, plan_update_reduces(j->spec, p->bytes, client_level(c->state.client)));
     bool check = j->spec->check;
     if (j->spec->stage > 1) /* its files may take much room; if they stay now, they go at the end */
@@ -263,6 +271,8 @@ static int cut_inputs(const struct coord *c, const struct spec *s, GArray *files
     plan_keep_members_together(s, files);
     if (plan_join_in_maps(s, f, files->len, slots, ret))
         return 0;
+    if (s->even_splits)
+        return plan_even_maps(s, f, files->len, slots, ret);
     /* Workers of earlier releases would split CSV at any newline. */
     if (s->format.kind == FORMAT_CSV && MAX(client_level(c->state.client), s->level) < LEVEL_6)
         split = 0;

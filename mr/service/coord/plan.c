@@ -50,9 +50,19 @@ void plan_keep_members_together(const struct spec *s, GArray *files)
         g_array_index(files, struct glob_file, i).members = false;
 }
 
+static uint64_t expansion(const struct glob_file *f)
+{
+    return plan_is_compressed(f) ? COMPRESSION_RATIO : 1;
+}
+
 static uint64_t text_bytes(const struct glob_file *f)
 {
-    return f->size * (plan_is_compressed(f) ? COMPRESSION_RATIO : 1);
+    return f->size * expansion(f);
+}
+
+static bool can_cut(const struct glob_file *f)
+{
+    return plan_is_compressed(f) ? f->members : !f->container;
 }
 
 static void add_split(struct plan *p, const struct glob_file *f, uint64_t start, uint64_t end)
@@ -72,8 +82,7 @@ static void add_task(struct plan *p, uint32_t first, uint64_t bytes)
 
 static void cut_file(struct plan *p, const struct glob_file *f, uint64_t split)
 {
-    if (plan_is_compressed(f))
-        split = f->members ? split / COMPRESSION_RATIO : 0;
+    split = can_cut(f) ? split / expansion(f) : 0;
     for (uint64_t at = 0, end; at < f->size && p->tasks->len <= PLAN_MAPS_MAX; at = end) {
         uint64_t left = f->size - at;
         end = split && left > split + split / 4 ? at + split : f->size;
@@ -113,8 +122,7 @@ static size_t pack_files(struct plan *p, const struct glob_file *files, size_t n
     return i;
 }
 
-static int cut(const struct glob_file *files, size_t n, uint64_t split, uint64_t pack, bool stable,
-               struct plan *ret)
+static struct plan begin_plan(const struct glob_file *files, size_t n)
 {
     struct plan p = {
         .splits = g_array_new(FALSE, FALSE, sizeof(struct split_record)),
@@ -122,18 +130,30 @@ static int cut(const struct glob_file *files, size_t n, uint64_t split, uint64_t
     };
     for (size_t i = 0; i < n; i++)
         p.text += text_bytes(&files[i]);
+    return p;
+}
+
+static int end_plan(struct plan *p, struct plan *ret)
+{
+    if (p->tasks->len > PLAN_MAPS_MAX) {
+        plan_finish(p);
+        return -ERR_TOO_BIG;
+    }
+    *ret = *p;
+    return 0;
+}
+
+static int cut(const struct glob_file *files, size_t n, uint64_t split, uint64_t pack, bool stable,
+               struct plan *ret)
+{
+    struct plan p = begin_plan(files, n);
     for (size_t i = 0; i < n;) {
         if (text_bytes(&files[i]) > pack / 2)
             cut_file(&p, &files[i++], split);
         else
             i += pack_files(&p, &files[i], n - i, pack, stable);
     }
-    if (p.tasks->len > PLAN_MAPS_MAX) {
-        plan_finish(&p);
-        return -ERR_TOO_BIG;
-    }
-    *ret = p;
-    return 0;
+    return end_plan(&p, ret);
 }
 
 int plan_maps(const struct glob_file *files, size_t n, uint64_t split, uint64_t pack,
@@ -146,6 +166,57 @@ int plan_stable_maps(const struct glob_file *files, size_t n, uint64_t split, ui
                      struct plan *ret)
 {
     return cut(files, n, split, pack, true, ret);
+}
+
+static uint64_t divide_up(uint64_t a, uint64_t b)
+{
+    return (a + b - 1) / b;
+}
+
+/* The fewest tasks for `feed: files` that give each slot the same number. */
+static uint64_t fill_slots(const struct spec *s, uint64_t text, unsigned slots)
+{
+    return slots * MAX(divide_up(text, slots * spec_files_budget(s)), 1);
+}
+
+struct cursor {
+    const struct glob_file *file, *end;
+    uint64_t at;
+};
+
+/* Makes a task of about `share` bytes of text, and returns how many it has. */
+static uint64_t take_share(struct plan *p, const struct spec *s, struct cursor *c, uint64_t share)
+{
+    const uint64_t before = p->bytes, least = s->split / 4;
+    const uint32_t first = p->splits->len;
+    uint64_t text = 0;
+    while (c->file < c->end && text < share && p->splits->len - first < PLAN_PACK_MAX) {
+        const struct glob_file *f = c->file;
+        uint64_t rest = f->size - c->at, room = divide_up(share - text, expansion(f));
+        /* Smaller files have not been examined. */
+        bool cuts = s->split && can_cut(f) && f->size > s->split && rest > room + least;
+        if (text && (cuts ? room < least : rest / 2 > room))
+            break;
+        uint64_t n = cuts ? MAX(room, least) : rest;
+        if (n)
+            add_split(p, f, c->at, c->at + n);
+        text += n * expansion(f);
+        c->at = cuts ? c->at + n : 0;
+        c->file += !cuts;
+    }
+    add_task(p, first, p->bytes - before);
+    return text;
+}
+
+int plan_even_maps(const struct spec *s, const struct glob_file *files, size_t n, unsigned slots,
+                   struct plan *ret)
+{
+    struct plan p = begin_plan(files, n);
+    struct cursor c = {files, n ? files + n : files, 0};
+    uint64_t tasks = MIN(fill_slots(s, p.text, MAX(slots, 1)), divide_up(p.text, s->pack));
+    for (uint64_t left = p.text; left && p.tasks->len <= PLAN_MAPS_MAX; tasks -= tasks > 1)
+        left -= take_share(&p, s, &c, MIN(divide_up(left, tasks), spec_files_budget(s)));
+    return end_plan(&p, ret);
 }
 
 void plan_finish(struct plan *p)
@@ -161,6 +232,14 @@ unsigned plan_reduces(uint64_t text, unsigned slots)
 {
     uint64_t want = (text + MIB(64) - 1) / MIB(64);
     return (unsigned)MAX(MIN(want, MIN(2 * (uint64_t)slots, PARTITIONS_MAX)), 1);
+}
+
+unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slots)
+{
+    if (s->feeds_files)
+        return (unsigned)MIN(fill_slots(s, text, slots), PARTITIONS_MAX);
+    unsigned usual = plan_reduces(text, slots);
+    return usual == 1 ? 1 : MAX(usual, MIN(slots, PARTITIONS_MAX));
 }
 
 unsigned plan_update_reduces(const struct spec *s, uint64_t bytes, unsigned level)

@@ -3,8 +3,8 @@
  * plan.h - from input files to map tasks. Pure.
  *
  * A large file is cut at multiples of `split` (a tail below a quarter of it stays with the split
- * before), or not at all if that is 0 or the file is compressed as a whole; neighbouring small files
- * share a task of up to `pack` bytes of text.
+ * before), or not at all if that is 0 or the file is a container or compressed as a whole;
+ * neighbouring small files share a task of up to `pack` bytes of text.
  * Order is kept: task numbers follow the files' order and offsets.
  */
 #pragma once
@@ -51,12 +51,19 @@ NODISCARD int plan_maps(const struct glob_file *files, size_t n, uint64_t split,
  * some files come, change or go. */
 NODISCARD int plan_stable_maps(const struct glob_file *files, size_t n, uint64_t split,
                                uint64_t pack, struct plan *ret);
+/* For spec.even_splits: as few tasks of equal size as keep the slots busy, because an engine is slow to
+ * start. A task may have the end of one file and the beginning of another. */
+NODISCARD int plan_even_maps(const struct spec *s, const struct glob_file *files, size_t n,
+                             unsigned slots, struct plan *ret);
 /* plan_join.c. Plans a join of columns in the maps. False: it needs a shuffle, or is no such join. */
 bool plan_join_in_maps(const struct spec *s, const struct glob_file *files, size_t n,
                        unsigned slots, struct plan *ret);
 void plan_finish(struct plan *p);
 /* min(2 x slots, text / 64 MiB), from 1 to PARTITIONS_MAX. */
 unsigned plan_reduces(uint64_t text, unsigned slots);
+/* The same for a command, which gets all slots. But a piped one keeps a single task where it has always
+ * had one: the result of `wc -l` or `sort | head` depends on that. */
+unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slots);
 /* An update rewrites the partitions of the keys that have changed, so an incremental job that
  * aggregates much input gets many. 0: the job has no such need, or wants its output in order. */
 unsigned plan_update_reduces(const struct spec *s, uint64_t bytes, unsigned level);

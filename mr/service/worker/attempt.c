@@ -175,6 +175,8 @@ static int attempt_run_reduce(struct attempt *a)
 {
     struct state_task *maps, *reduces;
     int rc = state_tasks(&a->state, &a->arena, attempt_job(a), &a->rec, &maps, &reduces);
+    if (rc == 0 && spec_passes_header(a->spec))
+        rc = attempt_load_header(a, TASK_MAP, &a->map_header);
     if (rc < 0)
         return rc;
     GArray *runs = g_array_new(FALSE, FALSE, sizeof(struct fetched_run));
@@ -316,7 +318,7 @@ static void attempt_forget_task(struct attempt *a)
     a->has_side = a->has_extra_dir = false;
     a->n_extra = 0;
     a->bounds = (struct bounds){0};
-    a->headings = BYTES_NONE;
+    a->headings = a->map_header = BYTES_NONE;
     a->msg.text[0] = '\0';
     arena_reset(&a->arena);
 }

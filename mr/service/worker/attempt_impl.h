@@ -41,6 +41,7 @@ struct attempt {
     struct bounds bounds;
     bool finds_headings; /* that is what it samples for; headings.c */
     struct bytes headings;
+    struct bytes map_header;  /* for a reduce (mr/service/header_row.h); or none */
     GPtrArray *missing;       /* TASK_MISSING's paths */
     GByteArray *skipped;      /* TASK_SKIPPED's text */
     char name[TASK_NAME_MAX]; /* m-00017 */
@@ -167,6 +168,8 @@ struct feeder {
     uint8_t *buf;
     uint8_t *small;               /* the file that is being fed, if it was read whole */
     enum compression compression; /* of that file */
+    bool container;               /* it is not text (mr/base/container.h) */
+    bool in_segment;              /* the task gets something of it */
     struct volume *volume;        /* that has it */
     bool detects;                 /* input_is_detected */
     pthread_t thread;
@@ -212,7 +215,7 @@ struct output {
     size_t n;
     uint64_t off, lines;
     struct format_scan scan; /* where it is among them */
-    int error;               /* negative errno, sticky */
+    int error;               /* negative errno, sticky; -EFBIG: it exceeds `disk` */
 };
 NODISCARD int output_open(struct output *o, struct attempt *a);
 void output_add(struct output *o, const uint8_t *p, size_t n);
@@ -223,3 +226,10 @@ static inline bool output_is_counted_by_task(const struct attempt *a)
 }
 /* Makes it durable. 0 or a negative errno; closes in any case. */
 NODISCARD int output_close(struct output *o);
+
+/* store_header.c. The header row of a phase, in the arena; none if no task has stored one. */
+NODISCARD int attempt_load_header(struct attempt *a, enum task_kind kind, struct bytes *ret);
+/* Fails the attempt if another task has stored a row that does not agree. */
+NODISCARD int attempt_store_header(struct attempt *a, struct bytes row);
+/* For an empty part that should have a header. */
+NODISCARD int attempt_add_header(struct attempt *a, struct output *o);

@@ -10,6 +10,7 @@
 #include "mr/service/compressed_split.h"
 #include "mr/service/worker/split.h"
 
+#define SAMPLE_WHOLE_MAX MIB(16) /* after so many bytes, a sample takes no more whole files */
 #define REST MIB(1) /* the same of a compressed file, at least */
 
 /* 1: the reader went away (its end tells why); 0: sent. */
@@ -197,7 +198,7 @@ static int feed_split(struct feeder *f, struct volume_file *file, const struct s
 static bool goes_on(const struct feeder *f, uint32_t i)
 {
     return f->a->sampling && f->a->spec->split && i && i < f->n_splits && !f->compression &&
-           split_same_file(&f->splits[i], &f->splits[i - 1]);
+           !f->container && split_same_file(&f->splits[i], &f->splits[i - 1]);
 }
 
 static int feed_segment_head(struct feeder *f, const struct split_record *s)
@@ -224,12 +225,12 @@ static bool read_small(struct feeder *f, const struct split_record *s)
     return true;
 }
 
-/* Sets f->compression. The task is notified if the file's name says something else. */
-static int detect_compression(struct feeder *f, struct volume_file *file,
-                              const struct split_record *s)
+/* Sets f->compression and f->container. The task is notified if the file's name suggests another
+ * compression. */
+static int detect_format(struct feeder *f, struct volume_file *file, const struct split_record *s)
 {
     const struct spec *spec = f->a->spec;
-    uint8_t buf[COMPRESSION_MARK];
+    uint8_t buf[CONTAINER_HEAD];
     struct bytes head = bytes_of(file ? buf : f->small, MIN(s->size, sizeof buf));
     f->compression = input_compression(spec, s->path);
     if (!f->detects)
@@ -238,24 +239,39 @@ static int detect_compression(struct feeder *f, struct volume_file *file,
     if (k < 0)
         return feed_input_error(f, s, (int)-k);
     head.n = (size_t)k;
-    const char *other = compression_unsupported(head);
-    if (other && (!spec_runs(&spec->map) || pipeline_only_filters(spec->map.text))) {
-        f->changed = true;
-        return errmsg_set(&f->msg, -ERR_FAILED,
-                          "%.*s is a %s file, not text (exclude it, or use split: file and a "
-                          "command that reads this format)",
-                          (int)s->path.n, (const char *)s->path.p, other);
-    }
     enum compression found = compression_detect(head);
+    f->container = !found && !f->compression && container_detect(s->path, head);
     if (!found || found == f->compression)
         return 0;
     f->compression = found;
     return feed_frame(f, TASK_COMPRESSION, &(uint8_t){(uint8_t)found}, 1);
 }
 
+/* If the plan has split it after all, the first split has all of it. A sample may lack that one. */
+static bool owns_container(const struct feeder *f, uint32_t i)
+{
+    if (!f->a->sampling)
+        return !f->splits[i].start;
+    return f->read < SAMPLE_WHOLE_MAX && (!i || !split_same_file(&f->splits[i], &f->splits[i - 1]));
+}
+
+static int feed_container(struct feeder *f, struct volume_file *file, const struct split_record *s)
+{
+    struct split_record whole = *s;
+    whole.start = 0;
+    whole.end = s->size;
+    int rc = feed_segment_head(f, &whole);
+    return rc ? rc : feed_bytes(f, file, s, 0, s->size);
+}
+
 static int feed_file(struct feeder *f, struct volume_file *file, uint32_t i)
 {
-    int rc = detect_compression(f, file, &f->splits[i]);
+    int rc = detect_format(f, file, &f->splits[i]);
+    if (rc == 0 && f->container) {
+        f->in_segment = owns_container(f, i);
+        return f->in_segment ? feed_container(f, file, &f->splits[i]) : 0;
+    }
+    f->in_segment = true;
     if (rc == 0 && !goes_on(f, i))
         rc = feed_segment_head(f, &f->splits[i]);
     if (rc == 0 && f->a->spec->table.syntax)
@@ -288,7 +304,7 @@ static int feed_segment(struct feeder *f, uint32_t i)
         return feed_input_error(f, s, -no);
     f->volume = from.v;
     int rc = read_small(f, s) ? feed_file(f, NULL, i) : feed_opened(f, i);
-    if (rc == 0 && !goes_on(f, i + 1))
+    if (rc == 0 && f->in_segment && !goes_on(f, i + 1))
         rc = feed_frame(f, TASK_SEGMENT_END, NULL, 0);
     return rc;
 }
@@ -299,6 +315,8 @@ static int feed_all(struct feeder *f)
     int rc = feed_frame(f, TASK_SPEC, spec.p, spec.n);
     if (rc == 0 && spec_needs_headings(f->a->spec) && !f->a->finds_headings)
         rc = feed_frame(f, TASK_HEADINGS, f->a->headings.p, f->a->headings.n);
+    if (rc == 0 && f->runs && spec_passes_header(f->a->spec))
+        rc = feed_frame(f, TASK_HEADER, f->a->map_header.p, f->a->map_header.n);
     f->detects = f->n_splits && input_is_detected(f->a->spec);
     f->buf = g_malloc(FEED_CHUNK);
     f->small = g_malloc(FS_INODE_STRIPE);

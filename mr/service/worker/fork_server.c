@@ -176,8 +176,15 @@ int fork_server_spawn(struct fork_server *s, char *const *argv, char *const *env
     return MIN(pid, 0);
 }
 
-char **task_environment(const char *job, const char *task, uint32_t attempt, uint32_t reduces,
-                        const uint32_t *partition)
+/* The stack and buffers of each thread count against `memory`. */
+static unsigned count_threads(const struct spec *s, unsigned sharing)
+{
+    uint64_t share = g_get_num_processors() / MAX(sharing, 1);
+    return (unsigned)MAX(MIN(share, s->memory / MIB(256)), 1);
+}
+
+char **task_environment(const struct spec *s, const char *job, const char *task, uint32_t attempt,
+                        uint32_t reduces, const uint32_t *partition, unsigned sharing)
 {
     GPtrArray *v = g_ptr_array_new();
     g_ptr_array_add(v,
@@ -188,6 +195,8 @@ char **task_environment(const char *job, const char *task, uint32_t attempt, uin
     g_ptr_array_add(v, g_strdup_printf("MR_ATTEMPT=%u", attempt));
     g_ptr_array_add(v, g_strdup_printf("MR_PHASE=%s", partition ? "reduce" : "map"));
     g_ptr_array_add(v, g_strdup_printf("MR_REDUCES=%u", reduces));
+    g_ptr_array_add(v, g_strdup_printf("MR_MEMORY=%" G_GUINT64_FORMAT, s->memory));
+    g_ptr_array_add(v, g_strdup_printf("MR_THREADS=%u", count_threads(s, sharing)));
     if (partition)
         g_ptr_array_add(v, g_strdup_printf("MR_PARTITION=%u", *partition));
     g_ptr_array_add(v, NULL);

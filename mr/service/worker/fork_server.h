@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "mr/spec/spec.h"
 #include <sys/types.h>
 #include "cluster/base/defs.h"
 
@@ -22,6 +23,7 @@ void fork_server_launch(struct fork_server *s, const char *path);
 NODISCARD int fork_server_spawn(struct fork_server *s, char *const *argv, char *const *env,
                                 const int *fds, unsigned n, pid_t *ret);
 
-/* The `env` of a task; g_strfreev. partition: that of a reduce; NULL for a map. */
-char **task_environment(const char *job, const char *task, uint32_t attempt, uint32_t reduces,
-                        const uint32_t *partition);
+/* The `env` of a task; g_strfreev. partition: that of a reduce; NULL for a map. sharing: how many
+ * tasks divide the processors of this machine among them. */
+char **task_environment(const struct spec *s, const char *job, const char *task, uint32_t attempt,
+                        uint32_t reduces, const uint32_t *partition, unsigned sharing);

@@ -10,6 +10,8 @@
 
 static void write_out(struct output *o)
 {
+    if (o->a->spec->own_disk && o->off + o->n > o->a->spec->disk && !o->error)
+        o->error = -EFBIG;
     for (size_t at = 0; at < o->n && !o->error;) {
         int64_t k = volume_write(o->file, o->p + at, o->n - at, o->off, &o->a->who.owner);
         if (k <= 0) {

@@ -35,6 +35,7 @@ struct process {
     int wait_status;
     bool told_done, told_failed; /* DONE or FAILED came */
     GByteArray *frames;          /* unfinished frame of fd 3 */
+    struct enc header;           /* TASK_HEADER's row */
     struct output out;
     bool has_output;
     struct stderr_log log;
@@ -118,8 +119,9 @@ static int spawn_task(struct process *p, const int *theirs)
     if (shm)
         fds[shm] = input_shm_reset(a->shm);
     char **argv = make_argv(a, p->cgroup, (int)shm);
-    char **env = task_environment(a->job, a->name, a->number, a->rec.reduces,
-                                  a->kind == TASK_MAP ? NULL : &a->task);
+    uint32_t tasks = a->kind == TASK_MAP ? a->rec.maps : a->rec.reduces;
+    char **env = task_environment(a->spec, a->job, a->name, a->number, a->rec.reduces,
+                                  a->kind == TASK_MAP ? NULL : &a->task, MIN(tasks, a->s->o.slots));
     int no = fork_server_spawn(a->fork_server, argv, env, fds, n, &p->pid);
     g_strfreev(argv);
     g_strfreev(env);
@@ -128,7 +130,8 @@ static int spawn_task(struct process *p, const int *theirs)
 
 static bool uses_shm(struct attempt *a)
 {
-    if (a->kind != TASK_MAP || a->spec->map.builtin == BUILTIN_NONE || a->spec->reduce.library)
+    bool reads_alone = a->spec->map.builtin || spec_gets_files(a->spec, &a->spec->map);
+    if (a->kind != TASK_MAP || !reads_alone || a->spec->reduce.library)
         return false;
     if (!a->shm)
         a->shm = input_shm_create();
@@ -209,6 +212,8 @@ static void take_frame(struct process *p, enum task_frame type, struct bytes b)
         g_ptr_array_add(a->missing, g_strndup((const char *)b.p, b.n));
     } else if (type == TASK_SKIPPED && a->skipped->len < SKIPPED_BYTES_MAX) {
         g_byte_array_append(a->skipped, b.p, (guint)b.n);
+    } else if (type == TASK_HEADER && p->header.n + b.n <= TASK_HEADINGS_MAX) {
+        enc_raw(&p->header, b.p, b.n);
     } else if (type == TASK_FAILED) {
         take_failure(p, b);
     }
@@ -360,6 +365,11 @@ static int process_judge(struct process *p, const struct feeder *f)
         a->end.fatal = f->changed;
         return attempt_failed(a, -ERR_FAILED, "%s", f->msg.text);
     }
+    if (p->out.error == -EFBIG) {
+        a->end.fatal = true;
+        return attempt_failed(a, -ERR_FAILED, "the output exceeds %" PRIu64 " MiB%s",
+                              a->spec->disk >> 20, task_limit(SIGXFSZ));
+    }
     if (p->out.error)
         return attempt_failed(a, -ERR_FAILED, "writing the output: %s", strerror(-p->out.error));
     if (p->told_failed) {
@@ -373,7 +383,10 @@ static int process_judge(struct process *p, const struct feeder *f)
         return 0;
     if (WIFSIGNALED(p->wait_status)) {
         a->end.signal = WTERMSIG(p->wait_status);
-        return attempt_failed(a, -ERR_FAILED, "the task was killed by signal %d", a->end.signal);
+        const char *limit = task_limit(a->end.signal);
+        a->end.fatal = a->end.signal == SIGXFSZ;
+        return attempt_failed(a, -ERR_FAILED, "the task was killed by signal %d%s", a->end.signal,
+                              limit ? limit : "");
     }
     return attempt_failed(a, -ERR_FAILED, "the task ended without a result");
 }
@@ -410,9 +423,17 @@ static int process_run(struct process *p, struct feeder *f)
         attempt_count(p->a, bytes_str("raftfs\tmap-read-bytes"), f->read, false);
         attempt_count(p->a, bytes_str("raftfs\tmap-read-local-bytes"), f->read_near, false);
     }
+    if (!feeding)
+        return attempt_failed(p->a, -ERR_FAILED, "no thread to feed the task");
+    if (p->told_done && p->has_output && !p->header.n && spec_is_last_stage(p->a->spec) &&
+        spec_part_has_printed_header(p->a->spec, p->a->task == 0))
+        rc = attempt_add_header(p->a, &p->out);
     (void)!output_close(&p->out); /* p->out keeps an error */
-    return feeding ? process_judge(p, f)
-                   : attempt_failed(p->a, -ERR_FAILED, "no thread to feed the task");
+    if (rc == 0)
+        rc = process_judge(p, f);
+    if (rc == 0 && p->header.n && !p->a->sampling)
+        rc = attempt_store_header(p->a, enc_view(&p->header));
+    return rc;
 }
 
 int attempt_process(struct attempt *a, const struct split_record *splits, uint32_t n_splits,
@@ -455,6 +476,7 @@ int attempt_process(struct attempt *a, const struct split_record *splits, uint32
         close_fd(&p.fd[i]);
     close_fd(&p.pid_fd);
     g_byte_array_unref(p.frames);
+    enc_finish(&p.header);
     g_free(p.buf);
     return rc;
 }

@@ -105,11 +105,37 @@ static int next_packed(void *ctx, struct bytes *ret)
 
 /* --- compressed files ------------------------------------------------------------------------- */
 
-static int decompress(struct input *in, uint8_t *p, size_t *ret_n)
+static int decompress_more(struct input *in, uint8_t *p, size_t n, size_t *ret_n)
 {
-    int rc = decompressor_read(in->decompressor, p, PIECE_BYTES, ret_n, &in->t->msg);
+    int rc = decompressor_read(in->decompressor, p, n, ret_n, &in->t->msg);
     in->t->fatal = rc == -ERR_CORRUPT || rc == -ERR_FORMAT || rc == -ERR_TOO_BIG;
     return rc;
+}
+
+static int decompress_ahead(struct input *in)
+{
+    size_t n = 0, k;
+    int rc = 1;
+    while (n < sizeof in->head &&
+           (rc = decompress_more(in, in->head + n, sizeof in->head - n, &k)) > 0)
+        n += k;
+    in->ahead = bytes_of(in->head, n);
+    in->ends_ahead = rc == 0;
+    return rc;
+}
+
+static int decompress(struct input *in, uint8_t *p, size_t *ret_n)
+{
+    if (in->ahead.n) {
+        memcpy(p, in->ahead.p, in->ahead.n);
+        *ret_n = in->ahead.n;
+        in->ahead.n = 0;
+        return 1;
+    }
+    if (!in->ends_ahead)
+        return decompress_more(in, p, PIECE_BYTES, ret_n);
+    in->ends_ahead = false;
+    return 0;
 }
 
 /* Leaves of n bytes what is ours; returns how many that are. */
@@ -163,6 +189,13 @@ static int end_text(struct input *in, uint8_t *p, size_t *ret_n)
     return 1;
 }
 
+static int not_text(struct input *in, const char *remedy)
+{
+    in->t->fatal = true;
+    return errmsg_set(&in->t->msg, -ERR_FORMAT, "%s is %s, not text (%s)", in->path,
+                      in->container->name, remedy);
+}
+
 static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
 {
     size_t n = 0;
@@ -170,6 +203,8 @@ static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
         int rc = in->complete ? 0 : decompress(in, p, &n);
         if (rc < 0)
             return rc;
+        if (in->container && in->marked)
+            return not_text(in, "it cannot be split, so write split: file");
         if (rc == 0 && (in->rest || !in->marked))
             return end_text(in, p, ret_n);
         if (rc == 0)
@@ -177,7 +212,7 @@ static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
         else
             n = keep_own(in, p, n);
     }
-    in->open_line = p[n - 1] != (uint8_t)format_mark(&in->t->format);
+    in->open_line = !in->container && p[n - 1] != (uint8_t)format_mark(&in->t->format);
     *ret_n = n;
     return 1;
 }
@@ -227,11 +262,34 @@ void input_begin(struct input *in, const char *path, uint64_t offset)
                                   .next = next_packed,
                                   .ctx = in};
     *in = (struct input){.t = in->t, .packed = in->packed, .path = path, .skipping = offset > 0};
+    in->unexamined = !offset && input_is_examined(in->t->spec);
     in->t->place = path;
     in->t->first = offset ? PLACE_UNKNOWN : 0;
     in->compression = s.compression;
     if (s.compression)
         in->decompressor = decompressor_create(&s);
+}
+
+int input_examine(struct input *in)
+{
+    if (!in->unexamined)
+        return 0;
+    in->unexamined = false;
+    int rc = in->decompressor ? decompress_ahead(in) : next_packed(in, &in->ahead);
+    if (rc < 0)
+        return rc;
+    in->container = container_detect(bytes_str(in->path), in->ahead);
+    const char *remedy = in->container ? spec_container_remedy(in->t->spec, in->container) : NULL;
+    return remedy ? not_text(in, remedy) : 0;
+}
+
+static int next_ahead(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret)
+{
+    *ret = in->ahead;
+    if (!in->in_shm)
+        ret->p = memcpy(reserve(ctx, ret->n), ret->p, ret->n);
+    in->ahead.n = 0;
+    return 1;
 }
 
 static int next_of_head(void *ctx, struct bytes *ret)
@@ -271,10 +329,13 @@ int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n)
 int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret)
 {
     size_t n = 0;
+    int rc = input_examine(in);
+    if (rc < 0)
+        return rc;
     if (!in->decompressor)
-        return next_sent(in, reserve, ctx, ret);
+        return in->ahead.n ? next_ahead(in, reserve, ctx, ret) : next_sent(in, reserve, ctx, ret);
     uint8_t *p = reserve(ctx, PIECE_BYTES);
-    int rc = next_text(in, p, &n);
+    rc = next_text(in, p, &n);
     *ret = bytes_of(p, n);
     return rc;
 }

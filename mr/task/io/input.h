@@ -23,6 +23,12 @@ struct input {
     bool ended;                /* the worker has sent all of the segment */
     bool in_shm;               /* the last bytes are there */
     enum compression detected; /* of the next segment, by the worker; or none */
+    /* Its beginning is read ahead, to see whether it is text: */
+    bool unexamined;
+    const struct container *container; /* NULL: it is */
+    struct bytes ahead;                /* what has not been passed on of that */
+    bool ends_ahead;                   /* the decompressor had no more */
+    uint8_t head[CONTAINER_HEAD];
     /* If it is compressed: */
     enum compression compression;
     struct decompressor *decompressor;
@@ -43,6 +49,9 @@ NODISCARD int input_take_compression(struct input *in, size_t n);
 typedef int input_file_fn(void *ctx, const char *path, uint64_t size);
 NODISCARD int input_each_file(struct input *in, uint8_t *frame, input_file_fn *each, void *ctx);
 void input_begin(struct input *in, const char *path, uint64_t offset);
+/* Sets in->container; such a file is given byte for byte. -ERR_FORMAT: the map cannot read it.
+ * input_next does this if the caller has not. */
+NODISCARD int input_examine(struct input *in);
 /* Reads the frame TASK_HEAD, and gives up to n bytes of its text. */
 NODISCARD int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n);
 /* 1, 0 at the end, or an error with the task's msg. */
