@@ -281,6 +281,8 @@ static int check_formats(struct parser *p)
     const char *key = "reduce";
     char *why = spec_complete_join(p->spec);
     if (!why)
+        why = spec_complete_aggregates(p->spec);
+    if (!why)
         why = spec_complete_result(p->spec, line_of(p, "out-header"), &key);
     if (!why)
         why = spec_check_table(p->spec, own_sep, &key);
@@ -521,6 +523,9 @@ void spec_destroy(struct spec *s)
         g_ptr_array_unref(s->env);
     if (s->after)
         g_ptr_array_unref(s->after);
+    for (unsigned i = 0; i < s->n_aggregates; i++)
+        column_finish(&s->aggregates[i].column);
+    g_free(s->aggregates);
     selection_finish(&s->select);
     selection_finish(&s->out_columns);
     selection_finish(&s->join_columns[JOIN_LEFT]);

@@ -50,6 +50,7 @@ enum builtin {
     BUILTIN_MAX,
     BUILTIN_AVG,
     BUILTIN_DISTINCT,
+    BUILTIN_AGGREGATES, /* several of those six, or one with a column */
     BUILTIN_UNIQ
 };
 
@@ -71,6 +72,27 @@ struct spec_command {
     bool alone[2];        /* @join: lines of the first and the other inputs that have no partner */
     bool no_pairs;        /* @join: and only those */
 };
+
+#define SPEC_AGGREGATES_MAX 1000
+
+/* One aggregate of a reduce. Without a column @count counts rows, and others read each value column. */
+struct spec_aggregate {
+    enum builtin kind;    /* BUILTIN_COUNT to BUILTIN_DISTINCT */
+    unsigned value;       /* the first value column of the map's records that it reads, from 0 */
+    bool repeats;         /* an earlier aggregate reads the same */
+    struct column column; /* as written; text NULL: none */
+};
+
+const char *spec_aggregate_name(enum builtin kind); /* with its @ */
+static inline bool spec_counts_rows(const struct spec_aggregate *a)
+{
+    return a->kind == BUILTIN_COUNT && !a->column.text;
+}
+/* Its columns in the result, if records have so many value columns. */
+static inline unsigned spec_aggregate_width(const struct spec_aggregate *a, unsigned values)
+{
+    return a->column.text || a->kind == BUILTIN_COUNT ? 1 : values;
+}
 
 /* A file of the file system that tasks find in their directory. */
 struct spec_file {
@@ -94,13 +116,17 @@ struct spec {
     GPtrArray *files; /* of struct spec_file, names differ; those of `files` first */
     unsigned files_line;
     struct spec_command map, reduce;
-    bool combine;     /* fold values of equal keys in the map tasks; no reduce that is a command */
-    char *combiner;   /* a command that gets the output of each map task first; NULL: none */
-    unsigned reduces; /* 0: to be chosen at planning */
-    uint64_t split;   /* bytes of a map task's input; 0: no file is cut */
-    uint64_t pack;    /* small files share a task up to so many bytes; 0: one task per file */
-    bool feeds_files; /* commands find their input in SPEC_IN_DIR */
-    bool even_splits; /* their size is chosen at planning, from about `pack` up */
+    /* Of the reduce. Their columns are added to `select`, which may make the map BUILTIN_SELECT. */
+    struct spec_aggregate *aggregates;
+    unsigned n_aggregates;
+    bool has_distinct; /* one of them is @distinct */
+    bool combine;      /* fold values of equal keys in the map tasks; no reduce that is a command */
+    char *combiner;    /* a command that gets the output of each map task first; NULL: none */
+    unsigned reduces;  /* 0: to be chosen at planning */
+    uint64_t split;    /* bytes of a map task's input; 0: no file is cut */
+    uint64_t pack;     /* small files share a task up to so many bytes; 0: one task per file */
+    bool feeds_files;  /* commands find their input in SPEC_IN_DIR */
+    bool even_splits;  /* their size is chosen at planning, from about `pack` up */
     struct format format;  /* of what the map gets */
     struct format records; /* of what it makes, and of all that is made of that */
     char sep;
@@ -257,6 +283,13 @@ static inline bool spec_part_has_printed_header(const struct spec *s, bool first
 {
     return spec_prints_header(s) && spec_part_has_header(s, first_part) && !s->out_columns.n;
 }
+/* Do its aggregates get the names of their columns from the header row that the map command prints? */
+static inline bool spec_aggregates_printed(const struct spec *s)
+{
+    return s->n_aggregates && s->table.header && spec_gets_files(s, &s->map);
+}
+/* Then this finds the columns among those names. NULL, or what is wrong; g_free. */
+char *spec_bind_aggregates(struct spec *s, char **names);
 /* NULL if the map gets such a file, whole and unchanged. Otherwise what the user can do. */
 const char *spec_container_remedy(const struct spec *s, const struct container *c);
 

@@ -99,24 +99,31 @@ static char *set_sort(struct spec *s, struct spec_command *c, char **args)
     return *args ? spec_set_sort(s, c->text + strlen(args[-1])) : NULL;
 }
 
-/* N, and perhaps which of the built-ins that give a number: else @count. */
+/* Columns have their own quoting, so they are read from the text. args: the words from `skip` on. */
+static char *set_aggregates_from(struct spec *s, const char *text, unsigned skip, char **args)
+{
+    if (!*args || !args[1])
+        return spec_set_aggregates(s, *args ? *args : "");
+    for (; skip; skip--) {
+        text += strcspn(text, " \t\n");
+        text += strspn(text, " \t\n");
+    }
+    return spec_set_aggregates(s, text);
+}
+
+static char *set_aggregates(struct spec *s, struct spec_command *c, char **args)
+{
+    return set_aggregates_from(s, c->text, 0, args - 1);
+}
+
+/* N, and perhaps aggregates: else @count. */
 static char *set_top(struct spec *s, struct spec_command *c, char **args)
 {
-    static const char *const of[] = {"@count", "@sum", "@min", "@max", "@avg", "@distinct"};
-    unsigned i = 0;
     guint64 n;
     if (!*args || !g_ascii_string_to_unsigned(*args, 10, 1, TOP_MAX, &n, NULL))
         return g_strdup_printf("@top needs a number from 1 to %d (for example @top 10)", TOP_MAX);
-    while (args[1] && i < ARRAY_LEN(of) && strcmp(args[1], of[i]) != 0)
-        i++;
-    if (i == ARRAY_LEN(of) || (args[1] && args[2]))
-        return g_strdup(
-            "@top: only @count, @sum, @min, @max, @avg or @distinct may follow the number");
     c->top = (unsigned)n;
-    c->builtin = BUILTIN_COUNT + i;
-    if (c->builtin == BUILTIN_DISTINCT)
-        spec_needs(s, LEVEL_6);
-    return NULL;
+    return set_aggregates_from(s, c->text, 2, args + 1);
 }
 
 static const struct {
@@ -132,12 +139,12 @@ static const struct {
     {"@identity", BUILTIN_IDENTITY, true, true, LEVEL_1, set_nothing},
     {"@sort", BUILTIN_SORT, false, true, LEVEL_3, set_sort},
     {"@join", BUILTIN_JOIN, false, true, LEVEL_3, spec_set_join},
-    {"@count", BUILTIN_COUNT, false, true, LEVEL_1, set_nothing},
-    {"@sum", BUILTIN_SUM, false, true, LEVEL_1, set_nothing},
-    {"@min", BUILTIN_MIN, false, true, LEVEL_3, set_nothing},
-    {"@max", BUILTIN_MAX, false, true, LEVEL_3, set_nothing},
-    {"@avg", BUILTIN_AVG, false, true, LEVEL_3, set_nothing},
-    {"@distinct", BUILTIN_DISTINCT, false, true, LEVEL_6, set_nothing},
+    {"@count", BUILTIN_COUNT, false, true, LEVEL_1, set_aggregates},
+    {"@sum", BUILTIN_SUM, false, true, LEVEL_1, set_aggregates},
+    {"@min", BUILTIN_MIN, false, true, LEVEL_3, set_aggregates},
+    {"@max", BUILTIN_MAX, false, true, LEVEL_3, set_aggregates},
+    {"@avg", BUILTIN_AVG, false, true, LEVEL_3, set_aggregates},
+    {"@distinct", BUILTIN_DISTINCT, false, true, LEVEL_6, set_aggregates},
     {"@uniq", BUILTIN_UNIQ, false, true, LEVEL_3, set_nothing},
     {"@top", BUILTIN_COUNT, false, true, LEVEL_3, set_top},
 };

@@ -65,7 +65,7 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("mode", LEVEL_1, spec_set_mode)                                                            \
     /* spec_limits.c */                                                                            \
     KEY("priority", LEVEL_3, spec_set_priority)                                                    \
-    /* spec_io.c */                                                                              \
+    /* spec_io.c */                                                                                \
     KEY("snapshot", LEVEL_6, spec_set_snapshot)                                                    \
     KEY("out-format", LEVEL_1, spec_set_out_format)                                                \
     /* spec_chain.c: other jobs, other runs */                                                     \
@@ -109,6 +109,11 @@ char *spec_add_file(GPtrArray *files, const char *word);
 
 /* spec_builtin.c. Reads the text of one of the spec's commands, which begins with @. */
 char *spec_set_builtin(struct spec *s, struct spec_command *c);
+
+/* spec_aggregate.c. Reads the aggregates of the reduce; an empty text means @count. */
+char *spec_set_aggregates(struct spec *s, const char *at);
+/* Before spec_complete_result: finds their columns. */
+char *spec_complete_aggregates(struct spec *s);
 
 /* spec_io.c. Completes the formats; are the keys `sep` and `split` given? */
 char *spec_check_format(struct spec *s, bool own_sep, bool own_split);

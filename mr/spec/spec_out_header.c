@@ -38,7 +38,7 @@ char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret
         return g_strdup("fixed records have no columns (remove this key)");
     if (s->out_header == OUT_HEADER_FIRST && !spec_is_last_stage(s))
         return g_strdup("the next stage needs a header in each part (write yes)");
-    if (s->out_columns.n || spec_prints_header(s))
+    if (s->out_columns.n || spec_prints_header(s) || spec_aggregates_printed(s))
         return NULL;
     if (s->map.builtin == BUILTIN_IDENTITY && s->table.header)
         spec_select_all(s);
@@ -79,7 +79,8 @@ bool spec_needs_headings(const struct spec *s)
 {
     bool join = spec_joins_columns(s);
     bool named = spec_prints_header(s) ? s->select.n : s->out_header && !s->out_columns.n;
-    return named || (join && s->table.header && s->table.where.n) ||
+    return (named && !spec_aggregates_printed(s)) ||
+           (join && s->table.header && s->table.where.n) ||
            ((join || s->table.header) && spec_selects_rest(s));
 }
 

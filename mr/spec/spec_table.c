@@ -114,7 +114,10 @@ static char *check_columns(const struct spec *s, const char **ret_key)
 
 static bool calculates(const struct spec *s)
 {
-    return s->reduce.builtin >= BUILTIN_SUM && s->reduce.builtin <= BUILTIN_AVG;
+    for (unsigned i = 0; i < s->n_aggregates; i++)
+        if (s->aggregates[i].kind >= BUILTIN_SUM && s->aggregates[i].kind <= BUILTIN_AVG)
+            return true;
+    return false;
 }
 
 bool spec_reads_numbers(const struct spec *s)

@@ -452,8 +452,8 @@ static int map_complete(struct map *m)
     t->records_out = st.records;
     task_counter("raftfs\tmap-output-records", st.records);
     task_counter("raftfs\tmap-spilled-records", st.spilled);
-    if (st.empty + m->sort_key_builder.distinct.empty)
-        task_counter(TASK_EMPTY_COUNTER, st.empty + m->sort_key_builder.distinct.empty);
+    if (st.empty)
+        task_counter(TASK_EMPTY_COUNTER, st.empty);
     rc = spill_index_read(TASK_FILE, &x);
     if (rc < 0)
         return errmsg_set(&t->msg, rc, "map output: %s", err_text(rc));

@@ -7,6 +7,7 @@ exact decimal arithmetic, sets and nested loops.
 """
 import collections
 import csv
+import datetime
 import decimal
 import glob
 import io
@@ -130,6 +131,41 @@ def submit_calculations():
     submit("copy", "input: /values\nmap: @identity\nsplit: 32K\n", list(rows[0]), [list(r.values()) for r in rows])
 
 
+def random_time():
+    zone = datetime.timezone(datetime.timedelta(minutes=15 * rng.randint(-48, 56)))
+    moment = datetime.datetime.fromtimestamp(1709164800 + rng.uniform(-2, 2) * 86400, zone)  # around a leap day
+    return moment.isoformat(rng.choice("T "), rng.choice(["minutes", "seconds", "microseconds"]))
+
+
+def aggregate(builtin, column, rows):
+    fields = [row[column] for row in rows if row[column]] if column else rows
+    if builtin == "count":
+        return str(len(fields))
+    if column != "time":
+        return calculate(builtin, fields)
+    choose = min if builtin == "min" else max
+    return choose(sorted(fields, reverse=True), key=datetime.datetime.fromisoformat, default="")
+
+
+def submit_aggregates():
+    def number(digits):
+        return text(decimal.Decimal(rng.randint(-10 ** digits, 10 ** digits)) / 1000, rng.randint(3, 5))
+
+    rows = [{"city": rng.choice(TEXTS), "shop": rng.choice(TEXTS + [str(i)]), "time": rng.choice(["", random_time()]),
+             "a": rng.choice(["", number(1), str(rng.randrange(3))]), "b": number(rng.choice([3, 17, 19]))}
+            for i in range(3000)]
+    write_table("mixed", rows, 3)
+    choices = [(builtin, c) for builtin in ("sum", "min", "max", "avg", "count") for c in "ab"]
+    choices += [("min", "time"), ("max", "time"), ("count", "")]
+    for i, way in enumerate(["", "combine: none\n", "partition: range\n"] * 2):
+        chosen = rng.sample(choices, rng.randint(1, 6)) + [("distinct", c) for c in "ab"[:i % 2 * rng.randint(1, 2)]]
+        rng.shuffle(chosen)
+        submit(f"aggregates{i}", f"input: /mixed\nsplit: 32K\nmap: @select city,shop {rng.choice(['', 'b,a', '*'])}\n"
+               f"reduce: {' '.join(f'@{builtin} {c}' for builtin, c in chosen)}\nreduces: 2\n{way}",
+               ["city", "shop"] + [f"{builtin}_{c}".rstrip("_") for builtin, c in chosen],
+               [list(key) + [aggregate(*a, group) for a in chosen] for key, group in groups(rows, ["city", "shop"]).items()])
+
+
 # --- joining -------------------------------------------------------------------------------------
 
 
@@ -180,6 +216,7 @@ def submit_joins():
 
 
 submit_calculations()
+submit_aggregates()
 submit_joins()
 for job, names, result, options in checks:
     check(job, names, result, **options)

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/builtin/aggregate.h"
 
-#include "cluster/base/codec.h"
-
-#define HEAD      2
-#define WITHOUT_N (HEAD + 16)
-
 char *excerpt(struct bytes b)
 {
     char *text = g_malloc0(61);
@@ -18,7 +13,7 @@ char *excerpt(struct bytes b)
 
 int aggregate_add(struct aggregate *to, const struct aggregate *t)
 {
-    if (to->kind == AGGREGATE_SUM || to->kind == AGGREGATE_AVG) {
+    if (aggregate_sums(to->kind)) {
         int rc = decimal_add(&to->value, t->value);
         to->n += rc == 0 ? t->n : 0;
         return rc;
@@ -50,12 +45,8 @@ struct bytes aggregate_encode(const struct aggregate *t, uint8_t buf[AGGREGATE_B
 
 struct bytes aggregate_encode_full(const struct aggregate *t, uint8_t buf[AGGREGATE_BYTES])
 {
-    __int128 v = t->value.digits;
-    buf[0] = (uint8_t)t->kind;
-    buf[1] = (uint8_t)t->value.places;
-    put_le64(buf + HEAD, (uint64_t)v);
-    put_le64(buf + HEAD + 8, (uint64_t)(v >> 64));
-    put_le64(buf + WITHOUT_N, t->n);
+    aggregate_store(buf, t->kind, t->value);
+    put_le64(buf + AGGREGATE_COUNT_AT, t->n);
     return bytes_of(buf, aggregate_full_size(t->kind));
 }
 
@@ -66,13 +57,13 @@ int aggregate_decode(const struct record *r, struct aggregate *ret)
         *ret = aggregate_of((int64_t)get_le64(p));
         return 0;
     }
-    if (r->value.n < HEAD || p[0] > AGGREGATE_AVG || p[1] > DECIMAL_DIGITS ||
+    if (r->value.n < AGGREGATE_DIGITS_AT || p[0] > AGGREGATE_AVG || p[1] > DECIMAL_DIGITS ||
         r->value.n != aggregate_full_size(p[0]))
         return -ERR_CORRUPT;
-    unsigned __int128 high = get_le64(p + HEAD + 8);
+    unsigned __int128 high = get_le64(p + AGGREGATE_DIGITS_AT + 8);
     *ret = (struct aggregate){
-        .value = {(__int128)(high << 64 | get_le64(p + HEAD)), p[1]},
-        .n = p[0] == AGGREGATE_AVG ? get_le64(p + WITHOUT_N) : 1,
+        .value = {(__int128)(high << 64 | get_le64(p + AGGREGATE_DIGITS_AT)), p[1]},
+        .n = p[0] == AGGREGATE_AVG ? get_le64(p + AGGREGATE_COUNT_AT) : 1,
         .kind = p[0],
     };
     return ret->n ? 0 : -ERR_CORRUPT;

@@ -14,6 +14,7 @@
  */
 #pragma once
 
+#include "cluster/base/codec.h"
 #include "mr/base/record.h"
 #include "mr/task/builtin/decimal.h"
 
@@ -27,11 +28,46 @@ struct aggregate {
 
 #define AGGREGATE_BYTES         26
 #define AGGREGATE_INTEGER_BYTES 8
+#define AGGREGATE_DIGITS_AT     2
+#define AGGREGATE_COUNT_AT      18
+
+/* Or does it choose one of its values? */
+static inline bool aggregate_sums(enum aggregate_kind kind)
+{
+    return kind == AGGREGATE_SUM || kind == AGGREGATE_AVG;
+}
 
 /* Of the encoding that begins with the kind. */
 static inline size_t aggregate_full_size(enum aggregate_kind kind)
 {
     return kind == AGGREGATE_AVG ? AGGREGATE_BYTES : AGGREGATE_BYTES - 8;
+}
+
+/* Writes that encoding, without the count. */
+static inline void aggregate_store(uint8_t *p, enum aggregate_kind kind, struct decimal d)
+{
+    p[0] = (uint8_t)kind;
+    p[1] = (uint8_t)d.places;
+    put_le64(p + AGGREGATE_DIGITS_AT, (uint64_t)d.digits);
+    put_le64(p + AGGREGATE_DIGITS_AT + 8, (uint64_t)(d.digits >> 64));
+}
+
+/* The lower half of its digits, and whether that is all. */
+static inline int64_t aggregate_low(const uint8_t *p)
+{
+    return (int64_t)get_le64(p + AGGREGATE_DIGITS_AT);
+}
+static inline bool aggregate_is_low(const uint8_t *p)
+{
+    return get_le64(p + AGGREGATE_DIGITS_AT + 8) == (uint64_t)(aggregate_low(p) >> 63);
+}
+
+/* The bare integer within the encoding of a single sum, if it is one. Anything else stays. */
+static inline struct bytes aggregate_shorten(struct bytes b)
+{
+    bool integer = b.n == aggregate_full_size(AGGREGATE_SUM) && b.p[0] == AGGREGATE_SUM &&
+                   !b.p[1] && aggregate_is_low(b.p);
+    return integer ? bytes_of(b.p + AGGREGATE_DIGITS_AT, AGGREGATE_INTEGER_BYTES) : b;
 }
 
 /* A sum, so far. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/builtin/distinct.h"
 
-#include "mr/base/columns.h"
+#include "mr/task/builtin/cell.h"
 
 #define ESCAPE      1 /* followed by 1 for a NUL, and by 2 for itself */
 #define COLUMN_SIZE 2
@@ -26,37 +26,40 @@ static void put_escaped(struct enc *e, struct bytes b)
 }
 
 static int collect_key(struct distinct_writer *w, struct collector *c, size_t group,
-                       struct errmsg *msg)
+                       struct bytes partial, struct errmsg *msg)
 {
-    const struct record r = {.key = enc_view(&w->key)};
-    return w->combine ? collect_record(c, &r, msg)
+    const struct record r = {enc_view(&w->key), partial, partial.n > 0};
+    return w->combine ? collect_partial(c, r.key, partial, msg)
                       : collect_hashed(c, &r, mr_hash(r.key.p, group - 1), msg);
 }
 
-int distinct_collect(struct distinct_writer *w, struct collector *c, struct bytes group,
-                     const struct record *r, struct errmsg *msg)
+static int collect_field(struct distinct_writer *w, struct collector *c, size_t group,
+                         unsigned column, struct bytes field, struct errmsg *msg)
 {
-    struct record rest = *r;
-    int rc = 0;
-    if (!r->has_value) {
-        g_autofree char *key = excerpt(r->key);
-        return errmsg_set(msg, -ERR_CONFIG, "@distinct: key \"%s\" has no value (check sep)", key);
-    }
+    if (column >= COLUMNS_MAX || group + field.n > RECORD_MAX)
+        return errmsg_set(msg, -ERR_TOO_BIG, "@distinct: a record is too long");
+    w->key.n = group;
+    put_be16(enc_room(&w->key, COLUMN_SIZE), (uint16_t)column);
+    enc_raw(&w->key, field.p, field.n);
+    return collect_key(w, c, group, BYTES_NONE, msg);
+}
+
+int distinct_collect(struct distinct_writer *w, struct collector *c, struct bytes group,
+                     struct values values, struct bytes others, struct errmsg *msg)
+{
+    const struct value_reader *v = collector_values(c);
     w->key.n = 0;
     put_escaped(&w->key, group);
     size_t start = w->key.n;
     if (w->only_keys)
-        return collect_key(w, c, start, msg);
-    for (unsigned column = 0; rest.has_value && rc == 0; column++) {
-        rest = record_of_line(rest.value.p, rest.value.n, w->sep);
-        if (column == COLUMNS_MAX || start + rest.key.n > RECORD_MAX)
-            return errmsg_set(msg, -ERR_TOO_BIG, "@distinct: a record is too long");
-        w->empty += !rest.key.n;
-        w->key.n = start;
-        enc_u8(&w->key, (uint8_t)(column >> 8));
-        enc_u8(&w->key, (uint8_t)column);
-        enc_raw(&w->key, rest.key.p, rest.key.n);
-        rc = collect_key(w, c, start, msg);
+        return collect_key(w, c, start, BYTES_NONE, msg);
+    int rc = others.n ? collect_key(w, c, start, others, msg) : 0;
+    for (unsigned i = 0, column = 0; i < v->n_aggregates; i++) {
+        const struct spec_aggregate *a = &v->aggregates[i];
+        unsigned width = spec_aggregate_width(a, values.n);
+        for (unsigned k = 0; k < width && a->kind == BUILTIN_DISTINCT && rc == 0; k++)
+            rc = collect_field(w, c, start, column + k, values.fields[a->value + k], msg);
+        column += width;
     }
     return rc;
 }
@@ -67,50 +70,57 @@ void distinct_reader_finish(struct distinct_reader *d)
 {
     enc_finish(&d->escaped);
     enc_finish(&d->group);
-    enc_finish(&d->counts);
+    enc_finish(&d->others);
+    enc_finish(&d->result);
 }
 
 static void begin_group(struct distinct_reader *d)
 {
     struct bytes key = d->next.key;
     size_t n = key.n ? strnlen((const char *)key.p, key.n) : 0;
-    d->escaped.n = d->group.n = d->counts.n = 0;
+    d->escaped.n = d->group.n = d->others.n = d->result.n = 0;
     enc_raw(&d->escaped, key.p, n);
     enc_u8(&d->escaped, '\0');
     for (const uint8_t *p = d->escaped.p; *p; p++)
         enc_u8(&d->group, *p == ESCAPE && p[1] ? (uint8_t)(*++p - 1) : *p);
 }
 
-static void put_count(struct distinct_reader *d, int64_t n)
+/* 1 if the next record is of the same group, 0 if not, or an error. */
+static int advance(struct distinct_reader *d, struct merge *m)
 {
-    uint8_t buf[AGGREGATE_BYTES];
-    const struct aggregate count = aggregate_of(n);
-    struct bytes b = aggregate_encode_full(&count, buf);
-    enc_raw(&d->counts, b.p, b.n);
+    int rc = merge_next_sum(m, NULL, NULL, &d->next);
+    d->records++;
+    d->pending = rc > 0;
+    return rc > 0 ? bytes_has_prefix(d->next.key, enc_view(&d->escaped)) : rc;
+}
+
+static bool is_in_column(const struct distinct_reader *d, unsigned column)
+{
+    return d->next.key.n >= d->escaped.n + COLUMN_SIZE &&
+           get_be16(d->next.key.p + d->escaped.n) == column;
 }
 
 int distinct_next(struct distinct_reader *d, struct merge *m, struct record *ret)
 {
-    int rc = d->pending ? 1 : merge_next_unique(m, &d->next);
+    int rc = d->pending ? 1 : merge_next_sum(m, NULL, NULL, &d->next);
     if (rc <= 0)
         return rc;
     begin_group(d);
-    unsigned column = 0;
-    int64_t n = 0;
-    do {
-        if (d->next.key.n < d->escaped.n + COLUMN_SIZE)
+    if (d->next.key.n == d->escaped.n) {
+        enc_raw(&d->others, d->next.value.p, d->next.value.n);
+        rc = advance(d, m);
+    }
+    struct bytes others = enc_view(&d->others);
+    for (unsigned column = 0; rc > 0 || (rc == 0 && others.n); column++) {
+        struct cell c = {.a = aggregate_of(0)};
+        if (!(rc > 0 && is_in_column(d, column)) && cell_take(&others, &c) < 0)
             return -ERR_CORRUPT;
-        const uint8_t *p = d->next.key.p + d->escaped.n;
-        for (; column < (unsigned)(p[0] << 8 | p[1]); column++, n = 0)
-            put_count(d, n);
-        n += d->next.key.n > d->escaped.n + COLUMN_SIZE;
-        d->records++;
-        rc = merge_next_unique(m, &d->next);
-    } while (rc > 0 && bytes_has_prefix(d->next.key, enc_view(&d->escaped)));
+        for (; rc > 0 && is_in_column(d, column); rc = advance(d, m))
+            c.a.value.digits += d->next.key.n > d->escaped.n + COLUMN_SIZE;
+        cell_put(&d->result, &c, false);
+    }
     if (rc < 0)
         return rc;
-    d->pending = rc > 0;
-    put_count(d, n);
-    *ret = (struct record){enc_view(&d->group), enc_view(&d->counts), true};
+    *ret = (struct record){enc_view(&d->group), enc_view(&d->result), true};
     return 1;
 }

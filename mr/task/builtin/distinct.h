@@ -5,7 +5,8 @@
  * Each value becomes a key of the map output, so the combiner and the merge remove duplicates, and
  * no task holds the values of a key in memory:
  *
- *     group, NUL, be16 column, value
+ *     group, NUL, be16 column of the result, value
+ *     group, NUL                                    -> the other aggregates, if there are any
  *
  * The group is the shuffle key of the record (sort_key.h), escaped so that it has no NUL and keeps
  * its order. It alone decides the partition. An empty value is not counted, but its key is written.
@@ -15,26 +16,24 @@
 #include "mr/task/sort/collect.h"
 #include "mr/task/sort/merge.h"
 
-/* The map's side. {0} but for the first three members is its start. */
+/* The map's side. {0} but for the first two members is its start. */
 struct distinct_writer {
-    char sep;       /* between the columns of a value */
     bool combine;   /* the collector has COMBINE_KEYS */
     bool only_keys; /* for a sample: the bound of a range must not divide a group */
-    uint64_t empty; /* counts empty values */
     struct enc key;
 };
 void distinct_writer_finish(struct distinct_writer *w);
-/* -ERR_CONFIG: the record has no value. */
+/* others: what values_read has made of these values. */
 NODISCARD int distinct_collect(struct distinct_writer *w, struct collector *c, struct bytes group,
-                               const struct record *r, struct errmsg *msg);
+                               struct values values, struct bytes others, struct errmsg *msg);
 
 /* The reduce's side. {0} is its start. */
 struct distinct_reader {
     bool pending; /* `next` is the first record of the next group */
     struct record next;
-    struct enc escaped, group, counts;
+    struct enc escaped, group, others, result;
     uint64_t records;
 };
 void distinct_reader_finish(struct distinct_reader *d);
-/* As merge_next_sum: a group, and its counts as a partial result. */
+/* As merge_next_sum: a group, and all its aggregates as a partial result. */
 NODISCARD int distinct_next(struct distinct_reader *d, struct merge *m, struct record *ret);

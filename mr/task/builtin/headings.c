@@ -50,6 +50,28 @@ int headings_decode(struct bytes in, struct headings *ret)
     return 0;
 }
 
+int headings_of_printed(struct headings *h, struct spec *s, struct bytes row, struct errmsg *msg)
+{
+    g_autoptr(GByteArray) flat = g_byte_array_new();
+    GPtrArray *names = g_ptr_array_new();
+    char sep = s->sep;
+    if (s->records.kind == FORMAT_CSV) {
+        csv_flatten(sep, row, flat);
+        row = bytes_of(flat->data, flat->len);
+        sep = CSV_FLAT;
+    }
+    for (struct record r = {.value = row, .has_value = true}; r.has_value;) {
+        r = record_of_line(r.value.p, r.value.n, sep);
+        g_ptr_array_add(names,
+                        g_strstrip(g_strndup(r.key.n ? (const char *)r.key.p : "", r.key.n)));
+    }
+    g_ptr_array_add(names, NULL);
+    headings_finish(h);
+    h->names[JOIN_LEFT] = (char **)g_ptr_array_free(names, FALSE);
+    g_autofree char *why = spec_bind_aggregates(s, h->names[JOIN_LEFT]);
+    return why ? errmsg_set(msg, -ERR_NOT_FOUND, "%s", why) : 0;
+}
+
 /* --- columns ---------------------------------------------------------------------------------- */
 
 /* Of a side without records, only what the spec names. */
@@ -108,29 +130,35 @@ static unsigned count_keys(const struct selection *s, unsigned columns)
     for (unsigned i = 0; i < s->keys; i++)
         if (s->columns[i].rest)
             return columns - MIN(columns, s->n - s->keys);
-    return MIN(s->keys, columns);
+    return MIN(MAX(s->keys, 1), columns);
+}
+
+/* selected: the names of the keys and values. */
+static void add_aggregate_names(const struct spec_aggregate *a, const GPtrArray *selected,
+                                unsigned keys, GPtrArray *row)
+{
+    const char *name = spec_aggregate_name(a->kind) + 1;
+    unsigned first = keys + a->value, end = first + spec_aggregate_width(a, selected->len - keys);
+    if (spec_counts_rows(a))
+        g_ptr_array_add(row, g_strdup(name));
+    else
+        for (unsigned i = first; i < MIN(end, selected->len); i++)
+            g_ptr_array_add(row, g_strconcat(name, "_", selected->pdata[i], NULL));
 }
 
 static GPtrArray *result_names(const struct headings *h, const struct spec *s)
 {
-    static const char *const prefixes[BUILTIN_UNIQ + 1] = {[BUILTIN_SUM] = "sum_",
-                                                           [BUILTIN_MIN] = "min_",
-                                                           [BUILTIN_MAX] = "max_",
-                                                           [BUILTIN_AVG] = "avg_",
-                                                           [BUILTIN_DISTINCT] = "distinct_"};
     g_autoptr(GPtrArray) left = names_of(h, s, JOIN_LEFT);
     g_autoptr(GPtrArray) right = names_of(h, s, JOIN_RIGHT);
     GPtrArray *row = g_ptr_array_new_with_free_func(g_free);
-    const char *prefix = prefixes[s->reduce.builtin];
     unsigned keys = count_keys(&s->select, left->len);
-    bool counts = s->reduce.builtin == BUILTIN_COUNT;
     bool has_left = !spec_joins_columns(s) || spec_join_writes(s, JOIN_LEFT);
-    for (unsigned i = s->select.total; i < (counts || !has_left ? keys : left->len); i++) {
+    for (unsigned i = s->select.total; i < (s->n_aggregates || !has_left ? keys : left->len); i++) {
         const char *name = (has_left || i >= right->len ? left : right)->pdata[i];
-        g_ptr_array_add(row, g_strconcat(prefix && i >= keys ? prefix : "", name, NULL));
+        g_ptr_array_add(row, g_strdup(name));
     }
-    if (counts)
-        g_ptr_array_add(row, g_strdup("count"));
+    for (unsigned i = 0; i < s->n_aggregates; i++)
+        add_aggregate_names(&s->aggregates[i], left, keys, row);
     if (!spec_joins_columns(s) || !spec_join_writes(s, JOIN_RIGHT))
         return row;
     for (unsigned i = keys; i < right->len; i++) {

@@ -23,6 +23,9 @@ void headings_finish(struct headings *h);
 void headings_encode(const struct headings *h, struct enc *e);
 /* -ERR_CORRUPT */
 NODISCARD int headings_decode(struct bytes in, struct headings *ret);
+/* If spec_aggregates_printed: takes the names from that row, and binds the aggregates. -ERR_NOT_FOUND */
+NODISCARD int headings_of_printed(struct headings *h, struct spec *s, struct bytes row,
+                                  struct errmsg *msg);
 
 /* How many value columns the rows of a side have. */
 unsigned headings_values(const struct headings *h, const struct spec *s, enum join_side side);

@@ -1,81 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/builtin/partial.h"
 
-#include <glib.h>
-#include "mr/base/where.h"
-#include "mr/table/fields.h"
 #include "mr/task/builtin/big_decimal.h"
+#include "mr/task/builtin/cell.h"
 
-#define MARK_EMPTY 0xff
-#define MARK_BIG   0xfe
-#define BIG_HEAD   14
+#define SMALL_PLACES                                                                               \
+    18 /* 64-bit digits can be shifted by so many places, and added, in 38 digits */
 
-struct cell {
-    struct aggregate a; /* n is 0: no value */
-    struct bytes big;   /* if not empty, it replaces a.value */
-};
-
-/* --- encoding --------------------------------------------------------------------------------- */
-
-/* only: there is no other column. */
-static void put_column(struct enc *e, const struct cell *c, bool only)
-{
-    if (c->big.n) {
-        enc_u8(e, (uint8_t)c->a.kind);
-        enc_u8(e, MARK_BIG);
-        enc_u64(e, c->a.n);
-        enc_bytes(e, c->big);
-        return;
-    }
-    uint8_t *p = enc_room(e, AGGREGATE_BYTES);
-    size_t n = (only && c->a.n ? aggregate_encode(&c->a, p) : aggregate_encode_full(&c->a, p)).n;
-    if (!c->a.n)
-        p[1] = MARK_EMPTY;
-    e->n -= AGGREGATE_BYTES - n;
-}
-
-static int take_big(struct bytes *p, struct cell *ret)
-{
-    if (p->n < BIG_HEAD || get_le32(p->p + 10) > p->n - BIG_HEAD)
-        return -ERR_CORRUPT;
-    const struct cell c = {{.n = get_le64(p->p + 2), .kind = p->p[0]},
-                           bytes_of(p->p + BIG_HEAD, get_le32(p->p + 10))};
-    if (!c.a.n || !big_decimal_is_canonical(c.big))
-        return -ERR_CORRUPT;
-    *p = bytes_of(c.big.p + c.big.n, p->n - BIG_HEAD - c.big.n);
-    *ret = c;
-    return 0;
-}
-
-/* Removes the first column from p. */
-static int take_column(struct bytes *p, struct cell *ret)
-{
-    size_t n = p->n;
-    if (n != AGGREGATE_INTEGER_BYTES) {
-        if (n < 2 || p->p[0] > AGGREGATE_AVG)
-            return -ERR_CORRUPT;
-        if (p->p[1] == MARK_BIG)
-            return take_big(p, ret);
-        n = aggregate_full_size(p->p[0]);
-    }
-    if (n > p->n)
-        return -ERR_CORRUPT;
-    struct cell c = {.a.kind = p->p[0]};
-    bool empty = n != AGGREGATE_INTEGER_BYTES && p->p[1] == MARK_EMPTY;
-    if (!empty && aggregate_decode(&(struct record){.value = {p->p, n}}, &c.a) < 0)
-        return -ERR_CORRUPT;
-    *p = bytes_of(p->p + n, p->n - n);
-    *ret = c;
-    return 0;
-}
-
-/* --- big numbers ------------------------------------------------------------------------------ */
+/* --- cells of any type ------------------------------------------------------------------------ */
 
 static char *text_of(const struct cell *c)
 {
     char text[DECIMAL_TEXT];
-    if (c->big.n)
-        return g_strndup((const char *)c->big.p, c->big.n);
+    if (c->text.n)
+        return g_strndup((const char *)c->text.p, c->text.n);
     return g_strndup(text, decimal_write(c->a.value, text));
 }
 
@@ -83,87 +21,67 @@ static char *text_of(const struct cell *c)
 static void put_text(struct enc *e, struct aggregate a, const char *text, bool only)
 {
     struct cell c = {.a = a};
-    if (decimal_read(bytes_str(text), &c.a.value) < 0)
-        c.big = bytes_str(text);
-    put_column(e, &c, only);
+    if (decimal_read(bytes_str(text), &c.a.value) < 0) {
+        c.type = CELL_BIG;
+        c.text = bytes_str(text);
+    }
+    cell_put(e, &c, only);
+}
+
+/* Values can be compared if this is the same. */
+static enum cell_type domain_of(const struct cell *c)
+{
+    return c->type == CELL_BIG ? CELL_NUMBER : c->type;
+}
+
+static int compare_cells(const struct cell *a, const struct cell *b)
+{
+    if (domain_of(a) != domain_of(b))
+        return domain_of(a) < domain_of(b) ? 1 : -1;
+    if (a->type != CELL_BIG && b->type != CELL_BIG)
+        return decimal_compare(a->a.value, b->a.value);
+    g_autofree char *x = text_of(a);
+    g_autofree char *y = text_of(b);
+    return big_decimal_compare(x, y);
+}
+
+/* Between equal values their text decides, so their order does not: 1.50 rather than 1.5. */
+static const struct cell *choose(const struct cell *a, const struct cell *b)
+{
+    int c = compare_cells(b, a) * (a->a.kind == AGGREGATE_MIN ? -1 : 1);
+    return (c ? c : bytes_cmp(b->text, a->text)) > 0 ? b : a;
 }
 
 static void add_big(struct enc *e, const struct cell *a, const struct cell *b, bool only)
 {
     g_autofree char *x = text_of(a);
     g_autofree char *y = text_of(b);
-    struct aggregate t = a->a;
-    if (t.kind == AGGREGATE_SUM || t.kind == AGGREGATE_AVG) {
-        g_autofree char *sum = big_decimal_add(x, y);
-        t.n += b->a.n;
-        put_text(e, t, sum, only);
-        return;
-    }
-    int c = big_decimal_compare(y, x) * (t.kind == AGGREGATE_MIN ? -1 : 1);
-    bool second = c ? c > 0 : big_decimal_places(y) > big_decimal_places(x);
-    put_column(e, second ? b : a, only);
+    g_autofree char *sum = big_decimal_add(x, y);
+    put_text(e, (struct aggregate){.n = a->a.n + b->a.n, .kind = a->a.kind}, sum, only);
 }
 
-/* --- reading values --------------------------------------------------------------------------- */
-
-static int read_column(struct value_reader *v, struct bytes text, bool only, struct enc *e)
+/* The reduce reports it. So the outcome is the same, whichever task sees both values. */
+static void put_conflict(struct enc *e, const struct cell *a, const struct cell *b)
 {
-    struct cell c = {.a = {.n = 1, .kind = v->kind}};
-    g_autofree char *big = NULL;
-    g_autofree char *copy = NULL;
-    text = v->strict ? text : field_trim(text);
-    if (v->comma && text.n) { /* a point would group thousands, or be a mistake */
-        if (memchr(text.p, '.', text.n))
-            return -ERR_INVALID;
-        copy = g_strndup((const char *)text.p, text.n);
-        text.p = (const uint8_t *)g_strdelimit(copy, ",", '.');
-    }
-    if (!text.n && !v->strict) {
-        c.a.n = 0;
-        v->empty++;
-    } else if (decimal_read(text, &c.a.value) < 0) {
-        int rc = big_decimal_read(text, &big);
-        if (rc < 0)
-            return rc;
-        if (v->strict && !g_ascii_isdigit(big[*big == '-']))
-            return -ERR_INVALID;
-        c.big = bytes_str(big);
-    }
-    put_column(e, &c, only);
-    return 0;
+    g_autofree char *x = text_of(a);
+    g_autofree char *y = text_of(b);
+    g_autofree char *both = g_strdup_printf("%.50s and %.50s", x, y);
+    cell_put(e, &(struct cell){{.kind = a->a.kind}, CELL_CONFLICT, bytes_str(both)}, false);
 }
 
-static int not_a_number(const struct value_reader *v, struct bytes key, struct bytes value, int rc,
-                        struct errmsg *msg)
+static void add_cells(struct enc *e, struct cell *a, const struct cell *b, bool only)
 {
-    static const char *const names[] = {"@sum", "@min", "@max", "@avg"};
-    g_autofree char *k = excerpt(key);
-    g_autofree char *text = excerpt(value);
-    const char *remedy = v->of_command && value.n && memchr(value.p, ',', value.n)
-                             ? "make the map write a decimal point, and no thousands separators"
-                             : number_remedy(value, v->comma ? ',' : '.', v->may_be_name);
-    g_autofree char *fault = rc == -ERR_TOO_BIG
-                                 ? g_strdup_printf("has more than %d digits", BIG_DECIMAL_DIGITS)
-                                 : g_strdup_printf("is not a number (%s)", remedy);
-    return errmsg_set(msg, -ERR_CONFIG, "%s: the value \"%s\" of key \"%s\" %s", names[v->kind],
-                      text, k, fault);
-}
-
-int partial_read(struct value_reader *v, const struct record *r, struct enc *ret,
-                 struct errmsg *msg)
-{
-    struct record rest = {.value = r->value};
-    ret->n = 0;
-    if (!r->has_value)
-        return not_a_number(v, r->key, r->value, -ERR_INVALID, msg);
-    do {
-        rest = v->strict ? (struct record){.key = r->value}
-                         : record_of_line(rest.value.p, rest.value.n, v->sep);
-        int rc = read_column(v, rest.key, !ret->n && !rest.has_value, ret);
-        if (rc < 0)
-            return not_a_number(v, r->key, rest.key, rc, msg);
-    } while (rest.has_value);
-    return 0;
+    if (b->type == CELL_EMPTY || a->type == CELL_CONFLICT ||
+        (a->type == CELL_NUMBER && b->type == CELL_NUMBER && aggregate_add(&a->a, &b->a) == 0))
+        cell_put(e, a, only);
+    else if (a->type == CELL_EMPTY || b->type == CELL_CONFLICT)
+        cell_put(e, b, only);
+    else if (domain_of(a) != domain_of(b))
+        put_conflict(e, a, b);
+    else if (aggregate_sums(a->a.kind))
+        add_big(e, a, b, only);
+    else
+        cell_put(e, choose(a, b), only);
 }
 
 /* --- adding ----------------------------------------------------------------------------------- */
@@ -184,15 +102,9 @@ int partial_add(struct bytes a, struct bytes b, struct enc *ret)
     }
     while (a.n && b.n) {
         struct cell x, y;
-        if (take_column(&a, &x) < 0 || take_column(&b, &y) < 0 || x.a.kind != y.a.kind)
+        if (cell_take(&a, &x) < 0 || cell_take(&b, &y) < 0 || x.a.kind != y.a.kind)
             return -ERR_CORRUPT;
-        bool only = !ret->n && !a.n;
-        if (!x.a.n)
-            put_column(ret, &y, only);
-        else if (!y.a.n || (!x.big.n && !y.big.n && aggregate_add(&x.a, &y.a) == 0))
-            put_column(ret, &x, only);
-        else
-            add_big(ret, &x, &y, only);
+        add_cells(ret, &x, &y, !ret->n && !a.n);
     }
     return a.n || b.n ? -ERR_FORMAT : 0;
 }
@@ -204,20 +116,35 @@ int partial_columns_differ(struct errmsg *msg)
                       "with @select)");
 }
 
-/* The common case of amounts of money: one column, with equal places, within 64 bits. */
-static bool add_amounts(uint8_t *to, size_t n, struct bytes b)
+/* Have both only small numbers, which add_small cannot fail on? `b` may have empty cells. */
+static bool are_small(const uint8_t *a, const uint8_t *b, size_t n)
 {
-    int64_t sum;
-    if (n != aggregate_full_size(AGGREGATE_SUM) || b.n != n || to[0] != AGGREGATE_SUM ||
-        to[1] > DECIMAL_DIGITS || to[1] != b.p[1])
-        return false;
-    int64_t x = (int64_t)get_le64(to + 2), y = (int64_t)get_le64(b.p + 2);
-    if (get_le64(to + 10) != (uint64_t)(x >> 63) || get_le64(b.p + 10) != (uint64_t)(y >> 63) ||
-        __builtin_add_overflow(x, y, &sum))
-        return false;
-    put_le64(to + 2, (uint64_t)sum);
-    put_le64(to + 10, (uint64_t)(sum >> 63));
+    for (size_t size; n; a += size, b += size, n -= size) {
+        size = aggregate_full_size(*a);
+        if (size > n || *a != *b || a[1] > SMALL_PLACES ||
+            (b[1] > SMALL_PLACES && b[1] != CELL_EMPTY) || !aggregate_is_low(a) ||
+            !aggregate_is_low(b))
+            return false;
+    }
     return true;
+}
+
+/* As aggregate_add, on two encoded cells. */
+static void add_small(uint8_t *to, const uint8_t *b)
+{
+    const enum aggregate_kind kind = *to;
+    __int128 x = aggregate_low(to), y = aggregate_low(b);
+    for (unsigned places = to[1]; places < b[1]; places++)
+        x *= 10;
+    for (unsigned places = b[1]; places < to[1]; places++)
+        y *= 10;
+    if (aggregate_sums(kind))
+        aggregate_store(to, kind, (struct decimal){x + y, MAX(to[1], b[1])});
+    else if (x == y ? b[1] > to[1] : (y < x) == (kind == AGGREGATE_MIN))
+        memcpy(to, b, AGGREGATE_COUNT_AT);
+    if (kind == AGGREGATE_AVG)
+        put_le64(to + AGGREGATE_COUNT_AT,
+                 get_le64(to + AGGREGATE_COUNT_AT) + get_le64(b + AGGREGATE_COUNT_AT));
 }
 
 bool partial_add_to(uint8_t *to, size_t n, struct bytes b, struct enc *scratch)
@@ -227,8 +154,12 @@ bool partial_add_to(uint8_t *to, size_t n, struct bytes b, struct enc *scratch)
         put_le64(to, (uint64_t)sum);
         return true;
     }
-    if ((!n && !b.n) || add_amounts(to, n, b))
+    if (n == b.n && are_small(to, b.p, n)) {
+        for (size_t at = 0; at < n; at += aggregate_full_size(b.p[at]))
+            if (b.p[at + 1] != CELL_EMPTY)
+                add_small(to + at, b.p + at);
         return true;
+    }
     if (partial_add(bytes_of(to, n), b, scratch) < 0 || scratch->n != n)
         return false;
     memcpy(to, scratch->p, n);
@@ -242,17 +173,22 @@ int partial_complete(struct bytes p, struct enc *ret)
     int columns = 0;
     for (ret->n = 0; p.n; columns++) {
         struct cell c;
-        if (take_column(&p, &c) < 0)
+        if (cell_take(&p, &c) < 0)
             return -ERR_CORRUPT;
-        if (c.big.n && c.a.kind == AGGREGATE_AVG) {
+        if (c.type == CELL_CONFLICT) {
+            ret->n = 0;
+            enc_raw(ret, c.text.p, c.text.n);
+            return -ERR_CONFIG;
+        }
+        if (c.type == CELL_BIG && c.a.kind == AGGREGATE_AVG) {
             g_autofree char *sum = text_of(&c);
             g_autofree char *average = big_decimal_divide(sum, c.a.n);
             put_text(ret, aggregate_of(0), average, false);
             continue;
         }
-        if (c.a.n)
+        if (c.type == CELL_NUMBER && c.a.kind == AGGREGATE_AVG)
             c.a = (struct aggregate){.value = aggregate_result(&c.a), .n = 1};
-        put_column(ret, &c, false);
+        cell_put(ret, &c, false);
     }
     return columns ? columns : -ERR_CORRUPT;
 }
@@ -260,19 +196,13 @@ int partial_complete(struct bytes p, struct enc *ret)
 int partial_compare(struct bytes a, struct bytes b)
 {
     struct cell x, y;
-    ASSERT(take_column(&a, &x) == 0 && take_column(&b, &y) == 0);
-    if (!x.a.n || !y.a.n)
-        return (x.a.n > 0) - (y.a.n > 0);
-    if (!x.big.n && !y.big.n)
-        return decimal_compare(x.a.value, y.a.value);
-    g_autofree char *first = text_of(&x);
-    g_autofree char *second = text_of(&y);
-    return big_decimal_compare(first, second);
+    ASSERT(cell_take(&a, &x) == 0 && cell_take(&b, &y) == 0);
+    return compare_cells(&x, &y);
 }
 
-static void write_number(struct bytes text, char sep, bool comma, struct enc *ret)
+static void write_with_comma(struct bytes text, char sep, struct enc *ret)
 {
-    const uint8_t *point = comma ? memchr(text.p, '.', text.n) : NULL;
+    const uint8_t *point = memchr(text.p, '.', text.n);
     size_t quotes = point && sep == ',';
     enc_raw(ret, "\"", quotes);
     enc_raw(ret, text.p, text.n);
@@ -281,16 +211,22 @@ static void write_number(struct bytes text, char sep, bool comma, struct enc *re
     enc_raw(ret, "\"", quotes);
 }
 
-void partial_write(struct bytes p, char sep, bool comma, struct enc *ret)
+bool partial_write(struct bytes p, char sep, bool comma, struct enc *ret)
 {
+    bool times = false;
     for (ret->n = 0; p.n;) {
         char text[DECIMAL_TEXT];
         struct cell c;
-        ASSERT(take_column(&p, &c) == 0);
-        if (c.a.n)
-            write_number(c.big.n ? c.big : bytes_of(text, decimal_write(c.a.value, text)), sep,
-                         comma, ret);
+        ASSERT(cell_take(&p, &c) == 0);
+        if (c.type == CELL_NUMBER)
+            c.text = bytes_of(text, decimal_write(c.a.value, text));
+        if (comma && domain_of(&c) == CELL_NUMBER)
+            write_with_comma(c.text, sep, ret);
+        else
+            enc_raw(ret, c.text.p, c.text.n);
+        times |= c.type == CELL_DATE || c.type == CELL_TIME;
         if (p.n)
             enc_u8(ret, (uint8_t)sep);
     }
+    return times;
 }

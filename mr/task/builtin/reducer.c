@@ -18,7 +18,7 @@ struct reducer {
     struct distinct_reader distinct; /* of @distinct */
     struct top top;                  /* of @top */
     int columns;                     /* of the results so far; 0 */
-    struct enc partial, result, key_text, value_text;
+    struct enc result, key_text, value_text;
     struct reduce_stats stats;
     struct errmsg *msg;
 };
@@ -58,27 +58,29 @@ static int read_partial(void *reducer, const struct record *rec, struct bytes *r
         return 1;
     }
     struct record line = sort_key_strip(r->spec, rec);
-    int rc = partial_read(&r->values, &line, &r->partial, r->msg);
-    if (rc < 0)
-        return skip_if_bad(r->skipper, rc, &line, r->msg);
-    *ret = enc_view(&r->partial);
-    return 1;
+    int rc = values_read(&r->values, line.key, values_split(&r->values, &line), ret, r->msg);
+    return rc < 0 ? skip_if_bad(r->skipper, rc, &line, r->msg) : 1;
 }
 
 static int next_key(struct reducer *r, struct record *ret)
 {
     if (r->ranks)
         return merge_next(r->merge, ret);
-    if (r->spec->reduce.builtin == BUILTIN_DISTINCT)
+    if (r->spec->has_distinct)
         return distinct_next(&r->distinct, r->merge, ret);
-    return merge_next_sum(r->merge, r->spec->combine ? NULL : read_partial, r, ret);
+    return merge_next_sum(r->merge, maps_write_partials(r->spec) ? NULL : read_partial, r, ret);
 }
 
 static void write_result(void *reducer, struct bytes key, struct bytes result)
 {
     struct reducer *r = reducer;
     const struct spec *s = r->spec;
-    partial_write(result, s->sep, s->table.point == ',', &r->value_text);
+    bool comma = s->table.point == ',';
+    if (partial_write(result, s->sep, comma, &r->value_text) && spec_has_flat_keys(s)) {
+        partial_write(result, CSV_FLAT, comma, &r->key_text); /* a time may contain the separator */
+        r->value_text.n = 0;
+        row_text_append_flat(s, enc_view(&r->key_text), &r->value_text);
+    }
     struct record line = {key, enc_view(&r->value_text), true};
     if (s->select.total) { /* a blank line is no record of CSV */
         bool blank = !line.value.n && s->records.kind == FORMAT_CSV;
@@ -101,15 +103,28 @@ static void write_candidate(void *reducer, struct bytes key, struct bytes result
 /* Of no rows there is no sum, but there is a number. */
 static void write_empty_total(struct reducer *r)
 {
-    enum builtin b = r->spec->reduce.builtin;
-    if (b != BUILTIN_COUNT && b != BUILTIN_DISTINCT)
-        return;
-    enc_u8(&r->value_text, '0');
-    for (unsigned i = 2; b == BUILTIN_DISTINCT && i < r->spec->select.n; i++) {
-        enc_u8(&r->value_text, (uint8_t)r->spec->sep);
-        enc_u8(&r->value_text, '0');
+    const struct spec *s = r->spec;
+    struct enc *row = &r->value_text;
+    bool any = false;
+    for (const struct spec_aggregate *a = s->aggregates; a < s->aggregates + s->n_aggregates; a++) {
+        bool counts = a->kind == BUILTIN_COUNT || a->kind == BUILTIN_DISTINCT;
+        for (unsigned n = spec_aggregate_width(a, s->select.n - 1); n; n--) {
+            enc_raw(row, "0", counts);
+            enc_u8(row, (uint8_t)s->sep);
+            any |= counts;
+        }
     }
-    outbuf_record(r->out, &(struct record){.key = enc_view(&r->value_text)}, r->spec->sep);
+    if (any)
+        outbuf_record(r->out, &(struct record){.key = {row->p, row->n - 1}}, s->sep);
+}
+
+static int not_comparable(struct reducer *r, struct bytes key, struct bytes values)
+{
+    g_autofree char *shown = excerpt(key);
+    return errmsg_set(r->msg, -ERR_CONFIG,
+                      "key \"%s\" has the values %.*s, which @min and @max cannot compare (list "
+                      "one in null, or exclude its record with where)",
+                      shown, (int)values.n, (const char *)values.p);
 }
 
 static int put_key(struct reducer *r, struct bytes key, struct bytes partial)
@@ -120,6 +135,8 @@ static int put_key(struct reducer *r, struct bytes key, struct bytes partial)
         return 0;
     }
     int columns = partial_complete(partial, &r->result);
+    if (columns == -ERR_CONFIG)
+        return not_comparable(r, key, enc_view(&r->result));
     if (columns < 0 || (r->columns && columns != r->columns))
         return columns < 0 ? columns : -ERR_FORMAT;
     r->columns = columns;
@@ -146,19 +163,19 @@ static int reduce_aggregates(struct reducer *r)
         write_empty_total(r);
     rc = rc < 0 ? rc : r->candidates_error;
     top_finish(&r->top);
-    if (r->distinct.records || r->spec->combine)
+    if (r->distinct.records || maps_write_partials(r->spec))
         r->stats.records = MAX(r->distinct.records, r->stats.groups);
     r->stats.empty = r->values.empty;
     if (rc == -ERR_FORMAT)
         return partial_columns_differ(r->msg);
-    /* These two come from read_partial, with a message. */
+    /* These two have their message already. */
     return rc < 0 && rc != -ERR_CONFIG && rc != -ERR_FAILED ? merge_failed(r, rc) : rc;
 }
 
 static void reducer_finish(struct reducer *r)
 {
     distinct_reader_finish(&r->distinct);
-    enc_finish(&r->partial);
+    value_reader_finish(&r->values);
     enc_finish(&r->result);
     enc_finish(&r->key_text);
     enc_finish(&r->value_text);

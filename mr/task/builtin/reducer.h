@@ -5,6 +5,7 @@
  *   @identity   lines as they are
  *   @count      key TAB number of records of the key
  *   @sum        key TAB sum of the values in each column (partial.h); @min, @max, @avg, @distinct alike
+ *   several     key TAB their results, side by side
  */
 #pragma once
 

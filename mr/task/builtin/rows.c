@@ -39,9 +39,14 @@ static int add_up(struct row_output *o, const struct rows *rows, struct errmsg *
         return count_keys(o->out, rows, msg);
     for (size_t i = 0; i < rows->n && rc == 0; i++) {
         const struct bytes *row = rows->fields + i * rows->width;
-        const struct record r = {row_flatten(row, rows->keys, &o->key),
-                                 row_flatten(row + rows->keys, values, &o->value), values > 0};
-        rc = sort_key_add_up(o->out->sort_key_builder, o->out->collector, &r, r.key, msg);
+        struct bytes key = row_flatten(row, rows->keys, &o->key);
+        if (values && maps_write_partials(s)) {
+            rc = sort_key_add_values(o->out->sort_key_builder, o->out->collector, key,
+                                     (struct values){row + rows->keys, values}, msg);
+            continue;
+        }
+        const struct record r = {key, row_flatten(row + rows->keys, values, &o->value), values > 0};
+        rc = sort_key_add_up(o->out->sort_key_builder, o->out->collector, &r, key, msg);
     }
     return rc;
 }

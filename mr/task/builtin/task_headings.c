@@ -114,7 +114,14 @@ int task_write_header(struct task *t)
     struct outbuf out;
     if (!spec_part_has_header(t->spec, task_is_first() || t->ranks))
         return 0;
-    int rc = headings_row(&t->headings, t->spec, &row, &t->msg);
+    bool printed = spec_aggregates_printed(t->spec) && !t->spec->out_columns.n;
+    if (printed && !t->map_header.n) /* no map has printed anything */
+        return 0;
+    int rc = printed ? headings_of_printed(&t->headings, t->spec,
+                                           bytes_of(t->map_header.p, t->map_header.n - 1), &t->msg)
+                     : 0;
+    if (rc == 0)
+        rc = headings_row(&t->headings, t->spec, &row, &t->msg);
     t->fatal = rc < 0;
     if (rc < 0)
         return rc;

@@ -36,6 +36,11 @@ static int take_record(struct printed *p, struct bytes record)
     if (!record.n)
         return 0;
     p->header_follows = false;
+    if (spec_aggregates_printed(s) &&
+        headings_of_printed(&p->t->headings, p->t->spec, record, &p->t->msg) < 0) {
+        p->t->fatal = true;
+        return -ERR_NOT_FOUND;
+    }
     if (!p->out->collector && spec_part_has_printed_header(s, task_is_first()))
         outbuf_record(p->out->lines, &(struct record){.key = record}, s->sep);
     return file_command_send_header(p->t, record);

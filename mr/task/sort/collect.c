@@ -17,7 +17,7 @@ struct collector {
     struct combiner table;     /* op != COMBINE_NONE */
     struct sort_buffer buffer; /* op == COMBINE_NONE */
     struct value_reader values;
-    struct enc partial, sums[2]; /* scratch; `partial` outlives the writing of a run */
+    struct enc sums[2]; /* scratch */
     /* Runs lie one after another in one unnamed file. */
     int run_fd;
     uint64_t run_end;
@@ -34,6 +34,7 @@ struct collector {
 struct collector *collector_create(uint32_t partitions, enum combine_op op, size_t budget,
                                    int out_fd)
 {
+    static const struct spec_aggregate sum = {.kind = BUILTIN_SUM};
     struct collector *c = g_new0(struct collector, 1);
     c->partitions = c->hashed = partitions;
     c->op = op;
@@ -46,7 +47,7 @@ struct collector *collector_create(uint32_t partitions, enum combine_op op, size
     else
         combine_init(&c->table, partitions, budget);
     c->table.by_group = op == COMBINE_KEYS;
-    c->values.sep = '\t';
+    c->values = (struct value_reader){.aggregates = &sum, .n_aggregates = 1, .sep = '\t'};
     return c;
 }
 
@@ -63,7 +64,7 @@ void collector_destroy(struct collector *c)
     g_ptr_array_unref(c->runs);
     if (c->bounds)
         g_ptr_array_unref(c->bounds);
-    enc_finish(&c->partial);
+    value_reader_finish(&c->values);
     enc_finish(&c->sums[0]);
     enc_finish(&c->sums[1]);
     g_free(c);
@@ -83,6 +84,11 @@ void collector_add_bound(struct collector *c, struct bytes key)
 void collector_read_values(struct collector *c, struct value_reader values)
 {
     c->values = values;
+}
+
+struct value_reader *collector_values(struct collector *c)
+{
+    return &c->values;
 }
 
 void collector_keep_plain(struct collector *c)
@@ -277,14 +283,6 @@ static int write_run(struct collector *c, struct errmsg *msg)
 
 /* --- collecting ------------------------------------------------------------------------------- */
 
-static int combine(struct collector *c, struct bytes key, struct bytes partial, struct errmsg *msg)
-{
-    int rc = combine_add_partial(&c->table, key, partial);
-    if (rc == -ERR_BUSY && (rc = write_run(c, msg)) == 0)
-        rc = combine_add_partial(&c->table, key, partial);
-    return rc;
-}
-
 static int buffer_record(struct collector *c, uint32_t partition, const struct record *r,
                          struct errmsg *msg)
 {
@@ -304,22 +302,33 @@ int collect_hashed(struct collector *c, const struct record *r, uint64_t hash, s
     return buffer_record(c, mr_partition(hash, c->hashed), r, msg);
 }
 
-int collect_value(struct collector *c, struct bytes key, const struct record *r, struct errmsg *msg)
+static int buffer_by_key(struct collector *c, const struct record *r, struct errmsg *msg)
 {
-    static const uint8_t one[AGGREGATE_INTEGER_BYTES] = {1};
+    return buffer_record(
+        c, c->hashed == 1 ? 0 : mr_partition(mr_hash(r->key.p, r->key.n), c->hashed), r, msg);
+}
+
+int collect_partial(struct collector *c, struct bytes key, struct bytes partial, struct errmsg *msg)
+{
+    if (c->op == COMBINE_NONE)
+        return buffer_by_key(c, &(struct record){key, partial, true}, msg);
     c->stats.records++;
-    if (c->op != COMBINE_SUM)
-        return combine(c, key, bytes_of(one, c->op == COMBINE_COUNT ? sizeof one : 0), msg);
-    int rc = partial_read(&c->values, r, &c->partial, msg);
-    return rc < 0 ? rc : combine(c, key, enc_view(&c->partial), msg);
+    int rc = combine_add_partial(&c->table, key, partial);
+    if (rc == -ERR_BUSY && (rc = write_run(c, msg)) == 0)
+        rc = combine_add_partial(&c->table, key, partial);
+    return rc;
 }
 
 int collect_record(struct collector *c, const struct record *r, struct errmsg *msg)
 {
-    if (c->op != COMBINE_NONE)
-        return collect_value(c, r->key, r, msg);
-    return buffer_record(
-        c, c->hashed == 1 ? 0 : mr_partition(mr_hash(r->key.p, r->key.n), c->hashed), r, msg);
+    static const uint8_t one[AGGREGATE_INTEGER_BYTES] = {1};
+    struct bytes partial = bytes_of(one, sizeof one);
+    if (c->op == COMBINE_NONE)
+        return buffer_by_key(c, r, msg);
+    if (c->op != COMBINE_COUNT &&
+        values_read(&c->values, r->key, values_split(&c->values, r), &partial, msg) < 0)
+        return -ERR_CONFIG;
+    return collect_partial(c, r->key, partial, msg);
 }
 
 int collect_ones(struct collector *c, const struct bytes *keys, size_t n, const uint8_t *end,

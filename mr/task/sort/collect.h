@@ -10,6 +10,7 @@
 
 #include "mr/task/sort/combine.h"
 #include "mr/base/spill.h"
+#include "mr/task/builtin/values.h"
 
 /* What is kept of equal keys: all their records, their number, the aggregate of their values, or
  * only the key (distinct.h). */
@@ -27,6 +28,7 @@ void collector_use_ranges(struct collector *c);
 void collector_add_bound(struct collector *c, struct bytes key);
 /* Before anything is collected: how COMBINE_SUM reads values. The default is @sum and TAB. */
 void collector_read_values(struct collector *c, struct value_reader values);
+struct value_reader *collector_values(struct collector *c);
 /* The output stays on this machine: it is not compressed (spill.h). */
 void collector_keep_plain(struct collector *c);
 /* tick is called now and then while runs are merged, which may take long. */
@@ -37,11 +39,11 @@ void collector_tick(struct collector *c);
 typedef int collector_combiner(void *ctx, int spill, struct errmsg *msg);
 void collector_combine_by(struct collector *c, collector_combiner *combine, void *ctx);
 
-/* Errors: of the files; of partial_read, for values are summed where aggregates are kept. */
+/* Errors: of the files; of values_read, for values are summed where aggregates are kept. */
 NODISCARD int collect_record(struct collector *c, const struct record *r, struct errmsg *msg);
-/* The same there, under another key than the record's, which appears in messages. */
-NODISCARD int collect_value(struct collector *c, struct bytes key, const struct record *r,
-                            struct errmsg *msg);
+/* The same for a partial result. */
+NODISCARD int collect_partial(struct collector *c, struct bytes key, struct bytes partial,
+                              struct errmsg *msg);
 /* The same where nothing is combined; `hash` decides the partition, not the key's. */
 NODISCARD int collect_hashed(struct collector *c, const struct record *r, uint64_t hash,
                              struct errmsg *msg);

@@ -230,7 +230,7 @@ int combine_add_partial(struct combiner *c, struct bytes key, struct bytes parti
     struct aggregate t;
     if (!has_room(c))
         return -ERR_BUSY;
-    if (key.n > SHORT_KEY_MAX || !partial_may_be_whole(partial) ||
+    if (!partial_may_be_whole(partial) || c->by_group || key.n > SHORT_KEY_MAX ||
         aggregate_decode(&(struct record){.value = partial}, &t) < 0 || !add_short(c, key, &t))
         add_long(c, key, partial);
     return 0;

@@ -27,7 +27,7 @@ struct combine_waiting {
 
 struct combiner {
     struct short_sums shorts;
-    enum aggregate_kind kind; /* of what is in it: all aggregates of a job are of one */
+    enum aggregate_kind kind; /* of what is in it: only jobs with a single aggregate use it */
     struct sort_buffer buffer;
     struct combine_slot *slots;
     size_t n_slots, n_used; /* n_slots is a power of two */

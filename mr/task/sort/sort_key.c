@@ -8,36 +8,18 @@
 enum combine_op combine_op_of(const struct spec *s)
 {
     enum builtin b = s->reduce.builtin;
-    if (b == BUILTIN_DISTINCT)
+    if (s->has_distinct)
         return COMBINE_KEYS;
     return b == BUILTIN_COUNT || b == BUILTIN_UNIQ ? COMBINE_COUNT : COMBINE_SUM;
 }
 
-struct value_reader value_reader_of(const struct spec *s)
-{
-    enum builtin b = s->reduce.builtin;
-    return (struct value_reader){
-        .kind = b == BUILTIN_MIN   ? AGGREGATE_MIN
-                : b == BUILTIN_MAX ? AGGREGATE_MAX
-                : b == BUILTIN_AVG ? AGGREGATE_AVG
-                                   : AGGREGATE_SUM,
-        .sep = (char)(spec_has_flat_keys(s) ? CSV_FLAT : s->sep),
-        .comma = s->table.point == ',' && s->map.builtin != BUILTIN_NONE,
-        .of_command = s->map.builtin == BUILTIN_NONE,
-        .may_be_name = table_may_have_header(&s->table),
-        /* What earlier releases have skipped stays skipped. */
-        .strict = s->skip_bad && !s->select.n && !s->table.header,
-    };
-}
-
 void sort_key_init(struct sort_key_builder *a, const struct spec *s)
 {
-    *a = (struct sort_key_builder){
-        .spec = s,
-        .key = g_byte_array_new(),
-        .flat = g_byte_array_new(),
-        .line = g_byte_array_new(),
-        .distinct = {.sep = value_reader_of(s).sep, .combine = s->combine}};
+    *a = (struct sort_key_builder){.spec = s,
+                                   .key = g_byte_array_new(),
+                                   .flat = g_byte_array_new(),
+                                   .line = g_byte_array_new(),
+                                   .distinct = {.combine = s->combine}};
 }
 
 void sort_key_finish(struct sort_key_builder *a)
@@ -79,7 +61,8 @@ static int check_numbers(const struct spec *s, struct bytes fields, struct errms
 }
 
 /* The key by which records are sorted and combined. The order is taken from `fields`. */
-static struct bytes key_to_add_up(struct sort_key_builder *a, struct bytes key, struct bytes fields)
+static inline struct bytes key_to_add_up(struct sort_key_builder *a, struct bytes key,
+                                         struct bytes fields)
 {
     uint8_t n[4];
     if (!a->spec->own_sort)
@@ -92,17 +75,32 @@ static struct bytes key_to_add_up(struct sort_key_builder *a, struct bytes key, 
     return bytes_of(a->key->data, a->key->len);
 }
 
+int sort_key_add_values(struct sort_key_builder *a, struct collector *c, struct bytes key,
+                        struct values values, struct errmsg *msg)
+{
+    struct bytes partial;
+    if ((a->spec->own_sort && check_numbers(a->spec, key, msg) < 0) ||
+        values_read(collector_values(c), key, values, &partial, msg) < 0)
+        return -ERR_CONFIG;
+    key = key_to_add_up(a, key, key);
+    if (key.n > RECORD_MAX)
+        return too_long(msg);
+    if (a->spec->has_distinct)
+        return distinct_collect(&a->distinct, c, key, values, partial, msg);
+    return collect_partial(c, key, partial, msg);
+}
+
 int sort_key_add_up(struct sort_key_builder *a, struct collector *c, const struct record *line,
                     struct bytes fields, struct errmsg *msg)
 {
+    if (combine_op_of(a->spec) != COMBINE_COUNT && maps_write_partials(a->spec))
+        return sort_key_add_values(a, c, line->key, values_split(collector_values(c), line), msg);
     if (a->spec->own_sort && check_numbers(a->spec, fields, msg) < 0)
         return -ERR_CONFIG;
     struct record r = {key_to_add_up(a, line->key, fields), line->value, line->has_value};
     if (r.key.n > RECORD_MAX)
         return too_long(msg);
-    if (a->spec->reduce.builtin == BUILTIN_DISTINCT)
-        return distinct_collect(&a->distinct, c, r.key, line, msg);
-    return a->spec->combine ? collect_value(c, r.key, line, msg) : collect_record(c, &r, msg);
+    return collect_record(c, &r, msg);
 }
 
 int sort_key_collect_line(struct sort_key_builder *a, struct collector *c, struct bytes line,

@@ -32,9 +32,13 @@ static inline bool sort_key_needed(const struct spec *s)
     return s->records.kind == FORMAT_CSV || s->own_sort || s->own_parts || s->whole_lines ||
            s->combiner || s->reduce.builtin > BUILTIN_SUM || s->select.n;
 }
-/* For a reduce that aggregates: what its combiner keeps, and how values are read. */
+/* For a reduce that aggregates: what its combiner keeps. */
 enum combine_op combine_op_of(const struct spec *s);
-struct value_reader value_reader_of(const struct spec *s);
+/* Or the values as text? Earlier releases do that for a single aggregate with `combine: none`. */
+static inline bool maps_write_partials(const struct spec *s)
+{
+    return s->combine || s->has_distinct || s->reduce.builtin == BUILTIN_AGGREGATES;
+}
 
 void sort_key_init(struct sort_key_builder *a, const struct spec *s);
 void sort_key_finish(struct sort_key_builder *a);
@@ -49,6 +53,9 @@ NODISCARD int sort_key_collect_record(struct sort_key_builder *a, struct collect
 /* The same for a reduce that aggregates. The order is taken from `fields`. */
 NODISCARD int sort_key_add_up(struct sort_key_builder *a, struct collector *c,
                               const struct record *line, struct bytes fields, struct errmsg *msg);
+/* The same for a record that is split already, if maps_write_partials. */
+NODISCARD int sort_key_add_values(struct sort_key_builder *a, struct collector *c, struct bytes key,
+                                  struct values values, struct errmsg *msg);
 
 /* Removes the sort key from a merged record. The result may be a line that is all key. */
 struct record sort_key_strip(const struct spec *s, const struct record *r);

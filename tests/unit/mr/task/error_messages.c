@@ -38,7 +38,7 @@ TEST(a_key_without_a_value_is_named_where_sums_are_wanted)
     const struct record r = {bytes_str("k"), BYTES_NONE, false};
     struct collector *c = collector_create(1, COMBINE_SUM, KIB(64), -1);
     assert_int_equal(collect_record(c, &r, &msg), -ERR_CONFIG);
-    T_CONTAINS(msg.text, "the value \"\" of key \"k\"");
+    T_CONTAINS(msg.text, "key \"k\" has no value");
     collector_destroy(c);
 }
 

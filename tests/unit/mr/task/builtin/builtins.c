@@ -95,6 +95,132 @@ TEST(what_earlier_releases_skipped_as_bad_is_still_skipped)
     expect("a\t1\nb\t\na\tnan\nc\t1\t2\na\t 4\n", cases, ARRAY_LEN(cases));
 }
 
+TEST(several_aggregates_find_their_columns_by_number)
+{
+    static const struct reduced cases[] = {
+        {"reduce: @min 2 @avg 2 @max 2\n", "a\t1\t1.5\t2.0\nb\t\t\t\n"},
+        {"reduce: @sum 3\n", "a\t10\nb\t7\n"},
+        {"reduce: @min @count @max # of all\n", "a\t1\t5\t2\t2.0\t5\nb\t\t7\t1\t\t7\n"},
+        {"map: cat\nreduce: @distinct 3 @count 2, @sum 3,2\n", "a\t1\t2\t10\t3.0\nb\t1\t0\t7\t\n"},
+        {"map: @select 1 3\nreduce: @max 2 @count\nsort: -k1,1r\n", "b\t7\t1\na\t5\t2\n"},
+        {"map: @select 3\nreduce: @sum 3 @distinct 1\n", "5\t10\t1\n7\t7\t1\n"},
+        {"reduce: @top 1 @max 3 @count\n", "b\t7\t1\n"},
+    };
+    expect("a\t1\t5\nb\t\t7\na\t2.0\t5\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(a_later_stage_has_the_names_of_the_aggregates)
+{
+    static const struct reduced cases[] = {
+        {"header: yes\nreduce: @sum v @count\nout-header: yes\nthen:\nheader: yes\n"
+         "map: @select -\nreduce: @max sum_v @avg count\nout-header: yes\n",
+         "max_sum_v\tavg_count\n7\t1.5\n"},
+    };
+    expect("k\tv\na\t1\nb\t7\na\t2\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(aggregates_use_the_header_that_a_map_command_prints)
+{
+    static const struct reduced cases[] = {
+        {"format: csv\nheader: yes\nfeed: files\nmap: sed s/v/w/ in/*\nreduce: @max w @sum 2\n"
+         "out-header: yes\n",
+         "k,max_w,sum_u\na,7,3\n"},
+    };
+    expect("k,u,\"v\"\na,1,7\na,2,5\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(a_total_of_no_rows_has_counts_but_no_sums)
+{
+    static const struct reduced cases[] = {
+        {"where: 2 > 1\nmap: @select -\nreduce: @sum 2 @count @distinct 1\n", "\t0\t0\n"},
+    };
+    expect("a\t1\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(dates_and_times_are_compared_as_points_in_time)
+{
+    static const struct reduced cases[] = {
+        {"reduce: @min\n", "a\t2024-03-01T01:00+02\nb\t09:30\n"},
+        {"reduce: @max\n", "a\t2024-02-29 23:30:00.5-0100\nb\t09:30:00.000000001Z\n"},
+        {"where: 1 = a\nskip-bad: 1\nreduce: @min 2:1-7\n", "a\t2024-02\n"},
+    };
+    expect("a\t2024-03-01\na\t2024-03-01T01:00+02\na\t2024-02-29 23:30:00.5-0100\n"
+           "b\t09:30\nb\t\nb\t09:30:00.000000001Z\n",
+           cases, ARRAY_LEN(cases));
+}
+
+TEST(a_time_with_the_separator_is_quoted)
+{
+    static const struct reduced cases[] = {
+        {"format: csv\nsep: SPACE\nreduce: @max 2 @count\n", "a \"2026-09-01 12:30\" 1\n"},
+    };
+    expect("a \"2026-09-01 12:30\"\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(a_record_with_a_bad_value_is_in_no_aggregate)
+{
+    static const struct reduced cases[] = {
+        {"skip-bad: 1\nreduce: @count @distinct 2 @sum 2,3\n", "a\t1\t1\t1\t2\n"},
+    };
+    expect("a\t1\t2\na\t5\tx\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(a_date_among_numbers_is_still_skipped_as_bad)
+{
+    static const struct reduced cases[] = {
+        {"skip-bad: 1\nmap: @select 1 2\nreduce: @max\n", "a\t1\n"},
+    };
+    expect("a\t1\na\t2026-09-01\n", cases, ARRAY_LEN(cases));
+}
+
+TEST(aggregates_without_one_answer_say_what_to_do)
+{
+    static const struct reduced cases[] = {
+        {"reduce: @min @max 2\n", "@min needs a column"},
+        {"reduce: @min 2 @mean 2\n", "@mean is not @count"},
+        {"reduce: @sum v\n", "write header: yes"},
+        {"map: cat\nreduce: @sum 1\n", "from 2 on"},
+        {"map: @select 1 4\nreduce: @sum 4\n", "from 1 to 2"},
+        {"map: @select 1 3,2\nreduce: @min 2 @max 3\n", "give @select only the keys"},
+        {"map: cat\nreduce: @sum 5\n", "key \"a\" has no column 5"},
+        {"reduce: @sum 2\n", "/in:2: @sum 2: the value \"2026-09-01\""},
+        {"reduce: @max 2\n", "key \"a\" has the values "},
+        {"reduce: @max 3\n", "nor a valid date"},
+        {"reduce: @max 4\n", "cannot compare"},
+    };
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "a\t1\t2026-02-28\t12:30\na\t2026-09-01\t2026-02-29\t2026-09\n");
+    for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+        g_autofree char *name = g_strdup_printf("j%u", i);
+        g_autofree char *spec = g_strconcat("input: /in\ntries: 1\n", cases[i].rest, NULL);
+        bool refused = rig_submit(&g, name, spec) != 0;
+        if (!refused)
+            assert_string_equal(rig_wait(&g, name), "failed");
+        T_CONTAINS(refused ? rig_cat(&g, NULL, "last-error") : rig_cat(&g, name, "error"),
+                   cases[i].want);
+    }
+    rig_end(&g);
+}
+
+TEST(only_new_forms_of_aggregates_need_new_nodes)
+{
+    static const struct {
+        const char *reduce;
+        unsigned level;
+    } cases[] = {{"@sum # all", LEVEL_1},
+                 {"@top 3 '@max'", LEVEL_3},
+                 {"@top 3 @distinct", LEVEL_6},
+                 {"@sum 2", LEVEL_7},
+                 {"@top 3 @sum @count", LEVEL_7}};
+    for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+        g_autofree char *text = g_strconcat("input: /in\nreduce: ", cases[i].reduce, NULL);
+        struct spec *s CLEANUP(spec_destroy) = NULL;
+        T_OK(spec_parse("j.job", text, strlen(text), &s, NULL));
+        assert_int_equal(s->level, cases[i].level);
+    }
+}
+
 TEST(sort_u_keeps_the_first_of_equal_lines_in_all_partitions)
 {
     static const struct reduced cases[] = {
@@ -236,6 +362,15 @@ T_MAIN(T(a_command_combines_the_output_of_each_map_task),
        T(floats_of_any_size_are_reduced_exactly),
        T(each_value_column_is_reduced_without_its_empty_fields),
        T(what_earlier_releases_skipped_as_bad_is_still_skipped),
+       T(several_aggregates_find_their_columns_by_number),
+       T(a_later_stage_has_the_names_of_the_aggregates),
+       T(aggregates_use_the_header_that_a_map_command_prints),
+       T(a_total_of_no_rows_has_counts_but_no_sums),
+       T(dates_and_times_are_compared_as_points_in_time), T(a_time_with_the_separator_is_quoted),
+       T(a_record_with_a_bad_value_is_in_no_aggregate),
+       T(a_date_among_numbers_is_still_skipped_as_bad),
+       T(aggregates_without_one_answer_say_what_to_do),
+       T(only_new_forms_of_aggregates_need_new_nodes),
        T(sort_u_keeps_the_first_of_equal_lines_in_all_partitions),
        T(the_top_keys_come_largest_first_and_equal_ones_in_their_order),
        T(whole_lines_are_sorted_and_told_apart), T(no_word_goes_on_in_the_next_record))
