@@ -100,7 +100,7 @@ static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
         g_ptr_array_add(v, g_strdup("--local"));
     if (cgroup)
         g_ptr_array_add(v, g_strdup_printf("--cgroup=%s", cgroup));
-    if (a->has_side)
+    if (a->has_side || a->spec->feeds_files) /* engines make the paths of their files absolute */
         g_ptr_array_add(v, g_strdup("--side-files"));
     if (a->who.change) {
         g_ptr_array_add(v, g_strdup_printf("--uid=%u", a->who.reads.uid));
