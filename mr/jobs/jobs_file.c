@@ -92,7 +92,9 @@ static const char readme[] =
     "                @sort, @join, @identity, or native: LIBRARY (none: the map output is the "
     "result)\n"
     "    combine     pre-aggregate map output: auto, none or a command (auto)\n"
+    "    feed        files: a command runs once for each task, on in/*.csv or the like (pipe)\n"
     "    then        a line `then:` starts another stage, which reads the output of this one\n"
+    "    repeat      how often a later stage runs, each time on its own output (1)\n"
     "    files       scripts and tables for the tasks: files: /a/m.py, then map: ./m.py\n"
     "    env         NAME=value lines for the commands\n"
     "    format      line, csv, tsv, jsonl, nul, fixed N, or a conversion: csv to line (line)\n"
@@ -125,7 +127,7 @@ static const char readme[] =
     "    backup      auto: start a second attempt of a slow task; or off (auto)\n"
     "    timeout     time without progress before an attempt fails (10m)\n"
     "    memory      memory limit of each process (1G)\n"
-    "    disk        size limit of each file that a command writes (10G)\n"
+    "    disk        size limit of each file that a task writes (10G for commands)\n"
     "    cpu         CPU time limit of each process (none)\n";
 
 /* --- texts ------------------------------------------------------------------------------------ */

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+# jobs.sh - for shell tests that run jobs in the mount $T/mnt.
+
+# shellcheck shell=sh
+# Submits the spec on standard input, and waits for its first result.
+job_run() { # NAME
+    cat >"$1.job"
+    cp "$1.job" mnt/jobs/ || fail "$1: $(cat mnt/jobs/last-error)"
+    timeout 100 cat "mnt/jobs/$1/wait" | grep -Eq '^(done|kept)' || fail "$1: $(cat "mnt/jobs/$1/error")"
+}
+job_gives() { sort "mnt/jobs/$1"/out/part-* | cmp - "$2"; } # NAME SORTED-FILE
+# The same job must give these lines in the cluster and in raftfs-run.
+job_expect() { # NAME SORTED-FILE
+    job_run "$1"
+    job_gives "$@" || fail "$1 gives $(head -n 5 "mnt/jobs/$1"/out/part-*)"
+    # shellcheck disable=SC2154 # of sh/lib.sh
+    "$bin/mr/local/raftfs-run" -m mnt "$1.job" | sort | cmp - "$2" || fail "$1 in raftfs-run"
+}

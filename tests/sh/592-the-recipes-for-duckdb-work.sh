@@ -1,0 +1,26 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/task
+# The manuals' jobs with DuckDB give what it gives alone. DUCKDB names the program.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/jobs.sh"
+. "$top/tests/lib/recipe.sh"
+duckdb=$(command -v "${DUCKDB:-duckdb}") || skip "DuckDB is not installed"
+need_fuse
+embedded_mount "$T/mnt" || fail "mount"
+mkdir mnt/sales
+for i in 1 2 3 4; do
+    for format in csv parquet; do
+        echo "copy (select 'city, ' || hash(range, $i) % 20 city, (hash($i, range) % 9999 / 100)::decimal(9, 2) amount
+            from range(5000)) to 'mnt/sales/$i.$format';"
+    done
+done | "$duckdb" -bail || fail "the input"
+alone() { "$duckdb" -csv -noheader -c "$1" | sort | grep . >want || fail "$1"; }
+spec() { recipe "$@" | sed "s|duckdb|$duckdb|"; }
+
+alone "select city, sum(amount), count(*) from 'mnt/sales/*.parquet' group by all"
+spec raftfs-tutorial.7 parquet | job_expect parquet want
+{ spec raftfs-tutorial.7 parquet && echo 'split: 4K'; } | job_expect split want
+alone "select city, median(amount) from 'mnt/sales/*.csv' group by all"
+spec raftfs-job.5 median | job_expect median want
+unmount "$T/mnt" || fail "unmount"
