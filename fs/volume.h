@@ -72,6 +72,7 @@ struct volume_caller {
     uint32_t umask;
     const uint32_t *groups; /* supplementary, may be NULL */
     unsigned n_groups;
+    bool may_be_mapped; /* an ID-mapped mount may give it the file permissions of other IDs */
     /* Its privileges. Only the functions of fs/acl/capability.h read these. */
     bool capable; /* all of them: raftfs itself, or root where there is no process to ask */
     uint64_t refused, granted, presumed;

@@ -18,6 +18,9 @@
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */
 #define FUSE_DIRECT_IO_ALLOW_MMAP (1ULL << 36)
 #endif
+#ifndef FUSE_ALLOW_IDMAP /* Linux 6.12 */
+#define FUSE_ALLOW_IDMAP (1ULL << 40)
+#endif
 
 /* A shared mapping of a file that was opened with O_DIRECT, or for appending; the volume clears
  * suid, sgid and file capabilities, so the kernel asks for these once per open, not per write;
@@ -176,7 +179,7 @@ static ssize_t capture_answer(struct fuse_session *session, const struct fuse_bu
     return got;
 }
 
-int channel_greet(struct fuse_session *session, const struct fuse_buf *request)
+int channel_greet(struct fuse_session *session, const struct fuse_buf *request, bool idmap)
 {
     const struct fuse_in_header *h = request->mem;
     struct {
@@ -186,7 +189,10 @@ int channel_greet(struct fuse_session *session, const struct fuse_buf *request)
 
     if (request->size < sizeof(*h) || h->opcode != FUSE_INIT)
         return -EPROTO;
-    uint64_t ours = init_flags((const void *)(h + 1), request->size - sizeof(*h)) & WANTED;
+    const uint64_t offered = init_flags((const void *)(h + 1), request->size - sizeof(*h));
+    if (idmap && !(offered & FUSE_ALLOW_IDMAP))
+        return -EOPNOTSUPP;
+    const uint64_t ours = (offered & WANTED) | (idmap ? FUSE_ALLOW_IDMAP : 0);
     ssize_t n = capture_answer(session, request, &m, sizeof(m));
     if (n < 0)
         return (int)n;

@@ -33,6 +33,7 @@
 
 struct daemon {
     const char *mount_point; /* borrowed */
+    bool idmap;              /* the option: see request_identify */
     struct volume *volume;
     struct client *client;
     struct cache *cache; /* the volume's */
@@ -86,8 +87,13 @@ void request_begin(struct request *r, fuse_req_t req);
 NODISCARD bool request_waits(struct request *r, enum waiting what); /* false: too many do */
 void request_flushes(struct request *r);
 void request_groups(struct request *r); /* fills who.groups: reads /proc, so only where needed */
+/* With -o idmap the kernel names a caller only as the owner of a new inode, and never says which mapping it came
+ * through. So `who` starts without capabilities, and otherwise with CALLER_NO_ID. This makes it the calling process
+ * with its own, unmapped IDs, if /proc shows that. Call it before a decision that the kernel does not make, and
+ * never to repeat one that it has made. Without the option it does nothing. */
+void request_identify(struct request *r);
 /* The caller as the submitter of a job, valid after the request but for its groups. A job is privileged only if it
- * is root's, and root may override permissions and ownership. */
+ * is root's, and root may override permissions and ownership. No ID mapping applies to it. */
 struct volume_caller request_submitter(struct request *r);
 void request_error(struct request *r, int err);                /* 0 or negative errno */
 /* Takes over the caller's reference to the inode (volume_ref). */
@@ -214,8 +220,9 @@ int locks_release(void *volume, fs_ino ino, const struct volume_lock *unlock); /
 
 struct fuse_in_header;
 /* Answers the kernel's first request. No other thread may use the session's descriptor meanwhile. 0 or a
- * negative errno. */
-NODISCARD int channel_greet(struct fuse_session *session, const struct fuse_buf *request);
+ * negative errno; -EOPNOTSUPP: the kernel cannot allow ID-mapped mounts, and got no answer. */
+NODISCARD int channel_greet(struct fuse_session *session, const struct fuse_buf *request,
+                            bool idmap);
 /* Serves any other one, of n bytes, and changes it. */
 void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n);
 /* What the kernel says of CAP_FSETID in the request that this thread handles: whether a write or truncation leaves

@@ -77,6 +77,7 @@ static void usage(void)
         "  -o writeback       return from changes before they are durable; much faster over a\n"
         "                     network, but a crash loses up to a second of them [off]\n"
         "  -o snapdir=NAME    name of the hidden directory of snapshots; empty: none [.snap]\n"
+        "  -o idmap           allow ID-mapped bind mounts, for containers (Linux 6.12) [off]\n"
         "  -o trust_root      root has all capabilities if /proc does not show its process [off]\n"
         "  -o busy_poll=no    never poll; saves processor time, but each call takes longer [yes]\n"
         "  -o OPTION,...      mount options such as ro, noexec, allow_other and auto_unmount;\n"
@@ -355,6 +356,10 @@ static int start_relay(struct program *p, const struct guest_rights *rights, con
         return errmsg_set(msg, -ERR_CONFIG,
                           "writeback: a guest's mount cannot use it; leave it out, or use a "
                           "client's certificate");
+    if (o->idmap)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "idmap: a guest's mount cannot use it, because the node must know each "
+                          "caller; leave it out, or use a client's certificate");
     if (o->snapdir && *o->snapdir)
         return errmsg_set(msg, -ERR_CONFIG,
                           "snapdir=%s: a guest's mount shows no snapshots; leave it out, or use a "
@@ -393,9 +398,12 @@ static int greet_kernel(struct program *p, struct errmsg *msg)
     do
         r = fuse_session_receive_buf(s, &buf);
     while (r == -EINTR && !fuse_session_exited(s));
-    bool greeted = r > 0 && channel_greet(s, &buf) == 0;
+    r = r > 0 ? channel_greet(s, &buf, p->options.idmap) : -EIO;
     free(buf.mem);
-    if (greeted && !fuse_session_exited(s))
+    if (r == -EOPNOTSUPP)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "idmap: this kernel has no ID-mapped FUSE mounts; they need Linux 6.12");
+    if (r == 0 && !fuse_session_exited(s))
         return 0;
     return errmsg_set(msg, -ERR_IO, "cannot mount on %s: %s", p->mount_point,
                       libfuse_said[0] ? libfuse_said : "exited before it was mounted");
@@ -430,6 +438,7 @@ static int mount_volume(struct program *p, struct errmsg *msg)
     struct fuse_lowlevel_ops ops = *daemon_ops();
 
     d->mount_point = p->mount_point;
+    d->idmap = p->options.idmap;
     p->init = ops.init;
     ops.init = on_init;
     int r = mount_session(p, &ops, msg);

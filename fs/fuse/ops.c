@@ -395,7 +395,10 @@ static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 
 static void allow_quota_admin(struct request *r, const char *name)
 {
-    if (quota_is_xattr(name) && caller_may_administer(&r->who))
+    if (!quota_is_xattr(name))
+        return;
+    request_identify(r);
+    if (caller_may_administer(&r->who))
         r->who.granted |= CAP_BIT(CAP_SYS_ADMIN);
 }
 
@@ -406,6 +409,7 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
 
     request_begin(&r, req);
     if (writeback_status_is_xattr(name)) {
+        request_identify(&r);
         request_error(&r, writeback_status_command(r.d->volume, &r.who, bytes_of(value, size)));
         return;
     }
@@ -500,8 +504,11 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
     else
         n = synth_is(ino) ? 0 : volume_listxattr(r.d->volume, ino, names, MAX_IO);
     /* The capabilities come from /proc, so they are read only if they may matter. */
-    if (n > 0 && memmem(names, (size_t)n, "trusted.", 8) && !caller_may_list_trusted(&r.who))
-        n = xattr_list_hide_trusted(names, n);
+    if (n > 0 && memmem(names, (size_t)n, "trusted.", 8)) {
+        request_identify(&r);
+        if (!caller_may_list_trusted(&r.who))
+            n = xattr_list_hide_trusted(names, n);
+    }
     reply_xattr(&r, size && n > (int64_t)size ? -ERANGE : n, names, size);
 }
 

@@ -305,6 +305,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
 
     request_begin(&r, req);
     if (h->synth) {
+        request_identify(&r);
         n = synth_write(h->synth, p, size, (uint64_t)off, &r.who);
     } else {
         if (!fi->writepage) {
@@ -379,6 +380,7 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 
     (void)ino;
     request_begin(&r, req);
+    request_identify(&r); /* for CAP_FSETID, of which this request says nothing */
     int err = h->file ? volume_fallocate(h->file, mode, (uint64_t)off, (uint64_t)len, &r.who)
                       : -EOPNOTSUPP;
     request_error(&r, err);

@@ -34,6 +34,7 @@ static const struct fuse_opt ours[] = {OPTION("data=%s", data),
                                        OPTION("--version", version),
                                        OPTION("snapdir=%s", snapdir),
                                        OPTION("trust_root", trust_root),
+                                       OPTION("idmap", idmap),
                                        OPTION("busy_poll=no", sleeps),
                                        {"busy_poll=yes", offsetof(struct options, sleeps), 0},
                                        FUSE_OPT_END};
@@ -185,6 +186,10 @@ static int check(struct options *o, struct errmsg *msg)
     if (o->writeback && (o->flags & (MS_SYNCHRONOUS | MS_DIRSYNC)))
         return errmsg_set(msg, -ERR_CONFIG, "writeback contradicts %s: give only one of them",
                           o->flags & MS_SYNCHRONOUS ? "sync" : "dirsync");
+    if (o->idmap && o->trust_root)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "trust_root cannot work with idmap, where only /proc shows who is root: "
+                          "run raftfs in the host's PID namespace instead");
     if (o->snapdir && !is_file_name(o->snapdir))
         return errmsg_set(msg, -ERR_CONFIG, "snapdir=%s: must be a file name, such as .snapshots",
                           o->snapdir);

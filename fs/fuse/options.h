@@ -27,7 +27,7 @@ struct options {
     int foreground, debug, help, version;
     bool one_user; /* a node checks permissions, for one user */
     bool shared;   /* allow_other or allow_root */
-    int writeback, trust_root;
+    int writeback, trust_root, idmap;
     int sleeps;    /* busy_poll=no */
     int remount;   /* only change the flags of what is mounted */
     bool fake;     /* `mount -f`: do all but mount */

@@ -9,7 +9,8 @@
  *
  * A CREATE that finds an existing file is checked only here.
  *
- * The kernel knows more about a caller than /proc shows. Where /proc is not enough, its decision stands.
+ * The kernel knows more about a caller than /proc shows. Where /proc is not enough, its decision stands. With
+ * -o idmap it is never enough, and capabilities_are_known is false: nothing shows which mapping applies.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +26,8 @@ void permission_prepare_sticky(struct request *r)
 
 void permission_prepare_setgid(struct request *r)
 {
-    request_groups(r);
+    if (!r->who.may_be_mapped)
+        request_groups(r);
     r->who.presumed |= CAP_BIT(CAP_FSETID);
 }
 

@@ -190,7 +190,8 @@ void request_begin(struct request *r, fuse_req_t req)
                                     .gid = ctx->gid,
                                     .pid = (uint32_t)ctx->pid,
                                     .umask = ctx->umask,
-                                    .source = &r->privilege.source};
+                                    .source = r->d->idmap ? NULL : &r->privilege.source,
+                                    .may_be_mapped = r->d->idmap};
     caller_privilege_init(&r->privilege, ctx->pid, ctx->uid);
     r->who.granted = channel_fsetid() == FSETID_GRANTED ? CAP_BIT(CAP_FSETID) : 0;
     r->who.refused = channel_fsetid() == FSETID_REFUSED ? CAP_BIT(CAP_FSETID) : 0;
@@ -206,12 +207,19 @@ void request_begin(struct request *r, fuse_req_t req)
     fuse_req_interrupt_func(req, on_interrupt, NULL);
 }
 
+void request_identify(struct request *r)
+{
+    if (!r->who.source)
+        caller_identify(&r->privilege, &r->who);
+}
+
 /* Places are few, so a user who has taken many for one kind leaves the last ones to others. */
 bool request_waits(struct request *r, enum waiting what)
 {
     struct request_watch *w = r->d->watch;
     unsigned all = 0, mine = 0;
 
+    request_identify(r);
     pthread_mutex_lock(&w->lock);
     for (guint i = 0; i < w->running->len; i++) {
         const struct request *other = w->running->pdata[i];
@@ -239,15 +247,18 @@ void request_groups(struct request *r)
 struct volume_caller request_submitter(struct request *r)
 {
     const struct volume_caller process = {.source = &r->privilege.source};
+    struct volume_caller own = r->who;
 
+    if (!own.source) /* not r->who, for which the file operation is still to be done */
+        caller_identify(&r->privilege, &own);
     request_groups(r);
-    return (struct volume_caller){.uid = r->who.uid,
-                                  .gid = r->who.gid,
+    return (struct volume_caller){.uid = own.uid,
+                                  .gid = own.gid,
                                   .pid = r->who.pid,
                                   .umask = r->who.umask,
                                   .groups = r->who.groups,
                                   .n_groups = r->who.n_groups,
-                                  .capable = r->who.uid == 0 &&
+                                  .capable = own.uid == 0 &&
                                              capable_on_mount(&process, CAP_DAC_OVERRIDE) &&
                                              capable_on_mount(&process, CAP_FOWNER)};
 }

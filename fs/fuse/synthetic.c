@@ -305,6 +305,7 @@ int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret)
 
     if (!find_inode(t, ino, &before, &name))
         return -ESTALE;
+    request_identify(r);
     uint64_t size = before.readers ? name.size : size_now(&name, &r->who);
     pthread_mutex_lock(&t->lock);
     struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
@@ -359,6 +360,7 @@ int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
     if (!find_inode(h.table, ino, &s, &name))
         return -ESTALE;
     h.ops = name.overlay->ops;
+    request_identify(r);
     if (name.node.slow && !r->groups) /* it may check the caller's access to other files */
         request_groups(r);
     int err = h.ops->open(name.overlay->ctx, name.dir, name.node.id, fi->flags, &r->who, &h.file);

@@ -64,20 +64,31 @@ static bool read_namespace(pid_t pid, struct capabilities *c)
     return true;
 }
 
+static char *read_status(pid_t pid)
+{
+    (void)pthread_once(&own_once, read_own);
+    return proc_is_ours ? read_proc(pid, "status") : NULL;
+}
+
+/* The ID for file access in that line. The name of the program cannot imitate one: its newlines are escaped. */
+static uint32_t parse_id(const char *status, const char *label)
+{
+    const char *line = strstr(status, label);
+    unsigned id;
+
+    return line && sscanf(line + strlen(label), "%*u %*u %*u %u", &id) == 1 ? id : CALLER_NO_ID;
+}
+
 static bool read_capabilities(pid_t pid, uid_t uid, struct capabilities *c)
 {
-    unsigned for_files;
+    g_autofree char *status = read_status(pid);
 
-    (void)pthread_once(&own_once, read_own);
-    g_autofree char *status = proc_is_ours ? read_proc(pid, "status") : NULL;
     c->nested = false;
     c->effective = UINT64_MAX;
     if (!status)
         return uid == 0 && trusts_hidden_root;
-    /* A newline in the name of the program is escaped. */
-    const char *uids = strstr(status, "\nUid:"), *effective = strstr(status, "\nCapEff:");
-    if (!uids || !effective || sscanf(uids, " Uid: %*u %*u %*u %u", &for_files) != 1 ||
-        for_files != uid)
+    const char *effective = strstr(status, "\nCapEff:");
+    if (!effective || uid == CALLER_NO_ID || parse_id(status, "\nUid:") != uid)
         return false;
     c->effective = strtoull(effective + strlen("\nCapEff:"), NULL, 16);
     return c->effective == 0 || read_namespace(pid, c);
@@ -106,6 +117,24 @@ void caller_privilege_init(struct caller_privilege *p, pid_t pid, uid_t uid)
     p->was_read = false;
 }
 
+void caller_identify(struct caller_privilege *p, struct volume_caller *who)
+{
+    g_autofree char *status = read_status((pid_t)who->pid);
+    const bool known = status && !strstr(status, "\nKthread:\t1");
+
+    who->uid = known ? parse_id(status, "\nUid:") : CALLER_NO_ID;
+    who->gid = known ? parse_id(status, "\nGid:") : CALLER_NO_ID;
+    who->source = &p->source;
+    caller_privilege_init(p, (pid_t)who->pid, who->uid);
+}
+
+bool caller_shares_namespace(const struct volume_caller *who)
+{
+    struct capabilities c = {0};
+
+    return who->uid != CALLER_NO_ID && read_namespace((pid_t)who->pid, &c) && !c.nested;
+}
+
 bool caller_has_mounted(const struct volume_caller *who)
 {
     return who->uid != 0 && who->uid == geteuid();
@@ -125,5 +154,7 @@ bool caller_may_administer(const struct volume_caller *who)
 
 bool caller_may_list_trusted(const struct volume_caller *who)
 {
-    return capable_on_mount(who, CAP_SYS_ADMIN) || (who->uid == 0 && !capabilities_are_known(who));
+    const bool may_be_root = who->uid == 0 || who->uid == CALLER_NO_ID;
+
+    return capable_on_mount(who, CAP_SYS_ADMIN) || (may_be_root && !capabilities_are_known(who));
 }

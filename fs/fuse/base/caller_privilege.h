@@ -13,6 +13,8 @@
 #include <sys/types.h>
 #include "fs/acl/acl.h"
 
+#define CALLER_NO_ID UINT32_MAX /* a user or group that owns no file */
+
 struct caller_privilege {
     struct capability_source source; /* for struct volume_caller */
     pid_t pid;
@@ -26,6 +28,12 @@ void caller_trust_hidden_root(void);
 
 /* Reads nothing yet. The source is valid while the thread waits for its answer; later its number may be another's. */
 void caller_privilege_init(struct caller_privilege *p, pid_t pid, uid_t uid);
+
+/* For a request that does not name its caller. Sets the user and group of `who` to those of the thread who->pid, and
+ * its source to `p`. They are CALLER_NO_ID if /proc hides it, or if it is a kernel thread, which acts for others. */
+void caller_identify(struct caller_privilege *p, struct volume_caller *who);
+/* After that: whether it is known, and in our user namespace. */
+bool caller_shares_namespace(const struct volume_caller *who);
 
 /* Whether it is the ordinary user who has mounted, and so has the certificate or owns the private store. Root's
  * mount has no such user, because every container has a uid 0. */

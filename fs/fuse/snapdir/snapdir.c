@@ -111,6 +111,8 @@ static int check_ancestors(const struct daemon *d, struct request *r, uint64_t n
 
     if (err)
         return err;
+    if (r)
+        request_identify(r);
     err = volume_ancestors_access(snapshot, dir, r ? &r->who : NULL, false);
     if (err == -EACCES && r && caller_acts_as((pid_t)r->who.pid, r->who.uid)) {
         if (!r->groups)
@@ -343,7 +345,7 @@ void snapdir_lookup(struct request *r, fuse_ino_t dir, const char *name)
 
 /* Before a mkdir or rmdir. Only the root's .snap allows them, or copying a tree that has a real .snap would take and
  * remove snapshots of the whole filesystem. */
-static int check_change(const struct request *r, fuse_ino_t node)
+static int check_change(struct request *r, fuse_ino_t node)
 {
     struct snapdir_key key;
     int err = snapdir_nodes_find(r->d->snapdir->nodes, node, &key);
@@ -352,6 +354,7 @@ static int check_change(const struct request *r, fuse_ino_t node)
         return err;
     if (key.snapshot)
         return -EROFS;
+    request_identify(r);
     if (!caller_may_administer(&r->who))
         return -EPERM;
     if (key.ino == FS_ROOT)

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include "cluster/base/proto/snapshot.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/caller_privilege.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/synth_text.h"
 #include "fs/snapshot_diff.h"
@@ -98,6 +99,9 @@ static int diff_open(void *volume, fs_ino dir, uint64_t id, int flags,
 
     if ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC))
         return -EROFS;
+    /* By its own IDs, a container would get a list that silently lacks its private directories. */
+    if (who->may_be_mapped && !caller_shares_namespace(who))
+        return -EACCES;
     int err = find_pair(volume, id, &from, &to);
     if (err == 0)
         err = check_ancestors(volume, from, dir, who);

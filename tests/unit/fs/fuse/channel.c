@@ -93,7 +93,7 @@ static struct fuse_init_out answer(const struct fuse_init_in *in, size_t n, uint
     assert_int_equal(pipe(fds), 0);
     device = fds[1];
     init_flags = flags;
-    T_OK(channel_greet(NULL, &(struct fuse_buf){.mem = &r, .size = r.h.len}));
+    T_OK(channel_greet(NULL, &(struct fuse_buf){.mem = &r, .size = r.h.len}, false));
     close(fds[1]);
     assert_int_equal(read(fds[0], &h, sizeof(h)), sizeof(h));
     assert_int_equal(read(fds[0], &got, sizeof(got)), sizeof(got));
@@ -124,6 +124,15 @@ TEST(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer)
     struct fuse_init_out out = greet(FUSE_INIT_EXT | FUSE_PARALLEL_DIROPS, 0);
     assert_int_equal(out.flags, FUSE_INIT_EXT | FUSE_ASYNC_READ | FUSE_PARALLEL_DIROPS);
     assert_int_equal(out.flags2, 0);
+}
+
+TEST(idmap_is_refused_if_the_kernel_does_not_offer_it)
+{
+    const struct fuse_init_in in = {.flags = UINT32_MAX, .flags2 = MMAP_FLAG};
+    union request_buffer r = request_of(FUSE_INIT, &in, sizeof(in));
+
+    assert_int_equal(channel_greet(NULL, &(struct fuse_buf){.mem = &r, .size = r.h.len}, true),
+                     -EOPNOTSUPP);
 }
 
 TEST(the_short_init_of_linux_5_15_gets_our_flags_too)
@@ -213,6 +222,7 @@ T_MAIN(T(the_kernel_says_whether_an_acl_clears_sgid),
        T(a_statx_comes_as_a_getattr_and_is_answered_with_the_birth_time),
        T(the_kernel_hears_of_what_libfuse_does_not_know),
        T(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer),
+       T(idmap_is_refused_if_the_kernel_does_not_offer_it),
        T(the_short_init_of_linux_5_15_gets_our_flags_too),
        T(the_kernel_says_who_may_not_leave_suid_on_what_he_changes),
        T(a_file_without_a_name_comes_as_a_create))
