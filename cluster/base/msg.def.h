@@ -78,6 +78,11 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define MOUNT_ANNOUNCE_FIELDS(F, L)   F(U64, mount) F(U8, gone) F(BYTES, name)
 #define MOUNT_LIST_FIELDS(F, L)       F(U8, unused)
 #define MOUNT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(mount_state, all, SESSIONLESS_MAX)
+/* To a node that supports LEVEL_7: the names of the mounts that it knows to be older than itself, each with the
+ * newest level that it supports. Any further ones are left out. */
+#define OLDER_MOUNTS_MAX                1000
+#define OLDER_MOUNTS_FIELDS(F, L)       F(U8, unused)
+#define OLDER_MOUNTS_REPLY_FIELDS(F, L) F(U16, status) L(counter, all, OLDER_MOUNTS_MAX)
 
 /* The client has the answers to all its requests below acked_below: the group that has `shard` keeps
  * their results no longer, in none of its shards. Answered with those that the client wrote to. */
@@ -495,6 +500,8 @@ enum snapshot_op {
     X(mount_announce, 44, MOUNT_ANNOUNCE_FIELDS)                                                   \
     X(mount_list, 45, MOUNT_LIST_FIELDS)                                                           \
     X(mount_list_reply, 46, MOUNT_LIST_REPLY_FIELDS)                                               \
+    X(older_mounts, 47, OLDER_MOUNTS_FIELDS)                                                       \
+    X(older_mounts_reply, 48, OLDER_MOUNTS_REPLY_FIELDS)                                           \
     X(check, 50, CHECK_FIELDS)                                                                     \
     X(check_started, 51, CHECK_STARTED_FIELDS)                                                     \
     X(check_ask, 52, CHECK_ASK_FIELDS)                                                             \

@@ -5,6 +5,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/level.h"
 #include "cluster/node/part.h"
+#include "cluster/node/read_only_mounts.h"
 #include "cluster/node/session.h"
 
 /* The newest level that all clients of this node speak, also those without a session. */
@@ -35,6 +36,23 @@ int serve_level(struct conn *c, uint64_t id, struct bytes body)
     if (dec_level(body, &c->node->scratch, &m) < 0)
         return MALFORMED;
     c->peer->clients_speak = m.level;
+    return 0;
+}
+
+int serve_older_mounts(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct node *n = c->node;
+    struct msg_older_mounts request;
+    if (dec_older_mounts(body, &n->scratch, &request) < 0)
+        return MALFORMED;
+    const struct group *first = g_ptr_array_index(n->groups, 0);
+    g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(struct counter));
+    if (first->leading)
+        sessions_list_mounts_behind(first->sessions, n->config.level_max, all);
+    read_only_mounts_list_behind(n, all);
+    const struct msg_older_mounts_reply reply = {.n_all = MIN(all->len, OLDER_MOUNTS_MAX),
+                                                 .all = (void *)all->data};
+    CONN_ANSWER(n, c->token, older_mounts_reply, id, &reply);
     return 0;
 }
 

@@ -19,5 +19,6 @@ extern const struct replica_part level_part;
 
 /* For the table of serve.c: a member tells what its clients speak. */
 int serve_level(struct conn *c, uint64_t id, struct bytes body);
+int serve_older_mounts(struct conn *c, uint64_t id, struct bytes body);
 /* Connections of clients that do not speak this node's newest level. */
 unsigned level_older_clients(const struct node *n);

@@ -10,6 +10,7 @@ struct mount {
     uint64_t key, number;
     uint64_t since_ns;
     uint64_t heard_at; /* tick */
+    unsigned level;    /* the newest that it supports; 0: a guest */
     char *name, *from, *directory;
 };
 
@@ -85,6 +86,17 @@ void read_only_mounts_gone(struct node *n, uint64_t key, uint64_t mount)
     (void)g_ptr_array_remove_fast(all, find(all, key, mount));
 }
 
+void read_only_mounts_list_behind(struct node *n, GArray *ret)
+{
+    const GPtrArray *all = live_mounts(n);
+    for (guint i = 0; i < all->len; i++) {
+        const struct mount *m = all->pdata[i];
+        const struct counter mount = {bytes_str(m->name), m->level};
+        if (m->level > 0 && m->level < n->config.level_max)
+            g_array_append_val(ret, mount);
+    }
+}
+
 void read_only_mounts_finish(struct node *n)
 {
     if (n->sessionless)
@@ -101,6 +113,9 @@ int serve_mount_announce(struct conn *c, uint64_t id, struct bytes body)
         read_only_mounts_gone(c->node, c->key, m.mount);
     else
         read_only_mounts_heard(c->node, &from, m.mount, m.name);
+    struct mount *listed = find(c->node->sessionless, c->key, m.mount);
+    if (listed)
+        listed->level = c->level;
     conn_answer_status(c->node, c->token, id, 0, 0, NULL);
     return 0;
 }

@@ -19,6 +19,8 @@ void read_only_mounts_heard(struct node *n, const struct net_peer *from, uint64_
                             struct bytes name);
 /* key: of its certificate. */
 void read_only_mounts_gone(struct node *n, uint64_t key, uint64_t mount);
+/* Appends the name and level (struct counter) of each that is older than this node. The names are borrowed. */
+void read_only_mounts_list_behind(struct node *n, GArray *ret);
 void read_only_mounts_finish(struct node *n);
 
 int serve_mount_announce(struct conn *c, uint64_t id, struct bytes body);

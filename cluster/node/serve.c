@@ -67,6 +67,7 @@ static const struct request_kind kinds[] = {
     {MSG_held_up_list, ANYONE, false, serve_held_up_list},
     {MSG_mount_announce, MAY(ROLE_CLIENT), false, serve_mount_announce},
     {MSG_mount_list, ANYONE, false, serve_mount_list},
+    {MSG_older_mounts, ANYONE, false, serve_older_mounts},
     {MSG_locate, ANYONE | MAY(ROLE_GUEST), false, serve_locate},
     {MSG_node_status, ANYONE, false, serve_node_status},
     {MSG_readiness, ANYONE, false, serve_readiness},

@@ -92,6 +92,7 @@ struct spoken {
     unsigned level, least, behind;
     struct bytes name; /* of one that is behind */
     unsigned mounts;   /* among those behind */
+    GArray *list;      /* of those mounts; may be NULL */
 };
 
 static void note_level(void *arg, uint64_t client, struct bytes name)
@@ -101,7 +102,12 @@ static void note_level(void *arg, uint64_t client, struct bytes name)
     unsigned level = h ? h->level : 0;
     all->least = MIN(all->least, level);
     all->behind += level < all->level;
-    all->mounts += level < all->level && bytes_has_prefix(name, bytes_str("raftfs "));
+    if (level < all->level && bytes_has_prefix(name, bytes_str("raftfs "))) {
+        const struct counter mount = {name, level};
+        all->mounts++;
+        if (all->list && level > 0)
+            g_array_append_val(all->list, mount);
+    }
     if (level > 0 && level < all->level)
         all->name = name;
 }
@@ -120,6 +126,12 @@ unsigned sessions_mounts_behind(const struct session_clock *s, unsigned level)
     struct spoken all = {s, level, level, 0, BYTES_NONE};
     kv_each_session(s->group->kv, note_level, &all);
     return all.mounts;
+}
+
+void sessions_list_mounts_behind(const struct session_clock *s, unsigned level, GArray *ret)
+{
+    struct spoken all = {.clock = s, .level = level, .list = ret};
+    kv_each_session(s->group->kv, note_level, &all);
 }
 
 /* A client may send any bytes as its name, and operators read them on terminals. */

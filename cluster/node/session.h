@@ -30,6 +30,8 @@ const char *session_from(const struct session_clock *s, uint64_t client);
 unsigned sessions_speak(const struct session_clock *s, unsigned level, unsigned *ret_behind);
 /* How many of those belong to mounts, by their names. Nodes and raftfsctl have sessions, too. */
 unsigned sessions_mounts_behind(const struct session_clock *s, unsigned level);
+/* Appends the name and level (struct counter) of each of these that was heard. The names are borrowed. */
+void sessions_list_mounts_behind(const struct session_clock *s, unsigned level, GArray *ret);
 /* The name of a session that speaks less than `level`; "": none does, or none was heard. */
 const char *session_behind(const struct session_clock *s, unsigned level, struct arena *a);
 /* What a session calls itself; "": it has ended, or said nothing. Group 0 knows the names. */

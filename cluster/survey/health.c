@@ -15,6 +15,7 @@
 #include "cluster/survey/health_redundancy.h"
 #include "cluster/survey/health_scrub.h"
 #include "cluster/survey/health_zones.h"
+#include "cluster/survey/older_mounts.h"
 #include "cluster/survey/redundancy.h"
 #include "cluster/survey/snapshot_list.h"
 
@@ -242,6 +243,7 @@ void health_judge(const struct health_view *v, GArray *ret)
     health_snapshots(v, any_short, ret);
     health_certs(v, ret);
     judge_level(v->level, ret);
+    health_older_mounts(v, ret);
     health_judge_healing(v, ret);
     health_scrub(v, ret);
     health_backup(v, ret);

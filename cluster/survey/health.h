@@ -20,6 +20,7 @@ struct finding {
 
 struct delegation_list;
 struct detours;
+struct older_mounts;
 
 struct health_view {
     const struct status_node *nodes; /* members only */
@@ -36,6 +37,7 @@ struct health_view {
     uint64_t cert_ends, authority_ends; /* since 1970; 0: there is none */
     const struct delegation_list *delegations; /* may be NULL */
     const struct detours *detours;             /* may be NULL */
+    const struct older_mounts *older_mounts;   /* may be NULL */
 };
 
 /* Adds findings to `ret`. First come the nodes and replicas that do not count, then what follows for

@@ -163,6 +163,7 @@ static bool survey_once(struct client *c, unsigned timeout_ms, struct survey *s)
     ask_places(s, timeout_ms);
     ask_delegations(s, timeout_ms);
     detours_ask(c, s->nodes, s->n, timeout_ms, &s->detours);
+    older_mounts_ask(c, s->nodes, s->n, timeout_ms, &s->older_mounts);
     return missed_a_member(s, &asked);
 }
 
@@ -291,6 +292,7 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .records = &s->records,
                             .restoring = is_restoring(s),
                             .detours = &s->detours,
+                            .older_mounts = &s->older_mounts,
                             .delegations = &s->delegations};
     see_certificates(s->client, &v);
     for (unsigned i = 0; i < s->n; i++) {
@@ -312,4 +314,5 @@ void survey_finish(struct survey *s)
     arena_finish(&s->places_arena);
     delegation_list_finish(&s->delegations);
     detours_finish(&s->detours);
+    older_mounts_finish(&s->older_mounts);
 }

@@ -10,6 +10,7 @@
 #include "cluster/survey/detours.h"
 #include "cluster/survey/health.h"
 #include "cluster/survey/members.h"
+#include "cluster/survey/older_mounts.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/status_level.h"
 
@@ -41,6 +42,7 @@ struct survey {
     struct status_groups groups;
     struct delegation_list delegations;
     struct detours detours;
+    struct older_mounts older_mounts;
 };
 
 /* Asks every node, and waits for each so long at most. If it meets a change of leader, it asks again

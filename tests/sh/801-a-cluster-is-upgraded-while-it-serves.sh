@@ -150,6 +150,12 @@ node_end 1
 node_start_and_meet 1
 level_is $its_level || fail "the level rose in spite of an older mount"
 wait_for 20 status_says "1 mount is older" || fail "status does not count the mount: $(ctl status)"
+health_names() { ctl health | grep -q "mount .*:$T/$1 supports only feature level $its_level: .* unmount and mount again"; }
+wait_for 20 health_names older && ! health_names newer || fail "health does not name the older mount: $(ctl health)"
+if [ $its_level -ge 6 ]; then
+    ctl cert add reader --read-only >/dev/null && PATH=$released guest_mount reader || fail "a read-only mount"
+    wait_for 20 health_names reader && unmount reader || fail "health does not name the read-only mount: $(ctl health)"
+fi
 writeback_fits_level || fail "write-back beside an older mount: $(cat eager/.raftfs/writeback)"
 if [ $its_level -ge 6 ]; then
     mkdir newer/.snap/early && diff -r before older/old/.snap/early || fail "a snapshot beside an older mount"

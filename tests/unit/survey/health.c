@@ -2,6 +2,7 @@
 /* What `health` finds in the answers of three nodes that lead and follow group 0. */
 #include "cluster/survey/health.h"
 
+#include "cluster/survey/older_mounts.h"
 #include "tests/lib/t.h"
 
 #define HEARD_MS_MAX 3000
@@ -173,6 +174,26 @@ TEST(a_half_done_upgrade_is_a_finding)
               "runs on n3\n");
 }
 
+TEST(each_older_mount_is_named_once_with_the_way_to_upgrade_it)
+{
+    struct counter mounts[] = {{bytes_str("raftfs a:/mnt/kv"), 6},
+                               {bytes_str("raftfs b:/my files"), 7},
+                               {bytes_str("raftfs"), 7}};
+    const struct older_mounts older = {
+        .of = {{.n_all = 3, .all = mounts}, {.n_all = 1, .all = mounts}}, .n = 2};
+    const struct status_level level = {.level = 6, .next = 8};
+    g_autoptr(GArray) found = findings_new();
+    g_autoptr(GString) text = g_string_new(NULL);
+    health_older_mounts(&(struct health_view){.level = &level, .older_mounts = &older}, found);
+    findings_text(found, text);
+    assert_string_equal(
+        text->str,
+        "degraded\nthe mount a:/mnt/kv supports only feature level 6: install the new version "
+        "there, then unmount and mount again; it is too old for `raftfs --restart /mnt/kv`\n"
+        "the mount b:/my files supports only feature level 7: install the new version there, "
+        "then run `raftfs --restart '/my files'`\n");
+}
+
 TEST(an_older_node_that_tells_less_is_well)
 {
     struct play p;
@@ -215,6 +236,7 @@ T_MAIN(T(full_disks_stop_no_writes_in_a_group_without_shards),
        T(a_full_disk_stops_writes_if_its_node_has_to_lead),
        T(a_certificate_is_named_a_month_before_its_end), T(a_slow_disk_is_named),
        T(what_a_node_notes_is_a_finding), T(a_half_done_upgrade_is_a_finding),
+       T(each_older_mount_is_named_once_with_the_way_to_upgrade_it),
        T(an_older_node_that_tells_less_is_well),
        T(a_node_that_repairs_a_page_makes_the_cluster_degraded),
        T(lost_data_is_one_finding_for_all_nodes))
