@@ -12,7 +12,7 @@ nodes_start 3
 await_shards
 mkdir mnt
 mounts=$T/mnt
-nsenter --net="/run/netns/$net_tag.c" raftfs -o "conf=$T/cluster/client.conf,${OPTIONS:-rw}" "$T/mnt" || fail "mount"
+nsenter --net="/run/netns/$net_tag.c" raftfs -o log="$T/mounts.log" -o "conf=$T/cluster/client.conf,${OPTIONS:-rw}" "$T/mnt" || fail "mount"
 for d in $(seq 0 39); do mkdir "mnt/d$d"; done
 
 work() {

@@ -76,7 +76,7 @@ raftfs_nodes() {
     for n in 1 2 3; do (on $((n == 3 ? third : n)) "$build/raftfsd" -c "$data/cluster/n$n.conf" >"$T/n$n.log" 2>&1 &); done
     wait_for 120 raftfs_ctl rebalance --dry-run # fails until the groups have their shards
 }
-raftfs_mount() { on $client "$build/fs/fuse/raftfs" -o "conf=$data/cluster/client.conf" "$@" "$at"; }
+raftfs_mount() { on $client "$build/fs/fuse/raftfs" -o log="$T/mounts.log" -o "conf=$data/cluster/client.conf" "$@" "$at"; }
 
 writeback_servers() { raftfs_servers; }
 writeback_mount() { raftfs_mount -o writeback; }

@@ -13,7 +13,7 @@ writers=${2:-8}
 each=$(((files + 99) / 100))
 
 memory() { # WHAT
-    for pid in $(pgrep -f "^raftfs .*$T/store"); do
+    for pid in $(server_pid mnt); do
         awk -v what="$1" '/VmRSS/ { now = $2 } /VmHWM/ { most = $2 }
             END { printf "%s\t%.0f MB, at most %.0f MB\n", what, now / 1024, most / 1024 }' "/proc/$pid/status"
     done

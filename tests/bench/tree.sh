@@ -63,7 +63,7 @@ raftfs_start() { embedded_mount "$at" || fail "mount"; }
 raftfs_stop() { unmount "$at"; }
 raftfs_end() { raftfs_stop; }
 # shellcheck disable=SC2046
-raftfs_memory() { memory $(pgrep -f "$T/store"); }
+raftfs_memory() { memory $({ pgrep -f "$T/store" && server_pid "$at"; } | sort -u); }
 raftfs_disk() { disk store; }
 
 slabs() { awk '/^SReclaimable/ { print $2 }' /proc/meminfo; }

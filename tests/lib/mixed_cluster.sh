@@ -14,7 +14,7 @@ node_start() {
     nodes="$nodes $!"
 }
 foreign_mount() { # CONF DIR
-    mkdir -p "$2" && mounts="$mounts $T/$2" && "$other/fs/fuse/raftfs" -o conf="$T/cluster/$1.conf" "$T/$2"
+    mkdir -p "$2" && mounts="$mounts $T/$2" && "$other/fs/fuse/raftfs" -o log="$T/mounts.log" -o conf="$T/cluster/$1.conf" "$T/$2"
 }
 leads() { ctl leader move "n$1" && [ "$(leader)" = "$1" ]; }
 agree() { "$other/cluster/ctl/raftfsctl" -c "$T/cluster/admin.conf" check >checked; }

@@ -51,7 +51,7 @@ net_mount() {
     mkdir -p "$1"
     mounts="$mounts $(realpath "$1")"
     # ip netns exec would mount it where only c sees it.
-    nsenter --net="/run/netns/$net_tag.c" raftfs -o conf="$T/cluster/client.conf" "$1"
+    nsenter --net="/run/netns/$net_tag.c" raftfs -o log="$T/mounts.log" -o conf="$T/cluster/client.conf" "$1"
 }
 
 cut_way() { ip -n "$net_tag.$1" route add blackhole "$(net_address "$2")/32"; }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # writeback.sh - what the shell tests of `-o writeback` share. Sourced after sh/lib.sh.
 #
-#   writeback_mount NAME [OPTIONS]   the cluster on $T/NAME, with the option; $holder is its process
+#   writeback_mount NAME [OPTIONS]   the cluster on $T/NAME, with the option; sets $holder and $server (mount_pid, server_pid)
 #   writeback_stat NAME FIELD        prints a number of NAME/.raftfs/writeback
 #   has_logged NAME                  fails the test unless that mount has used its log
 #   health_says TEXT                 has `raftfsctl health` this text?
@@ -30,7 +30,8 @@ writeback_mount() {
     name=$1
     shift
     wait_for 30 cluster_has_settled || fail "the cluster does not settle: $(ctl status)"
-    cluster_mount "$T/$name" -o "writeback,log=$T/$name.log" "$@" && holder=$(mount_pid "$T/$name")
+    cluster_mount "$T/$name" -o "writeback,log=$T/$name.log" "$@" && holder=$(mount_pid "$T/$name") &&
+        server=$(server_of "$holder")
 }
 
 writeback_stat() {
@@ -42,7 +43,7 @@ has_logged() { [ "$(writeback_stat "$1" logged)" -gt 0 ] || fail "$1 has logged 
 health_says() { ctl health 2>&1 | grep -qF "$1"; }
 evict() { ctl session evict "$(hostname):$T/$1" >/dev/null; }
 # A killed process may be left as a zombie, which has no command line.
-holder_has_ended() { ! grep -q . "/proc/$holder/cmdline"; }
+holder_has_ended() { ! grep -qs . "/proc/$holder/cmdline" "/proc/$server/cmdline"; }
 forget_mount() {
     wait_for 20 holder_has_ended || fail "raftfs still runs"
     ! is_mounted "$T/$1" || fusermount3 -uz "$T/$1" || fail "unmount $1"

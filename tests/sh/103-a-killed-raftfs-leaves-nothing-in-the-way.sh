@@ -16,7 +16,7 @@ raftfs -o data="$T/store" "$T/mnt" || fail "mount after a killed raftfs"
 same "$(cat mnt/f)" kept "content"
 
 say "raftfsd killed too"
-kill -KILL $(pgrep -f -- "$T/store") || fail "no processes"
+kill -KILL "$(mount_pid "$T/mnt")" "$(pgrep -f -- "raftfsd -c $T/store")" || fail "no processes"
 wait_for 10 dead || fail "the mount still answers"
 embedded_mount "$T/mnt" || fail "mount after everything was killed"
 same "$(cat mnt/f)" kept "content"

@@ -21,7 +21,8 @@ wait_for 10 [ -S /dev/log ] || fail "no syslog"
 logged() { grep -q "raftfs\[[0-9]*\]: $1" syslog; }
 
 cluster_start 1
-cluster_mount "$T/mnt" || fail "mount"
+mkdir mnt && mounts="$mounts $T/mnt" mount_logs=$T/syslog
+raftfs -o conf="$T/cluster/client.conf" "$T/mnt" || fail "mount"
 wait_for 10 logged "mounted at=$T/mnt" || fail "nothing logged: $(cat syslog)"
 
 say "the cluster goes away and comes back, and each is said once, whoever waits"
@@ -42,5 +43,5 @@ wait_for 10 logged "unmounted" || fail "no word of the end"
 
 say "why there is no mount"
 node_kill 1
-cluster_mount "$T/mnt" 2>said && fail "mounted without a node"
+raftfs -o conf="$T/cluster/client.conf" "$T/mnt" 2>said && fail "mounted without a node"
 wait_for 10 logged "not mounted: .*127.0.0.1" || fail "no word of it: $(cat syslog)"

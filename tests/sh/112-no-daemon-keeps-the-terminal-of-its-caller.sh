@@ -5,8 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 embedded_mount "$T/mnt" || fail "mount"
-daemons=$(pgrep -f -- "$T/store")
-same "$(echo "$daemons" | wc -l)" 2 "daemons"
+daemons=$(mount_pid "$T/mnt" && server_pid "$T/mnt" && pgrep -f -- "raftfsd -c $T/store") || fail "a daemon is missing"
 for pid in $daemons; do
     [ "$(ps -o sid= "$pid")" != "$(ps -o sid= $$)" ] || fail "$(ps -o comm= "$pid") is in the caller's session"
 done

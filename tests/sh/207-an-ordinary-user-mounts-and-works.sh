@@ -21,6 +21,7 @@ PATH=$T/bin:$PATH
 mounts="$mounts $T/home/mnt"
 as() { runuser -u nobody -- env HOME="$T/home" XDG_DATA_HOME="$T/home/data" PATH="$PATH" "$@"; }
 
+mount_logs=$T/home/data/raftfs/raftfs.log
 as raftfs "$T/home/mnt" || fail "mount as nobody"
 as sh -c 'echo mine >"$HOME/mnt/f" && cat "$HOME/mnt/f"' >out || fail "write as nobody"
 same "$(cat out)" mine "content"

@@ -7,6 +7,7 @@ need_fuse
 [ "$(id -u)" = 0 ] || skip "run as root: only root may tell the kernel to read ahead"
 mkdir mnt
 mounts="$mounts $T/mnt"
+mount_logs=$T/requests
 raftfs -d -o data="$T/store" mnt >requests 2>&1 &
 wait_for 20 is_mounted "$T/mnt" || fail "mount"
 [ -w "/sys/class/bdi/$(mountpoint -d mnt)/read_ahead_kb" ] || skip "/sys cannot be written here"

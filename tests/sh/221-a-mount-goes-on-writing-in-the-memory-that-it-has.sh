@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 embedded_mount mnt || fail "mount"
-pid=$(pgrep -f "^raftfs .*$T/store") || fail "no raftfs"
+pid=$(server_pid mnt) || fail "no raftfs"
 pages() { cut -d ' ' -f 10 "/proc/$pid/stat"; } # fresh ones so far
 write_file() { dd if=text of="mnt/$1" bs=1M conv=fsync 2>/dev/null || fail "write"; }
 

@@ -45,7 +45,8 @@ done
 say "a node checks them for a guest that is one user, whatever its number on the guest's machine"
 ctl cert add ann --subtree /tar --uid 4001 >/dev/null && programs_for_all programs || fail "cert add"
 mkdir ann && chown nobody ann cluster cluster/ann.* cluster/ca.crt && mounts="$mounts $T/ann"
-nobody programs/raftfs -o conf="$T/cluster/ann.conf" ann || fail "mount the guest"
+install -m 666 /dev/null ann.log
+nobody programs/raftfs -o log="$T/ann.log" -o conf="$T/cluster/ann.conf" ann || fail "mount the guest"
 same "$(nobody cat ann/sub/f)" secret "the file"
 setfacl -x u:4001 a/tar/sub/f
 expect_fail nobody cat ann/sub/f -- "Permission denied"

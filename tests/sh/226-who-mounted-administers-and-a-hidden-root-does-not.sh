@@ -27,7 +27,8 @@ programs_for_all bin
 mkdir ann ann/mnt && cp cluster/client.* cluster/ca.crt ann && sed -i "s,$T/cluster,$T/ann," ann/client.conf &&
     chown -R "$ann" ann || fail "give ann a certificate"
 mounts="$mounts $T/ann/mnt"
-as "$ann" bin/raftfs -o conf="$T/ann/client.conf",allow_other "$T/ann/mnt" || fail "mount as ann"
+install -m 666 /dev/null ann.log
+as "$ann" bin/raftfs -o log="$T/ann.log" -o conf="$T/ann/client.conf",allow_other "$T/ann/mnt" || fail "mount as ann"
 for setup in 'chmod 755' 'chmod 1777' "setfacl -m u:$ann:x,u:1002:rx"; do
     $setup kv || fail "$setup"
     as "$ann" mkdir ann/mnt/.snap/s || fail "take a snapshot after $setup"

@@ -7,7 +7,7 @@ need_fuse
 printf '6.18\n%s\n' "$(uname -r)" | sort -CV || skip "the kernel evicts inodes on request from Linux 6.18 on"
 snapshots=${SNAPSHOTS:-48} dirs=20 files=1000
 embedded_mount "$T/mnt" || fail "mount"
-pid=$(mount_pid "$T/mnt")
+pid=$(server_pid "$T/mnt")
 megabytes() { awk '$1 == "RssAnon:" { print int($2 / 1024) }' "/proc/$pid/status"; }
 walk() { # FIRST LAST
     for i in $(seq "$1" "$2"); do

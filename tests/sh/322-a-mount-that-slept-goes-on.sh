@@ -8,7 +8,7 @@ need_fuse
 command -v python3 >/dev/null || skip "no python3"
 cluster_start 1
 cluster_mount "$T/a" || fail "mount"
-raftfs=$(pgrep -f -- "conf=$T/cluster/client.conf") || fail "no raftfs"
+raftfs=$(server_pid "$T/a") || fail "no raftfs"
 nodes="$nodes $raftfs"
 
 say "a program runs, has files open and holds a lock"

@@ -15,7 +15,7 @@ cluster_start 1
 mkdir mnt
 mounts="$mounts $T/mnt"
 mount -t proc -o hidepid=2,gid=65533 proc /proc || skip "no hidepid"
-setpriv --bounding-set -sys_ptrace raftfs -o conf="$T/cluster/client.conf" "$T/mnt" || fail "mount"
+setpriv --bounding-set -sys_ptrace raftfs -o log="$T/mounts.log" -o conf="$T/cluster/client.conf" "$T/mnt" || fail "mount"
 mkdir -m 777 mnt/open
 cat >close.pl <<'PL'
 $| = 1;

@@ -8,7 +8,7 @@ need_fuse
 command -v python3 >/dev/null || skip "no python3 to hold fcntl locks"
 cluster_start 3
 cluster_mount "$T/a" && cluster_mount "$T/b" || fail "mount"
-raftfs=$(pgrep -f -- "client.conf $T/a\$") || fail "no raftfs"
+raftfs=$(server_pid "$T/a") || fail "no raftfs"
 nodes="$nodes $raftfs" # however this ends, it does not stay stopped
 
 # Locks and unlocks a/f until it alone has done so for a while; keeps the lock until it is told.
@@ -56,7 +56,7 @@ node_start_and_meet "$dead"
 
 say "killed"
 hold
-kill -KILL "$raftfs"
+kill -KILL "$(mount_pid "$T/a")"
 is_free && fail "two have the lock, and the session lives"
 wait_for 60 is_free || fail "it stays locked"
 kill -KILL $holder

@@ -40,7 +40,7 @@ node_kill 2
 
 say "all is there, and can be changed"
 mkdir after && mounts="$mounts $T/after"
-raftfs -o conf="$T/new/client.conf" after || fail "mount the new cluster"
+raftfs -o log="$T/mounts.log" -o conf="$T/new/client.conf" after || fail "mount the new cluster"
 diff -r copy/dir after/dir && diff -r copy/out after/jobs/count/out || fail "files differ"
 same "$(stat -c %y after/dir/large)" "$(stat -c %y copy/dir/large)" "the time of a file"
 echo new >after/dir/new && rm after/dir/large || fail "change"

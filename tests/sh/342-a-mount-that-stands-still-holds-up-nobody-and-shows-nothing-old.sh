@@ -8,7 +8,7 @@ need_fuse
 cluster_start 3
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
-raftfs=$(pgrep -f -- "client.conf $T/b\$") || fail "no raftfs"
+raftfs=$(server_pid "$T/b") || fail "no raftfs"
 nodes="$nodes $raftfs" # however this ends, it does not stay stopped
 see() { (cd "$1/d" && ls -Ai && stat -c '%n %a %h %s %y' . -- * && cat -- *.txt); }
 change() { # N
@@ -44,7 +44,7 @@ same "$(cat text)" "text 1" "what it reads"
 
 say "killed"
 before=$(sessions)
-kill -KILL "$raftfs"
+kill -KILL "$(mount_pid "$T/b")"
 change 2 || fail "a cannot change what b had seen"
 same "$(sessions)" "$before" "sessions when a was done"
 same "$(cat a/d/written.txt a/d/replaced.txt)" "text 2

@@ -88,7 +88,7 @@ same "$(stat -c %s b/d/file) $(stat -c %s a/d/file)" "3 3" "the size after it wa
 say "the mount stands still"
 exec 3<&- 4<&- 5<&- # or each program would wait for it when it ends
 keeps b/d/file
-raftfs=$(pgrep -f -- "client.conf.* $T/b\$") || fail "no raftfs"
+raftfs=$(server_pid "$T/b") || fail "no raftfs"
 nodes="$nodes $raftfs" # however this ends, it does not stay stopped
 kill -STOP "$raftfs"
 chmod 640 a/d/file

@@ -42,12 +42,13 @@ for i in range(6):
     os.wait()
 PY
 head -c 300000 /dev/zero >b/f
-guarded() { pgrep -P "$raftfs" >/dev/null; }
-gone() { ! kill -0 "$raftfs"; }
+guarded() { pgrep -f -P "$raftfs,$server" ^raftfs-guard >/dev/null; }
+gone() { ! kill -0 "$raftfs" && ! kill -0 "$server"; }
 ended() { ! kill -0 "$load"; }
 for signal in KILL TERM KILL TERM KILL KILL; do
     cluster_mount "$T/a" || fail "mount a"
-    raftfs=$(pgrep -f -- "client.conf.* $T/a\$") || fail "no raftfs"
+    raftfs=$(mount_pid "$T/a") || fail "no raftfs"
+    server=$(server_of "$raftfs")
     : >busy
     python3 load.py 2>/dev/null &
     load=$!

@@ -32,7 +32,7 @@ try:
 except OSError:
     pass
 PY
-raftfs=$(pgrep -f -- "client.conf.* $T/a\$") || fail "no raftfs"
+raftfs=$(mount_pid "$T/a") || fail "no raftfs"
 lives() { kill -0 "$raftfs"; }
 gone() { ! lives; }
 ended() { ! kill -0 "$program"; }
@@ -41,7 +41,7 @@ mkfifo silent unmounted
 python3 use.py &
 program=$!
 wait_for 20 [ -e shared ] || fail "use.py"
-pgrep -P "$raftfs" >/dev/null || fail "no pages are dropped"
+pgrep -f -P "$raftfs,$(server_of "$raftfs")" ^raftfs-guard >/dev/null || fail "no pages are dropped"
 for i in 1 2 3; do node_kill $i STOP; done
 : >silent
 wait_for 20 [ -e written ] || fail "no write"

@@ -189,7 +189,7 @@ turns
 if [ "$(printf '6.6\n%s\n' "$(uname -r)" | sort -V | head -n 1)" = 6.6 ]; then
     say "a mount and a guest"
     unmount "$T/b" && ctl cert add guest --subtree / >/dev/null || fail "a certificate"
-    raftfs -o conf="$T/cluster/guest.conf" "$T/b" || fail "mount the guest"
+    raftfs -o log="$T/mounts.log" -o conf="$T/cluster/guest.conf" "$T/b" || fail "mount the guest"
     turns b
     say "the guest reads a change that size and time do not show"
     echo one-two >a/h && touch -d @1 a/h && exec 3<b/h || fail "open"

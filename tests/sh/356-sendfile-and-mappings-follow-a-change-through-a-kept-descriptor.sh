@@ -12,7 +12,7 @@ cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
 ctl cert add reader --read-only >/dev/null && mkdir c || fail "a certificate"
 mounts="$mounts $T/c"
-raftfs -o conf="$T/cluster/reader.conf" "$T/c" || fail "mount c"
+raftfs -o log="$T/mounts.log" -o conf="$T/cluster/reader.conf" "$T/c" || fail "mount c"
 cat >follow.py <<'PY'
 import mmap, os, select, sys, time
 

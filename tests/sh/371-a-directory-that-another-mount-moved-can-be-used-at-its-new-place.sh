@@ -77,7 +77,7 @@ if [ "$(id -u)" = 0 ]; then
     say "the same on a mount that cannot see which calls its programs make"
     mkdir blind
     mounts="$mounts $T/blind"
-    setpriv --bounding-set -sys_ptrace raftfs -o conf="$T/cluster/client.conf" "$T/blind" || fail "mount blind"
+    setpriv --bounding-set -sys_ptrace raftfs -o log="$T/mounts.log" -o conf="$T/cluster/client.conf" "$T/blind" || fail "mount blind"
     python3 moved.py blind || fail "moved.py"
     unmount "$T/blind" || fail "unmount"
 fi

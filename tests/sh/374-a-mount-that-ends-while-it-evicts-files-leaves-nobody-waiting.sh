@@ -9,7 +9,7 @@ need_fuse
 command -v python3 >/dev/null || skip "no python3"
 cluster_start 1
 cluster_mount "$T/a" || fail "mount a"
-evicts() { grep -qs fuse_reverse_inval_entry /proc/"$daemon"/task/*/stack; }
+evicts() { grep -qs fuse_reverse_inval_entry /proc/"$(server_of "$daemon")"/task/*/stack; }
 has_ended() { ! grep -qs '^State:.[^Z]' /proc/"$1"/task/*/status; }
 [ -r /proc/self/stack ] || skip "no /proc/PID/stack"
 
@@ -34,8 +34,9 @@ for i in itertools.count():
 PY
     worker=$!
     wait_for 30 evicts || fail "raftfs never waits for the directory"
+    server=$(server_of $daemon)
     kill -"$signal" $daemon
-    wait_for 20 has_ended $daemon || fail "raftfs does not end"
+    wait_for 20 has_ended $daemon && wait_for 20 has_ended "$server" || fail "raftfs does not end"
     wait_for 20 has_ended $worker || { kill $worker; fail "the process does not end"; }
     wait $daemon || [ "$signal" = KILL ] || fail "raftfs ended with an error"
     wait $worker

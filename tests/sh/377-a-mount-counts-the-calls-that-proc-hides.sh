@@ -12,7 +12,7 @@ port=$(free_port 2)
 mkdir blind
 mounts="$mounts $T/blind"
 cluster_mount "$T/seeing" -o "http=127.0.0.1:$port" || fail "mount"
-setpriv --bounding-set -sys_ptrace raftfs -o "conf=$T/cluster/client.conf,http=127.0.0.1:$((port + 1))" "$T/blind" || fail "mount"
+setpriv --bounding-set -sys_ptrace raftfs -o log="$T/mounts.log" -o "conf=$T/cluster/client.conf,http=127.0.0.1:$((port + 1))" "$T/blind" || fail "mount"
 : >seeing/f && ln seeing/f seeing/g || fail "ln"
 for dir in seeing blind; do # two lookups find one inode, so raftfs asks whether the call is a rename
     python3 -c 'import os, sys; os.rename(*sys.argv[1:])' $dir/f $dir/g || fail "rename"

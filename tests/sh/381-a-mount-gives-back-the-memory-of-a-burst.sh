@@ -6,7 +6,7 @@
 need_fuse
 command -v python3 >/dev/null || skip "no python3 to wait with many threads"
 embedded_mount mnt || fail "mount"
-pid=$(pgrep -f "^raftfs .*$T/store") || fail "no raftfs"
+pid=$(server_pid mnt) || fail "no raftfs"
 megabytes() { awk '$1 == "RssAnon:" { print int($2 / 1024) }' "/proc/$pid/status"; }
 head -c 1048576 /dev/urandom >mnt/file
 before=$(megabytes)

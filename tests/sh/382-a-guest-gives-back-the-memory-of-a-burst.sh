@@ -9,7 +9,7 @@ cluster_start 1
 cluster_mount "$T/kv" && mkdir kv/public || fail "mount"
 ctl cert add guest --subtree /public >/dev/null || fail "add"
 guest_mount guest || fail "the guest's mount"
-pid=$(pgrep -f "^raftfs .*$T/cluster/guest.conf") || fail "no raftfs"
+pid=$(server_pid guest) || fail "no raftfs"
 megabytes() { awk '$1 == "RssAnon:" { print int($2 / 1024) }' "/proc/$pid/status"; }
 before=$(megabytes)
 

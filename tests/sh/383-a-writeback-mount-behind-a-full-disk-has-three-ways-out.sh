@@ -48,9 +48,9 @@ strand() {
     for _ in $(seq 8); do
         rm -f cluster/other
         wait_for 30 node_sees_space && dir=$(mktemp -d b/XXXXXX) && dir=${dir#b/} || fail "no space"
-        "$python" strand.py "$holder" "a/$dir" || fail "the program"
+        "$python" strand.py "$server" "a/$dir" || fail "the program"
         fill_disk || fail "the disk is not full: $(ctl health)"
-        kill -CONT "$holder"
+        kill -CONT "$server"
         wait_for 20 is_decided && [ "$(writeback_stat a log_changes)" -gt 0 ] || continue
         ls "b/$dir" >listed &
         reader=$!

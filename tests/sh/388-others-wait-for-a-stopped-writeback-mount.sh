@@ -31,7 +31,7 @@ for first in range(0, 5000, 20):
 else:
     sys.exit("the mount logs nothing")
 PY
-burst_and_stop() { made=$("$python" burst.py "a/$1" "$holder") || fail "no burst in $1"; }
+burst_and_stop() { made=$("$python" burst.py "a/$1" "$server") || fail "no burst in $1"; }
 count() { find "$1" -mindepth 1 | wc -l; }
 health_says() { ctl health | grep -F "$T/a" | grep -q "$1"; }
 is_healthy() { ctl health >health; }
@@ -52,7 +52,7 @@ count b/paused >counted &
 waiting=$!
 
 say "it continues: nothing is lost"
-kill -CONT "$holder"
+kill -CONT "$server"
 wait $waiting || fail "ls"
 same "$(cat counted)" "$made" "files"
 touch a/paused/more && sync a || fail "a change after the pause"
@@ -60,16 +60,16 @@ wait_for 20 is_healthy || fail "health: $(cat health)"
 
 say "it is stopped while idle: its delegation ends with its lease, and its session stays"
 burst_and_stop idle
-kill -CONT "$holder"
+kill -CONT "$server"
 is_clean() { [ "$(writeback_stat a dirty)" = 0 ]; }
 wait_for 20 is_clean || fail "its delegations stay dirty"
 [ "$(writeback_stat a delegations)" -gt 0 ] || fail "it holds nothing"
 before=$(sessions)
-kill -STOP "$holder"
+kill -STOP "$server"
 same "$(count b/idle)" "$made" "files"
 rm b/idle/0 && echo new >b/idle/1 || fail "changes"
 same "$(sessions)" "$before" "sessions"
-kill -CONT "$holder"
+kill -CONT "$server"
 [ ! -e a/idle/0 ] || fail "a shows a removed file"
 same "$(cat a/idle/1)" new "what a reads"
 touch a/idle/more && sync a || fail "a change after the revocation"
@@ -86,7 +86,7 @@ lose_log() { # NAME COMMAND...: the command ends the session
         waiting=$!
         "$@" || fail "$*"
         wait $waiting
-        kill -CONT "$holder"
+        kill -CONT "$server"
         [ "$(cat counted)" = "$made" ] || return 0
         unmount "$T/a" && wait_for 30 holder_has_ended && writeback_mount a || fail "mount a again"
     done

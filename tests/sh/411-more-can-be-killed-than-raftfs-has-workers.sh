@@ -8,7 +8,7 @@ need_fuse
 command -v python3 >/dev/null || skip "no python3 to wait with many threads"
 cluster_start 1
 cluster_mount "$T/mnt" || fail "mount"
-raftfs=$(mount_pid "$T/mnt") || fail "no raftfs"
+raftfs=$(server_pid "$T/mnt") || fail "no raftfs"
 echo kept >mnt/f || fail "write"
 cat >many.py <<'PY'
 import os, threading

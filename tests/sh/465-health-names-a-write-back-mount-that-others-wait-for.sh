@@ -22,9 +22,9 @@ has() { ctl status --json | jq -e "$1" >/dev/null; }
 finds() { ctl health --json | jq -er ".findings[] | select(.kind == \"$1\") | .text" >finding; }
 is_logging() { [ "$(sed -n 's/^logged //p' a/.raftfs/writeback)" -gt 20 ]; }
 stop_while_dirty() {
-    kill -STOP "$holder"
+    kill -STOP "$(server_of "$holder")"
     has '.delegations.dirty > 0' && return
-    kill -CONT "$holder"
+    kill -CONT "$(server_of "$holder")"
     return 1
 }
 metric_is_set() { curl -sf "http://127.0.0.1:$port/metrics" | grep -q "^$1 [1-9]"; }

@@ -10,7 +10,7 @@ fi
 need_fuse
 [ -n "${OWN_MOUNTS:-}" ] || skip "no mount namespace of our own"
 embedded_mount "$T/mnt" || fail "mount"
-raftfs=$(pgrep -f -- "$T/mnt\$") || fail "no raftfs"
+raftfs=$(mount_pid "$T/mnt") || fail "no raftfs"
 
 echo text >mnt/in
 mkdir -m 777 for-all

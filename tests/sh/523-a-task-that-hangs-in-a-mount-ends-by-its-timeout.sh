@@ -11,7 +11,7 @@ cluster_mount "$T/b" || fail "mount b"
 echo text >a/in
 printf '#!/bin/sh\ncat\n' >a/cat.sh
 chmod 755 a/cat.sh
-raftfs=$(pgrep -f -- "client.conf $T/b\$") || fail "no raftfs"
+raftfs=$(server_pid "$T/b") || fail "no raftfs"
 nodes="$nodes $raftfs" # however this ends, it does not stay stopped
 kill -STOP "$raftfs"
 for job in run named; do

@@ -29,7 +29,11 @@
 #                                   group can join or leave
 #   guest_mount NAME [OPTIONS]      the same on the directory NAME, with the certificate of that name
 #   unmount DIR
-#   mount_pid DIR                   prints the process that serves DIR, which was just mounted by this name
+#   mount_pid DIR                   prints the process that was last started to mount DIR, by this name: the holder.
+#                                   A signal to it ends the mount
+#   server_pid DIR | server_of PID  prints its child that serves the mount: the one to stop, trace or measure. An older
+#                                   release has only one process
+#   expect_restart                  the test causes one restart of a serving process; any further one fails it
 #   has_writeback DIR               did RAFTFS_WRITEBACK give DIR the option?
 #   is_guest DIR                    did RAFTFS_GUESTS make DIR a guest?
 #   majority_without LOG            prints two of three nodes, but not one that serves the guest with that log
@@ -63,6 +67,7 @@ mounts=
 tmpfs=
 nodes=
 damages=
+mount_logs="$T/store/raftfs.log" # besides $T/*.log
 : "${groups=}"
 namespaces= # of lib/namespaces.sh
 
@@ -106,6 +111,12 @@ unmount() {
 found_damage() { grep -sE 'page-(repaired|lost) ' "$T"/*.log "$T/store/n1.log" "$T/small/store/n1.log" | grep .; }
 expect_damage() { damages=yes; }
 
+# A restart would hide a crash.
+# shellcheck disable=SC2086 # a list
+logged_restarts() { printf '%s\n' "$T"/*.log $mount_logs | sort -u | xargs -d '\n' grep -as 'serving process restarted'; }
+expect_restart() { echo >>"$T/.restarts"; }
+expected_restarts() { cat "$T/.restarts" 2>/dev/null | wc -l; }
+
 cleanup() {
     status=$?
     trap '' INT TERM
@@ -113,6 +124,11 @@ cleanup() {
     [ $status -eq 0 ] && [ -s "$T/.failed" ] && status=1 && cat "$T/.failed"
     if [ $status -eq 0 ] && [ -z "$damages" ] && found_damage; then
         echo "FAILED: a node has found a bad page, and the test has damaged none"
+        status=1
+    fi
+    if [ "$(logged_restarts | wc -l)" -gt "$(expected_restarts)" ]; then
+        logged_restarts | tail -n 5
+        echo "FAILED: a mount was restarted more often than the $(expected_restarts) times that the test asked for"
         status=1
     fi
     # A mount whose cluster is gone cannot be unmounted in order: end the daemons first.
@@ -197,9 +213,19 @@ mount_with() { # DIR OPTIONS...
     *sync* | *guest-of-all*) ;; # raftfs refuses the option with these
     *) ! has_writeback "$dir" || set -- -o writeback "$@" ;;
     esac
+    case "$*" in
+    *log=*) ;;
+    *data=*) mount_logs="$mount_logs $(echo "$*" | sed 's/.*data=\([^, ]*\).*/\1/')/raftfs.log" ;;
+    *) set -- -o log="$T/mounts.log" "$@" ;; # instead of syslog
+    esac
     raftfs "$@" "$dir"
 }
-mount_pid() { pgrep -n -f -- "^raftfs .*$T/.* $1\$"; }
+mount_pid() (
+    pid=$(pgrep -n -f -- "^raftfs .*$T/.* $1\$") || exit
+    if grep -qsx raftfs-server "/proc/$pid/comm"; then ps -o ppid:1= "$pid"; else echo "$pid"; fi
+)
+server_of() { pgrep -n -x -P "$1" raftfs-server || echo "$1"; }
+server_pid() (pid=$(mount_pid "$1") && server_of "$pid")
 embedded_mount() {
     dir=$1
     shift
@@ -324,5 +350,5 @@ guest_mount() {
     name=$1
     shift
     mkdir -p "$name" && mounts="$mounts $T/$name"
-    raftfs -o conf="$T/cluster/$name.conf" "$@" "$name"
+    raftfs -o log="$T/mounts.log" -o conf="$T/cluster/$name.conf" "$@" "$name"
 }

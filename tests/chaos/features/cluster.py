@@ -91,6 +91,10 @@ class Mount:
         with open("/proc/self/mounts") as f:
             return f" {self.point} fuse.raftfs " in f.read()
 
+    def server(self):
+        """The process that serves. An older release has only one."""
+        return int(run("pgrep", "-nxP", str(self.process.pid), "raftfs-server").stdout or self.process.pid)
+
     def unmount(self):
         self.process.terminate()
         require(self.process.wait(PATIENCE) == 0, f"{self.name} ended with status {self.process.returncode}")

@@ -115,20 +115,20 @@ class Faults:
         self.take_down([self.some_node(r)], r.uniform(0, 2), kill=False)
 
     @staticmethod
-    def stop(name, process, seconds):
+    def stop(name, pid, seconds):
         """For much less than the 30 seconds after which a session ends."""
         note(f"fault: stop {name}")
-        process.send_signal(signal.SIGSTOP)
+        os.kill(pid, signal.SIGSTOP)
         time.sleep(seconds)
-        process.send_signal(signal.SIGCONT)
+        os.kill(pid, signal.SIGCONT)
 
     def stop_a_node(self, r):
         node = self.some_node(r)
-        self.stop(f"n{node}", self.cluster.nodes[node], r.choice((0.5, 2, 4, 8)))
+        self.stop(f"n{node}", self.cluster.nodes[node].pid, r.choice((0.5, 2, 4, 8)))
 
     def stop_a_mount(self, r):
         mount = r.choice(self.mounts)
-        self.stop(mount.name, mount.process, r.uniform(0.5, 3))
+        self.stop(mount.name, mount.server(), r.uniform(0.5, 3))
 
     def move_shards(self, r):
         config = self.cluster.query("config")
