@@ -91,6 +91,7 @@ static const char readme[] =
     "    reduce      a shell command, @count, @sum, @min, @max, @avg, @distinct, @uniq, @top N,\n"
     "                @sort, @join, @identity, or native: LIBRARY (none: the map output is the "
     "result)\n"
+    "                several aggregates, by column name or number: @min 2 @avg amount @count\n"
     "    combine     pre-aggregate map output: auto, none or a command (auto)\n"
     "    feed        files: a command runs once for each task, on in/*.csv or the like (pipe)\n"
     "    then        a line `then:` starts another stage, which reads the output of this one\n"
