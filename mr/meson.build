@@ -2,6 +2,7 @@
 # No cluster, and no files but raftfs-task's own and control groups.
 mr_base_lib = static_library('mr_base',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
+  'base/lookalike.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
   'table/quote_state.c', 'table/text_form.c', 'base/columns.c', 'base/where.c', 'spec/spec_table.c',
   'base/order.c', 'base/pattern.c', 'base/pipeline.c', 'base/spill.c',
   'base/container.c', 'spec/spec_feed.c',
@@ -19,6 +20,7 @@ mr_base_dep = declare_dependency(
 
 simdjson = dependency('simdjson')
 mr_table_lib = static_library('mr_table',
+  'table/advice.c', 'table/positions.c',
   'table/fields.c', 'table/header.c', 'table/json_paths.c', 'table/reader.c', 'table/records.c', 'table/json.cc',
   override_options: cpp_options,
   # Assertions of simdjson and of libstdc++, which newer meson turns on, would run for each token.
@@ -39,7 +41,7 @@ mr_task_lib = static_library('mr_task',
   'task/sort/combine_command.c', 'task/process/command.c', 'task/builtin/decimal.c', 'task/io/decompress.c',
   'task/process/fork_server.c', 'task/builtin/join.c', 'task/io/lines.c', 'task/sort/merge.c', 'task/io/outbuf.c',
   'task/process/plain_command.c', 'task/process/reaper.c', 'task/builtin/reducer.c', 'task/process/sandbox.c', 'task/process/scratch.c',
-  'task/sort/short_sums.c', 'task/sort/sort.c', 'task/sort/sort_key.c', 'task/sort/spill_scan.c', 'task/builtin/top.c',
+  'task/sort/short_sums.c', 'task/sort/sort.c', 'task/sort/sort_fields.c', 'task/sort/sort_key.c', 'task/sort/spill_scan.c', 'task/builtin/top.c',
   'task/builtin/rows.c', 'task/builtin/words.c',
   include_directories: root,
   implicit_include_directories: false,

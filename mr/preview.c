@@ -133,11 +133,24 @@ static int take_answer(const int fds[4], GString *out, struct errmsg *msg)
     return errmsg_set(msg, -ERR_CONFIG, "%.*s", (int)n, (const char *)text);
 }
 
+int preview_sides(const struct spec *s, const GArray *files, struct errmsg *msg)
+{
+    if (s->reduce.builtin != BUILTIN_JOIN)
+        return 0;
+    g_autoptr(GPtrArray) paths = g_ptr_array_sized_new(files->len);
+    for (guint i = 0; i < files->len; i++)
+        g_ptr_array_add(paths, (gpointer)(uintptr_t)g_array_index(files, struct glob_file, i).path);
+    g_autofree char *why = spec_check_join_files(s, paths);
+    return why ? errmsg_set(msg, -ERR_CONFIG, "input: %s", why) : 0;
+}
+
 int preview_input(const struct preview *p, GString *out, struct errmsg *msg)
 {
     const struct spec *s = p->spec;
     struct enc request CLEANUP(enc_finish) = {0};
     bool has_columns = s->select.n || s->table.where.n || s->table.same_columns;
+    if (preview_sides(s, p->files, msg) < 0)
+        return -ERR_CONFIG;
     if (!p->program ||
         !(s->table.syntax ? s->check || has_columns : s->check && input_is_detected(s)))
         return 0;

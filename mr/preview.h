@@ -23,7 +23,10 @@ struct preview {
     GArray *files;     /* of struct glob_file; some of them are read */
 };
 
-/* Appends the description to `out`. -ERR_CONFIG with msg: a column is unknown. */
+/* Appends the description to `out`. -ERR_CONFIG with msg: a column is unknown, or a side of a join
+ * has no file. */
 NODISCARD int preview_input(const struct preview *p, GString *out, struct errmsg *msg);
+/* Only the latter, from the paths. Does not block. */
+NODISCARD int preview_sides(const struct spec *s, const GArray *files, struct errmsg *msg);
 /* The first fault in such a description, at which the job would fail; g_free. NULL: there is none. */
 char *preview_error(const char *description);

@@ -179,6 +179,13 @@ struct bytes column_cut(const struct column *c, struct bytes field)
 
 /* --- lists ------------------------------------------------------------------------------------ */
 
+const char *skip_comments(const char *at)
+{
+    for (at += strspn(at, BLANKS); *at == '#'; at += strspn(at, BLANKS))
+        at += strcspn(at, "\n");
+    return at;
+}
+
 char *selection_add_list(struct selection *s, const char **at)
 {
     for (;;) {
@@ -218,11 +225,11 @@ char *selection_parse(const char *text, struct selection *ret)
         at++;
     }
     ret->keys = ret->n;
-    at += strspn(at, BLANKS);
-    if (!why && *at && *at != '#')
+    at = skip_comments(at);
+    if (!why && *at)
         why = selection_add_list(ret, &at);
-    at += strspn(at, BLANKS);
-    if (!why && *at && *at != '#')
+    at = skip_comments(at);
+    if (!why && *at)
         return g_strdup_printf("\"%s\" follows the keys and the values (put commas between the "
                                "columns of a list, and quotes around a name with blanks)",
                                at);

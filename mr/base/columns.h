@@ -46,6 +46,14 @@ char *column_parse(const char **at, const char *stops, struct column *ret);
 void column_finish(struct column *c);
 /* The part of a field that the column's range names. */
 struct bytes column_cut(const struct column *c, struct bytes field);
+/* It has a number, and is not the empty key of a total. */
+static inline bool column_is_numbered(const struct column *c)
+{
+    return c->number && !c->optional;
+}
+
+/* Skips blanks, and comments up to the ends of their lines. */
+const char *skip_comments(const char *at);
 
 /* Appends the list at *at, which ends at a blank, a `=` or the end, and advances *at. */
 char *selection_add_list(struct selection *s, const char **at);

@@ -52,21 +52,6 @@ enum compression compression_detect(struct bytes head)
     return COMPRESSION_NONE;
 }
 
-const char *compression_unsupported(struct bytes head)
-{
-    static const struct {
-        const char *signature, *name;
-    } known[] = {
-        {"PK\x03\x04", "zip"},   {"7z\xbc\xaf\x27\x1c", "7z"}, {"Rar!\x1a\x07", "RAR"},
-        {"LZIP\x01", "lzip"},    {"\x1f\x9d\x90", "compress"}, {"\xff\x06??sNaPpY", "Snappy"},
-        {"PAR1\x15", "Parquet"}, {"Obj\x01", "Avro"},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(known); i++)
-        if (begins_with(head, known[i].signature))
-            return known[i].name;
-    return NULL;
-}
-
 /* --- members ---------------------------------------------------------------------------------- */
 
 struct mark {

@@ -22,8 +22,6 @@ enum compression {
 enum compression compression_of(struct bytes path);
 /* By the first COMPRESSION_MARK bytes of a file, or all of a shorter one. */
 enum compression compression_detect(struct bytes head);
-/* The name of a format that begins like this, is compressed and cannot be read: "zip". Or NULL. */
-const char *compression_unsupported(struct bytes head);
 /* ".gz" and so on; "" for COMPRESSION_NONE. */
 const char *compression_suffix(enum compression p);
 

@@ -111,6 +111,24 @@ void row_append_field(const struct format *f, bool escape, struct bytes field, G
         g_byte_array_append(to, field.p + from, (guint)(field.n - from));
 }
 
+size_t row_unescape_field(struct bytes field, uint8_t *to)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < field.n; i++) {
+        uint8_t c = field.p[i];
+        if (c == '\\' && i + 3 < field.n && field.p[i + 1] == 'x') {
+            c = (uint8_t)(g_ascii_xdigit_value((char)field.p[i + 2]) * 16 +
+                          g_ascii_xdigit_value((char)field.p[i + 3]));
+            i += 3;
+        } else if (c == '\\' && i + 1 < field.n) {
+            c = field.p[++i];
+            c = c == 't' ? '\t' : c == 'n' ? '\n' : c == 'r' ? '\r' : c;
+        }
+        to[n++] = c;
+    }
+    return n;
+}
+
 /* --- marks ------------------------------------------------------------------------------------ */
 
 static uint64_t count_plain(const uint8_t *p, size_t n, uint8_t mark)

@@ -75,3 +75,5 @@ void csv_append_field(char sep, struct bytes field, GByteArray *to);
 /* Appends a selected field (columns.h) to a record of a result that is not CSV. With
  * `escape`, it writes \t, \n, \r and \\ as jq's @tsv does, and any other separator as \xNN. */
 void row_append_field(const struct format *f, bool escape, struct bytes field, GByteArray *to);
+/* Undoes those escapes. `to` has space for field.n bytes, and may be field.p. Returns the length. */
+size_t row_unescape_field(struct bytes field, uint8_t *to);

@@ -14,11 +14,27 @@ enum table_syntax {
 
 #define TABLE_HEADER_MAX 100 /* the last line that the header can be in */
 
+/* Are the spaces around fields removed? */
+enum table_trim { TRIM_BY_HEADER, TRIM_YES, TRIM_NO };
+
 struct table_options {
     enum table_syntax syntax;
     char sep;
     /* The header is the first record from this line on; 0: there is none. */
     unsigned header;
+    unsigned skip_lines; /* at the start of each file */
+    char *comment;       /* how a comment line begins; it has no quote. NULL: there are none */
+    bool backslash;      /* within CSV quotes, \" is a quote and \\ a backslash */
+    enum table_trim trim;
+    bool trims_text; /* also in records that are passed on whole */
+    /* Built-ins of the previous stage wrote the rows, so nothing is cleaned up or suspected. */
+    bool exact;
+    bool escaped;     /* they wrote the escapes of row_append_field */
+    bool blank_rows;  /* in a file of one column, a blank line is a row */
+    bool first_only;  /* the spec needs one column, so a file of blank lines has one */
+    bool selects;     /* the map is @select */
+    bool keyed;       /* a built-in takes its key from whole records */
+    bool by_position; /* there are headers, and the spec has a column's number */
     /* Records must be UTF-8 and well-formed, and have as many fields as the first. CSV is not
      * checked in specs that earlier releases accepted, nor are lines without a header. */
     bool strict;
@@ -35,8 +51,20 @@ struct table_options {
     struct where where;
 };
 
-/* Could the first record be a header that the spec does not mention? */
+/* The lines above this one are skipped. */
+static inline unsigned table_first_line(const struct table_options *o)
+{
+    return MAX(o->header, o->skip_lines + 1);
+}
+
+static inline bool table_is_comment(const char *comment, struct bytes line)
+{
+    return comment && line.n >= strlen(comment) && memcmp(line.p, comment, strlen(comment)) == 0;
+}
+
+/* Should the error about a value suggest `header`? For @select the reader does that, because it knows
+ * whether the record is the first. */
 static inline bool table_may_have_header(const struct table_options *o)
 {
-    return !o->header && o->syntax != TABLE_JSON;
+    return !o->header && o->syntax != TABLE_JSON && !o->selects && !o->exact;
 }

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <string.h>
 #include "cluster/base/err.h"
+#include "mr/base/lookalike.h"
 #include "mr/base/pattern.h"
 
 #define BLANKS       " \t\n"
@@ -89,7 +90,8 @@ const char *number_remedy(struct bytes text, char point, bool may_be_name)
     if (other_point)
         return point == ',' ? "it has a point, but decimal is comma"
                             : "if that is a decimal comma, write decimal: comma";
-    if (may_be_name && text.n && (g_ascii_isalpha(*text.p) || *text.p >= 0x80))
+    if (may_be_name && text.n && (g_ascii_isalpha(*text.p) || *text.p >= 0x80) &&
+        !match_prefix("(?i)(n/?a|null|none|nil|nan)$", text))
         return "if it is the name of the column, write header: yes; if it means an empty field, "
                "list it in null; or set skip-bad";
     return "list words for an empty field in null, or exclude the record with where or skip-bad";
@@ -212,6 +214,10 @@ static char *check_ordered_text(struct condition *c, bool quoted)
     c->date_bytes = match_prefix(
         "(\\d{4}[-/]\\d\\d([-/]\\d\\d([T ]\\d\\d(:\\d\\d)?)?)?|\\d\\d:\\d\\d)(?![-/]?\\d)",
         bytes_str(c->constant));
+    gunichar invisible = lookalike_find_invisible(c->constant);
+    if (invisible)
+        return g_strdup_printf("\"%s\" has the invisible character U+%04X (type it again)",
+                               c->constant, invisible);
     if (quoted || c->date_bytes)
         return NULL;
     return g_strdup_printf("%s is not a number (write one like 1000.5 or a date like 2026-09-01, "
@@ -227,6 +233,55 @@ static bool has_curly_quote(const char *text)
         if (g_str_has_prefix(text, quotes[i]))
             return true;
     return false;
+}
+
+/* A slip of the hand or the clipboard must not become part of an unquoted constant. */
+static char *check_unquoted(const char *op, const char *constant, bool adjacent)
+{
+    gunichar invisible = lookalike_find_invisible(constant);
+    bool tag = *constant == '<' && g_str_has_suffix(constant, ">");
+    int more = (int)strspn(constant, adjacent && !tag ? "<>=!~" : strchr(op, '~') ? "" : "=");
+    if (invisible)
+        return g_strdup_printf("the value after %s has the invisible character U+%04X (type the "
+                               "condition again; if it is meant, put the value in quotes)",
+                               op, invisible);
+    if (more)
+        return g_strdup_printf("%s%.*s is not one of = != < <= > >= ~ !~ (if the value begins "
+                               "with %c, put it in quotes)",
+                               op, more, constant, *constant);
+    if (strstr(constant, "&&") || (!strchr(op, '~') && strstr(constant, "||")))
+        return g_strdup_printf("%s: only \"and\" joins conditions (for alternatives write "
+                               "~ '^(a|b)$'; if this is one value, put it in quotes)",
+                               constant);
+    return NULL;
+}
+
+static void condition_finish(struct condition *c)
+{
+    regex_t *patterns[] = {c->pattern, c->utf8_pattern};
+    for (unsigned i = 0; i < ARRAY_LEN(patterns); i++) {
+        if (patterns[i])
+            regfree(patterns[i]);
+        g_free(patterns[i]);
+    }
+    column_finish(&c->column);
+    g_free(c->constant);
+}
+
+/* An odd constant may be meant. Only a field that has the ordinary form shows that it is not. */
+static void add_lookalike(struct condition *c)
+{
+    struct condition like = {.constant = lookalike_typed(c->constant, !c->pattern)};
+    size_t n = strlen(c->constant);
+    if (!like.constant && c->word && n > 1 && strchr(";,", c->constant[n - 1]))
+        like.constant = g_strndup(c->constant, n - 1);
+    if (!like.constant)
+        like.constant = lookalike_recoded(c->constant);
+    g_autofree char *why = like.constant && c->pattern ? compile(&like) : NULL;
+    if (like.constant && !why)
+        c->lookalike = g_memdup2(&like, sizeof like);
+    else
+        condition_finish(&like);
 }
 
 static char *take_condition(const char **at, struct condition *c)
@@ -245,11 +300,14 @@ static char *take_condition(const char **at, struct condition *c)
     c->less = op->less;
     c->equal = op->equal;
     c->greater = op->greater;
+    bool adjacent = !strspn(*at + strlen(op->text), BLANKS);
     *at = skip_blanks(*at + strlen(op->text));
     bool quoted = **at == '"' || **at == '\'';
     if (has_curly_quote(*at))
         return g_strdup_printf("%s: only straight quotes enclose a value (write \" or ')", *at);
     why = take_constant(at, c);
+    if (!why && !quoted)
+        why = check_unquoted(op->text, c->constant, adjacent);
     if (why)
         return why;
     if (strchr(op->text, '~'))
@@ -271,8 +329,10 @@ char *where_parse(const char *text, struct where *ret)
         ret->conditions[ret->n] = (struct condition){0};
         at = skip_blanks(at);
         char *why = take_condition(&at, &ret->conditions[ret->n++]);
-        at = skip_blanks(at);
-        if (why || !*at || *at == '#')
+        if (!why)
+            add_lookalike(&ret->conditions[ret->n - 1]);
+        at = skip_comments(at);
+        if (why || !*at)
             return why;
         if (g_ascii_strncasecmp(at, "and", 3) != 0 || (at[3] && !strchr(BLANKS, at[3])))
             return g_strdup_printf("\"%s\": only \"and\" can follow a condition (put a value with "
@@ -282,21 +342,14 @@ char *where_parse(const char *text, struct where *ret)
     return g_strdup_printf("more than %d conditions", WHERE_MAX);
 }
 
-static void free_pattern(regex_t *pattern)
-{
-    if (pattern)
-        regfree(pattern);
-    g_free(pattern);
-}
-
 void where_finish(struct where *w)
 {
     for (unsigned i = 0; i < w->n; i++) {
         struct condition *c = &w->conditions[i];
-        column_finish(&c->column);
-        g_free(c->constant);
-        free_pattern(c->pattern);
-        free_pattern(c->utf8_pattern);
+        if (c->lookalike)
+            condition_finish(c->lookalike);
+        g_free(c->lookalike);
+        condition_finish(c);
     }
     g_free(w->conditions);
     g_free(w->text);
@@ -335,6 +388,14 @@ static bool has_date(const struct condition *c, struct bytes field)
     return true;
 }
 
+static bool is_lookalike(const struct condition *like, struct bytes field)
+{
+    if (!like->pattern)
+        return bytes_eq(field, bytes_str(like->constant));
+    bool utf8 = g_utf8_validate_len((const char *)field.p, field.n, NULL);
+    return utf8 == (like->utf8_pattern != NULL) && match(like, field) == 0;
+}
+
 int condition_holds(const struct condition *c, struct bytes field, char point)
 {
     struct number number;
@@ -350,5 +411,7 @@ int condition_holds(const struct condition *c, struct bytes field, char point)
     } else {
         return field.n ? -ERR_INVALID : 0;
     }
+    if (c->lookalike && order && is_lookalike(c->lookalike, field))
+        return -ERR_FORMAT;
     return order < 0 ? c->less : order > 0 ? c->greater : c->equal;
 }

@@ -31,6 +31,8 @@ struct condition {
     struct number number;  /* points into `constant` */
     regex_t *pattern;      /* NULL: it is a comparison */
     regex_t *utf8_pattern; /* the same for characters; NULL: the constant is not UTF-8 */
+    /* Equality or a match with what the constant looks like (lookalike.h); NULL: only itself. */
+    struct condition *lookalike;
 };
 
 /* {0} has no conditions. */
@@ -45,7 +47,8 @@ char *where_parse(const char *text, struct where *ret);
 void where_finish(struct where *w);
 
 /* 1 or 0. -ERR_INVALID: the constant is a number or a date, and the field is not; an empty field
- * satisfies no such comparison. point: the field's decimal point. -ERR_NO_MEMORY: of the pattern. */
+ * satisfies no such comparison. point: the field's decimal point. -ERR_NO_MEMORY: of the pattern.
+ * -ERR_FORMAT: the field looks like the constant, but has other bytes. */
 int condition_holds(const struct condition *c, struct bytes field, char point);
 
 /* -12, +0.5, .5 or 1e6, perhaps between blanks. */

@@ -147,10 +147,11 @@ static int check_after(struct submit *s, const struct spec *spec, bool *ret_wait
 /* Those of later stages must not be missed when the first ones are done. */
 static int check_all_side(struct submit *s, const struct spec *first)
 {
+    struct spec *spec CLEANUP(spec_destroy) = NULL;
     int rc = check_side(s, first);
     for (unsigned i = 1; i < first->stages && rc == 0; i++) {
-        struct spec *spec CLEANUP(spec_destroy) = NULL;
-        rc = spec_parse_stage(s->file, s->text, s->n, i, &spec, &s->msg);
+        struct spec *before CLEANUP(spec_destroy) = TAKE(spec);
+        rc = spec_parse_next(s->file, s->text, s->n, before ? before : first, &spec, &s->msg);
         if (rc == 0)
             rc = check_side(s, spec);
     }

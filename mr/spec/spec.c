@@ -19,6 +19,7 @@ struct parser {
     GHashTable *seen;  /* the line of each key that was given, to this stage or to the whole job */
     unsigned end;      /* the line that ends this stage; 0: none yet */
     const char *whole; /* a key of the whole job that was given to a later stage */
+    bool in_stage;     /* a key has been read since the start or `then` */
     struct section sections[SPEC_STAGES_MAX];
     bool runs_again;  /* the next stage has the same section */
     bool next_header; /* it reads a header */
@@ -48,6 +49,59 @@ static int fail_with(struct parser *p, const char *key, char *why)
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
+static struct spec *create_default(unsigned section)
+{
+    struct spec *s = g_new0(struct spec, 1);
+    *s = (struct spec){
+        .level = LEVEL_1,
+        .stage = section,
+        .stages = 1,
+        .inputs = g_ptr_array_new_with_free_func(g_free),
+        .files = spec_files_create(),
+        .env = g_ptr_array_new_with_free_func(g_free),
+        .after = g_ptr_array_new_with_free_func(g_free),
+        .combine = true,
+        .backup = true,
+        .split = SPLIT_DEFAULT,
+        .pack = SPLIT_DEFAULT,
+        .sep = '\t',
+        .table.point = '.',
+        .sort = order_by_first(),
+        .parts = order_by_first(),
+        .tries = 4,
+        .ok_exit = {1},
+        .timeout_ms = 600000,
+        .memory = GIB(1),
+        .disk = GIB(10),
+        .keep_runs = SPEC_KEEP,
+    };
+    return s;
+}
+
+static bool accepts(const struct spec_key *key, const char *value)
+{
+    struct spec *s CLEANUP(spec_destroy) = create_default(1);
+    g_autofree char *why = key->set(s, value);
+    return !why;
+}
+
+/* In the first of its spellings that the key accepts. */
+static char *set_value(struct spec *s, const struct spec_key *key, const char *written)
+{
+    g_autofree char *meant = spec_meant_value(key->name, written);
+    g_autoptr(GPtrArray) others = spec_other_spellings(key->name, meant);
+    const char *value = meant;
+    for (guint i = 0; i < others->len; i++) {
+        if (strcmp(others->pdata[i], meant) != 0 && accepts(key, others->pdata[i])) {
+            value = accepts(key, meant) ? meant : others->pdata[i];
+            break;
+        }
+    }
+    if (strcmp(value, written) != 0)
+        spec_needs(s, LEVEL_7);
+    return key->set(s, value);
+}
+
 static unsigned line_of(const struct parser *p, const char *key)
 {
     return GPOINTER_TO_UINT(g_hash_table_lookup(p->seen, key));
@@ -72,7 +126,7 @@ static char *note_section(struct parser *p, const struct spec_key *key, const ch
         return NULL;
     struct spec said = {.stage = p->spec->stages - 1};
     struct section *x = &p->sections[said.stage];
-    char *why = key->set(&said, value);
+    char *why = set_value(&said, key, value);
     x->header |= said.table.header > 0;
     if (said.repeat) {
         x->more = said.repeat - 1;
@@ -85,16 +139,17 @@ static char *note_section(struct parser *p, const struct spec_key *key, const ch
 static int set_key(struct parser *p, const char *name, const char *value)
 {
     char *why = NULL;
-    const struct spec_key *key = spec_find_key(name, &why);
+    g_autofree char *dashed = g_strdelimit(g_strdup(name), "_", '-');
+    const struct spec_key *key = spec_find_key(dashed, &why);
+    if (strcmp(dashed, name) != 0)
+        spec_needs(p->spec, LEVEL_7);
     if (!key)
         return fail_with(p, name, why);
     spec_needs(p->spec, strcmp(name, key->name) == 0 ? key->level : MAX(key->level, LEVEL_2));
     if (key->set == spec_set_then) {
         int rc = end_stage(p);
-        return rc < 0 ? rc : fail_with(p, name, key->set(p->spec, value));
+        return rc < 0 ? rc : fail_with(p, name, set_value(p->spec, key, value));
     }
-    if (key->set == spec_set_map && p->spec->stage >= p->spec->stages)
-        p->spec->after_select |= g_str_has_prefix(value, "@select");
     if ((why = note_section(p, key, value)))
         return fail_with(p, name, why);
     if (!key->whole && p->spec->stage != p->spec->stages - 1)
@@ -104,7 +159,7 @@ static int set_key(struct parser *p, const char *name, const char *value)
     g_hash_table_insert(p->seen, (gpointer)key->name, GUINT_TO_POINTER(p->line));
     if (key->whole && p->spec->stages > 1)
         p->whole = key->name;
-    return fail_with(p, name, key->set(p->spec, value));
+    return fail_with(p, name, set_value(p->spec, key, value));
 }
 
 /* --- lines ------------------------------------------------------------------------------------ */
@@ -143,19 +198,38 @@ static bool is_continued(char *const *lines, unsigned at)
     return lines[at] && (*lines[at] == ' ' || *lines[at] == '\t');
 }
 
-/* YAML has a mark before a block of lines, which needs none here. `>` would join them. */
-static int take_mark(struct parser *p, const char *key, GString *value, bool continued)
+/* YAML has a mark before a block of lines, which needs none here. True for `>`, which joins them. */
+static bool take_mark(struct parser *p, const char *key, GString *value, bool continued)
 {
-    static const char *const marks[] = {"|", "|-", "|+", NULL};
-    if (!continued && g_ascii_strcasecmp(key, "sep") == 0) /* any byte may be the separator */
-        return 0;
-    if (strcmp(value->str, ">") == 0 || strcmp(value->str, ">-") == 0)
-        return fail_key(p, key, "folded values are not supported (remove the %s)", value->str);
-    if (g_strv_contains(marks, value->str)) {
-        g_string_truncate(value, 0);
-        spec_needs(p->spec, LEVEL_5);
+    static const char *const marks[] = {"|", "|-", "|+", ">", ">-", ">+", NULL};
+    bool any_byte = g_ascii_strcasecmp(key, "sep") == 0 || g_ascii_strcasecmp(key, "comment") == 0;
+    if ((!continued && any_byte) || !g_strv_contains(marks, value->str))
+        return false;
+    bool folds = *value->str == '>';
+    g_string_truncate(value, 0);
+    spec_needs(p->spec, folds ? LEVEL_7 : LEVEL_5);
+    return folds;
+}
+
+/* YAML allows the items of a list in column 1. */
+static void indent_items(struct parser *p, char **lines)
+{
+    for (; *lines && g_str_has_prefix(*lines, "- "); lines++) {
+        g_autofree char *item = *lines;
+        *lines = g_strconcat(" ", item, NULL);
+        spec_needs(p->spec, LEVEL_7);
     }
-    return 0;
+}
+
+/* Where there is no value to continue, indented lines are keys. */
+static void unindent_keys(struct parser *p, char **lines)
+{
+    size_t indent = strspn(*lines, " \t");
+    for (; *lines && (blank_line(*lines) || **lines == '#' || strspn(*lines, " \t") >= indent);
+         lines++)
+        if (strspn(*lines, " \t") >= indent)
+            memmove(*lines, *lines + indent, strlen(*lines + indent) + 1);
+    spec_needs(p->spec, LEVEL_7);
 }
 
 static int parse_line(struct parser *p, char **lines, unsigned *at)
@@ -164,6 +238,12 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
     p->line = *at + 1;
     if (*line == '#' || blank_line(line))
         return 0;
+    if (!p->in_stage && (*line == ' ' || *line == '\t'))
+        unindent_keys(p, lines + *at);
+    if (!*skip_comments(line) || strcmp(line, p->in_stage ? "..." : "---") == 0) {
+        spec_needs(p->spec, LEVEL_7);
+        return 0;
+    }
     if (*line == ' ' || *line == '\t')
         return fail_key(p, "indented line",
                         "there is no value to continue (a key begins in column 1)");
@@ -178,10 +258,16 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
     GString *value = g_string_new(colon + 1);
     g_strstrip(value->str);
     g_string_truncate(value, strlen(value->str));
-    int rc = take_mark(p, key, value, is_continued(lines, *at));
-    take_continuation(lines, at, value);
-    if (rc == 0)
-        rc = set_key(p, key, value->str);
+    if (!value->len)
+        indent_items(p, lines + *at + 1);
+    bool folds = take_mark(p, key, value, is_continued(lines, *at));
+    p->in_stage = g_ascii_strcasecmp(key, "then") != 0;
+    if (p->in_stage)
+        take_continuation(lines, at, value);
+    int rc = folds && (strstr(value->str, "\n\n") || strstr(value->str, "\n ") ||
+                       strstr(value->str, "\n\t"))
+                 ? fail_key(p, key, "only lines of equal indentation can be folded (remove the >)")
+                 : set_key(p, key, folds ? g_strdelimit(value->str, "\n", ' ') : value->str);
     g_string_free(value, TRUE);
     g_free(key);
     return rc;
@@ -286,7 +372,8 @@ static int check_formats(struct parser *p)
         why = spec_complete_result(p->spec, line_of(p, "out-header"), &key);
     if (!why)
         why = spec_check_table(p->spec, own_sep, &key);
-    if (why && !line_of(p, key)) /* the columns of a map that is not given come from @join */
+    if (why && !line_of(p, key) &&
+        strcmp(key, "map") == 0) /* the columns of a map that is not given come from @join */
         key = "reduce";
     if (!why) {
         key = "reduce";
@@ -296,7 +383,7 @@ static int check_formats(struct parser *p)
         key = "format";
         why = spec_check_format(p->spec, own_sep, line_of(p, "split"));
     }
-    if (why)
+    if (why && line_of(p, key))
         p->line = line_of(p, key);
     return fail_with(p, key, why);
 }
@@ -371,35 +458,6 @@ static int check_stage(struct parser *p, unsigned lines)
     return fail_with(p, key, why);
 }
 
-static struct spec *create_default(unsigned section)
-{
-    struct spec *s = g_new0(struct spec, 1);
-    *s = (struct spec){
-        .level = LEVEL_1,
-        .stage = section,
-        .stages = 1,
-        .inputs = g_ptr_array_new_with_free_func(g_free),
-        .files = spec_files_create(),
-        .env = g_ptr_array_new_with_free_func(g_free),
-        .after = g_ptr_array_new_with_free_func(g_free),
-        .combine = true,
-        .backup = true,
-        .split = SPLIT_DEFAULT,
-        .pack = SPLIT_DEFAULT,
-        .sep = '\t',
-        .table.point = '.',
-        .sort = order_by_first(),
-        .parts = order_by_first(),
-        .tries = 4,
-        .ok_exit = {1},
-        .timeout_ms = 600000,
-        .memory = GIB(1),
-        .disk = GIB(10),
-        .keep_runs = SPEC_KEEP,
-    };
-    return s;
-}
-
 /* Makes p->spec of one section, and fills p->sections. Returns the number of lines. */
 static int read_section(struct parser *p, const char *text, size_t n, unsigned section)
 {
@@ -434,7 +492,6 @@ static int number_stage(struct parser *p, unsigned stage)
     unsigned sections = s->stages, next = section_of(p, stage + 1);
     p->runs_again = next == s->stage;
     p->next_header = next < sections && p->sections[next].header;
-    s->after_select |= stage && section_of(p, stage - 1) == s->stage && s->select.n;
     s->stage = stage;
     for (unsigned i = 0; i < sections; i++) {
         s->stages += p->sections[i].more;
@@ -445,16 +502,22 @@ static int number_stage(struct parser *p, unsigned stage)
     return 0;
 }
 
-int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stage,
-                     struct spec **ret, struct errmsg *msg)
+int spec_parse_next(const char *file, const char *text, size_t n, const struct spec *before,
+                    struct spec **ret, struct errmsg *msg)
 {
     struct errmsg own;
     struct parser p = {.file = file, .msg = msg ? msg : &own};
     p.seen = g_hash_table_new(g_str_hash, g_str_equal);
+    const unsigned stage = before ? before->stage + 1 : 0;
     int lines = read_section(&p, text, n, stage);
     if (lines >= 0 && section_of(&p, stage) != stage)
         lines = read_section(&p, text, n, section_of(&p, stage));
     int rc = lines < 0 ? lines : number_stage(&p, stage);
+    if (rc == 0 && before) {
+        p.spec->after_select =
+            before->after_select || g_str_has_prefix(before->map.text, "@select");
+        p.spec->rows_in = spec_rows_written(before);
+    }
     if (rc == 0)
         rc = check_stage(&p, (unsigned)lines);
     g_hash_table_unref(p.seen);
@@ -463,6 +526,20 @@ int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stag
     else
         *ret = p.spec;
     return rc;
+}
+
+int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stage,
+                     struct spec **ret, struct errmsg *msg)
+{
+    struct spec *s = NULL;
+    do {
+        struct spec *before CLEANUP(spec_destroy) = s;
+        int rc = spec_parse_next(file, text, n, before, &s, msg);
+        if (rc < 0)
+            return rc;
+    } while (s->stage < stage);
+    *ret = s;
+    return 0;
 }
 
 int spec_parse(const char *file, const char *text, size_t n, struct spec **ret, struct errmsg *msg)
@@ -474,7 +551,7 @@ int spec_parse(const char *file, const char *text, size_t n, struct spec **ret, 
     struct spec *before = first;
     bool commas = false; /* an earlier stage has passed on decimal commas */
     for (unsigned i = 1; i < first->stages && rc == 0; i++) {
-        rc = spec_parse_stage(file, text, n, i, &next, msg);
+        rc = spec_parse_next(file, text, n, before, &next, msg);
         if (rc < 0)
             break;
         g_autofree char *why = spec_check_header_passed(before, next);
@@ -532,6 +609,7 @@ void spec_destroy(struct spec *s)
     selection_finish(&s->join_columns[JOIN_RIGHT]);
     where_finish(&s->table.where);
     g_free(s->table.encoding);
+    g_free(s->table.comment);
     g_strfreev(s->table.nulls);
     g_free(s->output);
     g_free(s->combiner);

@@ -103,6 +103,15 @@ struct spec_file {
     bool in_command;
 };
 
+/* What is known of the output of a stage. {0}: nothing, as after a command. */
+struct stage_rows {
+    char sep;        /* built-ins wrote it between the fields, of which each row has as many */
+    bool selected;   /* the fields come from @select */
+    bool escaped;    /* by row_append_field */
+    bool several;    /* there is more than one */
+    bool has_values; /* after the key */
+};
+
 struct spec {
     unsigned level;    /* that nodes must speak to read this text (cluster/base/level.h) */
     unsigned stage;    /* the one that this is about: 0, 1, ... */
@@ -134,6 +143,8 @@ struct spec {
     struct table_options table; /* how the input is read as a table, if it is one */
     struct selection select;    /* of @select */
     bool after_select;          /* an earlier stage has @select */
+    struct stage_rows rows_in;  /* of the previous stage */
+    unsigned sort_fields;       /* that its lines need for `sort` and `partition`; 0: not checked */
     struct order sort;          /* of what reduces get */
     /* Partitions are ranges in the order of `parts`, which are the first keys of `sort`; or else by the
      * hash of their fields. */
@@ -173,9 +184,12 @@ struct spec {
 /* Checks all stages, and gives the first. file: the name errors begin with. -ERR_CONFIG with msg. */
 NODISCARD int spec_parse(const char *file, const char *text, size_t n, struct spec **ret,
                          struct errmsg *msg);
-/* One stage of a text that was checked. */
+/* One stage of a text that was checked. This parses those before it, too. */
 NODISCARD int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stage,
                                struct spec **ret, struct errmsg *msg);
+/* The stage after `before`, or the first after NULL. */
+NODISCARD int spec_parse_next(const char *file, const char *text, size_t n,
+                              const struct spec *before, struct spec **ret, struct errmsg *msg);
 void spec_destroy(struct spec *s);
 DEFINE_CLEANUP(struct spec *, spec_destroy)
 
@@ -231,6 +245,9 @@ static inline bool spec_has_flat_keys(const struct spec *s)
 
 /* Of a file that is one of the inputs: the left side is what the first pattern names. */
 enum join_side join_side(const struct spec *s, const char *path);
+/* Of all input files (of char *): has the first pattern left files to the others? NULL, or what is
+ * wrong; g_free. */
+char *spec_check_join_files(const struct spec *s, const GPtrArray *paths);
 
 static inline bool spec_joins_columns(const struct spec *s)
 {
@@ -301,7 +318,7 @@ static inline bool input_is_verbatim(const struct spec *s)
 /* Selected fields may contain what separates fields and records of the result (row_append_field). */
 static inline bool spec_escapes_fields(const struct spec *s)
 {
-    return s->table.syntax >= TABLE_CSV;
+    return s->table.syntax >= TABLE_CSV || s->table.escaped;
 }
 /* What is to be undone before the map gets a file. */
 static inline enum compression input_compression(const struct spec *s, struct bytes path)
@@ -325,7 +342,8 @@ static inline bool input_is_examined(const struct spec *s)
 /* Can a compressed file be split between its members? Quotes and titles need the text before them. */
 static inline bool spec_splits_members(const struct spec *s)
 {
-    return s->format.kind != FORMAT_CSV && s->table.header <= 1;
+    return s->format.kind != FORMAT_CSV && table_first_line(&s->table) == 1 &&
+           !(s->table.header && s->table.comment);
 }
 
 static inline bool spec_exit_ok(const struct spec *s, int code)

@@ -72,7 +72,7 @@ static bool names_columns(const struct spec *s)
 
 char *spec_set_aggregates(struct spec *s, const char *at)
 {
-    while (*(at += strspn(at, SEPARATORS)) && *at != '#') {
+    while (*(at = skip_comments(at + strspn(at, SEPARATORS)))) {
         char *why = *at == '@' || !s->n_aggregates ? take_kind(s, &at) : take_column(s, &at);
         if (why)
             return why;

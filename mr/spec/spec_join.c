@@ -13,6 +13,27 @@ enum join_side join_side(const struct spec *s, const char *path)
     return spec_input_matches(s->inputs->pdata[0], path) ? JOIN_LEFT : JOIN_RIGHT;
 }
 
+char *spec_check_join_files(const struct spec *s, const GPtrArray *paths)
+{
+    if (s->inputs->len < 2)
+        return g_strdup("@join needs a second input (for example input: /users /orders)");
+    for (guint i = 1; i < s->inputs->len; i++) {
+        const char *taken = NULL, *pattern = s->inputs->pdata[i];
+        bool has_own = false;
+        for (guint k = 0; k < paths->len && !has_own; k++) {
+            if (spec_input_matches(pattern, paths->pdata[k])) {
+                taken = paths->pdata[k];
+                has_own = join_side(s, taken) == JOIN_RIGHT;
+            }
+        }
+        if (taken && !has_own)
+            return g_strdup_printf("@join gets no file of %s for side 2, because the first pattern "
+                                   "matches %s, too (narrow the first pattern, or swap the sides)",
+                                   pattern, taken);
+    }
+    return NULL;
+}
+
 /* --- arguments -------------------------------------------------------------------------------- */
 
 static const char *skip_word(const char *at)
@@ -26,7 +47,7 @@ static char *read_columns(struct spec *s, const char *at)
 {
     struct selection *side = &s->join_columns[JOIN_LEFT];
     unsigned lists = 0;
-    for (at = skip_word(at); *at && *at != '#'; at += strspn(at, BLANKS)) {
+    for (at = skip_word(at); *(at = skip_comments(at));) {
         if (*at == '-') {
             at = strcspn(at, BLANKS) == 2 ? skip_word(skip_word(at)) : skip_word(at);
         } else if (*at == '=' && lists && side == &s->join_columns[JOIN_LEFT]) {

@@ -26,6 +26,10 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("encoding", LEVEL_6, spec_set_encoding)                                                    \
     KEY("decimal", LEVEL_6, spec_set_decimal)                                                      \
     KEY("null", LEVEL_6, spec_set_null)                                                            \
+    KEY("comment", LEVEL_7, spec_set_comment)                                                      \
+    KEY("skip-lines", LEVEL_7, spec_set_skip_lines)                                                \
+    KEY("escape", LEVEL_7, spec_set_escape)                                                        \
+    KEY("trim", LEVEL_7, spec_set_trim)                                                            \
     /* spec_out_header.c: the header row of the result */                                          \
     KEY("out-header", LEVEL_6, spec_set_out_header)                                                \
     KEY("out-columns", LEVEL_6, spec_set_out_columns)                                              \
@@ -94,6 +98,18 @@ static inline void spec_needs(struct spec *s, unsigned level)
 {
     s->level = MAX(s->level, level);
 }
+
+/* spec_spelling.c. The value itself, unless it cannot be meant literally; g_free. */
+char *spec_meant_value(const char *key, const char *value);
+/* What to try, in this order, if the key refuses that. Of char *. */
+GPtrArray *spec_other_spellings(const char *key, const char *value);
+
+/* spec_rows.c. Of a stage that is complete. */
+struct stage_rows spec_rows_written(const struct spec *s);
+/* For spec_check_table: completes what depends on `rows_in`. An error is about `sep`. */
+char *spec_check_rows(struct spec *s, bool own_sep);
+/* The last field, from 1, at which a key of `sort` or `partition` begins; 0: -t makes other fields. */
+unsigned spec_last_sort_field(const struct spec *s);
 
 /* spec_values.c. NULL, or what is wrong; *ret stays then. */
 char *spec_read_number(const char *value, unsigned lo, unsigned hi, unsigned *ret);

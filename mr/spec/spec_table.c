@@ -3,6 +3,10 @@
 #include "mr/spec/spec_keys.h"
 
 #include <string.h>
+#include "mr/base/lookalike.h"
+
+#define COMMENT_MAX    32 /* bytes of the mark */
+#define SKIP_LINES_MAX 10000
 
 char *spec_set_header(struct spec *s, const char *value)
 {
@@ -52,8 +56,57 @@ char *spec_set_decimal(struct spec *s, const char *value)
 
 char *spec_set_null(struct spec *s, const char *value)
 {
-    s->table.nulls = g_strsplit_set(value, " \t\n", -1);
+    gunichar invisible = lookalike_find_invisible(value);
+    if (invisible && g_utf8_strlen(value, -1) > 1)
+        return g_strdup_printf("has the invisible character U+%04X (type it again)", invisible);
+    g_auto(GStrv) words = g_strsplit_set(value, " \t\n", -1);
+    GPtrArray *all = g_ptr_array_new();
+    for (char **word = words; *word; word++) { /* "NA", NULL also means NA */
+        size_t n = strlen(*word) - (word[1] && g_str_has_suffix(*word, ","));
+        size_t quotes = n > 2 && strchr("\"'", **word) && (*word)[n - 1] == **word;
+        g_ptr_array_add(all, g_strdup(*word));
+        if (quotes || (*word)[n])
+            g_ptr_array_add(all, g_strndup(*word + quotes, n - 2 * quotes));
+    }
+    g_ptr_array_add(all, NULL);
+    s->table.nulls = (char **)g_ptr_array_free(all, FALSE);
     return *value ? NULL : g_strdup("needs the words that mean an empty field (for example NULL)");
+}
+
+char *spec_set_comment(struct spec *s, const char *value)
+{
+    bool plain = *value && strlen(value) <= COMMENT_MAX && (*value != '\'' || !value[1]);
+    for (const char *p = value; *p; p++)
+        plain &= g_ascii_isgraph(*p) && *p != '"';
+    if (!plain)
+        return g_strdup_printf("needs what a comment line begins with, such as # or // (up to %d "
+                               "ASCII characters, without blanks and quotes)",
+                               COMMENT_MAX);
+    s->table.comment = g_strdup(value);
+    return NULL;
+}
+
+char *spec_set_skip_lines(struct spec *s, const char *value)
+{
+    return spec_read_number(value, 0, SKIP_LINES_MAX, &s->table.skip_lines);
+}
+
+char *spec_set_escape(struct spec *s, const char *value)
+{
+    s->table.backslash = strcmp(value, "backslash") == 0 || strcmp(value, "\\") == 0;
+    if (s->table.backslash || strcmp(value, "quote") == 0 || strcmp(value, "\"") == 0)
+        return NULL;
+    return g_strdup_printf("\"%s\" is neither quote nor backslash", value);
+}
+
+char *spec_set_trim(struct spec *s, const char *value)
+{
+    s->table.trim = strcmp(value, "yes") == 0  ? TRIM_YES
+                    : strcmp(value, "no") == 0 ? TRIM_NO
+                                               : TRIM_BY_HEADER;
+    if (s->table.trim || strcmp(value, "auto") == 0)
+        return NULL;
+    return g_strdup_printf("\"%s\" is not auto, yes or no", value);
 }
 
 char *spec_set_select(struct spec *s, struct spec_command *c)
@@ -108,6 +161,10 @@ static char *check_columns(const struct spec *s, const char **ret_key)
                                   c->constant);
         if (!why && c->word && s->table.syntax == TABLE_JSON)
             why = check_json_word(c->constant);
+        bool utf8 = s->table.encoding ? strcmp(s->table.encoding, "bytes") != 0 : s->table.strict;
+        if (!why && utf8 && !g_utf8_validate(c->constant, -1, NULL))
+            why = g_strdup("a value is not UTF-8, unlike the fields that it is compared with (save "
+                           "the specification as UTF-8)");
     }
     return why;
 }
@@ -131,17 +188,58 @@ bool spec_reads_numbers(const struct spec *s)
 /* Only the reader knows how many columns there are. */
 static unsigned find_sort_column(const struct spec *s)
 {
-    const struct order *orders[] = {&s->sort, &s->parts};
-    unsigned last = 0;
     if (!s->select.n && !(s->table.header && s->map.builtin == BUILTIN_IDENTITY && !s->blanks))
         return 0;
-    for (unsigned i = 0; i < ARRAY_LEN(orders); i++) {
-        if (orders[i]->sep && orders[i]->sep != s->sep) /* -t makes other fields */
-            break;
-        for (unsigned k = 0; k < orders[i]->n; k++)
-            last = MAX(last, orders[i]->keys[k].from + 1);
+    return spec_last_sort_field(s);
+}
+
+/* The largest number by which the spec names a column; 0: it has none. */
+static unsigned last_numbered_column(const struct spec *s)
+{
+    unsigned last = 0;
+    for (unsigned side = 0; side < JOIN_SIDES; side++) {
+        const struct selection *list = spec_side_selection(s, side);
+        for (unsigned i = 0; i < list->n; i++)
+            last = MAX(last, column_is_numbered(&list->columns[i]) ? list->columns[i].number : 0);
     }
+    for (unsigned i = 0; i < s->table.where.n; i++)
+        last = MAX(last, s->table.where.conditions[i].column.number);
     return last;
+}
+
+/* What the reader cleans up, and what it suspects. named: format is tsv or jsonl. */
+static void complete_cleaning(struct spec *s, bool named)
+{
+    struct table_options *t = &s->table;
+    t->selects = s->select.n;
+    t->by_position = t->header && last_numbered_column(s);
+    t->blank_rows =
+        t->syntax == TABLE_CSV || (t->syntax == TABLE_LINES && (named || t->header || s->stage));
+    t->first_only = last_numbered_column(s) <= 1 && spec_last_sort_field(s) <= 1 &&
+                    s->reduce.builtin != BUILTIN_JOIN && (s->stage || !spec_selects_rest(s)) &&
+                    (!t->keyed || s->reduce.builtin == BUILTIN_COUNT);
+    t->trims_text = t->trim == TRIM_YES ||
+                    (s->map.builtin == BUILTIN_IDENTITY &&
+                     (s->reduce.text ? s->reduce.builtin != BUILTIN_NONE : !spec_is_last_stage(s)));
+    if (t->exact)
+        t->check_sep = t->check_width = t->check_quotes = false;
+}
+
+static char *check_dialect(const struct spec *s, const char **ret_key)
+{
+    const struct table_options *t = &s->table;
+    *ret_key = "escape";
+    if (t->backslash && (t->syntax != TABLE_CSV || t->sep == '\\'))
+        return g_strdup("applies only to the quotes of format: csv");
+    *ret_key = "trim";
+    if (t->trim == TRIM_YES && (t->syntax == TABLE_JSON || s->blanks || t->sep == ' '))
+        return g_strdup("does not apply to JSON, or to fields between blanks (remove it)");
+    *ret_key = "skip-lines";
+    if (t->skip_lines && t->header > 1)
+        return g_strdup("header already names a line (write header: yes, or remove skip-lines)");
+    if (t->skip_lines && s->stage)
+        return g_strdup("would skip rows in each part of the previous stage's output (use where)");
+    return NULL;
 }
 
 char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
@@ -149,7 +247,8 @@ char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
     struct table_options *t = &s->table;
     bool columns = s->select.n || t->where.n;
     bool named = t->syntax != TABLE_NONE; /* format is tsv or jsonl */
-    bool asked = t->syntax || t->header || t->encoding || columns;
+    bool asked = t->syntax || t->header || t->encoding || columns || t->comment || t->skip_lines ||
+                 t->backslash || t->trim;
     /* A previous stage wrote its records as they are meant. */
     if (s->format.kind == FORMAT_CSV && (asked || input_is_detected(s)))
         t->syntax = TABLE_CSV;
@@ -162,10 +261,10 @@ char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
         t->syntax = TABLE_BLANKS;
     t->strict = asked && (t->header || t->syntax >= TABLE_CSV);
     t->sep = (char)(own_sep ? s->sep : t->syntax == TABLE_CSV ? ',' : '\t');
-    bool keyed =
+    t->keyed =
         s->map.builtin == BUILTIN_IDENTITY && spec_adds_up(s) && s->reduce.builtin != BUILTIN_UNIQ;
-    t->check_sep = t->syntax == TABLE_CSV && !own_sep && (asked || keyed);
-    t->check_width = t->strict && !own_sep && !s->blanks && (columns || keyed);
+    t->check_sep = t->syntax == TABLE_CSV && !own_sep && (asked || t->keyed);
+    t->check_width = t->strict && !own_sep && !s->blanks && (columns || t->keyed);
     t->check_quotes = t->syntax == TABLE_LINES && !named && strchr(",;|", t->sep) &&
                       (columns || (t->header && s->map.builtin == BUILTIN_IDENTITY));
     t->sort_column = find_sort_column(s);
@@ -185,7 +284,12 @@ char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
     *ret_key = "null";
     if (t->nulls && !columns)
         return g_strdup("applies only to @select, @join and where (select the columns)");
-    return check_columns(s, ret_key);
+    *ret_key = "sep";
+    char *why = spec_check_rows(s, own_sep);
+    complete_cleaning(s, named);
+    if (!why)
+        why = check_dialect(s, ret_key);
+    return why ? why : check_columns(s, ret_key);
 }
 
 void spec_print_table(const struct spec *s, GString *out)
@@ -195,6 +299,14 @@ void spec_print_table(const struct spec *s, GString *out)
         g_string_append_printf(out, "header     %u\n", t->header);
     else if (t->header)
         g_string_append(out, "header     yes\n");
+    if (t->skip_lines)
+        g_string_append_printf(out, "skip-lines %u\n", t->skip_lines);
+    if (t->comment)
+        g_string_append_printf(out, "comment    %s\n", t->comment);
+    if (t->backslash)
+        g_string_append(out, "escape     backslash\n");
+    if (t->trim)
+        g_string_append_printf(out, "trim       %s\n", t->trim == TRIM_YES ? "yes" : "no");
     if (t->encoding)
         g_string_append_printf(out, "encoding   %s\n", t->encoding);
     if (t->point == ',')

@@ -6,8 +6,9 @@
 
 /* The functions work on a copy of the iterator, so that it stays in registers. */
 
-void splitter_start(struct splitter *s, char sep, const uint8_t *p, size_t n)
+void splitter_start(struct splitter *s, const uint8_t *p, size_t n)
 {
+    const char sep = s->dialect.sep;
     s->at = p;
     s->end = p + n;
     if (s->syntax == TABLE_BLANKS)
@@ -39,7 +40,18 @@ static bool only_spaces(const uint8_t *p, const uint8_t *end)
     return p == end;
 }
 
-static bool next_csv(struct splitter *s, struct raw_record *r)
+/* An opening quote comes before it. */
+static bool follows_backslash(const uint8_t *quote)
+{
+    const uint8_t *p = quote;
+    while (p[-1] == '\\')
+        p--;
+    return (quote - p) % 2;
+}
+
+/* Inlined, so that standard CSV does not pay for the dialects. */
+static inline __attribute__((always_inline)) bool next_csv(struct splitter *s, struct raw_record *r,
+                                                           bool spaces, bool backslash)
 {
     struct delimiters delims = s->delims;
     struct field *const fields = s->fields;
@@ -50,8 +62,11 @@ static bool next_csv(struct splitter *s, struct raw_record *r)
         const uint8_t *closing = NULL;
         bool escaped = false, newlines = false;
         mark = delimiters_next(&delims);
-        while (*p == '"' && !closing) {
+        const uint8_t *opening = spaces && *mark == '"' && only_spaces(p, mark) ? mark : p;
+        while (*opening == '"' && !closing) {
             mark = delimiters_next(&delims);
+            if (backslash && *mark == '"' && follows_backslash(mark))
+                continue;
             if (*mark == '"' && mark[1] == '"') {
                 escaped = true;
                 delimiters_next(&delims);
@@ -64,18 +79,22 @@ static bool next_csv(struct splitter *s, struct raw_record *r)
                 r->lines++;
             }
         }
-        while (*mark == '"')
-            mark = delimiters_next(&delims);
+        for (; *mark == '"'; mark = delimiters_next(&delims))
+            r->bare_quote |= !closing;
         const uint8_t *end = *mark == '\n' ? before_returns(p, mark) : mark;
-        if (closing) {
+        if (opening > p && closing && !newlines && !only_spaces(closing + 1, end)) {
+            closing = NULL; /* text that begins with a quotation */
+            escaped = false;
+        } else if (closing) {
             bool stray = !only_spaces(closing + 1, end);
             r->stray |= stray;
             r->runaway |= stray && newlines;
             end = closing;
-            p++;
+            p = opening + 1;
+            escaped |= backslash && memchr(p, '\\', (size_t)(end - p));
         }
         if (n < wanted)
-            fields[n] = (struct field){p, (uint32_t)(end - p), escaped};
+            fields[n] = (struct field){p, (uint32_t)(end - p), escaped, closing != NULL};
         n++;
         p = mark + 1;
     } while (*mark != '\n');
@@ -102,7 +121,7 @@ static bool next_line(struct splitter *s, struct raw_record *r)
     }
     if (!mark || *mark != '\n') {
         mark = memchr(p, '\n', (size_t)(s->end - p) + 1);
-        if (wanted && mark < s->end)
+        if ((wanted || s->syntax == TABLE_CSV) && mark < s->end)
             delims = delimiters_from(mark + 1, delims.a, delims.b);
     }
     s->delims = delims;
@@ -112,14 +131,66 @@ static bool next_line(struct splitter *s, struct raw_record *r)
 
 bool splitter_next(struct splitter *s, struct raw_record *ret)
 {
-    *ret = (struct raw_record){.lines = 1};
-    return s->syntax == TABLE_CSV ? next_csv(s, ret) : next_line(s, ret);
+    const struct dialect *d = &s->dialect;
+    *ret = (struct raw_record){
+        .lines = 1,
+        .comment = table_is_comment(d->comment, bytes_of(s->at, (size_t)(s->end - s->at)))};
+    if (s->syntax != TABLE_CSV || ret->comment)
+        return next_line(s, ret);
+    return d->spaces || d->backslash ? next_csv(s, ret, d->spaces, d->backslash)
+                                     : next_csv(s, ret, false, false);
 }
 
-void field_unescape(struct field *f, uint8_t *to)
+/* Do the two bytes at i of a quoted field stand for the second? */
+static bool is_escape(struct bytes b, size_t i, const struct dialect *d)
+{
+    return i + 1 < b.n && (b.p[i] == '"' || (d->backslash && b.p[i] == '\\' &&
+                                             (b.p[i + 1] == '"' || b.p[i + 1] == '\\')));
+}
+
+void field_unescape(struct field *f, const struct dialect *d, uint8_t *to)
 {
     uint32_t n = 0;
-    for (uint32_t i = 0; i < f->n; i += f->p[i] == '"' ? 2 : 1)
+    for (uint32_t i = 0; i < f->n; i++) {
+        i += is_escape(bytes_of(f->p, f->n), i, d);
         to[n++] = f->p[i];
-    *f = (struct field){to, n, false};
+    }
+    *f = (struct field){to, n, false, true};
+}
+
+static uint8_t *rewrite_field(const struct splitter *s, const struct field *f, bool trim,
+                              uint8_t *to)
+{
+    struct bytes b = bytes_of(f->p, f->n), trimmed = field_trim(b);
+    if (trim && (f->quoted || s->syntax != TABLE_CSV || *trimmed.p != '"'))
+        b = trimmed;
+    if (!f->quoted)
+        return (uint8_t *)memmove(to, b.p, b.n) + b.n;
+    *to++ = '"';
+    for (size_t i = 0; i < b.n; i++) {
+        i += is_escape(b, i, &s->dialect);
+        if (b.p[i] == '"')
+            *to++ = '"';
+        *to++ = b.p[i];
+    }
+    *to++ = '"';
+    return to;
+}
+
+size_t splitter_rewrite(const struct splitter *s, uint8_t *record, bool trim)
+{
+    struct splitter all = *s;
+    struct raw_record raw;
+    uint8_t *to = record;
+    all.wanted = COLUMNS_MAX;
+    all.counts = true;
+    splitter_start(&all, record, (size_t)(s->end - record));
+    if (!splitter_next(&all, &raw) || raw.fields > COLUMNS_MAX)
+        return raw.text.n;
+    for (unsigned i = 0; i < raw.fields; i++) {
+        if (i)
+            *to++ = (uint8_t)s->dialect.sep;
+        to = rewrite_field(s, &all.fields[i], trim, to);
+    }
+    return (size_t)(to - record);
 }

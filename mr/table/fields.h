@@ -2,22 +2,24 @@
 /*
  * fields.h - splits text into records and fields. Pure.
  *
- * CSV follows mr/base/format.h: a quote opens a quoted field only at the start of a field. Carriage
- * returns before a newline belong to the line end.
+ * In CSV a quote opens a quoted field only at the start of a field, and records end where
+ * quote_state.h says. Carriage returns before a newline belong to the line end.
  */
 #pragma once
 
-#include "mr/base/table_options.h"
 #include "mr/table/delimiters.h"
+#include "mr/table/text_form.h"
 
 struct field {
     const uint8_t *p; /* without the outer quotes */
     uint32_t n;
-    bool escaped; /* it contains doubled quotes */
+    bool escaped; /* it contains doubled quotes, or the dialect's backslashes */
+    bool quoted;
 };
 
 struct splitter {
     enum table_syntax syntax;
+    struct dialect dialect;
     struct delimiters delims;
     const uint8_t *at, *end; /* what is left of the text */
     struct field *fields;    /* of the last record: its first `wanted` */
@@ -31,14 +33,19 @@ struct raw_record {
     unsigned lines;    /* more than 1 if quotes contain newlines */
     bool stray;        /* text follows a closing quote */
     bool runaway;      /* the same of a field with a newline, which indicates a missing quote */
+    bool bare_quote;   /* an unquoted field has a quote */
+    bool comment;      /* it is a comment line, split as if it had no quotes */
 };
 
 /* p[n] must be a newline that is not part of the text, with DELIMITERS_BLOCK readable bytes after it. */
-void splitter_start(struct splitter *s, char sep, const uint8_t *p, size_t n);
+void splitter_start(struct splitter *s, const uint8_t *p, size_t n);
 /* False: the text ends within the record at s->at. */
 bool splitter_next(struct splitter *s, struct raw_record *ret);
-/* Replaces each two quotes by one. `to` has space for f->n bytes, and becomes the field. */
-void field_unescape(struct field *f, uint8_t *to);
+/* Removes the escapes. `to` has space for f->n bytes, and becomes the field. */
+void field_unescape(struct field *f, const struct dialect *d, uint8_t *to);
+/* Rewrites a record in place as standard CSV, or as a line; with `trim`, without the spaces around its
+ * fields. Returns the new length, which is no greater. Overwrites s->fields, which has COLUMNS_MAX. */
+size_t splitter_rewrite(const struct splitter *s, uint8_t *record, bool trim);
 
 static inline struct bytes field_trim(struct bytes b)
 {

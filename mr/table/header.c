@@ -5,26 +5,7 @@
 #include <string.h>
 #include "cluster/base/nearest.h"
 
-#define LOOK_LINES 30 /* below the header, for the cause of an error */
-
 /* --- causes ----------------------------------------------------------------------------------- */
-
-char *header_suggest_sep(const struct table_reader *r, struct bytes record)
-{
-    static const struct {
-        char c;
-        const char *spec;
-    } others[] = {{'\t', "sep: TAB"},
-                  {';', "sep: ;"},
-                  {',', "format: csv, without sep"},
-                  {'|', "sep: |"},
-                  {' ', "sep: BLANKS"}};
-    for (unsigned i = 0; i < ARRAY_LEN(others); i++)
-        if (others[i].c != r->options->sep && memchr(record.p, others[i].c, record.n) &&
-            (others[i].c != ' ' || r->options->syntax == TABLE_LINES))
-            return g_strdup_printf("it seems to have another separator: write %s", others[i].spec);
-    return NULL;
-}
 
 /* Takes the next line of the buffer, whatever its quotes. NULL: there is none. */
 static char *take_line(const struct table_reader *r, const uint8_t **at)
@@ -36,43 +17,14 @@ static char *take_line(const struct table_reader *r, const uint8_t **at)
     return g_strndup((const char *)from, (size_t)(end - from));
 }
 
-static bool is_named(const struct field *f, const char *name)
-{
-    g_autofree char *text = g_strstrip(g_strndup((const char *)f->p, f->n));
-    return name ? g_ascii_strcasecmp(text, name) == 0 : *text != '\0';
-}
-
-/* The first line below the header with a field `name`, or with two fields if that is NULL. Or 0. */
-static uint64_t find_real_header(const struct table_reader *r, const struct raw_record *first,
-                                 const char *name)
-{
-    g_autofree struct field *fields = g_new(struct field, COLUMNS_MAX);
-    struct splitter s = r->splitter;
-    struct raw_record next;
-    uint64_t line = r->line + first->lines;
-    s.fields = fields;
-    for (; line <= r->line + LOOK_LINES && splitter_next(&s, &next); line += next.lines)
-        for (unsigned i = 0, found = 0; i < MIN(next.fields, s.wanted); i++)
-            if (is_named(&fields[i], name) && (name || ++found == 2))
-                return line;
-    return 0;
-}
-
-static char *suggest_title(uint64_t line)
-{
-    return g_strdup_printf(
-        "it seems to be a title above the header: write header: %" G_GUINT64_FORMAT, line);
-}
-
 static int unknown_name(const struct table_reader *r, const struct raw_record *first,
                         const struct column *c, struct errmsg *msg)
 {
     const char *near = nearest_name(c->name, (const char *const *)r->names);
-    uint64_t line = find_real_header(r, first, c->name);
     g_autofree char *shown = table_excerpt(first->text);
-    g_autofree char *hint = line ? suggest_title(line) : NULL;
+    g_autofree char *hint = advise_title(r, first, c->name);
     if (!hint && r->width == 1 && strstr(r->header, c->name))
-        hint = header_suggest_sep(r, first->text);
+        hint = advise_sep(r, first->text);
     if (!hint && !g_utf8_validate(r->header, -1, NULL))
         hint = g_strdup("it is not UTF-8: write for example encoding: windows-1252");
     if (!hint && r->options->syntax == TABLE_LINES && strchr(r->header, '"'))
@@ -110,7 +62,7 @@ static bool has_semicolons(const struct table_reader *r, const struct raw_record
         if (!line)
             break;
         unsigned n = count_semicolons(line);
-        if (!*g_strstrip(line))
+        if (table_is_comment(r->options->comment, bytes_str(line)) || !*g_strstrip(line))
             continue;
         if (!n || (lines++ && n != wanted))
             return false;
@@ -127,7 +79,7 @@ static int check_single_column(const struct table_reader *r, const struct raw_re
     g_autofree char *text = g_strndup((const char *)first->text.p, first->text.n);
     if ((csv && *text == '"') || !strpbrk(text, "\t,;|"))
         return 0;
-    g_autofree char *hint = header_suggest_sep(r, first->text);
+    g_autofree char *hint = advise_sep(r, first->text);
     g_autofree char *shown = table_excerpt(first->text);
     return table_fail(r, msg, -ERR_NOT_FOUND,
                       "there is only one column (%s; or confirm with sep: %s): %s",
@@ -135,6 +87,31 @@ static int check_single_column(const struct table_reader *r, const struct raw_re
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
+
+static bool selects_name(const struct table_reader *r, const char *name)
+{
+    for (unsigned i = 0; r->selection && i < r->selection->n; i++)
+        if (g_ascii_strcasecmp(r->selection->columns[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+/* A header with a single name above wider rows is a title, unless the spec knows that name. */
+static int check_single_name(const struct table_reader *r, const struct raw_record *first,
+                             struct errmsg *msg)
+{
+    if ((r->options->syntax != TABLE_CSV && !r->selection) || selects_name(r, r->names[0]))
+        return 0;
+    g_autofree char *title = advise_title(r, first, NULL);
+    if (!title)
+        return 0;
+    /* Excel may begin a file with `sep=;`. Other titles usually have spaces. */
+    bool prose = g_str_has_prefix(r->header, "sep=") || strchr(r->header, ' ');
+    g_autofree char *sep = prose ? NULL : advise_sep(r, first->text);
+    g_autofree char *shown = table_excerpt(first->text);
+    return table_fail(r, msg, -ERR_FORMAT, "the header has only one name (%s): %s",
+                      sep ? sep : title, shown);
+}
 
 static int read_names(struct table_reader *r, const struct raw_record *first, struct errmsg *msg)
 {
@@ -154,20 +131,12 @@ static int read_names(struct table_reader *r, const struct raw_record *first, st
         filled += *r->names[i] != '\0';
         padded += strlen(r->names[i]) < field.n;
     }
+    if (r->options->exact)
+        return 0;
     if (r->width > 1) /* in a single column, a value may well equal its name */
         r->repeat_fields = g_new(struct field, r->width);
-    r->padded = padded && padded + 1 >= r->width;
-    bool lonely = filled == 1 && *r->names[0] && (r->options->syntax == TABLE_CSV || r->selection);
-    uint64_t line = lonely ? find_real_header(r, first, NULL) : 0;
-    if (!line)
-        return 0;
-    /* Excel may begin a file with `sep=;`. Other titles usually have spaces. */
-    bool prose = g_str_has_prefix(r->header, "sep=") || strchr(r->header, ' ');
-    g_autofree char *hint = prose ? NULL : header_suggest_sep(r, first->text);
-    g_autofree char *shown = table_excerpt(first->text);
-    if (!hint)
-        hint = suggest_title(line);
-    return table_fail(r, msg, -ERR_FORMAT, "the header has only one name (%s): %s", hint, shown);
+    r->padded |= r->options->trim == TRIM_BY_HEADER && padded && padded + 1 >= r->width;
+    return filled == 1 && *r->names[0] ? check_single_name(r, first, msg) : 0;
 }
 
 static int check_same_names(struct table_reader *r, struct errmsg *msg)
@@ -217,10 +186,11 @@ static bool spells(const struct field *f, const char *name)
 int header_check_repeated(struct table_reader *r, const uint8_t *record, struct errmsg *msg)
 {
     struct field *fields = r->repeat_fields;
-    struct splitter s = {r->options->syntax, .fields = fields, .wanted = r->width, .counts = true};
+    struct splitter s = {r->options->syntax, r->form.dialect, .fields = fields, .wanted = r->width,
+                         .counts = true};
     struct raw_record raw;
     bool moved = false;
-    splitter_start(&s, r->options->sep, record, (size_t)(r->buffer + r->length - record));
+    splitter_start(&s, record, (size_t)(r->buffer + r->length - record));
     if (!splitter_next(&s, &raw) || raw.fields != r->width)
         return 0;
     for (unsigned i = 0; i < r->width; i++) {
@@ -256,9 +226,14 @@ static int bind_column(struct table_reader *r, const struct raw_record *first, s
                           c->name, b->field + 1);
     if (!found)
         return unknown_name(r, first, c, msg);
-    if (!r->options->strict || b->field < r->width)
+    r->by_name |= !c->number;
+    if (!r->options->strict || r->options->syntax == TABLE_BLANKS || b->field < r->width)
         return 0;
-    g_autofree char *hint = r->width == 1 ? header_suggest_sep(r, first->text) : NULL;
+    g_autofree char *hint = g_strdup(r->first_advice);
+    if (!hint && r->width == 1)
+        hint = advise_sep(r, first->text);
+    if (!hint && r->width == 1)
+        hint = advise_title(r, first, NULL);
     return table_fail(r, msg, -ERR_NOT_FOUND, "there is no column %u, only %u (%s)", c->number,
                       r->width, hint ? hint : "count from 1, and check sep");
 }
@@ -286,7 +261,7 @@ static int bind_conditions(struct table_reader *r, const struct raw_record *firs
 
 static char *heading_of(const struct table_reader *r, const struct binding *b)
 {
-    if (r->names)
+    if (r->names && b->field < r->width)
         return g_strdup(r->names[b->field]);
     return b->node ? g_strdup(b->column->name + (*b->column->name == '.'))
                    : g_strdup_printf("%u", b->field + 1);
@@ -337,9 +312,15 @@ static int check_first(struct table_reader *r, const struct raw_record *first, s
     if (r->width > COLUMNS_MAX && (o->header || r->selection))
         return table_fail(r, msg, -ERR_FORMAT,
                           "more than %d columns (use a command, without header)", COLUMNS_MAX);
-    if (o->header && first->stray)
-        return table_fail(r, msg, -ERR_FORMAT,
-                          "text follows a closing quote of the header (check sep and the quotes)");
+    if (first->comment)
+        return table_fail(r, msg, -ERR_NOT_FOUND,
+                          "the line of the header is a comment (remove header and use column "
+                          "numbers; or make comment longer, so that it does not match this line)");
+    if (o->header && first->stray) {
+        const char *advice = advise_quotes(r, first->text);
+        return table_fail(r, msg, -ERR_FORMAT, "text follows a closing quote of the header (%s)",
+                          advice ? advice : "check sep and the quotes");
+    }
     int rc = o->header ? read_names(r, first, msg) : 0;
     if (rc == 0 && o->check_width && r->width == 1 && o->syntax != TABLE_JSON)
         rc = check_single_column(r, first, msg);
@@ -366,12 +347,16 @@ static int check_sort_column(const struct table_reader *r, struct errmsg *msg)
 /* Without a name to find, nothing shows that the header is one, and rows above it would be dropped. */
 static int check_title(const struct table_reader *r, const GArray *bindings, struct errmsg *msg)
 {
-    bool named = false;
-    for (guint i = 0; i < bindings->len; i++) {
-        const struct column *c = g_array_index(bindings, struct binding, i).column;
-        named |= !c->number && !c->rest;
-    }
-    if (named || !bindings->len || r->width <= 1 || r->title_width != r->width)
+    const struct table_options *o = r->options;
+    if (r->by_name || !o->header || (o->comment && o->header > 1))
+        return 0;
+    if (r->below_comment && !r->first_advice &&
+        (r->first_is_data || (o->comment && r->width > 1 && r->title_width == r->width)))
+        return table_fail(r, msg, -ERR_NOT_FOUND,
+                          "this line below the comments seems to be a row, not a header (set "
+                          "comment and remove header; if it has the names, select a column by its "
+                          "name, or set comment and give header this line's number)");
+    if (!bindings->len || r->width <= 1 || r->title_width != r->width)
         return 0;
     return table_fail(r, msg, -ERR_NOT_FOUND,
                       "the lines above the header look like rows, so this file may have no title "
@@ -382,6 +367,10 @@ int header_bind(struct table_reader *r, const struct raw_record *first, struct e
 {
     GArray *all = g_array_new(FALSE, FALSE, sizeof(struct binding));
     r->width = first->fields;
+    r->first_line = r->line;
+    r->first_is_data = fields_look_like_data(r->splitter.fields, MIN(r->width, r->splitter.wanted));
+    r->first_advice = advise_comment(r, first->text);
+    r->padded = r->options->trim == TRIM_YES || r->form.dialect.spaces;
     int rc = check_first(r, first, msg);
     r->splitter.counts = false;
     if (rc == 0)
@@ -394,13 +383,17 @@ int header_bind(struct table_reader *r, const struct raw_record *first, struct e
         rc = check_sort_column(r, msg);
     r->n_bindings = all->len;
     r->bindings = (struct binding *)(void *)g_array_free(all, FALSE);
+    if (rc == 0 && r->options->by_position)
+        rc = positions_check(r, msg);
     r->bound = rc == 0;
-    r->splitter.wanted = r->repeat_fields ? 1 : 0;
+    r->splitter.wanted = r->repeat_fields || (r->options->keyed && r->options->syntax == TABLE_CSV);
     if (r->options->syntax == TABLE_JSON)
         return rc;
     for (unsigned i = 0; i < r->n_bindings; i++)
         r->splitter.wanted = MAX(r->splitter.wanted, r->bindings[i].field + 1);
-    r->splitter.counts |= r->options->strict && r->n_bindings && r->options->syntax != TABLE_BLANKS;
+    r->splitter.counts |=
+        r->options->strict && r->n_bindings && (r->options->syntax != TABLE_BLANKS || r->by_name);
+    r->one_column = r->options->blank_rows && r->width == 1 && r->splitter.wanted <= 1;
     return rc;
 }
 
@@ -413,7 +406,7 @@ void header_forget(struct table_reader *r)
     g_free(TAKE(r->batch));
     g_free(TAKE(r->repeat_fields));
     g_ptr_array_set_size(r->nodes, 0);
-    r->bound = r->padded = false;
+    r->bound = r->padded = r->by_name = r->one_column = r->below_comment = false;
     r->n_conditions = r->n_bindings = r->row_keys = r->width = r->title_width = 0;
     memset(r->name_hashes, 0, sizeof r->name_hashes);
     r->splitter.counts = r->options->syntax != TABLE_JSON;

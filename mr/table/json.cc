@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/table/json.h"
 
+#include <charconv>
 #include <cstring>
 #include <simdjson.h>
 #include <string>
@@ -47,6 +48,7 @@ struct json_parser {
     token_index batch, single;
     ondemand::parser parser;
     std::vector<uint8_t> unescaped;
+    std::string repaired;
 };
 
 namespace
@@ -55,6 +57,7 @@ namespace
 constexpr unsigned DEPTH_MAX = 500; /* it bounds the recursion */
 constexpr unsigned LIST_DEPTH = 4;
 constexpr size_t BATCH_BYTES = 256 << 10;
+constexpr size_t ESCAPE_BYTES = 6; /* of \uXXXX */
 
 INLINE std::string_view trim_end(std::string_view s)
 {
@@ -88,6 +91,33 @@ INLINE bool is_literal(std::string_view s)
 {
     return is_number(s) || s == "null" || s == "true" || s == "false" || s == "NaN" ||
            s == "Infinity" || s == "-Infinity";
+}
+
+/* 0xd800 or 0xdc00 if the escape of a high or low surrogate is at this place; otherwise 0. */
+unsigned surrogate_at(std::string_view s, size_t at)
+{
+    unsigned code = 0;
+    if (at + ESCAPE_BYTES <= s.size() && s[at] == '\\' && s[at + 1] == 'u')
+        std::from_chars(s.data() + at + 2, s.data() + at + ESCAPE_BYTES, code, 16);
+    return (code & 0xf800) == 0xd800 ? code & 0xfc00 : 0;
+}
+
+/* JavaScript cuts strings between the halves of a character, and UTF-8 has no form for one half.
+ * Returns the contents of the string, or a padded copy that has U+FFFD for each. */
+const char *replace_lone_surrogates(std::string_view s, std::string &copy)
+{
+    copy.clear();
+    for (size_t at = 0; (at = s.find('\\', at)) != std::string_view::npos; at += 2) {
+        const unsigned half = surrogate_at(s, at);
+        if (half == 0xd800 && surrogate_at(s, at + ESCAPE_BYTES) == 0xdc00) {
+            at += ESCAPE_BYTES;
+        } else if (half) {
+            if (copy.empty())
+                copy.append(s).append(JSON_PADDING + 1, '"');
+            copy.replace(at, ESCAPE_BYTES, "\\ufffd");
+        }
+    }
+    return copy.empty() ? s.data() : copy.data();
 }
 
 void clear(json_node *node)
@@ -138,7 +168,8 @@ struct walker {
             return true;
         parser->unescaped.resize(ret.size() + JSON_PADDING);
         uint8_t *to = parser->unescaped.data();
-        const ondemand::raw_json_string raw(reinterpret_cast<const uint8_t *>(ret.data()));
+        const char *from = replace_lone_surrogates(ret, parser->repaired);
+        const ondemand::raw_json_string raw(reinterpret_cast<const uint8_t *>(from));
         error_code e = parser->parser.unescape(raw, to).get(ret);
         error = e ? e : error;
         return !e;

@@ -4,6 +4,7 @@
  *
  * The structure of the whole record is checked, so a truncated or merged line is never taken for a
  * good one. Numbers keep their text, so sums are exact. NaN and Infinity pass, as Python writes them.
+ * A lone surrogate becomes U+FFFD.
  */
 #pragma once
 

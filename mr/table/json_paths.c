@@ -3,6 +3,7 @@
 #include "mr/table/reader_impl.h"
 
 #include <string.h>
+#include "mr/base/format.h"
 
 static struct json_node *add_node(struct table_reader *r)
 {
@@ -46,10 +47,24 @@ static bool wants_elements(const struct json_node *root)
     return false;
 }
 
-void json_paths_expect(struct table_reader *r, struct bytes text)
+/* The previous stage has selected a field that holds JSON. Each line keeps its length. */
+static void unescape_lines(uint8_t *p, const uint8_t *last)
 {
-    const uint8_t *last = memrchr(text.p, '\n', text.n);
-    json_expect(parser_of(r), (const char *)text.p, last ? (size_t)(last - text.p) : 0);
+    for (uint8_t *end; p < last; p = end + 1) {
+        end = rawmemchr(p, '\n');
+        const uint8_t *rest = p + row_unescape_field(bytes_of(p, (size_t)(end - p)), p);
+        for (; p < end; p++)
+            *p = p >= rest || *p == '\n' ? ' ' : *p;
+    }
+}
+
+void json_paths_expect(struct table_reader *r)
+{
+    /* Without columns, records are not parsed. */
+    const uint8_t *last = memrchr(r->buffer, '\n', r->selection || r->where->n ? r->length : 0);
+    if (last && r->options->escaped)
+        unescape_lines(r->buffer, last);
+    json_expect(parser_of(r), (const char *)r->buffer, last ? (size_t)(last - r->buffer) : 0);
 }
 
 int json_paths_read(struct table_reader *r, struct bytes record, struct errmsg *msg)
@@ -63,7 +78,9 @@ int json_paths_read(struct table_reader *r, struct bytes record, struct errmsg *
     if (!why)
         return 0;
     g_autofree char *shown = table_excerpt(record);
+    const char *comment = advise_comment(r, record);
     const char *remedy = array           ? "convert the file with jq -c '.[]'"
+                         : comment       ? comment
                          : record.n == 1 ? "each record needs one line: convert with jq -c ."
                                          : "fix the line, or set skip-bad";
     return errmsg_set(msg, -ERR_FORMAT, "not a JSON record: %s (%s): %s", why, remedy, shown);

@@ -10,28 +10,33 @@
 #pragma once
 
 #include "mr/base/format.h"
+#include "mr/table/text_form.h"
 
-/* A scan from one state. */
+/* A scan from one state. {0} is the start of a record. */
 struct quote_scan {
     enum csv_state state;
     uint64_t quoted; /* bytes since the present quoted field was opened, or the scan began */
+    bool escaped;    /* a backslash protects the next byte */
+    bool no_comment; /* the record has begun otherwise */
+    size_t matched;  /* or else with so many bytes of a comment's mark */
 };
 
 /* Advances through all of the text. */
-void quote_scan_skip(struct quote_scan *s, char sep, struct bytes text);
+void quote_scan_skip(struct quote_scan *s, const struct dialect *d, struct bytes text);
 /* Advances to the end of the record, and returns the bytes up to there. 0: it is not in the text. */
-size_t quote_scan_record(struct quote_scan *s, char sep, struct bytes text);
+size_t quote_scan_record(struct quote_scan *s, const struct dialect *d, struct bytes text);
 
 #define QUOTE_CANDIDATES 4
 
 struct quote_proof {
-    char sep;
+    struct dialect dialect;
+    bool in_line; /* the candidates are those after the next newline */
     unsigned n;
     struct quote_scan candidates[QUOTE_CANDIDATES];
 };
 
 /* at_start: the text begins with a record. */
-void quote_proof_init(struct quote_proof *p, char sep, bool at_start);
+void quote_proof_init(struct quote_proof *p, const struct dialect *d, bool at_start);
 void quote_proof_feed(struct quote_proof *p, struct bytes text);
 /* True if the state after the text is certain. Otherwise *ret is the most likely one. */
 bool quote_proof_result(const struct quote_proof *p, struct quote_scan *ret);

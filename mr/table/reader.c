@@ -141,7 +141,7 @@ static int add_slice(struct table_reader *r, struct bytes raw, struct errmsg *ms
         r->length += raw.n;
     }
     if (!r->started && r->form.wide)
-        r->form.returns = text_ends_lines_with_returns(r->options, bytes_of(r->buffer, r->length));
+        text_form_examine(&r->form, r->options, bytes_of(r->buffer, r->length));
     r->started = true;
     for (size_t i = from; r->form.returns && i < r->length; i++)
         r->buffer[i] = r->buffer[i] == '\r' ? '\n' : r->buffer[i];
@@ -195,7 +195,7 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
     r->titles = r->stats.titles;
     r->form = (struct text_form){0};
     r->probe = (struct utf8_probe){0};
-    r->started = r->head_only = r->allow_missing = false;
+    r->started = r->head_only = r->allow_missing = r->looked_ahead = false;
     r->origin = r->skip = r->offset = r->length = r->run.n = r->n_rows = 0;
     r->line = 1;
 }
@@ -228,15 +228,15 @@ int table_resume(struct table_reader *r, struct bytes head, uint64_t offset, str
         rc = end_line(r, msg);
     if (rc < 0)
         return rc;
-    if (r->options->header && !r->bound && !whole)
+    if ((r->options->header || r->options->skip_lines) && !r->bound && !whole)
         return table_fail(r, msg, -ERR_FORMAT,
                           "the header does not end within %d KiB (is a closing quote missing? "
                           "otherwise write split: file)",
                           (int)(TABLE_HEAD_BYTES >> 10));
-    uint64_t below = r->options->header ? find_line(head, r->line) : 0;
+    uint64_t below = find_line(head, r->options->header ? r->line : table_first_line(r->options));
     r->skip = offset < below ? below - offset : 0;
     r->origin = offset;
-    r->head_only = false;
+    r->head_only = r->looked_ahead = false;
     r->probe = (struct utf8_probe){.invalid = r->probe.invalid};
     r->length = r->offset = 0;
     r->line = 1;
@@ -286,17 +286,19 @@ int table_end(struct table_reader *r, struct errmsg *msg)
         rc = end_line(r, msg);
     if (rc == 0)
         rc = check_not_utf8(r, msg);
-    if (rc == 0 && !r->length && !r->bound && !r->origin && r->stats.titles > r->titles)
+    if (rc == 0 && !r->length && !r->bound && !r->origin && r->options->header &&
+        r->stats.titles > r->titles)
         return table_fail(r, msg, -ERR_FORMAT,
                           "the file ends before its header in line %u (correct header, or read "
                           "this file in another job%s)",
-                          r->options->header,
+                          table_first_line(r->options),
                           r->offset < KIB(1) ? "" : "; a split must be larger than the title");
     if (rc < 0 || !r->length)
         return rc;
     g_autofree char *shown = table_excerpt(bytes_of(r->buffer, r->length));
-    return table_fail(r, msg, -ERR_FORMAT, "%s ends inside quotes (add the missing quote): %s",
-                      r->path, shown);
+    const char *advice = advise_quotes(r, bytes_of(r->buffer, r->length));
+    return table_fail(r, msg, -ERR_FORMAT, "%s ends inside quotes (%s): %s", r->path,
+                      advice ? advice : "add the missing quote", shown);
 }
 
 /* --- the reader ------------------------------------------------------------------------------- */
@@ -325,6 +327,8 @@ void table_reader_destroy(struct table_reader *r)
     g_free(r->splitter.fields);
     g_free(r->buffer);
     g_free(r->scratch);
+    if (r->positions)
+        g_hash_table_unref(r->positions);
     g_free(r->first_names);
     g_free(r->first_path);
     g_free(r);

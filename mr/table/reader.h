@@ -7,8 +7,9 @@
  *         table_begin(r, path, selection);
  *         table_feed(r, bytes) ...; table_end(r);
  *
- * It converts the encoding, removes a byte order mark, blank lines and the header, accepts any line
- * ends, and applies `where`. Columns are looked up in the header of each file. Memory is bounded by
+ * It converts the encoding, removes a byte order mark, blank lines, comments and the header, accepts
+ * any line ends, and applies `where`. In a table of one column, a blank line is a row.
+ * Columns are looked up in the header of each file. Memory is bounded by
  * the longest record. One thread; no I/O.
  *
  * Errors: those of the sink; -ERR_FORMAT for a malformed file and -ERR_NOT_FOUND for an unknown column,
@@ -53,6 +54,7 @@ struct table_stats {
     uint64_t filtered; /* of these, left out by `where` */
     uint64_t blank;    /* lines */
     uint64_t titles;   /* other records above a header */
+    uint64_t comments; /* lines */
 };
 
 struct table_reader;
@@ -69,6 +71,9 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
  * header lacks. */
 void table_begin_where(struct table_reader *r, const struct where *where);
 void table_allow_missing_where(struct table_reader *r);
+/* Also for a join: the table_headings of the side's first file, or NULL. A column that is selected by
+ * number must not have moved since that file, nor since any that this reader has read. */
+void table_expect_headings(struct table_reader *r, char *const *headings);
 /* Before any table_feed, if what is fed begins with a record in the middle of the file. head: the
  * first TABLE_HEAD_BYTES of the file's text, or all of it. offset: of that record, or TABLE_NO_OFFSET. */
 NODISCARD int table_resume(struct table_reader *r, struct bytes head, uint64_t offset,
@@ -78,7 +83,7 @@ NODISCARD int table_feed(struct table_reader *r, struct bytes text, struct errms
 NODISCARD int table_flush(struct table_reader *r, struct errmsg *msg);
 NODISCARD int table_end(struct table_reader *r, struct errmsg *msg);
 
-/* The present file's header as written, without its line end. NULL: none has been read. */
+/* The present file's header in the form of its records, without a line end. NULL: none was read. */
 const char *table_header(const struct table_reader *r);
 /* Its names, and a NULL. */
 char *const *table_names(const struct table_reader *r);

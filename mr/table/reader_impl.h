@@ -8,6 +8,7 @@
 #include "mr/table/text_form.h"
 
 #define NAME_HASHES 4096
+#define LOOK_LINES  30 /* below the header, for the cause of an error */
 
 /* Where a column of the spec is in the present file. */
 struct binding {
@@ -22,6 +23,7 @@ struct table_reader {
     struct table_sink sink;
     struct table_stats stats;
     char *first_names, *first_path; /* of the first header, for options->same_columns */
+    GHashTable *positions;          /* positions.c; NULL: none are known */
 
     /* The present file. */
     const char *path;
@@ -49,6 +51,12 @@ struct table_reader {
     /* header.c */
     bool bound; /* the header or first record has been seen */
     unsigned title_width; /* fields of the last title that may be a row; 0: there is none */
+    bool below_comment;   /* a line above the header is a comment, or looks like one */
+    const char *first_advice; /* advise_comment for the header or first record */
+    uint64_t first_line;      /* where that is */
+    bool first_is_data;       /* it does not look like names */
+    bool by_name;             /* a column was found by its name */
+    bool one_column;          /* so blank lines are rows */
     char *header;
     char **names, **headings;
     unsigned width; /* fields of the header or first record */
@@ -65,6 +73,7 @@ struct table_reader {
 
     /* records.c */
     struct splitter splitter;
+    bool looked_ahead;     /* for the first record, from a blank line */
     struct table_text run; /* records that have not been passed on yet */
     struct bytes *batch;   /* or rows */
     unsigned n_rows;
@@ -99,12 +108,26 @@ static inline unsigned header_name_hash(const struct field *f)
                      NAME_HASHES
                : 0;
 }
-/* What to write in the spec if the record seems to have another separator; g_free. Or NULL. */
-char *header_suggest_sep(const struct table_reader *r, struct bytes record);
+
+/* positions.c. -ERR_NOT_FOUND: the header shows that a numbered column has moved. */
+NODISCARD int positions_check(struct table_reader *r, struct errmsg *msg);
+
+/* advice.c. What to write in the spec, or NULL if the text does not have that fault: another separator
+ * (g_free), a comment, or quotes of another dialect. */
+char *advise_sep(const struct table_reader *r, struct bytes record);
+const char *advise_comment(const struct table_reader *r, struct bytes record);
+const char *advise_quotes(const struct table_reader *r, struct bytes text);
+/* The same if the header is a title, because a line below has a field `name`, or two fields if that is
+ * NULL; g_free. */
+char *advise_title(const struct table_reader *r, const struct raw_record *first, const char *name);
+/* For a record with too many or too few fields; never NULL; g_free. */
+char *advise_width(const struct table_reader *r, const struct raw_record *record);
+/* Is one of the fields a number, a date or a time? Names rarely are. */
+bool fields_look_like_data(const struct field *fields, unsigned n);
 
 /* json_paths.c. Adds a column's path to the tree. */
 const struct json_node *json_paths_add(struct table_reader *r, const struct column *c);
-/* The next records are the whole lines of this text. */
-void json_paths_expect(struct table_reader *r, struct bytes text);
+/* The next records are the whole lines of the buffer. */
+void json_paths_expect(struct table_reader *r);
 /* Finds the values of all paths in a record. */
 NODISCARD int json_paths_read(struct table_reader *r, struct bytes record, struct errmsg *msg);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 #include "cluster/base/codec.h"
+#include "mr/base/format.h"
 #include "mr/base/record.h"
 
 #define EACH_BYTE(c) (UINT64_C(0x0101010101010101) * (c))
@@ -18,11 +19,22 @@ static uint64_t offset_of(const struct table_reader *r, const uint8_t *p)
     return r->converter ? TABLE_NO_OFFSET : r->offset + (uint64_t)(p - r->buffer);
 }
 
+/* Could the present record be a header that the spec does not mention? */
+static bool may_be_header(const struct table_reader *r)
+{
+    const struct table_options *o = r->options;
+    return !o->header && !o->exact && o->syntax != TABLE_JSON && !r->origin &&
+           r->line == r->first_line && !r->first_is_data;
+}
+
 /* Puts the place before the reason in msg. */
 static int fail_here(const struct table_reader *r, int rc, struct errmsg *msg)
 {
     const struct errmsg why = *msg;
-    return table_fail(r, msg, rc, "%s", why.text);
+    return table_fail(r, msg, rc, "%s%s", why.text,
+                      rc == -ERR_CONFIG && may_be_header(r)
+                          ? "; if this line has the names of the columns, write header: yes"
+                          : "");
 }
 
 static int put_rows(struct table_reader *r, unsigned from, unsigned n, struct errmsg *msg)
@@ -56,12 +68,22 @@ static int flush(struct table_reader *r, struct errmsg *msg)
     return run.n ? r->sink.text(r->sink.ctx, &run, msg) : flush_rows(r, msg);
 }
 
+/* Those who get whole records know no dialect. Returns the record's new length. */
+static size_t standardize(struct table_reader *r, struct bytes text)
+{
+    bool trim = r->padded && r->options->trims_text;
+    if (!trim && !(r->options->backslash && memchr(text.p, '\\', text.n)))
+        return text.n;
+    return splitter_rewrite(&r->splitter, r->buffer + (text.p - r->buffer), trim);
+}
+
 static int add_text(struct table_reader *r, struct bytes text, struct errmsg *msg)
 {
     uint8_t *p = r->buffer + (text.p - r->buffer);
     int rc = r->run.n && r->run.p + r->run.n != p ? flush(r, msg) : 0;
     if (!r->run.n)
         r->run = (struct table_text){p, 0, offset_of(r, p), r->line};
+    text.n = standardize(r, text);
     p[text.n] = '\n'; /* in place of a CR */
     r->run.n += text.n + 1;
     return rc;
@@ -85,7 +107,11 @@ static inline struct bytes field_at(struct table_reader *r, unsigned i)
 {
     struct field *f = &r->splitter.fields[i];
     if (f->escaped)
-        field_unescape(f, r->scratch + (f->p - r->buffer));
+        field_unescape(f, &r->form.dialect, r->scratch + (f->p - r->buffer));
+    if (r->options->escaped && memchr(f->p, '\\', f->n)) {
+        uint8_t *to = r->scratch + (f->p - r->buffer);
+        return bytes_of(to, row_unescape_field(bytes_of(f->p, f->n), to));
+    }
     return bytes_of(f->p, f->n);
 }
 
@@ -161,13 +187,25 @@ static bool is_blank(const struct table_reader *r, struct bytes text)
     return true;
 }
 
+static bool is_title(const struct table_reader *r)
+{
+    return !r->bound && !r->origin && r->line < table_first_line(r->options);
+}
+
 /* A row of empty fields is a record, if it has as many as the others. */
 static bool is_left_out(const struct table_reader *r, const struct raw_record *record)
 {
     const struct table_options *o = r->options;
-    if (!record->text.n || (!r->bound && r->line < o->header))
+    if (record->comment) /* the next line must not become the header in its place */
+        return r->bound || o->header <= 1 || r->line != o->header;
+    if (is_title(r))
         return true;
-    if (!is_blank(r, record->text) || (o->syntax == TABLE_CSV && !o->strict))
+    if (!is_blank(r, record->text) || o->exact ||
+        (r->one_column && !memchr(record->text.p, o->sep, record->text.n)))
+        return false;
+    if (!record->text.n)
+        return true;
+    if (o->syntax == TABLE_CSV && !o->strict)
         return false;
     if (!r->bound && o->header)
         return true;
@@ -179,7 +217,10 @@ static bool is_left_out(const struct table_reader *r, const struct raw_record *r
 static void leave_out(struct table_reader *r, const struct raw_record *record)
 {
     bool blank = is_blank(r, record->text);
-    *(blank ? &r->stats.blank : &r->stats.titles) += !r->head_only;
+    *(record->comment ? &r->stats.comments
+      : blank         ? &r->stats.blank
+                      : &r->stats.titles) += !r->head_only;
+    r->below_comment |= record->comment || advise_comment(r, record->text);
     /* A spreadsheet pads a title with empty fields. */
     if (!blank && record->text.p[record->text.n - 1] != (uint8_t)r->options->sep)
         r->title_width = record->fields;
@@ -189,15 +230,12 @@ static int wrong_width(const struct table_reader *r, const struct raw_record *re
                        struct errmsg *msg)
 {
     g_autofree char *shown = table_excerpt(record->text);
-    g_autofree char *hint = record->fields == 1 ? header_suggest_sep(r, record->text) : NULL;
+    g_autofree char *hint = advise_width(r, record);
     if (!r->splitter.counts || record->fields == r->width)
         return errmsg_set(msg, -ERR_FORMAT, "there is no column %u, only %u (%s): %s",
-                          r->splitter.wanted, record->fields, hint ? hint : "fix the line, " REMEDY,
-                          shown);
-    return errmsg_set(msg, -ERR_FORMAT,
-                      "%u fields, but the %s has %u (look for a missing quote, a title or a "
-                      "separator in a field, " REMEDY "): %s",
-                      record->fields, r->header ? "header" : "first record", r->width, shown);
+                          r->splitter.wanted, record->fields, hint, shown);
+    return errmsg_set(msg, -ERR_FORMAT, "%u fields, but the %s has %u (%s): %s", record->fields,
+                      r->header ? "header" : "first record", r->width, hint, shown);
 }
 
 static bool has_width(const struct table_reader *r, const struct raw_record *record)
@@ -206,20 +244,85 @@ static bool has_width(const struct table_reader *r, const struct raw_record *rec
            (!r->splitter.counts || record->fields == r->width);
 }
 
-/* -ERR_NOT_FOUND: the fault concerns the following records, too. */
+static bool is_negative(const struct condition *c)
+{
+    return c->less && c->greater;
+}
+
+/* A line that `where` excludes need not have the other columns. But the fault that has changed its
+ * width must not be the reason for that: a wrong sep, or fields that have shifted. */
+static bool is_excluded(struct table_reader *r, const struct raw_record *record)
+{
+    g_autofree char *other_sep = record->fields == 1 ? advise_sep(r, record->text) : NULL;
+    bool shifted =
+        r->splitter.counts && (record->fields > r->width || r->options->syntax == TABLE_BLANKS);
+    bool doubtful = (other_sep || shifted) && !advise_comment(r, record->text);
+    for (const struct binding *b = r->bindings; b < r->bindings + r->n_conditions; b++) {
+        struct bytes field;
+        struct errmsg ignored;
+        if (b->field < (r->splitter.counts ? MIN(record->fields, 1) : record->fields) &&
+            (!doubtful || is_negative(b->condition)) && get_value(r, b, &field, &ignored) == 0 &&
+            condition_holds(b->condition, field, r->options->point) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool is_used(const struct table_reader *r, unsigned field)
+{
+    for (unsigned i = 0; i < r->n_bindings; i++)
+        if (r->bindings[i].field == field)
+            return true;
+    return r->options->keyed;
+}
+
+/* Would quotes after a space end up in a value, or fail to protect a separator? */
+static bool has_spaced_quote(const struct table_reader *r, const struct raw_record *record)
+{
+    for (unsigned i = 0; i < MIN(record->fields, r->splitter.wanted); i++) {
+        const struct field *f = &r->splitter.fields[i];
+        struct bytes b = field_trim(bytes_of(f->p, f->n));
+        if (!f->quoted && b.n > 1 && *b.p == '"' &&
+            (b.p[b.n - 1] == '"' ? is_used(r, i) : !memchr(b.p + 1, '"', b.n - 1)))
+            return true;
+    }
+    return false;
+}
+
+static int check_quotes(const struct table_reader *r, const struct raw_record *record,
+                        struct errmsg *msg)
+{
+    const struct table_options *o = r->options;
+    const struct field *key = r->splitter.fields;
+    bool cut_key = o->keyed && key->quoted && key->n && key->p[key->n - 1] == '\\';
+    bool stray = record->runaway || (record->stray && (o->strict || cut_key));
+    if (!stray &&
+        (o->trim != TRIM_BY_HEADER || r->form.dialect.spaces || !has_spaced_quote(r, record)))
+        return 0;
+    g_autofree char *shown = table_excerpt(record->text);
+    const char *advice = advise_quotes(r, record->text);
+    if (stray)
+        return errmsg_set(msg, -ERR_FORMAT, "text follows a closing quote (%s): %s",
+                          advice ? advice
+                                 : "add the missing quote, or write a quote within quotes as \"\"",
+                          shown);
+    return errmsg_set(msg, -ERR_NOT_FOUND,
+                      "a space stands before a quoted field (write trim: yes; or if both belong "
+                      "to the value, trim: no): %s",
+                      shown);
+}
+
+/* 1: `where` excludes it. -ERR_NOT_FOUND: the fault concerns the following records, too. */
 static int check_record(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
 {
     const struct bytes text = record->text;
-    if (record->runaway || (record->stray && r->options->strict)) {
-        g_autofree char *shown = table_excerpt(text);
-        return errmsg_set(msg, -ERR_FORMAT,
-                          "text follows a closing quote (add the missing quote, or write a quote "
-                          "within quotes as \"\"): %s",
-                          shown);
-    }
-    bool marked = *text.p == 0xef && r->options->strict && text.p[1] == 0xbb && text.p[2] == 0xbf;
+    int rc = record->stray || record->bare_quote ? check_quotes(r, record, msg) : 0;
+    if (rc < 0)
+        return rc;
+    bool marked = *text.p == 0xef && r->options->strict && !r->options->exact &&
+                  text.p[1] == 0xbb && text.p[2] == 0xbf;
     if (r->repeat_fields && (marked || r->name_hashes[header_name_hash(r->splitter.fields)])) {
-        int rc = header_check_repeated(r, text.p + (marked ? 3 : 0), msg);
+        rc = header_check_repeated(r, text.p + (marked ? 3 : 0), msg);
         if (rc < 0)
             return rc;
     }
@@ -229,12 +332,28 @@ static int check_record(struct table_reader *r, const struct raw_record *record,
                           "separately in input)");
     if (r->options->syntax == TABLE_JSON)
         return r->n_bindings ? json_paths_read(r, text, msg) : 0;
-    return has_width(r, record) ? 0 : wrong_width(r, record, msg);
+    return has_width(r, record) ? 0 : is_excluded(r, record) ? 1 : wrong_width(r, record, msg);
+}
+
+/* No record is bad here, so skip-bad does not apply. */
+static int only_looks_equal(const struct binding *b, struct bytes field, struct errmsg *msg)
+{
+    const char *constant = b->condition->constant;
+    g_autofree char *shown = table_excerpt(field), *bytes = g_strescape(constant, NULL);
+    return errmsg_set(
+        msg, -ERR_NOT_FOUND, "where: %s is \"%s\", which only looks like \"%s\" (%s)",
+        b->column->text, shown, bytes,
+        !g_utf8_validate(constant, -1, NULL) ? "save the specification as UTF-8"
+        : !g_utf8_validate_len((const char *)field.p, field.n, NULL)
+            ? "write for example encoding: windows-1252"
+            : "type the value again; if it is meant, use ~ with the odd character in []");
 }
 
 static int not_comparable(const struct table_reader *r, const struct binding *b, struct bytes field,
                           int rc, struct errmsg *msg)
 {
+    if (rc == -ERR_FORMAT)
+        return only_looks_equal(b, field, msg);
     g_autofree char *shown = table_excerpt(field);
     if (rc != -ERR_INVALID)
         return errmsg_set(msg, -ERR_FORMAT, "where: the pattern takes too much memory");
@@ -247,7 +366,7 @@ static int not_comparable(const struct table_reader *r, const struct binding *b,
                       "where: %s is \"%s\", which is not a number (%s; to compare text, put the "
                       "constant in quotes)",
                       b->column->text, shown,
-                      number_remedy(field, r->options->point, table_may_have_header(r->options)));
+                      number_remedy(field, r->options->point, may_be_header(r)));
 }
 
 /* 1 or 0, or an error. */
@@ -261,7 +380,7 @@ static int passes(struct table_reader *r, struct errmsg *msg)
         if (rc < 0)
             return rc;
         if (c->null) /* one of the words of the key `null` has been emptied */
-            rc = b->node->present && (field.n || !b->node->n) ? c->less && c->greater : c->equal;
+            rc = b->node->present && (field.n || !b->node->n) ? is_negative(c) : c->equal;
         else
             rc = condition_holds(c, field, r->options->point);
         if (rc <= 0)
@@ -287,7 +406,9 @@ static int add_row(struct table_reader *r, struct bytes text, struct errmsg *msg
 static bool has_quoted_field(const struct table_reader *r, struct bytes text)
 {
     const uint8_t start[] = {(uint8_t)r->options->sep, '"'};
-    return *text.p == '"' || memmem(text.p, text.n, start, sizeof start);
+    const uint8_t spaced[] = {(uint8_t)r->options->sep, ' ', '"'};
+    return *text.p == '"' || memmem(text.p, text.n, start, sizeof start) ||
+           (r->padded && memmem(text.p, text.n, spaced, sizeof spaced));
 }
 
 static int take_record(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
@@ -298,8 +419,8 @@ static int take_record(struct table_reader *r, const struct raw_record *record, 
                           "this sep, if quotes mean nothing)");
     r->stats.records++;
     int rc = check_record(r, record, msg);
-    if (rc == 0)
-        rc = passes(r, msg);
+    if (rc >= 0)
+        rc = rc ? 0 : passes(r, msg);
     if (rc < 0)
         return rc == -ERR_NOT_FOUND ? fail_here(r, rc, msg) : reject(r, record->text, msg);
     r->stats.filtered += rc == 0;
@@ -308,10 +429,63 @@ static int take_record(struct table_reader *r, const struct raw_record *record, 
     return r->selection ? add_row(r, record->text, msg) : add_text(r, record->text, msg);
 }
 
+/* --- the first record ------------------------------------------------------------------------- */
+
+/* A comment that `where` excludes must not decide how wide the table is. */
+static bool is_excluded_comment(struct table_reader *r, const struct raw_record *record)
+{
+    if (r->options->header || !record->fields || !advise_comment(r, record->text))
+        return false;
+    for (unsigned i = 0; i < r->where->n; i++) {
+        const struct condition *c = &r->where->conditions[i];
+        if (c->column.number == 1 &&
+            condition_holds(c, column_cut(&c->column, field_at(r, 0)), r->options->point) == 0)
+            return true;
+    }
+    return false;
+}
+
 static int take_first(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
 {
+    if (is_excluded_comment(r, record)) {
+        r->stats.records += !r->head_only;
+        r->stats.filtered += !r->head_only;
+        return 0;
+    }
     int rc = header_bind(r, record, msg);
+    if (rc == 0 && r->header) {
+        g_free(r->header);
+        r->header = g_strndup((const char *)record->text.p, standardize(r, record->text));
+    }
     return rc < 0 || r->options->header || r->head_only ? rc : take_record(r, record, msg);
+}
+
+static bool needs_width(const struct table_reader *r, const struct raw_record *record)
+{
+    return !r->bound && !r->looked_ahead && !r->options->header && r->options->blank_rows &&
+           !record->comment && !is_title(r) && is_left_out(r, record);
+}
+
+/* Only the first record shows whether the blank lines above it are rows. Binds the columns by it, and
+ * goes back to `blank`. 1: that record is incomplete so far. */
+static int look_ahead(struct table_reader *r, const struct raw_record *blank, struct errmsg *msg)
+{
+    struct splitter *s = &r->splitter;
+    const uint64_t line = r->line;
+    struct raw_record next = *blank;
+    bool found = true, comments = r->below_comment;
+    while (found && (is_left_out(r, &next) || is_excluded_comment(r, &next))) {
+        comments |= !is_blank(r, next.text);
+        r->line += next.lines;
+        found = splitter_next(s, &next);
+    }
+    int rc = found ? header_bind(r, &next, msg) : s->at < s->end;
+    r->line = line;
+    if (!found && !rc && !comments && r->options->first_only)
+        rc = header_bind(r, blank, msg);
+    r->looked_ahead = rc == 0;
+    splitter_start(s, blank->text.p, (size_t)(s->end - blank->text.p));
+    return rc;
 }
 
 int records_read(struct table_reader *r, size_t *ret_used, struct errmsg *msg)
@@ -319,10 +493,15 @@ int records_read(struct table_reader *r, size_t *ret_used, struct errmsg *msg)
     struct raw_record record;
     int rc = 0;
     r->buffer[r->length] = '\n';
-    splitter_start(&r->splitter, r->options->sep, r->buffer, r->length);
-    if (r->options->syntax == TABLE_JSON) /* without columns, records are not parsed */
-        json_paths_expect(r, bytes_of(r->buffer, r->selection || r->where->n ? r->length : 0));
+    if (r->options->syntax == TABLE_JSON)
+        json_paths_expect(r);
+    r->splitter.dialect = r->form.dialect;
+    splitter_start(&r->splitter, r->buffer, r->length);
     while (rc == 0 && !(r->head_only && r->bound) && splitter_next(&r->splitter, &record)) {
+        if (needs_width(r, &record)) {
+            rc = look_ahead(r, &record, msg);
+            continue;
+        }
         if (record.text.n > RECORD_MAX) /* never skipped: quote_state.h relies on that */
             rc = table_too_long(r, msg);
         else if (is_left_out(r, &record))

@@ -2,6 +2,7 @@
 #include "mr/table/text_form.h"
 
 #include <string.h>
+#include "mr/base/record.h"
 
 static const struct {
     const char *mark;
@@ -22,7 +23,7 @@ static bool has_nul_at_each(struct bytes head, unsigned side)
     return n >= 4;
 }
 
-bool text_ends_lines_with_returns(const struct table_options *o, struct bytes head)
+static bool ends_lines_with_returns(const struct table_options *o, struct bytes head)
 {
     bool quoted = false, found = false;
     for (size_t i = 0; i < head.n; i++) {
@@ -34,17 +35,57 @@ bool text_ends_lines_with_returns(const struct table_options *o, struct bytes he
     return found;
 }
 
+/* Empty if there is none. */
+static struct bytes find_header(const struct table_options *o, struct bytes head, char line_end)
+{
+    struct record rest = {.value = head};
+    for (unsigned line = 1; o->header && rest.value.n; line++) {
+        rest = record_of_line(rest.value.p, rest.value.n, line_end);
+        if (line >= table_first_line(o) && rest.key.n > 1 &&
+            !table_is_comment(o->comment, rest.key))
+            return rest.key;
+    }
+    return BYTES_NONE;
+}
+
+static bool has_space_after_each(char sep, struct bytes line)
+{
+    bool quoted = false, found = false;
+    for (size_t i = 0; i < line.n; i++) {
+        quoted ^= line.p[i] == '"';
+        if (quoted || line.p[i] != (uint8_t)sep)
+            continue;
+        if (i + 1 == line.n || line.p[i + 1] != ' ')
+            return false;
+        found = true;
+    }
+    return found;
+}
+
+void text_form_examine(struct text_form *f, const struct table_options *o, struct bytes head)
+{
+    f->returns = ends_lines_with_returns(o, head);
+    if (o->syntax != TABLE_CSV || o->sep == ' ' || o->trim == TRIM_NO)
+        return;
+    f->dialect.spaces =
+        o->trim == TRIM_YES ||
+        has_space_after_each(o->sep, find_header(o, head, f->returns ? '\r' : '\n'));
+}
+
 struct text_form text_form_of(const struct table_options *o, struct bytes head)
 {
-    struct text_form f = {0};
+    struct text_form f = {.dialect = {o->sep, .backslash = o->backslash, .comment = o->comment}};
+    if (o->exact || !head.n)
+        return f;
     for (unsigned i = 0; i < ARRAY_LEN(marks) && !f.mark_bytes; i++)
         if (head.n >= marks[i].n && memcmp(head.p, marks[i].mark, marks[i].n) == 0)
-            f = (struct text_form){marks[i].n, marks[i].wide};
+            f = (struct text_form){marks[i].n, marks[i].wide, .dialect = f.dialect};
     if (!f.mark_bytes && o->strict)
         f.wide = has_nul_at_each(head, 1)   ? "UTF-16LE"
                  : has_nul_at_each(head, 0) ? "UTF-16BE"
                                             : NULL;
-    f.returns = !f.wide && text_ends_lines_with_returns(o, head);
+    if (!f.wide)
+        text_form_examine(&f, o, bytes_of(head.p + f.mark_bytes, head.n - f.mark_bytes));
     return f;
 }
 

@@ -1,18 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* text_form.h - how a file was saved, as far as its beginning shows: encoding and line ends. Pure. */
+/* text_form.h - how a file was saved, as far as its beginning and the spec show. Pure. */
 #pragma once
 
 #include "mr/base/table_options.h"
 
+/* What decides where fields and records end. With only `sep`, CSV is that of mr/base/format.h. */
+struct dialect {
+    char sep;
+    bool spaces;         /* may stand before an opening quote */
+    bool backslash;      /* within quotes, it protects the next byte */
+    const char *comment; /* a line that begins with this has no fields; borrowed, or NULL */
+};
+
 struct text_form {
     unsigned mark_bytes; /* of a byte order mark */
     const char *wide;    /* UTF-16 or UTF-32, as iconv(3) names it; NULL: neither */
-    bool returns;        /* lines end with CR alone; not examined in a wide file */
+    bool returns;        /* lines end with CR alone */
+    struct dialect dialect;
 };
 
 struct text_form text_form_of(const struct table_options *o, struct bytes head);
-/* For text that is not wide, or has been converted. */
-bool text_ends_lines_with_returns(const struct table_options *o, struct bytes head);
+/* Completes the form of a wide file, from the head after its conversion. */
+void text_form_examine(struct text_form *f, const struct table_options *o, struct bytes head);
 
 /* Can the file be cut at its newline bytes? */
 static inline bool text_form_splits(const struct text_form *f)

@@ -138,6 +138,14 @@ static int not_whole(struct map *m, const char *what, const struct format *f)
     return errmsg_set(&m->t->msg, -ERR_FORMAT, "%s ends inside quotes", what);
 }
 
+static int map_read_table(struct map *m, uint64_t off)
+{
+    int rc = map_table_begin(&m->table, off);
+    while (rc >= 0 && (rc = map_table_step(&m->table)) > 0)
+        continue;
+    return rc;
+}
+
 static int map_run_builtin(struct map *m, const char *path, uint64_t off)
 {
     struct bytes b, whole;
@@ -147,12 +155,8 @@ static int map_run_builtin(struct map *m, const char *path, uint64_t off)
     else
         map_builtin_segment(&m->builtin, path);
     m->lines_at = 0;
-    if (m->table.reader) {
-        rc = map_table_begin(&m->table, off);
-        while (rc >= 0 && (rc = map_table_step(&m->table)) > 0)
-            continue;
-        return rc;
-    }
+    if (m->table.reader)
+        return map_read_table(m, off);
     while ((rc = input_next(&m->input, reserve_lines, m, &b)) > 0) {
         rc = m->input.in_shm && !m->input.decompressor
                  ? lines_join(&m->in, b, INPUT_SHM_HEADROOM, &whole)
@@ -368,9 +372,12 @@ static int map_run_segment(struct map *m, const char *path, uint64_t off, uint64
     m->scan = (struct format_scan){0};
     input_begin(&m->input, path, off);
     const struct spec *s = m->t->spec;
-    int rc = !spec_runs(&s->map) ? map_run_builtin(m, path, off)
-             : s->feeds_files    ? map_add_file(m, path, off)
-                                 : map_run_command(m, path, off, length);
+    /* The worker prepends the first file, only so that its header is compared with the others. */
+    bool header_only = s->table.by_position && off && !length;
+    int rc = header_only           ? map_read_table(m, off)
+             : !spec_runs(&s->map) ? map_run_builtin(m, path, off)
+             : s->feeds_files      ? map_add_file(m, path, off)
+                                   : map_run_command(m, path, off, length);
     if (rc == 0 && s->map.builtin && spec_passes_header(s))
         rc = send_builtin_header(m);
     input_end(&m->input);
@@ -507,6 +514,8 @@ int task_map(struct task *t)
         rc = map_run_on_files(&m);
     if (rc == 0 && m.native)
         rc = native_end(m.native);
+    if (rc == 0 && !t->sample)
+        rc = sort_fields_check(&m.sort_key_builder.fields, t->spec, &t->msg);
     if (rc == 0)
         rc = map_complete(&m);
     /* A bad value. A command may write another one next time. */

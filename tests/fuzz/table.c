@@ -46,11 +46,11 @@ static size_t find_cut(const struct spec *s, struct bytes file)
         const uint8_t *newline = memchr(file.p + half, '\n', file.n - half);
         return newline ? (size_t)(newline + 1 - file.p) : 0;
     }
-    quote_proof_init(&proof, s->table.sep, false);
+    quote_proof_init(&proof, &form.dialect, false);
     quote_proof_feed(&proof, bytes_of(file.p + from, half - from));
     size_t rest =
         quote_proof_result(&proof, &scan)
-            ? quote_scan_record(&scan, s->table.sep, bytes_of(file.p + half, file.n - half))
+            ? quote_scan_record(&scan, &form.dialect, bytes_of(file.p + half, file.n - half))
             : 0;
     return rest ? half + rest : 0;
 }
@@ -85,6 +85,8 @@ void fuzz_seeds(void)
          "title\ra;b\r\xfc;1,5\r");
     SEED("format: tsv\nheader: yes\nmap: @select a\n\0\xff\xfe"
          "a\0\t\0b\0\n\0x\0\t\0y\0\n\0");
+    SEED("format: csv\ncomment: //\nescape: backslash\ntrim: yes\nskip-lines: 1\nmap: cat\n\0"
+         "title\n\n//,\"\na , \"b\\\"\n//\\\\\"\n\"c\", \"\"\"\"\n\"d\",e\n\"f\",g\n");
     SEED("sep: BLANKS\nmap: @select 2,1:2-\n\0 a  b\tc\nd e\nf g h\n");
     SEED("format: jsonl\nwhere: .n != 0\nmap: @select .u.id,.t[1] .u,.x?\n\0"
          "{\"u\":{\"id\":\"\\u00e4\\n\"},\"t\":[1,[true,null]],\"n\":-1.5e3}\n{\"n\":1}\n{}\n");

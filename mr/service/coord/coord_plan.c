@@ -7,6 +7,7 @@
 #include "mr/service/coord/input_search.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/snapshot_queue.h"
+#include "mr/preview.h"
 #include "mr/stage.h"
 
 #include <errno.h>
@@ -345,6 +346,8 @@ int coord_plan(struct coord *c, struct coord_job *j)
         msg = found->msg;
         k.began_ns = found->began_ns;
     }
+    if (rc == 0 && !update)
+        rc = preview_sides(j->spec, found->files, &msg);
     if (rc == 0)
         rc = check_compressed(c, j->spec, found->files, &msg);
     if (rc == 0) {

@@ -19,9 +19,10 @@ static bool is_plain(const struct spec *s, struct bytes head)
 static size_t last_record_end(const struct spec *s, struct bytes tail)
 {
     uint8_t mark = (uint8_t)format_mark(&s->format);
+    bool paired = s->table.strict && !s->table.backslash && !s->table.comment;
     size_t quotes = 0;
     for (size_t i = tail.n; i > 0; i--) {
-        if (tail.p[i - 1] == mark && (quotes == 0 || (s->table.strict && quotes % 2 == 0)))
+        if (tail.p[i - 1] == mark && (quotes == 0 || (paired && quotes % 2 == 0)))
             return i;
         quotes += s->format.kind == FORMAT_CSV && tail.p[i - 1] == '"';
     }
@@ -40,7 +41,8 @@ uint64_t record_end_find(void *source, const struct glob_file *f, uint64_t size)
         return size - size % s->format.bytes;
     if (s->format.kind == FORMAT_CSV && s->skip_bad) /* it may end inside quotes */
         return 0;
-    if (s->table.header && size < TABLE_HEAD_BYTES) /* the header may be still to come */
+    /* The header or the title may be still to come. */
+    if ((s->table.header || s->table.skip_lines) && size < TABLE_HEAD_BYTES)
         return 0;
     if (source_open(from->volume, f->snapshot, &input) < 0 ||
         volume_file_open(input.v, f->ino, O_RDONLY, from->who, &file) < 0)

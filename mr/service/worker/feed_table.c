@@ -38,16 +38,16 @@ static int read_private(struct feeder *f, struct volume_file *file, const struct
 
 /* --- CSV -------------------------------------------------------------------------------------- */
 
-/* The quote state at offset `to`. first: where the file's first record begins. A sample only chooses
- * bounds, so there the likely state will do. */
+/* The quote state at offset `to`. A sample only chooses bounds, so there the likely state will do. */
 static int prove_state(struct feeder *f, struct volume_file *file, const struct split_record *s,
-                       uint64_t first, uint64_t to, struct quote_scan *ret)
+                       const struct text_form *form, uint64_t to, struct quote_scan *ret)
 {
+    const uint64_t first = form->mark_bytes;
     struct quote_proof proof;
     for (uint64_t back = FEED_BEYOND;;
          back = back < FEED_CHUNK ? FEED_CHUNK : back + MAX(back, RECORD_MAX)) {
         uint64_t at = to - MIN(back, to - first);
-        quote_proof_init(&proof, f->a->spec->table.sep, at == first);
+        quote_proof_init(&proof, &form->dialect, at == first);
         while (at < to && !attempt_stopped(f->a)) {
             struct bytes text = BYTES_NONE;
             int rc = read_private(f, file, s, at, MIN(to - at, FEED_CHUNK - at % FS_BLOCK), &text);
@@ -70,13 +70,13 @@ struct csv_split {
 };
 
 /* Which of the next bytes the split owns. */
-static struct bytes own_part(struct csv_split *c, char sep, struct bytes text)
+static struct bytes own_part(struct csv_split *c, const struct dialect *d, struct bytes text)
 {
     size_t from = 0;
     uint64_t base = c->at;
     c->at += text.n;
     if (c->skipping) {
-        from = quote_scan_record(&c->scan, sep, text);
+        from = quote_scan_record(&c->scan, d, text);
         c->skipping = !from;
         c->done = (from ? base + from : c->at) >= c->end;
         if (c->skipping || c->done)
@@ -84,18 +84,19 @@ static struct bytes own_part(struct csv_split *c, char sep, struct bytes text)
     }
     /* The last record is the one that contains byte end - 1. */
     size_t last = c->end - 1 > base + from ? (size_t)MIN(c->end - 1 - base, text.n) : from;
-    quote_scan_skip(&c->scan, sep, bytes_of(text.p + from, last - from));
-    size_t rest = quote_scan_record(&c->scan, sep, bytes_of(text.p + last, text.n - last));
+    quote_scan_skip(&c->scan, d, bytes_of(text.p + from, last - from));
+    size_t rest = quote_scan_record(&c->scan, d, bytes_of(text.p + last, text.n - last));
     c->done = rest > 0;
     return bytes_of(text.p + from, (rest ? last + rest : text.n) - from);
 }
 
 static int feed_csv(struct feeder *f, struct volume_file *file, const struct split_record *s,
-                    uint64_t first)
+                    const struct text_form *form)
 {
+    const uint64_t first = form->mark_bytes;
     struct csv_split c = {.end = MAX(s->end, first + 1), .skipping = s->start > first};
     c.at = c.skipping ? s->start - 1 : first;
-    int rc = c.skipping ? prove_state(f, file, s, first, c.at, &c.scan)
+    int rc = c.skipping ? prove_state(f, file, s, form, c.at, &c.scan)
                         : feed_bytes(f, file, s, 0, s->start ? 0 : first);
     bool placed = !s->start;
     while (rc == 0 && !c.done && c.at < s->size && !attempt_stopped(f->a)) {
@@ -105,7 +106,7 @@ static int feed_csv(struct feeder *f, struct volume_file *file, const struct spl
         rc = feed_read(f, file, s, MIN(left + FEED_BEYOND, s->size - at), at, &p, &n);
         if (rc < 0 || !n)
             break;
-        struct bytes own = own_part(&c, f->a->spec->table.sep, bytes_of(p, n));
+        struct bytes own = own_part(&c, &form->dialect, bytes_of(p, n));
         if (own.n && !placed) {
             rc = feed_place(f, at + (uint64_t)(own.p - p));
             placed = true;
@@ -142,7 +143,7 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
         return feed_members(f, file, s);
     struct text_form form = text_form_of(&spec->table, head);
     if (text_form_splits(&form))
-        return spec->table.syntax == TABLE_CSV ? feed_csv(f, file, s, form.mark_bytes)
+        return spec->table.syntax == TABLE_CSV ? feed_csv(f, file, s, &form)
                                                : feed_lines(f, file, s);
     /* The first split reads it all. But an incremental job does not run that one again when the file
      * grows, so there the task gets the bytes, and refuses them. */
@@ -153,6 +154,8 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
 
 bool feed_compares_headers(const struct spec *s)
 {
+    if (s->table.by_position && s->reduce.builtin != BUILTIN_JOIN)
+        return true;
     return s->table.same_columns && s->map.builtin != BUILTIN_SELECT;
 }
 

@@ -111,6 +111,8 @@ int map_table_begin(struct map_table *t, uint64_t offset)
     map_table_begin_file(t->reader, s, t->input->path);
     row_output_begin_file(&t->rows, t->input->path);
     table_begin_where(t->reader, &t->rows.where);
+    if (spec_joins_columns(s))
+        table_expect_headings(t->reader, t->rows.headings->names[t->rows.side]);
     g_byte_array_set_size(t->text, 0);
     t->ended = t->text_taken = false;
     t->first = t->next = 0;
@@ -174,6 +176,8 @@ void map_table_count(const struct map_table *t)
         task_counter("raftfs\tskipped-blank-lines", stats.blank);
     if (stats.titles)
         task_counter("raftfs\tskipped-title-lines", stats.titles);
+    if (stats.comments)
+        task_counter("raftfs\tskipped-comment-lines", stats.comments);
     if (stats.filtered)
         task_counter("raftfs\tskipped-by-where", stats.filtered);
     uint64_t null_keys = join_rows_null_keys(&t->rows.join, task_is_first());

@@ -123,6 +123,8 @@ int sort_key_collect_line(struct sort_key_builder *a, struct collector *c, struc
     }
     if (spec_adds_up(s))
         return sort_key_add_up(a, c, &r, s->whole_lines ? fields : r.key, msg);
+    if (a->fields.most < s->sort_fields)
+        sort_fields_add(&a->fields, fields, sep);
     uint64_t hash = s->own_parts ? order_hash(&s->parts, fields) : mr_hash(r.key.p, r.key.n);
     if (s->own_sort) {
         if (check_numbers(s, fields, msg) < 0)

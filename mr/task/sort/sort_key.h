@@ -16,9 +16,11 @@
 
 #include "mr/spec/spec.h"
 #include "mr/task/builtin/distinct.h"
+#include "mr/task/sort/sort_fields.h"
 
 struct sort_key_builder {
     const struct spec *spec;
+    struct sort_fields fields;
     GByteArray *key;
     GByteArray *flat; /* the fields of a CSV record */
     GByteArray *line; /* a line built from a key and a value */

@@ -42,11 +42,74 @@ TEST(what_people_write_out_of_habit_is_accepted_or_named)
     struct spec *s CLEANUP(spec_destroy) = good("input: /a\nmap: |\n  cat |\n  sort\n");
     assert_string_equal(s->map.text, "cat |\nsort");
     assert_int_equal(s->level, LEVEL_5);
-    bad("input: /a\nmap: >\n  cat\n",
-        "wc.job:2: map: folded values are not supported (remove the >)");
-    bad("input:\n  - /a\nmap: cat\n",
+    bad("input: /a\nmap: >\n  cat\n   -n\n",
+        "wc.job:2: map: only lines of equal indentation can be folded (remove the >)");
+    bad("input: /a - /b\nmap: cat\n",
         "wc.job:1: input: this is not a YAML list (remove the dashes)");
-    bad("input: /a # all\nmap: cat\n", "wc.job:1: input: a comment needs a line of its own");
+}
+
+static char *last_plan(const char *keys, unsigned *ret_level)
+{
+    g_autofree char *text = g_strconcat(strstr(keys, "input") ? "" : "input: /a\n",
+                                        strstr(keys, "map") ? "" : "map: cat\n", keys, NULL);
+    struct spec *first CLEANUP(spec_destroy) = good(text), *last CLEANUP(spec_destroy) = NULL;
+    GString *plan = g_string_new(NULL);
+    T_OK(spec_parse_stage("wc.job", text, strlen(text), first->stages - 1, &last, NULL));
+    spec_print(last, plan);
+    *ret_level = first->level;
+    return g_string_free(plan, FALSE);
+}
+
+TEST(other_spellings_give_the_same_plan_and_need_level_7)
+{
+    static const char *const pairs[][2] = {
+        {"Format: CSV to Line\nSep: tab\nHeader: Yes",
+         "format: csv to line\nsep: TAB\nheader: yes"},
+        {"header: True\nbackup: no\nsplit: File", "header: yes\nbackup: off\nsplit: file"},
+        {"map: @GREP @A\nreduce: @Top 3 @SUM", "map: @grep @A\nreduce: @top 3 @sum"},
+        {"reduce: None\ncombine: false", "combine: none"},
+        {"sep: \";\" # German\ntries: '2'\n  # enough", "sep: ;\ntries: 2"},
+        {"sep: ' '\nout_format: gzip", "sep: SPACE\nout-format: gz"},
+        {"map: \"@select 1\"\nwhere: '1 = ''A # b'' and 2 = c'",
+         "map: @select 1\nwhere: 1 = 'A # b' and 2 = c"},
+        {"map: \"grep \\\"a b\\\"\"", "map: grep \"a b\""},
+        {"map: >\n  grep\n  x", "map: grep x"},
+        {"---\ninput: [/a, \"/b, c\"] # all\nmap: cat\n...", "input: /a '/b, c'"},
+        {"input:\n- /a # one\n- /b c\nok-exit: [0, 1]", "input: /a '/b c'\nok-exit: 0 1"},
+        {"where:\n  - 1 = a\n  - 2 > 0\nnull: [NA, '-']", "where: 1 = a and 2 > 0\nnull: NA -"},
+        {"env:\n  A: 1\n  B: \"x: y\"", "env: A=1\n  B=x: y"},
+        {"output: \"/r\" # result\nout-columns: [a, b]", "output: /r\nout-columns: a,b"},
+        {"  input: /a\n  map: cat\n  then: # 2\n    reduce: @sort", "then:\nreduce: @sort"},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(pairs); i++) {
+        unsigned level, plain_level;
+        g_autofree char *plan = last_plan(pairs[i][0], &level);
+        g_autofree char *plain = last_plan(pairs[i][1], &plain_level);
+        assert_string_equal(plan, plain);
+        assert_true(level == LEVEL_7 && plain_level < LEVEL_7);
+    }
+}
+
+TEST(what_only_resembles_yaml_keeps_its_meaning)
+{
+    static const char *const keys[] = {"input: [ab]",
+                                       "input: [ab]/x[12]",
+                                       "input: '/a # b'",
+                                       "map: \"./my script\"",
+                                       "map: \"a\" \"b\"",
+                                       "map: cat # all",
+                                       "sep: #",
+                                       "sep: x",
+                                       "env: A=\"b\" # c",
+                                       "output: /run #5",
+                                       "out-columns: #,a",
+                                       "where: 1 = A\nnull: - NA #N/A",
+                                       "where: 1 = A\nnull: [null]"};
+    for (unsigned i = 0; i < ARRAY_LEN(keys); i++) {
+        unsigned level;
+        g_free(last_plan(keys[i], &level));
+        assert_true(level < LEVEL_7);
+    }
 }
 
 TEST(three_lines_make_a_job_and_the_rest_has_defaults)
@@ -153,13 +216,13 @@ TEST(errors_name_file_line_key_and_what_to_do)
     bad("input: /a\rmap: cat\r",
         "wc.job:1: the lines end with CR alone (save it with LF or CR LF)");
     bad("just text\n", "wc.job:1: just: not a \"key: value\" line");
-    bad("  input: /a\n",
-        "wc.job:1: indented line: there is no value to continue (a key begins in column 1)");
+    bad("input: /a\n#\n  /b\n",
+        "wc.job:3: indented line: there is no value to continue (a key begins in column 1)");
     bad("input: /a\nmap: @grep -n x\nsplit: 1M\n",
         "wc.job:2: map: @grep -n needs whole files to count lines (remove split)");
     bad("input: /a\nenv: MR_JOB=x\n", "wc.job:2: env: names that begin with MR_ cannot be set");
-    bad("input: /a\nmap: cat\nsep: tab\n",
-        "wc.job:3: sep: \"tab\" is not one byte, TAB, SPACE or COMMA");
+    bad("input: /a\nmap: cat\nsep: tap\n",
+        "wc.job:3: sep: \"tap\" is not one byte, TAB, SPACE or COMMA");
 }
 
 TEST(a_spec_may_come_from_any_editor_once_all_nodes_can_read_it)
@@ -199,7 +262,7 @@ TEST(tasks_get_backups_unless_the_spec_says_off)
     struct spec *off CLEANUP(spec_destroy) = good("input: /a\nmap: cat\nbackup: off\n");
     assert_true(plain->backup && plain->level == LEVEL_1);
     assert_true(!off->backup && off->level == LEVEL_3);
-    bad("input: /a\nmap: cat\nbackup: no\n", "wc.job:3: backup: \"no\" is neither auto nor off");
+    bad("input: /a\nmap: cat\nbackup: 2\n", "wc.job:3: backup: \"2\" is neither auto nor off");
 }
 
 TEST(a_priority_may_be_negative_and_needs_newer_nodes)
@@ -429,6 +492,8 @@ TEST(names_of_jobs_are_safe_in_paths)
 T_MAIN(T(some_bad_records_may_be_left_out),
        T(no_record_is_left_out_where_commands_leave_files_in_the_result),
        T(what_people_write_out_of_habit_is_accepted_or_named),
+       T(other_spellings_give_the_same_plan_and_need_level_7),
+       T(what_only_resembles_yaml_keeps_its_meaning),
        T(three_lines_make_a_job_and_the_rest_has_defaults),
        T(indented_lines_continue_a_value_verbatim_minus_their_common_indent),
        T(every_key_of_this_version_takes_its_value), T(errors_name_file_line_key_and_what_to_do),

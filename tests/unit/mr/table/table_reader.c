@@ -375,6 +375,117 @@ TEST(a_date_or_time_is_ordered_only_against_fields_of_its_form)
     gives("map: @select 2\nwhere: 1 < 2026-09-01\n", "\ta\n2026-08-31 10:00\tb\n", "b;");
 }
 
+TEST(a_blank_line_is_a_row_only_in_a_table_of_one_column)
+{
+    gives("format: csv\nreduce: @count\n", "\nyes\n\nno\n", "\nyes\n\nno\n");
+    gives("format: tsv\nmap: @select 1\n", " \n\na", " ;;a;");
+    gives("format: csv\nmap: @select 1\n", "\n\n", ";;");
+    gives(CSV "map: @select a\n", "\na\n\n1\n", ";1;");
+    gives("format: csv\nmap: @select 1\n", "\n\na,b", "a;");
+    gives("format: csv\nmap: @select 2\n", "\n\n", "");
+    gives("map: @select 1\n", "a\n\nb\n", "a;b;");
+    fails("format: csv\nmap: @select 1\n", "\na\tb\n", "/t:2:", "sep: TAB");
+}
+
+TEST(between_blanks_a_name_needs_rows_as_wide_as_the_header)
+{
+    const char *keys = "sep: BLANKS\nheader: yes\nmap: @select y\n";
+    fails(keys, "x y\n1 4 10\n", "/t:2:", "use numbers");
+    fails(keys, "# x y z\n4 10 7\n", "/t:2:", "use numbers");
+    fails(keys, "x y\nRome 1\nNew York 2\n", "/t:3:", "use numbers");
+    gives("sep: BLANKS\nheader: yes\nmap: @select 3\n", "x y\n1 4 10\n", "10;");
+}
+
+TEST(no_advice_makes_a_row_the_header)
+{
+    const char *log = "#Version: 1\n#Fields: uri bytes\n/a\t10\n", *titled = "Sales\n/a\t10\n";
+    fails("header: 2\nmap: @select 2\n", log, "/t:2:", "comment: # and remove header");
+    fails("header: 3\nmap: @select 2\n", log, "/t:3:", "seems to be a row");
+    fails("header: yes\ncomment: #\nmap: cat\n", log, "/t:3:", "seems to be a row");
+    fails("header: 2\ncomment: #\nmap: cat\n", log, "/t:2:", "is a comment");
+    gives("comment: #\nmap: @select 2\n", log, "10;");
+    fails("header: yes\nmap: @select 2\n", titled, "/t:1:", "skip-lines: 1 and remove header");
+    gives("skip-lines: 1\nmap: @select 2\n", titled, "10;");
+    fails(CSV "map: @select Rome\n", "city,amount\nRome,1\n", "/t:1:", "use one of its names");
+    fails("map: @select 1\n", "refused\n", "/t:1:", "header: yes");
+    gives("map: @select 1\n", "1\nrefused\n", "/t:2: the sink refuses it");
+}
+
+TEST(comment_lines_are_skipped_outside_quotes)
+{
+    const char *file = "# a,\"b\ncity,amount\n\"x\n#y\",1\n#\n\"#z\",2\n";
+    gives(CITIES "comment: #\n", file, "x\n#y|1;#z|2;");
+    gives(JSON "comment: //\nmap: @select .a\n", "// \"\n{\"a\":1}\n", "1;");
+    fails(CITIES, "city,amount\n# none\n", "/t:2:", "comment: #");
+}
+
+TEST(a_line_that_where_excludes_need_not_have_the_columns)
+{
+    gives("sep: BLANKS\nwhere: 1 !~ ^#\nmap: @select 3\n", "#v 1\na b c\n#v 1\n", "c;");
+    gives("format: csv\nwhere: 1 !~ ^#\nmap: @select 2\n", "#v\na,b\n#,,\n", "b;");
+    gives(CITIES "where: city != Total\n", "city,amount\nRome,1\nTotal\n", "Rome|1;");
+    fails("where: 1 = a\nmap: @select 2\n", "a;b\n", "/t:1:", "sep: ;");
+    fails(CITIES "where: amount = 1\n", "city,amount\nRome,2,1\n", "/t:2:", "3 fields");
+}
+
+TEST(a_quote_after_spaces_opens_a_field_if_spaces_are_trimmed)
+{
+    const char *file = "1, \"a, b\", 2\n";
+    gives(CITIES, "amount, \"city\"\n1,  \"a,\n\"\"\" \n2, \"Big\" Ben\n",
+          "a,\n\"|1;\"Big\" Ben|2;");
+    fails("format: csv\nmap: @select 3\n", file, "/t:1:", "trim: yes");
+    gives("format: csv\ntrim: yes\nmap: @select 3\n", file, "2;");
+    gives("format: csv\ntrim: yes\nmap: cat\n", file, "1,\"a, b\",2\n");
+    gives("format: csv\ntrim: no\nmap: @select 3\n", file, " b\";");
+    gives("format: csv\nmap: @select 3\n", "1, \"a\",2\n", "2;");
+    gives(CSV "map: cat\n", "a, b\n1, 2\n", "1, 2\n");
+}
+
+TEST(a_backslash_escapes_a_quote_if_the_spec_says_so)
+{
+    const char *file = "city,amount\n\"\\\"a\\\", \\\\\",\\1\n";
+    fails(CITIES, file, "/t:2:", "escape: backslash");
+    fails("format: csv\nreduce: @count\n", "\"a \\\"b\\\"\",1\n", "/t:1:", "escape: backslash");
+    gives(CITIES "escape: backslash\n", file, "\"a\", \\|\\1;");
+    gives(CSV "escape: backslash\nmap: cat\n", file, "\"\"\"a\"\", \\\",\\1\n");
+}
+
+TEST(a_lone_surrogate_becomes_the_replacement_character)
+{
+    gives(JSON "map: @select .a\n",
+          "{\"\\ud83d\":1,\"a\":\"\\ude00\\ud83d\\u0041\\uD83D\\ud83d\\ude00\\\\ud83d\"}\n",
+          "\ufffd\ufffdA\ufffd😀\\ud83d;");
+}
+
+TEST(a_constant_that_only_looks_like_the_field_is_an_error)
+{
+    const char *file = "city,amount\nNew York,1\nZürich,2\n";
+    fails(CITIES "where: city !=\u00a0Rome\n", "", "x.job:5:", "U+00A0");
+    fails(CITIES "where: city ~ Rome\u200b\n", "", "x.job:5:", "U+200B");
+    fails(CITIES "where: city = Z\xfcrich\n", "", "x.job:5:", "as UTF-8");
+    fails(CITIES "where: city = 'New\u00a0York'\n", file, "/t:2:", "type the value again");
+    fails(CITIES "where: city !~ ^Zu\u0308\n", file, "/t:3:", "type the value again");
+    fails("map: cat\nwhere: 1 = Zürich\n", "Z\xfcrich\n", "/t:1:", "encoding: windows-1252");
+    gives("map: cat\nwhere: 1 = 'a\u00a0z'\n", "a\u00a0z\nb\n", "a\u00a0z\n");
+    gives("map: cat\nwhere: 1 ~ a[\u00a0]z\n", "a\u00a0z\na z\n", "a\u00a0z\n");
+}
+
+TEST(a_mistyped_operator_is_no_part_of_the_constant)
+{
+    static const char *const typos[] = {"=>5", "=< 5", "===a", "!==a", "=!a", "~=a", "= =a"};
+    for (unsigned i = 0; i < ARRAY_LEN(typos); i++) {
+        g_autofree char *keys = g_strconcat("map: cat\nwhere: 1 ", typos[i], NULL);
+        fails(keys, "", "x.job:3:", "is not one of");
+    }
+    fails("map: cat\nwhere: 1=a&&2=b\n", "", "x.job:3:", "only \"and\"");
+    gives("map: cat\nwhere: 1 = >50K and 1!=<none>\n", ">50K\n", ">50K\n");
+}
+
+TEST(a_comment_in_a_value_ends_with_its_line)
+{
+    gives("map: @select 1 # key\n 2\nwhere: 1 = a # one\n and 2 = c\n", "a\tb\na\tc\n", "a|c;");
+}
+
 T_MAIN(T(columns_are_selected_by_name_number_and_range), T(quoted_fields_stay_exact),
        T(lines_are_split_at_a_separator_or_at_runs_of_blanks),
        T(marks_line_ends_and_blank_lines_do_not_change_the_rows),
@@ -402,4 +513,14 @@ T_MAIN(T(columns_are_selected_by_name_number_and_range), T(quoted_fields_stay_ex
        T(a_file_in_utf_8_is_not_converted_from_another_encoding),
        T(a_repeated_header_in_another_order_cannot_be_skipped),
        T(a_constant_that_means_something_else_needs_quotes),
-       T(a_date_or_time_is_ordered_only_against_fields_of_its_form))
+       T(a_date_or_time_is_ordered_only_against_fields_of_its_form),
+       T(a_blank_line_is_a_row_only_in_a_table_of_one_column),
+       T(between_blanks_a_name_needs_rows_as_wide_as_the_header),
+       T(no_advice_makes_a_row_the_header), T(comment_lines_are_skipped_outside_quotes),
+       T(a_line_that_where_excludes_need_not_have_the_columns),
+       T(a_quote_after_spaces_opens_a_field_if_spaces_are_trimmed),
+       T(a_backslash_escapes_a_quote_if_the_spec_says_so),
+       T(a_lone_surrogate_becomes_the_replacement_character),
+       T(a_constant_that_only_looks_like_the_field_is_an_error),
+       T(a_mistyped_operator_is_no_part_of_the_constant),
+       T(a_comment_in_a_value_ends_with_its_line))
