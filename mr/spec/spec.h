@@ -336,7 +336,9 @@ static inline bool input_is_detected(const struct spec *s)
 /* True if they decide whether it is a container (mr/base/container.h). */
 static inline bool input_is_examined(const struct spec *s)
 {
-    return input_is_detected(s) || (s->feeds_files && input_is_verbatim(s));
+    if (s->format.kind == FORMAT_FIXED)
+        return false;
+    return s->feeds_files || (s->stage ? !input_is_verbatim(s) : input_is_detected(s));
 }
 
 /* Can a compressed file be split between its members? Quotes and titles need the text before them. */

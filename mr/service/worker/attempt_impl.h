@@ -171,7 +171,7 @@ struct feeder {
     bool container;               /* it is not text (mr/base/container.h) */
     bool in_segment;              /* the task gets something of it */
     struct volume *volume;        /* that has it */
-    bool detects;                 /* input_is_detected */
+    bool detects;                 /* input_is_examined */
     pthread_t thread;
     struct client_cancel cancel; /* of its reads */
     _Atomic bool stop;           /* the task has ended: nobody wants the rest */

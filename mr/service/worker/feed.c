@@ -239,7 +239,8 @@ static int detect_format(struct feeder *f, struct volume_file *file, const struc
     if (k < 0)
         return feed_input_error(f, s, (int)-k);
     head.n = (size_t)k;
-    enum compression found = compression_detect(head);
+    f->read += file ? head.n : 0;
+    enum compression found = input_is_detected(spec) ? compression_detect(head) : COMPRESSION_NONE;
     f->container = !found && !f->compression && container_detect(s->path, head);
     if (!found || found == f->compression)
         return 0;
@@ -317,7 +318,7 @@ static int feed_all(struct feeder *f)
         rc = feed_frame(f, TASK_HEADINGS, f->a->headings.p, f->a->headings.n);
     if (rc == 0 && f->runs && spec_passes_header(f->a->spec))
         rc = feed_frame(f, TASK_HEADER, f->a->map_header.p, f->a->map_header.n);
-    f->detects = f->n_splits && input_is_detected(f->a->spec);
+    f->detects = f->n_splits && input_is_examined(f->a->spec);
     f->buf = g_malloc(FEED_CHUNK);
     f->small = g_malloc(FS_INODE_STRIPE);
     for (uint32_t i = 0; i < f->a->bounds.n && rc == 0; i++)

@@ -186,6 +186,15 @@ TEST(a_parquet_file_reaches_a_command_whole)
     rig_end(&g);
 }
 
+TEST(a_container_that_a_stage_prints_stays_whole)
+{
+    begin();
+#define PRINTS "input: /t/a\nmap: printf 'PAR1\\025'; yes | head -c 4995\nthen:\nsplit: 1K\n"
+    assert_string_equal(output_of(PRINTS "feed: files\nmap: cat in/*.parquet | wc -c\n"), "5000\n");
+    T_CONTAINS(error_of(PRINTS "reduce: @count\n"), "is a Parquet file");
+    rig_end(&g);
+}
+
 TEST(text_that_begins_like_a_container_is_text)
 {
     static const char *const texts[] = {"ORCL\0011\n",    "ORC\n",    "PARENT,CHILD\n",
@@ -319,7 +328,8 @@ T_MAIN(T(one_command_gets_all_small_files_that_have_records),
        T(a_part_without_a_command_gets_the_header_of_a_later_one),
        T(the_next_stage_gets_a_printed_header_if_it_reads_one),
        T(what_cannot_work_with_files_is_refused), T(old_nodes_get_no_spec_that_they_would_misread),
-       T(a_parquet_file_reaches_a_command_whole), T(text_that_begins_like_a_container_is_text),
+       T(a_parquet_file_reaches_a_command_whole), T(a_container_that_a_stage_prints_stays_whole),
+       T(text_that_begins_like_a_container_is_text),
        T(even_splits_cover_the_input_with_at_most_one_task_for_each_slot),
        T(all_slots_get_the_same_share_of_equal_files),
        T(a_reduce_command_gets_all_slots_unless_it_has_always_had_one_task),
