@@ -42,14 +42,31 @@ static const char *skip_word(const char *at)
     return at + strspn(at, BLANKS);
 }
 
+/* -a 1, -v2 and so on. */
+static char *take_option(struct spec_command *c, const char **at)
+{
+    const char *option = *at, *last = strcspn(option, BLANKS) == 2 ? skip_word(option) : option;
+    g_autofree char *text = g_strndup(option, (size_t)(last - option) + strcspn(last, BLANKS));
+    g_autofree char *plain = g_shell_unquote(text, NULL);
+    if (!plain || !g_regex_match_simple("^-[av]\\s*[12]$", plain, G_REGEX_RAW, 0))
+        return g_strdup_printf("unknown argument \"%.*s\" (valid: -a 1, -a 2, -v 1, -v 2)",
+                               (int)strcspn(option, BLANKS), option);
+    c->alone[strchr(plain, '2') != NULL] = true;
+    c->no_pairs |= plain[1] == 'v';
+    *at = skip_word(last);
+    return NULL;
+}
+
 /* KEYS [VALUES] [= KEYS [VALUES]], with options anywhere between them. */
-static char *read_columns(struct spec *s, const char *at)
+static char *read_arguments(struct spec *s, struct spec_command *c)
 {
     struct selection *side = &s->join_columns[JOIN_LEFT];
     unsigned lists = 0;
-    for (at = skip_word(at); *(at = skip_comments(at));) {
+    for (const char *at = skip_word(c->text); *(at = skip_comments(at));) {
         if (*at == '-') {
-            at = strcspn(at, BLANKS) == 2 ? skip_word(skip_word(at)) : skip_word(at);
+            char *why = take_option(c, &at);
+            if (why)
+                return why;
         } else if (*at == '=' && lists && side == &s->join_columns[JOIN_LEFT]) {
             side++;
             lists = 0;
@@ -64,26 +81,17 @@ static char *read_columns(struct spec *s, const char *at)
             side->keys = lists == 1 ? side->n : side->keys;
         }
     }
-    return lists ? NULL : g_strdup("a column must follow = (for example @join id=user)");
+    return lists || side == s->join_columns
+               ? NULL
+               : g_strdup("a column must follow = (for example @join id=user)");
 }
 
-char *spec_set_join(struct spec *s, struct spec_command *c, char **args)
+char *spec_set_join(struct spec *s, struct spec_command *c, char **args UNUSED)
 {
-    bool columns = false;
-    for (; *args; args++) {
-        const char *a = *args, *side = a + 2;
-        columns |= *a != '-';
-        if (*a != '-')
-            continue;
-        if (strcmp(a, "-a") == 0 || strcmp(a, "-v") == 0)
-            side = args[1] ? *++args : "";
-        if ((a[1] != 'a' && a[1] != 'v') || (strcmp(side, "1") != 0 && strcmp(side, "2") != 0))
-            return g_strdup_printf("@join: unknown argument \"%s\" (valid: -a 1, -a 2, -v 1, -v 2)",
-                                   a);
-        c->alone[*side - '1'] = true;
-        c->no_pairs |= a[1] == 'v';
-    }
-    g_autofree char *why = columns ? read_columns(s, c->text) : NULL;
+    /* Earlier releases took a quoted name with a dash for an option. */
+    if (strstr(c->text, "'-") || strstr(c->text, "\"-"))
+        spec_needs(s, LEVEL_7);
+    g_autofree char *why = read_arguments(s, c);
     return why ? g_strdup_printf("@join: %s", why) : NULL;
 }
 

@@ -26,6 +26,8 @@ struct stage_rows spec_rows_written(const struct spec *s)
                                 .sep = s->sep};
     else if (passes_lines(s) && s->rows_in.sep && (!aggregates(s) || s->sep == s->rows_in.sep))
         rows = s->rows_in;
+    if (!s->select.n && s->table.syntax == TABLE_JSON && s->table.where.n)
+        rows.escaped = false; /* the reader has undone that, to parse the lines */
     if (aggregates(s) && !s->select.total) {
         rows.several = rows.has_values = true;
         rows.sep = s->sep;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define BLANKS " \t\n"
+#define NO_BREAK_SPACE "\u00a0"
 
 static bool is_any(const char *word, const char *choices)
 {
@@ -177,6 +178,11 @@ static char *meant_command(const char *key, const char *value)
 
 char *spec_meant_value(const char *key, const char *value)
 {
+    /* Web pages align values with these. */
+    while (g_str_has_prefix(value, NO_BREAK_SPACE) && !is_any(key, "null")) {
+        value += strlen(NO_BREAK_SPACE);
+        value += strspn(value, " ");
+    }
     if (is_any(key, "map reduce combine"))
         return meant_command(key, value);
     /* A dash is a common word for an empty field, and so is [null]. */

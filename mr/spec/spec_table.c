@@ -56,10 +56,12 @@ char *spec_set_decimal(struct spec *s, const char *value)
 
 char *spec_set_null(struct spec *s, const char *value)
 {
-    gunichar invisible = lookalike_find_invisible(value);
-    if (invisible && g_utf8_strlen(value, -1) > 1)
-        return g_strdup_printf("has the invisible character U+%04X (type it again)", invisible);
     g_auto(GStrv) words = g_strsplit_set(value, " \t\n", -1);
+    for (char **word = words; *word; word++) {
+        gunichar invisible = lookalike_find_invisible(*word);
+        if (invisible && strlen(*word) > (size_t)g_unichar_to_utf8(invisible, NULL))
+            return g_strdup_printf("has the invisible character U+%04X (type it again)", invisible);
+    }
     GPtrArray *all = g_ptr_array_new();
     for (char **word = words; *word; word++) { /* "NA", NULL also means NA */
         size_t n = strlen(*word) - (word[1] && g_str_has_suffix(*word, ","));
@@ -218,7 +220,7 @@ static void complete_cleaning(struct spec *s, bool named)
     t->first_only = last_numbered_column(s) <= 1 && spec_last_sort_field(s) <= 1 &&
                     s->reduce.builtin != BUILTIN_JOIN && (s->stage || !spec_selects_rest(s)) &&
                     (!t->keyed || s->reduce.builtin == BUILTIN_COUNT);
-    t->trims_text = t->trim == TRIM_YES ||
+    t->trims_text = t->trim == TRIM_YES || s->feeds_files ||
                     (s->map.builtin == BUILTIN_IDENTITY &&
                      (s->reduce.text ? s->reduce.builtin != BUILTIN_NONE : !spec_is_last_stage(s)));
     if (t->exact)

@@ -105,6 +105,15 @@ static int check_single_name(const struct table_reader *r, const struct raw_reco
     g_autofree char *title = advise_title(r, first, NULL);
     if (!title)
         return 0;
+    for (unsigned i = 0; r->selection && i < r->selection->n; i++) {
+        const struct column *c = &r->selection->columns[i];
+        char *sure = c->number || c->rest ? NULL : advise_title(r, first, c->name);
+        if (sure) {
+            g_free(title);
+            title = sure;
+            break;
+        }
+    }
     /* Excel may begin a file with `sep=;`. Other titles usually have spaces. */
     bool prose = g_str_has_prefix(r->header, "sep=") || strchr(r->header, ' ');
     g_autofree char *sep = prose ? NULL : advise_sep(r, first->text);

@@ -149,12 +149,14 @@ class Job:
         self.rng, self.directory = rng, directory
         self.format = "csv" if form == "tsv" and fields & set(CONTROLS) else form
         self.sep = rng.choice(",,;|\t") if self.format == "csv" else "\t"
-        self.header = self.format != "jsonl" and self.chance(0.7)
+        self.comment = self.chance(0.2)
+        # There, a file that has only blank lines is taken for an empty one.
+        ambiguous = any(len(t.names) == 1 for t in tables) and (self.comment or len(tables) > 1)
+        self.header = self.format != "jsonl" and (ambiguous or self.chance(0.7))
         self.shuffled = self.header and self.chance(0.3)
         self.escaped = False
         self.backslash = self.format == "csv" and self.chance(0.25)
         self.padded = self.format == "csv" and self.chance(0.4) and all(f == f.strip(" ") for f in fields)
-        self.comment = self.chance(0.2)
         self.title = self.chance(0.15)
         self.lines = ["input: " + " ".join(self.save(t, f"side{i}") for i, t in enumerate(tables))]
         self.lines += ["escape: backslash"] * self.backslash + ["comment: //"] * self.comment + ["skip-lines: 1"] * self.title
@@ -231,7 +233,8 @@ class Job:
         if mapper != "@identity" and self.chance(0.3):
             to = self.rng.choice(["csv", "line"])
         named = self.header or self.format == "jsonl"
-        engine = self.header and to == "csv" and not reducer and self.chance(0.3)
+        # Without rows no command runs, so the names would be lost.
+        engine = self.header and to == "csv" and not reducer and bool(evaluate(step, table).rows) and self.chance(0.3)
         where = [f"{self.column(table, c)} {op} {value if table.numeric[c] else quoted(value)}" for c, op, value in step.where]
         keys = {"format": f"{self.format} to {to}", "sep": self.sep.replace("\t", "TAB"), "header": "yes" * self.header,
                 "where": " and ".join(where), "map": mapper, "reduce": ENGINE % (self.sep, self.sep) if engine else reducer,

@@ -46,6 +46,8 @@ TEST(a_join_that_cannot_be_meant_is_refused)
     refused(TABLES "reduce: @join a,b=c\n", "x.job:4: reduce: @join has 2 key columns before =");
     refused(TABLES "reduce: @join a=\n", "a column must follow =");
     refused(TABLES "reduce: @join a=b=c\n", "unexpected \"=c\"");
+    refused(TABLES "reduce: @join -v a\n", "unknown argument \"-v\"");
+    spec_destroy(good(TABLES "reduce: @join '-v' a\n"));
     refused(TABLES "reduce: @join *\n", "* cannot be the key");
     refused(TABLES "reduce: @join a\nmap: cat\n", "remove map");
     refused(TABLES "reduce: @join a\nwhere: 2 > 0\n", "where needs names");

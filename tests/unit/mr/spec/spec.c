@@ -67,6 +67,7 @@ TEST(other_spellings_give_the_same_plan_and_need_level_7)
          "format: csv to line\nsep: TAB\nheader: yes"},
         {"header: True\nbackup: no\nsplit: File", "header: yes\nbackup: off\nsplit: file"},
         {"map: @GREP @A\nreduce: @Top 3 @SUM", "map: @grep @A\nreduce: @top 3 @sum"},
+        {"input:\u00a0 \u00a0/a\nmap: cat", ""},
         {"reduce: None\ncombine: false", "combine: none"},
         {"sep: \";\" # German\ntries: '2'\n  # enough", "sep: ;\ntries: 2"},
         {"sep: ' '\nout_format: gzip", "sep: SPACE\nout-format: gz"},

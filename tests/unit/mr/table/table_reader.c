@@ -87,6 +87,7 @@ TEST(columns_are_selected_by_name_number_and_range)
     const char *file = "id,\"unit price\",\"a,b\",2024,day\n7,1.5,x,y,\xc3\xa4\xc3\xb6\xc3\xbc\n";
     gives(CSV "map: @select \"unit price\",'a,b' 1,\"2024\"\n", file, "1.5|x|7|y;");
     gives(CSV "map: @select day:2-2,DAY:2-,5:4-9\n", file, "\xc3\xb6|\xc3\xb6\xc3\xbc|;");
+    gives(CSV "map: @select a\n", "a,\n1,2\n", "1;");
     gives(CSV "map: @select day,2 *\n", file, "\xc3\xa4\xc3\xb6\xc3\xbc|1.5|7|x|y;");
 }
 
@@ -439,6 +440,7 @@ TEST(a_quote_after_spaces_opens_a_field_if_spaces_are_trimmed)
     gives("format: csv\ntrim: no\nmap: @select 3\n", file, " b\";");
     gives("format: csv\nmap: @select 3\n", "1, \"a\",2\n", "2;");
     gives(CSV "map: cat\n", "a, b\n1, 2\n", "1, 2\n");
+    gives(CSV "feed: files\nmap: cat in/*\n", "a, b\n1, \"2\"\n", "1,\"2\"\n");
 }
 
 TEST(a_backslash_escapes_a_quote_if_the_spec_says_so)
