@@ -41,7 +41,7 @@ struct table_reader {
     bool started;
     bool head_only; /* stop after the header */
     struct text_form form;
-    GIConv converter; /* NULL: none */
+    GIConv converter;        /* NULL: none */
     struct utf8_probe probe; /* of what is converted because of `encoding` */
     uint64_t utf8_line;      /* where it has found its first character */
     /* An unescaped field is written to `scratch`, at the offset that it has in `buffer`. */
@@ -49,9 +49,9 @@ struct table_reader {
     size_t length, capacity;
 
     /* header.c */
-    bool bound; /* the header or first record has been seen */
-    unsigned title_width; /* fields of the last title that may be a row; 0: there is none */
-    bool below_comment;   /* a line above the header is a comment, or looks like one */
+    bool bound;               /* the header or first record has been seen */
+    unsigned title_width;     /* fields of the last title that may be a row; 0: there is none */
+    bool below_comment;       /* a line above the header is a comment, or looks like one */
     const char *first_advice; /* advise_comment for the header or first record */
     uint64_t first_line;      /* where that is */
     bool first_is_data;       /* it does not look like names */
@@ -73,7 +73,9 @@ struct table_reader {
 
     /* records.c */
     struct splitter splitter;
-    bool looked_ahead;     /* for the first record, from a blank line */
+    bool looked_ahead; /* for the first record, from a blank line */
+    bool has_quotes;   /* anywhere in the buffer, if options->check_quotes */
+    bool verbatim;     /* its selected fields need no check, and no change but for their quotes */
     struct table_text run; /* records that have not been passed on yet */
     struct bytes *batch;   /* or rows */
     unsigned n_rows;

@@ -177,6 +177,26 @@ static inline int get_value(struct table_reader *r, const struct binding *b, str
     return 0;
 }
 
+/* One look at the whole buffer spares most tables the work of get_value for each field. */
+static bool is_verbatim(const struct table_reader *r)
+{
+    const struct table_options *o = r->options;
+    if (!r->bound || !r->selection || o->syntax == TABLE_JSON || o->escaped || o->nulls ||
+        r->padded)
+        return false;
+    for (unsigned i = r->n_conditions; i < r->n_bindings; i++)
+        if (r->bindings[i].column->from)
+            return false;
+    if (!o->strict || o->encoding)
+        return !memchr(r->buffer, '\0', r->length);
+    int8_t odd[16] = {0}; /* in this form, compilers use vectors */
+    size_t at = 0;
+    for (; at + sizeof odd <= r->length; at += sizeof odd)
+        for (size_t i = 0; i < sizeof odd; i++)
+            odd[i] |= (int8_t) - ((int8_t)r->buffer[at + i] <= 0);
+    return !memchr(odd, -1, sizeof odd) && is_plain_ascii(bytes_of(r->buffer + at, r->length - at));
+}
+
 /* --- records ---------------------------------------------------------------------------------- */
 
 static bool is_blank(const struct table_reader *r, struct bytes text)
@@ -193,7 +213,7 @@ static bool is_title(const struct table_reader *r)
 }
 
 /* A row of empty fields is a record, if it has as many as the others. */
-static bool is_left_out(const struct table_reader *r, const struct raw_record *record)
+static inline bool is_left_out(const struct table_reader *r, const struct raw_record *record)
 {
     const struct table_options *o = r->options;
     if (record->comment) /* the next line must not become the header in its place */
@@ -393,6 +413,9 @@ static int add_row(struct table_reader *r, struct bytes text, struct errmsg *msg
 {
     const struct binding *b = r->bindings + r->n_conditions, *end = r->bindings + r->n_bindings;
     struct bytes *to = r->batch + (size_t)r->n_rows * (size_t)(end - b);
+    const struct field *fields = r->splitter.fields;
+    for (; r->verbatim && b < end && !fields[b->field].escaped; b++)
+        *to++ = bytes_of(fields[b->field].p, fields[b->field].n);
     for (; b < end; b++)
         if (get_value(r, b, to++, msg) < 0)
             return reject(r, text, msg);
@@ -411,9 +434,10 @@ static bool has_quoted_field(const struct table_reader *r, struct bytes text)
            (r->padded && memmem(text.p, text.n, spaced, sizeof spaced));
 }
 
-static int take_record(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
+static inline int take_record(struct table_reader *r, const struct raw_record *record,
+                              struct errmsg *msg)
 {
-    if (r->options->check_quotes && has_quoted_field(r, record->text))
+    if (r->has_quotes && has_quoted_field(r, record->text))
         return table_fail(r, msg, -ERR_FORMAT,
                           "a field begins with a quote (write format: csv; or format: tsv with "
                           "this sep, if quotes mean nothing)");
@@ -453,6 +477,7 @@ static int take_first(struct table_reader *r, const struct raw_record *record, s
         return 0;
     }
     int rc = header_bind(r, record, msg);
+    r->verbatim = is_verbatim(r);
     if (rc == 0 && r->header) {
         g_free(r->header);
         r->header = g_strndup((const char *)record->text.p, standardize(r, record->text));
@@ -495,6 +520,8 @@ int records_read(struct table_reader *r, size_t *ret_used, struct errmsg *msg)
     r->buffer[r->length] = '\n';
     if (r->options->syntax == TABLE_JSON)
         json_paths_expect(r);
+    r->has_quotes = r->options->check_quotes && memchr(r->buffer, '"', r->length);
+    r->verbatim = is_verbatim(r);
     r->splitter.dialect = r->form.dialect;
     splitter_start(&r->splitter, r->buffer, r->length);
     while (rc == 0 && !(r->head_only && r->bound) && splitter_next(&r->splitter, &record)) {
