@@ -152,13 +152,15 @@ def submit_aggregates():
         return text(decimal.Decimal(rng.randint(-10 ** digits, 10 ** digits)) / 1000, rng.randint(3, 5))
 
     rows = [{"city": rng.choice(TEXTS), "shop": rng.choice(TEXTS + [str(i)]), "time": rng.choice(["", random_time()]),
-             "a": rng.choice(["", number(1), str(rng.randrange(3))]), "b": number(rng.choice([3, 17, 19]))}
+             "a": rng.choice(["", number(1), str(rng.randrange(3))]), "b": number(rng.choice([3] * 20 + [16, 17, 19]))}
             for i in range(3000)]
     write_table("mixed", rows, 3)
     choices = [(builtin, c) for builtin in ("sum", "min", "max", "avg", "count") for c in "ab"]
     choices += [("min", "time"), ("max", "time"), ("count", "")]
     for i, way in enumerate(["", "combine: none\n", "partition: range\n"] * 2):
-        chosen = rng.sample(choices, rng.randint(1, 6)) + [("distinct", c) for c in "ab"[:i % 2 * rng.randint(1, 2)]]
+        # The first job has only numbers, which are added in batches.
+        chosen = rng.sample(choices, rng.randint(1, 6)) if i else [c for c in choices if c[1] != "time"]
+        chosen += [("distinct", c) for c in "ab"[:i % 2 * rng.randint(1, 2)]]
         rng.shuffle(chosen)
         submit(f"aggregates{i}", f"input: /mixed\nsplit: 32K\nmap: @select city,shop {rng.choice(['', 'b,a', '*'])}\n"
                f"reduce: {' '.join(f'@{builtin} {c}' for builtin, c in chosen)}\nreduces: 2\n{way}",

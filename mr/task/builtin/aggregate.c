@@ -60,9 +60,8 @@ int aggregate_decode(const struct record *r, struct aggregate *ret)
     if (r->value.n < AGGREGATE_DIGITS_AT || p[0] > AGGREGATE_AVG || p[1] > DECIMAL_DIGITS ||
         r->value.n != aggregate_full_size(p[0]))
         return -ERR_CORRUPT;
-    unsigned __int128 high = get_le64(p + AGGREGATE_DIGITS_AT + 8);
     *ret = (struct aggregate){
-        .value = {(__int128)(high << 64 | get_le64(p + AGGREGATE_DIGITS_AT)), p[1]},
+        .value = {aggregate_digits(p), p[1]},
         .n = p[0] == AGGREGATE_AVG ? get_le64(p + AGGREGATE_COUNT_AT) : 1,
         .kind = p[0],
     };

@@ -52,6 +52,11 @@ static inline void aggregate_store(uint8_t *p, enum aggregate_kind kind, struct 
     put_le64(p + AGGREGATE_DIGITS_AT + 8, (uint64_t)(d.digits >> 64));
 }
 
+static inline __int128 aggregate_digits(const uint8_t *p)
+{
+    unsigned __int128 high = get_le64(p + AGGREGATE_DIGITS_AT + 8);
+    return (__int128)(high << 64 | get_le64(p + AGGREGATE_DIGITS_AT));
+}
 /* The lower half of its digits, and whether that is all. */
 static inline int64_t aggregate_low(const uint8_t *p)
 {

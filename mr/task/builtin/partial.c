@@ -3,9 +3,7 @@
 
 #include "mr/task/builtin/big_decimal.h"
 #include "mr/task/builtin/cell.h"
-
-#define SMALL_PLACES                                                                               \
-    18 /* 64-bit digits can be shifted by so many places, and added, in 38 digits */
+#include "mr/task/builtin/small_decimal.h"
 
 /* --- cells of any type ------------------------------------------------------------------------ */
 
@@ -121,9 +119,8 @@ static bool are_small(const uint8_t *a, const uint8_t *b, size_t n)
 {
     for (size_t size; n; a += size, b += size, n -= size) {
         size = aggregate_full_size(*a);
-        if (size > n || *a != *b || a[1] > SMALL_PLACES ||
-            (b[1] > SMALL_PLACES && b[1] != CELL_EMPTY) || !aggregate_is_low(a) ||
-            !aggregate_is_low(b))
+        if (size > n || *a != *b || !small_decimal_is_in(a) ||
+            (b[1] != CELL_EMPTY && !small_decimal_is_in(b)))
             return false;
     }
     return true;
@@ -132,19 +129,8 @@ static bool are_small(const uint8_t *a, const uint8_t *b, size_t n)
 /* As aggregate_add, on two encoded cells. */
 static void add_small(uint8_t *to, const uint8_t *b)
 {
-    const enum aggregate_kind kind = *to;
-    __int128 x = aggregate_low(to), y = aggregate_low(b);
-    for (unsigned places = to[1]; places < b[1]; places++)
-        x *= 10;
-    for (unsigned places = b[1]; places < to[1]; places++)
-        y *= 10;
-    if (aggregate_sums(kind))
-        aggregate_store(to, kind, (struct decimal){x + y, MAX(to[1], b[1])});
-    else if (x == y ? b[1] > to[1] : (y < x) == (kind == AGGREGATE_MIN))
-        memcpy(to, b, AGGREGATE_COUNT_AT);
-    if (kind == AGGREGATE_AVG)
-        put_le64(to + AGGREGATE_COUNT_AT,
-                 get_le64(to + AGGREGATE_COUNT_AT) + get_le64(b + AGGREGATE_COUNT_AT));
+    small_decimal_add_to(to, *b, (struct small_decimal){aggregate_low(b), b[1]},
+                         *b == AGGREGATE_AVG ? get_le64(b + AGGREGATE_COUNT_AT) : 1);
 }
 
 bool partial_add_to(uint8_t *to, size_t n, struct bytes b, struct enc *scratch)

@@ -55,19 +55,48 @@ static bool copy_plain(struct bytes field, uint8_t sep, uint8_t quote, uint8_t *
 void row_text_append(const struct spec *s, const struct bytes *fields, size_t n, struct enc *to)
 {
     const uint8_t sep = (uint8_t)s->sep, quote = quote_of(s);
+    size_t room = n + LANES; /* for the remaining fields, if they are plain */
+    for (size_t i = 0; i < n; i++)
+        room += fields[i].n;
+    uint8_t *p = enc_room(to, room);
     for (size_t i = 0; i < n; i++) {
-        size_t start = to->n + (i > 0);
-        *enc_room(to, 1 + fields[i].n + LANES) = sep;
-        bool plain = copy_plain(fields[i], sep, quote, to->p + start);
-        to->n = start + (plain ? fields[i].n : 0);
-        if (!plain)
-            append_special(s, fields[i], to);
+        const struct bytes field = fields[i];
+        room -= field.n;
+        if (copy_plain(field, sep, quote, p)) {
+            p += field.n;
+        } else {
+            to->n = (size_t)(p - to->p);
+            append_special(s, field, to);
+            p = enc_room(to, room);
+        }
+        *p++ = sep;
     }
+    to->n = (size_t)(p - to->p) - (n > 0);
+}
+
+/* As copy_plain, for flat fields, at least one vector long. The last vector overlaps the one before it. */
+static bool copy_plain_flat(struct bytes flat, uint8_t sep, uint8_t quote, uint8_t *to)
+{
+    word_vector special = {0};
+    for (size_t i = 0; i < flat.n; i += LANES) {
+        size_t at = MIN(i, flat.n - LANES);
+        byte_vector v;
+        memcpy(&v, flat.p + at, LANES);
+        special |= (word_vector)(((v <= '\r') & (v != 0)) | (v == sep) | (v == quote));
+        v |= (byte_vector)(v == 0) & sep;
+        memcpy(to + at, &v, LANES);
+    }
+    return !(special[0] | special[1]);
 }
 
 void row_text_append_flat(const struct spec *s, struct bytes flat, struct enc *to)
 {
     const uint8_t sep = (uint8_t)s->sep, quote = quote_of(s);
+    if (flat.n >= LANES) {
+        if (copy_plain_flat(flat, sep, quote, enc_room(to, flat.n)))
+            return;
+        to->n -= flat.n;
+    }
     for (struct record r = {.value = flat, .has_value = true}; r.has_value;) {
         r = record_of_line(r.value.p, r.value.n, CSV_FLAT);
         bool plain = true;

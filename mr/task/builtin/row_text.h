@@ -11,16 +11,21 @@ void row_text_append(const struct spec *s, const struct bytes *fields, size_t n,
 /* The same for fields that are joined by CSV_FLAT, without padding. */
 void row_text_append_flat(const struct spec *s, struct bytes flat, struct enc *to);
 
-/* Joins the fields by CSV_FLAT. The result is in `buffer`, or is the only field. */
-static inline struct bytes row_flatten(const struct bytes *fields, size_t n, struct enc *buffer)
+/* Appends the fields, joined by CSV_FLAT, and returns their length. They need ROW_PADDING, and the
+ * result has it. */
+static inline size_t row_flatten(const struct bytes *fields, size_t n, struct enc *buffer)
 {
-    if (n == 1)
-        return *fields;
-    buffer->n = 0;
+    size_t bytes = n - (n > 0);
+    for (size_t i = 0; i < n; i++)
+        bytes += fields[i].n;
+    uint8_t *to = enc_room(buffer, bytes + ROW_PADDING);
+    buffer->n -= ROW_PADDING;
     for (size_t i = 0; i < n; i++) {
-        if (i)
-            enc_u8(buffer, CSV_FLAT);
-        enc_raw(buffer, fields[i].p, fields[i].n);
+        const struct bytes field = fields[i];
+        for (size_t at = 0; at < field.n; at += 16)
+            memcpy(to + at, field.p + at, 16);
+        to += field.n;
+        *to++ = CSV_FLAT;
     }
-    return enc_view(buffer);
+    return bytes;
 }

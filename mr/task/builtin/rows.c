@@ -17,37 +17,56 @@ static int put_lines(struct row_output *o, const struct rows *rows, struct errms
     return rc;
 }
 
-/* Keys of one column are counted faster in a batch. */
-static int count_keys(struct map_out *o, const struct rows *rows, struct errmsg *msg)
+static void flatten_keys(struct row_output *o, const struct rows *rows, struct bytes *ret)
 {
-    _Static_assert(ROWS_MAX <= COMBINE_BATCH, "rows fit into one batch");
-    struct bytes keys[ROWS_MAX];
-    uintptr_t end = 0;
-    for (size_t i = 0; i < rows->n; i++) {
-        keys[i] = rows->fields[i * rows->width];
-        end = MAX(end, (uintptr_t)keys[i].p + keys[i].n + ROW_PADDING);
+    if (rows->keys == 1) {
+        for (size_t i = 0; i < rows->n; i++)
+            ret[i] = rows->fields[i * rows->width];
+        return;
     }
-    return collect_ones(o->collector, keys, rows->n, (const uint8_t *)end, msg);
+    o->key.n = 0;
+    for (size_t i = 0; i < rows->n; i++)
+        ret[i].n = row_flatten(rows->fields + i * rows->width, rows->keys, &o->key);
+    for (size_t i = 0, at = 0; i < rows->n; at += ret[i++].n)
+        ret[i].p = o->key.p + at;
+}
+
+/* Keys of one column are counted faster in a batch. */
+static int count_keys(struct map_out *o, const struct bytes *keys, size_t n, struct errmsg *msg)
+{
+    uintptr_t end = 0;
+    for (size_t i = 0; i < n; i++)
+        end = MAX(end, (uintptr_t)keys[i].p + keys[i].n + ROW_PADDING);
+    return collect_ones(o->collector, keys, n, (const uint8_t *)end, msg);
+}
+
+static int add_row(struct row_output *o, struct bytes key, struct values values, struct errmsg *msg)
+{
+    if (values.n && maps_write_partials(o->spec))
+        return sort_key_add_values(o->out->sort_key_builder, o->out->collector, key, values, msg);
+    o->value.n = 0;
+    row_flatten(values.fields, values.n, &o->value);
+    const struct record r = {key, enc_view(&o->value), values.n > 0};
+    return sort_key_add_up(o->out->sort_key_builder, o->out->collector, &r, key, msg);
 }
 
 static int add_up(struct row_output *o, const struct rows *rows, struct errmsg *msg)
 {
+    _Static_assert(ROWS_MAX <= COMBINE_BATCH, "rows fit into one batch");
     const struct spec *s = o->spec;
     unsigned values = s->reduce.builtin == BUILTIN_COUNT ? 0 : rows->width - rows->keys;
+    struct bytes keys[ROWS_MAX];
+    bool done[ROWS_MAX] = {false};
     int rc = 0;
+    flatten_keys(o, rows, keys);
     if (s->reduce.builtin == BUILTIN_COUNT && rows->keys == 1 && !s->own_sort)
-        return count_keys(o->out, rows, msg);
-    for (size_t i = 0; i < rows->n && rc == 0; i++) {
-        const struct bytes *row = rows->fields + i * rows->width;
-        struct bytes key = row_flatten(row, rows->keys, &o->key);
-        if (values && maps_write_partials(s)) {
-            rc = sort_key_add_values(o->out->sort_key_builder, o->out->collector, key,
-                                     (struct values){row + rows->keys, values}, msg);
-            continue;
-        }
-        const struct record r = {key, row_flatten(row + rows->keys, values, &o->value), values > 0};
-        rc = sort_key_add_up(o->out->sort_key_builder, o->out->collector, &r, key, msg);
-    }
+        return count_keys(o->out, keys, rows->n, msg);
+    if (values && !s->own_sort)
+        collect_rows(o->out->collector, rows, keys, done);
+    for (size_t i = 0; i < rows->n && rc == 0; i++)
+        if (!done[i])
+            rc = add_row(o, keys[i],
+                         (struct values){rows->fields + i * rows->width + rows->keys, values}, msg);
     return rc;
 }
 

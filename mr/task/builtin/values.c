@@ -5,6 +5,7 @@
 #include "mr/task/builtin/big_decimal.h"
 #include "mr/task/builtin/cell.h"
 #include "mr/task/builtin/iso_time.h"
+#include "mr/task/builtin/small_decimal.h"
 
 struct value_reader value_reader_of(const struct spec *s)
 {
@@ -24,6 +25,7 @@ struct value_reader value_reader_of(const struct spec *s)
 
 void value_reader_finish(struct value_reader *v)
 {
+    enc_finish(&v->numbers);
     enc_finish(&v->fields);
     enc_finish(&v->partial);
 }
@@ -166,4 +168,99 @@ int values_read(struct value_reader *v, struct bytes key, struct values values, 
     }
     *ret = aggregate_shorten(enc_view(&v->partial));
     return 0;
+}
+
+/* --- many rows at once ------------------------------------------------------------------------ */
+
+/* These go column by column, so that each loop is short and its branches are predictable. */
+
+size_t values_size(const struct value_reader *v, unsigned values)
+{
+    size_t n = 0;
+    for (const struct spec_aggregate *a = v->aggregates; a < v->aggregates + v->n_aggregates; a++)
+        n += spec_aggregate_width(a, values) * aggregate_full_size(kind_of(a));
+    return n;
+}
+
+static void read_numbers(const struct rows *rows, unsigned value, uint8_t **partials,
+                         struct small_decimal *ret)
+{
+    const struct bytes *fields = rows->fields + rows->keys + value;
+    for (size_t i = 0, n = rows->n, width = rows->width; i < n; i++)
+        if (partials[i] && !small_decimal_read(fields[i * width], &ret[i]))
+            partials[i] = NULL;
+}
+
+static void exclude_empty(const struct rows *rows, unsigned value, uint8_t **partials)
+{
+    for (size_t i = 0; i < rows->n; i++)
+        if (!rows->fields[i * rows->width + rows->keys + value].n)
+            partials[i] = NULL;
+}
+
+static void exclude_large(uint8_t **partials, size_t n, size_t at)
+{
+    for (size_t i = 0; i < n; i++)
+        if (partials[i] && !small_decimal_is_in(partials[i] + at))
+            partials[i] = NULL;
+}
+
+/* Inlined, so that there is a loop for each kind. */
+static inline __attribute__((always_inline)) void add_numbers(uint8_t *const *partials, size_t n,
+                                                              size_t at, enum aggregate_kind kind,
+                                                              const struct small_decimal *numbers)
+{
+    for (size_t i = 0; i < n; i++)
+        if (partials[i])
+            small_decimal_add_to(partials[i] + at, kind,
+                                 numbers ? numbers[i] : (struct small_decimal){1, 0}, 1);
+}
+
+static void add_column(uint8_t *const *partials, size_t n, size_t at, enum builtin kind,
+                       const struct small_decimal *numbers)
+{
+    if (kind == BUILTIN_MIN)
+        add_numbers(partials, n, at, AGGREGATE_MIN, numbers);
+    else if (kind == BUILTIN_MAX)
+        add_numbers(partials, n, at, AGGREGATE_MAX, numbers);
+    else if (kind == BUILTIN_AVG)
+        add_numbers(partials, n, at, AGGREGATE_AVG, numbers);
+    else
+        add_numbers(partials, n, at, AGGREGATE_SUM, kind == BUILTIN_SUM ? numbers : NULL);
+}
+
+/* A row goes into all cells or none, so all is checked before anything is added. */
+static void prepare_rows(const struct value_reader *v, const struct rows *rows, uint8_t **partials,
+                         struct small_decimal *numbers)
+{
+    const struct spec_aggregate *parsed = NULL;
+    size_t at = 0;
+    for (const struct spec_aggregate *a = v->aggregates; a < v->aggregates + v->n_aggregates; a++) {
+        unsigned end = a->value + spec_aggregate_width(a, rows->width - rows->keys);
+        for (unsigned k = a->value; k < end; k++, at += aggregate_full_size(kind_of(a))) {
+            exclude_large(partials, rows->n, at);
+            if (a->kind == BUILTIN_COUNT && a->column.text)
+                exclude_empty(rows, k, partials);
+            else if (a->kind != BUILTIN_COUNT && !(parsed && parsed->value == a->value))
+                read_numbers(rows, k, partials, numbers + (size_t)k * rows->n);
+        }
+        parsed = a->kind == BUILTIN_COUNT ? parsed : a;
+    }
+}
+
+void values_add_rows(struct value_reader *v, const struct rows *rows, uint8_t **partials)
+{
+    _Static_assert(ROWS_MAX < SMALL_ADDITIONS, "no sum of a batch overflows");
+    const unsigned values = rows->width - rows->keys;
+    size_t at = 0;
+    ASSERT(!v->comma);
+    v->numbers.n = 0;
+    struct small_decimal *numbers =
+        (void *)enc_room(&v->numbers, sizeof *numbers * values * rows->n);
+    prepare_rows(v, rows, partials, numbers);
+    for (const struct spec_aggregate *a = v->aggregates; a < v->aggregates + v->n_aggregates; a++) {
+        unsigned end = a->value + spec_aggregate_width(a, values);
+        for (unsigned k = a->value; k < end; k++, at += aggregate_full_size(kind_of(a)))
+            add_column(partials, rows->n, at, a->kind, numbers + (size_t)k * rows->n);
+    }
 }

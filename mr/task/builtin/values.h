@@ -25,6 +25,7 @@ struct value_reader {
     bool strict;                  /* a value is one finite number and nothing else */
     bool of_command, may_be_name; /* for the remedy in an error */
     uint64_t empty;               /* counts the fields that were left out */
+    struct enc numbers;           /* scratch */
     struct enc fields, partial;   /* what the functions return, until their next call */
 };
 
@@ -40,3 +41,10 @@ struct values values_split(struct value_reader *v, const struct record *r);
 /* -ERR_CONFIG: a column is missing or has a bad value; msg names that and the key. */
 NODISCARD int values_read(struct value_reader *v, struct bytes key, struct values values,
                           struct bytes *ret, struct errmsg *msg);
+
+/* The fast path for small numbers with a decimal point, without @distinct: adds the values of row i to the partial result
+ * partials[i] in place. Sets partials[i] to NULL where it has not done so; such entries are passed over.
+ * The partial results must have values_size bytes. */
+void values_add_rows(struct value_reader *v, const struct rows *rows, uint8_t **partials);
+/* Of a partial result with only ordinary numbers, for so many value columns. */
+size_t values_size(const struct value_reader *v, unsigned values);

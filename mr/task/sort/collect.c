@@ -331,6 +331,23 @@ int collect_record(struct collector *c, const struct record *r, struct errmsg *m
     return collect_partial(c, r->key, partial, msg);
 }
 
+void collect_rows(struct collector *c, const struct rows *rows, const struct bytes *keys,
+                  bool *ret_done)
+{
+    uint8_t *partials[ROWS_MAX];
+    size_t done = 0;
+    if (c->op != COMBINE_SUM || c->values.comma || !combine_knows_keys(&c->table))
+        return;
+    combine_find(&c->table, keys, rows->n, values_size(&c->values, rows->width - rows->keys),
+                 partials);
+    values_add_rows(&c->values, rows, partials);
+    for (size_t i = 0, n = rows->n; i < n; i++) {
+        ret_done[i] = partials[i] != NULL;
+        done += ret_done[i];
+    }
+    c->stats.records += done;
+}
+
 int collect_ones(struct collector *c, const struct bytes *keys, size_t n, const uint8_t *end,
                  struct errmsg *msg)
 {

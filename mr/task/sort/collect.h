@@ -44,7 +44,11 @@ NODISCARD int collect_record(struct collector *c, const struct record *r, struct
 /* The same for a partial result. */
 NODISCARD int collect_partial(struct collector *c, struct bytes key, struct bytes partial,
                               struct errmsg *msg);
-/* The same where nothing is combined; `hash` decides the partition, not the key's. */
+/* The fast path for rows of @select under these keys, which need ROW_PADDING. Sets ret_done[i] if it
+ * has collected row i. */
+void collect_rows(struct collector *c, const struct rows *rows, const struct bytes *keys,
+                  bool *ret_done);
+/* As collect_record where nothing is combined; `hash` decides the partition, not the key's. */
 NODISCARD int collect_hashed(struct collector *c, const struct record *r, uint64_t hash,
                              struct errmsg *msg);
 /* The same as n records {key, "1"}; n is at most COMBINE_BATCH. The keys lie in memory that can be read

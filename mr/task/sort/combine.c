@@ -8,7 +8,7 @@
 /* What a short key takes: its place in a table that is half empty at least, and its record when a run
  * is written. */
 #define SHORT_ROOM 160
-/* So many values show whether keys come again: of fewer than one in VAIN_SHARE they do not. */
+/* So many keys show whether keys come again: of fewer than one in VAIN_SHARE they do not. */
 #define VAIN_AFTER    32768
 #define VAIN_SHARE    16
 #define CACHED_KEYS   8192 /* a table of so many is fast without waiting */
@@ -120,6 +120,12 @@ static void double_slots(struct combiner *c)
     c->n_slots = n;
 }
 
+/* Memory can be read up to `end`. That of a long key also decides its partition. */
+static inline uint64_t table_hash(struct bytes key, const uint8_t *end)
+{
+    return key.n <= SHORT_KEY_MAX ? short_key_of(key, end).hash : mr_hash(key.p, key.n);
+}
+
 static uint32_t add_record(struct combiner *c, struct bytes key, uint64_t hash,
                            struct bytes partial)
 {
@@ -127,6 +133,8 @@ static uint32_t add_record(struct combiner *c, struct bytes key, uint64_t hash,
     const struct record r = {key, partial, true};
     if (c->by_group)
         hash = mr_hash(key.p, strnlen((const char *)key.p, key.n));
+    else if (key.n <= SHORT_KEY_MAX)
+        hash = mr_hash(key.p, key.n);
     ASSERT(sort_add_ref(&c->buffer, mr_partition(hash, c->partitions), &r, &ref));
     return ref;
 }
@@ -134,8 +142,9 @@ static uint32_t add_record(struct combiner *c, struct bytes key, uint64_t hash,
 /* If the sum does not fit into the key's record, the key gets another one. */
 static void add_hashed(struct combiner *c, struct bytes key, uint64_t hash, struct bytes partial)
 {
-    if (++c->n_long == VAIN_AFTER)
-        c->in_vain = c->n_used > VAIN_AFTER - VAIN_AFTER / VAIN_SHARE;
+    c->n_long++;
+    if (c->n_used == VAIN_AFTER && c->n_long < VAIN_AFTER + VAIN_AFTER / VAIN_SHARE)
+        c->in_vain = true;
     if (c->in_vain) {
         add_record(c, key, hash, partial);
         return;
@@ -182,7 +191,7 @@ static void add_waiting(struct combiner *c)
 
 static void add_long(struct combiner *c, struct bytes key, struct bytes partial)
 {
-    uint64_t hash = mr_hash(key.p, key.n);
+    uint64_t hash = table_hash(key, key.p + key.n);
     if (c->n_used < CACHED_KEYS || c->in_vain || !key.n || key.n + partial.n > WAITING_BYTES) {
         add_hashed(c, key, hash, partial);
         return;
@@ -194,6 +203,46 @@ static void add_long(struct combiner *c, struct bytes key, struct bytes partial)
     enc_raw(&c->waiting_bytes, partial.p, partial.n);
     if (c->n_waiting == COMBINE_WAITING)
         add_waiting(c);
+}
+
+/* At least 16 bytes of both can be read. */
+static inline bool padded_equal(const uint8_t *a, const uint8_t *b, size_t n)
+{
+    if (n > SHORT_KEY_MAX)
+        return memcmp(a, b, n) == 0;
+    struct short_key x = short_key_of(bytes_of(a, n), a + 16),
+                     y = short_key_of(bytes_of(b, n), b + 16);
+    return !((x.a ^ y.a) | (x.b ^ y.b));
+}
+
+/* In three passes, so that the cache misses of a large table overlap. */
+void combine_find(struct combiner *c, const struct bytes *keys, size_t n, size_t size,
+                  uint8_t **ret)
+{
+    const struct combine_slot *slots = c->slots;
+    const size_t mask = c->n_slots - 1;
+    uint32_t tags[COMBINE_BATCH];
+    size_t found = 0;
+    ASSERT(n <= COMBINE_BATCH);
+    for (size_t i = 0; i < n; i++) {
+        tags[i] = (uint32_t)(table_hash(keys[i], keys[i].p + 16) >> 32);
+        __builtin_prefetch(&slots[tags[i] & mask]);
+    }
+    for (size_t i = 0; i < n; i++) {
+        size_t at = tags[i] & mask;
+        while (slots[at].ref && slots[at].tag != tags[i])
+            at = (at + 1) & mask;
+        ret[i] = slots[at].ref ? c->buffer.base + slots[at].ref - 1 : NULL;
+        __builtin_prefetch(ret[i]);
+    }
+    for (size_t i = 0; i < n; i++) {
+        uint8_t *p = ret[i];
+        bool fits = p && sort_load32(p) == keys[i].n && sort_load32(p + 4) == size + 1 &&
+                    padded_equal(p + SORT_HEAD, keys[i].p, keys[i].n);
+        ret[i] = fits ? p + SORT_HEAD + keys[i].n : NULL;
+        found += fits;
+    }
+    c->n_long += found;
 }
 
 static bool is_whole(const struct aggregate *t)

@@ -55,5 +55,14 @@ NODISCARD int combine_add(struct combiner *c, struct bytes key, const struct agg
 #define COMBINE_BATCH 160
 NODISCARD size_t combine_ones(struct combiner *c, const struct bytes *keys, size_t n,
                               const uint8_t *end);
+/* Is combine_find likely to find most keys? */
+static inline bool combine_knows_keys(const struct combiner *c)
+{
+    return !c->in_vain && c->n_used > c->shorts.used;
+}
+/* Sets ret[i] to the partial result of keys[i] if that has `size` bytes, or else to NULL. It may be
+ * changed in place until something is added. n is at most COMBINE_BATCH. Keys need ROW_PADDING. */
+void combine_find(struct combiner *c, const struct bytes *keys, size_t n, size_t size,
+                  uint8_t **ret);
 /* All aggregates as records, to be sorted; borrowed. Few keys have several, all of which count. */
 struct sort_buffer *combine_records(struct combiner *c);

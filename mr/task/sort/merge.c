@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/sort/merge.h"
 
-#include <endian.h>
 #include <string.h>
+
+#define PREFIX_WORDS 3
 
 struct run {
     struct spill_reader reader;
     struct record rec;
-    uint64_t prefix; /* first 8 bytes of the key, big endian, zero padded */
+    uint64_t prefix[PREFIX_WORDS]; /* of the key, big endian, zero padded; all ones at the end */
     bool ended;
 };
 
@@ -20,31 +21,40 @@ struct merge {
     bool have;                     /* the winner's record is not consumed yet */
 };
 
+static inline uint64_t key_word(struct bytes key, size_t at)
+{
+    uint64_t v = 0;
+    if (at >= key.n)
+        return 0;
+    if (key.n >= 8) {
+        size_t from = MIN(at, key.n - 8);
+        return get_be64(key.p + from) << 8 * (at - from);
+    }
+    for (size_t i = 0; i < key.n; i++)
+        v |= (uint64_t)key.p[i] << (56 - 8 * i);
+    return v;
+}
+
 static int advance(struct run *r)
 {
     int rc = spill_next(&r->reader, &r->rec);
     if (rc < 0)
         return rc;
     r->ended = rc == 0;
-    if (rc) {
-        uint64_t v = 0;
-        if (r->rec.key.n >= 8)
-            memcpy(&v, r->rec.key.p, 8);
-        else if (r->rec.key.n)
-            memcpy(&v, r->rec.key.p, r->rec.key.n);
-        r->prefix = be64toh(v);
-    }
+    for (size_t i = 0; i < PREFIX_WORDS; i++)
+        r->prefix[i] = rc ? key_word(r->rec.key, 8 * i) : UINT64_MAX;
     return 0;
 }
 
 /* Does run a come before run b? */
-static bool before(const struct merge *m, size_t a, size_t b)
+static inline bool before(const struct merge *m, size_t a, size_t b)
 {
     const struct run *x = &m->runs[a], *y = &m->runs[b];
+    for (size_t i = 0; i < PREFIX_WORDS; i++)
+        if (x->prefix[i] != y->prefix[i])
+            return x->prefix[i] < y->prefix[i];
     if (x->ended || y->ended)
         return !x->ended || (y->ended && a < b);
-    if (x->prefix != y->prefix)
-        return x->prefix < y->prefix;
     int c = bytes_cmp(x->rec.key, y->rec.key);
     return c ? c < 0 : a < b;
 }
@@ -53,11 +63,11 @@ static bool before(const struct merge *m, size_t a, size_t b)
 static void replay(struct merge *m, size_t a)
 {
     for (size_t node = (a + m->n) / 2; node > 0; node /= 2) {
-        if (before(m, m->loser[node], a)) {
-            size_t t = m->loser[node];
-            m->loser[node] = a;
-            a = t;
-        }
+        size_t other = m->loser[node];
+        size_t swap =
+            (a ^ other) & -(size_t)before(m, other, a); /* a branch would be mispredicted */
+        m->loser[node] = other ^ swap;
+        a ^= swap;
     }
     m->loser[0] = a;
 }
@@ -144,6 +154,8 @@ static int add_partial(struct merge *m, struct bytes partial, bool first)
         enc_raw(&m->sum, partial.p, partial.n);
         return 0;
     }
+    if (partial_add_to(m->sum.p, m->sum.n, partial, &m->next_sum))
+        return 0;
     struct enc before = m->sum;
     m->sum = m->next_sum;
     m->next_sum = before;

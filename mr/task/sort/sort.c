@@ -4,12 +4,15 @@
 #include <endian.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
-#define FIRST KIB(64)
-#define SMALL MIB(1)
-/* Sorting begins with one step by partition and by so many bits of the key. */
-#define FIRST_BITS    8
-#define BUCKETS_FIRST KIB(16)
+#define FIRST      KIB(64)
+#define SMALL      MIB(1)
+#define HUGE_PAGE  MIB(2)
+#define FEW_ITEMS  16 /* are sorted by insertion */
+#define DIGIT_BITS 11 /* at most */
+/* Keys this deep share a long prefix: plain comparisons cost no more, and recursion stays bounded. */
+#define DEPTH_MAX 512
 
 void sort_init(struct sort_buffer *s, size_t budget)
 {
@@ -36,16 +39,23 @@ static void store32(uint8_t *p, uint32_t v)
 }
 
 /* Bytes of the key from `depth` on as a number; what lies beyond its end counts as zeros. */
-static uint64_t key_chunk(const struct sort_buffer *s, uint32_t ref, size_t depth)
+static inline uint64_t key_chunk(const struct sort_buffer *s, uint32_t ref, size_t depth)
 {
     const uint8_t *p = s->base + ref;
     size_t n = sort_load32(p);
-    uint64_t v = 0;
-    if (depth + 8 <= n)
-        memcpy(&v, p + SORT_HEAD + depth, 8);
-    else if (depth < n)
-        memcpy(&v, p + SORT_HEAD + depth, n - depth);
-    return be64toh(v);
+    uint64_t v;
+    memcpy(&v, p + SORT_HEAD + depth, 8);
+    return be64toh(v) & (depth + 8 <= n ? UINT64_MAX : ~(UINT64_MAX >> 8 * (n - depth)));
+}
+
+/* Sorting jumps about in memory, so with small pages it mostly waits for the page tables. A small
+ * task does not get as far as the first huge page, and need not clear one. */
+static void *prefer_huge_pages(uint8_t *p, size_t n)
+{
+    size_t skip = SMALL + -((uintptr_t)p + SMALL) % HUGE_PAGE;
+    if (n > skip + HUGE_PAGE)
+        (void)madvise(p + skip, (n - skip) / HUGE_PAGE * HUGE_PAGE, MADV_HUGEPAGE);
+    return p;
 }
 
 /* Growing copies, and leaves holes of memory behind; memory that is never touched costs nothing. So what is not
@@ -53,7 +63,7 @@ static uint64_t key_chunk(const struct sort_buffer *s, uint32_t ref, size_t dept
 static void *enlarge(void *p, size_t *cap, size_t want, size_t room)
 {
     *cap = MAX(MAX(*cap * 2, want), *cap < SMALL ? FIRST : room);
-    return g_realloc(p, *cap);
+    return prefer_huge_pages(g_realloc(p, *cap + SORT_PADDING), *cap);
 }
 
 static bool grow(struct sort_buffer *s, size_t need)
@@ -76,6 +86,7 @@ bool sort_add_ref(struct sort_buffer *s, uint32_t partition, const struct record
                   uint32_t *ret_ref)
 {
     size_t need = (SORT_HEAD + r->key.n + r->value.n + 3) & ~(size_t)3;
+    ASSERT(partition < PARTITIONS_MAX);
     if (!grow(s, need))
         return false;
     uint32_t ref = (uint32_t)s->used;
@@ -100,73 +111,9 @@ bool sort_add(struct sort_buffer *s, uint32_t partition, const struct record *r)
 
 /* --- the sort --------------------------------------------------------------------------------- */
 
-static void swap_items(struct sort_item *a, struct sort_item *b)
-{
-    struct sort_item t = *a;
-    *a = *b;
-    *b = t;
-}
+/* Each step is stable, so equal keys stay in the order in which they were added. */
 
-static uint64_t pivot_of(const struct sort_item *v, size_t n, uint64_t *seed)
-{
-    uint64_t c[3];
-    for (int i = 0; i < 3; i++) {
-        *seed = *seed * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-        c[i] = v[(*seed >> 33) % n].chunk;
-    }
-    uint64_t lo = MIN(c[0], c[1]), hi = MAX(c[0], c[1]);
-    return c[2] < lo ? lo : MIN(c[2], hi);
-}
-
-/* Moves the items below `limit` to the front, and returns their number. It has no branch that depends on
- * them, because that would be mispredicted half of the time. */
-static size_t move_less(struct sort_item *v, size_t n, uint64_t limit)
-{
-    size_t less = 0;
-    for (size_t i = 0; i < n; i++) {
-        struct sort_item x = v[i];
-        v[i] = v[less];
-        v[less] = x;
-        less += x.chunk < limit;
-    }
-    return less;
-}
-
-/* Three-way by chunk: [0, *lt) less, [*lt, *gt) equal, [*gt, n) greater than the pivot. */
-static void partition3(struct sort_item *v, size_t n, uint64_t pivot, size_t *ret_lt,
-                       size_t *ret_gt)
-{
-    size_t lt = move_less(v, n, pivot);
-    *ret_lt = lt;
-    *ret_gt = pivot == UINT64_MAX ? n : lt + move_less(v + lt, n - lt, pivot + 1);
-}
-
-/* By chunk alone; used where all chunks differ. */
-static void sort_chunks(struct sort_item *v, size_t n, uint64_t *seed)
-{
-    while (n > 16) {
-        size_t lt, gt;
-        partition3(v, n, pivot_of(v, n, seed), &lt, &gt);
-        if (lt < n - gt) {
-            sort_chunks(v, lt, seed);
-            v += gt;
-            n -= gt;
-        } else {
-            sort_chunks(v + gt, n - gt, seed);
-            n = lt;
-        }
-    }
-    for (size_t i = 1; i < n; i++)
-        for (size_t j = i; j && v[j - 1].chunk > v[j].chunk; j--)
-            swap_items(&v[j - 1], &v[j]);
-}
-
-static void sort_keys(const struct sort_buffer *s, struct sort_item *v, size_t n, size_t depth,
-                      uint64_t *seed);
-
-/* Keys this deep share a long prefix: plain comparisons cost no more, and recursion stays bounded.
- */
-#define DEPTH_MAX 512
+static void sort_keys(const struct sort_buffer *s, struct sort_item *v, size_t n, size_t depth);
 
 static int compare_items(const void *a, const void *b, void *arg)
 {
@@ -176,98 +123,147 @@ static int compare_items(const void *a, const void *b, void *arg)
     return c ? c : (x->ref > y->ref) - (x->ref < y->ref);
 }
 
-/* All of v have the same first depth + 8 bytes (zero padded): those whose key ends there come
- * first, shortest first and in the order they were added; the others go on with their next 8 bytes.
- */
-static void sort_equal(const struct sort_buffer *s, struct sort_item *v, size_t n, size_t depth,
-                       uint64_t *seed)
+static void sort_few(struct sort_item *v, size_t n)
 {
-    size_t ended = 0;
-    if (n < 2)
+    for (size_t i = 1; i < n; i++) {
+        const struct sort_item x = v[i];
+        size_t j = i;
+        for (; j && v[j - 1].chunk > x.chunk; j--)
+            v[j] = v[j - 1];
+        v[j] = x;
+    }
+}
+
+/* Two runs of bits of a chunk. Text varies in few bits of each byte, so one would often be too little. */
+struct digit {
+    unsigned shift[2], bits[2];
+};
+
+/* The highest of the bits that vary, for about as many buckets as items. */
+static struct digit choose_digit(uint64_t varying, size_t n)
+{
+    struct digit d = {0};
+    unsigned left = MIN(g_bit_storage(n) + 1, DIGIT_BITS);
+    for (unsigned i = 0; i < 2 && varying && left; i++) {
+        unsigned top = g_bit_storage(varying);
+        d.bits[i] = MIN(left, (top - 1) % 8 + 1);
+        d.shift[i] = top - d.bits[i];
+        left -= d.bits[i];
+        varying &= (UINT64_C(1) << d.shift[i]) - 1;
+    }
+    return d;
+}
+
+static inline size_t digit_of(struct digit d, uint64_t chunk)
+{
+    return (chunk >> d.shift[0] & ((1u << d.bits[0]) - 1)) << d.bits[1] |
+           (chunk >> d.shift[1] & ((1u << d.bits[1]) - 1));
+}
+
+/* Turns the sizes of buckets into their beginnings. */
+static void accumulate(uint32_t *at, size_t buckets)
+{
+    for (uint32_t b = 0, sum = 0; b < buckets; b++) {
+        uint32_t n = at[b];
+        at[b] = sum;
+        sum += n;
+    }
+}
+
+/* By chunk alone. Each level of the recursion settles six bits or more. */
+static void sort_chunks(struct sort_item *v, size_t n, struct sort_item *spare)
+{
+    uint32_t at[1 << DIGIT_BITS];
+    uint64_t varying = 0;
+    if (n <= FEW_ITEMS) {
+        sort_few(v, n);
         return;
-    if (depth >= DEPTH_MAX) {
+    }
+    for (size_t i = 1; i < n; i++)
+        varying |= v[i].chunk ^ v[0].chunk;
+    if (!varying)
+        return;
+    const struct digit d = choose_digit(varying, n);
+    const size_t buckets = (size_t)1 << (d.bits[0] + d.bits[1]);
+    memset(at, 0, buckets * sizeof *at);
+    for (size_t i = 0; i < n; i++)
+        at[digit_of(d, v[i].chunk)]++;
+    accumulate(at, buckets);
+    for (size_t i = 0; i < n; i++)
+        spare[at[digit_of(d, v[i].chunk)]++] = v[i];
+    memcpy(v, spare, n * sizeof *v);
+    size_t done = 0; /* neighbouring small buckets are sorted in one go */
+    for (size_t b = 0, from = 0; b < buckets; from = at[b++]) {
+        if (at[b] - from <= FEW_ITEMS)
+            continue;
+        sort_few(v + done, from - done);
+        sort_chunks(v + from, at[b] - from, spare);
+        done = at[b];
+    }
+    sort_few(v + done, n - done);
+}
+
+/* All of v have the same first `depth` bytes (zero padded): those whose key ends there come first,
+ * the shortest first. The others go on with their next 8 bytes. */
+static void sort_equal(const struct sort_buffer *s, struct sort_item *v, size_t n, size_t depth)
+{
+    size_t ended = 0, longer = 0;
+    if (depth > DEPTH_MAX) {
         qsort_r(v, n, sizeof *v, compare_items, (void *)(uintptr_t)s);
         return;
     }
     for (size_t i = 0; i < n; i++) {
+        struct sort_item x = v[i];
         sort_prefetch(s, v, i, n);
-        uint64_t len = sort_load32(s->base + v[i].ref);
-        if (len > depth + 8)
-            continue;
-        v[i].chunk = len << 32 | v[i].ref;
-        swap_items(&v[ended++], &v[i]);
-    }
-    sort_chunks(v, ended, seed);
-    for (size_t i = ended; i < n; i++)
-        v[i].chunk = key_chunk(s, v[i].ref, depth + 8);
-    sort_keys(s, v + ended, n - ended, depth + 8, seed);
-}
-
-static void sort_keys(const struct sort_buffer *s, struct sort_item *v, size_t n, size_t depth,
-                      uint64_t *seed)
-{
-    while (n > 1) {
-        size_t lt, gt;
-        partition3(v, n, pivot_of(v, n, seed), &lt, &gt);
-        sort_equal(s, v + lt, gt - lt, depth, seed);
-        if (lt < n - gt) {
-            sort_keys(s, v, lt, depth, seed);
-            v += gt;
-            n -= gt;
+        x.chunk = sort_load32(s->base + x.ref);
+        if (x.chunk > depth) {
+            x.chunk = key_chunk(s, x.ref, depth);
+            s->spare[longer++] = x;
         } else {
-            sort_keys(s, v + gt, n - gt, depth, seed);
-            n = lt;
+            v[ended++] = x;
         }
     }
+    memcpy(v + ended, s->spare, longer * sizeof *v);
+    sort_chunks(v, ended, s->spare);
+    sort_keys(s, v + ended, longer, depth);
 }
 
-static size_t bucket_of(const struct sort_item *x, unsigned bits)
+/* The chunks are the bytes from `depth` on, and all before them are equal. */
+static void sort_keys(const struct sort_buffer *s, struct sort_item *v, size_t n, size_t depth)
 {
-    return bits ? (size_t)x->partition << bits | x->chunk >> (64 - bits) : x->partition;
-}
-
-/* Counting sort into buckets, each of which can be sorted on its own. Returns where they begin. */
-static size_t *distribute(struct sort_buffer *s, size_t buckets, unsigned bits)
-{
-    size_t *start = g_new0(size_t, buckets + 1), sum = 0;
-    if (s->spare_cap < s->n_items * sizeof *s->items) {
-        g_free(s->spare);
-        s->spare_cap = s->items_cap;
-        s->spare = g_malloc(s->spare_cap);
+    sort_chunks(v, n, s->spare);
+    for (size_t from = 0, ahead = 0, to; from < n; from = to) {
+        for (ahead = MAX(ahead, from + 1); ahead < MIN(from + 4 * (size_t)SORT_AHEAD, n); ahead++) {
+            bool equal = v[ahead].chunk == v[ahead - 1].chunk; /* then both records will be read */
+            __builtin_prefetch(s->base + (size_t)v[ahead].ref * equal);
+            __builtin_prefetch(s->base + (size_t)v[ahead - 1].ref * equal);
+        }
+        for (to = from + 1; to < n && v[to].chunk == v[from].chunk;)
+            to++;
+        if (to - from > 1)
+            sort_equal(s, v + from, to - from, depth + 8);
     }
-    for (size_t i = 0; i < s->n_items; i++)
-        start[bucket_of(&s->items[i], bits)]++;
-    for (size_t b = 0; b <= buckets; b++) {
-        size_t n = start[b];
-        start[b] = sum;
-        sum += n;
-    }
-    /* This moves each start to the next one. */
-    for (size_t i = 0; i < s->n_items; i++)
-        s->spare[start[bucket_of(&s->items[i], bits)]++] = s->items[i];
-    memmove(start + 1, start, buckets * sizeof *start);
-    start[0] = 0;
-    struct sort_item *items = s->items;
-    s->items = s->spare;
-    s->spare = items;
-    size_t cap = s->items_cap;
-    s->items_cap = s->spare_cap;
-    s->spare_cap = cap;
-    return start;
 }
 
 void sort_run(struct sort_buffer *s)
 {
-    uint64_t seed = s->n_items;
-    uint32_t partitions = 0;
+    uint32_t at[PARTITIONS_MAX] = {0};
+    struct sort_item *items = s->items;
+    size_t cap = s->items_cap;
+    if (s->spare_cap < s->n_items * sizeof *items) {
+        g_free(s->spare);
+        s->spare_cap = cap;
+        s->spare = prefer_huge_pages(g_malloc(cap), cap);
+    }
     for (size_t i = 0; i < s->n_items; i++)
-        partitions = MAX(partitions, s->items[i].partition + 1);
-    size_t buckets = (size_t)partitions << FIRST_BITS;
-    bool fine = buckets <= BUCKETS_FIRST && buckets < s->n_items / 4;
-    if (!fine)
-        buckets = partitions;
-    size_t *start = distribute(s, buckets, fine ? FIRST_BITS : 0);
-    for (size_t b = 0; b < buckets; b++)
-        sort_keys(s, s->items + start[b], start[b + 1] - start[b], 0, &seed);
-    g_free(start);
+        at[items[i].partition]++;
+    accumulate(at, PARTITIONS_MAX);
+    for (size_t i = 0; i < s->n_items; i++)
+        s->spare[at[items[i].partition]++] = items[i];
+    s->items = s->spare;
+    s->items_cap = s->spare_cap;
+    s->spare = items;
+    s->spare_cap = cap;
+    for (size_t p = 0, from = 0; from < s->n_items; from = at[p++])
+        sort_keys(s, s->items + from, at[p] - from, 0);
 }

@@ -3,7 +3,7 @@
  * sort.h - records in memory, sorted by partition and key without moving them.
  *
  * Record bytes lie in one bounded buffer; what is sorted is an array of 16-byte items that carry
- * the next 8 bytes of the key as a number (multikey quicksort: most comparisons never touch the
+ * the next 8 bytes of the key as a number (a radix sort, most steps of which never touch the
  * record). Keys are compared as bytes, a shorter prefix first; records of equal key keep the order
  * in which they were added. One thread.
  */
@@ -44,7 +44,8 @@ void sort_run(struct sort_buffer *s);
  * A record in the buffer: u32 key length, u32 value length + 1 (0: no value), key, value; the next
  * one begins at a multiple of 4. Integers are the machine's own.
  */
-#define SORT_HEAD 8
+#define SORT_HEAD    8
+#define SORT_PADDING 64 /* bytes of the buffer after its last record */
 
 static inline uint32_t sort_load32(const uint8_t *p)
 {
@@ -67,11 +68,13 @@ static inline struct record sort_record(const struct sort_buffer *s, uint32_t re
 
 /* Sorted records lie anywhere: to have the next ones fetched early halves the time to go through them. */
 #define SORT_AHEAD 12
-static inline void sort_prefetch(const struct sort_buffer *s, const struct sort_item *v, size_t i,
-                                 size_t n)
+static inline __attribute__((always_inline)) void
+sort_prefetch(const struct sort_buffer *s, const struct sort_item *v, size_t i, size_t n)
 {
-    if (i + SORT_AHEAD < n)
+    if (i + SORT_AHEAD < n) { /* most records reach into a second cache line */
         __builtin_prefetch(s->base + v[i + SORT_AHEAD].ref);
+        __builtin_prefetch(s->base + v[i + SORT_AHEAD].ref + SORT_PADDING);
+    }
 }
 
 /* The value's bytes of a record, to be changed in place. */

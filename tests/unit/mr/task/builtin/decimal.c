@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/t.h"
-#include "mr/task/builtin/decimal.h"
+#include "mr/task/builtin/small_decimal.h"
 
 static struct decimal number(const char *text)
 {
@@ -93,7 +93,27 @@ TEST(a_quotient_is_rounded_to_six_places_more)
     expect(decimal_divide(number("1"), UINT64_MAX), "0");
 }
 
-T_MAIN(T(numbers_are_read_as_people_and_programs_write_them), T(other_text_is_no_number),
+TEST(the_fast_path_reads_the_same_numbers)
+{
+    static const char bytes[] = "00123456789..-+e/: \xb0\xff";
+    struct rng r = t_rng();
+    for (unsigned round = 0; round < 200000; round++) {
+        char text[20];
+        struct decimal want;
+        struct small_decimal got;
+        for (size_t i = 0; i < sizeof text; i++)
+            text[i] = bytes[rng_below(&r, sizeof bytes)];
+        const struct bytes field = bytes_of(text, rng_below(&r, 12));
+        bool valid = decimal_read(field, &want) == 0;
+        if (small_decimal_read(field, &got))
+            assert_true(valid && got.digits == want.digits && got.places == want.places);
+        else
+            assert_true(!valid || memchr(text, 'e', field.n));
+    }
+}
+
+T_MAIN(T(the_fast_path_reads_the_same_numbers),
+       T(numbers_are_read_as_people_and_programs_write_them), T(other_text_is_no_number),
        T(a_number_has_at_most_38_digits), T(sums_are_exact_and_keep_all_places),
        T(numbers_compare_by_value_however_they_are_written),
        T(a_quotient_is_rounded_to_six_places_more))

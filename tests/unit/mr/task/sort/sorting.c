@@ -25,6 +25,8 @@ static struct item random_item(struct rng *r, uint32_t partitions, uint32_t orde
     struct item x = {.n = rng_below(r, sizeof x.key), .order = order};
     for (size_t i = 0; i < x.n; i++)
         x.key[i] = i < 20 && rng_below(r, 10) ? 'a' : (uint8_t)rng_below(r, 3);
+    for (size_t i = 0; i < x.n && order % 4 == 0; i++) /* all bits vary, or all are set */
+        x.key[i] = order % 8 ? (uint8_t)rng_below(r, 256) : UINT8_MAX;
     x.partition = (uint32_t)rng_below(r, partitions);
     x.has_value = rng_below(r, 5) != 0;
     return x;
