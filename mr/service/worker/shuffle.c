@@ -50,6 +50,34 @@ static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, u
     return spill_check(a->file_fd, at, m.off);
 }
 
+/* The same from this node's own file, with one copy in the kernel instead of three. After any
+ * failure fetch_section starts anew, and finds the cause. */
+static bool copy_section(struct attempt *a, const struct msg_fetch *m, uint64_t at,
+                         uint64_t *ret_bytes)
+{
+    g_autofree char *path = spill_path(a->s, m->job, m->epoch, m->task, m->attempt);
+    struct spill_index x = {0};
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0)
+        return false;
+    bool ok = spill_index_read(fd, &x) == 0 && m->partition < x.partitions;
+    const struct spill_section section = ok ? x.sections[m->partition] : (struct spill_section){0};
+    off_t from = (off_t)section.off, to = (off_t)at, end = (off_t)(at + section.bytes);
+    while (ok && to < end) {
+        ok = !attempt_stopped(a) && attempt_has_space(a, 0) &&
+             copy_file_range(fd, &from, a->file_fd, &to, MIN((size_t)(end - to), FETCH_BYTES), 0) >
+                 0;
+        attempt_touch(a);
+    }
+    spill_index_finish(&x);
+    close(fd);
+    if (!ok || spill_check(a->file_fd, at, section.bytes) < 0)
+        return false;
+    a->bytes_in += section.bytes;
+    *ret_bytes = section.bytes;
+    return true;
+}
+
 /* Tells the coordinator that this map's output cannot be fetched. If somebody else changes the
  * record first, the note is lost: the next reduce attempt that fails makes it again. */
 static void shuffle_blame(struct attempt *a, struct state_task *map)
@@ -78,6 +106,8 @@ static int fetch_map(struct attempt *a, struct state_task *map, uint64_t at, uin
         .partition = a->task,
         .len = (uint32_t)FETCH_BYTES,
     };
+    if (won && won->node == a->s->o.node && copy_section(a, &m, at, ret_bytes))
+        return 0;
     bool local = false;
     int rc = -ERR_NOT_FOUND;
     for (int i = 0, pause = FETCH_PAUSE_MS; won && i < FETCH_TRIES; i++, pause *= 2) {

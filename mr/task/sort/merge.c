@@ -4,6 +4,7 @@
 #include <string.h>
 
 #define PREFIX_WORDS 3
+#define READ_AHEAD   192 /* bytes */
 
 struct run {
     struct spill_reader reader;
@@ -41,6 +42,8 @@ static int advance(struct run *r)
     if (rc < 0)
         return rc;
     r->ended = rc == 0;
+    /* The processor cannot follow so many runs by itself. */
+    __builtin_prefetch((const void *)((uintptr_t)r->rec.key.p + READ_AHEAD));
     for (size_t i = 0; i < PREFIX_WORDS; i++)
         r->prefix[i] = rc ? key_word(r->rec.key, 8 * i) : UINT64_MAX;
     return 0;
@@ -55,7 +58,8 @@ static inline bool before(const struct merge *m, size_t a, size_t b)
             return x->prefix[i] < y->prefix[i];
     if (x->ended || y->ended)
         return !x->ended || (y->ended && a < b);
-    int c = bytes_cmp(x->rec.key, y->rec.key);
+    size_t n = x->rec.key.n;
+    int c = n == y->rec.key.n && n <= sizeof x->prefix ? 0 : bytes_cmp(x->rec.key, y->rec.key);
     return c ? c < 0 : a < b;
 }
 
