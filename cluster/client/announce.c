@@ -22,8 +22,10 @@ void client_announce(struct client *c)
 
     if (!leader)
         return;
-    if (!c->announced_to)
+    if (!c->announced_as)
         c->announced_as = (uint64_t)g_random_int() << 32 | g_random_int();
+    if (c->journal)
+        c->journal->announced_as = c->announced_as;
     if (leader != c->announced_to)
         announce_finish(c);
     c->announced_to = leader;

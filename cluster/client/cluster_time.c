@@ -10,7 +10,7 @@
 #include "cluster/client/impl.h"
 
 /* Dates may also come back from the future, see node/member/clocks.h. */
-static void follow(uint64_t *word, uint64_t time)
+static void follow(volatile uint64_t *word, uint64_t time)
 {
     uint64_t old = __atomic_load_n(word, __ATOMIC_RELAXED);
 
@@ -22,13 +22,15 @@ void cluster_time_learn(struct client *c, const struct client_call *call, uint64
 {
     if (!time)
         return;
-    follow(&c->seen, time);
+    client_note_time(c, time);
     follow(&c->nodes[call->node].seen, time);
 }
 
 void client_note_time(struct client *c, uint64_t time)
 {
     follow(&c->seen, time);
+    if (c->journal)
+        follow(&c->journal->time, time);
 }
 
 uint64_t cluster_time_to_tell(const struct client_call *call)

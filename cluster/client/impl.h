@@ -15,6 +15,7 @@
  *   snapshot_read.c         a snapshot's read of several shards
  *   cluster_time.c          the newest time that any group told
  *   session.c       the session, request numbers, the keeper thread
+ *   adopt.c         the journal, by which another process adopts the session
  *   release.c       what nodes keep for retries, and need not any more
  *   listen.c        what groups promise to tell, and a thread for each that did
  *   client.c        the contract of client.h
@@ -27,6 +28,7 @@
 
 #include <pthread.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/adopt.h"
 #include "cluster/client/client.h"
 #include "cluster/client/locality.h"
 #include "cluster/client/mux.h"
@@ -158,6 +160,7 @@ struct client {
     bool keeper_running, stopping; /* lock */
     pthread_t keeper;
     struct client_cancel keeper_cancel;
+    volatile struct client_journal *journal; /* or NULL */
 };
 
 /* One request, from its encoding to its answer. */
@@ -337,6 +340,14 @@ void session_answered(struct client *c, const struct client_call *call);
 void session_lose(struct client *c, uint64_t client);
 void session_abandon(struct client *c, struct client_call *call); /* takes the call */
 void session_finish(struct client *c);
+/* Uses a session that another process has opened, and asks the cluster whether it is alive. */
+NODISCARD int session_adopt(struct client *c, uint64_t session, uint64_t next_seq);
+
+/* adopt.c: with the lock held, for the client's present session. */
+void journal_opened(struct client *c);
+void journal_numbered(struct client *c, const struct client_call *call); /* before it is sent */
+void journal_answered(struct client *c, const struct client_call *call);
+void journal_released(struct client *c, const struct client_write *w); /* after that */
 
 /* blank.c */
 /* Uses up the call's name. 0 and the call is answered, with its own result or the blank's; 0 without

@@ -163,6 +163,7 @@ static int open_locked(struct client *c, uint64_t deadline_ns, struct client_can
         g_array_set_size(c->outstanding, 0);
         c->looked_at = 0;
         memset(c->kept, 0, sizeof(c->kept));
+        journal_opened(c);
     }
     tell_changed(c);
     return r;
@@ -202,6 +203,20 @@ int client_new_session(struct client *c)
     if (r == 0 && (c->session_lost || !c->session))
         r = open_locked(c, deadline_ns, NULL);
     pthread_mutex_unlock(&c->lock);
+    return r;
+}
+
+int session_adopt(struct client *c, uint64_t session, uint64_t next_seq)
+{
+    pthread_mutex_lock(&c->lock);
+    ASSERT(!c->session);
+    c->session = session;
+    c->next_seq = next_seq;
+    was_awake(c, clock_boot_ns());
+    int r = start_keeper(c);
+    pthread_mutex_unlock(&c->lock);
+    if (r == 0)
+        (void)keep_alive(c, session, 0, NULL);
     return r;
 }
 
@@ -289,6 +304,7 @@ static int take_locked(struct client *c, struct client_call *call)
     const struct client_write w = {call->seq, call->shard, call->spans, 0};
     g_array_append_val(c->outstanding, w);
     call->acked_below = oldest_in(c, call->shard)->seq;
+    journal_numbered(c, call);
     return 0;
 }
 
@@ -350,6 +366,7 @@ static void release_locked(struct client *c, uint64_t seq)
     for (unsigned i = 0; i < c->outstanding->len; i++) {
         if (write_at(c, i)->seq != seq)
             continue;
+        journal_released(c, write_at(c, i));
         g_array_remove_index(c->outstanding, i);
         tell_changed(c);
         break;
@@ -368,6 +385,7 @@ void session_answered(struct client *c, const struct client_call *call)
 {
     pthread_mutex_lock(&c->lock);
     if (call->client == c->session) {
+        journal_answered(c, call);
         release_locked(c, call->seq);
         if (call->shard < SHARDS_MAX)
             c->kept[call->shard] = MAX(c->kept[call->shard], call->seq);
