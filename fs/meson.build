@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
+saved_lib = static_library('saved', 'saved/saved.c',
+  include_directories: root, implicit_include_directories: false, dependencies: base_dep)
+
 fs_lib = static_library('fs',
   'path.c', 'restored.c', 'snapshot_access.c', 'snapshot_catalog.c', 'snapshot_diff.c', 'snapshot_pool.c',
   'statx.c', 'volume.c',
@@ -10,7 +13,7 @@ fs_lib = static_library('fs',
   'orphan/reap.c', 'orphan/reclaim.c', 'orphan/reclaim_wake.c', 'orphan/refs.c', 'orphan/removed_dir.c',
   'data/append.c', 'data/block_count.c', 'data/block_lease.c', 'data/buffer.c', 'data/content_cache.c',
   'data/clone.c', 'data/data.c', 'data/flush.c', 'data/flusher.c', 'data/getattr.c', 'data/handle.c', 'data/read.c',
-  'data/growth.c', 'data/overwrite.c', 'data/revalidate.c',
+  'data/growth.c', 'data/overwrite.c', 'data/restart.c', 'data/revalidate.c',
   'data/rollback.c', 'data/setattr.c', 'data/truncate.c', 'data/vnode.c', 'data/write.c',
   'quota/allowance.c', 'quota/rename_link.c', 'quota/each_shard.c', 'quota/limits.c', 'quota/quota.c',
   'quota/record.c', 'quota/recount.c', 'quota/report.c', 'quota/walk.c', 'quota/walker.c',
@@ -30,7 +33,7 @@ fs_lib = static_library('fs',
   dependencies: [base_dep, glib, threads])
 # Whoever links it brings the client: the real one, or a test's.
 fs_dep = declare_dependency(
-  link_with: fs_lib,
+  link_with: [fs_lib, saved_lib],
   include_directories: root,
   dependencies: [base_dep, glib, threads])
 

@@ -23,7 +23,8 @@
 
 struct synth_node {   /* what lookup finds */
     const char *name; /* static or owned by the overlay */
-    uint64_t id;      /* the overlay's own; with the directory it names the file */
+    uint64_t
+        id; /* the overlay's own; with the directory it names the file, in later releases too */
     uint32_t mode;    /* S_IFREG | permissions; S_IFDIR for a synthetic directory */
     uint32_t uid, gid;
     uint64_t birth_ns; /* that of the real directory in which it is */

@@ -12,6 +12,7 @@
 #include "fs/restored.h"
 #include "fs/snapshot_pool.h"
 #include "fs/tree/tree.h"
+#include "fs/saved/saved.h"
 
 #define PROBE_MS 10000
 
@@ -118,7 +119,16 @@ static int start(struct volume *v, const struct volume_options *o, struct errmsg
         rc = core_join(v, o, msg);
     if (rc)
         return rc;
+    /* Before the keeper starts, which would report open orphans as unused. */
+    if (v->saved) {
+        data_restore(v);
+        orphan_restore(v);
+        lockers_restore(v);
+        core_restore(v);
+    }
     rc = start_threads(v);
+    if (rc)
+        saved_abandon(v->saved);
     return rc ? errmsg_set(msg, rc, "start threads: %s", g_strerror(-rc)) : 0;
 }
 
@@ -146,6 +156,7 @@ void volume_free(struct volume *v)
     if (!v->snapshot)
         snapshot_pool_destroy(v->snapshots);
     change_unsubscribe(v->changes, vnodes_on_change, v);
+    data_close_inherited(v);
     tree_destroy(v->tree);
     orphan_destroy(v->orphan);
     data_destroy(v->data);

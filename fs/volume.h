@@ -99,6 +99,7 @@ struct volume_attr {
 
 struct cache;
 struct local_reader;
+struct saved;
 
 struct volume_options {
     struct client *client; /* borrowed */
@@ -113,6 +114,9 @@ struct volume_options {
     bool existing;             /* makes none: a new cluster stays empty, and can be restored */
     bool read_only;            /* writes nothing, ever, not even to open it */
     bool writeback;            /* changes may return before they are durable; needs `cache` */
+    /* Borrowed, or NULL. The volume keeps its references, locks, open files and unreported errors there
+     * (fs/saved/saved.h), and takes over those of an earlier process, whose session the client has adopted. */
+    struct saved *saved;
 };
 
 /* Makes the file system's root if the store is empty (or -ENOENT); takes a mount number. -EBUSY: it is

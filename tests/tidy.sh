@@ -25,7 +25,7 @@ fs_layers="fs fs/salvage fs/file fs/tree fs/lock fs/orphan fs/data fs/quota fs/c
 layer_of() { # FILE: sets $layer to its folder, or to the parent of a folder that only groups files by topic
     layer=${1%/*}
     case $layer in
-    cluster/base/* | cluster/store/* | cluster/kv/* | mr/task/* | fs/fuse/snapdir | fs/fuse/status) layer=${layer%/*} ;;
+    cluster/base/* | cluster/store/* | cluster/kv/* | mr/task/* | fs/fuse/restart | fs/fuse/snapdir | fs/fuse/status) layer=${layer%/*} ;;
     esac
 }
 allow() { # FOLDER: sets $allowed
@@ -43,12 +43,13 @@ allow() { # FOLDER: sets $allowed
     # raft, store and kv: the files of a stopped node (dump).
     cluster/ctl) allowed="cluster/base cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
     fs/guest) allowed="cluster/base cluster/client $fs_layers fs/guest" ;;
-    fs/fuse) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/setup $fs_layers fs/fuse fs/fuse/relay fs/fuse/kcache fs/fuse/base fs/guest" ;;
-    fs/fuse/relay) allowed="cluster/base cluster/client fs/acl fs/schema fs/guest fs/fuse/relay fs/fuse/kcache fs/fuse/base" ;;
-    fs/fuse/kcache) allowed="cluster/base fs fs/change fs/schema fs/fuse/kcache fs/fuse/base" ;;
-    fs/fuse/base) allowed="cluster/base fs/acl fs/fuse/base" ;;
+    fs/fuse) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/setup $fs_layers fs/saved fs/fuse fs/fuse/relay fs/fuse/kcache fs/fuse/base fs/guest" ;;
+    fs/fuse/relay) allowed="cluster/base cluster/client fs/acl fs/saved fs/schema fs/guest fs/fuse/relay fs/fuse/kcache fs/fuse/base" ;;
+    fs/fuse/kcache) allowed="cluster/base fs fs/change fs/saved fs/schema fs/fuse/kcache fs/fuse/base" ;;
+    fs/fuse/base) allowed="cluster/base fs/acl fs/saved fs/fuse/base" ;;
     fs/change) allowed="cluster/base fs/change" ;;
-    fs | fs/*) allowed="cluster/base cluster/client $fs_layers" ;;
+    fs/saved) allowed="cluster/base cluster/client fs/saved" ;;
+    fs | fs/*) allowed="cluster/base cluster/client $fs_layers fs/saved" ;;
     mr/base) allowed="cluster/base mr/base" ;;
     mr/spec | mr/table) allowed="cluster/base mr/base $1" ;;
     mr/task) allowed="cluster/base mr/base mr/spec mr/table $1" ;;
@@ -62,7 +63,7 @@ allow() { # FOLDER: sets $allowed
 {
     grep -H '^#include "' $(sources cluster fs mr | grep '\.[ch]$') | tr -d '"' >"$list"
     while IFS=': ' read -r file _ included; do
-        case $file in fs/fuse/main.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c) continue ;; esac # they wire things together
+        case $file in fs/fuse/server.c | fs/fuse/server_volume.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c) continue ;; esac # they wire things together
         [ "$file:$included" != cluster/ctl/cmd_restore.c:fs/salvage/salvage.h ] || continue # so does this
         [ "$file:$included" != cluster/ctl/lost_files.c:fs/salvage/damaged_files.h ] || continue
         [ "$file:$included" != mr/preview.c:mr/task/taskio.h ] || continue # it starts that program

@@ -2,6 +2,7 @@
 /* Creates and destroys struct volume. */
 #include "fs/core/core_impl.h"
 #include "fs/core/disks.h"
+#include "fs/saved/records.h"
 
 #define SPACE_WAIT_NS UINT64_C(10000000000) /* longer than reclaiming and a flush take */
 
@@ -27,6 +28,7 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
     v->read_only = o->read_only;
     v->registered = o->read_only; /* nobody asks it before a file is reclaimed */
     v->near = o->near;
+    v->saved = o->saved;
     pthread_mutex_init(&v->lock, NULL);
     v->orphans.inos = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     v->orphans.scan = true;
@@ -36,6 +38,7 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
 
 void core_destroy(struct volume *v)
 {
+    saved_remove(v->core->saved_session);
     disks_destroy(v->core->disks);
     write_through_finish(v);
     if (v->core->own_cache)
@@ -61,6 +64,16 @@ int core_join(struct volume *v, const struct volume_options *o, struct errmsg *m
         return errmsg_set(msg, rc, "register the mount: %s", g_strerror(-rc));
     rc = o->writeback ? route_start(v) : 0;
     return rc ? errmsg_set(msg, rc, "start write-back: %s", g_strerror(-rc)) : 0;
+}
+
+void core_restore(struct volume *v)
+{
+    struct saved_number *session = saved_inherit_one(v->saved, SAVED_SESSION);
+    route_restore(v);
+    if (session->value != v->session)
+        v->core->on_session_end(v);
+    session->value = v->session;
+    v->core->saved_session = session;
 }
 
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot)

@@ -62,6 +62,7 @@ struct volume {
     uint64_t snapshot;          /* at which it reads (volume_at); 0: it is the live volume */
     struct local_reader *near;  /* or NULL */
     struct change_bus *changes; /* the cache's */
+    struct saved *saved;        /* or NULL */
 
     pthread_mutex_t lock;
     uint64_t session; /* lock: buffers and locks belong to it */
@@ -89,6 +90,9 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
 void core_destroy(struct volume *v);
 /* Takes a mount number, and opens and registers a session. */
 NODISCARD int core_join(struct volume *v, const struct volume_options *o, struct errmsg *msg);
+/* After that, when the upper layers have restored their saved state: tells them what was lost with the earlier
+ * process, which is its write-back log and perhaps its session. */
+void core_restore(struct volume *v);
 /* Makes a new read-only volume, which has its own cache, read `live` at a snapshot. */
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot);
 
@@ -173,6 +177,8 @@ void write_through_settle(struct volume *v);
 /* --- route.c --- */
 /* Sends the write-back log and ends write-back. No other thread uses the volume any more. */
 void core_drain(struct volume *v);
+/* After volume_sync and before an exit without volume_close, when no program changes anything any more. */
+void core_leave(struct volume *v);
 /* -EIO once logged changes have been lost. For changes that are only buffered; transactions check it. */
 NODISCARD int volume_check_loss(struct volume *v);
 /* Ends that state, except for the handles of the files that lost changes. -EOPNOTSUPP without write-back. */

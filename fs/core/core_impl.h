@@ -21,6 +21,7 @@ struct core_state {
     uint64_t ended;               /* session_lock: the last session that ended */
 
     GPtrArray *in_doubt;     /* volume.lock; struct write_through: abandoned, but may be applied */
+    struct saved_number *saved_session; /* volume.lock: that of the saved locks; or NULL */
     pthread_mutex_t refill_lock; /* one thread at a time takes inode numbers; before session_lock */
     struct ino_range inos; /* volume.lock: for new inodes, except those that write-back numbers */
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
@@ -51,6 +52,7 @@ NODISCARD int session_lock_patiently(pthread_mutex_t *lock);
 
 /* --- route.c --- */
 NODISCARD int route_start(struct volume *v);
+void route_restore(struct volume *v);
 /* ROUTE_SEND: send it to the cluster, then call route_end with the client's result. Anything else is the result,
  * as the client would give it. pipelined: the thread may have other transactions in flight. */
 #define ROUTE_SEND 1

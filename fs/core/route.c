@@ -22,6 +22,18 @@ int route_start(struct volume *v)
     return rc ? -err_errno(rc) : 0;
 }
 
+void route_restore(struct volume *v)
+{
+    if (v->core->writeback)
+        writeback_restore(v->core->writeback, v->saved);
+}
+
+void core_leave(struct volume *v)
+{
+    if (v->core->writeback)
+        writeback_stop_saving(v->core->writeback);
+}
+
 void core_drain(struct volume *v)
 {
     writeback_destroy(TAKE(v->core->writeback));

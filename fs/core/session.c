@@ -6,6 +6,7 @@
 #include <poll.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
+#include "fs/saved/records.h"
 
 /* The keeper answers other mounts, so it waits no longer for the write-back log. */
 #define BACKGROUND_WAIT_MS 1000
@@ -114,6 +115,8 @@ static int session_lost(struct volume *v, uint64_t session)
         if (rc == 0) {
             pthread_mutex_lock(&v->lock);
             v->session = client_session(v->client);
+            if (v->core->saved_session)
+                v->core->saved_session->value = v->session;
             v->registered = false;
             pthread_cond_signal(&v->orphans.wake);
             pthread_mutex_unlock(&v->lock);

@@ -134,6 +134,7 @@ static bool buffer_append(struct volume_file *f, const void *p, size_t n, bool p
         vn->dirty.plain |= plain;
         __atomic_add_fetch(vnode_bytes(vn), vn->dirty.bytes - before, __ATOMIC_RELAXED);
         vn->written_ns = clock_wall_ns();
+        vnode_save(vn);
         vnode_mark_dirty(vn, false);
     }
     pthread_mutex_unlock(&vn->lock);

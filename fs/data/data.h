@@ -54,6 +54,10 @@ struct vnode {
     bool loss_reported; /* the loss of `flushing` is counted in `errors` already */
     bool lost; /* atomic: it may be reclaimed, or its logged changes are lost; -EIO for good */
     struct vnode_locks *locks; /* fs/lock's; NULL, or one block that is freed with the vnode */
+
+    bool inherited; /* from an earlier process, so it is open although `last` may be unknown */
+    struct saved_vnode *record; /* NULL: nothing is saved, or it has left the table */
+    struct saved_rollback *rollback_record;
 };
 
 /* The last write of a kernel through one open file; see volume_write_piece. */
@@ -74,6 +78,7 @@ struct volume_file {
     _Atomic bool truncated; /* it has truncated the file to rewrite it */
     uint64_t read_near;     /* atomic: bytes */
     struct pinned *pinned;  /* or NULL; of the one thread that calls volume_read_pinned */
+    struct saved_file *record; /* vnode.lock; or NULL */
 };
 
 /* Whether a write with these flags is durable when write(2) returns. */
@@ -141,6 +146,8 @@ int file_report_close(struct volume_file *f, int rc);
 int file_report_sync(struct volume_file *f, int rc);
 /* The kernel could not write a page of a mapping through f. The program has not seen that error. */
 void file_note_lost_page(struct volume_file *f, int error);
+/* f truncates the file for good, not to rewrite it. */
+void file_end_rewrite(struct volume_file *f);
 /* f has emptied the file, so it no longer matters what was lost of it. */
 void file_forget_losses(struct volume_file *f);
 /* Whether another open file is rewriting the file, so that f's release says nothing of the new contents. */
@@ -149,6 +156,21 @@ bool file_is_superseded(const struct volume_file *f);
  * sets *ret_seen for the second. done: the write's count or errno. */
 NODISCARD int file_begin_piece(struct volume_file *f, uint64_t off, uint64_t *ret_seen);
 void file_end_piece(struct volume_file *f, uint64_t off, uint64_t seen, int64_t done);
+
+/* --- restart.c --- */
+
+/* Before the volume is used: takes over the open files and losses in volume.saved. */
+void data_restore(struct volume *v);
+/* From now on f is part of the saved state, under this number. */
+void file_save_as(struct volume_file *f, uint64_t handle);
+/* The file that an earlier process had saved under this number, once; or NULL. Not thread safe, like the next. */
+struct volume_file *file_inherit(struct volume *v, uint64_t handle);
+void data_close_inherited(struct volume *v); /* those that nobody has asked for */
+/* Opens a file of a snapshot again, without a request. */
+struct volume_file *file_reopen(struct volume *snapshot, fs_ino ino, int flags);
+/* Stores all buffers and the write-back log, so that an exit loses nothing that was written before this call.
+ * Returns a file that still has buffered data, or 0. Without writers, that is a rewrite on a full disk. */
+fs_ino data_drain(struct volume *v);
 
 /* --- read.c --- */
 /* Reads [off, off + n), including buffered writes. A count or an errno. *near: how many bytes came from

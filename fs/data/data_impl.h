@@ -24,8 +24,10 @@ struct flusher {
 struct data_state {
     uint64_t buffer_inode_max, buffer_total_max, flush_after_ns;
     GHashTable *nodes; /* volume.lock: ino -> vnode, every one with refs > 0 */
-    GHashTable *losses; /* volume.lock: ino -> errno, for vnodes that ended with `unsynced` set */
+    GHashTable *
+        losses; /* volume.lock: a set of struct saved_loss, for vnodes that ended with `unsynced` set */
     GHashTable *older_losses; /* the same, as it was when it last reached LOSSES_MAX */
+    GHashTable *inherited;    /* handle -> struct volume_file, until file_inherit; or NULL */
     struct content_cache *content_cache;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
 
@@ -53,12 +55,22 @@ static inline uint64_t deferred_bytes_max(const struct volume *v)
 }
 
 /* --- vnode.c --- */
+
+/* A new vnode that takes over the record, with one reference. NULL: its inode has one already. */
+struct vnode *vnode_inherit(struct volume *v, struct saved_vnode *record);
 /* With vnode.lock held. If no handle is left, the next open starts afresh, even while a flusher has it queued. */
 void vnode_retire_if_lost(struct vnode *vn);
 /* Takes the flush slot, in turn. -EINTR; -EIO if the file is lost. */
 NODISCARD int vnode_claim(struct vnode *vn);
 NODISCARD int vnode_claim_until(struct vnode *vn, uint64_t until_ns); /* or -ETIMEDOUT */
 void vnode_release(struct vnode *vn);
+
+/* --- restart.c --- */
+
+/* With vnode.lock held, after a change of what their records have (fs/saved/records.h). */
+void vnode_save(const struct vnode *vn);
+void vnode_save_rollback(struct vnode *vn);
+void file_save(const struct volume_file *f);
 
 /* --- growth.c --- */
 void vnode_trim_hold(struct vnode *vn); /* with vnode.lock held, when buffers have shrunk */

@@ -319,6 +319,7 @@ static void drop_flushed(struct vnode *vn, int rc)
         vn->unsynced = true;
     }
     vn->loss_reported = false;
+    vnode_save(vn);
     pthread_mutex_unlock(&vn->lock);
 }
 

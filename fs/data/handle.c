@@ -10,6 +10,7 @@
  * As on Linux, a handle that is opened later inherits a loss of data that no fsync has reported yet.
  */
 #include "fs/data/data_impl.h"
+#include "fs/saved/saved.h"
 
 #define PAGE_MIN KIB(4)
 
@@ -40,6 +41,7 @@ void file_destroy(struct volume_file *f)
 {
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
+    saved_remove(TAKE(f->record));
     bool rewriter = vn->rewriter == f;
     if (rewriter)
         vn->rewriter = NULL;
@@ -66,6 +68,7 @@ static int report_error(struct volume_file *f)
         f->errors_seen = vn->errors;
         rc = rc ? rc : vn->error;
     }
+    file_save(f);
     pthread_mutex_unlock(&vn->lock);
     return rc;
 }
@@ -104,6 +107,8 @@ int file_report_sync(struct volume_file *f, int rc)
     f->errors_seen = f->errors_synced = vn->errors;
     f->trail.error = f->page_error = 0;
     vn->unsynced = false;
+    file_save(f);
+    vnode_save(vn);
     pthread_mutex_unlock(&vn->lock);
     return rc;
 }
@@ -116,7 +121,17 @@ void file_note_lost_page(struct volume_file *f, int error)
     if (!vn->unsynced)
         vn->error = error;
     vn->unsynced = true;
+    file_save(f);
+    vnode_save(vn);
     pthread_mutex_unlock(&vn->lock);
+}
+
+void file_end_rewrite(struct volume_file *f)
+{
+    pthread_mutex_lock(&f->vn->lock);
+    f->truncated = false;
+    file_save(f);
+    pthread_mutex_unlock(&f->vn->lock);
 }
 
 void file_forget_losses(struct volume_file *f)
@@ -131,6 +146,7 @@ int file_begin_piece(struct volume_file *f, uint64_t off, uint64_t *ret_seen)
     if (f->trail.error && (off == f->trail.end || (f->flags & O_APPEND))) {
         rc = f->trail.error;
         f->trail = (struct write_trail){0};
+        file_save(f);
     }
     *ret_seen = f->errors_seen;
     pthread_mutex_unlock(&f->vn->lock);
@@ -149,5 +165,6 @@ void file_end_piece(struct volume_file *f, uint64_t off, uint64_t seen, int64_t 
         t->n = 0;
     else
         *t = (struct write_trail){.end = off + (uint64_t)done, .n = (size_t)done};
+    file_save(f);
     pthread_mutex_unlock(&f->vn->lock);
 }

@@ -13,6 +13,7 @@ static void move(struct vnode *vn, enum rollback_state to)
 {
     ASSERT(rollback_transitions[vn->rollback.state][to]);
     vn->rollback.state = to;
+    vnode_save_rollback(vn);
 }
 
 /* Leaves SAVED or DEFERRED; does nothing in other states. The caller gets the holder's reference. */
@@ -66,8 +67,10 @@ void rollbacks_expire(struct volume *v)
 
 void rollback_stepped(struct vnode *vn, uint64_t before, uint64_t after)
 {
-    if (vn->rollback.saved.holder && vn->rollback.version == before)
+    if (vn->rollback.saved.holder && vn->rollback.version == before) {
         vn->rollback.version = after;
+        vnode_save_rollback(vn);
+    }
 }
 
 bool rollback_is_empty(struct vnode *vn)
@@ -199,9 +202,9 @@ void rollback_commit(struct vnode *vn, const struct saved_contents *s, int rc)
     orphan_add(v, s->row.ino);
     rollback_discard(vn); /* older contents that another mount's change has made obsolete */
     pthread_mutex_lock(&vn->lock);
-    move(vn, ROLLBACK_SAVED);
     vn->rollback.saved = *s;
     vn->rollback.version = s->row.data_version + 1;
+    move(vn, ROLLBACK_SAVED);
     __atomic_add_fetch(&v->data->rollbacks, 1, __ATOMIC_RELAXED);
     quota_note_holders(v, 1);
     pthread_mutex_unlock(&vn->lock);

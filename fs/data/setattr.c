@@ -325,8 +325,10 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
         /* Written since the flush, by others in this mount. */
         pthread_mutex_lock(&vn->lock);
         n.size = vnode_size(vn, n.size);
-        if (s.rewriter)
+        if (s.rewriter) {
             s.rewriter->truncated = true;
+            file_save(s.rewriter);
+        }
         pthread_mutex_unlock(&vn->lock);
     }
     vnode_release(vn);

@@ -3,6 +3,7 @@
 
 #include <time.h>
 #include "cluster/base/thread.h"
+#include "fs/saved/records.h"
 
 #define BUFFER_INODE_MAX    MIB(12)
 #define BUFFER_TOTAL_MAX    MIB(32)
@@ -18,8 +19,8 @@ struct data_state *data_create(const struct volume_options *o)
     d->flush_after_ns = o->flush_after_ns ? o->flush_after_ns : DIRTY_NS;
     d->rollback_ns = ROLLBACK_NS;
     d->nodes = g_hash_table_new(g_int64_hash, g_int64_equal);
-    d->losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-    d->older_losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+    d->losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    d->older_losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
     d->content_cache =
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
     pthread_cond_init(&d->flusher_wake, NULL);
@@ -49,8 +50,8 @@ static void remember_loss(const struct vnode *vn)
         d->older_losses = d->losses;
         d->losses = oldest;
     }
-    g_hash_table_replace(d->losses, g_memdup2(&vn->ino, sizeof(vn->ino)),
-                         GINT_TO_POINTER(vn->error));
+    const struct saved_loss loss = {.ino = vn->ino, .error = vn->error};
+    g_hash_table_add(d->losses, saved_add(vn->v->saved, SAVED_LOSS, &loss, sizeof(loss)));
 }
 
 /* With volume.lock held. */
@@ -58,19 +59,27 @@ static void recall_loss(struct vnode *vn)
 {
     const struct data_state *d = vn->v->data;
     GHashTable *losses = g_hash_table_contains(d->losses, &vn->ino) ? d->losses : d->older_losses;
-    vn->error = GPOINTER_TO_INT(g_hash_table_lookup(losses, &vn->ino));
-    vn->unsynced = g_hash_table_remove(losses, &vn->ino);
+    const struct saved_loss *loss = g_hash_table_lookup(losses, &vn->ino);
+    if (!loss)
+        return;
+    vn->error = loss->error;
+    vn->unsynced = true;
+    vnode_save(vn);
+    g_hash_table_remove(losses, &vn->ino);
 }
 
-static struct vnode *vnode_create(struct volume *v, fs_ino ino)
+/* With volume.lock held. */
+static struct vnode *vnode_create(struct volume *v, fs_ino ino, struct saved_vnode *record)
 {
     struct vnode *vn = g_new0(struct vnode, 1);
     vn->v = v;
     vn->ino = ino;
     vn->refs = 1;
+    vn->record = record;
     recall_loss(vn);
     pthread_mutex_init(&vn->lock, NULL);
     pthread_cond_init(&vn->changed, NULL);
+    g_hash_table_insert(v->data->nodes, &vn->ino, vn);
     return vn;
 }
 
@@ -108,11 +117,27 @@ struct vnode *vnode_get(struct volume *v, fs_ino ino)
     if (vn) {
         vn->refs++;
     } else {
-        vn = vnode_create(v, ino);
-        g_hash_table_insert(v->data->nodes, &vn->ino, vn);
+        const struct saved_vnode fresh = {.ino = ino};
+        vn = vnode_create(
+            v, ino, v->saved ? saved_add(v->saved, SAVED_VNODE, &fresh, sizeof(fresh)) : NULL);
     }
     pthread_mutex_unlock(&v->lock);
     return vn;
+}
+
+struct vnode *vnode_inherit(struct volume *v, struct saved_vnode *record)
+{
+    pthread_mutex_lock(&v->lock);
+    struct vnode *vn = vnode_peek(v, record->ino) ? NULL : vnode_create(v, record->ino, record);
+    pthread_mutex_unlock(&v->lock);
+    return vn;
+}
+
+/* With volume.lock held, as it leaves the table: an inode has one record. */
+static void remove_records(struct vnode *vn)
+{
+    saved_remove(TAKE(vn->rollback_record));
+    saved_remove(TAKE(vn->record));
 }
 
 void vnode_put(struct vnode *vn)
@@ -127,6 +152,7 @@ void vnode_put(struct vnode *vn)
         g_hash_table_remove(v->data->nodes, &vn->ino);
     if (last) {
         remember_loss(vn);
+        remove_records(vn);
         orphan_released(v, vn->ino);
     }
     pthread_mutex_unlock(&v->lock);
@@ -209,6 +235,7 @@ static void drop_dirty(struct vnode *vn)
     buffer_finish(&vn->dirty);
     vn->drops++;
     vnode_trim_hold(vn);
+    vnode_save(vn);
 }
 
 void vnode_retire_if_lost(struct vnode *vn)
@@ -216,8 +243,10 @@ void vnode_retire_if_lost(struct vnode *vn)
     if (!vn->lost)
         return;
     pthread_mutex_lock(&vn->v->lock);
-    if (vn->opens == 0 && !vn->locks && vnode_peek(vn->v, vn->ino) == vn)
+    if (vn->opens == 0 && !vn->locks && vnode_peek(vn->v, vn->ino) == vn) {
         g_hash_table_remove(vn->v->data->nodes, &vn->ino);
+        remove_records(vn);
+    }
     pthread_mutex_unlock(&vn->v->lock);
 }
 
@@ -291,6 +320,7 @@ void vnode_held(struct vnode *vn, uint64_t session)
 {
     pthread_mutex_lock(&vn->lock);
     vn->session = session;
+    vnode_save(vn);
     pthread_mutex_unlock(&vn->lock);
 }
 
@@ -306,9 +336,11 @@ static int hold_state(struct vnode *vn, uint64_t session)
 int vnode_hold(struct vnode *vn, uint64_t session)
 {
     int rc = hold_state(vn, session);
+    struct inode n = {0};
+    if (rc == 0 && vn->inherited)
+        return vnode_known(vn, &n);
     if (rc <= 0)
         return rc;
-    struct inode n = {0};
     rc = volume_need_session(vn->v, NULL); /* a mount that unlinks it from now on asks here */
     if (rc == 0)
         rc = vnode_refresh(vn, &n);
@@ -330,6 +362,9 @@ int vnode_hold(struct vnode *vn, uint64_t session)
 static void end_session(struct vnode *vn, unsigned (*drop_locks)(struct vnode *vn))
 {
     pthread_mutex_lock(&vn->lock);
+    /* A kill between the removal of the saved locks and the saving of the error must not hide their loss. */
+    if (vn->record && vn->locks)
+        vn->record->buffered = true;
     unsigned refs = drop_locks(vn);
     if (refs || buffer_count(&vn->dirty)) {
         vn->loss_reported = !buffer_empty(&vn->flushing);

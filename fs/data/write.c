@@ -63,6 +63,7 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
     vn->dirty.plain |= plain;
     __atomic_add_fetch(vnode_bytes(vn), vn->dirty.bytes - before, __ATOMIC_RELAXED);
     vn->written_ns = clock_wall_ns();
+    vnode_save(vn);
     /* Half full: the flusher starts while the writer goes on. */
     bool urgent = vn->dirty.bytes >= v->data->buffer_inode_max / 2 && !vn->claimed &&
                   vn->rollback.state != ROLLBACK_DEFERRED;

@@ -132,7 +132,7 @@ int volume_file_setattr(struct volume_file *f, const struct volume_caller *who, 
         if (rollback_applies(f))
             s.rewriter = f;
         else
-            f->truncated = false;
+            file_end_rewrite(f);
     }
     return which ? inode_setattr(f->vn->v, f->vn->ino, s, ret)
                  : volume_getattr(f->vn->v, f->vn->ino, ret);

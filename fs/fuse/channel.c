@@ -203,3 +203,17 @@ int channel_greet(struct fuse_session *session, const struct fuse_buf *request, 
     }
     return write(fuse_session_fd(session), &m, (size_t)n) < 0 ? -errno : 0;
 }
+
+uint64_t channel_features(void)
+{
+    return long_setxattr ? FUSE_SETXATTR_EXT : 0;
+}
+
+int channel_resume(struct fuse_session *session, const struct fuse_buf *request, uint64_t features)
+{
+    struct fuse_out_header h = {.error = -EPROTO};
+    const ssize_t n = capture_answer(session, request, &h, sizeof(h));
+
+    long_setxattr = features & FUSE_SETXATTR_EXT;
+    return n < 0 ? (int)n : h.error;
+}

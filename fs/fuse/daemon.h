@@ -23,7 +23,6 @@
 #define WAITING_KEPT 100 /* of these, for users who have few */
 #define WAITING_FEW  25
 #define WORKERS_IDLE 8
-#define OVERLAYS_MAX 4
 #define MAX_IO       KERNEL_IO_MAX
 /* With so many background requests the kernel stops reading ahead. Each takes twice MAX_IO here. */
 #define READ_AHEADS_MAX 32
@@ -31,9 +30,16 @@
 #define COOKIE_FIRST 1024
 #define OPEN_EXEC    0x20 /* of OPEN's flags: for execve(2) */
 
+/* These numbers are part of the saved state. */
+enum { OVERLAY_JOBS, OVERLAY_STATUS, OVERLAY_DIFFS, OVERLAYS_MAX };
+
 struct daemon {
     const char *mount_point; /* borrowed */
     bool idmap;              /* the option: see request_identify */
+    unsigned max_read;       /* the option */
+    uint64_t upgrades, crashes; /* restarts of the serving process so far */
+    struct saved *saved;
+    struct slots *slots;
     struct volume *volume;
     struct client *client;
     struct cache *cache; /* the volume's */
@@ -44,8 +50,9 @@ struct daemon {
     struct fuse_session *session;
     struct intake *intake; /* of its device */
     struct synth_overlay overlays[OVERLAYS_MAX];
-    unsigned n_overlays;
+    unsigned n_overlays; /* the first ones, which have names in real directories */
     struct synth_table *synthetic;
+    struct specs *specs;
     struct snapdir *snapdir;
     struct request_watch *watch;
     uint64_t asked;   /* atomic: requests of the kernel */
@@ -153,13 +160,14 @@ NODISCARD int permission_check_acl(struct request *r, fs_ino ino, const char *xa
 
 /* --- synthetic.c --- */
 
+/* It takes over the inodes in daemon.saved. */
 NODISCARD int synth_table_create(struct daemon *d, struct synth_table **ret);
 void synth_table_destroy(struct synth_table *t);
 bool synth_is(fuse_ino_t ino);
 /* An overlay's name in a real directory: -ENOENT, or its entry with one lookup counted. */
 int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct fuse_entry_param *ret);
-/* The entry of a node that the caller has found by itself, with one lookup counted. The overlay need not be one of
- * daemon.overlays, and outlives the workers. */
+/* The entry of a node that the caller has found by itself, with one lookup counted. The overlay is one of
+ * daemon.overlays. */
 void synth_enter(struct daemon *d, const struct synth_overlay *overlay, fs_ino dir,
                  const struct synth_node *node, struct fuse_entry_param *ret);
 bool synth_exists(struct daemon *d, fs_ino dir, const char *name); /* counts none */
@@ -169,15 +177,24 @@ struct synth_handle; /* of an open file */
 /* Sets in *fi how the kernel shall cache it. */
 int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
                struct synth_handle **ret);
-/* Bytes or a negative errno. A read waits for pending contents (fs/synth.h). */
-int64_t synth_read(struct synth_handle *h, const struct fuse_file_info *fi, void *p, size_t n,
-                   uint64_t off);
+/* Bytes or a negative errno. A read waits for pending contents (fs/synth.h). repeated: after a restart. */
+int64_t synth_read(struct synth_handle *h, const struct fuse_file_info *fi, bool repeated, void *p,
+                   size_t n, uint64_t off);
 int64_t synth_write(struct synth_handle *h, const void *p, size_t n, uint64_t off,
                     const struct volume_caller *who);
 void synth_release(struct synth_handle *h);
+void synth_save_as(struct synth_handle *h, uint64_t handle); /* before it is read */
+/* What an earlier process had open under this handle, with the same contents; or NULL. */
+struct synth_handle *synth_inherit(struct daemon *d, fuse_ino_t ino, int flags, uint64_t handle);
+void synth_drop_inherited(struct synth_table *t); /* contents that nobody has asked for */
 /* Listed synthetic names of a directory, in a fixed order. */
 int synth_list(struct daemon *d, fs_ino dir, GPtrArray *ret_names);
 
+/* --- specs.c --- */
+
+struct specs *
+specs_create(struct saved *saved);   /* takes over those in `saved`, which may be NULL */
+void specs_destroy(struct specs *s); /* accepts NULL */
 /* Specs: a name that an overlay watches is remembered with its inode when it is looked up, until as
  * many lookups are forgotten: where another mount replaced a file the kernel forgets one of the new
  * file's and keeps the next. */
@@ -186,6 +203,9 @@ struct spec_name {
     fs_ino dir;
     char name[FS_NAME_MAX + 1];
 };
+struct saved_spec_name spec_name_save(const struct daemon *d, const struct spec_name *name);
+NODISCARD bool spec_name_load(const struct daemon *d, const struct saved_spec_name *saved,
+                              struct spec_name *ret);
 void spec_remember(struct daemon *d, fs_ino dir, const char *name, fs_ino ino, unsigned lookups);
 bool spec_named(struct daemon *d, fs_ino dir, const char *name); /* is that a spec's name? */
 bool spec_find(struct daemon *d, fs_ino ino, struct spec_name *ret);
@@ -196,16 +216,8 @@ void spec_renamed(struct daemon *d, fs_ino from_dir, const char *from, fs_ino di
 
 /* --- ops_file.c --- */
 
-struct handle; /* of an open file */
-/* For the length of one operation. */
-struct handle *handle_ref(const struct fuse_file_info *fi);
-void handle_unref(struct handle *h);
-DEFINE_CLEANUP(struct handle *, handle_unref)
-/* When the workers have ended. No RELEASE comes for files that are open then, or were closed a moment before. */
-void handles_close_all(void);
 void ops_file_fill(struct fuse_lowlevel_ops *ops);
-struct volume_file *handle_file(const struct handle *h); /* NULL: a synthetic one */
-const struct fuse_lowlevel_ops *daemon_ops(void);        /* ops.c; called once */
+const struct fuse_lowlevel_ops *daemon_ops(void); /* ops.c; called once */
 
 /* --- ops_lock.c --- */
 
@@ -223,6 +235,11 @@ struct fuse_in_header;
  * negative errno; -EOPNOTSUPP: the kernel cannot allow ID-mapped mounts, and got no answer. */
 NODISCARD int channel_greet(struct fuse_session *session, const struct fuse_buf *request,
                             bool idmap);
+/* Instead of that in a later process: shows libfuse the same request. features: what the first process got from
+ * channel_features, the flags that change the format of requests. */
+NODISCARD int channel_resume(struct fuse_session *session, const struct fuse_buf *request,
+                             uint64_t features);
+uint64_t channel_features(void);
 /* Serves any other one, of n bytes, and changes it. */
 void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n);
 /* What the kernel says of CAP_FSETID in the request that this thread handles: whether a write or truncation leaves

@@ -220,21 +220,56 @@ static int open_store(struct embedded *e, unsigned replicas, struct errmsg *msg)
     return read_members(e, replicas, msg);
 }
 
-int embedded_start(const char *dir, unsigned replicas, struct embedded **ret, const char **ret_conf,
-                   struct errmsg *msg)
+char *embedded_conf(const char *dir)
+{
+    return g_build_filename(dir, "client.conf", NULL);
+}
+
+static struct embedded *embedded_create(const char *dir)
 {
     struct embedded *e = g_new0(struct embedded, 1);
-    int r;
 
     e->dir = g_strdup(dir);
-    e->conf = g_build_filename(dir, "client.conf", NULL);
+    e->conf = embedded_conf(dir);
     e->dir_fd = e->pipe[0] = e->pipe[1] = e->wake = -1;
     e->raftfsd = find_raftfsd();
-    r = e->raftfsd ? 0
+    return e;
+}
+
+static int check_found(const char *raftfsd, struct errmsg *msg)
+{
+    return raftfsd ? 0
                    : errmsg_set(msg, -ERR_NOT_FOUND,
                                 "raftfsd is neither beside raftfs nor on PATH: install it");
+}
+
+int embedded_check(struct errmsg *msg)
+{
+    g_autofree char *raftfsd = find_raftfsd();
+
+    return check_found(raftfsd, msg);
+}
+
+int embedded_prepare(const char *dir, unsigned replicas, struct errmsg *msg)
+{
+    struct embedded *e = embedded_create(dir);
+    int r = check_found(e->raftfsd, msg);
+
     if (r == 0)
         r = open_store(e, replicas, msg);
+    if (r == 0)
+        e->dir_fd = -1; /* it stays open, with the lock */
+    embedded_stop(e);
+    return r;
+}
+
+int embedded_start(const char *dir, struct embedded **ret, struct errmsg *msg)
+{
+    struct embedded *e = embedded_create(dir);
+    int r = check_found(e->raftfsd, msg);
+
+    if (r == 0)
+        r = read_members(e, 0, msg);
     if (r == 0 && (pipe2(e->pipe, O_CLOEXEC) < 0 || (e->wake = eventfd(0, EFD_CLOEXEC)) < 0))
         r = errmsg_set(msg, err_from_errno(errno), "pipe: %s", strerror(errno));
     for (unsigned i = 0; r == 0 && i < e->n_children; i++) {
@@ -250,7 +285,6 @@ int embedded_start(const char *dir, unsigned replicas, struct embedded **ret, co
     }
     e->supervising = true;
     *ret = e;
-    *ret_conf = e->conf;
     return 0;
 }
 

@@ -31,39 +31,35 @@ static int set_bell(const struct intake *in, int how, bool on)
     return epoll_ctl(in->bell, how, in->device, &e);
 }
 
-static ssize_t read_and_switch_on(struct intake *in, void *buf, size_t n)
+static int read_and_switch_on(struct intake *in, intake_fn *take, void *arg)
 {
-    ssize_t got = read(in->device, buf, n);
-    int no = errno;
+    int r = take(arg);
 
     ASSERT(set_bell(in, EPOLL_CTL_MOD, true) == 0);
-    errno = no;
-    return got;
+    return r;
 }
 
-ssize_t intake_read(struct intake *in, void *buf, size_t n)
+int intake_read(struct intake *in, intake_fn *take, void *arg)
 {
     struct pollfd device = {.fd = in->device, .events = POLLIN};
     struct epoll_event e;
-    ssize_t got;
+    int r;
 
     if (in->polls && busy_poll_take(&in->polling)) {
         ASSERT(set_bell(in, EPOLL_CTL_MOD, false) == 0);
         (void)busy_poll_wait(&in->polling, &device, 1, WINDOW_NS);
-        got = read_and_switch_on(in, buf, n);
+        r = read_and_switch_on(in, take, arg);
     } else {
-        got = read(in->device, buf, n);
+        r = take(arg);
     }
-    while (got < 0 && errno == EAGAIN) {
+    while (r == -EAGAIN) {
         if (epoll_wait(in->bell, &e, 1, -1) < 0)
-            return -1;
-        if (e.data.fd == in->stop) {
-            errno = ESHUTDOWN;
-            return -1;
-        }
-        got = read_and_switch_on(in, buf, n);
+            return -errno;
+        if (e.data.fd == in->stop)
+            return -ESHUTDOWN;
+        r = read_and_switch_on(in, take, arg);
     }
-    return got;
+    return r;
 }
 
 void intake_stop(struct intake *in)

@@ -20,7 +20,9 @@ struct intake;
 NODISCARD int intake_create(int device, bool polls, struct intake **ret);
 void intake_destroy(struct intake *in);
 
-/* As a read(2) of the device that blocks. */
-ssize_t intake_read(struct intake *in, void *buf, size_t n);
+/* Calls `take`, which reads from the device, until it gives something else than -EAGAIN. Returns that, or the
+ * negative errno of the wait. */
+typedef int intake_fn(void *arg);
+NODISCARD int intake_read(struct intake *in, intake_fn *take, void *arg);
 /* From now on a read that would block fails with ESHUTDOWN, also one that waits already. */
 void intake_stop(struct intake *in);

@@ -61,7 +61,7 @@ static int unmount_lazily(const char *path)
 
 /* As the mount table has it. Of what is not there, or a dead mount that realpath(3) cannot look at,
  * the parent is resolved and the last part kept. */
-static char *absolute(const char *path)
+char *mount_absolute(const char *path)
 {
     char *whole = realpath(path, NULL);
     if (whole)
@@ -90,7 +90,7 @@ static bool is_dead(const char *path)
 
 int mount_point_prepare(const char *path, char **ret, struct errmsg *msg)
 {
-    char *at = absolute(path);
+    char *at = mount_absolute(path);
     struct stat st;
     int r = 0;
 
@@ -159,7 +159,7 @@ int mount_set_flags(const char *at, unsigned long flags, struct errmsg *msg)
 
 int mount_remount(const char *path, unsigned long flags, struct errmsg *msg)
 {
-    char *at = absolute(path);
+    char *at = mount_absolute(path);
     int r;
 
     if (!at || !is_raftfs(at, false))
@@ -247,7 +247,7 @@ static void report(int fd, const char *text)
     (void)close(fd);
 }
 
-void background_ready(int fd, int log_fd)
+void background_detach(int log_fd)
 {
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
@@ -261,6 +261,11 @@ void background_ready(int fd, int log_fd)
         if (null > STDERR_FILENO)
             (void)close(null);
     }
+}
+
+void background_ready(int fd, int log_fd)
+{
+    background_detach(log_fd);
     report(fd, "ready");
 }
 

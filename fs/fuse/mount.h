@@ -8,6 +8,8 @@
 
 #include "cluster/base/err.h"
 
+/* The path as the mount table would have it; g_free. NULL: its parent does not exist. */
+char *mount_absolute(const char *path);
 /* Is `path` a directory that can be mounted on? A dead mount of ours (ENOTCONN) is unmounted lazily
  * first; a live one is -ERR_LOCKED. *ret: the absolute path, free with g_free. */
 NODISCARD int mount_point_prepare(const char *path, char **ret, struct errmsg *msg);
@@ -30,4 +32,5 @@ void mount_read_ahead(const char *at);
  */
 NODISCARD int background_begin(int *ret_fd, struct errmsg *msg);
 void background_ready(int fd, int log_fd); /* stderr is the log's from now on; -1: nobody's */
+void background_detach(int log_fd);        /* the same for a child, which reports nothing */
 void background_failed(int fd, const char *text);

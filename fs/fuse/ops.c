@@ -13,14 +13,16 @@
 #include <unistd.h>
 #include "fs/acl/acl.h"
 #include "fs/fuse/status/status_dir.h"
-#include "fs/fuse/daemon.h"
+#include "fs/fuse/handles.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/writeback_status.h"
 #include "fs/quota/quota.h"
 
 static void op_init(void *userdata, struct fuse_conn_info *conn)
 {
-    (void)userdata;
+    const struct daemon *d = userdata;
+
+    conn->max_read = d->max_read; /* libfuse wants the option to be said twice */
     /* The data is in our memory: splicing would only add pipes. */
     conn->want &= ~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE);
     /* Without cached attributes a READDIRPLUS entry is asked for again at once. */
@@ -214,7 +216,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
         permission_prepare_setgid(&r);
     if (fi && (which & VOLUME_SIZE)) { /* ftruncate(2) */
         struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
-        request_attr(&r, volume_file_setattr(handle_file(h), &r.who, which, &in, &out), &out);
+        request_attr(&r, volume_file_setattr(h->file, &r.who, which, &in, &out), &out);
         return;
     }
     if (which & VOLUME_SIZE)

@@ -1,97 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * ops_file.c - open files and directories.
- *
- * A handle is a file of the volume or an open synthetic file. A handle on a spec (a *.job in /jobs)
- * also remembers who opened it: the job will run as that caller. Not as who writes: with a
- * descriptor of his own anybody can have a setuid program write, or a daemon that keeps a log.
- *
- * Handles are counted: an operation that was answered early (request.c) may still be at work on one
- * when its RELEASE comes.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include "fs/data/data.h"
-#include "fs/fuse/daemon.h"
+#include "fs/fuse/handles.h"
 #include "fs/lock/lock.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/op_stats.h"
-
-struct handle {
-    unsigned refs; /* __atomic */
-    struct volume_file *file;
-    struct volume *snapshot; /* that the file is in; or NULL */
-    struct synth_handle *synth;
-    bool is_spec;
-    struct read_order order;
-    _Atomic bool wrote;
-    struct page_handle pages;
-    struct spec_name spec;
-    struct volume_caller opener; /* of a spec */
-    GList link;                  /* in `handles` */
-};
-
-static pthread_mutex_t handles_lock = PTHREAD_MUTEX_INITIALIZER;
-static GQueue handles = G_QUEUE_INIT;
-
-static struct handle *handle_of(const struct fuse_file_info *fi)
-{
-    return (struct handle *)(uintptr_t)fi->fh;
-}
-
-struct handle *handle_ref(const struct fuse_file_info *fi)
-{
-    struct handle *h = handle_of(fi);
-
-    (void)__atomic_add_fetch(&h->refs, 1, __ATOMIC_RELAXED);
-    return h;
-}
-
-static struct handle *handle_create(struct request *r, fuse_ino_t ino)
-{
-    struct handle *h = g_new0(struct handle, 1);
-
-    h->refs = 1;
-    h->link.data = h;
-    pthread_mutex_lock(&handles_lock);
-    g_queue_push_tail_link(&handles, &h->link);
-    pthread_mutex_unlock(&handles_lock);
-    h->is_spec = spec_find(r->d, ino, &h->spec);
-    if (h->is_spec) {
-        h->opener = request_submitter(r);
-        h->opener.groups = TAKE(r->groups);
-        h->opener.umask = 0; /* it is for the file that is made, not for what a job makes */
-    }
-    return h;
-}
-
-void handle_unref(struct handle *h)
-{
-    if (__atomic_sub_fetch(&h->refs, 1, __ATOMIC_ACQ_REL) > 0)
-        return;
-    pthread_mutex_lock(&handles_lock);
-    g_queue_unlink(&handles, &h->link);
-    pthread_mutex_unlock(&handles_lock);
-    if (h->synth)
-        synth_release(h->synth);
-    page_cache_close(&h->pages);
-    if (h->file)
-        volume_file_close(h->file);
-    volume_release(h->snapshot);
-    g_free((void *)h->opener.groups);
-    g_free(h);
-}
-
-void handles_close_all(void)
-{
-    while (!g_queue_is_empty(&handles))
-        handle_unref(g_queue_peek_head(&handles));
-}
-
-struct volume_file *handle_file(const struct handle *h)
-{
-    return h->file;
-}
+#include "fs/fuse/base/slots.h"
 
 /* --- files --- */
 
@@ -147,7 +65,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         request_error(&r, err);
         return;
     }
-    fi->fh = (uintptr_t)h;
+    handle_publish(h, fi);
     if (!request_end(&r) || fuse_reply_open(req, fi) == -ENOENT)
         handle_unref(h); /* the caller was killed: no RELEASE will come */
 }
@@ -235,7 +153,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
         request_error(&r, err);
         return;
     }
-    fi->fh = (uintptr_t)h;
+    handle_publish(h, fi);
     if (!request_created(&r, &a, fi))
         handle_unref(h);
 }
@@ -269,7 +187,9 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
     size = MIN(size, MAX_IO);
     if (h->synth) { /* `wait` blocks until the job ends */
         bool may = request_waits(&r, WAITS_FOR_TEXT);
-        reply_read(&r, p, may ? synth_read(h->synth, fi, p, size, (uint64_t)off) : -EBUSY);
+        reply_read(&r, p,
+                   may ? synth_read(h->synth, fi, slot_is_repeated(), p, size, (uint64_t)off)
+                       : -EBUSY);
         return;
     }
     if (h->snapshot) {
@@ -309,7 +229,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
         n = synth_write(h->synth, p, size, (uint64_t)off, &r.who);
     } else {
         if (!fi->writepage) {
-            h->wrote = true;
+            h->record->wrote = true;
             volume_file_set_flags(h->file, fi->flags);
         }
         n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
@@ -340,24 +260,33 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         page_cache_flush(&h->pages);
         lock_err = locks_closed(&r, ino, fi);
         err = volume_flush(h->file);
-        if (err == 0 && h->is_spec && h->wrote)
+        if (err == 0 && h->is_spec && h->record->wrote)
             err = h->spec.overlay->ops->check(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
                                               &h->opener);
     }
-    lock_owners_flushed(r.d->lock_owners, (uintptr_t)h);
+    lock_owners_flushed(r.d->lock_owners, fi->fh);
     request_error(&r, err < 0 ? err : lock_err);
+}
+
+static void release(struct daemon *d, struct handle *h, fuse_ino_t ino)
+{
+    lock_owners_release(d->lock_owners, h->record->number, locks_release, d->volume);
+    if (h->file && h->is_spec && h->record->wrote && volume_flush(h->file) == 0) {
+        h->record->wrote = false; /* a RELEASE that is repeated must not run the job twice */
+        h->spec.overlay->ops->settled(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
+                                      &h->opener);
+    }
+    handle_release(h);
 }
 
 static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    struct handle *h = handle_of(fi);
+    struct handle *h = handle_ref(fi);
     struct request r;
 
     request_begin(&r, req);
-    lock_owners_release(r.d->lock_owners, (uintptr_t)h, locks_release, r.d->volume);
-    if (h->file && h->is_spec && h->wrote && volume_flush(h->file) == 0)
-        h->spec.overlay->ops->settled(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
-                                      &h->opener);
+    if (h)
+        release(r.d, h, ino);
     handle_unref(h);
     request_error(&r, 0);
 }

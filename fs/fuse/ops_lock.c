@@ -6,7 +6,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include "cluster/base/log.h"
-#include "fs/fuse/daemon.h"
+#include "fs/fuse/handles.h"
 #include "fs/lock/lock.h"
 
 int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi)
@@ -70,7 +70,7 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     request_begin(&r, req);
     lock->pid = lock->flock ? r.who.pid : lock->pid; /* libfuse tells no pid for an flock */
     if (!unlock)
-        (void)lock_owners_set(r.d->lock_owners, ino, lock, (uintptr_t)h);
+        (void)lock_owners_set(r.d->lock_owners, ino, lock, fi->fh);
     /* An unlock waits for nobody, so that no signal ends it early. */
     if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
         err = lock_owners_setlk(r.d->lock_owners, ino, lock, wait);

@@ -35,6 +35,8 @@ static const struct fuse_opt ours[] = {OPTION("data=%s", data),
                                        OPTION("snapdir=%s", snapdir),
                                        OPTION("trust_root", trust_root),
                                        OPTION("idmap", idmap),
+                                       OPTION("max_crashes=%u", max_crashes),
+                                       OPTION("--restart", restart),
                                        OPTION("busy_poll=no", sleeps),
                                        {"busy_poll=yes", offsetof(struct options, sleeps), 0},
                                        FUSE_OPT_END};
@@ -186,6 +188,9 @@ static int check(struct options *o, struct errmsg *msg)
     if (o->writeback && (o->flags & (MS_SYNCHRONOUS | MS_DIRSYNC)))
         return errmsg_set(msg, -ERR_CONFIG, "writeback contradicts %s: give only one of them",
                           o->flags & MS_SYNCHRONOUS ? "sync" : "dirsync");
+    if (o->max_crashes == 0 || o->max_crashes > INT_MAX)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "max_crashes: must be at least 1, with which any crash ends the mount");
     if (o->idmap && o->trust_root)
         return errmsg_set(msg, -ERR_CONFIG,
                           "trust_root cannot work with idmap, where only /proc shows who is root: "
@@ -208,12 +213,18 @@ static int check(struct options *o, struct errmsg *msg)
 
 int options_parse(struct fuse_args *args, struct options *o, struct errmsg *msg)
 {
-    struct parse p = {.o = {.flags = MS_NOSUID | MS_NODEV}, .msg = msg}; /* as libfuse has it */
+    struct parse p = {.o = {.flags = MS_NOSUID | MS_NODEV, /* as libfuse has it */
+                            .max_crashes = 5},
+                      .msg = msg};
+    const int given = args->argc - 1;
     char *called = g_path_get_basename(args->argc ? args->argv[0] : "raftfs");
     int r = fuse_opt_parse(args, &p, ours, take);
 
     if (r < 0 && p.r == 0)
         p.r = errmsg_set(msg, -ERR_CONFIG, "an option has a missing or invalid value");
+    if (p.r == 0 && p.o.restart && !p.o.help && (given != 2 || !p.o.mount_point))
+        p.r = errmsg_set(msg, -ERR_CONFIG,
+                         "--restart takes a mount point and nothing else; the options stay");
     *o = p.o;
     if (g_str_has_prefix(called, "mount.")) { /* its -f is that of mount(8) */
         o->fake = o->foreground;

@@ -22,9 +22,9 @@ struct options {
     char *snapdir; /* the name of .snap; empty: none; NULL: the default */
     char *fsname; /* what the mount table calls the source */
     char *type;   /* as mount(8) tells it: not needed */
-    unsigned replicas, max_read;
+    unsigned replicas, max_read, max_crashes;
     unsigned long flags; /* MS_* of mount(2) */
-    int foreground, debug, help, version;
+    int foreground, debug, help, version, restart;
     bool one_user; /* a node checks permissions, for one user */
     bool shared;   /* allow_other or allow_root */
     int writeback, trust_root, idmap;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * synthetic.c - inodes of synthetic files, and which inode is which spec.
+ * synthetic.c - inodes of synthetic files.
  *
  * Each open file has a snapshot of its own, but the kernel has one size and one page cache per inode, and
  * sendfile, splice and copy_file_range go by these even with direct_io. So every LOOKUP of a synthetic
@@ -12,8 +12,11 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include "fs/fuse/daemon.h"
 #include "fs/schema/schema.h"
+#include "fs/saved/records.h"
+#include "cluster/base/clock.h"
 
 #define UNUSED_NAMES_MAX 4096
 
@@ -34,18 +37,20 @@ struct synth_name {
 struct synth_inode {
     fuse_ino_t ino;
     struct synth_name *name;
-    uint64_t lookups;
+    struct saved_synth_inode *record;
     unsigned readers;      /* handles that are open for reading; with any, the next two count */
     uint64_t size;         /* or SYNTH_PENDING */
     struct timespec mtime; /* fixed, or the kernel would invalidate the pages */
-    unsigned discards;     /* answers to GETATTR that the kernel was made to discard */
 };
 
 struct synth_handle {
     struct synth_table *table;
     const struct synth_ops *ops;
-    struct synth_file *file;
+    struct synth_file *_Atomic file;       /* NULL: inherited, and not needed so far */
+    struct saved_synth_text *_Atomic text; /* of a reader; NULL: it is pending */
+    uint64_t number;
     fuse_ino_t ino;
+    int flags;
     bool reads;
 };
 
@@ -55,14 +60,9 @@ struct synth_table {
     GHashTable *names;  /* a set of struct synth_name */
     /* The kernel forgets one inode of a name before it looks up the next. Oldest first. */
     GQueue unused;
-    GHashTable *specs; /* &ino of spec -> struct spec_entry */
-    uint64_t last_ino, last_st_ino;
-};
-
-struct spec_entry {
-    fs_ino ino;
-    uint64_t lookups; /* under such a name, of those that the kernel will forget */
-    struct spec_name name;
+    const struct daemon *d;
+    struct saved_synth *numbers;
+    GHashTable *inherited; /* a set of struct saved_synth_text */
 };
 
 static guint name_hash(gconstpointer p)
@@ -78,31 +78,6 @@ static gboolean name_equal(gconstpointer a, gconstpointer b)
     const struct synth_name *x = a, *y = b;
 
     return x->dir == y->dir && x->node.id == y->node.id && x->overlay == y->overlay;
-}
-
-int synth_table_create(struct daemon *d, struct synth_table **ret)
-{
-    struct synth_table *t = g_new0(struct synth_table, 1);
-
-    (void)d;
-    pthread_mutex_init(&t->lock, NULL);
-    t->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
-    t->names = g_hash_table_new_full(name_hash, name_equal, g_free, NULL);
-    t->specs = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
-    t->last_ino = t->last_st_ino = FS_ROOT;
-    *ret = t;
-    return 0;
-}
-
-void synth_table_destroy(struct synth_table *t)
-{
-    if (!t)
-        return;
-    g_hash_table_unref(t->inodes);
-    g_hash_table_unref(t->names);
-    g_hash_table_unref(t->specs);
-    pthread_mutex_destroy(&t->lock);
-    g_free(t);
 }
 
 bool synth_is(fuse_ino_t ino)
@@ -178,7 +153,7 @@ static struct synth_name *use_name(struct synth_table *t, const struct synth_nam
 
     if (!n) {
         n = g_memdup2(found, sizeof(*found));
-        n->st_ino = next_number(&t->last_st_ino);
+        n->st_ino = next_number(&t->numbers->last_st_ino);
         n->unused.data = n;
         (void)clock_gettime(CLOCK_REALTIME, &n->since);
         g_hash_table_add(t->names, n);
@@ -189,18 +164,34 @@ static struct synth_name *use_name(struct synth_table *t, const struct synth_nam
     return n;
 }
 
-static struct synth_inode *add_inode(struct synth_table *t, struct synth_name *n)
+static struct synth_inode *insert_inode(struct synth_table *t, struct synth_name *n,
+                                        struct saved_synth_inode *record)
 {
-    struct synth_inode *s = g_new0(struct synth_inode, 1);
+    struct synth_inode *s = g_new(struct synth_inode, 1);
 
-    do
-        s->ino = next_number(&t->last_ino);
-    while (g_hash_table_contains(t->inodes, &s->ino));
-    s->name = n;
+    *s = (struct synth_inode){.ino = record->ino, .name = n, .record = record};
     n->inodes++;
     n->newest = s->ino;
-    g_hash_table_insert(t->inodes, &s->ino, s);
+    g_hash_table_replace(t->inodes, &s->ino, s);
     return s;
+}
+
+static struct synth_inode *add_inode(struct synth_table *t, struct synth_name *n)
+{
+    struct saved_synth_inode r = {.st_ino = n->st_ino,
+                                  .dir = n->dir,
+                                  .id = n->node.id,
+                                  .birth_ns = n->node.birth_ns,
+                                  .overlay = (uint32_t)(n->overlay - t->d->overlays),
+                                  .mode = n->node.mode,
+                                  .uid = n->node.uid,
+                                  .gid = n->node.gid,
+                                  .slow = n->node.slow};
+
+    do
+        r.ino = next_number(&t->numbers->last_ino);
+    while (g_hash_table_contains(t->inodes, &r.ino));
+    return insert_inode(t, n, saved_add(t->d->saved, SAVED_SYNTH_INODE, &r, sizeof(r)));
 }
 
 static void remove_inode(struct synth_table *t, struct synth_inode *s)
@@ -243,7 +234,7 @@ void synth_enter(struct daemon *d, const struct synth_overlay *overlay, fs_ino d
     struct synth_inode *s = S_ISDIR(n->node.mode) && n->newest
                                 ? g_hash_table_lookup(t->inodes, &n->newest)
                                 : add_inode(t, n);
-    s->lookups++;
+    s->record->lookups++;
     *ret = (struct fuse_entry_param){.ino = s->ino, .attr = stat_of(n, n->size, n->since)};
     pthread_mutex_unlock(&t->lock);
 }
@@ -265,8 +256,8 @@ void synth_forget(struct daemon *d, fuse_ino_t ino, uint64_t n)
     pthread_mutex_lock(&t->lock);
     struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
     if (s) {
-        s->lookups -= MIN(n, s->lookups);
-        if (s->lookups == 0)
+        s->record->lookups -= MIN(n, s->record->lookups);
+        if (s->record->lookups == 0)
             remove_inode(t, s);
     }
     pthread_mutex_unlock(&t->lock);
@@ -312,7 +303,7 @@ int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret)
     bool pending = s && s->readers && s->size == SYNTH_PENDING;
     if (s && s->readers) {
         *ret = stat_of(s->name, pending ? 0 : s->size, s->mtime);
-        s->discards += pending;
+        s->record->discards += pending;
     } else if (s) {
         note_size(s->name, size);
         *ret = stat_of(s->name, size, s->name->since);
@@ -338,6 +329,7 @@ static bool add_reader(struct synth_table *t, fuse_ino_t ino, uint64_t size)
         s->readers++;
         s->size = size;
         s->mtime = s->name->since;
+        s->record->mtime_ns = (uint64_t)s->mtime.tv_sec * 1000000000 + (uint64_t)s->mtime.tv_nsec;
     }
     pthread_mutex_unlock(&t->lock);
     return joins;
@@ -363,9 +355,11 @@ int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
     request_identify(r);
     if (name.node.slow && !r->groups) /* it may check the caller's access to other files */
         request_groups(r);
-    int err = h.ops->open(name.overlay->ctx, name.dir, name.node.id, fi->flags, &r->who, &h.file);
+    struct synth_file *file;
+    int err = h.ops->open(name.overlay->ctx, name.dir, name.node.id, fi->flags, &r->who, &file);
     if (err < 0)
         return err;
+    h.file = file;
     uint64_t size = h.ops->size(h.file);
     if (h.reads && !add_reader(h.table, ino, size))
         notify_grow(fuse_session_fd(r->d->session), ino,
@@ -376,32 +370,103 @@ int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
     return 0;
 }
 
-int64_t synth_read(struct synth_handle *h, const struct fuse_file_info *fi, void *p, size_t n,
-                   uint64_t off)
+/* Reads are served from this copy, so that a restart between two of them does not mix two snapshots. */
+static void save_text(struct synth_handle *h)
 {
-    struct synth_inode before;
-    struct synth_name name;
-    bool pending = find_inode(h->table, h->ino, &before, &name) && before.size == SYNTH_PENDING;
-    int64_t got = h->ops->read(h->file, p, n, off);
+    const uint64_t size = h->reads ? h->ops->size(h->file) : SYNTH_PENDING;
+    struct saved_synth_text *none = NULL;
 
-    if (got < 0 || !pending)
-        return got;
-    uint64_t size = h->ops->size(h->file);
+    if (size == SYNTH_PENDING)
+        return;
+    struct saved_synth_text *r = saved_prepare(h->table->d->saved, sizeof(*r) + size);
+    r->handle = h->number;
+    if (h->ops->read(h->file, r->text, size, 0) == (int64_t)size &&
+        atomic_compare_exchange_strong(&h->text, &none, r))
+        saved_commit(r, SAVED_SYNTH_TEXT);
+    else
+        saved_remove(r);
+}
+
+void synth_save_as(struct synth_handle *h, uint64_t handle)
+{
+    h->number = handle;
+    save_text(h);
+}
+
+static uint64_t size_of_text(const struct synth_handle *h)
+{
+    const struct saved_synth_text *r = h->text;
+
+    return r ? saved_size(r) - sizeof(*r) : SYNTH_PENDING;
+}
+
+/* Opens an inherited file again. It is pending or open for writing, and then does not depend on who opens it. */
+static int need_file(struct synth_handle *h)
+{
+    static const struct volume_caller nobody = {.uid = UINT32_MAX, .gid = UINT32_MAX};
+    struct synth_file *file, *none = NULL;
+    struct synth_inode s;
+    struct synth_name name;
+
+    if (h->file)
+        return 0;
+    if (!find_inode(h->table, h->ino, &s, &name))
+        return -ESTALE;
+    int err = h->ops->open(name.overlay->ctx, name.dir, name.node.id, h->flags, &nobody, &file);
+    if (err == 0 && !atomic_compare_exchange_strong(&h->file, &none, file))
+        h->ops->release(file);
+    return err;
+}
+
+static int64_t read_contents(struct synth_handle *h, void *p, size_t n, uint64_t off)
+{
+    const uint64_t size = size_of_text(h);
+
+    if (size != SYNTH_PENDING) {
+        off = MIN(off, size);
+        n = MIN(n, size - off);
+        memcpy(p, h->text->text + off, n);
+        return (int64_t)n;
+    }
+    int64_t got = need_file(h);
+    if (got == 0)
+        got = h->ops->read(h->file, p, n, off);
+    if (got >= 0)
+        save_text(h);
+    return got;
+}
+
+int64_t synth_read(struct synth_handle *h, const struct fuse_file_info *fi, bool repeated, void *p,
+                   size_t n, uint64_t off)
+{
+    const bool fills_page = !fi->lock_owner; /* one such READ at a time: it has the page locked */
+
     pthread_mutex_lock(&h->table->lock);
     struct synth_inode *s = g_hash_table_lookup(h->table->inodes, &h->ino);
-    bool crossed = s && s->discards != before.discards;
+    const bool pending = s && s->size == SYNTH_PENDING;
+    if (pending && fills_page && !repeated)
+        s->record->read_discards = s->record->discards;
+    pthread_mutex_unlock(&h->table->lock);
+    int64_t got = read_contents(h, p, n, off);
+    if (got < 0 || !pending)
+        return got;
+    pthread_mutex_lock(&h->table->lock);
+    s = g_hash_table_lookup(h->table->inodes, &h->ino);
+    const bool crossed = s && s->record->discards != s->record->read_discards;
     if (s)
-        s->size = size;
+        s->size = size_of_text(h);
     pthread_mutex_unlock(&h->table->lock);
     /* After an invalidation the kernel would not take this short read for the end, and fill its page up
-     * with zeros. The program tries again. Only reads for the page cache have no owner. */
-    return crossed && !fi->lock_owner ? -EINTR : got;
+     * with zeros. The program tries again. */
+    return crossed && fills_page ? -EINTR : got;
 }
 
 int64_t synth_write(struct synth_handle *h, const void *p, size_t n, uint64_t off,
                     const struct volume_caller *who)
 {
-    return h->ops->write(h->file, p, n, off, who);
+    int err = need_file(h);
+
+    return err ? err : h->ops->write(h->file, p, n, off, who);
 }
 
 void synth_release(struct synth_handle *h)
@@ -411,7 +476,9 @@ void synth_release(struct synth_handle *h)
     if (s && h->reads)
         s->readers--;
     pthread_mutex_unlock(&h->table->lock);
-    h->ops->release(h->file);
+    if (h->file)
+        h->ops->release(h->file);
+    saved_remove(h->text);
     g_free(h);
 }
 
@@ -437,74 +504,88 @@ int synth_list(struct daemon *d, fs_ino dir, GPtrArray *ret_names)
     return 0;
 }
 
-/* --- specs --- */
+/* --- life cycle --- */
 
-static const struct synth_overlay *watcher(struct daemon *d, fs_ino dir, const char *name)
+static void restore_inode(struct synth_table *t, struct saved_synth_inode *r)
 {
-    for (unsigned i = 0; i < d->n_overlays; i++) {
-        const struct synth_overlay *o = &d->overlays[i];
-        if (o->ops->watches && o->ops->watches(o->ctx, dir, name))
-            return o;
+    if (r->overlay >= OVERLAYS_MAX) {
+        saved_remove(r);
+        return;
     }
-    return NULL;
+    const struct synth_name found = {.overlay = &t->d->overlays[r->overlay],
+                                     .dir = r->dir,
+                                     .node = {.id = r->id,
+                                              .mode = r->mode,
+                                              .uid = r->uid,
+                                              .gid = r->gid,
+                                              .birth_ns = r->birth_ns,
+                                              .slow = r->slow}};
+    struct synth_name *n = use_name(t, &found);
+    n->st_ino = r->st_ino;
+    insert_inode(t, n, r)->mtime = clock_timespec(r->mtime_ns);
 }
 
-void spec_remember(struct daemon *d, fs_ino dir, const char *name, fs_ino ino, unsigned lookups)
+struct synth_handle *synth_inherit(struct daemon *d, fuse_ino_t ino, int flags, uint64_t handle)
 {
-    const struct synth_overlay *o = watcher(d, dir, name);
+    struct synth_inode *s = g_hash_table_lookup(d->synthetic->inodes, &ino);
+    void *text = NULL;
 
-    if (!o)
+    if (!s)
+        return NULL;
+    g_hash_table_steal_extended(d->synthetic->inherited, &handle, &text, NULL);
+    const struct synth_handle h = {.table = d->synthetic,
+                                   .ops = s->name->overlay->ops,
+                                   .text = (struct saved_synth_text *)text,
+                                   .number = handle,
+                                   .ino = ino,
+                                   .flags = flags,
+                                   .reads = (flags & O_ACCMODE) == O_RDONLY};
+    if (h.reads) {
+        s->readers++;
+        s->size = size_of_text(&h);
+    }
+    return g_memdup2(&h, sizeof(h));
+}
+
+void synth_drop_inherited(struct synth_table *t)
+{
+    g_hash_table_remove_all(t->inherited);
+}
+
+static void inode_destroy(void *inode)
+{
+    saved_remove(((struct synth_inode *)inode)->record);
+    g_free(inode);
+}
+
+int synth_table_create(struct daemon *d, struct synth_table **ret)
+{
+    struct synth_table *t = g_new0(struct synth_table, 1);
+
+    g_autoptr(GPtrArray) inodes = saved_inherit(d->saved, SAVED_SYNTH_INODE);
+    t->d = d;
+    pthread_mutex_init(&t->lock, NULL);
+    t->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, inode_destroy);
+    t->names = g_hash_table_new_full(name_hash, name_equal, g_free, NULL);
+    t->inherited = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    t->numbers = saved_inherit_one(d->saved, SAVED_SYNTH);
+    if (!t->numbers->last_ino)
+        *t->numbers = (struct saved_synth){FS_ROOT, FS_ROOT};
+    saved_inherit_set(d->saved, SAVED_SYNTH_TEXT, t->inherited);
+    for (guint i = 0; i < inodes->len; i++)
+        restore_inode(t, inodes->pdata[i]);
+    *ret = t;
+    return 0;
+}
+
+void synth_table_destroy(struct synth_table *t)
+{
+    if (!t)
         return;
-    struct spec_entry *e = g_new0(struct spec_entry, 1);
-    e->ino = ino;
-    e->lookups = lookups;
-    e->name.overlay = o;
-    e->name.dir = dir;
-    g_strlcpy(e->name.name, name, sizeof(e->name.name));
-    pthread_mutex_lock(&d->synthetic->lock);
-    const struct spec_entry *old = g_hash_table_lookup(d->synthetic->specs, &ino);
-    e->lookups += old ? old->lookups : 0;
-    g_hash_table_replace(d->synthetic->specs, &e->ino, e);
-    pthread_mutex_unlock(&d->synthetic->lock);
-}
-
-bool spec_find(struct daemon *d, fs_ino ino, struct spec_name *ret)
-{
-    pthread_mutex_lock(&d->synthetic->lock);
-    struct spec_entry *e = g_hash_table_lookup(d->synthetic->specs, &ino);
-    if (e)
-        *ret = e->name;
-    pthread_mutex_unlock(&d->synthetic->lock);
-    return e != NULL;
-}
-
-void spec_forget(struct daemon *d, fs_ino ino, uint64_t n)
-{
-    pthread_mutex_lock(&d->synthetic->lock);
-    struct spec_entry *e = g_hash_table_lookup(d->synthetic->specs, &ino);
-    if (e && e->lookups > n)
-        e->lookups -= n;
-    else
-        g_hash_table_remove(d->synthetic->specs, &ino);
-    pthread_mutex_unlock(&d->synthetic->lock);
-}
-
-bool spec_named(struct daemon *d, fs_ino dir, const char *name)
-{
-    return watcher(d, dir, name) != NULL;
-}
-
-void spec_renamed(struct daemon *d, fs_ino from_dir, const char *from, fs_ino dir, const char *name,
-                  const struct volume_caller *who)
-{
-    const struct synth_overlay *o = watcher(d, dir, name);
-    struct volume_attr a;
-
-    if (!o || watcher(d, from_dir, from))
-        return; /* not a spec's name, or it was one before: nothing new is submitted */
-    if (volume_lookup(d->volume, dir, name, &a) < 0)
-        return;
-    spec_remember(d, dir, name, a.ino, 0);
-    if (o->ops->check(o->ctx, dir, name, a.ino, who) == 0)
-        o->ops->settled(o->ctx, dir, name, a.ino, who);
+    g_hash_table_unref(t->inodes);
+    g_hash_table_unref(t->names);
+    g_hash_table_unref(t->inherited);
+    saved_remove(t->numbers);
+    pthread_mutex_destroy(&t->lock);
+    g_free(t);
 }

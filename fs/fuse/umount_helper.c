@@ -42,7 +42,8 @@ static off_t first_offset(unsigned minor)
 
 /* --- the daemon's side ------------------------------------------------------------------------ */
 
-static int lock_device(const char *mount_point, int device, unsigned added)
+/* The offset, or a negative errno. */
+static off_t lock_device(const char *mount_point, int device, unsigned added)
 {
     struct statx st;
 
@@ -54,7 +55,7 @@ static int lock_device(const char *mount_point, int device, unsigned added)
                          .l_start = first_offset(st.stx_dev_minor + added) +
                                     (off_t)(clock_boot_ns() / 1000000),
                          .l_len = 1};
-    return fcntl(device, F_SETLK, &lock) < 0 ? -errno : 0;
+    return fcntl(device, F_SETLK, &lock) < 0 ? -errno : lock.l_start;
 }
 
 static bool is_in_utab(const char *mount_point)
@@ -91,20 +92,22 @@ static int add_to_utab(const char *mount_point)
     return r;
 }
 
-void umount_helper_register(const char *mount_point, int device, bool writeback)
+off_t umount_helper_register(const char *mount_point, int device, bool writeback)
 {
-    int r = lock_device(mount_point, device, 0);
+    const off_t offset = lock_device(mount_point, device, 0);
+    const off_t last =
+        offset >= 0 && writeback ? lock_device(mount_point, device, WRITEBACK_MINOR) : offset;
+    int r = (int)MIN(last, 0);
 
-    if (r == 0 && writeback)
-        r = lock_device(mount_point, device, WRITEBACK_MINOR);
     if (r < 0)
         log_event(LOG_WARN, "umount will not wait for raftfs: cannot lock /dev/fuse: %s",
                   strerror(-r));
     if (geteuid() != 0 || access("/sbin/" UMOUNT_HELPER_NAME, X_OK) < 0 || is_in_utab(mount_point))
-        return;
+        return MAX(offset, -1);
     r = add_to_utab(mount_point);
     if (r < 0)
         log_event(LOG_WARN, "only `umount -c` will wait for raftfs: " UTAB ": %s", strerror(-r));
+    return MAX(offset, -1);
 }
 
 /* --- finding the daemon ----------------------------------------------------------------------- */
@@ -139,26 +142,41 @@ static bool runs_as(pid_t pid, uid_t uid)
     return g_file_get_contents(path, &status, NULL, NULL) && strstr(status, line);
 }
 
-/* 0: there is none. Any user can lock /dev/fuse, so only processes of the mount's owner count. */
-static pid_t find_daemon(const struct mounted *m)
+/* pid 0: there is none. Any user can lock /dev/fuse, so only processes of the mount's owner count. */
+static struct mount_holder find_daemon(const struct mounted *m)
 {
     int device = open("/dev/fuse", O_RDONLY | O_CLOEXEC);
     off_t from = first_offset(m->minor), end = first_offset(m->minor + 1);
-    pid_t found = 0;
+    struct mount_holder found = {0};
 
     if (device < 0)
-        return 0;
+        return found;
     while (from < end) {
         struct flock lock = {
             .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = from, .l_len = end - from};
         if (fcntl(device, F_GETLK, &lock) < 0 || lock.l_type == F_UNLCK || lock.l_len != 1)
             break;
         if (runs_as(lock.l_pid, m->owner))
-            found = lock.l_pid;
+            found = (struct mount_holder){lock.l_pid, lock.l_start};
         from = lock.l_start + 1;
     }
     (void)close(device);
     return found;
+}
+
+int umount_helper_find(const char *absolute_path, struct mount_holder *ret, struct errmsg *msg)
+{
+    struct mounted m;
+
+    if (!find_mount(absolute_path, &m))
+        return errmsg_set(msg, -ERR_NOT_FOUND, "no raftfs is mounted there");
+    const struct mount_holder found = find_daemon(&m);
+    if (!found.pid)
+        return errmsg_set(msg, -ERR_NOT_FOUND,
+                          "its raftfs has ended, is older than 0.4.0, or runs in another container "
+                          "or as another user; unmount and mount again");
+    *ret = found;
+    return 0;
 }
 
 /* --- the helper ------------------------------------------------------------------------------- */
@@ -266,12 +284,12 @@ int umount_helper_main(int argc, char **argv)
         (void)fprintf(stderr, "usage: umount MOUNTPOINT, which runs " UMOUNT_HELPER_NAME "\n");
         return MNT_EX_USAGE;
     }
-    pid_t pid = may_wait(argc, argv) && find_mount(argv[1], &m) ? find_daemon(&m) : 0;
+    pid_t pid = may_wait(argc, argv) && find_mount(argv[1], &m) ? find_daemon(&m).pid : 0;
     int pidfd = pid ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
     if (pidfd < 0)
         return run_umount(argc, argv);
 
-    bool writeback = find_daemon(&(struct mounted){m.minor + WRITEBACK_MINOR, m.owner}) == pid;
+    bool writeback = find_daemon(&(struct mounted){m.minor + WRITEBACK_MINOR, m.owner}).pid == pid;
     bool stored = !writeback || drain_log(argv[1]);
     int backing = open_backing_device(&m), status = run_umount(argc, argv);
     /* After a bind mount, or in another mount namespace, the daemon goes on serving. */

@@ -11,7 +11,8 @@
  */
 #pragma once
 
-#include <stdbool.h>
+#include <sys/types.h>
+#include "cluster/base/err.h"
 
 #define UMOUNT_HELPER_NAME "umount.fuse.raftfs"
 
@@ -20,5 +21,13 @@ int umount_helper_main(int argc, char **argv);
 
 /* Lets umount(8) find the helper, and the helper this process, which has just mounted `mount_point`
  * through `device`. The lock is a POSIX one: it goes when the process closes any descriptor of
- * /dev/fuse. A failure is logged; the mount works all the same. */
-void umount_helper_register(const char *mount_point, int device, bool writeback);
+ * /dev/fuse. A failure is logged; the mount works all the same. Returns the lock's offset, or -1. */
+off_t umount_helper_register(const char *mount_point, int device, bool writeback);
+
+/* The process that has registered a mount. */
+struct mount_holder {
+    pid_t pid;
+    off_t lock_offset;
+};
+NODISCARD int umount_helper_find(const char *absolute_path, struct mount_holder *ret,
+                                 struct errmsg *msg);

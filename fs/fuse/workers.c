@@ -7,9 +7,9 @@
 #include <signal.h>
 #include "cluster/base/clock.h"
 #include "fs/fuse/daemon.h"
+#include "fs/fuse/base/slots.h"
 
-#define REQUEST_MAX (MAX_IO + KIB(64))
-#define LOOK_NS     UINT64_C(1000000000) /* another thread may have handled the signal */
+#define LOOK_NS UINT64_C(1000000000) /* another thread may have handled the signal */
 
 struct workers {
     struct daemon *d;
@@ -69,20 +69,34 @@ static void end_session(struct workers *w, int err)
     (void)sem_post(&w->over);
 }
 
+struct next_request {
+    struct slots *slots;
+    struct slot *slot;
+};
+
+static int read_next(void *arg)
+{
+    struct next_request *next = arg;
+
+    return slots_read(next->slots, &next->slot);
+}
+
 static void *worker_main(void *arg)
 {
     struct workers *w = arg;
-    struct fuse_in_header *h = g_malloc(REQUEST_MAX);
+    struct next_request next = {.slots = w->d->slots};
     bool stays = true;
 
     while (stays && !fuse_session_exited(w->d->session)) {
-        ssize_t n = intake_read(w->d->intake, h, REQUEST_MAX);
-        if (n >= (ssize_t)sizeof(*h))
-            stays = serve(w, h, (size_t)n);
-        else if (n >= 0 || (errno != EINTR && errno != ENOENT)) /* ENOENT: it was withdrawn */
-            end_session(w, n < 0 ? errno : EPROTO);
+        int r = intake_read(w->d->intake, read_next, &next);
+        if (r == 0) {
+            struct fuse_in_header *h = slot_start(next.slot);
+            stays = !h || serve(w, h, h->len);
+            slot_end(next.slot);
+        } else if (r != -EINTR && r != -ENOENT) { /* ENOENT: it was withdrawn */
+            end_session(w, -r);
+        }
     }
-    g_free(h);
     pthread_mutex_lock(&w->lock);
     if (--w->count == 0)
         pthread_cond_signal(&w->gone);
@@ -98,6 +112,7 @@ int workers_run(struct daemon *d)
 
     (void)sem_init(&w.over, 0, 0);
     (void)sigfillset(&all);
+    slots_allow_crashes(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, &before);
     pthread_mutex_lock(&w.lock);
     int err = add_worker(&w);

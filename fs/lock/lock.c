@@ -6,6 +6,7 @@
  * mount alone locks a file, it has the list (lock_delegation.h).
  */
 #include "fs/lock/lock_delegation.h"
+#include "fs/saved/records.h"
 
 #define WAIT_MS   5000 /* then ended sessions are looked for again */
 #define ASK_MS    2000 /* so long a mount has to say which locks it gave out */
@@ -21,7 +22,13 @@ struct locker {
     uint64_t mark;    /* steps when a lock is asked for, and when it may have been got */
     unsigned unlocks; /* under way */
     bool flock;
+    struct saved_lock_owner *record;
 };
+
+static void locker_finish(void *locker)
+{
+    saved_remove(((struct locker *)locker)->record);
+}
 
 /* With vnode.lock held, as the next one. NULL: it took none. */
 static struct locker *find_locker(struct vnode *vn, const struct range *r)
@@ -36,20 +43,29 @@ static struct locker *find_locker(struct vnode *vn, const struct range *r)
 }
 
 /* Each entry of lockers holds a reference on the vnode. */
+static struct locker *add_locker(struct vnode *vn, const struct range *r)
+{
+    struct locker fresh = {.owner = r->owner, .flock = r->flock};
+    const struct saved_lock_owner record = {.ino = vn->ino, .id = r->owner, .flock = r->flock};
+    fresh.record = saved_add(vn->v->saved, SAVED_LOCKER, &record, sizeof(record));
+    if (!vn->locks->lockers) {
+        vn->locks->lockers = g_array_new(FALSE, FALSE, sizeof(struct locker));
+        g_array_set_clear_func(vn->locks->lockers, locker_finish);
+    }
+    g_array_append_val(vn->locks->lockers, fresh);
+    pthread_mutex_lock(&vn->v->lock);
+    vn->refs++;
+    pthread_mutex_unlock(&vn->v->lock);
+    return &g_array_index(vn->locks->lockers, struct locker, vn->locks->lockers->len - 1);
+}
+
 static uint64_t mark_locker(struct vnode *vn, const struct range *r)
 {
-    struct locker *l = find_locker(vn, r), fresh = {.owner = r->owner, .flock = r->flock};
+    struct locker *l = find_locker(vn, r);
     if (!l && vn->lost)
         return 0;
-    if (!l) {
-        if (!vn->locks->lockers)
-            vn->locks->lockers = g_array_new(FALSE, FALSE, sizeof(struct locker));
-        g_array_append_val(vn->locks->lockers, fresh);
-        l = &g_array_index(vn->locks->lockers, struct locker, vn->locks->lockers->len - 1);
-        pthread_mutex_lock(&vn->v->lock);
-        vn->refs++;
-        pthread_mutex_unlock(&vn->v->lock);
-    }
+    if (!l)
+        l = add_locker(vn, r);
     return l->mark = ++vn->locks->marks;
 }
 
@@ -115,6 +131,21 @@ static void lock_ended(struct vnode *vn, const struct range *r)
     pthread_mutex_lock(&vn->lock);
     (void)mark_locker(vn, r);
     pthread_mutex_unlock(&vn->lock);
+}
+
+void lockers_restore(struct volume *v)
+{
+    g_autoptr(GPtrArray) records = saved_inherit(v->saved, SAVED_LOCKER);
+    for (guint i = 0; i < records->len; i++) {
+        struct saved_lock_owner *old = records->pdata[i];
+        const struct range r = {.owner = old->id, .flock = old->flock};
+        struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, old->ino);
+        pthread_mutex_lock(&vn->lock);
+        if (!find_locker(vn, &r))
+            (void)add_locker(vn, &r);
+        pthread_mutex_unlock(&vn->lock);
+        saved_remove(old);
+    }
 }
 
 unsigned vnode_forget_lockers(struct vnode *vn)
@@ -395,8 +426,10 @@ static int set_here(struct vnode *vn, const struct range *want, bool unlock, boo
         return rc;
     bool conflicts = !unlock && ranges_conflict(list, want);
     bool sets = !conflicts && list->len + 2 <= LOCKS_MAX; /* one may become three */
-    if (sets)
+    if (sets) {
         ranges_set(list, want, unlock);
+        lock_delegation_save(vn);
+    }
     lock_delegation_close(vn);
     if (sets)
         return 0;

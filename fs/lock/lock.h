@@ -14,6 +14,7 @@ struct vnode;
 /* With vnode.lock held, when the session has ended: forgets the lock owners of a file. Returns how
  * many references to the vnode they held; the caller drops them. */
 unsigned vnode_forget_lockers(struct vnode *vn);
+void lockers_restore(struct volume *v); /* takes over those in volume.saved */
 
 /* --- lock_delegation.c --- */
 NODISCARD int delegations_start(struct volume *v); /* -EAGAIN */

@@ -2,6 +2,7 @@
 #include "fs/lock/lock_delegation.h"
 
 #include "cluster/base/thread.h"
+#include "fs/saved/records.h"
 
 #define IDLE_NS        UINT64_C(1000000000)
 #define PATIENCE_MS    3000 /* timeout for returning one, since others may be waiting */
@@ -19,6 +20,7 @@ struct lock_delegation {
     struct cache_ask ask;
     struct promise promise;
     uint64_t used_ns; /* atomic */
+    struct saved_lock_list *record; /* vnode.lock; or NULL */
 };
 
 struct delegations {
@@ -36,6 +38,7 @@ struct delegations {
 
 static void lock_delegation_free(struct lock_delegation *d)
 {
+    saved_remove(d->record);
     g_array_free(d->list, TRUE);
     vnode_put(d->vn);
     g_free(d);
@@ -73,6 +76,20 @@ int lock_delegation_open(struct vnode *vn, uint64_t session, GArray **ret)
     if (d)
         rc = lock_delegation_return(vn);
     return rc ? rc : 1;
+}
+
+/* A kill may leave both lists. Either will do, because the request that changed it is repeated. */
+void lock_delegation_save(struct vnode *vn)
+{
+    struct lock_delegation *d = vn->locks->delegation;
+    struct enc e CLEANUP(enc_finish) = {0};
+    if (!vn->v->saved)
+        return;
+    struct saved_lock_list *old = d->record, head = {.ino = vn->ino, .session = d->session};
+    enc_raw(&e, &head, sizeof(head));
+    ranges_encode(d->list, &e);
+    d->record = saved_add(vn->v->saved, SAVED_LOCK_LIST, e.p, e.n);
+    saved_remove(old);
 }
 
 void lock_delegation_close(struct vnode *vn)
@@ -125,8 +142,10 @@ static void end(struct lock_delegation *d, bool over)
     pthread_mutex_unlock(&all->lock);
     pthread_mutex_lock(&vn->lock);
     __atomic_store_n(&d->busy, false, __ATOMIC_RELAXED);
-    if (over)
+    if (over) {
         locks_of(vn)->delegation = NULL;
+        saved_remove(TAKE(d->record));
+    }
     pthread_cond_broadcast(&vn->changed);
     pthread_mutex_unlock(&vn->lock);
     if (over)
@@ -189,6 +208,7 @@ static struct lock_delegation *begin(struct vnode *vn, const GArray *list, uint6
     bool ok = !locks_of(vn)->delegation && all->all.length < DELEGATION_MAX && !all->stopping;
     if (ok) {
         locks_of(vn)->delegation = d;
+        lock_delegation_save(vn);
         g_queue_push_tail(&all->all, d);
         pthread_cond_signal(&all->wake);
     }
@@ -295,6 +315,28 @@ static void *delegations_main(void *arg)
     return NULL;
 }
 
+/* The lists of an earlier process have no promise, so they are written back before anything is granted. */
+static int restore(struct volume *v)
+{
+    g_autoptr(GPtrArray) records = saved_inherit(v->saved, SAVED_LOCK_LIST);
+    for (guint i = 0; i < records->len; i++) {
+        struct saved_lock_list *r = records->pdata[i];
+        g_autoptr(GArray) list = g_array_new(FALSE, FALSE, sizeof(struct range));
+        int rc = ranges_decode(bytes_of(r->ranges, saved_size(r) - sizeof(*r)), list);
+        if (rc)
+            return rc;
+        struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, r->ino);
+        struct lock_delegation *d = begin(vn, list, r->session);
+        saved_remove(r);
+        if (d) {
+            d->given = true;
+            d->used_ns = 0;
+            end(d, false);
+        }
+    }
+    return 0;
+}
+
 int delegations_start(struct volume *v)
 {
     struct delegations *all = g_new0(struct delegations, 1);
@@ -306,6 +348,9 @@ int delegations_start(struct volume *v)
     pthread_mutex_init(&all->lock, NULL);
     pthread_cond_init(&all->wake, NULL);
     v->delegations = all;
+    int rc = restore(v);
+    if (rc)
+        return rc;
     if (pthread_create(&all->thread, NULL, delegations_main, all))
         return -EAGAIN;
     all->has_thread = true;

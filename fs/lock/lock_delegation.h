@@ -54,6 +54,7 @@ NODISCARD int locks_write(struct volume *v, fs_ino ino, const struct locks *l, u
 /* 0: *ret is the list of all locks, and vnode.lock is held until lock_delegation_close. 1: the locks are
  * not delegated to this mount. */
 NODISCARD int lock_delegation_open(struct vnode *vn, uint64_t session, GArray **ret);
+void lock_delegation_save(struct vnode *vn); /* after a change of the list */
 void lock_delegation_close(struct vnode *vn);
 /* Writes the list back to the row, if it is delegated to this mount. */
 NODISCARD int lock_delegation_return(struct vnode *vn);

@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include "cluster/base/thread.h"
 #include "fs/schema/schema.h"
+#include "fs/saved/records.h"
 
 #define RELEASE_NS UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
 #define BUCKETS    256
@@ -15,17 +16,24 @@ struct owner {
     uint64_t id, handle; /* handle 0: it is closed, but the unlock has failed */
     uint64_t closed_ns; /* the last FLUSH of the handle; 0: none */
     bool flock, ends;   /* ends: its RELEASE has come */
+    struct saved_lock_owner *record; /* or NULL */
 };
 
 struct lock_owners {
     struct volume *volume;
     unsigned max;
+    struct saved *saved;  /* or NULL */
     pthread_mutex_t lock; /* guards what follows; `releases` may be read atomically without it */
     pthread_cond_t changed;
     GArray *owners;
     uint32_t releases[BUCKETS]; /* by inode: counts the owners that RELEASE has unlocked */
     bool stopped;
 };
+
+static void owner_finish(void *owner)
+{
+    saved_remove(((struct owner *)owner)->record);
+}
 
 struct lock_owners *lock_owners_create(struct volume *borrowed, unsigned max)
 {
@@ -34,9 +42,30 @@ struct lock_owners *lock_owners_create(struct volume *borrowed, unsigned max)
     o->volume = borrowed;
     o->max = max;
     o->owners = g_array_new(FALSE, FALSE, sizeof(struct owner));
+    g_array_set_clear_func(o->owners, owner_finish);
     pthread_mutex_init(&o->lock, NULL);
     pthread_cond_init(&o->changed, NULL);
     return o;
+}
+
+static void add(struct lock_owners *o, struct saved_lock_owner *r)
+{
+    const struct owner w = {
+        .ino = r->ino, .id = r->id, .handle = r->handle, .flock = r->flock, .record = r};
+
+    g_array_append_val(o->owners, w);
+}
+
+void lock_owners_restore(struct lock_owners *o, struct saved *saved)
+{
+    g_autoptr(GPtrArray) records = saved_inherit(saved, SAVED_LOCK_OWNER);
+
+    o->saved = saved;
+    for (guint i = 0; i < records->len; i++) {
+        add(o, records->pdata[i]);
+        /* Its file may have been closed, with the RELEASE still to come. */
+        g_array_index(o->owners, struct owner, i).closed_ns = clock_mono_ns();
+    }
 }
 
 void lock_owners_destroy(struct lock_owners *o)
@@ -73,14 +102,14 @@ static bool forget(struct lock_owners *o, const struct owner *who, uint64_t hand
 bool lock_owners_set(struct lock_owners *o, fs_ino ino, const struct volume_lock *lock,
                      uint64_t handle)
 {
-    const struct owner new = {
+    const struct saved_lock_owner new = {
         .ino = ino, .id = lock->owner, .handle = handle, .flock = lock->flock};
 
     pthread_mutex_lock(&o->lock);
-    (void)forget(o, &new, 0);
+    (void)forget(o, &(struct owner){.ino = ino, .id = new.id, .flock = new.flock}, 0);
     bool fits = o->owners->len < o->max;
     if (handle && fits)
-        g_array_append_val(o->owners, new);
+        add(o, saved_add(o->saved, SAVED_LOCK_OWNER, &new, sizeof(new)));
     pthread_mutex_unlock(&o->lock);
     return fits;
 }

@@ -13,6 +13,8 @@
 #include "fs/volume.h"
 
 struct lock_owners *lock_owners_create(struct volume *borrowed, unsigned max);
+/* Before any other call: takes over the owners in `saved`, and keeps them there from now on. */
+void lock_owners_restore(struct lock_owners *o, struct saved *saved);
 void lock_owners_destroy(struct lock_owners *o); /* releases no lock; NULL is fine */
 
 /* Before an owner locks. Handle 0: it has released all locks of the file. False: `max` is reached. */

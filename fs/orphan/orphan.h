@@ -13,6 +13,7 @@
 /* --- reclaim.c --- */
 struct orphan_state *orphan_create(void);
 void orphan_destroy(struct orphan_state *o);
+void orphan_restore(struct volume *v); /* takes over the references in volume.saved */
 /* Starts the threads. Call reclaim_stop even if that fails. */
 NODISCARD int reclaim_start(struct volume *v);
 void reclaim_stop(struct volume *v); /* volume.stopping is set */

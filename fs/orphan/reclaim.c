@@ -516,6 +516,13 @@ void orphan_destroy(struct orphan_state *o)
     g_free(o);
 }
 
+void orphan_restore(struct volume *v)
+{
+    refs_restore(&v->orphan->refs, v->saved);
+    /* Answers to an earlier process of this session may be left, and must not count for a new question. */
+    v->orphan->round = clock_boot_ns();
+}
+
 int reclaim_start(struct volume *v)
 {
     int rc = core_thread_start(&v->orphan->keeper, keeper_main, v);

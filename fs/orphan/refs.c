@@ -18,16 +18,11 @@
 #define FORGET_NS UINT64_C(50000000) /* an answer to a reclaimer waits so long for the kernel */
 #define LOST      UINT64_MAX
 
-struct ref {
-    fs_ino ino;
-    uint64_t count;
-    uint64_t session; /* under which it is known to protect; 0: none; or LOST */
-};
-
 void refs_init(struct refs *r)
 {
-    r->all = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
-    r->dirs = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    r->all = g_hash_table_new_full(ino_hash, g_int64_equal, saved_remove, NULL);
+    r->dirs = g_hash_table_new_full(ino_hash, g_int64_equal, saved_remove, NULL);
+    r->scans = saved_inherit_one(NULL, SAVED_SCANS);
     r->ticket = 1;
     pthread_mutex_init(&r->evict_lock, NULL);
 }
@@ -37,20 +32,30 @@ void refs_finish(struct refs *r)
     pthread_mutex_destroy(&r->evict_lock);
     g_hash_table_destroy(r->all);
     g_hash_table_destroy(r->dirs);
+    saved_remove(r->scans);
+}
+
+void refs_restore(struct refs *r, struct saved *saved)
+{
+    saved_inherit_set(saved, SAVED_REF, r->all);
+    saved_inherit_set(saved, SAVED_DIRECTORY, r->dirs);
+    saved_remove(r->scans);
+    r->scans = saved_inherit_one(saved, SAVED_SCANS);
 }
 
 /* volume.lock is held. */
-static struct ref *find(struct volume *v, fs_ino ino)
+static struct saved_ref *find(struct volume *v, fs_ino ino)
 {
     return g_hash_table_lookup(v->orphan->refs.all, &ino);
 }
 
 /* volume.lock is held. */
-static bool protects(struct volume *v, const struct ref *r)
+static bool protects(struct volume *v, const struct saved_ref *r)
 {
     if (!r || r->session == 0 || r->session == LOST)
         return false;
-    return r->session == v->session || v->orphan->refs.scanned[ino_shard(r->ino)] == v->session;
+    return r->session == v->session ||
+           v->orphan->refs.scans->session[ino_shard(r->ino)] == v->session;
 }
 
 /* --- counting --------------------------------------------------------------------------------- */
@@ -76,7 +81,7 @@ static bool confirm(struct volume *v, fs_ino ino)
     if (n.nlink == 0 && !(vn && vnode_opens(vn) && vnode_hold(vn, session) == 0))
         return false;
     pthread_mutex_lock(&v->lock);
-    struct ref *r = find(v, ino);
+    struct saved_ref *r = find(v, ino);
     if (r && session == v->session)
         r->session = session;
     pthread_mutex_unlock(&v->lock);
@@ -86,10 +91,9 @@ static bool confirm(struct volume *v, fs_ino ino)
 bool volume_ref(struct volume *v, struct volume_ticket since, const struct volume_attr *a)
 {
     pthread_mutex_lock(&v->lock);
-    struct ref *r = find(v, a->ino);
+    struct saved_ref *r = find(v, a->ino);
     if (!r) {
-        r = g_new0(struct ref, 1);
-        r->ino = a->ino;
+        r = saved_add(v->saved, SAVED_REF, &(struct saved_ref){.ino = a->ino}, sizeof(*r));
         g_hash_table_add(v->orphan->refs.all, r);
     }
     r->count++;
@@ -106,7 +110,7 @@ bool volume_ref(struct volume *v, struct volume_ticket since, const struct volum
 void volume_unref(struct volume *v, fs_ino ino, uint64_t count)
 {
     pthread_mutex_lock(&v->lock);
-    struct ref *r = find(v, ino);
+    struct saved_ref *r = find(v, ino);
     if (r && r->count > count) {
         r->count -= count;
     } else if (r) {
@@ -141,7 +145,7 @@ bool ref_protects(struct volume *v, fs_ino ino, uint64_t session)
  * (removed_dir.c). */
 bool ref_holds(struct volume *v, fs_ino ino)
 {
-    const struct ref *r = find(v, ino);
+    const struct saved_ref *r = find(v, ino);
     return r && r->session != LOST && !removed_dir_is_tracked(v, ino);
 }
 
@@ -209,7 +213,7 @@ bool refs_any(struct volume *v)
 void ref_orphaned(struct volume *v, fs_ino ino)
 {
     pthread_mutex_lock(&v->lock);
-    struct ref *r = find(v, ino);
+    struct saved_ref *r = find(v, ino);
     if (r && r->session && !protects(v, r))
         r->session = LOST;
     pthread_mutex_unlock(&v->lock);
@@ -218,6 +222,6 @@ void ref_orphaned(struct volume *v, fs_ino ino)
 void refs_scanned(struct volume *v, unsigned shard, uint64_t session)
 {
     pthread_mutex_lock(&v->lock);
-    v->orphan->refs.scanned[shard] = session;
+    v->orphan->refs.scans->session[shard] = session;
     pthread_mutex_unlock(&v->lock);
 }

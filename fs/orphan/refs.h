@@ -3,13 +3,14 @@
 #pragma once
 
 #include "fs/orphan/orphan.h"
+#include "fs/saved/records.h"
 
 struct refs {
     /* volume.lock: */
-    GHashTable *all;  /* a set of struct ref */
-    GHashTable *dirs; /* a set of struct tracked_dir (removed_dir.c) */
+    GHashTable *all;  /* a set of struct saved_ref */
+    GHashTable *dirs; /* a set of struct saved_directory (removed_dir.c) */
     uint64_t ticket;
-    uint64_t scanned[SHARDS_MAX]; /* the session under which its orphans were last scanned */
+    struct saved_scans *scans;
     bool awaited;                 /* the keeper waits for references to be dropped */
 
     pthread_mutex_t evict_lock; /* held while evict runs */
@@ -19,6 +20,7 @@ struct refs {
 
 void refs_init(struct refs *r);
 void refs_finish(struct refs *r);
+void refs_restore(struct refs *r, struct saved *saved);
 
 /* --- refs.c, for the keeper thread --- */
 

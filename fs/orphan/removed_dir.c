@@ -7,19 +7,13 @@
  */
 #include "fs/orphan/reclaim.h"
 
-struct tracked_dir {
-    fs_ino ino;
-    uint64_t changed_ns;
-    uint32_t mode, uid, gid;
-};
-
 /* volume.lock is held. */
-static struct tracked_dir *find(struct volume *v, fs_ino ino)
+static struct saved_directory *find(struct volume *v, fs_ino ino)
 {
     return g_hash_table_lookup(v->orphan->refs.dirs, &ino);
 }
 
-static void learn(struct tracked_dir *k, const struct volume_attr *a)
+static void learn(struct saved_directory *k, const struct volume_attr *a)
 {
     k->changed_ns = a->ctime_ns;
     k->mode = a->mode;
@@ -29,10 +23,10 @@ static void learn(struct tracked_dir *k, const struct volume_attr *a)
 
 void removed_dir_track(struct volume *v, const struct volume_attr *a)
 {
-    struct tracked_dir *k = find(v, a->ino);
+    struct saved_directory *k = find(v, a->ino);
     if (!k) {
-        k = g_new0(struct tracked_dir, 1);
-        k->ino = a->ino;
+        k = saved_add(v->saved, SAVED_DIRECTORY, &(struct saved_directory){.ino = a->ino},
+                      sizeof(*k));
         g_hash_table_add(v->orphan->refs.dirs, k);
     }
     learn(k, a);
@@ -53,7 +47,7 @@ int removed_dir_getattr(struct volume *v, fs_ino ino, int rc, struct volume_attr
     if (rc != -ESTALE && (rc || !S_ISDIR(ret->mode)))
         return rc;
     pthread_mutex_lock(&v->lock);
-    struct tracked_dir *k = find(v, ino);
+    struct saved_directory *k = find(v, ino);
     if (k && rc == 0)
         learn(k, ret);
     if (k && rc) {
@@ -74,7 +68,7 @@ int removed_dir_setattr(struct volume *v, fs_ino ino, unsigned which, const stru
                         struct volume_attr *ret)
 {
     pthread_mutex_lock(&v->lock);
-    struct tracked_dir *k = find(v, ino);
+    struct saved_directory *k = find(v, ino);
     if (k && (which & VOLUME_MODE))
         k->mode = S_IFDIR | (a->mode & 07777);
     if (k && (which & VOLUME_UID))

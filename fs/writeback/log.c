@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/log.h"
+#include "fs/saved/records.h"
 
 #define BATCHES_MAX   8
 #define RETRY_NS      MILLISECONDS(100)
@@ -18,6 +19,7 @@ struct log_batch {
     uint64_t number, session, began_ns;
     unsigned changes;
     GArray *inos; /* whose keys it writes */
+    GPtrArray *records; /* the same, as SAVED_LOGGED_INODE */
     bool sent;    /* the sender's: at least once, */
     uint64_t seq; /* the last time with this number */
 };
@@ -32,6 +34,7 @@ static void log_batch_destroy(void *p)
     struct log_batch *b = p;
     batch_destroy(b->writes);
     g_array_free(b->inos, TRUE);
+    g_ptr_array_unref(b->records);
     g_free(b);
 }
 
@@ -61,6 +64,7 @@ static struct log_batch *begin_batch(struct writeback *wb, uint64_t session)
     b->session = session;
     b->began_ns = clock_mono_ns();
     b->inos = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    b->records = g_ptr_array_new_with_free_func(saved_remove);
     g_queue_push_tail(&wb->log.batches, b);
     pthread_cond_signal(&wb->log.wake);
     return b;
@@ -75,10 +79,14 @@ uint64_t log_append(struct writeback *wb, const struct writeback_change *change)
         b = begin_batch(wb, change->session);
     batch_add(b->writes, &entry);
     b->changes++;
+    wb->log.record->pending++;
     for (unsigned i = 0; i < change->footprint.n; i++) {
         const struct named_inode *n = &change->footprint.inodes[i];
-        if ((n->uses & USE_WRITTEN) && !writes_inode(b, n->ino))
-            g_array_append_val(b->inos, n->ino);
+        if (!(n->uses & USE_WRITTEN) || writes_inode(b, n->ino))
+            continue;
+        g_array_append_val(b->inos, n->ino);
+        g_ptr_array_add(b->records,
+                        saved_add(wb->log.saved, SAVED_LOGGED_INODE, &n->ino, sizeof(n->ino)));
     }
     wb->stats.logged++;
     return b->number;
@@ -218,6 +226,23 @@ static void invalidate_lost(struct writeback *wb)
             cache_invalidate_shard(wb->o.cache, i);
 }
 
+static void log_loss(const struct writeback_stats *s, const char *cause)
+{
+    log_event(LOG_ERROR,
+              "write-back: up to %" PRIu64 " changes are lost (%s)%s%s; all changes and fsync now "
+              "return EIO: check what programs wrote last, then run: " WRITEBACK_RESUME_COMMAND
+              " MOUNTPOINT",
+              s->lost_changes, cause, s->lost_names[0] ? ", first names: " : "", s->lost_names);
+}
+
+/* When the files have been told. */
+static void save_loss(struct writeback *wb)
+{
+    wb->log.record->lost = wb->stats.lost_changes;
+    saved_order();
+    wb->log.record->pending = 0;
+}
+
 /* Locked. Those who wait for the batches go on only when no cache shows them. */
 static void lose(struct writeback *wb, int err)
 {
@@ -226,16 +251,45 @@ static void lose(struct writeback *wb, int err)
     delegation_stop_all(wb);
     const struct writeback_stats s = wb->stats;
     pthread_mutex_unlock(&wb->lock);
-    log_event(LOG_ERROR,
-              "write-back: up to %" PRIu64 " changes are lost (%s)%s%s; all changes and fsync now "
-              "return EIO: check what programs wrote last, then run: " WRITEBACK_RESUME_COMMAND
-              " MOUNTPOINT",
-              s.lost_changes, err == -ERR_FAILED ? "a delegation was revoked" : err_text(err),
-              s.lost_names[0] ? ", first names: " : "", s.lost_names);
+    log_loss(&s, err == -ERR_FAILED ? "a delegation was revoked" : err_text(err));
     invalidate_lost(wb);
     pthread_mutex_lock(&wb->lock);
+    save_loss(wb);
     g_queue_clear_full(&wb->log.batches, log_batch_destroy);
     wb->log.landed = wb->log.last;
+}
+
+void writeback_restore(struct writeback *wb, struct saved *saved)
+{
+    g_autoptr(GPtrArray) inos = saved_inherit(saved, SAVED_LOGGED_INODE);
+    struct saved_log *record = saved_inherit_one(saved, SAVED_LOG);
+    for (guint i = 0; i < inos->len; i++) {
+        struct saved_number *ino = inos->pdata[i];
+        if (record->pending)
+            change_publish(cache_changes(wb->o.cache),
+                           (struct change){.kind = CHANGE_LOST, .ino = ino->value});
+        saved_remove(ino);
+    }
+    pthread_mutex_lock(&wb->lock);
+    saved_remove(wb->log.record);
+    wb->log.saved = saved;
+    wb->log.record = record;
+    wb->stats.lost_changes = MAX(record->lost, record->pending);
+    wb->log.lost = wb->stats.lost_changes > 0;
+    if (record->pending)
+        log_loss(&wb->stats, "the serving process crashed");
+    save_loss(wb);
+    pthread_mutex_unlock(&wb->lock);
+}
+
+void writeback_stop_saving(struct writeback *wb)
+{
+    pthread_mutex_lock(&wb->lock);
+    struct saved_log *record = wb->log.record;
+    wb->log.saved = NULL;
+    wb->log.record = saved_add(NULL, SAVED_LOG, record, sizeof(*record));
+    record->pending = 0;
+    pthread_mutex_unlock(&wb->lock);
 }
 
 int writeback_resume(struct writeback *wb, const struct writeback_caller *caller)
@@ -248,7 +302,7 @@ int writeback_resume(struct writeback *wb, const struct writeback_caller *caller
     if (resumes) {
         wb->log.lost = false;
         wb->log.resumptions++;
-        wb->stats.lost_changes = 0;
+        wb->stats.lost_changes = wb->log.record->lost = 0;
         wb->stats.lost_names[0] = '\0';
     }
     pthread_mutex_unlock(&wb->lock);
@@ -353,6 +407,7 @@ static void send_oldest(struct writeback *wb)
         writeback_learn_time(wb, time);
         wb->log.landed = oldest(wb)->number;
         wb->stats.batches++;
+        wb->log.record->pending -= oldest(wb)->changes;
         log_batch_destroy(g_queue_pop_head(&wb->log.batches));
     }
     wb->log.sending = false;

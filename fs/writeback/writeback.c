@@ -5,6 +5,7 @@
 #include <poll.h>
 #include "cluster/base/proto/delegation.h"
 #include "cluster/base/thread.h"
+#include "fs/saved/records.h"
 
 #define CANCEL_POLL_NS MILLISECONDS(50)
 /* At the end. What is not returned by then is revoked when the session has ended. */
@@ -70,6 +71,7 @@ static void release(struct writeback *wb)
     for (unsigned i = 0; i < wb->o.shards; i++)
         delegation_reset(wb, &wb->delegations[i]);
     g_free(wb->delegations);
+    saved_remove(wb->log.record);
     direct_finish(wb);
     policy_finish(wb);
     client_cancel_finish(&wb->stop);
@@ -92,6 +94,7 @@ int writeback_create(const struct writeback_options *o, struct writeback **ret)
     }
     wb->o = *o;
     wb->tuning = default_tuning;
+    wb->log.record = saved_inherit_one(NULL, SAVED_LOG);
     pthread_mutex_init(&wb->order, NULL);
     pthread_mutex_init(&wb->lock, NULL);
     pthread_cond_init(&wb->changed, NULL);

@@ -24,6 +24,12 @@ struct writeback_options {
 };
 
 NODISCARD int writeback_create(const struct writeback_options *o, struct writeback **ret);
+/* Before the first change of a file. From now on `saved` shows what a crash would lose. If the log of an earlier
+ * process was not empty, it counts as lost. */
+struct saved;
+void writeback_restore(struct writeback *wb, struct saved *saved);
+/* Before an exit, when all changes of programs are durable. What background threads still log is no loss. */
+void writeback_stop_saving(struct writeback *wb);
 /* Sends the log, however long that takes, and returns the delegations. No thread may be inside. */
 void writeback_destroy(struct writeback *wb); /* accepts NULL */
 

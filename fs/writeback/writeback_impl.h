@@ -105,6 +105,8 @@ struct writeback {
         uint64_t asked_ns; /* since when the oldest has waited for the cluster; 0: it does not */
         _Atomic bool lost;
         uint64_t resumptions;
+        struct saved *saved; /* or NULL */
+        struct saved_log *record;
         struct client_cancel give_up; /* the session of the batch in flight has ended */
         pthread_t sender;
         pthread_cond_t wake;

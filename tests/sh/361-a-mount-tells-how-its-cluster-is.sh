@@ -16,7 +16,7 @@ as_user() { setpriv --reuid 12345 --regid 12345 --clear-groups "$@"; }
 
 say "it is found by name, and not met by programs that walk the mount"
 same "$(ls -A a; find a -name '.raftfs*')" "jobs" "what is listed"
-same "$(ls -A "$about" | tr '\n' ' ')" "health locks quotas sessions status version writeback " "what is in it"
+same "$(ls -A "$about" | tr '\n' ' ')" "health locks quotas restarts sessions status version writeback " "what is in it"
 same "$(cat "$about/health")" well "the health"
 grep -q "leader n1" "$about/status" || fail "status: $(cat "$about/status")"
 grep -q " raftfs $(hostname):$T/a$" "$about/sessions" || fail "sessions: $(cat "$about/sessions")"

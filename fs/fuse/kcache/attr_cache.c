@@ -22,6 +22,7 @@
  * The kernel starts the timeout when the calling process applies the reply, up to KERNEL_DELAY_NS later.
  */
 #include <errno.h>
+#include <stdatomic.h>
 #include "cluster/base/clock.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
@@ -147,6 +148,27 @@ static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *val
     return timeout_ns;
 }
 
+void attr_cache_publish(struct kcache *k, _Atomic uint64_t *until_ns)
+{
+    k->cached_until_ns = until_ns;
+}
+
+void attr_cache_disable(struct kcache *k, bool on)
+{
+    k->disabled = on;
+}
+
+/* A name gets a timeout only together with its attributes, and a shorter one. */
+static void publish_timeout(struct kcache *k, uint64_t granted_ns)
+{
+    const uint64_t until_ns = granted_ns + ATTR_TIMEOUT_NS + KERNEL_DELAY_NS;
+    uint64_t old_ns = k->cached_until_ns ? *k->cached_until_ns : UINT64_MAX;
+
+    while (old_ns < until_ns &&
+           !atomic_compare_exchange_weak(k->cached_until_ns, &old_ns, until_ns))
+        ;
+}
+
 static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool lookup)
 {
     struct attr_grant grant = {.ino = a->ino, .began_ns = clock_mono_ns()};
@@ -158,11 +180,12 @@ static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool
     struct inode_entry *e = is_valid ? entry_get(b, a->ino, false) : entry_find(b, a->ino);
     if (e && e->open)
         e->open->attr_requested = true;
-    if (e && is_valid)
+    if (e && is_valid && !k->disabled)
         grant.timeout_ns = record_reply(&e->attr, &valid, lookup);
     if (grant.timeout_ns) {
         grant.settled = grant.began_ns >= e->attr.since_ns + REPEATS * KERNEL_DELAY_NS;
         *a = valid.attr;
+        publish_timeout(k, e->attr.granted_ns);
     }
     bucket_unlock(b);
     return grant;

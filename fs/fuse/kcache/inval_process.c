@@ -4,121 +4,33 @@
  *
  * Dropping pages waits for the READs in flight, and a thread that waits there cannot be killed. If raftfs
  * exits, nothing answers those READs: it would hang forever, and so would every program on the mount. A
- * helper process prevents that. It is started with the first such notification.
- *
- * The connection to the kernel has two descriptors. raftfs reads requests from the first. When it exits,
- * that one closes, and the kernel aborts the requests that were read. A notifying thread has only the
- * second, so it does not keep the first open. The helper has the second too, and fails the unread requests
- * until the last thread of raftfs is gone. Then it exits, which ends the connection.
+ * helper process prevents that.
+ * It is described in fs/fuse/restart/guard.h. A notifying thread has only the descriptors that it names for that.
  */
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <linux/close_range.h>
 #include <linux/fuse.h>
-#include <poll.h>
 #include <pthread.h>
-#include <signal.h>
-#include <spawn.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-#include "cluster/base/log.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
 #define POLL_NS 100000000
 
-enum { DEVICE, ALIVE, RAFTFS, HELPER_FDS }; /* the helper's descriptors */
-
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t finished = PTHREAD_COND_INITIALIZER;
-static bool started;
 static int device = -1; /* the second descriptor; -1: there is no helper */
-static int alive = -1;  /* write end of a pipe; closing it activates the helper */
+static int wake = -1;   /* a byte activates the helper; -1: it is active, or there is none */
+static int users = -1;  /* the helper stays while this is open */
 
-/* --- the helper --------------------------------------------------------------------------------- */
-
-/* False: the connection has ended. */
-static bool fail_next_request(void *buf, size_t n)
+void inval_process_attach(int second_device, int wake_pipe, int users_pipe)
 {
-    const struct fuse_in_header *in = buf;
-    ssize_t got = read(DEVICE, buf, n);
-
-    if (got < 0)
-        return errno != ENODEV && errno != ECONNABORTED;
-    struct fuse_out_header out = {.len = sizeof(out), .error = -ENOTCONN, .unique = in->unique};
-    (void)!write(DEVICE, &out, sizeof(out));
-    return true;
-}
-
-int inval_process_main(void)
-{
-    struct pollfd wait = {.fd = ALIVE}, next[] = {{DEVICE, POLLIN, 0}, {RAFTFS, POLLIN, 0}};
-    size_t n = KERNEL_IO_MAX + KIB(64);
-    void *buf = g_malloc(n);
-
-    (void)prctl(PR_SET_NAME, INVAL_PROCESS_NAME);
-    while (poll(&wait, 1, -1) < 0)
-        ;
-    while (poll(next, 2, -1) < 0 || (!next[1].revents && fail_next_request(buf, n)))
-        ;
-    g_free(buf);
-    return 0;
-}
-
-/* --- raftfs ------------------------------------------------------------------------------------- */
-
-static int spawn_helper(const int fds[HELPER_FDS])
-{
-    char name[] = INVAL_PROCESS_NAME, *argv[] = {name, NULL};
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-    sigset_t all;
-    pid_t pid;
-
-    (void)sigfillset(&all); /* it must outlive raftfs, even if both get a signal */
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setsigmask(&attr, &all);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSID);
-    posix_spawn_file_actions_init(&actions);
-    for (int i = 0; i < HELPER_FDS; i++)
-        posix_spawn_file_actions_adddup2(&actions, fds[i], i);
-    posix_spawn_file_actions_addclosefrom_np(&actions, HELPER_FDS);
-    int err = posix_spawn(&pid, "/proc/self/exe", &actions, &attr, argv, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attr);
-    return err;
-}
-
-static void start(int session)
-{
-    uint32_t first = (uint32_t)session;
-    int ends[2] = {-1, -1};
-    int fds[HELPER_FDS] = {[DEVICE] = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC),
-                           [RAFTFS] = (int)syscall(SYS_pidfd_open, getpid(), 0)};
-    bool ok = fds[DEVICE] >= 0 && fds[RAFTFS] >= 0 && pipe2(ends, O_CLOEXEC) == 0 &&
-              ioctl(fds[DEVICE], FUSE_DEV_IOC_CLONE, &first) == 0;
-
-    fds[ALIVE] = ends[0];
-    int err = ok ? spawn_helper(fds) : errno;
-    if (err == 0) {
-        device = fds[DEVICE];
-        alive = ends[1];
-        fds[DEVICE] = ends[1] = -1;
-    } else {
-        log_event(LOG_WARN,
-                  "cannot start " INVAL_PROCESS_NAME ": open files may show other mounts' writes "
-                  "late, and removed files may keep their space: %s",
-                  strerror(err));
-    }
-    const int left[] = {fds[DEVICE], fds[ALIVE], fds[RAFTFS], ends[1]};
-    for (size_t i = 0; i < ARRAY_LEN(left); i++)
-        if (left[i] >= 0)
-            (void)close(left[i]);
+    device = second_device;
+    wake = wake_pipe;
+    users = users_pipe;
 }
 
 struct message {
@@ -140,11 +52,18 @@ static void send_ready(const struct message *m)
     }
 }
 
+/* Gives the thread a table of its own with these two descriptors. */
+static bool keep_only(unsigned low, unsigned high)
+{
+    return syscall(SYS_close_range, high + 1, ~0U, CLOSE_RANGE_UNSHARE) == 0 &&
+           (low + 1 == high || syscall(SYS_close_range, low + 1, high - 1, 0U) == 0) &&
+           syscall(SYS_close_range, 0U, low - 1, 0U) == 0;
+}
+
 static void *notifier_main(void *arg)
 {
     struct message *m = arg;
-    bool alone = syscall(SYS_close_range, (unsigned)device + 1, ~0u, CLOSE_RANGE_UNSHARE) == 0 &&
-                 syscall(SYS_close_range, 0u, (unsigned)device - 1, 0u) == 0;
+    bool alone = keep_only((unsigned)MIN(device, users), (unsigned)MAX(device, users));
 
     if (alone && m->n) {
         send_ready(m);
@@ -169,10 +88,9 @@ static void *notifier_main(void *arg)
 /* With the lock held. */
 static void take_over(void)
 {
-    started = true;
-    if (alive >= 0)
-        (void)close(alive);
-    alive = -1;
+    if (wake >= 0)
+        (void)!write(wake, "", 1);
+    wake = -1;
     pthread_cond_broadcast(&finished);
 }
 
@@ -180,7 +98,7 @@ static void take_over(void)
  * READs that the notification waits for. Nothing wakes it for that signal, so it polls. */
 static void await(struct fuse_session *session, const struct message *m)
 {
-    while (!m->sent && !m->failed && alive >= 0) {
+    while (!m->sent && !m->failed && wake >= 0) {
         cond_wait_until(&finished, &lock, clock_mono_ns() + POLL_NS);
         if (fuse_session_exited(session))
             take_over();
@@ -193,10 +111,7 @@ static bool deliver(struct fuse_session *session, struct message *m)
     pthread_t thread;
 
     pthread_mutex_lock(&lock);
-    if (!started)
-        start(fuse_session_fd(session));
-    started = true;
-    m->failed = alive < 0 || pthread_create(&thread, NULL, notifier_main, m) != 0;
+    m->failed = wake < 0 || pthread_create(&thread, NULL, notifier_main, m) != 0;
     if (!m->failed)
         (void)pthread_detach(thread);
     await(session, m);

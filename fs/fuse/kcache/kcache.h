@@ -57,6 +57,11 @@ struct attr_grant attr_cache_grant_lookup(struct kcache *k, struct volume_attr *
 void attr_cache_sent(struct kcache *k, const struct attr_grant *grant);
 /* Before the reply to a MKDIR, so that the next reply about the directory may have a timeout. */
 void attr_cache_mkdir(struct kcache *k, const struct volume_attr *dir);
+/* Before the first request. From then on no timeout of attributes or names outlasts *until_ns. A process that
+ * takes over the mount cannot invalidate them, and so waits until then. */
+void attr_cache_publish(struct kcache *k, _Atomic uint64_t *until_ns);
+/* While this is on, no reply gets a timeout. */
+void attr_cache_disable(struct kcache *k, bool on);
 /* Whether the kernel may be using cached attributes of the inode now. */
 bool attr_cache_has(struct kcache *k, fs_ino ino);
 
@@ -90,6 +95,8 @@ struct page_handle {
 /* After the volume has opened or created the file, before the reply. readable: not O_WRONLY; sendfile(2)
  * reads through the page cache even with FOPEN_DIRECT_IO. */
 void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_handle *ret);
+/* The same for a file that an earlier process had opened. Its pages count as stale. */
+void page_cache_inherit(struct kcache *k, fs_ino ino, bool readable, struct page_handle *ret);
 /* Before the volume closes the file. Does nothing if h is not open. */
 void page_cache_close(struct page_handle *h);
 /* Whether the open needs FOPEN_DIRECT_IO: another mount has shortened a file that is written here too.
@@ -136,6 +143,8 @@ struct node_ids;
 /* v holds the kernel's references (volume_ref). NULL on the mount of a guest, which calls
  * node_ids_drop_names instead. */
 struct node_ids *node_ids_create(struct volume *v);
+/* Before any other call: takes over the nodes in `saved`, and keeps them there from now on. */
+void node_ids_restore(struct node_ids *n, struct saved *saved);
 void node_ids_destroy(struct node_ids *n); /* accepts NULL */
 
 /* The inode of the node that a request names. Call it for each request except FORGET: a request also
@@ -182,13 +191,11 @@ void evictor_destroy(struct evictor *e);
 
 /* --- inval_process.c ---------------------------------------------------------------------------- */
 
-/* A helper process that keeps invalidations from hanging when raftfs exits. It is this program, started
- * under this name, and runs inval_process_main. */
-#define INVAL_PROCESS_NAME "raftfs-guard"
-int inval_process_main(void);
-
+/* A helper process keeps invalidations from hanging when raftfs exits (fs/fuse/restart/guard.h). This takes its
+ * descriptors, before the first notification. Without it, none is sent that may wait. */
+void inval_process_attach(int second_device, int wake_pipe, int users_pipe);
 /* Drops the kernel's pages of a file, and raises the size that it knows to `size`. Waits for READs of
- * the file. False: it may not have happened, because the helper cannot be started or raftfs is exiting. */
+ * the file. False: it may not have happened, because there is no helper or raftfs is exiting. */
 bool inval_process_drop_pages(struct fuse_session *session, uint64_t ino, uint64_t size);
 /* No worker reads requests any more: from now on the helper fails them. */
 void inval_process_take_over(void);

@@ -106,6 +106,8 @@ struct kcache {
 
     _Atomic uint64_t suspended_ns;       /* how long the machine was suspended, as last noticed */
     _Atomic unsigned page_invalidations; /* in progress */
+    _Atomic uint64_t *cached_until_ns;   /* attr_cache_publish; or NULL */
+    _Atomic bool disabled;               /* attr_cache_disable */
 
     pthread_mutex_t names_lock;
     GQueue names;                   /* struct cached_name that may be in use, oldest grant first */

@@ -12,7 +12,7 @@
  * difference. Processes inside the old node stay there, so their getcwd(3) and ".." give the old place. An
  * alias for a call that only works on names is temporary: the next other call is offered the old node again.
  *
- * Directories and aliases have a `struct node`; a file under its own number needs none.
+ * Directories and aliases have a `struct id_node`; a file under its own number needs none.
  *
  * The kernel does not report whether it accepted an offer. It did if the thread's next request is about that
  * node. Until then the node's place is uncertain, and the same call gets no second offer.
@@ -37,19 +37,6 @@
 /* A thread that is still running this long after a reply has applied it. */
 #define ANSWER_NS UINT64_C(10000000000)
 
-struct node {
-    uint64_t id;
-    fs_ino ino;
-    uint64_t lookups;
-    struct node *next; /* of the same inode, and older */
-    uint64_t parent;   /* the node that has its entry; 0: none does */
-    uint32_t moves;    /* how often `parent` has changed */
-    uint64_t moved_ns; /* when it last did, if that may have been a return; or 0 */
-    bool uncertain;    /* the kernel may have it under another parent */
-    bool temporary;
-    bool dead; /* the kernel considers it removed, and looks up nothing in it */
-};
-
 /* The reply for a name. The kernel has applied it by the thread's next request at the latest. */
 struct answer {
     uint64_t parent;    /* 0: there is none */
@@ -70,6 +57,7 @@ struct thread {
 
 struct node_ids {
     struct volume *volume;
+    struct saved *saved; /* or NULL */
     pthread_mutex_t lock;
     GHashTable *by_id;  /* a set of all nodes, which owns them */
     GHashTable *by_ino; /* &ino -> the newest node */
@@ -86,7 +74,7 @@ struct node_ids *node_ids_create(struct volume *v)
 
     n->volume = v;
     pthread_mutex_init(&n->lock, NULL);
-    n->by_id = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    n->by_id = g_hash_table_new_full(ino_hash, g_int64_equal, saved_remove, NULL);
     n->by_ino = g_hash_table_new(ino_hash, g_int64_equal);
     n->dentries = node_names_create();
     n->serial = g_random_int(); /* a file handle may have an alias of an earlier mount */
@@ -113,29 +101,53 @@ void node_ids_keep_file_names(struct node_ids *n)
 
 /* --- the table; the lock is held -------------------------------------------------------------- */
 
-static struct node *find(struct node_ids *n, uint64_t id)
+static struct id_node *find(struct node_ids *n, uint64_t id)
 {
     return g_hash_table_lookup(n->by_id, &id);
 }
 
-static struct node *newest(struct node_ids *n, fs_ino ino)
+static struct id_node *newest(struct node_ids *n, fs_ino ino)
 {
     return g_hash_table_lookup(n->by_ino, &ino);
 }
 
-static struct node *add(struct node_ids *n, uint64_t id, fs_ino ino)
+static struct id_node *insert(struct node_ids *n, struct id_node *node)
 {
-    struct node *node = g_new(struct node, 1);
-
-    *node = (struct node){.id = id, .ino = ino, .next = newest(n, ino)};
+    node->next = newest(n, node->ino);
     g_hash_table_add(n->by_id, node);
     g_hash_table_replace(n->by_ino, &node->ino, node);
     return node;
 }
 
-static void drop(struct node_ids *n, struct node *node)
+static struct id_node *add(struct node_ids *n, uint64_t id, fs_ino ino)
 {
-    struct node *first = newest(n, node->ino), **at = &first;
+    const struct id_node *older = newest(n, ino);
+    const struct id_node node = {.id = id, .ino = ino, .rank = older ? older->rank + 1 : 0};
+
+    return insert(n, saved_add(n->saved, SAVED_NODE, &node, sizeof(node)));
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct id_node *x = *(struct id_node *const *)a, *y = *(struct id_node *const *)b;
+
+    return (x->rank > y->rank) - (x->rank < y->rank);
+}
+
+void node_ids_restore(struct node_ids *n, struct saved *saved)
+{
+    g_autoptr(GPtrArray) nodes = saved_inherit(saved, SAVED_NODE);
+
+    n->saved = saved;
+    g_ptr_array_sort(nodes, by_rank);
+    for (guint i = 0; i < nodes->len; i++)
+        (void)insert(n, nodes->pdata[i]);
+    node_names_restore(n->dentries, saved);
+}
+
+static void drop(struct node_ids *n, struct id_node *node)
+{
+    struct id_node *first = newest(n, node->ino), **at = &first;
 
     while (*at != node)
         at = &(*at)->next;
@@ -150,7 +162,7 @@ static void drop(struct node_ids *n, struct node *node)
 
 /* An inode's first alias contains its number, so that a file handle outlives it. Further ones have the numbers of mount
  * 0, which creates no inodes. */
-static struct node *add_alias(struct node_ids *n, fs_ino ino)
+static struct id_node *add_alias(struct node_ids *n, fs_ino ino)
 {
     uint64_t id = ALIAS | ino;
 
@@ -159,22 +171,22 @@ static struct node *add_alias(struct node_ids *n, fs_ino ino)
     return add(n, id, ino);
 }
 
-static struct node *add_first(struct node_ids *n, fs_ino ino)
+static struct id_node *add_first(struct node_ids *n, fs_ino ino)
 {
     return find(n, ino) ? add_alias(n, ino) : add(n, ino, ino);
 }
 
 static fs_ino inode_of(struct node_ids *n, uint64_t id)
 {
-    const struct node *node = id & ALIAS ? find(n, id) : NULL;
+    const struct id_node *node = id & ALIAS ? find(n, id) : NULL;
 
     return node ? node->ino : id & ~ALIAS;
 }
 
 /* The node that processes are most likely in. */
-static struct node *preferred(struct node_ids *n, fs_ino ino)
+static struct id_node *preferred(struct node_ids *n, fs_ino ino)
 {
-    struct node *node = newest(n, ino);
+    struct id_node *node = newest(n, ino);
 
     while (node && (node->temporary || node->dead))
         node = node->next;
@@ -195,7 +207,7 @@ static struct thread *thread_of(struct node_ids *n, uint32_t pid)
 /* The thread asks about this node, so the kernel has applied the reply that gave it. */
 static void note_use(struct node_ids *n, struct thread *t, uint64_t id)
 {
-    struct node *node = id == t->offered || id == t->probe ? find(n, id) : NULL;
+    struct id_node *node = id == t->offered || id == t->probe ? find(n, id) : NULL;
 
     if (node && id == t->offered && node->moves == t->offer_moves)
         node->uncertain = false;
@@ -250,14 +262,14 @@ static bool is_in_flight(struct thread *t)
     return false;
 }
 
-static void set_parent(struct node *node, uint64_t parent)
+static void set_parent(struct id_node *node, uint64_t parent)
 {
     if (node->parent != parent && ++node->moves > 2) /* its first parent counts as one */
         node->moved_ns = clock_mono_ns();
     node->parent = parent;
 }
 
-static struct node *place(struct node_ids *n, struct node *node, const struct node_entry *e)
+static struct id_node *place(struct node_ids *n, struct id_node *node, const struct node_entry *e)
 {
     node_names_drop(n->dentries, node->id);
     node_names_set(n->dentries, e->parent, e->name, node->id);
@@ -266,7 +278,7 @@ static struct node *place(struct node_ids *n, struct node *node, const struct no
 }
 
 /* Whether a reply with the node under another parent may be in flight: it would move the dentry back. */
-static bool crosses_answer(struct node_ids *n, const struct node *node, uint64_t parent)
+static bool crosses_answer(struct node_ids *n, const struct id_node *node, uint64_t parent)
 {
     for (unsigned i = 0; i < THREADS; i++) {
         struct thread *t = &n->threads[i];
@@ -277,9 +289,9 @@ static bool crosses_answer(struct node_ids *n, const struct node *node, uint64_t
 }
 
 /* Whether the kernel may have `dir` below the node. To move the node there gives ELOOP, and no second try. */
-static bool may_be_above(struct node_ids *n, const struct node *node, uint64_t dir)
+static bool may_be_above(struct node_ids *n, const struct id_node *node, uint64_t dir)
 {
-    const struct node *at = find(n, dir);
+    const struct id_node *at = find(n, dir);
 
     for (unsigned depth = 0; at; at = find(n, at->parent))
         if (at == node || at->uncertain || ++depth == DEPTH_MAX)
@@ -287,7 +299,7 @@ static bool may_be_above(struct node_ids *n, const struct node *node, uint64_t d
     return false;
 }
 
-static bool may_offer(struct node_ids *n, const struct node *node, const struct node_entry *e,
+static bool may_offer(struct node_ids *n, const struct id_node *node, const struct node_entry *e,
                       const struct caller_call *call)
 {
     const struct thread *t = thread_of(n, e->pid);
@@ -296,8 +308,8 @@ static bool may_offer(struct node_ids *n, const struct node *node, const struct 
            !may_be_above(n, node, e->parent) && !crosses_answer(n, node, e->parent);
 }
 
-static struct node *offer(struct node_ids *n, struct node *node, const struct node_entry *e,
-                          const struct caller_call *call)
+static struct id_node *offer(struct node_ids *n, struct id_node *node, const struct node_entry *e,
+                             const struct caller_call *call)
 {
     struct thread *t = thread_of(n, e->pid);
 
@@ -313,9 +325,9 @@ static struct node *offer(struct node_ids *n, struct node *node, const struct no
 
 /* A call has one offer, which a revalidation would waste. So a name that another node has gets a new alias first. If
  * the kernel drops that and asks again, it gets the offer. */
-static struct node *probe(struct node_ids *n, const struct node_entry *e)
+static struct id_node *probe(struct node_ids *n, const struct node_entry *e)
 {
-    struct node *node = place(n, add_alias(n, e->ino), e);
+    struct id_node *node = place(n, add_alias(n, e->ino), e);
 
     node->temporary = true;
     thread_of(n, e->pid)->probe = node->id;
@@ -323,21 +335,21 @@ static struct node *probe(struct node_ids *n, const struct node_entry *e)
 }
 
 /* `there`: the inode's node that has the name already; or NULL. */
-static struct node *alias(struct node_ids *n, struct node *there, const struct node_entry *e,
-                          bool temporary)
+static struct id_node *alias(struct node_ids *n, struct id_node *there, const struct node_entry *e,
+                             bool temporary)
 {
-    struct node *node = there && there->temporary ? there : place(n, add_alias(n, e->ino), e);
+    struct id_node *node = there && there->temporary ? there : place(n, add_alias(n, e->ino), e);
 
     node->temporary = temporary;
     return node;
 }
 
 /* call NULL: it is not known yet; then the result is NULL if it matters. */
-static struct node *choose(struct node_ids *n, const struct node_entry *e,
-                           const struct caller_call *call)
+static struct id_node *choose(struct node_ids *n, const struct node_entry *e,
+                              const struct caller_call *call)
 {
     uint64_t has_name = node_names_find(n->dentries, e->parent, e->name);
-    struct node *there = find(n, has_name), *node = preferred(n, e->ino);
+    struct id_node *there = find(n, has_name), *node = preferred(n, e->ino);
 
     if (there && there->ino != e->ino)
         there = NULL;
@@ -359,9 +371,9 @@ static struct node *choose(struct node_ids *n, const struct node_entry *e,
 }
 
 /* For a file handle. NULL: a file under its own number. */
-static struct node *choose_unnamed(struct node_ids *n, const struct node_entry *e)
+static struct id_node *choose_unnamed(struct node_ids *n, const struct node_entry *e)
 {
-    struct node *node = e->parent ? find(n, e->parent) : preferred(n, e->ino);
+    struct id_node *node = e->parent ? find(n, e->parent) : preferred(n, e->ino);
 
     if (node || (!e->is_dir && !(e->parent & ALIAS)))
         return node;
@@ -370,7 +382,7 @@ static struct node *choose_unnamed(struct node_ids *n, const struct node_entry *
 
 uint64_t node_ids_enter(struct node_ids *n, const struct node_entry *e, bool *ret_cacheable)
 {
-    struct node *node = NULL;
+    struct id_node *node = NULL;
 
     pthread_mutex_lock(&n->lock);
     uint64_t had = e->name ? node_names_find(n->dentries, e->parent, e->name) : 0;
@@ -399,7 +411,7 @@ fs_ino node_ids_forget(struct node_ids *n, uint64_t id, uint64_t lookups)
 {
     pthread_mutex_lock(&n->lock);
     fs_ino ino = inode_of(n, id);
-    struct node *node = find(n, id);
+    struct id_node *node = find(n, id);
     if (node && node->lookups > lookups)
         node->lookups -= lookups;
     else if (node)
@@ -427,7 +439,7 @@ void node_ids_absent(struct node_ids *n, uint32_t pid, uint64_t parent, const ch
  * there that was removed. */
 static void mark_dead(struct node_ids *n, uint64_t id)
 {
-    struct node *node = find(n, id);
+    struct id_node *node = find(n, id);
 
     if (node)
         node->dead = true;
@@ -435,7 +447,7 @@ static void mark_dead(struct node_ids *n, uint64_t id)
 
 static void mark_uncertain(struct node_ids *n, uint64_t id)
 {
-    struct node *node = find(n, id);
+    struct id_node *node = find(n, id);
 
     if (node) {
         node->uncertain = true;
@@ -471,7 +483,7 @@ void node_ids_removed(struct node_ids *n, uint64_t parent, const char *name)
 
 static void move(struct node_ids *n, uint64_t id, uint64_t parent, const char *name)
 {
-    struct node *node = find(n, id);
+    struct id_node *node = find(n, id);
 
     node_names_set(n->dentries, parent, name, id);
     if (node)
@@ -512,7 +524,7 @@ void node_ids_names(struct node_ids *n, fs_ino ino, node_name_fn *each, void *ar
 {
     pthread_mutex_lock(&n->lock);
     visit_names(n, ino, each, arg);
-    for (const struct node *node = newest(n, ino); node; node = node->next)
+    for (const struct id_node *node = newest(n, ino); node; node = node->next)
         if (node->id != ino)
             visit_names(n, node->id, each, arg);
     pthread_mutex_unlock(&n->lock);

@@ -9,6 +9,7 @@
 struct node_names {
     GHashTable *by_name; /* a set of all, which owns them */
     GHashTable *by_id;   /* a set of the first one of each node */
+    struct saved *saved; /* or NULL */
 };
 
 static guint name_hash(const void *p)
@@ -27,9 +28,9 @@ static gboolean name_equal(const void *p, const void *q)
 
 struct node_names *node_names_create(void)
 {
-    struct node_names *d = g_new(struct node_names, 1);
+    struct node_names *d = g_new0(struct node_names, 1);
 
-    d->by_name = g_hash_table_new_full(name_hash, name_equal, g_free, NULL);
+    d->by_name = g_hash_table_new_full(name_hash, name_equal, saved_remove, NULL);
     d->by_id = g_hash_table_new(ino_hash, g_int64_equal);
     return d;
 }
@@ -74,6 +75,13 @@ static void remove_entry(struct node_names *d, struct node_name *e)
     g_hash_table_remove(d->by_name, e);
 }
 
+static void add_entry(struct node_names *d, struct node_name *e)
+{
+    e->next = g_hash_table_lookup(d->by_id, &e->id);
+    g_hash_table_add(d->by_id, e);
+    g_hash_table_add(d->by_name, e);
+}
+
 void node_names_set(struct node_names *d, uint64_t parent, const char *name, uint64_t id)
 {
     struct node_name *e = dentry_create(parent, name, id),
@@ -82,13 +90,23 @@ void node_names_set(struct node_names *d, uint64_t parent, const char *name, uin
 
     if (old && !same)
         remove_entry(d, old);
-    if (same || id == 0) {
-        g_free(e);
-        return;
+    if (!same && id)
+        add_entry(d, saved_add(d->saved, SAVED_NODE_NAME, e, sizeof(*e) + strlen(name) + 1));
+    g_free(e);
+}
+
+void node_names_restore(struct node_names *d, struct saved *saved)
+{
+    g_autoptr(GPtrArray) records = saved_inherit(saved, SAVED_NODE_NAME);
+
+    d->saved = saved;
+    for (guint i = 0; i < records->len; i++) {
+        struct node_name *e = records->pdata[i];
+        if (memchr(e->name, '\0', saved_size(e) - sizeof(*e)))
+            add_entry(d, e);
+        else
+            saved_remove(e);
     }
-    e->next = g_hash_table_lookup(d->by_id, &id);
-    g_hash_table_add(d->by_id, e);
-    g_hash_table_add(d->by_name, e);
 }
 
 const struct node_name *node_names_of(struct node_names *d, uint64_t id)

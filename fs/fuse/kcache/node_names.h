@@ -6,17 +6,13 @@
  */
 #pragma once
 
-#include <stdint.h>
+#include "fs/saved/records.h"
 
 struct node_names;
 
-struct node_name {
-    uint64_t id, parent;
-    struct node_name *next; /* with the same id */
-    char name[];
-};
-
 struct node_names *node_names_create(void);
+/* Before any other call: takes over the names in `saved`, and keeps them there from now on. */
+void node_names_restore(struct node_names *d, struct saved *saved);
 void node_names_destroy(struct node_names *d);
 
 uint64_t node_names_find(struct node_names *d, uint64_t parent, const char *name); /* 0: none */

@@ -52,6 +52,12 @@ void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_ha
     *ret = (struct page_handle){.kcache = k, .entry = e};
 }
 
+void page_cache_inherit(struct kcache *k, fs_ino ino, bool readable, struct page_handle *ret)
+{
+    page_cache_open(k, ino, readable, ret);
+    page_cache_track(k, &(struct change){.kind = CHANGE_ROLLED_BACK, .ino = ino});
+}
+
 void page_cache_close(struct page_handle *h)
 {
     struct inode_entry *e = TAKE(h->entry);

@@ -15,7 +15,7 @@
 /* Numbers of our own requests: the kernel's are lower. */
 #define OWN (UINT64_C(1) << 63)
 
-struct relay_nodes *relay_nodes_create(struct client *client)
+struct relay_nodes *relay_nodes_create(struct client *client, struct saved *saved)
 {
     struct relay_nodes *n = g_new0(struct relay_nodes, 1);
     uint32_t ids[NODES_MAX];
@@ -25,6 +25,13 @@ struct relay_nodes *relay_nodes_create(struct client *client)
     n->watch_cancel.fd = -1;
     n->mount = (uint64_t)g_random_int() << 32 | g_random_int();
     n->last = ids[n->mount % known]; /* guests spread over the nodes */
+    n->record = saved_inherit_one(saved, SAVED_GUEST);
+    if (n->record->node) {
+        n->mount = n->record->mount;
+        n->last = (uint32_t)n->record->node;
+        n->served = true;
+        n->asked = clock_mono_ns(); /* the node may still have requests of the earlier process */
+    }
     g_queue_init(&n->under_way);
     pthread_mutex_init(&n->lock, NULL);
     pthread_cond_init(&n->changed, NULL);
@@ -245,6 +252,9 @@ static void found(struct relay_nodes *n, uint32_t node, bool moved)
     g_bytes_unref(TAKE(n->open_files));
     n->served = true;
     n->node = n->last = node;
+    n->record->mount = __atomic_load_n(&n->mount, __ATOMIC_RELAXED);
+    saved_order();
+    n->record->node = node;
     n->refused = 0;
     n->was_silent = false;
     if (n->watching)
@@ -284,16 +294,28 @@ int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, in
     return MIN(r, 0);
 }
 
+/* After a restart: the node that has the open files may have joined or moved since the conf was written. */
+static void learn_nodes(struct relay_nodes *n)
+{
+    uint32_t ids[NODES_MAX];
+    const unsigned known = client_nodes(n->client, ids, NODES_MAX);
+
+    for (unsigned i = 0; i < known && client_learn_nodes(n->client, ids[i], NULL) < 0; i++)
+        ;
+}
+
 int relay_nodes_find(struct relay_nodes *n, unsigned ms, int *ret_error, struct errmsg *msg)
 {
     uint64_t until_ns = clock_mono_ns() + ms * UINT64_C(1000000);
     int r;
 
-    pthread_mutex_lock(&n->lock);
-    do
+    do {
+        if (n->served)
+            learn_nodes(n);
+        pthread_mutex_lock(&n->lock);
         r = relay_search_for_all(n, NULL, ret_error, msg);
-    while (r == -ERR_UNREACHABLE && clock_mono_ns() < until_ns);
-    pthread_mutex_unlock(&n->lock);
+        pthread_mutex_unlock(&n->lock);
+    } while (r == -ERR_UNREACHABLE && clock_mono_ns() < until_ns);
     return r;
 }
 
@@ -515,6 +537,7 @@ void relay_nodes_destroy(struct relay_nodes *n)
     if (n->node)
         (void)say_briefly(n, n->node, &q, NULL);
     g_bytes_unref(TAKE(n->open_files));
+    saved_remove(n->record);
     pthread_cond_destroy(&n->changed);
     pthread_mutex_destroy(&n->lock);
     g_free(n);

@@ -15,8 +15,9 @@
 
 struct relay_nodes;
 
-/* client is borrowed. Sends nothing yet. */
-struct relay_nodes *relay_nodes_create(struct client *client);
+/* As relay_create. */
+struct saved;
+struct relay_nodes *relay_nodes_create(struct client *client, struct saved *saved);
 /* Tells the node that the mount is gone, so that it closes the files. No thread is inside. */
 void relay_nodes_destroy(struct relay_nodes *n);
 
@@ -33,6 +34,9 @@ NODISCARD int relay_nodes_probe(struct relay_nodes *n, unsigned ms, struct errms
 typedef void relay_evict_fn(void *ctx, const uint64_t *inos, size_t n);
 NODISCARD int relay_nodes_watch(struct relay_nodes *n, relay_evict_fn *evict, void *ctx);
 void relay_nodes_unwatch(struct relay_nodes *n); /* fine if there is no such thread */
+
+void relay_nodes_pin(struct relay_nodes *n, bool on); /* as relay_pin */
+bool relay_nodes_has_node(struct relay_nodes *n);
 
 /* One request of the kernel, on its thread's stack. */
 struct relay_ask {

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include "fs/fuse/relay/failover.h"
 #include "fs/guest/protocol.h"
+#include "fs/saved/records.h"
 
 #define CHECK_MS 2500 /* for the answer of a node, which may have to open its volume first */
 
@@ -22,13 +23,14 @@ struct relay_nodes {
     int refused;    /* all nodes said this, at that time */
     uint64_t refused_ns;
     GQueue under_way; /* struct relay_ask */
+    struct saved_guest *record;
     bool was_silent;
     uint64_t checked_ns;
     GBytes *open_files; /* that the last node has handed over, for the next one; or NULL */
 
     /* handover.c */
     pthread_t watcher;
-    bool watching, ending;
+    bool watching, ending, pinned;
     struct client_cancel watch_cancel; /* fired, with the lock, when there is another node */
     relay_evict_fn *evict;
     void *evict_ctx;

@@ -139,7 +139,7 @@ static bool try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
     int error;
 
     pthread_mutex_lock(&n->lock);
-    if (n->node != node || n->ending) {
+    if (n->node != node || n->ending || n->pinned) {
         pthread_mutex_unlock(&n->lock);
         return true;
     }
@@ -155,8 +155,10 @@ static bool try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
         n->node = node;
     else if (r == 0)
         n->open_files = g_bytes_new(q.out.p, q.out.n);
-    if (!stays)
+    if (!stays) {
+        n->record->node = 0; /* a crash from here on loses the open files */
         (void)relay_search_for_all(n, &n->watch_cancel, &error, NULL);
+    }
     pthread_cond_broadcast(&n->changed);
     pthread_mutex_unlock(&n->lock);
     enc_finish(&q.out);
@@ -246,4 +248,19 @@ void relay_nodes_unwatch(struct relay_nodes *n)
     n->watching = false;
     pthread_mutex_unlock(&n->lock);
     client_cancel_finish(&n->watch_cancel);
+}
+
+void relay_nodes_pin(struct relay_nodes *n, bool on)
+{
+    pthread_mutex_lock(&n->lock);
+    n->pinned = on;
+    pthread_mutex_unlock(&n->lock);
+}
+
+bool relay_nodes_has_node(struct relay_nodes *n)
+{
+    pthread_mutex_lock(&n->lock);
+    bool has = n->node != 0;
+    pthread_mutex_unlock(&n->lock);
+    return has;
 }

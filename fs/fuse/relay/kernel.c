@@ -8,10 +8,6 @@
 #include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/relay/kernel.h"
 
-#ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */
-#define FUSE_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36)
-#endif
-
 #define SMALL      KIB(60)
 #define MINOR_MIN  31  /* Linux 5.4 */
 #define BACKGROUND 100 /* requests that no program waits for, at once */
@@ -188,8 +184,7 @@ bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answ
     return writev(device, parts, 2) >= 0;
 }
 
-static int answer_init(int device, const struct fuse_in_header *h, bool checks,
-                       struct kernel_features *ret)
+static int answer_init(int device, const struct fuse_in_header *h, bool checks, uint64_t *ret_flags)
 {
     const struct fuse_init_in *in = (const void *)(h + 1);
     uint64_t offered = in->flags;
@@ -213,13 +208,12 @@ static int answer_init(int device, const struct fuse_in_header *h, bool checks,
                                    .time_gran = 1};
     if (write(device, &a, sizeof(a)) < 0)
         return errno;
-    *ret = (struct kernel_features){.direct = taken & FUSE_DIRECT_IO_ALLOW_MMAP,
-                                    .long_setxattr = taken & FUSE_SETXATTR_EXT};
+    *ret_flags = taken;
     return 0;
 }
 
 int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool checks,
-                 struct kernel_features *ret)
+                 uint64_t *ret_flags)
 {
     const struct fuse_init_in *in = (const void *)(h + 1);
 
@@ -227,5 +221,5 @@ int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool chec
         return EPROTO;
     if (in->major != FUSE_KERNEL_VERSION || in->minor < MINOR_MIN)
         return EPROTONOSUPPORT;
-    return answer_init(device, h, checks, ret);
+    return answer_init(device, h, checks, ret_flags);
 }

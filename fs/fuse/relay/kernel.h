@@ -10,14 +10,14 @@
 #define KERNEL_WRITE_MAX   GUEST_IO_MAX
 #define KERNEL_REQUEST_MAX (KERNEL_WRITE_MAX + KIB(8)) /* with headers and names */
 
-struct kernel_features {
-    bool direct;        /* it can map files that it reads past its page cache */
-    bool long_setxattr; /* each SETXATTR needs kernel_shorten_setxattr */
-};
+#ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6: it can map files that it reads past its page cache */
+#define FUSE_DIRECT_IO_ALLOW_MMAP (1ULL << 36)
+#endif
+
 /* Answers the first request, n bytes. 0 or an errno: EPROTONOSUPPORT for a kernel before Linux 5.4.
  * checks: as for relay_greet. */
 NODISCARD int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool checks,
-                           struct kernel_features *ret);
+                           uint64_t *ret_flags);
 /* Writes a node's answer to request h; false: the kernel does not take it. direct: a file that it opens is read
  * and written past the page cache. A guest is not notified of stale pages, and size and time may not show it. */
 bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct);

@@ -7,26 +7,25 @@
 #include "fs/fuse/base/threads.h"
 #include "fs/guest/protocol.h"
 #include "fs/schema/schema.h"
-
-struct count {
-    fs_ino ino;
-    uint64_t lookups; /* under all its IDs */
-};
+#include "fs/saved/records.h"
 
 struct relay_names {
     struct node_ids *nodes;
     struct threads *threads;
+    struct saved *saved;
     pthread_mutex_t lock; /* guards what follows */
-    GHashTable *counts;   /* a set of struct count */
+    GHashTable *counts;   /* a set of struct saved_count: lookups under all IDs of an inode */
 };
 
-struct relay_names *relay_names_create(struct node_ids *nodes)
+struct relay_names *relay_names_create(struct node_ids *nodes, struct saved *saved)
 {
     struct relay_names *n = g_new0(struct relay_names, 1);
 
     n->nodes = nodes;
     n->threads = threads_create();
-    n->counts = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    n->counts = g_hash_table_new_full(ino_hash, g_int64_equal, saved_remove, NULL);
+    n->saved = saved;
+    saved_inherit_set(saved, SAVED_GUEST_LOOKUPS, n->counts);
     pthread_mutex_init(&n->lock, NULL);
     return n;
 }
@@ -46,13 +45,12 @@ void relay_names_destroy(struct relay_names *n)
 static void count_lookup(struct relay_names *n, fs_ino ino)
 {
     pthread_mutex_lock(&n->lock);
-    struct count *c = g_hash_table_lookup(n->counts, &ino);
+    struct saved_count *c = g_hash_table_lookup(n->counts, &ino);
     if (!c) {
-        c = g_new0(struct count, 1);
-        c->ino = ino;
+        c = saved_add(n->saved, SAVED_GUEST_LOOKUPS, &(struct saved_count){.ino = ino}, sizeof(*c));
         g_hash_table_add(n->counts, c);
     }
-    c->lookups++;
+    c->count++;
     pthread_mutex_unlock(&n->lock);
 }
 
@@ -61,9 +59,9 @@ fs_ino relay_names_forget(struct relay_names *n, uint64_t id, uint64_t lookups)
     const fs_ino ino = node_ids_forget(n->nodes, id, lookups);
 
     pthread_mutex_lock(&n->lock);
-    struct count *c = g_hash_table_lookup(n->counts, &ino);
-    if (c && c->lookups > lookups) {
-        c->lookups -= lookups;
+    struct saved_count *c = g_hash_table_lookup(n->counts, &ino);
+    if (c && c->count > lookups) {
+        c->count -= lookups;
     } else if (c) {
         g_hash_table_remove(n->counts, c);
         node_ids_drop_names(n->nodes, ino);

@@ -15,8 +15,8 @@
 
 struct relay_names;
 
-/* nodes is borrowed, and has no volume. */
-struct relay_names *relay_names_create(struct node_ids *nodes);
+/* nodes is borrowed, and has no volume. saved: as for relay_create. */
+struct relay_names *relay_names_create(struct node_ids *nodes, struct saved *saved);
 void relay_names_destroy(struct relay_names *n); /* NULL is fine */
 
 /* What a request said before it was translated. */

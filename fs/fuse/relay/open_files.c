@@ -6,13 +6,14 @@
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/guest/protocol.h"
 #include "fs/schema/schema.h"
+#include "fs/saved/records.h"
 
 #define PERIOD_NS UINT64_C(300000000)
 #define ORDERS    256
 
 struct open_file {
     uint64_t ino;
-    unsigned opens;
+    struct saved_count *opens;
     bool readable;  /* the kernel may have pages of it */
     bool stamped;   /* .. and none of them is older than the stamp */
     uint64_t stamp; /* struct guest_stamp */
@@ -21,6 +22,7 @@ struct open_file {
 struct relay_files {
     struct relay_nodes *nodes;
     struct fuse_session *session;
+    struct saved *saved;
     struct client_cancel cancel;
     pthread_t thread;
     /* Not part of open_file, for RELEASE may follow the answer to a READ at once. */
@@ -40,9 +42,11 @@ void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read)
     if (!file) {
         file = g_new0(struct open_file, 1);
         file->ino = ino;
+        file->opens = saved_add(f->saved, SAVED_GUEST_FILE, &(struct saved_count){.ino = ino},
+                                sizeof(*file->opens));
         g_hash_table_add(f->open, file);
     }
-    file->opens++;
+    file->opens->count++;
     if (to_read && !file->readable) {
         file->readable = true;
         f->n_readable++;
@@ -65,7 +69,7 @@ void relay_files_closed(struct relay_files *f, uint64_t ino)
 {
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
-    if (file && --file->opens == 0) {
+    if (file && --file->opens->count == 0) {
         f->n_readable -= file->readable;
         g_hash_table_remove(f->open, file);
     }
@@ -165,6 +169,25 @@ static void *refresher_main(void *arg)
 
 /* --- life --- */
 
+static void file_destroy(void *file)
+{
+    saved_remove(((struct open_file *)file)->opens);
+    g_free(file);
+}
+
+/* They have no stamp, so the first round drops their pages. */
+static void restore(struct relay_files *f)
+{
+    g_autoptr(GPtrArray) records = saved_inherit(f->saved, SAVED_GUEST_FILE);
+
+    for (guint i = 0; i < records->len; i++) {
+        struct saved_count *opens = records->pdata[i];
+        const struct open_file file = {.ino = opens->ino, .opens = opens, .readable = true};
+        g_hash_table_add(f->open, g_memdup2(&file, sizeof(file)));
+    }
+    f->n_readable = g_hash_table_size(f->open);
+}
+
 static void files_free(struct relay_files *f)
 {
     g_hash_table_unref(f->open);
@@ -174,7 +197,7 @@ static void files_free(struct relay_files *f)
     g_free(f);
 }
 
-int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session,
+int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session, struct saved *saved,
                        struct relay_files **ret)
 {
     struct relay_files *f = g_new0(struct relay_files, 1);
@@ -182,7 +205,9 @@ int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session,
     f->nodes = nodes;
     f->session = session;
     f->cancel.fd = -1;
-    f->open = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    f->open = g_hash_table_new_full(ino_hash, g_int64_equal, file_destroy, NULL);
+    f->saved = saved;
+    restore(f);
     pthread_mutex_init(&f->lock, NULL);
     pthread_cond_init(&f->changed, NULL);
     if (client_cancel_init(&f->cancel) < 0 ||

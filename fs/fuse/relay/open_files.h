@@ -16,9 +16,9 @@
 struct relay_files;
 struct fuse_session;
 
-/* Starts the thread. Both are borrowed. */
+/* Starts the thread. All are borrowed; saved: as for relay_create. */
 NODISCARD int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session,
-                                 struct relay_files **ret);
+                                 struct saved *saved, struct relay_files **ret);
 /* After inval_process_take_over. NULL is fine. */
 void relay_files_destroy(struct relay_files *f);
 

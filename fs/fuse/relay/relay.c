@@ -30,6 +30,7 @@
 #include "fs/fuse/relay/names.h"
 #include "fs/fuse/relay/privilege.h"
 #include "fs/fuse/relay/failover.h"
+#include "fs/fuse/base/slots.h"
 
 #define READERS     2
 #define RESTING     8       /* further threads end */
@@ -39,6 +40,8 @@
 #define TOLD_MAX    4 /* so often the node is asked to end a request */
 #define FORGETS_MAX 512
 
+_Static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
+
 struct relay {
     struct client *client;
     struct relay_nodes *nodes;
@@ -46,7 +49,9 @@ struct relay {
     struct relay_names *names;
     struct fuse_session *session;
     int device;
-    struct kernel_features features;
+    struct saved *saved;
+    struct slots *slots;
+    uint64_t features; /* the flags of the reply to INIT */
     bool debug;
     int over;       /* eventfd: the kernel has unmounted */
     sigset_t usual; /* the main thread's, while it waits */
@@ -68,9 +73,7 @@ struct worker {
     pthread_t thread;
     GList link;
     struct client_cancel cancel;
-    uint8_t *memory, *body;   /* body + RELAY_HEAD is the request, aligned */
-    struct fuse_in_header *h; /* there */
-
+    struct fuse_in_header *h; /* the request that it serves */
     /* The relay's lock: */
     bool busy, interrupted;
     bool flushes; /* its request is a FLUSH */
@@ -79,20 +82,34 @@ struct worker {
     struct relay_ask ask;
 };
 
-int relay_greet(struct relay *r, struct fuse_session *session, bool checks, struct errmsg *msg)
+int relay_greet(struct fuse_session *session, bool checks, uint64_t *ret_features,
+                struct errmsg *msg)
 {
     struct fuse_in_header *h = g_malloc(KERNEL_REQUEST_MAX);
+    const int device = fuse_session_fd(session);
     ssize_t n;
 
-    r->session = session;
-    r->device = fuse_session_fd(session);
     do
-        n = read(r->device, h, KERNEL_REQUEST_MAX);
+        n = read(device, h, KERNEL_REQUEST_MAX);
     while (n < 0 && errno == EINTR && !fuse_session_exited(session));
-    int error = n < 0 ? errno : kernel_greet(r->device, h, (size_t)n, checks, &r->features);
+    int error = n < 0 ? errno : kernel_greet(device, h, (size_t)n, checks, ret_features);
     g_free(h);
     return error ? errmsg_set(msg, -ERR_IO, "FUSE handshake with the kernel: %s", strerror(error))
                  : 0;
+}
+
+void relay_attach(struct relay *r, struct fuse_session *session, struct slots *slots,
+                  uint64_t features)
+{
+    const GArray *unfinished = slots_unfinished(slots);
+
+    r->session = session;
+    r->device = fuse_session_fd(session);
+    r->slots = slots;
+    r->features = features;
+    /* The node may still wait for a lock, and would take it once more after the repeated request. */
+    for (guint i = 0; i < unfinished->len; i++)
+        relay_nodes_interrupt(r->nodes, 0, g_array_index(unfinished, uint64_t, i));
 }
 
 /* --- answers --- */
@@ -140,7 +157,7 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
         answer.p = memcpy(&copy, answer.p, answer.n);
         entered = relay_names_answer(r->names, h, was, &copy.h);
     }
-    if (kernel_answer(r->device, h, answer, r->features.direct))
+    if (kernel_answer(r->device, h, answer, r->features & FUSE_DIRECT_IO_ALLOW_MMAP))
         return true;
     if (opened)
         relay_files_closed(r->files, opened);
@@ -160,7 +177,7 @@ static void pass_on(struct worker *w)
     const struct fuse_read_in *read = (const void *)(w->h + 1);
     const struct relay_original was = relay_names_request(r->names, w->h);
 
-    if (w->h->opcode == FUSE_RELEASE)
+    if (w->h->opcode == FUSE_RELEASE && !slot_is_repeated()) /* too high a count does no harm */
         relay_files_closed(r->files, w->h->nodeid);
     struct read_order *order =
         kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
@@ -322,7 +339,6 @@ static void *worker_main(void *arg);
 static void worker_free(struct worker *w)
 {
     client_cancel_finish(&w->cancel);
-    g_free(w->memory);
     g_free(w);
 }
 
@@ -334,9 +350,6 @@ static int add_worker(struct relay *r)
 
     w->relay = r;
     w->link.data = w;
-    w->memory = g_malloc(sizeof(uint64_t) * 2 + KERNEL_REQUEST_MAX);
-    w->body = w->memory + sizeof(uint64_t) * 2 - RELAY_HEAD;
-    w->h = (void *)(w->body + RELAY_HEAD);
     if (client_cancel_init(&w->cancel) < 0) {
         w->cancel.fd = -1;
         worker_free(w);
@@ -393,10 +406,10 @@ static void take_request(struct worker *w)
 {
     struct relay *r = w->relay;
 
-    if (w->h->opcode == FUSE_SETXATTR && r->features.long_setxattr)
+    if (w->h->opcode == FUSE_SETXATTR && (r->features & FUSE_SETXATTR_EXT))
         kernel_shorten_setxattr(w->h);
     client_cancel_reset(&w->cancel);
-    w->ask = (struct relay_ask){.body = w->body,
+    w->ask = (struct relay_ask){.body = (uint8_t *)w->h - RELAY_HEAD,
                                 .len = w->h->len,
                                 .again = kernel_only_looks(w->h),
                                 .waits = kernel_waits_for_lock(w->h),
@@ -423,12 +436,16 @@ static void read_request(struct worker *w)
 
     r->readers++;
     pthread_mutex_unlock(&r->lock);
-    ssize_t n = read(r->device, w->h, KERNEL_REQUEST_MAX);
-    int error = n < 0 ? errno : 0;
+    struct slot *slot = NULL;
+    int error = -slots_read(r->slots, &slot);
+    struct fuse_in_header *h = error ? NULL : slot_start(slot);
     pthread_mutex_lock(&r->lock);
     r->readers--;
-    if (n >= (ssize_t)sizeof(*w->h) && w->h->len == (size_t)n)
+    w->h = h;
+    if (h)
         take_request(w);
+    if (!error)
+        slot_end(slot);
     else if (error != EINTR && error != ENOENT && error != EAGAIN) { /* ENODEV: unmounted */
         r->ending = true;
         (void)eventfd_write(r->over, 1);
@@ -465,12 +482,13 @@ static void on_kick(int signal UNUSED)
 {
 }
 
-int relay_create(struct client *client, bool debug, struct relay **ret)
+int relay_create(struct client *client, struct saved *saved, bool debug, struct relay **ret)
 {
     struct relay *r = g_new0(struct relay, 1);
 
     r->client = client;
-    r->nodes = relay_nodes_create(client);
+    r->saved = saved;
+    r->nodes = relay_nodes_create(client, saved);
     r->debug = debug;
     r->forgets = forgets_new();
     g_queue_init(&r->threads);
@@ -543,7 +561,7 @@ static void end_threads(struct relay *r)
 
 static int start_threads(struct relay *r, struct evictor *evictor)
 {
-    int err = relay_files_create(r->nodes, r->session, &r->files);
+    int err = relay_files_create(r->nodes, r->session, r->saved, &r->files);
 
     if (err == 0)
         err = relay_nodes_watch(r->nodes, evictor_add, evictor);
@@ -561,7 +579,7 @@ int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor)
     struct pollfd p = {.fd = r->over, .events = POLLIN};
 
     hold_signals(r);
-    r->names = relay_names_create(ids);
+    r->names = relay_names_create(ids, r->saved);
     int err = start_threads(r, evictor);
     while (err == 0 && !fuse_session_exited(r->session) && ppoll(&p, 1, NULL, &r->usual) <= 0)
         ;
@@ -572,6 +590,20 @@ int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor)
     relay_names_destroy(TAKE(r->names));
     (void)pthread_sigmask(SIG_SETMASK, &r->usual, NULL);
     return err;
+}
+
+void relay_pin(struct relay *r, bool on)
+{
+    relay_nodes_pin(r->nodes, on);
+}
+
+bool relay_drain(struct relay *r)
+{
+    pthread_mutex_lock(&r->lock);
+    send_forgets(r);
+    bool ending = r->ending;
+    pthread_mutex_unlock(&r->lock);
+    return !ending && relay_nodes_has_node(r->nodes);
 }
 
 void relay_destroy(struct relay *r)

@@ -10,29 +10,30 @@
 #include "cluster/base/proto/snapshot.h"
 #include "fs/acl/acl.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/saved/records.h"
 
 /* For how many seconds the kernel may cache: */
 #define CONTENTS_TIMEOUT 86400.0 /* all that is in a snapshot */
 #define SNAPDIR_TIMEOUT  1.0     /* .snap, which a mount with another name for it may hide */
 
-#define DELETERS 256
+#define DELETERS ARRAY_LEN((struct saved_snapdir){0}.deleters)
 
 struct snapdir {
     const char *name;
-    uint32_t generation; /* makes the file handles of an earlier mount stale */
+    struct saved_snapdir *record;
     struct snapdir_nodes *nodes;
-    struct synth_overlay diffs;
-    _Atomic uint64_t deleters[DELETERS]; /* deleter_mark, by thread ID; the latest wins */
 };
 
 struct snapdir *snapdir_create(struct daemon *d, const char *name, struct evictor *evictor)
 {
     struct snapdir *s = g_new(struct snapdir, 1);
 
-    *s = (struct snapdir){.name = name,
-                          .generation = g_random_int(),
-                          .nodes = snapdir_nodes_create(SNAPDIR_NODES_MAX, evictor_add, evictor),
-                          .diffs = snapdir_diff_overlay(d->volume)};
+    *s = (struct snapdir){
+        .name = name,
+        .record = saved_inherit_one(d->saved, SAVED_SNAPDIR),
+        .nodes = snapdir_nodes_create(d->saved, SNAPDIR_NODES_MAX, evictor_add, evictor)};
+    while (!s->record->generation)
+        s->record->generation = g_random_int();
     return s;
 }
 
@@ -154,7 +155,7 @@ static void reply_node(struct request *r, struct snapdir_key key, const struct v
 {
     const struct snapdir *s = r->d->snapdir;
     struct fuse_entry_param e = {.ino = snapdir_nodes_enter(s->nodes, key),
-                                 .generation = s->generation,
+                                 .generation = s->record->generation,
                                  .entry_timeout = timeout};
 
     e.attr_timeout = to_stat(r->d, key, a, &e.attr);
@@ -221,7 +222,7 @@ static void note_deleter(struct snapdir *s, uint32_t thread, fuse_ino_t dir)
     struct snapdir_key key;
 
     if (snapdir_nodes_find(s->nodes, dir, &key) == 0 && key.snapshot)
-        s->deleters[thread % DELETERS] = deleter_mark(thread, key.snapshot);
+        s->record->deleters[thread % DELETERS] = deleter_mark(thread, key.snapshot);
 }
 
 /* True only once for each attempt, because thread IDs are reused. */
@@ -229,7 +230,7 @@ static bool take_deleter(struct snapdir *s, uint32_t thread, uint64_t snapshot)
 {
     uint64_t mark = deleter_mark(thread, snapshot);
 
-    return atomic_compare_exchange_strong(&s->deleters[thread % DELETERS], &mark, 0);
+    return atomic_compare_exchange_strong(&s->record->deleters[thread % DELETERS], &mark, 0);
 }
 
 /* --- requests without a handler --- */
@@ -299,7 +300,7 @@ static void lookup_diff(struct request *r, fs_ino dir, const char *name)
         request_error(r, err);
         return;
     }
-    synth_enter(r->d, &r->d->snapdir->diffs, dir, &node, &e);
+    synth_enter(r->d, &r->d->overlays[OVERLAY_DIFFS], dir, &node, &e);
     reply_entry(r, &e);
 }
 

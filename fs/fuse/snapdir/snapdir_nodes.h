@@ -34,8 +34,10 @@ static inline uint64_t snapdir_hash(uint64_t number)
 
 struct snapdir_nodes;
 
-/* Beyond `most` nodes it passes the IDs of the oldest to `evict`, which must not block or call back. */
-struct snapdir_nodes *snapdir_nodes_create(size_t most, volume_evict_fn *evict, void *ctx);
+/* Beyond `most` nodes it passes the IDs of the oldest to `evict`, which must not block or call back. It takes
+ * over the nodes in `saved`, which may be NULL. */
+struct snapdir_nodes *snapdir_nodes_create(struct saved *saved, size_t most, volume_evict_fn *evict,
+                                           void *ctx);
 void snapdir_nodes_destroy(struct snapdir_nodes *t);
 
 /* Counts a lookup, and returns the ID. */

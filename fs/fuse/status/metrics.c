@@ -50,6 +50,10 @@ static void write_page(void *ctx, GString *out)
     count(&e, "raftfs_cluster_received_bytes_total", c.bytes_in, "Bytes received from nodes.");
     count(&e, "raftfs_hidden_calls_total", caller_hidden_calls(),
           "System calls that raftfs looked for in /proc, and did not see.");
+    expose(&e, "raftfs_mount_restarts_total", COUNTER,
+           "Restarts of the serving process since the mount was made.");
+    expose_value(&e, (double)m->d->upgrades, "cause", "upgrade", NULL);
+    expose_value(&e, (double)m->d->crashes, "cause", "crash", NULL);
     writeback_status_metrics(m->d->volume, &e);
 }
 

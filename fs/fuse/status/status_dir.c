@@ -153,15 +153,22 @@ static void format_writeback(struct daemon *d, const struct volume_caller *who, 
     writeback_status_text(d->volume, is_privileged(who), out);
 }
 
+static void format_restarts(struct daemon *d, const struct volume_caller *who UNUSED, GString *out)
+{
+    g_string_append_printf(out, "server %d\nupgrades %" PRIu64 "\ncrashes %" PRIu64 "\n",
+                           (int)getpid(), d->upgrades, d->crashes);
+}
+
+/* Add to the end: a file's place is its id, which the saved state has. */
 static const struct status_file {
     const char *name;
     uint32_t mode;
     void (*format)(struct daemon *d, const struct volume_caller *who, GString *out);
 } files[] = {
-    {"health", 0444, format_health},     {"locks", 0444, format_locks},
-    {"quotas", 0444, format_quotas},     {"sessions", 0400, format_sessions},
-    {"status", 0400, format_status},     {"version", 0444, format_version},
-    {"writeback", 0444, format_writeback},
+    {"health", 0444, format_health},       {"locks", 0444, format_locks},
+    {"quotas", 0444, format_quotas},       {"sessions", 0400, format_sessions},
+    {"status", 0400, format_status},       {"version", 0444, format_version},
+    {"writeback", 0444, format_writeback}, {"restarts", 0444, format_restarts},
 };
 
 static struct synth_node node_of(uint64_t id)
@@ -179,7 +186,8 @@ static struct synth_node node_of(uint64_t id)
         .gid = getegid(),
         .birth_ns = birth_ns,
         .hidden = !is,
-        .slow = is && is->format != format_version && is->format != format_writeback,
+        .slow = is && is->format != format_version && is->format != format_writeback &&
+                is->format != format_restarts,
     };
 }
 

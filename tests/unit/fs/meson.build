@@ -48,6 +48,7 @@ foreach path : [
   'writeback/writeback_held_up', 'writeback/writeback_resume', 'writeback/writeback_snapshots',
   'cache/cache',
   'change/change',
+  'saved/saved', 'saved/takeover',
   'acl/acls', 'acl/capability',
   'schema/ino_range', 'schema/schema',
 ]

@@ -3,6 +3,7 @@
 #include "cluster/base/clock.h"
 #include "tests/unit/fs/fake_impl.h"
 #include "tests/unit/fs/volume_t.h"
+#include "fs/saved/records.h"
 
 static const char too_much[KIB(100)] = {[KIB(100) - 1] = 1};
 
@@ -159,7 +160,9 @@ TEST(many_earlier_losses_do_not_hide_a_new_one)
     struct pair w = with_loss();
     pthread_mutex_lock(&w.a.v->lock);
     for (fs_ino gone = 2; gone < 2 + LOSSES_MAX; gone++)
-        g_hash_table_replace(w.a.v->data->losses, g_memdup2(&gone, sizeof(gone)), NULL);
+        g_hash_table_add(w.a.v->data->losses,
+                         saved_add(NULL, SAVED_LOSS, &(struct saved_loss){.ino = gone},
+                                   sizeof(struct saved_loss)));
     pthread_mutex_unlock(&w.a.v->lock);
     close_and_drop_vnode(&w);
     w.f = open_file(w.a.v, w.ino, O_RDONLY);

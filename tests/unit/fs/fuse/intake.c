@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include <errno.h>
 #include "tests/lib/t.h"
 
 #define WORKERS 8
@@ -18,11 +19,18 @@ static struct {
     _Atomic unsigned staying, ended;
 } rig;
 
+static int take(void *request)
+{
+    ssize_t n = read(rig.device, request, 1);
+
+    return n < 0 ? -errno : (int)n;
+}
+
 static void *work(void *arg UNUSED)
 {
     char request;
 
-    while (intake_read(rig.in, &request, 1) == 1) {
+    while (intake_read(rig.in, take, &request) == 1) {
         if (request == STAY) {
             rig.staying++;
             break;

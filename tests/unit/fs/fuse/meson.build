@@ -18,13 +18,14 @@ foreach path, t : {
   'permission': {'sources': ['fuse/permission.c', 'acl/acl.c', 'acl/capability.c']},
   'rename_lookup': {'sources': ['fuse/rename_lookup.c', 'fuse/base/threads.c']},
   'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},
-  'specs': {'sources': ['fuse/synthetic.c'], 'needs': [fake_cluster_dep, fuse]},
+  'slots': {'sources': ['fuse/base/slots.c', 'fuse/base/caller.c']},
+  'specs': {'sources': ['fuse/specs.c', 'fuse/synthetic.c'], 'needs': [fake_cluster_dep, fuse]},
   'relay/relay': {'threads': true, 'sources': [
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c',
     'fuse/relay/privilege.c', 'fuse/base/caller_privilege.c', 'acl/capability.c',
     'fuse/relay/open_files.c', 'fuse/relay/relay.c', 'fuse/kcache/node_ids.c', 'fuse/kcache/node_names.c',
     'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', 'fuse/base/threads.c',
-    '../cluster/client/cancel.c']},
+    'fuse/base/slots.c', '../cluster/client/cancel.c']},
   'kcache/attr_cache': on_fake_volume,
   'kcache/dentry_cache': on_fake_volume,
   'kcache/inode_table': on_fake_volume,
@@ -40,6 +41,7 @@ foreach path, t : {
   endforeach
   test('fs-' + name, executable('test_fs_' + name, sources,
     include_directories: root, implicit_include_directories: false,
+    link_with: saved_lib,
     dependencies: t.get('needs', []) + [base_dep, t_dep, fuse_headers, threads]),
     suite: t.get('threads', false) ? ['unit', 'threads'] : 'unit')
 endforeach

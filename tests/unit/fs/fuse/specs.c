@@ -17,6 +17,10 @@ void channel_set_birth(uint64_t birth_ns)
 {
 }
 
+void request_identify(struct request *r)
+{
+}
+
 void request_groups(struct request *r)
 {
 }
@@ -33,7 +37,7 @@ TEST(a_spec_is_known_until_its_last_lookup_is_forgotten)
     static const struct synth_ops ops = {.watches = watches};
     struct daemon d = {.overlays = {{.ops = &ops}}, .n_overlays = 1};
     struct spec_name found;
-    T_OK(synth_table_create(&d, &d.synthetic));
+    d.specs = specs_create(NULL);
     spec_remember(&d, 5, "a.job", 7, 1);
     spec_remember(&d, 5, "a.job", 7, 1);
     spec_remember(&d, 5, "a.txt", 8, 1);
@@ -43,7 +47,7 @@ TEST(a_spec_is_known_until_its_last_lookup_is_forgotten)
     assert_false(spec_find(&d, 8, &found));
     spec_forget(&d, 7, 1);
     assert_false(spec_find(&d, 7, &found));
-    synth_table_destroy(d.synthetic);
+    specs_destroy(d.specs);
 }
 
 static int lookup(void *ctx, fs_ino dir, const char *name, struct synth_node *ret)

@@ -13,6 +13,7 @@
 #include "fs/fuse/relay/relay.h"
 #include "fs/fuse/relay/kernel.h"
 #include "tests/lib/t.h"
+#include "fs/fuse/base/slots.h"
 
 #define NODES       3
 #define OWN(opcode) (64 + (opcode)-GUEST_WATCH) /* in cluster.done */
@@ -311,6 +312,8 @@ static uint32_t asked_now(void)
     return 0;
 }
 
+static struct slots *slots;
+
 static void *run(void *arg UNUSED)
 {
     struct node_ids *ids = node_ids_create(NULL);
@@ -332,7 +335,10 @@ static struct fuse_init_out greet(void)
     } a;
 
     (void)tell(FUSE_INIT, &in, sizeof(in));
-    T_OK(relay_greet(relay, NULL, true, NULL));
+    uint64_t features;
+    T_OK(relay_greet(NULL, true, &features, NULL));
+    slots = slots_create(NULL, device);
+    relay_attach(relay, NULL, slots, features);
     assert_int_equal(read(kernel, &a, sizeof(a)), sizeof(a));
     assert_int_equal(a.h.error, 0);
     return a.out;
@@ -351,7 +357,7 @@ static int set_up(void **state UNUSED)
     kernel = ends[0];
     device = ends[1];
     exited = 0;
-    T_OK(relay_create(NULL, false, &relay));
+    T_OK(relay_create(NULL, NULL, false, &relay));
     T_OK(relay_find(relay, 1000, NULL));
     greeting = greet();
     T_OK(pthread_create(&runner, NULL, run, NULL));
@@ -364,6 +370,7 @@ static void unmounted(void)
     T_OK(pthread_join(runner, NULL));
     (void)close(device);
     relay_destroy(relay);
+    slots_destroy(slots);
 }
 
 static int tear_down(void **state UNUSED)

@@ -14,7 +14,7 @@ static void offer(void *offered, const fs_ino *ids, size_t n)
 
 TEST(a_node_is_one_inode_of_one_snapshot_below_one_snapdir)
 {
-    struct snapdir_nodes *t = snapdir_nodes_create(MOST, NULL, NULL);
+    struct snapdir_nodes *t = snapdir_nodes_create(NULL, MOST, NULL, NULL);
     uint64_t id = snapdir_nodes_enter(t, (struct snapdir_key){1, 2, 3});
     assert_true(snapdir_is(id));
     assert_int_equal(snapdir_nodes_enter(t, (struct snapdir_key){1, 2, 3}), id);
@@ -26,7 +26,7 @@ TEST(a_node_is_one_inode_of_one_snapshot_below_one_snapdir)
 
 TEST(it_ends_with_its_last_lookup_and_its_id_is_not_used_again)
 {
-    struct snapdir_nodes *t = snapdir_nodes_create(MOST, NULL, NULL);
+    struct snapdir_nodes *t = snapdir_nodes_create(NULL, MOST, NULL, NULL);
     struct snapdir_key key = {1, 2, 3}, found;
     uint64_t id = snapdir_nodes_enter(t, key);
     (void)snapdir_nodes_enter(t, key);
@@ -52,7 +52,7 @@ TEST(the_table_stays_bounded_if_the_kernel_evicts_what_it_is_offered)
 {
     enum { IN_USE = MOST / 4 };
     g_autoptr(GArray) offered = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-    struct snapdir_nodes *t = snapdir_nodes_create(MOST, offer, offered);
+    struct snapdir_nodes *t = snapdir_nodes_create(NULL, MOST, offer, offered);
     unsigned nodes = 0;
     for (fs_ino ino = 0; ino < 20 * MOST; ino++) {
         (void)snapdir_nodes_enter(t, (struct snapdir_key){1, 1, ino});

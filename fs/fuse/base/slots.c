@@ -1,0 +1,448 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * read(2) itself must save a request, into a buffer whose pages are all mapped: the kernel fails the request if
+ * the process is killed during a page fault. Such buffers are large, so there are few, and a request moves on to a
+ * record of its own size. Only a large WRITE keeps the buffer, to save the copy.
+ */
+#include "fs/fuse/base/slots.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+#include "cluster/base/log.h"
+#include "cluster/base/thread.h"
+#include "fs/fuse/base/caller.h"
+#include "fs/saved/records.h"
+
+#define REQUEST_MAX  (MIB(1) + KIB(8))
+#define RECORD_HEAD  offsetof(struct saved_request, header)
+#define COPIED_MAX   KIB(16)
+#define BUFFERS_KEPT 8
+#define CRASHES_MAX  2
+#define BLOCKED_NS   UINT64_C(100000000) /* a request that takes longer waits for something */
+#define POLL_NS      UINT64_C(10000000)
+#define QUEUED_MAX   MIB(64)
+#define OPCODE_STATX 52
+
+struct slot {
+    struct slots *owner;
+    struct saved_request *record;
+    GList link; /* in `queued` or `running` */
+    bool has_buffer, repeated, interrupted;
+    bool overdue; /* a FLUSH that was answered early, and still has to release locks */
+    uint64_t since_ns;
+    uint8_t headroom[SLOT_HEADROOM];
+    uint64_t copy[]; /* for the handlers, unless it is a WRITE */
+};
+
+struct slots {
+    struct saved *saved;
+    int device;
+    GArray *unfinished;
+    size_t queued_bytes; /* by slots_stand_by */
+
+    pthread_mutex_t lock; /* guards what follows */
+    pthread_cond_t changed;
+    GQueue queued, running;
+    GPtrArray *spare;      /* buffers */
+    _Atomic unsigned lent; /* buffers that a WRITE has kept */
+    unsigned overdue;
+    bool paused;
+};
+
+static _Thread_local struct slot *current;
+
+static struct fuse_in_header *header_of(struct saved_request *record)
+{
+    return (void *)((char *)record + RECORD_HEAD);
+}
+
+/* --- requests --- */
+
+static bool is_forget(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_FORGET || h->opcode == FUSE_BATCH_FORGET;
+}
+
+/* FSYNC is not: it may have used up the report of a loss. */
+static bool is_repeatable(const struct fuse_in_header *h)
+{
+    const void *in = h + 1;
+
+    switch (h->opcode) {
+    case FUSE_ACCESS:
+    case FUSE_FLUSH:
+    case FUSE_FSYNCDIR:
+    case FUSE_GETATTR:
+    case FUSE_GETLK:
+    case FUSE_GETXATTR:
+    case FUSE_IOCTL:
+    case FUSE_LISTXATTR:
+    case FUSE_LOOKUP:
+    case FUSE_LSEEK:
+    case FUSE_OPENDIR:
+    case FUSE_POLL:
+    case FUSE_READ:
+    case FUSE_READDIR:
+    case FUSE_READLINK:
+    case FUSE_RELEASE:
+    case FUSE_RELEASEDIR:
+    case FUSE_SETLK:
+    case FUSE_SETLKW:
+    case FUSE_STATFS:
+    case OPCODE_STATX:
+        return true;
+    case FUSE_OPEN:
+        return !(((const struct fuse_open_in *)in)->flags & O_TRUNC);
+    case FUSE_WRITE: /* the page of a mapping, which the kernel may write at any time */
+        return ((const struct fuse_write_in *)in)->write_flags & FUSE_WRITE_CACHE;
+    default:
+        return false;
+    }
+}
+
+static int reply(const struct slots *s, uint64_t unique, int error)
+{
+    const struct fuse_out_header out = {.len = sizeof(out), .error = -error, .unique = unique};
+
+    return write(s->device, &out, sizeof(out)) < 0 ? -errno : 0;
+}
+
+/* Replies to its INTERRUPT with "again". If there was one, the kernel therefore sends it once more. */
+static bool is_answered(const struct slots *s, const struct fuse_in_header *h)
+{
+    return reply(s, h->unique | 1, EAGAIN) == -ENOENT;
+}
+
+/* --- slots and buffers --- */
+
+static struct slot *slot_create(struct slots *s, struct saved_request *record)
+{
+    const struct fuse_in_header *h = header_of(record);
+    const size_t n = h->opcode == FUSE_WRITE ? 0 : h->len;
+    struct slot *slot = g_malloc(sizeof(*slot) + n);
+
+    *slot =
+        (struct slot){.owner = s, .record = record, .link.data = slot, .repeated = record->started};
+    memcpy(slot->copy, h, n);
+    return slot;
+}
+
+static void return_buffer(struct slots *s, struct saved_request *buffer)
+{
+    header_of(buffer)->unique = 0;
+    saved_order();
+    buffer->started = 0;
+    pthread_mutex_lock(&s->lock);
+    if (s->spare->len < BUFFERS_KEPT)
+        g_ptr_array_add(s->spare, TAKE(buffer));
+    pthread_mutex_unlock(&s->lock);
+    saved_remove(buffer);
+}
+
+static void slot_destroy(struct slot *slot)
+{
+    if (slot->has_buffer) {
+        slot->owner->lent--;
+        return_buffer(slot->owner, slot->record);
+    } else {
+        saved_remove(slot->record);
+    }
+    g_free(slot);
+}
+
+/* With the lock held. */
+static struct saved_request *take_spare(struct slots *s)
+{
+    return s->spare->len ? g_ptr_array_steal_index_fast(s->spare, s->spare->len - 1) : NULL;
+}
+
+/* Takes over the buffer, which may be NULL. */
+static int read_device(struct slots *s, struct saved_request *buffer, struct slot **ret)
+{
+    if (!buffer) {
+        buffer = saved_prepare(s->saved, RECORD_HEAD + REQUEST_MAX); /* which touches each page */
+        saved_commit(buffer, SAVED_REQUEST);
+    }
+    struct fuse_in_header *h = header_of(buffer);
+    const ssize_t n = read(s->device, h, REQUEST_MAX);
+    const int r = n < 0 ? -errno : n < (ssize_t)sizeof(*h) || h->len != (size_t)n ? -EPROTO : 0;
+    if (r == 0 && h->opcode == FUSE_WRITE && h->len > COPIED_MAX && s->lent < BUFFERS_KEPT) {
+        s->lent++;
+        *ret = slot_create(s, buffer);
+        (*ret)->has_buffer = true;
+        return 0;
+    }
+    if (r == 0)
+        *ret = slot_create(s, saved_add(s->saved, SAVED_REQUEST, buffer, RECORD_HEAD + h->len));
+    return_buffer(s, buffer);
+    return r;
+}
+
+/* Overdue requests come first: the kernel may have given their lock owner's ID to another process since. */
+static void lock_in_turn(struct slots *s, bool after_overdue)
+{
+    pthread_mutex_lock(&s->lock);
+    while (s->paused || (after_overdue && s->overdue))
+        pthread_cond_wait(&s->changed, &s->lock);
+}
+
+int slots_read(struct slots *s, struct slot **ret)
+{
+    lock_in_turn(s, false);
+    const GList *queued = g_queue_pop_head_link(&s->queued);
+    struct saved_request *buffer = queued ? NULL : take_spare(s);
+    pthread_mutex_unlock(&s->lock);
+    if (!queued)
+        return read_device(s, buffer, ret);
+    *ret = queued->data;
+    return 0;
+}
+
+struct fuse_in_header *slot_start(struct slot *slot)
+{
+    struct slots *s = slot->owner;
+    struct fuse_in_header *h = header_of(slot->record);
+
+    lock_in_turn(s, !slot->overdue);
+    slot->since_ns = clock_mono_ns();
+    slot->record->started = 1;
+    g_queue_push_tail_link(&s->running, &slot->link);
+    pthread_mutex_unlock(&s->lock);
+    current = slot;
+    const bool is_fatal = slot->record->crashes >= CRASHES_MAX;
+    if (is_fatal)
+        log_event(LOG_ERROR, "a request that keeps crashing raftfs gets EIO: opcode=%u process=%u",
+                  h->opcode, h->pid);
+    if (is_fatal || (slot->repeated && !is_repeatable(h))) {
+        (void)reply(s, h->unique, EIO);
+        return NULL;
+    }
+    return h->opcode == FUSE_WRITE ? h : (void *)slot->copy;
+}
+
+void slot_end(struct slot *slot)
+{
+    struct slots *s = slot->owner;
+
+    current = NULL;
+    pthread_mutex_lock(&s->lock);
+    g_queue_unlink(&s->running, &slot->link);
+    s->overdue -= slot->overdue;
+    if (s->paused || slot->overdue)
+        pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+    slot_destroy(slot);
+}
+
+uint64_t slot_unique(void)
+{
+    return header_of(current->record)->unique;
+}
+
+bool slot_is_repeated(void)
+{
+    return current->repeated;
+}
+
+/* --- before an upgrade --- */
+
+/* Even a repeatable request gets time to finish: cut short, it may leave a lookup counted or a job unlaunched. One
+ * that is answered may still wait in an invalidation, for a READ that nobody starts. */
+static bool may_be_left(const struct slots *s, const struct slot *slot)
+{
+    const struct fuse_in_header *h = header_of(slot->record);
+
+    if (clock_mono_ns() < slot->since_ns + BLOCKED_NS || is_forget(h))
+        return false;
+    return (is_repeatable(h) && h->opcode != FUSE_RELEASE && h->opcode != FUSE_WRITE) ||
+           is_answered(s, h);
+}
+
+static bool is_quiet(const struct slots *s)
+{
+    for (const GList *l = s->running.head; l; l = l->next)
+        if (!may_be_left(s, l->data))
+            return false;
+    return s->overdue == 0;
+}
+
+bool slots_pause(struct slots *s, uint64_t until_ns)
+{
+    bool quiet;
+
+    pthread_mutex_lock(&s->lock);
+    s->paused = true;
+    while (!(quiet = is_quiet(s)) && clock_mono_ns() < until_ns)
+        cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + POLL_NS);
+    pthread_mutex_unlock(&s->lock);
+    return quiet;
+}
+
+void slots_resume(struct slots *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->paused = false;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* --- before the first worker starts --- */
+
+static void note_interrupt(struct slots *s, const struct fuse_in_header *h)
+{
+    const struct fuse_interrupt_in *in = (const void *)(h + 1);
+
+    for (const GList *l = s->queued.head; l; l = l->next) {
+        struct slot *other = l->data;
+        other->interrupted |= header_of(other->record)->unique == in->unique;
+    }
+}
+
+static bool is_own_thread(uint32_t pid)
+{
+    return pid && tgkill(getpid(), (pid_t)pid, 0) == 0;
+}
+
+/* The errno with which it is answered now; or 0. */
+static int early_reply(const struct slot *slot, uint64_t waited_ns)
+{
+    const struct fuse_in_header *h = header_of(slot->record);
+    const struct fuse_lk_in *lock = (const void *)(h + 1);
+    /* One that was started may have got its lock, so a timer's signal must not end it. */
+    const bool waits = h->opcode == FUSE_SETLKW && lock->lk.type != F_UNLCK && !slot->repeated;
+    const struct caller_wait wait = {.pid = (pid_t)h->pid,
+                                     .ns = waited_ns,
+                                     .unbounded = waits,
+                                     .flushes = h->opcode == FUSE_FLUSH,
+                                     .interrupted = slot->interrupted};
+
+    if (is_own_thread(h->pid)) /* a file that it needs for its start lies below the mount point */
+        return EDEADLK;
+    return caller_is_let_go(&wait) ? EINTR : 0;
+}
+
+void slots_stand_by(struct slots *s, uint64_t waited_ns)
+{
+    struct slot *slot = NULL;
+
+    while (s->queued_bytes < QUEUED_MAX && read_device(s, take_spare(s), &slot) == 0) {
+        const struct fuse_in_header *h = header_of(slot->record);
+        if (h->opcode == FUSE_INTERRUPT)
+            note_interrupt(s, h);
+        s->queued_bytes += sizeof(*slot) + h->len;
+        g_queue_push_tail_link(&s->queued, &slot->link);
+    }
+    for (GList *l = s->queued.head, *next; l; l = next) {
+        next = l->next;
+        slot = l->data;
+        const int error = slot->overdue ? 0 : early_reply(slot, waited_ns);
+        if (!error)
+            continue;
+        (void)reply(s, header_of(slot->record)->unique, error);
+        g_queue_unlink(&s->queued, l);
+        slot->overdue = header_of(slot->record)->opcode == FUSE_FLUSH;
+        s->overdue += slot->overdue;
+        if (slot->overdue)
+            g_queue_push_head_link(&s->queued, l);
+        else
+            slot_destroy(slot);
+    }
+}
+
+/* --- crashes --- */
+
+static const int crash_signals[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
+static struct sigaction earlier_actions[NSIG]; /* a sanitizer's, or the default */
+
+static void on_crash(int signal, siginfo_t *info, void *context UNUSED)
+{
+    if (current && info->si_code != SI_USER)
+        current->record->crashes++;
+    (void)sigaction(signal, &earlier_actions[signal], NULL);
+    if (info->si_code <= 0 || signal == SIGTRAP) /* a fault repeats itself */
+        (void)raise(signal);
+}
+
+void slots_catch_crashes(void)
+{
+    const struct sigaction action = {.sa_sigaction = on_crash, .sa_flags = SA_SIGINFO | SA_ONSTACK};
+
+    for (size_t i = 0; i < ARRAY_LEN(crash_signals); i++)
+        (void)sigaction(crash_signals[i], &action, &earlier_actions[crash_signals[i]]);
+}
+
+void slots_allow_crashes(sigset_t *blocked)
+{
+    for (size_t i = 0; i < ARRAY_LEN(crash_signals); i++)
+        (void)sigdelset(blocked, crash_signals[i]);
+}
+
+/* --- life cycle --- */
+
+static int by_unique(const void *a, const void *b)
+{
+    const uint64_t x = header_of(*(void *const *)a)->unique,
+                   y = header_of(*(void *const *)b)->unique;
+
+    return (x > y) - (x < y);
+}
+
+/* A FORGET is never repeated: too high a count only keeps a removed file. One that is still in a buffer may be
+ * incomplete, and the kernel cannot be asked about it. */
+static bool is_due(const struct slots *s, struct saved_request *record)
+{
+    const struct fuse_in_header *h = header_of(record);
+
+    if (h->len < sizeof(*h) || h->len > saved_size(record) - RECORD_HEAD)
+        return false;
+    if (is_forget(h))
+        return !record->started && h->len == saved_size(record) - RECORD_HEAD;
+    return h->opcode != FUSE_INTERRUPT && !is_answered(s, h);
+}
+
+struct slots *slots_create(struct saved *saved, int device)
+{
+    g_autoptr(GPtrArray) records = saved_inherit(saved, SAVED_REQUEST);
+    struct slots *s = g_new(struct slots, 1);
+    uint64_t last = 0;
+
+    *s = (struct slots){.saved = saved,
+                        .device = device,
+                        .unfinished = g_array_new(FALSE, FALSE, sizeof(uint64_t)),
+                        .lock = PTHREAD_MUTEX_INITIALIZER,
+                        .changed = PTHREAD_COND_INITIALIZER,
+                        .spare = g_ptr_array_new_with_free_func(saved_remove)};
+    g_ptr_array_sort(records, by_unique);
+    for (guint i = 0; i < records->len; i++) {
+        struct saved_request *record = records->pdata[i];
+        /* An empty buffer has 0. A request that was being copied is there twice. */
+        if (header_of(record)->unique == last || !is_due(s, record)) {
+            saved_remove(record);
+            continue;
+        }
+        last = header_of(record)->unique;
+        if (record->started)
+            g_array_append_val(s->unfinished, last);
+        g_queue_push_tail_link(&s->queued, &slot_create(s, record)->link);
+    }
+    return s;
+}
+
+const GArray *slots_unfinished(const struct slots *s)
+{
+    return s->unfinished;
+}
+
+void slots_destroy(struct slots *s)
+{
+    if (!s)
+        return;
+    for (const GList *l; (l = g_queue_pop_head_link(&s->queued));)
+        slot_destroy(l->data);
+    g_ptr_array_unref(s->spare);
+    g_array_unref(s->unfinished);
+    g_free(s);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * slots.h - the kernel's requests, held in the saved state from the read(2) to the reply.
+ *
+ * The kernel waits for a request that was read for as long as the mount exists. So the next serving process finds
+ * each one in its slot, and repeats it or fails it. ../restart/README.md has the rules. Thread safe.
+ */
+#pragma once
+
+#include <glib.h>
+#include <linux/fuse.h>
+#include <signal.h>
+#include "cluster/base/defs.h"
+
+#define SLOT_HEADROOM 16
+
+struct saved;
+struct slot;
+struct slots;
+
+/* Takes over the requests in `saved` (or NULL) for which the kernel still waits. Both are borrowed. */
+struct slots *slots_create(struct saved *saved, int device);
+void slots_destroy(struct slots *s); /* no slot is in use; accepts NULL */
+/* The `unique`s (uint64_t) of those that an earlier process had started. Borrowed and constant. */
+const GArray *slots_unfinished(const struct slots *s);
+
+/* The next request, inherited ones first. 0, or the negative errno of read(2); it blocks if the device does. */
+NODISCARD int slots_read(struct slots *s, struct slot **ret);
+/* Before it has any effect. Waits during a pause. The caller may change the request, and SLOT_HEADROOM bytes
+ * before it, until slot_end. NULL: it must not be repeated, and has got EIO. */
+struct fuse_in_header *slot_start(struct slot *slot);
+void slot_end(struct slot *slot); /* on the same thread, in either case */
+/* Of the request that this thread has started: its number; whether an earlier process had started it, too. */
+uint64_t slot_unique(void);
+bool slot_is_repeated(void);
+
+/* Starts no more requests, and waits until an exit would fail none. False: that was not so by until_ns. */
+NODISCARD bool slots_pause(struct slots *s, uint64_t until_ns);
+void slots_resume(struct slots *s);
+
+/* For a process that cannot serve yet, every few moments: reads what the non-blocking device has and keeps it for
+ * slots_read, but answers the programs that a signal should release. waited_ns: since the process started. */
+void slots_stand_by(struct slots *s, uint64_t waited_ns);
+
+/* Once in a process. From then on a crash counts against the request of the thread that caused it. */
+void slots_catch_crashes(void);
+void slots_allow_crashes(sigset_t *blocked); /* takes out the signals that this needs */

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/restart/drain.h"
+
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+#include "cluster/base/thread.h"
+
+#define ADVICE "; the old process keeps serving; see `raftfsctl health`"
+
+struct drain {
+    struct slots *slots;
+    const struct drain_ops *ops;
+    void *ctx;
+    int stop; /* an eventfd */
+    pthread_t thread;
+
+    /* A flush cannot be cancelled, so it has a thread that can be left behind. */
+    pthread_t storer;
+    bool storing, paused;
+    int stored;
+    struct errmsg why;
+};
+
+static void *storer_main(void *arg)
+{
+    struct drain *d = arg;
+
+    d->stored = d->ops->store(d->ctx, d->paused, &d->why);
+    return NULL;
+}
+
+static int await_storer(struct drain *d, uint64_t until_ns, struct errmsg *msg)
+{
+    const uint64_t now_ns = clock_mono_ns();
+    const struct timespec until = clock_timespec(clock_wall_ns() + MAX(until_ns, now_ns) - now_ns);
+
+    if (d->storing && pthread_timedjoin_np(d->storer, NULL, &until) != 0)
+        return errmsg_set(msg, -ERR_TIMEOUT, "the cluster has not stored the last changes" ADVICE);
+    d->storing = false;
+    return 0;
+}
+
+static int store(struct drain *d, bool paused, uint64_t until_ns, struct errmsg *msg)
+{
+    int r = await_storer(d, until_ns, msg);
+
+    if (r < 0)
+        return r;
+    d->paused = paused;
+    d->storing = pthread_create(&d->storer, NULL, storer_main, d) == 0;
+    if (!d->storing)
+        return errmsg_set(msg, -ERR_NO_MEMORY, "cannot start a thread");
+    r = await_storer(d, until_ns, msg);
+    return r == 0 && d->stored < 0 ? errmsg_set(msg, d->stored, "%s", d->why.text) : r;
+}
+
+static void hand_over(struct drain *d, uint64_t until_ns)
+{
+    struct errmsg msg;
+
+    d->ops->announce(d->ctx, true);
+    int r = store(d, false, until_ns, &msg);
+    if (r == 0 && !slots_pause(d->slots, until_ns))
+        r = errmsg_set(&msg, -ERR_TIMEOUT, "a change is still waiting for the cluster" ADVICE);
+    if (r == 0)
+        r = store(d, true, until_ns, &msg);
+    if (r == 0) {
+        d->ops->leave(d->ctx);
+        link_say(SERVER_LINK, LINK_DRAINED, "");
+        _exit(0);
+    }
+    slots_resume(d->slots);
+    d->ops->announce(d->ctx, false);
+    link_say(SERVER_LINK, LINK_FAILED, msg.text);
+}
+
+static void *drain_main(void *arg)
+{
+    struct drain *d = arg;
+    struct pollfd events[] = {{d->stop, POLLIN, 0}, {SERVER_LINK, POLLIN, 0}};
+    struct link_message m;
+
+    for (;;) {
+        if (poll(events, ARRAY_LEN(events), -1) <= 0)
+            continue;
+        if (events[0].revents || !link_receive(SERVER_LINK, &m))
+            return NULL;
+        if (m.type == LINK_HAND_OVER && clock_mono_ns() < m.deadline_ns)
+            hand_over(d, m.deadline_ns);
+    }
+}
+
+int drain_create(struct slots *slots, const struct drain_ops *ops, void *ctx, struct drain **ret)
+{
+    struct drain *d = g_new(struct drain, 1);
+
+    *d = (struct drain){.slots = slots, .ops = ops, .ctx = ctx, .stop = eventfd(0, EFD_CLOEXEC)};
+    if (d->stop >= 0 && thread_start_masked(&d->thread, drain_main, d) == 0) {
+        *ret = d;
+        return 0;
+    }
+    if (d->stop >= 0)
+        (void)close(d->stop);
+    g_free(d);
+    return -ERR_NO_MEMORY;
+}
+
+void drain_destroy(struct drain *d)
+{
+    if (!d)
+        return;
+    (void)eventfd_write(d->stop, 1);
+    (void)pthread_join(d->thread, NULL);
+    if (d->storing)
+        (void)pthread_join(d->storer, NULL);
+    (void)close(d->stop);
+    g_free(d);
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * drain.h - the old server's part of an upgrade: a thread that waits for LINK_HAND_OVER, brings the mount to a
+ * state in which a crash loses nothing, and exits the process. If that takes too long, the server goes on.
+ */
+#pragma once
+
+#include "fs/fuse/base/slots.h"
+#include "fs/fuse/restart/link.h"
+
+struct drain_ops {
+    /* At the beginning of an attempt, and with false at the end of one that has failed. Does not block. */
+    void (*announce)(void *ctx, bool on);
+    /* Stores what is only in memory: once while requests are served, to shorten the pause, and once during it.
+     * It runs on a thread of its own, and may outlast the attempt. */
+    int (*store)(void *ctx, bool paused, struct errmsg *msg);
+    void (*leave)(void *ctx); /* right before the exit */
+};
+
+struct drain;
+
+/* All are borrowed. */
+NODISCARD int drain_create(struct slots *slots, const struct drain_ops *ops, void *ctx,
+                           struct drain **ret);
+void drain_destroy(struct drain *d); /* waits for an attempt and its `store`; accepts NULL */

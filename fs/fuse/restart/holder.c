@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The holder's event loop. A server has ended when its socket closes: from then on none of its threads reads a
+ * request or changes the saved state, although it may not be reaped yet (guard.h).
+ */
+#include "fs/fuse/restart/holder.h"
+
+#include <errno.h>
+#include <glib.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/log.h"
+#include "fs/fuse/restart/child.h"
+#include "fs/fuse/restart/command.h"
+#include "fs/fuse/restart/holdings.h"
+
+#define STABLE_NS UINT64_C(10000000000) /* a server that lives longer ends a series of crashes */
+#define CHECK_MS  15000
+#define DRAIN_MS  10000
+#define EXIT_MS   15000 /* after that: it stops a private store */
+#define START_MS  30000
+#define STATUS_MS 50
+
+enum phase {
+    MOUNTING, /* the first server starts */
+    SERVING,
+    DRAINED,    /* it exits for an upgrade */
+    RESTARTING, /* its successor starts */
+    STOPPING,   /* it exits, and the mount is gone */
+};
+
+struct holder {
+    struct holdings held;
+    char **argv;
+    char *installed; /* the path of the program */
+    int program;     /* that has served last, and so is started after a crash */
+    int candidate;   /* the program of an upgrade, until it serves; or -1 */
+    struct child server, checker;
+    enum phase phase;
+    bool mounted;           /* the user was told so */
+    struct errmsg failure;  /* why the server cannot start */
+    unsigned quick_crashes; /* in a row */
+    int signals;            /* a signalfd */
+    int ending_signal;      /* that was passed on; or 0 */
+    bool expects_signal;    /* the server has got one that may be on its way here, too */
+    int requester;          /* the connection of `raftfs --restart`; or -1 */
+    uint64_t deadline_ns;   /* for its present step */
+};
+
+static void close_if_open(int *fd)
+{
+    if (*fd >= 0)
+        (void)close(*fd);
+    *fd = -1;
+}
+
+static int start(struct holder *h, struct child *c, enum link_type type, struct errmsg *msg)
+{
+    h->held.told.type = type;
+    return child_start(c, h->candidate >= 0 ? h->candidate : h->program, h->argv, &h->held.told,
+                       msg);
+}
+
+/* --- upgrades --- */
+
+static void answer_requester(struct holder *h, enum link_type type, const char *text)
+{
+    if (h->requester < 0)
+        return;
+    if (type == LINK_FAILED)
+        log_event(LOG_WARN, "restart failed: %s", text);
+    link_say(h->requester, type, text);
+    close_if_open(&h->requester);
+}
+
+static void give_up_upgrade(struct holder *h, const char *why)
+{
+    child_close(&h->checker);
+    close_if_open(&h->candidate);
+    answer_requester(h, LINK_FAILED, why);
+}
+
+static int start_check(struct holder *h, struct errmsg *msg)
+{
+    g_autofree char *below = g_strconcat(h->held.told.mount_point, "/", NULL);
+
+    if (g_str_has_prefix(h->installed, below) || g_str_has_prefix(h->held.told.store, below))
+        return errmsg_set(msg, -ERR_INVALID, "the mount hides its own program or configuration");
+    h->candidate = program_open(h->installed);
+    if (h->candidate < 0)
+        return errmsg_set(msg, -ERR_NOT_FOUND, "%s: %s; install it there", h->installed,
+                          strerror(errno));
+    return start(h, &h->checker, LINK_CHECK, msg);
+}
+
+static void on_request(struct holder *h)
+{
+    struct errmsg msg;
+
+    h->requester = restart_accept(h->held.listener);
+    h->deadline_ns = clock_deadline(CHECK_MS);
+    if (h->requester < 0)
+        return;
+    if (h->phase == STOPPING || h->ending_signal)
+        answer_requester(h, LINK_FAILED, "the mount is ending");
+    else if (h->phase != SERVING)
+        answer_requester(h, LINK_FAILED, "a serving process is still starting; try again");
+    else if (start_check(h, &msg) < 0)
+        give_up_upgrade(h, msg.text);
+}
+
+static void on_checker(struct holder *h)
+{
+    struct link_message m = {.text = "it is no raftfs that can take over a mount"};
+    struct errmsg msg;
+
+    if (!link_receive(h->checker.link, &m) || m.type != LINK_READY) {
+        (void)errmsg_set(&msg, -ERR_FAILED, "%s: %s", h->installed, m.text);
+        give_up_upgrade(h, msg.text);
+        return;
+    }
+    child_close(&h->checker);
+    m = (struct link_message){.type = LINK_HAND_OVER, .deadline_ns = clock_deadline(DRAIN_MS)};
+    link_send(h->server.link, &m);
+    h->deadline_ns = clock_deadline(DRAIN_MS + EXIT_MS);
+}
+
+static void on_deadline(struct holder *h)
+{
+    if (h->phase == RESTARTING)
+        answer_requester(h, LINK_FAILED,
+                         "the new process is waiting for the cluster, and serves when it answers");
+    else
+        give_up_upgrade(h, h->checker.link >= 0 ? "the new program does not finish its check"
+                                                : "the serving process does not answer");
+}
+
+/* --- the server's messages --- */
+
+static void on_mount(struct holder *h, uint32_t certificate)
+{
+    h->held.told.type = LINK_MOUNTED;
+    if (holdings_mount(&h->held, certificate, &h->failure) == 0)
+        link_send(h->server.link, &h->held.told);
+    else
+        (void)shutdown(h->server.link, SHUT_WR);
+}
+
+static void on_ready(struct holder *h)
+{
+    if (h->phase == MOUNTING && holdings_announce(&h->held, &h->failure) < 0) {
+        child_signal(&h->server, SIGTERM);
+        return;
+    }
+    h->mounted = true;
+    h->phase = SERVING;
+    if (h->candidate >= 0) {
+        close_if_open(&h->program);
+        h->program = h->candidate;
+        h->candidate = -1;
+    }
+    answer_requester(h, LINK_READY, "");
+}
+
+static void on_message(struct holder *h, const struct link_message *m)
+{
+    switch (m->type) {
+    case LINK_MOUNT:
+        h->held.told.cluster = m->cluster;
+        on_mount(h, m->flags);
+        break;
+    case LINK_READY:
+        on_ready(h);
+        break;
+    case LINK_FAILED:
+        if (h->phase == SERVING)
+            give_up_upgrade(h, m->text);
+        else if (!h->failure.text[0])
+            (void)errmsg_set(&h->failure, -ERR_FAILED, "%s", m->text);
+        break;
+    case LINK_DRAINED:
+        if (h->checker.link >= 0) /* for a request that was given up */
+            give_up_upgrade(h, "an earlier restart has only just begun; try again");
+        h->phase = DRAINED;
+        break;
+    case LINK_UNMOUNT:
+        h->phase = STOPPING;
+        h->expects_signal = !h->ending_signal && holdings_are_connected(&h->held);
+        give_up_upgrade(h, "the mount is ending");
+        holdings_release(&h->held, true);
+        break;
+    default: /* of a later release */
+        break;
+    }
+}
+
+/* --- its end --- */
+
+/* False: there shall be no successor. */
+static bool note_crash(struct holder *h)
+{
+    struct child *c = &h->server;
+    struct errmsg why = h->failure;
+
+    child_await(c, STATUS_MS);
+    if (why.text[0])
+        (void)errmsg_prefix(&why, -ERR_FAILED, "the serving process cannot start");
+    else if (c->pid)
+        (void)errmsg_set(&why, -ERR_FAILED, "the serving process has crashed");
+    else
+        (void)errmsg_set(&why, -ERR_FAILED, "the serving process has crashed: %s=%d",
+                         WIFSIGNALED(c->status) ? "signal" : "status",
+                         WIFSIGNALED(c->status) ? WTERMSIG(c->status) : WEXITSTATUS(c->status));
+    log_event(LOG_ERROR, "%s", why.text);
+    give_up_upgrade(h, why.text);
+    h->held.told.crashes++;
+    /* One that has never served may have been slow to fail. */
+    if (h->phase == SERVING && clock_mono_ns() - c->started_ns > STABLE_NS)
+        h->quick_crashes = 0;
+    if (h->ending_signal || guard_is_awake(&h->held.guard) || !holdings_are_connected(&h->held))
+        return false;
+    if (++h->quick_crashes < h->held.options->max_crashes)
+        return true;
+    log_event(LOG_ERROR, "giving up after %u crashes in a row: mount %s again", h->quick_crashes,
+              h->held.told.mount_point);
+    return false;
+}
+
+/* False: the mount ends. */
+static bool replace_server(struct holder *h)
+{
+    const bool upgrades = h->phase == DRAINED;
+    struct errmsg msg;
+
+    child_close(&h->server);
+    if (!h->mounted || h->phase == STOPPING || (!upgrades && !note_crash(h)))
+        return false;
+    h->held.told.upgrades += upgrades;
+    h->phase = RESTARTING;
+    h->failure.text[0] = '\0';
+    h->deadline_ns = clock_deadline(START_MS);
+    if (start(h, &h->server, LINK_START, &msg) < 0) {
+        log_event(LOG_ERROR, "the serving process cannot start: %s", msg.text);
+        return false;
+    }
+    log_event(upgrades ? LOG_INFO : LOG_WARN, "serving process restarted: cause=%s pid=%d at=%s",
+              upgrades ? "upgrade" : "crash", (int)h->server.pid, h->held.told.mount_point);
+    if (h->ending_signal)
+        child_signal(&h->server, h->ending_signal);
+    return true;
+}
+
+/* --- signals --- */
+
+static void die_of(int number)
+{
+    sigset_t none;
+
+    (void)prctl(PR_SET_DUMPABLE, 0); /* a core of this process would replace the server's */
+    (void)signal(number, SIG_DFL);
+    (void)sigemptyset(&none);
+    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    (void)raise(number);
+}
+
+/* As with any FUSE daemon, they unmount; before and after the mount they kill. */
+static void on_signal(struct holder *h)
+{
+    struct signalfd_siginfo info;
+
+    if (read(h->signals, &info, sizeof(info)) != sizeof(info))
+        return;
+    if (info.ssi_signo == SIGCHLD) {
+        children_reap(&h->server, &h->checker);
+        return;
+    }
+    h->ending_signal = (int)info.ssi_signo;
+    if (!h->held.session && !h->expects_signal)
+        die_of(h->ending_signal);
+    h->expects_signal = false;
+    child_signal(&h->server, h->ending_signal);
+}
+
+/* Those that the caller ignores, as nohup(1) does, stay ignored. */
+static int take_signals(void)
+{
+    static const int numbers[] = {SIGCHLD, SIGHUP, SIGINT, SIGTERM};
+    struct sigaction now;
+    sigset_t set;
+
+    (void)sigemptyset(&set);
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        if (sigaction(numbers[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
+            (void)sigaddset(&set, numbers[i]);
+    (void)sigprocmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+/* --- the loop --- */
+
+/* Handles one event. False: the mount ends. */
+static bool step(struct holder *h)
+{
+    enum { SIGNALS, SERVER, CHECKER, LISTENER };
+    struct pollfd events[] = {[SIGNALS] = {h->signals, POLLIN, 0},
+                              [SERVER] = {h->server.link, POLLIN, 0},
+                              [CHECKER] = {h->checker.link, POLLIN, 0},
+                              [LISTENER] = {h->requester < 0 ? h->held.listener : -1, POLLIN, 0}};
+    const uint64_t now_ns = clock_mono_ns();
+    const int left_ms = (int)((MAX(h->deadline_ns, now_ns) - now_ns) / 1000000);
+    struct link_message m;
+
+    if (poll(events, ARRAY_LEN(events), h->requester < 0 ? -1 : left_ms) == 0)
+        on_deadline(h);
+    else if (events[SIGNALS].revents)
+        on_signal(h);
+    else if (events[SERVER].revents && link_receive(h->server.link, &m))
+        on_message(h, &m);
+    else if (events[SERVER].revents)
+        return replace_server(h);
+    else if (events[CHECKER].revents)
+        on_checker(h);
+    else if (events[LISTENER].revents)
+        on_request(h);
+    return true;
+}
+
+static int start_first(struct holder *h)
+{
+    h->program = program_open("/proc/self/exe");
+    if (h->program < 0)
+        h->program = program_open(h->installed);
+    h->signals = h->program < 0 ? -1 : take_signals();
+    if (h->signals < 0)
+        return errmsg_set(&h->failure, -ERR_IO, "cannot start the serving process: %s",
+                          strerror(errno));
+    return start(h, &h->server, LINK_START, &h->failure);
+}
+
+int holder_main(struct options *o, struct fuse_args *args, char **argv)
+{
+    g_autofree char *installed = program_installed_path();
+    struct holder h = {.argv = argv,
+                       .installed = installed,
+                       .candidate = -1,
+                       .server.link = -1,
+                       .checker.link = -1,
+                       .requester = -1};
+
+    if (holdings_init(&h.held, o, args, &h.failure) == 0 && start_first(&h) == 0)
+        while (step(&h))
+            ;
+    holdings_release(&h.held, !h.mounted || h.ending_signal);
+    child_await(&h.server, -1);
+    if (!h.mounted)
+        holdings_report_failure(&h.held, h.failure.text[0] ? h.failure.text
+                                                           : "exited before it was mounted");
+    if (WIFSIGNALED(h.server.status))
+        die_of(WTERMSIG(h.server.status));
+    return h.mounted && h.phase == STOPPING ? WEXITSTATUS(h.server.status) : 1;
+}

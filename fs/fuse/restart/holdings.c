@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/restart/holdings.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fuse_lowlevel.h>
+#include <poll.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <unistd.h>
+#include "cluster/base/log.h"
+#include "fs/fuse/embedded.h"
+#include "fs/fuse/libfuse_log.h"
+#include "fs/fuse/mount.h"
+#include "fs/fuse/restart/command.h"
+#include "fs/fuse/umount_helper.h"
+
+#define NOT_OF_LIBFUSE (MS_NODIRATIME | MS_STRICTATIME | MS_LAZYTIME | MS_NOSYMFOLLOW)
+
+/* In the background: log=FILE, else syslog for a cluster and a file beside a private store. A relative name counts
+ * from where we were called. */
+static int open_log(struct holdings *h, struct errmsg *msg)
+{
+    const struct options *o = h->options;
+    g_autofree char *path =
+        o->log ? g_strdup(o->log) : g_build_filename(h->told.store, "raftfs.log", NULL);
+    int fd = -1;
+
+    if (o->foreground)
+        return 0;
+    if (o->log || !o->conf) {
+        fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+        if (fd < 0)
+            return errmsg_set(msg, -ERR_IO, "log %s: %s", path, strerror(errno));
+        h->told.fds[LINK_LOG] = fd;
+    }
+    log_to(fd);
+    h->logs = true;
+    return 0;
+}
+
+/* $XDG_DATA_HOME/raftfs, ~/.local/share/raftfs; root: /var/lib/raftfs. */
+static char *default_data_dir(void)
+{
+    const char *xdg = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
+
+    if (xdg && *xdg == '/')
+        return g_build_filename(xdg, "raftfs", NULL);
+    if (geteuid() == 0)
+        return g_strdup("/var/lib/raftfs");
+    if (!home || *home != '/') { /* or each directory would have a store of its own */
+        const struct passwd *pw = getpwuid(geteuid());
+        home = pw ? pw->pw_dir : "/";
+    }
+    return g_build_filename(home, ".local/share/raftfs", NULL);
+}
+
+static int find_cluster(struct holdings *h, struct errmsg *msg)
+{
+    int r = open_log(h, msg);
+
+    if (r == 0 && !realpath(h->options->conf, h->told.store))
+        return errmsg_set(msg, -ERR_CONFIG, "conf=%s: %s", h->options->conf, strerror(errno));
+    return r;
+}
+
+static int lock_private_store(struct holdings *h, struct errmsg *msg)
+{
+    const struct options *o = h->options;
+    g_autofree char *dir = o->data ? g_canonicalize_filename(o->data, NULL) : default_data_dir();
+    int r = mount_check_data_dir(h->told.mount_point, dir, msg);
+
+    if (r == 0)
+        r = embedded_prepare(dir, o->replicas, msg);
+    g_strlcpy(h->told.store, dir, sizeof(h->told.store));
+    h->told.flags |= LINK_PRIVATE;
+    return r < 0 ? r : open_log(h, msg);
+}
+
+int holdings_init(struct holdings *h, struct options *o, struct fuse_args *args, struct errmsg *msg)
+{
+    g_autofree char *mount_point = NULL;
+
+    *h = (struct holdings){.options = o, .args = args, .ready_fd = -1, .listener = -1};
+    if (o->foreground)
+        (void)close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
+    else
+        closefrom(STDERR_FILENO + 1); /* whoever called us may wait for their end, or hold a lock */
+    int r = mount_point_prepare(o->mount_point, &mount_point, msg);
+    if (r == 0 && !o->foreground)
+        r = background_begin(&h->ready_fd, msg);
+    if (r < 0)
+        return r;
+    g_strlcpy(h->told.mount_point, mount_point, sizeof(h->told.mount_point));
+    h->told.fds[LINK_STATE] = memfd_create("raftfs-state", MFD_CLOEXEC);
+    if (h->told.fds[LINK_STATE] < 0)
+        return errmsg_set(msg, -ERR_IO, "memfd_create: %s", strerror(errno));
+    return o->conf ? find_cluster(h, msg) : lock_private_store(h, msg);
+}
+
+int holdings_mount(struct holdings *h, uint32_t certificate, struct errmsg *msg)
+{
+    const struct fuse_lowlevel_ops none = {0};
+
+    h->told.flags |= certificate & LINK_CERTIFICATE;
+    h->options->flags |= certificate & LINK_READ_ONLY ? MS_RDONLY : 0;
+    h->options->one_user = certificate & LINK_ONE_USER;
+    options_for_libfuse(h->options, h->args);
+    h->session = fuse_session_new(h->args, &none, sizeof(none), NULL);
+    if (!h->session)
+        return errmsg_set(msg, -ERR_CONFIG, "%s", libfuse_log_cause("libfuse has failed"));
+    if (fuse_session_mount(h->session, h->told.mount_point) < 0) {
+        fuse_session_destroy(TAKE(h->session));
+        return errmsg_set(
+            msg, -ERR_IO, "cannot mount on %s: %s", h->told.mount_point,
+            libfuse_log_cause(
+                "check that /dev/fuse exists and that you can write to the directory"));
+    }
+    const int device = fuse_session_fd(h->session);
+    (void)fcntl(device, F_SETFD, FD_CLOEXEC);
+    guard_start(&h->guard, device);
+    h->told.fds[LINK_DEVICE] = device;
+    h->told.fds[LINK_GUARD_DEVICE] = h->guard.device;
+    h->told.fds[LINK_GUARD_WAKE] = h->guard.wake;
+    h->told.fds[LINK_GUARD_USERS] = h->guard.users;
+    return 0;
+}
+
+int holdings_announce(struct holdings *h, struct errmsg *msg)
+{
+    const char *at = h->told.mount_point;
+    const int log_fd = h->told.fds[LINK_LOG];
+
+    mount_read_ahead(at);
+    const off_t lock = umount_helper_register(at, h->told.fds[LINK_DEVICE], h->options->writeback);
+    int r = h->options->flags & NOT_OF_LIBFUSE ? mount_set_flags(at, h->options->flags, msg) : 0;
+    if (r < 0)
+        return r;
+    h->listener = lock < 0 ? -1 : restart_listen(lock);
+    ASSERT(chdir("/") == 0);
+    log_event(LOG_INFO, "mounted at=%s%s", at,
+              h->told.flags & LINK_READ_ONLY ? " read-only, because its certificate is" : "");
+    if (h->ready_fd >= 0)
+        background_ready(h->ready_fd, log_fd ? log_fd : -1);
+    h->ready_fd = -1;
+    return 0;
+}
+
+void holdings_report_failure(const struct holdings *h, const char *why)
+{
+    if (h->logs)
+        log_event(LOG_ERROR, "not mounted: %s", why);
+    if (h->ready_fd >= 0)
+        background_failed(h->ready_fd, why);
+    else
+        (void)fprintf(stderr, "raftfs: %s\n", why);
+}
+
+bool holdings_are_connected(const struct holdings *h)
+{
+    return h->session && poll(&(struct pollfd){.fd = fuse_session_fd(h->session)}, 1, 0) == 0;
+}
+
+void holdings_release(struct holdings *h, bool unmount)
+{
+    if (!h->session)
+        return;
+    guard_wake(&h->guard);
+    if (unmount)
+        fuse_session_unmount(h->session);
+    fuse_session_destroy(TAKE(h->session));
+    h->told.fds[LINK_DEVICE] = 0;
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * holdings.h - what a holder owns: the mount, the log, the lock of a private store and the file of the saved state.
+ *
+ * Call the functions in their order. Errors are one line for the user in msg.
+ */
+#pragma once
+
+#include "fs/fuse/options.h"
+#include "fs/fuse/restart/guard.h"
+#include "fs/fuse/restart/link.h"
+
+struct holdings {
+    struct options *options; /* borrowed, like args */
+    struct fuse_args *args;
+    struct link_message told;     /* what each server gets */
+    struct fuse_session *session; /* while it is mounted; it never serves a request */
+    struct guard guard;
+    int ready_fd; /* to the process that waits for the mount; -1: none does */
+    int listener; /* for `raftfs --restart`; or -1 */
+    bool logs;    /* elsewhere than on stderr */
+};
+
+/* Checks the mount point and goes to the background, unless it shall stay. The descriptors stay open until exit. */
+NODISCARD int holdings_init(struct holdings *h, struct options *o, struct fuse_args *args,
+                            struct errmsg *msg);
+NODISCARD int holdings_mount(struct holdings *h, uint32_t certificate, struct errmsg *msg);
+/* When INIT is answered: completes the mount, and tells the user. */
+NODISCARD int holdings_announce(struct holdings *h, struct errmsg *msg);
+void holdings_report_failure(const struct holdings *h, const char *why); /* instead */
+/* False once the kernel has ended the connection. */
+bool holdings_are_connected(const struct holdings *h);
+/* Closes the device, if it is open. Without `unmount` programs get ENOTCONN from then on. */
+void holdings_release(struct holdings *h, bool unmount);

@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Start: store (embedded: raftfsd processes), client, volume or relay, mount. Stop, in reverse: unmounted or
+ * signalled, workers end, buffers are flushed, the session closed, the embedded store stopped.
+ */
+#include "fs/fuse/server.h"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+#include "cluster/base/log.h"
+#include "cluster/base/net.h"
+#include "fs/cache/cache.h"
+#include "fs/fuse/embedded.h"
+#include "fs/fuse/handles.h"
+#include "fs/fuse/libfuse_log.h"
+#include "fs/fuse/mount.h"
+#include "fs/fuse/relay/relay.h"
+#include "fs/fuse/restart/standby.h"
+#include "fs/fuse/server_impl.h"
+#include "fs/fuse/snapdir/snapdir.h"
+#include "fs/fuse/status/metrics.h"
+#include "fs/fuse/status/outage_log.h"
+#include "fs/lock/lock.h"
+#include "mr/jobs/jobs.h"
+
+#define SILENT_MS  3000 /* then it is said what is waited for */
+#define PATIENT_MS 12000
+#define CHECK_MS   5000
+
+/* --- the cluster --- */
+
+static void on_session_lost(void *ctx)
+{
+    (void)ctx;
+    log_event(LOG_WARN, "session lost: open files with unwritten data now return EIO");
+}
+
+static int start_client(struct server *s, struct errmsg *msg)
+{
+    struct daemon *d = &s->daemon;
+    char host[64] = "localhost";
+
+    (void)gethostname(host, sizeof(host) - 1);
+    g_autofree char *name = g_strdup_printf("raftfs %s:%s", host, d->mount_point);
+    d->cache = cache_create(VOLUME_CACHE);
+    d->kcache = kcache_create(cache_changes(d->cache));
+    const struct client_options o = {.conf = s->conf,
+                                     .name = name,
+                                     .on_session_lost = on_session_lost,
+                                     .listener = cache_listener(d->cache),
+                                     .polls = !s->options.sleeps};
+    return client_create(&o, &d->client, msg);
+}
+
+static int start_store(struct server *s, struct errmsg *msg)
+{
+    return s->told.flags & LINK_PRIVATE ? embedded_start(s->told.store, &s->embedded, msg) : 0;
+}
+
+static uint32_t certificate_of(const struct client *c)
+{
+    struct guest_rights rights = {0};
+
+    if (!client_guest(c, &rights))
+        return client_reads_only(c) ? LINK_READ_ONLY : 0;
+    return LINK_GUEST | (rights.read_only ? LINK_READ_ONLY : 0U) |
+           (rights.one_user ? LINK_ONE_USER : 0U);
+}
+
+static void choose_kind(struct server *s, uint32_t certificate)
+{
+    s->kind = certificate & LINK_GUEST ? &server_of_guest : &server_of_volume;
+    s->options.one_user = certificate & LINK_ONE_USER;
+}
+
+static int start_same_client(struct server *s, struct errmsg *msg)
+{
+    int r = start_client(s, msg);
+
+    if (r < 0)
+        return r;
+    if (certificate_of(s->daemon.client) != (s->told.flags & LINK_CERTIFICATE) ||
+        client_cluster(s->daemon.client) != s->told.cluster)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "%s now names another cluster or kind of certificate; unmount and mount "
+                          "again",
+                          s->conf);
+    return 0;
+}
+
+int server_reach(struct server *s, int (*reach)(struct server *s, unsigned ms, struct errmsg *msg),
+                 struct errmsg *msg)
+{
+    int r = reach(s, SILENT_MS, msg);
+
+    if (r == -ERR_UNREACHABLE) {
+        log_event(LOG_WARN, "waiting for the cluster: %s", msg->text);
+        if (!s->options.foreground && !s->takes_over)
+            (void)fprintf(stderr, "raftfs: waiting for the cluster: %s\n", msg->text);
+        do
+            r = reach(s, PATIENT_MS, msg);
+        while (r == -ERR_UNREACHABLE && s->takes_over);
+    }
+    if (r < 0 && s->embedded)
+        return errmsg_prefix(msg, r, "the private store does not start, see %s/n1.log",
+                             s->told.store);
+    return r < 0 ? errmsg_prefix(msg, r, "cannot mount the cluster of %s", s->conf) : 0;
+}
+
+/* --- the kernel --- */
+
+static struct fuse_session *_Atomic signalled_session;
+
+static void on_signal(int number UNUSED)
+{
+    struct fuse_session *session = signalled_session;
+
+    if (session)
+        fuse_session_exit(session);
+}
+
+static void unblock_signals(void)
+{
+    sigset_t none;
+
+    (void)sigemptyset(&none);
+    (void)pthread_sigmask(SIG_SETMASK, &none, NULL);
+}
+
+/* Unlike libfuse's, the handlers stay to the end: a signal to all processes comes again from the holder. */
+static void catch_signals(struct fuse_session *session)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGTERM};
+    const struct sigaction action = {.sa_handler = on_signal};
+    struct sigaction now;
+
+    signalled_session = session;
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        if (sigaction(numbers[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
+            (void)sigaction(numbers[i], &action, NULL);
+    unblock_signals();
+}
+
+static int create_session(struct server *s, struct errmsg *msg)
+{
+    const struct fuse_lowlevel_ops *ops = s->kind->fuse_ops();
+
+    options_for_libfuse(&s->options, &s->args);
+    s->daemon.session = fuse_session_new(&s->args, ops, sizeof(*ops), &s->daemon);
+    if (!s->daemon.session)
+        return errmsg_set(msg, -ERR_CONFIG, "%s", libfuse_log_cause("libfuse has failed"));
+    catch_signals(s->daemon.session);
+    return 0;
+}
+
+static int attach_device(struct server *s, const int32_t fds[LINK_FDS], struct errmsg *msg)
+{
+    g_autofree char *path = g_strdup_printf("/dev/fd/%d", fds[LINK_DEVICE]);
+
+    if (fuse_session_mount(s->daemon.session, path) < 0)
+        return errmsg_set(msg, -ERR_IO, "%s", libfuse_log_cause("libfuse refuses the device"));
+    if (fds[LINK_GUARD_DEVICE])
+        inval_process_attach(fds[LINK_GUARD_DEVICE], fds[LINK_GUARD_WAKE], fds[LINK_GUARD_USERS]);
+    s->daemon.slots = slots_create(s->daemon.saved, fds[LINK_DEVICE]);
+    return s->kind->greet(s, msg);
+}
+
+/* --- start --- */
+
+static int start_first(struct server *s, struct errmsg *msg)
+{
+    unblock_signals();
+    int r = start_store(s, msg);
+    if (r == 0)
+        r = start_client(s, msg);
+    if (r < 0)
+        return r;
+    struct link_message m = {.type = LINK_MOUNT,
+                             .flags = certificate_of(s->daemon.client),
+                             .cluster = client_cluster(s->daemon.client)};
+    choose_kind(s, m.flags);
+    r = s->kind->connect(s, msg);
+    if (r == 0)
+        r = create_session(s, msg);
+    if (r < 0)
+        return r;
+    link_send(SERVER_LINK, &m);
+    if (!link_receive(SERVER_LINK, &m))
+        return errmsg_set(msg, -ERR_IO, "exited before it was mounted");
+    (void)close(m.fds[LINK_STATE]); /* second copies */
+    if (m.fds[LINK_LOG])
+        (void)close(m.fds[LINK_LOG]);
+    return attach_device(s, m.fds, msg);
+}
+
+static int take_over(struct server *s, struct errmsg *msg)
+{
+    struct standby *standby = NULL;
+
+    choose_kind(s, s->told.flags);
+    int r = create_session(s, msg);
+    if (r == 0)
+        r = attach_device(s, s->told.fds, msg);
+    if (r == 0)
+        r = standby_create(s->daemon.slots, s->daemon.session, &standby);
+    if (r == 0)
+        r = start_store(s, msg);
+    if (r == 0)
+        r = start_same_client(s, msg);
+    if (r == 0)
+        r = s->kind->connect(s, msg);
+    standby_destroy(standby);
+    return r;
+}
+
+static int start(struct server *s, struct errmsg *msg)
+{
+    struct daemon *d = &s->daemon;
+    int r = saved_open(s->told.fds[LINK_STATE], &d->saved, msg);
+
+    if (r < 0)
+        return r;
+    s->record = saved_inherit_one(d->saved, SAVED_SERVER);
+    r = s->takes_over ? take_over(s, msg) : start_first(s, msg);
+    if (r == 0)
+        r = s->kind->prepare(s, msg);
+    return r < 0 ? r : drain_create(d->slots, &s->kind->drain, s, &s->drain);
+}
+
+/* It changes nothing, for the old server is still at work. */
+static int check(struct server *s, struct errmsg *msg)
+{
+    int r = saved_check(s->told.fds[LINK_STATE], msg);
+
+    choose_kind(s, s->told.flags);
+    if (r == 0 && (s->told.flags & LINK_PRIVATE))
+        r = embedded_check(msg);
+    if (r == 0)
+        r = create_session(s, msg);
+    if (r == 0)
+        r = start_same_client(s, msg);
+    if (r < 0)
+        return r;
+    r = s->kind->probe(s, CHECK_MS, msg);
+    return r < 0 ? errmsg_prefix(msg, r, "cannot reach the cluster") : 0;
+}
+
+static void stop(struct server *s)
+{
+    struct daemon *d = &s->daemon;
+
+    kcache_stop(d->kcache);
+    evictor_destroy(s->evictor);
+    kcache_detach(d->kcache);
+    signalled_session = NULL;
+    if (d->session)
+        fuse_session_destroy(d->session);
+    link_say(SERVER_LINK, LINK_UNMOUNT, "");
+    handles_close_all();
+    intake_destroy(d->intake);
+    metrics_stop(s->metrics);
+    outage_log_destroy(s->outage_log);
+    relay_destroy(s->relay);
+    request_watch_destroy(d->watch);
+    jobs_overlay_destroy(s->jobs);
+    if (d->volume)
+        volume_close(d->volume);
+    synth_table_destroy(d->synthetic);
+    specs_destroy(d->specs);
+    snapdir_destroy(d->snapdir);
+    node_ids_destroy(d->nodes);
+    threads_destroy(d->threads);
+    lock_owners_destroy(d->lock_owners);
+    client_destroy(d->client);
+    kcache_destroy(d->kcache);
+    cache_destroy(d->cache);
+    embedded_stop(s->embedded);
+    fuse_opt_free_args(&s->args);
+    options_finish(&s->options);
+    slots_destroy(d->slots);
+    saved_close(d->saved);
+    g_free(s->conf);
+}
+
+/* Each request of a large file takes half a MiB, which malloc would give back to the kernel after each
+ * and have it cleared again for the next: half the work of writing. */
+static void keep_memory(void)
+{
+    (void)mallopt(M_MMAP_THRESHOLD, MIB(4));
+    /* Well above what one file's write buffer and its transactions take when the cluster is slow. */
+    (void)mallopt(M_TRIM_THRESHOLD, MIB(24));
+    /* Workers take turns at filling the cache, and each arena would keep the room that it once had. */
+    (void)mallopt(M_ARENA_MAX, 2);
+}
+
+static int log_fd_of(const struct server *s)
+{
+    return s->told.fds[LINK_LOG] ? s->told.fds[LINK_LOG] : -1;
+}
+
+/* Paths come from the holder: those of the command line may be relative to a directory that it has left. */
+static int configure(struct server *s, struct errmsg *msg)
+{
+    const struct link_message *told = &s->told;
+    int r = options_parse(&s->args, &s->options, msg);
+
+    s->takes_over = told->fds[LINK_DEVICE] != 0;
+    s->conf = told->flags & LINK_PRIVATE ? embedded_conf(told->store) : g_strdup(told->store);
+    s->daemon = (struct daemon){.mount_point = told->mount_point,
+                                .idmap = s->options.idmap,
+                                .max_read = s->options.max_read,
+                                .upgrades = told->upgrades,
+                                .crashes = told->crashes};
+    if (s->options.trust_root)
+        caller_trust_hidden_root();
+    if (told->type == LINK_CHECK)
+        log_init("raftfs", LOG_ERROR);
+    if (!s->options.foreground)
+        log_to(log_fd_of(s));
+    return r;
+}
+
+static int serve(struct server *s)
+{
+    ASSERT(chdir("/") == 0);
+    if (!s->options.foreground)
+        background_detach(log_fd_of(s));
+    slots_catch_crashes();
+    link_say(SERVER_LINK, LINK_READY, "");
+    int r = s->kind->run(s);
+    drain_destroy(s->drain);
+    inval_process_take_over(); /* the volume may take long to close */
+    if (s->daemon.volume && volume_sync(s->daemon.volume) < 0) /* the log file has the details */
+        r = -ERR_IO;
+    log_event(LOG_INFO, "unmounted at=%s", s->daemon.mount_point);
+    return r;
+}
+
+int server_main(int argc, char **argv)
+{
+    struct server s = {.args = FUSE_ARGS_INIT(argc, argv)};
+    struct errmsg msg = {"out of memory, threads or file descriptors"};
+
+    if (fcntl(SERVER_LINK, F_SETFD, FD_CLOEXEC) < 0 || !link_receive(SERVER_LINK, &s.told)) {
+        (void)fprintf(stderr, SERVER_NAME ": only raftfs starts this\n");
+        return 2;
+    }
+    const bool checks = s.told.type == LINK_CHECK;
+    (void)prctl(PR_SET_NAME, checks ? "raftfs-check" : SERVER_NAME);
+    keep_memory();
+    int r = configure(&s, &msg);
+    if (r == 0)
+        r = checks ? check(&s, &msg) : start(&s, &msg);
+    if (r < 0 || checks)
+        link_say(SERVER_LINK, r < 0 ? LINK_FAILED : LINK_READY, r < 0 ? msg.text : "");
+    if (checks || (r < 0 && s.takes_over))
+        _exit(r < 0); /* the files and the session are another server's */
+    if (r == 0)
+        r = serve(&s);
+    stop(&s);
+    return r < 0;
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* server_impl.h - what server.c shares with the two kinds of mount. For the main thread. */
+#pragma once
+
+#include "fs/fuse/daemon.h"
+#include "fs/fuse/options.h"
+#include "fs/fuse/restart/drain.h"
+#include "fs/saved/records.h"
+
+struct server {
+    struct options options;
+    struct fuse_args args;    /* what is for libfuse */
+    struct link_message told; /* by the holder */
+    bool takes_over;
+    struct saved_server *record;
+    const struct server_kind *kind;
+    char *conf;
+    struct embedded *embedded;
+    struct jobs_overlay *jobs;
+    struct outage_log *outage_log;
+    struct evictor *evictor;
+    struct metrics *metrics; /* NULL: nobody wants them */
+    struct drain *drain;
+    struct daemon daemon;
+    struct relay *relay; /* a guest's; then the daemon has no volume */
+};
+
+/* The first server calls connect and then greet, a later one greet and then connect. */
+struct server_kind {
+    const struct fuse_lowlevel_ops *(*fuse_ops)(void);
+    /* For LINK_CHECK: whether the cluster answers this program. */
+    int (*probe)(struct server *s, unsigned ms, struct errmsg *msg);
+    int (*connect)(struct server *s, struct errmsg *msg);
+    int (*greet)(struct server *s, struct errmsg *msg);   /* answers INIT, or recalls that */
+    int (*prepare)(struct server *s, struct errmsg *msg); /* after both */
+    int (*run)(struct server *s);
+    struct drain_ops drain; /* with the server as ctx */
+};
+extern const struct server_kind server_of_volume, server_of_guest;
+
+/* Calls `reach` until it gives something else than -ERR_UNREACHABLE, and says what it waits for if that takes long.
+ * The first server gives up after 15 s. */
+NODISCARD int server_reach(struct server *s,
+                           int (*reach)(struct server *s, unsigned ms, struct errmsg *msg),
+                           struct errmsg *msg);

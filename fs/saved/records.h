@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * records.h - the format of the saved state: each kind of record, under the file that owns it.
+ *
+ * The next release must read these. So never change a struct or the number of a kind: add a kind, raise
+ * SAVED_VERSION, and let the owner convert the old records. Flags are bytes, 0 or 1; errors are negative errnos.
+ */
+#pragma once
+
+#include "cluster/client/adopt.h"
+#include "fs/saved/saved.h"
+
+#define SAVED_VERSION 1
+
+/* X(kind, its struct, the size of that), numbered from 1. */
+#define SAVED_KINDS(X)                                                                             \
+    X(SAVED_SERVER, saved_server, 280)                                                             \
+    X(SAVED_CLIENT, client_journal, 32800)                                                         \
+    X(SAVED_REQUEST, saved_request, 64)                                                            \
+    X(SAVED_SESSION, saved_number, 8)                                                              \
+    X(SAVED_LOG, saved_log, 16)                                                                    \
+    X(SAVED_LOGGED_INODE, saved_number, 8)                                                         \
+    X(SAVED_VNODE, saved_vnode, 40)                                                                \
+    X(SAVED_LOSS, saved_loss, 16)                                                                  \
+    X(SAVED_ROLLBACK, saved_rollback, 168)                                                         \
+    X(SAVED_FILE, saved_file, 64)                                                                  \
+    X(SAVED_REF, saved_ref, 24)                                                                    \
+    X(SAVED_DIRECTORY, saved_directory, 32)                                                        \
+    X(SAVED_SCANS, saved_scans, 8192)                                                              \
+    X(SAVED_LOCKER, saved_lock_owner, 32)                                                          \
+    X(SAVED_LOCK_OWNER, saved_lock_owner, 32)                                                      \
+    X(SAVED_LOCK_LIST, saved_lock_list, 16)                                                        \
+    X(SAVED_NODE, id_node, 64)                                                                     \
+    X(SAVED_NODE_NAME, node_name, 24)                                                              \
+    X(SAVED_LAST_HANDLE, saved_number, 8)                                                          \
+    X(SAVED_HANDLE, saved_handle, 48)                                                              \
+    X(SAVED_SYNTH, saved_synth, 16)                                                                \
+    X(SAVED_SYNTH_INODE, saved_synth_inode, 88)                                                    \
+    X(SAVED_SYNTH_TEXT, saved_synth_text, 8)                                                       \
+    X(SAVED_SPEC, saved_spec, 288)                                                                 \
+    X(SAVED_SNAPDIR, saved_snapdir, 2056)                                                          \
+    X(SAVED_SNAPDIR_SERIAL, saved_number, 8)                                                       \
+    X(SAVED_SNAPDIR_NODE, saved_snapdir_node, 48)                                                  \
+    X(SAVED_GUEST, saved_guest, 16)                                                                \
+    X(SAVED_GUEST_FILE, saved_count, 16)                                                           \
+    X(SAVED_GUEST_LOOKUPS, saved_count, 16)
+
+#define SAVED_KIND_NAME(kind, type, size) kind,
+enum saved_kind { SAVED_FREE, SAVED_KINDS(SAVED_KIND_NAME) SAVED_KIND_END };
+
+struct saved_number {
+    uint64_t value;
+};
+
+/* --- fuse/server.c --- */
+
+struct saved_server {
+    _Atomic uint64_t cached_until_ns; /* the kernel may use attributes and names until then */
+    uint64_t features;                /* flags of the reply to INIT that change later messages */
+    uint64_t init_size, init[32];     /* the INIT request, for libfuse */
+};
+
+/* --- fuse/base/slots.c --- */
+
+struct saved_request {
+    uint32_t started; /* it may have had an effect */
+    uint32_t crashes; /* of a thread that was serving it */
+    uint8_t headroom[16];
+    uint64_t
+        header[5]; /* struct fuse_in_header, with unique 0 if there is none; the rest follows */
+};
+
+/* --- writeback/log.c --- */
+
+struct saved_log {
+    uint64_t pending, lost; /* changes in the log; lost ones that the user has not acknowledged */
+};
+
+/* --- data/restart.c: the fields are those of data.h and rollback.h --- */
+
+struct saved_vnode {
+    uint64_t ino, session, errors;
+    int32_t error;
+    uint8_t unsynced, lost, unnamed, written;
+    uint8_t buffered; /* a write has returned whose data is only in memory */
+    uint8_t padding[7];
+};
+
+struct saved_loss {
+    uint64_t ino;
+    int32_t error, padding;
+};
+
+struct saved_rollback {
+    uint64_t ino, version;
+    uint64_t holder; /* 0: the old contents were restored */
+    uint64_t session, since_ns;
+    uint8_t row[128];
+};
+
+struct saved_file {
+    uint64_t handle, ino, errors_seen, errors_synced, trail_end, trail_n;
+    int32_t flags, page_error, trail_error;
+    uint8_t wrote, truncated, padding[2];
+};
+
+/* --- orphan/refs.c, orphan/removed_dir.c --- */
+
+struct saved_ref {
+    uint64_t ino, count;
+    uint64_t session; /* under which it is known to protect; 0: none; UINT64_MAX: it is lost */
+};
+
+struct saved_directory {
+    uint64_t ino, changed_ns;
+    uint32_t mode, uid, gid, padding;
+};
+
+struct saved_scans {
+    uint64_t session[SHARDS_MAX]; /* under which a shard's orphans were last scanned */
+};
+
+/* --- lock/ --- */
+
+struct saved_lock_owner {
+    uint64_t ino, id;
+    uint64_t handle; /* 0 in a SAVED_LOCKER */
+    uint8_t flock, padding[7];
+};
+
+struct saved_lock_list {
+    uint64_t ino, session;
+    uint8_t ranges[]; /* encoded as in the file's lock row */
+};
+
+/* --- fuse/kcache/node_ids.c, node_names.c. Each process sets `next` anew. --- */
+
+struct id_node {
+    uint64_t id, ino, lookups;
+    _Alignas(8) struct id_node *next; /* of the same inode, and older */
+    _Alignas(8) uint64_t rank;        /* higher than that of `next` */
+    uint64_t parent;                  /* the node that has its entry; 0: none does */
+    uint64_t moved_ns; /* when `parent` last changed, if that may have been a return; or 0 */
+    uint32_t moves;    /* how often it has changed */
+    uint8_t uncertain; /* the kernel may have it under another parent */
+    uint8_t temporary;
+    uint8_t dead; /* the kernel considers it removed, and looks up nothing in it */
+};
+
+struct node_name {
+    uint64_t id, parent;
+    struct node_name *next; /* with the same id */
+    _Alignas(8) char name[];
+};
+
+/* --- fuse/synthetic.c, fuse/specs.c. `overlay` is an index into daemon.overlays. --- */
+
+struct saved_synth {
+    uint64_t last_ino, last_st_ino;
+};
+
+struct saved_synth_inode {
+    uint64_t ino, lookups, st_ino, dir, id, birth_ns, mtime_ns;
+    uint32_t overlay, mode, uid, gid;
+    uint32_t discards;      /* replies to GETATTR that the kernel was made to discard */
+    uint32_t read_discards; /* their number when the last READ for the page cache began */
+    uint8_t slow, padding[7];
+};
+
+struct saved_synth_text {
+    uint64_t handle;
+    char text[];
+};
+
+struct saved_spec_name {
+    uint64_t dir, overlay;
+    char name[256];
+};
+
+struct saved_spec {
+    uint64_t ino;
+    uint64_t lookups; /* under such a name, of those that the kernel will forget */
+    struct saved_spec_name name;
+};
+
+/* --- fuse/handles.c --- */
+
+struct saved_handle {
+    uint64_t number;  /* the kernel's `fh` */
+    uint64_t request; /* that opens it: the kernel has the handle once that is answered */
+    uint64_t node;
+    uint64_t snapshot, ino; /* of a file in a snapshot; or 0 */
+    int32_t flags;
+    _Atomic uint32_t wrote;
+};
+
+/* Follows the saved_handle of a spec. */
+struct saved_submitter {
+    struct saved_spec_name spec;
+    uint32_t uid, gid, pid, privileged;
+    uint32_t groups[];
+};
+
+/* --- fuse/snapdir/ --- */
+
+struct saved_snapdir {
+    uint64_t generation;            /* makes the file handles of an earlier mount stale */
+    _Atomic uint64_t deleters[256]; /* deleter_mark, by thread ID; the latest wins */
+};
+
+struct saved_snapdir_node {
+    uint64_t id, lookups, root, snapshot, ino, top;
+};
+
+/* --- fuse/relay/ --- */
+
+struct saved_guest {
+    uint64_t mount;
+    uint64_t node; /* that has the open files; 0: none */
+};
+
+struct saved_count {
+    uint64_t ino, count;
+};
+
+#define SAVED_KIND_CHECK(kind, type, size)                                                         \
+    _Static_assert(sizeof(struct type) == (size), "the format of " #kind " is fixed");
+SAVED_KINDS(SAVED_KIND_CHECK)

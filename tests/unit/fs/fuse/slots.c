@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What becomes of the requests that a process had read when it died. A socket stands in for the kernel, which
+ * therefore waits for all of them. */
+#include "fs/fuse/base/slots.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include "cluster/base/clock.h"
+#include "fs/saved/saved.h"
+#include "tests/lib/t.h"
+
+#define UNIQUE 2
+#define NODE   7
+
+static int kernel, device, state_fd;
+static struct saved *records;
+static struct slots *slots;
+
+static void start(void)
+{
+    T_OK(saved_open(state_fd, &records, NULL));
+    slots = slots_create(records, device);
+}
+
+static int set_up(void **state UNUSED)
+{
+    int ends[2];
+    T_OK(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends));
+    kernel = ends[0];
+    device = ends[1];
+    state_fd = memfd_create("state", 0);
+    return 0;
+}
+
+static int tear_down(void **state UNUSED)
+{
+    slots_destroy(slots);
+    saved_close(records);
+    return close(kernel) | close(device) | close(state_fd);
+}
+
+static void request(uint32_t opcode, size_t size)
+{
+    g_autofree struct fuse_in_header *h = g_malloc0(size);
+    *h = (struct fuse_in_header){
+        .len = (uint32_t)size, .opcode = opcode, .unique = UNIQUE, .nodeid = NODE};
+    assert_int_equal(write(kernel, h, size), size);
+}
+
+static void read_and_die(bool starts, int by_signal)
+{
+    const pid_t pid = fork();
+    struct slot *slot = NULL;
+    int status;
+    if (pid == 0) {
+        (void)prctl(PR_SET_DUMPABLE, 0);
+        (void)signal(SIGABRT, SIG_DFL);
+        slots_catch_crashes();
+        start();
+        if (slots_read(slots, &slot) == 0 && starts)
+            slot_start(slot)->nodeid++; /* as handlers do */
+        (void)raise(by_signal);
+        _exit(0);
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(WTERMSIG(status), by_signal);
+}
+
+enum fate { DROPPED, SERVED, FAILED };
+
+static enum fate fate_in_next_process(void)
+{
+    struct fuse_out_header out = {0};
+    struct slot *slot = NULL;
+    start();
+    if (slots_read(slots, &slot) == -EAGAIN)
+        return DROPPED;
+    const struct fuse_in_header *h = slot_start(slot);
+    const enum fate fate = h ? SERVED : FAILED;
+    assert_true(!h || h->nodeid == NODE);
+    slot_end(slot);
+    while (read(kernel, &out, sizeof(out)) > 0)
+        ;
+    assert_int_equal(out.unique == UNIQUE && out.error == -EIO, fate == FAILED);
+    assert_int_equal(slots_read(slots, &slot), -EAGAIN);
+    return fate;
+}
+
+TEST(a_change_that_was_only_read_is_served)
+{
+    request(FUSE_WRITE, KIB(64));
+    read_and_die(false, SIGKILL);
+    assert_int_equal(fate_in_next_process(), SERVED);
+}
+
+TEST(a_change_that_was_started_gets_eio)
+{
+    request(FUSE_MKDIR, 100);
+    read_and_die(true, SIGKILL);
+    assert_int_equal(fate_in_next_process(), FAILED);
+}
+
+TEST(a_forget_is_not_repeated)
+{
+    request(FUSE_FORGET, 48);
+    read_and_die(true, SIGKILL);
+    assert_int_equal(fate_in_next_process(), DROPPED);
+}
+
+TEST(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills)
+{
+    request(FUSE_SETLKW, 100);
+    for (int i = 0; i < 5; i++)
+        read_and_die(true, SIGKILL);
+    assert_int_equal(fate_in_next_process(), SERVED);
+}
+
+TEST(a_request_whose_thread_has_crashed_twice_gets_eio)
+{
+    request(FUSE_LOOKUP, 100);
+    read_and_die(true, SIGABRT);
+    read_and_die(true, SIGABRT);
+    assert_int_equal(fate_in_next_process(), FAILED);
+}
+
+static bool pauses_during(uint32_t opcode)
+{
+    struct slot *slot = NULL;
+    request(opcode, 100);
+    T_OK(slots_read(slots, &slot));
+    assert_non_null(slot_start(slot));
+    const bool paused = slots_pause(slots, clock_deadline(opcode == FUSE_SETLKW ? 20000 : 200));
+    slots_resume(slots);
+    slot_end(slot);
+    return paused;
+}
+
+TEST(a_pause_waits_for_a_change_but_not_for_a_lock)
+{
+    start();
+    assert_false(pauses_during(FUSE_MKDIR));
+    assert_true(pauses_during(FUSE_SETLKW));
+}
+
+#define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+T_MAIN(FIXED(a_change_that_was_only_read_is_served), FIXED(a_change_that_was_started_gets_eio),
+       FIXED(a_forget_is_not_repeated),
+       FIXED(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills),
+       FIXED(a_request_whose_thread_has_crashed_twice_gets_eio),
+       FIXED(a_pause_waits_for_a_change_but_not_for_a_lock))

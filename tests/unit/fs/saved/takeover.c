@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A volume that takes over from the saved state of one that has crashed. */
+#include <sys/mman.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
+#include "fs/lock/lock.h"
+#include "fs/orphan/orphan.h"
+#include "fs/orphan/reclaim.h"
+#include "fs/saved/saved.h"
+#include "tests/unit/fs/volume_t.h"
+
+#define HANDLE 1
+
+static struct fake_cluster *cluster;
+static struct mount peer;
+static struct client *client;
+static int state_fd;
+static struct saved *records;
+static struct volume *v;
+static struct volume_file *f; /* open, or NULL */
+static fs_ino ino;
+
+static void start(void)
+{
+    T_OK(saved_open(state_fd, &records, NULL));
+    const struct volume_options o = {
+        .client = client, .saved = records, .flush_after_ns = UINT64_MAX / 4};
+    T_OK(volume_open(&o, &v, NULL));
+    v->core->space_margin = 0;
+    f = file_inherit(v, HANDLE);
+}
+
+/* Stores no buffer, and releases no lock. */
+static void stop(void)
+{
+    vnodes_end_session(v, vnode_forget_lockers);
+    volume_file_close(f);
+    volume_close(v);
+    saved_close(records);
+    close(state_fd);
+}
+
+static void crash(void)
+{
+    const int copy = memfd_create("state", 0);
+    pthread_mutex_lock(&v->lock);
+    assert_true(sendfile(copy, state_fd, &(off_t){0}, INT32_MAX) > 0);
+    v->stopping = true; /* the keeper reclaims nothing more */
+    pthread_mutex_unlock(&v->lock);
+    reclaim_stop(v);
+    v->orphan->keeper.started = v->orphan->waker.started = false;
+    stop();
+    state_fd = copy;
+}
+
+static void restart(void)
+{
+    crash();
+    start();
+}
+
+static void reopen(int flags)
+{
+    volume_file_close(f);
+    f = open_file(v, ino, flags);
+    file_save_as(f, HANDLE);
+}
+
+static int set_up(void **state UNUSED)
+{
+    mounts_writeback = WRITEBACK_NONE;
+    cluster = fake_cluster_create();
+    peer = mount_on(cluster);
+    ino = saved(&peer, "old");
+    client = fake_client_create(cluster);
+    state_fd = memfd_create("state", 0);
+    start();
+    reopen(O_RDWR);
+    return 0;
+}
+
+static int tear_down(void **state UNUSED)
+{
+    stop();
+    client_destroy(client);
+    mount_end(&peer);
+    fake_cluster_destroy(cluster);
+    return 0;
+}
+
+static int lock(struct volume *on, int type)
+{
+    return volume_setlk(on, ino, &(struct volume_lock){.owner = 1, .end = UINT64_MAX, .type = type},
+                        false);
+}
+
+TEST(after_a_drain_nothing_is_lost_or_reported)
+{
+    put(f, "new", 0);
+    assert_int_equal(data_drain(v), 0);
+    restart();
+    T_OK(volume_fsync(f));
+    assert_string_equal(text_of(peer.v, ino), "new");
+}
+
+TEST(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between)
+{
+    put(f, "new", 0);
+    restart();
+    restart();
+    T_ERRNO(EIO, volume_flush(f));
+    T_ERRNO(EIO, (int)volume_write(f, "x", 1, 0, &root));
+    restart();
+    T_OK(volume_file_usable(f));
+    T_ERRNO(EIO, volume_fsync(f));
+    restart();
+    T_OK(volume_fsync(f));
+}
+
+TEST(buffered_appends_are_reported)
+{
+    reopen(O_WRONLY | O_APPEND);
+    put(f, "stored", 0);
+    put(f, "buffered", 0);
+    restart();
+    T_ERRNO(EIO, volume_fsync(f));
+}
+
+TEST(the_loss_of_a_closed_file_waits_for_a_later_fsync)
+{
+    put(f, "new", 0);
+    restart();
+    volume_file_close(TAKE(f));
+    restart();
+    reopen(O_RDONLY);
+    T_ERRNO(EIO, volume_fsync(f));
+}
+
+TEST(a_lock_stays_until_its_owner_releases_it)
+{
+    T_OK(lock(v, F_WRLCK));
+    restart();
+    restart();
+    T_ERRNO(EAGAIN, lock(peer.v, F_WRLCK));
+    T_OK(lock(v, F_UNLCK));
+    T_OK(lock(peer.v, F_WRLCK));
+}
+
+TEST(a_lock_whose_session_ended_meanwhile_is_reported_before_the_next_write)
+{
+    T_OK(lock(v, F_WRLCK));
+    crash();
+    fake_expire(client);
+    start();
+    T_ERRNO(EIO, (int)volume_write(f, "x", 1, 0, &root));
+}
+
+TEST(a_reference_keeps_a_removed_file)
+{
+    struct volume_attr a;
+    volume_file_close(TAKE(f));
+    T_OK(volume_lookup_ref(v, FS_ROOT, "f", &a));
+    T_OK(volume_unlink(v, FS_ROOT, "f", &root));
+    restart();
+    assert_string_equal(text_of(v, ino), "old");
+    volume_unref(v, ino, 1);
+    T_EVENTUALLY(fake_count_keys(cluster, 'O') == 0);
+}
+
+TEST(a_file_without_a_name_can_still_get_one)
+{
+    struct volume_attr a;
+    volume_file_close(f);
+    T_OK(volume_tmpfile(v, FS_ROOT, &root, 0600, O_RDWR, &f, &a));
+    file_save_as(f, HANDLE);
+    restart();
+    T_OK(volume_link(v, a.ino, FS_ROOT, "named", &root, &a));
+}
+
+TEST(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back)
+{
+    reopen(O_WRONLY | O_TRUNC);
+    restart();
+    v->core->space_wait_ns = 0;
+    fake_full(cluster, true);
+    put_many(f, 'n', MIB(1), 0);
+    T_ERRNO(ENOSPC, volume_flush(f));
+    assert_string_equal(text_of(peer.v, ino), "old");
+}
+
+#define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+T_MAIN(FIXED(after_a_drain_nothing_is_lost_or_reported),
+       FIXED(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between),
+       FIXED(buffered_appends_are_reported),
+       FIXED(the_loss_of_a_closed_file_waits_for_a_later_fsync),
+       FIXED(a_lock_stays_until_its_owner_releases_it),
+       FIXED(a_lock_whose_session_ended_meanwhile_is_reported_before_the_next_write),
+       FIXED(a_reference_keeps_a_removed_file), FIXED(a_file_without_a_name_can_still_get_one),
+       FIXED(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back))
