@@ -129,13 +129,22 @@ static bool next_line(struct splitter *s, struct raw_record *r)
     return end_record(s, mark, r);
 }
 
+/* True if the end of a CSV record can be found without visiting its further fields. */
+static bool can_skip_fields(const struct splitter *s)
+{
+    if (s->counts || s->wanted != 1 || *s->at == '"')
+        return false;
+    const uint8_t *newline = memchr(s->at, '\n', (size_t)(s->end - s->at) + 1);
+    return !memchr(s->at, '"', (size_t)(newline - s->at));
+}
+
 bool splitter_next(struct splitter *s, struct raw_record *ret)
 {
     const struct dialect *d = &s->dialect;
     *ret = (struct raw_record){
         .lines = 1,
         .comment = table_is_comment(d->comment, bytes_of(s->at, (size_t)(s->end - s->at)))};
-    if (s->syntax != TABLE_CSV || ret->comment)
+    if (s->syntax != TABLE_CSV || ret->comment || can_skip_fields(s))
         return next_line(s, ret);
     return d->spaces || d->backslash ? next_csv(s, ret, d->spaces, d->backslash)
                                      : next_csv(s, ret, false, false);
