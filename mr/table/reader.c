@@ -197,7 +197,7 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
     r->probe = (struct utf8_probe){0};
     r->started = r->head_only = r->allow_missing = r->looked_ahead = false;
     r->origin = r->skip = r->offset = r->length = r->run.n = r->n_rows = 0;
-    r->line = 1;
+    r->line = r->below_title = 1;
 }
 
 void table_begin_where(struct table_reader *r, const struct where *where)
@@ -233,7 +233,7 @@ int table_resume(struct table_reader *r, struct bytes head, uint64_t offset, str
                           "the header does not end within %d KiB (is a closing quote missing? "
                           "otherwise write split: file)",
                           (int)(TABLE_HEAD_BYTES >> 10));
-    uint64_t below = find_line(head, r->options->header ? r->line : table_first_line(r->options));
+    uint64_t below = find_line(head, r->options->header ? r->line : r->below_title);
     r->skip = offset < below ? below - offset : 0;
     r->origin = offset;
     r->head_only = r->looked_ahead = false;

@@ -73,6 +73,7 @@ struct table_reader {
 
     /* records.c */
     struct splitter splitter;
+    uint64_t below_title; /* the line after it; its last record may have several */
     bool looked_ahead; /* for the first record, from a blank line */
     bool has_quotes;   /* anywhere in the buffer, if options->check_quotes */
     bool verbatim;     /* its selected fields need no check, and no change but for their quotes */

@@ -241,6 +241,8 @@ static void leave_out(struct table_reader *r, const struct raw_record *record)
       : blank         ? &r->stats.blank
                       : &r->stats.titles) += !r->head_only;
     r->below_comment |= record->comment || advise_comment(r, record->text);
+    if (is_title(r))
+        r->below_title = r->line + record->lines;
     /* A spreadsheet pads a title with empty fields. */
     if (!blank && record->text.p[record->text.n - 1] != (uint8_t)r->options->sep)
         r->title_width = record->fields;

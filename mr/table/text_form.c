@@ -41,8 +41,8 @@ static struct bytes find_header(const struct table_options *o, struct bytes head
     struct record rest = {.value = head};
     for (unsigned line = 1; o->header && rest.value.n; line++) {
         rest = record_of_line(rest.value.p, rest.value.n, line_end);
-        if (line >= table_first_line(o) && rest.key.n > 1 &&
-            !table_is_comment(o->comment, rest.key))
+        bool empty = !rest.key.n || *rest.key.p == '\r';
+        if (line >= table_first_line(o) && !empty && !table_is_comment(o->comment, rest.key))
             return rest.key;
     }
     return BYTES_NONE;

@@ -64,11 +64,15 @@ void fuzz_one(struct bytes in)
     g_autofree char *text = g_strconcat("input: /t\n", in.p, NULL);
     if (spec_parse("x.job", text, strlen(text), &s, NULL) < 0 || !s->table.syntax)
         return;
+    /* A first split without a record cannot know whether its blank lines are rows. */
+    bool needs_record = s->table.blank_rows && !s->table.header;
+    s->table.first_only = false;
     struct bytes file = bytes_of(nul + 1, (size_t)(in.p + in.n - nul - 1));
     g_autoptr(GString) whole = g_string_new(NULL), parts = g_string_new(NULL);
     size_t cut = read_part(s, file, 0, file.n, whole) ? find_cut(s, file) : 0;
     struct text_form first = text_form_of(&s->table, bytes_of(file.p, cut));
-    if (cut && text_form_splits(&first) && read_part(s, file, 0, cut, parts) && read_part(s, file, cut, file.n, parts))
+    if (cut && text_form_splits(&first) && read_part(s, file, 0, cut, parts) &&
+        (parts->len || !needs_record) && read_part(s, file, cut, file.n, parts))
         ASSERT(g_string_equal(whole, parts));
 }
 

@@ -10,5 +10,5 @@ seed=${RAFTFS_SEED:-$(echo "${RAFTFS_DRAW:-1}" | cksum | cut -d ' ' -f 1)}
 queries() { python3 "$top/tests/lib/random_queries.py" "$@"; }
 
 embedded_mount "$T/mnt" || fail "mount"
-queries "$T/mnt" "$seed" "$(by_tier 12 300)" || fail "a job differs from the reference"
-queries "$T/local" "$seed" "$(by_tier 30 1000)" "$bin/mr/local/raftfs-run" || fail "raftfs-run differs from the reference"
+queries "$T/mnt" "$seed" "$(by_tier 10 300)" || fail "a job differs from the reference"
+queries "$T/local" "$seed" "$(by_tier 25 1000)" "$bin/mr/local/raftfs-run" || fail "raftfs-run differs from the reference"

@@ -233,6 +233,9 @@ TEST(a_split_gets_the_header_from_the_head_and_never_as_a_record)
     g_autofree char *below = read_from(keys, bytes_str(file), 14);
     assert_string_equal(at_header, "2;4;");
     assert_string_equal(below, "4;");
+    g_autofree char *in_title = read_from("format: csv\nskip-lines: 2\nmap: @select 2\n",
+                                          bytes_str("a\n\"b\nc\"\n1,2\n"), 2);
+    assert_string_equal(in_title, "2;");
 }
 
 TEST(a_record_above_the_limit_is_an_error_even_with_skip_bad)

@@ -72,7 +72,7 @@ TEST(errors_in_any_stage_name_their_line)
     bad(FIRST "then:\nmap: cat\nmap: rev\n", "wc.job:5: map: given twice (first in line 4)");
     bad(FIRST "then:\ninput: /b\nmap: cat\n", "wc.job:4: input: only allowed in the first stage; "
                                               "later stages read the output of the previous one");
-    bad(FIRST "then:\n  map: cat\n",
+    bad(FIRST "then: map: cat\n",
         "wc.job:3: then: takes no value; the keys of the next stage follow without indentation");
     bad(FIRST "then:\nreduce: @join\n",
         "wc.job:4: reduce: @join needs two inputs, and a later stage has only one");
