@@ -38,7 +38,7 @@ allow() { # FOLDER: sets $allowed
     cluster/page) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/page" ;;
     cluster/setup | cluster/http) allowed="cluster/base $1" ;;
     cluster/node/callback) allowed="cluster/base cluster/node/callback" ;; # pure
-    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/callback cluster/node/scrub cluster/node/snapshot" ;;
+    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/balance cluster/node/callback cluster/node/scrub cluster/node/snapshot" ;;
     cluster/raftfsd) allowed="cluster/base cluster/http cluster/survey cluster/page cluster/node cluster/raftfsd" ;;
     # raft, store and kv: the files of a stopped node (dump).
     cluster/ctl) allowed="cluster/base cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
@@ -83,6 +83,8 @@ allow() { # FOLDER: sets $allowed
         fs/fuse/kcache/*:fs/fuse/kcache/* | fs/fuse/relay/*:fs/fuse/relay/*) ;;
         *:fs/fuse/kcache/kcache.h | *:fs/fuse/relay/relay.h) ;;
         *:fs/fuse/kcache/* | *:fs/fuse/relay/*) complain "$file may not include $included: it is private to its folder" ;;
+        # Healing, commands and the planner all move replicas, and have to take turns.
+        cluster/node/member/*:cluster/node/balance/balancer.h) ;;
         # Links, replicas and members need each other, and know no part of a replica by name (part.h). The
         # parts know them, and those of txn/ and shard/ not each other.
         cluster/node/link/*:cluster/node/* | cluster/node/replica/*:cluster/node/* | cluster/node/member/*:cluster/node/*)

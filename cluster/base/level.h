@@ -58,7 +58,7 @@
  * records when a snapshot was last removed; quotas count extended attributes, and limit each user; a
  * job records its submitter's umask, and whether root submitted it without privileges; any sound
  * member refills a damaged state store; bodies in page files, their repair, and side files of the log.
- * Connections through a third node. */
+ * Connections through a third node; automatic placement, and more than 64 groups. */
 #define LEVEL_7 7
 
 #define LEVEL_OLDEST LEVEL_1

@@ -10,9 +10,11 @@
 #define SHARDS_MAX     1024
 
 /* Groups besides group 0, ever (a gid is not used again), and what they are called. Each replica keeps
- * a state store open (a memtable, some files); one NODE_STATUS tells of all. */
-#define GROUPS_MAX 64
-#define GID_MAX    65535
+ * a state store open (a memtable, some files); one NODE_STATUS tells of all. An administrator may create
+ * GROUPS_MANUAL_MAX of them, which is all that programs below LEVEL_7 know; the rest are the planner's. */
+#define GROUPS_MAX        128
+#define GROUPS_MANUAL_MAX 64
+#define GID_MAX           65535
 
 /* Nodes of a cluster: raft's vote bit sets and `status` stay readable. */
 #define NODES_MAX  64

@@ -221,6 +221,34 @@ enum config_op {
     F(U8, op) F(U64, num) F(U16, shard) L(group_id, gids, GROUPS_MAX)
 #define CONFIG_MOVED_FIELDS(F, L) F(U64, num) L(shard_id, shards, SHARDS_MAX)
 
+/* Automatic placement (cluster/node/balance/README.md), from LEVEL_7 on. DISK_REPORT: of a node to group
+ * 0's leader, not answered. CAPACITY asks that leader; hurry: start the planner now. In the REPLY,
+ * owns_config: the shards that move are the planner's; measured: every shard's size is known;
+ * moving_bytes: what the planner's running moves copy; rate: bytes a second, or 0; the rest is a struct
+ * capacity. MOVES_RECORD is a record's value, and CONFIG_ASSIGN a KV_CMD_ASSIGN's body. */
+enum balance_phase {
+    BALANCE_IDLE = 0,
+    BALANCE_MOVING = 1,
+    BALANCE_NO_GROUPS = 2, /* group 0 owns shards */
+    BALANCE_AWAITS_SIZES = 3,
+    BALANCE_AWAITS_CALM = 4,
+    BALANCE_AWAITS_MOVES = 5, /* of healing, or of a command */
+    BALANCE_AWAITS_NODE = 6,  /* `subject` is down or drained */
+    BALANCE_AWAITS_SPACE = 7, /* on node `subject` */
+    BALANCE_AWAITS_GROUP = 8, /* `subject` lacks a leader, or a replica is behind */
+};
+#define DISK_REPORT_FIELDS(F, L)                                                                   \
+    F(U64, total) F(U64, size) F(U64, room) L(shard_size, shards, SHARDS_MAX)
+#define CAPACITY_FIELDS(F, L) F(U8, hurry)
+#define CAPACITY_REPLY_FIELDS(F, L)                                                                \
+    F(U16, status) F(U8, automatic) F(U8, phase) F(U32, subject) F(U8, owns_config)                \
+    F(U8, measured) F(U64, moving_bytes) F(U64, rate) F(U32, next_gid) F(U8, started)              \
+    L(disk_size, disks, NODES_MAX) L(group_place, groups, GROUPS_MAX)                              \
+    L(shard_size, shards, SHARDS_MAX)
+#define MOVES_RECORD_FIELDS(F, L) F(U64, config) L(replica_step, replicas, NODES_MAX)
+#define CONFIG_ASSIGN_FIELDS(F, L)                                                                 \
+    F(U64, num) L(group_id, joins, GROUPS_MAX) L(shard_from, owners, SHARDS_MAX)
+
 /* Transactions over several groups (cluster/kv/README.md): commands of the logs. gid, term, n: the
  * attempt's txid; below_: every txid of that gid under this one is over, as far as the one who is
  * told has to do with it (0 0: nothing is said).
@@ -589,6 +617,11 @@ enum snapshot_op {
     X(group_home, 91, GROUP_HOME_FIELDS)                                                           \
     X(heal_report, 135, HEAL_REPORT_FIELDS)                                                        \
     X(heal_record, 136, HEAL_RECORD_FIELDS)                                                        \
+    X(disk_report, 240, DISK_REPORT_FIELDS)                                                        \
+    X(capacity, 241, CAPACITY_FIELDS)                                                              \
+    X(capacity_reply, 242, CAPACITY_REPLY_FIELDS)                                                  \
+    X(moves_record, 243, MOVES_RECORD_FIELDS)                                                      \
+    X(config_assign, 244, CONFIG_ASSIGN_FIELDS)                                                    \
     X(config_change, 80, CONFIG_CHANGE_FIELDS)                                                     \
     X(config_moved, 81, CONFIG_MOVED_FIELDS)                                                       \
     X(shard_move, 82, SHARD_MOVE_FIELDS)                                                           \

@@ -139,6 +139,11 @@ enum replica_state {
 #define HEAL_VOTER_FIELDS(F, L) F(U32, node) F(U8, caught_up)
 #define HEAL_LED_GROUP_FIELDS(F, L)                                                                \
     F(U32, gid) F(U64, term) F(U64, bytes) L(heal_voter, voters, VOTERS_MAX)
+/* Of automatic placement (capacity.h). REPLICA_STEP: from 0: the group gets one more. */
+#define DISK_SIZE_FIELDS(F, L)                                                                     \
+    F(U32, node) F(U8, usable) F(U64, size) F(U64, room) F(U64, kept) F(BYTES, zone)
+#define SHARD_SIZE_FIELDS(F, L)   F(U16, shard) F(U32, gid) F(U64, bytes)
+#define REPLICA_STEP_FIELDS(F, L) F(U32, gid) F(U32, from) F(U32, to)
 /* shard_row.gone. DAMAGED, from LEVEL_7 on: a body with lost pages (cluster/kv/lost_body.h). */
 enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define GROUP_ID_FIELDS(F, L)     F(U32, gid)
@@ -206,6 +211,9 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(heal_group, HEAL_GROUP_FIELDS)                                                               \
     X(heal_voter, HEAL_VOTER_FIELDS)                                                               \
     X(heal_led_group, HEAL_LED_GROUP_FIELDS)                                                       \
+    X(disk_size, DISK_SIZE_FIELDS)                                                                 \
+    X(shard_size, SHARD_SIZE_FIELDS)                                                               \
+    X(replica_step, REPLICA_STEP_FIELDS)                                                           \
     X(group_id, GROUP_ID_FIELDS)                                                                   \
     X(shard_id, SHARD_ID_FIELDS)                                                                   \
     X(shard_from, SHARD_FROM_FIELDS)                                                               \

@@ -4,6 +4,16 @@
 #include <string.h>
 #include "cluster/base/search.h"
 
+uint64_t placement_space(uint64_t free, uint64_t kept)
+{
+    return MAX(free - MIN(free, kept), free / 100);
+}
+
+unsigned placement_fill(double weight, uint64_t size)
+{
+    return (unsigned)MIN(weight / (double)MAX(size, 1) * 1e4, 1e9);
+}
+
 struct node_set node_set_of(const uint32_t *ids, unsigned n)
 {
     struct node_set s = {.n = n};
@@ -15,6 +25,14 @@ struct node_set node_set_of(const uint32_t *ids, unsigned n)
 bool node_set_has(const struct node_set *s, uint32_t node)
 {
     return ids_have(s->ids, s->n, node);
+}
+
+bool node_set_equal(const struct node_set *a, const struct node_set *b)
+{
+    for (unsigned i = 0; i < a->n; i++)
+        if (!node_set_has(b, a->ids[i]))
+            return false;
+    return a->n == b->n;
 }
 
 struct node_set node_set_replace(const struct node_set *s, uint32_t from, uint32_t to)

@@ -16,6 +16,10 @@
 /* Percent of a disk that new replicas leave free, so that `health` does not warn of it. */
 #define PLACEMENT_SPACE_KEPT 10
 
+/* How many of these free bytes a move may take: all but `kept`; or a hundredth, so that a small cluster on
+ * a crowded disk can still be changed. */
+uint64_t placement_space(uint64_t free, uint64_t kept);
+
 /* A few nodes, such as the members of a group. */
 struct node_set {
     unsigned n;
@@ -24,6 +28,7 @@ struct node_set {
 
 struct node_set node_set_of(const uint32_t *ids, unsigned n); /* n is at most VOTERS_MAX */
 bool node_set_has(const struct node_set *s, uint32_t node);
+bool node_set_equal(const struct node_set *a, const struct node_set *b); /* in any order */
 /* A copy with `to` in the place of `from`. from 0: one node more; to 0: one fewer. */
 struct node_set node_set_replace(const struct node_set *s, uint32_t from, uint32_t to);
 
@@ -31,9 +36,11 @@ struct placement {
     const struct zones *zones; /* borrowed */
     unsigned n;
     uint32_t nodes[NODES_MAX];
-    unsigned loads[NODES_MAX]; /* the replicas that each has */
+    unsigned loads[NODES_MAX]; /* the replicas that each has, or its placement_fill */
 };
 
+/* A node's fill (capacity.h) as a load. */
+unsigned placement_fill(double weight, uint64_t size);
 void placement_add(struct placement *p, uint32_t node, unsigned load);
 /* The best candidate to join these members; 0: every candidate is a member already. */
 uint32_t placement_choose(const struct placement *p, const struct node_set *members);

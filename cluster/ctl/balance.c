@@ -72,8 +72,7 @@ static const struct balance_disk *disk_of(const struct balance *b, uint32_t node
 
 static uint64_t usable_bytes(const struct balance_disk *d)
 {
-    uint64_t kept = d->total / 100 * PLACEMENT_SPACE_KEPT;
-    return MAX(d->free - MIN(d->free, kept), d->free / 100);
+    return placement_space(d->free, d->total / 100 * PLACEMENT_SPACE_KEPT);
 }
 
 void balance_charge(struct balance *b, uint32_t node, uint64_t bytes)
@@ -103,6 +102,15 @@ static bool may_receive(const struct balance *b, const struct home *h, uint32_t 
     return (b->only_to == 0 || node == b->only_to) && (!d || usable_bytes(d) > h->bytes);
 }
 
+static unsigned load_with(const struct balance *b, uint32_t node, const struct home *more)
+{
+    const struct balance_disk *d = disk_of(b, node);
+    double weight = 0;
+    for (const struct home *h = b->groups; h < b->groups + b->n_groups; h++)
+        weight += h->gid == more->gid || home_has(h, node) ? h->weight : 0;
+    return b->weighed ? placement_fill(weight, d ? d->size : 0) : count(b, node);
+}
+
 /* The group's own nodes but for `without`, and those that may receive a replica. */
 static void candidates_of(const struct balance *b, const struct home *h, uint32_t without,
                           struct placement *ret)
@@ -111,7 +119,7 @@ static void candidates_of(const struct balance *b, const struct home *h, uint32_
     for (unsigned i = 0; i < b->n_nodes; i++) {
         uint32_t node = b->nodes[i];
         if (node != without && (may_receive(b, h, node) || home_has(h, node)))
-            placement_add(ret, node, count(b, node));
+            placement_add(ret, node, load_with(b, node, h));
     }
 }
 
@@ -187,7 +195,7 @@ static bool even_out(const struct balance *b, struct balance_move *ret)
 
 bool balance_step(struct balance *b, struct balance_move *ret)
 {
-    if (!add_replica(b, ret) && !spread_over_zones(b, ret) && !even_out(b, ret))
+    if (!add_replica(b, ret) && !spread_over_zones(b, ret) && (b->automatic || !even_out(b, ret)))
         return false;
     for (unsigned i = 0; i < b->n_groups; i++)
         if (b->groups[i].gid == ret->gid) {
@@ -218,9 +226,9 @@ static bool is_made(const struct balance *b, uint32_t gid)
 void balance_hint(const struct balance *b, const struct msg_config_reply *config, GString *out)
 {
     g_autoptr(GString) gids = g_string_new(NULL);
-    unsigned groups = MIN(b->n_nodes, MIN(config->n_owners, (uint32_t)GROUPS_MAX));
+    unsigned groups = MIN(b->n_nodes, MIN(config->n_owners, (uint32_t)GROUPS_MANUAL_MAX));
     unsigned made = 0;
-    if (config->n_groups == 0 || config->n_groups >= groups)
+    if (b->automatic || config->n_groups == 0 || config->n_groups >= groups)
         return;
     /* Those that were made and have not joined come first; then the gids that group create takes.
      */
@@ -230,7 +238,7 @@ void balance_hint(const struct balance *b, const struct msg_config_reply *config
             g_string_append_printf(gids, " %" PRIu32, b->groups[i].gid);
             missing--;
         }
-    for (uint32_t gid = 1; made < missing && b->n_groups + made < GROUPS_MAX; gid++)
+    for (uint32_t gid = 1; made < missing && b->n_groups + made < GROUPS_MANUAL_MAX; gid++)
         if (!is_made(b, gid)) {
             g_string_append_printf(gids, " %" PRIu32, gid);
             made++;

@@ -26,11 +26,13 @@ struct home {
     uint32_t nodes[VOTERS_MAX];
     bool silent; /* most of those that hold it are away or removed: it cannot move */
     uint64_t bytes; /* of one replica; 0: unknown */
+    double weight;  /* base/capacity.h; 0: unknown */
 };
 
 struct balance_disk {
     uint32_t node;
     uint64_t total, free; /* bytes; `free` less the replicas that are on their way there */
+    uint64_t size;        /* base/capacity.h; 0: unknown */
 };
 
 struct balance {
@@ -41,6 +43,8 @@ struct balance {
     struct zones zones;
     unsigned n_disks;
     struct balance_disk disks[NODES_MAX]; /* a node that is not listed has space for anything */
+    bool automatic;                       /* the planner evens out, so balance_step does not */
+    bool weighed;                         /* nodes are chosen by their fill */
     uint32_t only_to; /* not 0: balance_step gives replicas to no other node */
 };
 

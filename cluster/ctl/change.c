@@ -7,6 +7,7 @@
 #include "cluster/ctl/change.h"
 #include "cluster/ctl/config_text.h"
 #include "cluster/survey/members.h"
+#include "cluster/ctl/manual_mode.h"
 #include "cluster/ctl/meter.h"
 #include "cluster/survey/owners.h"
 
@@ -22,6 +23,7 @@ struct change {
     const struct msg_config_change *m;
     struct client *client;
     struct owners now, next, latest;
+    struct balance_status *balance; /* NULL: the cluster is too old to tell */
     struct answers answers;
     struct progress progress;
     struct meter meter;
@@ -130,12 +132,20 @@ static int check_givers(struct change *x)
                      x->what, x->dead, x->n_dead, plural(x->n_dead));
 }
 
+static bool planner_moves_shards(const struct change *x)
+{
+    return x->balance && x->balance->owns_config;
+}
+
 static int change_look(struct change *x, struct msg_config_change *m)
 {
     struct errmsg msg = {""};
     int err = owners_get(x->client, CONFIG_LATEST, deadline(x), &x->now, &msg);
     m->num = x->now.reply.num;
-    if (err == 0 && m->op == CONFIG_LEAVE && coming(&x->now.reply, m) > 0)
+    if (err == 0)
+        err = balance_status_ask(x->client, false, deadline(x), &x->balance, &msg);
+    if (err == 0 && m->op == CONFIG_LEAVE && coming(&x->now.reply, m) > 0 &&
+        !planner_moves_shards(x))
         m->op = CONFIG_RECALL;
     if (err == 0)
         err = owners_preview(x->client, m, deadline(x), &x->next, &msg);
@@ -143,6 +153,9 @@ static int change_look(struct change *x, struct msg_config_change *m)
         return failed(x, err, &msg);
     if (m->op == CONFIG_RECALL)
         return CTL_OK;
+    err = manual_mode_check_space(x->client, x->balance, &x->next.reply, &msg);
+    if (err < 0)
+        return failed(x, err, &msg);
     look_at_groups(x, see_plan);
     return check_givers(x);
 }
@@ -302,6 +315,12 @@ static int change_recall(struct change *x, const struct msg_config_change *m, bo
 static int change_all(struct change *x, struct msg_config_change *m, bool *ret_made)
 {
     int status = change_look(x, m);
+    if (status == CTL_OK && !x->o->dry_run &&
+        (planner_moves_shards(x) || (x->balance && x->balance->automatic))) {
+        status = manual_mode_enter(x->ctl, x->client, x->what, x->balance->automatic);
+        if (status == CTL_OK) /* the planner may have made another config by now */
+            status = change_look(x, m);
+    }
     if (status != CTL_OK)
         return status;
     if (m->op == CONFIG_RECALL)
@@ -346,6 +365,7 @@ int change_run(struct ctl *ctl, const char *what, struct msg_config_change *m,
     if (status == CTL_OK || made)
         tell_outcome(&x, made, j);
     client_destroy(x.client);
+    g_free(x.balance);
     answers_finish(&x.answers);
     owners_finish(&x.now);
     owners_finish(&x.next);

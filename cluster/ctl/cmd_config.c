@@ -7,6 +7,7 @@
 #include "cluster/ctl/config_text.h"
 #include "cluster/survey/owners.h"
 #include "cluster/ctl/rebalance.h"
+#include "cluster/ctl/rebalance_auto.h"
 
 static int show(struct ctl *ctl, uint64_t num, bool as_json)
 {
@@ -81,7 +82,10 @@ int cmd_rebalance(struct ctl *ctl, const struct ctl_command *self, int argc, cha
         return CTL_USAGE;
     struct json j;
     change_begin(&j);
-    int status = change_run(ctl, "rebalance", &m, &o, &j);
+    int status = rebalance_auto(ctl, &o, &j);
+    if (status != REBALANCE_IS_MANUAL)
+        return change_end(&j, &o, status);
+    status = change_run(ctl, "rebalance", &m, &o, &j);
     if (status == CTL_OK)
         status = rebalance_replicas(ctl, &o, 0, &j);
     return change_end(&j, &o, status);

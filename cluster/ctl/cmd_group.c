@@ -15,6 +15,7 @@
 #include "cluster/ctl/change.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/homes.h"
+#include "cluster/ctl/manual_mode.h"
 
 #define ASK_MS   3000
 #define PAUSE_US 50000
@@ -167,6 +168,9 @@ static int group_create(struct group_cmd *c, int gid, int count)
     homes_balance(&c->now, &c->all);
     for (int i = 0; i < count && status == CTL_OK; i++)
         status = group_make(c, gid ? (uint32_t)(gid + i) : free_gid(c));
+    if (c->n_made > 0 && c->all.automatic &&
+        manual_mode_enter(c->ctl, c->client, "group create", true) != CTL_OK)
+        status = CTL_FAILED;
     int led = c->n_made ? wait_led(c) : CTL_OK;
     return status == CTL_OK ? led : status;
 }
@@ -220,8 +224,8 @@ int cmd_group(struct ctl *ctl, const struct ctl_command *self, int argc, char **
     if (change.dry_run || change.no_wait || change.json)
         return ctl_usage("group create: --dry-run, --no-wait and --json are for group join and "
                          "leave");
-    if (count < 1 || count > GROUPS_MAX)
-        return ctl_usage("group create: --count %d: 1 to %d", count, GROUPS_MAX);
+    if (count < 1 || count > GROUPS_MANUAL_MAX)
+        return ctl_usage("group create: --count %d: 1 to %d", count, GROUPS_MANUAL_MAX);
     if (gid < 0 || gid > GID_MAX + 1 - count)
         return ctl_usage("group create: --gid %d: gids are 1 to %d", gid, GID_MAX);
     if (members && !parse_members(&c, members))

@@ -90,9 +90,9 @@ static int check_shards(const struct init_options *in)
 {
     if (in->shards < 1 || in->shards > SHARDS_MAX)
         return ctl_usage("init: --shards %d: expected 1 to %d", in->shards, SHARDS_MAX);
-    if (in->groups < -1 || in->groups > MIN(in->shards, GROUPS_MAX))
+    if (in->groups < -1 || in->groups > MIN(in->shards, GROUPS_MANUAL_MAX))
         return ctl_usage("init: --groups %d: expected 0 to %d, and no more than the %d shards",
-                         in->groups, GROUPS_MAX, in->shards);
+                         in->groups, GROUPS_MANUAL_MAX, in->shards);
     return CTL_OK;
 }
 
@@ -162,6 +162,7 @@ static int run_init(const struct init_options *in, struct node_list *list, const
     o.shards = (unsigned)in->shards;
     o.groups = in->groups >= 0 ? (unsigned)in->groups
                                : cluster_init_groups(MAX(o.local, o.n_nodes), o.shards);
+    o.balance_auto = in->groups < 0;
     struct private_store *CLEANUP(private_store_close) store = NULL;
     if (in->from && (in->groups >= 0 || in->shards != SHARDS_DEFAULT))
         return ctl_usage("init: with --from, the shards and groups are those of the store; add "

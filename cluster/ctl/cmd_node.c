@@ -223,7 +223,7 @@ static int add_files(struct node_cmd *c, struct cluster_add *o, const struct mem
     return tell_clients(c, o->node.id, o->node.address);
 }
 
-/* Groups other than group 0 get no replica on the new node by themselves. Before any group has
+/* With manual placement, groups get no replica on the new node by themselves. Before any group has
  * joined, `rebalance` is refused, so it is not advised. */
 static void tell_rebalance(struct node_cmd *c)
 {
@@ -337,7 +337,11 @@ static int node_add(struct node_cmd *c, const struct cluster_init_node *first)
     fflush(stdout);
     for (unsigned i = 0; i < c->added.n && status == CTL_OK; i++)
         status = await_learner(c, &c->added.nodes[i]);
-    if (status == CTL_OK && c->vacate != VACATE_FOR_SUCCESSOR)
+    if (status != CTL_OK || c->vacate == VACATE_FOR_SUCCESSOR)
+        return status;
+    if (homes_are_automatic(&now))
+        puts("Data starts to move in half a minute; raftfsctl balance shows the progress.");
+    else
         tell_rebalance(c);
     return status;
 }

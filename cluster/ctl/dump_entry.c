@@ -90,6 +90,8 @@ static unsigned message_of(enum kv_command command)
         return MSG_cert_revoke;
     case KV_CMD_CONFIG:
         return MSG_config_change;
+    case KV_CMD_ASSIGN:
+        return MSG_config_assign;
     case KV_CMD_MOVED:
     case KV_CMD_KEPT:
         return MSG_config_moved;

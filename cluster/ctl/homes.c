@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/survey/balance_status.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/places.h"
 #include "cluster/survey/records.h"
@@ -34,10 +35,17 @@ int homes_look(struct client *c, struct homes *h, struct errmsg *msg)
     return 0;
 }
 
+bool homes_are_automatic(const struct homes *h)
+{
+    const struct kv_record *mode = record_list_find(&h->records, BALANCE_MODE_RECORD);
+    return mode && bytes_eq(mode->value, bytes_str(BALANCE_AUTO));
+}
+
 void homes_balance(const struct homes *h, struct balance *ret)
 {
     balance_begin(ret, &h->members.reply, &h->groups);
     zone_list_make(&h->members.reply, &h->records, &ret->zones);
+    ret->automatic = homes_are_automatic(h);
 }
 
 static void weigh_group(const struct group_view *v, struct home *h, struct balance *b)
@@ -70,6 +78,25 @@ void homes_weigh(const struct answers *a, struct balance *b)
             weigh_group(v, &b->groups[i], b);
     }
     status_groups_finish(&groups);
+}
+
+void homes_weigh_by_fill(struct client *c, const struct homes *h, struct balance *b)
+{
+    g_autofree struct balance_status *s =
+        b->automatic ? balance_status_of_node(c, h->members.reply.leader, TELL_MS) : NULL;
+    struct loads l;
+    b->weighed = s && s->complete;
+    if (!b->weighed)
+        return;
+    capacity_weigh(&s->now, &l);
+    for (unsigned i = 0; i < b->n_disks; i++) {
+        const unsigned k = capacity_node_index(&s->now, b->disks[i].node);
+        b->disks[i].size = k < s->now.n_nodes ? s->now.nodes[k].size : 0;
+    }
+    for (unsigned i = 0; i < b->n_groups; i++) {
+        const unsigned k = capacity_group_index(&s->now, b->groups[i].gid);
+        b->groups[i].weight = k < s->now.n_groups ? l.groups[k].weight : 0;
+    }
 }
 
 uint64_t homes_bytes_received(const struct answers *a)

@@ -24,10 +24,13 @@ static inline UNUSED void homes_finish_p(struct homes *h)
 {
     homes_finish(h);
 }
+bool homes_are_automatic(const struct homes *h); /* the planner places the data */
 /* The nodes, their zones and the groups, to plan with. */
 void homes_balance(const struct homes *h, struct balance *ret);
 /* Adds the sizes of the replicas and the nodes' free space to a plan. */
 void homes_weigh(const struct answers *a, struct balance *b);
+/* After that, with automatic placement: has the plan choose nodes as healing does. */
+void homes_weigh_by_fill(struct client *c, const struct homes *h, struct balance *b);
 /* The bytes of snapshots that these nodes have received since they were started. */
 uint64_t homes_bytes_received(const struct answers *a);
 

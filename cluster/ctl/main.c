@@ -89,6 +89,10 @@ static const struct ctl_command commands[] = {
      cmd_shard},
     {"rebalance", "", "spread shards over the groups, and replicas over the nodes",
      "Makes as few moves as possible. --dry-run only shows them.", cmd_rebalance},
+    {"balance", "[auto|manual]", "show how full the disks are, or choose who places the data",
+     "auto: the cluster moves data by itself, so that all disks fill evenly.\n"
+     "manual: only commands and healing move data. group and shard commands switch to it.",
+     cmd_balance},
     {"get", "KEY", "print the value of a key", KEY_SYNTAX, cmd_get},
     {"put", "KEY VALUE", "set the value of a key",
      KEY_SYNTAX "\nVALUE is taken as it is; - reads it from standard input.", cmd_put},

@@ -10,7 +10,7 @@ ctl_dump_dep = declare_dependency(link_with: ctl_dump_lib, include_directories: 
 
 raftfsctl = executable('raftfsctl',
   'backup_meter.c', 'backup_record.c', 'balance.c', 'change.c', 'cmd_backup.c', 'cmd_cert.c', 'cmd_check.c', 'cmd_config.c', 'cmd_dump.c', 'cmd_group.c', 'cmd_health.c', 'cmd_init.c', 'cmd_key.c', 'cmd_leader.c', 'cmd_locks.c', 'cmd_node.c', 'newcomer.c', 'cmd_scrub.c', 'cmd_session.c', 'cmd_rescue.c', 'cmd_restore.c', 'cmd_status.c', 'ctl.c', 'ctl_survey.c', 'homes.c', 'main.c', 'meter.c', 'private_store.c', 'rebalance.c', 'rehome.c', 'vacate.c',
-  'cmd_snapshot.c', 'drain.c', 'lost_files.c', 'mounts.c',
+  'cmd_balance.c', 'manual_mode.c', 'rebalance_auto.c', 'cmd_snapshot.c', 'drain.c', 'lost_files.c', 'mounts.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [setup_dep, ctl_dump_dep, backup_dep, fs_dep, survey_dep, client_dep, base_dep, version_dep, libmount],
   install: true, install_dir: get_option('sbindir'))

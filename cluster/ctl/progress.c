@@ -59,7 +59,7 @@ static uint64_t pay(struct progress *p, const struct shard_take *t)
 
 /* A number that changes whenever anything gets on. It counts log entries, too: `done` stands still
  * while the old owner deletes its copy, entry by entry. */
-static uint64_t pulse(const struct status_groups *g)
+uint64_t progress_pulse(const struct status_groups *g)
 {
     uint64_t sum = 0;
     for (guint i = 0; i < g->all->len; i++) {
@@ -89,7 +89,7 @@ void progress_see(struct progress *p, const struct msg_config_reply *latest,
         n++;
     }
     p->arrived = p->moving - MIN(n, p->moving);
-    p->pulse = pulse(g) + n;
+    p->pulse = progress_pulse(g) + n;
     /* Estimates do not go back, unless there is more to do than was known. */
     p->done = MIN(MAX(p->done, p->total - MIN(left, p->total)), p->total);
 }
@@ -99,7 +99,7 @@ void progress_begin_replicas(struct progress *p)
     *p = (struct progress){.what = "replica"};
 }
 
-void progress_add_replica(struct progress *p, uint64_t bytes)
+void progress_add(struct progress *p, uint64_t bytes)
 {
     p->total += bytes + COST_MIN;
     p->bytes += bytes;

@@ -29,9 +29,11 @@ void progress_begin(struct progress *p, const struct msg_config_reply *now,
 void progress_see(struct progress *p, const struct msg_config_reply *latest,
                   const struct status_groups *g);
 
+uint64_t progress_pulse(const struct status_groups *g); /* of all shards that move */
+
 /* For replicas: begin with none, then add each with the size of its group. */
 void progress_begin_replicas(struct progress *p);
-void progress_add_replica(struct progress *p, uint64_t bytes);
+void progress_add(struct progress *p, uint64_t bytes);
 /* `arrived` replicas are there, with `bytes` in all. The nodes have received `received` bytes of
  * snapshots since the beginning, also of replicas that are still on their way. */
 void progress_see_replicas(struct progress *p, unsigned arrived, uint64_t bytes, uint64_t received);

@@ -8,12 +8,9 @@
 #include "cluster/ctl/config_text.h"
 #include "cluster/ctl/homes.h"
 #include "cluster/ctl/meter.h"
-#include "cluster/ctl/rehome.h"
 
 #define LOOK_US   200000
 #define ANSWER_MS 1000
-/* Long enough for a whole replica: nothing counts as arrived before. */
-#define TIMEOUT_S 60
 
 struct rebalance {
     struct ctl *ctl;
@@ -32,19 +29,19 @@ struct rebalance {
     uint64_t got;    /* since then */
 };
 
-static unsigned patience_s(const struct rebalance *b)
+unsigned rebalance_patience_s(const struct ctl *ctl)
 {
-    return b->ctl->timeout_given ? b->ctl->timeout_s : TIMEOUT_S;
+    return ctl->timeout_given ? ctl->timeout_s : 60;
 }
 
 static uint64_t deadline(const struct rebalance *b)
 {
-    return clock_mono_ns() + patience_s(b) * UINT64_C(1000000000);
+    return clock_mono_ns() + rebalance_patience_s(b->ctl) * UINT64_C(1000000000);
 }
 
 /* --- what moves ------------------------------------------------------------------------------- */
 
-static void print_move(const struct balance_move *m)
+void rebalance_print_move(const struct balance_move *m)
 {
     if (m->from)
         printf("group %" PRIu32 ": a replica moves from n%" PRIu32 " to n%" PRIu32 "\n", m->gid,
@@ -68,7 +65,7 @@ static void rebalance_plan(struct rebalance *b)
     while (balance_step(&b->plan, &m)) {
         g_array_append_val(b->moves, m);
         if (!b->o->json)
-            print_move(&m);
+            rebalance_print_move(&m);
     }
     for (unsigned i = 0; i < before.n_groups; i++)
         for (guint k = 0; k < b->moves->len; k++)
@@ -94,19 +91,26 @@ static unsigned count_moves(const struct rebalance *b, enum rehome_state state, 
     return n;
 }
 
+void rebalance_move_json(const struct balance_move *m, uint64_t bytes, enum rehome_state state,
+                         struct json *j)
+{
+    json_open(j, NULL, '{');
+    json_number(j, "gid", m->gid);
+    if (m->from)
+        json_number(j, "from", m->from);
+    json_number(j, "to", m->to);
+    json_number(j, "bytes_expected", bytes);
+    json_string(j, "state", rehome_text(state));
+    json_close(j, '}');
+}
+
 static void tell_moves(struct rebalance *b, struct json *j)
 {
     json_open(j, "replicas", '[');
     for (guint i = 0; i < b->moves->len; i++) {
         const struct balance_move *m = &g_array_index(b->moves, struct balance_move, i);
-        json_open(j, NULL, '{');
-        json_number(j, "gid", m->gid);
-        if (m->from)
-            json_number(j, "from", m->from);
-        json_number(j, "to", m->to);
-        json_number(j, "bytes_expected", b->groups[group_of(b, m)].to.bytes);
-        json_string(j, "state", rehome_text(b->groups[group_of(b, m)].state));
-        json_close(j, '}');
+        const struct rehome *r = &b->groups[group_of(b, m)];
+        rebalance_move_json(m, r->to.bytes, r->state, j);
     }
     json_close(j, ']');
 }
@@ -131,7 +135,7 @@ static void begin_progress(struct rebalance *b)
     progress_begin_replicas(&b->progress);
     for (guint i = 0; i < b->moves->len; i++) {
         unsigned at = group_of(b, &g_array_index(b->moves, struct balance_move, i));
-        progress_add_replica(&b->progress, b->groups[at].to.bytes);
+        progress_add(&b->progress, b->groups[at].to.bytes);
     }
 }
 
@@ -216,7 +220,7 @@ static int rebalance_wait(struct rebalance *b, struct errmsg *msg)
                               "%u replica%s still moving, and go%s on moving in the background: no "
                               "progress for %u s (see raftfsctl status)",
                               left, left == 1 ? " is" : "s are", left == 1 ? "es" : "",
-                              patience_s(b));
+                              rebalance_patience_s(b->ctl));
         g_usleep(LOOK_US);
     }
 }

@@ -7,8 +7,15 @@
 #pragma once
 
 #include "cluster/ctl/change.h"
+#include "cluster/ctl/rehome.h"
 
 /* Adds `replicas` to the object that is open in j. only_to: the one node that may receive replicas;
  * 0: any. Returns an exit status. */
 int rebalance_replicas(struct ctl *ctl, const struct change_options *o, uint32_t only_to,
                        struct json *j);
+
+/* How long moves may make no progress. Long enough for a whole replica: nothing counts as arrived before. */
+unsigned rebalance_patience_s(const struct ctl *ctl);
+void rebalance_print_move(const struct balance_move *m);
+void rebalance_move_json(const struct balance_move *m, uint64_t bytes, enum rehome_state state,
+                         struct json *j);

@@ -37,6 +37,7 @@ static int vacate_look(struct vacate *d, struct errmsg *msg)
     homes_balance(&d->now, b);
     answers_ask(d->client, ASK_MS, &all);
     homes_weigh(&all, b);
+    homes_weigh_by_fill(d->client, &d->now, b);
     for (unsigned i = 0; i < b->n_nodes; i++)
         if (b->nodes[i] != d->node)
             b->nodes[n++] = b->nodes[i];
@@ -114,9 +115,22 @@ static int send_elsewhere(struct vacate *d, struct home *h, struct errmsg *msg)
     return 0;
 }
 
+/* Large replicas choose first, for they have the fewest places to go. */
+static unsigned take_heaviest(const struct balance *b, bool taken[GROUPS_MAX])
+{
+    unsigned best = 0;
+    for (unsigned i = 1; i < b->n_groups; i++)
+        if (!taken[i] && (taken[best] || b->groups[i].weight > b->groups[best].weight))
+            best = i;
+    taken[best] = true;
+    return best;
+}
+
 static int send_all_away(struct vacate *d, struct errmsg *msg)
 {
-    for (unsigned i = 0; i < d->plan.n_groups; i++) {
+    bool taken[GROUPS_MAX] = {false};
+    for (unsigned left = d->plan.n_groups; left > 0; left--) {
+        const unsigned i = take_heaviest(&d->plan, taken);
         struct home *h = &d->plan.groups[i];
         const struct group_place *g = &d->now.groups.groups[i];
         int err = 0;

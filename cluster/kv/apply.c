@@ -217,7 +217,7 @@ static int apply_group(struct kv *kv, const struct kv_entry *e, struct bytes in,
     struct kv_group g;
     int verdict = dec_group_create(in, &kv->arena, &m) < 0
                       ? -ERR_INVALID
-                      : groups_judge(&kv->groups, &kv->nodes, &m, &g);
+                      : groups_judge(&kv->groups, &kv->nodes, &m, kv_groups_max(kv), &g);
 
     if (verdict > 0) {
         g.index = e->index;
@@ -267,6 +267,31 @@ static int apply_config(struct kv *kv, const struct kv_entry *e, struct bytes in
     if (!err && m.op == CONFIG_RECALL)
         configs_recall(kv->configs, &m, &kv->round, &kv->arena);
     else if (!err)
+        configs_put(kv->configs, next, &kv->round, &kv->arena);
+    return apply_status(kv, e, sink, err);
+}
+
+static int judge_assign(const struct kv *kv, const struct msg_config_assign *m, struct config *ret)
+{
+    if (m->num != kv_config(kv)->num)
+        return -ERR_CONFIG_NUM;
+    for (uint32_t i = 0; i < m->n_joins; i++) {
+        if (m->joins[i].gid != 0 && !kv_group(kv, m->joins[i].gid))
+            return -ERR_NOT_FOUND;
+    }
+    return kv_config_pending(kv) ? -ERR_MOVING : config_assign(kv_config(kv), m, ret);
+}
+
+static int apply_assign(struct kv *kv, const struct kv_entry *e, struct bytes in,
+                        const struct kv_sink *sink)
+{
+    struct config *next = arena_alloc(&kv->arena, sizeof(*next));
+    struct msg_config_assign m;
+
+    if (kv->gid != 0 || dec_config_assign(in, &kv->arena, &m) < 0)
+        return apply_status(kv, e, sink, -ERR_INVALID);
+    int err = judge_assign(kv, &m, next);
+    if (!err)
         configs_put(kv->configs, next, &kv->round, &kv->arena);
     return apply_status(kv, e, sink, err);
 }
@@ -371,6 +396,7 @@ static apply_fn *const of_format_2[] = {
     [KV_CMD_HOME] = apply_home,
     [KV_CMD_HELD] = apply_held,
     [KV_CMD_CONFIG] = apply_config,
+    [KV_CMD_ASSIGN] = apply_assign,
     [KV_CMD_MOVED] = apply_moved,
     [KV_CMD_SESSION_SILENT] = apply_session_silent,
     [KV_CMD_KEPT] = apply_kept,

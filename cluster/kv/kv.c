@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* kv.c - what is asked of a state machine: reads, watches, its tables. */
 #include "cluster/base/buf.h"
+#include "cluster/base/level.h"
 #include "cluster/kv/state.h"
 
 void kv_applied(const struct kv *kv, uint64_t *ret_index, uint64_t *ret_term, uint64_t *ret_time)
@@ -211,10 +212,17 @@ const struct kv_group *kv_groups(const struct kv *kv, unsigned *ret_n, uint64_t 
     return (const struct kv_group *)(void *)kv->groups.all->data;
 }
 
+unsigned kv_groups_max(const struct kv *kv)
+{
+    uint64_t index;
+
+    return kv_level(kv, &index) >= LEVEL_7 ? GROUPS_MAX : GROUPS_MANUAL_MAX;
+}
+
 int kv_group_check(const struct kv *kv, const struct msg_group_create *m)
 {
     struct kv_group g;
-    int verdict = groups_judge(&kv->groups, &kv->nodes, m, &g);
+    int verdict = groups_judge(&kv->groups, &kv->nodes, m, kv_groups_max(kv), &g);
 
     return verdict > 0 && m->n_members > HOME_MAX ? -ERR_INVALID : verdict;
 }
@@ -288,7 +296,7 @@ int kv_config_check(const struct kv *kv, const struct msg_config_change *m, stru
         if (m->gids[i].gid != 0 && !groups_find(&kv->groups, m->gids[i].gid))
             return -ERR_NOT_FOUND;
     }
-    return configs_judge(kv->configs, m, ret);
+    return configs_judge(kv->configs, m, kv_groups_max(kv), ret);
 }
 
 unsigned kv_config_pending(const struct kv *kv)

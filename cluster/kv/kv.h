@@ -92,6 +92,7 @@ enum kv_command {
     KV_CMD_SWEEP = 45,     /* msg_sweep: one step; answered BUSY: there is more */
     KV_CMD_PAGES = 47, /* no message; LEVEL_7; by the leader: bodies go to page files from now on */
     KV_CMD_ABANDON = 48, /* msg_abandon; LEVEL_7; by the leader (lost_inline.h) */
+    KV_CMD_ASSIGN = 49,  /* msg_config_assign; LEVEL_7; group 0 only */
 };
 
 struct kv_entry {
@@ -241,6 +242,7 @@ uint64_t kv_ahead(const struct kv *kv);
 
 /* The cluster's feature level (base/level.h) and the entry that raised it, 0: none did. Group 0. */
 unsigned kv_level(const struct kv *kv, uint64_t *ret_index);
+unsigned kv_groups_max(const struct kv *kv); /* that may exist, or have joined, at that level */
 
 /* The groups that were made (groups.h), by gid; `index` of the newest among them. Borrowed until
  * the next kv_apply. */

@@ -7,6 +7,9 @@
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
 #include "cluster/node/invalidate.h"
+#include "cluster/node/balance/balancer.h"
+#include "cluster/node/balance/disk_reports.h"
+#include "cluster/node/balance/shard_sizes.h"
 #include "cluster/node/check.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/hold.h"
@@ -70,17 +73,15 @@
 
 /* In `destroy` a part may use those behind it: the coordinator's attempts leave the lock queue. */
 static const struct replica_part *const parts[] = {
-    &member_change_part, &level_part,        &cold_read_part,
-    &wait_part,          &session_part,      &readiness_part,
-    &check_part,         &scrub_pass_part,   &scrub_walk_part,
-    &scrub_piece_part,   &catchup_part,      &snapshot_server_part,
-    &reclaim_part,       &hold_part,         &coordinator_part,
-    &import_part,        &export_part,       &throttle_part,
-    &fence_part,         &replica_move_part, &snapshot_part,
-    &refill_part,        &refill_offer_part, &page_repair_part,
-    &write_once_part,    &heal_part,         &bootstrap_part,
-    &lock_queue_part,    &invalidate_part,   &recall_part,
-    &listen_part,        &last_copy_part,    NULL,
+    &member_change_part, &level_part,        &cold_read_part,    &wait_part,
+    &session_part,       &readiness_part,    &check_part,        &scrub_pass_part,
+    &scrub_walk_part,    &scrub_piece_part,  &catchup_part,      &snapshot_server_part,
+    &reclaim_part,       &hold_part,         &coordinator_part,  &import_part,
+    &export_part,        &throttle_part,     &fence_part,        &replica_move_part,
+    &snapshot_part,      &refill_part,       &refill_offer_part, &page_repair_part,
+    &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
+    &invalidate_part,    &recall_part,       &listen_part,       &last_copy_part,
+    &balancer_part,      &disk_reports_part, &shard_sizes_part,  NULL,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -122,9 +123,9 @@ static int check_config(const struct node_config *c, struct errmsg *msg)
     if (c->shards == 0 || c->shards > SHARDS_MAX)
         return errmsg_set(msg, -ERR_CONFIG, "%u shards; there may be 1 to %d", c->shards,
                           SHARDS_MAX);
-    if (c->groups > GROUPS_MAX)
+    if (c->groups > GROUPS_MANUAL_MAX)
         return errmsg_set(msg, -ERR_CONFIG, "%u groups; there may be 0 to %d", c->groups,
-                          GROUPS_MAX);
+                          GROUPS_MANUAL_MAX);
     if (c->snapshot_chunk > SNAPSHOT_CHUNK)
         return errmsg_set(msg, -ERR_CONFIG, "snapshot chunks of %u bytes; at most %u",
                           c->snapshot_chunk, (unsigned)SNAPSHOT_CHUNK);

@@ -33,7 +33,9 @@ struct node_config {
     uint64_t incarnation; /* of this data directory */
     const char *data_dir; /* holds identity, wal/, groups/<gid>/ */
     uint16_t shards;
-    unsigned groups; /* besides group 0, of a new cluster (bootstrap.h); at most GROUPS_MAX */
+    unsigned
+        groups; /* besides group 0, of a new cluster (bootstrap.h); at most GROUPS_MANUAL_MAX */
+    bool balance_auto; /* a new cluster begins with automatic placement (balance/balancer.h) */
     const struct node_peer_config *peers; /* the members when the node was made, itself included */
     unsigned n_peers;
     bool join;        /* the node is none of the first voters: log or snapshot tell it its place */
@@ -72,6 +74,7 @@ struct node_config {
     /* The newest feature level that it speaks; 0: LEVEL_NEWEST. For tests: a node of an older
      * release. */
     unsigned level_max;
+    bool fixed_groups; /* for the simulator: the planner creates none */
 };
 
 struct counter;

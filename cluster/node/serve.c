@@ -7,6 +7,8 @@
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
 #include "cluster/node/snapshot/mark.h"
+#include "cluster/node/balance/balancer.h"
+#include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/check.h"
 #include "cluster/node/command.h"
 #include "cluster/node/leased_read.h"
@@ -106,6 +108,8 @@ static const struct request_kind kinds[] = {
     {MSG_txn_ask, MAY(ROLE_NODE), true, serve_txn_ask, read_txn_ask},
     {MSG_level, MAY(ROLE_NODE), true, serve_level},
     {MSG_heal_report, MAY(ROLE_NODE), true, serve_heal_report},
+    {MSG_disk_report, MAY(ROLE_NODE), true, serve_disk_report},
+    {MSG_capacity, ANYONE, false, serve_capacity},
     {MSG_shard_pull, MAY(ROLE_NODE), true, serve_shard_pull, read_shard_pull},
     {MSG_group_command, MAY(ROLE_NODE), true, serve_group_command},
     {MSG_snap_chunk, MAY(ROLE_NODE), true, serve_snap_chunk},

@@ -45,6 +45,7 @@ function duration(seconds) {
 // --- parts of the page ------------------------------------------------------------------------
 
 const figure = (value, name) => el("div", "card", el("b", "", value), el("span", "dim", name));
+const row = (tag, cells) => el("tr", "", ...cells.map(c => el(tag, "", c)));
 
 function bar(part) {
     const inner = el("div");
@@ -58,7 +59,9 @@ const sum = (list, value) => list.reduce((s, x) => s + (value(x) || 0), 0);
 function findingClass(f) {
     if (f.health !== "well")
         return HEALTH[f.health][0];
-    return ["heal-blocked", "heal-paused", "heal-off"].includes(f.kind) ? "degraded" : "dim";
+    const warnings =
+        [ "heal-blocked", "heal-paused", "heal-off", "no-space-to-heal", "balance-blocked" ];
+    return warnings.includes(f.kind) ? "degraded" : "dim";
 }
 
 function showHealth(health, status) {
@@ -135,8 +138,38 @@ function node(n, groups) {
               n.note ? el("div", "degraded", n.note) : null);
 }
 
-function showGroups(groups) {
-    const row = (tag, cells) => el("tr", "", ...cells.map(c => el(tag, "", c)));
+function showDisks({balance, moves, replica_moves})
+{
+    place("placement").hidden = !balance;
+    if (!balance)
+        return;
+    const size = n => n === null ? "?" : bytes(n);
+    const percent = (n, d) =>
+        n === null || !d.size ? "?" : `${Math.round(100 * Math.min(n / d.size, 1))} %`;
+    const name = id => id ? `n${id}` : "no node";
+    place("balance").textContent =
+        `Placement is ${balance.mode === "auto" ? "automatic" : "manual"}: ${balance.text}.` +
+        (balance.capacity === null ? "" : ` The cluster can hold ${bytes(balance.capacity)}.`);
+    place("disks").replaceChildren(
+        row("th", [ "Node", "Size", "Data", "Used", "Planned", "Shards" ]),
+        ...balance.disks.map(d => row("td", [
+                                 name(d.node),
+                                 size(d.size),
+                                 size(d.bytes),
+                                 percent(d.bytes, d),
+                                 percent(d.bytes_planned, d),
+                                 String(d.shards),
+                             ])));
+    place("moves").replaceChildren(
+        ...replica_moves.map(
+            m => el("li", "",
+                    `A replica of group ${m.gid} moves from ${name(m.from)} to ${name(m.to)}.`)),
+        ...moves.map(
+            m => el("li", "", `Shard ${m.shard} moves from group ${m.from} to group ${m.to}.`)));
+}
+
+function showGroups(groups)
+{
     place("groups").replaceChildren(
         row("th", ["Group", "Leader", "Replicas up", "Shards", "Size", "Requests"]),
         ...groups.map(g => row("td", answers(g) ? [
@@ -146,8 +179,8 @@ function showGroups(groups) {
 }
 
 // Ready learners are left out: a large cluster has dozens.
-function showReplicas(status) {
-    const row = (tag, cells) => el("tr", "", ...cells.map(c => el(tag, "", c)));
+function showReplicas(status)
+{
     const all = status.not_counting.filter(r => r.reason !== "learner");
     place("lagging").hidden = all.length === 0;
     place("replicas").replaceChildren(
@@ -161,7 +194,6 @@ function showReplicas(status) {
 // The newest first.
 function showSnapshots({catalog, groups}) {
     const SHOWN = 12;
-    const row = (tag, cells) => el("tr", "", ...cells.map(c => el(tag, "", c)));
     const all = catalog.snapshots;
     const periods = Object.entries(catalog.schedule).filter(([, n]) => n > 0).map(([name, n]) => `${n} ${name}`);
     const schedule = periods.length ? `The schedule keeps ${periods.join(", ")}.` : "There is no schedule.";
@@ -244,6 +276,7 @@ async function refresh() {
     showFigures(status, mounts, jobs);
     showHistory(history);
     list("nodes", status.nodes.map(n => node(n, status.groups)), "None.");
+    showDisks(status);
     showGroups(status.groups);
     showReplicas(status);
     showSnapshots(status);

@@ -17,7 +17,7 @@ static const char *const known_keys[] = {
     "zone",         "read-from",    "clock-drift",   "job-user",
     "job-slots",    "log-level",    "join",          "snapshot-rate",
     "groups",       "job-min-uid",  "http",          "machine-nodes",
-    NULL,
+    "balance",      NULL,
 };
 
 /* On Debian the users below this are the system's. */
@@ -259,7 +259,7 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
     uint64_t min_uid = c->ca ? JOB_MIN_UID_DEFAULT : 1;
     int err = conf_number(c->conf, "shards", 1, SHARDS_MAX, msg, &shards);
     if (err == 0)
-        err = conf_number(c->conf, "groups", 0, GROUPS_MAX, msg, &groups);
+        err = conf_number(c->conf, "groups", 0, GROUPS_MANUAL_MAX, msg, &groups);
     if (err == 0)
         err = conf_number(c->conf, "log-share", 0, 90, msg, &log_share);
     if (err == 0)
@@ -274,6 +274,10 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
         return err;
     c->shards = (uint16_t)shards;
     c->groups = (unsigned)groups;
+    const struct conf_entry *balance = conf_next(c->conf, "balance", NULL);
+    c->balance_auto = balance && strcmp(balance->value, "auto") == 0;
+    if (balance && !c->balance_auto && strcmp(balance->value, "manual") != 0)
+        return conf_error(balance, msg, "balance: expected auto or manual");
     c->log_share = (unsigned)log_share;
     c->job_min_uid = (uint32_t)min_uid;
     c->snapshot_tick_bytes = (unsigned)(MIB(rate) * TICK_MS / 1000);

@@ -27,6 +27,7 @@ struct daemon_conf {
     const char *ca, *cert, *key; /* all or none */
     uint16_t shards;
     unsigned groups; /* besides group 0, of a new cluster */
+    bool balance_auto; /* the mode that it begins with */
     unsigned election_ticks, heartbeat_ticks;
     const char *zone;      /* NULL: none */
     unsigned heal_after_s; /* 0: never */

@@ -234,6 +234,7 @@ static int start_node(struct daemon *d, struct errmsg *msg)
         .data_dir = c->data,
         .shards = c->shards,
         .groups = c->groups,
+        .balance_auto = c->balance_auto,
         .peers = c->peers,
         .n_peers = c->n_peers,
         .join = c->join,

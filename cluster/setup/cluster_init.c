@@ -304,6 +304,8 @@ static int make_node_conf(struct maker *m, const struct cluster_init_node *node,
     files_add_machine(s, machine_nodes);
     if (m->o->groups > 0)
         g_string_append_printf(s, "groups %u\n", m->o->groups);
+    if (m->o->groups > 0 && m->o->balance_auto)
+        g_string_append(s, "balance auto\n");
     files_add_healing(s, m->o->zones ? zones_name(m->o->zones, node->id) : NULL,
                       HEAL_AFTER_DEFAULT_S);
     add_common(m, s, file);
@@ -373,10 +375,10 @@ int cluster_init(const struct cluster_init *o, struct errmsg *msg)
     struct maker m = {.o = o, .shards = o->shards ? o->shards : SHARDS_DEFAULT};
     if (m.shards > SHARDS_MAX)
         return errmsg_set(msg, -ERR_CONFIG, "%u shards: expected 1 to %d", m.shards, SHARDS_MAX);
-    if (o->groups > MIN(m.shards, GROUPS_MAX))
+    if (o->groups > MIN(m.shards, GROUPS_MANUAL_MAX))
         return errmsg_set(msg, -ERR_CONFIG,
                           "%u groups: expected 0 to %u, and no more than the %u shards", o->groups,
-                          (unsigned)GROUPS_MAX, m.shards);
+                          (unsigned)GROUPS_MANUAL_MAX, m.shards);
     m.addresses = g_ptr_array_new_with_free_func(g_free);
     m.made = g_ptr_array_new_with_free_func(g_free);
     rng_seed_os(&m.rng);

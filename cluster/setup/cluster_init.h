@@ -47,6 +47,7 @@ struct cluster_init {
     unsigned port;     /* the next one, and so on */
     unsigned shards;   /* 0: SHARDS_DEFAULT */
     unsigned groups;   /* besides group 0, which has all shards if there are none */
+    bool balance_auto; /* it begins with automatic placement */
     const struct zones *zones;            /* NULL: no node has one */
     const struct cluster_init_fill *fill; /* NULL: the cluster begins empty */
 };

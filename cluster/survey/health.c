@@ -7,6 +7,7 @@
 #include "cluster/survey/detours.h"
 #include "cluster/survey/finding.h"
 #include "cluster/survey/health_backup.h"
+#include "cluster/survey/health_balance.h"
 #include "cluster/survey/health_certs.h"
 #include "cluster/survey/health_delegation.h"
 #include "cluster/survey/health_heal.h"
@@ -106,10 +107,11 @@ static void judge_disk(const struct status_node *n, bool stops, GArray *ret)
     if (!disk_is_short(n))
         return;
     if (room == 0)
-        findings_add(
-            ret, stops ? HEALTH_DOWN : HEALTH_DEGRADED, "disk-full", n->node,
-            "n%u: its disk is full, so it accepts no writes; remove files, or enlarge the disk",
-            n->node);
+        findings_add(ret, stops ? HEALTH_DOWN : HEALTH_DEGRADED, "disk-full", n->node,
+                     "n%u: its disk is full, so it accepts no writes; remove files, enlarge the "
+                     "disk, or add "
+                     "a node",
+                     n->node);
     else
         findings_add(ret, HEALTH_DEGRADED, "disk-nearly-full", n->node,
                      "n%u: its disk has only %" PRIu64 " MiB left (%" PRIu64
@@ -245,6 +247,7 @@ void health_judge(const struct health_view *v, GArray *ret)
     judge_level(v->level, ret);
     health_older_mounts(v, ret);
     health_judge_healing(v, ret);
+    health_balance(v, ret);
     health_scrub(v, ret);
     health_backup(v, ret);
     health_delegation(v, ret);

@@ -18,6 +18,7 @@ struct finding {
     bool awaited; /* `health --wait` does not return before it is gone */
 };
 
+struct balance_status;
 struct delegation_list;
 struct detours;
 struct older_mounts;
@@ -38,6 +39,7 @@ struct health_view {
     const struct delegation_list *delegations; /* may be NULL */
     const struct detours *detours;             /* may be NULL */
     const struct older_mounts *older_mounts;   /* may be NULL */
+    const struct balance_status *balance;      /* may be NULL */
 };
 
 /* Adds findings to `ret`. First come the nodes and replicas that do not count, then what follows for

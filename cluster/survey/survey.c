@@ -72,6 +72,8 @@ static void status_judge(struct survey *s, unsigned timeout_ms)
         owners_finish(&s->owners);
     if (s->owners.reply.n_owners > 0)
         s->groups.config = &s->owners.reply;
+    if (s->owners.reply.n_groups > 0)
+        s->balance = balance_status_of_node(s->client, leader, timeout_ms);
 }
 
 /* The leader, or without one the node that has applied most of group 0. NULL: none has answered. */
@@ -293,6 +295,7 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .restoring = is_restoring(s),
                             .detours = &s->detours,
                             .older_mounts = &s->older_mounts,
+                            .balance = s->balance,
                             .delegations = &s->delegations};
     see_certificates(s->client, &v);
     for (unsigned i = 0; i < s->n; i++) {
@@ -315,4 +318,5 @@ void survey_finish(struct survey *s)
     delegation_list_finish(&s->delegations);
     detours_finish(&s->detours);
     older_mounts_finish(&s->older_mounts);
+    g_free(TAKE(s->balance));
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/survey/answers.h"
+#include "cluster/survey/balance_status.h"
 #include "cluster/survey/delegation_list.h"
 #include "cluster/survey/detours.h"
 #include "cluster/survey/health.h"
@@ -43,6 +44,7 @@ struct survey {
     struct delegation_list delegations;
     struct detours detours;
     struct older_mounts older_mounts;
+    struct balance_status *balance; /* NULL: unknown */
 };
 
 /* Asks every node, and waits for each so long at most. If it meets a change of leader, it asks again

@@ -147,6 +147,7 @@ void survey_json(const struct survey *s, struct json *j)
     json_owners(j, s);
     status_moves_json(&s->groups, j);
     status_replicas_json(&s->groups, j);
+    balance_status_json(s->balance, &s->groups, j);
     unready_json(&s->groups, j);
     delegation_list_json(&s->delegations, j);
     g_autofree struct snapshot_list *snapshots = g_new(struct snapshot_list, 1);

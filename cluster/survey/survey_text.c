@@ -134,6 +134,7 @@ void survey_text(const struct survey *s, GString *out)
         g_string_append_c(out, '\n');
     }
     status_groups_text(&s->groups, out);
+    balance_status_text(s->balance, &s->groups, out);
     unready_text(&s->groups, out);
     if (s->owners.reply.n_owners > 0)
         status_moves_text(&s->groups, &s->owners.reply, out);

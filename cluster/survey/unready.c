@@ -81,7 +81,7 @@ GArray *unready_find(const struct status_groups *g)
 
 /* --- for people ------------------------------------------------------------------------------- */
 
-static void append_time_left(uint64_t s, GString *out)
+void append_time_left(uint64_t s, GString *out)
 {
     if (s == 0)
         g_string_append(out, ", time left unknown");

@@ -33,6 +33,9 @@ GArray *unready_find(const struct status_groups *g);
 /* A sentence that begins with the node, without a line break. */
 void unready_describe(const struct unready *u, GString *out);
 
+/* ", about 3 min left"; 0: unknown. */
+void append_time_left(uint64_t s, GString *out);
+
 /* A line for each, below a heading; nothing if all replicas are ready. */
 void unready_text(const struct status_groups *g, GString *out);
 /* `not_counting`: an object for each replica, also for learners that are ready. */

@@ -132,6 +132,9 @@
     X(heals_begun, "replicas-healed")                                                              \
     RARE(heals_undone, "healings-undone-on-return")                                                \
     RARE(heals_redirected, "healings-sent-elsewhere")                                              \
+    RARE(planned_replicas, "planner-moved-replicas")                                               \
+    RARE(planned_configs, "planner-moved-shards")                                                  \
+    RARE(planned_cancels, "planner-moves-cancelled")                                               \
     X(heal_pauses, "healing-paused")                                                               \
     X(voters_demoted, "voters-demoted")                                                            \
     X(voters_restored, "voters-restored")                                                          \

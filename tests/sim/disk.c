@@ -340,7 +340,13 @@ static int op_list(struct disk *disk, const char *path, disk_name_fn *each, void
 
 static int op_free_bytes(struct disk *disk, const char *path, uint64_t *ret)
 {
-    *ret = disk_of(disk)->full ? 4096 : GIB(1);
+    *ret = disk_of(disk)->full ? 4096 : MAX(disk_of(disk)->size, GIB(1));
+    return 0;
+}
+
+static int op_total_bytes(struct disk *disk, const char *path, uint64_t *ret)
+{
+    *ret = disk_of(disk)->size;
     return 0;
 }
 
@@ -492,6 +498,7 @@ static const struct disk_ops disk_ops = {
     .sync_dir = op_sync_dir,
     .list = op_list,
     .free_bytes = op_free_bytes,
+    .total_bytes = op_total_bytes,
 };
 
 /* --- life ------------------------------------------------------------------------------------- */

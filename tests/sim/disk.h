@@ -29,6 +29,7 @@ struct sim_disk {
     uint64_t sync_time; /* mean; 0: at once */
     uint64_t hung_until;
     bool full;
+    uint64_t size; /* all of it is free unless `full`; 0: it tells no size, and has 1 GiB free */
     unsigned fail_sync_in;  /* the n-th sync from now fails; 0: none */
     unsigned fail_op_in;    /* the same of any other call that may */
     unsigned crash_sync_in; /* the power goes during the n-th sync from now; 0: never */

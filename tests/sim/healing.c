@@ -182,11 +182,17 @@ static void note_change(struct sim_node *leader, const char *text)
 void healing_log(struct sim_node *sn, const char *text)
 {
     struct sim *s = sn->sim;
-    unsigned gid;
+    unsigned gid, from, to;
     if (!s->healing)
         return;
     note_change(sn, text);
     s->counters.heal_pauses += strstr(text, "heal-paused") != NULL;
+    s->counters.planned_configs += strstr(text, "balance config=") != NULL;
+    s->counters.planned_cancels += strstr(text, "balance-cancel") != NULL;
+    if (sscanf(text, "balance gid=%u from=%u to=%u", &gid, &from, &to) == 3 && from != 0) {
+        s->counters.planned_replicas++;
+        disturb_move(s, from, to);
+    }
     if (sscanf(text, "reshape gid=%u", &gid) == 1 && strstr(text, "op=voters"))
         check_new_voters(sn, gid);
     if (sscanf(text, "drop gid=%u:", &gid) == 1)

@@ -363,6 +363,7 @@ void host_start(struct sim_node *sn)
         .log_hold_bytes = s->profile.hold_bytes,
         .snapshot_chunk = s->profile.snap_chunk,
         .snapshot_tick_bytes = s->profile.snap_tick,
+        .fixed_groups = true,
         .level_max = level_max(sn),
     };
     const struct node_env env = {

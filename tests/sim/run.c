@@ -4,6 +4,7 @@
  * finish in bounded time, even if some links stay cut; all replicas become equal; the histories are judged.
  */
 #include "tests/sim/client.h"
+#include "tests/sim/balancing.h"
 #include "tests/sim/cuts.h"
 #include "tests/sim/healing.h"
 #include "tests/sim/wide.h"
@@ -76,6 +77,7 @@ struct sim *sim_create(const struct sim_options *o)
     arranger_init(s);
     taker_init(s);
     healing_init(s);
+    balancing_init(s);
     mounts_init(s);
     snapshots_init(s);
     return s;
@@ -165,6 +167,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     taker_last(s);
     wait_idle(s, "a client or operator is not finished");
     cuts_end(s);
+    balancing_last(s);
     if (!has_lost_member(s))
         rot_last(s);
     healing_lose_node(s);

@@ -22,7 +22,7 @@ void heal_state_encode(const struct heal_state *s, struct enc *e)
         .pause = (uint8_t)s->pause,
         .n_nodes = s->n_nodes,
         .nodes = copy.nodes,
-        .n_groups = s->n_groups,
+        .n_groups = MIN(s->n_groups, GROUPS_MANUAL_MAX + 1), /* more might not fit a record */
         .groups = copy.groups,
     };
     if (s->n_nodes > 0 || s->n_groups > 0)

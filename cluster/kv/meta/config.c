@@ -196,6 +196,31 @@ int config_rebalance(const struct config *c, struct config *ret)
     return 0;
 }
 
+int config_assign(const struct config *c, const struct msg_config_assign *m, struct config *ret)
+{
+    struct config next = *c;
+
+    next.num++;
+    for (uint32_t i = 0; i < m->n_joins; i++) {
+        if (config_has_group(&next, m->joins[i].gid))
+            continue;
+        if (next.n_groups == GROUPS_MAX)
+            return -ERR_TOO_BIG;
+        add_group(&next, m->joins[i].gid);
+    }
+    for (uint32_t i = 0; i < m->n_owners; i++) {
+        if (m->owners[i].shard >= c->n_shards)
+            return -ERR_INVALID;
+        next.owner[m->owners[i].shard] = m->owners[i].gid;
+    }
+    for (unsigned i = 0; i < next.n_shards; i++) {
+        if (!config_has_group(&next, next.owner[i]))
+            return -ERR_NOT_FOUND;
+    }
+    *ret = next;
+    return 0;
+}
+
 void config_revert(const struct config *c, const bool shards[], const uint32_t from[],
                    struct config *ret)
 {

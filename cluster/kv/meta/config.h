@@ -44,6 +44,10 @@ NODISCARD int config_leave(const struct config *c, const uint32_t *gids, unsigne
                            struct config *ret);
 NODISCARD int config_move(const struct config *c, unsigned shard, uint32_t gid, struct config *ret);
 NODISCARD int config_rebalance(const struct config *c, struct config *ret);
+/* For the planner: groups join unless they have, and get only the shards that are named. Errors as for Join
+ * and Move; -ERR_NOT_FOUND also if group 0 would be left with shards. */
+NODISCARD int config_assign(const struct config *c, const struct msg_config_assign *m,
+                            struct config *ret);
 /* As if these shards had never been asked to move: each is its owner's of before again, who is a
  * member (again); whom it went to is none any more, unless it owns others. For RECALL (configs.h),
  * which sees to it that there is room for one more member. */

@@ -26,7 +26,7 @@ static bool is_for(const struct configs *s, unsigned shard, const struct msg_con
 }
 
 static int judge_recall(const struct configs *s, const struct msg_config_change *m,
-                        struct config *ret)
+                        unsigned groups_max, struct config *ret)
 {
     bool back[SHARDS_MAX] = {false};
     unsigned n = 0;
@@ -34,7 +34,7 @@ static int judge_recall(const struct configs *s, const struct msg_config_change 
     for (unsigned i = 0; i < s->latest.n_shards; i++) {
         back[i] = is_for(s, i, m);
         n += back[i];
-        if (back[i] && s->latest.n_groups == GROUPS_MAX &&
+        if (back[i] && s->latest.n_groups == groups_max &&
             !config_has_group(&s->latest, s->from[i]))
             return -ERR_TOO_BIG;
     }
@@ -44,15 +44,17 @@ static int judge_recall(const struct configs *s, const struct msg_config_change 
     return 0;
 }
 
-int configs_judge(const struct configs *s, const struct msg_config_change *m, struct config *ret)
+int configs_judge(const struct configs *s, const struct msg_config_change *m, unsigned groups_max,
+                  struct config *ret)
 {
     if (m->num != s->latest.num)
         return -ERR_CONFIG_NUM;
     if (m->op == CONFIG_RECALL)
-        return judge_recall(s, m, ret);
+        return judge_recall(s, m, groups_max, ret);
     if (s->n_pending)
         return -ERR_MOVING;
-    return config_change(&s->latest, m, ret);
+    int err = config_change(&s->latest, m, ret);
+    return err == 0 && ret->n_groups > groups_max ? -ERR_TOO_BIG : err;
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */

@@ -45,7 +45,7 @@ NODISCARD int configs_load(struct configs *s, struct store *store, struct arena 
  * RECALL: what comes of it if no shard was handed over yet; -ERR_NOT_FOUND: nothing is on its way
  * to one of them; -ERR_TOO_BIG: the old owner would be one member too many. */
 NODISCARD int configs_judge(const struct configs *s, const struct msg_config_change *m,
-                            struct config *ret);
+                            unsigned groups_max, struct config *ret);
 /* Makes `next` the latest. */
 void configs_put(struct configs *s, const struct config *next, struct round *r, struct arena *a);
 /* The same whatever is on its way (rescue.h). */

@@ -74,7 +74,7 @@ static bool names_removed(const struct nodes *nodes, const uint32_t *ids, unsign
 }
 
 int groups_judge(const struct groups *s, const struct nodes *nodes,
-                 const struct msg_group_create *m, struct kv_group *ret)
+                 const struct msg_group_create *m, unsigned max, struct kv_group *ret)
 {
     const struct kv_group *known = groups_find(s, m->gid);
     struct kv_group g = {.gid = m->gid};
@@ -89,7 +89,7 @@ int groups_judge(const struct groups *s, const struct nodes *nodes,
         return same_members(known, &g) ? 0 : -ERR_EXISTS;
     if (names_removed(nodes, g.members, g.n_members))
         return -ERR_REMOVED;
-    if (s->all->len >= GROUPS_MAX)
+    if (s->all->len >= max)
         return -ERR_TOO_BIG;
     *ret = g;
     return 1;

@@ -44,9 +44,9 @@ const struct kv_group *groups_find(const struct groups *s, uint32_t gid); /* NUL
 
 /* What a command would do: 1 and *ret, the group to be made (without its index); 0: it was made
  * with the same members; -ERR_EXISTS: with others; -ERR_INVALID: gid 0 or over GID_MAX, no member,
- * one twice, or no node's id; -ERR_REMOVED: a member was removed; -ERR_TOO_BIG: GROUPS_MAX. */
+ * one twice, or no node's id; -ERR_REMOVED: a member was removed; -ERR_TOO_BIG: there are `max`. */
 int groups_judge(const struct groups *s, const struct nodes *nodes,
-                 const struct msg_group_create *m, struct kv_group *ret);
+                 const struct msg_group_create *m, unsigned max, struct kv_group *ret);
 void groups_set(struct groups *s, const struct kv_group *g);
 
 /* What a HOME (held: a HELD) command would do: 1 and *ret; 0: it is so already; -ERR_NOT_FOUND no

@@ -2,12 +2,15 @@
 #include "cluster/node/member/heal.h"
 #include "cluster/base/level.h"
 #include "cluster/base/search.h"
+#include "cluster/node/balance/balancer.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/member/heal_plan.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/records.h"
+#include "cluster/node/member/replica_move.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/member/zone.h"
 #include "cluster/node/part.h"
@@ -52,17 +55,10 @@ struct heal {
     struct group_report groups[GROUPS_MAX];
 };
 
-static struct bytes recorded_state(const struct group *g0)
-{
-    const struct kv_record *r =
-        g0->kv ? records_find(kv_record_table(g0->kv), bytes_str(HEAL_RECORD)) : NULL;
-    return r ? r->value : BYTES_NONE;
-}
-
 struct heal_figures heal_figures(const struct group *g0)
 {
     struct heal_state s;
-    heal_state_decode(recorded_state(g0), &s);
+    heal_state_decode(record_applied(g0, HEAL_RECORD), &s);
     struct heal_figures f = {
         .rebuilding = heal_state_rebuilding(&s),
         .blocked = heal_state_blocked(&s),
@@ -176,7 +172,7 @@ static void heal_house(struct group *g)
     struct node *n = g->node;
     CLEANUP(arena_finish) struct arena a = {0};
     struct msg_heal_report m;
-    if (g->gid != 0 || !wants_reports(g))
+    if (g->gid != 0 || !(wants_reports(g) || balancer_wants_reports(g)))
         return;
     describe_node(n, &a, &m);
     const struct peer *leader = peer_find(n, g->leader);
@@ -213,7 +209,7 @@ static void view_member(const struct group *g0, uint32_t id, const struct raft_p
         .up = !p || is_up(g0->node, p),
         .drained = drain_has(g0->node, id),
     };
-    for (unsigned i = 0; i < NODES_MAX; i++) {
+    for (unsigned i = 0; g0->heal && i < NODES_MAX; i++) {
         const struct node_report *r = &g0->heal->nodes[i];
         if (r->node != id || !is_fresh(g0->node, r->at))
             continue;
@@ -231,7 +227,7 @@ static void view_group(const struct group *g0, const struct kv_group *row,
         .home = node_set_of(row->home, row->n_home),
         .held = node_set_of(row->held, row->n_held),
     };
-    for (unsigned i = 0; i < GROUPS_MAX; i++) {
+    for (unsigned i = 0; g0->heal && i < GROUPS_MAX; i++) {
         const struct group_report *r = &g0->heal->groups[i];
         if (r->gid != row->gid || !is_fresh(g0->node, r->at))
             continue;
@@ -241,16 +237,17 @@ static void view_group(const struct group *g0, const struct kv_group *row,
     }
 }
 
-static void view_cluster(const struct group *g0, struct heal_view *ret)
+void heal_view_cluster(const struct group *g0, struct heal_view *ret)
 {
     struct node *n = g0->node;
     struct raft_progress_view all[RAFT_MEMBERS_MAX];
     unsigned n_all = raft_get_progress(g0->raft, all, ARRAY_LEN(all)), n_rows;
-    uint64_t index, since = g0->heal->reports_since;
+    uint64_t index, since = g0->heal ? g0->heal->reports_since : 0;
     const struct kv_group *rows = kv_groups(g0->kv, &n_rows, &index);
     ret->heal_after_ms = n->config.heal_after_s * 1000;
     ret->has_reports = since > 0 && n->now - since >= TICKS(REPORTS_DUE_MS);
     ret->n_members = ret->n_groups = 0;
+    ret->weighed = ret->zones_changing = false;
     for (unsigned i = 0; i <= n->n_peers; i++) {
         const char *address;
         uint32_t id = peer_nth(n, i, &address);
@@ -265,44 +262,25 @@ static void view_cluster(const struct group *g0, struct heal_view *ret)
 
 /* --- what it proposes ------------------------------------------------------------------------- */
 
-static raft_index last_index(const struct group *g0)
-{
-    struct raft_status s;
-    raft_get_status(g0->raft, &s);
-    return s.last;
-}
-
 /* Proposes the record if it differs. Times are rounded down, so that it seldom does. */
 static int log_state(struct group *g0, struct heal_state s)
 {
-    CLEANUP(enc_finish) struct enc value = {0}, command = {0};
+    CLEANUP(enc_finish) struct enc value = {0};
     uint32_t limit_ms = g0->node->config.heal_after_s * 1000;
     uint32_t step_ms = CLAMP(limit_ms / COUNT_STEPS, 1, STEP_MAX_MS);
     for (unsigned i = 0; i < s.n_nodes; i++)
         if (s.nodes[i].down_ms < limit_ms)
             s.nodes[i].down_ms -= s.nodes[i].down_ms % step_ms;
     heal_state_encode(&s, &value);
-    const struct msg_record_set m = {bytes_str(HEAL_RECORD), RECORD_ANY, enc_view(&value)};
-    int changes = records_judge(kv_record_table(g0->kv), &m);
-    if (changes <= 0)
-        return changes;
-    enc_record_set(&command, &m);
-    int err = group_propose(g0, KV_CMD_RECORD, enc_view(&command), NULL);
-    g0->heal->proposed = last_index(g0);
-    return err;
+    int changed = record_propose(g0, HEAL_RECORD, enc_view(&value));
+    if (changed > 0)
+        g0->heal->proposed = group_last_index(g0);
+    return MIN(changed, 0);
 }
 
 static int change_home(struct group *g0, const struct heal_change *c)
 {
-    CLEANUP(enc_finish) struct enc e = {0};
-    struct group_member members[VOTERS_MAX];
-    const struct msg_group_home m = {.gid = c->gid, .n_members = c->nodes.n, .members = members};
-    for (unsigned i = 0; i < c->nodes.n; i++)
-        members[i].node = c->nodes.ids[i];
-    enc_group_home(&e, &m);
-    int err = group_propose(g0, KV_CMD_HOME, enc_view(&e), NULL);
-    g0->group_asked = last_index(g0); /* no node is removed until this is applied */
-    return err;
+    return replica_move_propose(g0, c->gid, &c->nodes);
 }
 
 static int change_voters(struct group *g0, const struct heal_change *c)
@@ -344,7 +322,7 @@ static bool record_learner(struct group *g0)
             .node = p->id, .state = NODE_MEMBER, .address = bytes_str(p->address)};
         enc_node_record(&e, &m);
         int err = group_propose(g0, KV_CMD_NODE, enc_view(&e), NULL);
-        g0->heal->proposed = last_index(g0);
+        g0->heal->proposed = group_last_index(g0);
         return err == 0;
     }
     return false;
@@ -377,7 +355,8 @@ static void look(struct group *g0)
         h->reports_since = 0;
     else if (h->reports_since == 0)
         h->reports_since = n->now;
-    view_cluster(g0, view);
+    heal_view_cluster(g0, view);
+    balancer_weigh(g0, view);
     if (view->zones.n != h->n_zoned)
         h->zoned_at = n->now;
     h->n_zoned = view->zones.n;
@@ -399,8 +378,11 @@ static void look(struct group *g0)
 
 /* --- time ------------------------------------------------------------------------------------- */
 
-static bool is_settled(const struct group *g0)
+bool heal_is_settled(const struct group *g0)
 {
+    /* A new leader does not know yet who answers it. */
+    if (!g0->heal || g0->node->now - g0->heal->began_at < down_ticks(g0->node))
+        return false;
     const struct raft_conf *conf = raft_get_conf(g0->raft);
     const struct raft_conf *applied = raft_conf_at(g0->raft, g0->applied);
     return g0->applied >= g0->heal->proposed && !replicas_is_busy(g0) && !g0->change &&
@@ -417,10 +399,9 @@ static void heal_tick(struct group *g)
     if (!g->heal) {
         g->heal = g_new0(struct heal, 1);
         g->heal->began_at = g->heal->looked_at = n->now;
-        heal_state_decode(recorded_state(g), &g->heal->state);
+        heal_state_decode(record_applied(g, HEAL_RECORD), &g->heal->state);
     }
-    /* A new leader does not know yet who answers it. */
-    if (n->now - g->heal->began_at >= down_ticks(n) && is_settled(g) && !record_learner(g))
+    if (heal_is_settled(g) && !record_learner(g))
         look(g);
 }
 

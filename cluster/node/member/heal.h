@@ -17,7 +17,8 @@
  * leader loses less than one step: healing begins late, never early.
  *
  * The leader has no replica of most groups. So while a node is due or a group is being healed, each
- * node sends it a HEAL_REPORT every second: its free space, and the groups that it leads.
+ * node sends it a HEAL_REPORT every second: its free space, and the groups that it leads. Automatic
+ * placement needs these reports, too.
  */
 #pragma once
 
@@ -28,6 +29,12 @@ extern const struct replica_part heal_part;
 
 /* For the table of serve.c. */
 NODISCARD int serve_heal_report(struct conn *c, uint64_t id, struct bytes body);
+
+/* These two at group 0's leader. Settled: it knows who is up, and what was proposed about members and homes
+ * is applied. */
+struct heal_view;
+void heal_view_cluster(const struct group *g0, struct heal_view *ret);
+bool heal_is_settled(const struct group *g0);
 
 /* As this node has applied the record; for its counters. */
 struct heal_figures {

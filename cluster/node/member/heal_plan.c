@@ -11,13 +11,21 @@ struct plan {
     struct heal_change change;
 };
 
-static const struct heal_member *member_of(const struct heal_view *v, uint32_t id)
+const struct heal_member *heal_view_member(const struct heal_view *v, uint32_t id)
 {
     static const struct heal_member removed = {0};
     for (unsigned i = 0; i < v->n_members; i++)
         if (v->members[i].id == id)
             return &v->members[i];
     return &removed;
+}
+
+const struct heal_replicas *heal_view_group(const struct heal_view *v, uint32_t gid)
+{
+    for (unsigned i = 0; i < v->n_groups; i++)
+        if (v->groups[i].gid == gid)
+            return &v->groups[i];
+    return NULL;
 }
 
 static struct heal_node *entry_of(struct plan *p, uint32_t id)
@@ -59,7 +67,10 @@ static bool choose_change(struct plan *p, uint32_t gid, const struct node_set *n
 static void note_group(struct plan *p, uint32_t gid, enum heal_status status, uint32_t from,
                        uint32_t to)
 {
-    p->after.groups[p->after.n_groups++] =
+    unsigned at = p->after.n_groups++;
+    for (; at > 0 && p->after.groups[at - 1].gid > gid; at--)
+        p->after.groups[at] = p->after.groups[at - 1];
+    p->after.groups[at] =
         (struct heal_group){.gid = gid, .status = (uint8_t)status, .from = from, .to = to};
 }
 
@@ -160,7 +171,8 @@ static bool has_majority(const struct heal_view *v, const struct node_set *voter
 {
     unsigned ready = 0;
     for (unsigned i = 0; i < voters->n; i++)
-        ready += member_of(v, voters->ids[i])->up && member_of(v, voters->ids[i])->caught_up;
+        ready += heal_view_member(v, voters->ids[i])->up &&
+                 heal_view_member(v, voters->ids[i])->caught_up;
     return ready * 2 > voters->n;
 }
 
@@ -271,12 +283,17 @@ static bool has_space(const struct heal_view *v, const struct heal_member *m,
     return !m->full && m->space > incoming && m->space - incoming >= g->bytes;
 }
 
-static unsigned replica_count(const struct heal_view *v, uint32_t id)
+static unsigned load_with(const struct heal_view *v, const struct heal_member *m,
+                          const struct heal_replicas *more)
 {
     unsigned n = 0;
+    double weight = more->weight;
     for (unsigned i = 0; i < v->n_groups; i++)
-        n += node_set_has(&v->groups[i].home, id);
-    return n;
+        if (node_set_has(&v->groups[i].home, m->id)) {
+            n++;
+            weight += v->groups[i].weight;
+        }
+    return v->weighed ? placement_fill(weight, m->size) : n;
 }
 
 static unsigned zone_count(const struct heal_view *v)
@@ -310,7 +327,7 @@ static uint32_t choose_target(const struct heal_view *v, const struct heal_repli
             continue;
         *ret_why = HEAL_NO_SPACE;
         if (has_space(v, m, g))
-            placement_add(&candidates, m->id, replica_count(v, m->id));
+            placement_add(&candidates, m->id, load_with(v, m, g));
     }
     return placement_choose(&candidates, &rest);
 }
@@ -341,9 +358,9 @@ static void begin_move(struct plan *p, const struct heal_replicas *g, uint32_t f
 /* Changes the move's target if that has failed, or is not needed any more. */
 static void watch_move(struct plan *p, const struct heal_replicas *g, uint32_t from, uint32_t to)
 {
-    const struct heal_member *source = member_of(p->view, from);
+    const struct heal_member *source = heal_view_member(p->view, from);
     bool returned = source->up && node_set_has(&g->caught_up, from);
-    bool failed = is_due(p, to) || member_of(p->view, to)->full;
+    bool failed = is_due(p, to) || heal_view_member(p->view, to)->full;
     enum heal_status unused;
     if (returned) {
         (void)choose_change(p, g->gid, &g->home, to, from, "the node has returned");
@@ -384,6 +401,21 @@ static void plan_group(struct plan *p, const struct heal_replicas *g)
         note_group(p, g->gid, HEAL_REBUILDING, move->from, move->to);
 }
 
+static void plan_groups(struct plan *p)
+{
+    const struct heal_view *v = p->view;
+    const struct heal_replicas *heaviest[GROUPS_MAX];
+    const unsigned n = v->n_groups;
+    for (unsigned i = 0; i < n; i++) {
+        unsigned at = i;
+        for (; at > 0 && heaviest[at - 1]->weight < v->groups[i].weight; at--)
+            heaviest[at] = heaviest[at - 1];
+        heaviest[at] = &v->groups[i];
+    }
+    for (unsigned i = 0; i < n; i++)
+        plan_group(p, heaviest[i]);
+}
+
 struct heal_change heal_plan(const struct heal_view *v, uint32_t elapsed_ms,
                              struct heal_state *state)
 {
@@ -393,8 +425,7 @@ struct heal_change heal_plan(const struct heal_view *v, uint32_t elapsed_ms,
             p.voters = node_set_replace(&p.voters, 0, v->members[i].id);
     plan_nodes(&p, elapsed_ms);
     plan_voters(&p);
-    for (unsigned i = 0; i < v->n_groups; i++)
-        plan_group(&p, &v->groups[i]);
+    plan_groups(&p);
     *state = p.after;
     return p.change;
 }

@@ -10,6 +10,7 @@
  *   - In a group's home a due node is replaced by one that is up, not drained and has the space
  *     (placement.h). A home keeps its size, and a group gets one new replica at a time. With three
  *     zones or more, it waits rather than give one zone half of its replicas.
+ *   - With automatic placement the heaviest replica goes first, to the node that is then least full.
  *   - If the new node is due itself, or fills up, another takes its place. If there is none, or if
  *     the old node returns and catches up first, the old home is restored.
  *   - In group 0 a due voter is demoted. A learner takes its vote if the remaining voters would
@@ -34,6 +35,7 @@ struct heal_member {
     bool reported;
     bool full;      /* it should not go on receiving replicas */
     uint64_t space; /* bytes that new replicas may take */
+    uint64_t size;  /* base/capacity.h; if the view is `weighed` */
 };
 
 /* A group other than group 0. */
@@ -43,6 +45,7 @@ struct heal_replicas {
     /* The rest is from its leader's report; all zero without one. */
     struct node_set voters, caught_up;
     uint64_t bytes;
+    double weight; /* base/capacity.h; if the view is `weighed` */
 };
 
 struct heal_view {
@@ -53,7 +56,12 @@ struct heal_view {
     struct heal_replicas groups[GROUPS_MAX];
     struct zones zones;
     bool zones_changing; /* nodes without a zone may be about to publish one */
+    bool weighed;        /* placement is automatic */
 };
+
+const struct heal_member *heal_view_member(const struct heal_view *v,
+                                           uint32_t id); /* or all zero */
+const struct heal_replicas *heal_view_group(const struct heal_view *v, uint32_t gid); /* or NULL */
 
 enum heal_change_kind { HEAL_CHANGE_NONE, HEAL_CHANGE_HOME, HEAL_CHANGE_VOTERS };
 

@@ -3,6 +3,7 @@
 #include "cluster/node/link/ask.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/records.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/space.h"
@@ -22,12 +23,18 @@ static uint64_t ticks(const struct node *n, unsigned timeouts)
 
 /* --- the node that should lead ---------------------------------------------------------------- */
 
-static unsigned count(const uint32_t *ids, unsigned n, uint32_t id)
+/* What the node has to do for the first n groups. The planner's groups differ in size. */
+static unsigned leader_load(const struct node *node, const uint32_t *leaders, unsigned n,
+                            uint32_t id)
 {
-    unsigned found = 0;
+    const struct group *g0 = node_group((struct node *)node, 0);
+    unsigned load = 0, n_rows;
+    uint64_t index;
+    const struct kv_group *rows = kv_groups(g0->kv, &n_rows, &index);
     for (unsigned i = 0; i < n; i++)
-        found += ids[i] == id;
-    return found;
+        if (leaders[i] == id)
+            load += record_says_auto(g0) ? config_count(kv_config(g0->kv), rows[i].gid) : 1;
+    return load;
 }
 
 /* The node that should lead the group; leaders: those of the groups before it. */
@@ -38,7 +45,8 @@ static uint32_t leader_spread_choose(const struct node *n, const struct kv_group
     unsigned best_load = UINT_MAX;
     for (unsigned i = 0; i < row->n_home; i++) {
         uint32_t id = row->home[i];
-        unsigned load = count(leaders, n_leaders, id) * NODES_MAX + replicas_turn(n, row->gid, id);
+        unsigned load =
+            leader_load(n, leaders, n_leaders, id) * NODES_MAX + replicas_turn(n, row->gid, id);
         if (load < best_load && !drain_has(n, id)) {
             best = id;
             best_load = load;

@@ -5,8 +5,8 @@
  * After a failure other nodes lead what the failed one led, and go on when it is back: leaders pile
  * up. So each group has one node that should lead it, and this node asks for the leadership
  * (LEADER_MOVE, as an operator does). The rows of group 0 say which node that is, so all nodes
- * agree: group by group, the node of its home that should lead the fewest groups so far; of several
- * the first by replicas_turn; never one that is drained.
+ * agree: group by group, the node of its home that should lead the fewest groups so far (with
+ * automatic placement: shards); of several the first by replicas_turn; never one that is drained.
  *
  * That node asks, not the leader, for it knows best whether it is well: room on the disk, a log
  * that is written in time, no repair, not about to leave. It asks when things are calm: the same

@@ -1,9 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/records.h"
 
+#include "cluster/base/capacity.h"
 #include "cluster/base/level.h"
 #include "cluster/node/link/request.h"
-#include "cluster/node/replica/group.h"
+
+struct bytes record_applied(const struct group *g0, const char *name)
+{
+    const struct kv_record *r =
+        g0->kv ? records_find(kv_record_table(g0->kv), bytes_str(name)) : NULL;
+    return r ? r->value : BYTES_NONE;
+}
+
+bool record_says_auto(const struct group *g0)
+{
+    return bytes_eq(record_applied(g0, BALANCE_MODE_RECORD), bytes_str(BALANCE_AUTO));
+}
+
+int record_propose(struct group *g0, const char *name, struct bytes value)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    const struct msg_record_set m = {bytes_str(name), RECORD_ANY, value};
+    int changes = records_judge(kv_record_table(g0->kv), &m);
+    if (changes <= 0)
+        return changes;
+    enc_record_set(&e, &m);
+    int err = group_propose(g0, KV_CMD_RECORD, enc_view(&e), NULL);
+    return err < 0 ? err : 1;
+}
 
 int serve_record_set(struct conn *c, uint64_t id, struct bytes body)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/replica_move.h"
 #include "cluster/base/search.h"
+#include "cluster/node/balance/balancer.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
@@ -241,6 +242,22 @@ static int home_check(struct group *g0, const struct msg_group_home *m, struct e
     return err;
 }
 
+int replica_move_propose(struct group *g0, uint32_t gid, const struct node_set *home)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    struct group_member members[VOTERS_MAX];
+    const struct msg_group_home m = {.gid = gid, .n_members = home->n, .members = members};
+    for (unsigned i = 0; i < home->n; i++)
+        members[i].node = home->ids[i];
+    int err = kv_home_check(g0->kv, &m);
+    if (err < 0)
+        return err;
+    enc_group_home(&e, &m);
+    err = group_propose(g0, KV_CMD_HOME, enc_view(&e), NULL);
+    g0->group_asked = group_last_index(g0); /* no node is removed until this is applied */
+    return err;
+}
+
 int serve_group_home(struct conn *c, uint64_t id, struct bytes body)
 {
     struct msg_group_home m;
@@ -266,6 +283,7 @@ void read_group_home(struct group *g0, struct request *r, const struct raft_read
         return;
     }
     node_log(n, LOG_INFO, "home gid=%u nodes=%u", m.gid, m.n_members);
+    balancer_disturb(g0);
     group_propose(g0, KV_CMD_HOME, buf_bytes(r->body), r);
     raft_get_status(g0->raft, &s);
     g0->group_asked = s.last;

@@ -20,11 +20,14 @@
  */
 #pragma once
 
+#include "cluster/base/placement.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/replica/group.h"
 
 extern const struct replica_part replica_move_part;
 
+/* Group 0's leader gives the group a new home. Errors of group_propose; -ERR_REMOVED: one of the nodes was. */
+NODISCARD int replica_move_propose(struct group *g0, uint32_t gid, const struct node_set *home);
 /* GROUP_HOME, asked by an administrator of group 0's leader. */
 NODISCARD int serve_group_home(struct conn *c, uint64_t id, struct bytes body);
 void read_group_home(struct group *g0, struct request *r, const struct raft_read *read);

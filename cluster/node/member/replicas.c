@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/replicas.h"
 #include "cluster/base/key_text.h"
+#include "cluster/base/capacity.h"
+#include "cluster/node/balance/balancer.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/membership.h"
@@ -277,7 +279,7 @@ static int group_create_refused(const struct group *g0, const struct msg_group_c
     }
     case -ERR_TOO_BIG:
         return errmsg_set(msg, err, "there are %d groups besides group 0, more are not possible",
-                          GROUPS_MAX);
+                          GROUPS_MANUAL_MAX);
     case -ERR_REMOVED:
         return errmsg_set(msg, err, "one of the members was removed from this cluster");
     default:
@@ -318,14 +320,29 @@ static int group_create_propose(struct group *g0, const struct msg_group_create 
     return err;
 }
 
-int replicas_make_group(struct group *g0, const struct msg_group_create *m, struct errmsg *msg)
+int replicas_make_group(struct group *g0, uint32_t gid, const struct node_set *nodes,
+                        struct errmsg *msg)
 {
     CLEANUP(enc_finish) struct enc e = {0};
-    int err = group_create_check(g0, m, msg);
+    struct group_member members[VOTERS_MAX];
+    const struct msg_group_create m = {.gid = gid, .n_members = nodes->n, .members = members};
+    for (unsigned i = 0; i < nodes->n; i++)
+        members[i].node = nodes->ids[i];
+    int err = group_create_check(g0, &m, msg);
     if (err != 0)
         return err;
-    enc_group_create(&e, m);
-    return group_create_propose(g0, m, enc_view(&e), NULL);
+    enc_group_create(&e, &m);
+    return group_create_propose(g0, &m, enc_view(&e), NULL);
+}
+
+static unsigned count_manual_groups(const struct group *g0)
+{
+    unsigned n;
+    uint64_t index;
+    const struct kv_group *rows = kv_groups(g0->kv, &n, &index);
+    while (n > 0 && rows[n - 1].gid >= PLANNER_GID_MIN)
+        n--;
+    return n;
 }
 
 int serve_group_create(struct conn *c, uint64_t id, struct bytes body)
@@ -346,6 +363,10 @@ void read_group_create(struct group *g0, struct request *r, const struct raft_re
     if (!group_read_holds(g0, read, r))
         return;
     err = group_create_check(g0, &m, &msg);
+    if (err == 0 && count_manual_groups(g0) >= GROUPS_MANUAL_MAX)
+        err = group_create_refused(g0, &m, -ERR_TOO_BIG, &msg);
+    if (err == 0)
+        err = balancer_switch_to_manual(g0);
     if (err != 0)
         request_fail(r, MIN(err, 0), 0, err == 1 ? "it already exists" : msg.text);
     else

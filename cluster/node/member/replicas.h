@@ -21,6 +21,7 @@
  */
 #pragma once
 
+#include "cluster/base/placement.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/replica/group.h"
 
@@ -47,7 +48,7 @@ unsigned replicas_turn(const struct node *n, uint32_t gid, uint32_t id);
 
 /* The leader of group 0 proposes the group. 1: it is there already. -ERR_UNREACHABLE: not even a
  * majority of its members is there; -ERR_BUSY, and the errors of kv_group_check; with text. */
-NODISCARD int replicas_make_group(struct group *g0, const struct msg_group_create *m,
+NODISCARD int replicas_make_group(struct group *g0, uint32_t gid, const struct node_set *nodes,
                                   struct errmsg *msg);
 
 /* --- requests, for the table of serve.c --- */

@@ -392,6 +392,13 @@ void group_house(struct group *g)
 
 /* --- requests --------------------------------------------------------------------------------- */
 
+raft_index group_last_index(const struct group *g)
+{
+    struct raft_status s;
+    raft_get_status(g->raft, &s);
+    return s.last;
+}
+
 bool group_is_leader(const struct group *g)
 {
     struct raft_status s;

@@ -29,6 +29,9 @@ struct snap_recv;
 struct checkpoint;
 struct bootstrap;
 struct heal;
+struct balancer;
+struct disk_reports;
+struct shard_sizes;
 struct coordinator;
 struct imports;
 struct throttle;
@@ -151,7 +154,10 @@ struct group {
     struct fence *fence;
     struct replica_move *replica_move;
     struct bootstrap *bootstrap;
-    struct heal *heal; /* NULL unless this replica leads group 0 */
+    struct heal *heal; /* these three: NULL unless this replica leads group 0 */
+    struct balancer *balancer;
+    struct disk_reports *disk_reports;
+    struct shard_sizes *shard_sizes;
     struct lock_queue *lock_queue;
     struct listening *listening;
     struct recalls *recalls;
@@ -220,6 +226,7 @@ void group_step(struct group *g, const struct raft_msg *m);
 /* Tells the core what time it is (raft_clock). */
 void group_clock(struct group *g);
 
+raft_index group_last_index(const struct group *g); /* in its log */
 bool group_is_leader(const struct group *g);  /* of the present term, as the core sees it */
 bool group_hands_over(const struct group *g); /* is handing over just now */
 raft_id group_hint(const struct group *g);    /* the node to ask instead; 0: unknown */

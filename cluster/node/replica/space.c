@@ -13,6 +13,8 @@
 #define ARCHIVE_LEAVES_RESERVES 3
 /* And room that is allocated ahead for side files must not be what makes it give way. */
 #define SIDE_LEAVES_RESERVES 4
+/* What the log takes under load. */
+#define LOG_SEGMENTS 4
 /* A leader that has not given way for so long will not do so. */
 #define KEPT_LEAD_MS 5000
 
@@ -47,6 +49,18 @@ uint64_t space_total(struct node *n)
     if (!d->ops->total_bytes || d->ops->total_bytes(d, n->config.data_dir, &bytes) < 0)
         return 0;
     return bytes;
+}
+
+uint64_t space_size(struct node *n)
+{
+    const uint64_t usual = LOG_SEGMENTS * n->config.segment_bytes;
+    const uint64_t log = MIN(wal_bytes(n->wal) + wal_space(n->wal), usual);
+    uint64_t size = space_free(n) + upkeep_garbage(n) + log + wal_side_reserved(n->wal);
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        size += g->store ? g->store->ops->approximate_bytes(g->store) : 0;
+    }
+    return size - MIN(size, reserve(n) + usual);
 }
 
 /* --- the archive ------------------------------------------------------------------------------ */

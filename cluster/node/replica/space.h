@@ -56,3 +56,5 @@ bool space_for(const struct node *n, uint64_t bytes); /* and then still for a fl
 uint64_t space_free(struct node *n);  /* SPACE_UNKNOWN: the disk does not tell */
 uint64_t space_room(struct node *n);  /* how much of that clients may fill; or SPACE_UNKNOWN */
 uint64_t space_total(struct node *n); /* the disk's size; 0: not told */
+/* What its replicas could hold, once the log has its usual size and all garbage is collected. */
+uint64_t space_size(struct node *n);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/bootstrap.h"
 #include "cluster/base/level.h"
-#include "cluster/base/placement.h"
 #include "cluster/base/search.h"
+#include "cluster/node/balance/move_batch.h"
+#include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
+#include "cluster/node/member/records.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/member/zone.h"
 #include "cluster/node/part.h"
@@ -21,7 +23,6 @@
 /* Does a leader of the group answer? */
 struct probe {
     struct bootstrap *bootstrap;
-    uint32_t gid;
     uint64_t ask; /* 0: none is under way */
     bool led;
 };
@@ -34,7 +35,8 @@ struct bootstrap {
     uint64_t again_at;               /* tick: something was refused */
     raft_index asked;                /* newest entry that was proposed */
     bool told;                       /* the log says why it does not go on */
-    struct probe probes[GROUPS_MAX]; /* of gid 1 and so on */
+    struct capacity *plan;           /* the groups to make; NULL: not decided yet */
+    struct probe probes[GROUPS_MAX]; /* of these */
 };
 
 /* g->bootstrap stays NULL in other groups than group 0, and if no groups were wished for. */
@@ -45,7 +47,7 @@ static void bootstrap_create(struct group *g)
     struct bootstrap *b = g_new0(struct bootstrap, 1);
     b->group = g;
     for (unsigned i = 0; i < GROUPS_MAX; i++)
-        b->probes[i] = (struct probe){.bootstrap = b, .gid = i + 1};
+        b->probes[i] = (struct probe){.bootstrap = b};
     g->bootstrap = b;
 }
 
@@ -59,6 +61,7 @@ static void bootstrap_yield(struct group *g)
         b->probes[i].ask = 0;
         b->probes[i].led = false;
     }
+    g_free(TAKE(b->plan));
     b->begun = b->told = false;
     b->again_at = 0;
     b->asked = 0;
@@ -68,11 +71,6 @@ static void bootstrap_destroy(struct group *g)
 {
     bootstrap_yield(g);
     g_free(g->bootstrap);
-}
-
-static unsigned wanted(const struct bootstrap *b)
-{
-    return b->group->node->config.groups;
 }
 
 static bool is_over(const struct bootstrap *b)
@@ -87,9 +85,7 @@ bool bootstrap_is_pending(const struct group *g0)
 
 static void note_proposed(struct bootstrap *b)
 {
-    struct raft_status s;
-    raft_get_status(b->group->raft, &s);
-    b->asked = s.last;
+    b->asked = group_last_index(b->group);
 }
 
 static void again_later(struct bootstrap *b)
@@ -137,39 +133,57 @@ static struct node_set place_group(const struct group *g0, uint32_t gid, const s
     return members;
 }
 
-/* The groups before this one may not be applied yet, so their placement is repeated. */
-static void choose_members(const struct group *g0, uint32_t gid, struct msg_group_create *m)
+/* Equal numbers of replicas and of shards. */
+static struct capacity *even_plan(const struct group *g0, const struct hosts *hosts)
 {
-    const struct hosts hosts = list_hosts(g0);
+    const struct node_config *file = &g0->node->config;
+    struct capacity *c = g_new0(struct capacity, 1);
     unsigned loads[NODES_MAX] = {0};
-    struct node_set members = {0};
-    struct zones zones;
-    zone_list(g0->node, &zones);
-    for (uint32_t each = 1; each <= gid; each++) {
-        members = place_group(g0, each, &hosts, &zones, loads);
-        for (unsigned i = 0; i < hosts.n; i++)
-            loads[i] += node_set_has(&members, hosts.ids[i]);
+    zone_list(g0->node, &c->zones);
+    for (; c->n_nodes < hosts->n; c->n_nodes++)
+        c->nodes[c->n_nodes] = disk_reports_node(g0, hosts->ids[c->n_nodes]);
+    for (uint32_t gid = 1; gid <= file->groups; gid++) {
+        const struct node_set members = place_group(g0, gid, hosts, &c->zones, loads);
+        c->groups[c->n_groups++] = (struct capacity_group){gid, members};
+        for (unsigned i = 0; i < hosts->n; i++)
+            loads[i] += node_set_has(&members, hosts->ids[i]);
     }
-    *m = (struct msg_group_create){.gid = gid, .n_members = members.n, .members = m->members};
-    for (unsigned i = 0; i < members.n; i++)
-        m->members[i].node = members.ids[i];
+    for (; c->n_shards < file->shards; c->n_shards++)
+        c->shards[c->n_shards].group = c->n_shards * c->n_groups / file->shards;
+    c->next_gid = file->fixed_groups ? 0 : GID_MAX;
+    return c;
+}
+
+/* Moves cost nothing before the groups exist. False: the planner lacks something that should come soon. */
+static bool fit_to_disks(const struct group *g0, struct capacity *c)
+{
+    struct planner_step step;
+    unsigned n_made;
+    uint64_t index;
+    (void)kv_groups(g0->kv, &n_made, &index);
+    if (!g0->node->config.balance_auto || c->n_nodes <= PLACEMENT_REPLICAS || n_made > 0)
+        return true;
+    for (unsigned i = 0; i < c->n_nodes; i++)
+        if (!c->nodes[i].usable)
+            return false;
+    if (!record_says_auto(g0))
+        return !planner_next(c, &step);
+    (void)planner_run(c);
+    return true;
 }
 
 static bool is_missing(const struct bootstrap *b)
 {
-    for (uint32_t gid = 1; gid <= wanted(b); gid++)
-        if (!kv_group(b->group->kv, gid))
+    for (unsigned i = 0; b->plan && i < b->plan->n_groups; i++)
+        if (!kv_group(b->group->kv, b->plan->groups[i].gid))
             return true;
-    return false;
+    return !b->plan;
 }
 
-static void make_one(struct bootstrap *b, uint32_t gid)
+static void make_one(struct bootstrap *b, uint32_t gid, const struct node_set *members)
 {
-    struct group_member members[PLACEMENT_REPLICAS];
-    struct msg_group_create m = {.members = members};
     struct errmsg msg = {""};
-    choose_members(b->group, gid, &m);
-    if (replicas_make_group(b->group, &m, &msg) == 0) {
+    if (replicas_make_group(b->group, gid, members, &msg) == 0) {
         note_proposed(b);
         return;
     }
@@ -198,20 +212,27 @@ static bool waits_for_zones(struct bootstrap *b)
 static void make_missing(struct bootstrap *b)
 {
     struct group *g0 = b->group;
-    if (g0->node->now < b->patience && peers_silent(g0->node, raft_get_conf(g0->raft)) > 0)
+    const struct node *n = g0->node;
+    const struct hosts hosts = list_hosts(g0);
+    const bool silent = peers_silent(g0->node, raft_get_conf(g0->raft)) > 0;
+    if (!kv_group(g0->kv, n->config.groups) &&
+        ((n->now < b->patience && silent) || raft_get_conf(g0->raft)->n_outgoing > 0 ||
+         waits_for_zones(b)))
         return;
-    if (raft_get_conf(g0->raft)->n_outgoing > 0 || waits_for_zones(b))
+    g_free(b->plan);
+    b->plan = even_plan(g0, &hosts);
+    if (!fit_to_disks(g0, b->plan) && !silent && n->now < b->patience + TICKS(PATIENCE_MS))
         return;
-    for (uint32_t gid = 1; gid <= wanted(b); gid++)
-        if (!kv_group(g0->kv, gid))
-            make_one(b, gid);
+    for (unsigned i = 0; i < b->plan->n_groups; i++)
+        if (!kv_group(g0->kv, b->plan->groups[i].gid))
+            make_one(b, b->plan->groups[i].gid, &b->plan->groups[i].home);
 }
 
 /* --- joining ---------------------------------------------------------------------------------- */
 
 static bool all_led(const struct bootstrap *b)
 {
-    for (unsigned i = 0; i < wanted(b); i++)
+    for (unsigned i = 0; i < b->plan->n_groups; i++)
         if (!b->probes[i].led)
             return false;
     return true;
@@ -230,37 +251,41 @@ static void on_leader_answer(void *ctx, int err, unsigned type, struct bytes bod
  * answers that, and nothing is logged for it. */
 static void ask_leaders(struct bootstrap *b)
 {
-    for (unsigned i = 0; i < wanted(b); i++) {
+    for (unsigned i = 0; i < b->plan->n_groups; i++) {
         struct probe *p = &b->probes[i];
         CLEANUP(enc_finish) struct enc e = {0};
-        const struct msg_txn_ask m = {.gid = p->gid};
+        const struct msg_txn_ask m = {.gid = b->plan->groups[i].gid};
         if (p->ask || p->led)
             continue;
         enc_txn_ask(&e, &m);
-        p->ask = ask_group(b->group->node, p->gid, MSG_txn_ask, enc_view(&e), ASK_MS,
+        p->ask = ask_group(b->group->node, m.gid, MSG_txn_ask, enc_view(&e), ASK_MS,
                            on_leader_answer, p);
     }
+}
+
+static int join_evenly(struct group *g0, unsigned n)
+{
+    struct group_id gids[GROUPS_MAX];
+    struct config next;
+    struct msg_config_change m = {.op = CONFIG_JOIN, .n_gids = n, .gids = gids};
+    CLEANUP(enc_finish) struct enc e = {0};
+    for (unsigned i = 0; i < n; i++)
+        gids[i].gid = i + 1;
+    int err = kv_config_check(g0->kv, &m, &next);
+    enc_config_change(&e, &m);
+    return err < 0 ? err : group_propose(g0, KV_CMD_CONFIG, enc_view(&e), NULL);
 }
 
 static void join_all(struct bootstrap *b)
 {
     struct group *g0 = b->group;
-    struct group_id gids[GROUPS_MAX];
-    struct config next;
-    struct msg_config_change m = {.op = CONFIG_JOIN, .n_gids = wanted(b), .gids = gids};
-    CLEANUP(enc_finish) struct enc e = {0};
-    for (unsigned i = 0; i < wanted(b); i++)
-        gids[i].gid = b->probes[i].gid;
-    int err = kv_config_check(g0->kv, &m, &next);
-    enc_config_change(&e, &m);
-    if (err == 0)
-        err = group_propose(g0, KV_CMD_CONFIG, enc_view(&e), NULL);
-    if (err < 0) {
+    const struct capacity *c = b->plan;
+    if ((c->started ? move_batch_assign(g0, c, true) : join_evenly(g0, c->n_groups)) < 0) {
         again_later(b);
         return;
     }
     note_proposed(b);
-    node_log(g0->node, LOG_INFO, "bootstrap groups=%u shards=%u", wanted(b), next.n_shards);
+    node_log(g0->node, LOG_INFO, "bootstrap groups=%u shards=%u", c->n_groups, c->n_shards);
 }
 
 /* --- time ------------------------------------------------------------------------------------- */

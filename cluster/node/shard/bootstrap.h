@@ -10,6 +10,8 @@
  *      up;
  *   3. waits until a leader of each has answered;
  *   4. joins them all in one change, and the shards move (import.h).
+ * With `balance auto`, the planner (base/planner.h) first fits that arrangement to the disks, on paper.
+ * A leader that takes over half way does without, and the planner catches up later.
  * Until then, and while they move, the cluster serves from group 0 as one without other groups.
  *
  * What is done is read from the applied state: which groups there are, and the number of the

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/controller.h"
+#include "cluster/node/balance/balancer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/replicas.h"
 
@@ -94,6 +95,8 @@ static int config_check(struct node *n, const struct msg_config_change *m, struc
     const struct kv *kv = node_group(n, 0)->kv;
     struct config *next = arena_alloc(&n->scratch, sizeof(*next));
     int err = kv_config_check(kv, m, next);
+    if (err == -ERR_MOVING && balancer_owns_config(node_group(n, 0))) /* those moves give way */
+        err = config_change(kv_config(kv), m, next);
     if (err < 0)
         return config_refused(kv, m, err, msg);
     err = check_alive(n, m, msg);
@@ -121,6 +124,16 @@ static const char *op_name(unsigned op)
     }
 }
 
+static int take_over(struct group *g0, struct errmsg *msg)
+{
+    const bool busy = balancer_owns_config(g0);
+    int err = balancer_switch_to_manual(g0);
+    if (err == 0 && busy)
+        return errmsg_set(msg, -ERR_MOVING,
+                          "automatic moves are being cancelled: try again in a few seconds");
+    return err;
+}
+
 int serve_config_change(struct conn *c, uint64_t id, struct bytes body)
 {
     struct msg_config_change m;
@@ -141,6 +154,8 @@ void read_config_change(struct group *g0, struct request *r, const struct raft_r
     if (!group_read_holds(g0, read, r))
         return;
     err = config_check(n, &m, &next, &msg);
+    if (err == 0)
+        err = take_over(g0, &msg);
     if (err < 0) {
         request_fail(r, err, 0, msg.text);
         return;

@@ -245,8 +245,8 @@ TEST(of_replicas_progress_counts_what_nodes_have_got_and_who_has_arrived)
     struct progress p;
     g_autoptr(GString) s = g_string_new(NULL);
     progress_begin_replicas(&p);
-    progress_add_replica(&p, 30000000);
-    progress_add_replica(&p, 10000000);
+    progress_add(&p, 30000000);
+    progress_add(&p, 10000000);
     progress_plan_text(&p, s);
     assert_string_equal(s->str, "2 replicas, about 40 MB: some 3 s");
     progress_see_replicas(&p, 0, 0, 10000000);

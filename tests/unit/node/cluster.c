@@ -236,6 +236,7 @@ int cluster_try_start(struct cluster *c, unsigned id, struct errmsg *msg)
         .n_peers = n_peers,
         .join = tn->known != 0,
         .zone = c->options.zones[id - 1],
+        .balance_auto = c->options.balance_auto,
         .heal_after_s = c->options.heal_after_s,
         .flush_log_bytes = c->options.flush_log_bytes,
         .snapshot_tick_bytes = c->options.snapshot_tick_bytes,

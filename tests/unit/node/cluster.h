@@ -32,6 +32,9 @@ struct cluster_options {
     uint64_t write_once_bytes;               /* 0: no entry is written once */
     unsigned level_max; /* the same, of nodes that start from now on: the newest that they speak */
     unsigned heal_after_s;
+    bool balance_auto;
+    uint64_t
+        disk_bytes[8];    /* of node 1 and so on: the size of its disk, all free; 0: the real one */
     const char *zones[8]; /* of node 1 and so on, when it starts; NULL: none */
     bool lease;         /* of nodes that start from now on; clocks may differ by 2 ticks */
 };

@@ -518,7 +518,7 @@ TEST(a_dead_node_leaves_every_group_unless_a_reason_is_given)
 TEST(the_state_of_the_largest_cluster_fits_a_record)
 {
     CLEANUP(enc_finish) struct enc e = {0};
-    struct heal_state s = {HEAL_PAUSED_ZONE, NODES_MAX, GROUPS_MAX + 1}, back;
+    struct heal_state s = {HEAL_PAUSED_ZONE, NODES_MAX, GROUPS_MANUAL_MAX + 1}, back;
     s.nodes[NODES_MAX - 1].down_ms = 5;
     heal_state_encode(&s, &e);
     assert_true(enc_view(&e).n <= RECORD_VALUE_MAX);

@@ -53,10 +53,18 @@ static int disk_allocate(struct disk_file *f, uint64_t size)
 static int disk_free_bytes(struct disk *d, const char *path, uint64_t *ret)
 {
     struct test_node *tn = disk_owner(d);
-    if (!tn->full)
+    const uint64_t size = tn->cluster->options.disk_bytes[tn->id - 1];
+    if (!tn->full && size == 0)
         return tn->real_disk.free_bytes(d, path, ret);
-    *ret = 4096;
+    *ret = tn->full ? 4096 : size;
     return 0;
+}
+
+static int disk_total_bytes(struct disk *d, const char *path, uint64_t *ret)
+{
+    struct test_node *tn = disk_owner(d);
+    *ret = tn->cluster->options.disk_bytes[tn->id - 1];
+    return *ret > 0 ? 0 : tn->real_disk.total_bytes(d, path, ret);
 }
 
 void test_disk_make(struct test_node *tn)
@@ -69,6 +77,7 @@ void test_disk_make(struct test_node *tn)
     tn->disk_ops.sync_dir = disk_sync_dir;
     tn->disk_ops.allocate = disk_allocate;
     tn->disk_ops.free_bytes = disk_free_bytes;
+    tn->disk_ops.total_bytes = disk_total_bytes;
     tn->disk->ops = &tn->disk_ops;
 }
 

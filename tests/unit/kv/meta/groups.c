@@ -96,10 +96,10 @@ TEST(nonsense_about_a_group_is_refused)
 TEST(there_is_an_end_to_the_number_of_groups)
 {
     struct kvt *f = kvt_create();
-    for (uint32_t i = 1; i <= GROUPS_MAX; i++)
+    for (uint32_t i = 1; i <= GROUPS_MANUAL_MAX; i++)
         assert_int_equal(MAKE(f, i, {1}), 0);
-    assert_int_equal(MAKE(f, GROUPS_MAX + 1, {1}), ERR_TOO_BIG);
-    assert_int_equal(MAKE(f, GROUPS_MAX, {1}), 0); /* that is there already */
+    assert_int_equal(MAKE(f, GROUPS_MANUAL_MAX + 1, {1}), ERR_TOO_BIG);
+    assert_int_equal(MAKE(f, GROUPS_MANUAL_MAX, {1}), 0); /* that is there already */
     kvt_destroy(f);
 }
 

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* manual_mode.h - for commands by which an administrator places data, instead of the planner. */
+#pragma once
+
+#include "cluster/ctl/ctl.h"
+#include "cluster/survey/balance_status.h"
+
+/* Switches to manual, and waits until the planner's shard moves are cancelled. notify: says so on
+ * standard error. Returns an exit status; errors are printed, after `what`. */
+int manual_mode_enter(struct ctl *ctl, struct client *c, const char *what, bool notify);
+
+/* -ERR_NO_SPACE, with text: the shards that `next` gives to some node do not fit there, so their move would
+ * never end. 0 also if the sizes are unknown; s may be NULL. */
+NODISCARD int manual_mode_check_space(struct client *c, const struct balance_status *s,
+                                      const struct msg_config_reply *next, struct errmsg *msg);

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/balance/disk_reports.h"
+
+#include "cluster/base/level.h"
+#include "cluster/node/balance/shard_sizes.h"
+#include "cluster/node/link/peer.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/part.h"
+#include "cluster/node/replica/space.h"
+#include "cluster/node/replica/table.h"
+
+#define FIRST_TICKS TICKS(100) /* between reports while a new cluster waits for them */
+#define OLD_TICKS   TICKS(5000)
+/* Files that are being copied or deleted lower a size for a moment. It counts once it lasts so long. */
+#define SHRINK_TICKS TICKS(20000)
+
+/* Of one leadership of group 0. Times are ticks; 0: never. */
+struct disk_reports {
+    struct reported_disk {
+        struct capacity_node node;
+        uint64_t at, size_at;
+    } disks[NODES_MAX];
+    struct reported_shard {
+        uint64_t bytes, at;
+    } shards[SHARDS_MAX];
+    uint64_t held_at;
+};
+
+static bool is_recent(const struct node *n, uint64_t at)
+{
+    return at > 0 && n->now - at <= OLD_TICKS;
+}
+
+/* --- reports ---------------------------------------------------------------------------------- */
+
+/* The node's own slot, or else the oldest. */
+static struct reported_disk *slot_for(struct disk_reports *r, uint32_t id)
+{
+    struct reported_disk *oldest = r->disks;
+    for (struct reported_disk *d = r->disks; d < r->disks + NODES_MAX; d++) {
+        if (d->node.id == id)
+            return d;
+        if (d->at < oldest->at)
+            oldest = d;
+    }
+    *oldest = (struct reported_disk){.node.id = id};
+    return oldest;
+}
+
+static void take_disk_report(struct group *g0, uint32_t from, const struct msg_disk_report *m)
+{
+    const uint64_t now = g0->node->now;
+    if (!g0->leading || !g0->kv)
+        return;
+    if (!g0->disk_reports)
+        g0->disk_reports = g_new0(struct disk_reports, 1);
+    struct disk_reports *r = g0->disk_reports;
+    struct reported_disk *d = slot_for(r, from);
+    d->at = now;
+    d->node.room = MIN(m->room, CAPACITY_BYTES_MAX);
+    d->node.kept = MIN(m->total, CAPACITY_BYTES_MAX) / 100 * PLACEMENT_SPACE_KEPT;
+    if (m->size >= d->node.size || now - MAX(d->size_at, r->held_at) >= SHRINK_TICKS) {
+        d->node.size = MIN(m->size, CAPACITY_BYTES_MAX);
+        d->size_at = now;
+    }
+    const struct config *config = kv_config(g0->kv);
+    for (uint32_t i = 0; i < m->n_shards; i++) {
+        const struct shard_size *s = &m->shards[i];
+        if (s->shard < config->n_shards && config->owner[s->shard] == s->gid)
+            r->shards[s->shard] = (struct reported_shard){MIN(s->bytes, CAPACITY_BYTES_MAX), now};
+    }
+}
+
+int serve_disk_report(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_disk_report m;
+    if (dec_disk_report(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    take_disk_report(node_group(c->node, 0), c->peer->id, &m);
+    return 0;
+}
+
+static void send_disk_report(struct group *g0)
+{
+    struct node *n = g0->node;
+    struct shard_size shards[SHARDS_MAX];
+    struct msg_disk_report m = {
+        .total = space_total(n), .size = space_size(n), .room = space_room(n), .shards = shards};
+    if (m.total == 0 || m.room == SPACE_UNKNOWN)
+        return;
+    for (guint i = 0; i < n->groups->len; i++) {
+        struct group *g = g_ptr_array_index(n->groups, i);
+        if (g->gid != 0 && g->leading && !g->paused && group_is_leader(g))
+            shard_sizes_report(g, &m);
+    }
+    const struct peer *leader = peer_find(n, g0->leader);
+    if (g0->leader == n->config.id) {
+        take_disk_report(g0, n->config.id, &m);
+    } else if (leader && leader->link && leader->link->level >= LEVEL_7) {
+        enc_reset(&n->out);
+        FRAME(&n->out, disk_report, 0, &m);
+        (void)conn_send(leader->link, enc_view(&n->out)); /* there is another in a second */
+    }
+}
+
+static void disk_reports_tick(struct group *g)
+{
+    const struct node *n = g->node;
+    if (g->gid == 0 && n->now % FIRST_TICKS == 0 && n->config.balance_auto && g->kv &&
+        kv_config(g->kv)->num == 0 && n->config.groups > 0)
+        send_disk_report(g);
+}
+
+static void disk_reports_house(struct group *g)
+{
+    if (g->gid == 0 && g->kv && kv_config(g->kv)->num > 0)
+        send_disk_report(g);
+}
+
+/* --- at the leader ---------------------------------------------------------------------------- */
+
+struct capacity_node disk_reports_node(const struct group *g0, uint32_t id)
+{
+    struct capacity_node node = {.id = id};
+    for (unsigned i = 0; g0->disk_reports && i < NODES_MAX; i++) {
+        const struct reported_disk *d = &g0->disk_reports->disks[i];
+        if (d->node.id == id) {
+            node = d->node;
+            node.usable = is_recent(g0->node, d->at);
+        }
+    }
+    return node;
+}
+
+static bool is_in_a_home(const struct capacity *c, uint32_t id)
+{
+    for (unsigned i = 0; i < c->n_groups; i++)
+        if (node_set_has(&c->groups[i].home, id))
+            return true;
+    return false;
+}
+
+static struct node_set members_among(const struct heal_view *v, const struct node_set *nodes)
+{
+    struct node_set members = {0};
+    for (unsigned i = 0; i < v->n_members; i++)
+        if (node_set_has(nodes, v->members[i].id))
+            members.ids[members.n++] = v->members[i].id;
+    return members;
+}
+
+static uint32_t next_gid(const struct group *g0)
+{
+    unsigned n;
+    uint64_t index;
+    const struct kv_group *rows = kv_groups(g0->kv, &n, &index);
+    if (n == GROUPS_MAX || g0->node->config.fixed_groups)
+        return 0;
+    for (unsigned i = 0; i < n; i++)
+        if (rows[i].gid >= PLANNER_GID_MIN)
+            return rows[i].gid - 1;
+    return GID_MAX;
+}
+
+void disk_reports_capacity(const struct group *g0, const struct heal_view *v, struct capacity *ret)
+{
+    const struct config *config = kv_config(g0->kv);
+    *ret = (struct capacity){.zones = v->zones, .next_gid = next_gid(g0)};
+    for (const struct heal_replicas *g = v->groups; g < v->groups + v->n_groups; g++)
+        if (config_has_group(config, g->gid) || g->gid >= PLANNER_GID_MIN)
+            ret->groups[ret->n_groups++] =
+                (struct capacity_group){g->gid, members_among(v, &g->home)};
+    for (const struct heal_member *m = v->members; m < v->members + v->n_members; m++) {
+        struct capacity_node node = disk_reports_node(g0, m->id);
+        node.usable &= m->up && !m->drained;
+        if (m->up || is_in_a_home(ret, m->id))
+            ret->nodes[ret->n_nodes++] = node;
+    }
+    for (unsigned i = 0; i < config->n_shards; i++) {
+        ret->shards[i].group = capacity_group_index(ret, config->owner[i]);
+        ret->shards[i].bytes = g0->disk_reports ? g0->disk_reports->shards[i].bytes : 0;
+        if (ret->shards[i].group == ret->n_groups)
+            return;
+    }
+    ret->n_shards = config->n_shards;
+}
+
+bool disk_reports_measured(const struct group *g0)
+{
+    for (unsigned i = 0; i < kv_config(g0->kv)->n_shards; i++)
+        if (!g0->disk_reports || g0->disk_reports->shards[i].at == 0)
+            return false;
+    return true;
+}
+
+bool disk_reports_complete(const struct group *g0, uint64_t since)
+{
+    for (unsigned i = 0; i < kv_config(g0->kv)->n_shards; i++) {
+        const uint64_t at = g0->disk_reports ? g0->disk_reports->shards[i].at : 0;
+        if (at <= since || !is_recent(g0->node, at))
+            return false;
+    }
+    return true;
+}
+
+void disk_reports_hold_sizes(struct group *g0)
+{
+    if (g0->disk_reports)
+        g0->disk_reports->held_at = g0->node->now;
+}
+
+static void disk_reports_yield(struct group *g)
+{
+    g_free(TAKE(g->disk_reports));
+}
+
+const struct replica_part disk_reports_part = {
+    .destroy = disk_reports_yield,
+    .tick = disk_reports_tick,
+    .house = disk_reports_house,
+    .yield = disk_reports_yield,
+};

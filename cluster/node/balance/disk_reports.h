@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * disk_reports.h - each second, every node tells group 0's leader the size of its disk, and of the shards
+ * that it leads (DISK_REPORT). The leader keeps the last figures in memory. The node's thread.
+ */
+#pragma once
+
+#include "cluster/base/capacity.h"
+#include "cluster/node/link/conn.h"
+#include "cluster/node/member/heal_plan.h"
+#include "cluster/node/replica/group.h"
+
+extern const struct replica_part disk_reports_part;
+
+NODISCARD int serve_disk_report(struct conn *c, uint64_t id, struct bytes body);
+
+/* The rest is for group 0's leader. */
+
+/* The node as it last reported; it is `usable` if that was recently. */
+struct capacity_node disk_reports_node(const struct group *g0, uint32_t id);
+/* The cluster, without nodes that are down and hold nothing. It has no shards while group 0 owns any. */
+void disk_reports_capacity(const struct group *g0, const struct heal_view *v, struct capacity *ret);
+/* Has each shard been reported at all; and by its owner, recently and after this tick? */
+bool disk_reports_measured(const struct group *g0);
+bool disk_reports_complete(const struct group *g0, uint64_t since);
+/* Until further calls cease, no node's size falls. A replica in transit counts for no node's stores, and
+ * would make its receiver look smaller. */
+void disk_reports_hold_sizes(struct group *g0);
