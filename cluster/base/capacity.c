@@ -163,8 +163,8 @@ void capacity_encode(const struct capacity *c, struct arena *a, struct msg_capac
     for (unsigned i = 0; i < c->n_nodes; i++) {
         const struct capacity_node *n = &c->nodes[i];
         const char *zone = zones_name(&c->zones, n->id);
-        m->disks[i] = (struct disk_size){n->id,   n->usable, n->size,
-                                         n->room, n->kept,   bytes_str(zone ? zone : "")};
+        m->disks[i] = (struct disk_size){
+            n->id, n->usable, n->size, n->room, n->kept, n->too_large, bytes_str(zone ? zone : "")};
     }
     for (unsigned i = 0; i < c->n_groups; i++) {
         const struct node_set *home = &c->groups[i].home;
@@ -200,8 +200,8 @@ bool capacity_decode(const struct msg_capacity_reply *m, struct capacity *c)
         if (d->node == 0 || capacity_node_index(c, d->node) < c->n_nodes ||
             MAX(d->size, MAX(d->room, d->kept)) > CAPACITY_BYTES_MAX)
             return false;
-        c->nodes[c->n_nodes++] =
-            (struct capacity_node){d->node, d->usable != 0, d->size, d->room, d->kept};
+        c->nodes[c->n_nodes++] = (struct capacity_node){d->node, d->usable != 0, d->size,
+                                                        d->room, d->kept,        d->too_large};
         zones_add(&c->zones, d->node, d->zone);
     }
     for (uint32_t i = 0; i < m->n_groups; i++)

@@ -22,6 +22,10 @@
 #define BALANCE_AUTO        "auto"
 #define BALANCE_MANUAL      "manual"
 
+/* The node that `raftfsctl node remove` has begun to empty, as "n4". The planner gives it nothing. */
+#define BALANCE_LEAVING_RECORD "balance/leaving"
+#define TOO_LARGE_ALL          1 /* its `too_large` */
+
 /* The planner numbers its groups from GID_MAX down to this, out of the way of scripts. */
 #define PLANNER_GID_MIN (GID_MAX + 1 - (GROUPS_MAX - GROUPS_MANUAL_MAX))
 
@@ -33,6 +37,9 @@ struct capacity_node {
     uint64_t size; /* 0: unknown */
     uint64_t room; /* free now; less than size minus data while garbage is not collected */
     uint64_t kept; /* of the room, which moves leave free (PLACEMENT_SPACE_KEPT) */
+    /* It gets no move of this size or more, whatever the other figures say; 0: there is no such bound.
+     * Garbage that is never collected, here or in the files that are sent, takes space, too. */
+    uint64_t too_large;
 };
 
 struct capacity_group {

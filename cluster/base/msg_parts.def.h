@@ -141,7 +141,8 @@ enum replica_state {
     F(U32, gid) F(U64, term) F(U64, bytes) L(heal_voter, voters, VOTERS_MAX)
 /* Of automatic placement (capacity.h). REPLICA_STEP: from 0: the group gets one more. */
 #define DISK_SIZE_FIELDS(F, L)                                                                     \
-    F(U32, node) F(U8, usable) F(U64, size) F(U64, room) F(U64, kept) F(BYTES, zone)
+    F(U32, node) F(U8, usable) F(U64, size) F(U64, room) F(U64, kept) F(U64, too_large)         \
+    F(BYTES, zone)
 #define SHARD_SIZE_FIELDS(F, L)   F(U16, shard) F(U32, gid) F(U64, bytes)
 #define REPLICA_STEP_FIELDS(F, L) F(U32, gid) F(U32, from) F(U32, to)
 /* shard_row.gone. DAMAGED, from LEVEL_7 on: a body with lost pages (cluster/kv/lost_body.h). */

@@ -51,7 +51,8 @@ static bool can_receive(const struct search *s, unsigned node, uint64_t bytes)
 {
     const struct capacity_node *n = &s->c->nodes[node];
     const uint64_t left = n->size - MIN(s->loads.nodes[node].bytes, n->size);
-    return n->usable && bytes < placement_space(left, n->kept);
+    return n->usable && bytes < placement_space(left, n->kept) &&
+           (n->too_large == 0 || MAX(bytes, TOO_LARGE_ALL) < n->too_large);
 }
 
 static unsigned count_usable(const struct capacity *c, const struct node_set *nodes)

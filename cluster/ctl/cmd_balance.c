@@ -45,9 +45,11 @@ static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_
     if (s->now.n_groups == 0 && !s->automatic && (to_auto || !mode))
         return ctl_error("balance: all data is in group 0, and so on every node; first run "
                          "raftfsctl group create, and raftfsctl group join");
-    if (to_auto)
+    if (mode)
+        err = record_put(c, BALANCE_LEAVING_RECORD, BYTES_NONE, deadline_ns, &msg);
+    if (err == 0 && to_auto)
         err = record_put(c, BALANCE_MODE_RECORD, bytes_str(BALANCE_AUTO), deadline_ns, &msg);
-    else if (mode && manual_mode_enter(ctl, c, "balance", false) != CTL_OK)
+    else if (err == 0 && mode && manual_mode_enter(ctl, c, "balance", false) != CTL_OK)
         return CTL_FAILED;
     if (err < 0)
         return ctl_error("balance: %s", msg.text[0] ? msg.text : err_text(err));

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include "cluster/base/capacity.h"
 #include "cluster/ctl/rescue_replica.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/rescue.h"
@@ -194,11 +195,13 @@ static int close_sessions(struct rescue_replica *g0)
 
 static bool is_about_old_cluster(struct bytes name)
 {
+    if (bytes_eq(name, bytes_str(BALANCE_MODE_RECORD)))
+        return false;
     return !bytes_has_prefix(name, bytes_str(SNAPSHOT_RECORDS)) ||
            bytes_eq(name, bytes_str(SNAPSHOT_FAILURE_RECORD));
 }
 
-/* Those about the old cluster's backups, scrubs and nodes. Snapshots and their schedule stay. */
+/* Those about the old cluster's backups, scrubs and nodes. Snapshots and settings stay. */
 static int remove_records(struct rescue_replica *g0)
 {
     const struct kv_record *all;

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 #include <stdio.h>
+#include "cluster/base/capacity.h"
 #include "cluster/base/clock.h"
+#include "cluster/base/search.h"
 #include "cluster/ctl/vacate.h"
 #include "cluster/ctl/homes.h"
+#include "cluster/survey/records.h"
 
 #define LOOK_US 200000
 #define BUSY_US 100000
 #define ASK_MS  1000
+#define TELL_MS 10000
 
 struct vacate {
     struct client *client;
@@ -74,11 +78,36 @@ static int choose_target(struct vacate *d, const struct home *h, uint32_t from, 
     return 0;
 }
 
-static int send_away(struct vacate *d, struct home *h, struct errmsg *msg)
+/* A node that the planner was moving the group away from, and that still has its replica; or 0. */
+static uint32_t former_holder(const struct vacate *d, const struct home *h,
+                              const struct group_place *g)
+{
+    const struct node_set home = node_set_of(h->nodes, h->n);
+    for (uint32_t i = 0; d->plan.automatic && i < g->n_held; i++) {
+        const uint32_t id = g->held[i].node;
+        if (!home_has(h, id) && ids_have(d->plan.nodes, d->plan.n_nodes, id) &&
+            placement_cost(&d->plan.zones, &home, d->node, id) <= 0)
+            return id;
+    }
+    return 0;
+}
+
+/* Or the planner would fill the node again if this command is interrupted. */
+static int mark_leaving(struct vacate *d, struct errmsg *msg)
+{
+    g_autofree char *name = g_strdup_printf("n%" PRIu32, d->node);
+    return record_put(d->client, BALANCE_LEAVING_RECORD, bytes_str(name), clock_deadline(TELL_MS),
+                      msg);
+}
+
+static int send_away(struct vacate *d, struct home *h, const struct group_place *g,
+                     struct errmsg *msg)
 {
     bool drops = d->mode == VACATE_FOR_SUCCESSOR && h->n <= PLACEMENT_REPLICAS;
-    uint32_t to = 0;
-    int err = drops ? 0 : choose_target(d, h, d->node, &to, msg);
+    uint32_t to = former_holder(d, h, g);
+    int err = drops || to != 0 ? 0 : choose_target(d, h, d->node, &to, msg);
+    if (err == 0 && d->plan.automatic)
+        err = mark_leaving(d, msg);
     if (err < 0)
         return err;
     home_replace(h, d->node, to);
@@ -135,7 +164,7 @@ static int send_all_away(struct vacate *d, struct errmsg *msg)
         const struct group_place *g = &d->now.groups.groups[i];
         int err = 0;
         if (!h->silent && home_has(h, d->node))
-            err = send_away(d, h, msg);
+            err = send_away(d, h, g, msg);
         else if (!h->silent && has(g->held, g->n_held, d->node))
             err = send_elsewhere(d, h, msg);
         if (err == -ERR_BUSY)

@@ -69,6 +69,12 @@ void health_balance(const struct health_view *v, GArray *ret)
         note_first_moves(v, ret);
     if (!s || !s->complete)
         return;
+    for (const struct capacity_node *n = s->now.nodes; n < s->now.nodes + s->now.n_nodes; n++)
+        if (s->automatic && n->too_large == TOO_LARGE_ALL)
+            findings_add(ret, HEALTH_WELL, "leaving", n->id,
+                         "n%u is being removed, and gets no data; if that command was interrupted, "
+                         "repeat it, or keep the node: raftfsctl balance auto",
+                         n->id);
     if (s->automatic && (s->phase == BALANCE_MOVING || balance_steps_left(s) > 0)) {
         g_autoptr(GString) text = g_string_new(NULL);
         balance_status_activity(s, v->groups, text);

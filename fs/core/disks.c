@@ -52,7 +52,7 @@ bool disks_combine(const struct disk_report *reports, unsigned n, unsigned shard
     struct space s = {.available = UINT64_MAX, .left = UINT64_MAX};
     for (const struct disk_report *r = reports; r < reports + n; r++) {
         unsigned held = 0;
-        if (r->at_ns == 0 || now_ns - r->at_ns > DISK_REPORT_LIFE_NS)
+        if (r->at_ns == 0 || (!r->answers && now_ns - r->at_ns > DISK_REPORT_LIFE_NS))
             continue;
         for (unsigned i = 0; i < r->n_replicas; i++) {
             held += r->replicas[i].shards;
@@ -148,6 +148,7 @@ static void *question_main(void *question)
     pthread_mutex_lock(&d->lock);
     if (err == 0)
         d->reports[q - d->questions] = report;
+    d->reports[q - d->questions].answers = err == 0;
     q->failed = err < 0;
     q->silent = q->failed && clock_mono_ns() - began_ns > STRAGGLER_NS;
     q->open = false;

@@ -3,8 +3,8 @@
  * disks.h - the cluster's space, from what each node last said about its disk and its replicas.
  *
  * The nodes are asked in parallel, each by a short-lived thread. Nobody waits for a node that has let
- * its last question time out. An answer counts for 30 s, or a full node that died would keep the cluster
- * full for ever. Any thread.
+ * its last question time out. The last answer of such a node counts for 30 s, or a full node that died
+ * would keep the cluster full for ever. Any thread.
  */
 #pragma once
 
@@ -20,6 +20,7 @@ struct disk_report {
         uint32_t gid, shards;
         uint64_t applied, bytes;
     } replicas[GROUPS_MAX + 1];
+    bool answers; /* no later question has failed */
 };
 
 /* Pure. shards: of the cluster. False, and *ret is untouched: no report counts. */

@@ -12,6 +12,8 @@
 
 #define LOOK_TICKS TICKS(200)
 #define LOOK_PHASE (LOOK_TICKS / 2) /* healing looks at 0, and its entries are applied by then */
+/* A step waits so long for space to be freed. Then others are tried for ten times as long. */
+#define SPACE_TICKS TICKS(45000)
 /* A smaller batch says more about the fixed costs than about the rate. */
 #define RATE_BYTES_MIN MIB(32)
 
@@ -20,7 +22,7 @@ struct balancer {
     enum balance_phase phase;
     uint32_t subject;    /* the node or group that it waits for */
     raft_index proposed; /* its newest entry */
-    uint64_t calm_since;
+    uint64_t calm_since, space_due;
     uint64_t moved_at;        /* when anything was last seen to move */
     unsigned n_members, n_up; /* at the last look */
     bool started, hurried;
@@ -136,7 +138,7 @@ static bool others_move_data(const struct group *g0, const struct cluster_state 
 {
     for (unsigned i = 0; i < s->capacity.n_groups; i++) {
         const struct heal_replicas *g = heal_view_group(&s->view, s->capacity.groups[i].gid);
-        if (!node_set_equal(&g->home, &g->held))
+        if (!node_set_equal(&g->home, &g->held) || (g->voters.n > 0 && g->voters.n < g->home.n))
             return true;
     }
     return kv_config_pending(g0->kv) > 0;
@@ -173,7 +175,12 @@ static enum balance_phase try_to_start(struct group *g0, struct cluster_state *s
     if (!b->hurried && n->now - b->calm_since < (uint64_t)BALANCE_CALM * n->config.election_ticks)
         return BALANCE_AWAITS_CALM;
     b->started = true;
-    return move_batch_start(g0, &s->view, &s->capacity, &b->subject);
+    const enum balance_phase phase = move_batch_start(g0, &s->view, &s->capacity, &b->subject);
+    if (b->phase != BALANCE_AWAITS_SPACE)
+        b->space_due = n->now + SPACE_TICKS;
+    if (phase == BALANCE_AWAITS_SPACE && n->now >= b->space_due)
+        disk_reports_did_not_fit(g0, b->subject, step.bytes, UINT64_C(10) * SPACE_TICKS);
+    return phase;
 }
 
 static void time_batch(struct group *g0, const struct capacity *c, const struct move_batch *batch)

@@ -5,6 +5,7 @@
 #include "cluster/node/balance/shard_sizes.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
+#include "cluster/node/member/records.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
@@ -19,6 +20,8 @@ struct disk_reports {
     struct reported_disk {
         struct capacity_node node;
         uint64_t at, size_at;
+        uint64_t bound_until,
+            bound_size; /* node.too_large ends then, or when the disk outgrows this */
     } disks[NODES_MAX];
     struct reported_shard {
         uint64_t bytes, at;
@@ -63,6 +66,8 @@ static void take_disk_report(struct group *g0, uint32_t from, const struct msg_d
         d->node.size = MIN(m->size, CAPACITY_BYTES_MAX);
         d->size_at = now;
     }
+    if (now >= d->bound_until || d->node.size > d->bound_size)
+        d->node.too_large = 0;
     const struct config *config = kv_config(g0->kv);
     for (uint32_t i = 0; i < m->n_shards; i++) {
         const struct shard_size *s = &m->shards[i];
@@ -132,6 +137,13 @@ struct capacity_node disk_reports_node(const struct group *g0, uint32_t id)
     return node;
 }
 
+static bool is_leaving(const struct group *g0, uint32_t id)
+{
+    char name[16];
+    g_snprintf(name, sizeof(name), "n%u", id);
+    return bytes_eq(record_applied(g0, BALANCE_LEAVING_RECORD), bytes_str(name));
+}
+
 static bool is_in_a_home(const struct capacity *c, uint32_t id)
 {
     for (unsigned i = 0; i < c->n_groups; i++)
@@ -173,6 +185,8 @@ void disk_reports_capacity(const struct group *g0, const struct heal_view *v, st
     for (const struct heal_member *m = v->members; m < v->members + v->n_members; m++) {
         struct capacity_node node = disk_reports_node(g0, m->id);
         node.usable &= m->up && !m->drained;
+        if (is_leaving(g0, m->id))
+            node.too_large = TOO_LARGE_ALL;
         if (m->up || is_in_a_home(ret, m->id))
             ret->nodes[ret->n_nodes++] = node;
     }
@@ -201,6 +215,16 @@ bool disk_reports_complete(const struct group *g0, uint64_t since)
             return false;
     }
     return true;
+}
+
+void disk_reports_did_not_fit(struct group *g0, uint32_t id, uint64_t bytes, uint64_t ticks)
+{
+    if (!g0->disk_reports)
+        return;
+    struct reported_disk *d = slot_for(g0->disk_reports, id);
+    d->node.too_large = MAX(bytes - bytes / 5, TOO_LARGE_ALL + 1);
+    d->bound_until = g0->node->now + ticks;
+    d->bound_size = d->node.size + d->node.size / 10;
 }
 
 void disk_reports_hold_sizes(struct group *g0)

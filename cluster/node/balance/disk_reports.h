@@ -23,6 +23,7 @@ void disk_reports_capacity(const struct group *g0, const struct heal_view *v, st
 /* Has each shard been reported at all; and by its owner, recently and after this tick? */
 bool disk_reports_measured(const struct group *g0);
 bool disk_reports_complete(const struct group *g0, uint64_t since);
-/* Until further calls cease, no node's size falls. A replica in transit counts for no node's stores, and
- * would make its receiver look smaller. */
+/* For so long, or until its disk is enlarged, the node gets only smaller moves than this one. */
+void disk_reports_did_not_fit(struct group *g0, uint32_t id, uint64_t bytes, uint64_t ticks);
+/* While these calls go on, no node's size falls: a move keeps files that no store counts. */
 void disk_reports_hold_sizes(struct group *g0);

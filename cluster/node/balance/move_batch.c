@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/balance/move_batch.h"
 
+#include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replica_move.h"
@@ -9,6 +10,8 @@
 #define MOVES_RECORD "balance/moves"
 /* A config blocks the next one, and its sizes are estimates. So it moves so much, or one shard. */
 #define CONFIG_BYTES MIB(1024)
+/* A copy that has filled its receiver is not tried again for a day. */
+#define REPEAT_TICKS ((uint64_t)TICKS(1000) * 86400)
 
 bool move_batch_load(const struct group *g0, struct move_batch *ret)
 {
@@ -204,8 +207,10 @@ static const char *objection(const struct watch *w, uint32_t to, uint64_t bytes,
     if (!record_says_auto(w->g0))
         return "placement is manual";
     if (heal_view_member(w->view, to)->full && i < c->n_nodes && c->nodes[i].usable &&
-        bytes >= placement_space(c->nodes[i].room, c->nodes[i].kept))
+        bytes >= placement_space(c->nodes[i].room, c->nodes[i].kept)) {
+        disk_reports_did_not_fit(w->g0, to, bytes, REPEAT_TICKS);
         return "the receiver is full";
+    }
     for (unsigned k = 0; k < w->healing.n_nodes; k++)
         if (w->healing.nodes[k].phase == HEAL_DUE && w->healing.nodes[k].node != leaving)
             return "a node is due for healing";

@@ -3,6 +3,7 @@
 #include "cluster/node/member/drain.h"
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/group.h"
+#include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/upkeep.h"
 #include "cluster/store/wal/archive.h"
@@ -55,12 +56,14 @@ uint64_t space_size(struct node *n)
 {
     const uint64_t usual = LOG_SEGMENTS * n->config.segment_bytes;
     const uint64_t log = MIN(wal_bytes(n->wal) + wal_space(n->wal), usual);
-    uint64_t size = space_free(n) + upkeep_garbage(n) + log + wal_side_reserved(n->wal);
+    uint64_t size = space_free(n) + upkeep_garbage(n) + wal_side_reserved(n->wal);
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = g_ptr_array_index(n->groups, i);
         size += g->store ? g->store->ops->approximate_bytes(g->store) : 0;
+        size += g->recv ? g->recv->offset : 0;
     }
-    return size - MIN(size, reserve(n) + usual);
+    size -= MIN(size, reserve(n));
+    return size - MIN(usual - log, size / 2); /* on a tiny disk the log stays smaller */
 }
 
 /* --- the archive ------------------------------------------------------------------------------ */

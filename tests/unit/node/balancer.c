@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When the planner's moves run, and when they are cancelled (cluster/node/balance). */
 #include "cluster/node/balance/balancer.h"
+#include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/balance/move_batch.h"
 #include "cluster/node/member/records.h"
 #include "tests/unit/node/multi.h"
@@ -178,6 +179,30 @@ TEST(a_replica_stays_if_its_receiver_fills_up)
     cluster_destroy(c);
 }
 
+TEST(a_copy_that_has_filled_its_receiver_is_repeated_only_on_a_larger_disk)
+{
+    struct replica_step move;
+    struct cluster *c = moving_a_replica(&move);
+    c->options.disk_bytes[3] = MIB(17);
+    EVENTUALLY(c, shards_on(c, 4) == 0);
+    c->options.disk_bytes[3] = GIB(1);
+    cluster_run(c, TICKS(5000));
+    assert_int_not_equal(disk_reports_node(multi_group(c, 0), 4).too_large, 0);
+    c->options.disk_bytes[3] = GIB(2);
+    EVENTUALLY(c, disk_reports_node(multi_group(c, 0), 4).too_large == 0);
+    cluster_destroy(c);
+}
+
+TEST(a_node_that_is_being_removed_gets_nothing)
+{
+    struct cluster *c = automatic("111");
+    T_COUNT(record_propose(multi_group(c, 0), BALANCE_LEAVING_RECORD, bytes_str("n4")));
+    add_node(c);
+    cluster_run(c, LONG);
+    assert_int_equal(shards_on(c, 4), 0);
+    cluster_destroy(c);
+}
+
 TEST(a_move_does_not_hold_up_the_healing_of_its_group)
 {
     struct replica_step move;
@@ -225,6 +250,8 @@ T_MAIN(T(a_new_cluster_fits_its_first_config_to_the_disks),
        T(nothing_moves_after_an_administrator_has_moved_a_shard),
        T(an_invalid_request_leaves_placement_automatic),
        T(a_replica_stays_if_its_receiver_fills_up),
+       T(a_copy_that_has_filled_its_receiver_is_repeated_only_on_a_larger_disk),
+       T(a_node_that_is_being_removed_gets_nothing),
        T(a_move_does_not_hold_up_the_healing_of_its_group),
        T(shard_moves_give_way_to_an_administrator_and_their_group_stays_joined),
        T(shards_do_not_go_to_a_group_that_has_lost_a_node),

@@ -1,0 +1,20 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/ctl
+# A new node dies while the planner moves a replica to it, and is replaced. The node that was to give it up keeps it.
+. "$(dirname "$0")/lib.sh"
+need_fuse
+raftfsctl init cluster --nodes 3 --shards 12 --port "$(free_port 3)" >init.log || fail "init"
+for i in 1 2 3; do printf 'snapshot-rate 1\nlog-share 0\n' >>"cluster/n$i.conf"; done
+nodes_start 3
+await_shards
+cluster_mount kv && head -c 192M /dev/zero | tr '\0' x >kv/file && unmount kv || fail "write"
+
+address=127.0.0.1:$(free_port)
+ctl node add "n4=$address" --learner >add.log || fail "node add"
+node_start 4
+is_moving() { ctl rebalance --no-wait && ctl status --json | jq -e '.replica_moves | any(.to == 4)'; }
+wait_for 60 is_moving || fail "$(ctl status)"
+node_kill 4
+expect_fail ctl --timeout 10 node replace n4 "n5=$address" -- "node add n5"
+same "$(ctl status --json | jq -c '[.groups[1:4][].home] | unique')" "[[1,2,3]]" "the homes of the groups"
