@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # writeback.sh - what the shell tests of `-o writeback` share. Sourced after sh/lib.sh.
 #
-#   writeback_mount NAME [OPTIONS]   the cluster on $T/NAME, with the option; sets $holder and $server (mount_pid, server_pid)
+#   writeback_mount NAME [OPTIONS]   the cluster on $T/NAME, with the option; sets $holder and $server (mount_pid, server_pid).
+#                                    The death of $server ends this mount
 #   writeback_stat NAME FIELD        prints a number of NAME/.raftfs/writeback
 #   has_logged NAME                  fails the test unless that mount has used its log
 #   health_says TEXT                 has `raftfsctl health` this text?
-#   forget_mount NAME                after $holder was killed: unmounts NAME and evicts its session
-#   kill_at_random ROUND SECONDS     kills $holder within that time, at a moment that follows from the seed
+#   forget_mount NAME                after $server was killed: unmounts NAME and evicts its session
+#   kill_at_random ROUND SECONDS     kills $server within that time, at a moment that follows from the seed
 #   history COMMAND...               runs history.py
 #
 # RAFTFS_SEED draws the same operations and moments again, but not the same schedule.
@@ -30,7 +31,7 @@ writeback_mount() {
     name=$1
     shift
     wait_for 30 cluster_has_settled || fail "the cluster does not settle: $(ctl status)"
-    cluster_mount "$T/$name" -o "writeback,log=$T/$name.log" "$@" && holder=$(mount_pid "$T/$name") &&
+    cluster_mount "$T/$name" -o "writeback,max_crashes=1,log=$T/$name.log" "$@" && holder=$(mount_pid "$T/$name") &&
         server=$(server_of "$holder")
 }
 
@@ -52,5 +53,5 @@ forget_mount() {
 
 kill_at_random() {
     sleep "$(awk -v seed="$((RAFTFS_SEED * 1000 + $1))" -v most="$2" 'BEGIN { srand(seed); print rand() * most }')"
-    kill -KILL "$holder" || fail "raftfs has ended by itself"
+    kill -KILL "$server" || fail "raftfs has ended by itself"
 }

@@ -13,9 +13,9 @@ mkdir b/tree
 
 for round in $(seq "$(by_tier 1 30)"); do
     say "round $round: killed at work, then while it counts"
-    writeback_mount a && limit a/tree bytes 1G && history crash "a/tree/$round" "$holder" || fail "operations"
+    writeback_mount a && limit a/tree bytes 1G && history crash "a/tree/$round" "$server" || fail "operations"
     forget_mount a
-    cluster_mount "$T/a" && holder=$(mount_pid "$T/a") && server=$(server_of "$holder") || fail "mount a"
+    cluster_mount "$T/a" -o max_crashes=1 && holder=$(mount_pid "$T/a") && server=$(server_of "$holder") || fail "mount a"
     becomes_exact b /tree # the new mount reclaims what the killed one had removed
     setfattr -x raftfs.quota.bytes a/tree && limit a/tree bytes 1G && kill_at_random "$round" 0.05
     forget_mount a

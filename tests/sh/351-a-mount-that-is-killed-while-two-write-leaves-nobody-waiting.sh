@@ -9,7 +9,7 @@ command -v python3 >/dev/null || skip "no python3"
 cluster_start 3
 cluster_mount "$T/b" || fail "mount b"
 cat >load.py <<'PY'
-import fcntl, os, random
+import fcntl, itertools, os, random
 
 PAGE = 4096
 a = os.open("a/f", os.O_RDWR)
@@ -26,9 +26,11 @@ def lock():
     os.pread(a, 300000, 0)
     fcntl.lockf(a, fcntl.LOCK_UN, 1)
 
-def write_there():
+def write_there(writes=itertools.count()):
     os.pwrite(b, b"y" * 5000, PAGE * random.randrange(64))
     os.fsync(b)
+    if next(writes) == 10:
+        open("rewritten", "w").close()
 
 for work in write, read, read, lock, lock, write_there:
     if os.fork() == 0:
@@ -42,7 +44,6 @@ for i in range(6):
     os.wait()
 PY
 head -c 300000 /dev/zero >b/f
-guarded() { pgrep -f -P "$raftfs,$server" ^raftfs-guard >/dev/null; }
 gone() { ! kill -0 "$raftfs" && ! kill -0 "$server"; }
 ended() { ! kill -0 "$load"; }
 for signal in KILL TERM KILL TERM KILL KILL; do
@@ -52,7 +53,7 @@ for signal in KILL TERM KILL TERM KILL KILL; do
     : >busy
     python3 load.py 2>/dev/null &
     load=$!
-    wait_for 20 guarded || fail "no pages are dropped"
+    wait_for 20 rm rewritten || fail "the other mount does not write"
     kill -$signal "$raftfs"
     wait_for 20 gone || { umount -f a; fail "raftfs stays after SIG$signal"; }
     rm busy

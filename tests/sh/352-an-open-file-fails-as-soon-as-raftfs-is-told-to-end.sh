@@ -41,7 +41,6 @@ mkfifo silent unmounted
 python3 use.py &
 program=$!
 wait_for 20 [ -e shared ] || fail "use.py"
-pgrep -f -P "$raftfs,$(server_of "$raftfs")" ^raftfs-guard >/dev/null || fail "no pages are dropped"
 for i in 1 2 3; do node_kill $i STOP; done
 : >silent
 wait_for 20 [ -e written ] || fail "no write"

@@ -45,7 +45,7 @@ os.kill(int(sys.argv[1]), signal.SIGKILL)
 print(n + 1, flush=True)
 os._exit(0)
 PY
-made=$("$python" work.py "$holder" "http://127.0.0.1:$port/metrics") || fail "the changes"
+made=$("$python" work.py "$server" "http://127.0.0.1:$port/metrics") || fail "the changes"
 forget_mount a
 same "$(find b/d -type f | wc -l)" "$made" "files"
 same "$(cat b/d/open)" buffered "the open file"

@@ -22,13 +22,13 @@ ctl health >health || fail "health: $(cat health)"
 
 say "killed at random moments"
 for tree in $crashes; do
-    writeback_mount a && history crash "a/$tree" "$holder" || fail "$tree"
+    writeback_mount a && history crash "a/$tree" "$server" || fail "$tree"
     forget_mount a
 done
 
 say "killed right after each kind of barrier"
 for tree in $barriers; do
-    writeback_mount a && history barrier "a/$tree" "$holder" "$tree" || fail "$tree"
+    writeback_mount a && history barrier "a/$tree" "$server" "$tree" || fail "$tree"
     forget_mount a
 done
 

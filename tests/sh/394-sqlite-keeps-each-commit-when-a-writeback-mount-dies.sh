@@ -46,7 +46,7 @@ for turn in $(seq "$(by_tier 1 8)"); do
         persist-random wal-none wal-random"); do
         tree=$round-$turn rounds="$rounds $round-$turn"
         writeback_mount a && mkdir "a/$tree" || fail "mount"
-        "$python" bank.py commit "a/$tree/db" "${round%-*}" "$holder" "${round#*-}" >"$tree.commits" 2>errors
+        "$python" bank.py commit "a/$tree/db" "${round%-*}" "$server" "${round#*-}" >"$tree.commits" 2>errors
         [ "$(wc -l <"$tree.commits")" -ge 20 ] || fail "$tree: $(cat errors)"
         forget_mount a
     done

@@ -220,10 +220,7 @@ mount_with() { # DIR OPTIONS...
     esac
     raftfs "$@" "$dir"
 }
-mount_pid() (
-    pid=$(pgrep -n -f -- "^raftfs .*$T/.* $1\$") || exit
-    if grep -qsx raftfs-server "/proc/$pid/comm"; then ps -o ppid:1= "$pid"; else echo "$pid"; fi
-)
+mount_pid() { pgrep -n -f -- "^raftfs .*$T/.* $1\$"; }
 server_of() { pgrep -n -x -P "$1" raftfs-server || echo "$1"; }
 server_pid() (pid=$(mount_pid "$1") && server_of "$pid")
 embedded_mount() {
