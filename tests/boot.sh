@@ -52,7 +52,7 @@ build_into "$build/gcc"
 
 echo "== a new Debian with $(basename "$deb")"
 sh "$top/tests/lib/debian.sh" "$root" "$deb" \
-    linux-image-cloud-amd64,systemd-sysv,udev,kmod,iproute2,procps,jq,attr,sqlite3,python3,libcap2-bin,libcmocka0 || exit
+    linux-image-cloud-amd64,systemd-sysv,udev,kmod,iproute2,procps,jq,attr,acl,sqlite3,python3,libcap2-bin,libcmocka0 || exit
 
 # The tests, and what they take for a build directory.
 bin=$root/opt/build/gcc

@@ -62,7 +62,10 @@ shell_tests() { # NUMBER...
     systemctl stop mnt-kv.automount mnt-kv.mount 'raftfsd@*' || fail "stop"
     mkdir -p /opt/build/sh
     for number; do
-        RAFTFS_SH_TIMEOUT=900 sh "$here/shell_test.sh" /opt/build/gcc /opt/build/sh "$here/../sh/$number"-*.sh
+        kinds=
+        [ "$number" != 274 ] || kinds=plain
+        RAFTFS_KINDS=$kinds RAFTFS_RESTARTS=100 RAFTFS_SH_TIMEOUT=900 \
+            sh "$here/shell_test.sh" /opt/build/gcc /opt/build/sh "$here/../sh/$number"-*.sh
     done
     [ "$(cat /opt/build/sh/*.status | grep -cx 0)" = $# ] || exit 1
 }
@@ -79,7 +82,7 @@ else
     say "control groups of tasks"
     RAFTFS_TASK=/opt/build/gcc/mr/raftfs-task /opt/build/gcc/tests/unit/mr/test_mr_cgroup >/tmp/cgroup.log 2>&1 ||
         fail "$(grep -v ' RUN \| OK ' /tmp/cgroup.log)"
-    shell_tests 110 111 303 320 329 349
+    shell_tests 110 111 270 271 274 303 320 329 349
 fi
 echo "booted: all good"
 exit 3 # anything but 0 powers off
