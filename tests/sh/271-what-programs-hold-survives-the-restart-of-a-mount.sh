@@ -37,7 +37,7 @@ def await_call(process, name):
     while not (os.path.lexists(proc / "fd/3") and name in os.popen(f"readlink {proc}/fd/3").read() and
                "State:\tS" in (proc / "status").read_text()):
         assert process.poll() is None
-        time.sleep(0.01)
+        time.sleep(0.01)  # this is no wait, but the interval of a poll
 
 unlinked, removed, changed, buffered = map(create, ("unlinked", "removed", "changed", "buffered"))
 os.unlink("unlinked")
