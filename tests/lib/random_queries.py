@@ -166,6 +166,7 @@ class Job:
             if step.kind != "join" and self.chance(0.3):  # the same in two stages
                 early = Step("select", list(range(len(table.names))), step.where[:1])
                 self.add_stage(early, table)
+                table = evaluate(early, table)
                 step = dataclasses.replace(step, where=step.where[1:])
             self.add_stage(step, table)
             table = evaluate(step, table)
