@@ -26,6 +26,7 @@
 #define EXIT_MS   15000 /* after that: it stops a private store */
 #define START_MS  30000
 #define STATUS_MS 50
+#define DEFER_MS  3000 /* a request waits so long for a server that is starting */
 
 enum phase {
     MOUNTING, /* the first server starts */
@@ -207,6 +208,7 @@ static bool note_crash(struct holder *h)
 {
     struct child *c = &h->server;
     struct errmsg why = h->failure;
+    const bool falls_back = h->phase == RESTARTING && h->candidate >= 0;
 
     child_await(c, STATUS_MS);
     if (why.text[0])
@@ -225,7 +227,7 @@ static bool note_crash(struct holder *h)
         h->quick_crashes = 0;
     if (h->ending_signal || guard_is_awake(&h->held.guard) || !holdings_are_connected(&h->held))
         return false;
-    if (++h->quick_crashes < h->held.options->max_crashes)
+    if (falls_back || ++h->quick_crashes < h->held.options->max_crashes)
         return true;
     log_event(LOG_ERROR, "giving up after %u crashes in a row: mount %s again", h->quick_crashes,
               h->held.told.mount_point);
@@ -241,6 +243,8 @@ static bool replace_server(struct holder *h)
     child_close(&h->server);
     if (!h->mounted || h->phase == STOPPING || (!upgrades && !note_crash(h)))
         return false;
+    if (!h->ending_signal && guard_is_awake(&h->held.guard)) /* it got one while it drained */
+        h->ending_signal = SIGTERM;
     h->held.told.upgrades += upgrades;
     h->phase = RESTARTING;
     h->failure.text[0] = '\0';
@@ -304,19 +308,28 @@ static int take_signals(void)
 
 /* --- the loop --- */
 
+static int ms_until(uint64_t ns)
+{
+    const uint64_t now_ns = clock_mono_ns();
+
+    return (int)((MAX(ns, now_ns) - now_ns) / 1000000);
+}
+
 /* Handles one event. False: the mount ends. */
 static bool step(struct holder *h)
 {
     enum { SIGNALS, SERVER, CHECKER, LISTENER };
+    const int defer_ms =
+        h->phase == RESTARTING ? ms_until(h->server.started_ns + DEFER_MS * UINT64_C(1000000)) : 0;
+    const bool listens = h->requester < 0 && defer_ms == 0;
+    const int wait_ms = h->requester >= 0 ? ms_until(h->deadline_ns) : defer_ms;
     struct pollfd events[] = {[SIGNALS] = {h->signals, POLLIN, 0},
                               [SERVER] = {h->server.link, POLLIN, 0},
                               [CHECKER] = {h->checker.link, POLLIN, 0},
-                              [LISTENER] = {h->requester < 0 ? h->held.listener : -1, POLLIN, 0}};
-    const uint64_t now_ns = clock_mono_ns();
-    const int left_ms = (int)((MAX(h->deadline_ns, now_ns) - now_ns) / 1000000);
+                              [LISTENER] = {listens ? h->held.listener : -1, POLLIN, 0}};
     struct link_message m;
 
-    if (poll(events, ARRAY_LEN(events), h->requester < 0 ? -1 : left_ms) == 0)
+    if (poll(events, ARRAY_LEN(events), listens ? -1 : wait_ms) == 0 && h->requester >= 0)
         on_deadline(h);
     else if (events[SIGNALS].revents)
         on_signal(h);
