@@ -271,8 +271,10 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 static void release(struct daemon *d, struct handle *h, fuse_ino_t ino)
 {
     lock_owners_release(d->lock_owners, h->record->number, locks_release, d->volume);
-    if (h->file && h->is_spec && h->record->wrote && volume_flush(h->file) == 0) {
-        h->record->wrote = false; /* a RELEASE that is repeated must not run the job twice */
+    if (h->record->settling) {
+        h->spec.overlay->ops->settled_again(h->spec.overlay->ctx, h->spec.name, &h->opener);
+    } else if (h->file && h->is_spec && h->record->wrote && volume_flush(h->file) == 0) {
+        h->record->settling = true;
         h->spec.overlay->ops->settled(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
                                       &h->opener);
     }

@@ -191,7 +191,9 @@ struct saved_handle {
     uint64_t node;
     uint64_t snapshot, ino; /* of a file in a snapshot; or 0 */
     int32_t flags;
-    _Atomic uint32_t wrote;
+    _Atomic uint8_t wrote;
+    uint8_t settling; /* the RELEASE of a spec has begun to submit it */
+    uint8_t padding[2];
 };
 
 /* Follows the saved_handle of a spec. */

@@ -260,6 +260,7 @@ static const struct synth_ops ops = {
     .watches = jobs_watches,
     .check = jobs_check,
     .settled = jobs_settled,
+    .settled_again = jobs_settled_again,
     .opening = jobs_opening,
 };
 

@@ -40,6 +40,7 @@ int jobs_check(void *ctx, fs_ino dir, const char *name, fs_ino ino,
                const struct volume_caller *who);
 void jobs_settled(void *ctx, fs_ino dir, const char *name, fs_ino ino,
                   const struct volume_caller *who);
+void jobs_settled_again(void *ctx, const char *name, const struct volume_caller *who);
 int jobs_opening(void *ctx, fs_ino dir, const char *name, fs_ino ino);
 /* The text of a synthetic file of a job, as at this moment. jobs_file.c */
 enum jobs_file {

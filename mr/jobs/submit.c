@@ -341,6 +341,22 @@ void jobs_settled(void *ctx, fs_ino dir, const char *name, fs_ino ino,
     arena_finish(&s.arena);
 }
 
+/* It makes no new run, because the first call may have launched one that has ended since. */
+void jobs_settled_again(void *ctx, const char *name, const struct volume_caller *who)
+{
+    struct submit s = {.o = ctx, .who = who, .file = name};
+    struct job_record j;
+    uint64_t version;
+    if (submit_begin(&s) == 0 && state_job(&s.st, &s.arena, s.name, &j, &version) == 0) {
+        s.run = j.epoch;
+        if (submit_launch(&s) < 0 || state_ring(&s.st) < 0) {
+            errmsg_set(&s.msg, -ERR_IO, "%s: launching failed; copy it again", name);
+            submit_reject(&s);
+        }
+    }
+    arena_finish(&s.arena);
+}
+
 int jobs_opening(void *ctx, fs_ino dir UNUSED, const char *name, fs_ino ino UNUSED)
 {
     struct jobs_overlay *o = ctx;
