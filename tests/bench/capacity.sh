@@ -8,6 +8,8 @@
 #   sh tests/bench/capacity.sh steady SECONDS  counts the moves while files are replaced on half full, unequal disks
 #
 # A disk is a tmpfs of SIZE times $UNIT MiB (default 500), plus what a node needs for log and reserve.
+[ -n "${bench_namespace:-}" ] || exec unshare --net env bench_namespace=1 sh "$0" "$@"
+ip link set lo up || exit 1
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 . "$top/tests/lib/disks.sh"
@@ -18,13 +20,8 @@ balance() { ctl balance --json | jq -r ".balance | $1"; }
 state_is() { [ "$(balance .state)" = "$1" ]; }
 batches() { cat n*.log | grep -c ' balance \(gid\|config\)='; }
 ratio() { awk "BEGIN { printf \"%.2f\", ($1) / ($2) }"; }
-# By the kernel's count for the nodes' connections, so with TLS and heartbeats.
-mib_received() {
-    ss -Htinp state established | awk -v pids="pid=($(for i in $(seq 6); do node_pid "$i"; done | paste -sd '|'))," '
-        /^[^ \t]/ { ours = $0 ~ pids }
-        ours && match($0, /bytes_received:[0-9]+/) { sum += substr($0, RSTART + 15, RLENGTH - 15) }
-        END { printf "%.0f\n", sum / 1048576 }'
-}
+# All traffic, so with TLS and heartbeats.
+mib_received() { awk '$1 == "lo:" { printf "%.0f\n", $2 / 1048576 }' /proc/net/dev; }
 
 start() { # SIZE...
     zones=$(for z in $(seq "${ZONES:-0}"); do echo "--zone z$z=$(seq -s , -f n%g "$z" "$ZONES" $#)"; done)

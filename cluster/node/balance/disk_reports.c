@@ -12,14 +12,19 @@
 
 #define FIRST_TICKS TICKS(100) /* between reports while a new cluster waits for them */
 #define OLD_TICKS   TICKS(5000)
-/* Files that are being copied or deleted lower a size for a moment. It counts once it lasts so long. */
+/* Files that are being allocated, copied or deleted change a size for a moment. A change counts if it is
+ * larger than such a file, and lasts so long. */
+#define SIZE_NOISE   MIB(80)
+#define GROW_TICKS   TICKS(2500)
 #define SHRINK_TICKS TICKS(20000)
 
 /* Of one leadership of group 0. Times are ticks; 0: never. */
 struct disk_reports {
     struct reported_disk {
         struct capacity_node node;
-        uint64_t at, size_at;
+        uint64_t at;
+        int change; /* its reports are above node.size (1), or below it (-1) */
+        uint64_t change_at;
         uint64_t bound_until,
             bound_size; /* node.too_large ends then, or when the disk outgrows this */
     } disks[NODES_MAX];
@@ -50,6 +55,20 @@ static struct reported_disk *slot_for(struct disk_reports *r, uint32_t id)
     return oldest;
 }
 
+static void take_size(const struct disk_reports *r, struct reported_disk *d, uint64_t size,
+                      uint64_t now)
+{
+    const int change = (size > d->node.size + SIZE_NOISE) - (size + SIZE_NOISE < d->node.size);
+    if (change != d->change)
+        d->change_at = now;
+    d->change = change;
+    if (d->node.size == 0 || (change > 0 && now - d->change_at >= GROW_TICKS) ||
+        (change < 0 && now - MAX(d->change_at, r->held_at) >= SHRINK_TICKS)) {
+        d->node.size = size;
+        d->change = 0;
+    }
+}
+
 static void take_disk_report(struct group *g0, uint32_t from, const struct msg_disk_report *m)
 {
     const uint64_t now = g0->node->now;
@@ -62,10 +81,7 @@ static void take_disk_report(struct group *g0, uint32_t from, const struct msg_d
     d->at = now;
     d->node.room = MIN(m->room, CAPACITY_BYTES_MAX);
     d->node.kept = MIN(m->total, CAPACITY_BYTES_MAX) / 100 * PLACEMENT_SPACE_KEPT;
-    if (m->size >= d->node.size || now - MAX(d->size_at, r->held_at) >= SHRINK_TICKS) {
-        d->node.size = MIN(m->size, CAPACITY_BYTES_MAX);
-        d->size_at = now;
-    }
+    take_size(r, d, MIN(m->size, CAPACITY_BYTES_MAX), now);
     if (now >= d->bound_until || d->node.size > d->bound_size)
         d->node.too_large = 0;
     const struct config *config = kv_config(g0->kv);

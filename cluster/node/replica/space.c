@@ -55,15 +55,15 @@ uint64_t space_total(struct node *n)
 uint64_t space_size(struct node *n)
 {
     const uint64_t usual = LOG_SEGMENTS * n->config.segment_bytes;
-    const uint64_t log = MIN(wal_bytes(n->wal) + wal_space(n->wal), usual);
+    const uint64_t log = wal_segment_bytes(n->wal);
     uint64_t size = space_free(n) + upkeep_garbage(n) + wal_side_reserved(n->wal);
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = g_ptr_array_index(n->groups, i);
         size += g->store ? g->store->ops->approximate_bytes(g->store) : 0;
         size += g->recv ? g->recv->offset : 0;
     }
-    size -= MIN(size, reserve(n));
-    return size - MIN(usual - log, size / 2); /* on a tiny disk the log stays smaller */
+    size = size + log - MIN(size + log, reserve(n));
+    return size - MIN(usual, size - size / 8); /* on a tiny disk the log stays smaller */
 }
 
 /* --- the archive ------------------------------------------------------------------------------ */

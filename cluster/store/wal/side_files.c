@@ -234,7 +234,7 @@ uint64_t side_files_reserved(const struct side_files *s)
     for (guint i = 0; i < s->groups->len; i++) {
         const struct side_group *g = group_at(s, i);
         sum += g->current ? s->file_bytes - g->current->bytes : 0;
-        sum += g->next || g->making ? s->file_bytes : 0;
+        sum += g->next ? s->file_bytes : 0;
     }
     return sum;
 }

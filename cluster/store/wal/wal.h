@@ -176,6 +176,7 @@ struct archive *wal_archive(const struct wal *w);
 /* To be called often: frees the side files and one segment that are due, though nothing is written. */
 void wal_trim(struct wal *w);
 
+uint64_t wal_segment_bytes(const struct wal *w); /* in use or not, but without the archive */
 /* Bytes of segments and side files in use. And the group that pins the oldest closed segment, or else
  * the oldest closed side file, with the bytes of such files that it holds (flush it; 0 bytes: none). */
 uint64_t wal_bytes(const struct wal *w);

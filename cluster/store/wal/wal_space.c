@@ -163,6 +163,12 @@ int wal_roll(struct wal *w, uint64_t bytes)
 
 /* --- what is kept ----------------------------------------------------------------------------- */
 
+uint64_t wal_segment_bytes(const struct wal *w)
+{
+    const struct segment_pool *p = &w->pool;
+    return (p->closed.length + p->ready.length + !!p->current + !!p->spare) * p->segment_bytes;
+}
+
 uint64_t wal_bytes(const struct wal *w)
 {
     uint64_t n = w->pool.current ? w->pool.current->size : 0;
