@@ -70,7 +70,7 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     request_begin(&r, req);
     lock->pid = lock->flock ? r.who.pid : lock->pid; /* libfuse tells no pid for an flock */
     if (!unlock)
-        (void)lock_owners_set(r.d->lock_owners, ino, lock, fi->fh);
+        (void)lock_owners_set(r.d->lock_owners, ino, lock, h->record->number);
     /* An unlock waits for nobody, so that no signal ends it early. */
     if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
         err = lock_owners_setlk(r.d->lock_owners, ino, lock, wait);

@@ -15,12 +15,12 @@ is_full() { # the log gives back room that it had reserved
 }
 wait_for 20 is_full || fail "directories are still made"
 
-mkfifo more
-{ cat new && : >written && cat more; } | dd of=mnt/f bs=64k status=none &
+mkfifo go
+{ cat new && : >written && cat go; } | dd of=mnt/f bs=64k status=none &
 writer=$!
 wait_for 20 [ -e written ] || fail "write"
 expect_fail raftfs --restart mnt -- "full disk"
-: >more
+: >go
 wait $writer || fail "the writer"
 upgrade mnt
 crash "$T/mnt"
