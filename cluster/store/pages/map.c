@@ -7,6 +7,11 @@ _Static_assert(VALUE_PAGES_MAX <= 256, "a byte holds the number of a page");
 
 uint64_t page_checksum(const uint8_t *contents)
 {
+#ifdef __x86_64__
+    /* ISA-L 2.30 uses this instruction without a check. Virtual machines may lack it. */
+    if (!__builtin_cpu_supports("pclmul"))
+        return crc64_jones_norm_base(0, contents, PAGE_BYTES);
+#endif
     return crc64_jones_norm(0, contents, PAGE_BYTES);
 }
 
