@@ -427,6 +427,7 @@ static int check_stage(struct parser *p, unsigned lines)
         s->every_ms = EVERY_MS;
     if (!spec_adds_up(s) && !s->reduce.library)
         s->combine = false;
+    spec_complete_header(s);
     pass_header(p);
     if ((rc = check_formats(p)) < 0)
         return rc;

@@ -135,6 +135,9 @@ struct spec {
     uint64_t split;    /* bytes of a map task's input; 0: no file is cut */
     uint64_t pack;     /* small files share a task up to so many bytes; 0: one task per file */
     bool feeds_files;  /* commands find their input in SPEC_IN_DIR */
+    bool command_header; /* with that, `header`: they print one, even if the input is JSON */
+    bool map_reads_text; /* the map is made of standard filters that work on lines */
+    bool auto_reduces;   /* `reduces: auto` is written */
     bool even_splits;  /* their size is chosen at planning, from about `pack` up */
     struct format format;  /* of what the map gets */
     struct format records; /* of what it makes, and of all that is made of that */
@@ -284,17 +287,19 @@ static inline bool spec_gets_files(const struct spec *s, const struct spec_comma
 {
     return s->feeds_files && spec_runs(c);
 }
+/* Does the command have a path in SPEC_IN_DIR? */
+bool spec_names_in_dir(const char *command);
 /* The bytes of input to plan for such a command, at most. */
 uint64_t spec_files_budget(const struct spec *s);
 /* Do reduce tasks get the header row of the map output (mr/service/header_row.h)? */
 static inline bool spec_passes_header(const struct spec *s)
 {
-    return s->feeds_files && s->table.header && s->reduce.text;
+    return s->command_header && s->reduce.text;
 }
 /* Does a command print the header row of what the stage makes? */
 static inline bool spec_prints_header(const struct spec *s)
 {
-    return s->table.header && spec_gets_files(s, s->reduce.text ? &s->reduce : &s->map);
+    return s->command_header && spec_gets_files(s, s->reduce.text ? &s->reduce : &s->map);
 }
 static inline bool spec_part_has_printed_header(const struct spec *s, bool first_part)
 {
@@ -303,7 +308,7 @@ static inline bool spec_part_has_printed_header(const struct spec *s, bool first
 /* Do its aggregates get the names of their columns from the header row that the map command prints? */
 static inline bool spec_aggregates_printed(const struct spec *s)
 {
-    return s->n_aggregates && s->table.header && spec_gets_files(s, &s->map);
+    return s->n_aggregates && s->command_header && spec_gets_files(s, &s->map);
 }
 /* Then this finds the columns among those names. NULL, or what is wrong; g_free. */
 char *spec_bind_aggregates(struct spec *s, char **names);

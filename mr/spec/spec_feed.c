@@ -26,10 +26,41 @@ static bool names_resources(const char *command)
     return command && (strstr(command, "MR_MEMORY") || strstr(command, "MR_THREADS"));
 }
 
+void spec_complete_header(struct spec *s)
+{
+    s->command_header = s->feeds_files && s->table.header;
+    bool makes_rows = spec_runs(&s->map) || s->map.builtin == BUILTIN_SELECT;
+    if (s->feeds_files && s->table.header == 1 && s->table.syntax == TABLE_JSON && makes_rows)
+        s->table.header = 0;
+}
+
+bool spec_names_in_dir(const char *command)
+{
+    return g_regex_match_simple("\\b" SPEC_IN_DIR "/", command, G_REGEX_RAW, 0);
+}
+
+/* Files of any format can be copied, measured and cut by bytes. */
+static bool map_reads_text(const struct spec *s)
+{
+    static const char by_bytes[] = "^(\\s*(cat|(wc|head|tail) +-c)[^|;&\\n]*+[|;&\\n]*+)+$";
+    if (!spec_runs(&s->map) || !pipeline_only_filters(s->map.text))
+        return false;
+    if (!s->feeds_files || !g_regex_match_simple(by_bytes, s->map.text, G_REGEX_RAW, 0))
+        return true;
+    return !strstr(s->map.text, " -c") && (s->reduce.text || s->table.syntax);
+}
+
+/* Otherwise rows would be partitioned by a first column that the command may not group by. */
+static bool chooses_key(const struct spec *s)
+{
+    bool whole_rows = s->map.builtin == BUILTIN_IDENTITY || s->map.builtin == BUILTIN_GREP;
+    return !whole_rows || s->partition_text;
+}
+
 /* It would succeed without output. */
 static bool reads_only_stdin(const struct spec_command *c)
 {
-    return spec_runs(c) && pipeline_only_filters(c->text) && !strstr(c->text, SPEC_IN_DIR "/");
+    return spec_runs(c) && pipeline_only_filters(c->text) && !spec_names_in_dir(c->text);
 }
 
 static bool map_has_header(const struct spec *s)
@@ -42,7 +73,7 @@ static char *check_commands(const struct spec *s, const char **ret_key)
     *ret_key = "feed";
     if (!spec_runs(&s->map) && !spec_runs(&s->reduce))
         return g_strdup("files are for commands, and this stage has none (remove feed)");
-    if (s->table.header && spec_runs(&s->reduce) && !map_has_header(s))
+    if (s->command_header && spec_runs(&s->reduce) && !map_has_header(s))
         return g_strdup("the reduce needs a header row, which this map does not write (move the "
                         "reduce to another stage, after then:)");
     if (s->reduce.builtin == BUILTIN_JOIN)
@@ -59,7 +90,7 @@ static char *check_commands(const struct spec *s, const char **ret_key)
         return g_strdup("cannot be a command with feed: files (aggregate in the map)");
     *ret_key = reads_only_stdin(&s->map) ? "map" : "reduce";
     if (reads_only_stdin(&s->map) || reads_only_stdin(&s->reduce))
-        return g_strdup("with feed: files, standard input is empty (give the command in/*)");
+        return g_strdup("with feed: files, standard input is empty (remove feed)");
     return NULL;
 }
 
@@ -73,15 +104,17 @@ char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key)
         s->pack = MIN(s->incremental ? INCREMENTAL_SPLIT : s->pack, spec_files_budget(s));
         s->split = s->split ? s->pack : 0;
     }
+    s->map_reads_text = map_reads_text(s);
+    if (spec_gets_files(s, &s->reduce) && !s->reduces && !s->auto_reduces && !chooses_key(s))
+        s->reduces = 1;
     return s->feeds_files ? check_commands(s, ret_key) : NULL;
 }
 
 const char *spec_container_remedy(const struct spec *s, const struct container *c)
 {
-    bool filters = spec_runs(&s->map) && pipeline_only_filters(s->map.text);
-    if (spec_gets_files(s, &s->map) && (c->is_table || !s->pack))
+    if (spec_gets_files(s, &s->map) && !s->map_reads_text && (c->is_table || !s->pack))
         return s->table.where.n ? "remove where, and filter in the command" : NULL;
-    if (spec_runs(&s->map) && !s->feeds_files && !filters && !s->table.header &&
+    if (spec_runs(&s->map) && !s->feeds_files && !s->map_reads_text && !s->table.header &&
         !s->table.where.n && !s->table.encoding)
         return NULL;
     if (c->is_table)

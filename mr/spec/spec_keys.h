@@ -160,6 +160,8 @@ void spec_print_result(const struct spec *s, GString *out);
 
 /* spec_feed.c. Once the formats and the side inputs are known; *ret_key is the one that is wrong. */
 char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key);
+/* Decides what `header` applies to, before anything depends on that. */
+void spec_complete_header(struct spec *s);
 
 /* spec_order.c. Once all else is known; *ret_key is the one that is wrong. */
 char *spec_check_order(struct spec *s, const char **ret_key);

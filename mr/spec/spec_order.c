@@ -138,7 +138,8 @@ static char *check_order(struct spec *s, const char **ret_key)
     *ret_key = "map";
     if (s->select.total && (!spec_adds_up(s) || s->reduce.builtin == BUILTIN_UNIQ || s->reduce.top))
         return g_strdup("@select - makes one total, so it needs the reduce @count, @sum, @min, "
-                        "@max, @avg or @distinct (put a column that is named - in quotes)");
+                        "@max, @avg or @distinct (for a command, remove the - and write "
+                        "reduces: 1; put a column that is named - in quotes)");
     complete_builtin(s);
     if (!s->sort.sep)
         s->sort.sep = s->sep;

@@ -299,7 +299,7 @@ void spec_print_table(const struct spec *s, GString *out)
     const struct table_options *t = &s->table;
     if (t->header > 1)
         g_string_append_printf(out, "header     %u\n", t->header);
-    else if (t->header)
+    else if (t->header || s->command_header)
         g_string_append(out, "header     yes\n");
     if (t->skip_lines)
         g_string_append_printf(out, "skip-lines %u\n", t->skip_lines);

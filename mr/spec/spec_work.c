@@ -53,8 +53,8 @@ char *spec_set_combine(struct spec *s, const char *value)
 
 char *spec_set_reduces(struct spec *s, const char *value)
 {
-    return strcmp(value, "auto") == 0 ? NULL
-                                      : spec_read_number(value, 1, PARTITIONS_MAX, &s->reduces);
+    s->auto_reduces = strcmp(value, "auto") == 0;
+    return s->auto_reduces ? NULL : spec_read_number(value, 1, PARTITIONS_MAX, &s->reduces);
 }
 
 char *spec_set_repeat(struct spec *s, const char *value)

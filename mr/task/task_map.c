@@ -348,13 +348,13 @@ static int send_builtin_header(struct map *m)
     struct enc row CLEANUP(enc_finish) = {0};
     const char *header = table_header(m->table.reader);
     char *const *names = m->t->headings.names[JOIN_LEFT];
-    if (m->header_sent || !header)
+    if (!names)
+        names = table_headings(m->table.reader);
+    if (m->header_sent || (s->table.syntax == TABLE_JSON ? !names : !header))
         return 0;
     m->header_sent = true;
     if (!s->select.n)
         return file_command_send_header(m->t, bytes_str(header));
-    if (!names)
-        names = table_headings(m->table.reader);
     for (unsigned i = 0; names[i]; i++) {
         if (i)
             enc_u8(&row, (uint8_t)s->sep);

@@ -154,7 +154,7 @@ class Job:
         ambiguous = any(len(t.names) == 1 for t in tables) and (self.comment or len(tables) > 1)
         self.header = self.format != "jsonl" and (ambiguous or self.chance(0.7))
         self.shuffled = self.header and self.chance(0.3)
-        self.escaped = False
+        self.escaped = self.no_command_ran = False
         self.backslash = self.format == "csv" and self.chance(0.25)
         self.padded = self.format == "csv" and self.chance(0.4) and all(f == f.strip(" ") for f in fields)
         self.title = self.chance(0.15)
@@ -234,8 +234,10 @@ class Job:
         if mapper != "@identity" and self.chance(0.3):
             to = self.rng.choice(["csv", "line"])
         named = self.header or self.format == "jsonl"
-        # Without rows no command runs, so the names would be lost.
-        engine = self.header and to == "csv" and not reducer and bool(evaluate(step, table).rows) and self.chance(0.3)
+        engine = self.header and to == "csv" and not reducer and self.chance(0.3)
+        # After a command that never ran, a total by column numbers has no names, and out-header fails.
+        named &= not (self.no_command_ran and not step.columns)
+        self.no_command_ran |= engine and not evaluate(step, table).rows
         where = [f"{self.column(table, c)} {op} {value if table.numeric[c] else quoted(value)}" for c, op, value in step.where]
         keys = {"format": f"{self.format} to {to}", "sep": self.sep.replace("\t", "TAB"), "header": "yes" * self.header,
                 "where": " and ".join(where), "map": mapper, "reduce": ENGINE % (self.sep, self.sep) if engine else reducer,

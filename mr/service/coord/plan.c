@@ -239,7 +239,7 @@ unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slot
     if (s->feeds_files)
         return (unsigned)MIN(fill_slots(s, text, slots), PARTITIONS_MAX);
     unsigned usual = plan_reduces(text, slots);
-    return usual == 1 ? 1 : MAX(usual, MIN(slots, PARTITIONS_MAX));
+    return usual == 1 || !s->auto_reduces ? usual : MAX(usual, MIN(slots, PARTITIONS_MAX));
 }
 
 unsigned plan_update_reduces(const struct spec *s, uint64_t bytes, unsigned level)

@@ -61,8 +61,8 @@ bool plan_join_in_maps(const struct spec *s, const struct glob_file *files, size
 void plan_finish(struct plan *p);
 /* min(2 x slots, text / 64 MiB), from 1 to PARTITIONS_MAX. */
 unsigned plan_reduces(uint64_t text, unsigned slots);
-/* The same for a command, which gets all slots. But a piped one keeps a single task where it has always
- * had one: the result of `wc -l` or `sort | head` depends on that. */
+/* The same for a command, which gets all slots. A piped one does only with `reduces: auto`, and if it
+ * has several tasks anyway: the result of `wc -l` or `sort | head` depends on their number. */
 unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slots);
 /* An update rewrites the partitions of the keys that have changed, so an incremental job that
  * aggregates much input gets many. 0: the job has no such need, or wants its output in order. */

@@ -150,6 +150,34 @@ int attempt_splits(struct attempt *a, uint32_t map, struct split_record **ret, u
     return rc < 0 ? rc : dec_splits(v, &a->arena, ret, ret_n);
 }
 
+/* The map task with whose first header the others compare theirs. In an update, task 0 may be new or
+ * have no input, so a finished task is preferred: all retained output agrees with it. */
+static int find_reference_map(struct attempt *a, uint32_t *ret)
+{
+    uint32_t found = a->spec->incremental ? a->task : 0;
+    for (uint32_t limit = 16; a->spec->incremental; limit *= 16) {
+        struct state_task *maps;
+        size_t n;
+        int rc = state_some_tasks(&a->state, &a->arena, attempt_job(a), a->epoch, TASK_MAP, 0,
+                                  limit, &maps, &n);
+        if (rc < 0)
+            return rc;
+        for (uint32_t i = 0; i < n; i++) {
+            if (!maps[i].rec.input_bytes)
+                continue;
+            if (maps[i].rec.winner) {
+                *ret = i;
+                return 0;
+            }
+            found = MIN(found, i);
+        }
+        if (limit >= a->rec.maps)
+            break;
+    }
+    *ret = found;
+    return 0;
+}
+
 static int attempt_run_map(struct attempt *a)
 {
     struct split_record *splits;
@@ -159,10 +187,13 @@ static int attempt_run_map(struct attempt *a)
         return rc;
     for (uint32_t i = 0; i < n; i++)
         a->bytes_total += splits[i].end - splits[i].start;
-    if (a->task && feed_compares_headers(a->spec)) {
+    uint32_t reference = a->task;
+    if (feed_compares_headers(a->spec) && (rc = find_reference_map(a, &reference)) < 0)
+        return rc;
+    if (reference != a->task) {
         struct split_record *first;
         uint32_t n_first;
-        rc = attempt_splits(a, 0, &first, &n_first);
+        rc = attempt_splits(a, reference, &first, &n_first);
         if (rc < 0)
             return rc;
         if (n_first)

@@ -108,12 +108,32 @@ int task_read_headings(struct task *t)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
+/* A stage with `feed: files` and no rows runs no command, so it passes on no header. Specs of earlier
+ * releases use the numbers of the columns as their names. */
+static bool names_are_lost(const struct task *t)
+{
+    const struct spec *s = t->spec;
+    bool needed = spec_selects_rest(s);
+    for (unsigned i = s->select.total; i < s->select.n; i++)
+        needed |= column_is_numbered(&s->select.columns[i]);
+    return needed && s->level >= LEVEL_7 && s->stage && s->table.header && !s->out_columns.n &&
+           !t->headings.names[JOIN_LEFT];
+}
+
 int task_write_header(struct task *t)
 {
     struct enc row CLEANUP(enc_finish) = {0};
     struct outbuf out;
     if (!spec_part_has_header(t->spec, task_is_first() || t->ranks))
         return 0;
+    if (names_are_lost(t)) {
+        if (!t->spec->select.total) /* there are no rows either */
+            return 0;
+        t->fatal = true;
+        return errmsg_set(&t->msg, -ERR_CONFIG,
+                          "the previous stage wrote no rows and no header, so the total has no "
+                          "names (select columns by name, or write out-columns)");
+    }
     bool printed = spec_aggregates_printed(t->spec) && !t->spec->out_columns.n;
     if (printed && !t->map_header.n) /* no map has printed anything */
         return 0;

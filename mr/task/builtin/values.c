@@ -68,6 +68,9 @@ static const char *remedy_for(const struct value_reader *v, const struct spec_ag
                "list it in null";
     if (v->of_command && value.n && memchr(value.p, ',', value.n))
         return "make the map write a decimal point, and no thousands separators";
+    if (v->of_command &&
+        g_regex_match_simple("(?i)^ *(n/?a|null|none|nil|nan|\\\\+N) *$", text, 0, 0))
+        return "make the map write an empty field for it, as duckdb -nullvalue '' does";
     return number_remedy(value, v->comma ? ',' : '.', v->may_be_name);
 }
 

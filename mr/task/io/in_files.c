@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 #include "cluster/base/fd_write.h"
 
@@ -13,6 +14,7 @@
 #define SUFFIX_MAX   32
 
 #define PREALLOCATE_MIN KIB(256)
+#define SAMPLE_BYTES    MIB(1)
 
 /* --- suffixes --------------------------------------------------------------------------------- */
 
@@ -74,12 +76,18 @@ static int check_suffix(struct in_files *f, const struct in_file *file)
 
 void in_files_init(struct in_files *f, struct task *t, const char *command)
 {
-    *f = (struct in_files){.t = t, .command = command, .origins = g_string_new(NULL)};
+    *f = (struct in_files){.t = t,
+                           .command = command,
+                           .origins = g_string_new(NULL),
+                           .headers = g_ptr_array_new_with_free_func(g_free),
+                           .sample = g_string_new(NULL)};
 }
 
 void in_files_finish(struct in_files *f)
 {
     g_string_free(TAKE(f->origins), TRUE);
+    g_string_free(TAKE(f->sample), TRUE);
+    g_ptr_array_unref(TAKE(f->headers));
 }
 
 static int write_failed(struct in_files *f, int no)
@@ -96,6 +104,10 @@ static int create(struct in_files *f, const struct in_file *file)
     if (fd < 0)
         return write_failed(f, errno);
     g_string_append_printf(f->origins, "%s%s", f->n++ ? "\n" : "", file->origin);
+    g_autofree char *header =
+        file->header.n ? g_strndup((const char *)file->header.p, file->header.n - 1) : NULL;
+    if (header && !g_ptr_array_find_with_equal_func(f->headers, header, g_str_equal, NULL))
+        g_ptr_array_add(f->headers, TAKE(header));
     return fd;
 }
 
@@ -109,6 +121,9 @@ static int append(struct in_files *f, const struct in_file *file, int fd, struct
                           " MiB (the disk limit is reached; raise disk)",
                           file->origin, f->t->spec->disk >> 20);
     }
+    if (b.n && f->headers->len)
+        g_string_append_len(f->sample, (const char *)b.p,
+                            (gssize)MIN(b.n, SAMPLE_BYTES - f->sample->len));
     if (b.n >= PREALLOCATE_MIN) /* a quarter faster than delayed allocation; errors show below */
         (void)!fallocate(fd, FALLOC_FL_KEEP_SIZE, lseek(fd, 0, SEEK_CUR), (off_t)b.n);
     int no = b.n ? fd_write_all(fd, b) : 0;
@@ -131,7 +146,23 @@ int in_files_add(struct in_files *f, const struct in_file *file,
         more = rc < 0 ? rc : next(ctx, &b);
         rc = MIN(more, 0);
     }
+    (void)futimens(fd, (struct timespec[]){{0}, {.tv_nsec = UTIME_OMIT}}); /* not read yet */
     if (close(fd) < 0 && rc == 0)
         rc = write_failed(f, errno);
     return rc;
+}
+
+bool in_files_were_read(const struct in_files *f)
+{
+    struct statvfs fs;
+    if (statvfs(".", &fs) < 0 || (fs.f_flag & ST_NOATIME))
+        return spec_names_in_dir(f->command);
+    g_autoptr(GDir) dir = g_dir_open(SPEC_IN_DIR, 0, NULL);
+    unsigned unread = 0;
+    for (const char *name; dir && (name = g_dir_read_name(dir));) {
+        g_autofree char *path = g_build_filename(SPEC_IN_DIR, name, NULL);
+        struct stat st;
+        unread += lstat(path, &st) == 0 && !st.st_atime;
+    }
+    return unread < f->n;
 }

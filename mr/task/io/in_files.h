@@ -19,6 +19,8 @@ struct in_files {
     unsigned n;
     uint64_t bytes;
     GString *origins; /* of the files, one on each line */
+    GPtrArray *headers; /* of char *: their distinct header rows, without line ends */
+    GString *sample;    /* the first bytes that were written */
 };
 
 struct in_file {
@@ -32,6 +34,9 @@ void in_files_finish(struct in_files *f);
 /* `next` gives the contents as in struct command_io. Without any, no file is created. */
 NODISCARD int in_files_add(struct in_files *f, const struct in_file *file,
                            int (*next)(void *ctx, struct bytes *ret), void *ctx);
+
+/* Has the command read any of them? A guess from its text where access times are not recorded. */
+bool in_files_were_read(const struct in_files *f);
 
 /* The suffix for the text of an input file; g_free. */
 char *in_files_map_suffix(const struct spec *s, const char *path);

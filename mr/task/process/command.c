@@ -14,6 +14,8 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/clock.h"
+#include "mr/task/process/overrun.h"
 
 #define PIPE_BYTES (1 << 20)
 #define READ_BYTES (256 << 10)
@@ -24,7 +26,8 @@ struct running {
     pid_t pid;
     int in, out, pid_fd; /* -1: closed or none */
     struct bytes pending;
-    bool input_ended;
+    int in_file; /* replaces the pipe `in`; borrowed; -1: none */
+    bool input_ended, out_of_cpu;
     uint8_t *buf;
 };
 
@@ -51,7 +54,7 @@ void command_limit(const struct command_limits *l)
     /* Java, Node and Go reserve far more addresses than they use memory. */
     set_limit(RLIMIT_DATA, l->memory);
     set_limit(RLIMIT_CPU, l->cpu_s);
-    set_limit(RLIMIT_FSIZE, l->disk);
+    set_limit(RLIMIT_FSIZE, l->disk ? l->disk + 1 : 0); /* see overrun.h */
 }
 
 /* Runs in the child after vfork: it has our memory, and changes nothing there. */
@@ -61,6 +64,8 @@ static NORETURN void become_command(const char *text, char **env, const struct p
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     signal(SIGPIPE, SIG_DFL);
+    if (l->cpu_s)
+        signal(SIGXCPU, SIG_IGN); /* the process must live until overrun_cpu sees it */
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
@@ -97,7 +102,7 @@ static int command_start(struct running *r, const char *text, char **env,
         goto fail;
     if (pid == 0)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork): Linux allows calls that change nothing of ours */
-        become_command(text, env, &plain, l, in[0], out[1]);
+        become_command(text, env, &plain, l, r->in_file < 0 ? in[0] : r->in_file, out[1]);
     r->pid = pid;
     plain_command_finish(&plain);
     setpgid(r->pid, r->pid);
@@ -134,6 +139,7 @@ static void command_feed(struct running *r)
  * all, or an error of `take`. */
 static int command_drain(struct running *r, const struct command_io *io)
 {
+    ASSERT(io->take);
     ssize_t k = read(r->out, r->buf, READ_BYTES);
     if (k > 0) {
         int rc = io->take(io->ctx, bytes_of(r->buf, (size_t)k));
@@ -186,17 +192,23 @@ static void reap_orphans(const struct running *r)
     }
 }
 
-static int command_pump(struct running *r, const struct command_io *io)
+static int command_pump(struct running *r, const struct command_io *io, uint64_t cpu_s)
 {
+    unsigned interval_ms = cpu_s ? overrun_cpu_interval_ms() : REAP_MS;
+    uint64_t checked_ms = clock_mono_ms();
     for (;;) {
         int rc = command_refill(r, io);
         if (rc < 0)
             return rc;
         struct pollfd p[3] = {{r->in, POLLOUT, 0}, {r->out, POLLIN, 0}, {r->pid_fd, POLLIN, 0}};
-        if (poll(p, 3, REAP_MS) < 0 && errno != EINTR)
+        if (poll(p, 3, (int)interval_ms) < 0 && errno != EINTR)
             return err_from_errno(errno);
         reap_orphans(r);
-        bool ended = p[2].revents;
+        if (cpu_s && clock_mono_ms() - checked_ms >= interval_ms) {
+            checked_ms = clock_mono_ms();
+            r->out_of_cpu = overrun_cpu(r->pid, cpu_s);
+        }
+        bool ended = p[2].revents || r->out_of_cpu;
         if (r->out >= 0 && (p[1].revents || ended)) {
             rc = ended || r->in < 0 ? command_drain_all(r, io) : command_drain(r, io);
             if (rc < 0)
@@ -219,12 +231,20 @@ static int command_pump(struct running *r, const struct command_io *io)
 int command_run(const char *text, char **env, const struct command_limits *limits,
                 const struct command_io *io, int *ret_status, struct errmsg *msg)
 {
-    struct running r = {.pid = -1, .in = -1, .out = -1, .pid_fd = -1};
+    return command_run_from(-1, text, env, limits, io, ret_status, msg);
+}
+
+int command_run_from(int in, const char *text, char **env, const struct command_limits *limits,
+                     const struct command_io *io, int *ret_status, struct errmsg *msg)
+{
+    struct running r = {
+        .pid = -1, .in = -1, .out = -1, .pid_fd = -1, .in_file = in, .input_ended = in >= 0};
+    time_t began = time(NULL);
     int rc = command_start(&r, text, env, limits, io->take != NULL, msg);
     if (rc < 0)
         return rc;
     r.buf = io->take ? g_malloc(READ_BYTES) : NULL;
-    rc = command_pump(&r, io);
+    rc = command_pump(&r, io, limits->cpu_s);
     /* The command's first process has ended, or is not wanted any more. That goes for its other
      * processes, too. */
     kill(-r.pid, SIGKILL);
@@ -236,6 +256,9 @@ int command_run(const char *text, char **env, const struct command_limits *limit
     close_fd(&r.out);
     close_fd(&r.pid_fd);
     g_free(r.buf);
+    bool cut_off = limits->disk && overrun_remove_files(limits->disk, began);
+    if (r.out_of_cpu || (cut_off && status != W_EXITCODE(128 + SIGXFSZ, 0)))
+        status = W_EXITCODE(0, r.out_of_cpu ? SIGXCPU : SIGXFSZ);
     if (rc == 0)
         *ret_status = status;
     return rc;

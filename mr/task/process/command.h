@@ -26,7 +26,12 @@ struct command_limits {
 /* Limits this process. */
 void command_limit(const struct command_limits *l);
 
-/* Runs it to its end. 0: it ended, *ret_status is wait(2)'s. Otherwise an error of io or of
+/* Runs it to its end. 0: it ended, *ret_status is wait(2)'s, or death by SIGXCPU or SIGXFSZ if any
+ * of its processes exceeded a limit (overrun.h). Otherwise an error of io or of
  * starting it (msg), and the command is killed. env: NULL-terminated, replaces ours. */
 NODISCARD int command_run(const char *text, char **env, const struct command_limits *limits,
                           const struct command_io *io, int *ret_status, struct errmsg *msg);
+/* The same with the file `in` as its standard input; io->next is not used. */
+NODISCARD int command_run_from(int in, const char *text, char **env,
+                               const struct command_limits *limits, const struct command_io *io,
+                               int *ret_status, struct errmsg *msg);

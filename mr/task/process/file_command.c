@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/process/file_command.h"
 
+#include <errno.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
 #include "mr/task/process/command.h"
+#include "mr/task/process/printed_header.h"
 
 #define HEADER_PIECE KIB(2)   /* frames to the worker are small */
 #define ORIGINS_MAX  KIB(120) /* Linux takes no variable of more than 128 KiB */
@@ -11,7 +16,8 @@ struct printed {
     struct task *t;
     struct map_out *out;
     struct line_buffer lines;
-    bool header_follows;
+    const struct in_files *files;
+    struct enc first; /* the first row that is not empty */
 };
 
 int file_command_send_header(struct task *t, struct bytes row)
@@ -29,13 +35,20 @@ static int take_record(struct printed *p, struct bytes record)
 {
     const struct spec *s = p->t->spec;
     /* Python ends rows with CR LF, and engines refuse a file with mixed line ends. */
-    if (s->records.kind == FORMAT_CSV || (s->table.header && s->records.kind == FORMAT_LINE))
+    if (s->records.kind == FORMAT_CSV || (s->command_header && s->records.kind == FORMAT_LINE))
         record.n -= record.n && record.p[record.n - 1] == '\r';
-    if (!p->header_follows)
+    bool after_header = s->command_header && p->first.n;
+    int rc = after_header ? printed_header_check_next(p->files, enc_view(&p->first), record) : 0;
+    if (!p->first.n && record.n) {
+        enc_raw(&p->first, record.p, record.n);
+        rc = printed_header_check_first(p->files, record);
+    }
+    if (rc < 0)
+        return rc;
+    if (after_header || !s->command_header)
         return map_out_line(p->out, record.p, record.n, &p->t->msg);
     if (!record.n)
         return 0;
-    p->header_follows = false;
     if (spec_aggregates_printed(s) &&
         headings_of_printed(&p->t->headings, p->t->spec, record, &p->t->msg) < 0) {
         p->t->fatal = true;
@@ -81,9 +94,25 @@ static int take_rest(struct printed *p)
                       p->lines.format.kind == FORMAT_CSV ? "inside quotes" : "within a record");
 }
 
-static int no_input(void *ctx UNUSED, struct bytes *ret UNUSED)
+/* An empty file, whose access time shows whether the command has tried to read it. */
+static int create_stdin(struct errmsg *msg)
 {
-    return 0;
+    int fd = memfd_create("empty", MFD_CLOEXEC);
+    if (fd < 0)
+        return errmsg_set(msg, -ERR_IO, "creating standard input: %s", strerror(errno));
+    (void)futimens(fd, (struct timespec[]){{0}, {.tv_nsec = UTIME_OMIT}});
+    return fd;
+}
+
+static int check_stdin(const struct in_files *files, int fd)
+{
+    struct stat st;
+    if (fstat(fd, &st) < 0 || !st.st_atime || in_files_were_read(files))
+        return 0;
+    files->t->fatal = true;
+    return errmsg_set(&files->t->msg, -ERR_CONFIG,
+                      "the command reads standard input, which is empty with feed: files "
+                      "(remove feed, or read the files in in/; if it does, add </dev/null)");
 }
 
 int file_command_run(const struct in_files *files, bool is_map, struct map_out *out)
@@ -92,22 +121,29 @@ int file_command_run(const struct in_files *files, bool is_map, struct map_out *
     const struct spec *s = t->spec;
     if (!files->n)
         return 0;
+    int in = create_stdin(&t->msg);
+    if (in < 0)
+        return in;
     g_autofree char *origins = is_map && files->origins->len <= ORIGINS_MAX
                                    ? g_strconcat("MR_INPUT=", files->origins->str, NULL)
                                    : NULL;
     g_auto(GStrv) env = task_env(t, (char *[]){origins, NULL});
-    struct printed p = {t, out, {.format = s->records}, s->table.header > 0};
-    bool has_records = out->collector || p.header_follows || s->records.kind == FORMAT_CSV;
+    struct printed p = {.t = t, .out = out, .lines.format = s->records, .files = files};
+    bool has_records = out->collector || s->command_header || s->records.kind == FORMAT_CSV;
     const struct command_limits limits = {s->memory, s->cpu_s, s->disk};
-    const struct command_io io = {no_input, has_records ? take_output : NULL, &p};
+    const struct command_io io = {NULL, has_records ? take_output : NULL, &p};
     int status;
     t->first = PLACE_UNKNOWN;
-    int rc = command_run(files->command, env, &limits, &io, &status, &t->msg);
+    int rc = command_run_from(in, files->command, env, &limits, &io, &status, &t->msg);
+    if (check_stdin(files, in) < 0) /* the cause of any other failure */
+        rc = -ERR_CONFIG;
+    close(in);
     if (rc == 0)
         rc = task_judge(t, files->command, is_map && files->n == 1 ? files->origins->str : NULL,
                         status);
     if (rc == 0)
         rc = take_rest(&p);
     lines_finish(&p.lines);
+    enc_finish(&p.first);
     return rc;
 }

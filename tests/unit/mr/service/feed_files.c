@@ -113,7 +113,7 @@ TEST(a_printed_header_is_no_record)
 TEST(tasks_that_print_different_headers_fail_the_job)
 {
     begin();
-    T_CONTAINS(error_of(TABLE "split: file\nmap: tail -n +2 in/*\n"), "in another task");
+    T_CONTAINS(error_of(TABLE "split: file\nmap: echo $MR_TASK\n"), "in another task");
     rig_end(&g);
 }
 
@@ -165,6 +165,97 @@ TEST(old_nodes_get_no_spec_that_they_would_misread)
     }
 }
 
+/* --- mistakes --------------------------------------------------------------------------------- */
+
+TEST(a_command_that_reads_standard_input_instead_of_its_files_fails)
+{
+    begin();
+    T_CONTAINS(error_of(TABLE "map: sed s/Berlin/B/\n"), "standard input is empty");
+    T_CONTAINS(error_of(TABLE "map: env cat | sort\n"), "reads standard input");
+    T_CONTAINS(error_of(TABLE "reduce: while read x; do :; done\n"), "reads standard input");
+    rig_end(&g);
+}
+
+TEST(the_header_of_a_second_file_is_not_taken_for_data)
+{
+    begin();
+#define CAT TABLE "where: city = Rome\nmap: cat in/*\n"
+    T_CONTAINS(error_of(CAT), "a second header");
+    assert_string_equal(output_of(CAT "split: file\n"), "Rome,1\nRome,3\n");
+    rig_put(&g, "/t/b", "n,city\n3,Rome\n");
+    T_CONTAINS(error_of(CAT), "a second header");
+    rig_end(&g);
+}
+
+TEST(data_is_not_taken_for_a_header)
+{
+    begin();
+    T_CONTAINS(error_of(TABLE "reduce: echo Rome,4.5\nout-columns: a,b\n"), "looks like data");
+    T_CONTAINS(error_of(TABLE "map: @select city\nreduce: grep Rome in/*\n"), "looks like data");
+    assert_string_equal(output_of(TABLE "map: echo a,2025\nout-columns: a,2025\n"), "a,2025\n");
+    assert_string_equal(output_of(TABLE "map: echo 'a,\"2025\"'; echo b,1\n"), "b,1\n");
+    rig_end(&g);
+}
+
+TEST(output_in_another_form_fails)
+{
+    begin();
+    T_CONTAINS(error_of(TABLE "map: echo 'city;n'\n"), "another separator");
+    T_CONTAINS(error_of(TABLE "map: echo \u250c\u2500\u2510\n"), "not a row of fields");
+    assert_string_equal(output_of(TABLE "map: echo '(a || b)'; echo c\n"), "c\n");
+    rig_end(&g);
+}
+
+TEST(rows_that_are_made_of_json_can_have_a_header)
+{
+    begin();
+    rig_put(&g, "/j", "{\"city\":\"Rome\"}\n");
+#define TO_CSV "input: /j\nformat: jsonl to csv\nheader: yes\nfeed: files\nout-header: first\n"
+    assert_string_equal(output_of(TO_CSV "map: @select .city\nreduce: cat in/*\n"), "city\nRome\n");
+    assert_string_equal(output_of(TO_CSV "map: echo n; wc -l <in/00000.jsonl\nreduce: @count\n"),
+                        "n,count\n1,1\n");
+    rig_end(&g);
+}
+
+TEST(stages_after_one_without_rows_invent_no_names)
+{
+    begin();
+#define THEN    "then:\nformat: csv\nheader: yes\nout-header: yes\n"
+#define NO_ROWS TABLE "where: n = 9\nreduce: cat in/*\n" THEN
+    assert_string_equal(output_of(NO_ROWS "map: @select 1 2\nreduce: @sort\n" THEN
+                                          "map: @select n\nreduce: @count\n"),
+                        "n,count\n");
+    T_CONTAINS(error_of(NO_ROWS "map: @select - 2\nreduce: @sum\n"), "select columns by name");
+    T_CONTAINS(output_of(NO_ROWS "map: @select - n\nreduce: @sum\n"), "sum_n\n");
+    rig_end(&g);
+}
+
+TEST(without_a_chosen_key_one_reduce_gets_all_rows)
+{
+    struct spec *plain CLEANUP(spec_destroy) = parse(TABLE "reduce: ls\n");
+    struct spec *keyed CLEANUP(spec_destroy) = parse(TABLE "map: @select city n\nreduce: ls\n");
+    assert_int_equal(plain->reduces, 1);
+    assert_int_equal(keyed->reduces, 0);
+}
+
+TEST(a_printed_null_has_a_remedy_for_commands)
+{
+    begin();
+    T_CONTAINS(error_of(TABLE "map: echo k,v; echo a,NULL\nreduce: @sum\ntries: 1\n"),
+               "-nullvalue");
+    rig_end(&g);
+}
+
+TEST(a_script_fails_if_any_of_its_processes_exceeds_a_limit)
+{
+    begin();
+#define LIMITED "input: /t/a\ntries: 1\ndisk: 1M\ncpu: 1s\nmap: "
+    T_CONTAINS(error_of(LIMITED "head -c 2M /dev/zero >t; wc -c <t\n"), "the disk limit");
+    assert_string_equal(output_of(LIMITED "head -c 1M /dev/zero >t; wc -c <t\n"), "1048576\n");
+    T_CONTAINS(error_of(LIMITED "for i in 1; do md5sum /dev/zero | cat; done\n"), "the cpu limit");
+    rig_end(&g);
+}
+
 /* --- containers ------------------------------------------------------------------------------- */
 
 TEST(a_parquet_file_reaches_a_command_whole)
@@ -182,6 +273,7 @@ TEST(a_parquet_file_reaches_a_command_whole)
     assert_string_equal(output_of(AS_FILE "reduce: @sort\nreduces: 2\n"), want);
     T_CONTAINS(error_of(AS_FILE "where: 1 = 1\n"), "remove where");
     T_CONTAINS(error_of(PARQUET "map: wc -l\n"), "/p is a Parquet file, not text");
+    T_CONTAINS(error_of(PARQUET "feed: files\nmap: cat in/* | wc -l\n"), "not text");
     T_CONTAINS(error_of(PARQUET "header: yes\nmap: md5sum\n"), "feed: files");
     rig_end(&g);
 }
@@ -255,7 +347,9 @@ TEST(all_slots_get_the_same_share_of_equal_files)
 TEST(a_reduce_command_gets_all_slots_unless_it_has_always_had_one_task)
 {
     struct spec *files CLEANUP(spec_destroy) = parse(TABLE "reduce: ls\n");
-    struct spec *piped CLEANUP(spec_destroy) = parse("input: /t\nreduce: wc -l\n");
+    struct spec *piped CLEANUP(spec_destroy) = parse("input: /t\nreduce: wc -l\nreduces: auto\n");
+    struct spec *plain CLEANUP(spec_destroy) = parse("input: /t\nreduce: wc -l\n");
+    assert_int_equal(plan_command_reduces(plain, MIB(65), 12), 2);
     assert_int_equal(plan_command_reduces(files, 1, 12), 12);
     assert_int_equal(plan_command_reduces(files, GIB(30), 12), 36);
     assert_int_equal(plan_command_reduces(piped, MIB(64), 12), 1);
@@ -335,4 +429,11 @@ T_MAIN(T(one_command_gets_all_small_files_that_have_records),
        T(a_reduce_command_gets_all_slots_unless_it_has_always_had_one_task),
        T(a_repeated_stage_reads_its_own_output), T(a_stage_that_cannot_be_repeated_is_refused),
        T(a_command_is_told_its_memory_and_threads),
-       T(the_files_of_a_task_count_against_disk_together), T(disk_limits_what_built_ins_write))
+       T(the_files_of_a_task_count_against_disk_together), T(disk_limits_what_built_ins_write),
+       T(a_command_that_reads_standard_input_instead_of_its_files_fails),
+       T(the_header_of_a_second_file_is_not_taken_for_data), T(data_is_not_taken_for_a_header),
+       T(output_in_another_form_fails), T(rows_that_are_made_of_json_can_have_a_header),
+       T(stages_after_one_without_rows_invent_no_names),
+       T(without_a_chosen_key_one_reduce_gets_all_rows),
+       T(a_printed_null_has_a_remedy_for_commands),
+       T(a_script_fails_if_any_of_its_processes_exceeds_a_limit))

@@ -69,6 +69,29 @@ TEST(the_result_follows_files_that_come_change_and_go)
     rig_end(&g);
 }
 
+static bool fails_with(struct rig *g, const char *text)
+{
+    const char *error = rig_cat(g, "top", "error");
+    return error && strstr(error, text);
+}
+
+TEST(a_moved_column_is_found_in_the_file_that_replaces_the_first)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_mkdir(&g, "/in");
+    rig_put(&g, "/in/a", "k,x,y\na,1,10\n");
+    rig_put(&g, "/in/b", "k,x,y\na,2,20\n");
+    T_OK(rig_submit(&g, "top",
+                    "input: /in\nsplit: file\nformat: csv\nheader: yes\nevery: 100ms\n"
+                    "map: @select 1 2\nreduce: @sum\n"));
+    T_EVENTUALLY(shows(&g, "a,3\n"));
+    remove_file(&g, "/in", "a");
+    save(&g, "c", "k,y,x\na,40,4\n");
+    T_EVENTUALLY(fails_with(&g, "is column 2 here"));
+    rig_end(&g);
+}
+
 TEST(wait_ends_when_the_first_result_is_there)
 {
     struct rig g;
@@ -577,6 +600,7 @@ TEST(two_jobs_that_would_read_each_others_results_are_refused)
 T_MAIN(
 
     T(the_result_follows_files_that_come_change_and_go),
+    T(a_moved_column_is_found_in_the_file_that_replaces_the_first),
     T(wait_ends_when_the_first_result_is_there), T(a_result_at_rest_wants_no_heartbeats),
     T(the_first_result_has_all_that_was_written_before_its_start_too),
     T(one_changed_file_costs_one_map_task), T(an_update_of_one_key_rewrites_one_part),

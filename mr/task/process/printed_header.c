@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/process/printed_header.h"
+
+#include <string.h>
+#include "mr/task/builtin/aggregate.h"
+
+#define NUMBER_OR_TIME "^[-+]?\\.?\\d+(([-+.,:T ]|[eE][-+]?)\\d+)*Z?$"
+#define BOX_TOP        "^\xe2\x94\x8c\xe2\x94\x80.*\xe2\x94\x90$"
+#define OTHER_LAYOUT   "^(\\+-[-+]*\\+$|\\| .* \\|$|\\[?\\{(\"|$))" /* ASCII box, Markdown, JSON */
+
+static int refuse(const struct in_files *f, struct bytes row, const char *why)
+{
+    g_autofree char *shown = excerpt(row);
+    f->t->fatal = true;
+    return errmsg_set(&f->t->msg, -ERR_FORMAT, "the command prints \"%s\"%s", shown, why);
+}
+
+static bool matches(const char *pattern, const char *text)
+{
+    return g_regex_match_simple(pattern, text, G_REGEX_RAW, 0);
+}
+
+static bool is_input_header(const struct in_files *f, struct bytes row)
+{
+    for (guint i = 0; i < f->headers->len; i++)
+        if (bytes_eq(bytes_str(f->headers->pdata[i]), row))
+            return true;
+    return false;
+}
+
+/* Is it a name in the input, or in `out-columns`? */
+static bool is_known_name(const struct in_files *f, const char *name)
+{
+    const struct selection *own = &f->t->spec->out_columns;
+    g_autofree char *literal = g_regex_escape_string(name, -1);
+    g_autofree char *word = g_strdup_printf("(?<!\\w)%s(?!\\w)", literal);
+    bool known = false;
+    for (guint i = 0; i < f->headers->len; i++)
+        known |= matches(word, f->headers->pdata[i]);
+    for (unsigned i = 0; i < own->n; i++)
+        known |= g_strcmp0(own->columns[i].name, name) == 0;
+    return known;
+}
+
+/* The fields, with _ for all that is in quotes or parentheses: engines name a column round(x, 2). */
+static char **bare_fields(const char *row, char sep)
+{
+    g_autofree char *bare = g_strdup(row);
+    bool quoted = false;
+    int depth = 0;
+    for (char *p = bare; *p; p++) {
+        quoted ^= *p == '"';
+        depth += quoted ? 0 : (*p == '(') - (*p == ')');
+        if (quoted || depth > 0)
+            *p = '_';
+    }
+    return g_strsplit(bare, (char[]){sep, 0}, -1);
+}
+
+static bool has_other_separator(const struct in_files *f, char **fields)
+{
+    const char *other = fields[0] && !fields[1] ? strpbrk(fields[0], ",\t;|") : NULL;
+    if (!other || is_known_name(f, fields[0]))
+        return false;
+    /* A spec may leave it to the command to split the lines of its input. */
+    const char *input = f->headers->len ? f->headers->pdata[0] : "";
+    return !strchr(input, *other) || strchr(input, f->t->spec->table.sep);
+}
+
+static bool is_data(const struct in_files *f, const char *row, char **fields)
+{
+    bool has_name = false;
+    for (; *fields; fields++) {
+        bool known = *g_strstrip(*fields) && is_known_name(f, *fields);
+        if (!known && matches(NUMBER_OR_TIME, *fields))
+            return true;
+        has_name |= known;
+    }
+    g_autofree char *line = g_strconcat("\n", row, "\n", NULL);
+    return !has_name && memmem(f->sample->str, f->sample->len, line, strlen(line));
+}
+
+int printed_header_check_first(const struct in_files *files, struct bytes row)
+{
+    const struct spec *s = files->t->spec;
+    if (!s->table.syntax || row.n >= TASK_HEADINGS_MAX || is_input_header(files, row))
+        return 0;
+    g_autofree char *text = g_strndup((const char *)row.p, row.n);
+    bool box = matches(BOX_TOP, text); /* an excerpt would show it in octal */
+    if (box || (s->command_header && matches(OTHER_LAYOUT, text)))
+        return refuse(files, box ? bytes_str("+---+") : row,
+                      ", which is not a row of fields (make it print what format says, as "
+                      "duckdb -csv does for csv)");
+    if (!s->command_header)
+        return 0;
+    g_auto(GStrv) fields = bare_fields(text, s->sep);
+    if (has_other_separator(files, fields))
+        return refuse(files, row,
+                      ", with another separator than format and sep say (change these, or the "
+                      "command, as with duckdb -csv -separator ';')");
+    if (is_data(files, text, fields))
+        return refuse(
+            files, row,
+            " first, which looks like data (with header, it must first print the names "
+            "of its columns; if these are names, quote them or list them in out-columns)");
+    return 0;
+}
+
+int printed_header_check_next(const struct in_files *files, struct bytes header, struct bytes row)
+{
+    if (files->n == 1 ||
+        !(bytes_eq(row, header) || (is_input_header(files, row) && is_input_header(files, header))))
+        return 0;
+    return refuse(files, row,
+                  ", a second header (print one for all files in in/, or write split: file)");
+}
