@@ -60,7 +60,7 @@ struct synth_ops {
                  const struct volume_caller *who);
     void (*settled)(void *ctx, fs_ino dir, const char *name, fs_ino ino,
                     const struct volume_caller *who);
-    /* The RELEASE is repeated, after a crash during `settled`. */
+    /* Instead of `settled`, if an earlier process has made the last check or has begun that call. */
     void (*settled_again)(void *ctx, const char *name, const struct volume_caller *who);
     int (*opening)(void *ctx, fs_ino dir, const char *name, fs_ino ino);
 };

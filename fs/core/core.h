@@ -177,6 +177,7 @@ void write_through_settle(struct volume *v);
 /* --- route.c --- */
 /* Sends the write-back log and ends write-back. No other thread uses the volume any more. */
 void core_drain(struct volume *v);
+void core_note_lost_buffer(struct volume *v); /* of an earlier process; before core_restore */
 /* After volume_sync and before an exit without volume_close, when no program changes anything any more. */
 void core_leave(struct volume *v);
 /* -EIO once logged changes have been lost. For changes that are only buffered; transactions check it. */

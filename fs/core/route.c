@@ -19,13 +19,21 @@ int route_start(struct volume *v)
     if (client_level(v->client) < LEVEL_6)
         log_event(LOG_WARN, "-o writeback has no effect until the cluster reaches feature level 6");
     rc = writeback_create(&o, &v->core->writeback);
+    if (rc == 0)
+        writeback_attach(v->core->writeback, v->saved);
     return rc ? -err_errno(rc) : 0;
+}
+
+void core_note_lost_buffer(struct volume *v)
+{
+    if (v->core->writeback)
+        writeback_count_lost_buffer(v->core->writeback);
 }
 
 void route_restore(struct volume *v)
 {
     if (v->core->writeback)
-        writeback_restore(v->core->writeback, v->saved);
+        writeback_restore(v->core->writeback);
 }
 
 void core_leave(struct volume *v)

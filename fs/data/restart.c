@@ -99,10 +99,13 @@ static struct vnode *restore_vnode(struct volume *v, struct saved_vnode *r)
     vn->lost = r->lost;
     vn->unnamed = r->unnamed;
     vn->written_ns = r->written ? clock_wall_ns() : 0;
-    if (r->buffered)
+    if (r->buffered) {
+        core_note_lost_buffer(v);
         log_limited(LOG_ERROR, "buffer lost",
-                    "buffered data was lost in the crash, and the file reports EIO: ino=%" PRIu64,
+                    "buffered data was lost in the crash, and the file reports EIO: "
+                    "find MOUNTPOINT -inum %" PRIu64,
                     r->ino);
+    }
     vnode_save(vn);
     return vn;
 }

@@ -36,7 +36,7 @@ struct child {
     char *name; /* "n1" */
     pid_t pid;  /* 0: not running */
     uint64_t started_ns, start_at_ns;
-    unsigned pause_ms;
+    _Atomic unsigned pause_ms;
 };
 
 struct embedded {
@@ -243,11 +243,29 @@ static int check_found(const char *raftfsd, struct errmsg *msg)
                                 "raftfsd is neither beside raftfs nor on PATH: install it");
 }
 
-int embedded_check(struct errmsg *msg)
+int embedded_check(const char *dir, struct errmsg *msg)
 {
     g_autofree char *raftfsd = find_raftfsd();
+    g_autofree char *conf = g_build_filename(dir, "n1.conf", NULL), *said = NULL;
+    char *argv[] = {raftfsd, (char *)"--check", (char *)"-c", conf, NULL};
+    int status = -1;
 
-    return check_found(raftfsd, msg);
+    if (!raftfsd)
+        return check_found(raftfsd, msg);
+    (void)g_spawn_sync(NULL, argv, NULL, G_SPAWN_STDOUT_TO_DEV_NULL, NULL, NULL, NULL, &said,
+                       &status, NULL);
+    if (status != 0)
+        return errmsg_set(msg, -ERR_IO, "%s does not run: %s", raftfsd,
+                          said && *said ? g_strchomp(said) : "install it again");
+    return 0;
+}
+
+bool embedded_is_failing(const struct embedded *e)
+{
+    for (unsigned i = 0; i < e->n_children; i++)
+        if (e->children[i].pause_ms == PAUSE_MAX_MS)
+            return true;
+    return false;
 }
 
 int embedded_prepare(const char *dir, unsigned replicas, struct errmsg *msg)

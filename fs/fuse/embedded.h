@@ -18,11 +18,12 @@ struct embedded;
 /* For the holder: creates the store if there is none, and locks it until this process exits. replicas 0: what
  * the directory has, 1 for a new one. */
 NODISCARD int embedded_prepare(const char *dir, unsigned replicas, struct errmsg *msg);
-NODISCARD int embedded_check(struct errmsg *msg); /* whether raftfsd is installed */
+NODISCARD int embedded_check(const char *dir, struct errmsg *msg); /* whether raftfsd accepts it */
 char *embedded_conf(const char *dir);             /* the client's; g_free */
 
 /* For a server, in a directory that its holder has prepared. */
 NODISCARD int embedded_start(const char *dir, struct embedded **ret, struct errmsg *msg);
+bool embedded_is_failing(const struct embedded *e); /* a raftfsd exits again and again */
 void embedded_stop(struct embedded *e); /* SIGTERM, waits, SIGKILL after 10 s */
 /* Waits, for some seconds at most, until a new store has left its first feature level. On a busy machine
  * the first setfacl or snapshot would otherwise fail. */

@@ -18,6 +18,7 @@ static struct handle *add(struct daemon *d, struct saved_handle *record)
 
     h->refs = 1;
     h->record = record;
+    h->checked_earlier = record->checked;
     h->is_spec = saved_size(record) >= with_spec && spec_name_load(d, &s->spec, &h->spec);
     if (h->is_spec) /* no umask: that is for the file that is made, not for what a job makes */
         h->opener = (struct volume_caller){
@@ -126,7 +127,7 @@ static bool kernel_has(const struct daemon *d, const struct saved_handle *record
     const GArray *unfinished = slots_unfinished(d->slots);
 
     for (guint i = 0; i < unfinished->len; i++)
-        if (g_array_index(unfinished, uint64_t, i) == record->request)
+        if (g_array_index(unfinished, struct unfinished_request, i).unique == record->request)
             return false;
     return true;
 }

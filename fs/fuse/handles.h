@@ -21,6 +21,7 @@ struct handle {
     struct volume *snapshot; /* that the file is in; or NULL */
     struct synth_handle *synth;
     bool is_spec;
+    _Atomic bool checked_earlier; /* an earlier process has made the last check of the spec */
     struct read_order order;
     struct page_handle pages;
     struct spec_name spec;
@@ -39,7 +40,7 @@ void handle_publish(struct handle *h, struct fuse_file_info *fi);
 /* Drops the kernel's reference. */
 void handle_release(struct handle *h);
 
-/* For the length of one operation. NULL only for a RELEASE that is repeated after a crash. */
+/* For the length of one operation. NULL only for a FLUSH or RELEASE that is repeated after a restart. */
 struct handle *handle_ref(const struct fuse_file_info *fi);
 void handle_unref(struct handle *h); /* accepts NULL */
 DEFINE_CLEANUP(struct handle *, handle_unref)

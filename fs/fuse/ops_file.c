@@ -248,6 +248,16 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
         invalidate_stale_pages(r.d->kcache, ino);
 }
 
+static int check_spec(struct handle *h, fuse_ino_t ino)
+{
+    const struct synth_overlay *o = h->spec.overlay;
+    const int err = o->ops->check(o->ctx, h->spec.dir, h->spec.name, ino, &h->opener);
+
+    h->checked_earlier = false;
+    h->record->checked = err != -EINTR && err != -ETIMEDOUT && err != -EIO;
+    return err;
+}
+
 static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
@@ -256,13 +266,14 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
     request_begin(&r, req);
     request_flushes(&r);
-    if (h->file) {
+    if (!h) {
+        lock_err = locks_closed(&r, ino, fi);
+    } else if (h->file) {
         page_cache_flush(&h->pages);
         lock_err = locks_closed(&r, ino, fi);
         err = volume_flush(h->file);
         if (err == 0 && h->is_spec && h->record->wrote)
-            err = h->spec.overlay->ops->check(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
-                                              &h->opener);
+            err = check_spec(h, ino);
     }
     lock_owners_flushed(r.d->lock_owners, fi->fh);
     request_error(&r, err < 0 ? err : lock_err);
@@ -271,10 +282,10 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 static void release(struct daemon *d, struct handle *h, fuse_ino_t ino)
 {
     lock_owners_release(d->lock_owners, h->record->number, locks_release, d->volume);
-    if (h->record->settling) {
+    if (h->checked_earlier) {
         h->spec.overlay->ops->settled_again(h->spec.overlay->ctx, h->spec.name, &h->opener);
     } else if (h->file && h->is_spec && h->record->wrote && volume_flush(h->file) == 0) {
-        h->record->settling = true;
+        h->record->checked = true;
         h->spec.overlay->ops->settled(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino,
                                       &h->opener);
     }

@@ -8,6 +8,7 @@
 #include "cluster/base/log.h"
 #include "fs/fuse/handles.h"
 #include "fs/lock/lock.h"
+#include "fs/fuse/base/slots.h"
 
 int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi)
 {
@@ -15,9 +16,11 @@ int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info 
 
     /* POSIX: any close drops them. Nobody would try again, so the caller may go, the unlock not. It
      * comes first: the next owner of the same name waits for it. */
+    slot_owe_unlock(true);
     (void)lock_owners_set(r->d->lock_owners, ino, &unlock, 0);
     volume_thread_cancel(NULL);
     int err = volume_setlk(r->d->volume, ino, &unlock, false);
+    slot_owe_unlock(false);
     volume_thread_cancel(r->cancel);
     return err;
 }

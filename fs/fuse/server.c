@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <unistd.h>
+#include <errno.h>
 #include "cluster/base/log.h"
 #include "cluster/base/net.h"
 #include "fs/cache/cache.h"
@@ -29,6 +30,7 @@
 
 #define SILENT_MS  3000 /* then it is said what is waited for */
 #define PATIENT_MS 12000
+#define RETRY_US   200000
 #define CHECK_MS   5000
 
 /* --- the cluster --- */
@@ -46,8 +48,11 @@ static int start_client(struct server *s, struct errmsg *msg)
 
     (void)gethostname(host, sizeof(host) - 1);
     g_autofree char *name = g_strdup_printf("raftfs %s:%s", host, d->mount_point);
-    d->cache = cache_create(VOLUME_CACHE);
-    d->kcache = kcache_create(cache_changes(d->cache));
+    g_free(s->conf);
+    s->conf =
+        s->told.flags & LINK_PRIVATE ? embedded_conf(s->told.store) : realpath(s->told.store, NULL);
+    if (!s->conf)
+        return errmsg_set(msg, -ERR_CONFIG, "conf=%s: %s", s->told.store, strerror(errno));
     const struct client_options o = {.conf = s->conf,
                                      .name = name,
                                      .on_session_lost = on_session_lost,
@@ -92,6 +97,20 @@ static int start_same_client(struct server *s, struct errmsg *msg)
     return 0;
 }
 
+/* Reads the configuration anew each time: it may be half replaced, or name only nodes that have left. */
+static int reach_same_cluster(struct server *s, unsigned ms UNUSED, struct errmsg *msg)
+{
+    int r = start_same_client(s, msg);
+
+    if (r == 0)
+        r = s->kind->contact(s, SILENT_MS, msg);
+    if (r == 0)
+        return 0;
+    client_destroy(TAKE(s->daemon.client));
+    g_usleep(RETRY_US);
+    return -ERR_UNREACHABLE;
+}
+
 int server_reach(struct server *s, int (*reach)(struct server *s, unsigned ms, struct errmsg *msg),
                  struct errmsg *msg)
 {
@@ -103,12 +122,17 @@ int server_reach(struct server *s, int (*reach)(struct server *s, unsigned ms, s
             (void)fprintf(stderr, "raftfs: waiting for the cluster: %s\n", msg->text);
         do
             r = reach(s, PATIENT_MS, msg);
-        while (r == -ERR_UNREACHABLE && s->takes_over);
+        while (r == -ERR_UNREACHABLE && s->takes_over &&
+               !(s->embedded && embedded_is_failing(s->embedded)));
+        if (r == 0 && s->takes_over)
+            log_event(LOG_INFO, "the wait for the cluster is over");
     }
     if (r < 0 && s->embedded)
         return errmsg_prefix(msg, r, "the private store does not start, see %s/n1.log",
                              s->told.store);
-    return r < 0 ? errmsg_prefix(msg, r, "cannot mount the cluster of %s", s->conf) : 0;
+    return r < 0 ? errmsg_prefix(msg, r, "cannot mount the cluster of %s",
+                                 s->conf ? s->conf : s->told.store)
+                 : 0;
 }
 
 /* --- the kernel --- */
@@ -210,7 +234,7 @@ static int take_over(struct server *s, struct errmsg *msg)
     if (r == 0)
         r = start_store(s, msg);
     if (r == 0)
-        r = start_same_client(s, msg);
+        r = server_reach(s, reach_same_cluster, msg);
     if (r == 0)
         r = s->kind->connect(s, msg);
     standby_destroy(standby);
@@ -238,7 +262,7 @@ static int check(struct server *s, struct errmsg *msg)
 
     choose_kind(s, s->told.flags);
     if (r == 0 && (s->told.flags & LINK_PRIVATE))
-        r = embedded_check(msg);
+        r = embedded_check(s->told.store, msg);
     if (r == 0)
         r = create_session(s, msg);
     if (r == 0)
@@ -309,12 +333,13 @@ static int configure(struct server *s, struct errmsg *msg)
     int r = options_parse(&s->args, &s->options, msg);
 
     s->takes_over = told->fds[LINK_DEVICE] != 0;
-    s->conf = told->flags & LINK_PRIVATE ? embedded_conf(told->store) : g_strdup(told->store);
     s->daemon = (struct daemon){.mount_point = told->mount_point,
                                 .idmap = s->options.idmap,
                                 .max_read = s->options.max_read,
                                 .upgrades = told->upgrades,
                                 .crashes = told->crashes};
+    s->daemon.cache = cache_create(VOLUME_CACHE);
+    s->daemon.kcache = kcache_create(cache_changes(s->daemon.cache));
     if (s->options.trust_root)
         caller_trust_hidden_root();
     if (told->type == LINK_CHECK)

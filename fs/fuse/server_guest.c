@@ -48,6 +48,24 @@ static int probe(struct server *s, unsigned ms, struct errmsg *msg)
     return r;
 }
 
+/* An empty request for a mount that no node knows does nothing. */
+static int contact(struct server *s, unsigned ms, struct errmsg *msg)
+{
+    uint32_t ids[NODES_MAX];
+    const unsigned known = client_nodes(s->daemon.client, ids, NODES_MAX);
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct buf *reply = NULL;
+    unsigned type;
+    int r = -ERR_UNREACHABLE;
+
+    enc_files(&e, &(struct msg_files){0});
+    for (unsigned i = 0; i < known && r < 0; i++)
+        r = client_ask_node_msg(s->daemon.client, ids[i], MSG_files, enc_view(&e), ms, &type,
+                                &reply, msg);
+    buf_unref(reply);
+    return r;
+}
+
 static int reach_directory(struct server *s, unsigned ms, struct errmsg *msg)
 {
     int r = relay_find(s->relay, ms, msg);
@@ -112,6 +130,7 @@ static void leave(void *ctx UNUSED)
 
 const struct server_kind server_of_guest = {.fuse_ops = no_ops,
                                             .probe = probe,
+                                            .contact = contact,
                                             .connect = connect_relay,
                                             .greet = greet,
                                             .prepare = prepare,

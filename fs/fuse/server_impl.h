@@ -30,6 +30,7 @@ struct server_kind {
     const struct fuse_lowlevel_ops *(*fuse_ops)(void);
     /* For LINK_CHECK: whether the cluster answers this program. */
     int (*probe)(struct server *s, unsigned ms, struct errmsg *msg);
+    int (*contact)(struct server *s, unsigned ms, struct errmsg *msg); /* whether any node does */
     int (*connect)(struct server *s, struct errmsg *msg);
     int (*greet)(struct server *s, struct errmsg *msg);   /* answers INIT, or recalls that */
     int (*prepare)(struct server *s, struct errmsg *msg); /* after both */
@@ -39,7 +40,7 @@ struct server_kind {
 extern const struct server_kind server_of_volume, server_of_guest;
 
 /* Calls `reach` until it gives something else than -ERR_UNREACHABLE, and says what it waits for if that takes long.
- * The first server gives up after 15 s. */
+ * The first server gives up after 15 s, a later one only if its private store keeps failing. */
 NODISCARD int server_reach(struct server *s,
                            int (*reach)(struct server *s, unsigned ms, struct errmsg *msg),
                            struct errmsg *msg);

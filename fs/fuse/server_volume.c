@@ -113,15 +113,6 @@ static void await_kernel_caches(const struct server *s)
         ;
 }
 
-static int adopt_session(struct server *s, struct errmsg *msg)
-{
-    int r = s->takes_over ? server_reach(s, probe, msg) : 0;
-
-    await_kernel_caches(s);
-    return r < 0 ? r
-                 : client_adopt(s->daemon.client, saved_inherit_one(s->daemon.saved, SAVED_CLIENT));
-}
-
 static int start_metrics(struct server *s, struct errmsg *msg)
 {
     int r = metrics_start(s->options.http, s->conf, &s->daemon, s->outage_log, &s->metrics, msg);
@@ -134,8 +125,9 @@ static int start_metrics(struct server *s, struct errmsg *msg)
 static int connect_volume(struct server *s, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
-    int r = adopt_session(s, msg);
 
+    await_kernel_caches(s);
+    int r = client_adopt(d->client, saved_inherit_one(d->saved, SAVED_CLIENT));
     if (r == 0)
         r = server_reach(s, reach_volume, msg);
     if (r < 0)
@@ -256,6 +248,7 @@ static void leave(void *ctx)
 
 const struct server_kind server_of_volume = {.fuse_ops = daemon_ops,
                                              .probe = probe_shards,
+                                             .contact = probe,
                                              .connect = connect_volume,
                                              .greet = greet,
                                              .prepare = prepare,

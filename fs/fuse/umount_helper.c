@@ -170,11 +170,15 @@ int umount_helper_find(const char *absolute_path, struct mount_holder *ret, stru
 
     if (!find_mount(absolute_path, &m))
         return errmsg_set(msg, -ERR_NOT_FOUND, "no raftfs is mounted there");
+    if (geteuid() != 0 && geteuid() != m.owner)
+        return errmsg_set(msg, -ERR_DENIED, "run this as root, or as user %u, who has mounted it",
+                          (unsigned)m.owner);
     const struct mount_holder found = find_daemon(&m);
     if (!found.pid)
-        return errmsg_set(msg, -ERR_NOT_FOUND,
-                          "its raftfs has ended, is older than 0.4.0, or runs in another container "
-                          "or as another user; unmount and mount again");
+        return errmsg_set(
+            msg, -ERR_NOT_FOUND,
+            "its raftfs has ended, is older than 0.4.0, or runs in another container; "
+            "unmount and mount again");
     *ret = found;
     return 0;
 }

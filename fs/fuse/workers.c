@@ -48,6 +48,7 @@ static bool serve(struct workers *w, struct fuse_in_header *h, size_t n)
     if (--w->idle == 0 && w->count < WORKERS_MAX)
         (void)add_worker(w); /* or the next request waits for this one */
     pthread_mutex_unlock(&w->lock);
+    slot_await_unlocks();
     channel_serve(w->d, h, n);
     pthread_mutex_lock(&w->lock);
     bool stays = w->idle < WORKERS_IDLE;

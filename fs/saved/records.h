@@ -63,7 +63,8 @@ struct saved_server {
 /* --- fuse/base/slots.c --- */
 
 struct saved_request {
-    uint32_t started; /* it may have had an effect */
+    uint16_t started;     /* it may have had an effect */
+    uint16_t owes_unlock; /* a FLUSH that must run even if it is answered */
     uint32_t crashes; /* of a thread that was serving it */
     uint8_t headroom[16];
     uint64_t
@@ -192,7 +193,7 @@ struct saved_handle {
     uint64_t snapshot, ino; /* of a file in a snapshot; or 0 */
     int32_t flags;
     _Atomic uint8_t wrote;
-    uint8_t settling; /* the RELEASE of a spec has begun to submit it */
+    _Atomic uint8_t checked; /* the overlay has the text of a spec, and must not read it again */
     uint8_t padding[2];
 };
 

@@ -259,10 +259,22 @@ static void lose(struct writeback *wb, int err)
     wb->log.landed = wb->log.last;
 }
 
-void writeback_restore(struct writeback *wb, struct saved *saved)
+void writeback_attach(struct writeback *wb, struct saved *saved)
 {
-    g_autoptr(GPtrArray) inos = saved_inherit(saved, SAVED_LOGGED_INODE);
-    struct saved_log *record = saved_inherit_one(saved, SAVED_LOG);
+    saved_remove(wb->log.record);
+    wb->log.saved = saved;
+    wb->log.record = saved_inherit_one(saved, SAVED_LOG);
+}
+
+void writeback_count_lost_buffer(struct writeback *wb)
+{
+    wb->log.record->pending++;
+}
+
+void writeback_restore(struct writeback *wb)
+{
+    g_autoptr(GPtrArray) inos = saved_inherit(wb->log.saved, SAVED_LOGGED_INODE);
+    const struct saved_log *record = wb->log.record;
     for (guint i = 0; i < inos->len; i++) {
         struct saved_number *ino = inos->pdata[i];
         if (record->pending)
@@ -271,9 +283,6 @@ void writeback_restore(struct writeback *wb, struct saved *saved)
         saved_remove(ino);
     }
     pthread_mutex_lock(&wb->lock);
-    saved_remove(wb->log.record);
-    wb->log.saved = saved;
-    wb->log.record = record;
     wb->stats.lost_changes = MAX(record->lost, record->pending);
     wb->log.lost = wb->stats.lost_changes > 0;
     if (record->pending)

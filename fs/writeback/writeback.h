@@ -24,10 +24,12 @@ struct writeback_options {
 };
 
 NODISCARD int writeback_create(const struct writeback_options *o, struct writeback **ret);
-/* Before the first change of a file. From now on `saved` shows what a crash would lose. If the log of an earlier
- * process was not empty, it counts as lost. */
+/* These three in their order, before the first change of a file. From now on `saved` shows what a crash would lose. */
 struct saved;
-void writeback_restore(struct writeback *wb, struct saved *saved);
+void writeback_attach(struct writeback *wb, struct saved *saved);
+void writeback_count_lost_buffer(struct writeback *wb); /* any fsync would have covered it */
+/* If an earlier process had such a buffer, or its log was not empty, the log counts as lost. */
+void writeback_restore(struct writeback *wb);
 /* Before an exit, when all changes of programs are durable. What background threads still log is no loss. */
 void writeback_stop_saving(struct writeback *wb);
 /* Sends the log, however long that takes, and returns the delegations. No thread may be inside. */

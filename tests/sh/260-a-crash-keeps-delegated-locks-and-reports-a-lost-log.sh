@@ -60,10 +60,18 @@ cat never & # keeps the file open, so that no RELEASE ends the lock
 nodes="$nodes $!"
 exec 5<&-
 wait_for 20 [ -e held ] || fail "no lock"
+python3 -c 'import fcntl, os, signal
+signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
+fcntl.lockf(open("plain/f", "r+"), fcntl.LOCK_EX)' &
+waiter=$!
+wait_for 20 grep -q waits plain/.raftfs/locks || fail "no waiter"
 node_kill 1 STOP
 crash "$T/plain"
+kill -ALRM $waiter
+wait $waiter || fail "a timer does not end a wait for a lock"
 kill $locker
 wait $locker 2>/dev/null
+crash "$T/plain" # the unlock is still owed
 node_kill 1 CONT
 timeout 20 python3 -c 'import fcntl; fcntl.lockf(open("writeback/f", "r+"), fcntl.LOCK_EX)' || fail "it stays locked"
 : >never
@@ -79,6 +87,21 @@ os.kill(int(sys.argv[2]), signal.SIGSTOP)  # the launch follows the close, and n
 os.system(f"kill -KILL {sys.argv[1]}; kill -CONT {sys.argv[2]}")
 PY
 timeout 30 grep -q ^done plain/jobs/once/wait && [ ! -e plain/jobs/.history ] || fail "$(cat plain/jobs/once/status)"
+
+say "it is the text that close(2) has checked"
+exec 5>plain/jobs/checked.job
+cat plain/jobs/once.job >&5 || fail "write"
+python3 -c 'import os, socket
+ends = socket.socketpair()  # a descriptor in transit delays the RELEASE, and needs no further FLUSH
+socket.send_fds(ends[0], [b"x"], [5])
+os.close(5)
+open("sent", "w")
+open("never").read()' &
+exec 5>&-
+wait_for 20 [ -e sent ] && python3 -c 'import os; os.truncate("plain/jobs/checked.job", 3)' || fail "truncate"
+upgrade "$T/plain"
+: >never
+timeout 30 grep -q ^done plain/jobs/checked/wait || fail "$(cat plain/jobs/checked/status)"
 
 say "changes that were only logged are reported, until the user acknowledges that"
 mkdir writeback/d || fail "mkdir"

@@ -22,6 +22,7 @@
 #define BUFFERS_KEPT 8
 #define CRASHES_MAX  2
 #define BLOCKED_NS   UINT64_C(100000000) /* a request that takes longer waits for something */
+#define OUTAGE_NS    UINT64_C(3000000000)
 #define POLL_NS      UINT64_C(10000000)
 #define QUEUED_MAX   MIB(64)
 #define OPCODE_STATX 52
@@ -48,7 +49,7 @@ struct slots {
     GQueue queued, running;
     GPtrArray *spare;      /* buffers */
     _Atomic unsigned lent; /* buffers that a WRITE has kept */
-    unsigned overdue;
+    GSList *overdue;       /* struct slot */
     bool paused;
 };
 
@@ -64,6 +65,12 @@ static struct fuse_in_header *header_of(struct saved_request *record)
 static bool is_forget(const struct fuse_in_header *h)
 {
     return h->opcode == FUSE_FORGET || h->opcode == FUSE_BATCH_FORGET;
+}
+
+static bool takes_lock(const struct fuse_in_header *h)
+{
+    return (h->opcode == FUSE_SETLK || h->opcode == FUSE_SETLKW) &&
+           ((const struct fuse_lk_in *)(const void *)(h + 1))->lk.type != F_UNLCK;
 }
 
 /* FSYNC is not: it may have used up the report of a loss. */
@@ -181,17 +188,16 @@ static int read_device(struct slots *s, struct saved_request *buffer, struct slo
     return r;
 }
 
-/* Overdue requests come first: the kernel may have given their lock owner's ID to another process since. */
-static void lock_in_turn(struct slots *s, bool after_overdue)
+static void lock_unpaused(struct slots *s)
 {
     pthread_mutex_lock(&s->lock);
-    while (s->paused || (after_overdue && s->overdue))
+    while (s->paused)
         pthread_cond_wait(&s->changed, &s->lock);
 }
 
 int slots_read(struct slots *s, struct slot **ret)
 {
-    lock_in_turn(s, false);
+    lock_unpaused(s);
     const GList *queued = g_queue_pop_head_link(&s->queued);
     struct saved_request *buffer = queued ? NULL : take_spare(s);
     pthread_mutex_unlock(&s->lock);
@@ -206,7 +212,7 @@ struct fuse_in_header *slot_start(struct slot *slot)
     struct slots *s = slot->owner;
     struct fuse_in_header *h = header_of(slot->record);
 
-    lock_in_turn(s, !slot->overdue);
+    lock_unpaused(s);
     slot->since_ns = clock_mono_ns();
     slot->record->started = 1;
     g_queue_push_tail_link(&s->running, &slot->link);
@@ -230,7 +236,8 @@ void slot_end(struct slot *slot)
     current = NULL;
     pthread_mutex_lock(&s->lock);
     g_queue_unlink(&s->running, &slot->link);
-    s->overdue -= slot->overdue;
+    slot->record->owes_unlock = false;
+    s->overdue = g_slist_remove(s->overdue, slot);
     if (s->paused || slot->overdue)
         pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
@@ -245,6 +252,46 @@ uint64_t slot_unique(void)
 bool slot_is_repeated(void)
 {
     return current->repeated;
+}
+
+/* --- unlocks that are owed --- */
+
+void slot_owe_unlock(bool on)
+{
+    current->record->owes_unlock = on;
+}
+
+static void queue_overdue(struct slots *s, struct slot *slot)
+{
+    slot->overdue = true;
+    s->overdue = g_slist_prepend(s->overdue, slot);
+    g_queue_push_head_link(&s->queued, &slot->link);
+}
+
+static bool is_owed(const struct slots *s, const struct fuse_in_header *lock)
+{
+    const uint64_t owner = ((const struct fuse_lk_in *)(const void *)(lock + 1))->owner;
+
+    for (const GSList *l = s->overdue; l; l = l->next) {
+        const struct fuse_in_header *h = header_of(((const struct slot *)l->data)->record);
+        if (h->nodeid == lock->nodeid &&
+            ((const struct fuse_flush_in *)(const void *)(h + 1))->lock_owner == owner)
+            return true;
+    }
+    return false;
+}
+
+void slot_await_unlocks(void)
+{
+    const struct fuse_in_header *h = header_of(current->record);
+    struct slots *s = current->owner;
+
+    if (!takes_lock(h))
+        return;
+    pthread_mutex_lock(&s->lock);
+    while (is_owed(s, h))
+        pthread_cond_wait(&s->changed, &s->lock);
+    pthread_mutex_unlock(&s->lock);
 }
 
 /* --- before an upgrade --- */
@@ -266,7 +313,7 @@ static bool is_quiet(const struct slots *s)
     for (const GList *l = s->running.head; l; l = l->next)
         if (!may_be_left(s, l->data))
             return false;
-    return s->overdue == 0;
+    return true;
 }
 
 bool slots_pause(struct slots *s, uint64_t until_ns)
@@ -306,13 +353,22 @@ static bool is_own_thread(uint32_t pid)
     return pid && tgkill(getpid(), (pid_t)pid, 0) == 0;
 }
 
+/* umount(8) and its helper look at the mount point first, and go on if that fails. */
+static bool is_unmounting(const struct fuse_in_header *h)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%u/comm", h->pid), *name = NULL;
+
+    return h->nodeid == FUSE_ROOT_ID && g_file_get_contents(path, &name, NULL, NULL) &&
+           g_str_has_prefix(name, "umount");
+}
+
 /* The errno with which it is answered now; or 0. */
 static int early_reply(const struct slot *slot, uint64_t waited_ns)
 {
     const struct fuse_in_header *h = header_of(slot->record);
-    const struct fuse_lk_in *lock = (const void *)(h + 1);
-    /* One that was started may have got its lock, so a timer's signal must not end it. */
-    const bool waits = h->opcode == FUSE_SETLKW && lock->lk.type != F_UNLCK && !slot->repeated;
+    /* One that was started may have its lock already. Only an outage is a reason to end it without knowing. */
+    const bool waits =
+        h->opcode == FUSE_SETLKW && takes_lock(h) && (!slot->repeated || waited_ns > OUTAGE_NS);
     const struct caller_wait wait = {.pid = (pid_t)h->pid,
                                      .ns = waited_ns,
                                      .unbounded = waits,
@@ -321,6 +377,8 @@ static int early_reply(const struct slot *slot, uint64_t waited_ns)
 
     if (is_own_thread(h->pid)) /* a file that it needs for its start lies below the mount point */
         return EDEADLK;
+    if (waited_ns > OUTAGE_NS && is_unmounting(h))
+        return ENOTCONN;
     return caller_is_let_go(&wait) ? EINTR : 0;
 }
 
@@ -341,12 +399,11 @@ void slots_stand_by(struct slots *s, uint64_t waited_ns)
         const int error = slot->overdue ? 0 : early_reply(slot, waited_ns);
         if (!error)
             continue;
+        slot->record->owes_unlock = header_of(slot->record)->opcode == FUSE_FLUSH;
         (void)reply(s, header_of(slot->record)->unique, error);
         g_queue_unlink(&s->queued, l);
-        slot->overdue = header_of(slot->record)->opcode == FUSE_FLUSH;
-        s->overdue += slot->overdue;
-        if (slot->overdue)
-            g_queue_push_head_link(&s->queued, l);
+        if (slot->record->owes_unlock)
+            queue_overdue(s, slot);
         else
             slot_destroy(slot);
     }
@@ -400,7 +457,7 @@ static bool is_due(const struct slots *s, struct saved_request *record)
         return false;
     if (is_forget(h))
         return !record->started && h->len == saved_size(record) - RECORD_HEAD;
-    return h->opcode != FUSE_INTERRUPT && !is_answered(s, h);
+    return h->opcode != FUSE_INTERRUPT && (!is_answered(s, h) || record->owes_unlock);
 }
 
 struct slots *slots_create(struct saved *saved, int device)
@@ -411,7 +468,7 @@ struct slots *slots_create(struct saved *saved, int device)
 
     *s = (struct slots){.saved = saved,
                         .device = device,
-                        .unfinished = g_array_new(FALSE, FALSE, sizeof(uint64_t)),
+                        .unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_request)),
                         .lock = PTHREAD_MUTEX_INITIALIZER,
                         .changed = PTHREAD_COND_INITIALIZER,
                         .spare = g_ptr_array_new_with_free_func(saved_remove)};
@@ -424,9 +481,13 @@ struct slots *slots_create(struct saved *saved, int device)
             continue;
         }
         last = header_of(record)->unique;
+        const struct unfinished_request request = {last, takes_lock(header_of(record))};
         if (record->started)
-            g_array_append_val(s->unfinished, last);
-        g_queue_push_tail_link(&s->queued, &slot_create(s, record)->link);
+            g_array_append_val(s->unfinished, request);
+        if (record->owes_unlock && is_answered(s, header_of(record)))
+            queue_overdue(s, slot_create(s, record));
+        else
+            g_queue_push_tail_link(&s->queued, &slot_create(s, record)->link);
     }
     return s;
 }
@@ -444,5 +505,6 @@ void slots_destroy(struct slots *s)
         slot_destroy(l->data);
     g_ptr_array_unref(s->spare);
     g_array_unref(s->unfinished);
+    g_slist_free(s->overdue);
     g_free(s);
 }

@@ -21,7 +21,11 @@ struct slots;
 /* Takes over the requests in `saved` (or NULL) for which the kernel still waits. Both are borrowed. */
 struct slots *slots_create(struct saved *saved, int device);
 void slots_destroy(struct slots *s); /* no slot is in use; accepts NULL */
-/* The `unique`s (uint64_t) of those that an earlier process had started. Borrowed and constant. */
+/* Those of them that an earlier process had started. Borrowed and constant. */
+struct unfinished_request {
+    uint64_t unique;
+    bool takes_lock;
+};
 const GArray *slots_unfinished(const struct slots *s);
 
 /* The next request, inherited ones first. 0, or the negative errno of read(2); it blocks if the device does. */
@@ -33,6 +37,12 @@ void slot_end(struct slot *slot); /* on the same thread, in either case */
 /* Of the request that this thread has started: its number; whether an earlier process had started it, too. */
 uint64_t slot_unique(void);
 bool slot_is_repeated(void);
+/* Around the unlock of a FLUSH. While it is on, the next process repeats the request even if it was answered
+ * early; the handle may be gone by then. */
+void slot_owe_unlock(bool on);
+/* Before a request is served, when another thread reads. The kernel may have given the lock owner's ID of such a
+ * FLUSH to another process, whose lock must then wait for it. */
+void slot_await_unlocks(void);
 
 /* Starts no more requests, and waits until an exit would fail none. False: that was not so by until_ns. */
 NODISCARD bool slots_pause(struct slots *s, uint64_t until_ns);

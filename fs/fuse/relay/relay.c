@@ -108,8 +108,12 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
     r->slots = slots;
     r->features = features;
     /* The node may still wait for a lock, and would take it once more after the repeated request. */
-    for (guint i = 0; i < unfinished->len; i++)
-        relay_nodes_interrupt(r->nodes, 0, g_array_index(unfinished, uint64_t, i));
+    for (guint i = 0; i < unfinished->len; i++) {
+        const struct unfinished_request *u =
+            &g_array_index(unfinished, struct unfinished_request, i);
+        if (u->takes_lock)
+            relay_nodes_interrupt(r->nodes, 0, u->unique);
+    }
 }
 
 /* --- answers --- */
@@ -424,6 +428,7 @@ static void take_request(struct worker *w)
     if (r->readers == 0)
         replace_reader(r);
     pthread_mutex_unlock(&r->lock);
+    slot_await_unlocks();
     serve(w);
     pthread_mutex_lock(&r->lock);
     w->busy = false;

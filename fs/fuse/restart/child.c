@@ -45,7 +45,9 @@ static _Noreturn void execute(int program, char **argv, int link, pid_t holder)
     argv[0] = (char *)SERVER_NAME;
     if (program >= 0 && dup2(link, SERVER_LINK) >= 0 && fcntl(SERVER_LINK, F_SETFD, 0) == 0)
         (void)fexecve(program, argv, environ);
-    (void)errmsg_set(&msg, -ERR_IO, "the program cannot be executed: %s", strerror(errno));
+    (void)errmsg_set(&msg, -ERR_IO, "the installed raftfs cannot be executed: %s",
+                     errno == ENOENT ? "it must be the program itself, not a script"
+                                     : strerror(errno));
     link_say(link, LINK_FAILED, msg.text);
     _exit(1);
 }

@@ -118,12 +118,13 @@ static void on_request(struct holder *h)
 
 static void on_checker(struct holder *h)
 {
-    struct link_message m = {.text = "it is no raftfs that can take over a mount"};
+    struct link_message m = {0};
     struct errmsg msg;
 
     if (!link_receive(h->checker.link, &m) || m.type != LINK_READY) {
-        (void)errmsg_set(&msg, -ERR_FAILED, "%s: %s", h->installed, m.text);
-        give_up_upgrade(h, msg.text);
+        (void)errmsg_set(&msg, -ERR_FAILED, "%s is no raftfs that can take over a mount",
+                         h->installed);
+        give_up_upgrade(h, m.type == LINK_FAILED ? m.text : msg.text);
         return;
     }
     child_close(&h->checker);

@@ -57,12 +57,19 @@ static char *default_data_dir(void)
     return g_build_filename(home, ".local/share/raftfs", NULL);
 }
 
+/* Symbolic links stay in the path, because a new configuration may come by switching one. Not so if the path leads
+ * through our working directory or descriptors, which may go away. */
 static int find_cluster(struct holdings *h, struct errmsg *msg)
 {
+    const char *conf = h->options->conf;
+    g_autofree char *path = g_canonicalize_filename(conf, NULL);
     int r = open_log(h, msg);
 
-    if (r == 0 && !realpath(h->options->conf, h->told.store))
-        return errmsg_set(msg, -ERR_CONFIG, "conf=%s: %s", h->options->conf, strerror(errno));
+    if (r == 0 && !realpath(conf, h->told.store))
+        return errmsg_set(msg, -ERR_CONFIG, "conf=%s: %s", conf, strerror(errno));
+    if (!strstr(conf, "../") && !g_str_has_prefix(path, "/dev/") &&
+        !g_str_has_prefix(path, "/proc/"))
+        g_strlcpy(h->told.store, path, sizeof(h->told.store));
     return r;
 }
 

@@ -128,6 +128,15 @@ TEST(a_request_whose_thread_has_crashed_twice_gets_eio)
     assert_int_equal(fate_in_next_process(), FAILED);
 }
 
+/* A guest interrupts those at its node. That would cancel the unlock of a RELEASE. */
+TEST(an_unfinished_release_is_no_lock_request)
+{
+    request(FUSE_RELEASE, 100);
+    read_and_die(true, SIGKILL);
+    assert_int_equal(fate_in_next_process(), SERVED);
+    assert_false(g_array_index(slots_unfinished(slots), struct unfinished_request, 0).takes_lock);
+}
+
 static bool pauses_during(uint32_t opcode)
 {
     struct slot *slot = NULL;
@@ -152,4 +161,5 @@ T_MAIN(FIXED(a_change_that_was_only_read_is_served), FIXED(a_change_that_was_sta
        FIXED(a_forget_is_not_repeated),
        FIXED(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills),
        FIXED(a_request_whose_thread_has_crashed_twice_gets_eio),
+       FIXED(an_unfinished_release_is_no_lock_request),
        FIXED(a_pause_waits_for_a_change_but_not_for_a_lock))

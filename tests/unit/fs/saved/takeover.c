@@ -19,12 +19,15 @@ static struct saved *records;
 static struct volume *v;
 static struct volume_file *f; /* open, or NULL */
 static fs_ino ino;
+static bool writeback;
 
 static void start(void)
 {
     T_OK(saved_open(state_fd, &records, NULL));
-    const struct volume_options o = {
-        .client = client, .saved = records, .flush_after_ns = UINT64_MAX / 4};
+    const struct volume_options o = {.client = client,
+                                     .writeback = writeback,
+                                     .saved = records,
+                                     .flush_after_ns = UINT64_MAX / 4};
     T_OK(volume_open(&o, &v, NULL));
     v->core->space_margin = 0;
     f = file_inherit(v, HANDLE);
@@ -69,6 +72,7 @@ static void reopen(int flags)
 static int set_up(void **state UNUSED)
 {
     mounts_writeback = WRITEBACK_NONE;
+    writeback = false;
     cluster = fake_cluster_create();
     peer = mount_on(cluster);
     ino = saved(&peer, "old");
@@ -115,6 +119,18 @@ TEST(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_betw
     T_ERRNO(EIO, volume_fsync(f));
     restart();
     T_OK(volume_fsync(f));
+}
+
+TEST(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged)
+{
+    writeback = true;
+    restart();
+    put(f, "new", 0);
+    restart();
+    restart();
+    T_ERRNO(EIO, data_sync(v));
+    T_OK(volume_resume(v));
+    T_OK(data_sync(v));
 }
 
 TEST(buffered_appends_are_reported)
@@ -191,6 +207,7 @@ TEST(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back)
 #define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 T_MAIN(FIXED(after_a_drain_nothing_is_lost_or_reported),
        FIXED(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between),
+       FIXED(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged),
        FIXED(buffered_appends_are_reported),
        FIXED(the_loss_of_a_closed_file_waits_for_a_later_fsync),
        FIXED(a_lock_stays_until_its_owner_releases_it),
