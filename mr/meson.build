@@ -3,6 +3,7 @@
 mr_base_lib = static_library('mr_base',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
   'base/lookalike.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
+  'base/iso_time.c', 'spec/spec_null.c', 'spec/spec_stage.c',
   'table/quote_state.c', 'table/text_form.c', 'base/columns.c', 'base/where.c', 'spec/spec_table.c',
   'base/order.c', 'base/pattern.c', 'base/pipeline.c', 'base/spill.c',
   'base/container.c', 'spec/spec_feed.c',
@@ -35,7 +36,7 @@ mr_table_dep = declare_dependency(
 
 mr_task_lib = static_library('mr_task',
   'task/builtin/big_decimal.c', 'task/builtin/distinct.c', 'task/builtin/partial.c', 'task/builtin/row_text.c',
-  'task/builtin/cell.c', 'task/builtin/iso_time.c', 'task/builtin/values.c',
+  'task/builtin/cell.c', 'task/builtin/values.c',
   'task/builtin/headings.c', 'task/builtin/join_rows.c', 'task/builtin/join_table.c',
   'task/builtin/aggregate.c', 'task/builtin/builtin.c', 'task/sort/collect.c', 'task/sort/combine.c',
   'task/sort/combine_command.c', 'task/process/command.c', 'task/builtin/decimal.c', 'task/io/decompress.c',

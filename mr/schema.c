@@ -124,7 +124,8 @@ static void job(struct walk *w, void *record)
     struct job_record *j = record;
     CODE(w, &j->state);
     flag(w, &j->unprivileged);
-    zeros(w, 5);
+    flag(w, &j->exact_tables);
+    zeros(w, 4);
     u64(w, &j->epoch);
     u64(w, &j->coordinator);
     u64(w, &j->submitted_ns);

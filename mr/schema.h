@@ -85,6 +85,7 @@ enum task_kind { TASK_MAP = 'm', TASK_REDUCE = 'r' };
 struct job_record {
     enum job_state state;
     bool unprivileged; /* level 7: root has submitted it, but without its capabilities */
+    bool exact_tables; /* submitted at level 7 or later; otherwise see spec_use_legacy_tables */
     uint64_t epoch; /* the run's number: 1, 2, ..., and the stage of the job (mr/stage.h) */
     uint64_t coordinator;
     uint64_t submitted_ns, started_ns, ended_ns;

@@ -31,6 +31,9 @@ struct table_options {
     bool exact;
     bool escaped;     /* they wrote the escapes of row_append_field */
     bool blank_rows;  /* in a file of one column, a blank line is a row */
+    bool quotes_blank; /* it is passed on as "", because engines skip blank lines */
+    bool legacy;       /* see spec_use_legacy_tables */
+    bool joins;        /* each side of a join has its own columns */
     bool first_only;  /* the spec needs one column, so a file of blank lines has one */
     bool selects;     /* the map is @select */
     bool keyed;       /* a built-in takes its key from whole records */
@@ -41,6 +44,7 @@ struct table_options {
     bool check_sep;    /* CSV with the default separator must not look as if it had semicolons */
     bool check_width;  /* nor may a single column, as if it had any other separator */
     bool check_quotes; /* lines must not look as if they were CSV */
+    bool check_header; /* nor the header, as if the previous stage had printed none */
     bool same_columns; /* the map cannot tell the columns, so all headers must agree */
     char *encoding; /* a name for iconv(3), or "bytes" for any; NULL: UTF-8 */
     char point;     /* the decimal point: '.' or ',' */

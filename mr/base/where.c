@@ -10,6 +10,7 @@
 
 #define BLANKS       " \t\n"
 #define EXPONENT_MAX 1000000000
+#define DAY_BYTES    10 /* of 2026-09-01 */
 #define UTF8_LOCALE  "C.UTF-8"
 
 /* --- numbers ---------------------------------------------------------------------------------- */
@@ -138,7 +139,9 @@ static char *take_constant(const char **at, struct condition *c)
 {
     const char *p = *at;
     if (*p != '"' && *p != '\'') {
-        c->constant = g_strndup(p, strcspn(p, BLANKS));
+        size_t date = match_prefix("\\d{4}-\\d\\d-\\d\\d (?=\\d\\d:\\d\\d)", bytes_str(p));
+        c->two_words = date > 0;
+        c->constant = g_strndup(p, date + strcspn(p + date, BLANKS));
         c->numeric = number_parse(bytes_str(c->constant), '.', &c->number);
         *at += strlen(c->constant);
         return *c->constant ? NULL : g_strdup("a value is missing (write \"\" for an empty one)");
@@ -214,6 +217,8 @@ static char *check_ordered_text(struct condition *c, bool quoted)
     c->date_bytes = match_prefix(
         "(\\d{4}[-/]\\d\\d([-/]\\d\\d([T ]\\d\\d(:\\d\\d)?)?)?|\\d\\d:\\d\\d)(?![-/]?\\d)",
         bytes_str(c->constant));
+    c->has_offset = iso_time_read(bytes_str(c->constant), &c->time) &&
+                    match_prefix(".*:.*[-+ZzU]", bytes_str(c->constant));
     gunichar invisible = lookalike_find_invisible(c->constant);
     if (invisible)
         return g_strdup_printf("\"%s\" has the invisible character U+%04X (type it again)",
@@ -321,6 +326,23 @@ static char *take_condition(const char **at, struct condition *c)
     return NULL;
 }
 
+/* `= >2` may name a category. Only a field that meets `>2` suggests that it does not. */
+static bool add_second_operator(struct condition *c)
+{
+    if (!c->word || !strchr("<>~!", *c->constant))
+        return false;
+    bool negates = *c->constant == '!' && !strchr("=~", c->constant[1]);
+    struct condition like = {0};
+    g_autofree char *text = g_strconcat(negates ? "1 =" : "1 ", c->constant + negates, NULL);
+    g_autofree char *why = take_condition(&(const char *){text}, &like);
+    c->has_operator = !why;
+    if (why)
+        condition_finish(&like);
+    else
+        c->lookalike = g_memdup2(&like, sizeof like);
+    return c->has_operator;
+}
+
 char *where_parse(const char *text, struct where *ret)
 {
     ret->text = g_strdup(text);
@@ -329,7 +351,7 @@ char *where_parse(const char *text, struct where *ret)
         ret->conditions[ret->n] = (struct condition){0};
         at = skip_blanks(at);
         char *why = take_condition(&at, &ret->conditions[ret->n++]);
-        if (!why)
+        if (!why && !add_second_operator(&ret->conditions[ret->n - 1]))
             add_lookalike(&ret->conditions[ret->n - 1]);
         at = skip_comments(at);
         if (why || !*at)
@@ -382,10 +404,22 @@ static bool has_date(const struct condition *c, struct bytes field)
 {
     for (unsigned i = 0; i < c->date_bytes; i++) {
         uint8_t wanted = (uint8_t)c->constant[i];
+        if (i == DAY_BYTES && i < field.n && (field.p[i] == 'T' || field.p[i] == ' '))
+            continue;
         if (i == field.n || (is_digit(wanted) ? !is_digit(field.p[i]) : field.p[i] != wanted))
             return false;
     }
     return true;
+}
+
+/* Between a date and a time, T and a space are the same. */
+static int compare_text(const struct condition *c, struct bytes field)
+{
+    size_t at = c->date_bytes > DAY_BYTES && memcmp(field.p, c->constant, DAY_BYTES) == 0
+                    ? DAY_BYTES + 1
+                    : 0;
+    return bytes_cmp(at ? bytes_of(field.p + at, field.n - at) : field,
+                     bytes_str(c->constant + at));
 }
 
 static bool is_lookalike(const struct condition *like, struct bytes field)
@@ -398,20 +432,25 @@ static bool is_lookalike(const struct condition *like, struct bytes field)
 
 int condition_holds(const struct condition *c, struct bytes field, char point)
 {
+    struct iso_time time;
     struct number number;
     int order;
     if (c->pattern) {
         order = match(c, field);
         if (order != 0 && order != REG_NOMATCH)
             return -ERR_NO_MEMORY;
+    } else if (c->has_offset && iso_time_read(field, &time) && time.has_date == c->time.has_date) {
+        order = (time.attoseconds > c->time.attoseconds) - (time.attoseconds < c->time.attoseconds);
     } else if (!c->numeric && has_date(c, field)) {
-        order = bytes_cmp(field, bytes_str(c->constant));
+        order = compare_text(c, field);
     } else if (c->numeric && number_parse(field, point, &number)) {
         order = number_compare(&number, &c->number);
     } else {
         return field.n ? -ERR_INVALID : 0;
     }
-    if (c->lookalike && order && is_lookalike(c->lookalike, field))
+    if (c->lookalike && order &&
+        (c->has_operator ? condition_holds(c->lookalike, field, point) == 1
+                         : is_lookalike(c->lookalike, field)))
         return -ERR_FORMAT;
     return order < 0 ? c->less : order > 0 ? c->greater : c->equal;
 }

@@ -3,13 +3,15 @@
  * where.h - the conditions of the key `where`: `amount > 0 and city = "New York" and url ~ ^/shop`.
  *
  * A condition compares a column (columns.h) with a constant. An unquoted constant that is a number
- * compares by value, exactly; any other compares bytewise. `~` and `!~` match an extended regular
+ * compares by value, exactly, and a time with an offset is ordered as a point in time. Any other
+ * compares bytewise. `~` and `!~` match an extended regular
  * expression: by characters if both it and the field are UTF-8, otherwise by bytes. Pure.
  */
 #pragma once
 
 #include <regex.h>
 #include "mr/base/columns.h"
+#include "mr/base/iso_time.h"
 
 #define WHERE_MAX 64 /* conditions */
 
@@ -28,6 +30,10 @@ struct condition {
     bool word;             /* the constant is unquoted text for = or !=, so it may be a mistake */
     bool null;             /* it is an unquoted null, which only JSON has */
     unsigned date_bytes;   /* it begins with a date or time of this length, and is for < or > */
+    bool has_offset;       /* that has an offset from UTC, so fields are compared with `time` */
+    bool two_words;        /* it is a date and a time without quotes */
+    bool has_operator;     /* it begins with one, and `lookalike` is the condition with that */
+    struct iso_time time;
     struct number number;  /* points into `constant` */
     regex_t *pattern;      /* NULL: it is a comparison */
     regex_t *utf8_pattern; /* the same for characters; NULL: the constant is not UTF-8 */

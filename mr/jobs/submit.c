@@ -151,6 +151,7 @@ static void submit_fill(struct submit *s, struct job_record *j)
     j->gid = s->who->gid;
     j->unprivileged = j->uid == 0 && !capable_on_mount(s->who, CAP_DAC_OVERRIDE) &&
                       client_level(s->st.client) >= LEVEL_7;
+    j->exact_tables = client_level(s->st.client) >= LEVEL_7;
     j->n_groups = s->who->n_groups;
     j->groups = arena_array(&s->arena, j->n_groups, sizeof *j->groups);
     if (j->n_groups)

@@ -1,34 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mr/spec/spec_keys.h"
+#include "mr/spec/spec_parser.h"
 
 #include <string.h>
 
-/* The text of a stage, between two lines `then:`. */
-struct section {
-    unsigned more;        /* stages after the first, by `repeat` */
-    unsigned repeat_line; /* of that key */
-    bool header;
-};
-
-/* While lines are read, spec->stage and spec->stages count sections. */
-struct parser {
-    const char *file;
-    struct errmsg *msg;
-    struct spec *spec;
-    unsigned line;     /* of the key being set */
-    GHashTable *seen;  /* the line of each key that was given, to this stage or to the whole job */
-    unsigned end;      /* the line that ends this stage; 0: none yet */
-    const char *whole; /* a key of the whole job that was given to a later stage */
-    bool in_stage;     /* a key has been read since the start or `then` */
-    struct section sections[SPEC_STAGES_MAX];
-    bool runs_again;  /* the next stage has the same section */
-    bool next_header; /* it reads a header */
-};
-
 /* --- errors ----------------------------------------------------------------------------------- */
 
-static int fail_key(struct parser *p, const char *key, const char *fmt, ...) PRINTF_LIKE(3, 4);
-static int fail_key(struct parser *p, const char *key, const char *fmt, ...)
+int spec_fail(struct parser *p, const char *key, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -39,10 +16,9 @@ static int fail_key(struct parser *p, const char *key, const char *fmt, ...)
     return -ERR_CONFIG;
 }
 
-/* Takes the reason; NULL: all is well. */
-static int fail_with(struct parser *p, const char *key, char *why)
+int spec_fail_with(struct parser *p, const char *key, char *why)
 {
-    int rc = why ? fail_key(p, key, "%s", why) : 0;
+    int rc = why ? spec_fail(p, key, "%s", why) : 0;
     g_free(why);
     return rc;
 }
@@ -102,11 +78,6 @@ static char *set_value(struct spec *s, const struct spec_key *key, const char *w
     return key->set(s, value);
 }
 
-static unsigned line_of(const struct parser *p, const char *key)
-{
-    return GPOINTER_TO_UINT(g_hash_table_lookup(p->seen, key));
-}
-
 /* The next stage begins. */
 static int end_stage(struct parser *p)
 {
@@ -115,8 +86,8 @@ static int end_stage(struct parser *p)
     if (!p->whole)
         return 0;
     p->line = line_of(p, p->whole);
-    return fail_key(p, p->whole,
-                    "applies to the whole job, and belongs in its first or last stage");
+    return spec_fail(p, p->whole,
+                     "applies to the whole job, and belongs in its first or last stage");
 }
 
 /* What a stage must know of the other sections. */
@@ -144,22 +115,22 @@ static int set_key(struct parser *p, const char *name, const char *value)
     if (strcmp(dashed, name) != 0)
         spec_needs(p->spec, LEVEL_7);
     if (!key)
-        return fail_with(p, name, why);
+        return spec_fail_with(p, name, why);
     spec_needs(p->spec, strcmp(name, key->name) == 0 ? key->level : MAX(key->level, LEVEL_2));
     if (key->set == spec_set_then) {
         int rc = end_stage(p);
-        return rc < 0 ? rc : fail_with(p, name, set_value(p->spec, key, value));
+        return rc < 0 ? rc : spec_fail_with(p, name, set_value(p->spec, key, value));
     }
     if ((why = note_section(p, key, value)))
-        return fail_with(p, name, why);
+        return spec_fail_with(p, name, why);
     if (!key->whole && p->spec->stage != p->spec->stages - 1)
         return 0;
     if (line_of(p, key->name))
-        return fail_key(p, name, "given twice (first in line %u)", line_of(p, key->name));
+        return spec_fail(p, name, "given twice (first in line %u)", line_of(p, key->name));
     g_hash_table_insert(p->seen, (gpointer)key->name, GUINT_TO_POINTER(p->line));
     if (key->whole && p->spec->stages > 1)
         p->whole = key->name;
-    return fail_with(p, name, set_value(p->spec, key, value));
+    return spec_fail_with(p, name, set_value(p->spec, key, value));
 }
 
 /* --- lines ------------------------------------------------------------------------------------ */
@@ -169,19 +140,35 @@ static bool blank_line(const char *s)
     return s[strspn(s, " \t")] == '\0';
 }
 
+/* A key that is commented out ends the value, because the lines below it were its own. */
+static bool is_inner_comment(const char *line)
+{
+    if (*line != '#')
+        return false;
+    line += strspn(line, "# \t");
+    g_autofree char *word = g_strndup(line, strcspn(line, ":")), *why = NULL;
+    return !strchr(line, ':') || !spec_find_key(g_strdelimit(g_strchomp(word), "_", '-'), &why);
+}
+
 /* Appends the continuation lines that follow lines[*at], minus their common indent. Blank lines
  * inside the block stay, those after it do not. */
-static void take_continuation(char **lines, unsigned *at, GString *value)
+static void take_continuation(struct parser *p, char **lines, unsigned *at, GString *value)
 {
     unsigned end = *at + 1, last = *at;
     size_t indent = SIZE_MAX;
-    for (; lines[end] && (*lines[end] == ' ' || *lines[end] == '\t' || !*lines[end]); end++) {
-        if (blank_line(lines[end]))
+    for (; lines[end]; end++) {
+        if (blank_line(lines[end]) || is_inner_comment(lines[end]))
             continue;
+        if (*lines[end] != ' ' && *lines[end] != '\t')
+            break;
         indent = MIN(indent, strspn(lines[end], " \t"));
         last = end;
     }
     for (unsigned i = *at + 1; i <= last; i++) {
+        if (*lines[i] == '#') {
+            spec_needs(p->spec, LEVEL_7);
+            continue;
+        }
         if (value->len)
             g_string_append_c(value, '\n');
         if (!blank_line(lines[i]))
@@ -194,7 +181,7 @@ static bool is_continued(char *const *lines, unsigned at)
 {
     do
         at++;
-    while (lines[at] && blank_line(lines[at]));
+    while (lines[at] && (blank_line(lines[at]) || is_inner_comment(lines[at])));
     return lines[at] && (*lines[at] == ' ' || *lines[at] == '\t');
 }
 
@@ -211,10 +198,35 @@ static bool take_mark(struct parser *p, const char *key, GString *value, bool co
     return folds;
 }
 
+/* Joins the lines. One that may have a comment keeps its end, but that would end a shell command. */
+static int fold(struct parser *p, const char *key, char *value)
+{
+    bool shell =
+        g_regex_match_simple("^(map|reduce|combine)$", key, G_REGEX_CASELESS | G_REGEX_RAW, 0) &&
+        *skip_comments(value) != '@';
+    bool comment = false;
+    if (strstr(value, "\n\n") || strstr(value, "\n ") || strstr(value, "\n\t"))
+        return spec_fail(p, key, "only lines of equal indentation can be folded (remove the >)");
+    for (char *at = value; *at; at++) {
+        comment |= *at == '#' && (at == value || strchr(" \t\n;|&}", at[-1]));
+        if (*at != '\n')
+            continue;
+        if (comment && shell)
+            return spec_fail(p, key,
+                             "a comment would hide the rest of the folded command (move it "
+                             "to column 1, or write the command in one line)");
+        *at = comment ? '\n' : ' ';
+        comment = false;
+    }
+    return 0;
+}
+
 /* YAML allows the items of a list in column 1. */
 static void indent_items(struct parser *p, char **lines)
 {
-    for (; *lines && g_str_has_prefix(*lines, "- "); lines++) {
+    for (; *lines && (g_str_has_prefix(*lines, "- ") || is_inner_comment(*lines)); lines++) {
+        if (**lines == '#')
+            continue;
         g_autofree char *item = *lines;
         *lines = g_strconcat(" ", item, NULL);
         spec_needs(p->spec, LEVEL_7);
@@ -245,12 +257,12 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
         return 0;
     }
     if (*line == ' ' || *line == '\t')
-        return fail_key(p, "indented line",
-                        "there is no value to continue (a key begins in column 1)");
+        return spec_fail(p, "indented line",
+                         "there is no value to continue (a key begins in column 1)");
     const char *colon = strchr(line, ':');
     if (!colon || colon == line) {
         char *word = g_strndup(line, MIN(strcspn(line, " \t"), 40));
-        int rc = fail_key(p, word, "not a \"key: value\" line");
+        int rc = spec_fail(p, word, "not a \"key: value\" line");
         g_free(word);
         return rc;
     }
@@ -263,11 +275,10 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
     bool folds = take_mark(p, key, value, is_continued(lines, *at));
     p->in_stage = g_ascii_strcasecmp(key, "then") != 0;
     if (p->in_stage)
-        take_continuation(lines, at, value);
-    int rc = folds && (strstr(value->str, "\n\n") || strstr(value->str, "\n ") ||
-                       strstr(value->str, "\n\t"))
-                 ? fail_key(p, key, "only lines of equal indentation can be folded (remove the >)")
-                 : set_key(p, key, folds ? g_strdelimit(value->str, "\n", ' ') : value->str);
+        take_continuation(p, lines, at, value);
+    int rc = folds ? fold(p, key, value->str) : 0;
+    if (rc == 0)
+        rc = set_key(p, key, value->str);
     g_string_free(value, TRUE);
     g_free(key);
     return rc;
@@ -305,159 +316,6 @@ static char *plain_text(struct parser *p, const char *text, size_t n)
 }
 
 /* --- the whole -------------------------------------------------------------------------------- */
-
-static int check_input(struct parser *p)
-{
-    if (!p->spec->stage && !p->spec->inputs->len)
-        return fail_key(p, "input",
-                        "missing (say which files to read, for example input: /books/*.txt)");
-    if (!p->spec->stage || !p->spec->inputs->len)
-        return 0;
-    p->line = p->spec->input_line;
-    return fail_key(
-        p, "input",
-        "only allowed in the first stage; later stages read the output of the previous one");
-}
-
-static int check_out(struct parser *p, const char *key, const char *command)
-{
-    if (!command || !strstr(command, "MR_OUT"))
-        return 0;
-    spec_needs(p->spec, LEVEL_5);
-    if (spec_has_out_dir(p->spec))
-        return 0;
-    if (spec_is_last_stage(p->spec)) {
-        p->line = line_of(p, "skip-bad");
-        return fail_key(p, "skip-bad",
-                        "cannot be used with MR_OUT, because it runs the command several times "
-                        "(remove one of the two)");
-    }
-    p->line = line_of(p, key);
-    return fail_key(p, key, "only the last stage has MR_OUT");
-}
-
-/* What is wrong with the file itself comes out where those of `files` are looked for. */
-static int add_library(struct parser *p, const char *key, const struct spec_command *c)
-{
-    char *why = spec_add_library(p->spec->files, c);
-    p->line = line_of(p, key);
-    if (c->library && !p->spec->files_line)
-        p->spec->files_line = p->line;
-    return fail_with(p, key, why);
-}
-
-/* Between the runs of a repeated stage, and from a command that prints one, a header is passed on if
- * the next stage reads it. */
-static void pass_header(struct parser *p)
-{
-    struct spec *s = p->spec;
-    const struct spec_command *last = s->reduce.text ? &s->reduce : &s->map;
-    bool known = spec_prints_header(s) || last->builtin || s->out_columns.n;
-    if (p->runs_again && !p->next_header) {
-        selection_finish(&s->out_columns);
-        s->out_columns = (struct selection){0};
-    }
-    if (p->runs_again || (spec_prints_header(s) && !line_of(p, "out-header")))
-        s->out_header = p->next_header && known ? OUT_HEADER_ALL : OUT_HEADER_NONE;
-}
-
-static int check_formats(struct parser *p)
-{
-    bool own_sep = line_of(p, "sep") && !p->spec->blanks;
-    const char *key = "reduce";
-    char *why = spec_complete_join(p->spec);
-    if (!why)
-        why = spec_complete_aggregates(p->spec);
-    if (!why)
-        why = spec_complete_result(p->spec, line_of(p, "out-header"), &key);
-    if (!why)
-        why = spec_check_table(p->spec, own_sep, &key);
-    if (why && !line_of(p, key) &&
-        strcmp(key, "map") == 0) /* the columns of a map that is not given come from @join */
-        key = "reduce";
-    if (!why) {
-        key = "reduce";
-        why = spec_check_join_columns(p->spec);
-    }
-    if (!why) {
-        key = "format";
-        why = spec_check_format(p->spec, own_sep, line_of(p, "split"));
-    }
-    if (why && line_of(p, key))
-        p->line = line_of(p, key);
-    return fail_with(p, key, why);
-}
-
-static int check_stage(struct parser *p, unsigned lines)
-{
-    struct spec *s = p->spec;
-    s->input_line = line_of(p, "input");
-    s->files_line = line_of(p, "files");
-    s->output_line = line_of(p, "output");
-    s->after_line = line_of(p, "after");
-    p->line = p->end ? p->end : lines;
-    int rc = check_input(p);
-    if (rc < 0)
-        return rc;
-    if (!s->map.text && !s->reduce.text)
-        return fail_key(p, "map", "missing (a job needs map or reduce, for example map: @words)");
-    if (!s->map.text) {
-        s->map.text = g_strdup("@identity");
-        s->map.builtin = BUILTIN_IDENTITY;
-    }
-    if (s->map.number && line_of(p, "split") && s->split) {
-        p->line = line_of(p, "map");
-        return fail_key(p, "map", "@grep -n needs whole files to count lines (remove split)");
-    }
-    if (s->map.number)
-        s->split = 0;
-    if (s->combiner && !spec_runs(&s->reduce)) {
-        p->line = line_of(p, "combine");
-        return fail_key(p, "combine", "a combine command needs a reduce that is a command");
-    }
-    if (s->incremental && (s->check || s->stages > 1)) {
-        const char *key = line_of(p, "every") ? "every" : "mode";
-        p->line = line_of(p, key);
-        return fail_key(p, key, "%s",
-                        s->check ? "cannot be used with mode: check"
-                                 : "an incremental job can have only one stage (write a job for "
-                                   "each; the second has input: /jobs/FIRST/out)");
-    }
-    if (s->incremental && !s->every_ms)
-        s->every_ms = EVERY_MS;
-    if (!spec_adds_up(s) && !s->reduce.library)
-        s->combine = false;
-    spec_complete_header(s);
-    pass_header(p);
-    if ((rc = check_formats(p)) < 0)
-        return rc;
-    if ((rc = add_library(p, "map", &s->map)) < 0 ||
-        (rc = add_library(p, "reduce", &s->reduce)) < 0)
-        return rc;
-    spec_add_command_files(s->files, s->map.text);
-    if (s->reduce.text)
-        spec_add_command_files(s->files, s->reduce.text);
-    if (s->stage && s->reduce.builtin == BUILTIN_JOIN) {
-        p->line = line_of(p, "reduce");
-        return fail_key(p, "reduce", "@join needs two inputs, and a later stage has only one");
-    }
-    if ((rc = check_out(p, "map", s->map.text)) < 0 ||
-        (rc = check_out(p, "reduce", s->reduce.text)) < 0)
-        return rc;
-    if (s->in_order) {
-        s->reduces = 1;
-        s->backup = false;
-    }
-    if (!spec_is_last_stage(s)) /* only the result is compressed */
-        s->out_compression = COMPRESSION_NONE;
-    const char *key;
-    char *why = spec_check_order(s, &key);
-    if (!why)
-        why = spec_check_feed(s, line_of(p, "split"), &key);
-    if (why)
-        p->line = line_of(p, key);
-    return fail_with(p, key, why);
-}
 
 /* Makes p->spec of one section, and fills p->sections. Returns the number of lines. */
 static int read_section(struct parser *p, const char *text, size_t n, unsigned section)
@@ -498,7 +356,7 @@ static int number_stage(struct parser *p, unsigned stage)
         s->stages += p->sections[i].more;
         p->line = p->sections[i].repeat_line;
         if (s->stages > SPEC_STAGES_MAX)
-            return fail_key(p, "repeat", "makes more than %d stages", SPEC_STAGES_MAX);
+            return spec_fail(p, "repeat", "makes more than %d stages", SPEC_STAGES_MAX);
     }
     return 0;
 }
@@ -518,9 +376,10 @@ int spec_parse_next(const char *file, const char *text, size_t n, const struct s
         p.spec->after_select =
             before->after_select || g_str_has_prefix(before->map.text, "@select");
         p.spec->rows_in = spec_rows_written(before);
+        p.spec->table.check_header = spec_may_drop_header(before);
     }
     if (rc == 0)
-        rc = check_stage(&p, (unsigned)lines);
+        rc = spec_check_stage(&p, (unsigned)lines);
     g_hash_table_unref(p.seen);
     if (rc < 0)
         spec_destroy(p.spec);

@@ -54,6 +54,9 @@ static char *take_kind(struct spec *s, const char **at)
 static char *take_column(struct spec *s, const char **at)
 {
     struct spec_aggregate *a = &s->aggregates[s->n_aggregates - 1];
+    if (g_ascii_strncasecmp(*at, "as ", 3) == 0 && (*at)[3] != '@')
+        return g_strdup("there is no \"as\" (name all columns of the result with out-columns; if "
+                        "it is a column, put it in quotes)");
     if (a->column.text)
         a = append(s, a->kind);
     char *why = column_parse(at, SEPARATORS "=", &a->column);
@@ -105,8 +108,8 @@ static char *bind_field(const struct spec *s, struct spec_aggregate *a)
     return NULL;
 }
 
-/* Finds a column among the values of the selection, or adds it. `time` also finds `time:1-10`, among
- * the first `listed` columns. */
+/* Finds a column among the values of the selection, or adds it. `time` is ambiguous if only
+ * `time:1-10` is among the first `listed` columns. */
 static char *select_value(struct selection *s, unsigned listed, struct column c, unsigned *ret)
 {
     unsigned found = s->n;
@@ -117,6 +120,10 @@ static char *select_value(struct selection *s, unsigned listed, struct column c,
         if (strcmp(value->text, c.text) == 0 || (part && found == s->n))
             found = i;
     }
+    if (found < s->n && strcmp(s->columns[found].text, c.text) != 0)
+        return g_strdup_printf("@select has only %s (write that here; or for the whole column, "
+                               "remove it from @select)",
+                               s->columns[found].text);
     char *why = found == s->n ? selection_add_list(s, &(const char *){c.text}) : NULL;
     if (!why)
         *ret = found - s->keys;

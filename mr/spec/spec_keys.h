@@ -103,6 +103,11 @@ static inline void spec_needs(struct spec *s, unsigned level)
 char *spec_meant_value(const char *key, const char *value);
 /* What to try, in this order, if the key refuses that. Of char *. */
 GPtrArray *spec_other_spellings(const char *key, const char *value);
+/* The items of `[a, b]` or of lines like `- a`, without quotes; g_strfreev. NULL: it is no list. */
+char **spec_list_items(const char *value);
+
+/* spec_null.c. Only if the key is given. */
+void spec_print_null(const struct spec *s, GString *out);
 
 /* spec_rows.c. Of a stage that is complete. */
 struct stage_rows spec_rows_written(const struct spec *s);
@@ -154,6 +159,8 @@ char *spec_check_join_columns(const struct spec *s);
 
 /* spec_out_header.c. Between spec_complete_join and spec_check_table; *ret_key is the one that is wrong. */
 char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret_key);
+/* Does the stage take the header from its input, and end in a command that shows no sign of printing one? */
+bool spec_may_drop_header(const struct spec *s);
 /* Does a stage expect a header if and only if the one before writes one? */
 char *spec_check_header_passed(const struct spec *before, const struct spec *s);
 void spec_print_result(const struct spec *s, GString *out);

@@ -26,8 +26,8 @@ struct stage_rows spec_rows_written(const struct spec *s)
                                 .sep = s->sep};
     else if (passes_lines(s) && s->rows_in.sep && (!aggregates(s) || s->sep == s->rows_in.sep))
         rows = s->rows_in;
-    if (!s->select.n && s->table.syntax == TABLE_JSON && s->table.where.n)
-        rows.escaped = false; /* the reader has undone that, to parse the lines */
+    if (!s->select.n && s->table.syntax == TABLE_JSON && s->table.escaped)
+        rows.escaped = false; /* the reader has undone that */
     if (aggregates(s) && !s->select.total) {
         rows.several = rows.has_values = true;
         rows.sep = s->sep;
@@ -68,7 +68,7 @@ char *spec_check_rows(struct spec *s, bool own_sep)
     bool csv = s->format.kind == FORMAT_CSV; /* spec_parse compares its separators */
     bool same = csv || (!s->blanks && (in->sep == s->sep || !own_sep));
     t->exact = in->selected && same && t->syntax != TABLE_JSON && !t->backslash;
-    t->escaped = in->escaped && same;
+    t->escaped = in->escaped && same && (t->syntax != TABLE_JSON || !in->several);
     if (s->stage && passes_lines(s) && (in->sep || !own_sep) && s->format.kind != FORMAT_FIXED)
         s->sort_fields = spec_last_sort_field(s);
     if (csv || own_sep || s->blanks || !in->several || in->sep == s->sep || !needs_fields(s))

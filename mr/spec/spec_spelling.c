@@ -67,7 +67,8 @@ static char **list_items(const char *value, bool of_paths)
 {
     if (*value == '[' && g_str_has_suffix(value, "]")) {
         g_autofree char *inner = g_strndup(value + 1, strlen(value) - 2);
-        if (strcspn(inner, "]") < strcspn(inner, "[") || (of_paths && !strpbrk(inner, "/ .")))
+        if ((*inner != '\'' && strcspn(inner, "]") < strcspn(inner, "[")) ||
+            (of_paths && !strpbrk(inner, "/ .")))
             return NULL;
         return g_regex_split_simple("(?:\"[^\"]*\"|'[^']*')(*SKIP)(*F)|,", inner, G_REGEX_RAW, 0);
     }
@@ -81,11 +82,21 @@ static char **list_items(const char *value, bool of_paths)
     return TAKE(lines);
 }
 
+char **spec_list_items(const char *value)
+{
+    char **items = list_items(value, false);
+    for (char **item = items; item && *item; item++) {
+        g_autofree char *written = *item;
+        *item = without_quotes(g_strstrip(written));
+    }
+    return items;
+}
+
 static char *without_list(const char *key, const char *value)
 {
     bool of_paths = is_any(key, "input files"),
          keeps_quotes = of_paths || is_any(key, "out-columns");
-    bool has_list = keeps_quotes || is_any(key, "after ok-exit env null where");
+    bool has_list = keeps_quotes || is_any(key, "after ok-exit env where");
     g_auto(GStrv) items = has_list ? list_items(value, of_paths) : NULL;
     if (!items)
         return keeps_quotes ? g_strdup(value) : without_quotes(value);
@@ -171,6 +182,12 @@ static char *meant_command(const char *key, const char *value)
         return g_strdup("auto");
     if (g_ascii_strncasecmp(inner, "native:", strlen("native:")) == 0)
         return g_strconcat("native:", inner + strlen("native:"), NULL);
+    g_autofree char *bare = without_comments(value, true);
+    g_auto(GStrv) items = spec_list_items(bare);
+    if (items && *items && **items == '@')
+        return g_strjoinv(" ", items);
+    if (*value == '#' && *bare == '@')
+        return g_strdup(skip_comments(value));
     bool one_name =
         !inner[n] || (strcspn(inner, "/$") < n && !strstr(inner, " -") && !strchr(inner, '|'));
     return *inner == '@' || !one_name ? TAKE(inner) : g_strdup(value);
@@ -185,11 +202,9 @@ char *spec_meant_value(const char *key, const char *value)
     }
     if (is_any(key, "map reduce combine"))
         return meant_command(key, value);
-    /* A dash is a common word for an empty field, and so is [null]. */
-    if (is_any(key, "null") && !strstr(value, ", ") && !strstr(value, "\n- "))
-        return *value == '#' ? g_strdup(value) : without_comments(value, false);
-    if (!is_any(key, "input files output out-columns null") ||
-        (*value == '#' && !strchr(value, '\n')))
+    if (is_any(key, "null") && (*value != '#' || strchr(value, '\n')))
+        return without_comments(value, false);
+    if (!is_any(key, "input files output out-columns") || (*value == '#' && !strchr(value, '\n')))
         return g_strdup(value);
     g_autofree char *bare = without_comments(value, false);
     return without_list(key, bare);
@@ -200,7 +215,7 @@ GPtrArray *spec_other_spellings(const char *key, const char *value)
     GPtrArray *all = g_ptr_array_new_with_free_func(g_free);
     g_autofree char *bare = without_comments(value, true);
     char *plain = without_list(key, bare);
-    if (!*plain && !is_any(key, "then")) {
+    if ((!*plain && !is_any(key, "then")) || is_any(key, "null")) {
         g_free(plain);
         return all;
     }

@@ -3,7 +3,6 @@
 #include "mr/spec/spec_keys.h"
 
 #include <string.h>
-#include "mr/base/lookalike.h"
 
 #define COMMENT_MAX    32 /* bytes of the mark */
 #define SKIP_LINES_MAX 10000
@@ -21,7 +20,10 @@ char *spec_set_header(struct spec *s, const char *value)
 
 char *spec_set_where(struct spec *s, const char *value)
 {
-    return where_parse(value, &s->table.where);
+    char *why = where_parse(value, &s->table.where);
+    for (unsigned i = 0; i < s->table.where.n; i++)
+        spec_needs(s, s->table.where.conditions[i].two_words ? LEVEL_7 : LEVEL_6);
+    return why;
 }
 
 /* Files are split at newlines and quotes before they are converted, so these must be ASCII.
@@ -52,27 +54,6 @@ char *spec_set_decimal(struct spec *s, const char *value)
     if (comma || strcmp(value, ".") == 0 || g_ascii_strcasecmp(value, "point") == 0)
         return NULL;
     return g_strdup_printf("\"%s\" is not point or comma", value);
-}
-
-char *spec_set_null(struct spec *s, const char *value)
-{
-    g_auto(GStrv) words = g_strsplit_set(value, " \t\n", -1);
-    for (char **word = words; *word; word++) {
-        gunichar invisible = lookalike_find_invisible(*word);
-        if (invisible && strlen(*word) > (size_t)g_unichar_to_utf8(invisible, NULL))
-            return g_strdup_printf("has the invisible character U+%04X (type it again)", invisible);
-    }
-    GPtrArray *all = g_ptr_array_new();
-    for (char **word = words; *word; word++) { /* "NA", NULL also means NA */
-        size_t n = strlen(*word) - (word[1] && g_str_has_suffix(*word, ","));
-        size_t quotes = n > 2 && strchr("\"'", **word) && (*word)[n - 1] == **word;
-        g_ptr_array_add(all, g_strdup(*word));
-        if (quotes || (*word)[n])
-            g_ptr_array_add(all, g_strndup(*word + quotes, n - 2 * quotes));
-    }
-    g_ptr_array_add(all, NULL);
-    s->table.nulls = (char **)g_ptr_array_free(all, FALSE);
-    return *value ? NULL : g_strdup("needs the words that mean an empty field (for example NULL)");
 }
 
 char *spec_set_comment(struct spec *s, const char *value)
@@ -220,6 +201,10 @@ static void complete_cleaning(struct spec *s, bool named)
     t->first_only = last_numbered_column(s) <= 1 && spec_last_sort_field(s) <= 1 &&
                     s->reduce.builtin != BUILTIN_JOIN && (s->stage || !spec_selects_rest(s)) &&
                     (!t->keyed || s->reduce.builtin == BUILTIN_COUNT);
+    t->joins = spec_joins_columns(s);
+    t->quotes_blank = s->feeds_files && t->syntax == TABLE_CSV &&
+                      (spec_runs(&s->map) ||
+                       (s->map.builtin == BUILTIN_IDENTITY && s->records.kind == FORMAT_CSV));
     t->trims_text = t->trim == TRIM_YES || s->feeds_files ||
                     (s->map.builtin == BUILTIN_IDENTITY &&
                      (s->reduce.text ? s->reduce.builtin != BUILTIN_NONE : !spec_is_last_stage(s)));
@@ -294,6 +279,19 @@ char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
     return why ? why : check_columns(s, ret_key);
 }
 
+void spec_use_legacy_tables(struct spec *s)
+{
+    struct table_options *t = &s->table;
+    if (!t->syntax || s->level >= LEVEL_7)
+        return;
+    t->legacy = true;
+    t->exact = t->escaped = t->trims_text = false;
+    /* The run of an older spec may stem from level 5, at which blank lines were rows. */
+    t->blank_rows &= s->level < LEVEL_6;
+    for (unsigned i = 0; i < t->where.n; i++)
+        t->where.conditions[i].has_offset = false;
+}
+
 void spec_print_table(const struct spec *s, GString *out)
 {
     const struct table_options *t = &s->table;
@@ -313,7 +311,6 @@ void spec_print_table(const struct spec *s, GString *out)
         g_string_append_printf(out, "encoding   %s\n", t->encoding);
     if (t->point == ',')
         g_string_append(out, "decimal    comma\n");
-    g_autofree char *nulls = t->nulls ? g_strjoinv(" ", t->nulls) : NULL;
-    if (nulls)
-        g_string_append_printf(out, "null       %s\n", nulls);
+    if (t->nulls)
+        spec_print_null(s, out);
 }

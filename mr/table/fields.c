@@ -150,6 +150,20 @@ bool splitter_next(struct splitter *s, struct raw_record *ret)
                                      : next_csv(s, ret, false, false);
 }
 
+bool splitter_next_line(struct splitter *s, struct raw_record *ret)
+{
+    struct splitter line = *s;
+    line.end = (const uint8_t *)rawmemchr(s->at, '\n');
+    if (line.end == s->end)
+        return false;
+    /* Count the fields as in a record, unless a quote is still open at the end of the line. */
+    (void)splitter_next(&line, ret);
+    ret->fields = MAX(ret->fields, 1);
+    (void)end_record(s, line.end, ret);
+    splitter_start(s, s->at, (size_t)(s->end - s->at));
+    return true;
+}
+
 /* Do the two bytes at i of a quoted field stand for the second? */
 static bool is_escape(struct bytes b, size_t i, const struct dialect *d)
 {

@@ -41,6 +41,8 @@ struct raw_record {
 void splitter_start(struct splitter *s, const uint8_t *p, size_t n);
 /* False: the text ends within the record at s->at. */
 bool splitter_next(struct splitter *s, struct raw_record *ret);
+/* The same for one line, whatever its quotes. */
+bool splitter_next_line(struct splitter *s, struct raw_record *ret);
 /* Removes the escapes. `to` has space for f->n bytes, and becomes the field. */
 void field_unescape(struct field *f, const struct dialect *d, uint8_t *to);
 /* Rewrites a record in place as standard CSV, or as a line; with `trim`, without the spaces around its

@@ -29,6 +29,8 @@ static int unknown_name(const struct table_reader *r, const struct raw_record *f
         hint = g_strdup("it is not UTF-8: write for example encoding: windows-1252");
     if (!hint && r->options->syntax == TABLE_LINES && strchr(r->header, '"'))
         hint = g_strdup("it has quotes: write format: csv, and its sep");
+    if (!hint && r->options->check_header && !near)
+        hint = g_strdup("if this is a row, give the previous stage out-columns");
     if (!hint && near) {
         g_autofree char *name = table_excerpt(bytes_str(near));
         hint = g_strdup_printf("did you mean \"%s\"?", name);
@@ -359,6 +361,10 @@ static int check_title(const struct table_reader *r, const GArray *bindings, str
     const struct table_options *o = r->options;
     if (r->by_name || !o->header || (o->comment && o->header > 1))
         return 0;
+    if (o->check_header && r->first_is_data)
+        return table_fail(r, msg, -ERR_NOT_FOUND,
+                          "this line seems to be a row, not a header (name the columns with "
+                          "out-columns in the previous stage, and print only rows there)");
     if (r->below_comment && !r->first_advice &&
         (r->first_is_data || (o->comment && r->width > 1 && r->title_width == r->width)))
         return table_fail(r, msg, -ERR_NOT_FOUND,

@@ -60,10 +60,11 @@ static void unescape_lines(uint8_t *p, const uint8_t *last)
 
 void json_paths_expect(struct table_reader *r)
 {
-    /* Without columns, records are not parsed. */
-    const uint8_t *last = memrchr(r->buffer, '\n', r->selection || r->where->n ? r->length : 0);
+    const uint8_t *last = memrchr(r->buffer, '\n', r->length);
     if (last && r->options->escaped)
         unescape_lines(r->buffer, last);
+    if (!r->selection && !r->where->n) /* records are not parsed */
+        last = NULL;
     json_expect(parser_of(r), (const char *)r->buffer, last ? (size_t)(last - r->buffer) : 0);
 }
 

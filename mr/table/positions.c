@@ -49,6 +49,7 @@ static bool selects_rest(const struct table_reader *r)
 void table_expect_headings(struct table_reader *r, char *const *headings)
 {
     const struct selection *s = r->selection;
+    r->side_width = headings ? g_strv_length((char **)(uintptr_t)headings) : 0;
     if (!headings || !s || !r->options->by_position || selects_rest(r))
         return;
     for (unsigned i = 0; i < s->n && headings[i]; i++)

@@ -196,7 +196,7 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
     r->form = (struct text_form){0};
     r->probe = (struct utf8_probe){0};
     r->started = r->head_only = r->allow_missing = r->looked_ahead = false;
-    r->origin = r->skip = r->offset = r->length = r->run.n = r->n_rows = 0;
+    r->origin = r->skip = r->offset = r->length = r->run.n = r->n_rows = r->side_width = 0;
     r->line = r->below_title = 1;
 }
 

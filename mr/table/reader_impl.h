@@ -29,6 +29,7 @@ struct table_reader {
     const char *path;
     const struct selection *selection;
     const struct where *where;
+    unsigned side_width; /* the number of table_expect_headings; 0: not known */
     bool allow_missing; /* conditions on columns that the header lacks are ignored */
     uint64_t origin;    /* where in the file the text begins; TABLE_NO_OFFSET: unknown */
     uint64_t skip;      /* bytes still to come that are not below the header */

@@ -71,10 +71,21 @@ static int flush(struct table_reader *r, struct errmsg *msg)
 /* Those who get whole records know no dialect. Returns the record's new length. */
 static size_t standardize(struct table_reader *r, struct bytes text)
 {
+    while (r->options->escaped && r->options->syntax == TABLE_JSON && text.n &&
+           text.p[text.n - 1] == ' ')
+        text.n--; /* json_paths_expect has filled the line up */
     bool trim = r->padded && r->options->trims_text;
     if (!trim && !(r->options->backslash && memchr(text.p, '\\', text.n)))
         return text.n;
     return splitter_rewrite(&r->splitter, r->buffer + (text.p - r->buffer), trim);
+}
+
+static int add_quoted_blank(struct table_reader *r, struct errmsg *msg)
+{
+    uint8_t row[3 + DELIMITERS_BLOCK] = "\"\"\n";
+    const struct table_text text = {row, 3, TABLE_NO_OFFSET, r->line};
+    int rc = flush(r, msg);
+    return rc < 0 ? rc : r->sink.text(r->sink.ctx, &text, msg);
 }
 
 static int add_text(struct table_reader *r, struct bytes text, struct errmsg *msg)
@@ -84,6 +95,8 @@ static int add_text(struct table_reader *r, struct bytes text, struct errmsg *ms
     if (!r->run.n)
         r->run = (struct table_text){p, 0, offset_of(r, p), r->line};
     text.n = standardize(r, text);
+    if (rc == 0 && !text.n && r->options->quotes_blank)
+        return add_quoted_blank(r, msg);
     p[text.n] = '\n'; /* in place of a CR */
     r->run.n += text.n + 1;
     return rc;
@@ -362,6 +375,12 @@ static int only_looks_equal(const struct binding *b, struct bytes field, struct 
 {
     const char *constant = b->condition->constant;
     g_autofree char *shown = table_excerpt(field), *bytes = g_strescape(constant, NULL);
+    if (b->condition->has_operator)
+        return errmsg_set(
+            msg, -ERR_NOT_FOUND,
+            "where: %s is \"%s\", so %s seems to begin with a second operator (remove "
+            "one of the two; if that text is meant, put it in quotes)",
+            b->column->text, shown, constant);
     return errmsg_set(
         msg, -ERR_NOT_FOUND, "where: %s is \"%s\", which only looks like \"%s\" (%s)",
         b->column->text, shown, bytes,
@@ -493,6 +512,21 @@ static bool needs_width(const struct table_reader *r, const struct raw_record *r
            !record->comment && !is_title(r) && is_left_out(r, record);
 }
 
+/* Does a file without any record have one column? A `*` of a join stands for those of the other files. */
+static bool implies_one_column(const struct table_reader *r)
+{
+    if (!r->options->joins)
+        return r->options->first_only;
+    bool one = true;
+    for (unsigned i = 0; i < r->selection->n; i++) {
+        const struct column *c = &r->selection->columns[i];
+        one &= c->rest ? !r->head_only && r->side_width < r->selection->n : c->number == 1;
+    }
+    for (unsigned i = 0; i < r->where->n; i++)
+        one &= r->where->conditions[i].column.number == 1;
+    return one;
+}
+
 /* Only the first record shows whether the blank lines above it are rows. Binds the columns by it, and
  * goes back to `blank`. 1: that record is incomplete so far. */
 static int look_ahead(struct table_reader *r, const struct raw_record *blank, struct errmsg *msg)
@@ -500,19 +534,26 @@ static int look_ahead(struct table_reader *r, const struct raw_record *blank, st
     struct splitter *s = &r->splitter;
     const uint64_t line = r->line;
     struct raw_record next = *blank;
-    bool found = true, comments = r->below_comment;
+    bool found = true, only_blank = true;
     while (found && (is_left_out(r, &next) || is_excluded_comment(r, &next))) {
-        comments |= !is_blank(r, next.text);
+        only_blank &= next.comment || is_blank(r, next.text);
         r->line += next.lines;
         found = splitter_next(s, &next);
     }
     int rc = found ? header_bind(r, &next, msg) : s->at < s->end;
     r->line = line;
-    if (!found && !rc && !comments && r->options->first_only)
+    if (!found && !rc && only_blank && implies_one_column(r))
         rc = header_bind(r, blank, msg);
     r->looked_ahead = rc == 0;
     splitter_start(s, blank->text.p, (size_t)(s->end - blank->text.p));
     return rc;
+}
+
+/* Quotes mean nothing in the lines of `skip-lines`. */
+static inline bool next_record(struct table_reader *r, struct raw_record *ret)
+{
+    return is_title(r) && r->options->skip_lines ? splitter_next_line(&r->splitter, ret)
+                                                 : splitter_next(&r->splitter, ret);
 }
 
 int records_read(struct table_reader *r, size_t *ret_used, struct errmsg *msg)
@@ -526,13 +567,18 @@ int records_read(struct table_reader *r, size_t *ret_used, struct errmsg *msg)
     r->verbatim = is_verbatim(r);
     r->splitter.dialect = r->form.dialect;
     splitter_start(&r->splitter, r->buffer, r->length);
-    while (rc == 0 && !(r->head_only && r->bound) && splitter_next(&r->splitter, &record)) {
+    while (rc == 0 && !(r->head_only && r->bound) && next_record(r, &record)) {
         if (needs_width(r, &record)) {
             rc = look_ahead(r, &record, msg);
             continue;
         }
         if (record.text.n > RECORD_MAX) /* never skipped: quote_state.h relies on that */
             rc = table_too_long(r, msg);
+        else if (record.runaway && is_title(r) && r->line + record.lines > r->options->header)
+            rc = table_fail(
+                r, msg, -ERR_FORMAT,
+                "a quote in the title is not closed (write header: yes and skip-lines: %u)",
+                r->options->header - 1);
         else if (is_left_out(r, &record))
             leave_out(r, &record);
         else

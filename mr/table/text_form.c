@@ -26,8 +26,9 @@ static bool has_nul_at_each(struct bytes head, unsigned side)
 static bool ends_lines_with_returns(const struct table_options *o, struct bytes head)
 {
     bool quoted = false, found = false;
-    for (size_t i = 0; i < head.n; i++) {
-        quoted ^= head.p[i] == '"' && o->syntax == TABLE_CSV;
+    for (size_t i = 0, lines = 0; i < head.n; i++) {
+        lines += head.p[i] == '\r';
+        quoted ^= head.p[i] == '"' && o->syntax == TABLE_CSV && lines >= o->skip_lines;
         if (head.p[i] == '\n' && (!quoted || !found))
             return false;
         found |= head.p[i] == '\r' && !quoted;
@@ -65,7 +66,7 @@ static bool has_space_after_each(char sep, struct bytes line)
 void text_form_examine(struct text_form *f, const struct table_options *o, struct bytes head)
 {
     f->returns = ends_lines_with_returns(o, head);
-    if (o->syntax != TABLE_CSV || o->sep == ' ' || o->trim == TRIM_NO)
+    if (o->syntax != TABLE_CSV || o->sep == ' ' || o->trim == TRIM_NO || o->legacy)
         return;
     f->dialect.spaces =
         o->trim == TRIM_YES ||
@@ -87,6 +88,30 @@ struct text_form text_form_of(const struct table_options *o, struct bytes head)
     if (!f.wide)
         text_form_examine(&f, o, bytes_of(head.p + f.mark_bytes, head.n - f.mark_bytes));
     return f;
+}
+
+size_t text_form_title_end(const struct text_form *f, const struct table_options *o,
+                           struct bytes head)
+{
+    size_t at = f->mark_bytes;
+    for (unsigned lines = 0; lines < o->skip_lines && at < head.n; at++)
+        lines += head.p[at] == '\n';
+    return at;
+}
+
+size_t text_form_first_record(const struct text_form *f, const struct table_options *o,
+                              struct bytes head)
+{
+    size_t line = text_form_title_end(f, o, head);
+    for (size_t at = line; at < head.n; at++) {
+        uint8_t c = head.p[at];
+        bool blank = (c == ' ' || c == '\t' || c == '\r') && c != (uint8_t)o->sep;
+        if (c == '\n')
+            line = at + 1;
+        else if (!blank && !table_is_comment(o->comment, bytes_of(head.p + line, head.n - line)))
+            return o->where.n && c && strchr("#/-%", c) ? head.n : line;
+    }
+    return line;
 }
 
 size_t utf8_probe_feed(struct utf8_probe *p, struct bytes text)

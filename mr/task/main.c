@@ -25,7 +25,7 @@ struct arguments {
     char *spec_file, **groups, *directory, *cgroup;
     gint partitions, stage, shm;
     gint64 uid, gid, budget;
-    gboolean raw, side_files, sample, local, headings, candidates, rank;
+    gboolean raw, side_files, sample, local, headings, candidates, rank, legacy_tables;
     bool map, start, check;
 };
 
@@ -51,6 +51,8 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"rank", 0, 0, G_OPTION_ARG_NONE, &a->rank, "the second step of @top", NULL},
         {"tray", 0, 0, G_OPTION_ARG_INT, &a->shm, "shared memory for the input", "FD"},
         {"local", 0, 0, G_OPTION_ARG_NONE, &a->local, "no other machine reads the output", NULL},
+        {"legacy-tables", 0, 0, G_OPTION_ARG_NONE, &a->legacy_tables, "read tables as at level 6",
+         NULL},
         {"raw", 0, 0, G_OPTION_ARG_NONE, &a->raw, "input is plain text", NULL},
         {"version", 0, 0, G_OPTION_ARG_NONE, &version, "print the version and exit", NULL},
         {NULL},
@@ -171,6 +173,8 @@ static int read_spec(struct task *t, const struct arguments *a)
     }
     if (rc == 0)
         rc = spec_parse_stage("spec", text, n, (unsigned)a->stage, &t->spec, &t->msg);
+    if (rc == 0 && a->legacy_tables)
+        spec_use_legacy_tables(t->spec);
     if (rc == 0 && a->side_files)
         use_side_files(t->spec, a->map ? &t->spec->map : &t->spec->reduce);
     if (rc == 0)

@@ -40,8 +40,11 @@ static size_t find_cut(const struct spec *s, struct bytes file)
     size_t from = file.n / 4, half = file.n / 2;
     struct quote_proof proof;
     struct quote_scan scan;
-    if (!text_form_splits(&form) || s->table.encoding || from < form.mark_bytes)
+    if (!text_form_splits(&form) || s->table.encoding ||
+        from < text_form_title_end(&form, &s->table, file))
         return 0;
+    if (s->table.blank_rows && !s->table.header) /* as the worker does */
+        half = MAX(half, text_form_first_record(&form, &s->table, file));
     if (s->table.syntax != TABLE_CSV) {
         const uint8_t *newline = memchr(file.p + half, '\n', file.n - half);
         return newline ? (size_t)(newline + 1 - file.p) : 0;
@@ -64,15 +67,12 @@ void fuzz_one(struct bytes in)
     g_autofree char *text = g_strconcat("input: /t\n", in.p, NULL);
     if (spec_parse("x.job", text, strlen(text), &s, NULL) < 0 || !s->table.syntax)
         return;
-    /* A first split without a record cannot know whether its blank lines are rows. */
-    bool needs_record = s->table.blank_rows && !s->table.header;
-    s->table.first_only = false;
     struct bytes file = bytes_of(nul + 1, (size_t)(in.p + in.n - nul - 1));
     g_autoptr(GString) whole = g_string_new(NULL), parts = g_string_new(NULL);
     size_t cut = read_part(s, file, 0, file.n, whole) ? find_cut(s, file) : 0;
     struct text_form first = text_form_of(&s->table, bytes_of(file.p, cut));
     if (cut && text_form_splits(&first) && read_part(s, file, 0, cut, parts) &&
-        (parts->len || !needs_record) && read_part(s, file, cut, file.n, parts))
+        read_part(s, file, cut, file.n, parts))
         ASSERT(g_string_equal(whole, parts));
 }
 
@@ -91,6 +91,7 @@ void fuzz_seeds(void)
          "a\0\t\0b\0\n\0x\0\t\0y\0\n\0");
     SEED("format: csv\ncomment: //\nescape: backslash\ntrim: yes\nskip-lines: 1\nmap: cat\n\0"
          "title\n\n//,\"\na , \"b\\\"\n//\\\\\"\n\"c\", \"\"\"\"\n\"d\",e\n\"f\",g\n");
+    SEED("format: tsv\nwhere: 1 !~ ^#\nmap: cat\n\0\n\n\n#\na\n");
     SEED("sep: BLANKS\nmap: @select 2,1:2-\n\0 a  b\tc\nd e\nf g h\n");
     SEED("format: jsonl\nwhere: .n != 0\nmap: @select .u.id,.t[1] .u,.x?\n\0"
          "{\"u\":{\"id\":\"\\u00e4\\n\"},\"t\":[1,[true,null]],\"n\":-1.5e3}\n{\"n\":1}\n{}\n");

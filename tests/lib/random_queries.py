@@ -32,7 +32,7 @@ ENGINE = """
     python3 -S -X utf8 -c '
     import csv, glob, sys
     tables = [list(csv.reader(open(f, newline=""), delimiter="%s")) for f in glob.glob("in/*.csv")]
-    rows = tables[0][:1] + [row or [""] for table in tables for row in table[1:]]
+    rows = tables[0][:1] + [row for table in tables for row in table[1:] if row]
     csv.writer(sys.stdout, delimiter="%s").writerows(rows)'"""
 decimal.getcontext().prec = 100
 
@@ -150,9 +150,7 @@ class Job:
         self.format = "csv" if form == "tsv" and fields & set(CONTROLS) else form
         self.sep = rng.choice(",,;|\t") if self.format == "csv" else "\t"
         self.comment = self.chance(0.2)
-        # There, a file that has only blank lines is taken for an empty one.
-        ambiguous = any(len(t.names) == 1 for t in tables) and (self.comment or len(tables) > 1)
-        self.header = self.format != "jsonl" and (ambiguous or self.chance(0.7))
+        self.header = self.format != "jsonl" and self.chance(0.7)
         self.shuffled = self.header and self.chance(0.3)
         self.escaped = self.no_command_ran = False
         self.backslash = self.format == "csv" and self.chance(0.25)
@@ -194,7 +192,7 @@ class Job:
             for extra in ['// a,"note'] * 3 * self.comment + [""] * (len(order) > 1 and bool(lines) and self.chance(0.3)):
                 lines.insert(self.rng.randint(0, len(lines)), extra)
             end = self.rng.choice(["\n", "\r\n"])
-            text = "\ufeff" * self.chance(0.1) + "".join(line + end for line in ["A title"] * self.title + lines)
+            text = "\ufeff" * self.chance(0.1) + "".join(line + end for line in ['"A title'] * self.title + lines)
             data = (text[:-len(end)] if lines and lines[-1] and self.chance(0.2) else text).encode()
             with open(f"{self.directory}/{side}/{i}", "wb") as f:
                 f.write(gzip.compress(data) if self.chance(0.1) else data)

@@ -40,9 +40,9 @@ static int read_private(struct feeder *f, struct volume_file *file, const struct
 
 /* The quote state at offset `to`. A sample only chooses bounds, so there the likely state will do. */
 static int prove_state(struct feeder *f, struct volume_file *file, const struct split_record *s,
-                       const struct text_form *form, uint64_t to, struct quote_scan *ret)
+                       const struct text_form *form, uint64_t first, uint64_t to,
+                       struct quote_scan *ret)
 {
-    const uint64_t first = form->mark_bytes;
     struct quote_proof proof;
     for (uint64_t back = FEED_BEYOND;;
          back = back < FEED_CHUNK ? FEED_CHUNK : back + MAX(back, RECORD_MAX)) {
@@ -90,13 +90,14 @@ static struct bytes own_part(struct csv_split *c, const struct dialect *d, struc
     return bytes_of(text.p + from, (rest ? last + rest : text.n) - from);
 }
 
+/* first: where quotes begin to count. The bytes before it belong to the first split. */
 static int feed_csv(struct feeder *f, struct volume_file *file, const struct split_record *s,
-                    const struct text_form *form)
+                    const struct text_form *form, uint64_t first)
 {
-    const uint64_t first = form->mark_bytes;
     struct csv_split c = {.end = MAX(s->end, first + 1), .skipping = s->start > first};
+    c.done = first > form->mark_bytes && s->end <= first;
     c.at = c.skipping ? s->start - 1 : first;
-    int rc = c.skipping ? prove_state(f, file, s, form, c.at, &c.scan)
+    int rc = c.skipping ? prove_state(f, file, s, form, first, c.at, &c.scan)
                         : feed_bytes(f, file, s, 0, s->start ? 0 : first);
     bool placed = !s->start;
     while (rc == 0 && !c.done && c.at < s->size && !attempt_stopped(f->a)) {
@@ -118,6 +119,20 @@ static int feed_csv(struct feeder *f, struct volume_file *file, const struct spl
 }
 
 /* --- any table -------------------------------------------------------------------------------- */
+
+/* Without a header, only the first record shows whether the blank lines above it are rows, so the first
+ * split extends to it. But all tasks must agree on that, also those of older nodes and earlier updates. */
+static struct split_record move_bounds(const struct spec *spec, const struct text_form *form,
+                                       struct bytes head, struct split_record s)
+{
+    const struct table_options *o = &spec->table;
+    if (!o->blank_rows || o->header || o->legacy || spec->incremental)
+        return s;
+    uint64_t least = MIN(text_form_first_record(form, o, head) + 1, s.size);
+    s.start = s.start ? MAX(s.start, least) : 0;
+    s.end = MAX(s.end, least);
+    return s;
+}
 
 int feed_table(struct feeder *f, struct volume_file *file, const struct split_record *s,
                bool begins_segment)
@@ -142,9 +157,14 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
     if (f->compression)
         return feed_members(f, file, s);
     struct text_form form = text_form_of(&spec->table, head);
-    if (text_form_splits(&form))
-        return spec->table.syntax == TABLE_CSV ? feed_csv(f, file, s, &form)
-                                               : feed_lines(f, file, s);
+    if (text_form_splits(&form)) {
+        const struct split_record own = move_bounds(spec, &form, head, *s);
+        if (own.start == own.end)
+            return 0;
+        if (spec->table.syntax != TABLE_CSV)
+            return feed_lines(f, file, &own);
+        return feed_csv(f, file, &own, &form, text_form_title_end(&form, &spec->table, head));
+    }
     /* The first split reads it all. But an incremental job does not run that one again when the file
      * grows, so there the task gets the bytes, and refuses them. */
     if (s->start)

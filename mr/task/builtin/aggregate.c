@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/builtin/aggregate.h"
 
+#include "mr/base/escape.h"
+
 char *excerpt(struct bytes b)
 {
     char *text = g_malloc0(61);
     for (size_t i = 0; i < MIN(b.n, 60); i++) /* NUL separates columns */
         text[i] = (char)(b.p[i] ? b.p[i] : ',');
-    char *ret = g_strescape(text, NULL);
+    GString *shown = g_string_new(NULL);
+    escape_lines(shown, bytes_str(text));
+    g_string_replace(shown, "\t", "\\t", 0);
+    g_string_replace(shown, "\n", "\\n", 0);
+    g_string_replace(shown, "\\x0d", "\\r", 0);
     g_free(text);
-    return ret;
+    return g_string_free(shown, FALSE);
 }
 
 int aggregate_add(struct aggregate *to, const struct aggregate *t)

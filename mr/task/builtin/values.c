@@ -4,7 +4,7 @@
 #include "mr/table/fields.h"
 #include "mr/task/builtin/big_decimal.h"
 #include "mr/task/builtin/cell.h"
-#include "mr/task/builtin/iso_time.h"
+#include "mr/base/iso_time.h"
 #include "mr/task/builtin/small_decimal.h"
 
 struct value_reader value_reader_of(const struct spec *s)

@@ -78,6 +78,10 @@ TEST(other_spellings_give_the_same_plan_and_need_level_7)
         {"---\ninput: [/a, \"/b, c\"] # all\nmap: cat\n...", "input: /a '/b, c'"},
         {"input:\n- /a # one\n- /b c\nok-exit: [0, 1]", "input: /a '/b c'\nok-exit: 0 1"},
         {"where:\n  - 1 = a\n  - 2 > 0\nnull: [NA, '-']", "where: 1 = a and 2 > 0\nnull: NA -"},
+        {"input: >\n  /a # one\n  /b", "input: /a /b"},
+        {"input:\n- /a\n# two\n- /b", "input: /a /b"},
+        {"reduce: >\n  # best\n  @top 3\n  @sum", "reduce: @top 3 @sum"},
+        {"reduce:\n- @top 3 # best\n- '@sum'", "reduce: @top 3 @sum"},
         {"env:\n  A: 1\n  B: \"x: y\"", "env: A=1\n  B=x: y"},
         {"output: \"/r\" # result\nout-columns: [a, b]", "output: /r\nout-columns: a,b"},
         {"  input: /a\n  map: cat\n  then: # 2\n    reduce: @sort", "then:\nreduce: @sort"},
@@ -217,7 +221,7 @@ TEST(errors_name_file_line_key_and_what_to_do)
     bad("input: /a\rmap: cat\r",
         "wc.job:1: the lines end with CR alone (save it with LF or CR LF)");
     bad("just text\n", "wc.job:1: just: not a \"key: value\" line");
-    bad("input: /a\n#\n  /b\n",
+    bad("input: /a\n# map:\n  /b\n",
         "wc.job:3: indented line: there is no value to continue (a key begins in column 1)");
     bad("input: /a\nmap: @grep -n x\nsplit: 1M\n",
         "wc.job:2: map: @grep -n needs whole files to count lines (remove split)");

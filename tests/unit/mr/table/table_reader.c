@@ -233,8 +233,8 @@ TEST(a_split_gets_the_header_from_the_head_and_never_as_a_record)
     g_autofree char *below = read_from(keys, bytes_str(file), 14);
     assert_string_equal(at_header, "2;4;");
     assert_string_equal(below, "4;");
-    g_autofree char *in_title = read_from("format: csv\nskip-lines: 2\nmap: @select 2\n",
-                                          bytes_str("a\n\"b\nc\"\n1,2\n"), 2);
+    g_autofree char *in_title =
+        read_from("format: csv\nskip-lines: 2\nmap: @select 2\n", bytes_str("a\n\"b\n1,2\n"), 2);
     assert_string_equal(in_title, "2;");
 }
 
@@ -373,7 +373,7 @@ TEST(a_date_or_time_is_ordered_only_against_fields_of_its_form)
 {
     fails("map: cat\nwhere: 1 >= 2026-09-01\n", "2026-09-02\n25.01.2020\n", "/t:2:", "not a date");
     fails("map: cat\nwhere: 1 >= '2026-09-01'\n", "2026/01/01\n", "/t:1:", "not a date");
-    fails("map: cat\nwhere: 1 > 2026-09-01T10:00\n", "2026-09-01 11:00\n", "/t:1:", "not a date");
+    fails("map: cat\nwhere: 1 > 2026-09-01T10:00\n", "2026-09-01 9:00\n", "/t:1:", "not a date");
     fails("map: cat\nwhere: 1 < 12:30\n", "9:00\n", "/t:1:", "not a date or time");
     fails("map: cat\nwhere: 1 < 2026-09-1\n", "", "x.job:3:", "not a number");
     gives("map: @select 2\nwhere: 1 < 2026-09-01\n", "\ta\n2026-08-31 10:00\tb\n", "b;");
@@ -491,7 +491,71 @@ TEST(a_comment_in_a_value_ends_with_its_line)
     gives("map: @select 1 # key\n 2\nwhere: 1 = a # one\n and 2 = c\n", "a\tb\na\tc\n", "a|c;");
 }
 
-T_MAIN(T(columns_are_selected_by_name_number_and_range), T(quoted_fields_stay_exact),
+TEST(an_open_quote_in_a_title_hides_no_row)
+{
+    gives("format: csv\nskip-lines: 1\nmap: @select 2\n", "\"May\na,1\n\"b\",2\n", "1;2;");
+    gives("format: csv\nskip-lines: 1\nmap: @select 2\n", "\"May\ra,1\r", "1;");
+    fails("format: csv\nheader: 2\nmap: cat\n", "\"May\nk\n\"a\"\nb\n", "/t:1:", "skip-lines: 1");
+}
+
+TEST(blank_lines_between_comments_are_rows)
+{
+    gives("format: csv\ncomment: #\nmap: @select 1\n", "# a\n\n# b\n\n", ";;");
+}
+
+TEST(an_engine_gets_a_blank_row_in_quotes)
+{
+    gives(CSV "feed: files\nmap: cat in/*\n", "k\n\na\n\nb\n", "\"\"\na\n\"\"\nb\n");
+}
+
+TEST(null_takes_lists_and_texts_with_blanks)
+{
+    const char *file = "NA\nNULL\nnot set\nset\n";
+    gives("map: @select 1\nnull: [NA,NULL]\n", file, ";;not set;set;");
+    gives("map: @select 1\nnull: \"NA NULL\"\n", file, ";;not set;set;");
+    gives("map: @select 1\nnull: [\"NA\"]\n", file, ";NULL;not set;set;");
+    gives("map: @select 1\nnull: [NA]\n", file, ";NULL;not set;set;");
+    gives("map: @select 1\nnull: [\"not set\", NA]\n", file, ";NULL;;set;");
+    gives("map: @select 1\nnull: NA 'not set'\n", file, ";NULL;;set;");
+    fails("map: @select 1\nnull: 'not set'\n", file, "x.job:3:", "write ['not set']");
+}
+
+TEST(a_second_operator_is_an_error_if_a_field_meets_it)
+{
+    fails("map: cat\nwhere: 1 = >2\n", "1\n3\n", "/t:2:", "second operator");
+    fails("map: cat\nwhere: 1 = ~Bonn\n", "Bonn\n", "/t:1:", "second operator");
+    gives("map: cat\nwhere: 1 = >2\n", "1\n2\n>2\n", ">2\n");
+    gives("map: cat\nwhere: 1 = '>2'\n", "3\n>2\n", ">2\n");
+}
+
+TEST(a_time_with_an_offset_is_a_point_in_time)
+{
+    const char *file = "2026-09-01T11:00Z\ta\n2026-09-01 12:30:00+03\tb\n";
+    gives("map: @select 2\nwhere: 1 > 2026-09-01 12:00:00+02\n", file, "a;");
+    gives("map: @select 2\nwhere: 1 > 2026-09-01T12:00\n", file, "b;");
+}
+
+TEST(a_comment_hides_no_continued_line)
+{
+    const char *file = "a\tb\na\tc\n";
+    gives("map: @select 2\nwhere: >\n 1 = a # one\n and 2 = c\n", file, "c;");
+    gives("map: @select 2\nwhere: 1 = a\n# two\n and 2 = c\n", file, "c;");
+    fails("map: >\n cat # all\n | sort\n", file, "x.job:2:", "column 1");
+    fails("map: cat\n#reduce: sort |\n uniq\n", file, "x.job:4:", "no value to continue");
+}
+
+TEST(an_aggregate_that_could_be_misread_is_refused)
+{
+    fails(CSV "map: @select k t:1-10\nreduce: @max t\n", "", "x.job:5:", "only t:1-10");
+    fails(CSV "reduce: @sum amount as total\n", "", "x.job:4:", "out-columns");
+}
+
+T_MAIN(T(an_open_quote_in_a_title_hides_no_row), T(blank_lines_between_comments_are_rows),
+       T(an_engine_gets_a_blank_row_in_quotes), T(null_takes_lists_and_texts_with_blanks),
+       T(a_second_operator_is_an_error_if_a_field_meets_it),
+       T(a_time_with_an_offset_is_a_point_in_time), T(a_comment_hides_no_continued_line),
+       T(an_aggregate_that_could_be_misread_is_refused),
+       T(columns_are_selected_by_name_number_and_range), T(quoted_fields_stay_exact),
        T(lines_are_split_at_a_separator_or_at_runs_of_blanks),
        T(marks_line_ends_and_blank_lines_do_not_change_the_rows),
        T(utf_16_is_recognized_and_other_encodings_must_be_named),

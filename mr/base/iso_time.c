@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mr/task/builtin/iso_time.h"
+#include "mr/base/iso_time.h"
 
 #define SECOND      INT64_C(1000000000000000000)
 #define DAY_SECONDS 86400
