@@ -11,28 +11,50 @@ mount_kind writeback
 mount_kind plain
 for _ in $(seq $((4 * rounds))); do expect_restart; done
 python3 - "$inodes" "$open" "$rounds" <<'PY' || fail "the measurement"
-import os, resource, signal, statistics, subprocess, sys, time
+import multiprocessing, os, resource, signal, statistics, subprocess, sys, time
 from pathlib import Path
 
+BATCH = 10000
+processes = multiprocessing.get_context("fork")
 inodes, n_open, rounds = map(int, sys.argv[1:])
-resource.setrlimit(resource.RLIMIT_NOFILE, (n_open + 100,) * 2)
+resource.setrlimit(resource.RLIMIT_NOFILE, (max(n_open, BATCH) + 1000,) * 2)
 
 def server():
     return int(Path("plain/.raftfs/restarts").read_text().split()[1])
 
+def pin(batch):
+    """Keeps these files in the kernel's cache. O_PATH does not open them in the mount."""
+    with turns:
+        for first in batch[::1000]:
+            for entry in os.scandir(f"plain/tree/{first // 1000}"):
+                os.open(entry, os.O_PATH)
+    pinned.release()
+    signal.pause()
+
+def summary(seconds):
+    return f"{statistics.median(seconds):.2f} s (at most {max(seconds):.2f})"
+
 def measure(state):
-    """From the command or the signal until the next process has answered a read from the cluster."""
+    """The longest read of a small file, and the time from the command or signal until the next process has served one."""
     for how in "upgrade", "crash":
-        seconds = []
+        pauses, totals = [], []
         for _ in range(rounds):
             old, begin = server(), time.monotonic()
             if how == "upgrade":
-                subprocess.run(["raftfs", "--restart", "plain"], check=True)
+                command = subprocess.Popen(["raftfs", "--restart", "plain"])
             else:
-                os.kill(old, signal.SIGKILL)
-            assert server() != old and Path("plain/probe").read_text() == "probe"
-            seconds.append(time.monotonic() - begin)
-        print(f"{state}\t{how}\tmedian {statistics.median(seconds):.2f} s\tlongest {max(seconds):.2f} s", flush=True)
+                command = subprocess.Popen(["kill", "-KILL", str(old)])
+            times, replaced = [begin], False
+            while not replaced:
+                assert not command.poll()
+                replaced = server() != old
+                assert Path("plain/probe").read_text() == "probe"
+                times.append(time.monotonic())
+                time.sleep(0.005)
+            assert command.wait() == 0
+            pauses.append(max(b - a for a, b in zip(times, times[1:])))
+            totals.append(times[-1] - begin)
+        print(f"{state}\t{how}\tpause {summary(pauses)}\tin all {summary(totals)}", flush=True)
 
 Path("plain/probe").write_text("probe")
 measure("empty")
@@ -41,9 +63,12 @@ for i in range(inodes):
         os.makedirs(f"writeback/tree/{i // 1000}")
     os.mknod(f"writeback/tree/{i // 1000}/{i}")
 subprocess.run(["fusermount3", "-u", "writeback"], check=True)
-for directory in os.scandir("plain/tree"):
-    for entry in os.scandir(directory):
-        entry.stat()
+pinned, turns = processes.Semaphore(0), processes.Semaphore(4)
+batches = [range(first, min(first + BATCH, inodes)) for first in range(0, inodes, BATCH)]
+for batch in batches:
+    processes.Process(target=pin, args=(batch,), daemon=True).start()
+for _ in batches:
+    assert pinned.acquire(timeout=600)
 files = [os.open(f"plain/tree/{i // 1000}/{i}", os.O_RDWR) for i in range(0, inodes, inodes // n_open)[:n_open]]
 measure(f"{inodes} inodes, {n_open} open")
 for fd in files:
