@@ -31,6 +31,14 @@ def pin(batch):
     pinned.release()
     signal.pause()
 
+def hold_open():
+    """In a process of its own: each child of the one that measures would flush them all."""
+    files = [os.open(f"plain/tree/{i // 1000}/{i}", os.O_RDWR) for i in range(0, inodes, inodes // n_open)[:n_open]]
+    pinned.release()
+    measured.wait()
+    for fd in files:
+        os.fsync(fd)
+
 def summary(seconds):
     return f"{statistics.median(seconds):.2f} s (at most {max(seconds):.2f})"
 
@@ -69,9 +77,12 @@ for batch in batches:
     processes.Process(target=pin, args=(batch,), daemon=True).start()
 for _ in batches:
     assert pinned.acquire(timeout=600)
-files = [os.open(f"plain/tree/{i // 1000}/{i}", os.O_RDWR) for i in range(0, inodes, inodes // n_open)[:n_open]]
+measured, holder = processes.Event(), processes.Process(target=hold_open, daemon=True)
+holder.start()
+assert pinned.acquire(timeout=600)
 measure(f"{inodes} inodes, {n_open} open")
-for fd in files:
-    os.fsync(fd)
+measured.set()
+holder.join()
+assert holder.exitcode == 0
 PY
 unmount plain || fail "unmount"
