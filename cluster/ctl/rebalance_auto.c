@@ -116,14 +116,16 @@ static void print_plan(const struct capacity *now, const struct capacity *planne
     (void)fflush(stdout);
 }
 
-static void name_full_nodes(const struct capacity *now, const struct capacity *planned)
+static void name_skipped_nodes(const struct capacity *now, const struct capacity *planned)
 {
     struct loads before, after;
     capacity_weigh(now, &before);
     capacity_weigh(planned, &after);
     for (unsigned i = 0; i < now->n_nodes; i++) {
         const struct capacity_node *n = &now->nodes[i];
-        if (n->usable && n->room <= n->kept && after.nodes[i].shards == before.nodes[i].shards)
+        if (!n->usable)
+            (void)ctl_error("rebalance: n%" PRIu32 " is down or drained, and left alone", n->id);
+        else if (n->room <= n->kept && after.nodes[i].shards == before.nodes[i].shards)
             (void)ctl_error("rebalance: n%" PRIu32 " lacks the space for more data", n->id);
     }
 }
@@ -240,7 +242,7 @@ static int run_planner(struct run *r, struct json *j)
     r->began_ns = clock_mono_ns();
     if (!r->o->json)
         print_plan(&r->before, &r->status->planned);
-    name_full_nodes(&r->before, &r->status->planned);
+    name_skipped_nodes(&r->before, &r->status->planned);
     if (r->o->dry_run) {
         tell_outcome(r, REHOME_PLANNED, j);
         return 0;

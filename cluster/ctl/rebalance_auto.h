@@ -2,7 +2,7 @@
 /*
  * rebalance_auto.h - `raftfsctl rebalance` with automatic placement: prints the planner's moves, starts it
  * at once, and waits until it is done. It has the output of change.h and rebalance.h together. The planner
- * measures again after each batch, so what it does may differ a little from what was printed first.
+ * measures again after each batch, so what it does may differ from what was printed first.
  */
 #pragma once
 

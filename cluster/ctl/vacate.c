@@ -9,7 +9,6 @@
 #include "cluster/survey/records.h"
 
 #define LOOK_US 200000
-#define BUSY_US 100000
 #define ASK_MS  1000
 #define TELL_MS 10000
 
@@ -100,21 +99,20 @@ static int mark_leaving(struct vacate *d, struct errmsg *msg)
                       msg);
 }
 
-static int send_away(struct vacate *d, struct home *h, const struct group_place *g,
+/* These two return 1 if they have changed *h. */
+static int plan_away(struct vacate *d, struct home *h, const struct group_place *g,
                      struct errmsg *msg)
 {
     bool drops = d->mode == VACATE_FOR_SUCCESSOR && h->n <= PLACEMENT_REPLICAS;
     uint32_t to = former_holder(d, h, g);
     int err = drops || to != 0 ? 0 : choose_target(d, h, d->node, &to, msg);
-    if (err == 0 && d->plan.automatic)
-        err = mark_leaving(d, msg);
     if (err < 0)
         return err;
     home_replace(h, d->node, to);
     if (h->n == 0)
         return errmsg_set(msg, -ERR_INVALID, "n%u has the only replica of group %" PRIu32, d->node,
                           h->gid);
-    return homes_ask(d->client, h, msg);
+    return 1;
 }
 
 static bool may_keep(const struct vacate *d, uint32_t node)
@@ -129,7 +127,7 @@ static bool may_keep(const struct vacate *d, uint32_t node)
 }
 
 /* The group was sent to a node that does not answer any more: chooses another one. */
-static int send_elsewhere(struct vacate *d, struct home *h, struct errmsg *msg)
+static int plan_elsewhere(struct vacate *d, struct home *h, struct errmsg *msg)
 {
     for (unsigned i = 0; i < h->n; i++) {
         uint32_t to = 0;
@@ -139,7 +137,7 @@ static int send_elsewhere(struct vacate *d, struct home *h, struct errmsg *msg)
         if (to == 0)
             continue;
         home_replace(h, h->nodes[i], to);
-        return homes_ask(d->client, h, msg);
+        return 1;
     }
     return 0;
 }
@@ -155,24 +153,30 @@ static unsigned take_heaviest(const struct balance *b, bool taken[GROUPS_MAX])
     return best;
 }
 
+/* Nothing moves unless every replica has a place. */
 static int send_all_away(struct vacate *d, struct errmsg *msg)
 {
     bool taken[GROUPS_MAX] = {false};
+    const struct home *changed[GROUPS_MAX];
+    unsigned n = 0;
     for (unsigned left = d->plan.n_groups; left > 0; left--) {
         const unsigned i = take_heaviest(&d->plan, taken);
         struct home *h = &d->plan.groups[i];
         const struct group_place *g = &d->now.groups.groups[i];
-        int err = 0;
+        int changes = 0;
         if (!h->silent && home_has(h, d->node))
-            err = send_away(d, h, g, msg);
+            changes = plan_away(d, h, g, msg);
         else if (!h->silent && has(g->held, g->n_held, d->node))
-            err = send_elsewhere(d, h, msg);
-        if (err == -ERR_BUSY)
-            g_usleep(BUSY_US); /* at the next look */
-        else if (err < 0)
-            return err;
+            changes = plan_elsewhere(d, h, msg);
+        if (changes < 0)
+            return changes;
+        if (changes)
+            changed[n++] = h;
     }
-    return 0;
+    int err = n > 0 && d->plan.automatic ? mark_leaving(d, msg) : 0;
+    for (unsigned i = 0; i < n && err == 0; i++)
+        err = homes_ask(d->client, changed[i], msg);
+    return err == -ERR_BUSY ? 0 : err; /* at the next look */
 }
 
 /* Have bytes arrived since the last call? A large replica takes longer than any time-out. */

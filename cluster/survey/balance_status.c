@@ -126,7 +126,7 @@ static void append_phase(const struct balance_status *s, GString *out)
         g_string_append(out, "nothing moves while group 0 owns shards");
         break;
     case BALANCE_AWAITS_CALM:
-        g_string_append(out, "waiting for half a minute without changes");
+        g_string_append(out, "waiting for half a minute without changes of nodes or leader");
         break;
     case BALANCE_AWAITS_MOVES:
         g_string_append(out, "waiting for other moves to end");
@@ -163,7 +163,8 @@ void balance_status_activity(const struct balance_status *s, const struct status
         return;
     const struct remainder r = remainder_of(s, g);
     g_string_append_printf(out, "; %s to copy", size_text(r.bytes, size));
-    append_time_left(r.seconds, out);
+    if (s->phase == BALANCE_MOVING)
+        append_time_left(r.seconds, out);
 }
 
 static void append_percent(GString *out, bool known, uint64_t bytes, uint64_t size)

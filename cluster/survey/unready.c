@@ -128,6 +128,8 @@ void unready_describe(const struct unready *u, GString *out)
         [REPLICA_REFILLING] = {"has a damaged store in", ", which is being refilled"},
     };
     unsigned state = u->state < ARRAY_LEN(words) ? u->state : REPLICA_READY;
+    if (state == REPLICA_SUSPECT && !u->votes) /* so is a replica that moves back to a node */
+        state = REPLICA_BEHIND;
     g_autofree char *groups = gid_list_text(&u->groups);
     g_string_append_printf(out, "n%" PRIu32 "%s %s %s%s", u->node, u->votes ? "" : " (learner)",
                            words[state].before, groups, words[state].after);

@@ -25,8 +25,9 @@ mib_received() { awk '$1 == "lo:" { printf "%.0f\n", $2 / 1048576 }' /proc/net/d
 
 start() { # SIZE...
     zones=$(for z in $(seq "${ZONES:-0}"); do echo "--zone z$z=$(seq -s , -f n%g "$z" "$ZONES" $#)"; done)
+    members=$(for n in $(seq $#); do echo "--node n$n=127.0.0.1:$((7000 + n))"; done)
     # shellcheck disable=SC2086 # they are several
-    raftfsctl init cluster --nodes $# --port "$(free_port $#)" $zones >init.log || fail "init"
+    raftfsctl init cluster $members $zones >init.log || fail "init"
     n=0
     for units; do n=$((n + 1)) && node_disk $n $((units * unit + overhead)); done
     nodes_start $#
@@ -61,7 +62,7 @@ grow() {
     before=$(mib_received) began=$(now)
     await_state moving
     await_state idle
-    echo "balanced after $(since "$began") s; copied $(ratio "$(mib_received) - $before" "1.5 * $old") times the least"
+    echo "balanced after $(since "$began") s; copied $(ratio "$(mib_received) - $before" "$old") times the files (an even spread: 1.5)"
     sleep 30 # for the last space to be freed
     new=$(fill_with_files kv/new 1000000)
     ctl balance

@@ -149,7 +149,7 @@ static bool knows_sizes(const struct group *g0, const struct cluster_state *s)
     for (unsigned i = 0; i < s->view.n_members; i++)
         if (s->view.members[i].up && !disk_reports_node(g0, s->view.members[i].id).usable)
             return false;
-    return disk_reports_complete(g0, g0->balancer->moved_at);
+    return !disk_reports_resizing(g0) && disk_reports_complete(g0, g0->balancer->moved_at);
 }
 
 /* While nothing moves. */

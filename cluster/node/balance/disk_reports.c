@@ -25,6 +25,7 @@ struct disk_reports {
         uint64_t at;
         int change; /* its reports are above node.size (1), or below it (-1) */
         uint64_t change_at;
+        bool resizing; /* and that by a quarter or more */
         uint64_t bound_until,
             bound_size; /* node.too_large ends then, or when the disk outgrows this */
     } disks[NODES_MAX];
@@ -67,6 +68,7 @@ static void take_size(const struct disk_reports *r, struct reported_disk *d, uin
         d->node.size = size;
         d->change = 0;
     }
+    d->resizing = d->change != 0 && MIN(size, d->node.size) < MAX(size, d->node.size) / 4 * 3;
 }
 
 static void take_disk_report(struct group *g0, uint32_t from, const struct msg_disk_report *m)
@@ -213,6 +215,15 @@ void disk_reports_capacity(const struct group *g0, const struct heal_view *v, st
             return;
     }
     ret->n_shards = config->n_shards;
+}
+
+bool disk_reports_resizing(const struct group *g0)
+{
+    for (unsigned i = 0; g0->disk_reports && i < NODES_MAX; i++)
+        if (g0->disk_reports->disks[i].resizing &&
+            is_recent(g0->node, g0->disk_reports->disks[i].at))
+            return true;
+    return false;
 }
 
 bool disk_reports_measured(const struct group *g0)

@@ -20,6 +20,8 @@ NODISCARD int serve_disk_report(struct conn *c, uint64_t id, struct bytes body);
 struct capacity_node disk_reports_node(const struct group *g0, uint32_t id);
 /* The cluster, without nodes that are down and hold nothing. It has no shards while group 0 owns any. */
 void disk_reports_capacity(const struct group *g0, const struct heal_view *v, struct capacity *ret);
+/* A disk has changed its size by much, but not yet for long enough to count. */
+bool disk_reports_resizing(const struct group *g0);
 /* Has each shard been reported at all; and by its owner, recently and after this tick? */
 bool disk_reports_measured(const struct group *g0);
 bool disk_reports_complete(const struct group *g0, uint64_t since);

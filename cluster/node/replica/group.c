@@ -207,9 +207,9 @@ static int restore_core(struct group *g, const struct wal_group *w, struct errms
         };
     reconcile(g, w, entries, &restore);
     restore.suspect = w->suspect;
-    if (w->suspect && !w->damaged && !marked)
-        node_log(g->node, LOG_WARN, "damaged gid=%u: the repair from the other members goes on",
-                 g->gid);
+    if (w->suspect && !w->damaged && !marked) /* also one that has moved back (replica_drop.h) */
+        node_log(g->node, LOG_INFO,
+                 "suspect gid=%u: it votes once it has caught up with the others", g->gid);
     err = open_core(g, &restore, msg);
     membership_appended(g, restore.entries, restore.n_entries);
     g_free(entries);
