@@ -218,7 +218,7 @@ TEST(a_crash_in_the_middle_of_a_repair_finds_the_mark_again)
         g_string_truncate(c->nodes[0].log, 0);
         cluster_start(c, 1);
         assert_true(cluster_status(c, 1).suspect);
-        assert_true(cluster_logged(c, 1, "goes on"));
+        assert_true(cluster_logged(c, 1, "suspect gid=0"));
         cluster_run(c, 10);
     }
     cluster_cut_off(c, 1, false);

@@ -122,7 +122,8 @@ TEST(a_disk_is_named_before_it_is_full)
         "n2: its disk has only 70 MiB left (7%); remove files, enlarge the disk, or add a node\n");
 }
 
-#define IS_FULL ": its disk is full, so it accepts no writes; remove files, or enlarge the disk\n"
+#define IS_FULL                                                                                    \
+    ": its disk is full, so it accepts no writes; remove files, enlarge the disk, or add a node\n"
 
 TEST(a_full_disk_stops_writes_if_its_node_has_to_lead)
 {
