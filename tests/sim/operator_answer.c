@@ -345,6 +345,7 @@ static void on_pieces(struct sim_operator *o, struct task *t, const struct msg_c
     /* A page that is bad in the check's view cannot be repaired once it has been overwritten. */
     CHECK(s,
           m->status == 0 || m->status == ERR_NOT_FOUND ||
+              (m->status == ERR_STALE && pages_go_bad(s)) ||
               (m->status == ERR_CORRUPT && (s->profile.tables || pages_go_bad(s))),
           "a check is answered %s", err_name(m->status));
     for (uint32_t i = 0; m->status == 0 && i < m->n_pieces; i++) {
