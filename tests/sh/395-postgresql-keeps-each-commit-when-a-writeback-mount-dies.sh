@@ -25,7 +25,7 @@ sql() { psql -XqAt -v ON_ERROR_STOP=1 -h "$T/home" -U test postgres "$@"; }
 start_server() {
     $as_owner postgres -D "$T/a/pg" -k "$T/home" -c listen_addresses= -c restart_after_crash=off \
         -c dynamic_shared_memory_type=mmap -c shared_buffers=1MB >>postgres.log 2>&1 &
-    server=$!
+    postmaster=$!
     wait_for 120 sql -c '' || fail "PostgreSQL does not start"
 }
 transactions() { # FIRST: each prints its number once it is committed
@@ -52,8 +52,8 @@ for round in $(seq "$(by_tier 1 15)"); do
     kill -0 $client || fail "a transaction has failed"
     kill_at_random "$round" 2
     wait $client
-    kill -QUIT "$server" 2>/dev/null
-    wait "$server"
+    kill -QUIT "$postmaster" 2>/dev/null
+    wait "$postmaster"
     forget_mount a
     # shellcheck disable=SC2086
     writeback_mount a $options || fail "mount again"
@@ -66,6 +66,6 @@ done
 if [ "$(by_tier short long)" = long ]; then
     pg_amcheck -h "$T/home" -U test --install-missing --heapallindexed postgres || fail "pg_amcheck"
 fi
-kill -INT "$server" && wait "$server" || fail "PostgreSQL does not shut down"
+kill -INT "$postmaster" && wait "$postmaster" || fail "PostgreSQL does not shut down"
 [ "$(by_tier short long)" = short ] || $as_owner pg_checksums --check a/pg >checksums.log || fail "pg_checksums"
 unmount "$T/a" || fail "unmount"
