@@ -110,8 +110,8 @@ struct cache *cache_create(size_t bytes_max)
     pthread_mutex_init(&c->lock, NULL);
     c->bytes_max = bytes_max;
     leases_init(&c->leases);
-    c->rows = g_hash_table_new(g_int64_hash, g_int64_equal);
-    c->lists = g_hash_table_new(g_int64_hash, g_int64_equal);
+    c->rows = g_hash_table_new(ino_hash, g_int64_equal);
+    c->lists = g_hash_table_new(ino_hash, g_int64_equal);
     c->listener = (struct client_listener){on_forget, on_recall, on_lease, c};
     return c;
 }

@@ -79,7 +79,7 @@ struct content_cache *content_cache_create(size_t bytes_max)
     struct content_cache *t = g_new0(struct content_cache, 1);
     pthread_mutex_init(&t->lock, NULL);
     t->bytes_max = bytes_max;
-    t->all = g_hash_table_new(g_int64_hash, g_int64_equal);
+    t->all = g_hash_table_new(ino_hash, g_int64_equal);
     return t;
 }
 

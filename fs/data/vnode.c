@@ -18,7 +18,7 @@ struct data_state *data_create(const struct volume_options *o)
     d->buffer_total_max = o->buffer_total_max ? o->buffer_total_max : BUFFER_TOTAL_MAX;
     d->flush_after_ns = o->flush_after_ns ? o->flush_after_ns : DIRTY_NS;
     d->rollback_ns = ROLLBACK_NS;
-    d->nodes = g_hash_table_new(g_int64_hash, g_int64_equal);
+    d->nodes = g_hash_table_new(ino_hash, g_int64_equal);
     d->losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
     d->older_losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
     d->content_cache =
