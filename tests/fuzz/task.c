@@ -30,6 +30,7 @@ void fuzz_one(struct bytes in)
         in = bytes_of(in.p + n, in.n - n);
     }
     g_byte_array_free(p.frames, TRUE);
+    enc_finish(&p.header);
     g_ptr_array_unref(a.missing);
     g_byte_array_unref(a.skipped);
 }
