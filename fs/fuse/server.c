@@ -97,7 +97,7 @@ static int start_same_client(struct server *s, struct errmsg *msg)
     return 0;
 }
 
-/* Reads the configuration anew each time: it may be half replaced, or name only nodes that have left. */
+/* Reads the configuration again each time: it may be half replaced, or name only nodes that have left. */
 static int reach_same_cluster(struct server *s, unsigned ms UNUSED, struct errmsg *msg)
 {
     int r = start_same_client(s, msg);

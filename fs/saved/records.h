@@ -134,7 +134,7 @@ struct saved_lock_list {
     uint8_t ranges[]; /* encoded as in the file's lock row */
 };
 
-/* --- fuse/kcache/node_ids.c, node_names.c. Each process sets `next` anew. --- */
+/* --- fuse/kcache/node_ids.c, node_names.c. Each process sets `next` again. --- */
 
 struct id_node {
     uint64_t id, ino, lookups;

@@ -51,7 +51,7 @@ static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, u
 }
 
 /* The same from this node's own file, with one copy in the kernel instead of three. After any
- * failure fetch_section starts anew, and finds the cause. */
+ * failure fetch_section starts again, and finds the cause. */
 static bool copy_section(struct attempt *a, const struct msg_fetch *m, uint64_t at,
                          uint64_t *ret_bytes)
 {
