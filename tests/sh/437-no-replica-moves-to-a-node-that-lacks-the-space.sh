@@ -23,8 +23,13 @@ is_nearly_full() {
     return 1
 }
 wait_for 30 is_nearly_full || fail "$(ctl health)"
+head -c 10M /dev/zero >>cluster/n4/ballast # clear of the limit, whatever n4 deletes
+# health asks n4 itself. The planner knows only its last report.
+planner_skips_n4() { ctl rebalance --dry-run >said 2>&1 && grep "n4 lacks the space" said; }
+planner_accepts_n4() { ctl rebalance --dry-run >said 2>&1 && ! grep "lacks the space" said; }
 
 say "n4 has too little space"
+wait_for 30 planner_skips_n4 || fail "rebalance --dry-run: $(cat said)"
 ctl --timeout 20 rebalance >said 2>&1 && grep -q "n4 lacks the space" said || fail "rebalance: $(cat said)"
 expect_fail ctl node remove n3 -- "n4 lacks the space"
 same "$(on_n4)" 0 "replicas on n4"
@@ -32,6 +37,7 @@ same "$(on_n4)" 0 "replicas on n4"
 say "it has enough"
 rm cluster/n4/ballast
 wait_for 30 ctl health || fail "$(ctl health)"
+wait_for 30 planner_accepts_n4 || fail "rebalance --dry-run: $(cat said)"
 ctl rebalance >said 2>&1 && ! grep "lacks the space" said || fail "rebalance: $(cat said)"
 ctl node remove n3 >/dev/null || fail "node remove"
 same "$(on_n4)" 3 "replicas on n4"
