@@ -124,7 +124,7 @@ meson_tests() { # LABEL DIR SUITE...
     fi
     rm -f "$dir/meson-logs/testlog.json" # of an earlier run
     # shellcheck disable=SC2086
-    ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes $((2 * cores + 1)) \
+    ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes $((4 * cores + 1)) \
         --timeout-multiplier 3 $names >"$dir.test.log" 2>&1
     status=$? failed_before=$(counted failed)
     count_meson "$label" "$dir/meson-logs/testlog.json"
