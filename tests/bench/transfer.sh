@@ -24,7 +24,7 @@ sync
 echo "load $(cut -d' ' -f1 /proc/loadavg)"
 while [ ! -e stop ]; do kvbench "$T/cluster/client.conf" put "$writers" 1 65536 || exit 1; done >written &
 writer=$!
-nodes="$nodes $writer"
+kill_at_end "$writer"
 
 mkdir links copy
 wait_for 20 cp -lf "$store"/*.sst "$store"/*.pages links || fail "cannot link the files of $store"
@@ -42,7 +42,7 @@ sync
     wait_for 36000 grep -q snapshot-installed n4.log && since "$began"
 } >seconds &
 watch=$!
-nodes="$nodes $watch"
+kill_at_end "$watch"
 node_come 4 add "n4=127.0.0.1:$(free_port)"
 wait $watch || fail "n4 got no snapshot"
 : >stop

@@ -58,6 +58,8 @@ static bool run_test(const struct course_test *t, uint64_t seed)
     double s = (double)(end.tv_sec - begin.tv_sec) + (double)(end.tv_nsec - begin.tv_nsec) / 1e9;
     printf("%-6s %s (seed %" G_GUINT64_FORMAT ", %.2f s)\n", ok ? "ok" : "FAILED", t->name, seed,
            s);
+    if (WIFSIGNALED(status))
+        printf("       it was ended by signal %d\n", WTERMSIG(status));
     return ok;
 }
 

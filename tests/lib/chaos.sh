@@ -188,7 +188,7 @@ chaos() {
     $(ns_exec c) "$bin/tests/chaos/witness" "$T/cluster/client.conf" "$chaos_seed" 6 "$T/progress" \
         >"$T/witness.log" 2>&1 &
     witness=$!
-    nodes="$nodes $witness"
+    kill_at_end "$witness"
     wait_for 30 test -s "$T/progress" || fail "the witness does not start"
     must_serve "nothing was broken yet"
     n=0

@@ -11,7 +11,7 @@ node_start() {
     case $foreign in *$1*) program=$other/raftfsd ;; esac
     "$program" -c "$T/cluster/n$1.conf" >>"$T/n$1.log" 2>&1 &
     eval "pid_$1=$!"
-    nodes="$nodes $!"
+    kill_at_end $!
 }
 foreign_mount() { # CONF DIR
     mkdir -p "$2" && mounts="$mounts $T/$2" && "$other/fs/fuse/raftfs" -o log="$T/mounts.log" -o conf="$T/cluster/$1.conf" "$T/$2"

@@ -16,7 +16,7 @@ mount -t tmpfs -o mode=755 dev dev && cp -a /dev/null /dev/zero /dev/full /dev/r
     mount --move dev /dev 2>/dev/null || skip "cannot make a /dev"
 perl -MIO::Socket::UNIX -e '$| = 1; $s = IO::Socket::UNIX->new(Type => SOCK_DGRAM, Local => "/dev/log") or die;
     print "$_\n" while defined $s->recv($_, 8192)' >syslog &
-nodes=$! # ends with the nodes
+kill_at_end $!
 wait_for 10 [ -S /dev/log ] || fail "no syslog"
 logged() { grep -q "raftfs\[[0-9]*\]: $1" syslog; }
 

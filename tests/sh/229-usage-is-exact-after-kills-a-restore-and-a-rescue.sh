@@ -25,7 +25,7 @@ usage=$(listed b /tree)
 
 serve() { # NAME: starts the one node of the cluster in that directory
     raftfsd -c "$T/$1/n1.conf" >"$1.log" 2>&1 &
-    nodes="$nodes $!"
+    kill_at_end $!
     wait_for 20 raftfsctl -c "$T/$1/admin.conf" status || fail "$1 does not serve"
 }
 has_same_usage() { # NAME

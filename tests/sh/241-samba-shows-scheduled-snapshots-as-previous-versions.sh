@@ -40,7 +40,7 @@ cp -a "$modules" modules && { [ ! -d "$unpacked$modules" ] || cp -a "$unpacked$m
 TZ=EST5 unshare -mnpf --kill-child sh -c 'mount --bind "$0/modules" "$1" && ip link set lo up && touch "$0/isolated" &&
     exec smbd -F --debug-stdout -s "$0/smb.conf"' "$T" "$modules" >smbd.log 2>&1 </dev/null &
 server=$!
-nodes="$nodes $server"
+kill_at_end "$server"
 smb() { nsenter -t $server -n smbclient -s smb.conf -N //127.0.0.1/share -c "$1"; }
 wait_for 30 test -e isolated && wait_for 30 smb ls || fail "smbd does not answer"
 contents() { rm -f got && smb "get $1 got" >>smbclient.log 2>&1 && cat got; }

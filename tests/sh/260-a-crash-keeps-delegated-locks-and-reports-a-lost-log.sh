@@ -57,7 +57,7 @@ python3 -c 'import fcntl, signal; fcntl.lockf(5, fcntl.LOCK_EX); open("held", "w
 locker=$!
 mkfifo never
 cat never & # keeps the file open, so that no RELEASE ends the lock
-nodes="$nodes $!"
+kill_at_end $!
 exec 5<&-
 wait_for 20 [ -e held ] || fail "no lock"
 python3 -c 'import fcntl, os, signal

@@ -76,7 +76,7 @@ for name in podman podman-rootless podman-idmap; do
     $as sh -c "$(commands $name)" 2>"$name.log" &
     container=$!
     await_writes
-    nodes="$nodes $(cat home/libpod/tmp/pause.pid 2>/dev/null)" # Podman leaves it running
+    kill_at_end "$(cat home/libpod/tmp/pause.pid 2>/dev/null)" # Podman leaves it running
     upgrade mnt
     await_writes
     ! grep failed test/synced || fail "a write has failed in the upgrade"

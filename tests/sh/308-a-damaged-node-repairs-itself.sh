@@ -100,7 +100,7 @@ for i in 1 2 3; do node_kill $i; done
 raftfsctl init "$T/lone" --node n1=127.0.0.1:"$(free_port)" >init.log || fail "init"
 raftfsd -c "$T/lone/n1.conf" >lone.log 2>&1 &
 pid=$!
-nodes="$nodes $pid"
+kill_at_end "$pid"
 lone() { raftfsctl -c "$T/lone/admin.conf" "$@"; }
 wait_for 20 lone status || fail "no leader"
 for i in $(seq 10); do lone put "7:k$i" "value $i" || fail "put"; done

@@ -9,7 +9,7 @@ command -v python3 >/dev/null || skip "no python3"
 cluster_start 1
 cluster_mount "$T/a" || fail "mount"
 raftfs=$(server_pid "$T/a") || fail "no raftfs"
-nodes="$nodes $raftfs"
+kill_at_end "$raftfs"
 
 say "a program runs, has files open and holds a lock"
 seq 1000000 >a/read

@@ -9,7 +9,7 @@ command -v python3 >/dev/null || skip "no python3 to hold fcntl locks"
 cluster_start 3
 cluster_mount "$T/a" && cluster_mount "$T/b" || fail "mount"
 raftfs=$(server_pid "$T/a") || fail "no raftfs"
-nodes="$nodes $raftfs" # however this ends, it does not stay stopped
+kill_at_end "$raftfs" # however this ends, it does not stay stopped
 
 # Locks and unlocks a/f until it alone has done so for a while; keeps the lock until it is told.
 cat >hold.py <<'PY'

@@ -29,7 +29,7 @@ say "then it makes a cluster, and leaves the old files as they were"
 raftfsctl rescue --give-up n2,n3 "$T/cluster/n1" "$T/new" >said || fail "rescue"
 sums | cmp - before || fail "the old directory was changed"
 raftfsd -c "$T/new/n1.conf" >n1.log 2>&1 &
-nodes="$nodes $!"
+kill_at_end $!
 wait_for 20 raftfsctl -c "$T/new/admin.conf" status || fail "it does not serve"
 raftfsctl -c "$T/new/admin.conf" check >/dev/null || fail "check"
 

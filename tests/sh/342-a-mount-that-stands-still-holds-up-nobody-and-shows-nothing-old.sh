@@ -9,7 +9,7 @@ cluster_start 3
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
 raftfs=$(server_pid "$T/b") || fail "no raftfs"
-nodes="$nodes $raftfs" # however this ends, it does not stay stopped
+kill_at_end "$raftfs" # however this ends, it does not stay stopped
 see() { (cd "$1/d" && ls -Ai && stat -c '%n %a %h %s %y' . -- * && cat -- *.txt); }
 change() { # N
     echo "text $1" >a/d/written.txt && echo "line $1" >>a/d/grown.txt && chmod "60$1" a/d/mode.txt &&

@@ -9,7 +9,7 @@ cluster_start 3
 
 "$bin/tests/chaos/keeper" cluster/client.conf kept >said 2>&1 &
 keeper=$!
-nodes="$nodes $keeper"
+kill_at_end "$keeper"
 kept_more() { [ "$(cat kept)" -gt "$1" ]; }
 goes_on() {
     wait_for 30 kept_more $(($(cat kept) + 500)) || fail "nothing is kept any more: $(cat said)"

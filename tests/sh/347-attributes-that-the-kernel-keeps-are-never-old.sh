@@ -89,7 +89,7 @@ say "the mount stands still"
 exec 3<&- 4<&- 5<&- # or each program would wait for it when it ends
 keeps b/d/file
 raftfs=$(server_pid "$T/b") || fail "no raftfs"
-nodes="$nodes $raftfs" # however this ends, it does not stay stopped
+kill_at_end "$raftfs" # however this ends, it does not stay stopped
 kill -STOP "$raftfs"
 chmod 640 a/d/file
 stat -c %a b/d/file >seen &

@@ -12,7 +12,7 @@ node_start_with() { # I OTHERS COMMAND...: after it has ended, until so many oth
     shift 2
     "$@" >>"$T/n$i.log" 2>&1 &
     eval "pid_$i=$!"
-    nodes="$nodes $!"
+    kill_at_end $!
     wait_for 20 met_again "$i" "$met" || fail "n$i is not met again"
 }
 process_of() { pgrep -f "^raftfsd -c $T/cluster/n$1.conf"; }

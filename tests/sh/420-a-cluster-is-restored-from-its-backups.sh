@@ -35,7 +35,8 @@ ctl backup backups || fail "backup"
 say "what changed since"
 rm m/gone && echo more >>m/d/one && mv m/d/deep/link m/d && mkfifo m/pipe
 flock -F m/large sleep 60 & # this is no wait
-holder=$! nodes="$nodes $!"
+holder=$!
+kill_at_end "$holder"
 is_locked() { ! flock -n m/large true; }
 wait_for 10 is_locked || fail "no lock"
 ctl backup --json backups >made || fail "backup of the changes"

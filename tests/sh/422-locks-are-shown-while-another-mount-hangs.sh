@@ -18,7 +18,7 @@ flock b/f sh -c ': >held; cat' <stop &
 exec 5>stop
 wait_for 10 [ -e held ] || fail "no lock"
 hanging=$(server_of $holder)
-nodes="$nodes $holder $hanging"
+kill_at_end "$holder" "$hanging"
 kill -STOP "$hanging"
 
 # Its session lasts for 30 s. After that the lock is gone, so an answer that has waited shows none.

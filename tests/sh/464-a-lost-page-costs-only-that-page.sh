@@ -17,7 +17,7 @@ lacks_page_122() {
 health_says() { ctl health | grep -F -- "$1"; }
 new_cluster() { # DIR: starts its only node
     raftfsd -c "$T/$1/n1.conf" >>"$1.log" 2>&1 &
-    nodes="$nodes $!"
+    kill_at_end $!
     await_level "$1"
 }
 

@@ -74,7 +74,7 @@ say "the rescued cluster revokes the delegation by itself"
 unmount b
 node_end 1
 raftfsd -c "$T/new/n1.conf" >new.log 2>&1 &
-nodes="$nodes $!"
+kill_at_end $!
 ctl() { raftfsctl -c "$T/new/admin.conf" "$@"; }
 wait_for 20 finds possible-loss || fail "it reports no loss"
 wait_for 20 has '.delegations.held == 0' || fail "one is left"

@@ -12,7 +12,7 @@ echo text >a/in
 printf '#!/bin/sh\ncat\n' >a/cat.sh
 chmod 755 a/cat.sh
 raftfs=$(server_pid "$T/b") || fail "no raftfs"
-nodes="$nodes $raftfs" # however this ends, it does not stay stopped
+kill_at_end "$raftfs" # however this ends, it does not stay stopped
 kill -STOP "$raftfs"
 for job in run named; do
     [ $job = run ] && first= || first="exit 1;"

@@ -12,7 +12,7 @@ perl -MIO::Socket::UNIX -e 1 2>/dev/null || skip "no perl with sockets"
 listen() { # SOCKET FILE: appends each message with its length of line
     perl -MIO::Socket::UNIX -e '$| = 1; $s = IO::Socket::UNIX->new(Type => SOCK_DGRAM, Local => $ARGV[0]) or die;
         print "$_\n" while defined $s->recv($_, 8192)' "$1" >"$2" &
-    nodes="$nodes $!" # ends with the nodes
+    kill_at_end $!
     wait_for 10 [ -S "$1" ] || fail "no socket $1"
 }
 mkdir dev

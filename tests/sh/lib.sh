@@ -43,6 +43,7 @@
 #   tmpfs_mount DIR SIZE            a small disk of its own (root only)
 #   put_until_stop                  puts keys 9:k1, 9:k2 and so on until there is a file `stop`; the file
 #                                   `acknowledged` lists the numbers that were acknowledged
+#   kill_at_end PID...              kills them when the test ends, if they still run
 #   wait_for SECONDS CONDITION...   polls a command until it succeeds
 #   expect_fail WORDS... -- TEXT    the command fails and its stderr contains TEXT
 #   expect_damage                   the test damages stores; otherwise it fails if a node has logged a bad page
@@ -66,6 +67,7 @@ cd "$T" || exit 1
 mounts=
 tmpfs=
 nodes=
+to_kill= # PID:START_TIME ...
 damages=
 mount_logs="$T/store/raftfs.log" # besides $T/*.log
 : "${groups=}"
@@ -117,6 +119,12 @@ logged_restarts() { printf '%s\n' "$T"/*.log $mount_logs | sort -u | xargs -d '\
 expect_restart() { echo >>"$T/.restarts"; }
 expected_restarts() { cat "$T/.restarts" 2>/dev/null | wc -l; }
 
+# The number of a process that ends early is soon reused, perhaps by another test. Its start time tells them apart.
+start_time() { awk '{ sub(/.*\) /, ""); print $20 }' "/proc/$1/stat" 2>/dev/null; }
+kill_at_end() {
+    for process; do to_kill="$to_kill $process:$(start_time "$process")"; done
+}
+
 cleanup() {
     status=$?
     trap '' INT TERM
@@ -132,7 +140,9 @@ cleanup() {
         status=1
     fi
     # A mount whose cluster is gone cannot be unmounted in order: end the daemons first.
-    for pid in $nodes; do kill -CONT "$pid"; kill -KILL "$pid"; done 2>/dev/null
+    for process in $to_kill; do
+        [ "$(start_time "${process%:*}")" != "${process#*:}" ] || kill -KILL "${process%:*}"
+    done 2>/dev/null
     for pid in $(pgrep -f -- "$T/" 2>/dev/null); do
         [ "$pid" = $$ ] || kill -KILL "$pid" 2>/dev/null
     done
@@ -290,6 +300,7 @@ node_start() {
     $(ns_exec "n$1") raftfsd -c "$T/cluster/n$1.conf" >>"$T/n$1.log" 2>&1 &
     eval "pid_$1=$!"
     nodes="$nodes $!"
+    kill_at_end $!
 }
 node_pid() { eval "echo \$pid_$1"; }
 node_kill() {
