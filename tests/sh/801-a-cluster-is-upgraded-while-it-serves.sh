@@ -9,6 +9,7 @@ d97c76f) its_level=1 refusal="speaks protocol" ;;
 *) its_level=6 refusal="upgrade raftfs on this machine" ;;
 esac
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/upgrade_jobs.sh"
 expect_damage
 need_fuse
 git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null ||
@@ -146,6 +147,7 @@ printf 'input: /pairs\nmap: @identity\nreduce: @sum\n' >mixed.job
 cp mixed.job newer/jobs/ && timeout 60 cat newer/jobs/mixed/wait | grep -q 'done' ||
     fail "a job on nodes of both releases"
 same "$(LC_ALL=C sort older/jobs/mixed/out/part-*)" "$(printf 'a\t4\nb\t2')" "sums"
+jobs_beside_older_node $its_level
 node_end 1
 node_start_and_meet 1
 level_is $its_level || fail "the level rose in spite of an older mount"
@@ -179,6 +181,7 @@ for dir in older newer; do
     has_all_of $dir newer
     same "$(cksum <$dir/large)" "$sum" "the large file on $dir"
 done
+jobs_after_upgrade $its_level
 
 say "a snapshot keeps what $release wrote"
 snapshot_keeps_old newer/old

@@ -22,6 +22,7 @@ struct command_io {
 
 struct command_limits {
     uint64_t memory, cpu_s, disk; /* 0: none */
+    bool default_disk;            /* the spec does not set it */
 };
 /* Limits this process. */
 void command_limit(const struct command_limits *l);

@@ -4,7 +4,7 @@ foreach path : [
     'base/literals', 'base/order',
     'spec/spec',
     'task/process/command', 'task/builtin/decimal', 'task/io/decompress', 'task/error_messages', 'task/process/reaper',
-    'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',
+    'task/process/overrun', 'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',
   ]
   name = path.split('/')[-1]
   test('mr-' + name,
@@ -37,7 +37,7 @@ foreach path : [
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',
     'service/coord/destination', 'service/coord/incremental', 'service/coord/incremental_plan',
     'service/coord/quotas', 'service/coord/snapshots', 'service/coord/stages',
-    'service/coord/removed_jobs',
+    'service/coord/removed_jobs', 'service/blank_lines',
     'service/coord/result_dir', 'service/coord/snapshot_queue', 'service/coord/update_cost',
     'service/worker/compressed', 'service/worker/extra_files', 'service/worker/growing_input',
     'service/worker/hand_over', 'service/worker/limits', 'service/worker/process',

@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* All tasks of a run agree on whether the blank lines of a file are rows. */
+#include "mr/spec/spec.h"
+#include "tests/unit/mr/rig.h"
+
+#include <bzlib.h>
+
+#define COUNT "input: /t\nreduce: @count\nreduces: 1\n"
+#define CSV   COUNT "format: csv\n" /* valid in all releases */
+#define TSV   COUNT "format: tsv\nmap: @select 1\n"
+#define KEEP  "every: 100ms\n"
+
+static struct rig g;
+
+/* /t has a line n times, and then the rest. */
+static void put(const char *line, unsigned n, const char *rest)
+{
+    g_autoptr(GString) file = g_string_new(NULL);
+    while (n--)
+        g_string_append(file, line);
+    rig_put(&g, "/t", g_string_append(file, rest)->str);
+}
+
+/* /t has 100 compressed members of one blank line each, and then one with the rest. */
+static void put_members(char *rest)
+{
+    char file[8192], blank[] = "\n";
+    unsigned at = 0;
+    for (unsigned i = 0; i <= 100; i++) {
+        char *text = i < 100 ? blank : rest;
+        unsigned n = sizeof file - at;
+        T_OK(BZ2_bzBuffToBuffCompress(file + at, &n, text, (unsigned)strlen(text), 1, 0, 0));
+        at += n;
+    }
+    rig_write(&g, "/t", file, at);
+}
+
+/* The output or the error. */
+static const char *result(void)
+{
+    return strcmp(rig_wait(&g, "x"), "failed") == 0 ? rig_cat(&g, "x", "error")
+                                                    : rig_output(&g, "x");
+}
+
+static const char *run(const char *spec)
+{
+    T_OK(rig_submit(&g, "x", spec));
+    return result();
+}
+
+static const char *update(const char *more)
+{
+    uint64_t before = rig_counter(&g, "x", "updates");
+    rig_append(&g, "/t", more);
+    T_EVENTUALLY(rig_counter(&g, "x", "updates") > before);
+    return rig_output(&g, "x");
+}
+
+TEST(a_blank_first_split_of_an_incremental_job_has_no_rows)
+{
+    rig_begin(&g, 1);
+    put("\n", 2500, "a,1\n");
+    assert_string_equal(run(CSV KEEP "split: 1K\n"), "a,1\n");
+    rig_end(&g);
+}
+
+TEST(an_appended_first_record_decides_about_the_lines_above_it)
+{
+    rig_begin(&g, 1);
+    put("\n", 2, "");
+    assert_string_equal(run(TSV KEEP), "\t2\n");
+    assert_string_equal(update("a\tb\n"), "a\t1\n");
+    rig_end(&g);
+}
+
+TEST(blank_members_follow_the_first_record)
+{
+    rig_begin(&g, 1);
+    put_members("a\tb\n");
+    assert_string_equal(run(TSV "split: 1K\n"), "a\t1\n");
+    put_members("a\n");
+    assert_string_equal(run(TSV "split: 1K\n"), "\t100\na\t1\n");
+    rig_end(&g);
+}
+
+TEST(a_header_after_blank_members_is_never_a_row)
+{
+    rig_begin(&g, 1);
+    put_members("name\na\n");
+    T_CONTAINS(run(TSV "header: yes\nsplit: 1K\n"), "write split: file");
+    assert_string_equal(run(TSV "header: yes\nsplit: file\n"), "a\t1\n");
+    rig_end(&g);
+}
+
+TEST(a_head_of_blank_lines_must_be_followed_by_one_column)
+{
+    rig_begin(&g, 1);
+    put("\n", 400000, "a\n");
+    assert_string_equal(run(TSV "split: 100K\n"), "\t400000\na\t1\n");
+    put("\n", 400000, "a\tb\n");
+    T_CONTAINS(run(TSV "split: 100K\n"), "/t:400001: ");
+    T_CONTAINS(run(TSV "split: file\n"), "remove the blank lines");
+    assert_string_equal(run(COUNT "format: tsv\nmap: @select 2\nsplit: 100K\n"), "b\t1\n");
+    rig_end(&g);
+}
+
+TEST(comments_or_the_first_record_may_fill_the_head)
+{
+    rig_begin(&g, 1);
+    put("#\n", 200000, "\na\tb\n\n");
+    assert_string_equal(run(TSV "comment: '#'\nsplit: 100K\n"), "a\t1\n");
+    put("#\n", 200000, "a\n");
+    assert_string_equal(run(TSV "comment: '#'\nsplit: 100K\n"), "a\t1\n");
+    put("#\n", 200000, "a\n\n");
+    T_CONTAINS(run(TSV "comment: '#'\nsplit: 100K\n"), "remove the blank lines");
+    put("a", 400000, "\n\n");
+    assert_string_equal(run(COUNT "format: tsv\nmap: @select 1:1-1\n"), "\t1\na\t1\n");
+    rig_end(&g);
+}
+
+TEST(a_node_reads_blank_lines_as_the_older_nodes_beside_it)
+{
+    rig_begin(&g, 1);
+    fake_level(g.cluster, LEVEL_5);
+    put("\n", 2, "a,b\n");
+    assert_string_equal(run(CSV), ",2\na,1\n");
+    fake_level(g.cluster, LEVEL_6);
+    put("\n", 2, "a\n");
+    assert_string_equal(run(CSV), "a,1\n");
+    rig_end(&g);
+}
+
+TEST(a_run_that_outlasts_the_upgrade_fails_at_a_blank_row)
+{
+    rig_begin(&g, 1);
+    put("a\n", 1, "\n");
+    rig_lead(&g, 0);
+    fake_level(g.cluster, LEVEL_6);
+    T_OK(rig_submit(&g, "x", CSV));
+    fake_level(g.cluster, LEVEL_7);
+    rig_lead(&g, 1);
+    T_CONTAINS(result(), "/t:2: ");
+    T_CONTAINS(result(), "submit it again");
+    assert_string_equal(run(CSV), ",1\na,1\n");
+    rig_end(&g);
+}
+
+TEST(the_first_update_after_the_upgrade_reads_all_blank_rows)
+{
+    rig_begin(&g, 1);
+    fake_level(g.cluster, LEVEL_6);
+    put("a\n\n", 100000, "");
+    assert_string_equal(run(CSV KEEP), "a,100000\n");
+    fake_level(g.cluster, LEVEL_7);
+    assert_string_equal(update("\n"), ",100001\na,100000\n");
+    rig_end(&g);
+}
+
+T_MAIN(T(a_blank_first_split_of_an_incremental_job_has_no_rows),
+       T(an_appended_first_record_decides_about_the_lines_above_it),
+       T(blank_members_follow_the_first_record), T(a_header_after_blank_members_is_never_a_row),
+       T(a_head_of_blank_lines_must_be_followed_by_one_column),
+       T(comments_or_the_first_record_may_fill_the_head),
+       T(a_node_reads_blank_lines_as_the_older_nodes_beside_it),
+       T(a_run_that_outlasts_the_upgrade_fails_at_a_blank_row),
+       T(the_first_update_after_the_upgrade_reads_all_blank_rows))
