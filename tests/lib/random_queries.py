@@ -5,6 +5,7 @@ A seed gives a small table and a query of one to three steps, which is evaluated
 runs as three jobs: on CSV, TSV and JSON Lines. Each has its own way to save the table, to name columns, to divide steps
 into stages and files into splits. All must succeed with the reference's rows. DIR is a mount, unless RAFTFS_RUN is given.
 """
+import bz2
 import collections
 import csv
 import dataclasses
@@ -27,6 +28,7 @@ CONTROLS = ["\t", "a\tb", "\n", "a\n\nb", "a\r\n", "\n#"]  # TSV cannot have the
 NUMBERS = ["", "0", "1", "2", "-3", "10", "0.5", "-2.25", "12345678901234567890"]
 NAMES = ["id", "Name", "unit price", "x,y", "x;y", "2024", "größe", 'the "q"', "o'clock", "x.y", "#n", "x=y", "*", "@at",
          "x\\y", "-v", "t:1-2", "ok?"]
+LEADING_BLANKS = [0, 0, 0, 0, 1, 3, 3200]  # the last fills a split
 COMPARE = {"=": operator.eq, "!=": operator.ne, "<": operator.lt, ">=": operator.ge}
 ENGINE = """
     python3 -S -X utf8 -c '
@@ -49,6 +51,7 @@ class Step:
     where: list  # of (column, operator, constant)
     cut: bool = False  # only two characters of the first column
     aggregates: tuple = ()  # of (function, column or None)
+    top: int = 0  # only so many rows, with the largest first aggregate
     other: Table = None  # side 2 of a join, whose key is its first column
     outer: bool = False
 
@@ -59,13 +62,25 @@ def holds(field, numeric, op, constant):
     return field != "" and COMPARE[op](decimal.Decimal(field), decimal.Decimal(constant))
 
 
+def average(numbers):
+    """With the places of the sum, and up to six more."""
+    total = sum(numbers)
+    units = [decimal.Decimal(1).scaleb(total.as_tuple().exponent - more) for more in range(7)]
+    mean = (total / len(numbers)).quantize(units[-1], decimal.ROUND_HALF_UP)
+    return next(mean.quantize(unit) for unit in units if mean % unit == 0)
+
+
+def rank(step, row):
+    return decimal.Decimal(row[len(step.columns)] or "-inf")
+
+
 def aggregate(function, column, rows):
     fields = rows if column is None else [row[column] for row in rows if row[column]]
     if function in ("count", "distinct"):
         return str(len(fields if function == "count" else set(fields)))
     # Of equal numbers, the one with most places is the minimum and the maximum.
     numbers = [decimal.Decimal(field) for field in sorted(fields, key=len, reverse=True)]
-    return f"{dict(sum=sum, min=min, max=max)[function](numbers):f}" if numbers else ""
+    return f"{dict(sum=sum, min=min, max=max, avg=average)[function](numbers):f}" if numbers else ""
 
 
 def join(step, table):
@@ -88,6 +103,8 @@ def evaluate(step, table):
         groups.setdefault((), [])
     rows = [list(key) + [aggregate(f, c, group) for f, c in step.aggregates]
             for key, group in groups.items() for _ in (group if step.kind in ("select", "sort") else group[:1] or [0])]
+    if step.top:
+        rows = sorted(rows, key=lambda row: rank(step, row), reverse=True)[:step.top]
     return Table([table.names[c] for c in step.columns] + [f if c is None else f"{f}_{table.names[c]}" for f, c in step.aggregates],
                  [table.numeric[c] for c in step.columns] + [True] * len(step.aggregates), rows)
 
@@ -114,7 +131,10 @@ def random_step(rng, table):
         step.where.append((c, rng.choice(list(COMPARE)), constant or ("1" if table.numeric[c] else "")))
     if kind == "aggregate":
         step.aggregates = some(rng, [("count", None)] + [
-            (f, c) for c in columns for f in ["count", "distinct"] + ["sum", "min", "max"] * table.numeric[c]])
+            (f, c) for c in columns for f in ["count", "distinct"] + ["sum", "min", "max", "avg"] * table.numeric[c]])
+        if step.columns and rng.random() < 0.3:  # never between equal ranks, whose order is not specified
+            ranks = sorted((rank(step, row) for row in evaluate(step, table).rows), reverse=True)
+            step.top = rng.choice([n for n in range(1, len(ranks)) if ranks[n - 1] > ranks[n]] + [len(ranks) + 1])
     return step
 
 
@@ -122,6 +142,8 @@ def random_query(rng):
     texts = rng.sample(TEXTS + CONTROLS * (rng.random() < 0.3), rng.choice([1, 3, 8])) + [""] * rng.randrange(2)
     names = rng.sample(NAMES, 6)
     first = table = random_table(rng, names[:rng.choice([1, 1, 2, 3, 4])], texts, [1, 2, 5, 20, 150])
+    if len(table.names) == 1:
+        table.rows[:0] = [[""]] * rng.choice(LEADING_BLANKS)
     steps = []
     for i in range(rng.randint(1, 3)):
         if i == 0 and rng.random() < 0.15:
@@ -155,6 +177,7 @@ class Job:
         self.escaped = self.no_command_ran = False
         self.backslash = self.format == "csv" and self.chance(0.25)
         self.padded = self.format == "csv" and self.chance(0.4) and all(f == f.strip(" ") for f in fields)
+        self.quotes_little = self.chance(0.5)
         self.title = self.chance(0.15)
         self.lines = ["input: " + " ".join(self.save(t, f"side{i}") for i, t in enumerate(tables))]
         self.lines += ["escape: backslash"] * self.backslash + ["comment: //"] * self.comment + ["skip-lines: 1"] * self.title
@@ -174,7 +197,7 @@ class Job:
         return self.rng.random() < p
 
     def csv_field(self, field):
-        if not re.search(f'[{self.sep}"\r\n]', field) and self.chance(0.7):
+        if not re.search(f'[{self.sep}"\r\n]', field) and (self.quotes_little or self.chance(0.7)):
             return field
         return '"' + (re.sub(r'["\\]', r"\\\g<0>", field) if self.backslash else field.replace('"', '""')) + '"'
 
@@ -184,18 +207,25 @@ class Job:
                 row[c] or "null" if table.numeric[c] else json.dumps(row[c], ensure_ascii=self.chance(0.5))) for c in order) + "}"
         return (self.sep + " " * self.padded).join(self.csv_field(row[c]) if self.format == "csv" else row[c] for c in order)
 
+    def compress(self, data):
+        if self.header or self.chance(0.3):
+            return gzip.compress(data)
+        return b"".join(bz2.compress(data[at:at + 60], 1) for at in range(0, len(data), 60))  # can be split
+
     def save(self, table, side):
         os.makedirs(f"{self.directory}/{side}")
         files, order = self.rng.randint(1, 3), list(range(len(table.names)))
         for i in range(files):
             lines = [self.record(table, row, order) for row in [table.names] * self.header + table.rows[i::files]]
+            if self.header or (len(order) > 1 and lines):
+                lines[:0] = [""] * self.rng.choice(LEADING_BLANKS)
             for extra in ['// a,"note'] * 3 * self.comment + [""] * (len(order) > 1 and bool(lines) and self.chance(0.3)):
                 lines.insert(self.rng.randint(0, len(lines)), extra)
             end = self.rng.choice(["\n", "\r\n"])
             text = "\ufeff" * self.chance(0.1) + "".join(line + end for line in ['"A title'] * self.title + lines)
             data = (text[:-len(end)] if lines and lines[-1] and self.chance(0.2) else text).encode()
             with open(f"{self.directory}/{side}/{i}", "wb") as f:
-                f.write(gzip.compress(data) if self.chance(0.1) else data)
+                f.write(self.compress(data) if self.chance(0.2) else data)
             if self.shuffled:
                 self.rng.shuffle(order)
         return f"/{os.path.basename(self.directory)}/{side}"
@@ -216,9 +246,10 @@ class Job:
             return "", f"@join {'-a 1' * step.outer} {self.join_side(table, step.columns[0])} = {self.join_side(step.other, 0)}"
         keys = ",".join(self.column(table, c) + ":1-2" * (step.cut and i == 0) for i, c in enumerate(step.columns)) or "-"
         parts = [("@" + f, "" if c is None else self.column(table, c)) for f, c in step.aggregates]
+        top = f"@top {step.top} " * bool(step.top)
         if len(parts) == 1 and parts[0][0] != "@count" and self.chance(0.7):
-            return f"@select {keys} {parts[0][1]}", parts[0][0]
-        reduces = {"select": "", "uniq": "@uniq", "aggregate": " ".join(map(" ".join, parts)),
+            return f"@select {keys} {parts[0][1]}", top + parts[0][0]
+        reduces = {"select": "", "uniq": "@uniq", "aggregate": top + " ".join(map(" ".join, parts)),
                    "sort": f"@sort -k{len(step.columns)}" + "n" * table.numeric[(step.columns or [0])[-1]]}
         whole = step.columns == list(range(len(table.names))) and step.kind in ("select", "sort")
         by_first = step.columns == [0] and parts == [("@count", "")]
@@ -241,7 +272,7 @@ class Job:
                 "where": " and ".join(where), "map": mapper, "reduce": ENGINE % (self.sep, self.sep) if engine else reducer,
                 "feed": "files" * engine, "out-header": "yes" * (named and self.chance(0.6)),
                 "split": self.rng.choice(["", "1K", "1500"] * (mapper != "@identity" or self.header) + ["file"]),
-                "reduces": self.rng.choice(["", "3"]), "combine": self.rng.choice(["", "", "none"])}
+                "reduces": self.rng.choice(["", "3" * (not step.top)]), "combine": self.rng.choice(["", "", "none"])}
         self.lines += [f"{key}: {value}" for key, value in keys.items() if value] + ["then:"]
         self.escaped = to == "line" and (self.escaped or self.format in ("csv", "jsonl"))
         self.format, self.header, self.must_name = to, bool(keys["out-header"]), False
@@ -285,7 +316,7 @@ def run(job, program):
     return [read(part) for part in sorted(glob.glob(path + "/out/part-*"))]
 
 
-def compare(job, parts, want, is_sorted):
+def compare(job, parts, want, last):
     parts = [job.rows(part) for part in parts]
     if job.header and any(part[0] != want.names for part in parts if part):
         raise Failure(f"the header is not {want.names}: {[part[:1] for part in parts]}")
@@ -293,7 +324,9 @@ def compare(job, parts, want, is_sorted):
     got, need = (collections.Counter(map(tuple, x)) for x in (rows, want.rows))
     if got != need:
         raise Failure(f"too many: {(got - need).most_common(3)}, too few: {(need - got).most_common(3)}")
-    if is_sorted and (want.numeric[-1] or not job.escaped):
+    if last.top and [rank(last, row) for row in rows] != [rank(last, row) for row in want.rows]:
+        raise Failure(f"not ranked: {rows}")
+    if last.kind == "sort" and (want.numeric[-1] or not job.escaped):
         keys = [decimal.Decimal(row[-1] or 0) if want.numeric[-1] else row[-1].encode() for row in rows]
         if keys != sorted(keys):
             raise Failure(f"not sorted: {keys}")
@@ -307,7 +340,7 @@ def main(root, first_seed, count, program=None):
         for form in "csv", "tsv", "jsonl":
             job = Job(rng, f"{root}/{seed}-{form}", form, table, steps)
             try:
-                compare(job, run(job, program), want, steps[-1].kind == "sort")
+                compare(job, run(job, program), want, steps[-1])
                 shutil.rmtree(job.directory)
             except Failure as e:
                 print(f"FAILED {seed}-{form}: {e}\n{job.spec}replay with RAFTFS_SEED={seed}\n")
