@@ -408,7 +408,8 @@ int header_bind(struct table_reader *r, const struct raw_record *first, struct e
         r->splitter.wanted = MAX(r->splitter.wanted, r->bindings[i].field + 1);
     r->splitter.counts |=
         r->options->strict && r->n_bindings && (r->options->syntax != TABLE_BLANKS || r->by_name);
-    r->one_column = r->options->blank_rows && r->width == 1 && r->splitter.wanted <= 1;
+    if (r->options->header)
+        r->blank.are_rows = r->options->blank_rows && r->width == 1 && r->splitter.wanted <= 1;
     return rc;
 }
 
@@ -421,7 +422,7 @@ void header_forget(struct table_reader *r)
     g_free(TAKE(r->batch));
     g_free(TAKE(r->repeat_fields));
     g_ptr_array_set_size(r->nodes, 0);
-    r->bound = r->padded = r->by_name = r->one_column = r->below_comment = false;
+    r->bound = r->padded = r->by_name = r->below_comment = false;
     r->n_conditions = r->n_bindings = r->row_keys = r->width = r->title_width = 0;
     memset(r->name_hashes, 0, sizeof r->name_hashes);
     r->splitter.counts = r->options->syntax != TABLE_JSON;

@@ -168,6 +168,7 @@ static int start_with_pending(struct table_reader *r, struct errmsg *msg)
 {
     g_autoptr(GByteArray) head = r->pending;
     r->pending = g_byte_array_new();
+    table_examine_head(r, bytes_of(head->data, head->len));
     return start(r, bytes_of(head->data, head->len), msg);
 }
 
@@ -183,21 +184,29 @@ static int end_line(struct table_reader *r, struct errmsg *msg)
 
 /* --- files ------------------------------------------------------------------------------------ */
 
-void table_begin(struct table_reader *r, const char *path, const struct selection *selection)
+static void rewind_file(struct table_reader *r)
 {
     header_forget(r);
     if (r->converter)
         g_iconv_close(TAKE(r->converter));
     g_byte_array_set_size(r->pending, 0);
+    r->form = (struct text_form){0};
+    r->probe = (struct utf8_probe){0};
+    r->started = r->head_only = false;
+    r->origin = r->skip = r->offset = r->length = r->run.n = r->n_rows = 0;
+    r->line = r->below_title = 1;
+}
+
+void table_begin(struct table_reader *r, const char *path, const struct selection *selection)
+{
+    rewind_file(r);
     r->path = path;
     r->selection = selection;
     r->where = &r->options->where;
     r->titles = r->stats.titles;
-    r->form = (struct text_form){0};
-    r->probe = (struct utf8_probe){0};
-    r->started = r->head_only = r->allow_missing = r->looked_ahead = false;
-    r->origin = r->skip = r->offset = r->length = r->run.n = r->n_rows = r->side_width = 0;
-    r->line = r->below_title = 1;
+    r->blank = (struct blank_lines){0};
+    r->allow_missing = false;
+    r->side_width = 0;
 }
 
 void table_begin_where(struct table_reader *r, const struct where *where)
@@ -219,16 +228,33 @@ static uint64_t find_line(struct bytes text, uint64_t line)
     return at;
 }
 
-int table_resume(struct table_reader *r, struct bytes head, uint64_t offset, struct errmsg *msg)
+/* Reads up to the header or first record, and passes nothing on. */
+static int read_head(struct table_reader *r, struct bytes head, struct errmsg *msg)
 {
-    bool whole = head.n < TABLE_HEAD_BYTES;
     r->head_only = true;
     int rc = start(r, head, msg);
-    if (rc == 0 && !r->bound && whole)
-        rc = end_line(r, msg);
+    return rc == 0 && !r->bound && head.n < TABLE_HEAD_BYTES ? end_line(r, msg) : rc;
+}
+
+void table_examine_head(struct table_reader *r, struct bytes head)
+{
+    struct errmsg ignored; /* it comes again when that record is read */
+    if (!blank_lines_need_head(r))
+        return;
+    r->blank.decided = true;
+    if (read_head(r, head, &ignored) == 0)
+        blank_lines_decide(r, head.n < TABLE_HEAD_BYTES);
+    rewind_file(r);
+}
+
+int table_resume(struct table_reader *r, struct bytes head, uint64_t offset, struct errmsg *msg)
+{
+    table_examine_head(r, head);
+    int rc = read_head(r, head, msg);
     if (rc < 0)
         return rc;
-    if ((r->options->header || r->options->skip_lines) && !r->bound && !whole)
+    if ((r->options->header || r->line <= r->options->skip_lines) && !r->bound &&
+        head.n >= TABLE_HEAD_BYTES)
         return table_fail(r, msg, -ERR_FORMAT,
                           "the header does not end within %d KiB (is a closing quote missing? "
                           "otherwise write split: file)",
@@ -236,7 +262,7 @@ int table_resume(struct table_reader *r, struct bytes head, uint64_t offset, str
     uint64_t below = find_line(head, r->options->header ? r->line : r->below_title);
     r->skip = offset < below ? below - offset : 0;
     r->origin = offset;
-    r->head_only = r->looked_ahead = false;
+    r->head_only = false;
     r->probe = (struct utf8_probe){.invalid = r->probe.invalid};
     r->length = r->offset = 0;
     r->line = 1;
@@ -286,6 +312,8 @@ int table_end(struct table_reader *r, struct errmsg *msg)
         rc = end_line(r, msg);
     if (rc == 0)
         rc = check_not_utf8(r, msg);
+    if (rc == 0)
+        rc = blank_lines_end(r, msg);
     if (rc == 0 && !r->length && !r->bound && !r->origin && r->options->header &&
         r->stats.titles > r->titles)
         return table_fail(r, msg, -ERR_FORMAT,

@@ -18,6 +18,18 @@ struct binding {
     const struct condition *condition; /* NULL: it is selected */
 };
 
+/* What the blank lines of the present file mean. */
+struct blank_lines {
+    bool are_rows; /* because it has one column */
+    /* Without a header: */
+    bool decided;
+    uint64_t seen, comments; /* blank lines and comments above the first record */
+    bool excluded;           /* `where` has excluded a line there */
+    bool in_head;            /* the file's head has a blank line */
+    bool unchecked;          /* are_rows is a guess that no record has confirmed */
+    bool wrong;              /* one has refuted it, so there must be no blank line */
+};
+
 struct table_reader {
     const struct table_options *options;
     struct table_sink sink;
@@ -57,7 +69,6 @@ struct table_reader {
     uint64_t first_line;      /* where that is */
     bool first_is_data;       /* it does not look like names */
     bool by_name;             /* a column was found by its name */
-    bool one_column;          /* so blank lines are rows */
     char *header;
     char **names, **headings;
     unsigned width; /* fields of the header or first record */
@@ -68,6 +79,8 @@ struct table_reader {
     struct binding *bindings;
     unsigned n_conditions, n_bindings, row_keys;
 
+    struct blank_lines blank;
+
     /* json_paths.c */
     struct json_parser *json;
     GPtrArray *nodes; /* of struct json_node; the first is the root */
@@ -75,7 +88,6 @@ struct table_reader {
     /* records.c */
     struct splitter splitter;
     uint64_t below_title; /* the line after it; its last record may have several */
-    bool looked_ahead; /* for the first record, from a blank line */
     bool has_quotes;   /* anywhere in the buffer, if options->check_quotes */
     bool verbatim;     /* its selected fields need no check, and no change but for their quotes */
     struct table_text run; /* records that have not been passed on yet */
@@ -112,6 +124,16 @@ static inline unsigned header_name_hash(const struct field *f)
                      NAME_HASHES
                : 0;
 }
+
+/* blank_lines.c. If the head is needed, it is read with `head_only`, and then decides. whole: it is all
+ * of the file. */
+bool blank_lines_need_head(const struct table_reader *r);
+void blank_lines_decide(struct table_reader *r, bool whole);
+/* For each blank line and record while blank.unchecked, and at the end. -ERR_FORMAT: the guess may
+ * change the result. */
+NODISCARD int blank_lines_check(struct table_reader *r, const struct raw_record *record, bool blank,
+                                struct errmsg *msg);
+NODISCARD int blank_lines_end(const struct table_reader *r, struct errmsg *msg);
 
 /* positions.c. -ERR_NOT_FOUND: the header shows that a numbered column has moved. */
 NODISCARD int positions_check(struct table_reader *r, struct errmsg *msg);

@@ -234,7 +234,7 @@ static inline bool is_left_out(const struct table_reader *r, const struct raw_re
     if (is_title(r))
         return true;
     if (!is_blank(r, record->text) || o->exact ||
-        (r->one_column && !memchr(record->text.p, o->sep, record->text.n)))
+        (r->blank.are_rows && !r->head_only && !memchr(record->text.p, o->sep, record->text.n)))
         return false;
     if (!record->text.n)
         return true;
@@ -256,6 +256,8 @@ static void leave_out(struct table_reader *r, const struct raw_record *record)
     r->below_comment |= record->comment || advise_comment(r, record->text);
     if (is_title(r))
         r->below_title = r->line + record->lines;
+    else if (r->head_only)
+        ++*(record->comment ? &r->blank.comments : &r->blank.seen);
     /* A spreadsheet pads a title with empty fields. */
     if (!blank && record->text.p[record->text.n - 1] != (uint8_t)r->options->sep)
         r->title_width = record->fields;
@@ -495,6 +497,7 @@ static int take_first(struct table_reader *r, const struct raw_record *record, s
     if (is_excluded_comment(r, record)) {
         r->stats.records += !r->head_only;
         r->stats.filtered += !r->head_only;
+        r->blank.excluded = true;
         return 0;
     }
     int rc = header_bind(r, record, msg);
@@ -506,47 +509,14 @@ static int take_first(struct table_reader *r, const struct raw_record *record, s
     return rc < 0 || r->options->header || r->head_only ? rc : take_record(r, record, msg);
 }
 
-static bool needs_width(const struct table_reader *r, const struct raw_record *record)
+static int check_blank_lines(struct table_reader *r, const struct raw_record *record,
+                             struct errmsg *msg)
 {
-    return !r->bound && !r->looked_ahead && !r->options->header && r->options->blank_rows &&
-           !record->comment && !is_title(r) && is_left_out(r, record);
-}
-
-/* Does a file without any record have one column? A `*` of a join stands for those of the other files. */
-static bool implies_one_column(const struct table_reader *r)
-{
-    if (!r->options->joins)
-        return r->options->first_only;
-    bool one = true;
-    for (unsigned i = 0; i < r->selection->n; i++) {
-        const struct column *c = &r->selection->columns[i];
-        one &= c->rest ? !r->head_only && r->side_width < r->selection->n : c->number == 1;
-    }
-    for (unsigned i = 0; i < r->where->n; i++)
-        one &= r->where->conditions[i].column.number == 1;
-    return one;
-}
-
-/* Only the first record shows whether the blank lines above it are rows. Binds the columns by it, and
- * goes back to `blank`. 1: that record is incomplete so far. */
-static int look_ahead(struct table_reader *r, const struct raw_record *blank, struct errmsg *msg)
-{
-    struct splitter *s = &r->splitter;
-    const uint64_t line = r->line;
-    struct raw_record next = *blank;
-    bool found = true, only_blank = true;
-    while (found && (is_left_out(r, &next) || is_excluded_comment(r, &next))) {
-        only_blank &= next.comment || is_blank(r, next.text);
-        r->line += next.lines;
-        found = splitter_next(s, &next);
-    }
-    int rc = found ? header_bind(r, &next, msg) : s->at < s->end;
-    r->line = line;
-    if (!found && !rc && only_blank && implies_one_column(r))
-        rc = header_bind(r, blank, msg);
-    r->looked_ahead = rc == 0;
-    splitter_start(s, blank->text.p, (size_t)(s->end - blank->text.p));
-    return rc;
+    const struct bytes text = record->text;
+    if (r->head_only || record->comment || is_title(r) || is_excluded_comment(r, record))
+        return 0;
+    return blank_lines_check(r, record,
+                             is_blank(r, text) && !memchr(text.p, r->options->sep, text.n), msg);
 }
 
 /* Quotes mean nothing in the lines of `skip-lines`. */
@@ -568,10 +538,8 @@ int records_read(struct table_reader *r, size_t *ret_used, struct errmsg *msg)
     r->splitter.dialect = r->form.dialect;
     splitter_start(&r->splitter, r->buffer, r->length);
     while (rc == 0 && !(r->head_only && r->bound) && next_record(r, &record)) {
-        if (needs_width(r, &record)) {
-            rc = look_ahead(r, &record, msg);
-            continue;
-        }
+        if (r->blank.unchecked && (rc = check_blank_lines(r, &record, msg)) < 0)
+            break;
         if (record.text.n > RECORD_MAX) /* never skipped: quote_state.h relies on that */
             rc = table_too_long(r, msg);
         else if (record.runaway && is_title(r) && r->line + record.lines > r->options->header)

@@ -99,21 +99,6 @@ size_t text_form_title_end(const struct text_form *f, const struct table_options
     return at;
 }
 
-size_t text_form_first_record(const struct text_form *f, const struct table_options *o,
-                              struct bytes head)
-{
-    size_t line = text_form_title_end(f, o, head);
-    for (size_t at = line; at < head.n; at++) {
-        uint8_t c = head.p[at];
-        bool blank = (c == ' ' || c == '\t' || c == '\r') && c != (uint8_t)o->sep;
-        if (c == '\n')
-            line = at + 1;
-        else if (!blank && !table_is_comment(o->comment, bytes_of(head.p + line, head.n - line)))
-            return o->where.n && c && strchr("#/-%", c) ? head.n : line;
-    }
-    return line;
-}
-
 size_t utf8_probe_feed(struct utf8_probe *p, struct bytes text)
 {
     size_t first = text.n;

@@ -23,13 +23,9 @@ struct text_form text_form_of(const struct table_options *o, struct bytes head);
 /* Completes the form of a wide file, from the head after its conversion. */
 void text_form_examine(struct text_form *f, const struct table_options *o, struct bytes head);
 
-/* For a file that can be cut: the offset in its head after the mark and the lines of `skip-lines`, */
+/* For a file that can be cut: the offset in its head after the mark and the lines of `skip-lines`. */
 size_t text_form_title_end(const struct text_form *f, const struct table_options *o,
                            struct bytes head);
-/* and after the blank lines and comments that follow these. If `where` may exclude further comments,
- * that is the end of the head. */
-size_t text_form_first_record(const struct text_form *f, const struct table_options *o,
-                              struct bytes head);
 
 /* Can the file be cut at its newline bytes? */
 static inline bool text_form_splits(const struct text_form *f)

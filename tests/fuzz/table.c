@@ -29,6 +29,8 @@ static bool read_part(const struct spec *s, struct bytes file, size_t from, size
     struct table_reader *r CLEANUP(table_reader_destroy) = table_reader_create(&s->table, &sink);
     struct errmsg msg;
     table_begin(r, "/t", s->select.n ? &s->select : NULL);
+    if (!from && to < file.n)
+        table_examine_head(r, file);
     return (!from || table_resume(r, file, from, &msg) == 0) &&
            table_feed(r, bytes_of(file.p + from, to - from), &msg) == 0 && table_end(r, &msg) == 0;
 }
@@ -43,8 +45,6 @@ static size_t find_cut(const struct spec *s, struct bytes file)
     if (!text_form_splits(&form) || s->table.encoding ||
         from < text_form_title_end(&form, &s->table, file))
         return 0;
-    if (s->table.blank_rows && !s->table.header) /* as the worker does */
-        half = MAX(half, text_form_first_record(&form, &s->table, file));
     if (s->table.syntax != TABLE_CSV) {
         const uint8_t *newline = memchr(file.p + half, '\n', file.n - half);
         return newline ? (size_t)(newline + 1 - file.p) : 0;

@@ -41,8 +41,8 @@ uint64_t record_end_find(void *source, const struct glob_file *f, uint64_t size)
         return size - size % s->format.bytes;
     if (s->format.kind == FORMAT_CSV && s->skip_bad) /* it may end inside quotes */
         return 0;
-    /* The header or the title may be still to come. */
-    if ((s->table.header || s->table.skip_lines) && size < TABLE_HEAD_BYTES)
+    /* The header, the title or the first record may be still to come. */
+    if ((s->table.header || s->table.skip_lines || s->table.blank_rows) && size < TABLE_HEAD_BYTES)
         return 0;
     if (source_open(from->volume, f->snapshot, &input) < 0 ||
         volume_file_open(input.v, f->ino, O_RDONLY, from->who, &file) < 0)

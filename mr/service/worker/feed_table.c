@@ -120,29 +120,16 @@ static int feed_csv(struct feeder *f, struct volume_file *file, const struct spl
 
 /* --- any table -------------------------------------------------------------------------------- */
 
-/* Without a header, only the first record shows whether the blank lines above it are rows, so the first
- * split extends to it. But all tasks must agree on that, also those of older nodes and earlier updates. */
-static struct split_record move_bounds(const struct spec *spec, const struct text_form *form,
-                                       struct bytes head, struct split_record s)
-{
-    const struct table_options *o = &spec->table;
-    if (!o->blank_rows || o->header || o->legacy || spec->incremental)
-        return s;
-    uint64_t least = MIN(text_form_first_record(form, o, head) + 1, s.size);
-    s.start = s.start ? MAX(s.start, least) : 0;
-    s.end = MAX(s.end, least);
-    return s;
-}
-
 int feed_table(struct feeder *f, struct volume_file *file, const struct split_record *s,
                bool begins_segment)
 {
     const struct spec *spec = f->a->spec;
     struct bytes head = BYTES_NONE;
-    if (!s->start && (s->end == s->size || f->compression))
+    bool needs_head = s->start || (s->end < s->size && table_needs_first_record(&spec->table));
+    if (!needs_head && (s->end == s->size || f->compression))
         return f->compression ? feed_members(f, file, s) : feed_bytes(f, file, s, 0, s->end);
     bool empty = s->start == s->end;
-    if (f->compression && !empty && !spec_splits_members(spec)) {
+    if (f->compression && s->start && !empty && !spec_splits_members(spec)) {
         f->changed = true;
         return errmsg_set(&f->msg, -ERR_FAILED,
                           "%.*s is a compressed table, which cannot be split (write split: file)",
@@ -150,7 +137,7 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
     }
     int rc = read_private(f, file, s, 0,
                           MIN(s->size, f->compression ? FEED_CHUNK : TABLE_HEAD_BYTES), &head);
-    if (rc == 0 && s->start && begins_segment)
+    if (rc == 0 && needs_head && begins_segment)
         rc = feed_frame(f, TASK_HEAD, head.p, head.n);
     if (rc || empty)
         return rc;
@@ -158,12 +145,9 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
         return feed_members(f, file, s);
     struct text_form form = text_form_of(&spec->table, head);
     if (text_form_splits(&form)) {
-        const struct split_record own = move_bounds(spec, &form, head, *s);
-        if (own.start == own.end)
-            return 0;
         if (spec->table.syntax != TABLE_CSV)
-            return feed_lines(f, file, &own);
-        return feed_csv(f, file, &own, &form, text_form_title_end(&form, &spec->table, head));
+            return feed_lines(f, file, s);
+        return feed_csv(f, file, s, &form, text_form_title_end(&form, &spec->table, head));
     }
     /* The first split reads it all. But an incremental job does not run that one again when the file
      * grows, so there the task gets the bytes, and refuses them. */

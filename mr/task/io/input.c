@@ -30,6 +30,16 @@ static int read_place(struct input *in, enum task_frame *ret_type, size_t *ret_n
     return rc < 0 ? rc : task_read_head(in->t, ret_type, ret_n);
 }
 
+/* The same for a frame TASK_HEAD of *n bytes. */
+static int read_file_head(struct input *in, enum task_frame *ret_type, size_t *n)
+{
+    g_autofree uint8_t *p = g_malloc(*n);
+    int rc = task_read_body(in->t, p, *n);
+    if (rc == 0)
+        enc_raw(&in->file_head, p, *n);
+    return rc < 0 ? rc : task_read_head(in->t, ret_type, n);
+}
+
 static int read_piece(struct input *in, size_t n, struct bytes *ret)
 {
     uint8_t p[8];
@@ -64,6 +74,8 @@ static int next_sent(struct input *in, input_reserve *reserve, void *ctx, struct
         return next_raw(in, reserve, ctx, ret);
     give_back_piece(in);
     int rc = task_read_head(in->t, &type, &n);
+    if (rc == 0 && type == TASK_HEAD && !in->file_head.n)
+        rc = read_file_head(in, &type, &n);
     if (rc == 0 && type == TASK_AT && n == 8)
         rc = read_place(in, &type, &n);
     if (rc < 0)
@@ -302,20 +314,18 @@ static int next_of_head(void *ctx, struct bytes *ret)
 
 int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n)
 {
-    enum task_frame type;
-    size_t len, got = 0, k;
-    int rc = task_read_head(in->t, &type, &len);
-    if (rc == 0 && (type != TASK_HEAD || (!in->compression && len > n)))
-        rc = errmsg_set(&in->t->msg, -ERR_INVALID, "frame '%c' in place of a file's head", type);
-    if (rc == 0)
-        rc = task_read_body(in->t, in->compression ? reserve_packed(in, len) : p, len);
-    if (rc < 0)
-        return rc;
+    struct enc stored CLEANUP(enc_finish) = in->file_head;
+    struct bytes left = enc_view(&stored);
+    size_t got = 0, k;
+    int rc = 0;
+    in->file_head = (struct enc){0};
+    if (!left.n)
+        return errmsg_set(&in->t->msg, -ERR_INVALID, "the head of %s is missing", in->path);
     if (!in->compression) {
-        *ret_n = len;
+        *ret_n = MIN(left.n, n);
+        memcpy(p, left.p, *ret_n);
         return 0;
     }
-    struct bytes left = bytes_of(in->packed, len);
     struct decompress_source s = {in->compression, in->path, true, false, next_of_head, &left};
     struct decompressor *u = decompressor_create(&s);
     while (got < n && (rc = decompressor_read(u, p + got, n - got, &k, &in->t->msg)) > 0)
@@ -343,6 +353,8 @@ int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes
 void input_end(struct input *in)
 {
     decompressor_destroy(TAKE(in->decompressor));
+    enc_finish(&in->file_head);
+    in->file_head = (struct enc){0};
 }
 
 void input_finish(struct input *in)

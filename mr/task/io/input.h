@@ -23,6 +23,7 @@ struct input {
     bool ended;                /* the worker has sent all of the segment */
     bool in_shm;               /* the last bytes are there */
     enum compression detected; /* of the next segment, by the worker; or none */
+    struct enc file_head; /* the frame TASK_HEAD, from the first input_next to input_read_head */
     /* Its beginning is read ahead, to see whether it is text: */
     bool unexamined;
     const struct container *container; /* NULL: it is */
@@ -52,7 +53,7 @@ void input_begin(struct input *in, const char *path, uint64_t offset);
 /* Sets in->container; such a file is given byte for byte. -ERR_FORMAT: the map cannot read it.
  * input_next does this if the caller has not. */
 NODISCARD int input_examine(struct input *in);
-/* Reads the frame TASK_HEAD, and gives up to n bytes of its text. */
+/* Takes in->file_head, and gives up to n bytes of its text. */
 NODISCARD int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n);
 /* 1, 0 at the end, or an error with the task's msg. */
 NODISCARD int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret);

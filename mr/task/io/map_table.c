@@ -76,28 +76,32 @@ static int feed(struct map_table *t, int more, struct bytes b)
     return rc < 0 ? judge(t, rc) : more;
 }
 
-int map_table_step(struct map_table *t)
-{
-    struct bytes b = BYTES_NONE;
-    if (t->ended)
-        return 0;
-    int more = input_next(t->input, reserve, t, &b);
-    return feed(t, more, b);
-}
-
-/* The first data shows where exactly the split begins. */
-static int resume(struct map_table *t)
+static int take_head(struct map_table *t, bool resumes)
 {
     struct task *task = t->input->t;
     g_autofree uint8_t *head = g_malloc(TABLE_HEAD_BYTES);
-    struct bytes b = BYTES_NONE;
     size_t n = 0;
     int rc = input_read_head(t->input, head, TABLE_HEAD_BYTES, &n);
-    int more = rc < 0 ? rc : input_next(t->input, reserve, t, &b);
-    if (more < 0)
-        return more;
-    rc = table_resume(t->reader, bytes_of(head, n), task->first, &task->msg);
-    return rc < 0 ? judge(t, rc) : feed(t, more, b);
+    if (rc < 0)
+        return rc;
+    if (resumes)
+        return judge(t, table_resume(t->reader, bytes_of(head, n), task->first, &task->msg));
+    table_examine_head(t->reader, bytes_of(head, n));
+    return 0;
+}
+
+/* The file's head comes with the first data, which shows where exactly the split begins. */
+static int step(struct map_table *t, bool resumes)
+{
+    struct bytes b = BYTES_NONE;
+    int more = input_next(t->input, reserve, t, &b);
+    int rc = more >= 0 && (resumes || t->input->file_head.n) ? take_head(t, resumes) : 0;
+    return rc < 0 ? rc : feed(t, more, b);
+}
+
+int map_table_step(struct map_table *t)
+{
+    return t->ended ? 0 : step(t, false);
 }
 
 void map_table_begin_file(struct table_reader *r, const struct spec *s, const char *path)
@@ -116,9 +120,14 @@ int map_table_begin(struct map_table *t, uint64_t offset)
     g_byte_array_set_size(t->text, 0);
     t->ended = t->text_taken = false;
     t->first = t->next = 0;
-    int rc = offset ? resume(t) : 0;
+    int rc = offset ? step(t, true) : 0;
     while (rc >= 0 && s->table.header && !t->ended && !table_header(t->reader))
         rc = map_table_step(t);
+    /* Later members do not know their offsets in the text, and would take the header for a row. */
+    if (rc >= 0 && s->table.header && !table_header(t->reader) && t->input->marked)
+        return judge(t, errmsg_set(&t->input->t->msg, -ERR_FORMAT,
+                                   "%s:1: the first split has only blank lines (write split: file)",
+                                   t->input->path));
     return MIN(rc, 0);
 }
 
