@@ -32,7 +32,9 @@ struct table_options {
     bool escaped;     /* they wrote the escapes of row_append_field */
     bool blank_rows;  /* in a file of one column, a blank line is a row */
     bool quotes_blank; /* it is passed on as "", because engines skip blank lines */
-    bool legacy;       /* see spec_use_legacy_tables */
+    unsigned legacy;   /* the level of spec_use_legacy_tables; 0: it does not apply */
+    bool keeps_blank;  /* a blank line is a row in any file, as below level 6 */
+    bool refuses_blank; /* a blank row is an error, because other tasks may have skipped theirs */
     bool joins;        /* each side of a join has its own columns */
     bool first_only;  /* the spec needs one column, so a file of blank lines has one */
     bool selects;     /* the map is @select */

@@ -279,15 +279,21 @@ char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
     return why ? why : check_columns(s, ret_key);
 }
 
-void spec_use_legacy_tables(struct spec *s)
+bool spec_blank_lines_vary(const struct spec *s)
+{
+    return s->table.syntax && s->level < LEVEL_6;
+}
+
+void spec_use_legacy_tables(struct spec *s, unsigned cluster_level)
 {
     struct table_options *t = &s->table;
     if (!t->syntax || s->level >= LEVEL_7)
         return;
-    t->legacy = true;
+    t->legacy = cluster_level;
     t->exact = t->escaped = t->trims_text = false;
-    /* The run of an older spec may stem from level 5, at which blank lines were rows. */
-    t->blank_rows &= s->level < LEVEL_6;
+    t->keeps_blank = spec_blank_lines_vary(s) && cluster_level < LEVEL_6;
+    /* Once the level has risen, nothing shows which release has run the other tasks. */
+    t->blank_rows = t->refuses_blank = spec_blank_lines_vary(s) && cluster_level >= LEVEL_7;
     for (unsigned i = 0; i < t->where.n; i++)
         t->where.conditions[i].has_offset = false;
 }

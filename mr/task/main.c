@@ -23,9 +23,9 @@
 
 struct arguments {
     char *spec_file, **groups, *directory, *cgroup;
-    gint partitions, stage, shm;
+    gint partitions, stage, legacy_tables, shm;
     gint64 uid, gid, budget;
-    gboolean raw, side_files, sample, local, headings, candidates, rank, legacy_tables;
+    gboolean raw, side_files, sample, local, headings, candidates, rank;
     bool map, start, check;
 };
 
@@ -51,8 +51,8 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"rank", 0, 0, G_OPTION_ARG_NONE, &a->rank, "the second step of @top", NULL},
         {"tray", 0, 0, G_OPTION_ARG_INT, &a->shm, "shared memory for the input", "FD"},
         {"local", 0, 0, G_OPTION_ARG_NONE, &a->local, "no other machine reads the output", NULL},
-        {"legacy-tables", 0, 0, G_OPTION_ARG_NONE, &a->legacy_tables, "read tables as at level 6",
-         NULL},
+        {"legacy-tables", 0, 0, G_OPTION_ARG_INT, &a->legacy_tables,
+         "read tables as older nodes do", "LEVEL"},
         {"raw", 0, 0, G_OPTION_ARG_NONE, &a->raw, "input is plain text", NULL},
         {"version", 0, 0, G_OPTION_ARG_NONE, &version, "print the version and exit", NULL},
         {NULL},
@@ -174,7 +174,7 @@ static int read_spec(struct task *t, const struct arguments *a)
     if (rc == 0)
         rc = spec_parse_stage("spec", text, n, (unsigned)a->stage, &t->spec, &t->msg);
     if (rc == 0 && a->legacy_tables)
-        spec_use_legacy_tables(t->spec);
+        spec_use_legacy_tables(t->spec, (unsigned)a->legacy_tables);
     if (rc == 0 && a->side_files)
         use_side_files(t->spec, a->map ? &t->spec->map : &t->spec->reduce);
     if (rc == 0)

@@ -70,7 +70,7 @@ static int attempt_load(struct attempt *a)
     rc = spec_parse_stage("spec", (const char *)a->rec.spec.p, a->rec.spec.n, stage_of(a->epoch),
                           &a->spec, &a->msg);
     if (rc == 0 && !a->rec.exact_tables)
-        spec_use_legacy_tables(a->spec);
+        spec_use_legacy_tables(a->spec, client_level(a->door->client));
     if (rc == 0)
         rc = service_identity(a->s, &a->rec, &a->who, &a->msg);
     if (rc < 0)
