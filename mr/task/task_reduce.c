@@ -147,7 +147,7 @@ static int reduce_run_command(struct reduce *r)
 {
     const struct spec *s = r->t->spec;
     char **env = task_env(r->t, NULL);
-    struct command_limits limits = {s->memory, s->cpu_s, s->disk};
+    struct command_limits limits = command_limits_of(s);
     struct command_io io = {reduce_feed_command, NULL, r};
     int status;
     int rc = s->skip_bad ? skip_run_command(r->t, s->reduce.text, env, &limits, &io, &status)

@@ -20,14 +20,23 @@
 #define PIPE_BYTES (1 << 20)
 #define READ_BYTES (256 << 10)
 #define REAP_MS    200
+#define SCAN_MS    1000 /* no disk writes the default limit so fast */
 #define END_TRIES  10 /* each ends a generation; the rest ends with the task */
+
+/* A command to be traced first waits for the end of GATE_FD. That is after its exec, because a process
+ * that has changed its user cannot be traced before. LeakSanitizer would fail under a tracer. */
+#define GATE_FD 3
+#define GATE    "read _ <&3; exec 3<&-; export LSAN_OPTIONS=detect_leaks=0; "
 
 struct running {
     pid_t pid;
     int in, out, pid_fd; /* -1: closed or none */
     struct bytes pending;
     int in_file; /* replaces the pipe `in`; borrowed; -1: none */
-    bool input_ended, out_of_cpu;
+    bool input_ended, traced;
+    bool too_large; /* a file has exceeded `disk` */
+    time_t began;
+    struct overrun_tracer tracer;
     uint8_t *buf;
 };
 
@@ -54,28 +63,28 @@ void command_limit(const struct command_limits *l)
     /* Java, Node and Go reserve far more addresses than they use memory. */
     set_limit(RLIMIT_DATA, l->memory);
     set_limit(RLIMIT_CPU, l->cpu_s);
-    set_limit(RLIMIT_FSIZE, l->disk ? l->disk + 1 : 0); /* see overrun.h */
+    set_limit(RLIMIT_FSIZE, overrun_file_limit(l));
 }
 
 /* Runs in the child after vfork: it has our memory, and changes nothing there. */
 static NORETURN void become_command(const char *text, char **env, const struct plain_command *plain,
-                                    const struct command_limits *l, int in, int out)
+                                    const struct command_limits *l, int in, int out, int gate)
 {
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     signal(SIGPIPE, SIG_DFL);
-    if (l->cpu_s)
-        signal(SIGXCPU, SIG_IGN); /* the process must live until overrun_cpu sees it */
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     dup2(in, 0);
     if (out >= 0)
         dup2(out, 1);
-    syscall(SYS_close_range, 3u, ~0u, 0u);
+    if (gate >= 0)
+        dup2(gate, GATE_FD);
+    syscall(SYS_close_range, GATE_FD + (gate >= 0), ~0u, 0u);
     command_limit(l);
     char *argv[] = {(char *)"sh", (char *)"-c", (char *)(uintptr_t)text, NULL};
-    if (plain->path)
+    if (plain->path && gate < 0)
         execve(plain->path, plain->argv, plain->env); /* if it cannot be run, the shell says why */
     execve("/bin/sh", argv, env);
     _exit(127);
@@ -84,10 +93,13 @@ static NORETURN void become_command(const char *text, char **env, const struct p
 static int command_start(struct running *r, const char *text, char **env,
                          const struct command_limits *l, bool own_out, struct errmsg *msg)
 {
-    int in[2] = {-1, -1}, out[2] = {-1, -1};
+    int in[2] = {-1, -1}, out[2] = {-1, -1}, gate[2] = {-1, -1};
     struct plain_command plain;
     plain_command_init(&plain, text, env);
-    if (pipe2(in, O_CLOEXEC) < 0 || (own_out && pipe2(out, O_CLOEXEC) < 0))
+    g_autofree char *gated =
+        r->traced ? g_strconcat(GATE, plain.path ? "exec " : "", text, NULL) : NULL;
+    if (pipe2(in, O_CLOEXEC) < 0 || (own_out && pipe2(out, O_CLOEXEC) < 0) ||
+        (r->traced && pipe2(gate, O_CLOEXEC) < 0))
         goto fail;
     (void)fcntl(in[1], F_SETPIPE_SZ, PIPE_BYTES);
     (void)fcntl(in[1], F_SETFL, O_NONBLOCK);
@@ -102,7 +114,17 @@ static int command_start(struct running *r, const char *text, char **env,
         goto fail;
     if (pid == 0)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork): Linux allows calls that change nothing of ours */
-        become_command(text, env, &plain, l, r->in_file < 0 ? in[0] : r->in_file, out[1]);
+        become_command(gated ? gated : text, env, &plain, l, r->in_file < 0 ? in[0] : r->in_file,
+                       out[1], gate[0]);
+    r->tracer = (struct overrun_tracer){l, pid, gate[1]};
+    int no = r->traced ? overrun_tracer_start(&r->tracer) : 0;
+    if (no) {
+        kill(pid, SIGKILL);
+        (void)waitpid(pid, NULL, 0);
+        errno = no;
+        goto fail;
+    }
+    close_fd(&gate[0]);
     r->pid = pid;
     plain_command_finish(&plain);
     setpgid(r->pid, r->pid);
@@ -117,6 +139,8 @@ fail:
     plain_command_finish(&plain);
     close_fd(&in[0]);
     close_fd(&in[1]);
+    close_fd(&gate[0]);
+    close_fd(&gate[1]);
     close_fd(&out[0]);
     close_fd(&out[1]);
     return -ERR_IO;
@@ -192,23 +216,24 @@ static void reap_orphans(const struct running *r)
     }
 }
 
-static int command_pump(struct running *r, const struct command_io *io, uint64_t cpu_s)
+static int command_pump(struct running *r, const struct command_io *io,
+                        const struct command_limits *l)
 {
-    unsigned interval_ms = cpu_s ? overrun_cpu_interval_ms() : REAP_MS;
     uint64_t checked_ms = clock_mono_ms();
     for (;;) {
         int rc = command_refill(r, io);
         if (rc < 0)
             return rc;
         struct pollfd p[3] = {{r->in, POLLOUT, 0}, {r->out, POLLIN, 0}, {r->pid_fd, POLLIN, 0}};
-        if (poll(p, 3, (int)interval_ms) < 0 && errno != EINTR)
+        if (poll(p, 3, REAP_MS) < 0 && errno != EINTR)
             return err_from_errno(errno);
-        reap_orphans(r);
-        if (cpu_s && clock_mono_ms() - checked_ms >= interval_ms) {
+        if (!r->traced)
+            reap_orphans(r);
+        if (l->default_disk && clock_mono_ms() - checked_ms >= SCAN_MS) {
+            r->too_large = overrun_remove_files(l, r->began);
             checked_ms = clock_mono_ms();
-            r->out_of_cpu = overrun_cpu(r->pid, cpu_s);
         }
-        bool ended = p[2].revents || r->out_of_cpu;
+        bool ended = p[2].revents || r->too_large;
         if (r->out >= 0 && (p[1].revents || ended)) {
             rc = ended || r->in < 0 ? command_drain_all(r, io) : command_drain(r, io);
             if (rc < 0)
@@ -239,16 +264,17 @@ int command_run_from(int in, const char *text, char **env, const struct command_
 {
     struct running r = {
         .pid = -1, .in = -1, .out = -1, .pid_fd = -1, .in_file = in, .input_ended = in >= 0};
-    time_t began = time(NULL);
+    r.began = time(NULL);
+    r.traced = overrun_needs_tracer(limits);
     int rc = command_start(&r, text, env, limits, io->take != NULL, msg);
     if (rc < 0)
         return rc;
     r.buf = io->take ? g_malloc(READ_BYTES) : NULL;
-    rc = command_pump(&r, io, limits->cpu_s);
+    rc = command_pump(&r, io, limits);
     /* The command's first process has ended, or is not wanted any more. That goes for its other
      * processes, too. */
     kill(-r.pid, SIGKILL);
-    int status = 0;
+    int status = 0, overrun = r.traced ? overrun_tracer_join(&r.tracer) : 0;
     while (waitpid(r.pid, &status, 0) < 0 && errno == EINTR)
         ;
     reaper_kill_children(END_TRIES); /* ends those that have left the process group */
@@ -256,9 +282,10 @@ int command_run_from(int in, const char *text, char **env, const struct command_
     close_fd(&r.out);
     close_fd(&r.pid_fd);
     g_free(r.buf);
-    bool cut_off = limits->disk && overrun_remove_files(limits->disk, began);
-    if (r.out_of_cpu || (cut_off && status != W_EXITCODE(128 + SIGXFSZ, 0)))
-        status = W_EXITCODE(0, r.out_of_cpu ? SIGXCPU : SIGXFSZ);
+    if ((limits->disk && overrun_remove_files(limits, r.began)) || r.too_large)
+        overrun = SIGXFSZ;
+    if (overrun && status != W_EXITCODE(128 + overrun, 0))
+        status = W_EXITCODE(0, overrun);
     if (rc == 0)
         *ret_status = status;
     return rc;

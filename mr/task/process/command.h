@@ -24,6 +24,12 @@ struct command_limits {
     uint64_t memory, cpu_s, disk; /* 0: none */
     bool default_disk;            /* the spec does not set it */
 };
+
+static inline struct command_limits command_limits_of(const struct spec *s)
+{
+    return (struct command_limits){s->memory, s->cpu_s, s->disk, !s->own_disk};
+}
+
 /* Limits this process. */
 void command_limit(const struct command_limits *l);
 

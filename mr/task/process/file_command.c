@@ -130,7 +130,7 @@ int file_command_run(const struct in_files *files, bool is_map, struct map_out *
     g_auto(GStrv) env = task_env(t, (char *[]){origins, NULL});
     struct printed p = {.t = t, .out = out, .lines.format = s->records, .files = files};
     bool has_records = out->collector || s->command_header || s->records.kind == FORMAT_CSV;
-    const struct command_limits limits = {s->memory, s->cpu_s, s->disk};
+    const struct command_limits limits = command_limits_of(s);
     const struct command_io io = {NULL, has_records ? take_output : NULL, &p};
     int status;
     t->first = PLACE_UNKNOWN;

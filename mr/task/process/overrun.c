@@ -1,33 +1,90 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/process/overrun.h"
 
+#include <errno.h>
 #include <fts.h>
-#include <glib.h>
+#include <signal.h>
+#include <sys/ptrace.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-/* It opens no file of a process: that may hang if the process is stuck in a file system. */
-bool overrun_cpu(pid_t group, uint64_t cpu_s)
+/* --- signals ---------------------------------------------------------------------------------- */
+
+static uint64_t soft_limit(pid_t pid, __rlimit_resource_t resource)
 {
-    g_autoptr(GDir) all = g_dir_open("/proc", 0, NULL);
-    for (const char *name; all && (name = g_dir_read_name(all));) {
-        pid_t pid = (pid_t)g_ascii_strtoll(name, NULL, 10);
-        clockid_t clock;
-        struct timespec used;
-        if (pid > 0 && getpgid(pid) == group && clock_getcpuclockid(pid, &clock) == 0 &&
-            clock_gettime(clock, &used) == 0 && (uint64_t)used.tv_sec >= cpu_s)
-            return true;
+    struct rlimit limit;
+    return prlimit(pid, resource, NULL, &limit) == 0 ? limit.rlim_cur : 0;
+}
+
+/* A lower limit is the script's own business. With SIGXCPU the kernel raises the soft limit, which also
+ * explains the SIGKILL of a process that has blocked that signal. */
+static void note_signal(struct overrun_tracer *t, pid_t pid, int signal)
+{
+    const struct command_limits *l = t->limits;
+    if (signal == SIGXFSZ && l->disk && soft_limit(pid, RLIMIT_FSIZE) > l->disk)
+        t->signal = SIGXFSZ;
+    if ((signal == SIGXCPU || signal == SIGKILL) && l->cpu_s &&
+        soft_limit(pid, RLIMIT_CPU) > l->cpu_s) {
+        t->signal = SIGXCPU;
+        kill(-t->command, SIGKILL);
     }
-    return false;
 }
 
-unsigned overrun_cpu_interval_ms(void)
+/* Lets a stopped process do what it would without a tracer. */
+static void resume(struct overrun_tracer *t, pid_t pid)
 {
-    unsigned ms = 400 / g_get_num_processors();
-    return CLAMP(ms, 10, 200);
+    siginfo_t stop = {0};
+    if (waitid(P_PID, (id_t)pid, &stop, WSTOPPED | WNOHANG | __WALL) < 0 || !stop.si_pid)
+        return; /* it has been killed */
+    int event = stop.si_status >> 8, signal = stop.si_status & 0xff;
+    bool group_stop = event == PTRACE_EVENT_STOP && signal != SIGTRAP;
+    note_signal(t, pid, signal);
+    (void)ptrace(group_stop ? PTRACE_LISTEN : PTRACE_CONT, pid, NULL, event ? 0L : (long)signal);
 }
 
-bool overrun_remove_files(uint64_t disk, time_t since)
+static void *trace(void *tracer)
+{
+    struct overrun_tracer *t = tracer;
+    const long options = PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK | PTRACE_O_TRACECLONE;
+    /* Where that is forbidden, the exit status and the files must do. */
+    (void)ptrace(PTRACE_SEIZE, t->command, NULL, options);
+    close(t->gate);
+    for (;;) {
+        siginfo_t child = {0};
+        if (waitid(P_ALL, 0, &child, WEXITED | WNOWAIT | __WALL) < 0) {
+            ASSERT(errno == EINTR);
+        } else if (child.si_code == CLD_TRAPPED) {
+            resume(t, child.si_pid);
+        } else {
+            note_signal(t, child.si_pid, child.si_code == CLD_EXITED ? 0 : child.si_status);
+            if (child.si_pid == t->command)
+                return NULL;
+            (void)waitpid(child.si_pid, NULL, __WALL);
+        }
+    }
+}
+
+int overrun_tracer_start(struct overrun_tracer *t)
+{
+    return pthread_create(&t->thread, NULL, trace, t);
+}
+
+int overrun_tracer_join(struct overrun_tracer *t)
+{
+    pthread_join(t->thread, NULL);
+    return t->signal;
+}
+
+/* --- files ------------------------------------------------------------------------------------ */
+
+uint64_t overrun_file_limit(const struct command_limits *l)
+{
+    return l->disk && !l->default_disk ? l->disk + 1 : 2 * l->disk;
+}
+
+bool overrun_remove_files(const struct command_limits *l, time_t since)
 {
     char here[] = ".";
     FTS *tree = fts_open((char *[]){here, NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
@@ -35,8 +92,8 @@ bool overrun_remove_files(uint64_t disk, time_t since)
     if (!tree)
         return false;
     for (const FTSENT *e; (e = fts_read(tree));) {
-        if (e->fts_info != FTS_F || (uint64_t)e->fts_statp->st_size != disk + 1 ||
-            e->fts_statp->st_mtime < since)
+        uint64_t size = e->fts_info == FTS_F ? (uint64_t)e->fts_statp->st_size : 0;
+        if (size <= l->disk || size > overrun_file_limit(l) || e->fts_statp->st_mtime < since)
             continue;
         found = true;
         unlink(e->fts_accpath);

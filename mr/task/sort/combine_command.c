@@ -75,7 +75,7 @@ static int judge(struct combining *c, int status)
 static int run(struct combining *c)
 {
     const struct spec *s = c->sort_key_builder->spec;
-    const struct command_limits limits = {s->memory, s->cpu_s, s->disk};
+    const struct command_limits limits = command_limits_of(s);
     const struct command_io io = {feed, take, c};
     struct bytes last;
     int status;
