@@ -57,12 +57,6 @@ struct table_options {
     struct where where;
 };
 
-/* Does the meaning of blank lines depend on a record that may come after them? */
-static inline bool table_needs_first_record(const struct table_options *o)
-{
-    return o->blank_rows && !o->header && !o->exact;
-}
-
 /* The lines above this one are skipped. */
 static inline unsigned table_first_line(const struct table_options *o)
 {

@@ -30,7 +30,8 @@ static bool implies_one_column(const struct table_reader *r)
 
 bool blank_lines_need_head(const struct table_reader *r)
 {
-    return !r->blank.decided && table_needs_first_record(r->options) && !needs_second_column(r);
+    const struct table_options *o = r->options;
+    return !r->blank.decided && o->blank_rows && !o->header && !o->exact && !needs_second_column(r);
 }
 
 void blank_lines_decide(struct table_reader *r, bool whole)

@@ -423,6 +423,7 @@ void header_forget(struct table_reader *r)
     g_free(TAKE(r->repeat_fields));
     g_ptr_array_set_size(r->nodes, 0);
     r->bound = r->padded = r->by_name = r->below_comment = false;
+    r->blank.are_rows &= !r->options->header; /* none above the header is one */
     r->n_conditions = r->n_bindings = r->row_keys = r->width = r->title_width = 0;
     memset(r->name_hashes, 0, sizeof r->name_hashes);
     r->splitter.counts = r->options->syntax != TABLE_JSON;

@@ -164,14 +164,6 @@ static int start(struct table_reader *r, struct bytes head, struct errmsg *msg)
     return add_slice(r, head.n ? bytes_of(head.p + r->offset, head.n - r->offset) : head, msg);
 }
 
-static int start_with_pending(struct table_reader *r, struct errmsg *msg)
-{
-    g_autoptr(GByteArray) head = r->pending;
-    r->pending = g_byte_array_new();
-    table_examine_head(r, bytes_of(head->data, head->len));
-    return start(r, bytes_of(head->data, head->len), msg);
-}
-
 /* The last line need not have a line end. */
 static int end_line(struct table_reader *r, struct errmsg *msg)
 {
@@ -205,7 +197,7 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
     r->where = &r->options->where;
     r->titles = r->stats.titles;
     r->blank = (struct blank_lines){.are_rows = r->options->keeps_blank};
-    r->allow_missing = false;
+    r->allow_missing = r->has_header = false;
     r->side_width = 0;
 }
 
@@ -236,7 +228,7 @@ static int read_head(struct table_reader *r, struct bytes head, struct errmsg *m
     return rc == 0 && !r->bound && head.n < TABLE_HEAD_BYTES ? end_line(r, msg) : rc;
 }
 
-void table_examine_head(struct table_reader *r, struct bytes head)
+static void decide_blank_lines(struct table_reader *r, struct bytes head)
 {
     struct errmsg ignored; /* it comes again when that record is read */
     if (!blank_lines_need_head(r))
@@ -247,9 +239,26 @@ void table_examine_head(struct table_reader *r, struct bytes head)
     rewind_file(r);
 }
 
+static int start_with_pending(struct table_reader *r, struct errmsg *msg)
+{
+    g_autoptr(GByteArray) head = r->pending;
+    r->pending = g_byte_array_new();
+    decide_blank_lines(r, bytes_of(head->data, head->len));
+    return start(r, bytes_of(head->data, head->len), msg);
+}
+
+int table_examine_head(struct table_reader *r, struct bytes head, struct errmsg *msg)
+{
+    decide_blank_lines(r, head);
+    int rc = r->options->header ? read_head(r, head, msg) : 0;
+    r->has_header = r->bound;
+    rewind_file(r);
+    return rc;
+}
+
 int table_resume(struct table_reader *r, struct bytes head, uint64_t offset, struct errmsg *msg)
 {
-    table_examine_head(r, head);
+    decide_blank_lines(r, head);
     int rc = read_head(r, head, msg);
     if (rc < 0)
         return rc;
@@ -314,13 +323,13 @@ int table_end(struct table_reader *r, struct errmsg *msg)
         rc = check_not_utf8(r, msg);
     if (rc == 0)
         rc = blank_lines_end(r, msg);
-    if (rc == 0 && !r->length && !r->bound && !r->origin && r->options->header &&
+    if (rc == 0 && !r->length && !r->bound && !r->origin && r->options->header && !r->has_header &&
         r->stats.titles > r->titles)
         return table_fail(r, msg, -ERR_FORMAT,
                           "the file ends before its header in line %u (correct header, or read "
                           "this file in another job%s)",
                           table_first_line(r->options),
-                          r->offset < KIB(1) ? "" : "; a split must be larger than the title");
+                          r->offset < KIB(1) ? "" : "; after a very long title, write split: file");
     if (rc < 0 || !r->length)
         return rc;
     g_autofree char *shown = table_excerpt(bytes_of(r->buffer, r->length));

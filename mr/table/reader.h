@@ -79,7 +79,7 @@ void table_expect_headings(struct table_reader *r, char *const *headings);
 NODISCARD int table_resume(struct table_reader *r, struct bytes head, uint64_t offset,
                            struct errmsg *msg);
 /* Instead, if what is fed begins the file but is not all of it. */
-void table_examine_head(struct table_reader *r, struct bytes head);
+NODISCARD int table_examine_head(struct table_reader *r, struct bytes head, struct errmsg *msg);
 NODISCARD int table_feed(struct table_reader *r, struct bytes text, struct errmsg *msg);
 /* Nothing is read before the head has been fed. This reads the whole records of a shorter text. */
 NODISCARD int table_flush(struct table_reader *r, struct errmsg *msg);

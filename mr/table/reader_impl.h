@@ -53,6 +53,7 @@ struct table_reader {
     GByteArray *pending; /* the file's head until `started`, then an incomplete character */
     bool started;
     bool head_only; /* stop after the header */
+    bool has_header; /* table_examine_head has found it, perhaps beyond what is fed */
     struct text_form form;
     GIConv converter;        /* NULL: none */
     struct utf8_probe probe; /* of what is converted because of `encoding` */

@@ -36,8 +36,7 @@ enum task_frame {
     TASK_BOUND = 'b',       /* the key that the next partition begins with */
     TASK_COMPRESSION = 'c', /* u8: that of the next segment, whatever the name of its file */
     TASK_SEGMENT = 'f',     /* u64 offset, u64 length, path: a piece of a file begins */
-    /* The first bytes of the file, as stored. It comes first in a table's segment with an offset, and may
-     * in one without. */
+    /* The first bytes of the file, as stored. It comes first in a segment that is part of a table. */
     TASK_HEAD = 'h',
     TASK_DATA = 'd', /* bytes of it: whole lines all in all, or whole members if it is compressed */
     /* u8 whether the file goes on after that: the data that follows only completes the last line */

@@ -29,8 +29,8 @@ static bool read_part(const struct spec *s, struct bytes file, size_t from, size
     struct table_reader *r CLEANUP(table_reader_destroy) = table_reader_create(&s->table, &sink);
     struct errmsg msg;
     table_begin(r, "/t", s->select.n ? &s->select : NULL);
-    if (!from && to < file.n)
-        table_examine_head(r, file);
+    if (!from && to < file.n && table_examine_head(r, file, &msg) < 0)
+        return false;
     return (!from || table_resume(r, file, from, &msg) == 0) &&
            table_feed(r, bytes_of(file.p + from, to - from), &msg) == 0 && table_end(r, &msg) == 0;
 }

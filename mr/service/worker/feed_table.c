@@ -125,8 +125,7 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
 {
     const struct spec *spec = f->a->spec;
     struct bytes head = BYTES_NONE;
-    bool needs_head = s->start || (s->end < s->size && table_needs_first_record(&spec->table));
-    if (!needs_head && (s->end == s->size || f->compression))
+    if (!s->start && s->end == s->size)
         return f->compression ? feed_members(f, file, s) : feed_bytes(f, file, s, 0, s->end);
     bool empty = s->start == s->end;
     if (f->compression && s->start && !empty && !spec_splits_members(spec)) {
@@ -137,7 +136,7 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
     }
     int rc = read_private(f, file, s, 0,
                           MIN(s->size, f->compression ? FEED_CHUNK : TABLE_HEAD_BYTES), &head);
-    if (rc == 0 && needs_head && begins_segment)
+    if (rc == 0 && begins_segment)
         rc = feed_frame(f, TASK_HEAD, head.p, head.n);
     if (rc || empty)
         return rc;

@@ -86,8 +86,7 @@ static int take_head(struct map_table *t, bool resumes)
         return rc;
     if (resumes)
         return judge(t, table_resume(t->reader, bytes_of(head, n), task->first, &task->msg));
-    table_examine_head(t->reader, bytes_of(head, n));
-    return 0;
+    return judge(t, table_examine_head(t->reader, bytes_of(head, n), &task->msg));
 }
 
 /* The file's head comes with the first data, which shows where exactly the split begins. */

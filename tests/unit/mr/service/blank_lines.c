@@ -48,12 +48,10 @@ static const char *run(const char *spec)
     return result();
 }
 
-static const char *update(const char *more)
+static void append_gives(const char *more, const char *want)
 {
-    uint64_t before = rig_counter(&g, "x", "updates");
     rig_append(&g, "/t", more);
-    T_EVENTUALLY(rig_counter(&g, "x", "updates") > before);
-    return rig_output(&g, "x");
+    T_EVENTUALLY(g_strcmp0(rig_output(&g, "x"), want) == 0);
 }
 
 TEST(a_blank_first_split_of_an_incremental_job_has_no_rows)
@@ -69,7 +67,7 @@ TEST(an_appended_first_record_decides_about_the_lines_above_it)
     rig_begin(&g, 1);
     put("\n", 2, "");
     assert_string_equal(run(TSV KEEP), "\t2\n");
-    assert_string_equal(update("a\tb\n"), "a\t1\n");
+    append_gives("a\tb\n", "a\t1\n");
     rig_end(&g);
 }
 
@@ -89,6 +87,18 @@ TEST(a_header_after_blank_members_is_never_a_row)
     put_members("name\na\n");
     T_CONTAINS(run(TSV "header: yes\nsplit: 1K\n"), "write split: file");
     assert_string_equal(run(TSV "header: yes\nsplit: file\n"), "a\t1\n");
+    rig_end(&g);
+}
+
+TEST(the_header_may_be_in_a_later_split_than_the_title)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", "title");
+    g_autofree char *blank = g_strnfill(2500, '\n');
+    rig_append(&g, "/t", blank);
+    T_CONTAINS(run(TSV "header: 2\nsplit: 1K\n"), "ends before its header");
+    rig_append(&g, "/t", "name\na\n");
+    assert_string_equal(run(TSV "header: 2\nsplit: 1K\n"), "a\t1\n");
     rig_end(&g);
 }
 
@@ -152,13 +162,14 @@ TEST(the_first_update_after_the_upgrade_reads_all_blank_rows)
     put("a\n\n", 100000, "");
     assert_string_equal(run(CSV KEEP), "a,100000\n");
     fake_level(g.cluster, LEVEL_7);
-    assert_string_equal(update("\n"), ",100001\na,100000\n");
+    append_gives("\n", ",100001\na,100000\n");
     rig_end(&g);
 }
 
 T_MAIN(T(a_blank_first_split_of_an_incremental_job_has_no_rows),
        T(an_appended_first_record_decides_about_the_lines_above_it),
        T(blank_members_follow_the_first_record), T(a_header_after_blank_members_is_never_a_row),
+       T(the_header_may_be_in_a_later_split_than_the_title),
        T(a_head_of_blank_lines_must_be_followed_by_one_column),
        T(comments_or_the_first_record_may_fill_the_head),
        T(a_node_reads_blank_lines_as_the_older_nodes_beside_it),
