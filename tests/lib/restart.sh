@@ -38,9 +38,12 @@ upgrade() {
     expect_restart
     raftfs --restart "$1" || fail "raftfs --restart $1"
 }
+# The restart is logged before the new process has its name. Until then server_pid gives the holder.
+has_successor() (next=$(server_pid "$1") && [ "$next" != "$2" ] && [ "$next" != "$(mount_pid "$1")" ] && restarts_are_logged)
 crash() {
     expect_restart
-    kill "-${2:-KILL}" "$(server_pid "$1")" && wait_for 60 restarts_are_logged || fail "no restart of $1"
+    victim=$(server_pid "$1")
+    kill "-${2:-KILL}" "$victim" && wait_for 60 has_successor "$1" "$victim" || fail "no restart of $1"
 }
 
 under_load() {

@@ -113,7 +113,10 @@ made = [tempfile.mkdtemp(dir="writeback/d") for _ in range(50)]
 os.kill(int(sys.argv[1]), 9)
 open("last", "w").write(os.path.basename(made[-1]))
 PY
-    [ ! -e "plain/d/$(cat last)" ]
+    cat writeback/.raftfs/restarts || fail "no successor"
+    [ -e "plain/d/$(cat last)" ] || return 0
+    setfattr -n raftfs.writeback -v resume writeback # a batch that was stored, but not answered, counts as lost
+    return 1
 }
 wait_for 60 crashes_with_log || fail "the log was always empty"
 upgrade "$T/writeback"

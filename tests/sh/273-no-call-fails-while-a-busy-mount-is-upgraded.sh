@@ -9,6 +9,7 @@ need_git
 groups=2
 cluster_start 1
 await_level cluster
+await_shards
 mount_kind second
 for kind in ${RAFTFS_KINDS:-plain writeback $(by_tier "" "guest private")}; do
     if [ "$kind" = plain ]; then count=$(by_tier 3 200); else count=$(by_tier 1 30); fi

@@ -9,6 +9,7 @@
 groups=2
 cluster_start 1
 await_level cluster
+await_shards
 mount_kind second
 for kind in ${RAFTFS_KINDS:-plain writeback guest private}; do
     if [ "$kind" = plain ]; then count=$(by_tier 4 1000); else count=$(by_tier 1 100); fi

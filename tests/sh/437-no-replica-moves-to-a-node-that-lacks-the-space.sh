@@ -6,6 +6,7 @@
 need_fuse
 cluster_start 3
 ctl health --wait=60 >/dev/null 2>&1 || fail "not well"
+await_shards
 cluster_mount m || fail "mount"
 for i in $(seq 24); do
     mkdir "m/$i" && head -c 500000 /dev/urandom >"m/$i/file" || fail "write"
@@ -19,11 +20,11 @@ node_start 4
 ctl node promote n4 >/dev/null || fail "promote"
 is_nearly_full() {
     ctl health | grep "^n4: its disk" && return
-    head -c 10M /dev/zero >>cluster/n4/ballast
+    head -c 10M /dev/zero >>cluster/n4/other
     return 1
 }
 wait_for 30 is_nearly_full || fail "$(ctl health)"
-head -c 10M /dev/zero >>cluster/n4/ballast # clear of the limit, whatever n4 deletes
+head -c 10M /dev/zero >>cluster/n4/other # clear of the limit, whatever n4 deletes
 # health asks n4 itself. The planner knows only its last report.
 planner_skips_n4() { ctl rebalance --dry-run >said 2>&1 && grep "n4 lacks the space" said; }
 planner_accepts_n4() { ctl rebalance --dry-run >said 2>&1 && ! grep "lacks the space" said; }
@@ -35,7 +36,7 @@ expect_fail ctl node remove n3 -- "n4 lacks the space"
 same "$(on_n4)" 0 "replicas on n4"
 
 say "it has enough"
-rm cluster/n4/ballast
+rm cluster/n4/other
 wait_for 30 ctl health || fail "$(ctl health)"
 wait_for 30 planner_accepts_n4 || fail "rebalance --dry-run: $(cat said)"
 ctl rebalance >said 2>&1 && ! grep "lacks the space" said || fail "rebalance: $(cat said)"

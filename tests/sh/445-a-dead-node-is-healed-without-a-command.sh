@@ -39,6 +39,7 @@ node_start 3
 ctl node resume n3 >/dev/null || fail "resume"
 
 say "n2 returns"
+ctl balance manual >/dev/null || fail "balance manual" # or n2 would soon get new replicas
 node_start 2
 wait_for 60 status '.groups[0].voter_ids == [1, 2, 3, 4, 5]' || fail "n2 does not vote again"
 wait_for 60 has_no_replica 2 || fail "n2 keeps its old replicas"

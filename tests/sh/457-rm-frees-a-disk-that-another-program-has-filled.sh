@@ -7,9 +7,15 @@ need_fuse
 tmpfs_mount small 200m
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 echo kept >mnt/kept && head -c 50000000 /dev/urandom >mnt/large && sync mnt/large || fail "write"
-# No more than is free now, or it might also take the ballast that the node gives up meanwhile.
-head -c "$(df -B 1 --output=avail small | tail -n 1)" /dev/zero >small/other 2>errors
-wait_for 30 grep disk-full small/store/n1.log || fail "the disk is not full: $(df small)"
+node=$(pgrep -f -- "raftfsd -c $T/small/store") || fail "no node"
+# The node is stopped meanwhile, so that the ballast which it gives up is not taken too.
+is_full() {
+    kill -STOP "$node"
+    [ ! -e small/store/n1/ballast ] || cat /dev/zero >>small/other
+    kill -CONT "$node"
+    grep disk-full small/store/n1.log
+}
+wait_for 30 is_full || fail "the disk is not full: $(df small)"
 
 wait_for 30 rm mnt/large || fail "rm: $(tail -n 5 small/store/n1.log; du -am small)"
 freed() { [ "$(du -sm small/store/n1/groups | cut -f 1)" -le 10 ]; }

@@ -18,7 +18,7 @@ old=$(fill_with_files kv/old 700)
 
 say "a node that is too small is refused the shards of a command"
 ctl node add "n4=127.0.0.1:$(free_port)" --learner >add.log || fail "node add"
-node_disk 4 350
+node_disk 4 320
 node_start 4
 wait_for 30 ctl group create --gid 4 --members n4 || fail "group create"
 same "$(balance .mode)" manual "the mode after group create"
