@@ -57,7 +57,7 @@ c_commands() {
     jq -r --rawfile changed "$work/changed" --argjson all "$([ "$since" = $first_release ] && echo true || echo false)" '
         ($changed | split("\n") | map({key: ., value: true}) | from_entries) as $changed | unique_by(.file)[] |
         (.file | sub("^(\\.\\./)*"; "")) as $file |
-        (.command | sub("^.*? (?=-I)"; "") | sub(" -MD -MQ .*"; "")) as $flags |
+        (.command | sub("^.*? (?=-I)"; "") | gsub(" -Og| -MD -MQ .*"; "")) as $flags |
         (if $all or ($file | startswith("tests/")) then ",-clang-analyzer-*" else "" end) as $analyzer |
         if $changed[$file] then
             "\($file)\tclang-tidy --quiet \"--checks=clang-diagnostic-*\($analyzer)\" \(.file) -- \($flags) -Wno-error"

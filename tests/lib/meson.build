@@ -5,7 +5,9 @@ draw_dep = declare_dependency(
 t_lib = static_library('t', 't.c',
   include_directories: root,
   dependencies: [draw_dep, cmocka])
+# Most unit tests take longer to optimise than to run.
 t_dep = declare_dependency(
+  compile_args: get_option('optimization') == '2' ? ['-Og'] : [],
   link_with: t_lib,
   include_directories: root,
   dependencies: [draw_dep, cmocka])

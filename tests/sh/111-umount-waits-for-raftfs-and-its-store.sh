@@ -68,7 +68,7 @@ umount "$T/mnt" || fail "umount"
 
 say "the mount of a user is waited for, by that user and by root"
 as_user="setpriv --reuid 65534 --regid 65534 --clear-groups"
-mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && tmpfs="$tmpfs /dev/fuse" || fail "a /dev/fuse for all"
+mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && tmpfs="$tmpfs /dev/fuse" || skip "the rest: cannot make a /dev/fuse for all"
 install -d -o 65534 home home/mnt
 mounts="$mounts $T/home/mnt"
 for who in "$as_user" ""; do

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/fuse fs/acl
+# Tier: default. Folders: fs/fuse fs/acl
 # With -o idmap, files behave as on a local disk, through an ID-mapped mount and beside it. A container's root, whose
 # files are stored as root's, is not root for quotas, snapshots and jobs. An older kernel refuses the option.
 . "$(dirname "$0")/lib.sh"
@@ -17,7 +17,7 @@ expect_fail cluster_mount "$T/mnt" -o idmap,trust_root -- "trust_root cannot wor
 if ! printf '6.12\n%s\n' "$(uname -r)" | sort -CV; then
     expect_fail cluster_mount "$T/mnt" -o idmap -- "Linux 6.12"
     ! is_mounted "$T/mnt" || fail "it is mounted all the same"
-    exit 0
+    skip "the rest: ID mappings need Linux 6.12"
 fi
 
 for tool in setpriv setfacl setfattr nsenter python3; do command -v $tool >/dev/null || skip "no $tool"; done

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/fuse
+# Tier: default. Folders: fs/fuse
 # Open and unlinked files, mappings, listings, locks and waits for them, working directories, mounts, snapshot directories,
 # a half-written spec and a wait for a job all go on after an upgrade and after crashes, on each kind of mount.
 . "$(dirname "$0")/lib.sh"

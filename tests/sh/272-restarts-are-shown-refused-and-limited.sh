@@ -88,7 +88,7 @@ if [ "$(id -u)" = 0 ]; then
     chown -R 65534:65534 home
     foreground auto_unmount
     ! $as_user raftfs --restart mnt 2>/dev/null || fail "another user has restarted root's mount"
-    mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && tmpfs="$tmpfs /dev/fuse" || fail "a /dev/fuse for all"
+    mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && tmpfs="$tmpfs /dev/fuse" || skip "the rest: cannot make a /dev/fuse for all"
 fi
 $as_user raftfs -o "data=$T/home/store" "$T/home/mnt" && $as_user touch home/mnt/f || fail "mount"
 expect_restart

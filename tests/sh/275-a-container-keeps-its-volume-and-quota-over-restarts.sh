@@ -8,6 +8,7 @@
 . "$top/tests/lib/recipe.sh"
 [ "$(id -u)" = 0 ] || skip "run as root, to run containers"
 for tool in podman runc setpriv setfattr; do command -v $tool >/dev/null || skip "no $tool"; done
+setpriv --reuid "$(id -u nobody)" unshare -U true 2>/dev/null || skip "no user namespaces"
 need_own_mounts
 user=$(id -u nobody) # instead of 1000: Podman needs a user with a name
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node cluster/backup
+# Tier: default. Folders: cluster/node cluster/backup
 # Pages are damaged on one or two of three nodes. A backup and a reader get the right bytes, and the cluster is well
 # after a scrub. A page whose only good copy is on a node that is down is lost until that returns.
 . "$(dirname "$0")/lib.sh"

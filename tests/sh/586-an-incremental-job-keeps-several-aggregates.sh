@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: mr/task
+# Tier: default. Folders: mr/task
 # Several aggregates with `mode: keep` follow an append and a removal, and raftfs-run gives the same rows.
 . "$(dirname "$0")/lib.sh"
 need_fuse
