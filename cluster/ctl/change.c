@@ -143,7 +143,7 @@ static int change_look(struct change *x, struct msg_config_change *m)
     int err = owners_get(x->client, CONFIG_LATEST, deadline(x), &x->now, &msg);
     m->num = x->now.reply.num;
     if (err == 0)
-        err = balance_status_ask(x->client, false, deadline(x), &x->balance, &msg);
+        err = manual_mode_ask_sizes(x->client, deadline(x), &x->balance, &msg);
     if (err == 0 && m->op == CONFIG_LEAVE && coming(&x->now.reply, m) > 0 &&
         !planner_moves_shards(x))
         m->op = CONFIG_RECALL;

@@ -8,7 +8,8 @@
 #include "cluster/ctl/rebalance.h"
 #include "cluster/survey/records.h"
 
-#define POLL_US 100000
+#define SIZES_NS UINT64_C(3000000000) /* nodes report each second */
+#define POLL_US  100000
 /* The sizes of shards are no more exact than this, and a node's reserve takes as much. */
 #define ESTIMATE_ERROR MIB(16)
 
@@ -32,6 +33,20 @@ int manual_mode_enter(struct ctl *ctl, struct client *c, const char *what, bool 
                              "repeat the command later");
     }
     return ctl_error("%s: %s", what, msg.text[0] ? msg.text : err_text(err));
+}
+
+int manual_mode_ask_sizes(struct client *c, uint64_t deadline_ns, struct balance_status **status,
+                          struct errmsg *msg)
+{
+    const uint64_t began_ns = clock_mono_ns();
+    for (uint64_t waited_ns = 0;; waited_ns = clock_mono_ns() - began_ns) {
+        int err = balance_status_ask(c, false, deadline_ns + waited_ns, status, msg);
+        const struct balance_status *s = *status;
+        if (err < 0 || !s || s->complete || s->now.n_shards == 0 ||
+            s->phase != BALANCE_AWAITS_SIZES || waited_ns >= SIZES_NS)
+            return err;
+        g_usleep(POLL_US);
+    }
 }
 
 static uint64_t bytes_on_node(const struct capacity *c, const struct balance *homes,

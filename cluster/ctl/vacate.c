@@ -29,6 +29,15 @@ static bool has(const struct group_member *all, uint32_t n, uint32_t node)
     return false;
 }
 
+static bool lacks_candidate(const struct vacate *d, const struct answers *answers)
+{
+    for (const struct answer *a = answers->all; a < answers->all + answers->n; a++)
+        for (unsigned i = 0; i < d->plan.n_nodes; i++)
+            if (a->error < 0 && a->node == d->plan.nodes[i] && a->node != d->node)
+                return true;
+    return false;
+}
+
 static int vacate_look(struct vacate *d, struct errmsg *msg)
 {
     struct answers CLEANUP(answers_finish) all = {0};
@@ -39,6 +48,8 @@ static int vacate_look(struct vacate *d, struct errmsg *msg)
         return err;
     homes_balance(&d->now, b);
     answers_ask(d->client, ASK_MS, &all);
+    if (lacks_candidate(d, &all)) /* a node without figures would pass for one with space */
+        answers_ask(d->client, AWAY_MS, &all);
     homes_weigh(&all, b);
     homes_weigh_by_fill(d->client, &d->now, b);
     for (unsigned i = 0; i < b->n_nodes; i++)
