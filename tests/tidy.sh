@@ -35,11 +35,11 @@ allow() { # FOLDER: sets $allowed
     cluster/backup) allowed="cluster/base cluster/client cluster/backup" ;;
     cluster/kv) allowed="cluster/base cluster/store cluster/kv" ;;
     cluster/survey) allowed="cluster/base cluster/client cluster/survey" ;;
-    cluster/page) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/page" ;;
+    cluster/web) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/web" ;;
     cluster/setup | cluster/http) allowed="cluster/base $1" ;;
     cluster/node/callback) allowed="cluster/base cluster/node/callback" ;; # pure
     cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/balance cluster/node/callback cluster/node/scrub cluster/node/snapshot" ;;
-    cluster/raftfsd) allowed="cluster/base cluster/http cluster/survey cluster/page cluster/node cluster/raftfsd" ;;
+    cluster/raftfsd) allowed="cluster/base cluster/http cluster/survey cluster/web cluster/node cluster/raftfsd" ;;
     # raft, store and kv: the files of a stopped node (dump).
     cluster/ctl) allowed="cluster/base cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
     fs/guest) allowed="cluster/base cluster/client $fs_layers fs/guest" ;;

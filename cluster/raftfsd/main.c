@@ -21,7 +21,7 @@
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
 #include "cluster/raftfsd/systemd.h"
-#include "cluster/raftfsd/pages.h"
+#include "cluster/raftfsd/web_service.h"
 
 #define EXIT_USAGE 2
 /* The time for the jobs to end in order. For that they must reach a leader of the cluster. All
@@ -53,7 +53,7 @@ struct daemon {
     struct job_service *jobs; /* NULL: it has not started, or is being stopped */
     struct job_service *jobs_stopping;
     struct guest_service *guests;
-    struct pages *pages; /* NULL: none are wanted */
+    struct web_service *pages; /* NULL: none are wanted */
     struct metrics *metrics;
     _Atomic bool jobs_stopped;
     unsigned leads; /* so many groups */
@@ -302,7 +302,8 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
         err = job_service_start(&d->conf, d->conf_path, d->host, d->node, &d->jobs, msg);
     if (err == 0 && d->conf.http) {
         d->metrics = metrics_create(d->host, d->node);
-        err = pages_start(&d->conf, d->conf_path, d->node, d->jobs, d->metrics, &d->pages, msg);
+        err =
+            web_service_start(&d->conf, d->conf_path, d->node, d->jobs, d->metrics, &d->pages, msg);
     }
     if (err == 0)
         err = net_uv_listen(host_net(d->host), msg);
@@ -324,7 +325,7 @@ static void daemon_leave(void *arg)
 static void *stop_jobs(void *arg)
 {
     struct daemon *d = arg;
-    pages_stop(d->pages);
+    web_service_stop(d->pages);
     guest_service_stop(d->guests);
     job_service_stop(d->jobs_stopping);
     d->jobs_stopped = true;
@@ -359,7 +360,7 @@ static void run_until_jobs_stopped(struct daemon *d)
 static void daemon_finish(struct daemon *d)
 {
     if (d->jobs) { /* the start failed */
-        pages_stop(d->pages);
+        web_service_stop(d->pages);
         job_service_stop(d->jobs);
     }
     metrics_destroy(d->metrics);

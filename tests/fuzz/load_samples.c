@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The saved graphs of the status page. */
-#include "cluster/page/load_samples.h"
+#include "cluster/web/load_samples.h"
 #include "tests/fuzz/fuzz.h"
 
 #define NOW_MS UINT64_C(1000000)

@@ -21,7 +21,7 @@ fuzz_targets = {
   'image': [['no_crc.c'], [store_dep]],
   'delta': [['no_crc.c'], [store_mem_dep]],
   'backup': [['no_crc.c'], [backup_stream_dep]],
-  'load_samples': [['no_crc.c', '../../cluster/page/load_samples.c'], [survey_dep]],
+  'load_samples': [['no_crc.c', '../../cluster/web/load_samples.c'], [survey_dep]],
   'conf': [[], [base_dep]],
   'identity': [[], [base_dep]],
   'guest': [[], [guest_fixture_dep]],

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/page
+# Tier: ci. Folders: cluster/web
 # The status page in a real browser: what a person reads there of a node, a mount, a quota and two jobs.
 . "$(dirname "$0")/lib.sh"
 need_fuse

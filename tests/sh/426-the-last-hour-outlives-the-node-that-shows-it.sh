@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/page
+# Tier: ci. Folders: cluster/web
 # The graphs of the status page are still there after its node was killed.
 . "$(dirname "$0")/lib.sh"
 port=$(free_port 2)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* transfer_policy.h - what a sender of snapshots decides from the state of the whole group. */
+/* transfer_policy.h - what the sender of a state transfer decides from the state of the whole group. */
 #pragma once
 
 #include "cluster/node/replica/group.h"
 
-/* Is `to` a voter, and does the group lack a majority until a snapshot arrives? Then clients wait
+/* Is `to` a voter, and does the group lack a majority until the state arrives? Then clients wait
  * for the transfer, and there is no traffic that a rate limit could protect. */
 bool transfer_is_urgent(const struct group *g, raft_id to);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the status page tells of the last hour. */
-#include "cluster/page/load_samples.h"
+#include "cluster/web/load_samples.h"
 #include "tests/lib/t.h"
 
 #define STEP LOAD_STEP_MS

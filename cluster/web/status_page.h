@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * page.h - the status page of a cluster: `/`, and what its script asks for.
+ * status_page.h - the status page of a cluster: `/`, and what its script asks for.
  *
  *   /status.json /health.json   as `raftfsctl status --json` and `health --json` print them
  *   /sessions.json /jobs.json   who is connected; the jobs, with their progress and errors

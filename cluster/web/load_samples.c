@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/page/load_samples.h"
+#include "cluster/web/load_samples.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/page/page.h"
+#include "cluster/web/status_page.h"
 
 #include <pthread.h>
 #include "cluster/base/thread.h"
-#include "cluster/page/load_samples.h"
+#include "cluster/web/load_samples.h"
 #include "cluster/survey/survey.h"
 
 #define LOOK_MS    2000  /* while somebody looks */
@@ -11,10 +11,10 @@
 #define ANSWER_MS  1000  /* waits for a node that long */
 
 static const char html[] =
-#include "cluster/page/status.html.h"
+#include "cluster/web/status.html.h"
     ;
 static const char script[] =
-#include "cluster/page/status.js.h"
+#include "cluster/web/status.js.h"
     ;
 
 enum document { STATUS, HEALTH, SESSIONS, JOBS, HISTORY, QUOTAS, KNOWN, DOCUMENTS };

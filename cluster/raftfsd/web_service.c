@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/raftfsd/pages.h"
+#include "cluster/raftfsd/web_service.h"
 
 #include "cluster/base/version.h"
 #include "cluster/http/process.h"
-#include "cluster/page/page.h"
+#include "cluster/web/status_page.h"
 #include "cluster/raftfsd/quota_report.h"
 
-struct pages {
+struct web_service {
     const struct node *node;
     struct metrics *metrics;
     struct job_service *jobs;
@@ -17,7 +17,7 @@ struct pages {
 
 static void write_metrics(void *ctx, GString *out)
 {
-    const struct pages *p = ctx;
+    const struct web_service *p = ctx;
     struct exposition e = {.out = out};
     expose_process(&e, version_number);
     metrics_write(p->metrics, &e);
@@ -27,15 +27,15 @@ static void write_metrics(void *ctx, GString *out)
 
 static bool is_revoked(void *ctx, uint64_t key)
 {
-    const struct pages *p = ctx;
+    const struct web_service *p = ctx;
     return node_revoked(p->node, key);
 }
 
-int pages_start(const struct daemon_conf *conf, const char *conf_path, const struct node *node,
-                struct job_service *jobs, struct metrics *metrics, struct pages **ret,
-                struct errmsg *msg)
+int web_service_start(const struct daemon_conf *conf, const char *conf_path,
+                      const struct node *node, struct job_service *jobs, struct metrics *metrics,
+                      struct web_service **ret, struct errmsg *msg)
 {
-    struct pages *p = g_new0(struct pages, 1);
+    struct web_service *p = g_new0(struct web_service, 1);
     p->node = node;
     p->metrics = metrics;
     p->jobs = jobs;
@@ -62,14 +62,14 @@ int pages_start(const struct daemon_conf *conf, const char *conf_path, const str
     if (err == 0)
         err = http_start(p->http, msg);
     if (err < 0) {
-        pages_stop(p);
+        web_service_stop(p);
         return err;
     }
     *ret = p;
     return 0;
 }
 
-void pages_stop(struct pages *p)
+void web_service_stop(struct web_service *p)
 {
     if (!p)
         return;
