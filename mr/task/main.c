@@ -20,6 +20,7 @@
 #include "mr/task/process/fork_server.h"
 
 #define BUDGET_DEFAULT MIB(96)
+#define BUDGET_ROWS    MIB(256)
 
 struct arguments {
     char *spec_file, **groups, *directory, *cgroup;
@@ -219,6 +220,13 @@ static int read_map_header(struct task *t)
     return rc;
 }
 
+/* The rows of a large split should make one sorted run, because a second one has all of them written
+ * twice. But a library shares the memory limit of this process. */
+static size_t default_budget(const struct spec *s)
+{
+    return s->map.builtin == BUILTIN_SELECT && !s->reduce.library ? BUDGET_ROWS : BUDGET_DEFAULT;
+}
+
 static int task_run(struct task *t, const struct arguments *a)
 {
     int rc = a->shm ? map_shm(t, a->shm) : 0;
@@ -227,7 +235,7 @@ static int task_run(struct task *t, const struct arguments *a)
     if (rc == 0)
         rc = read_spec(t, a);
     if (rc == 0) /* the rest is for hash tables, input and the merging of runs */
-        t->budget = MIN(t->budget, t->spec->memory / 3);
+        t->budget = MIN(t->budget ? t->budget : default_budget(t->spec), t->spec->memory / 3);
     if (rc == 0 && a->check)
         return task_check(t);
     if (rc == 0)
@@ -250,7 +258,7 @@ static int task_run(struct task *t, const struct arguments *a)
 
 int main(int argc, char **argv)
 {
-    struct arguments a = {.uid = -1, .gid = -1, .budget = BUDGET_DEFAULT};
+    struct arguments a = {.uid = -1, .gid = -1};
     if (parse_arguments(argc, argv, &a) < 0)
         return 2;
     if (a.start && (!fork_server_run(&argc, &argv) || parse_arguments(argc, argv, &a) < 0))

@@ -26,6 +26,15 @@ static bool only_seeks(const struct spec_command *c)
     return rare;
 }
 
+/* A task that combines makes a table of all keys that there are. One that splits CSV without quotes
+ * first reads more than a default split, to prove where its records begin; but the user's limits may
+ * rely on that size. */
+static bool has_costly_tasks(const struct spec *s)
+{
+    bool selects_csv = s->map.builtin == BUILTIN_SELECT && s->table.syntax == TABLE_CSV;
+    return s->combine || (selects_csv && !s->own_disk && !s->cpu_s);
+}
+
 /* The output of a job without reduces has a file for each task, so there the specification and the input alone
  * decide. But a map that only seeks takes as long for 16 MiB as it takes to begin a task and to record its end:
  * there each slot gets one task, if that is large enough. */
@@ -36,7 +45,7 @@ void plan_sizes(const struct spec *s, uint64_t bytes, unsigned slots, uint64_t *
     bool free = s->reduce.text && s->split == SPLIT_DEFAULT && !s->incremental;
     if (free && s->map.builtin == BUILTIN_NONE) /* it may take long for each of many small files */
         pack = CLAMP(share / 4, 1, pack);
-    else if (free && s->combine) /* each task makes a table of all keys that there are */
+    else if (free && has_costly_tasks(s))
         split = pack = CLAMP(share / 2, split, SPLIT_MOST);
     else if (!s->reduce.text && s->split == SPLIT_DEFAULT && !s->incremental && only_seeks(&s->map))
         split = CLAMP((share + split - 1) / split * split, split, SEEK_MOST);

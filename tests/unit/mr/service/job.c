@@ -272,6 +272,14 @@ TEST(a_task_that_makes_a_table_of_keys_gets_more_input_if_there_is_enough_for_al
     expect_sizes("input: /in\nmap: @words\nreduce: @count\n", 10000, 65536, 65536);
 }
 
+TEST(a_join_of_csv_gets_large_splits_unless_its_tasks_have_limits)
+{
+#define JOIN "input: /a /b\nformat: csv\nheader: yes\nreduce: @join id\n"
+    expect_sizes(JOIN, 10000, 65536, 65536);
+    expect_sizes(JOIN "disk: 32M\n", 10000, 16384, 16384);
+    expect_sizes(JOIN "cpu: 1s\n", 10000, 16384, 16384);
+}
+
 TEST(a_map_that_seeks_a_text_gets_a_piece_of_much_input_for_each_slot)
 {
     expect_sizes("input: /in\nmap: @grep cat\n", 10, 16384, 16384);
@@ -377,6 +385,7 @@ T_MAIN(T(one_attempt_runs_and_one_wins), T(an_attempt_that_was_given_up_cannot_w
        T(small_files_share_a_task_also_if_none_may_be_cut),
        T(small_files_for_a_command_are_spread_over_the_slots),
        T(a_task_that_makes_a_table_of_keys_gets_more_input_if_there_is_enough_for_all),
+       T(a_join_of_csv_gets_large_splits_unless_its_tasks_have_limits),
        T(a_map_that_seeks_a_text_gets_a_piece_of_much_input_for_each_slot),
        T(input_is_cut_as_the_user_says_and_where_the_output_shows_it_always_in_the_same_way),
        T(compressed_files_are_not_cut_and_count_as_the_text_in_them),
