@@ -171,14 +171,29 @@ static size_t scan_fixed(const struct format *f, struct format_scan *s, size_t n
     return whole ? (size_t)(whole - s->rest) : 0;
 }
 
+/* Up to the first quote, each newline ends a record. */
+static size_t scan_csv(const struct format *f, struct format_scan *s, const uint8_t *p, size_t n)
+{
+    size_t end = 0;
+    if (n && s->csv != CSV_QUOTED) {
+        const uint8_t *quote = memchr(p, '"', n);
+        const uint8_t *last = memrchr(p, '\n', quote ? (size_t)(quote - p) : n);
+        end = last ? (size_t)(last + 1 - p) : 0;
+        s->csv = last ? CSV_FIELD : s->csv;
+        s->records += count_marks(p, end, '\n');
+    }
+    for (size_t k; (k = csv_end(f->sep, &s->csv, p + end, n - end)); end += k)
+        s->records++;
+    return end;
+}
+
 size_t format_scan(const struct format *f, struct format_scan *s, const uint8_t *p, size_t n)
 {
     size_t end = 0;
     if (f->kind == FORMAT_FIXED) {
         end = scan_fixed(f, s, n);
     } else if (f->kind == FORMAT_CSV) {
-        for (size_t k; (k = csv_end(f->sep, &s->csv, p + end, n - end)); end += k)
-            s->records++;
+        end = scan_csv(f, s, p, n);
     } else {
         const uint8_t *last = n ? memrchr(p, format_mark(f), n) : NULL;
         end = last ? (size_t)(last + 1 - p) : 0;

@@ -23,6 +23,7 @@ struct spill_writer {
     struct spill_section *sections;
     uint8_t *raw, *out; /* each with room for a head, then a block */
     size_t raw_len, raw_cap, out_cap;
+    size_t last; /* where the block's last record begins, which is not in the digest yet */
     uint32_t n_records;
 };
 
@@ -100,11 +101,22 @@ static uint32_t compress(struct spill_writer *w)
     return n > 0 && (size_t)n < w->raw_len ? (uint32_t)n : 0;
 }
 
+/* The digest lags by one record, because reading bytes that were just copied stalls the processor. */
+static inline void digest_last(struct spill_writer *w)
+{
+    struct spill_section *s = &w->sections[w->current];
+    if (w->last < w->raw_len)
+        s->digest = hash_mix(s->digest ^ MR_HASH_A,
+                             mr_hash(w->raw + BLOCK_HEAD + w->last, w->raw_len - w->last));
+    w->last = w->raw_len;
+}
+
 static int write_block(struct spill_writer *w)
 {
     struct spill_section *s = &w->sections[w->current];
     if (!w->n_records)
         return 0;
+    digest_last(w);
     uint32_t stored = w->plain && w->off < SPILL_PLAIN_MAX ? 0 : compress(w);
     uint8_t *p = stored ? w->out : w->raw;
     uint32_t word = stored ? stored : (uint32_t)w->raw_len | AS_IS;
@@ -120,7 +132,7 @@ static int write_block(struct spill_writer *w)
     s->bytes = w->off - s->off;
     s->records += w->n_records;
     s->raw_bytes += w->raw_len;
-    w->raw_len = 0;
+    w->raw_len = w->last = 0;
     w->n_records = 0;
     return 0;
 }
@@ -156,8 +168,7 @@ int spill_put(struct spill_writer *w, uint32_t partition, const struct record *r
     if (r->value.n)
         memcpy(p, r->value.p, r->value.n);
     p += r->value.n;
-    struct spill_section *s = &w->sections[partition];
-    s->digest = hash_mix(s->digest ^ MR_HASH_A, mr_hash(start, (size_t)(p - start)));
+    digest_last(w);
     w->raw_len += (size_t)(p - start);
     w->n_records++;
     return 0;

@@ -57,7 +57,7 @@ struct join {
     struct enc key;  /* what the present one is sorted by */
     struct enc left; /* its left records, each with its length */
     size_t left_bytes;
-    bool paired;
+    bool paired, null_key;
 };
 
 static struct bytes flat_key(const struct join *j)
@@ -124,8 +124,9 @@ static int take(struct join *j, const struct record *r, struct errmsg *msg)
         end_key(j);
         j->key.n = 0;
         enc_raw(&j->key, key.p, key.n);
+        j->null_key = j->columns && join_key_is_null(bytes_of(key.p, key.n - 1));
     }
-    if (j->columns && join_key_is_null(flat_key(j)))
+    if (j->null_key)
         put_alone(j, side, r->value);
     else if (side == JOIN_LEFT)
         return take_left(j, r->value, msg);

@@ -154,10 +154,23 @@ bool partial_add_to(uint8_t *to, size_t n, struct bytes b, struct enc *scratch)
 
 /* --- results ---------------------------------------------------------------------------------- */
 
+/* The size of the first cell, if that is a small number and a final result already; else 0. */
+static size_t small_result_size(struct bytes p)
+{
+    const size_t size = aggregate_full_size(AGGREGATE_SUM);
+    return p.n >= size && p.p[0] < AGGREGATE_AVG && small_decimal_is_in(p.p) ? size : 0;
+}
+
 int partial_complete(struct bytes p, struct enc *ret)
 {
     int columns = 0;
     for (ret->n = 0; p.n; columns++) {
+        const size_t small = small_result_size(p);
+        if (small) {
+            enc_raw(ret, p.p, small);
+            p = bytes_of(p.p + small, p.n - small);
+            continue;
+        }
         struct cell c;
         if (cell_take(&p, &c) < 0)
             return -ERR_CORRUPT;

@@ -26,6 +26,25 @@ TEST(vector_delimiters_are_the_plain_ones)
     }
 }
 
+TEST(a_scan_in_pieces_finds_the_same_records_as_taking_one_at_a_time)
+{
+    const struct format csv = {FORMAT_CSV, 0, ','};
+    struct rng r = t_rng();
+    uint8_t p[400];
+    for (unsigned round = 0; round < 3000; round++) {
+        struct format_scan scan = {0};
+        size_t cut = rng_below(&r, sizeof p), at = 0, records = 0;
+        fill(&r, p, sizeof p, round % 2 ? "\",\na" : "\",,,\n\n\naaaaaaaaaaaaaaaaaaaa");
+        for (size_t n; (n = format_first_quoted(&csv, p + at, sizeof p - at)) < sizeof p - at;
+             records++)
+            at += n + 1;
+        (void)format_scan(&csv, &scan, p, cut);
+        (void)format_scan(&csv, &scan, p + cut, sizeof p - cut);
+        assert_int_equal(scan.records, records);
+        assert_int_equal(scan.rest, sizeof p - at);
+    }
+}
+
 TEST(a_proved_state_is_the_one_that_a_scan_from_the_start_has)
 {
     static const char *const alphabets[] = {"\",\n", "\"\",\na", "\",\naaaaaaaaaaaaaaaaaaaaaaaa"};
@@ -99,6 +118,7 @@ TEST(text_without_quotes_proves_nothing_until_it_is_longer_than_any_field)
 }
 
 T_MAIN(T(vector_delimiters_are_the_plain_ones),
+       T(a_scan_in_pieces_finds_the_same_records_as_taking_one_at_a_time),
        T(a_proved_state_is_the_one_that_a_scan_from_the_start_has),
        T(in_each_dialect_a_split_begins_where_the_reader_ends_a_record),
        T(text_without_quotes_proves_nothing_until_it_is_longer_than_any_field))

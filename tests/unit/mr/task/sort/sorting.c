@@ -452,6 +452,26 @@ TEST(sums_of_whole_numbers_are_spilled_as_in_the_first_release)
     close(fd);
 }
 
+TEST(the_digest_of_a_section_covers_each_record_of_all_its_blocks)
+{
+    int fd = scratch_file();
+    struct spill_writer *w = spill_writer_create(fd, 0, 2, 0);
+    const struct spill_section *sections;
+    uint64_t want[2] = {0};
+    for (uint32_t i = 0; i < SPILL_BLOCK; i++) {
+        uint32_t p = i >= SPILL_BLOCK / 2;
+        uint8_t stored[] = {0, 5, 0, 0, 0, 0}; /* an empty key, and four bytes */
+        put_le32(stored + 2, i);
+        T_OK(spill_put(w, p, &(struct record){BYTES_NONE, {stored + 2, 4}, true}));
+        want[p] = hash_mix(want[p] ^ MR_HASH_A, mr_hash(stored, sizeof stored));
+    }
+    T_OK(spill_sections(w, &sections));
+    assert_int_equal(sections[0].digest, want[0]);
+    assert_int_equal(sections[1].digest, want[1]);
+    spill_writer_destroy(w);
+    close(fd);
+}
+
 TEST(equal_outputs_have_equal_digests_and_others_have_not)
 {
     uint64_t digest[3];
@@ -489,4 +509,5 @@ T_MAIN(T(sorting_is_by_partition_then_key_bytes_and_stable),
        T(ranges_are_cut_at_their_bounds_in_one_run_and_in_many),
        T(a_value_that_is_no_number_cannot_be_summed),
        T(sums_of_whole_numbers_are_spilled_as_in_the_first_release),
+       T(the_digest_of_a_section_covers_each_record_of_all_its_blocks),
        T(equal_outputs_have_equal_digests_and_others_have_not))
