@@ -103,6 +103,28 @@ upgrade "$T/plain"
 : >never
 timeout 30 grep -q ^done plain/jobs/checked/wait || fail "$(cat plain/jobs/checked/status)"
 
+say "a spec whose end was lost does not run"
+loses_end_of_spec() {
+    expect_restart
+    cut=plain/jobs/cut$(expected_restarts)
+    python3 - "$(server_pid "$T/plain")" "$cut.job" <<'PY'
+import os, sys
+spec = os.open(sys.argv[2], os.O_WRONLY | os.O_CREAT)
+os.write(spec, b"input: /f\nmap: cat\n")
+os.close(os.dup(spec))
+os.write(spec, b"reduce: wc -l\n")
+os.kill(int(sys.argv[1]), 9)
+try:
+    os.close(spec)
+except OSError:
+    sys.exit(0)
+sys.exit(1)
+PY
+}
+wait_for 10 loses_end_of_spec || fail "it was always stored"
+upgrade "$T/plain" # which waits for the RELEASE
+grep -q "^state  *submitted" "$cut/status" || fail "$(cat "$cut/status")"
+
 say "changes that were only logged are reported, until the user acknowledges that"
 mkdir writeback/d || fail "mkdir"
 crashes_with_log() {

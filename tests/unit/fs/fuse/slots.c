@@ -105,6 +105,24 @@ TEST(a_change_that_was_started_gets_eio)
     assert_int_equal(fate_in_next_process(), FAILED);
 }
 
+/* After EINTR, a program would make it again. */
+TEST(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait)
+{
+    const struct {
+        struct fuse_in_header h;
+        struct fuse_interrupt_in in;
+    } interrupt = {{.len = sizeof(interrupt), .opcode = FUSE_INTERRUPT}, {UNIQUE}};
+    struct fuse_out_header out = {0};
+    request(FUSE_MKDIR, 100);
+    read_and_die(true, SIGKILL);
+    start();
+    assert_int_equal(write(kernel, &interrupt, sizeof(interrupt)), sizeof(interrupt));
+    slots_stand_by(slots, UINT64_MAX);
+    while (out.unique != UNIQUE)
+        assert_int_equal(read(kernel, &out, sizeof(out)), sizeof(out));
+    assert_int_equal(out.error, -EIO);
+}
+
 TEST(a_forget_is_not_repeated)
 {
     request(FUSE_FORGET, 48);
@@ -156,10 +174,18 @@ TEST(a_pause_waits_for_a_change_but_not_for_a_lock)
     assert_true(pauses_during(FUSE_SETLKW));
 }
 
+TEST(a_pause_waits_for_a_close_which_may_submit_a_job)
+{
+    start();
+    assert_false(pauses_during(FUSE_FLUSH));
+}
+
 #define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 T_MAIN(FIXED(a_change_that_was_only_read_is_served), FIXED(a_change_that_was_started_gets_eio),
+       FIXED(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait),
        FIXED(a_forget_is_not_repeated),
        FIXED(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills),
        FIXED(a_request_whose_thread_has_crashed_twice_gets_eio),
        FIXED(an_unfinished_release_is_no_lock_request),
-       FIXED(a_pause_waits_for_a_change_but_not_for_a_lock))
+       FIXED(a_pause_waits_for_a_change_but_not_for_a_lock),
+       FIXED(a_pause_waits_for_a_close_which_may_submit_a_job))
