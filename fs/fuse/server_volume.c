@@ -87,6 +87,10 @@ static int reach_volume(struct server *s, unsigned ms, struct errmsg *msg)
 
     if (r == 0)
         r = open_volume(s, ms, msg);
+    if (r == -ENOSPC && s->takes_over) { /* a node that is alone cannot even log; that may pass */
+        g_usleep(AGAIN_MS * G_TIME_SPAN_MILLISECOND);
+        return -ERR_UNREACHABLE;
+    }
     if (r != -ETIMEDOUT)
         return r;
     /* The node that led when we asked does not any more, or leads group 0 alone. */

@@ -275,8 +275,8 @@ int jobs_overlay_create(struct volume *v, struct jobs_overlay **ret,
         (const char *const[]){"../libexec/raftfs/raftfs-task", "../../mr/raftfs-task", NULL});
     o->dirs = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     o->checked = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
-    int no = make_jobs_dir(o);
-    if (no < 0 && no != -EROFS && no != -EPERM) {
+    int no = make_jobs_dir(o); /* if it is refused, each lookup tries again */
+    if (no < 0 && no != -EROFS && no != -EPERM && no != -ENOSPC && no != -EDQUOT) {
         jobs_overlay_destroy(o);
         return errmsg_set(msg, no, "/jobs: %s", strerror(-no));
     }

@@ -106,6 +106,13 @@ static int write_files(struct submit *s, fs_ino dir)
                                    : submit_write(s, dir, PREVIEW_FILE, s->who, 0444, s->preview);
 }
 
+/* A mount may have died after it wrote the record. */
+static bool has_spec_file(struct submit *s, fs_ino dir)
+{
+    struct volume_attr attr;
+    return volume_lookup(s->o->v, dir, "spec", &attr) == 0 && attr.size == s->n;
+}
+
 static int make_dir(struct submit *s, struct job_record *j)
 {
     struct volume_attr attr;
@@ -207,7 +214,7 @@ static int submit_record(struct submit *s)
     }
     s->run = j.epoch;
     if (bytes_eq(j.spec, bytes_of(s->text, s->n)))
-        return 0;
+        return has_spec_file(s, j.dir) ? 0 : write_files(s, j.dir);
     submit_fill(s, &j); /* more of the same file was written */
     rc = state_put_job(&s->st, s->name, &j, version);
     return rc < 0 ? jobs_errno(rc) : write_files(s, j.dir);

@@ -296,16 +296,30 @@ void slot_await_unlocks(void)
 
 /* --- before an upgrade --- */
 
-/* Even a repeatable request gets time to finish: cut short, it may leave a lookup counted or a job unlaunched. One
- * that is answered may still wait in an invalidation, for a READ that nobody starts. */
+static bool must_finish(const struct fuse_in_header *h)
+{
+    switch (h->opcode) {
+    case FUSE_FLUSH: /* these two submit a job, in several steps */
+    case FUSE_RELEASE:
+    case FUSE_WRITE:
+        return true;
+    case FUSE_SETLK:
+    case FUSE_SETLKW:
+        return !takes_lock(h); /* a guest's node could unlock after the program has locked again */
+    default:
+        return !is_repeatable(h);
+    }
+}
+
+/* Even a repeatable request gets time to finish: cut short, it may leave a lookup counted. One that is answered
+ * may still wait in an invalidation, for a READ that nobody starts. */
 static bool may_be_left(const struct slots *s, const struct slot *slot)
 {
     const struct fuse_in_header *h = header_of(slot->record);
 
     if (clock_mono_ns() < slot->since_ns + BLOCKED_NS || is_forget(h))
         return false;
-    return (is_repeatable(h) && h->opcode != FUSE_RELEASE && h->opcode != FUSE_WRITE) ||
-           is_answered(s, h);
+    return !must_finish(h) || is_answered(s, h);
 }
 
 static bool is_quiet(const struct slots *s)
@@ -379,7 +393,9 @@ static int early_reply(const struct slot *slot, uint64_t waited_ns)
         return EDEADLK;
     if (waited_ns > OUTAGE_NS && is_unmounting(h))
         return ENOTCONN;
-    return caller_is_let_go(&wait) ? EINTR : 0;
+    if (!caller_is_let_go(&wait))
+        return 0;
+    return slot->repeated && !is_repeatable(h) ? EIO : EINTR; /* EINTR says that nothing was done */
 }
 
 void slots_stand_by(struct slots *s, uint64_t waited_ns)
