@@ -32,7 +32,7 @@ foreach path : [
     'base/cgroup',
     'task/builtin/builtins', 'task/process/native',
     'jobs/job_limit', 'jobs/messages', 'jobs/own_group', 'jobs/prune',
-    'service/drained', 'service/engine', 'service/job', 'service/rights', 'service/service',
+    'service/drained', 'service/engine', 'service/headers', 'service/job', 'service/rights', 'service/service',
     'service/feed_files', 'service/left_out', 'service/stop', 'service/table_rows',
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',
     'service/coord/destination', 'service/coord/incremental', 'service/coord/incremental_plan',

@@ -72,7 +72,7 @@ TEST(files_have_the_suffix_of_their_format)
     assert_string_equal(output_of(JSON "map: ls in\n"), "00000.txt\n");
     assert_string_equal(output_of(JSON "split: file\nmap: ls in\n"), "00000.log\n");
     assert_string_equal(output_of(JSON "format: jsonl\nreduce: ls in\n"), "00000.jsonl\n");
-    assert_string_equal(output_of(JSON "format: jsonl\nmap: @select a\nreduce: ls in\n"),
+    assert_string_equal(output_of(JSON "format: jsonl\nheader: no\nmap: @select a\nreduce: ls in\n"),
                         "00000.tsv\n");
     T_CONTAINS(error_of(JSON "map: ls in/*.csv; true\n"), "/j.log is in in/*.txt");
     rig_end(&g);
@@ -194,6 +194,79 @@ TEST(data_is_not_taken_for_a_header)
     T_CONTAINS(error_of(TABLE "map: @select city\nreduce: grep Rome in/*\n"), "looks like data");
     assert_string_equal(output_of(TABLE "map: echo a,2025\nout-columns: a,2025\n"), "a,2025\n");
     assert_string_equal(output_of(TABLE "map: echo 'a,\"2025\"'; echo b,1\n"), "b,1\n");
+    rig_end(&g);
+}
+
+TEST(fields_of_any_input_record_are_not_taken_for_a_header)
+{
+    begin();
+    put_numbers("/t/a", "city\n", 200000, "Rome\n");
+    T_CONTAINS(error_of(TABLE "map: tail -n 1 in/00000.csv\n"), "looks like data");
+    rig_put(&g, "/t/a", "city,n,land\n\"A,\n\"\"B\",1,X\nBonn,2,DE\nNice,3,FR\n");
+    T_CONTAINS(error_of(TABLE "map: sed -n 2,3p in/00000.csv | sed s/,1,X//\n"), "looks like data");
+#define SWAP "awk -F, 'FNR > 3 { print $3 FS $1 }' in/*\n"
+    T_CONTAINS(error_of(TABLE "map: " SWAP), "echo");
+    assert_string_equal(output_of(TABLE "map: echo a,b; " SWAP), "DE,Bonn\nFR,Nice\n");
+    rig_end(&g);
+}
+
+TEST(a_name_may_also_be_a_value_of_the_input)
+{
+    begin();
+    rig_put(&g, "/t/a", "w\nword\ncount\nw\n");
+    assert_string_equal(output_of(TABLE "map: echo count; echo 3\n"), "3\n");
+    assert_string_equal(output_of(TABLE "map: echo word,count\n"), "");
+    assert_string_equal(output_of(TABLE "map: echo w; echo word\n"), "word\n");
+    rig_end(&g);
+}
+
+TEST(the_status_shows_the_rows_that_were_taken_for_headers)
+{
+    begin();
+    output_of(TABLE "map: echo a,b; echo c,d\nthen:\nformat: csv\nheader: yes\nfeed: files\n"
+                    "reduce: echo ROME,big\n");
+    T_CONTAINS(rig_cat(&g, "x", "status"), "\nheader    map a,b\nheader    2-reduce ROME,big\n");
+    rig_end(&g);
+}
+
+TEST(a_spec_must_say_whether_rows_that_are_made_of_json_have_a_header)
+{
+    begin();
+    rig_put(&g, "/j", "{\"city\":\"Rome\"}\n");
+#define SELECTS "input: /j\nformat: jsonl to csv\nmap: @select .city\n"
+#define ENGINE  "feed: files\nreduce: env cat in/*\n"
+#define LATER   "then:\nformat: csv\n" ENGINE
+    T_CONTAINS(error_of(SELECTS ENGINE), "header: yes");
+    assert_string_equal(output_of(SELECTS ENGINE "header: yes\n"), "Rome\n");
+    assert_string_equal(output_of(SELECTS ENGINE "header: no\n"), "Rome\n");
+    assert_string_equal(output_of(SELECTS "feed: files\nreduce: cat in/*\n"), "Rome\n");
+    T_CONTAINS(error_of(SELECTS LATER), "out-header: yes");
+    assert_string_equal(output_of(SELECTS "out-header: yes\n" LATER "header: yes\n"), "Rome\n");
+    rig_end(&g);
+}
+
+TEST(plan_and_status_tell_that_each_reduce_command_sees_only_some_keys)
+{
+    begin();
+#define TOTAL TABLE "map: @select n\nreduce: echo rows; sed 1d in/* | wc -l\n"
+    output_of(TOTAL);
+    T_CONTAINS(rig_cat(&g, "x", "plan"), "reduces: 1");
+    T_CONTAINS(rig_cat(&g, "x", "status"), "reduces: 1");
+    assert_string_equal(output_of(TOTAL "reduces: 1\n"), "3\n");
+    assert_null(strstr(rig_cat(&g, "x", "status"), "reduces: 1"));
+    rig_end(&g);
+}
+
+TEST(a_command_gets_joined_rows_in_a_second_stage)
+{
+    begin();
+    rig_put(&g, "/u", "city,land\nRome,IT\n");
+#define SIDES "input: /u /t\nformat: csv\nheader: yes\n"
+#define READS "feed: files\nreduce: cat in/*.csv\nout-header: first\n"
+    T_CONTAINS(error_of(SIDES "map: @join city\n" READS), "then:");
+    assert_string_equal(output_of(SIDES "reduce: @join city\nout-header: yes\n"
+                                        "then:\nformat: csv\nheader: yes\n" READS),
+                        "city,land,n\nRome,IT,1\nRome,IT,3\n");
     rig_end(&g);
 }
 
@@ -436,4 +509,10 @@ T_MAIN(T(one_command_gets_all_small_files_that_have_records),
        T(stages_after_one_without_rows_invent_no_names),
        T(without_a_chosen_key_one_reduce_gets_all_rows),
        T(a_printed_null_has_a_remedy_for_commands),
-       T(a_script_fails_if_any_of_its_processes_exceeds_a_limit))
+       T(a_script_fails_if_any_of_its_processes_exceeds_a_limit),
+       T(fields_of_any_input_record_are_not_taken_for_a_header),
+       T(a_name_may_also_be_a_value_of_the_input),
+       T(the_status_shows_the_rows_that_were_taken_for_headers),
+       T(a_spec_must_say_whether_rows_that_are_made_of_json_have_a_header),
+       T(plan_and_status_tell_that_each_reduce_command_sees_only_some_keys),
+       T(a_command_gets_joined_rows_in_a_second_stage))
