@@ -510,6 +510,11 @@ struct bytes key_headings(struct arena *a, uint16_t shards, struct bytes name, u
     return run_key(a, shards, 's', name, epoch, 'h', preliminary, 14);
 }
 
+struct bytes key_column_map(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch)
+{
+    return run_key(a, shards, 's', name, epoch, 'p', 0, 14);
+}
+
 struct bytes key_header_row(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                             enum task_kind kind)
 {

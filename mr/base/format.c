@@ -5,6 +5,7 @@
 #if defined(__x86_64__)
 #include <immintrin.h>
 #endif
+#include "mr/base/record.h"
 
 /* --- CSV -------------------------------------------------------------------------------------- */
 
@@ -201,4 +202,23 @@ size_t format_scan(const struct format *f, struct format_scan *s, const uint8_t 
     }
     s->rest = end ? n - end : s->rest + n;
     return end;
+}
+
+char **row_fields(const struct format *f, struct bytes row)
+{
+    g_autoptr(GByteArray) flat = g_byte_array_new();
+    GPtrArray *fields = g_ptr_array_new();
+    char sep = f->sep;
+    if (f->kind == FORMAT_CSV && row.n) {
+        csv_flatten(sep, row, flat);
+        row = bytes_of(flat->data, flat->len);
+        sep = CSV_FLAT;
+    }
+    for (struct record r = {.value = row, .has_value = row.n > 0}; r.has_value;) {
+        r = record_of_line(r.value.p, r.value.n, sep);
+        g_ptr_array_add(fields,
+                        g_strstrip(g_strndup(r.key.n ? (const char *)r.key.p : "", r.key.n)));
+    }
+    g_ptr_array_add(fields, NULL);
+    return (char **)g_ptr_array_free(fields, FALSE);
 }

@@ -77,3 +77,5 @@ void csv_append_field(char sep, struct bytes field, GByteArray *to);
 void row_append_field(const struct format *f, bool escape, struct bytes field, GByteArray *to);
 /* Undoes those escapes. `to` has space for field.n bytes, and may be field.p. Returns the length. */
 size_t row_unescape_field(struct bytes field, uint8_t *to);
+/* The fields between f->sep, without quotes and the blanks around them. Slow; g_strfreev. */
+char **row_fields(const struct format *f, struct bytes row);

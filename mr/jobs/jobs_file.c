@@ -137,11 +137,14 @@ static const char readme[] =
 
 /* --- texts ------------------------------------------------------------------------------------ */
 
-static unsigned stages_of(const struct job_record *j)
+static struct job_progress progress_of_spec(const struct job_record *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
-    int rc = spec_parse_stage("spec", (const char *)j->spec.p, j->spec.n, 0, &spec, NULL);
-    return rc < 0 ? 1 : spec->stages;
+    int rc = spec_parse_stage("spec", (const char *)j->spec.p, j->spec.n, stage_of(j->epoch), &spec,
+                              NULL);
+    if (rc < 0)
+        return (struct job_progress){.stages = 1};
+    return (struct job_progress){.stages = spec->stages, .notes_reduces = text_notes_reduces(spec)};
 }
 
 static int load_progress(struct state *st, struct arena *a, struct bytes name,
@@ -151,7 +154,7 @@ static int load_progress(struct state *st, struct arena *a, struct bytes name,
     struct state_pair *workers;
     struct bytes lo, hi;
     size_t n;
-    *ret = (struct job_progress){.stages = stages_of(j)};
+    *ret = progress_of_spec(j);
     uint64_t now = clock_wall_ns(), verified = now;
     int rc = j->ended_ns && !job_ended(j->state) ? state_verified(st, a, name, j, &verified) : 0;
     ret->age_ns = now - MIN(now, verified);

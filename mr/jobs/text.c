@@ -124,6 +124,27 @@ static void text_skipped(GString *s, const struct job_record *j)
     g_string_append(s, any ? "\n" : "");
 }
 
+/* header    2-reduce city,total */
+static void text_headers(GString *s, const struct job_record *j)
+{
+    for (uint32_t i = 0; i < j->n_counters; i++) {
+        g_autofree char *name =
+            g_strndup((const char *)j->counters[i].name.p, j->counters[i].name.n);
+        size_t stage = name ? strspn(name, "0123456789-") : 0;
+        if (name && g_str_has_prefix(name + stage, HEADER_PREFIX))
+            g_string_append_printf(s, "header    %.*s%s\n", (int)stage, name,
+                                   name + stage + strlen(HEADER_PREFIX));
+    }
+}
+
+bool text_notes_reduces(const struct spec *spec)
+{
+    return spec_runs(&spec->reduce) && !spec->reduces;
+}
+
+#define REDUCES_NOTE                                                                               \
+    "each reduce command sees only some keys (for a total or a ranking, write reduces: 1)\n"
+
 void text_status(GString *s, struct bytes name, const struct job_record *j,
                  const struct job_progress *p)
 {
@@ -144,6 +165,9 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
         g_string_append_printf(s, "snapshot  %.*s\n", (int)j->snapshot_name.n,
                                (const char *)j->snapshot_name.p);
     text_skipped(s, j);
+    text_headers(s, j);
+    if (p->notes_reduces && j->reduces > 1)
+        g_string_append(s, "note      " REDUCES_NOTE);
     uint64_t repeated = counter_of(j, "raftfs\trepeated-files");
     if (repeated)
         g_string_append_printf(s, "repeated  %" PRIu64 " (files read again under another name)\n",
@@ -232,6 +256,8 @@ void text_plan(GString *s, const struct spec *spec, const struct job_record *j,
     }
     if (j->reduces)
         g_string_append_printf(s, "reduces    %u%s\n", j->reduces, spec->reduces ? "" : " (auto)");
+    if (text_notes_reduces(spec) && j->reduces > 1)
+        g_string_append(s, "note       " REDUCES_NOTE);
     g_string_append_printf(s, "maps       %u\n", j->maps);
     for (uint32_t i = 0; i < n_maps; i++) {
         const struct task_record *t = &maps[i].rec;

@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/fd_write.h"
+#include "mr/base/column_map.h"
 #include "mr/glob.h"
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/compressed_split.h"
@@ -47,6 +48,8 @@ struct run {
     struct enc header;     /* the row that the present task has reported (header_row.h) */
     struct bytes first_header; /* the first one of its phase; or none */
     struct bytes map_header;
+    struct enc own_columns;    /* that the present task has reported */
+    struct column_map columns; /* of the earlier tasks of this stage */
     unsigned headers_due;  /* for parts that have ended before there was one */
     int part;              /* where the task writes, if not straight to standard output; -1 */
     uint64_t skipped;      /* records, of this stage */
@@ -249,6 +252,8 @@ static int take_frame(struct run *r, const struct task *t, enum task_frame type,
         r->skipped += get_le64(b.p);
     if (type == TASK_HEADER)
         enc_raw(&r->header, b.p, b.n);
+    if (type == TASK_COLUMNS)
+        enc_raw(&r->own_columns, b.p, b.n);
     if (type == TASK_SKIPPED)
         (void)fwrite(b.p, 1, b.n, stderr);
     if (type == TASK_FAILED && b.n > 9)
@@ -348,6 +353,8 @@ static int print_part(struct run *r, const struct task *t)
 /* rc: how the task has ended. */
 static int end_output(struct run *r, const struct task *t, int rc)
 {
+    if (rc == 0)
+        rc = column_map_merge(&r->columns, enc_view(&r->own_columns), r->msg);
     if (rc == 0 && r->header.n)
         rc = check_header(r, t);
     if (rc == 0 && r->part >= 0)
@@ -355,7 +362,7 @@ static int end_output(struct run *r, const struct task *t, int rc)
     if (r->part >= 0)
         close(r->part);
     r->part = -1;
-    r->header.n = 0;
+    r->header.n = r->own_columns.n = 0;
     return rc;
 }
 
@@ -524,6 +531,7 @@ static int run_stage(struct run *r)
     r->sections = -1;
     r->sections_end = r->skipped = 0;
     r->first_header = BYTES_NONE;
+    column_map_finish(&r->columns);
     g_array_set_size(r->runs, 0);
     return rc;
 }
@@ -571,6 +579,7 @@ int local_run(const struct local_job *j, struct errmsg *msg)
         remove_tree(r.dir);
     arena_finish(&r.arena);
     enc_finish(&r.header);
+    enc_finish(&r.own_columns);
     g_array_unref(r.runs);
     g_array_unref(r.files);
     g_array_unref(r.made);

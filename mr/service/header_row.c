@@ -10,17 +10,16 @@ static struct bytes without_end(struct bytes row)
     return bytes_of(row.p, row.n - (row.n > 0));
 }
 
-/* Names are compared as a table's reader does: without quotes, and in any case. */
-static GByteArray *names_of(const struct spec *s, struct bytes row)
+/* Names are compared as a table's reader does: without quotes, and in any case. The parts of a piped
+ * command need not form one table, so of these only the key counts. */
+static bool agree(const struct spec *s, struct bytes first, struct bytes own)
 {
-    GByteArray *names = g_byte_array_new();
-    if (s->records.kind == FORMAT_CSV)
-        csv_flatten(s->sep, without_end(row), names);
-    else
-        g_byte_array_append(names, row.p, (guint)row.n);
-    for (guint i = 0; i < names->len; i++)
-        names->data[i] = (uint8_t)g_ascii_tolower((char)names->data[i]);
-    return names;
+    g_auto(GStrv) a = row_fields(&s->records, without_end(first));
+    g_auto(GStrv) b = row_fields(&s->records, without_end(own));
+    unsigned same = 0;
+    while (a[same] && b[same] && g_ascii_strcasecmp(a[same], b[same]) == 0)
+        same++;
+    return s->feeds_files ? !a[same] && !b[same] : same > 0;
 }
 
 static char *excerpt_of(struct bytes row)
@@ -30,18 +29,22 @@ static char *excerpt_of(struct bytes row)
     return g_string_free(s, FALSE);
 }
 
+char *header_row_counter(enum task_kind kind, struct bytes row)
+{
+    g_autofree char *shown = g_strdelimit(excerpt_of(row), "\t", ' ');
+    return g_strconcat(HEADER_PREFIX, kind == TASK_MAP ? "map " : "reduce ", shown, NULL);
+}
+
 int header_row_check(const struct spec *s, enum task_kind kind, struct bytes first,
                      struct bytes own, struct errmsg *msg)
 {
     bool is_result = spec_is_last_stage(s) && (kind == TASK_REDUCE || !s->reduce.text);
-    g_autoptr(GByteArray) a = names_of(s, first), b = names_of(s, own);
-    if ((is_result && spec_part_has_printed_header(s, false)) ||
-        bytes_eq(bytes_of(a->data, a->len), bytes_of(b->data, b->len)))
+    if ((is_result && spec_part_has_printed_header(s, false)) || agree(s, first, own))
         return 0;
     g_autofree char *ours = excerpt_of(own), *theirs = excerpt_of(first);
-    return errmsg_set(
-        msg, -ERR_FORMAT,
-        "the header of the output is \"%s\", but \"%s\" in another task (with header, "
-        "a command must first print the same names in each task%s)",
-        ours, theirs, s->incremental ? "; for other columns, submit the job again" : "");
+    return errmsg_set(msg, -ERR_FORMAT,
+                      "the header of the output is \"%s\", but \"%s\" in another task (it must be "
+                      "the same; %s%s)",
+                      ours, theirs, spec_header_remedy(s),
+                      s->incremental ? "; for other columns, submit the job again" : "");
 }

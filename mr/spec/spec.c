@@ -93,12 +93,14 @@ static int end_stage(struct parser *p)
 /* What a stage must know of the other sections. */
 static char *note_section(struct parser *p, const struct spec_key *key, const char *value)
 {
+    struct section *x = &p->sections[p->spec->stages - 1];
+    x->skips |= key->set == spec_set_comment;
     if (key->set != spec_set_repeat && key->set != spec_set_header)
         return NULL;
     struct spec said = {.stage = p->spec->stages - 1};
-    struct section *x = &p->sections[said.stage];
     char *why = set_value(&said, key, value);
     x->header |= said.table.header > 0;
+    x->skips |= said.table.header > 1;
     if (said.repeat) {
         x->more = said.repeat - 1;
         x->repeat_line = p->line;
@@ -351,6 +353,7 @@ static int number_stage(struct parser *p, unsigned stage)
     unsigned sections = s->stages, next = section_of(p, stage + 1);
     p->runs_again = next == s->stage;
     p->next_header = next < sections && p->sections[next].header;
+    p->next_skips = next < sections && p->sections[next].skips;
     s->stage = stage;
     for (unsigned i = 0; i < sections; i++) {
         s->stages += p->sections[i].more;

@@ -136,6 +136,8 @@ struct spec {
     uint64_t pack;     /* small files share a task up to so many bytes; 0: one task per file */
     bool feeds_files;  /* commands find their input in SPEC_IN_DIR */
     bool command_header; /* with that, `header`: they print one, even if the input is JSON */
+    bool own_header;     /* the key `header` is given */
+    bool owes_header;    /* the next stage takes the first row of a piped script for one */
     bool map_reads_text; /* the map is made of standard filters that work on lines */
     bool auto_reduces;   /* `reduces: auto` is written */
     bool even_splits;  /* their size is chosen at planning, from about `pack` up */
@@ -310,6 +312,8 @@ static inline bool spec_part_has_printed_header(const struct spec *s, bool first
 {
     return spec_prints_header(s) && spec_part_has_header(s, first_part) && !s->out_columns.n;
 }
+/* What to do about a command that should print a header row, and does not. */
+const char *spec_header_remedy(const struct spec *s);
 /* Do its aggregates get the names of their columns from the header row that the map command prints? */
 static inline bool spec_aggregates_printed(const struct spec *s)
 {

@@ -170,6 +170,10 @@ static char *set_one(struct spec *s, struct spec_command *c, char **argv)
         i++;
     if (i == ARRAY_LEN(builtins))
         return unknown(argv[0]);
+    if (c == &s->map && builtins[i].code == BUILTIN_JOIN)
+        return g_strdup(
+            "@join is a reduce, not a map (write reduce: @join, and process its rows in "
+            "another stage, after then:)");
     if (c == &s->map && !builtins[i].map)
         return g_strdup_printf("%s is a reduce, not a map (use @identity or @words here)", argv[0]);
     if (c == &s->reduce && !builtins[i].reduce)

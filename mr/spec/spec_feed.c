@@ -68,6 +68,23 @@ static bool map_has_header(const struct spec *s)
     return !s->map.library && s->map.builtin != BUILTIN_WORDS && !s->map.number;
 }
 
+static bool may_be_engine(const struct spec_command *c)
+{
+    return spec_runs(c) && !pipeline_only_filters(c->text);
+}
+
+bool spec_omits_header(const struct spec *s)
+{
+    return s->feeds_files && !s->own_header &&
+           (may_be_engine(&s->map) || may_be_engine(&s->reduce));
+}
+
+static bool makes_rows_of_json(const struct spec *s)
+{
+    return s->table.syntax == TABLE_JSON && (s->select.n || s->records.kind == FORMAT_CSV) &&
+           map_has_header(s);
+}
+
 static char *check_commands(const struct spec *s, const char **ret_key)
 {
     *ret_key = "feed";
@@ -77,8 +94,12 @@ static char *check_commands(const struct spec *s, const char **ret_key)
         return g_strdup("the reduce needs a header row, which this map does not write (move the "
                         "reduce to another stage, after then:)");
     if (s->reduce.builtin == BUILTIN_JOIN)
-        return g_strdup("@join must know the file of each line (join in another job, or write "
-                        "feed: pipe)");
+        return g_strdup("@join must know the file of each line (join first, and move feed and the "
+                        "command to another stage, after then:)");
+    if (makes_rows_of_json(s) && spec_omits_header(s))
+        return g_strdup(
+            "rows that are made of JSON need the key header (write header: yes if the "
+            "command reads or prints a header row, as DuckDB does; or else header: no)");
     for (guint i = 0; i < s->files->len; i++) {
         const struct spec_file *f = s->files->pdata[i];
         if (strcmp(f->name, SPEC_IN_DIR) == 0 || g_str_has_prefix(f->name, SPEC_IN_DIR "/"))
@@ -87,7 +108,8 @@ static char *check_commands(const struct spec *s, const char **ret_key)
     }
     *ret_key = "combine";
     if (s->combiner)
-        return g_strdup("cannot be a command with feed: files (aggregate in the map)");
+        return g_strdup(
+            "cannot be a command with feed: files (remove it, or aggregate in the map)");
     *ret_key = reads_only_stdin(&s->map) ? "map" : "reduce";
     if (reads_only_stdin(&s->map) || reads_only_stdin(&s->reduce))
         return g_strdup("with feed: files, standard input is empty (remove feed)");

@@ -167,6 +167,9 @@ void spec_print_result(const struct spec *s, GString *out);
 
 /* spec_feed.c. Once the formats and the side inputs are known; *ret_key is the one that is wrong. */
 char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key);
+/* For rows that are made of JSON, no input file shows whether they have a header, and an engine may expect
+ * and print one. So does the stage run such a command on files without the key `header`? */
+bool spec_omits_header(const struct spec *s);
 /* Decides what `header` applies to, before anything depends on that. */
 void spec_complete_header(struct spec *s);
 

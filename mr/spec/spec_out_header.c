@@ -65,6 +65,14 @@ bool spec_may_drop_header(const struct spec *s)
            !seems_to_print_header(&s->reduce);
 }
 
+const char *spec_header_remedy(const struct spec *s)
+{
+    if (s->feeds_files)
+        return "with header, a command must first print the names of its columns: begin it with an "
+               "echo of them";
+    return "the next stage reads a header: name the columns with out-columns, and print only rows";
+}
+
 static bool only_filters(const struct spec_command *c)
 {
     return !c->text || c->builtin || (spec_runs(c) && pipeline_only_filters(c->text));
@@ -76,6 +84,14 @@ char *spec_check_header_passed(const struct spec *before, const struct spec *s)
         return g_strdup_printf("stage %u would read the header of the previous one as data (give "
                                "it header: yes)",
                                s->stage + 1);
+    bool is_table = s->format.kind == FORMAT_CSV || s->table.syntax == TABLE_LINES;
+    if (before->table.syntax == TABLE_JSON && s->rows_in.selected && is_table &&
+        spec_omits_header(s))
+        return g_strdup_printf(
+            "stage %u gets rows without a header (if its command expects one, as "
+            "DuckDB does, write header: yes, and out-header: yes in stage %u; "
+            "or else header: no)",
+            s->stage + 1, s->stage);
     /* A command may write a header of its own. */
     const struct spec_command *last = before->reduce.text ? &before->reduce : &before->map;
     if (!before->out_header && s->table.header &&

@@ -9,6 +9,7 @@
 
 char *spec_set_header(struct spec *s, const char *value)
 {
+    s->own_header = true;
     s->table.header = strcmp(value, "yes") == 0;
     if (s->table.header || strcmp(value, "no") == 0)
         return NULL;

@@ -1,41 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * Compares the headers of files whose columns the spec selects by number. A column may have another
- * name in each file. It has moved if a name has that number in one file and another one elsewhere.
- */
+/* Enters the header of each file into the reader's column map (mr/base/column_map.h). */
 #include "mr/table/reader_impl.h"
-
-#define POSITIONS_MAX (4 * COLUMNS_MAX)
-
-/* Where a name was first seen. */
-struct position {
-    unsigned field;
-    char path[];
-};
-
-/* Each side of a join has its own selection, and its own names. */
-static char *key_of(const struct table_reader *r, const char *name)
-{
-    g_autofree char *lower = g_ascii_strdown(name, -1);
-    return g_strdup_printf("%p %s", (const void *)r->selection, lower);
-}
-
-/* Returns the earlier position, if there is one. */
-static const struct position *remember(struct table_reader *r, const char *name, unsigned field,
-                                       const char *path)
-{
-    g_autofree char *key = key_of(r, name);
-    if (!r->positions)
-        r->positions = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    const struct position *known = g_hash_table_lookup(r->positions, key);
-    if (known || !*name || g_hash_table_size(r->positions) == POSITIONS_MAX)
-        return known;
-    struct position *p = g_malloc(sizeof *p + strlen(path) + 1);
-    p->field = field;
-    memcpy(p->path, path, strlen(path) + 1);
-    g_hash_table_insert(r->positions, TAKE(key), p);
-    return NULL;
-}
 
 /* Then the task orders all selected columns by their names. */
 static bool selects_rest(const struct table_reader *r)
@@ -48,13 +13,17 @@ static bool selects_rest(const struct table_reader *r)
 
 void table_expect_headings(struct table_reader *r, char *const *headings)
 {
-    const struct selection *s = r->selection;
     r->side_width = headings ? g_strv_length((char **)(uintptr_t)headings) : 0;
-    if (!headings || !s || !r->options->by_position || selects_rest(r))
-        return;
-    for (unsigned i = 0; i < s->n && headings[i]; i++)
-        if (column_is_numbered(&s->columns[i]))
-            (void)remember(r, headings[i], s->columns[i].number - 1, "the first file");
+}
+
+void table_begin_side(struct table_reader *r, unsigned side)
+{
+    r->side = (uint8_t)side;
+}
+
+struct bytes table_column_map(const struct table_reader *r)
+{
+    return enc_view(&r->columns.encoded);
 }
 
 static bool is_numbered(const struct table_reader *r, unsigned field)
@@ -66,20 +35,30 @@ static bool is_numbered(const struct table_reader *r, unsigned field)
     return false;
 }
 
+/* Sets ret[i] if the header has the name of field i more than once. */
+static void find_ambiguous(const struct table_reader *r, bool *ret)
+{
+    g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    for (unsigned i = 0; i < r->width; i++) {
+        char *name = g_ascii_strdown(r->names[i], -1);
+        bool *earlier = g_hash_table_lookup(seen, name);
+        if (earlier)
+            *earlier = ret[i] = true;
+        g_hash_table_insert(seen, name, &ret[i]);
+    }
+}
+
 int positions_check(struct table_reader *r, struct errmsg *msg)
 {
-    for (unsigned i = 0; i < r->width; i++) {
-        const struct position *p = remember(r, r->names[i], i, r->path);
-        if (!p ||
-            (p->field < r->width && g_ascii_strcasecmp(r->names[p->field], r->names[i]) == 0) ||
-            !(is_numbered(r, i) || is_numbered(r, p->field)))
-            continue;
-        g_autofree char *name = table_excerpt(bytes_str(r->names[i]));
-        return table_fail(
-            r, msg, -ERR_NOT_FOUND,
-            "\"%s\" is column %u here, but column %u in %s (use names instead of "
-            "numbers; or to ignore the names, replace header by skip-lines: %" G_GUINT64_FORMAT ")",
-            name, i + 1, p->field + 1, p->path, r->line);
+    bool ambiguous[COLUMNS_MAX] = {0}, numbered = false;
+    int rc = 0;
+    for (unsigned i = 0; i < r->n_bindings && !numbered; i++)
+        numbered = is_numbered(r, r->bindings[i].field);
+    find_ambiguous(r, ambiguous);
+    for (unsigned i = 0; numbered && i < r->width && rc == 0; i++) {
+        const struct column_place p = {
+            bytes_str(r->names[i]), bytes_str(r->path), r->line, i, r->side, is_numbered(r, i)};
+        rc = ambiguous[i] ? 0 : column_map_add(&r->columns, &p, msg);
     }
-    return 0;
+    return rc;
 }

@@ -364,8 +364,7 @@ void table_reader_destroy(struct table_reader *r)
     g_free(r->splitter.fields);
     g_free(r->buffer);
     g_free(r->scratch);
-    if (r->positions)
-        g_hash_table_unref(r->positions);
+    column_map_finish(&r->columns);
     g_free(r->first_names);
     g_free(r->first_path);
     g_free(r);

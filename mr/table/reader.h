@@ -71,9 +71,10 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
  * header lacks. */
 void table_begin_where(struct table_reader *r, const struct where *where);
 void table_allow_missing_where(struct table_reader *r);
-/* Also for a join: the table_headings of the side's first file, or NULL. A column that is selected by
- * number must not have moved since that file, nor since any that this reader has read. */
+/* Also for a join: the table_headings of the side's first file, or NULL. */
 void table_expect_headings(struct table_reader *r, char *const *headings);
+/* And the side of this file. A column that is selected by number must not move within a side. */
+void table_begin_side(struct table_reader *r, unsigned side);
 /* Before any table_feed, if what is fed begins with a record in the middle of the file. head: the
  * first TABLE_HEAD_BYTES of the file's text, or all of it. offset: of that record, or TABLE_NO_OFFSET. */
 NODISCARD int table_resume(struct table_reader *r, struct bytes head, uint64_t offset,
@@ -96,6 +97,8 @@ bool table_has_seen(const struct table_reader *r, const struct column *c);
 /* Calls `each` with the paths of the members of a JSON record, which is in the sink's text. */
 void table_list_paths(struct table_reader *r, struct bytes record,
                       void (*each)(void *ctx, const char *path), void *ctx);
+/* Of all files so far, encoded (mr/base/column_map.h). Borrowed until the next file. */
+struct bytes table_column_map(const struct table_reader *r);
 struct table_stats table_stats(const struct table_reader *r);
 /* How many records a bad one counts for: a missing quote joins many lines. */
 unsigned table_record_lines(struct bytes record);

@@ -2,6 +2,7 @@
 /* reader_impl.h - the state of a table reader, for the files of this folder. */
 #pragma once
 
+#include "mr/base/column_map.h"
 #include "mr/table/fields.h"
 #include "mr/table/json.h"
 #include "mr/table/reader.h"
@@ -35,12 +36,13 @@ struct table_reader {
     struct table_sink sink;
     struct table_stats stats;
     char *first_names, *first_path; /* of the first header, for options->same_columns */
-    GHashTable *positions;          /* positions.c; NULL: none are known */
+    struct column_map columns;      /* for options->by_position */
 
     /* The present file. */
     const char *path;
     const struct selection *selection;
     const struct where *where;
+    uint8_t side;        /* of table_begin_side */
     unsigned side_width; /* the number of table_expect_headings; 0: not known */
     bool allow_missing; /* conditions on columns that the header lacks are ignored */
     uint64_t origin;    /* where in the file the text begins; TABLE_NO_OFFSET: unknown */

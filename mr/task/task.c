@@ -69,6 +69,13 @@ void task_send(enum task_frame type, struct bytes payload)
     g_free(p);
 }
 
+void task_send_pieces(enum task_frame type, struct bytes all)
+{
+    const size_t piece = KIB(2); /* frames to the worker are small */
+    for (size_t at = 0; at < all.n; at += piece)
+        task_send(type, bytes_of(all.p + at, MIN(piece, all.n - at)));
+}
+
 void task_progress(struct task *t, bool force)
 {
     uint64_t now = clock_mono_ms();

@@ -19,6 +19,7 @@ struct task {
     struct spec *spec;
     struct headings headings;
     struct enc map_header; /* in a reduce: the frame TASK_HEADER */
+    bool has_first_row;    /* a piped command has printed one (piped_header.h) */
     uint32_t partitions; /* 0: map-only */
     size_t budget;       /* bytes for collecting */
     int in, out;         /* TASK_IN and TASK_OUT, unless functions have these (native_proxy.h) */
@@ -72,6 +73,7 @@ static inline bool task_is_first(void)
 NODISCARD int task_read_head(struct task *t, enum task_frame *ret_type, size_t *ret_len);
 NODISCARD int task_read_body(struct task *t, void *p, size_t n);
 void task_send(enum task_frame type, struct bytes payload);
+void task_send_pieces(enum task_frame type, struct bytes all); /* the worker joins them */
 void task_progress(struct task *t, bool force);
 void task_counter(const char *name, uint64_t value);
 /* The last frame: how it went, with the task's msg if rc is an error. */

@@ -11,6 +11,7 @@
 #include "mr/task/process/command.h"
 #include "mr/task/process/file_command.h"
 #include "mr/task/process/native.h"
+#include "mr/task/process/piped_header.h"
 #include "mr/task/process/skip.h"
 #include "mr/task/sort/spill_scan.h"
 
@@ -299,7 +300,7 @@ static int map_run_command(struct map *m, const char *path, uint64_t off, uint64
     int status;
     rc = s->skip_bad && !m->t->sample
              ? skip_run_command(m->t, s->map.text, env, &limits, &io, &status)
-             : command_run(s->map.text, env, &limits, &io, &status, &m->t->msg);
+             : piped_header_run(m->t, &s->map, header, env, &io, &status);
     g_strfreev(env);
     for (int i = 0; more[i]; i++)
         g_free(more[i]);
@@ -443,6 +444,8 @@ static int map_complete(struct map *m)
     task_counter("raftfs\tmap-input-bytes", m->bytes_in + m->table.bytes_in);
     if (m->table.reader)
         map_table_count(&m->table);
+    if (t->spec->table.by_position && !t->spec->table.legacy)
+        task_send_pieces(TASK_COLUMNS, table_column_map(m->table.reader));
     if (t->skipped)
         task_counter(TASK_SKIPPED_COUNTER, t->skipped);
     if (!m->out.collector) {

@@ -9,6 +9,7 @@
 #include "mr/task/process/command.h"
 #include "mr/task/process/file_command.h"
 #include "mr/task/process/native.h"
+#include "mr/task/process/piped_header.h"
 #include "mr/task/builtin/reducer.h"
 #include "mr/task/process/scratch.h"
 #include "mr/task/process/skip.h"
@@ -151,7 +152,7 @@ static int reduce_run_command(struct reduce *r)
     struct command_io io = {reduce_feed_command, NULL, r};
     int status;
     int rc = s->skip_bad ? skip_run_command(r->t, s->reduce.text, env, &limits, &io, &status)
-                         : command_run(s->reduce.text, env, &limits, &io, &status, &r->t->msg);
+                         : piped_header_run(r->t, &s->reduce, NULL, env, &io, &status);
     g_strfreev(env);
     return rc < 0 ? rc : task_judge(r->t, s->reduce.text, NULL, status);
 }

@@ -53,6 +53,7 @@ enum task_frame {
     TASK_PROGRESS = 'p', /* u64 records in, u64 records out */
     TASK_COUNTER = 'c',  /* u64 value, name */
     TASK_SKIPPED = 'b',  /* a piece of the text about records that are left out */
+    TASK_COLUMNS = 'q',  /* a piece of the encoded column map of its input (column_map.h) */
     TASK_DONE = 'k',     /* u64 digest of the map output */
     TASK_MISSING = 'm',  /* a path that the failed command names and this machine lacks */
     /* i32 exit code of the command (-1: none), i32 signal (0: none), u8 fatal, text */

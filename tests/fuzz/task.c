@@ -31,6 +31,7 @@ void fuzz_one(struct bytes in)
     }
     g_byte_array_free(p.frames, TRUE);
     enc_finish(&p.header);
+    enc_finish(&p.columns);
     g_ptr_array_unref(a.missing);
     g_byte_array_unref(a.skipped);
 }

@@ -10,9 +10,9 @@ need_fuse
 embedded_mount "$T/mnt" || fail "mount"
 mkdir mnt/sales
 for i in 1 2 3 4; do
-    for format in csv parquet; do
+    for format in csv parquet jsonl; do
         echo "copy (select 'city, ' || hash(range, $i) % 20 city, (hash($i, range) % 9999 / 100)::decimal(9, 2) amount
-            from range(5000)) to 'mnt/sales/$i.$format';"
+            from range(5000)) to 'mnt/sales/$i.$format' (format ${format%l});"
     done
 done | "$duckdb" -bail || fail "the input"
 alone() { "$duckdb" -csv -noheader -c "$1" | sort | grep . >want || fail "$1"; }
@@ -23,4 +23,9 @@ spec raftfs-tutorial.7 parquet | job_expect parquet want
 { spec raftfs-tutorial.7 parquet && echo 'split: 4K'; } | job_expect split want
 alone "select city, median(amount) from 'mnt/sales/*.csv' group by all"
 spec raftfs-job.5 median | job_expect median want
+alone "select city, median(amount) from 'mnt/sales/*.jsonl' group by all"
+spec raftfs-job.5 median | sed '/^input/s/csv/jsonl/; /^format/s/csv/jsonl to csv/' | job_expect json want
+"$duckdb" -csv -c "select 'city, ' || range city, range % 3 land from range(15)" >mnt/cities.csv || fail "the cities"
+alone "select land, median(amount) from 'mnt/cities.csv' join 'mnt/sales/*.csv' using (city) group by all"
+spec raftfs-job.5 joined | job_expect joined want
 unmount "$T/mnt" || fail "unmount"

@@ -39,7 +39,7 @@ csv=$(printf 'format: csv\nheader: yes\nsplit: file')
 moved='/many/14:1: "price" is column 2 here, but column 3 in /many/10'
 says "$moved" 'input: /many /renamed' "$csv" 'map: @select 1 2' 'reduce: @sum'
 says "$moved" 'input: /many /renamed' "$csv" 'where: 2 > 1' 'map: cat'
-says '"n" is column 3 here' 'input: /many /renamed' "$csv" 'reduce: @join 1 2 = 1 3'
+says 'is column 2 here, but column 3' 'input: /many /renamed' "$csv" 'reduce: @join 1 2 = 1 3'
 same "$(run 'input: /many' "$csv" 'map: @select 1 n' 'reduce: @sum')" 'pen,19 ' "by name"
 same "$(run 'input: /many/10 /renamed' "$csv" 'map: @select 1 2' 'reduce: @sum')" 'pen,2 ' "other names"
 same "$(run 'input: /many/10 /renamed' "$csv" 'where: 2 > 0' 'map: wc -l')" '1 1 ' "the runs of a command"

@@ -231,5 +231,7 @@ NODISCARD int output_close(struct output *o);
 NODISCARD int attempt_load_header(struct attempt *a, enum task_kind kind, struct bytes *ret);
 /* Fails the attempt if another task has stored a row that does not agree. */
 NODISCARD int attempt_store_header(struct attempt *a, struct bytes row);
+/* Adds an encoded column map to that of the other tasks. Fails the attempt if a column has moved. */
+NODISCARD int attempt_store_columns(struct attempt *a, struct bytes own);
 /* For an empty part that should have a header. */
 NODISCARD int attempt_add_header(struct attempt *a, struct output *o);

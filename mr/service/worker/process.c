@@ -14,6 +14,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "mr/base/cgroup.h"
+#include "mr/base/column_map.h"
 #include "mr/service/skipped.h"
 #include "mr/task/taskio.h"
 
@@ -36,6 +37,7 @@ struct process {
     bool told_done, told_failed; /* DONE or FAILED came */
     GByteArray *frames;          /* unfinished frame of fd 3 */
     struct enc header;           /* TASK_HEADER's row */
+    struct enc columns;          /* of TASK_COLUMNS */
     struct output out;
     bool has_output;
     struct stderr_log log;
@@ -216,6 +218,8 @@ static void take_frame(struct process *p, enum task_frame type, struct bytes b)
         g_byte_array_append(a->skipped, b.p, (guint)b.n);
     } else if (type == TASK_HEADER && p->header.n + b.n <= TASK_HEADINGS_MAX) {
         enc_raw(&p->header, b.p, b.n);
+    } else if (type == TASK_COLUMNS && p->columns.n + b.n <= COLUMN_MAP_BYTES) {
+        enc_raw(&p->columns, b.p, b.n);
     } else if (type == TASK_FAILED) {
         take_failure(p, b);
     }
@@ -433,6 +437,8 @@ static int process_run(struct process *p, struct feeder *f)
     (void)!output_close(&p->out); /* p->out keeps an error */
     if (rc == 0)
         rc = process_judge(p, f);
+    if (rc == 0 && p->columns.n && !p->a->sampling)
+        rc = attempt_store_columns(p->a, enc_view(&p->columns));
     if (rc == 0 && p->header.n && !p->a->sampling)
         rc = attempt_store_header(p->a, enc_view(&p->header));
     return rc;
@@ -479,6 +485,7 @@ int attempt_process(struct attempt *a, const struct split_record *splits, uint32
     close_fd(&p.pid_fd);
     g_byte_array_unref(p.frames);
     enc_finish(&p.header);
+    enc_finish(&p.columns);
     g_free(p.buf);
     return rc;
 }

@@ -52,22 +52,8 @@ int headings_decode(struct bytes in, struct headings *ret)
 
 int headings_of_printed(struct headings *h, struct spec *s, struct bytes row, struct errmsg *msg)
 {
-    g_autoptr(GByteArray) flat = g_byte_array_new();
-    GPtrArray *names = g_ptr_array_new();
-    char sep = s->sep;
-    if (s->records.kind == FORMAT_CSV) {
-        csv_flatten(sep, row, flat);
-        row = bytes_of(flat->data, flat->len);
-        sep = CSV_FLAT;
-    }
-    for (struct record r = {.value = row, .has_value = true}; r.has_value;) {
-        r = record_of_line(r.value.p, r.value.n, sep);
-        g_ptr_array_add(names,
-                        g_strstrip(g_strndup(r.key.n ? (const char *)r.key.p : "", r.key.n)));
-    }
-    g_ptr_array_add(names, NULL);
     headings_finish(h);
-    h->names[JOIN_LEFT] = (char **)g_ptr_array_free(names, FALSE);
+    h->names[JOIN_LEFT] = row_fields(&s->records, row);
     g_autofree char *why = spec_bind_aggregates(s, h->names[JOIN_LEFT]);
     return why ? errmsg_set(msg, -ERR_NOT_FOUND, "%s", why) : 0;
 }

@@ -56,6 +56,7 @@ static int probe_file(void *probe, const char *path, uint64_t size UNUSED)
     if (rc < 0 || *names || !p->head.n)
         return rc;
     table_begin(p->reader, path, spec_side_selection(s, side));
+    table_begin_side(p->reader, side);
     table_allow_missing_where(p->reader);
     rc = table_resume(p->reader, enc_view(&p->head), 0, &p->t->msg);
     p->t->fatal = rc < 0;

@@ -14,7 +14,6 @@
 #define SUFFIX_MAX   32
 
 #define PREALLOCATE_MIN KIB(256)
-#define SAMPLE_BYTES    MIB(1)
 
 /* --- suffixes --------------------------------------------------------------------------------- */
 
@@ -80,13 +79,13 @@ void in_files_init(struct in_files *f, struct task *t, const char *command)
                            .command = command,
                            .origins = g_string_new(NULL),
                            .headers = g_ptr_array_new_with_free_func(g_free),
-                           .sample = g_string_new(NULL)};
+                           .tables = g_ptr_array_new_with_free_func(g_free)};
 }
 
 void in_files_finish(struct in_files *f)
 {
     g_string_free(TAKE(f->origins), TRUE);
-    g_string_free(TAKE(f->sample), TRUE);
+    g_ptr_array_unref(TAKE(f->tables));
     g_ptr_array_unref(TAKE(f->headers));
 }
 
@@ -106,6 +105,8 @@ static int create(struct in_files *f, const struct in_file *file)
     g_string_append_printf(f->origins, "%s%s", f->n++ ? "\n" : "", file->origin);
     g_autofree char *header =
         file->header.n ? g_strndup((const char *)file->header.p, file->header.n - 1) : NULL;
+    if (header)
+        g_ptr_array_add(f->tables, TAKE(path));
     if (header && !g_ptr_array_find_with_equal_func(f->headers, header, g_str_equal, NULL))
         g_ptr_array_add(f->headers, TAKE(header));
     return fd;
@@ -121,9 +122,6 @@ static int append(struct in_files *f, const struct in_file *file, int fd, struct
                           " MiB (the disk limit is reached; raise disk)",
                           file->origin, f->t->spec->disk >> 20);
     }
-    if (b.n && f->headers->len)
-        g_string_append_len(f->sample, (const char *)b.p,
-                            (gssize)MIN(b.n, SAMPLE_BYTES - f->sample->len));
     if (b.n >= PREALLOCATE_MIN) /* a quarter faster than delayed allocation; errors show below */
         (void)!fallocate(fd, FALLOC_FL_KEEP_SIZE, lseek(fd, 0, SEEK_CUR), (off_t)b.n);
     int no = b.n ? fd_write_all(fd, b) : 0;

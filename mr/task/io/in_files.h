@@ -20,7 +20,7 @@ struct in_files {
     uint64_t bytes;
     GString *origins; /* of the files, one on each line */
     GPtrArray *headers; /* of char *: their distinct header rows, without line ends */
-    GString *sample;    /* the first bytes that were written */
+    GPtrArray *tables;  /* of char *: the paths of those that have one */
 };
 
 struct in_file {

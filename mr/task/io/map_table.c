@@ -106,6 +106,7 @@ int map_table_step(struct map_table *t)
 void map_table_begin_file(struct table_reader *r, const struct spec *s, const char *path)
 {
     table_begin(r, path, s->select.n ? spec_side_selection(s, spec_side(s, path)) : NULL);
+    table_begin_side(r, s->reduce.builtin == BUILTIN_JOIN ? join_side(s, path) : JOIN_LEFT);
 }
 
 int map_table_begin(struct map_table *t, uint64_t offset)

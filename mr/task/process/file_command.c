@@ -9,7 +9,6 @@
 #include "mr/task/process/command.h"
 #include "mr/task/process/printed_header.h"
 
-#define HEADER_PIECE KIB(2)   /* frames to the worker are small */
 #define ORIGINS_MAX  KIB(120) /* Linux takes no variable of more than 128 KiB */
 
 struct printed {
@@ -17,7 +16,7 @@ struct printed {
     struct map_out *out;
     struct line_buffer lines;
     const struct in_files *files;
-    struct enc first; /* the first row that is not empty */
+    struct enc first, second; /* of the rows that are not empty */
 };
 
 int file_command_send_header(struct task *t, struct bytes row)
@@ -25,8 +24,7 @@ int file_command_send_header(struct task *t, struct bytes row)
     if (row.n >= TASK_HEADINGS_MAX)
         return errmsg_set(&t->msg, -ERR_TOO_BIG, "the header row exceeds %d KiB",
                           (int)(TASK_HEADINGS_MAX >> 10));
-    for (size_t at = 0; at < row.n; at += HEADER_PIECE)
-        task_send(TASK_HEADER, bytes_of(row.p + at, MIN(HEADER_PIECE, row.n - at)));
+    task_send_pieces(TASK_HEADER, row);
     task_send(TASK_HEADER, bytes_of(&(char){format_mark(&t->spec->records)}, 1));
     return 0;
 }
@@ -39,6 +37,8 @@ static int take_record(struct printed *p, struct bytes record)
         record.n -= record.n && record.p[record.n - 1] == '\r';
     bool after_header = s->command_header && p->first.n;
     int rc = after_header ? printed_header_check_next(p->files, enc_view(&p->first), record) : 0;
+    if (after_header && !p->second.n && record.n)
+        enc_raw(&p->second, record.p, record.n);
     if (!p->first.n && record.n) {
         enc_raw(&p->first, record.p, record.n);
         rc = printed_header_check_first(p->files, record);
@@ -94,6 +94,33 @@ static int take_rest(struct printed *p)
                       p->lines.format.kind == FORMAT_CSV ? "inside quotes" : "within a record");
 }
 
+/* The command has ended. It may have removed or emptied its files. */
+static int check_copied(const struct printed *p, bool is_map)
+{
+    const struct spec *s = p->t->spec;
+    const GPtrArray *paths = p->files->tables;
+    const struct first_rows rows = {s->records, enc_view(&p->first), enc_view(&p->second)};
+    if (printed_header_has_name(s, p->files->headers, rows.first))
+        return 0;
+    g_autoptr(GPtrArray) mapped =
+        g_ptr_array_new_with_free_func((GDestroyNotify)g_mapped_file_unref);
+    struct bytes *texts = g_new0(struct bytes, paths->len);
+    for (guint i = 0; i < paths->len; i++) {
+        GMappedFile *file = g_mapped_file_new(paths->pdata[i], FALSE, NULL);
+        if (!file)
+            continue;
+        g_ptr_array_add(mapped, file);
+        struct bytes all =
+            bytes_of(g_mapped_file_get_contents(file), g_mapped_file_get_length(file));
+        size_t header = all.n ? format_first(&p->t->format, all.p, all.n) + 1 : 0;
+        if (header < all.n)
+            texts[i] = bytes_of(all.p + header, all.n - header);
+    }
+    int rc = printed_header_check_copied(p->t, is_map, &rows, texts, paths->len);
+    g_free(texts);
+    return rc;
+}
+
 /* An empty file, whose access time shows whether the command has tried to read it. */
 static int create_stdin(struct errmsg *msg)
 {
@@ -143,7 +170,10 @@ int file_command_run(const struct in_files *files, bool is_map, struct map_out *
                         status);
     if (rc == 0)
         rc = take_rest(&p);
+    if (rc == 0 && s->command_header && !t->sample)
+        rc = check_copied(&p, is_map);
     lines_finish(&p.lines);
     enc_finish(&p.first);
+    enc_finish(&p.second);
     return rc;
 }

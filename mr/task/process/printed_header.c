@@ -8,11 +8,11 @@
 #define BOX_TOP        "^\xe2\x94\x8c\xe2\x94\x80.*\xe2\x94\x90$"
 #define OTHER_LAYOUT   "^(\\+-[-+]*\\+$|\\| .* \\|$|\\[?\\{(\"|$))" /* ASCII box, Markdown, JSON */
 
-static int refuse(const struct in_files *f, struct bytes row, const char *why)
+static int refuse(struct task *t, struct bytes row, const char *why)
 {
     g_autofree char *shown = excerpt(row);
-    f->t->fatal = true;
-    return errmsg_set(&f->t->msg, -ERR_FORMAT, "the command prints \"%s\"%s", shown, why);
+    t->fatal = true;
+    return errmsg_set(&t->msg, -ERR_FORMAT, "the command prints \"%s\"%s", shown, why);
 }
 
 static bool matches(const char *pattern, const char *text)
@@ -28,18 +28,52 @@ static bool is_input_header(const struct in_files *f, struct bytes row)
     return false;
 }
 
-/* Is it a name in the input, or in `out-columns`? */
-static bool is_known_name(const struct in_files *f, const char *name)
+static bool lists_name(const struct selection *list, const char *name)
 {
-    const struct selection *own = &f->t->spec->out_columns;
+    for (unsigned i = 0; i < list->n; i++)
+        if (g_strcmp0(list->columns[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+/* Is it a name in the input, or in `out-columns`? */
+static bool is_known_name(const struct spec *s, const GPtrArray *headers, const char *name)
+{
     g_autofree char *literal = g_regex_escape_string(name, -1);
     g_autofree char *word = g_strdup_printf("(?<!\\w)%s(?!\\w)", literal);
-    bool known = false;
-    for (guint i = 0; i < f->headers->len; i++)
-        known |= matches(word, f->headers->pdata[i]);
-    for (unsigned i = 0; i < own->n; i++)
-        known |= g_strcmp0(own->columns[i].name, name) == 0;
+    bool known = lists_name(&s->out_columns, name);
+    for (guint i = 0; i < headers->len; i++)
+        known |= matches(word, headers->pdata[i]);
     return known;
+}
+
+bool printed_header_has_name(const struct spec *s, const GPtrArray *headers, struct bytes row)
+{
+    g_auto(GStrv) fields = row_fields(&s->records, row);
+    for (char **f = fields; *f; f++)
+        if (**f && (is_known_name(s, headers, *f) || lists_name(&s->select, *f)))
+            return true;
+    return false;
+}
+
+/* if_names: what to do if it is a header after all. */
+static int refuse_data(struct task *t, struct bytes row, const char *if_names)
+{
+    g_autofree char *why =
+        g_strdup_printf(" first, which looks like data (%s; if these are names, %s)",
+                        spec_header_remedy(t->spec), if_names);
+    return refuse(t, row, why);
+}
+
+int printed_header_check_copied(struct task *t, bool is_map, const struct first_rows *rows,
+                                const struct bytes *texts, unsigned n)
+{
+    const struct spec *s = t->spec;
+    const struct format table = {.kind = s->format.kind, .sep = s->table.sep};
+    const struct input_texts input = {is_map ? table : s->records, texts, n};
+    if (!rows_are_copied(rows, &input))
+        return 0;
+    return refuse_data(t, rows->first, "choose one that is not a value of the input");
 }
 
 /* The fields, with _ for all that is in quotes or parentheses: engines name a column round(x, 2). */
@@ -60,24 +94,20 @@ static char **bare_fields(const char *row, char sep)
 static bool has_other_separator(const struct in_files *f, char **fields)
 {
     const char *other = fields[0] && !fields[1] ? strpbrk(fields[0], ",\t;|") : NULL;
-    if (!other || is_known_name(f, fields[0]))
+    if (!other || is_known_name(f->t->spec, f->headers, fields[0]))
         return false;
     /* A spec may leave it to the command to split the lines of its input. */
     const char *input = f->headers->len ? f->headers->pdata[0] : "";
     return !strchr(input, *other) || strchr(input, f->t->spec->table.sep);
 }
 
-static bool is_data(const struct in_files *f, const char *row, char **fields)
+static bool has_number(const struct in_files *f, char **fields)
 {
-    bool has_name = false;
-    for (; *fields; fields++) {
-        bool known = *g_strstrip(*fields) && is_known_name(f, *fields);
-        if (!known && matches(NUMBER_OR_TIME, *fields))
+    for (; *fields; fields++)
+        if (matches(NUMBER_OR_TIME, g_strstrip(*fields)) &&
+            !is_known_name(f->t->spec, f->headers, *fields))
             return true;
-        has_name |= known;
-    }
-    g_autofree char *line = g_strconcat("\n", row, "\n", NULL);
-    return !has_name && memmem(f->sample->str, f->sample->len, line, strlen(line));
+    return false;
 }
 
 int printed_header_check_first(const struct in_files *files, struct bytes row)
@@ -88,21 +118,18 @@ int printed_header_check_first(const struct in_files *files, struct bytes row)
     g_autofree char *text = g_strndup((const char *)row.p, row.n);
     bool box = matches(BOX_TOP, text); /* an excerpt would show it in octal */
     if (box || (s->command_header && matches(OTHER_LAYOUT, text)))
-        return refuse(files, box ? bytes_str("+---+") : row,
+        return refuse(files->t, box ? bytes_str("+---+") : row,
                       ", which is not a row of fields (make it print what format says, as "
                       "duckdb -csv does for csv)");
     if (!s->command_header)
         return 0;
     g_auto(GStrv) fields = bare_fields(text, s->sep);
     if (has_other_separator(files, fields))
-        return refuse(files, row,
+        return refuse(files->t, row,
                       ", with another separator than format and sep say (change these, or the "
                       "command, as with duckdb -csv -separator ';')");
-    if (is_data(files, text, fields))
-        return refuse(
-            files, row,
-            " first, which looks like data (with header, it must first print the names "
-            "of its columns; if these are names, quote them or list them in out-columns)");
+    if (has_number(files, fields))
+        return refuse_data(files->t, row, "quote them or list them in out-columns");
     return 0;
 }
 
@@ -111,6 +138,6 @@ int printed_header_check_next(const struct in_files *files, struct bytes header,
     if (files->n == 1 ||
         !(bytes_eq(row, header) || (is_input_header(files, row) && is_input_header(files, header))))
         return 0;
-    return refuse(files, row,
+    return refuse(files->t, row,
                   ", a second header (print one for all files in in/, or write split: file)");
 }

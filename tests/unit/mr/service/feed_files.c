@@ -72,8 +72,9 @@ TEST(files_have_the_suffix_of_their_format)
     assert_string_equal(output_of(JSON "map: ls in\n"), "00000.txt\n");
     assert_string_equal(output_of(JSON "split: file\nmap: ls in\n"), "00000.log\n");
     assert_string_equal(output_of(JSON "format: jsonl\nreduce: ls in\n"), "00000.jsonl\n");
-    assert_string_equal(output_of(JSON "format: jsonl\nheader: no\nmap: @select a\nreduce: ls in\n"),
-                        "00000.tsv\n");
+    assert_string_equal(
+        output_of(JSON "format: jsonl\nheader: no\nmap: @select a\nreduce: ls in\n"),
+        "00000.tsv\n");
     T_CONTAINS(error_of(JSON "map: ls in/*.csv; true\n"), "/j.log is in in/*.txt");
     rig_end(&g);
 }

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * piped_header.h - checks the first row of a piped command, if the next stage takes it for a header.
+ *
+ * Unless it has a known name, it must not be copied from the start of the command's input, and it goes to
+ * the worker, which compares it with those of other tasks. The output itself is passed on unchanged.
+ */
+#pragma once
+
+#include "mr/task/process/command.h"
+#include "mr/task/task.h"
+
+/* Like command_run with the spec's limits, and with that check where the spec has `owes_header`.
+ * c: its map or its reduce. header: that of the input, or NULL. Errors come with the task's msg. */
+NODISCARD int piped_header_run(struct task *t, const struct spec_command *c, const char *header,
+                               char **env, const struct command_io *io, int *ret_status);
