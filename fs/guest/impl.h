@@ -32,6 +32,8 @@ struct guests {
     struct rng rng;
     unsigned handles, waiting;
     bool cancelled;
+    pthread_cond_t op_ended;
+    unsigned fenced; /* requests that wait for that */
 };
 
 /* One mount. */
@@ -40,6 +42,8 @@ struct guest {
     uint64_t key, mount;
     unsigned refs; /* one for the list of mounts, one for each request */
     bool ended;    /* no longer listed */
+    bool has_generation;
+    uint16_t generation; /* the newest that a request had */
     uint64_t heard_ns;
     struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
     GHashTable *inodes;  /* struct known */
@@ -130,6 +134,12 @@ void guest_unref(struct guest *g);
 /* With the lock held, for a mount that is unmounted or has expired: unlists it and cancels its
  * running requests. The caller drops the list's reference. */
 void guest_end(struct guest *g);
+
+/* --- fence.c --- */
+
+/* For a request in `running`: waits until no change by an earlier process of its mount is running.
+ * -ESTALE: its own process has been replaced; -EINTR. */
+NODISCARD int fence_pass(struct op *r);
 
 /* --- inodes.c --- */
 

@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include "cluster/base/codec.h"
 #include "cluster/base/defs.h"
 #include "fs/statx.h"
 
@@ -51,6 +52,22 @@ static inline int guest_flags_decode(uint32_t flags)
 
 /* Among the flags of a SETXATTR, whose fixed part has 8 bytes: the kernel's FUSE_SETXATTR_ACL_KILL_SGID. */
 #define GUEST_XATTR_KILL_SGID (1U << 16)
+
+/* --- generations --- */
+
+/* Each serving process of a mount has the next generation, modulo 2^16 (fence.c). A request carries
+ * it in the padding at the end of its header. An older node ignores it; an older mount sends 0. */
+#define GUEST_GENERATION_AT (sizeof(struct fuse_in_header) - sizeof(uint16_t))
+
+static inline uint16_t guest_generation(const void *header)
+{
+    return get_be16((const uint8_t *)header + GUEST_GENERATION_AT);
+}
+
+static inline void guest_set_generation(void *header, uint16_t generation)
+{
+    put_be16((uint8_t *)header + GUEST_GENERATION_AT, generation);
+}
 
 /* --- the mount's own requests --- */
 

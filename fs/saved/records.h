@@ -219,7 +219,8 @@ struct saved_snapdir_node {
 
 struct saved_guest {
     uint64_t mount;
-    uint64_t node; /* that has the open files; 0: none */
+    uint32_t node;       /* that has the open files; 0: none */
+    uint32_t generation; /* fs/guest/protocol.h */
 };
 
 struct saved_count {

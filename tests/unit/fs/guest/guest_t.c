@@ -86,6 +86,7 @@ int ask(struct kernel *k, uint32_t opcode, uint64_t node, const void *fixed, siz
         enc_raw(&e, more.other, strlen(more.other) + 1);
     enc_raw(&e, more.data.p, more.data.n);
     h.len = (uint32_t)e.n;
+    guest_set_generation(&h, k->generation);
     memcpy(e.p, &h, sizeof(h));
     return ask_raw(k, enc_view(&e), NULL);
 }

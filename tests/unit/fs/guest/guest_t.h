@@ -12,6 +12,7 @@
 struct kernel {
     struct guests *guests;
     uint64_t key, mount;
+    uint16_t generation;
     struct guest_rights rights;
     uint32_t uid, gid; /* of the process that asks */
     uint64_t unique;   /* of the last request */

@@ -5,6 +5,7 @@
 #include <linux/fuse.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
@@ -12,6 +13,7 @@
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/fuse/relay/relay.h"
 #include "fs/fuse/relay/kernel.h"
+#include "fs/saved/records.h"
 #include "tests/lib/t.h"
 #include "fs/fuse/base/slots.h"
 
@@ -37,6 +39,7 @@ static struct {
     enum how how[NODES + 1];
     unsigned done[NODES + 1][OWN(GUEST_STAMPS) + 1]; /* by opcode */
     uint64_t mount;
+    uint16_t generation;  /* of the last request */
     uint64_t interrupted; /* the request that a node shall end */
     unsigned forgotten;
 } cluster = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -143,6 +146,7 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
     enum how how = cluster.how[o->node];
     assert_true(!cluster.mount || cluster.mount == m.mount);
     cluster.mount = m.mount;
+    cluster.generation = guest_generation(&q.h);
     for (uint32_t node = 1; how == RECOVERS && node <= NODES; node++)
         cluster.how[node] = WORKS;
     pthread_mutex_unlock(&cluster.lock);
@@ -587,6 +591,51 @@ TEST(a_directory_that_is_not_there_is_named)
     assert_non_null(strstr(msg.text, "/home/eve: No such file or directory; "));
 }
 
+/* Takes over from a process that has saved this. Returns the node that it chooses. */
+static uint32_t take_over(struct saved_guest was)
+{
+    const int fd = memfd_create("saved", MFD_CLOEXEC);
+    struct saved *saved;
+    uint32_t chosen = 0;
+
+    memset(cluster.done, 0, sizeof(cluster.done));
+    cluster.mount = was.mount;
+    T_OK(saved_open(fd, &saved, NULL));
+    (void)saved_add(saved, SAVED_GUEST, &was, sizeof(was));
+    saved_close(saved);
+    T_OK(saved_open(fd, &saved, NULL));
+    T_OK(relay_create(NULL, saved, false, &relay));
+    T_OK(relay_find(relay, 1000, NULL));
+    relay_destroy(relay);
+    saved_close(saved);
+    (void)close(fd);
+    for (uint32_t node = 1; node <= NODES; node++)
+        if (cluster.done[node][FUSE_DESTROY])
+            chosen = node;
+    return chosen;
+}
+
+TEST(a_restart_during_an_outage_keeps_the_node)
+{
+    set_all(RECOVERS);
+    set(2, SILENT);
+    assert_int_equal(take_over((struct saved_guest){.mount = 7, .node = 2}), 2);
+}
+
+TEST(a_restart_leaves_a_node_that_hangs)
+{
+    set_all(WORKS);
+    set(2, SILENT);
+    assert_int_equal(take_over((struct saved_guest){.mount = 7, .node = 2}), 3);
+}
+
+TEST(requests_after_a_restart_have_the_next_generation)
+{
+    set_all(WORKS);
+    (void)take_over((struct saved_guest){.mount = 7, .node = 2, .generation = 5});
+    assert_int_equal(cluster.generation, 6);
+}
+
 T_MAIN(MOUNTED(the_kernel_keeps_no_written_data_back), MOUNTED(one_node_is_asked_for_all),
        MOUNTED(on_a_node_of_an_older_release_no_file_has_an_acl),
        MOUNTED(a_read_fits_an_answer_whatever_the_size_of_pages),
@@ -605,4 +654,6 @@ T_MAIN(MOUNTED(the_kernel_keeps_no_written_data_back), MOUNTED(one_node_is_asked
        MOUNTED(an_interrupt_that_overtakes_its_request_is_to_come_again),
        MOUNTED(many_inodes_are_forgotten_in_few_messages),
        MOUNTED(the_node_hears_of_the_end_and_nobody_waits_for_a_lock_then),
+       T(a_restart_during_an_outage_keeps_the_node), T(a_restart_leaves_a_node_that_hangs),
+       T(requests_after_a_restart_have_the_next_generation),
        MOUNTED(a_directory_that_is_not_there_is_named))

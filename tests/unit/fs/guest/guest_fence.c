@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A mount's serving process is replaced while the node still has requests of it. */
+#include "fs/guest/impl.h"
+#include "tests/unit/fs/guest/guest_t.h"
+
+#define TOP FUSE_ROOT_ID
+
+/* Two processes of one mount, which has "f" open. */
+static struct node node;
+static struct kernel before, after;
+static uint64_t f, fh;
+
+/* One request on another thread. */
+static pthread_t thread;
+static _Atomic int result;
+#define PENDING 1
+
+static int set_up(void **state UNUSED)
+{
+    node = node_begin();
+    before = after = kernel_of(&node, "/home", 11);
+    before.generation = UINT16_MAX; /* the next one is 0 */
+    f = (uint64_t)T_COUNT(k_create(&before, TOP, "f", 0644, &fh));
+    result = PENDING;
+    return 0;
+}
+
+static int tear_down(void **state UNUSED)
+{
+    kernel_end(&before);
+    kernel_end(&after);
+    node_end(&node);
+    return 0;
+}
+
+static unsigned count(const unsigned *counter)
+{
+    pthread_mutex_lock(&node.guests->lock);
+    const unsigned n = *counter;
+    pthread_mutex_unlock(&node.guests->lock);
+    return n;
+}
+
+static int await_result(void)
+{
+    T_EVENTUALLY(result != PENDING);
+    T_OK(pthread_join(thread, NULL));
+    return result;
+}
+
+static void check_node(void)
+{
+    struct fuse_attr a;
+    T_OK(k_getattr(&after, TOP, &a));
+}
+
+static void *write_new(void *arg UNUSED)
+{
+    result = k_write(&after, f, fh, "new");
+    return NULL;
+}
+
+static void restart_and_write(void *arg UNUSED)
+{
+    check_node();
+    T_OK(pthread_create(&thread, NULL, write_new, NULL));
+    T_EVENTUALLY(result != PENDING || count(&node.guests->fenced) == 1);
+}
+
+TEST(a_running_write_does_not_overwrite_a_newer_one)
+{
+    fake_after_read(node.m.client, restart_and_write, NULL);
+    T_OK(k_write(&before, f, fh, "old"));
+    T_OK(await_result());
+    assert_string_equal(k_read(&after, f, fh), "new");
+}
+
+static void restart_write_and_interrupt(void *arg UNUSED)
+{
+    struct kernel k = kernel_of(&node, "/home", after.mount);
+    restart_and_write(NULL);
+    const struct fuse_interrupt_in in = {after.unique};
+    T_OK(ASK(&k, FUSE_INTERRUPT, TOP, &in, NULL));
+    kernel_end(&k);
+    (void)await_result();
+}
+
+TEST(a_request_that_waits_for_an_old_one_can_be_interrupted)
+{
+    after.unique = 100;
+    fake_after_read(node.m.client, restart_write_and_interrupt, NULL);
+    T_OK(k_write(&before, f, fh, "old"));
+    T_ERRNO(EINTR, result);
+}
+
+TEST(a_late_unlock_does_not_release_a_newer_lock)
+{
+    T_OK(k_lock(&after, FUSE_SETLK, f, fh, 1, F_WRLCK));
+    (void)k_lock(&before, FUSE_SETLK, f, fh, 1, F_UNLCK);
+    T_ERRNO(EAGAIN, k_lock(&after, FUSE_SETLK, f, fh, 2, F_WRLCK));
+}
+
+static void *wait_for_lock(void *arg UNUSED)
+{
+    result = k_lock(&before, FUSE_SETLKW, f, fh, 2, F_WRLCK);
+    return NULL;
+}
+
+TEST(an_old_wait_for_a_lock_is_cancelled)
+{
+    T_OK(k_lock(&before, FUSE_SETLK, f, fh, 1, F_WRLCK));
+    T_OK(pthread_create(&thread, NULL, wait_for_lock, NULL));
+    T_EVENTUALLY(count(&node.guests->waiting) == 1);
+    check_node();
+    T_ERRNO(EINTR, await_result());
+}
+
+TEST(a_destroy_of_any_generation_ends_the_mount)
+{
+    check_node();
+    T_OK(ASK_OF(&before, FUSE_DESTROY, TOP, NULL));
+    T_ERRNO(EIO, k_write(&after, f, fh, "x"));
+}
+
+#define RESTARTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+T_MAIN(RESTARTED(a_running_write_does_not_overwrite_a_newer_one),
+       RESTARTED(a_request_that_waits_for_an_old_one_can_be_interrupted),
+       RESTARTED(a_late_unlock_does_not_release_a_newer_lock),
+       RESTARTED(an_old_wait_for_a_lock_is_cancelled),
+       RESTARTED(a_destroy_of_any_generation_ends_the_mount))
