@@ -20,6 +20,7 @@ int guests_create(struct volume *volume, struct guests **ret)
 
     g->volume = volume;
     pthread_mutex_init(&g->lock, NULL);
+    pthread_cond_init(&g->op_ended, NULL);
     g->mounts = g_ptr_array_new();
     g->running = g_ptr_array_new();
     rng_seed_os(&g->rng);
@@ -131,6 +132,8 @@ static void op_end(struct op *r)
 
     pthread_mutex_lock(&all->lock);
     g_ptr_array_remove_fast(all->running, r);
+    if (all->fenced)
+        pthread_cond_broadcast(&all->op_ended);
     pthread_mutex_unlock(&all->lock);
     volume_thread_cancel(NULL);
     if (r->cancels)
@@ -186,8 +189,10 @@ static int find_inode(struct op *r)
 
 static int execute(struct op *r)
 {
-    int rc = find_inode(r);
+    int rc = fence_pass(r);
 
+    if (rc == 0)
+        rc = find_inode(r);
     if (rc == 0 && (r->kind->flags & OP_CHANGES) && r->rights->read_only)
         rc = -EROFS;
     return rc ? rc : r->kind->run(r);
@@ -348,6 +353,7 @@ void guests_destroy(struct guests *all)
     ASSERT(all->mounts->len == 0 && all->running->len == 0 && all->handles == 0);
     g_ptr_array_unref(all->mounts);
     g_ptr_array_unref(all->running);
+    pthread_cond_destroy(&all->op_ended);
     pthread_mutex_destroy(&all->lock);
     g_free(all);
 }

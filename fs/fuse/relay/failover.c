@@ -28,7 +28,8 @@ struct relay_nodes *relay_nodes_create(struct client *client, struct saved *save
     n->record = saved_inherit_one(saved, SAVED_GUEST);
     if (n->record->node) {
         n->mount = n->record->mount;
-        n->last = (uint32_t)n->record->node;
+        n->last = n->record->node;
+        n->record->generation++;
         n->served = true;
         n->asked = clock_mono_ns(); /* the node may still have requests of the earlier process */
     }
@@ -40,7 +41,7 @@ struct relay_nodes *relay_nodes_create(struct client *client, struct saved *save
 
 /* --- one message to one node --- */
 
-/* What stands before the request in the message. */
+/* Fills in what stands before the request in the message, and the request's generation. */
 static void write_head(const struct relay_nodes *n, uint8_t *body, size_t len)
 {
     struct enc e CLEANUP(enc_finish) = {0};
@@ -50,6 +51,7 @@ static void write_head(const struct relay_nodes *n, uint8_t *body, size_t len)
     ASSERT(e.n == RELAY_HEAD);
     memcpy(body, e.p, e.n);
     put_le32(body + RELAY_HEAD - sizeof(uint32_t), (uint32_t)len);
+    guest_set_generation(body + RELAY_HEAD, (uint16_t)n->record->generation);
 }
 
 /* The node's answer. *ret_status: what it says instead, a negative code. */
@@ -232,6 +234,15 @@ int relay_search(struct relay_nodes *n, uint32_t except, struct client_cancel *c
     }
     if (!best.node)
         return errmsg_set(msg, is_lasting(common) ? common : -ERR_UNREACHABLE, "%.500s", why->str);
+    /* A quorum that was missing may have come back in between. Leaving would lose the open files. */
+    if (has_files && best.node != last && except != last) {
+        struct relay_choice again = {.node = last, .rank = RANK_STAYS};
+        int r = check(n, last, SILENT_MS, cancel, &again.error, NULL);
+        if (r == -ERR_CANCELED)
+            return r;
+        if (r == 0)
+            best = again;
+    }
     *ret = best;
     return 0;
 }

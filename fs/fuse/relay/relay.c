@@ -107,7 +107,8 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
     r->device = fuse_session_fd(session);
     r->slots = slots;
     r->features = features;
-    /* The node may still wait for a lock, and would take it once more after the repeated request. */
+    /* A node of an older release ignores generations. It may still wait for a lock, and would take
+     * it once more after the repeated request. */
     for (guint i = 0; i < unfinished->len; i++) {
         const struct unfinished_request *u =
             &g_array_index(unfinished, struct unfinished_request, i);
