@@ -330,6 +330,23 @@ TEST(a_script_fails_if_any_of_its_processes_exceeds_a_limit)
     rig_end(&g);
 }
 
+TEST(out_columns_has_a_name_for_each_printed_column)
+{
+    begin();
+    T_CONTAINS(error_of(TABLE "map: echo a,b,c\nout-columns: x,y\n"), "out-columns has 2");
+    rig_end(&g);
+}
+
+TEST(a_spec_must_say_whether_an_engine_prints_a_header_for_parquet)
+{
+    begin();
+    rig_put(&g, "/p", "PAR1\x15");
+#define LISTS "input: /p\nformat: csv\nfeed: files\nmap: ls in\n"
+    T_CONTAINS(error_of(LISTS), "header: yes");
+    assert_string_equal(output_of(LISTS "header: no\n"), "00000.parquet\n");
+    rig_end(&g);
+}
+
 /* --- containers ------------------------------------------------------------------------------- */
 
 TEST(a_parquet_file_reaches_a_command_whole)
@@ -516,4 +533,6 @@ T_MAIN(T(one_command_gets_all_small_files_that_have_records),
        T(the_status_shows_the_rows_that_were_taken_for_headers),
        T(a_spec_must_say_whether_rows_that_are_made_of_json_have_a_header),
        T(plan_and_status_tell_that_each_reduce_command_sees_only_some_keys),
-       T(a_command_gets_joined_rows_in_a_second_stage))
+       T(a_command_gets_joined_rows_in_a_second_stage),
+       T(out_columns_has_a_name_for_each_printed_column),
+       T(a_spec_must_say_whether_an_engine_prints_a_header_for_parquet))

@@ -99,8 +99,105 @@ TEST(each_side_of_a_join_has_its_own_positions)
     rig_end(&g);
 }
 
+TEST(a_name_that_a_header_has_twice_can_move)
+{
+    begin("id,amount,x\na,1,2\n", "id,tax,amount,amount\na,3,4,5\n", "");
+    T_CONTAINS(error_of(FILES "map: @select 1 2\nreduce: @sum\n"), "here, but column");
+    assert_string_equal(output_of(FILES "map: @select 1\nreduce: @count\n"), "a,2\n");
+    rig_end(&g);
+}
+
+TEST(a_column_that_a_standard_filter_uses_must_not_move)
+{
+    begin("a,b,c\n1,10,x\n", "b,a,c\n20,2,y\n", "");
+    T_CONTAINS(error_of(FILES "map: cut -d, -f1\n"), "here, but column");
+    T_CONTAINS(error_of(FILES "map: awk -F, '{ print $2 }'\n"), "here, but column");
+    T_CONTAINS(error_of(FILES "map: cat\n"), "here, but column");
+    assert_string_equal(output_of(FILES "map: cut -d, -f3-\n"), "x\ny\n");
+    assert_string_equal(output_of(FILES "map: awk -F, '{ print $3 }'\n"), "x\ny\n");
+    T_CONTAINS(output_of(FILES "map: cut -d, -f1 | wc -l\n"), "1\n1\n");
+    rig_end(&g);
+}
+
+TEST(a_word_within_a_name_is_no_name)
+{
+    begin("city,member (Y/N)\nBonn,Y\nNice,Y\n", "", "");
+    T_CONTAINS(error_of(FILES "map: tac\n" NEXT), "looks like data");
+    T_CONTAINS(error_of(FILES "feed: files\nmap: tail -qn +2 in/*\n"), "looks like data");
+    rig_end(&g);
+}
+
+TEST(copied_rows_are_found_in_any_kind_of_stage)
+{
+    begin("city,land\nBonn,DE\nNice,FR\n", "", "");
+    T_CONTAINS(error_of(FILES "map: while read l; do echo $l; done\n" NEXT), "looks like data");
+    T_CONTAINS(error_of(FILES "map: env cut -d, -f2\nskip-bad: 1\n" NEXT), "looks like data");
+    T_CONTAINS(error_of(FILES "reduce: tac\nskip-bad: 1\n" NEXT), "looks like data");
+    T_CONTAINS(error_of(FILES "map: @select city\nthen:\nformat: csv\nmap: grep .\n" NEXT),
+               "looks like data");
+    rig_end(&g);
+}
+
+TEST(a_reduce_command_must_begin_with_a_header_whatever_the_map_prints)
+{
+    begin("city,land\nBonn,DE\nNice,FR\n", "", "");
+    T_CONTAINS(error_of(FILES "map: tac\nreduce: tac\n" NEXT), "looks like data");
+    T_CONTAINS(error_of(FILES "map: echo x,y; cat\nreduce: cat\n" NEXT), "looks like data");
+    assert_string_equal(output_of(FILES "map: echo A,B; cat\nreduce: uniq\n" NEXT),
+                        "Bonn,DE\nNice,FR\n");
+    assert_string_equal(output_of(FILES "map: tac\nreduce: echo x,y; cat\n" NEXT),
+                        "Bonn,DE\nNice,FR\n");
+    rig_end(&g);
+}
+
+TEST(a_stage_without_header_may_pass_one_on)
+{
+    begin("city,land\nBonn,DE\n", "", "");
+#define PASSES "then:\nformat: csv\nmap: cat\n" NEXT
+    assert_string_equal(output_of("input: /t/a\nformat: csv\nmap: cat\n" PASSES), "Bonn,DE\n");
+    assert_string_equal(output_of("input: /t/a\n" CSV "map: echo a,b; cat\n" PASSES), "Bonn,DE\n");
+    rig_end(&g);
+}
+
+#define RUNS FILES "files: /s\nmap: sh s\nthen:\n" CSV
+
+TEST(parts_may_order_new_names_differently)
+{
+    begin("a,b\n1,10\n", "b,a\n20,2\n", "");
+    rig_put(&g, "/s", "echo $MR_HEADER | tr ab xy; cat");
+    assert_string_equal(output_of(RUNS "map: @select x\n"), "1\n2\n");
+    assert_string_equal(output_of(RUNS "map: env cat\n"), "1,10\n20,2\n");
+    rig_end(&g);
+}
+
+TEST(a_single_name_of_a_piped_script_may_be_a_value)
+{
+    begin("k,v\nsize,big\ncolor,red\n", "", "");
+    rig_put(&g, "/s", "echo size; cat >/dev/null");
+    assert_string_equal(output_of(RUNS "map: @select 1\n"), "");
+    rig_put(&g, "/s", "echo color; cut -d, -f1");
+    assert_string_equal(output_of(RUNS "map: @select 1\n"), "size\ncolor\n");
+    rig_end(&g);
+}
+
+TEST(a_stage_is_told_to_set_format_before_sep)
+{
+    begin("a,b\n1,10\n", "", "");
+    T_CONTAINS(error_of(FILES "map: @select a b\nthen:\nreduce: @count\n"), "set format");
+    rig_end(&g);
+}
+
 T_MAIN(T(a_record_that_a_piped_script_passes_on_is_not_taken_for_a_header),
        T(piped_scripts_that_begin_with_different_rows_print_no_header),
        T(a_piped_script_may_print_the_header_of_each_file_or_a_title),
        T(a_numbered_column_must_not_move_between_any_two_files),
-       T(each_side_of_a_join_has_its_own_positions))
+       T(each_side_of_a_join_has_its_own_positions),
+       T(a_name_that_a_header_has_twice_can_move),
+       T(a_column_that_a_standard_filter_uses_must_not_move),
+       T(a_word_within_a_name_is_no_name),
+       T(copied_rows_are_found_in_any_kind_of_stage),
+       T(a_reduce_command_must_begin_with_a_header_whatever_the_map_prints),
+       T(a_stage_without_header_may_pass_one_on),
+       T(parts_may_order_new_names_differently),
+       T(a_single_name_of_a_piped_script_may_be_a_value),
+       T(a_stage_is_told_to_set_format_before_sep))
