@@ -60,7 +60,8 @@ int column_map_add(struct column_map *m, const struct column_place *p, struct er
     return errmsg_set(
         msg, -ERR_NOT_FOUND,
         "%.*s:%" PRIu64 ": \"%s\" is column %u here, but column %u in %.*s (use names instead of "
-        "numbers; or to ignore the names, replace header by skip-lines: %" PRIu64 ")",
+        "numbers, as in @select; or to ignore the names, replace header by skip-lines: %" PRIu64
+        ")",
         (int)p->path.n, (const char *)p->path.p, p->line, name->str, p->field + 1, first->field + 1,
         (int)first->path_n, (const char *)m->encoded.p + first->path_at, p->line);
 }

@@ -128,6 +128,42 @@ bool pipeline_only_filters(const char *text)
     return *text == '\0';
 }
 
+/* The pattern finds a number from 1, and perhaps a dash and the end of a range. */
+static uint64_t find_fields(const char *pattern, const char *text)
+{
+    uint64_t fields = 0;
+    g_auto(GStrv) parts = g_regex_split_simple(pattern, text, G_REGEX_RAW, 0);
+    for (char **p = parts; p[0] && p[1]; p += 2) {
+        char *end;
+        uint64_t from = g_ascii_strtoull(p[1], &end, 10);
+        uint64_t to = !*end ? from : end[1] ? g_ascii_strtoull(end + 1, NULL, 10) : 64;
+        for (uint64_t i = from; i <= MIN(to, 64); i++)
+            fields |= UINT64_C(1) << (i - 1);
+        if (!p[2])
+            break;
+    }
+    return fields;
+}
+
+uint64_t pipeline_fields(const char *text, char sep)
+{
+    struct simple_command c;
+    if (!pipeline_only_filters(text) || !next_command(&text, &c))
+        return 0;
+    g_autofree char *words = g_strndup(c.begin, (size_t)(c.end - c.begin));
+    g_autofree char *option = g_strdup_printf(" -[dF] *['\"\\\\]?(\\x%02x%s)['\"]?( |$)",
+                                              (uint8_t)sep, sep == '\t' ? "|\\\\t" : "");
+    bool splits = g_regex_match_simple(option, words, G_REGEX_RAW, 0);
+    if (is_one_of(words, " cut ") && !strstr(words, "--") && strstr(words, " -f") &&
+        (splits || (sep == '\t' && !strstr(words, " -d"))))
+        return find_fields("([1-9]\\d*-?\\d*)", words);
+    /* A program with alternatives may tell the layouts apart by their values. */
+    if (is_one_of(words, " awk gawk mawk ") && splits &&
+        !g_regex_match_simple("NF|\\bif\\b|[?~]|\\|\\||}[^{]*\\$[^{]*{", words, G_REGEX_RAW, 0))
+        return find_fields("\\$([1-9]\\d*)", words);
+    return 0;
+}
+
 bool pipeline_decompresses(const char *text)
 {
     struct simple_command c;

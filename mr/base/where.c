@@ -95,7 +95,8 @@ const char *number_remedy(struct bytes text, char point, bool may_be_name)
         !match_prefix("(?i)(n/?a|null|none|nil|nan)$", text))
         return "if it is the name of the column, write header: yes; if it means an empty field, "
                "list it in null; or set skip-bad";
-    return "list words for an empty field in null, or exclude the record with where or skip-bad";
+    return "convert it with a command, list words for an empty field in null, or exclude the "
+           "record with where or skip-bad";
 }
 
 static int next_digit(struct bytes digits, size_t *at)

@@ -94,13 +94,11 @@ static int end_stage(struct parser *p)
 static char *note_section(struct parser *p, const struct spec_key *key, const char *value)
 {
     struct section *x = &p->sections[p->spec->stages - 1];
-    x->skips |= key->set == spec_set_comment;
     if (key->set != spec_set_repeat && key->set != spec_set_header)
         return NULL;
     struct spec said = {.stage = p->spec->stages - 1};
     char *why = set_value(&said, key, value);
     x->header |= said.table.header > 0;
-    x->skips |= said.table.header > 1;
     if (said.repeat) {
         x->more = said.repeat - 1;
         x->repeat_line = p->line;
@@ -353,7 +351,6 @@ static int number_stage(struct parser *p, unsigned stage)
     unsigned sections = s->stages, next = section_of(p, stage + 1);
     p->runs_again = next == s->stage;
     p->next_header = next < sections && p->sections[next].header;
-    p->next_skips = next < sections && p->sections[next].skips;
     s->stage = stage;
     for (unsigned i = 0; i < sections; i++) {
         s->stages += p->sections[i].more;
@@ -378,7 +375,9 @@ int spec_parse_next(const char *file, const char *text, size_t n, const struct s
     if (rc == 0 && before) {
         p.spec->after_select =
             before->after_select || g_str_has_prefix(before->map.text, "@select");
-        p.spec->rows_in = spec_rows_written(before);
+        if (p.spec->format.kind == before->records.kind) /* or else spec_parse reports that */
+            p.spec->rows_in = spec_rows_written(before);
+        p.spec->after_rows = spec_writes_only_rows(before);
         p.spec->table.check_header = spec_may_drop_header(before);
     }
     if (rc == 0)
@@ -401,6 +400,9 @@ int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stag
         if (rc < 0)
             return rc;
     } while (s->stage < stage);
+    struct spec *next CLEANUP(spec_destroy) = NULL;
+    if (!spec_is_last_stage(s) && spec_parse_next(file, text, n, s, &next, NULL) == 0)
+        s->owes_header = spec_owes_header(s, next);
     *ret = s;
     return 0;
 }

@@ -29,7 +29,8 @@ static bool names_resources(const char *command)
 void spec_complete_header(struct spec *s)
 {
     s->command_header = s->feeds_files && s->table.header;
-    bool makes_rows = spec_runs(&s->map) || s->map.builtin == BUILTIN_SELECT;
+    bool makes_rows =
+        spec_runs(&s->map) || s->map.builtin == BUILTIN_SELECT || s->records.kind == FORMAT_CSV;
     if (s->feeds_files && s->table.header == 1 && s->table.syntax == TABLE_JSON && makes_rows)
         s->table.header = 0;
 }
@@ -126,6 +127,7 @@ char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key)
         s->pack = MIN(s->incremental ? INCREMENTAL_SPLIT : s->pack, spec_files_budget(s));
         s->split = s->split ? s->pack : 0;
     }
+    s->header_unsaid = may_be_engine(&s->map) && spec_omits_header(s);
     s->map_reads_text = map_reads_text(s);
     if (spec_gets_files(s, &s->reduce) && !s->reduces && !s->auto_reduces && !chooses_key(s))
         s->reduces = 1;
@@ -134,6 +136,9 @@ char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key)
 
 const char *spec_container_remedy(const struct spec *s, const struct container *c)
 {
+    if (c->is_table && s->header_unsaid)
+        return "so the key header must say what the command prints: write header: yes for a header "
+               "row, as from DuckDB; or else header: no";
     if (spec_gets_files(s, &s->map) && !s->map_reads_text && (c->is_table || !s->pack))
         return s->table.where.n ? "remove where, and filter in the command" : NULL;
     if (spec_runs(&s->map) && !s->feeds_files && !s->map_reads_text && !s->table.header &&

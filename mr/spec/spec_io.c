@@ -111,8 +111,8 @@ static char *check_map(const struct spec *s)
     enum builtin map = s->map.builtin;
     if (map != BUILTIN_NONE && map != BUILTIN_WORDS && map != BUILTIN_SELECT &&
         !format_same(&s->format, &s->records))
-        return g_strdup(
-            "only a command or @words or @select can change the format (remove \"to\")");
+        return g_strdup("only a map command, @words or @select can change the format (remove "
+                        "\"to\", or name the columns, as in map: @select city amount)");
     if (map == BUILTIN_SELECT && s->records.kind != FORMAT_LINE && s->records.kind != FORMAT_CSV)
         return g_strdup("@select writes line or csv");
     if (s->map.number && s->records.kind >= FORMAT_FIXED)

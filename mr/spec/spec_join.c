@@ -164,6 +164,9 @@ char *spec_complete_join(struct spec *s)
         copy_columns(&s->select, left);
     s->map.builtin = BUILTIN_SELECT;
     spec_needs(s, LEVEL_6);
+    if (named && s->table.where.n && s->table.syntax == TABLE_JSON)
+        return g_strdup("where cannot tell the sides of a JSON @join apart (filter the result in a "
+                        "later stage, after then:)");
     if (named && s->table.where.n && !s->table.header)
         return g_strdup("where needs names to tell the sides of @join apart (write header: yes, or "
                         "filter the result in a later stage)");

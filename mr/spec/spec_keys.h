@@ -159,8 +159,10 @@ char *spec_check_join_columns(const struct spec *s);
 
 /* spec_out_header.c. Between spec_complete_join and spec_check_table; *ret_key is the one that is wrong. */
 char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret_key);
-/* Does the stage take the header from its input, and end in a command that shows no sign of printing one? */
-bool spec_may_drop_header(const struct spec *s);
+/* Is its output known to have no header? */
+bool spec_writes_only_rows(const struct spec *s);
+/* Must a piped command that gets no header print one, whose absence the next stage would not notice? */
+bool spec_owes_header(const struct spec *s, const struct spec *next);
 /* Does a stage expect a header if and only if the one before writes one? */
 char *spec_check_header_passed(const struct spec *before, const struct spec *s);
 void spec_print_result(const struct spec *s, GString *out);

@@ -180,7 +180,9 @@ static char *check_order(struct spec *s, const char **ret_key)
     *ret_key = "partition";
     if (s->own_parts)
         return g_strdup_printf(
-            "%s needs all values of a key in one partition (write hash or range)", reduce);
+            "%s needs all values of a key in one partition (write hash or range; for a key of "
+            "several columns use @select city,year amount, after then: if a command prints them)",
+            reduce);
     return NULL;
 }
 

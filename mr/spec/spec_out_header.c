@@ -68,14 +68,42 @@ bool spec_may_drop_header(const struct spec *s)
 const char *spec_header_remedy(const struct spec *s)
 {
     if (s->feeds_files)
-        return "with header, a command must first print the names of its columns: begin it with an "
-               "echo of them";
+        return "only if the command prints no header, begin it with an echo of the names";
     return "the next stage reads a header: name the columns with out-columns, and print only rows";
 }
 
 static bool only_filters(const struct spec_command *c)
 {
     return !c->text || c->builtin || (spec_runs(c) && pipeline_only_filters(c->text));
+}
+
+static bool gets_only_rows(const struct spec *s)
+{
+    return s->table.header || s->after_rows || (s->table.syntax == TABLE_JSON && s->select.n);
+}
+
+bool spec_writes_only_rows(const struct spec *s)
+{
+    bool passes = only_filters(&s->map) && !seems_to_print_header(&s->map) &&
+                  only_filters(&s->reduce) && !seems_to_print_header(&s->reduce);
+    return !s->out_header && (spec_prints_header(s) || (gets_only_rows(s) && passes));
+}
+
+static bool uses_names(const struct spec *s)
+{
+    bool named = false;
+    for (unsigned i = 0; i < s->select.n; i++)
+        named |= !s->select.columns[i].number && !s->select.columns[i].rest;
+    for (unsigned i = 0; i < s->table.where.n; i++)
+        named |= !s->table.where.conditions[i].column.number;
+    return named;
+}
+
+bool spec_owes_header(const struct spec *s, const struct spec *next)
+{
+    return gets_only_rows(s) && !s->out_header && !s->feeds_files &&
+           spec_runs(s->reduce.text ? &s->reduce : &s->map) && next->table.header == 1 &&
+           !next->table.comment && !uses_names(next);
 }
 
 char *spec_check_header_passed(const struct spec *before, const struct spec *s)

@@ -9,7 +9,6 @@ struct section {
     unsigned more;        /* stages after the first, by `repeat` */
     unsigned repeat_line; /* of that key */
     bool header;
-    bool skips; /* lines may be above the header */
 };
 
 /* While lines are read, spec->stage and spec->stages count sections. */
@@ -25,7 +24,6 @@ struct parser {
     struct section sections[SPEC_STAGES_MAX];
     bool runs_again;  /* the next stage has the same section */
     bool next_header; /* it reads a header */
-    bool next_skips;  /* which need not be the first row */
 };
 
 /* 0: the key is not given. */

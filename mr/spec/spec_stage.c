@@ -129,7 +129,6 @@ int spec_check_stage(struct parser *p, unsigned lines)
     pass_header(p);
     if ((rc = check_formats(p)) < 0)
         return rc;
-    s->owes_header = p->next_header && !p->next_skips && spec_may_drop_header(s);
     if ((rc = add_library(p, "map", &s->map)) < 0 ||
         (rc = add_library(p, "reduce", &s->reduce)) < 0)
         return rc;

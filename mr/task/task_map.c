@@ -295,12 +295,9 @@ static int map_run_command(struct map *m, const char *path, uint64_t off, uint64
                     g_strdup_printf("MR_LENGTH=%llu", (unsigned long long)length),
                     s->table.header ? g_strconcat("MR_HEADER=", header, NULL) : NULL, NULL};
     char **env = task_env(m->t, more);
-    struct command_limits limits = command_limits_of(s);
     struct command_io io = {map_feed_command, m->out.collector ? take_output : NULL, m};
     int status;
-    rc = s->skip_bad && !m->t->sample
-             ? skip_run_command(m->t, s->map.text, env, &limits, &io, &status)
-             : piped_header_run(m->t, &s->map, header, env, &io, &status);
+    rc = piped_header_run(m->t, &s->map, header, env, &io, &status);
     g_strfreev(env);
     for (int i = 0; more[i]; i++)
         g_free(more[i]);

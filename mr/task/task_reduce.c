@@ -148,11 +148,9 @@ static int reduce_run_command(struct reduce *r)
 {
     const struct spec *s = r->t->spec;
     char **env = task_env(r->t, NULL);
-    struct command_limits limits = command_limits_of(s);
     struct command_io io = {reduce_feed_command, NULL, r};
     int status;
-    int rc = s->skip_bad ? skip_run_command(r->t, s->reduce.text, env, &limits, &io, &status)
-                         : piped_header_run(r->t, &s->reduce, NULL, env, &io, &status);
+    int rc = piped_header_run(r->t, &s->reduce, NULL, env, &io, &status);
     g_strfreev(env);
     return rc < 0 ? rc : task_judge(r->t, s->reduce.text, NULL, status);
 }

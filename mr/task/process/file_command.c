@@ -54,6 +54,8 @@ static int take_record(struct printed *p, struct bytes record)
         p->t->fatal = true;
         return -ERR_NOT_FOUND;
     }
+    if (!p->out->collector && (rc = printed_header_check_width(p->t, record)) < 0)
+        return rc;
     if (!p->out->collector && spec_part_has_printed_header(s, task_is_first()))
         outbuf_record(p->out->lines, &(struct record){.key = record}, s->sep);
     return file_command_send_header(p->t, record);
@@ -116,9 +118,9 @@ static int check_copied(const struct printed *p, bool is_map)
         if (header < all.n)
             texts[i] = bytes_of(all.p + header, all.n - header);
     }
-    int rc = printed_header_check_copied(p->t, is_map, &rows, texts, paths->len);
+    bool copied = printed_header_is_copied(s, is_map, &rows, texts, paths->len);
     g_free(texts);
-    return rc;
+    return copied ? printed_header_refuse_copied(p->t, rows.first) : 0;
 }
 
 /* An empty file, whose access time shows whether the command has tried to read it. */

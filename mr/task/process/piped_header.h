@@ -4,13 +4,16 @@
  *
  * Unless it has a known name, it must not be copied from the start of the command's input, and it goes to
  * the worker, which compares it with those of other tasks. The output itself is passed on unchanged.
+ *
+ * The input of a reduce may have a header that a map command has printed. So the reduce is checked only if a
+ * map has reported the names to expect.
  */
 #pragma once
 
 #include "mr/task/process/command.h"
 #include "mr/task/task.h"
 
-/* Like command_run with the spec's limits, and with that check where the spec has `owes_header`.
- * c: its map or its reduce. header: that of the input, or NULL. Errors come with the task's msg. */
+/* Like command_run with the spec's limits and `skip-bad`, and with that check where the spec has `owes_header`.
+ * c: its map or its reduce. header: that of a map's input, or NULL. Errors come with the task's msg. */
 NODISCARD int piped_header_run(struct task *t, const struct spec_command *c, const char *header,
                                char **env, const struct command_io *io, int *ret_status);

@@ -36,14 +36,24 @@ static bool lists_name(const struct selection *list, const char *name)
     return false;
 }
 
+static struct format input_format(const struct spec *s, bool is_map)
+{
+    return is_map ? (struct format){.kind = s->format.kind, .sep = s->table.sep} : s->records;
+}
+
+static bool has_field(struct format f, const char *row, const char *field)
+{
+    g_auto(GStrv) fields = row_fields(&f, bytes_str(row));
+    return g_strv_contains((const char *const *)fields, field);
+}
+
 /* Is it a name in the input, or in `out-columns`? */
 static bool is_known_name(const struct spec *s, const GPtrArray *headers, const char *name)
 {
-    g_autofree char *literal = g_regex_escape_string(name, -1);
-    g_autofree char *word = g_strdup_printf("(?<!\\w)%s(?!\\w)", literal);
     bool known = lists_name(&s->out_columns, name);
     for (guint i = 0; i < headers->len; i++)
-        known |= matches(word, headers->pdata[i]);
+        known |= has_field(input_format(s, true), headers->pdata[i], name) ||
+                 has_field(s->records, headers->pdata[i], name);
     return known;
 }
 
@@ -60,20 +70,31 @@ bool printed_header_has_name(const struct spec *s, const GPtrArray *headers, str
 static int refuse_data(struct task *t, struct bytes row, const char *if_names)
 {
     g_autofree char *why =
-        g_strdup_printf(" first, which looks like data (%s; if these are names, %s)",
-                        spec_header_remedy(t->spec), if_names);
+        g_strdup_printf(" first, which looks like data (if these are names, %s; %s)", if_names,
+                        spec_header_remedy(t->spec));
     return refuse(t, row, why);
 }
 
-int printed_header_check_copied(struct task *t, bool is_map, const struct first_rows *rows,
-                                const struct bytes *texts, unsigned n)
+bool printed_header_is_copied(const struct spec *s, bool is_map, const struct first_rows *rows,
+                              const struct bytes *texts, unsigned n)
 {
-    const struct spec *s = t->spec;
-    const struct format table = {.kind = s->format.kind, .sep = s->table.sep};
-    const struct input_texts input = {is_map ? table : s->records, texts, n};
-    if (!rows_are_copied(rows, &input))
+    return rows_are_copied(rows, &(struct input_texts){input_format(s, is_map), texts, n});
+}
+
+int printed_header_refuse_copied(struct task *t, struct bytes row)
+{
+    return refuse_data(t, row, "choose one that is not a value of the input");
+}
+
+int printed_header_check_width(struct task *t, struct bytes row)
+{
+    const unsigned names = t->spec->out_columns.n;
+    g_auto(GStrv) fields = row_fields(&t->spec->records, row);
+    if (!names || names == g_strv_length(fields))
         return 0;
-    return refuse_data(t, rows->first, "choose one that is not a value of the input");
+    g_autofree char *why =
+        g_strdup_printf(", but out-columns has %u names (give it one for each column)", names);
+    return refuse(t, row, why);
 }
 
 /* The fields, with _ for all that is in quotes or parentheses: engines name a column round(x, 2). */

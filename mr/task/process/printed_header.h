@@ -10,10 +10,12 @@
 
 /* Does the row have a name of the spec, or of the input's `headers` (of char *)? */
 bool printed_header_has_name(const struct spec *s, const GPtrArray *headers, struct bytes row);
-/* For one that has none: it must not be copied from the n texts that the command got. */
-NODISCARD int printed_header_check_copied(struct task *t, bool is_map,
-                                          const struct first_rows *rows, const struct bytes *texts,
-                                          unsigned n);
+/* One that has none must not be copied from the n texts that the command got. */
+bool printed_header_is_copied(const struct spec *s, bool is_map, const struct first_rows *rows,
+                              const struct bytes *texts, unsigned n);
+NODISCARD int printed_header_refuse_copied(struct task *t, struct bytes row);
+/* For the header of the result, which `out-columns` may replace. */
+NODISCARD int printed_header_check_width(struct task *t, struct bytes row);
 
 /* With `feed: files`: the first row that the command prints, also without `header`. */
 NODISCARD int printed_header_check_first(const struct in_files *files, struct bytes row);

@@ -316,7 +316,8 @@ TEST(an_order_that_the_reduce_cannot_have_is_refused)
         "them (sort its output in another stage, after then:)");
     bad("input: /a\npartition: hash -k2,2\nreduce: @sum\n",
         "wc.job:2: partition: @sum needs all values of a key in one partition (write hash or "
-        "range)");
+        "range; for a key of several columns use @select city,year amount, after then: if a "
+        "command prints them)");
     bad("input: /a\npartition: hash -k2,2n\nreduce: cat\n",
         "wc.job:2: partition: hash takes no sort options (write -k1,1 without options)");
     bad("input: /a\npartition: range -k1,1\nsort: -k2,2\nreduce: cat\n",
