@@ -200,7 +200,7 @@ same "$(tr '\n' ';' <mnt/jobs/bad/skipped)" '/bad.csv:4	exit status 1	"b;bad",2;
 
 say "what makes no sense is refused"
 printf 'input: /nul\nformat: fixed 8\nreduce: @count\n' | refused "write fixed 8 to line" || exit 1
-printf 'input: /nul\nformat: csv to line\nmap: @identity\n' | refused "only a command or @words" || exit 1
+printf 'input: /nul\nformat: csv to line\nmap: @identity\n' | refused "only a map command, @words" || exit 1
 printf 'input: /nul\nformat: csv\nmap: cat\nthen:\nformat: csv\nsplit: 1M\nmap: cat\n' | refused "cannot be split" || exit 1
 printf 'input: /nul\nformat: csv\nsep: "\nmap: cat\n' | refused "a quote cannot separate" || exit 1
 printf 'input: /nul\nformat: xml\nmap: cat\n' | refused "is not line, nul, fixed or csv" || exit 1
