@@ -230,8 +230,10 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
     } else {
         if (!fi->writepage) {
             h->record->wrote = true;
-            if (h->is_spec) /* what an earlier close(2) has checked is not the whole text */
-                h->record->checked = h->checked_earlier = false;
+            if (h->is_spec) { /* what an earlier close(2) has checked is not the whole text */
+                h->record->checked = false;
+                h->checked_earlier = false;
+            }
             volume_file_set_flags(h->file, fi->flags);
         }
         n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
