@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 #include "mr/base/hash.h"
 #include "mr/location.h"
 

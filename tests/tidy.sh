@@ -25,7 +25,8 @@ fs_layers="fs fs/salvage fs/file fs/tree fs/lock fs/orphan fs/data fs/quota fs/c
 layer_of() { # FILE: sets $layer to its folder, or to the parent of a folder that only groups files by topic
     layer=${1%/*}
     case $layer in
-    cluster/base/* | cluster/store/* | cluster/kv/* | mr/task/* | fs/fuse/restart | fs/fuse/snapdir | fs/fuse/status) layer=${layer%/*} ;;
+    cluster/base/* | cluster/ctl/* | cluster/kv/* | cluster/store/* | cluster/survey/*) layer=${layer%/*} ;;
+    mr/task/* | fs/fuse/restart | fs/fuse/snapdir | fs/fuse/status) layer=${layer%/*} ;;
     esac
 }
 allow() { # FOLDER: sets $allowed
@@ -164,7 +165,7 @@ allow() { # FOLDER: sets $allowed
     complain_of "a macro would decode twice; use a variable" <"$list"
     # A job's patterns must match the same on every machine.
     uses '\b(setlocale|g_option_context_parse)\(' \
-        $(sources cluster fs mr | grep '\.[ch]$' | grep -v base/command_line.c) >"$list"
+        $(sources cluster fs mr | grep '\.[ch]$' | grep -v base/text/command_line.c) >"$list"
     complain_of "programs stay in the C locale; use command_line_parse" <"$list"
     uses '\b(time|clock_gettime|getrandom|clock_mono_[nm]s|clock_deadline|clock_wall_ns)\(' \
         $(sources cluster/raft cluster/kv cluster/node | grep '\.[ch]$' | grep -v '_uv') |

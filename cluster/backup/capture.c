@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/backup/capture.h"
 
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/refusal.h"
 
 /* Short: a hung node must not let the other holds expire (HOLD_MS, cluster/node/moment.h). */
 #define SURVEY_MS 1000

@@ -3,7 +3,7 @@
 #include "cluster/backup/capture.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/refusal.h"
 
 #define PROBE_MS      10000
 #define KEEP_S        15 /* between two looks at all nodes; they forget after PINNED_VIEW_MS */

@@ -107,7 +107,7 @@ static int read_range(struct reading *r, struct bytes lo, struct bytes hi, uint6
     for (uint32_t i = 0; i < page->n_pairs; i++) {
         const struct kv_pair *p = &page->pairs[i];
         r->rows[i] = (struct moment_row){arena_copy(r->arena, p->key), p->version, BYTES_NONE};
-        r->rows[i].is_lost = p->version == 0 && r->since != BODY_NAMES; /* kv/lost_inline.h */
+        r->rows[i].is_lost = p->version == 0 && r->since != BODY_NAMES; /* kv/lost/lost_inline.h */
         if (p->version > r->since || r->since == BODY_NAMES)
             r->rows[i].value = p->value.n > 0 ? arena_copy(r->arena, p->value) : bytes_of("", 0);
     }

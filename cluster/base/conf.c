@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/arena.h"
-#include "cluster/base/nearest.h"
-#include "cluster/base/size.h"
+#include "cluster/base/text/nearest.h"
+#include "cluster/base/text/size.h"
 
 struct conf {
     struct arena arena; /* all strings */

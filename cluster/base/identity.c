@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/base/search.h"
 
 #define IDENTITY_BYTES_MAX 256

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 version_arg = '-DRAFTFS_VERSION="@0@"'.format(meson.project_version())
 base_lib = static_library('base',
-  'addr.c', 'arena.c', 'buf.c', 'busy_poll.c', 'clock.c', 'codec.c', 'conf.c', 'direct_write.c', 'disk_posix.c', 'duration.c', 'err.c', 'fd_write.c', 'identity.c', 'json.c', 'key_text.c', 'level.c',
-  'command_line.c', 'log.c', 'log_syslog.c', 'resolve.c', 'msg.c', 'nearest.c', 'program.c', 'refusal.c', 'rng.c', 'size.c', 'thread.c',
-  'proto/delegation.c', 'proto/heal_state.c', 'placement.c', 'proto/scrub.c', 'proto/snapshot.c', 'proto/zones.c',
-  'capacity.c', 'planner.c', 'detour.c', 'tcp_stall.c',
-  'tls.c', 'tls_der.c', 'tls_pem.c', 'tlsgen.c',
+  'arena.c', 'buf.c', 'clock.c', 'codec.c', 'conf.c', 'direct_write.c', 'disk_posix.c', 'err.c', 'fd_write.c',
+  'identity.c', 'level.c', 'log.c', 'log_syslog.c', 'msg.c', 'program.c', 'rng.c', 'thread.c',
+  'net/addr.c', 'net/busy_poll.c', 'net/detour.c', 'net/resolve.c', 'net/tcp_stall.c', 'net/tls.c',
+  'net/tls_der.c', 'net/tls_pem.c', 'net/tlsgen.c',
+  'placement/capacity.c', 'placement/placement.c', 'placement/planner.c',
+  'proto/delegation.c', 'proto/heal_state.c', 'proto/scrub.c', 'proto/snapshot.c', 'proto/zones.c',
+  'text/command_line.c', 'text/duration.c', 'text/json.c', 'text/key_text.c', 'text/nearest.c',
+  'text/refusal.c', 'text/size.c',
   c_args: version_arg,
   include_directories: root,
   # Or our limits.h would stand before the system's.

@@ -147,7 +147,7 @@ enum refill_wish {
 #define PAGE_COPY_FIELDS(F, L) F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, pages) F(BYTES, bytes)
 /* To the leader of a group that moves (cluster/node/replica/last_copy.h). */
 #define STORE_VERIFIED_FIELDS(F, L) F(U32, gid) F(U64, applied) F(U8, is_repaired)
-/* In the log (cluster/kv/lost_inline.h). key: a client's. counter: its shard's, as the leader saw it. */
+/* In the log (cluster/kv/lost/lost_inline.h). key: a client's. counter: its shard's, as the leader saw it. */
 #define ABANDON_FIELDS(F, L) F(BYTES, key) F(U64, counter)
 
 /* Shuffle (mr/): a byte range of a map attempt's spill; answered by FETCH_REPLY. */
@@ -290,7 +290,7 @@ enum prepare_wait {
 #define CONFIG_REPLY_FIELDS(F, L)                                                                  \
     F(U16, status) F(U64, num) L(group_id, groups, GROUPS_MAX + 1)                                 \
     L(group_id, owners, SHARDS_MAX) L(shard_from, pending, SHARDS_MAX)
-/* A shard that moves to configuration `num` (cluster/kv/shards.h, export.h). MOVE: a step of the
+/* A shard that moves to configuration `num` (cluster/kv/shard/shards.h, export.h). MOVE: a step of the
  * group that gives it to `peer`. STAGE: of the one that takes it from `peer`, piece number seq; next:
  * the cursor behind it, empty: there is no more. INSTALL: with time and as_of of the last piece, or a
  * later as_of. PULL asks any replica of the giving group for the piece at a cursor, which PIECE is;
@@ -468,7 +468,7 @@ enum snapshot_op {
 /* LEVEL_7, in place of ROWS: the next row's value is lost on this replica. version: 0 if that is lost, too. */
 #define MOMENT_LOST_FIELDS(F, L) F(U16, status) F(BYTES, key) F(U64, version)
 
-/* From LEVEL_7 on: the keys whose values a replica has lost (cluster/kv/lost_keys.h). Any member answers
+/* From LEVEL_7 on: the keys whose values a replica has lost (cluster/kv/lost/lost_keys.h). Any member answers
  * for one piece, from `cursor` on (empty: the first); `next` is empty after the last piece. */
 #define LOST_LIST_FIELDS(F, L) F(U32, gid) F(BYTES, cursor)
 #define LOST_KEYS_FIELDS(F, L) F(U16, status) F(BYTES, next) L(lost_key, keys, SCAN_ENTRIES_MAX)

@@ -145,7 +145,7 @@ enum replica_state {
     F(BYTES, zone)
 #define SHARD_SIZE_FIELDS(F, L)   F(U16, shard) F(U32, gid) F(U64, bytes)
 #define REPLICA_STEP_FIELDS(F, L) F(U32, gid) F(U32, from) F(U32, to)
-/* shard_row.gone. DAMAGED, from LEVEL_7 on: a body with lost pages (cluster/kv/lost_body.h). */
+/* shard_row.gone. DAMAGED, from LEVEL_7 on: a body with lost pages (cluster/kv/lost/lost_body.h). */
 enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define GROUP_ID_FIELDS(F, L)     F(U32, gid)
 #define SHARD_ID_FIELDS(F, L)     F(U16, shard)

@@ -74,7 +74,7 @@ struct client_options {
     uint32_t near;                          /* a node on the same machine; 0: none */
     const struct client_listener *listener; /* it outlives the client; NULL: keeps nothing */
     bool
-        polls; /* for small answers, before it sleeps (base/busy_poll.h): somebody waits for each */
+        polls; /* for small answers, before it sleeps (base/net/busy_poll.h): somebody waits for each */
 };
 
 /* Reads the conf; does not connect yet. -ERR_CONFIG and others with text. */
@@ -95,7 +95,7 @@ bool client_reads_only(const struct client *c);
  * time. */
 void client_announce(struct client *c);
 const char *client_name(const struct client *c);
-/* Its certificates (base/tls.h), as the files have them now; borrowed. NULL: it uses no TLS. */
+/* Its certificates (base/net/tls.h), as the files have them now; borrowed. NULL: it uses no TLS. */
 struct tls_ctx *client_tls(struct client *c);
 /* Its certificate is a guest's (base/net.h): nodes answer nothing but FILES and client_learn_nodes.
  * What it may use; the directory is borrowed. */

@@ -7,7 +7,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/conf.h"
 #include "cluster/client/impl.h"
 

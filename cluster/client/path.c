@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/base/tcp_stall.h"
+#include "cluster/base/net/tcp_stall.h"
 #include "cluster/base/thread.h"
 #include "cluster/client/impl.h"
 

@@ -3,14 +3,14 @@
  * path.h - reaches a node through a third one while the network to it is broken.
  *
  * Calls only report their suspicion, and go on as they would if the node were dead. A thread for that
- * node carries out the steps of base/detour.h, and reroutes the pool. It runs during a search and while
+ * node carries out the steps of base/net/detour.h, and reroutes the pool. It runs during a search and while
  * a detour is in use. It keeps a connection of its own on the detour, whose pings also tell the target
  * of it. Any thread, without the client's lock.
  */
 #pragma once
 
 #include <pthread.h>
-#include "cluster/base/detour.h"
+#include "cluster/base/net/detour.h"
 #include "cluster/client/wire.h"
 
 struct client_node;

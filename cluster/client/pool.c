@@ -22,7 +22,7 @@
  * then as good as broken, too: idle ones are closed at once, those in use take no more calls.
  */
 #include <sys/socket.h>
-#include "cluster/base/tcp_stall.h"
+#include "cluster/base/net/tcp_stall.h"
 #include "cluster/client/impl.h"
 
 /* The node cuts off a client for which 32 MiB lie queued (CONN_OUT_BYTES_MAX). */

@@ -2,7 +2,7 @@
 #include "cluster/client/snapshots.h"
 
 #include "cluster/base/level.h"
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/refusal.h"
 #include "cluster/base/rng.h"
 #include "cluster/client/impl.h"
 

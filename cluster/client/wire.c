@@ -5,13 +5,13 @@
 #include <pthread.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/detour.h"
+#include "cluster/base/net/detour.h"
 #include "cluster/base/level.h"
-#include "cluster/base/resolve.h"
-#include "cluster/base/tcp_stall.h"
-#include "cluster/base/tcp_window.h"
+#include "cluster/base/net/resolve.h"
+#include "cluster/base/net/tcp_stall.h"
+#include "cluster/base/net/tcp_window.h"
 #include "cluster/client/wire.h"
 
 #define READ_MIN  KIB(64)

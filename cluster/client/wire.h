@@ -14,8 +14,8 @@
  */
 #pragma once
 
-#include "cluster/base/busy_poll.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/busy_poll.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/client/client.h"
 
 struct wire;
@@ -33,7 +33,7 @@ struct wire_dial {
     uint32_t node; /* the id that must answer */
     enum hello_purpose purpose;
     struct wire_levels *levels; /* outlives the wire, and rises to what the node says */
-    uint32_t via;               /* the third node of a detour (base/detour.h); 0: none */
+    uint32_t via;               /* the third node of a detour (base/net/detour.h); 0: none */
     uint64_t started;           /* see DETOUR_OPEN */
     bool probe;                 /* no hellos are exchanged */
     bool broken;                /* set by a failure for which TCP blames the path */

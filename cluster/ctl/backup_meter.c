@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/key_text.h"
-#include "cluster/base/size.h"
+#include "cluster/base/text/key_text.h"
+#include "cluster/base/text/size.h"
 #include "cluster/ctl/ctl.h"
-#include "cluster/ctl/progress.h"
+#include "cluster/ctl/placement/progress.h"
 
 #define SHOW_NS UINT64_C(200000000)
 

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/refusal.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/compare.h"
 #include "cluster/ctl/compare_text.h"

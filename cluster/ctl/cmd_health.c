@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <time.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/duration.h"
+#include "cluster/base/text/duration.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/lost_files.h"
 #include "cluster/setup/cluster_cert.h"
-#include "cluster/survey/health_certs.h"
+#include "cluster/survey/health/health_certs.h"
 
 #define WAIT_S     600
 #define WAIT_S_MAX (UINT64_C(365) * 86400)

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/ctl/commands.h"
-#include "cluster/base/key_text.h"
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/key_text.h"
+#include "cluster/base/text/refusal.h"
 
 #define SCAN_PAGE 256
 

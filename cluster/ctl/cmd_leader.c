@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/refusal.h"
 #include "cluster/ctl/commands.h"
 
 #define RETRY_US 100000

@@ -10,12 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/drain.h"
-#include "cluster/ctl/rebalance.h"
-#include "cluster/ctl/vacate.h"
-#include "cluster/ctl/homes.h"
+#include "cluster/ctl/placement/rebalance.h"
+#include "cluster/ctl/placement/vacate.h"
+#include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/newcomer.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"

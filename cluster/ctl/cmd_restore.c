@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include "cluster/backup/restore.h"
 #include "cluster/backup/catalog.h"
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/ctl/backup_meter.h"
 #include "cluster/ctl/backup_record.h"
 #include "cluster/ctl/commands.h"

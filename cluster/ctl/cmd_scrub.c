@@ -7,8 +7,8 @@
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/lost_files.h"
-#include "cluster/survey/health_pages.h"
-#include "cluster/survey/health_scrub.h"
+#include "cluster/survey/health/health_pages.h"
+#include "cluster/survey/health/health_scrub.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/records.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/refusal.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/records.h"

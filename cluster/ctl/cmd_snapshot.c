@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/key_text.h"
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/key_text.h"
+#include "cluster/base/text/nearest.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"

@@ -2,8 +2,8 @@
 #include "cluster/ctl/compare_text.h"
 
 #include <inttypes.h>
-#include "cluster/base/json.h"
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/json.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/kv/layout.h"
 
 #define SHOWN_ROWS_MAX 16

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 #include <string.h>
-#include "cluster/base/command_line.h"
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/command_line.h"
+#include "cluster/base/text/nearest.h"
 #include "cluster/base/net.h"
 
 #define NAMES_MAX 32

@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/survey/session_list.h"
-#include "cluster/survey/unready.h"
+#include "cluster/survey/health/unready.h"
 
 #define GUESTS_LEAVE_NS UINT64_C(10000000000)
 #define RETRY_US        200000

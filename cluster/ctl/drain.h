@@ -3,7 +3,7 @@
  * drain.h - raftfsctl node drain: prepares a node for being stopped.
  *
  * It succeeds only if every group in use has a majority that counts without this node and without
- * all other drained ones (cluster/survey/redundancy.h). That is checked twice. Before the node is
+ * all other drained ones (cluster/survey/health/redundancy.h). That is checked twice. Before the node is
  * marked, because a marked node gives up its leaderships, and with them the transfers that others
  * wait for. And after: group 0 orders the marks, so of two administrators who drain two nodes at
  * once, at least one sees the other's.

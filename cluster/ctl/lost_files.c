@@ -3,11 +3,11 @@
 
 #include <inttypes.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/ctl/ctl_survey.h"
-#include "cluster/survey/finding.h"
-#include "cluster/survey/health_pages.h"
+#include "cluster/survey/health/finding.h"
+#include "cluster/survey/health/health_pages.h"
 #include "fs/salvage/damaged_files.h"
 
 #define SEARCH_S    10 /* a monitoring system waits for the result */

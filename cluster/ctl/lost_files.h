@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/ctl/ctl.h"
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 
 #define LOST_FILES_NAMED 20 /* the rest is counted */
 

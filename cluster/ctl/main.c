@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/log.h"
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 #include "cluster/base/version.h"
 #include "cluster/ctl/commands.h"
 

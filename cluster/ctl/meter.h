@@ -6,7 +6,7 @@
 #pragma once
 
 #include <stdbool.h>
-#include "cluster/ctl/progress.h"
+#include "cluster/ctl/placement/progress.h"
 
 struct meter {
     bool silent; /* nothing is shown: a program reads what is printed */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/newcomer.h"
 
-#include "cluster/base/placement.h"
+#include "cluster/base/placement/placement.h"
 #include "cluster/survey/zone_list.h"
 
 static bool is_on_machine(const struct homes *now, const struct member *m, const char *address)

@@ -2,7 +2,7 @@
 /* newcomer.h - what `node add` decides for a new node: its zone, and whether it votes. Pure. */
 #pragma once
 
-#include "cluster/ctl/homes.h"
+#include "cluster/ctl/placement/homes.h"
 #include "cluster/setup/machine.h"
 
 /* For a node that was given no zone. With a disk it gets the zone of its machine. Without one it does so

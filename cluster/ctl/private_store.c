@@ -7,8 +7,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 #include "cluster/base/conf.h"
-#include "cluster/ctl/dump.h"
-#include "cluster/ctl/rescue.h"
+#include "cluster/ctl/dump/dump.h"
+#include "cluster/ctl/rescue/rescue.h"
 #include "cluster/store/wal/inspect.h"
 
 struct log_end {

@@ -3,7 +3,7 @@
 
 #include <arpa/inet.h>
 #include <unistd.h>
-#include "cluster/base/tls_der.h"
+#include "cluster/base/net/tls_der.h"
 
 bool auth_is_loopback(const struct addr_sock *s)
 {

@@ -6,8 +6,8 @@
 #pragma once
 
 #include <gnutls/gnutls.h>
-#include "cluster/base/addr.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/addr.h"
+#include "cluster/base/net/tls.h"
 
 bool auth_is_loopback(const struct addr_sock *s);
 /* True if the value of a Host header (may be NULL) is a local name or address of this machine. */

@@ -7,7 +7,7 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "cluster/base/tls.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/http/auth.h"
 
 /* A browser opens six. With so many open, no other is served until one ends. */

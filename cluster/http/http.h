@@ -24,7 +24,7 @@
  */
 #pragma once
 
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/buf.h"
 
 struct http;

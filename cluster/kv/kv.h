@@ -38,9 +38,9 @@
 #include "cluster/kv/meta/nodes.h"
 #include "cluster/kv/meta/records.h"
 #include "cluster/kv/meta/revoked.h"
-#include "cluster/kv/part.h"
-#include "cluster/kv/prepared.h"
-#include "cluster/kv/shards.h"
+#include "cluster/kv/two_phase/part.h"
+#include "cluster/kv/two_phase/prepared.h"
+#include "cluster/kv/shard/shards.h"
 #include "cluster/store/state/store.h"
 
 /* What an entry's data holds: a u8 command and the encoded message. */

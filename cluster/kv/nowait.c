@@ -3,7 +3,7 @@
  * if all that missed was fetched already, run again with reads that may wait. (Entries: apply.c.) */
 #include "cluster/kv/nowait.h"
 
-#include "cluster/kv/export.h"
+#include "cluster/kv/shard/export.h"
 #include "cluster/kv/read_set.h"
 
 int kv_try_read(struct kv *kv, struct prefetch *p, const struct msg_txn *t, struct arena *a,

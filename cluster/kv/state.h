@@ -11,14 +11,14 @@
 #include "cluster/kv/meta/met.h"
 #include "cluster/kv/meta/revoked.h"
 #include "cluster/kv/meta/nodes.h"
-#include "cluster/kv/locks.h"
+#include "cluster/kv/two_phase/locks.h"
 #include "cluster/kv/overlay.h"
-#include "cluster/kv/part.h"
-#include "cluster/kv/prepared.h"
+#include "cluster/kv/two_phase/part.h"
+#include "cluster/kv/two_phase/prepared.h"
 #include "cluster/kv/result.h"
 #include "cluster/kv/round.h"
 #include "cluster/kv/session.h"
-#include "cluster/kv/shards.h"
+#include "cluster/kv/shard/shards.h"
 #include "cluster/kv/txn.h"
 
 #define COUNTER_UNKNOWN UINT64_MAX

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/lost_values.h"
 
-#include "cluster/kv/lost_keys.h"
+#include "cluster/kv/lost/lost_keys.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"

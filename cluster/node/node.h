@@ -139,7 +139,7 @@ unsigned node_level(const struct node *n);
 
 /* Its machine is about to be stopped (member/drain.h). Any thread may ask. */
 bool node_drained(const struct node *n);
-/* The certificate with this key (base/tls.h) opens nothing any more (member/revoke.h). Any thread may ask. */
+/* The certificate with this key (base/net/tls.h) opens nothing any more (member/revoke.h). Any thread may ask. */
 bool node_revoked(const struct node *n, uint64_t key);
 
 /* Any thread may read them. */

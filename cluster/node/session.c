@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/session.h"
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/part.h"
 

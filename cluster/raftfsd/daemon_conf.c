@@ -2,8 +2,8 @@
 #include "cluster/raftfsd/daemon_conf.h"
 
 #include <string.h>
-#include "cluster/base/addr.h"
-#include "cluster/base/duration.h"
+#include "cluster/base/net/addr.h"
+#include "cluster/base/text/duration.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/base/proto/zones.h"

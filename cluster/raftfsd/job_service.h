@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "cluster/base/json.h"
+#include "cluster/base/text/json.h"
 #include "cluster/raftfsd/daemon_conf.h"
 #include "cluster/raftfsd/host_uv.h"
 
@@ -24,7 +24,7 @@ void job_service_lead(struct job_service *s, uint32_t gid, bool leading);
 /* node_env.on_other; false: the message is not for this service. */
 bool job_service_serve(struct job_service *s, struct net_conn *c, unsigned type, uint64_t id,
                        struct bytes body);
-/* node_env.more_counters: the results of incremental jobs, for cluster/survey/health_jobs.h. */
+/* node_env.more_counters: the results of incremental jobs, for cluster/survey/health/health_jobs.h. */
 uint32_t job_service_counters(const struct job_service *s, struct counter *ret, uint32_t max);
 /* Writes an object with the jobs of the cluster, as far as they can be read within some seconds. Any
  * thread but the loop's. False: they could not be read. */

@@ -12,10 +12,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/command_line.h"
+#include "cluster/base/text/command_line.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/msg.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/base/version.h"
 #include "cluster/raftfsd/guest_service.h"
 #include "cluster/raftfsd/job_service.h"

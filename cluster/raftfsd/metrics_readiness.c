@@ -2,7 +2,7 @@
 #include "cluster/raftfsd/metrics_readiness.h"
 
 #include <stdio.h>
-#include "cluster/survey/redundancy.h"
+#include "cluster/survey/health/redundancy.h"
 
 #define ID_TEXT 12
 

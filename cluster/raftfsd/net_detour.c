@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connections through a third node (base/detour.h): the dialer's end, and the copying in the middle. */
+/* Connections through a third node (base/net/detour.h): the dialer's end, and the copying in the middle. */
 #include <errno.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/detour.h"
-#include "cluster/base/tcp_stall.h"
+#include "cluster/base/net/detour.h"
+#include "cluster/base/net/tcp_stall.h"
 #include "cluster/raftfsd/net_impl.h"
 
 static bool would_block(ssize_t result)

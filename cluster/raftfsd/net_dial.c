@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/tcp_stall.h"
+#include "cluster/base/net/tcp_stall.h"
 #include "cluster/raftfsd/net_impl.h"
 
 static void dial_failed(struct uv_conn *c, const char *why)

@@ -22,11 +22,11 @@
  */
 #pragma once
 
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/buf.h"
 #include "cluster/base/log.h"
-#include "cluster/base/resolve.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/resolve.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/raftfsd/net_uv.h"
 
 /* At most so many bytes are read from one connection per turn; a test makes it tiny. */

@@ -8,7 +8,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/limits.h"
 #include "cluster/base/log.h"
-#include "cluster/base/tcp_window.h"
+#include "cluster/base/net/tcp_window.h"
 #include "cluster/raftfsd/net_impl.h"
 
 /* A peer that vanished without a word is noticed after about 10 s, even if neither side sends. */

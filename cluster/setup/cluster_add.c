@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/conf.h"
 #include "cluster/base/identity.h"
 #include "cluster/setup/cluster_files.h"

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/base/tlsgen.h"
+#include "cluster/base/net/tlsgen.h"
 
 struct cluster_cert {
     char *name; /* of the file, without ".crt" */

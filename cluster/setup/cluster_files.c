@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include "cluster/base/duration.h"
+#include "cluster/base/text/duration.h"
 #include "cluster/base/fd_write.h"
 
 /* A configuration has no quoting: what it cannot say is refused here. */

@@ -7,7 +7,7 @@
 
 #include "cluster/base/err.h"
 #include "cluster/base/rng.h"
-#include "cluster/base/tlsgen.h"
+#include "cluster/base/net/tlsgen.h"
 
 /* A configuration has no quoting: what it cannot say is refused. -ERR_CONFIG. */
 NODISCARD int files_check_text(const char *what, const char *text, size_t max, struct errmsg *msg);

@@ -11,11 +11,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/base/rng.h"
-#include "cluster/base/tlsgen.h"
+#include "cluster/base/net/tlsgen.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/machine.h"
 

@@ -4,7 +4,7 @@
 #include <ifaddrs.h>
 #include <limits.h>
 #include <string.h>
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/setup/cluster_files.h"
 

@@ -2,10 +2,10 @@
 #include "cluster/survey/balance_status.h"
 
 #include <inttypes.h>
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/base/level.h"
 #include "cluster/survey/members.h"
-#include "cluster/survey/unready.h"
+#include "cluster/survey/health/unready.h"
 
 struct balance_status *balance_status_create(const struct msg_capacity_reply *m)
 {

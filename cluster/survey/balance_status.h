@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * balance_status.h - how full the disks are, and what the planner does about it. Group 0's leader tells the
- * present state; the remaining steps are computed here, with the same code (base/planner.h).
+ * present state; the remaining steps are computed here, with the same code (base/placement/planner.h).
  */
 #pragma once
 
-#include "cluster/base/planner.h"
+#include "cluster/base/placement/planner.h"
 #include "cluster/client/client.h"
 #include "cluster/survey/status_groups.h"
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/base/json.h"
+#include "cluster/base/text/json.h"
 #include "cluster/client/client.h"
 
 /* The record of group 0 that `raftfsctl session dismiss` sets: le64 time of the newest loss seen. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/detours.h"
 
-#include "cluster/survey/finding.h"
-#include "cluster/survey/redundancy.h"
+#include "cluster/survey/health/finding.h"
+#include "cluster/survey/health/redundancy.h"
 
 #define CLIENTS_NAMED 10 /* for each node: a broken switch may affect thousands */
 

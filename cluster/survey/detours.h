@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* detours.h - the broken links that are bridged by a third node (base/detour.h), and their findings. */
+/* detours.h - the broken links that are bridged by a third node (base/net/detour.h), and their findings. */
 #pragma once
 
 #include "cluster/client/client.h"
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 
 struct detours {
     struct {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/refusal.h"
+#include "cluster/base/text/refusal.h"
 #include "cluster/base/search.h"
 
 #define ASK_MS   3000

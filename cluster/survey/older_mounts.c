@@ -2,9 +2,9 @@
 #include "cluster/survey/older_mounts.h"
 
 #include <inttypes.h>
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/base/level.h"
-#include "cluster/survey/finding.h"
+#include "cluster/survey/health/finding.h"
 
 #define NAME_PREFIX "raftfs " /* then HOST:DIRECTORY */
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/client/client.h"
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 
 struct older_mounts {
     struct msg_older_mounts_reply of[NODES_MAX]; /* several nodes may name the same mount */

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/base/level.h"
 #include "cluster/survey/each.h"
 #include "cluster/survey/members.h"

@@ -2,9 +2,9 @@
 #include "cluster/survey/snapshot_list.h"
 
 #include <string.h>
-#include "cluster/base/key_text.h"
-#include "cluster/survey/age.h"
-#include "cluster/survey/finding.h"
+#include "cluster/base/text/key_text.h"
+#include "cluster/survey/health/age.h"
+#include "cluster/survey/health/finding.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/base/proto/snapshot.h"
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 
 struct snapshot_list {
     struct snapshot_catalog catalog;

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 
 const char *status_role(unsigned role)
 {

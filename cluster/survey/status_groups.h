@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cluster/base/msg.h"
-#include "cluster/base/json.h"
+#include "cluster/base/text/json.h"
 
 /* cluster/raft's roles, as GROUP_STATUS carries them. */
 enum { ROLE_LEADER = 3 };

@@ -2,7 +2,7 @@
 #include "cluster/survey/status_replicas.h"
 
 #include <inttypes.h>
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 
 struct replica_move {
     const struct group_view *group;

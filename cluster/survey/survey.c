@@ -5,10 +5,10 @@
 #include <time.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/proto/restoring.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/survey/places.h"
 #include "cluster/survey/records.h"
-#include "cluster/survey/redundancy.h"
+#include "cluster/survey/health/redundancy.h"
 
 /* A voter counts as up if the leader heard it within this time. If we could not reach it ourselves,
  * the leader must have heard it at the last heartbeats. */

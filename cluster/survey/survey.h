@@ -9,7 +9,7 @@
 #include "cluster/survey/balance_status.h"
 #include "cluster/survey/delegation_list.h"
 #include "cluster/survey/detours.h"
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/older_mounts.h"
 #include "cluster/survey/owners.h"

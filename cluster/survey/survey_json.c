@@ -3,7 +3,7 @@
 #include "cluster/survey/snapshot_list.h"
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
-#include "cluster/survey/unready.h"
+#include "cluster/survey/health/unready.h"
 #include "cluster/survey/zone_list.h"
 
 static void json_place(struct json *j, const struct survey *s, const struct surveyed *a)

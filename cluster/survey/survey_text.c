@@ -5,7 +5,7 @@
 #include "cluster/survey/snapshot_list.h"
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
-#include "cluster/survey/unready.h"
+#include "cluster/survey/health/unready.h"
 #include "cluster/survey/zone_list.h"
 
 static void head_text(const struct survey *s, GString *out)

@@ -14,7 +14,7 @@
  */
 #pragma once
 
-#include "cluster/base/json.h"
+#include "cluster/base/text/json.h"
 #include "cluster/http/http.h"
 
 struct page;

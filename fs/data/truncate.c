@@ -89,7 +89,7 @@ static int remove_found(struct volume *v, const struct inode *n, unsigned shard,
 }
 
 /* A lost inline block has no version until a write makes the cluster give it up
- * (cluster/kv/lost_inline.h). These writes change nothing else: they delete only absent blocks. */
+ * (cluster/kv/lost/lost_inline.h). These writes change nothing else: they delete only absent blocks. */
 static int give_up_lost(struct volume *v, const struct inode *n, const struct block_range *r,
                         uint64_t from)
 {

@@ -11,7 +11,7 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
-#include "cluster/base/busy_poll.h"
+#include "cluster/base/net/busy_poll.h"
 
 /* Most programs take less from one system call to the next. */
 #define WINDOW_NS 150000

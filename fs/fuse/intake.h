@@ -3,7 +3,7 @@
  * intake.h - how workers wait for the kernel's next request.
  *
  * A program asks again some microseconds after it has its answer. So a worker that has just answered
- * polls for a moment (cluster/base/busy_poll.h), and meanwhile no request wakes another worker. All
+ * polls for a moment (cluster/base/net/busy_poll.h), and meanwhile no request wakes another worker. All
  * other idle workers sleep, and each request wakes one of them. So no request waits for a worker that
  * is at another one.
  *

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "fs/fuse/options.h"
-#include "cluster/base/size.h"
+#include "cluster/base/text/size.h"
 
 #ifndef MS_NOSYMFOLLOW
 #define MS_NOSYMFOLLOW 256

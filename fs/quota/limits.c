@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <sys/xattr.h>
 #include "cluster/base/log.h"
-#include "cluster/base/size.h"
+#include "cluster/base/text/size.h"
 #include "fs/acl/acl.h"
 
 #define LIMIT_MAX (UINT64_C(1) << 62)

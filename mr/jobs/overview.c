@@ -3,7 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "mr/jobs/text.h"
 #include "mr/stage.h"
 

@@ -2,7 +2,7 @@
 /* overview.h - all jobs in a few words each: for the status page. */
 #pragma once
 
-#include "cluster/base/json.h"
+#include "cluster/base/text/json.h"
 #include "fs/volume.h"
 
 /* An object with the list `jobs`: those that are under way, then the newest of the others. What went

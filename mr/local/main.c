@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include "cluster/base/command_line.h"
+#include "cluster/base/text/command_line.h"
 #include "cluster/base/version.h"
 
 struct arguments {

@@ -4,7 +4,7 @@
 
 #include <regex.h>
 #include <string.h>
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 #include "mr/base/pattern.h"
 
 static char *set_words(struct spec *s UNUSED, struct spec_command *c, char **args)

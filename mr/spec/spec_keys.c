@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/spec/spec_keys.h"
 
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 
 char *spec_set_unsupported(struct spec *s UNUSED, const char *value UNUSED)
 {

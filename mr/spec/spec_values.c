@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include "cluster/base/size.h"
+#include "cluster/base/text/size.h"
 
 static int whole_number(const char *s, uint64_t *ret, const char **ret_end)
 {

@@ -3,7 +3,7 @@
 #include "mr/table/reader_impl.h"
 
 #include <string.h>
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 
 /* --- causes ----------------------------------------------------------------------------------- */
 

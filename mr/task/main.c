@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "cluster/base/command_line.h"
+#include "cluster/base/text/command_line.h"
 #include "cluster/base/version.h"
 #include "mr/task/process/command.h"
 #include "mr/task/process/native_proxy.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 #include "mr/base/escape.h"
 #include "mr/task/io/map_table.h"
 

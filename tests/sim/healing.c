@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 #include "cluster/base/level.h"
-#include "cluster/base/placement.h"
+#include "cluster/base/placement/placement.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/replica/group.h"

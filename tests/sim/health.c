@@ -15,7 +15,7 @@
 #include <unistd.h>
 #include "cluster/base/proto/zones.h"
 #include "cluster/kv/kv.h"
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 #include "tests/lib/draw.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/healing.h"

@@ -8,7 +8,7 @@
  *     last_replica     a fresh seed; RAFTFS_SEED=n replays, RAFTFS_SIM_LOG=1 prints everything
  */
 #include <stdio.h>
-#include "cluster/base/placement.h"
+#include "cluster/base/placement/placement.h"
 #include "cluster/node/member/replica_drop.h"
 #include "tests/lib/draw.h"
 #include "tests/sim/client.h"

@@ -9,7 +9,7 @@
  * A detour is two connections. The third node decides with its real code; its two ends then pass frames on.
  */
 #include "cluster/base/level.h"
-#include "cluster/base/tcp_stall.h"
+#include "cluster/base/net/tcp_stall.h"
 #include "cluster/node/impl.h"
 #include "tests/sim/cuts.h"
 #include "tests/sim/sim.h"

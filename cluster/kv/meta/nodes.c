@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/kv/meta/nodes.h"
 
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"

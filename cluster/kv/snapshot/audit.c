@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include "cluster/base/search.h"
 #include "cluster/kv/apply.h"
-#include "cluster/kv/rescue.h"
+#include "cluster/kv/shard/rescue.h"
 
 struct body {
     uint8_t name[BODY_NAME];

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/base/capacity.h"
+#include "cluster/base/placement/capacity.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/member/heal_plan.h"
 #include "cluster/node/replica/group.h"

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "cluster/base/planner.h"
+#include "cluster/base/placement/planner.h"
 #include "cluster/node/member/heal_plan.h"
 #include "cluster/node/replica/group.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * forward.h - this node as the third node of others' detours (base/detour.h).
+ * forward.h - this node as the third node of others' detours (base/net/detour.h).
  *
  * It forwards for nodes, clients and administrators with a valid certificate; a guest changes nodes
  * instead. It forwards only to the address of a member with which it has a working direct link, so a

@@ -2,14 +2,14 @@
 /*
  * path.h - moves the link to a member onto a detour when the network between the two breaks, and back.
  *
- * It carries out the steps of base/detour.h. The old link stays until a new one is greeted. Either side
+ * It carries out the steps of base/net/detour.h. The old link stays until a new one is greeted. Either side
  * may dial a detour, since perhaps only one has something to send; that side then pings the other, and
  * probes the direct path. A sound link costs no message. An idle one that breaks is noticed when the
  * clocks are next compared (member/clocks.h).
  */
 #pragma once
 
-#include "cluster/base/detour.h"
+#include "cluster/base/net/detour.h"
 #include "cluster/node/impl.h"
 
 struct peer_path {

@@ -24,7 +24,7 @@
  */
 #pragma once
 
-#include "cluster/base/placement.h"
+#include "cluster/base/placement/placement.h"
 #include "cluster/base/proto/heal_state.h"
 
 struct heal_member {
@@ -35,7 +35,7 @@ struct heal_member {
     bool reported;
     bool full;      /* it should not go on receiving replicas */
     uint64_t space; /* bytes that new replicas may take */
-    uint64_t size;  /* base/capacity.h; if the view is `weighed` */
+    uint64_t size;  /* base/placement/capacity.h; if the view is `weighed` */
 };
 
 /* A group other than group 0. */
@@ -45,7 +45,7 @@ struct heal_replicas {
     /* The rest is from its leader's report; all zero without one. */
     struct node_set voters, caught_up;
     uint64_t bytes;
-    double weight; /* base/capacity.h; if the view is `weighed` */
+    double weight; /* base/placement/capacity.h; if the view is `weighed` */
 };
 
 struct heal_view {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How the leader of group 0 changes the membership (membership.h). */
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/level.h"
 #include "cluster/base/search.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/records.h"
 
-#include "cluster/base/capacity.h"
+#include "cluster/base/placement/capacity.h"
 #include "cluster/base/level.h"
 #include "cluster/node/link/request.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/replicas.h"
-#include "cluster/base/key_text.h"
-#include "cluster/base/capacity.h"
+#include "cluster/base/text/key_text.h"
+#include "cluster/base/placement/capacity.h"
 #include "cluster/node/balance/balancer.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"

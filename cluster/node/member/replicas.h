@@ -21,7 +21,7 @@
  */
 #pragma once
 
-#include "cluster/base/placement.h"
+#include "cluster/base/placement/placement.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/replica/group.h"
 

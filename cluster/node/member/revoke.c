@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/revoke.h"
 #include "cluster/base/level.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/node/link/request.h"
 
 bool node_revoked(const struct node *n, uint64_t key)

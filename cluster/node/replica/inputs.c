@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/inputs.h"
 #include "cluster/base/proto/delegation.h"
-#include "cluster/kv/lost_inline.h"
+#include "cluster/kv/lost/lost_inline.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"

@@ -19,7 +19,7 @@ NODISCARD int inputs_check(struct group *g, const struct msg_txn *t);
 /* False: inputs_check has no reason to read inline values. */
 bool inputs_checks_inline(const struct group *g);
 /* A lost value stands in this leader's way. Gives up the inline ones among the client keys [lo, hi)
- * (kv/lost_inline.h), once the loss is confirmed. True: there are some, so it is worth trying again. */
+ * (kv/lost/lost_inline.h), once the loss is confirmed. True: there are some, so it is worth trying again. */
 bool inputs_abandon(struct group *g, struct bytes lo, struct bytes hi);
 
 /* The row of this internal key as of entry `index`; both are copied. */

@@ -10,7 +10,7 @@
  * also hold what was committed when they met: only then is it known that the log can serve it.
  *
  * The leader cannot see a member's disk, nor how much it has applied. So each replica also judges
- * itself, and cluster/survey/redundancy.h combines the two views.
+ * itself, and cluster/survey/health/redundancy.h combines the two views.
  *
  * This only observes: nothing in the protocol depends on it. On the node's thread.
  */

@@ -6,11 +6,11 @@
  * Where the configuration file says `groups N`, the leader of group 0
  *   1. waits for all voters and all zones, but not for ever: nobody knows whether they will come;
  *   2. makes those of the groups 1 to N that are not there, each with up to three replicas, spread
- *      as base/placement.h and replicas_turn say; a group waits until a majority of its members is
+ *      as base/placement/placement.h and replicas_turn say; a group waits until a majority of its members is
  *      up;
  *   3. waits until a leader of each has answered;
  *   4. joins them all in one change, and the shards move (import.h).
- * With `balance auto`, the planner (base/planner.h) first fits that arrangement to the disks, on paper.
+ * With `balance auto`, the planner (base/placement/planner.h) first fits that arrangement to the disks, on paper.
  * A leader that takes over half way does without, and the planner catches up later.
  * Until then, and while they move, the cluster serves from group 0 as one without other groups.
  *

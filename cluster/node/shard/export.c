@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/export.h"
 #include "cluster/base/level.h"
-#include "cluster/kv/export.h"
+#include "cluster/kv/shard/export.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"

@@ -4,7 +4,7 @@
  * its steps at both groups.
  *
  * Group 0's configuration says what is to come, and every node has a replica of it. How far a move
- * is stands in the state of the shard here (kv/shards.h), so any leader goes on where the one
+ * is stands in the state of the shard here (kv/shard/shards.h), so any leader goes on where the one
  * before it stopped; only how close the end is, is in memory. Each step is an entry of one of the
  * groups. It may be logged twice, and is refused when it comes too late.
  *

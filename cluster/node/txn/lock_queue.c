@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/kv/delegations.h"
-#include "cluster/kv/locks.h"
+#include "cluster/kv/two_phase/locks.h"
 #include "cluster/node/invalidate.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"

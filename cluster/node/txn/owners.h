@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/kv/part.h"
+#include "cluster/kv/two_phase/part.h"
 #include "cluster/node/replica/group.h"
 
 struct owners {

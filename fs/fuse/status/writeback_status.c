@@ -2,7 +2,7 @@
 #include "fs/fuse/status/writeback_status.h"
 
 #include <inttypes.h>
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 #include "fs/core/core.h"
 #include "fs/fuse/base/caller_privilege.h"
 #include "fs/writeback/writeback.h"

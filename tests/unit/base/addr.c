@@ -3,7 +3,7 @@
 
 #include <arpa/inet.h>
 #include <string.h>
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 
 static void round_trip(const char *text, bool local, const char *host, uint16_t port)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When polling pays; the test is the clock and the scheduler. */
-#include "cluster/base/busy_poll.h"
+#include "cluster/base/net/busy_poll.h"
 
 #include <sched.h>
 #include <sys/eventfd.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/base/detour.h"
+#include "cluster/base/net/detour.h"
 #include "tests/lib/t.h"
 
 static const uint32_t others[] = {7, 3, 9, 4, 8, 5};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lengths of time as people write them (duration.h). */
-#include "cluster/base/duration.h"
+#include "cluster/base/text/duration.h"
 
 #include "tests/lib/t.h"
 

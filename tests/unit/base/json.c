@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/base/json.h"
+#include "cluster/base/text/json.h"
 #include "tests/lib/t.h"
 
 static void same(struct json *j, const char *want)

@@ -10,7 +10,7 @@ endforeach
 test('base_busy_poll', executable('base_busy_poll', 'busy_poll.c', dependencies: t_dep), suite: 'unit')
 foreach name : ['tls', 'tls_files']
   test('base_' + name,
-    executable('base_' + name, name + '.c', 'tls_rig.c', '../../../cluster/base/tls.c',
+    executable('base_' + name, name + '.c', 'tls_rig.c', '../../../cluster/base/net/tls.c',
       c_args: '-DTLS_KEY_RECORDS=50',
       dependencies: t_dep),
     suite: 'unit')

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/base/nearest.h"
+#include "cluster/base/text/nearest.h"
 
 #include "tests/lib/t.h"
 

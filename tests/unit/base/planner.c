@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The planner (planner.h) and its figures (capacity.h), on clusters that exist only on paper. */
-#include "cluster/base/planner.h"
+#include "cluster/base/placement/planner.h"
 #include "tests/lib/t.h"
 
 #define TB     (UINT64_C(1) << 40)

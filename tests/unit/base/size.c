@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sizes as people write them (size.h). */
-#include "cluster/base/size.h"
+#include "cluster/base/text/size.h"
 
 #include "tests/lib/t.h"
 

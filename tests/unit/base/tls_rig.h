@@ -2,7 +2,7 @@
 /* tls_rig.h - certificates of a cluster, and two ends of a connection that use them. */
 #pragma once
 
-#include "cluster/base/tlsgen.h"
+#include "cluster/base/net/tlsgen.h"
 #include "tests/lib/t.h"
 
 #define CLUSTER 0x1234abcd5678ef00u

@@ -6,7 +6,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "cluster/base/addr.h"
+#include "cluster/base/net/addr.h"
 
 int __real_addr_resolve(const struct addr *a, struct errmsg *msg, struct addr_sock *ret, int max);
 int __wrap_addr_resolve(const struct addr *a, struct errmsg *msg, struct addr_sock *ret, int max);

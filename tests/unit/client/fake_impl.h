@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 #include "cluster/base/level.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/tls.h"
 #include "tests/unit/client/fake_node.h"
 
 #define NODES  3

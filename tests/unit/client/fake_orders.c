@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include "cluster/base/tlsgen.h"
+#include "cluster/base/net/tlsgen.h"
 #include "tests/unit/client/fake_impl.h"
 
 /* --- life ------------------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which replicas have to move so that the nodes have equally many (balance.h). */
-#include "cluster/ctl/balance.h"
+#include "cluster/ctl/placement/balance.h"
 #include "tests/lib/t.h"
 
 /* "123 234": nodes 1, 2 and 3 have group 1, 2 to 4 group 2. */

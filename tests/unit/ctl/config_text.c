@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Configurations and their changes as an operator reads them; and how far the moves are. */
-#include "cluster/ctl/config_text.h"
+#include "cluster/ctl/placement/config_text.h"
 
-#include "cluster/ctl/progress.h"
+#include "cluster/ctl/placement/progress.h"
 #include "tests/lib/t.h"
 
 #define SHARDS 8

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What raftfsctl dump prints of files made here, also when they are damaged. */
-#include "cluster/ctl/dump.h"
+#include "cluster/ctl/dump/dump.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 #include "cluster/base/identity.h"
 #include "cluster/base/rng.h"
-#include "cluster/ctl/dump_entry.h"
+#include "cluster/ctl/dump/dump_entry.h"
 #include "cluster/kv/kv.h"
 #include "cluster/raft/raft.h"
 #include "cluster/store/state/image.h"

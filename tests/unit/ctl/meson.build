@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 test('ctl_balance',
-  executable('ctl_balance', 'balance.c', '../../../cluster/ctl/balance.c',
+  executable('ctl_balance', 'balance.c', '../../../cluster/ctl/placement/balance.c',
     implicit_include_directories: false, dependencies: t_dep),
   suite: 'unit')
 test('ctl_rehome',
-  executable('ctl_rehome', 'rehome.c', '../../../cluster/ctl/balance.c', '../../../cluster/ctl/rehome.c',
+  executable('ctl_rehome', 'rehome.c', '../../../cluster/ctl/placement/balance.c', '../../../cluster/ctl/placement/rehome.c',
     implicit_include_directories: false, dependencies: t_dep),
   suite: 'unit')
 test('ctl_dump',

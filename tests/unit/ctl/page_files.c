@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a rescue and a dump make of a store whose page file is damaged. */
 #include <stdlib.h>
-#include "cluster/ctl/dump.h"
-#include "cluster/ctl/rescue_copy.h"
+#include "cluster/ctl/dump/dump.h"
+#include "cluster/ctl/rescue/rescue_copy.h"
 #include "cluster/kv/layout.h"
 #include "tests/lib/t.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When a group that `rebalance` moves is asked, has arrived, or is left alone (rehome.h). */
-#include "cluster/ctl/rehome.h"
+#include "cluster/ctl/placement/rehome.h"
 #include "tests/lib/t.h"
 
 static unsigned members(const char *digits, struct group_member *ret)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Most nodes are lost for good, and a new cluster is made of what node 1 has (rescue.h). */
-#include "cluster/ctl/rescue.h"
+#include "cluster/ctl/rescue/rescue.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/state.h"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
-#include "cluster/base/tlsgen.h"
+#include "cluster/base/net/tlsgen.h"
 #include "cluster/http/http.h"
 
 #define CLUSTER 0x1234abcd5678ef00u

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/kv/cluster.h"
-#include "cluster/kv/export.h"
+#include "cluster/kv/shard/export.h"
 #include "cluster/kv/layout.h"
 
 static void open_group(struct kvc_group *g)

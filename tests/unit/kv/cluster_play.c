@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/kv/cluster_play.h"
-#include "cluster/kv/export.h"
+#include "cluster/kv/shard/export.h"
 #include "cluster/kv/txn.h"
 
 uint64_t world_draw(struct world *w, uint64_t n)

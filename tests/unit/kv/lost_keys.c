@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lost values, as health and a backup see them. */
-#include "cluster/kv/lost_keys.h"
+#include "cluster/kv/lost/lost_keys.h"
 
-#include "cluster/kv/lost_inline.h"
+#include "cluster/kv/lost/lost_inline.h"
 #include "cluster/kv/nowait.h"
 #include "cluster/store/pages/damage.h"
 #include "tests/lib/page_damage.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A shard that moves while it is in use, step by step (cluster/kv/README.md). */
-#include "cluster/kv/export.h"
+#include "cluster/kv/shard/export.h"
 #include "tests/unit/kv/mv.h"
 
 /* --- the whole way ---------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What becomes of clients' results when the shard that keeps them moves, and their session ends. */
-#include "cluster/kv/export.h"
+#include "cluster/kv/shard/export.h"
 #include "tests/unit/kv/mv.h"
 
 static void end_session(struct mv *m, uint64_t client)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What entries, reads, digests and moves do with a body that has a bad page. */
 #include "cluster/kv/digest.h"
-#include "cluster/kv/export.h"
+#include "cluster/kv/shard/export.h"
 #include "cluster/store/pages/damage.h"
 #include "tests/lib/page_damage.h"
 #include "tests/unit/kv/mv.h"

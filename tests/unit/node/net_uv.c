@@ -18,8 +18,8 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/limits.h"
 #include "cluster/base/msg.h"
-#include "cluster/base/tls.h"
-#include "cluster/base/tlsgen.h"
+#include "cluster/base/net/tls.h"
+#include "cluster/base/net/tlsgen.h"
 #include "tests/lib/resolver.h"
 
 /* One end: its net, the last connection it heard of, and what came. */

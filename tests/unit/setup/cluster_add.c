@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/identity.h"
-#include "cluster/base/tls.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/raftfsd/daemon_conf.h"
 #include "tests/lib/t.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What `health` finds in the answers of three nodes that lead and follow group 0. */
-#include "cluster/survey/health.h"
+#include "cluster/survey/health/health.h"
 
 #include "cluster/survey/older_mounts.h"
 #include "tests/lib/t.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What `status` and `health` say about write delegations. */
-#include "cluster/survey/health_delegation.h"
+#include "cluster/survey/health/health_delegation.h"
 
 #include "cluster/survey/delegation_list.h"
 #include "tests/lib/t.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What `health` says of healing (health_heal.h), in a cluster that n1 leads and where n2 is down. */
-#include "cluster/survey/health_heal.h"
+#include "cluster/survey/health/health_heal.h"
 
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/base/proto/zones.h"

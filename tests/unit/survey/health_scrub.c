@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What `health` says about the last scrub and the last backup. */
-#include "cluster/survey/health_scrub.h"
+#include "cluster/survey/health/health_scrub.h"
 
 #include "cluster/base/proto/backup_outcome.h"
-#include "cluster/survey/health_backup.h"
+#include "cluster/survey/health/health_backup.h"
 #include "tests/lib/t.h"
 
 #define NOW_S UINT64_C(1800000000)

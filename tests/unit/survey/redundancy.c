@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which replicas count, and what `health` makes of it. n1 leads groups 0 to 3 on all nodes. */
-#include "cluster/survey/health.h"
-#include "cluster/survey/unready.h"
+#include "cluster/survey/health/health.h"
+#include "cluster/survey/health/unready.h"
 
 #include "tests/lib/t.h"
 

@@ -2,7 +2,7 @@
 /* What `status` makes of the answers of three nodes with a group besides group 0. */
 #include "cluster/survey/status_replicas.h"
 
-#include "cluster/base/key_text.h"
+#include "cluster/base/text/key_text.h"
 #include "tests/lib/t.h"
 
 #define HEARD_MS_MAX 3000

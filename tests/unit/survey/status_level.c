@@ -2,7 +2,7 @@
 /* What `status` says of the feature level, and of an upgrade that is half done. */
 #include "cluster/survey/status_level.h"
 
-#include "cluster/base/json.h"
+#include "cluster/base/text/json.h"
 #include "tests/lib/t.h"
 
 /* A node's counters; level 0: a node of the first release has none. */

@@ -2,7 +2,7 @@
 /* Bodies, marks, history, sweeps and clones, one fact at a time; marks_random.c mixes them. */
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/nowait.h"
-#include "cluster/kv/rescue.h"
+#include "cluster/kv/shard/rescue.h"
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/snapshot/history.h"
 #include "tests/lib/store_mem.h"

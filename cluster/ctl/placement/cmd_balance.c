@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* raftfsctl balance: shows how full the disks are, and switches between automatic and manual placement. */
+#include <stdio.h>
+#include "cluster/base/clock.h"
+#include "cluster/ctl/commands.h"
+#include "cluster/ctl/placement/manual_mode.h"
+#include "cluster/survey/records.h"
+#include "cluster/survey/survey.h"
+
+#define SURVEY_MS 2000
+
+static int show(struct client *c, const struct balance_status *asked, bool as_json)
+{
+    g_autofree struct survey *s = g_new(struct survey, 1);
+    g_autoptr(GString) text = g_string_new(NULL);
+    struct json j;
+    survey_take(c, SURVEY_MS, s);
+    const struct balance_status *newest = s->balance ? s->balance : asked;
+    balance_status_text(newest, &s->groups, text);
+    json_init(&j);
+    json_open(&j, NULL, '{');
+    balance_status_json(newest, &s->groups, &j);
+    json_close(&j, '}');
+    if (as_json)
+        puts(j.text->str);
+    else
+        fputs(text->str, stdout);
+    json_finish(&j);
+    survey_finish(s);
+    return CTL_OK;
+}
+
+static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_json)
+{
+    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * 1000);
+    const bool to_auto = g_strcmp0(mode, BALANCE_AUTO) == 0;
+    g_autofree struct balance_status *s = NULL;
+    struct errmsg msg = {""};
+    int err = balance_status_ask(c, false, deadline_ns, &s, &msg);
+    if (err < 0)
+        return ctl_error("balance: %s", msg.text[0] ? msg.text : err_text(err));
+    if (!s)
+        return ctl_error("balance: this needs feature level 7: start or upgrade all nodes and "
+                         "mounts first (raftfsctl status names the older ones)");
+    if (s->now.n_groups == 0 && !s->automatic && (to_auto || !mode))
+        return ctl_error("balance: all data is in group 0, and so on every node; first run "
+                         "raftfsctl group create, and raftfsctl group join");
+    if (mode)
+        err = record_put(c, BALANCE_LEAVING_RECORD, BYTES_NONE, deadline_ns, &msg);
+    if (err == 0 && to_auto)
+        err = record_put(c, BALANCE_MODE_RECORD, bytes_str(BALANCE_AUTO), deadline_ns, &msg);
+    else if (err == 0 && mode && manual_mode_enter(ctl, c, "balance", false) != CTL_OK)
+        return CTL_FAILED;
+    if (err < 0)
+        return ctl_error("balance: %s", msg.text[0] ? msg.text : err_text(err));
+    s->automatic = mode ? to_auto : s->automatic;
+    return show(c, s, as_json);
+}
+
+int cmd_balance(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+{
+    gboolean as_json = FALSE;
+    const GOptionEntry entries[] = {
+        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
+        {NULL},
+    };
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
+        return CTL_USAGE;
+    const char *mode = argc > 1 ? argv[1] : NULL;
+    if (mode && !g_str_equal(mode, BALANCE_AUTO) && !g_str_equal(mode, BALANCE_MANUAL))
+        return ctl_usage("balance: unknown mode \"%s\"; expected auto or manual", mode);
+    CLEANUP(client_destroy) struct client *c = ctl_connect(ctl, true);
+    return c ? balance(ctl, c, mode, as_json) : CTL_FAILED;
+}

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * raftfsctl group: makes groups; and lets them join and leave those that own shards.
+ *
+ * Gid and members are chosen here and named in the request, so a request whose answer was lost can
+ * be repeated: the same group again is there already.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/identity.h"
+#include "cluster/base/text/key_text.h"
+#include "cluster/survey/answers.h"
+#include "cluster/ctl/placement/change.h"
+#include "cluster/ctl/commands.h"
+#include "cluster/ctl/placement/homes.h"
+#include "cluster/ctl/placement/manual_mode.h"
+
+#define ASK_MS   3000
+#define PAUSE_US 50000
+#define BUSY_US  200000
+
+struct group_cmd {
+    struct ctl *ctl;
+    struct client *client;
+    uint64_t deadline_ns;
+    struct homes now;
+    struct answers answers;
+    struct balance all; /* what there is, also what is made here */
+    struct home given;  /* --members */
+    struct home made[GROUPS_MAX];
+    uint32_t leader[GROUPS_MAX]; /* of those made; 0: not known yet */
+    unsigned n_made;
+};
+
+/* --- choosing --------------------------------------------------------------------------------- */
+
+static bool is_known(const struct group_cmd *c, uint32_t gid)
+{
+    for (unsigned i = 0; i < c->all.n_groups; i++)
+        if (c->all.groups[i].gid == gid)
+            return true;
+    return false;
+}
+
+static uint32_t free_gid(const struct group_cmd *c)
+{
+    uint32_t gid = 1;
+    while (is_known(c, gid))
+        gid++;
+    return gid;
+}
+
+static void choose(const struct group_cmd *c, struct home *h)
+{
+    uint32_t node;
+    while (h->n < PLACEMENT_REPLICAS && (node = balance_choose(&c->all, h, 0)) != 0)
+        h->nodes[h->n++] = node;
+}
+
+/* --- making ----------------------------------------------------------------------------------- */
+
+static int group_make(struct group_cmd *c, uint32_t gid)
+{
+    struct home *h = &c->made[c->n_made];
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct group_member members[VOTERS_MAX];
+    *h = c->given;
+    h->gid = gid;
+    if (h->n == 0)
+        choose(c, h);
+    for (unsigned i = 0; i < h->n; i++)
+        members[i].node = h->nodes[i];
+    const struct msg_group_create m = {gid, h->n, members};
+    enc_group_create(&e, &m);
+    for (;;) {
+        struct errmsg msg = {""};
+        int err = members_tell(c->client, MSG_group_create, enc_view(&e), c->deadline_ns, &msg);
+        if (err == 0)
+            break;
+        if (err != -ERR_BUSY || clock_mono_ns() >= c->deadline_ns)
+            return ctl_error("group create: group %u: %s", gid,
+                             msg.text[0] ? msg.text : err_text(err));
+        g_usleep(BUSY_US);
+    }
+    if (!is_known(c, gid) && c->all.n_groups < GROUPS_MAX)
+        c->all.groups[c->all.n_groups++] = *h;
+    c->n_made++;
+    return CTL_OK;
+}
+
+/* --- until they are led ----------------------------------------------------------------------- */
+
+static void see_leaders(struct group_cmd *c, const struct status_node *n)
+{
+    for (unsigned k = 0; k < c->n_made; k++) {
+        const struct group_status *g = status_replica(n, c->made[k].gid);
+        if (g && g->role == ROLE_LEADER && g->applied > 0)
+            c->leader[k] = n->node;
+    }
+}
+
+static void ask_leaders(struct group_cmd *c)
+{
+    struct status_node nodes[NODES_MAX];
+    answers_ask(c->client, ASK_MS, &c->answers);
+    unsigned n = answers_nodes(&c->answers, nodes);
+    for (unsigned i = 0; i < n; i++)
+        see_leaders(c, &nodes[i]);
+}
+
+static unsigned without_leader(const struct group_cmd *c)
+{
+    unsigned n = 0;
+    for (unsigned k = 0; k < c->n_made; k++)
+        n += c->leader[k] == 0;
+    return n;
+}
+
+static int wait_led(struct group_cmd *c)
+{
+    while (without_leader(c) > 0 && clock_mono_ns() < c->deadline_ns) {
+        ask_leaders(c);
+        if (without_leader(c) > 0)
+            g_usleep(PAUSE_US);
+    }
+    for (unsigned k = 0; k < c->n_made; k++) {
+        g_autofree char *members = nodes_text(c->made[k].nodes, c->made[k].n, ", ");
+        if (c->leader[k])
+            printf("group %" PRIu32 ": members %s, led by n%" PRIu32 "\n", c->made[k].gid, members,
+                   c->leader[k]);
+        else
+            printf("group %" PRIu32 ": members %s, no leader yet\n", c->made[k].gid, members);
+    }
+    if (without_leader(c) > 0)
+        return ctl_error("group create: created, but %u of %u have no leader after %u s (raftfsctl "
+                         "status shows more)",
+                         without_leader(c), c->n_made, c->ctl->timeout_s);
+    return CTL_OK;
+}
+
+/* --- the command ------------------------------------------------------------------------------ */
+
+static bool parse_members(struct group_cmd *c, const char *text)
+{
+    g_auto(GStrv) names = g_strsplit(text, ",", -1);
+    for (unsigned i = 0; names[i]; i++) {
+        const char *digits = names[i][0] == 'n' ? names[i] + 1 : names[i];
+        guint64 id;
+        if (!g_ascii_string_to_unsigned(digits, 10, 1, NODE_ID_MAX, &id, NULL))
+            return ctl_usage("group create: --members: \"%s\" is not a node; expected nID, e.g. n2",
+                             names[i]),
+                   false;
+        if (c->given.n == HOME_MAX)
+            return ctl_usage("group create: --members: at most %d", HOME_MAX), false;
+        c->given.nodes[c->given.n++] = (uint32_t)id;
+    }
+    return c->given.n > 0 || (ctl_usage("group create: --members: not enough members"), false);
+}
+
+static int group_create(struct group_cmd *c, int gid, int count)
+{
+    struct errmsg msg = {""};
+    int status = CTL_OK;
+    if (homes_look(c->client, &c->now, &msg) < 0)
+        return ctl_error("group create: %s", msg.text);
+    homes_balance(&c->now, &c->all);
+    for (int i = 0; i < count && status == CTL_OK; i++)
+        status = group_make(c, gid ? (uint32_t)(gid + i) : free_gid(c));
+    if (c->n_made > 0 && c->all.automatic &&
+        manual_mode_enter(c->ctl, c->client, "group create", true) != CTL_OK)
+        status = CTL_FAILED;
+    int led = c->n_made ? wait_led(c) : CTL_OK;
+    return status == CTL_OK ? led : status;
+}
+
+static int join_or_leave(struct ctl *ctl, const struct change_options *o, const char *verb, int n,
+                         char **names)
+{
+    struct group_id gids[GROUPS_MAX];
+    g_autofree char *what = g_strdup_printf("group %s", verb);
+    struct msg_config_change m = {
+        .op = verb[0] == 'j' ? CONFIG_JOIN : CONFIG_LEAVE,
+        .gids = gids,
+    };
+    if (n == 0)
+        return ctl_usage("%s: which groups? e.g. raftfsctl %s 1 2", what, what);
+    for (int i = 0; i < n; i++)
+        if (!change_parse_gid(what, names[i], &gids[m.n_gids++].gid))
+            return CTL_USAGE;
+    struct json j;
+    change_begin(&j);
+    return change_end(&j, o, change_run(ctl, what, &m, o, &j));
+}
+
+int cmd_group(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+{
+    int gid = 0, count = 1;
+    struct change_options change = {0};
+    g_autofree char *members = NULL;
+    const GOptionEntry entries[] = {
+        {"gid", 'g', 0, G_OPTION_ARG_INT, &gid,
+         "create: id of the first group (default: the lowest unused)", "N"},
+        {"count", 'n', 0, G_OPTION_ARG_INT, &count, "create: number of groups (default: 1)", "N"},
+        {"members", 'm', 0, G_OPTION_ARG_STRING, &members, "create: their nodes, e.g. n1,n2,n3",
+         "LIST"},
+        CHANGE_OPTIONS(change),
+        {NULL},
+    };
+    struct group_cmd c = {.ctl = ctl};
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, 1 + GROUPS_MAX))
+        return CTL_USAGE;
+    if (strcmp(argv[1], "join") == 0 || strcmp(argv[1], "leave") == 0) {
+        if (gid != 0 || count != 1 || members)
+            return ctl_usage("group %s: --gid, --count and --members are for group create",
+                             argv[1]);
+        return join_or_leave(ctl, &change, argv[1], argc - 2, argv + 2);
+    }
+    if (strcmp(argv[1], "create") != 0)
+        return ctl_usage("group: unknown action \"%s\"; expected create, join or leave", argv[1]);
+    if (argc > 2)
+        return ctl_usage("group create: unexpected argument \"%s\"", argv[2]);
+    if (change.dry_run || change.no_wait || change.json)
+        return ctl_usage("group create: --dry-run, --no-wait and --json are for group join and "
+                         "leave");
+    if (count < 1 || count > GROUPS_MANUAL_MAX)
+        return ctl_usage("group create: --count %d: 1 to %d", count, GROUPS_MANUAL_MAX);
+    if (gid < 0 || gid > GID_MAX + 1 - count)
+        return ctl_usage("group create: --gid %d: gids are 1 to %d", gid, GID_MAX);
+    if (members && !parse_members(&c, members))
+        return CTL_USAGE;
+    c.deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
+    c.client = ctl_connect(ctl, true);
+    int status = c.client ? group_create(&c, gid, count) : CTL_FAILED;
+    client_destroy(c.client);
+    answers_finish(&c.answers);
+    homes_finish(&c.now);
+    return status;
+}

@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+#include <stdio.h>
+#include "cluster/base/placement/capacity.h"
+#include "cluster/base/clock.h"
+#include "cluster/base/search.h"
+#include "cluster/ctl/placement/vacate.h"
+#include "cluster/ctl/placement/homes.h"
+#include "cluster/survey/records.h"
+
+#define LOOK_US 200000
+#define ASK_MS  1000
+#define TELL_MS 10000
+
+struct vacate {
+    struct client *client;
+    uint32_t node;
+    enum vacate_mode mode;
+    uint64_t received; /* by all nodes, when they were last asked */
+    struct homes now;
+    struct balance plan; /* the groups as they shall live; the nodes that may take a replica */
+};
+
+static bool has(const struct group_member *all, uint32_t n, uint32_t node)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (all[i].node == node)
+            return true;
+    return false;
+}
+
+static bool lacks_candidate(const struct vacate *d, const struct answers *answers)
+{
+    for (const struct answer *a = answers->all; a < answers->all + answers->n; a++)
+        for (unsigned i = 0; i < d->plan.n_nodes; i++)
+            if (a->error < 0 && a->node == d->plan.nodes[i] && a->node != d->node)
+                return true;
+    return false;
+}
+
+static int vacate_look(struct vacate *d, struct errmsg *msg)
+{
+    struct answers CLEANUP(answers_finish) all = {0};
+    struct balance *b = &d->plan;
+    unsigned n = 0;
+    int err = homes_look(d->client, &d->now, msg);
+    if (err < 0)
+        return err;
+    homes_balance(&d->now, b);
+    answers_ask(d->client, ASK_MS, &all);
+    if (lacks_candidate(d, &all)) /* a node without figures would pass for one with space */
+        answers_ask(d->client, AWAY_MS, &all);
+    homes_weigh(&all, b);
+    homes_weigh_by_fill(d->client, &d->now, b);
+    for (unsigned i = 0; i < b->n_nodes; i++)
+        if (b->nodes[i] != d->node)
+            b->nodes[n++] = b->nodes[i];
+    b->n_nodes = n;
+    return 0;
+}
+
+/* Groups that can move and have a replica there, now or by what was asked for. */
+static unsigned count_left(const struct vacate *d)
+{
+    unsigned n = 0;
+    for (uint32_t i = 0; i < d->plan.n_groups; i++) {
+        const struct group_place *g = &d->now.groups.groups[i];
+        n += !d->plan.groups[i].silent &&
+             (has(g->home, g->n_home, d->node) || has(g->held, g->n_held, d->node));
+    }
+    return n;
+}
+
+/* The node to take the replica of `from`; 0: no other node answers. -ERR_NO_SPACE. */
+static int choose_target(struct vacate *d, const struct home *h, uint32_t from, uint32_t *ret,
+                         struct errmsg *msg)
+{
+    struct balance unlimited = d->plan;
+    unlimited.n_disks = 0;
+    uint32_t to = balance_choose(&d->plan, h, from), wanted = balance_choose(&unlimited, h, from);
+    if (to == 0 && wanted != 0) {
+        g_autofree char *text = balance_space_text(&d->plan, h->gid, wanted);
+        return errmsg_set(msg, -ERR_NO_SPACE,
+                          "%s; no other node can take it, so free space or add a node", text);
+    }
+    balance_charge(&d->plan, to, h->bytes);
+    *ret = to;
+    return 0;
+}
+
+/* A node that the planner was moving the group away from, and that still has its replica; or 0. */
+static uint32_t former_holder(const struct vacate *d, const struct home *h,
+                              const struct group_place *g)
+{
+    const struct node_set home = node_set_of(h->nodes, h->n);
+    for (uint32_t i = 0; d->plan.automatic && i < g->n_held; i++) {
+        const uint32_t id = g->held[i].node;
+        if (!home_has(h, id) && ids_have(d->plan.nodes, d->plan.n_nodes, id) &&
+            placement_cost(&d->plan.zones, &home, d->node, id) <= 0)
+            return id;
+    }
+    return 0;
+}
+
+/* Or the planner would fill the node again if this command is interrupted. */
+static int mark_leaving(struct vacate *d, struct errmsg *msg)
+{
+    g_autofree char *name = g_strdup_printf("n%" PRIu32, d->node);
+    return record_put(d->client, BALANCE_LEAVING_RECORD, bytes_str(name), clock_deadline(TELL_MS),
+                      msg);
+}
+
+/* These two return 1 if they have changed *h. */
+static int plan_away(struct vacate *d, struct home *h, const struct group_place *g,
+                     struct errmsg *msg)
+{
+    bool drops = d->mode == VACATE_FOR_SUCCESSOR && h->n <= PLACEMENT_REPLICAS;
+    uint32_t to = former_holder(d, h, g);
+    int err = drops || to != 0 ? 0 : choose_target(d, h, d->node, &to, msg);
+    if (err < 0)
+        return err;
+    home_replace(h, d->node, to);
+    if (h->n == 0)
+        return errmsg_set(msg, -ERR_INVALID, "n%u has the only replica of group %" PRIu32, d->node,
+                          h->gid);
+    return 1;
+}
+
+static bool may_keep(const struct vacate *d, uint32_t node)
+{
+    for (unsigned i = 0; i < d->plan.n_drained; i++)
+        if (d->plan.drained[i] == node)
+            return true;
+    for (unsigned i = 0; i < d->plan.n_nodes; i++)
+        if (d->plan.nodes[i] == node)
+            return true;
+    return false;
+}
+
+/* The group was sent to a node that does not answer any more: chooses another one. */
+static int plan_elsewhere(struct vacate *d, struct home *h, struct errmsg *msg)
+{
+    for (unsigned i = 0; i < h->n; i++) {
+        uint32_t to = 0;
+        int err = may_keep(d, h->nodes[i]) ? 0 : choose_target(d, h, h->nodes[i], &to, msg);
+        if (err < 0)
+            return err;
+        if (to == 0)
+            continue;
+        home_replace(h, h->nodes[i], to);
+        return 1;
+    }
+    return 0;
+}
+
+/* Large replicas choose first, for they have the fewest places to go. */
+static unsigned take_heaviest(const struct balance *b, bool taken[GROUPS_MAX])
+{
+    unsigned best = 0;
+    for (unsigned i = 1; i < b->n_groups; i++)
+        if (!taken[i] && (taken[best] || b->groups[i].weight > b->groups[best].weight))
+            best = i;
+    taken[best] = true;
+    return best;
+}
+
+/* Nothing moves unless every replica has a place. */
+static int send_all_away(struct vacate *d, struct errmsg *msg)
+{
+    bool taken[GROUPS_MAX] = {false};
+    const struct home *changed[GROUPS_MAX];
+    unsigned n = 0;
+    for (unsigned left = d->plan.n_groups; left > 0; left--) {
+        const unsigned i = take_heaviest(&d->plan, taken);
+        struct home *h = &d->plan.groups[i];
+        const struct group_place *g = &d->now.groups.groups[i];
+        int changes = 0;
+        if (!h->silent && home_has(h, d->node))
+            changes = plan_away(d, h, g, msg);
+        else if (!h->silent && has(g->held, g->n_held, d->node))
+            changes = plan_elsewhere(d, h, msg);
+        if (changes < 0)
+            return changes;
+        if (changes)
+            changed[n++] = h;
+    }
+    int err = n > 0 && d->plan.automatic ? mark_leaving(d, msg) : 0;
+    for (unsigned i = 0; i < n && err == 0; i++)
+        err = homes_ask(d->client, changed[i], msg);
+    return err == -ERR_BUSY ? 0 : err; /* at the next look */
+}
+
+/* Have bytes arrived since the last call? A large replica takes longer than any time-out. */
+static bool is_copying(struct vacate *d)
+{
+    struct answers CLEANUP(answers_finish) all = {0};
+    uint64_t before = d->received;
+    answers_ask(d->client, ASK_MS, &all);
+    d->received = homes_bytes_received(&all);
+    return d->received > before;
+}
+
+static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
+{
+    uint64_t deadline_ns = clock_deadline(timeout_s * 1000);
+    unsigned least = UINT32_MAX;
+    for (;;) {
+        int err = vacate_look(d, msg);
+        if (err < 0)
+            return err;
+        unsigned left = count_left(d);
+        if (left == 0)
+            return least == UINT32_MAX;
+        if (left < least) { /* `least` never rises: somebody may send replicas here for ever */
+            printf("  %u %s a replica on n%u%s\n", left, left == 1 ? "group has" : "groups have",
+                   d->node, d->mode == VACATE_MOVE ? ": it moves to another node" : "");
+            (void)fflush(stdout);
+            (void)is_copying(d);
+            deadline_ns = clock_deadline(timeout_s * 1000);
+        }
+        least = MIN(least, left);
+        err = send_all_away(d, msg);
+        if (err < 0)
+            return err;
+        if (clock_mono_ns() >= deadline_ns && is_copying(d))
+            deadline_ns = clock_deadline(timeout_s * 1000);
+        else if (clock_mono_ns() >= deadline_ns)
+            return errmsg_set(
+                msg, -ERR_TIMEOUT,
+                "%u %s a replica left there, and none has moved for %u s: a node is down, or "
+                "another command is moving replicas there (see raftfsctl status)",
+                left, left == 1 ? "group has" : "groups have", timeout_s);
+        g_usleep(LOOK_US);
+    }
+}
+
+int vacate_node(struct client *c, uint32_t node, enum vacate_mode mode, unsigned timeout_s,
+                struct errmsg *msg)
+{
+    struct vacate d = {.client = c, .node = node, .mode = mode};
+    int err = vacate_all(&d, timeout_s, msg);
+    homes_finish(&d.now);
+    return err;
+}

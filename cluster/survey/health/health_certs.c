@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/survey/health/health_certs.h"
+
+#include <inttypes.h>
+
+#define CERT_DAYS 30
+#define DAY_S     86400
+
+static bool ends_soon(uint64_t ends, uint64_t now_s)
+{
+    return ends > 0 && ends <= now_s + (uint64_t)CERT_DAYS * DAY_S;
+}
+
+static char *end_text(uint64_t ends, uint64_t now_s)
+{
+    if (ends <= now_s)
+        return g_strdup("has expired, so new connections fail");
+    return g_strdup_printf("expires in %" PRIu64 " days", (ends - now_s) / DAY_S);
+}
+
+void health_client_cert(const char *name, uint64_t ends, uint64_t now_s, GArray *ret)
+{
+    if (!ends_soon(ends, now_s))
+        return;
+    g_autofree char *when = end_text(ends, now_s);
+    findings_add(ret, HEALTH_DEGRADED, "client-certificate", 0,
+                 "%s.crt %s; renew it (raftfsctl cert renew %s), and copy it to where it is used",
+                 name, when, name);
+}
+
+/* An older node reports only the sooner of its own end and the authority's. */
+static void ends_of(const struct health_view *v, const struct status_node *n, uint64_t *ret_own,
+                    uint64_t *ret_authority)
+{
+    uint64_t sooner = status_counter(n->reply, "certificate_ends", 0);
+    bool is_authority = sooner == v->authority_ends;
+    *ret_own = status_counter(n->reply, "own_certificate_ends", is_authority ? 0 : sooner);
+    *ret_authority = status_counter(n->reply, "authority_ends", is_authority ? sooner : 0);
+}
+
+/* Each machine has its own copy of ca.crt. If one is good, the others only need that. */
+static void judge_authority(const struct health_view *v, GArray *ret)
+{
+    g_autoptr(GString) where = g_string_new(NULL);
+    uint64_t soonest = UINT64_MAX;
+    bool renewed = false;
+    for (unsigned i = 0; i <= v->n; i++) {
+        uint64_t own = 0, ends = i == v->n ? v->authority_ends : 0;
+        if (i < v->n && v->nodes[i].reply)
+            ends_of(v, &v->nodes[i], &own, &ends);
+        if (!ends_soon(ends, v->now_s)) {
+            renewed |= ends > 0;
+            continue;
+        }
+        soonest = MIN(soonest, ends);
+        g_string_append(where, where->len ? ", " : "");
+        if (i < v->n)
+            g_string_append_printf(where, "n%u", v->nodes[i].node);
+        else
+            g_string_append(where, "this machine");
+    }
+    if (where->len == 0)
+        return;
+    g_autofree char *when = end_text(soonest, v->now_s);
+    if (renewed)
+        findings_add(ret, HEALTH_DEGRADED, "authority", 0,
+                     "the authority's certificate on %s %s; copy the renewed ca.crt there",
+                     where->str, when);
+    else
+        findings_add(ret, HEALTH_DEGRADED, "authority", 0,
+                     "the authority's certificate %s; renew it (raftfsctl cert renew ca), and copy "
+                     "ca.crt to all machines",
+                     when);
+}
+
+void health_certs(const struct health_view *v, GArray *ret)
+{
+    judge_authority(v, ret);
+    for (unsigned i = 0; i < v->n; i++) {
+        const struct status_node *n = &v->nodes[i];
+        uint64_t own = 0, authority = 0;
+        if (n->reply)
+            ends_of(v, n, &own, &authority);
+        if (!ends_soon(own, v->now_s))
+            continue;
+        g_autofree char *when = end_text(own, v->now_s);
+        findings_add(ret, HEALTH_DEGRADED, "certificate", n->node,
+                     "n%u: its certificate %s; renew it (raftfsctl cert)", n->node, when);
+    }
+    if (v->cert_name)
+        health_client_cert(v->cert_name, v->cert_ends, v->now_s, ret);
+}

@@ -1,8 +1,0 @@
-/* SPDX-License-Identifier: Apache-2.0 */
-/* health_delegation.h - findings on write-back mounts that others wait for, or that may have lost
- * changes. Pure. */
-#pragma once
-
-#include "cluster/survey/health.h"
-
-void health_delegation(const struct health_view *v, GArray *ret);
