@@ -88,3 +88,6 @@ foreach name : ['guest', 'guest_damaged', 'guest_fence', 'guest_handover', 'gues
     test('fs-' + name + '-' + pattern, exe, args: [pattern], suite: 'threads', timeout: 120)
   endforeach
 endforeach
+test('fs-guest_reconnect', executable('test_fs_guest_reconnect', 'guest/guest_reconnect.c',
+  '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
+  dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)

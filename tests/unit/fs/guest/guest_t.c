@@ -54,10 +54,14 @@ struct bytes answer_of(const struct kernel *k)
 int ask_raw(struct kernel *k, struct bytes request, struct bytes *ret)
 {
     struct fuse_out_header out;
+    int rc = 0;
     enc_reset(&k->out);
-    guests_serve(k->guests, k->key, k->mount, &k->rights, request, &k->out);
+    if (k->relay)
+        rc = k->relay(request, &k->out);
+    else
+        guests_serve(k->guests, k->key, k->mount, &k->rights, request, &k->out);
     if (k->out.n == 0)
-        return 0;
+        return rc;
     assert_true(k->out.n >= sizeof(out));
     memcpy(&out, k->out.p, sizeof(out));
     assert_int_equal(out.len, k->out.n);

@@ -17,6 +17,8 @@ struct kernel {
     uint32_t uid, gid; /* of the process that asks */
     uint64_t unique;   /* of the last request */
     struct enc out;    /* its answer */
+    /* Carries a request to the node; 0 or a negative errno. NULL: it is served directly. */
+    int (*relay)(struct bytes request, struct enc *answer);
 };
 
 /* A node with a volume: /home/ann, of uid 1000, and /home/bob, of uid 1001, both 0755; and a mount of each
