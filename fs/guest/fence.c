@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Orders the requests of a mount across a restart of its serving process.
+ * Keeps a request that a mount has abandoned from taking effect after a newer one.
  *
- * The new process fails or repeats what its predecessor left unanswered, while this node may still
- * have those requests: in a socket, in a queue or running. A late WRITE would overwrite newer data,
- * and a late unlock would release a newer lock. So those that have not started are refused, and new
- * requests wait for the others. Cancelling them would not do: a cancelled change may still happen.
+ * A mount fails or repeats a request when its connection breaks, its caller is killed or its
+ * serving process restarts. This node may still have that request: in a socket, in a queue or
+ * running. A late WRITE would overwrite newer data, and a late unlock would release a newer lock.
+ * So the mount raises its generation. Older requests that have not started are refused, and newer
+ * ones wait for the others. Cancelling them would not do: a cancelled change may still happen.
+ *
+ * The node cannot tell which of the older requests were abandoned. The mount resends the rest.
  */
 #include <poll.h>
 #include "cluster/base/thread.h"
@@ -21,16 +24,15 @@ static bool waits_for_lock(const struct op *r)
 /* Reads are not waited for: one that needs an unavailable group would block the whole mount. */
 static bool has_effect(const struct op *r)
 {
-    switch (r->head.opcode) {
-    case FUSE_OPEN:
-        return r->in.open.flags & O_TRUNC;
-    case FUSE_RELEASE:
-    case FUSE_SETLK:
-    case FUSE_SETLKW:
-        return true;
-    default:
-        return r->kind && (r->kind->flags & (OP_CHANGES | OP_FLUSHES));
-    }
+    return r->kind && guest_has_effect(r->head.opcode, &r->in);
+}
+
+/* A FORGET is valid in any order, and is not resent. The node ends a revoked mount with a DESTROY
+ * of its own, which has no generation. */
+static bool may_be_late(const struct op *r)
+{
+    return r->head.opcode == FUSE_FORGET || r->head.opcode == FUSE_BATCH_FORGET ||
+           r->head.opcode == FUSE_DESTROY;
 }
 
 /* A GETATTR of the root is the mount's health check: it would leave a node that does not reply. */
@@ -63,7 +65,7 @@ static bool has_stale_change(const struct guest *g)
     return false;
 }
 
-/* A wait for a lock might never end, and the new process repeats it. */
+/* A wait for a lock might never end, and the mount can repeat it. */
 static void advance(struct guest *g, uint16_t generation)
 {
     g->generation = generation;
@@ -91,9 +93,16 @@ int fence_pass(struct op *r)
         if (is_cancelled(r))
             rc = -EINTR;
     }
-    /* The node ends a revoked mount with a DESTROY of its own, which has no generation. */
-    if (is_stale(r) && r->head.opcode != FUSE_DESTROY)
-        rc = -ESTALE;
+    if (is_stale(r) && !may_be_late(r))
+        rc = -GUEST_FENCED;
     pthread_mutex_unlock(&g->all->lock);
     return rc;
+}
+
+bool fence_has_cancelled(const struct op *r)
+{
+    pthread_mutex_lock(&r->guest->all->lock);
+    const bool cancelled = is_stale(r) && waits_for_lock(r);
+    pthread_mutex_unlock(&r->guest->all->lock);
+    return cancelled;
 }

@@ -195,7 +195,9 @@ static int execute(struct op *r)
         rc = find_inode(r);
     if (rc == 0 && (r->kind->flags & OP_CHANGES) && r->rights->read_only)
         rc = -EROFS;
-    return rc ? rc : r->kind->run(r);
+    if (rc == 0)
+        rc = r->kind->run(r);
+    return rc == -EINTR && fence_has_cancelled(r) ? -GUEST_FENCED : rc;
 }
 
 static void finish_answer(struct op *r, size_t begin, int rc)

@@ -137,9 +137,11 @@ void guest_end(struct guest *g);
 
 /* --- fence.c --- */
 
-/* For a request in `running`: waits until no change by an earlier process of its mount is running.
- * -ESTALE: its own process has been replaced; -EINTR. */
+/* For a request in `running`: waits until no change of an earlier generation of its mount is
+ * running. -GUEST_FENCED: the mount has a later generation; -EINTR. */
 NODISCARD int fence_pass(struct op *r);
+/* Whether a later generation has cancelled this request, a wait for a lock. */
+bool fence_has_cancelled(const struct op *r);
 
 /* --- inodes.c --- */
 

@@ -55,8 +55,9 @@ static inline int guest_flags_decode(uint32_t flags)
 
 /* --- generations --- */
 
-/* Each serving process of a mount has the next generation, modulo 2^16 (fence.c). A request carries
- * it in the padding at the end of its header. An older node ignores it; an older mount sends 0. */
+/* A mount moves to its next generation, modulo 2^16, when it abandons a request that has an effect,
+ * and when its serving process restarts (fence.c). A request carries the generation in the padding
+ * at the end of its header. An older node ignores it; an older mount sends 0. */
 #define GUEST_GENERATION_AT (sizeof(struct fuse_in_header) - sizeof(uint16_t))
 
 static inline uint16_t guest_generation(const void *header)
@@ -68,6 +69,10 @@ static inline void guest_set_generation(void *header, uint16_t generation)
 {
     put_be16((uint8_t *)header + GUEST_GENERATION_AT, generation);
 }
+
+/* The error of a request that was not executed because the node has seen a later generation. The
+ * mount sends it again. No operation fails with this number. */
+#define GUEST_FENCED ERESTART
 
 /* --- the mount's own requests --- */
 
@@ -115,3 +120,35 @@ struct guest_stamp {
     uint64_t stamp; /* changes with the contents; 0: the file cannot be used any more */
     uint64_t size;
 };
+
+/* Whether a request may change files or locks, or close a file. in: its fixed part, at any alignment. */
+static inline bool guest_has_effect(uint32_t opcode, const void *in)
+{
+    switch (opcode) {
+    case FUSE_LOOKUP:
+    case FUSE_GETATTR:
+    case STATX_OPCODE:
+    case FUSE_READLINK:
+    case FUSE_STATFS:
+    case FUSE_ACCESS:
+    case FUSE_GETXATTR:
+    case FUSE_LISTXATTR:
+    case FUSE_OPENDIR:
+    case FUSE_READDIR:
+    case FUSE_RELEASEDIR:
+    case FUSE_FSYNCDIR:
+    case FUSE_READ:
+    case FUSE_LSEEK:
+    case FUSE_GETLK:
+    case FUSE_FORGET:
+    case FUSE_BATCH_FORGET:
+    case FUSE_INTERRUPT:
+    case GUEST_WATCH:
+    case GUEST_STAMPS:
+        return false;
+    case FUSE_OPEN:
+        return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) & O_TRUNC;
+    default:
+        return true;
+    }
+}

@@ -41,8 +41,24 @@ struct relay_nodes *relay_nodes_create(struct client *client, struct saved *save
 
 /* --- one message to one node --- */
 
+static uint32_t current_generation(const struct relay_nodes *n)
+{
+    return __atomic_load_n(&n->record->generation, __ATOMIC_SEQ_CST);
+}
+
+/* The node may still execute this request. One step fences all requests of its generation. */
+static void abandon(struct relay_nodes *n, const uint8_t *request, uint32_t generation)
+{
+    struct fuse_in_header h;
+
+    memcpy(&h, request, sizeof(h));
+    if (guest_has_effect(h.opcode, request + sizeof(h)))
+        (void)__atomic_compare_exchange_n(&n->record->generation, &generation, generation + 1,
+                                          false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
+}
+
 /* Fills in what stands before the request in the message, and the request's generation. */
-static void write_head(const struct relay_nodes *n, uint8_t *body, size_t len)
+static void write_head(const struct relay_nodes *n, uint8_t *body, size_t len, uint32_t generation)
 {
     struct enc e CLEANUP(enc_finish) = {0};
     const struct msg_files m = {.mount = __atomic_load_n(&n->mount, __ATOMIC_RELAXED)};
@@ -51,12 +67,12 @@ static void write_head(const struct relay_nodes *n, uint8_t *body, size_t len)
     ASSERT(e.n == RELAY_HEAD);
     memcpy(body, e.p, e.n);
     put_le32(body + RELAY_HEAD - sizeof(uint32_t), (uint32_t)len);
-    guest_set_generation(body + RELAY_HEAD, (uint16_t)n->record->generation);
+    guest_set_generation(body + RELAY_HEAD, (uint16_t)generation);
 }
 
 /* The node's answer. *ret_status: what it says instead, a negative code. */
-static int exchange(struct relay_nodes *n, struct client_once *o, int *ret_status, struct buf **ret,
-                    struct bytes *ret_answer, struct errmsg *msg)
+static int exchange_once(struct relay_nodes *n, struct client_once *o, int *ret_status,
+                         struct buf **ret, struct bytes *ret_answer, struct errmsg *msg)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct msg_files_reply m = {0};
@@ -81,6 +97,45 @@ static int exchange(struct relay_nodes *n, struct client_once *o, int *ret_statu
     return 0;
 }
 
+/* A positive errno, or 0. */
+static int error_of(struct bytes answer)
+{
+    struct fuse_out_header h = {0};
+
+    if (answer.n >= sizeof(h))
+        memcpy(&h, answer.p, sizeof(h));
+    return -h.error;
+}
+
+/* exchange_once under the current generation, and again if a later one overtakes it. body: the
+ * bytes of o->body, whose head it fills in. */
+static int exchange(struct relay_nodes *n, struct client_once *o, uint8_t *body, int *ret_status,
+                    struct buf **ret, struct bytes *ret_answer, struct errmsg *msg)
+{
+    for (;;) {
+        const uint32_t generation = current_generation(n);
+        struct buf *reply = NULL;
+        struct bytes answer = BYTES_NONE;
+
+        write_head(n, body, o->body.n - RELAY_HEAD, generation);
+        int r = exchange_once(n, o, ret_status, &reply, &answer, msg);
+        if (r < 0 && o->sent)
+            abandon(n, body + RELAY_HEAD, generation);
+        if (r < 0 || *ret_status < 0)
+            return r;
+        if (error_of(answer) != GUEST_FENCED) {
+            *ret = reply;
+            *ret_answer = answer;
+            return 0;
+        }
+        buf_unref(reply);
+        if (generation == current_generation(n)) { /* the node would refuse it forever */
+            *ret_status = -ERR_IO;
+            return 0;
+        }
+    }
+}
+
 /* RELAY_HEAD bytes of space, then the request. Returns its number. */
 static uint64_t encode_own(struct relay_nodes *n, unsigned opcode, struct bytes in, struct enc *ret)
 {
@@ -99,14 +154,11 @@ static uint64_t encode_own(struct relay_nodes *n, unsigned opcode, struct bytes 
 /* Returns its errno. */
 static int decode_own(struct bytes answer, struct enc *ret_out)
 {
-    struct fuse_out_header h;
+    const size_t head = sizeof(struct fuse_out_header);
 
-    if (answer.n < sizeof(h))
-        return 0;
-    memcpy(&h, answer.p, sizeof(h));
-    if (answer.n > sizeof(h))
-        enc_raw(ret_out, answer.p + sizeof(h), answer.n - sizeof(h));
-    return -h.error;
+    if (answer.n > head)
+        enc_raw(ret_out, answer.p + head, answer.n - head);
+    return error_of(answer);
 }
 
 int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct errmsg *msg)
@@ -117,14 +169,13 @@ int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct 
     int status = 0;
 
     q->unique = encode_own(n, q->opcode, q->in, &body);
-    write_head(n, body.p, body.n - RELAY_HEAD);
     struct client_once o = {.node = node,
                             .body = enc_view(&body),
                             .waits = q->waits,
                             .small = !q->large,
                             .timeout_ms = q->ms,
                             .cancel = q->cancel};
-    int r = exchange(n, &o, &status, &reply, &answer, msg);
+    int r = exchange(n, &o, body.p, &status, &reply, &answer, msg);
     if (r == 0 && status < 0)
         r = errmsg_set(msg, status, "node n%u: %s", node,
                        status == -ERR_NOT_FOUND
@@ -463,13 +514,6 @@ static bool end(struct relay_nodes *n, struct relay_ask *a)
     return a->lost;
 }
 
-static bool is_interrupted(struct bytes answer)
-{
-    struct enc none CLEANUP(enc_finish) = {0};
-
-    return decode_own(answer, &none) == EINTR;
-}
-
 /* Asks this node. -ERR_BUSY: ask again, it was not done. */
 static int ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, struct buf **ret,
                     struct bytes *ret_answer)
@@ -485,10 +529,9 @@ static int ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, s
 
     if (!begin(n, a, node))
         return -ERR_BUSY;
-    write_head(n, a->body, a->len);
-    int r = exchange(n, &o, &status, &reply, &answer, NULL);
+    int r = exchange(n, &o, a->body, &status, &reply, &answer, NULL);
     bool lost = end(n, a);
-    if (r == 0 && status == 0 && a->moved && is_interrupted(answer)) {
+    if (r == 0 && status == 0 && a->moved && error_of(answer) == EINTR) {
         buf_unref(reply);
         return -ERR_BUSY;
     }

@@ -4,8 +4,11 @@
  *
  * A mount uses one node at a time, because that node holds its inodes, open files and locks. When the node
  * exits, hangs or is partitioned, the next working one takes over: it finds files by their paths, and does
- * not know the open ones. No request that changes a file is sent twice. A node that is drained or shuts down
- * cleanly hands the open files over first (handover.c).
+ * not know the open ones. No request that changes a file is executed twice. A node that is drained or shuts
+ * down cleanly hands the open files over first (handover.c).
+ *
+ * A request that ends without an answer takes effect before any later one to the same node, or never
+ * (fs/guest/fence.c).
  *
  * Thread safe. Errors: negative codes of err.h.
  */
@@ -42,7 +45,7 @@ bool relay_nodes_has_node(struct relay_nodes *n);
 struct relay_ask {
     uint8_t *body;   /* RELAY_HEAD bytes of headroom, then the request */
     size_t len;      /* of the request */
-    bool again;      /* it changes nothing: if the node is gone another one gets it */
+    bool again;      /* it is safe to repeat if its answer is lost */
     bool waits;      /* for a lock, maybe for hours */
     bool small;      /* it and its answer take less than 64 KiB */
     uint64_t unique; /* of one that waits */

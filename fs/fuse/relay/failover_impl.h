@@ -23,7 +23,7 @@ struct relay_nodes {
     int refused;    /* all nodes said this, at that time */
     uint64_t refused_ns;
     GQueue under_way; /* struct relay_ask */
-    struct saved_guest *record;
+    struct saved_guest *record; /* its generation is atomic */
     bool was_silent;
     uint64_t checked_ns;
     GBytes *open_files; /* that the last node has handed over, for the next one; or NULL */

@@ -23,30 +23,18 @@ bool kernel_wants_no_answer(unsigned opcode)
     return opcode == FUSE_FORGET || opcode == FUSE_BATCH_FORGET || opcode == FUSE_INTERRUPT;
 }
 
-bool kernel_only_looks(const struct fuse_in_header *h)
+bool kernel_may_repeat(const struct fuse_in_header *h)
 {
     switch (h->opcode) {
-    case FUSE_LOOKUP:
-    case FUSE_GETATTR:
-    case STATX_OPCODE:
-    case FUSE_READLINK:
-    case FUSE_STATFS:
-    case FUSE_ACCESS:
-    case FUSE_GETXATTR:
-    case FUSE_LISTXATTR:
-    case FUSE_OPENDIR:
-    case FUSE_READDIR:
-    case FUSE_READ:
-    case FUSE_LSEEK:
-    case FUSE_GETLK:
     case FUSE_FLUSH:
     case FUSE_FSYNC:
-    case FUSE_FSYNCDIR:
+    case FUSE_RELEASE:
         return true;
-    case FUSE_OPEN:
-        return !(((const struct fuse_open_in *)(const void *)(h + 1))->flags & O_TRUNC);
+    case FUSE_SETLK:
+    case FUSE_SETLKW:
+        return ((const struct fuse_lk_in *)(const void *)(h + 1))->lk.type == F_UNLCK;
     }
-    return false;
+    return !guest_has_effect(h->opcode, h + 1);
 }
 
 bool kernel_waits_for_lock(const struct fuse_in_header *h)

@@ -42,8 +42,8 @@ bool kernel_opens_to_read(const struct fuse_in_header *h);
 /* It reads into the page cache. */
 bool kernel_fills_cache(const struct fuse_in_header *h);
 bool kernel_wants_no_answer(unsigned opcode);
-/* Whether it is safe to repeat. */
-bool kernel_only_looks(const struct fuse_in_header *h);
+/* Whether it is safe to repeat. A RELEASE or an unlock must be repeated, or its lock would stay held. */
+bool kernel_may_repeat(const struct fuse_in_header *h);
 /* The kernel sends flock(LOCK_UN) as SETLKW, too. It waits for nobody, and no signal may end it early. */
 bool kernel_waits_for_lock(const struct fuse_in_header *h);
 /* Neither the request nor its answer takes 64 KiB. */

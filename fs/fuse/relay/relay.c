@@ -416,7 +416,7 @@ static void take_request(struct worker *w)
     client_cancel_reset(&w->cancel);
     w->ask = (struct relay_ask){.body = (uint8_t *)w->h - RELAY_HEAD,
                                 .len = w->h->len,
-                                .again = kernel_only_looks(w->h),
+                                .again = kernel_may_repeat(w->h),
                                 .waits = kernel_waits_for_lock(w->h),
                                 .small = kernel_asks_small(w->h),
                                 .unique = w->h->unique,

@@ -96,7 +96,7 @@ TEST(a_request_that_waits_for_an_old_one_can_be_interrupted)
 TEST(a_late_unlock_does_not_release_a_newer_lock)
 {
     T_OK(k_lock(&after, FUSE_SETLK, f, fh, 1, F_WRLCK));
-    (void)k_lock(&before, FUSE_SETLK, f, fh, 1, F_UNLCK);
+    T_ERRNO(GUEST_FENCED, k_lock(&before, FUSE_SETLK, f, fh, 1, F_UNLCK));
     T_ERRNO(EAGAIN, k_lock(&after, FUSE_SETLK, f, fh, 2, F_WRLCK));
 }
 
@@ -112,7 +112,7 @@ TEST(an_old_wait_for_a_lock_is_cancelled)
     T_OK(pthread_create(&thread, NULL, wait_for_lock, NULL));
     T_EVENTUALLY(count(&node.guests->waiting) == 1);
     check_node();
-    T_ERRNO(EINTR, await_result());
+    T_ERRNO(GUEST_FENCED, await_result());
 }
 
 TEST(a_destroy_of_any_generation_ends_the_mount)

@@ -24,6 +24,7 @@ enum how {
     WORKS,
     DOWN,
     BREAKS /* after it did it */,
+    FENCES, /* every generation */
     SILENT,
     RECOVERS, /* as all nodes do, when this one is asked: the quorum is back */
     REFUSES,
@@ -176,6 +177,10 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
     if (q.h.opcode == FUSE_SETLKW && lock->lk.type != F_UNLCK) {
         T_EVENTUALLY(is_interrupted(q.h.unique));
         *ret = answer(EINTR, q.h.unique);
+        return 0;
+    }
+    if (how == FENCES) {
+        *ret = answer(GUEST_FENCED, q.h.unique);
         return 0;
     }
     const bool unknown = how == OLDER && q.h.opcode == FUSE_GETXATTR;
@@ -426,6 +431,39 @@ TEST(what_changes_something_is_not_sent_to_a_second_node)
     assert_int_equal(ask(FUSE_MKDIR), 0);
 }
 
+static void expect_repeat(unsigned opcode)
+{
+    const struct fuse_lk_in in = {.lk.type = F_UNLCK};
+
+    set_all(BREAKS);
+    const uint64_t unique = tell(opcode, &in, sizeof(in));
+    T_EVENTUALLY(done(opcode) > 0);
+    set_all(WORKS);
+    assert_int_equal(hear(unique), 0);
+}
+
+TEST(a_request_that_releases_locks_is_repeated)
+{
+    expect_repeat(FUSE_SETLK);
+    expect_repeat(FUSE_SETLKW);
+    expect_repeat(FUSE_RELEASE);
+}
+
+TEST(an_abandoned_read_keeps_the_generation)
+{
+    expect_repeat(FUSE_READLINK);
+    pthread_mutex_lock(&cluster.lock);
+    const uint16_t generation = cluster.generation;
+    pthread_mutex_unlock(&cluster.lock);
+    assert_int_equal(generation, 0);
+}
+
+TEST(a_refusal_of_the_current_generation_is_an_error)
+{
+    set_all(FENCES);
+    assert_int_equal(ask(FUSE_MKDIR), EIO);
+}
+
 TEST(what_only_looks_is_asked_of_another_node)
 {
     uint32_t node = asked_now();
@@ -643,6 +681,9 @@ T_MAIN(MOUNTED(the_kernel_keeps_no_written_data_back), MOUNTED(one_node_is_asked
        MOUNTED(but_not_for_a_node_of_an_older_release),
        MOUNTED(the_files_of_a_node_that_ends_wait_for_the_next_one),
        MOUNTED(what_changes_something_is_not_sent_to_a_second_node),
+       MOUNTED(a_request_that_releases_locks_is_repeated),
+       MOUNTED(an_abandoned_read_keeps_the_generation),
+       MOUNTED(a_refusal_of_the_current_generation_is_an_error),
        MOUNTED(what_only_looks_is_asked_of_another_node),
        MOUNTED(what_was_not_sent_goes_to_another_node_whatever_it_is),
        MOUNTED(while_no_node_works_requests_wait),
