@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The folders are those of mr/. The test DIR/NAME.c is mr-NAME, and its program test_mr_NAME.
 foreach path : [
-    'base/literals', 'base/order',
+    'base/literals', 'base/order', 'base/pipeline',
     'spec/spec',
     'task/process/command', 'task/builtin/decimal', 'task/io/decompress', 'task/error_messages', 'task/process/reaper',
     'task/process/overrun', 'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',
@@ -31,7 +31,7 @@ foreach path : [
     'glob', 'schema',
     'base/cgroup',
     'task/builtin/builtins', 'task/process/native',
-    'jobs/job_limit', 'jobs/messages', 'jobs/own_group', 'jobs/prune',
+    'jobs/job_limit', 'jobs/messages', 'jobs/own_group', 'jobs/prune', 'jobs/submit',
     'service/drained', 'service/engine', 'service/headers', 'service/job', 'service/rights', 'service/service',
     'service/feed_files', 'service/left_out', 'service/stop', 'service/table_rows',
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',

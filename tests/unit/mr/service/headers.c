@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Headers that only several tasks or stages together show to be wrong. */
+#include "mr/base/column_map.h"
 #include "mr/spec/spec.h"
 #include "tests/unit/mr/rig.h"
 
@@ -85,6 +86,44 @@ TEST(a_numbered_column_must_not_move_between_any_two_files)
     T_CONTAINS(rig_cat(&g, "y", "error"),
                "/t/14:1: \"price\" is column 2 here, but column 3 in /t/13");
     assert_string_equal(output_of(FILES "map: @select 1\nreduce: @count\n"), "pen,19\n");
+    rig_end(&g);
+}
+
+/* Adds files whose headers have so many bytes in all, and only the first name in common. */
+static void put_wide_files(size_t bytes)
+{
+    for (size_t total = 0; total < bytes;) {
+        g_autofree char *path = g_strdup_printf("/t/0-%08zu", total);
+        g_autoptr(GString) header = g_string_new("item");
+        for (int i = 0; i < 200; i++)
+            g_string_append_printf(header, ",c%d_%0200zu", i, total);
+        rig_put(&g, path, g_string_append_c(header, '\n')->str);
+        total += header->len;
+    }
+}
+
+#define SUMS "input: /t\n" CSV "map: @select 1 2\nreduce: @sum\n"
+
+TEST(a_moved_column_is_found_after_a_megabyte_of_other_names)
+{
+    g_autofree char *third = g_strdup_printf("k,n,p%0300d\npen,1,50\n", 0);
+    g_autofree char *second = g_strdup_printf("k,p%0300d,m\npen,50,1\n", 0);
+    begin_renamed();
+    put_wide_files(MIB(1));
+    rig_put(&g, "/t/13", third);
+    assert_string_equal(output_of(SUMS), "pen,19\n");
+    rig_put(&g, "/t/14", second);
+    T_CONTAINS(error_of(SUMS), "here, but column");
+    T_CONTAINS(error_of(SUMS "split: file\n"), "here, but column");
+    rig_end(&g);
+}
+
+TEST(more_names_than_can_be_compared_fail_the_job)
+{
+    begin_renamed();
+    put_wide_files(COLUMN_MAP_BYTES);
+    T_CONTAINS(error_of(SUMS), "too many different names");
+    T_CONTAINS(error_of(SUMS "split: 3M\n"), "too many different names");
     rig_end(&g);
 }
 
@@ -191,6 +230,8 @@ T_MAIN(T(a_record_that_a_piped_script_passes_on_is_not_taken_for_a_header),
        T(piped_scripts_that_begin_with_different_rows_print_no_header),
        T(a_piped_script_may_print_the_header_of_each_file_or_a_title),
        T(a_numbered_column_must_not_move_between_any_two_files),
+       T(a_moved_column_is_found_after_a_megabyte_of_other_names),
+       T(more_names_than_can_be_compared_fail_the_job),
        T(each_side_of_a_join_has_its_own_positions), T(a_name_that_a_header_has_twice_can_move),
        T(a_column_that_a_standard_filter_uses_must_not_move), T(a_word_within_a_name_is_no_name),
        T(copied_rows_are_found_in_any_kind_of_stage),

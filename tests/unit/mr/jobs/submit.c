@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Submissions that a crash has interrupted, and concurrent ones. */
+#include "tests/unit/mr/rig.h"
+
+#include <errno.h>
+
+#define SPEC "input: /in\nmap: cat\n"
+
+static struct rig g;
+
+static void begin(void)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "one\n");
+    rig_put(&g, "/jobs/x.job", SPEC);
+}
+
+static struct volume_attr attr_of(const char *path)
+{
+    struct volume_attr a;
+    T_OK(volume_resolve(g.v, NULL, path, false, &a));
+    return a;
+}
+
+/* The first half of a submission: the job is not launched. */
+static int flush_spec(void)
+{
+    return g.overlay.ops->check(g.overlay.ctx, attr_of("/jobs").ino, "x.job",
+                                attr_of("/jobs/x.job").ino, &g.who);
+}
+
+static void crash_after_the_record(void)
+{
+    T_OK(flush_spec());
+    T_OK(volume_unlink(g.v, attr_of("/jobs/x").ino, "spec", &g.who));
+}
+
+static void expect_result(void)
+{
+    assert_true(rig_exists(&g, "/jobs/x/spec"));
+    assert_string_equal(rig_read(&g, "/jobs/x/spec"), SPEC);
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_string_equal(rig_output(&g, "x"), "one\n");
+}
+
+static void run_job(void)
+{
+    T_OK(rig_submit(&g, "x", SPEC));
+    expect_result();
+}
+
+TEST(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run)
+{
+    begin();
+    rig_mkdir(&g, "/jobs/x");
+    g.who.umask = 077;
+    run_job();
+    assert_int_equal(attr_of("/jobs/x").mode & 0777, 0700);
+    rig_end(&g);
+}
+
+TEST(an_empty_directory_does_not_block_a_later_run)
+{
+    begin();
+    run_job();
+    fs_ino jobs = attr_of("/jobs").ino;
+    T_OK(volume_rename(g.v, jobs, "x", jobs, "earlier", 0, &g.who));
+    rig_mkdir(&g, "/jobs/x");
+    run_job();
+    rig_end(&g);
+}
+
+TEST(the_empty_directory_of_another_user_stays)
+{
+    begin();
+    g.who.uid++;
+    rig_mkdir(&g, "/jobs/x");
+    g.who.uid--;
+    assert_int_equal(rig_submit(&g, "x", SPEC), -EEXIST);
+    assert_int_equal(attr_of("/jobs/x").uid, g.who.uid + 1);
+    rig_end(&g);
+}
+
+TEST(a_file_or_a_directory_with_files_stays)
+{
+    begin();
+    rig_mkdir(&g, "/jobs/x");
+    rig_put(&g, "/jobs/x/notes", "");
+    rig_put(&g, "/jobs/y", "");
+    assert_int_equal(rig_submit(&g, "x", SPEC), -EEXIST);
+    assert_int_equal(rig_submit(&g, "y", SPEC), -EEXIST);
+    assert_true(rig_exists(&g, "/jobs/x/notes") && rig_exists(&g, "/jobs/y"));
+    rig_end(&g);
+}
+
+TEST(a_missing_spec_file_is_written_again)
+{
+    begin();
+    crash_after_the_record();
+    run_job();
+    rig_end(&g);
+}
+
+TEST(an_empty_spec_file_is_written_again)
+{
+    begin();
+    crash_after_the_record();
+    rig_put(&g, "/jobs/x/spec", "");
+    run_job();
+    rig_end(&g);
+}
+
+TEST(a_record_without_its_directory_does_not_block_the_name)
+{
+    begin();
+    crash_after_the_record();
+    T_OK(volume_rmdir(g.v, attr_of("/jobs").ino, "x", &g.who));
+    run_job();
+    rig_end(&g);
+}
+
+/* A second mount, which submits before a given write of the first. */
+struct rival {
+    struct rig mount;
+    pthread_t first;
+    unsigned writes_left;
+    int result;
+};
+
+static void overtake(void *arg)
+{
+    struct rival *r = arg;
+    if (--r->writes_left)
+        fake_before_write_by(g.client, r->first, overtake, r);
+    else
+        r->result = rig_submit(&r->mount, "x", SPEC);
+}
+
+TEST(concurrent_submissions_make_one_run)
+{
+    struct rival r = {.first = pthread_self()};
+    for (unsigned n = 1; !r.writes_left; n++) {
+        struct rig *m = &r.mount;
+        struct errmsg msg;
+        begin();
+        *m = (struct rig){.client = fake_client_create(g.cluster), .who = g.who};
+        T_OK_MSG(volume_open(&(struct volume_options){.client = m->client}, &m->v, &msg), &msg);
+        T_OK_MSG(jobs_overlay_create(m->v, &m->jobs, &m->overlay, &msg), &msg);
+        rig_lead(&g, 0);
+        r.writes_left = n;
+        fake_before_write_by(g.client, r.first, overtake, &r);
+        (void)flush_spec();
+        fake_before_write_by(g.client, r.first, NULL, NULL);
+        g.overlay.ops->settled(g.overlay.ctx, attr_of("/jobs").ino, "x.job",
+                               attr_of("/jobs/x.job").ino, &g.who);
+        T_OK(r.result);
+        rig_lead(&g, 1);
+        expect_result();
+        assert_false(rig_exists(&g, "/jobs/.history"));
+        jobs_overlay_destroy(m->jobs);
+        volume_close(m->v);
+        client_destroy(m->client);
+        rig_end(&g);
+    }
+}
+
+T_MAIN(T(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run),
+       T(an_empty_directory_does_not_block_a_later_run),
+       T(the_empty_directory_of_another_user_stays), T(a_file_or_a_directory_with_files_stays),
+       T(a_missing_spec_file_is_written_again), T(an_empty_spec_file_is_written_again),
+       T(a_record_without_its_directory_does_not_block_the_name),
+       T(concurrent_submissions_make_one_run))
