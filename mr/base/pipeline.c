@@ -128,21 +128,66 @@ bool pipeline_only_filters(const char *text)
     return *text == '\0';
 }
 
-/* The pattern finds a number from 1, and perhaps a dash and the end of a range. */
+/* The pattern's one group finds N, N-, -M or N-M. */
 static uint64_t find_fields(const char *pattern, const char *text)
 {
     uint64_t fields = 0;
     g_auto(GStrv) parts = g_regex_split_simple(pattern, text, G_REGEX_RAW, 0);
     for (char **p = parts; p[0] && p[1]; p += 2) {
-        char *end;
-        uint64_t from = g_ascii_strtoull(p[1], &end, 10);
-        uint64_t to = !*end ? from : end[1] ? g_ascii_strtoull(end + 1, NULL, 10) : 64;
-        for (uint64_t i = from; i <= MIN(to, 64); i++)
+        const char *dash = strchr(p[1], '-');
+        uint64_t from = dash == p[1] ? 1 : g_ascii_strtoull(p[1], NULL, 10);
+        uint64_t to = !dash ? from : dash[1] ? g_ascii_strtoull(dash + 1, NULL, 10) : 64;
+        for (uint64_t i = MAX(from, 1); i <= MIN(to, 64); i++)
             fields |= UINT64_C(1) << (i - 1);
-        if (!p[2])
-            break;
     }
     return fields;
+}
+
+/* The letter of the option of cut in this word: 'C' for --complement, 'O' for --output-delimiter, 0 if it does
+ * not matter. *ret_value: NULL unless the word includes the value. getopt is not thread-safe. */
+static char cut_option(const char *word, const char **ret_value)
+{
+    static const struct {
+        const char *shortest;
+        char letter;
+    } names[] = {{"--d", 'd'}, {"--f", 'f'}, {"--z", 'z'}, {"--co", 'C'}, {"--ou", 'O'}};
+    if (word[0] == '-' && word[1] != '-') {
+        word += 1 + strspn(word + 1, "ns");
+        *ret_value = word[0] && word[1] ? word + 1 : NULL;
+        return word[0];
+    }
+    const char *equals = strchr(word, '=');
+    *ret_value = equals ? equals + 1 : NULL;
+    for (size_t i = 0; i < G_N_ELEMENTS(names); i++)
+        if (g_str_has_prefix(word, names[i].shortest))
+            return names[i].letter;
+    return 0;
+}
+
+static uint64_t cut_fields(const char *command, char sep)
+{
+    g_auto(GStrv) words = NULL;
+    const char *list = NULL, *delimiter = "\t", *value;
+    bool complement = false;
+    if (!g_shell_parse_argv(command, NULL, &words, NULL))
+        return 0;
+    for (char **w = words + 1; *w; w++) {
+        char option = cut_option(*w, &value);
+        complement |= option == 'C';
+        if (!option || option == 'C')
+            continue;
+        value = value ? value : *++w;
+        if (!value || !strchr("dfO", option))
+            return 0;
+        if (option == 'd')
+            delimiter = value;
+        else if (option == 'f')
+            list = value;
+    }
+    if (!list || *delimiter != sep)
+        return 0;
+    uint64_t fields = find_fields("([-\\d]+)", list);
+    return complement ? ~fields : fields;
 }
 
 uint64_t pipeline_fields(const char *text, char sep)
@@ -151,12 +196,11 @@ uint64_t pipeline_fields(const char *text, char sep)
     if (!pipeline_only_filters(text) || !next_command(&text, &c))
         return 0;
     g_autofree char *words = g_strndup(c.begin, (size_t)(c.end - c.begin));
-    g_autofree char *option = g_strdup_printf(" -[dF] *['\"\\\\]?(\\x%02x%s)['\"]?( |$)",
-                                              (uint8_t)sep, sep == '\t' ? "|\\\\t" : "");
+    if (is_one_of(words, " cut "))
+        return cut_fields(words, sep);
+    g_autofree char *option = g_strdup_printf(" -F *['\"\\\\]?(\\x%02x%s)['\"]?( |$)", (uint8_t)sep,
+                                              sep == '\t' ? "|\\\\t" : "");
     bool splits = g_regex_match_simple(option, words, G_REGEX_RAW, 0);
-    if (is_one_of(words, " cut ") && !strstr(words, "--") && strstr(words, " -f") &&
-        (splits || (sep == '\t' && !strstr(words, " -d"))))
-        return find_fields("([1-9]\\d*-?\\d*)", words);
     /* A program with alternatives may tell the layouts apart by their values. */
     if (is_one_of(words, " awk gawk mawk ") && splits &&
         !g_regex_match_simple("NF|\\bif\\b|[?~]|\\|\\||}[^{]*\\$[^{]*{", words, G_REGEX_RAW, 0))
