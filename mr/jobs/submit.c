@@ -113,6 +113,23 @@ static bool has_spec_file(struct submit *s, fs_ino dir)
     return volume_lookup(s->o->v, dir, "spec", &attr) == 0 && attr.size == s->n;
 }
 
+static bool is_removed(struct submit *s, fs_ino dir)
+{
+    struct volume_attr attr;
+    int no = volume_getattr(s->o->v, dir, &attr);
+    return no == 0 ? attr.nlink == 0 : no == -ENOENT || no == -ESTALE;
+}
+
+/* Removes /jobs/NAME if it is empty, the submitter's, and the inode `only` (0: any). That may make a
+ * concurrent submission fail, but none that has succeeded: its directory contains `spec`. */
+static bool remove_empty_dir(struct submit *s, fs_ino only)
+{
+    struct volume_attr attr;
+    const char *name = (const char *)s->name.p;
+    return volume_lookup(s->o->v, s->o->jobs_ino, name, &attr) == 0 && attr.uid == s->who->uid &&
+           (!only || attr.ino == only) && volume_rmdir(s->o->v, s->o->jobs_ino, name, s->who) == 0;
+}
+
 static int make_dir(struct submit *s, struct job_record *j)
 {
     struct volume_attr attr;
@@ -120,6 +137,8 @@ static int make_dir(struct submit *s, struct job_record *j)
     const char *name = (const char *)s->name.p;
     uint32_t mode = 0700 | s->readers | s->readers >> 2; /* r: and x */
     int no = volume_mkdir(s->o->v, s->o->jobs_ino, name, s->who, mode, &attr);
+    if (no == -EEXIST && remove_empty_dir(s, 0)) /* a mount may have died before the record */
+        no = volume_mkdir(s->o->v, s->o->jobs_ino, name, s->who, mode, &attr);
     if (no == -EEXIST) {
         errmsg_set(&s->msg, -ERR_CONFIG,
                    "%s: /jobs/%s exists and is not an earlier run of this job (move it away)",
@@ -184,7 +203,7 @@ static int submit_run(struct submit *s, const struct job_record *old, uint64_t v
         return no;
     int rc = state_put_job(&s->st, s->name, &j, version);
     if (rc < 0) {
-        (void)!volume_rmdir(s->o->v, s->o->jobs_ino, (const char *)s->name.p, &submit_itself);
+        (void)remove_empty_dir(s, j.dir);
         return rc == -ERR_FAILED ? -EBUSY : jobs_errno(rc);
     }
     s->run = j.epoch;
@@ -201,7 +220,8 @@ static int submit_record(struct submit *s)
         return submit_run(s, NULL, 0);
     if (rc < 0)
         return jobs_errno(rc);
-    if (job_ended(j.state) || (j.state == JOB_SUBMITTED && j.uid != s->who->uid)) {
+    if (job_ended(j.state) ||
+        (j.state == JOB_SUBMITTED && (j.uid != s->who->uid || is_removed(s, j.dir)))) {
         int no = submit_run(s, &j, version);
         bool deleted =
             no == -EBUSY && state_job(&s->st, &s->arena, s->name, &j, &version) == -ERR_NOT_FOUND;
