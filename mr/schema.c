@@ -510,9 +510,10 @@ struct bytes key_headings(struct arena *a, uint16_t shards, struct bytes name, u
     return run_key(a, shards, 's', name, epoch, 'h', preliminary, 14);
 }
 
-struct bytes key_column_map(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch)
+struct bytes key_column_map(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                            uint32_t piece)
 {
-    return run_key(a, shards, 's', name, epoch, 'p', 0, 14);
+    return run_key(a, shards, 's', name, epoch, 'p', piece, 14);
 }
 
 struct bytes key_header_row(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,

@@ -22,7 +22,7 @@
  *                                              last known to match its input
  *     's' name 0 epoch(be64) 'h' 0 or 1(be32)  headings; 1: preliminary (level 6, mr/task/builtin/headings.h)
  *     's' name 0 epoch(be64) 'o' kind(be32)    the header row of a phase (level 7, mr/service/header_row.h)
- *     's' name 0 epoch(be64) 'p' 0(be32)       where the input has its columns (level 7, mr/base/column_map.h)
+ *     's' name 0 epoch(be64) 'p' piece(be32)   where the input has its columns (level 7, mr/base/column_map.h)
  *     's' name 0 epoch(be64) 'M' or 'R' task(be32) attempt(be32) n(be32)
  *                                  files that an attempt has left in $MR_OUT, as splits (level 5):
  *                                  their names there, and their inodes in the work directory
@@ -250,7 +250,8 @@ struct bytes key_bounds(struct arena *a, uint16_t shards, struct bytes name, uin
 struct bytes key_verified(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch);
 struct bytes key_headings(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                           bool preliminary);
-struct bytes key_column_map(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch);
+struct bytes key_column_map(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                            uint32_t piece);
 struct bytes key_header_row(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                             enum task_kind kind);
 struct bytes key_extra(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,

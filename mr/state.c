@@ -280,24 +280,15 @@ int state_put_tasks(struct state *s, struct bytes name, const struct job_record 
     return rc;
 }
 
-int state_replace_in_run(struct state *s, struct bytes name, const struct job_record *j,
-                         struct bytes key, uint64_t version, struct bytes value)
+int state_put_once(struct state *s, struct bytes name, const struct job_record *j, struct bytes key,
+                   struct bytes value)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct txn t CLEANUP(txn_finish) = {0};
     struct enc job CLEANUP(enc_finish) = {0};
     enc_job_record(&job, j);
     txn_same_job(&t, key_job(&a, s->shards, name), &job, JOB_HEAD_RUN);
-    if (version)
-        txn_version(&t, key, version);
-    else
-        txn_absent(&t, key);
+    txn_absent(&t, key);
     txn_put(&t, key, value);
     return state_run(s, &t);
-}
-
-int state_put_once(struct state *s, struct bytes name, const struct job_record *j, struct bytes key,
-                   struct bytes value)
-{
-    return state_replace_in_run(s, name, j, key, 0, value);
 }

@@ -71,9 +71,6 @@ NODISCARD int state_task(struct state *s, struct arena *a, struct bytes name, ui
 #define STATE_BATCH 32
 NODISCARD int state_put_tasks(struct state *s, struct bytes name, const struct job_record *j,
                               size_t head, struct state_task *const *tasks, size_t n);
-/* Like state_replace, while the job runs as in j. */
-NODISCARD int state_replace_in_run(struct state *s, struct bytes name, const struct job_record *j,
-                                   struct bytes key, uint64_t version, struct bytes value);
 /* Stores what is not there yet, while the job runs as in j. */
 NODISCARD int state_put_once(struct state *s, struct bytes name, const struct job_record *j,
                              struct bytes key, struct bytes value);

@@ -14,7 +14,7 @@
 #include "cluster/base/codec.h"
 #include "cluster/base/err.h"
 
-#define COLUMN_MAP_BYTES KIB(512) /* further names are checked, but not remembered */
+#define COLUMN_MAP_BYTES MIB(8) /* encoded */
 
 struct column_place {
     struct bytes name, path;
@@ -37,8 +37,10 @@ static inline UNUSED void column_map_finish_p(struct column_map *m)
     column_map_finish(m);
 }
 
-/* Copies the place. -ERR_NOT_FOUND with both files and a remedy in msg: the column has moved. */
+/* Copies the place. -ERR_NOT_FOUND with a remedy in msg: the column has moved, or the map is full. */
 NODISCARD int column_map_add(struct column_map *m, const struct column_place *p,
                              struct errmsg *msg);
 /* The same for all places of another map; or -ERR_CORRUPT. */
 NODISCARD int column_map_merge(struct column_map *m, struct bytes encoded, struct errmsg *msg);
+/* Whole encoded places, few enough for one value of the store. Borrowed. One must begin at byte `at`. */
+struct bytes column_map_piece(const struct column_map *m, size_t at);

@@ -53,36 +53,47 @@ int attempt_add_header(struct attempt *a, struct output *o)
     return rc;
 }
 
-/* -ERR_FAILED: the stored map no longer has this version, or the run has ended. */
-static int merge_columns(struct attempt *a, struct bytes key, struct bytes stored, uint64_t version,
+static struct bytes piece_key(struct attempt *a, size_t piece)
+{
+    return key_column_map(&a->arena, a->state.shards, attempt_job(a), a->epoch, (uint32_t)piece);
+}
+
+/* Appends the new names to the n stored pieces. -ERR_FAILED: another task was faster, or the run has ended. */
+static int merge_columns(struct attempt *a, const struct state_pair *pieces, size_t n,
                          struct bytes own)
 {
     struct column_map all CLEANUP(column_map_finish) = {0};
+    struct enc stored CLEANUP(enc_finish) = {0};
     struct errmsg why;
-    int rc = column_map_merge(&all, stored, &why);
+    for (size_t i = 0; i < n; i++)
+        enc_raw(&stored, pieces[i].value.p, pieces[i].value.n);
+    int rc = column_map_merge(&all, enc_view(&stored), &why);
+    size_t at = all.encoded.n;
     if (rc == 0)
         rc = column_map_merge(&all, own, &why);
     a->end.fatal = rc < 0;
     if (rc < 0)
         return attempt_failed(
             a, rc, "%s%s", why.text,
-            a->spec->incremental ? "; if the other file has changed, submit the job again" : "");
-    if (all.encoded.n == stored.n)
-        return 0;
-    return state_replace_in_run(&a->state, attempt_job(a), &a->rec, key, version,
-                                enc_view(&all.encoded));
+            a->spec->incremental ? "; if an earlier file has changed, submit the job again" : "");
+    while (at < all.encoded.n && rc == 0) {
+        struct bytes piece = column_map_piece(&all, at);
+        rc = state_put_once(&a->state, attempt_job(a), &a->rec, piece_key(a, n++), piece);
+        at += piece.n;
+    }
+    return rc;
 }
 
 int attempt_store_columns(struct attempt *a, struct bytes own)
 {
-    struct bytes key = key_column_map(&a->arena, a->state.shards, attempt_job(a), a->epoch);
-    for (uint64_t tried = UINT64_MAX, version;; tried = version) {
+    const struct bytes lo = piece_key(a, 0), hi = piece_key(a, UINT32_MAX);
+    for (size_t tried = SIZE_MAX, n;; tried = n) {
         struct arena arena CLEANUP(arena_finish) = {0};
-        struct bytes stored;
-        int rc = state_get(&a->state, &arena, key, &stored, &version);
+        struct state_pair *pieces;
+        int rc = state_scan(&a->state, &arena, lo, hi, &pieces, &n);
         if (rc != 0)
             return rc;
-        rc = version == tried ? -ERR_CANCELED : merge_columns(a, key, stored, version, own);
+        rc = n == tried ? -ERR_CANCELED : merge_columns(a, pieces, n, own);
         if (rc != -ERR_FAILED)
             return rc;
     }
