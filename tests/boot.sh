@@ -47,7 +47,7 @@ fi
 targets=build.ninja
 build_into "$build/gcc"
 targets=$(ninja -C "$build/gcc" -t targets all |
-    sed -nE 's,^(tests/(fresh/.*|lib/.*|unit/mr/test_mr_cgroup)): c_LINKER$,\1,p')
+    sed -nE 's,^(tests/(fresh/.*|lib/.*|unit/mr/test_mr_cgroup)): c(pp)?_LINKER$,\1,p')
 build_into "$build/gcc"
 
 echo "== a new Debian with $(basename "$deb")"

@@ -27,7 +27,7 @@ automount() {
 
     say "umount waits for raftfs"
     umount /mnt/kv || fail "umount"
-    ! pgrep -x -r R,S,D 'raftfs(-server)?' || fail "raftfs still runs"
+    for name in raftfs raftfs-server; do ! pgrep -x -r R,S,D $name || fail "$name still runs"; done
 
     say "a mount that fails with too few nodes is tried again at the next use"
     systemctl stop raftfsd@n2 raftfsd@n3 || fail "stop"
