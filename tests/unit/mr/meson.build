@@ -9,6 +9,7 @@ foreach path : [
   name = path.split('/')[-1]
   test('mr-' + name,
     executable('test_mr_' + name, path + '.c', dependencies: [mr_task_dep, t_dep]),
+    env: name == 'decompress' ? {'MALLOC_PERTURB_': '0'} : {}, # it would fill thousands of unused windows
     suite: 'unit', timeout: 120)
 endforeach
 foreach name : ['quotes', 'table_reader']

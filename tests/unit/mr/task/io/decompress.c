@@ -309,13 +309,14 @@ static void expect_at_every_cut(unsigned i, const GByteArray *b, const GByteArra
         expect_source(i, (struct source){.from = b, .step = step}, step, want, what);
 }
 
-/* `z N [OPTION]` compresses `seq N`. */
+/* `z N [OPTION]` compresses `seq N`. Windows are small, because each cut allocates one. */
 static GByteArray *sample(unsigned i, const char *script)
 {
+    static const char *const small_window[] = {"", "--zstd=wlog=12", "-1", "-0", "-B4"};
     g_autofree char *command =
-        g_strdup_printf("z() { seq $1 | %s $2; }; zeros() { head -c $1 /dev/zero; }; "
+        g_strdup_printf("z() { seq $1 | %s %s $2; }; zeros() { head -c $1 /dev/zero; }; "
                         "skip() { printf 'P*M\\030\\3\\0\\0\\0abc'; }; %s",
-                        formats[i].tool, script);
+                        formats[i].tool, small_window[i], script);
     return output_of(command);
 }
 
