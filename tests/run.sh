@@ -122,17 +122,17 @@ meson_tests() { # LABEL DIR SUITE...
         [ -n "$part" ] || count "$label:no-tests" 1
         return 0
     fi
-    rm -f "$dir/meson-logs/testlog.json" # of an earlier run
+    rm -f "$dir/meson-logs/$1.json" # of an earlier run
     # shellcheck disable=SC2086
     ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes $((4 * cores + 1)) \
-        --timeout-multiplier 3 $names >"$dir.test.log" 2>&1
+        --logbase "$1" --timeout-multiplier "${patience:-3}" $names >"$dir.$1.log" 2>&1
     status=$? failed_before=$(counted failed)
-    count_meson "$label" "$dir/meson-logs/testlog.json"
+    count_meson "$label" "$dir/meson-logs/$1.json"
     [ $status -ne 0 ] || return 0
     [ "$(counted failed)" -gt "$failed_before" ] || count "$label:meson" 1 # it ended before its tests did
     # The reasons first, for the output may be cut; and none of the tests that passed.
-    grep -E '^(FAILED|replay|SUMMARY|\[ +(ERROR|LINE|FAILED) +\])|runtime error' "$dir.test.log" | head -n 20
-    grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$dir.test.log" | tail -n 80
+    grep -E '^(FAILED|replay|SUMMARY|\[ +(ERROR|LINE|FAILED) +\])|runtime error' "$dir.$1.log" | head -n 20
+    grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$dir.$1.log" | tail -n 80
 }
 
 plain_tests() { # SUITE...
@@ -146,18 +146,29 @@ tidy() {
     count tidy $?
 }
 
-# Several for each core, for most of them wait most of the time; those from 700 on need two cores each.
+# Runs the tests that the input names. In the background it would otherwise ignore ^C.
+shell_queue() { # LABEL DIR SLOTS
+    env --default-signal=INT,QUIT xargs -r -P "$3" -I {} \
+        sh "$top/tests/lib/shell_test.sh" "$2" "$build/$1" "$top/tests/sh/{}.sh"
+}
+
+# Several for each core, for most of them wait most of the time. Those that only wait for timeouts have a slot of their
+# own. Those from 700 on need two cores each.
 shell_tests() { # LABEL DIR
     mkdir -p "$build/$1"
     rm -f "$build/$1"/*.status
-    for group in "[1-6] $((2 * cores + 1))" "[7-9] $(((cores + 1) / 2))"; do
-        selected_shell | grep "^${group% *}" |
-            xargs -r -P "${group#* }" -I {} sh "$top/tests/lib/shell_test.sh" "$2" "$build/$1" "$top/tests/sh/{}.sh"
-    done
+    idle="^($(sed -n 's, sh/,|,g; s/^idle|//p' "$top/tests/tiers"))-"
+    selected_shell | grep -E "$idle" | shell_queue "$1" "$2" 1 &
+    idle_queue=$!
+    selected_shell | grep -vE "$idle|^[7-9]" | shell_queue "$1" "$2" $((2 * cores + 1))
+    selected_shell | grep '^[7-9]' | shell_queue "$1" "$2" $(((cores + 1) / 2))
+    wait "$idle_queue"
     for name in $(selected_shell); do # without a status it was killed, or never begun
         count "$1:$name" "$(cat "$build/$1/$name.status" 2>/dev/null || echo 1)" "$(cat "$build/$1/$name.seconds" 2>/dev/null)"
     done
 }
+
+asan_options() { export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1; }
 
 # The unit tests leave out the programs' own code, so the quick tier's shell tests run on this build, too.
 asan_tests() {
@@ -166,8 +177,8 @@ asan_tests() {
         return
     }
     (
-        export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
-        [ -z "$(needed unit trace sim)" ] || meson_tests asan "$build/asan" unit trace sim
+        asan_options
+        [ -z "$(needed unit)" ] || meson_tests asan "$build/asan" unit
         tiers=quick
         shell_tests asan-sh "$build/asan"
     )
@@ -215,10 +226,19 @@ with_lower_tiers() { (tiers="quick default $tiers" && "$@"); }
 
 # In the order in which they are needed. The tests that need one build it again, and report why that fails.
 other_builds() {
-    yield_cpu
     for release in d97c76f 1709617a 8a6a4542; do sh "$top/tests/lib/release.sh" "$build/gcc" $release; done
     for variant in asan tsan fuzz; do with_lower_tiers build_$variant; done
 }
+
+# Their clocks are simulated, so they pass however long they wait for a processor.
+simulations() (
+    patience=30
+    meson_tests plain "$build/gcc" sim trace
+    asan_options
+    # asan_tests reports a build that fails.
+    ! with_lower_tiers build_asan 2>/dev/null || [ ! -d "$build/asan" ] ||
+        with_lower_tiers meson_tests asan "$build/asan" sim trace
+)
 
 lint_and_package() {
     timeout -k 20 3600 sh "$top/tests/package.sh"
@@ -246,21 +266,24 @@ default_tier() { # SUITE...
 }
 
 # Shell tests mostly wait, so all that only computes is done meanwhile.
-ci_tier() { # SUITE...
+ci_tier() { # SUITE..., besides the simulations
     unpack_servers
-    build_plain "$@"
+    build_plain sim trace "$@"
     rm -f "$build/package.status" "$build/lint.status"
-    if [ -z "$part" ]; then
-        other_builds >"$build/other-builds.log" 2>&1 &
-        builds=$!
-        lint_and_package >"$build/lint.log" 2>&1 &
-    fi
+    {
+        yield_cpu >/dev/null
+        [ -n "$part" ] || other_builds >"$build/other-builds.log" 2>&1
+        simulations >"$build/simulations.log" 2>&1
+    } &
+    background=$!
+    [ -n "$part" ] || lint_and_package >"$build/lint.log" 2>&1 &
     [ "$tier" = ci ] || tidy
     shell_tests sh "$build/gcc"
     took shell
     plain_tests "$@"
-    [ -n "$part" ] || wait "$builds"
-    took 'the rest of the builds'
+    wait "$background"
+    cat "$build/simulations.log"
+    took 'the rest of the builds and simulations'
     for kind in asan tsan fuzz; do
         with_lower_tiers ${kind}_tests
         took $kind
@@ -279,9 +302,9 @@ case $tier:$part in
 quick:*) default_tier unit trace sim quick lint ;;
 default:) default_tier unit trace sim quick lint plain course ;;
 default:*) unpack_servers && default_tier unit trace sim quick lint plain course ;;
-ci:*) ci_tier unit trace sim plain course ;;
+ci:*) ci_tier unit plain course ;;
 long:) run_long_parts ;;
-long:*) ci_tier unit trace sim lint plain course ;;
+long:*) ci_tier unit lint plain course ;;
 esac
 [ -n "$part" ] || print_times
 [ "$tier:$part" != default: ] ||

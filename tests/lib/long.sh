@@ -16,7 +16,7 @@ long_parts() {
 
 run_long_part() { # PART
     case $1 in
-    tests) ci_tier unit trace sim lint plain course ;;
+    tests) ci_tier unit lint plain course ;;
     bugs-*)
         sh "$top/tests/mutate/run.sh" "${1#*-}-$((${1#*-} + 49))"
         count "$1" $?

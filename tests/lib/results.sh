@@ -6,7 +6,7 @@
 #
 #   begin_results TIER             empties that file
 #   count NAME STATUS [SECONDS]    adds a test, by its exit status; also from a subshell
-#   count_meson LABEL LOG          adds the tests of meson's testlog.json, and prints those that did not pass
+#   count_meson LABEL LOG          adds the tests of a JSON log of meson, and prints those that did not pass
 #   counted RESULT                 prints how many tests have it
 #   took WHAT                      names the time since the last call
 #   print_times, print_counts      the latter fails if a test did, or if none passed

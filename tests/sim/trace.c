@@ -3,11 +3,12 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/time.h>
 #include <unistd.h>
 #include "tests/sim/sim.h"
 
 /* Of wall time, for one seed: far beyond any that is not hanging, with sanitizers too. */
-#define HANG_SECONDS 300
+#define HANG_SECONDS 300 /* of CPU time: a run at a low priority may wait for much longer */
 
 static struct sim *watched;
 
@@ -84,7 +85,7 @@ static void last_words(const char *what)
 
 static void on_signal(int sig)
 {
-    last_words(sig == SIGALRM   ? "the run hangs"
+    last_words(sig == SIGPROF   ? "the run hangs"
                : sig == SIGABRT ? "an assertion did not hold (its text is on standard error)"
                                 : "a bad memory access");
     _exit(1);
@@ -101,7 +102,7 @@ static void on_sanitizer(void)
 void trace_catch_signals(void)
 {
     signal(SIGABRT, on_signal);
-    signal(SIGALRM, on_signal);
+    signal(SIGPROF, on_signal);
     if (__sanitizer_set_death_callback)
         __sanitizer_set_death_callback(on_sanitizer);
     else
@@ -110,6 +111,8 @@ void trace_catch_signals(void)
 
 void trace_watch(struct sim *s)
 {
+    const struct itimerval limit = {.it_value.tv_sec = s ? HANG_SECONDS : 0};
+
     watched = s;
-    alarm(s ? HANG_SECONDS : 0);
+    setitimer(ITIMER_PROF, &limit, NULL);
 }
