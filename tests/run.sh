@@ -267,7 +267,7 @@ default_tier() { # SUITE...
 
 # Shell tests mostly wait, so all that only computes is done meanwhile.
 ci_tier() { # SUITE..., besides the simulations
-    unpack_servers
+    unpack_programs
     build_plain sim trace "$@"
     rm -f "$build/package.status" "$build/lint.status"
     {
@@ -301,7 +301,7 @@ begin_results "$tier"
 case $tier:$part in
 quick:*) default_tier unit trace sim quick lint ;;
 default:) default_tier unit trace sim quick lint plain course ;;
-default:*) unpack_servers && default_tier unit trace sim quick lint plain course ;;
+default:*) unpack_programs && default_tier unit trace sim quick lint plain course ;;
 ci:*) ci_tier unit plain course ;;
 long:) run_long_parts ;;
 long:*) ci_tier unit lint plain course ;;

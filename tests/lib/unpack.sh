@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# unpack.sh - programs that tests need from packages whose installation would start a server. They are unpacked into
-# BUILD/NAME instead. Sourced by run.sh, which sets $build.
+# unpack.sh - programs that tests need, but that Debian lacks or whose installation would start a server. They are
+# unpacked into BUILD/NAME instead. Sourced by run.sh, which sets $build.
 #
-#   unpack_servers   promtool, which it adds to PATH; smbd (sh/241); PostgreSQL (sh/395)
+#   unpack_programs   promtool and DuckDB (sh/592), which it adds to PATH; smbd (sh/241); PostgreSQL (sh/395)
 
 # shellcheck shell=sh disable=SC2154 # run.sh sets it
 
@@ -16,7 +16,7 @@ unpack() { # NAME PACKAGE...
     ) >/dev/null 2>&1
 }
 
-unpack_servers() {
+unpack_programs() {
     # Debian 12 has it only in the package of the server.
     PATH=$PATH:$build/promtool/usr/bin
     command -v promtool >/dev/null || unpack promtool promtool || unpack promtool prometheus ||
@@ -33,4 +33,10 @@ unpack_servers() {
     [ -x "/usr/lib/postgresql/$version/bin/postgres" ] ||
         unpack postgresql "postgresql-$version" "postgresql-client-$version" ||
         echo "PostgreSQL cannot be had: it is not tested on a write-back mount"
+
+    PATH=$PATH:$build/duckdb/bin
+    command -v duckdb >/dev/null ||
+        micromamba create -y -r "$build/conda" -p "$build/duckdb" --override-channels -c conda-forge duckdb-cli \
+            >"$build/duckdb.log" 2>&1 ||
+        echo "DuckDB cannot be had: the recipes with it are not tested. Install it, or micromamba; see $build/duckdb.log"
 }

@@ -7,6 +7,12 @@
 . "$top/tests/lib/recipe.sh"
 duckdb=$(command -v "${DUCKDB:-duckdb}") || skip "DuckDB is not installed"
 need_fuse
+# Root's tasks run as nobody, who may not reach the build directory.
+if [ -d "${duckdb%/bin/*}/conda-meta" ]; then
+    mkdir bin lib && cp "$duckdb" bin && ldd "$duckdb" | grep -o "/[^ ]*/bin/\.\./lib/[^ ]*" | xargs -r cp -t lib &&
+        chmod -R a+rX bin lib || fail "copying DuckDB"
+    duckdb=$T/bin/duckdb
+fi
 embedded_mount "$T/mnt" || fail "mount"
 mkdir mnt/sales
 for i in 1 2 3 4; do
