@@ -23,15 +23,21 @@ static struct volume_attr attr_of(const char *path)
 }
 
 /* The first half of a submission: the job is not launched. */
-static int flush_spec(void)
+static int flush_spec(struct rig *m)
 {
-    return g.overlay.ops->check(g.overlay.ctx, attr_of("/jobs").ino, "x.job",
-                                attr_of("/jobs/x.job").ino, &g.who);
+    return m->overlay.ops->check(m->overlay.ctx, attr_of("/jobs").ino, "x.job",
+                                 attr_of("/jobs/x.job").ino, &m->who);
+}
+
+static void release_spec(struct rig *m)
+{
+    m->overlay.ops->settled(m->overlay.ctx, attr_of("/jobs").ino, "x.job",
+                            attr_of("/jobs/x.job").ino, &m->who);
 }
 
 static void crash_after_the_record(void)
 {
-    T_OK(flush_spec());
+    T_OK(flush_spec(&g));
     T_OK(volume_unlink(g.v, attr_of("/jobs/x").ino, "spec", &g.who));
 }
 
@@ -119,11 +125,12 @@ TEST(a_record_without_its_directory_does_not_block_the_name)
     rig_end(&g);
 }
 
-/* A second mount, which submits before a given write of the first. */
+/* A second mount, which acts before a given write of the first. */
 struct rival {
     struct rig mount;
+    int (*act)(struct rig *m);
     pthread_t first;
-    unsigned writes_left;
+    unsigned writes_left; /* not 0 in the end: the first made too few */
     int result;
 };
 
@@ -133,35 +140,123 @@ static void overtake(void *arg)
     if (--r->writes_left)
         fake_before_write_by(g.client, r->first, overtake, r);
     else
-        r->result = rig_submit(&r->mount, "x", SPEC);
+        r->result = r->act(&r->mount);
+}
+
+/* Submits, with the rival before write n. No job starts yet. Returns the result of close(2). */
+static int begin_race(struct rival *r, unsigned n)
+{
+    struct rig *m = &r->mount;
+    struct errmsg msg;
+    *m = (struct rig){.client = fake_client_create(g.cluster), .who = g.who};
+    T_OK_MSG(volume_open(&(struct volume_options){.client = m->client}, &m->v, &msg), &msg);
+    T_OK_MSG(jobs_overlay_create(m->v, &m->jobs, &m->overlay, &msg), &msg);
+    rig_lead(&g, 0);
+    r->first = pthread_self();
+    r->writes_left = n;
+    fake_before_write_by(g.client, r->first, overtake, r);
+    int no = flush_spec(&g);
+    fake_before_write_by(g.client, r->first, NULL, NULL);
+    release_spec(&g);
+    T_OK(r->result);
+    return no;
+}
+
+static void end_race(struct rival *r)
+{
+    rig_lead(&g, 1);
+    expect_result();
+    jobs_overlay_destroy(r->mount.jobs);
+    volume_close(r->mount.v);
+    client_destroy(r->mount.client);
+    rig_end(&g);
+}
+
+static int submit(struct rig *m)
+{
+    return rig_submit(m, "x", SPEC);
 }
 
 TEST(concurrent_submissions_make_one_run)
 {
-    struct rival r = {.first = pthread_self()};
+    struct rival r = {.act = submit};
     for (unsigned n = 1; !r.writes_left; n++) {
-        struct rig *m = &r.mount;
-        struct errmsg msg;
         begin();
-        *m = (struct rig){.client = fake_client_create(g.cluster), .who = g.who};
-        T_OK_MSG(volume_open(&(struct volume_options){.client = m->client}, &m->v, &msg), &msg);
-        T_OK_MSG(jobs_overlay_create(m->v, &m->jobs, &m->overlay, &msg), &msg);
-        rig_lead(&g, 0);
-        r.writes_left = n;
-        fake_before_write_by(g.client, r.first, overtake, &r);
-        (void)flush_spec();
-        fake_before_write_by(g.client, r.first, NULL, NULL);
-        g.overlay.ops->settled(g.overlay.ctx, attr_of("/jobs").ino, "x.job",
-                               attr_of("/jobs/x.job").ino, &g.who);
-        T_OK(r.result);
-        rig_lead(&g, 1);
-        expect_result();
+        (void)begin_race(&r, n);
         assert_false(rig_exists(&g, "/jobs/.history"));
-        jobs_overlay_destroy(m->jobs);
-        volume_close(m->v);
-        client_destroy(m->client);
-        rig_end(&g);
+        end_race(&r);
     }
+}
+
+TEST(the_loser_neither_fails_nor_launches_the_job_of_the_winner)
+{
+    struct rival r = {.act = flush_spec};
+    for (unsigned n = 1; !r.writes_left; n++) {
+        begin();
+        if (begin_race(&r, n) < 0) {
+            T_CONTAINS(rig_cat(&g, "x", "status"), "state     submitted");
+            T_CONTAINS(rig_cat(&g, NULL, "last-error"), "x.job: ");
+            release_spec(&r.mount);
+        }
+        end_race(&r);
+    }
+}
+
+TEST(the_loser_does_not_move_the_run_of_the_winner_into_the_history)
+{
+    struct rival r = {.act = submit};
+    for (unsigned n = 1; !r.writes_left; n++) {
+        begin();
+        run_job();
+        fs_ino earlier = attr_of("/jobs/x").ino;
+        (void)begin_race(&r, n);
+        assert_int_equal(attr_of("/jobs/.history/x.1").ino, earlier);
+        end_race(&r);
+    }
+}
+
+/* All that remains of a rival that replaces the directory, but loses the race for the record. */
+static int remove_dir(struct rig *m)
+{
+    (void)!volume_rmdir(m->v, attr_of("/jobs").ino, "x", &m->who);
+    return 0;
+}
+
+TEST(a_submission_succeeds_although_the_loser_removes_its_directory)
+{
+    struct rival r = {.act = remove_dir};
+    for (unsigned n = 1; !r.writes_left; n++) {
+        begin();
+        T_OK(begin_race(&r, n));
+        end_race(&r);
+    }
+}
+
+TEST(each_open_file_keeps_the_result_of_its_own_close)
+{
+    begin();
+    struct rig other = {.overlay = g.overlay, .who = g.who};
+    rig_put(&g, "/jobs/x", "");
+    assert_int_equal(flush_spec(&other), -EEXIST);
+    T_OK(volume_unlink(g.v, attr_of("/jobs").ino, "x", &g.who));
+    T_OK(flush_spec(&g));
+    release_spec(&g);
+    expect_result();
+    release_spec(&other);
+    assert_false(rig_exists(&g, "/jobs/.history"));
+    rig_end(&g);
+}
+
+TEST(a_job_that_was_refused_for_lack_of_space_does_not_run)
+{
+    begin();
+    fake_full(g.cluster, true);
+    assert_int_equal(flush_spec(&g), -ENOSPC);
+    fake_full(g.cluster, false);
+    release_spec(&g);
+    assert_false(rig_exists(&g, "/jobs/x/spec"));
+    run_job();
+    rig_end(&g);
 }
 
 T_MAIN(T(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run),
@@ -169,4 +264,9 @@ T_MAIN(T(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run),
        T(the_empty_directory_of_another_user_stays), T(a_file_or_a_directory_with_files_stays),
        T(a_missing_spec_file_is_written_again), T(an_empty_spec_file_is_written_again),
        T(a_record_without_its_directory_does_not_block_the_name),
-       T(concurrent_submissions_make_one_run))
+       T(concurrent_submissions_make_one_run),
+       T(the_loser_neither_fails_nor_launches_the_job_of_the_winner),
+       T(the_loser_does_not_move_the_run_of_the_winner_into_the_history),
+       T(a_submission_succeeds_although_the_loser_removes_its_directory),
+       T(each_open_file_keeps_the_result_of_its_own_close),
+       T(a_job_that_was_refused_for_lack_of_space_does_not_run))

@@ -158,6 +158,20 @@ TEST(a_column_that_a_standard_filter_uses_must_not_move)
     rig_end(&g);
 }
 
+TEST(a_standard_filter_is_checked_up_to_the_last_column)
+{
+    g_autofree char *empty = g_strnfill(COLUMNS_MAX - 2, ',');
+    g_autofree char *a = g_strdup_printf("k%sa,b\nx%s1,10\n", empty, empty);
+    g_autofree char *b = g_strdup_printf("k%sb,a\ny%s20,2\n", empty, empty);
+    begin(a, b, "");
+#define LAST G_STRINGIFY(COLUMNS_MAX)
+    T_CONTAINS(error_of(FILES "map: cat\n"), "here, but column");
+    T_CONTAINS(error_of(FILES "map: cut -d, -f2-\n"), "here, but column");
+    T_CONTAINS(error_of(FILES "map: awk -F, '{ print $" LAST " }'\n"), "here, but column");
+    assert_string_equal(output_of(FILES "map: cut -d, -f1,100\n"), "x,\ny,\n");
+    rig_end(&g);
+}
+
 TEST(a_word_within_a_name_is_no_name)
 {
     begin("city,member (Y/N)\nBonn,Y\nNice,Y\n", "", "");
@@ -234,6 +248,7 @@ T_MAIN(T(a_record_that_a_piped_script_passes_on_is_not_taken_for_a_header),
        T(more_names_than_can_be_compared_fail_the_job),
        T(each_side_of_a_join_has_its_own_positions), T(a_name_that_a_header_has_twice_can_move),
        T(a_column_that_a_standard_filter_uses_must_not_move), T(a_word_within_a_name_is_no_name),
+       T(a_standard_filter_is_checked_up_to_the_last_column),
        T(copied_rows_are_found_in_any_kind_of_stage),
        T(a_reduce_command_must_begin_with_a_header_whatever_the_map_prints),
        T(a_stage_without_header_may_pass_one_on), T(parts_may_order_new_names_differently),
