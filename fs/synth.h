@@ -53,7 +53,8 @@ struct synth_ops {
      * Submission (raftfs-job(5)): the daemon tells of real files in directories for which `watches`
      * is true. check: a FLUSH of a handle that wrote (a negative errno goes to close(2)); settled:
      * its RELEASE, or a rename onto `name` from a name that was not a job's. who: opened the handle
-     * or renamed. opening: before an open for write or truncate (-ETXTBSY).
+     * or renamed; its address is the same in all calls for one handle, and tells handles apart.
+     * opening: before an open for write or truncate (-ETXTBSY).
      */
     bool (*watches)(void *ctx, fs_ino dir, const char *name);
     int (*check)(void *ctx, fs_ino dir, const char *name, fs_ino ino,

@@ -79,6 +79,7 @@ static int move_to_history(struct submit *s, const struct job_record *old)
 {
     const char *name = (const char *)s->name.p;
     char *to = arena_printf(&s->arena, "%s.%llu", name, (unsigned long long)run_of(old->epoch));
+    struct volume_attr there;
     fs_ino history;
     int no = find_history(s, &history);
     if (no < 0)
@@ -89,6 +90,8 @@ static int move_to_history(struct submit *s, const struct job_record *old)
                            &submit_itself);
         if (no != -EEXIST)
             break;
+        if (volume_lookup(s->o->v, history, to, &there) == 0 && there.ino == old->dir)
+            return 0; /* a concurrent submission has moved it, and /jobs/NAME is its new run */
         no = set_aside(s, history, to);
         if (no < 0)
             break;

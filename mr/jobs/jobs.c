@@ -274,7 +274,7 @@ int jobs_overlay_create(struct volume *v, struct jobs_overlay **ret,
     o->task_path = program_beside(
         (const char *const[]){"../libexec/raftfs/raftfs-task", "../../mr/raftfs-task", NULL});
     o->dirs = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-    o->checked = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
+    o->checked = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     int no = make_jobs_dir(o); /* if it is refused, each lookup tries again */
     if (no < 0 && no != -EROFS && no != -EPERM && no != -ENOSPC && no != -EDQUOT) {
         jobs_overlay_destroy(o);

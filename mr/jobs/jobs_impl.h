@@ -15,7 +15,7 @@ struct jobs_overlay {
     pthread_mutex_t lock;
     GHashTable *dirs; /* under lock; &ino: directories of jobs, for listings; may lag by a second */
     uint64_t dirs_ms; /* when they were read */
-    GHashTable *checked; /* under lock; &ino of a spec: &run that its last FLUSH has made */
+    GHashTable *checked; /* under lock; an open spec: &run that its last FLUSH has made */
 };
 
 /* Makes a state (mr/state.h) whose requests end with this thread's cancel. */

@@ -15,6 +15,8 @@
 #include "cluster/base/level.h"
 #include "mr/stage.h"
 
+#define RECORD_TRIES 5
+
 /* --- reading the text ------------------------------------------------------------------------- */
 
 /* Is it the first group of another user, too? Lists of members leave such users out. All threads
@@ -120,8 +122,8 @@ static bool is_removed(struct submit *s, fs_ino dir)
     return no == 0 ? attr.nlink == 0 : no == -ENOENT || no == -ESTALE;
 }
 
-/* Removes /jobs/NAME if it is empty, the submitter's, and the inode `only` (0: any). That may make a
- * concurrent submission fail, but none that has succeeded: its directory contains `spec`. */
+/* Removes /jobs/NAME if it is empty, the submitter's, and the inode `only` (0: any). A concurrent
+ * submission then tries again. One that has succeeded is safe: its directory contains `spec`. */
 static bool remove_empty_dir(struct submit *s, fs_ino only)
 {
     struct volume_attr attr;
@@ -211,7 +213,7 @@ static int submit_run(struct submit *s, const struct job_record *old, uint64_t v
     return write_files(s, j.dir);
 }
 
-static int submit_record(struct submit *s)
+static int try_record(struct submit *s)
 {
     struct job_record j;
     uint64_t version = 0;
@@ -240,15 +242,30 @@ static int submit_record(struct submit *s)
     return rc < 0 ? jobs_errno(rc) : write_files(s, j.dir);
 }
 
-/* The text is wrong now. If an earlier flush accepted one, its job must not look as if it would
- * run. */
+/* A concurrent submission may remove the directory, write the same files, or change the record. It may
+ * then lose the race itself, so this one must not give up. */
+static int submit_record(struct submit *s)
+{
+    for (int i = 0; i < RECORD_TRIES; i++) {
+        int no = try_record(s);
+        if (s->msg.text[0] || (no != -ENOENT && no != -ESTALE && no != -EEXIST && no != -EAGAIN))
+            return no;
+        s->run = 0;
+    }
+    return -EBUSY;
+}
+
+/* Writes last-error. If this flush or an earlier one has recorded the job, that must not look as if it
+ * would run. */
 static void submit_reject(struct submit *s)
 {
     struct job_record j;
     uint64_t version;
+    if (!s->st.shards) /* the cluster has never answered */
+        return;
     char *line = arena_printf(&s->arena, "%s\n", s->msg.text);
     (void)!state_put(&s->st, key_last_error(&s->arena, s->who->uid), bytes_str(line));
-    if (!s->name.n || state_job(&s->st, &s->arena, s->name, &j, &version) < 0 ||
+    if (s->lost || !s->name.n || state_job(&s->st, &s->arena, s->name, &j, &version) < 0 ||
         j.state != JOB_SUBMITTED || j.uid != s->who->uid)
         return;
     j.state = JOB_FAILED;
@@ -265,7 +282,7 @@ static int submit_begin(struct submit *s)
     return jobs_errno(jobs_state(s->o, &s->st));
 }
 
-/* Checks and records a spec. Sets s->run to the run that can be launched. */
+/* Checks and records a spec. Sets s->run to its run, which must be rejected if s->msg is set. */
 static int submit_spec(struct submit *s, fs_ino dir, fs_ino ino)
 {
     int rc, no = submit_begin(s);
@@ -275,56 +292,65 @@ static int submit_spec(struct submit *s, fs_ino dir, fs_ino ino)
         no = read_file(s, ino);
     if (no == 0) /* a job must not outlive the input that this mount wrote for it */
         no = volume_sync(s->o->v);
-    if (no < 0 && s->msg.text[0])
-        submit_reject(s);
     if (no < 0 || s->n == 0)
         return no; /* `echo ... > f` flushes once before it writes */
     rc = submit_check_text(s);
     if (rc == 0)
         no = submit_check_count(s);
-    if (rc == 0 && no == 0)
+    if (rc == 0 && no == 0) {
         no = submit_record(s);
+        s->lost = !s->run;
+    }
     if (rc == 0 && no == 0)
         rc = submit_check_circle(s);
     if (rc == 0 && no == 0 && s->preview_error) /* not refused, so that its preview can be read */
         errmsg_set(&s->msg, -ERR_FORMAT, "%s: %s", s->file, s->preview_error);
-    if (s->msg.text[0])
-        submit_reject(s);
     if (rc == 0)
         return no;
     return rc == -ERR_CONFIG ? -EINVAL : jobs_errno(rc);
 }
 
-/* Keeps the result of a spec's FLUSH until its RELEASE. run 0: there is nothing to launch. */
-static void note_checked(struct jobs_overlay *o, fs_ino ino, uint64_t run)
+/* A file can be open twice, so the key includes the address of the opener (fs/synth.h). */
+static char *checked_key(const struct submit *s, fs_ino ino)
 {
-    pthread_mutex_lock(&o->lock);
-    g_hash_table_insert(o->checked, g_memdup2(&ino, sizeof ino), g_memdup2(&run, sizeof run));
-    pthread_mutex_unlock(&o->lock);
+    return g_strdup_printf("%llu %p", (unsigned long long)ino, (const void *)s->who);
 }
 
-/* Takes that result out again. false: there is none. */
-static bool take_checked(struct jobs_overlay *o, fs_ino ino, uint64_t *ret_run)
+/* Keeps the result of a spec's FLUSH until its RELEASE. run 0: there is nothing to launch. */
+static void note_checked(const struct submit *s, fs_ino ino, uint64_t run)
 {
-    pthread_mutex_lock(&o->lock);
-    const uint64_t *run = g_hash_table_lookup(o->checked, &ino);
-    bool known = run != NULL;
-    if (known)
-        *ret_run = *run;
-    g_hash_table_remove(o->checked, &ino);
-    pthread_mutex_unlock(&o->lock);
+    pthread_mutex_lock(&s->o->lock);
+    g_hash_table_insert(s->o->checked, checked_key(s, ino), g_memdup2(&run, sizeof run));
+    pthread_mutex_unlock(&s->o->lock);
+}
+
+/* Moves that result to s->run. false: there is none. */
+static bool take_checked(struct submit *s, fs_ino ino)
+{
+    g_autofree char *key = checked_key(s, ino);
+    pthread_mutex_lock(&s->o->lock);
+    const uint64_t *run = g_hash_table_lookup(s->o->checked, key);
+    s->run = run ? *run : 0;
+    bool known = g_hash_table_remove(s->o->checked, key);
+    pthread_mutex_unlock(&s->o->lock);
     return known;
 }
 
 int jobs_check(void *ctx, fs_ino dir, const char *name, fs_ino ino, const struct volume_caller *who)
 {
     struct submit s = {.o = ctx, .who = who, .file = name};
-    uint64_t before;
     int no = submit_spec(&s, dir, ino);
-    if (no == 0 || s.msg.text[0])
-        note_checked(ctx, ino, no == 0 ? s.run : 0);
-    else /* the cluster did not answer in time: the RELEASE tries again */
-        (void)take_checked(ctx, ino, &before);
+    /* The outcome is unknown, and many programs take an interrupted close(2) for a success. */
+    if (!s.msg.text[0] && (no == -EINTR || no == -ETIMEDOUT || no == -EIO)) {
+        (void)take_checked(&s, ino); /* so the RELEASE tries again */
+    } else {
+        if (no < 0 && !s.msg.text[0])
+            errmsg_set(&s.msg, err_from_errno(-no), "%s: not submitted: %s", name,
+                       no == -EBUSY ? "another submission of this job was faster" : strerror(-no));
+        if (s.msg.text[0])
+            submit_reject(&s);
+        note_checked(&s, ino, no == 0 ? s.run : 0);
+    }
     g_free(s.text);
     arena_finish(&s.arena);
     return no;
@@ -358,8 +384,8 @@ void jobs_settled(void *ctx, fs_ino dir, const char *name, fs_ino ino,
                   const struct volume_caller *who)
 {
     struct submit s = {.o = ctx, .who = who, .file = name};
-    int no = take_checked(ctx, ino, &s.run) ? submit_begin(&s) : submit_spec(&s, dir, ino);
-    if (no == 0 && s.run && submit_launch(&s) < 0)
+    int no = take_checked(&s, ino) ? submit_begin(&s) : submit_spec(&s, dir, ino);
+    if (no == 0 && s.run && !s.msg.text[0] && submit_launch(&s) < 0)
         errmsg_set(&s.msg, -ERR_IO, "%s: launching failed; copy it again", name);
     if (s.msg.text[0])
         submit_reject(&s);
