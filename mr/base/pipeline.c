@@ -129,16 +129,15 @@ bool pipeline_only_filters(const char *text)
 }
 
 /* The pattern's one group finds N, N-, -M or N-M. */
-static uint64_t find_fields(const char *pattern, const char *text)
+static struct field_set find_fields(const char *pattern, const char *text)
 {
-    uint64_t fields = 0;
+    struct field_set fields = {0};
     g_auto(GStrv) parts = g_regex_split_simple(pattern, text, G_REGEX_RAW, 0);
     for (char **p = parts; p[0] && p[1]; p += 2) {
         const char *dash = strchr(p[1], '-');
         uint64_t from = dash == p[1] ? 1 : g_ascii_strtoull(p[1], NULL, 10);
-        uint64_t to = !dash ? from : dash[1] ? g_ascii_strtoull(dash + 1, NULL, 10) : 64;
-        for (uint64_t i = MAX(from, 1); i <= MIN(to, 64); i++)
-            fields |= UINT64_C(1) << (i - 1);
+        uint64_t to = !dash ? from : dash[1] ? g_ascii_strtoull(dash + 1, NULL, 10) : COLUMNS_MAX;
+        field_set_add(&fields, MAX(from, 1) - 1, to);
     }
     return fields;
 }
@@ -164,13 +163,13 @@ static char cut_option(const char *word, const char **ret_value)
     return 0;
 }
 
-static uint64_t cut_fields(const char *command, char sep)
+static struct field_set cut_fields(const char *command, char sep)
 {
     g_auto(GStrv) words = NULL;
     const char *list = NULL, *delimiter = "\t", *value;
     bool complement = false;
     if (!g_shell_parse_argv(command, NULL, &words, NULL))
-        return 0;
+        return (struct field_set){0};
     for (char **w = words + 1; *w; w++) {
         char option = cut_option(*w, &value);
         complement |= option == 'C';
@@ -178,23 +177,23 @@ static uint64_t cut_fields(const char *command, char sep)
             continue;
         value = value ? value : *++w;
         if (!value || !strchr("dfO", option))
-            return 0;
+            return (struct field_set){0};
         if (option == 'd')
             delimiter = value;
         else if (option == 'f')
             list = value;
     }
     if (!list || *delimiter != sep)
-        return 0;
-    uint64_t fields = find_fields("([-\\d]+)", list);
-    return complement ? ~fields : fields;
+        return (struct field_set){0};
+    struct field_set fields = find_fields("([-\\d]+)", list);
+    return complement ? field_set_complement(fields) : fields;
 }
 
-uint64_t pipeline_fields(const char *text, char sep)
+struct field_set pipeline_fields(const char *text, char sep)
 {
     struct simple_command c;
     if (!pipeline_only_filters(text) || !next_command(&text, &c))
-        return 0;
+        return (struct field_set){0};
     g_autofree char *words = g_strndup(c.begin, (size_t)(c.end - c.begin));
     if (is_one_of(words, " cut "))
         return cut_fields(words, sep);
@@ -205,7 +204,7 @@ uint64_t pipeline_fields(const char *text, char sep)
     if (is_one_of(words, " awk gawk mawk ") && splits &&
         !g_regex_match_simple("NF|\\bif\\b|[?~]|\\|\\||}[^{]*\\$[^{]*{", words, G_REGEX_RAW, 0))
         return find_fields("\\$([1-9]\\d*)", words);
-    return 0;
+    return (struct field_set){0};
 }
 
 bool pipeline_decompresses(const char *text)

@@ -7,8 +7,7 @@
  */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "mr/base/columns.h"
 
 /* sh reports only the status of a pipeline's last command. Returns an equivalent script that exits
  * with 126 or 127 if an earlier command does, because it is missing or not executable, and with 137 if
@@ -20,8 +19,8 @@ char *pipeline_guard(const char *text);
 bool pipeline_only_filters(const char *text);
 
 /* The fields between `sep` that such filters take by number from every line, with a plain cut or awk as the
- * first command. Bit 0 is the first field. 0: none, or not known. */
-uint64_t pipeline_fields(const char *text, char sep);
+ * first command. Empty if they are not known. */
+struct field_set pipeline_fields(const char *text, char sep);
 
 /* True if the first command, such as zcat, needs compressed input. */
 bool pipeline_decompresses(const char *text);

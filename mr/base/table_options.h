@@ -54,7 +54,7 @@ struct table_options {
     char **nulls;   /* the spellings of an empty field; NULL: none */
     /* The last column, from 1, at which a key of `sort` or `partition` begins; 0: not checked. */
     unsigned sort_column;
-    uint64_t filter_fields; /* the pipeline_fields of the map; they count as numbered */
+    struct field_set filter_fields; /* the pipeline_fields of the map; they count as numbered */
     struct where where;
 };
 

@@ -32,25 +32,35 @@ static bool is_numbered(const struct table_reader *r, unsigned field)
     for (unsigned i = 0; i < n; i++)
         if (r->bindings[i].field == field && column_is_numbered(r->bindings[i].column))
             return true;
-    return field < 64 && r->options->filter_fields >> field & 1;
+    return field_set_has(&r->options->filter_fields, field);
 }
 
 /* Sets ret[i] if the header has the name of field i more than once, and one of these is numbered. Another
  * file may then have renamed either of them. */
 static void find_ambiguous(const struct table_reader *r, bool *ret)
 {
+    struct name_use {
+        unsigned first, count; /* count and numbered are kept at the first field with the name */
+        bool numbered;
+    };
+    g_autofree struct name_use *uses = g_new0(struct name_use, r->width);
+    g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     for (unsigned i = 0; i < r->width; i++) {
-        if (!is_numbered(r, i))
-            continue;
-        for (unsigned k = 0; k < r->width; k++)
-            if (k != i && g_ascii_strcasecmp(r->names[i], r->names[k]) == 0)
-                ret[i] = ret[k] = true;
+        char *name = g_ascii_strdown(r->names[i], -1);
+        struct name_use *use = g_hash_table_lookup(seen, name);
+        use = use ? use : &uses[i];
+        g_hash_table_insert(seen, name, use);
+        use->count++;
+        use->numbered |= is_numbered(r, i);
+        uses[i].first = (unsigned)(use - uses);
     }
+    for (unsigned i = 0; i < r->width; i++)
+        ret[i] = uses[uses[i].first].count > 1 && uses[uses[i].first].numbered;
 }
 
 int positions_check(struct table_reader *r, struct errmsg *msg)
 {
-    bool ambiguous[COLUMNS_MAX] = {0}, numbered = r->options->filter_fields;
+    bool ambiguous[COLUMNS_MAX] = {0}, numbered = !field_set_is_empty(&r->options->filter_fields);
     int rc = 0;
     for (unsigned i = 0; i < r->n_bindings && !numbered; i++)
         numbered = is_numbered(r, r->bindings[i].field);

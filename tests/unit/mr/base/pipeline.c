@@ -8,17 +8,26 @@
 /* Each field of the input is its own index. */
 static void compare_with_cut(const char *command, char sep)
 {
-    g_autofree char *script = g_strdup_printf("seq -s '%c' 0 63 | %s", sep, command);
+    g_autofree char *script =
+        g_strdup_printf("seq -s '%c' 0 %d | %s", sep, COLUMNS_MAX - 1, command);
     g_autofree char *quoted = g_shell_quote(script), *out = NULL;
     g_autofree char *line = g_strconcat("sh -c ", quoted, NULL);
     int status;
     assert_true(g_spawn_command_line_sync(line, &out, NULL, &status, NULL));
     assert_int_equal(status, 0);
-    uint64_t printed = 0;
+    bool printed[COLUMNS_MAX] = {0};
     for (char *p = out; g_ascii_isdigit(*p); p++)
-        printed |= UINT64_C(1) << g_ascii_strtoull(p, &p, 10);
-    if (pipeline_fields(command, sep) != printed)
-        fail_msg("%s prints %s", command, out);
+        printed[g_ascii_strtoull(p, &p, 10)] = true;
+    const struct field_set fields = pipeline_fields(command, sep);
+    for (unsigned i = 0; i < COLUMNS_MAX; i++)
+        if (field_set_has(&fields, i) != printed[i])
+            fail_msg("%s: field %u differs", command, i + 1);
+}
+
+static bool selects_none(const char *command, char sep)
+{
+    const struct field_set fields = pipeline_fields(command, sep);
+    return field_set_is_empty(&fields);
 }
 
 TEST(every_form_of_a_list_selects_what_cut_prints)
@@ -53,8 +62,8 @@ TEST(a_cut_that_does_not_split_at_the_separator_selects_no_fields)
                                            "cut -d, -f",   "cut -d, --fields",    "cut -f1 -d",
                                            "cut -d, -zf1", "cut -d, --complement"};
     for (size_t i = 0; i < G_N_ELEMENTS(commands); i++)
-        assert_int_equal(pipeline_fields(commands[i], ','), 0);
-    assert_int_equal(pipeline_fields("cut -sd, -f1", '\t'), 0);
+        assert_true(selects_none(commands[i], ','));
+    assert_true(selects_none("cut -sd, -f1", '\t'));
 }
 
 T_MAIN(T(every_form_of_a_list_selects_what_cut_prints),
