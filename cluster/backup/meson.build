@@ -2,7 +2,7 @@
 # Streams and files of them know no cluster, for their tests.
 backup_stream_lib = static_library('backup_stream',
   'base_copies.c', 'copy_finder.c', 'copy_queue.c', 'sorter.c',
-  'chain.c', 'catalog.c', 'stream.c', 'stream_read.c', 'stream_write.c', 'verify.c',
+  'chain.c', 'directory.c', 'stream.c', 'stream_read.c', 'stream_write.c', 'verify.c',
   include_directories: root, implicit_include_directories: false, dependencies: [base_dep, zstd])
 backup_stream_dep = declare_dependency(link_with: backup_stream_lib, include_directories: root,
   dependencies: [base_dep, zstd])

@@ -30,7 +30,7 @@ int verify_stream(struct stream *s, struct errmsg *msg)
     return rc == 1 && stream_totals(s)->lost > 0 ? stream_gap_error(s, msg) : MIN(rc, 0);
 }
 
-static void read_alone(const struct backup_catalog *s, struct backup_file *f)
+static void read_alone(const struct backup_dir *s, struct backup_file *f)
 {
     struct stream *CLEANUP(stream_close) stream = NULL;
     struct errmsg msg = {""};
@@ -44,13 +44,12 @@ static void read_alone(const struct backup_catalog *s, struct backup_file *f)
 }
 
 /* As a restore would: this also finds a value that is left out, and is in no file below. */
-static void read_together(const struct backup_catalog *s, struct lineage *l,
-                          struct verify_totals *t)
+static void read_together(const struct backup_dir *s, struct lineage *l, struct verify_totals *t)
 {
     struct chain *CLEANUP(chain_destroy) chain = NULL;
     struct errmsg msg = {""};
     struct moment_row row;
-    if (backup_catalog_chain(s, l->files[0], &chain, &msg) < 0) {
+    if (backup_dir_chain(s, l->files[0], &chain, &msg) < 0) {
         set_damage(l->files[0], msg.text);
         return;
     }
@@ -64,19 +63,19 @@ static void read_together(const struct backup_catalog *s, struct lineage *l,
         l->files[i]->checked = true;
 }
 
-const struct backup_file *verify_backup(const struct backup_catalog *s, struct backup_file *f,
+const struct backup_file *verify_backup(const struct backup_dir *s, struct backup_file *f,
                                         struct verify_totals *ret)
 {
     struct lineage l = {.files = {f}, .n = 1};
     struct verify_totals totals = {0};
     const struct backup_file *faulty = NULL;
     bool unread = !f->checked;
-    for (struct backup_file *b = backup_catalog_base(s, f); b && l.n < CHAIN_MAX;
-         b = backup_catalog_base(s, b)) {
+    for (struct backup_file *b = backup_dir_base(s, f); b && l.n < CHAIN_MAX;
+         b = backup_dir_base(s, b)) {
         l.files[l.n++] = b;
         unread &= !b->checked;
     }
-    if (unread && backup_catalog_depth(s, f) > 0)
+    if (unread && backup_dir_depth(s, f) > 0)
         read_together(s, &l, &totals);
     for (unsigned i = 0; i < l.n; i++)
         if (!l.files[i]->checked)

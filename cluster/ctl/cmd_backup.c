@@ -31,7 +31,7 @@ static int fail(const char *what, const struct errmsg *msg)
 }
 
 /* It may take hours, so a person is told why. */
-static const struct backup_file *verify_first(const struct backup_catalog *s, struct backup_file *f)
+static const struct backup_file *verify_first(const struct backup_dir *s, struct backup_file *f)
 {
     if (!f->checked && isatty(STDERR_FILENO))
         fprintf(stderr, "verifying %s%s\n", f->name, f->head.base ? " and what it builds on" : "");
@@ -134,7 +134,7 @@ static void print_made(const struct given *g, const char *name, const char *base
 
 /* The newest backup of this cluster that is not later than the snapshot (may be NULL), and has no gaps unless
  * `any`. */
-static struct backup_file *find_previous(const struct backup_catalog *s, uint64_t cluster,
+static struct backup_file *find_previous(const struct backup_dir *s, uint64_t cluster,
                                          const struct snapshot_info *snapshot, bool any)
 {
     for (guint i = s->files->len; i-- > 0;) {
@@ -148,12 +148,12 @@ static struct backup_file *find_previous(const struct backup_catalog *s, uint64_
 
 /* The previous one, f, unless that is the end of a long chain, or cannot be restored; `fault` then says
  * why. */
-static const struct backup_file *choose_base(const struct backup_catalog *s, const struct given *g,
+static const struct backup_file *choose_base(const struct backup_dir *s, const struct given *g,
                                              struct backup_file *f, struct errmsg *fault)
 {
-    if (!f || backup_catalog_depth(s, f) == CHAIN_MAX)
+    if (!f || backup_dir_depth(s, f) == CHAIN_MAX)
         return NULL;
-    if (g->trust_base && backup_catalog_depth(s, f) > 0)
+    if (g->trust_base && backup_dir_depth(s, f) > 0)
         return f;
     const struct backup_file *faulty = verify_first(s, f);
     if (faulty)
@@ -162,10 +162,10 @@ static const struct backup_file *choose_base(const struct backup_catalog *s, con
 }
 
 /* Adds the paths of f (may be NULL) and of what it builds on, and then NULL. */
-static const char *const *list_chain(const struct backup_catalog *s, const struct backup_file *f,
+static const char *const *list_chain(const struct backup_dir *s, const struct backup_file *f,
                                      GPtrArray *paths)
 {
-    for (; f && paths->len < CHAIN_MAX; f = backup_catalog_base(s, f))
+    for (; f && paths->len < CHAIN_MAX; f = backup_dir_base(s, f))
         g_ptr_array_add(paths, g_build_filename(s->dir, f->name, NULL));
     g_ptr_array_add(paths, NULL);
     return (const char *const *)paths->pdata;
@@ -174,15 +174,15 @@ static const char *const *list_chain(const struct backup_catalog *s, const struc
 static void save_to_dir(struct client *c, const struct given *g,
                         const struct snapshot_info *snapshot, const char *dir, struct outcome *out)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
     struct errmsg fault = {""};
     struct saving CLEANUP(saving_finish) saving = {0};
     struct save_progress p;
     g_autofree char *name = NULL;
     int fd = -1;
-    if (backup_catalog_make_dir(dir, &out->why) < 0 ||
-        backup_catalog_open(dir, bad, &s, &out->why) < 0 || backup_catalog_lock(s, &out->why) < 0)
+    if (backup_dir_make(dir, &out->why) < 0 || backup_dir_open(dir, bad, &s, &out->why) < 0 ||
+        backup_dir_lock(s, &out->why) < 0)
         return;
     struct backup_file *previous = find_previous(s, client_cluster(c), snapshot, true);
     if (snapshot && previous && previous->head.time_ns == snapshot->time) {
@@ -192,7 +192,7 @@ static void save_to_dir(struct client *c, const struct given *g,
                          dir, previous->name, snapshot->name);
         return;
     }
-    if (backup_catalog_begin(s, &fd, &out->why) < 0)
+    if (backup_dir_begin(s, &fd, &out->why) < 0)
         return;
     for (guint i = 0; i < bad->len; i++)
         (void)ctl_error("backup: %s; nothing builds on it", (char *)bad->pdata[i]);
@@ -206,10 +206,10 @@ static void save_to_dir(struct client *c, const struct given *g,
                                    .rate = g->bytes_s};
     int err = saving_run(&saving, c, fd, o, head, &p, &out->why);
     if (err == 0)
-        err = backup_catalog_end(s, fd, head, &name, &out->why);
+        err = backup_dir_end(s, fd, head, &name, &out->why);
     close(fd);
     if (err < 0) {
-        backup_catalog_abort(s);
+        backup_dir_abort(s);
         if (fault.text[0])
             (void)fail("", &fault);
         return;
@@ -228,15 +228,15 @@ static void save_to_dir(struct client *c, const struct given *g,
 /* Reads the file of --since, and what it builds on as far as that lies beside it. */
 static int verify_since(const char *path, struct stream *base, struct errmsg *msg)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     g_autofree char *dir = g_path_get_dirname(path);
     const struct backup_file since = {.head = *stream_head(base)};
     int err = verify_stream(base, msg);
-    if (err < 0 || !since.head.base || backup_catalog_open(dir, NULL, &s, NULL) < 0)
+    if (err < 0 || !since.head.base || backup_dir_open(dir, NULL, &s, NULL) < 0)
         return err;
-    struct backup_file *below = backup_catalog_base(s, &since);
+    struct backup_file *below = backup_dir_base(s, &since);
     const struct backup_file *faulty =
-        below && backup_catalog_depth(s, below) > 0 ? verify_first(s, below) : NULL;
+        below && backup_dir_depth(s, below) > 0 ? verify_first(s, below) : NULL;
     return faulty ? errmsg_set(msg, -ERR_CORRUPT, "%s", faulty->damage) : 0;
 }
 
@@ -266,12 +266,12 @@ static int open_since(const struct given *g, struct stream **ret, struct errmsg 
 /* The same for the file of --since, and what lies beside it. */
 static const char *const *list_since(const char *path, const struct stream *base, GPtrArray *paths)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     g_autofree char *dir = g_path_get_dirname(path);
     const struct backup_file since = {.head = *stream_head(base)};
-    bool has_more = since.head.base && backup_catalog_open(dir, NULL, &s, NULL) == 0;
+    bool has_more = since.head.base && backup_dir_open(dir, NULL, &s, NULL) == 0;
     g_ptr_array_add(paths, g_strdup(path));
-    return list_chain(s, has_more ? backup_catalog_base(s, &since) : NULL, paths);
+    return list_chain(s, has_more ? backup_dir_base(s, &since) : NULL, paths);
 }
 
 static void save_to_stdout(struct client *c, const struct given *g,
@@ -336,11 +336,11 @@ static int save(struct ctl *ctl, const struct given *g, const char *to)
 
 /* --- listing ---------------------------------------------------------------------------------- */
 
-static int open_catalog(const char *verb, const char *dir, struct backup_catalog **ret)
+static int open_backups(const char *verb, const char *dir, struct backup_dir **ret)
 {
     struct errmsg msg = {""};
     g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
-    if (backup_catalog_open(dir, bad, ret, &msg) < 0)
+    if (backup_dir_open(dir, bad, ret, &msg) < 0)
         return fail(verb, &msg);
     for (guint i = 0; i < bad->len; i++)
         (void)ctl_error("backup%s: %s", verb, (char *)bad->pdata[i]);
@@ -348,21 +348,21 @@ static int open_catalog(const char *verb, const char *dir, struct backup_catalog
 }
 
 /* What a person wants to know of it: what it has, or why it is of no use. */
-static const char *state_of(const struct backup_catalog *s, const struct backup_file *f)
+static const char *state_of(const struct backup_dir *s, const struct backup_file *f)
 {
-    return f->cut                        ? "cut off"
-           : !backup_catalog_depth(s, f) ? "of no use: what it builds on is missing"
-           : f->head.base == 0           ? "all"
-                                         : "since ";
+    return f->cut                    ? "cut off"
+           : !backup_dir_depth(s, f) ? "of no use: what it builds on is missing"
+           : f->head.base == 0       ? "all"
+                                     : "since ";
 }
 
-static void list_json(const struct backup_catalog *s)
+static void list_json(const struct backup_dir *s)
 {
     struct json j;
     json_init(&j);
     json_open(&j, NULL, '[');
     for (guint i = 0; i < s->files->len; i++) {
-        const struct backup_file *f = s->files->pdata[i], *base = backup_catalog_base(s, f);
+        const struct backup_file *f = s->files->pdata[i], *base = backup_dir_base(s, f);
         g_autoptr(GString) time = g_string_new(NULL);
         append_time(time, f->head.time_ns);
         json_open(&j, NULL, '{');
@@ -374,7 +374,7 @@ static void list_json(const struct backup_catalog *s)
             json_string(&j, "since", base->name);
         else
             json_null(&j, "since");
-        json_bool(&j, "usable", backup_catalog_depth(s, f) > 0 && !f->has_gaps);
+        json_bool(&j, "usable", backup_dir_depth(s, f) > 0 && !f->has_gaps);
         json_bool(&j, "has_gaps", f->has_gaps);
         json_printf_string(&j, "cluster", "%016" G_GINT64_MODIFIER "x", f->head.cluster);
         json_close(&j, '}');
@@ -386,18 +386,17 @@ static void list_json(const struct backup_catalog *s)
 
 static int list(const struct given *g, const char *dir)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
-    int status = open_catalog(" list", dir, &s);
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
+    int status = open_backups(" list", dir, &s);
     if (!s)
         return status;
     if (g->json)
         list_json(s);
     for (guint i = 0; i < s->files->len && !g->json; i++) {
-        const struct backup_file *f = s->files->pdata[i], *base = backup_catalog_base(s, f);
+        const struct backup_file *f = s->files->pdata[i], *base = backup_dir_base(s, f);
         char size[SIZE_TEXT];
         printf("%-30s %8s  %s%s%s\n", f->name, size_text(f->bytes, size), state_of(s, f),
-               base && backup_catalog_depth(s, f) ? base->name : "",
-               f->has_gaps ? ", with gaps" : "");
+               base && backup_dir_depth(s, f) ? base->name : "", f->has_gaps ? ", with gaps" : "");
     }
     return status;
 }
@@ -405,7 +404,7 @@ static int list(const struct given *g, const char *dir)
 /* --- checking --------------------------------------------------------------------------------- */
 
 /* Names each file in which a fault was found. */
-static int report_damage(const char *verb, const struct backup_catalog *s)
+static int report_damage(const char *verb, const struct backup_dir *s)
 {
     int status = CTL_OK;
     for (guint i = 0; i < s->files->len; i++) {
@@ -416,7 +415,7 @@ static int report_damage(const char *verb, const struct backup_catalog *s)
     return status;
 }
 
-static void verify_one(const struct backup_catalog *s, struct backup_file *f)
+static void verify_one(const struct backup_dir *s, struct backup_file *f)
 {
     struct verify_totals t;
     char size[SIZE_TEXT];
@@ -431,15 +430,15 @@ static void verify_one(const struct backup_catalog *s, struct backup_file *f)
 
 static int verify_dir(const char *dir)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
-    int status = open_catalog(" verify", dir, &s);
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
+    int status = open_backups(" verify", dir, &s);
     if (!s)
         return status;
     if (s->files->len == 0 && status == CTL_OK)
         return ctl_error("backup verify: there is no backup in %s", dir);
     /* The ends of chains first: each is read together with what it builds on. */
     for (guint i = 0; i < s->files->len; i++)
-        if (!backup_catalog_is_base(s, s->files->pdata[i]))
+        if (!backup_dir_is_base(s, s->files->pdata[i]))
             verify_one(s, s->files->pdata[i]);
     for (guint i = 0; i < s->files->len; i++) {
         struct backup_file *f = s->files->pdata[i];
@@ -475,25 +474,25 @@ static int verify(const char *what)
 /* --- removing --------------------------------------------------------------------------------- */
 
 /* Adds the recent files, and what they build on. */
-static void mark_kept(const struct backup_catalog *s, unsigned keep, GHashTable *kept)
+static void mark_kept(const struct backup_dir *s, unsigned keep, GHashTable *kept)
 {
     for (guint i = 0; i < s->files->len; i++) {
         struct backup_file *f = s->files->pdata[i];
-        if (!backup_catalog_is_recent(s, f, keep))
+        if (!backup_dir_is_recent(s, f, keep))
             continue;
         while (f && g_hash_table_add(kept, f))
-            f = backup_catalog_base(s, f);
+            f = backup_dir_base(s, f);
     }
 }
 
 static int prune(const struct given *g, const char *dir)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct errmsg msg = {""};
     if (g->keep < 1)
         return ctl_usage("backup prune: give --keep N, the number of backups to keep (at least 1)");
-    int status = open_catalog(" prune", dir, &s);
-    if (!s || backup_catalog_lock(s, &msg) < 0)
+    int status = open_backups(" prune", dir, &s);
+    if (!s || backup_dir_lock(s, &msg) < 0)
         return s ? fail(" prune", &msg) : status;
     g_autoptr(GHashTable) kept = g_hash_table_new(NULL, NULL);
     mark_kept(s, (unsigned)g->keep, kept);
@@ -501,7 +500,7 @@ static int prune(const struct given *g, const char *dir)
         return status;
     for (guint i = s->files->len; i-- > 0;) {
         struct backup_file *f = s->files->pdata[i];
-        if (!f->has_gaps && backup_catalog_is_recent(s, f, (unsigned)g->keep))
+        if (!f->has_gaps && backup_dir_is_recent(s, f, (unsigned)g->keep))
             (void)verify_first(s, f);
     }
     if (report_damage(" prune", s) != CTL_OK)
@@ -514,7 +513,7 @@ static int prune(const struct given *g, const char *dir)
         const struct backup_file *f = s->files->pdata[i];
         if (g_hash_table_contains(kept, f))
             continue;
-        if (backup_catalog_remove(s, f, &msg) < 0)
+        if (backup_dir_remove(s, f, &msg) < 0)
             return fail(" prune", &msg);
         printf("removed %s\n", f->name);
     }

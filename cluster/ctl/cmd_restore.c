@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/backup/restore.h"
-#include "cluster/backup/catalog.h"
+#include "cluster/backup/directory.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/backup_meter.h"
 #include "cluster/ctl/backup_record.h"
@@ -87,7 +87,7 @@ static int repair(void *ctx, uint64_t session, struct errmsg *msg)
 /* --- the backup ------------------------------------------------------------------------------- */
 
 /* Else an older backup would be restored without a word. */
-static void warn_of_unusable(const struct backup_catalog *s, const struct backup_file *chosen,
+static void warn_of_unusable(const struct backup_dir *s, const struct backup_file *chosen,
                              const struct given *g, const GPtrArray *bad)
 {
     for (guint i = 0; i < bad->len; i++)
@@ -103,7 +103,7 @@ static void warn_of_unusable(const struct backup_catalog *s, const struct backup
 /* From a directory, or the one stream on standard input. *ret_name: which one. */
 static int open_chain(const char *from, const struct given *g, struct chain **ret, char **ret_name)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
     struct errmsg msg = {""};
     if (strcmp(from, "-") == 0) {
@@ -116,17 +116,17 @@ static int open_chain(const char *from, const struct given *g, struct chain **re
     }
     if (g_file_test(from, G_FILE_TEST_IS_REGULAR))
         return ctl_error("restore: %s is a file: give its directory, and its name with --at", from);
-    if (backup_catalog_open(from, bad, &s, &msg) < 0)
+    if (backup_dir_open(from, bad, &s, &msg) < 0)
         return ctl_error("restore: %s", msg.text);
     if (g->skip_damaged)
-        backup_catalog_accept_cut(s);
-    const struct backup_file *f = backup_catalog_newest(s, g->at, 0);
+        backup_dir_accept_cut(s);
+    const struct backup_file *f = backup_dir_newest(s, g->at, 0);
     warn_of_unusable(s, f, g, bad);
     if (!f)
         return ctl_error("restore: %s has no complete backup%s%s; see raftfsctl backup list", from,
                          g->at ? " that begins with " : "", g->at ? g->at : "");
     *ret_name = g_strdup(f->name);
-    return backup_catalog_chain(s, f, ret, &msg) < 0
+    return backup_dir_chain(s, f, ret, &msg) < 0
                ? ctl_error(
                      "restore: %s; raftfsctl backup list shows which ones can be restored, with "
                      "--at NAME",

@@ -6,13 +6,13 @@
 
 #define MOMENTS 12
 
-static void same_as_file(const struct made *m, const struct backup_catalog *s, const char *name)
+static void same_as_file(const struct made *m, const struct backup_dir *s, const char *name)
 {
     struct chain *CLEANUP(chain_destroy) c = NULL;
     struct errmsg msg = {""};
-    const struct backup_file *f = backup_catalog_newest(s, name, 0);
+    const struct backup_file *f = backup_dir_newest(s, name, 0);
     assert_non_null(f);
-    T_OK_MSG(backup_catalog_chain(s, f, &c, &msg), &msg);
+    T_OK_MSG(backup_dir_chain(s, f, &c, &msg), &msg);
     made_same(m, c);
 }
 
@@ -36,7 +36,7 @@ TEST(each_backup_of_a_chain_gives_the_store_of_its_moment)
     const char *dir = t_tmpdir(), *names[MOMENTS];
     struct made now = {0}, then[MOMENTS];
     struct backup_head heads[MOMENTS];
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct errmsg msg = {""};
     for (unsigned i = 0; i < MOMENTS; i++) {
         change(&now, &r);
@@ -45,7 +45,7 @@ TEST(each_backup_of_a_chain_gives_the_store_of_its_moment)
         names[i] = made_file(&now, dir, base ? &heads[base - 1] : NULL, &heads[i]);
         then[i] = now;
     }
-    T_OK_MSG(backup_catalog_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
     assert_int_equal(s->files->len, MOMENTS);
     for (unsigned i = 0; i < MOMENTS; i++)
         same_as_file(&then[i], s, names[i]);
@@ -56,7 +56,7 @@ TEST(a_value_that_the_backup_below_lacks_is_noticed)
     const char *dir = t_tmpdir();
     struct made m = {0};
     struct backup_head full, part;
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct chain *CLEANUP(chain_destroy) c = NULL;
     struct errmsg msg = {""};
     struct moment_row row;
@@ -66,8 +66,8 @@ TEST(a_value_that_the_backup_below_lacks_is_noticed)
     m.rows[1][1].version = 2; /* no store does that */
     made_put(&m, 1, 3, "three");
     (void)made_file(&m, dir, &full, &part);
-    T_OK_MSG(backup_catalog_open(dir, NULL, &s, &msg), &msg);
-    T_OK_MSG(backup_catalog_chain(s, backup_catalog_newest(s, NULL, 0), &c, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &c, &msg), &msg);
     T_ERR(ERR_CORRUPT, chain_next(c, &row, &msg));
     T_CONTAINS(msg.text, "lacks a value");
 }
@@ -77,7 +77,7 @@ TEST(damage_in_what_is_out_of_date_is_noticed_too)
     const char *dir = t_tmpdir();
     struct made m = {0};
     struct backup_head full, part;
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct chain *CLEANUP(chain_destroy) c = NULL;
     struct errmsg msg = {""};
     struct moment_row row;
@@ -88,8 +88,8 @@ TEST(damage_in_what_is_out_of_date_is_noticed_too)
     t_shell(
         "printf X | dd of=%s/%s bs=1 seek=$(($(stat -c %%s %s/%s) - 60)) conv=notrunc 2>/dev/null",
         dir, name, dir, name);
-    T_OK_MSG(backup_catalog_open(dir, NULL, &s, &msg), &msg);
-    T_OK_MSG(backup_catalog_chain(s, backup_catalog_newest(s, NULL, 0), &c, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &c, &msg), &msg);
     T_ERR(ERR_CORRUPT, chain_next(c, &row, &msg));
     T_CONTAINS(msg.text, name);
 }

@@ -69,11 +69,11 @@ static void overwrite(const char *path, uint64_t at, struct bytes b)
     close(fd);
 }
 
-static struct backup_catalog *open_catalog(const char *dir)
+static struct backup_dir *open_backups(const char *dir)
 {
-    struct backup_catalog *s;
+    struct backup_dir *s;
     struct errmsg msg = {""};
-    T_OK_MSG(backup_catalog_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
     return s;
 }
 
@@ -95,14 +95,14 @@ static bool is_in_gap(const struct chain *c, struct bytes key)
 /* Each row comes with its newest value, or lies in a gap. Returns how many came. */
 static unsigned read_past_damage(const char *dir, bool top)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = open_catalog(dir);
+    struct backup_dir *CLEANUP(backup_dir_close) s = open_backups(dir);
     struct chain *CLEANUP(chain_destroy) c = NULL;
     struct errmsg msg = {""};
     struct moment_row row;
     bool came[ROWS] = {false};
     unsigned damages = 0, n = 0;
-    backup_catalog_accept_cut(s);
-    T_OK_MSG(backup_catalog_chain(s, backup_catalog_newest(s, NULL, 0), &c, &msg), &msg);
+    backup_dir_accept_cut(s);
+    T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &c, &msg), &msg);
     chain_skip_damage(c, count_damage, &damages);
     for (int rc; (rc = chain_next(c, &row, &msg)) != 1; n++) {
         T_OK(rc);
@@ -206,7 +206,7 @@ TEST(verifying_reads_each_file_once_and_finds_the_damage_of_each)
     }
     overwrite(paths[0], size_of(paths[0]) - 1000, bytes_str("some other bytes"));
     overwrite(paths[1], size_of(paths[1]) - 1000, bytes_str("some other bytes"));
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = open_catalog(dir);
+    struct backup_dir *CLEANUP(backup_dir_close) s = open_backups(dir);
     struct backup_file **files = (struct backup_file **)s->files->pdata;
     const uint64_t before = bytes_read();
     assert_ptr_equal(verify_backup(s, files[1], NULL), files[1]);
@@ -220,7 +220,7 @@ TEST(a_backup_whose_base_is_missing_does_not_verify)
 {
     const char *dir = t_tmpdir();
     write_backup(t_path(dir, "b.part"), 2);
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = open_catalog(dir);
+    struct backup_dir *CLEANUP(backup_dir_close) s = open_backups(dir);
     const struct backup_file *faulty = verify_backup(s, s->files->pdata[0], NULL);
     assert_non_null(faulty);
     T_CONTAINS(faulty->damage, "builds on a backup that is missing");

@@ -3,16 +3,16 @@
 #include "cluster/backup/verify.h"
 #include "tests/unit/backup/made.h"
 
-static struct backup_catalog *open_catalog(const char *dir)
+static struct backup_dir *open_backups(const char *dir)
 {
-    struct backup_catalog *s;
+    struct backup_dir *s;
     struct errmsg msg = {""};
-    T_OK_MSG(backup_catalog_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
     return s;
 }
 
 /* A full backup for each letter: w is whole, g lacks the second of three values. */
-static struct backup_catalog *backups(const char *kinds)
+static struct backup_dir *backups(const char *kinds)
 {
     const char *dir = t_tmpdir();
     struct made m = {0};
@@ -23,27 +23,27 @@ static struct backup_catalog *backups(const char *kinds)
         m.rows[1][1].is_lost = *kinds == 'g';
         (void)made_file(&m, dir, NULL, &head);
     }
-    return open_catalog(dir);
+    return open_backups(dir);
 }
 
-static struct chain *chain_of_newest(const struct backup_catalog *s)
+static struct chain *chain_of_newest(const struct backup_dir *s)
 {
     struct chain *c;
-    T_OK(backup_catalog_chain(s, s->files->pdata[s->files->len - 1], &c, NULL));
+    T_OK(backup_dir_chain(s, s->files->pdata[s->files->len - 1], &c, NULL));
     return c;
 }
 
 TEST(a_backup_with_gaps_is_chosen_only_if_damage_is_accepted)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = backups("wg");
-    assert_ptr_equal(backup_catalog_newest(s, NULL, 0), s->files->pdata[0]);
-    backup_catalog_accept_cut(s);
-    assert_ptr_equal(backup_catalog_newest(s, NULL, 0), s->files->pdata[1]);
+    struct backup_dir *CLEANUP(backup_dir_close) s = backups("wg");
+    assert_ptr_equal(backup_dir_newest(s, NULL, 0), s->files->pdata[0]);
+    backup_dir_accept_cut(s);
+    assert_ptr_equal(backup_dir_newest(s, NULL, 0), s->files->pdata[1]);
 }
 
 TEST(a_backup_with_gaps_is_damaged)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = backups("g");
+    struct backup_dir *CLEANUP(backup_dir_close) s = backups("g");
     struct backup_file *f = s->files->pdata[0];
     assert_ptr_equal(verify_backup(s, f, NULL), f);
     T_CONTAINS(f->damage, "has gaps");
@@ -51,7 +51,7 @@ TEST(a_backup_with_gaps_is_damaged)
 
 TEST(a_restore_stops_at_a_lost_value)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = backups("g");
+    struct backup_dir *CLEANUP(backup_dir_close) s = backups("g");
     struct chain *CLEANUP(chain_destroy) c = chain_of_newest(s);
     struct errmsg msg = {""};
     struct moment_row row;
@@ -65,7 +65,7 @@ static void ignore_damage(void *ctx UNUSED, unsigned stream UNUSED, const char *
 
 TEST(a_lost_value_that_is_skipped_is_the_only_gap)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = backups("g");
+    struct backup_dir *CLEANUP(backup_dir_close) s = backups("g");
     struct chain *CLEANUP(chain_destroy) c = chain_of_newest(s);
     struct errmsg msg = {""};
     struct moment_row row;
@@ -83,9 +83,9 @@ TEST(a_lost_value_that_is_skipped_is_the_only_gap)
 static void keeps(unsigned keep, const char *expected)
 {
     g_autofree char *kinds = g_ascii_strdown(expected, -1);
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = backups(kinds);
+    struct backup_dir *CLEANUP(backup_dir_close) s = backups(kinds);
     for (guint i = 0; i < s->files->len; i++)
-        if (backup_catalog_is_recent(s, s->files->pdata[i], keep))
+        if (backup_dir_is_recent(s, s->files->pdata[i], keep))
             kinds[i] = g_ascii_toupper(kinds[i]);
     assert_string_equal(kinds, expected);
 }

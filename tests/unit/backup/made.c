@@ -64,15 +64,15 @@ void made_write(struct made *m, const struct backup_head *base, int fd, struct b
 const char *made_file(struct made *m, const char *dir, const struct backup_head *base,
                       struct backup_head *ret)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct errmsg msg = {""};
     char *name;
     int fd;
-    T_OK_MSG(backup_catalog_open(dir, NULL, &s, &msg), &msg);
-    T_OK_MSG(backup_catalog_lock(s, &msg), &msg);
-    T_OK_MSG(backup_catalog_begin(s, &fd, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_lock(s, &msg), &msg);
+    T_OK_MSG(backup_dir_begin(s, &fd, &msg), &msg);
     made_write(m, base, fd, ret);
-    T_OK_MSG(backup_catalog_end(s, fd, ret, &name, &msg), &msg);
+    T_OK_MSG(backup_dir_end(s, fd, ret, &name, &msg), &msg);
     close(fd);
     const char *path = t_path("", name) + 1;
     g_free(name);

@@ -2,7 +2,7 @@
 /* made.h - a small store in memory, and backups of it in files. */
 #pragma once
 
-#include "cluster/backup/catalog.h"
+#include "cluster/backup/directory.h"
 #include "tests/lib/t.h"
 
 #define MADE_SHARDS 16 /* as the fake cluster of tests/unit/fs */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['chain', 'damage', 'catalog', 'formats', 'gaps', 'sorter', 'stream']
+foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'sorter', 'stream']
   test('backup_' + name,
     executable('test_backup_' + name, name + '.c', 'made.c',
       include_directories: root, implicit_include_directories: false,

@@ -10,11 +10,11 @@ static const struct restore_options quick = {.timeout_ms = 1000};
 
 static int restore(struct client *c, const char *dir, const char *name, struct errmsg *msg)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct chain *CLEANUP(chain_destroy) chain = NULL;
     struct restore_progress p;
-    T_OK_MSG(backup_catalog_open(dir, NULL, &s, msg), msg);
-    T_OK_MSG(backup_catalog_chain(s, backup_catalog_newest(s, name, 0), &chain, msg), msg);
+    T_OK_MSG(backup_dir_open(dir, NULL, &s, msg), msg);
+    T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, name, 0), &chain, msg), msg);
     return restore_run(c, chain, &quick, &p, msg);
 }
 
@@ -156,16 +156,16 @@ TEST(an_intact_copy_leaves_nothing_of_a_repair_that_broke_off)
     struct backup_head h;
     struct errmsg msg = {""};
     struct restore_progress p;
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = NULL;
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct chain *CLEANUP(chain_destroy) chain = NULL;
     struct fake_cluster *k = fake_cluster_create();
     struct client *first = fake_client_create(k), *second = fake_client_create(k);
     const struct restore_options o = {.timeout_ms = 1000, .repair = repair_halfway, .ctx = first};
     fill(&m, "value");
     t_shell("head -c -60 %s/%s >%s/cut.full", dir, made_file(&m, dir, NULL, &h), bad);
-    T_OK_MSG(backup_catalog_open(bad, NULL, &s, &msg), &msg);
-    backup_catalog_accept_cut(s);
-    T_OK_MSG(backup_catalog_chain(s, backup_catalog_newest(s, NULL, 0), &chain, &msg), &msg);
+    T_OK_MSG(backup_dir_open(bad, NULL, &s, &msg), &msg);
+    backup_dir_accept_cut(s);
+    T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &chain, &msg), &msg);
     chain_skip_damage(chain, ignore_damage, NULL);
     T_ERR(ERR_TIMEOUT, restore_run(first, chain, &o, &p, &msg));
     assert_int_equal(state_of(second), RESTORING);

@@ -2,7 +2,7 @@
 /* Backups of a model whose keys share values, restored into a cluster in this process. */
 #include <fcntl.h>
 #include <unistd.h>
-#include "cluster/backup/catalog.h"
+#include "cluster/backup/directory.h"
 #include "cluster/backup/restore.h"
 #include "cluster/backup/save.h"
 #include "cluster/backup/snapshot_source.h"
@@ -162,17 +162,17 @@ static uint64_t distinct_bytes(void)
 
 /* --- backup and restore ----------------------------------------------------------------------- */
 
-static struct backup_catalog *open_catalog(void)
+static struct backup_dir *open_backups(void)
 {
-    struct backup_catalog *s = NULL;
-    T_OK(backup_catalog_open(m.dir, NULL, &s, NULL));
+    struct backup_dir *s = NULL;
+    T_OK(backup_dir_open(m.dir, NULL, &s, NULL));
     return s;
 }
 
 /* Builds on the newest one, and is given so many of its files. Returns the bytes of its values. */
 static uint64_t back_up_with(unsigned level, unsigned files)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = open_catalog();
+    struct backup_dir *CLEANUP(backup_dir_close) s = open_backups();
     struct fake_cluster *k = fake_cluster_create();
     struct client *c = fake_client_create(k);
     const char *paths[CHAIN_MAX + 1] = {NULL};
@@ -182,14 +182,14 @@ static uint64_t back_up_with(unsigned level, unsigned files)
     g_autofree char *name = NULL;
     int fd;
     fake_level(k, level);
-    T_OK(backup_catalog_lock(s, &msg));
-    const struct backup_file *f = backup_catalog_newest(s, NULL, 0);
+    T_OK(backup_dir_lock(s, &msg));
+    const struct backup_file *f = backup_dir_newest(s, NULL, 0);
     const struct save_options o = {.base = f ? &f->head : NULL, .base_paths = paths};
-    for (unsigned i = 0; f && i < files; f = backup_catalog_base(s, f))
+    for (unsigned i = 0; f && i < files; f = backup_dir_base(s, f))
         paths[i++] = t_path(m.dir, f->name);
-    T_OK(backup_catalog_begin(s, &fd, &msg));
+    T_OK(backup_dir_begin(s, &fd, &msg));
     T_OK_MSG(save_run(c, fd, &o, &h, &p, &msg), &msg);
-    T_OK(backup_catalog_end(s, fd, &h, &name, &msg));
+    T_OK(backup_dir_end(s, fd, &h, &name, &msg));
     close(fd);
     client_destroy(c);
     fake_cluster_destroy(k);
@@ -203,9 +203,9 @@ static uint64_t back_up(void)
 
 static struct chain *open_chain(void)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = open_catalog();
+    struct backup_dir *CLEANUP(backup_dir_close) s = open_backups();
     struct chain *chain = NULL;
-    T_OK(backup_catalog_chain(s, backup_catalog_newest(s, NULL, 0), &chain, NULL));
+    T_OK(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &chain, NULL));
     return chain;
 }
 
@@ -344,7 +344,7 @@ TEST(damage_costs_the_copies_of_what_is_lost_and_puts_them_in_gaps)
     (void)back_up();
     change(20);
     (void)back_up();
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = open_catalog();
+    struct backup_dir *CLEANUP(backup_dir_close) s = open_backups();
     for (unsigned i = 0; i < s->files->len; i++) {
         const struct backup_file *f = s->files->pdata[i];
         int fd = open(t_path(m.dir, f->name), O_RDWR | O_CLOEXEC);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * catalog.h - a directory of backups, one file each.
+ * directory.h - a directory of backups, one file each.
  *
  * A file is named after its point in time and its kind: 2026-11-22T074715.123Z.full, or .part for
  * an incremental backup. It is called `unfinished` while it is written, so a file with a regular
@@ -21,48 +21,46 @@ struct backup_file {
     struct backup_head head;
 };
 
-struct backup_catalog {
+struct backup_dir {
     char *dir;
     GPtrArray *files; /* struct backup_file, oldest first */
     int fd, lock;     /* the directory and its lock file; or -1 */
 };
 
 /* Durably creates the directory (mode 0700) and its parents. It may exist already. */
-NODISCARD int backup_catalog_make_dir(const char *dir, struct errmsg *msg);
+NODISCARD int backup_dir_make(const char *dir, struct errmsg *msg);
 /* Reads the headers of all backups in dir, and ignores other files. For a file that is named like a
  * backup but has a damaged header, "NAME: reason" is added to `bad` (of char *; may be NULL). */
-NODISCARD int backup_catalog_open(const char *dir, GPtrArray *bad, struct backup_catalog **ret,
-                                  struct errmsg *msg);
-void backup_catalog_close(struct backup_catalog *s);
-DEFINE_CLEANUP(struct backup_catalog *, backup_catalog_close)
-/* Excludes other writers until the catalog is closed, then rereads the directory. This invalidates
+NODISCARD int backup_dir_open(const char *dir, GPtrArray *bad, struct backup_dir **ret,
+                              struct errmsg *msg);
+void backup_dir_close(struct backup_dir *s);
+DEFINE_CLEANUP(struct backup_dir *, backup_dir_close)
+/* Excludes other writers until backup_dir_close, then rereads the directory. This invalidates
  * all backup_file pointers. -ERR_LOCKED: msg names the process that holds the lock. */
-NODISCARD int backup_catalog_lock(struct backup_catalog *s, struct errmsg *msg);
+NODISCARD int backup_dir_lock(struct backup_dir *s, struct errmsg *msg);
 
 /* Treats truncated files and those with gaps as complete from now on: for a restore that skips damage. */
-void backup_catalog_accept_cut(struct backup_catalog *s);
+void backup_dir_accept_cut(struct backup_dir *s);
 
 /* The newest complete backup with this name prefix (NULL: any) and of this cluster (0: any). */
-struct backup_file *backup_catalog_newest(const struct backup_catalog *s, const char *name,
-                                          uint64_t cluster);
+struct backup_file *backup_dir_newest(const struct backup_dir *s, const char *name,
+                                      uint64_t cluster);
 /* The base of an incremental backup. NULL: the base is missing, or f is a full backup. */
-struct backup_file *backup_catalog_base(const struct backup_catalog *s,
-                                        const struct backup_file *f);
+struct backup_file *backup_dir_base(const struct backup_dir *s, const struct backup_file *f);
 /* The number of files that a restore of f reads; 0: one of them is missing. */
-unsigned backup_catalog_depth(const struct backup_catalog *s, const struct backup_file *f);
+unsigned backup_dir_depth(const struct backup_dir *s, const struct backup_file *f);
 /* Does `prune` keep f for its own sake? It keeps the newest `keep` backups of each cluster. Those with gaps do
  * not count; of them only the newest stays, until that many without gaps have followed it. */
-bool backup_catalog_is_recent(const struct backup_catalog *s, const struct backup_file *f,
-                              unsigned keep);
+bool backup_dir_is_recent(const struct backup_dir *s, const struct backup_file *f, unsigned keep);
 /* True if f is the base of a complete backup, and so is read together with that one. */
-bool backup_catalog_is_base(const struct backup_catalog *s, const struct backup_file *f);
-NODISCARD int backup_catalog_chain(const struct backup_catalog *s, const struct backup_file *f,
-                                   struct chain **ret, struct errmsg *msg);
+bool backup_dir_is_base(const struct backup_dir *s, const struct backup_file *f);
+NODISCARD int backup_dir_chain(const struct backup_dir *s, const struct backup_file *f,
+                               struct chain **ret, struct errmsg *msg);
 
 /* With the lock held: begin creates an empty file; end makes it durable under its final name. */
-NODISCARD int backup_catalog_begin(struct backup_catalog *s, int *ret_fd, struct errmsg *msg);
-NODISCARD int backup_catalog_end(struct backup_catalog *s, int fd, const struct backup_head *h,
-                                 char **ret_name, struct errmsg *msg);
-void backup_catalog_abort(struct backup_catalog *s); /* deletes the unfinished file */
-NODISCARD int backup_catalog_remove(struct backup_catalog *s, const struct backup_file *f,
-                                    struct errmsg *msg);
+NODISCARD int backup_dir_begin(struct backup_dir *s, int *ret_fd, struct errmsg *msg);
+NODISCARD int backup_dir_end(struct backup_dir *s, int fd, const struct backup_head *h,
+                             char **ret_name, struct errmsg *msg);
+void backup_dir_abort(struct backup_dir *s); /* deletes the unfinished file */
+NODISCARD int backup_dir_remove(struct backup_dir *s, const struct backup_file *f,
+                                struct errmsg *msg);

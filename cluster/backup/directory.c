@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/backup/catalog.h"
+#include "cluster/backup/directory.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -32,14 +32,14 @@ static int by_time(gconstpointer a, gconstpointer b)
     return (x->head.time_ns > y->head.time_ns) - (x->head.time_ns < y->head.time_ns);
 }
 
-static int open_stream(const struct backup_catalog *s, const char *name, struct stream **ret,
+static int open_stream(const struct backup_dir *s, const char *name, struct stream **ret,
                        struct errmsg *msg)
 {
     g_autofree char *path = g_build_filename(s->dir, name, NULL);
     return stream_open(path, open(path, O_RDONLY | O_CLOEXEC), ret, msg);
 }
 
-static int add_file(struct backup_catalog *s, const char *name, struct errmsg *msg)
+static int add_file(struct backup_dir *s, const char *name, struct errmsg *msg)
 {
     struct stream *CLEANUP(stream_close) stream = NULL;
     g_autofree char *path = g_build_filename(s->dir, name, NULL);
@@ -65,7 +65,7 @@ static int add_file(struct backup_catalog *s, const char *name, struct errmsg *m
     return err;
 }
 
-static int read_files(struct backup_catalog *s, GPtrArray *bad, struct errmsg *msg)
+static int read_files(struct backup_dir *s, GPtrArray *bad, struct errmsg *msg)
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(GDir) d = g_dir_open(s->dir, 0, &error);
@@ -102,7 +102,7 @@ static int make_dirs(const char *dir, mode_t mode, struct errmsg *msg)
     return err;
 }
 
-int backup_catalog_make_dir(const char *dir, struct errmsg *msg)
+int backup_dir_make(const char *dir, struct errmsg *msg)
 {
     g_autofree char *path = g_strdup(dir);
     for (size_t n = strlen(path); n > 1 && path[n - 1] == '/'; n--)
@@ -110,11 +110,10 @@ int backup_catalog_make_dir(const char *dir, struct errmsg *msg)
     return make_dirs(path, 0700, msg);
 }
 
-int backup_catalog_open(const char *dir, GPtrArray *bad, struct backup_catalog **ret,
-                        struct errmsg *msg)
+int backup_dir_open(const char *dir, GPtrArray *bad, struct backup_dir **ret, struct errmsg *msg)
 {
-    struct backup_catalog *CLEANUP(backup_catalog_close) s = g_new0(struct backup_catalog, 1);
-    *s = (struct backup_catalog){.dir = g_strdup(dir), .fd = -1, .lock = -1};
+    struct backup_dir *CLEANUP(backup_dir_close) s = g_new0(struct backup_dir, 1);
+    *s = (struct backup_dir){.dir = g_strdup(dir), .fd = -1, .lock = -1};
     s->files = g_ptr_array_new_with_free_func(free_file);
     int err = read_files(s, bad, msg);
     if (err == 0)
@@ -122,7 +121,7 @@ int backup_catalog_open(const char *dir, GPtrArray *bad, struct backup_catalog *
     return err;
 }
 
-void backup_catalog_close(struct backup_catalog *s)
+void backup_dir_close(struct backup_dir *s)
 {
     if (!s)
         return;
@@ -137,12 +136,12 @@ void backup_catalog_close(struct backup_catalog *s)
 
 /* --- locking ---------------------------------------------------------------------------------- */
 
-static int fail(const struct backup_catalog *s, const char *what, struct errmsg *msg)
+static int fail(const struct backup_dir *s, const char *what, struct errmsg *msg)
 {
     return errmsg_set(msg, err_from_errno(errno), "%s/%s: %s", s->dir, what, strerror(errno));
 }
 
-static int is_locked(const struct backup_catalog *s, struct errmsg *msg)
+static int is_locked(const struct backup_dir *s, struct errmsg *msg)
 {
     char who[200] = "";
     ssize_t n = pread(s->lock, who, sizeof(who) - 1, 0);
@@ -153,7 +152,7 @@ static int is_locked(const struct backup_catalog *s, struct errmsg *msg)
 /* The kernel releases the lock when the process exits; NFS and raftfs do so soon after its machine
  * dies. The file stays. NFS needs a descriptor that is open for writing, so the directory itself
  * cannot serve as the lock. */
-int backup_catalog_lock(struct backup_catalog *s, struct errmsg *msg)
+int backup_dir_lock(struct backup_dir *s, struct errmsg *msg)
 {
     s->fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     s->lock = s->fd < 0 ? -1 : openat(s->fd, LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -173,7 +172,7 @@ int backup_catalog_lock(struct backup_catalog *s, struct errmsg *msg)
 
 /* --- chains of incremental backups ------------------------------------------------------------ */
 
-void backup_catalog_accept_cut(struct backup_catalog *s)
+void backup_dir_accept_cut(struct backup_dir *s)
 {
     for (guint i = 0; i < s->files->len; i++) {
         struct backup_file *f = s->files->pdata[i];
@@ -186,8 +185,8 @@ static bool is_complete(const struct backup_file *f)
     return !f->cut && !f->has_gaps;
 }
 
-struct backup_file *backup_catalog_newest(const struct backup_catalog *s, const char *name,
-                                          uint64_t cluster)
+struct backup_file *backup_dir_newest(const struct backup_dir *s, const char *name,
+                                      uint64_t cluster)
 {
     for (guint i = s->files->len; i-- > 0;) {
         struct backup_file *f = s->files->pdata[i];
@@ -198,7 +197,7 @@ struct backup_file *backup_catalog_newest(const struct backup_catalog *s, const 
     return NULL;
 }
 
-struct backup_file *backup_catalog_base(const struct backup_catalog *s, const struct backup_file *f)
+struct backup_file *backup_dir_base(const struct backup_dir *s, const struct backup_file *f)
 {
     for (guint i = 0; f->head.base && i < s->files->len; i++) {
         struct backup_file *b = s->files->pdata[i];
@@ -208,18 +207,17 @@ struct backup_file *backup_catalog_base(const struct backup_catalog *s, const st
     return NULL;
 }
 
-unsigned backup_catalog_depth(const struct backup_catalog *s, const struct backup_file *f)
+unsigned backup_dir_depth(const struct backup_dir *s, const struct backup_file *f)
 {
     unsigned n = f->cut ? 0 : 1;
     while (n > 0 && f->head.base) {
-        f = backup_catalog_base(s, f);
+        f = backup_dir_base(s, f);
         n = f && n < CHAIN_MAX ? n + 1 : 0;
     }
     return n;
 }
 
-bool backup_catalog_is_recent(const struct backup_catalog *s, const struct backup_file *f,
-                              unsigned keep)
+bool backup_dir_is_recent(const struct backup_dir *s, const struct backup_file *f, unsigned keep)
 {
     unsigned n_newer = 0;
     for (guint i = s->files->len; i-- > 0 && s->files->pdata[i] != f;) {
@@ -233,23 +231,23 @@ bool backup_catalog_is_recent(const struct backup_catalog *s, const struct backu
     return n_newer < keep;
 }
 
-bool backup_catalog_is_base(const struct backup_catalog *s, const struct backup_file *f)
+bool backup_dir_is_base(const struct backup_dir *s, const struct backup_file *f)
 {
     for (guint i = 0; i < s->files->len; i++) {
         const struct backup_file *other = s->files->pdata[i];
-        if (is_complete(other) && backup_catalog_base(s, other) == f)
+        if (is_complete(other) && backup_dir_base(s, other) == f)
             return true;
     }
     return false;
 }
 
-int backup_catalog_chain(const struct backup_catalog *s, const struct backup_file *f,
-                         struct chain **ret, struct errmsg *msg)
+int backup_dir_chain(const struct backup_dir *s, const struct backup_file *f, struct chain **ret,
+                     struct errmsg *msg)
 {
     struct stream *streams[CHAIN_MAX] = {NULL};
     unsigned n = 0;
     int err = 0;
-    for (; f && n < CHAIN_MAX && err == 0; f = backup_catalog_base(s, f)) {
+    for (; f && n < CHAIN_MAX && err == 0; f = backup_dir_base(s, f)) {
         err = open_stream(s, f->name, &streams[n], msg);
         n += err == 0;
     }
@@ -262,7 +260,7 @@ int backup_catalog_chain(const struct backup_catalog *s, const struct backup_fil
 
 /* --- adding and removing ---------------------------------------------------------------------- */
 
-int backup_catalog_begin(struct backup_catalog *s, int *ret_fd, struct errmsg *msg)
+int backup_dir_begin(struct backup_dir *s, int *ret_fd, struct errmsg *msg)
 {
     int fd = openat(s->fd, UNFINISHED, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
@@ -271,7 +269,7 @@ int backup_catalog_begin(struct backup_catalog *s, int *ret_fd, struct errmsg *m
     return 0;
 }
 
-void backup_catalog_abort(struct backup_catalog *s)
+void backup_dir_abort(struct backup_dir *s)
 {
     (void)unlinkat(s->fd, UNFINISHED, 0);
 }
@@ -287,8 +285,8 @@ static char *name_of(const struct backup_head *h)
                            h->base ? PART : FULL);
 }
 
-int backup_catalog_end(struct backup_catalog *s, int fd, const struct backup_head *h,
-                       char **ret_name, struct errmsg *msg)
+int backup_dir_end(struct backup_dir *s, int fd, const struct backup_head *h, char **ret_name,
+                   struct errmsg *msg)
 {
     g_autofree char *name = name_of(h);
     if (fsync(fd) < 0)
@@ -301,7 +299,7 @@ int backup_catalog_end(struct backup_catalog *s, int fd, const struct backup_hea
     return 0;
 }
 
-int backup_catalog_remove(struct backup_catalog *s, const struct backup_file *f, struct errmsg *msg)
+int backup_dir_remove(struct backup_dir *s, const struct backup_file *f, struct errmsg *msg)
 {
     return unlinkat(s->fd, f->name, 0) < 0 ? fail(s, f->name, msg) : 0;
 }
