@@ -5,7 +5,7 @@ fuzz_targets = {
   'commands': [[], [kv_dep, store_mem_dep]],
   'raft': [['../../cluster/node/link/wire.c'], [raft_dep]],
   'log': [['no_crc.c'], [store_dep]],
-  'archive_catalog': [['no_crc.c'], [store_dep]],
+  'archive_toc': [['no_crc.c'], [store_dep]],
   'pattern': [[], [mr_base_dep]],
   'table': [[], [mr_table_dep]],
   'partial': [[], [mr_task_dep]],

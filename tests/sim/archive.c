@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Runs in which members catch up from the log on disk: their profile, damage to archived segments and
- * their catalog and to the data of flushed entries, and what must hold of the reads. Such damage may
+ * their TOC and to the data of flushed entries, and what must hold of the reads. Such damage may
  * happen on any number of nodes, and makes none of them suspect.
  */
 #include "cluster/node/member/membership.h"
 #include "cluster/store/wal/archive.h"
-#include "cluster/store/wal/archive_catalog.h"
+#include "cluster/store/wal/archive_toc.h"
 #include "tests/lib/logged_entries.h"
 #include "tests/sim/disk.h"
 
@@ -31,7 +31,7 @@ static void note_file(void *paths, const char *name)
 {
     bool archived = false;
     (void)side_parse_name(name, &archived);
-    if (archived || segment_parse_archived_name(name) > 0 || strcmp(name, CATALOG_NAME) == 0)
+    if (archived || segment_parse_archived_name(name) > 0 || strcmp(name, TOC_NAME) == 0)
         g_ptr_array_add(paths, g_strdup_printf(LOG_DIR "/%s", name));
 }
 

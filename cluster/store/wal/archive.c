@@ -2,14 +2,14 @@
 #include "cluster/store/wal/archive.h"
 
 #include "cluster/base/search.h"
-#include "cluster/store/wal/archive_catalog.h"
+#include "cluster/store/wal/archive_toc.h"
 #include "cluster/store/wal/side_archive.h"
 
 /* In a healthy cluster a node hears within a heartbeat that all members have a segment. So it leaves
  * so many closed segments as they are before it takes the trouble to archive one. */
 #define CLOSED_PATIENCE 2
 /* That of 10 TB is a seventh as long. */
-#define CATALOG_BYTES_MAX GIB(1)
+#define TOC_BYTES_MAX GIB(1)
 
 struct archive {
     struct segment_pool *pool;
@@ -23,17 +23,17 @@ struct archive {
     GArray *reading;       /* uint64_t seq, once for each read under way */
     uint64_t trusted_from; /* seq: archived segments from here on were archived by this process */
 
-    char *catalog_path;
-    uint64_t catalog_end;   /* where the next item goes; 0: the file is to be written again */
-    uint64_t catalog_items; /* in the file, those of segments that are gone included */
+    char *toc_path;
+    uint64_t toc_end;   /* where the next item goes; 0: the file is to be written again */
+    uint64_t toc_items; /* in the file, those of segments that are gone included */
 };
 
-/* --- the catalog ------------------------------------------------------------------------------ */
+/* --- the TOC ---------------------------------------------------------------------------------- */
 
-static void catalog_remove(struct archive *a)
+static void toc_remove(struct archive *a)
 {
-    (void)a->pool->disk->ops->remove(a->pool->disk, a->catalog_path);
-    a->catalog_end = a->catalog_items = 0;
+    (void)a->pool->disk->ops->remove(a->pool->disk, a->toc_path);
+    a->toc_end = a->toc_items = 0;
 }
 
 static void close_when_synced(void *file, int err)
@@ -42,15 +42,15 @@ static void close_when_synced(void *file, int err)
     f->disk->ops->close(f);
 }
 
-static int catalog_append(struct archive *a, struct bytes items)
+static int toc_append(struct archive *a, struct bytes items)
 {
     struct disk *d = a->pool->disk;
     struct disk_file *f;
-    int err = d->ops->open(d, a->catalog_path, DISK_CREATE, &f);
+    int err = d->ops->open(d, a->toc_path, DISK_CREATE, &f);
     if (err < 0)
         return err;
     const struct iovec iov = {(void *)(uintptr_t)items.p, items.n};
-    err = d->ops->write(f, &iov, 1, a->catalog_end);
+    err = d->ops->write(f, &iov, 1, a->toc_end);
     if (err < 0)
         d->ops->close(f);
     else
@@ -66,37 +66,37 @@ static const struct segment *first_in_use(const struct archive *a)
 
 /* Describes the newest archived segment; or all of them, in a new file, if most of the old one is
  * out of date or it could not be written. A failure only costs the archive at the next start. */
-static void catalog_update(struct archive *a)
+static void toc_update(struct archive *a)
 {
     struct enc items = {0};
-    const bool all = a->catalog_end == 0 || a->catalog_items > 2 * (uint64_t)a->segments.length;
+    const bool all = a->toc_end == 0 || a->toc_items > 2 * (uint64_t)a->segments.length;
     if (all)
-        catalog_remove(a);
+        toc_remove(a);
     for (const GList *l = all ? a->segments.head : a->segments.tail; l; l = l->next) {
         const struct segment *s = l->data, *next = l->next ? l->next->data : first_in_use(a);
-        const struct catalog_item item = {
+        const struct toc_item item = {
             .seq = s->seq,
             .size = s->size,
             .first_number = s->first_number,
             .next_seq = next->seq,
             .next_number = next->first_number,
         };
-        catalog_put(&items, &item, s->sides, &a->index);
-        a->catalog_items++;
+        toc_put(&items, &item, s->sides, &a->index);
+        a->toc_items++;
     }
-    a->catalog_end = catalog_append(a, enc_view(&items)) < 0 ? 0 : a->catalog_end + items.n;
+    a->toc_end = toc_append(a, enc_view(&items)) < 0 ? 0 : a->toc_end + items.n;
     enc_finish(&items);
 }
 
 /* Empty if it cannot be read. */
-static void catalog_read(const struct archive *a, struct enc *ret)
+static void toc_read(const struct archive *a, struct enc *ret)
 {
     struct disk *d = a->pool->disk;
     struct disk_file *f;
     uint64_t size;
-    if (d->ops->open(d, a->catalog_path, DISK_READ, &f) < 0)
+    if (d->ops->open(d, a->toc_path, DISK_READ, &f) < 0)
         return;
-    if (d->ops->size(f, &size) == 0 && size > 0 && size <= CATALOG_BYTES_MAX &&
+    if (d->ops->size(f, &size) == 0 && size > 0 && size <= TOC_BYTES_MAX &&
         d->ops->read(f, enc_room(ret, (size_t)size), (size_t)size, 0) != (int64_t)size)
         enc_reset(ret);
     d->ops->close(f);
@@ -106,7 +106,7 @@ static void catalog_read(const struct archive *a, struct enc *ret)
 
 struct listing {
     GArray *seqs; /* uint64_t */
-    bool catalog;
+    bool toc;
 };
 
 static void note_name(void *arg, const char *name)
@@ -115,7 +115,7 @@ static void note_name(void *arg, const char *name)
     uint64_t seq = segment_parse_archived_name(name);
     if (seq > 0)
         g_array_append_val(l->seqs, seq);
-    l->catalog |= strcmp(name, CATALOG_NAME) == 0;
+    l->toc |= strcmp(name, TOC_NAME) == 0;
 }
 
 static gint by_number(gconstpointer a, gconstpointer b)
@@ -124,9 +124,9 @@ static gint by_number(gconstpointer a, gconstpointer b)
     return (*x > *y) - (*x < *y);
 }
 
-/* Takes the files as segments that hold nothing, so that they go soon unless the catalog describes
+/* Takes the files as segments that hold nothing, so that they go soon unless the TOC describes
  * them. Those that are not older than the log in use are of a log that was lost, and their names
- * will be needed. True: there is a catalog. */
+ * will be needed. True: there is a TOC. */
 static bool find_files(struct archive *a)
 {
     struct disk *d = a->pool->disk;
@@ -146,50 +146,50 @@ static bool find_files(struct archive *a)
     }
     a->trusted_from = live ? live->seq : 0;
     g_array_free(seqs, TRUE);
-    return found.catalog;
+    return found.toc;
 }
 
 /* By seq. Where a crash had a segment archived twice, the later item counts. */
-static GArray *parse_catalog(struct archive *a, struct bytes file)
+static GArray *parse_toc(struct archive *a, struct bytes file)
 {
-    GArray *items = g_array_new(FALSE, FALSE, sizeof(struct catalog_item));
+    GArray *items = g_array_new(FALSE, FALSE, sizeof(struct toc_item));
     struct bytes rest = file;
-    struct catalog_item item;
-    while (catalog_next(&rest, &item)) {
-        const struct catalog_item *all = (const void *)items->data;
+    struct toc_item item;
+    while (toc_next(&rest, &item)) {
+        const struct toc_item *all = (const void *)items->data;
         g_array_set_size(items, LOWER_BOUND(i, items->len, all[i].seq < item.seq));
         g_array_append_val(items, item);
-        a->catalog_items++;
+        a->toc_items++;
     }
-    a->catalog_end = file.n - rest.n;
+    a->toc_end = file.n - rest.n;
     return items;
 }
 
-/* Follows the catalog back from the log in use while files and items agree, and indexes that row. */
-static void load_catalog(struct archive *a)
+/* Follows the TOC back from the log in use while files and items agree, and indexes that row. */
+static void load_toc(struct archive *a)
 {
     struct enc file = {0};
-    catalog_read(a, &file);
-    GArray *parsed = parse_catalog(a, enc_view(&file));
-    const struct catalog_item *items = (const void *)parsed->data;
+    toc_read(a, &file);
+    GArray *parsed = parse_toc(a, enc_view(&file));
+    const struct toc_item *items = (const void *)parsed->data;
     const struct segment *next = first_in_use(a);
     const guint end = LOWER_BOUND(i, parsed->len, items[i].seq < next->seq);
     guint first = end;
     for (GList *l = a->segments.tail; l && first > 0; l = l->prev, first--) {
-        const struct catalog_item *item = &items[first - 1];
+        const struct toc_item *item = &items[first - 1];
         struct segment *s = l->data;
         if (item->seq != s->seq || item->next_seq != next->seq ||
             item->next_number != next->first_number)
             break;
         s->size = item->size;
         s->first_number = item->first_number;
-        catalog_add_sides(item, s);
+        toc_add_sides(item, s);
         next = s;
     }
     for (guint i = first; i < end; i++)
-        catalog_add_spans(&items[i], &a->index);
+        toc_add_spans(&items[i], &a->index);
     if (first == end)
-        catalog_remove(a);
+        toc_remove(a);
     g_array_free(parsed, TRUE);
     enc_finish(&file);
 }
@@ -209,16 +209,16 @@ struct archive *archive_open(struct segment_pool *pool, struct chores *chores,
     struct archive *a = g_new0(struct archive, 1);
     a->pool = pool;
     a->reading = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-    a->catalog_path = g_strdup_printf("%s/" CATALOG_NAME, pool->dir);
+    a->toc_path = g_strdup_printf("%s/" TOC_NAME, pool->dir);
     g_queue_init(&a->segments);
     side_archive_init(&a->sides, chores);
     log_index_init(&a->index, live->span_bytes);
-    const bool has_catalog = find_files(a);
+    const bool has_toc = find_files(a);
     /* The records that a damaged log has lost may have replaced entries that are still there. */
     if (a->segments.length > 0 && !damaged)
-        load_catalog(a);
-    else if (has_catalog)
-        catalog_remove(a);
+        load_toc(a);
+    else if (has_toc)
+        toc_remove(a);
     if (!damaged)
         add_live(a, live);
     for (const GList *l = a->segments.head; l; l = l->next)
@@ -235,7 +235,7 @@ void archive_close(struct archive *a)
     side_archive_finish(&a->sides);
     log_index_finish(&a->index);
     g_array_free(a->reading, TRUE);
-    g_free(a->catalog_path);
+    g_free(a->toc_path);
     g_free(a);
 }
 
@@ -491,7 +491,7 @@ int archive_trim(struct archive *a, bool full)
     a->bytes -= s->size;
     log_index_drop(&a->index, s->seq);
     if (a->segments.length == 0)
-        catalog_remove(a);
+        toc_remove(a);
     /* A reader can go on in a file that was removed, but not in one that is written again. What a
      * start has found may hold anything. */
     if (is_being_read(a, s) || s->seq < a->trusted_from) {
@@ -507,7 +507,7 @@ static int add_segment(struct archive *a, bool full)
     struct segment *s = g_queue_pop_head(&a->pool->closed);
     g_queue_push_tail(&a->segments, s);
     a->bytes += s->size;
-    catalog_update(a);
+    toc_update(a);
     int err = segment_pool_archive(a->pool, s);
     if (err == 0)
         err = archive_trim(a, full);

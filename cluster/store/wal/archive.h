@@ -3,12 +3,12 @@
  * archive.h - old segments of the log, kept for members that lag; and reading entries back.
  *
  * A segment that this node no longer needs is recycled, unless another member may still need an
- * entry of it. Then it is renamed to `<seq>.old` and described in `catalog` (archive_catalog.h). Recovery
- * looks at neither, so damage in them costs at most a snapshot, a start reads only the catalog, and
+ * entry of it. Then it is renamed to `<seq>.old` and described in the TOC (archive_toc.h). Recovery
+ * looks at neither, so damage in them costs at most a snapshot, a start reads only the TOC, and
  * programs that do not know the archive ignore it. Its files may be removed at any time.
  *
  * The archive is a row of segments without a hole that ends where the log in use begins. A start
- * trusts only as much of it as the catalog shows to be such a row. The oldest segment goes when
+ * trusts only as much of it as the TOC shows to be such a row. The oldest segment goes when
  * nobody needs it, when the archive is over its limit, and when the log finds the disk full.
  *
  * A side file that the log lets go of is renamed to `<id>.pages.old` while a member may need it, also

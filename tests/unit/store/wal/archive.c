@@ -5,7 +5,7 @@
 
 #define GID     1
 #define NOBODY  UINT64_MAX
-#define CATALOG LOG_DIR "/catalog"
+#define TOC     LOG_DIR "/catalog"
 
 static uint64_t needed; /* by some member, in every group */
 
@@ -110,20 +110,20 @@ TEST(the_archive_goes_when_the_member_has_caught_up)
     needed = model_last(&l.model, GID) + 1;
     trim_all(&l);
     assert_int_equal(archive_bytes(archive(&l)), 0);
-    assert_null(fake_disk_bytes(&l.disk, CATALOG));
+    assert_null(fake_disk_bytes(&l.disk, TOC));
     log_finish(&l);
 }
 
-TEST(the_archive_and_its_catalog_stay_within_the_limit)
+TEST(the_archive_and_its_toc_stay_within_the_limit)
 {
     struct log l;
     log_init(&l);
     keep(&l, 1, 3 * SEGMENT_BYTES);
     write_flushed(&l, 1, 150);
-    uint64_t catalog = fake_disk_bytes(&l.disk, CATALOG)->len;
+    uint64_t toc = fake_disk_bytes(&l.disk, TOC)->len;
     write_flushed(&l, 1, 1500);
     assert_int_equal(archive_bytes(archive(&l)), 3 * SEGMENT_BYTES);
-    assert_true(fake_disk_bytes(&l.disk, CATALOG)->len < 4 * catalog);
+    assert_true(fake_disk_bytes(&l.disk, TOC)->len < 4 * toc);
     restart(&l);
     T_OK(read_after(&l, model_last(&l.model, GID) - 120));
     log_finish(&l);
@@ -169,11 +169,11 @@ TEST(a_flipped_bit_is_never_read_as_an_entry)
     log_finish(&l);
 }
 
-TEST(a_damaged_catalog_costs_only_the_archive)
+TEST(a_damaged_toc_costs_only_the_archive)
 {
     struct log l;
     begin_with_archive(&l);
-    fake_disk_bytes(&l.disk, CATALOG)->data[20] ^= 1;
+    fake_disk_bytes(&l.disk, TOC)->data[20] ^= 1;
     log_close(&l);
     T_OK(log_open(&l));
     log_is_as_modelled(&l);
@@ -320,9 +320,9 @@ TEST(a_full_disk_takes_the_archive_and_the_log_goes_on)
 T_MAIN(T(entries_that_a_member_needs_can_be_read_long_after_their_flush),
        T(segments_that_nobody_needs_are_recycled_as_without_an_archive),
        T(the_archive_goes_when_the_member_has_caught_up),
-       T(the_archive_and_its_catalog_stay_within_the_limit), T(the_archive_outlives_restarts),
+       T(the_archive_and_its_toc_stay_within_the_limit), T(the_archive_outlives_restarts),
        T(a_start_reads_no_archived_segment_and_damage_there_is_not_the_logs),
-       T(a_flipped_bit_is_never_read_as_an_entry), T(a_damaged_catalog_costs_only_the_archive),
+       T(a_flipped_bit_is_never_read_as_an_entry), T(a_damaged_toc_costs_only_the_archive),
        T(archived_files_may_be_removed_while_the_log_runs),
        T(an_archive_that_does_not_end_where_the_log_begins_is_not_used),
        T(truncated_entries_are_not_read), T(entries_that_were_logged_again_are_read_once),

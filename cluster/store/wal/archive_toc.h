@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * archive_catalog.h - the file `wal/catalog`: what the archived segments hold, so that a start reads none
- * of them. Pure.
+ * archive_toc.h - the archive's table of contents (TOC), in the file `wal/catalog`: what the archived
+ * segments hold, so that a start reads none of them. Pure.
  *
  * It is a row of items, one for each segment. All numbers are little-endian.
  *
@@ -11,7 +11,7 @@
  *          u64 file, u32 gid, u64 first, last, bytes
  *   span:  u32 gid, u64 first, last, term, prev_term, offset, bytes
  *
- * The catalog ends before the first item that is not valid. Nothing depends on it but the speed with
+ * The TOC ends before the first item that is not valid. Nothing depends on it but the speed with
  * which another member catches up.
  */
 #pragma once
@@ -19,9 +19,9 @@
 #include "cluster/store/wal/log_index.h"
 #include "cluster/store/wal/segment.h"
 
-#define CATALOG_NAME "catalog"
+#define TOC_NAME "catalog"
 
-struct catalog_item {
+struct toc_item {
     uint64_t seq, size, first_number; /* of the segment, and of its first batch */
     uint64_t next_seq, next_number;   /* the same of the segment that followed it in the log */
     struct bytes sides, spans;        /* of one that was read: in the file's bytes */
@@ -29,10 +29,10 @@ struct catalog_item {
 
 /* Appends an item, with the spans that the index has in its segment. `sides` are the segment's, or
  * NULL. */
-void catalog_put(struct enc *e, const struct catalog_item *item, const GArray *sides,
-                 const struct log_index *x);
-/* Takes the first item off *rest. False: the catalog ends here. */
-bool catalog_next(struct bytes *rest, struct catalog_item *ret);
-/* Adds the spans of an item that catalog_next gave. Items must come in the order of their seq. */
-void catalog_add_spans(const struct catalog_item *item, struct log_index *x);
-void catalog_add_sides(const struct catalog_item *item, struct segment *s);
+void toc_put(struct enc *e, const struct toc_item *item, const GArray *sides,
+             const struct log_index *x);
+/* Takes the first item off *rest. False: the TOC ends here. */
+bool toc_next(struct bytes *rest, struct toc_item *ret);
+/* Adds the spans of an item that toc_next gave. Items must come in the order of their seq. */
+void toc_add_spans(const struct toc_item *item, struct log_index *x);
+void toc_add_sides(const struct toc_item *item, struct segment *s);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* DIR/wal/catalog, and the index that is built from it. */
-#include "cluster/store/wal/archive_catalog.h"
+#include "cluster/store/wal/archive_toc.h"
 #include "tests/fuzz/fuzz.h"
 
 static void ask_for_all(const struct log_index *x, const struct log_group *g)
@@ -20,10 +20,10 @@ static void ask_for_all(const struct log_index *x, const struct log_group *g)
 void fuzz_one(struct bytes in)
 {
     struct log_index x;
-    struct catalog_item item;
+    struct toc_item item;
     log_index_init(&x, KIB(4));
-    while (catalog_next(&in, &item))
-        catalog_add_spans(&item, &x);
+    while (toc_next(&in, &item))
+        toc_add_spans(&item, &x);
     for (size_t i = 0; i < x.n_groups; i++)
         ask_for_all(&x, &x.groups[i]);
     log_index_finish(&x);
@@ -38,7 +38,7 @@ void fuzz_seeds(void)
         const struct log_span span = {
             .first = seq * 10, .last = seq * 10 + 9, .term = seq, .seq = seq, .bytes = 1000};
         log_index_add_span(&x, 1, &span);
-        catalog_put(&e, &(struct catalog_item){.seq = seq, .next_seq = seq + 1}, NULL, &x);
+        toc_put(&e, &(struct toc_item){.seq = seq, .next_seq = seq + 1}, NULL, &x);
     }
     fuzz_seed(enc_view(&e));
     enc_finish(&e);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/store/wal/archive_catalog.h"
+#include "cluster/store/wal/archive_toc.h"
 
-#define CATALOG_VERSION       1u
-#define CATALOG_VERSION_SIDES 2u
+#define TOC_VERSION           1u
+#define TOC_VERSION_SIDES     2u
 #define ITEM_HEAD_BYTES       8
 #define SIDE_BYTES            36u
 
@@ -42,13 +42,13 @@ static void put_sides(struct enc *e, const GArray *sides)
     }
 }
 
-void catalog_put(struct enc *e, const struct catalog_item *item, const GArray *sides,
-                 const struct log_index *x)
+void toc_put(struct enc *e, const struct toc_item *item, const GArray *sides,
+             const struct log_index *x)
 {
     const bool has_sides = sides && sides->len > 0;
     const size_t head = e->n, body = head + ITEM_HEAD_BYTES;
     enc_room(e, ITEM_HEAD_BYTES);
-    enc_u32(e, has_sides ? CATALOG_VERSION_SIDES : CATALOG_VERSION);
+    enc_u32(e, has_sides ? TOC_VERSION_SIDES : TOC_VERSION);
     enc_u64(e, item->seq);
     enc_u64(e, item->size);
     enc_u64(e, item->first_number);
@@ -66,7 +66,7 @@ void catalog_put(struct enc *e, const struct catalog_item *item, const GArray *s
     put_le32(e->p + head + 4, crc32c(0, e->p + body, e->n - body));
 }
 
-bool catalog_next(struct bytes *rest, struct catalog_item *ret)
+bool toc_next(struct bytes *rest, struct toc_item *ret)
 {
     struct dec file = dec_of(*rest);
     const uint32_t length = dec_u32(&file), crc = dec_u32(&file);
@@ -74,19 +74,19 @@ bool catalog_next(struct bytes *rest, struct catalog_item *ret)
     if (body.n == 0 || crc32c(0, body.p, body.n) != crc)
         return false;
     struct dec d = dec_of(body);
-    struct catalog_item item;
+    struct toc_item item;
     const uint32_t version = dec_u32(&d);
     item.seq = dec_u64(&d);
     item.size = dec_u64(&d);
     item.first_number = dec_u64(&d);
     item.next_seq = dec_u64(&d);
     item.next_number = dec_u64(&d);
-    const uint32_t n_sides = version == CATALOG_VERSION_SIDES ? dec_u32(&d) : 0;
+    const uint32_t n_sides = version == TOC_VERSION_SIDES ? dec_u32(&d) : 0;
     if (n_sides > d.n / SIDE_BYTES)
         return false;
     item.sides = dec_raw(&d, (size_t)n_sides * SIDE_BYTES);
     item.spans = bytes_of(d.p, d.n);
-    bool valid = !d.bad && (version == CATALOG_VERSION || n_sides > 0) && item.seq < item.next_seq;
+    bool valid = !d.bad && (version == TOC_VERSION || n_sides > 0) && item.seq < item.next_seq;
     while (valid && d.n > 0) {
         uint32_t gid;
         struct log_span span;
@@ -99,7 +99,7 @@ bool catalog_next(struct bytes *rest, struct catalog_item *ret)
     return true;
 }
 
-void catalog_add_spans(const struct catalog_item *item, struct log_index *x)
+void toc_add_spans(const struct toc_item *item, struct log_index *x)
 {
     struct dec d = dec_of(item->spans);
     struct log_span span = {.seq = item->seq};
@@ -108,7 +108,7 @@ void catalog_add_spans(const struct catalog_item *item, struct log_index *x)
         log_index_add_span(x, gid, &span);
 }
 
-void catalog_add_sides(const struct catalog_item *item, struct segment *s)
+void toc_add_sides(const struct toc_item *item, struct segment *s)
 {
     for (struct dec d = dec_of(item->sides); d.n > 0;) {
         struct segment_side side = {.file = dec_u64(&d)};
