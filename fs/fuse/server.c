@@ -252,7 +252,7 @@ static int start(struct server *s, struct errmsg *msg)
     r = s->takes_over ? take_over(s, msg) : start_first(s, msg);
     if (r == 0)
         r = s->kind->prepare(s, msg);
-    return r < 0 ? r : drain_create(d->slots, &s->kind->drain, s, &s->drain);
+    return r < 0 ? r : quiesce_create(d->slots, &s->kind->quiesce, s, &s->quiesce);
 }
 
 /* It changes nothing, for the old server is still at work. */
@@ -357,7 +357,7 @@ static int serve(struct server *s)
     slots_catch_crashes();
     link_say(SERVER_LINK, LINK_READY, "");
     int r = s->kind->run(s);
-    drain_destroy(s->drain);
+    quiesce_destroy(s->quiesce);
     inval_process_take_over(); /* the volume may take long to close */
     if (s->daemon.volume && volume_sync(s->daemon.volume) < 0) /* the log file has the details */
         r = -ERR_IO;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* server_guest.c - starts, runs and drains the mount of a guest, which has a relay in place of a volume. */
+/* server_guest.c - starts, runs and quiesces the mount of a guest, which has a relay in place of a volume. */
 #include "fs/fuse/relay/relay.h"
 #include "fs/fuse/server_impl.h"
 #include "fs/fuse/status/outage_log.h"
@@ -135,4 +135,4 @@ const struct server_kind server_of_guest = {.fuse_ops = no_ops,
                                             .greet = greet,
                                             .prepare = prepare,
                                             .run = run,
-                                            .drain = {announce, store, leave}};
+                                            .quiesce = {announce, store, leave}};

@@ -4,7 +4,7 @@
 
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/options.h"
-#include "fs/fuse/restart/drain.h"
+#include "fs/fuse/restart/quiesce.h"
 #include "fs/saved/records.h"
 
 struct server {
@@ -20,7 +20,7 @@ struct server {
     struct outage_log *outage_log;
     struct evictor *evictor;
     struct metrics *metrics; /* NULL: nobody wants them */
-    struct drain *drain;
+    struct quiesce *quiesce;
     struct daemon daemon;
     struct relay *relay; /* a guest's; then the daemon has no volume */
 };
@@ -35,7 +35,7 @@ struct server_kind {
     int (*greet)(struct server *s, struct errmsg *msg);   /* answers INIT, or recalls that */
     int (*prepare)(struct server *s, struct errmsg *msg); /* after both */
     int (*run)(struct server *s);
-    struct drain_ops drain; /* with the server as ctx */
+    struct quiesce_ops quiesce; /* with the server as ctx */
 };
 extern const struct server_kind server_of_volume, server_of_guest;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* server_volume.c - starts, runs and drains a mount that has a volume: any but a guest's. */
+/* server_volume.c - starts, runs and quiesces a mount that has a volume: any but a guest's. */
 #include <errno.h>
 #include <inttypes.h>
 #include "cluster/base/clock.h"
@@ -257,4 +257,4 @@ const struct server_kind server_of_volume = {.fuse_ops = daemon_ops,
                                              .greet = greet,
                                              .prepare = prepare,
                                              .run = run,
-                                             .drain = {announce, store, leave}};
+                                             .quiesce = {announce, store, leave}};

@@ -22,7 +22,7 @@
 
 #define STABLE_NS UINT64_C(10000000000) /* a server that lives longer ends a series of crashes */
 #define CHECK_MS  15000
-#define DRAIN_MS  10000
+#define QUIESCE_MS 10000
 #define EXIT_MS   15000 /* after that: it stops a private store */
 #define START_MS  30000
 #define STATUS_MS 50
@@ -31,7 +31,7 @@
 enum phase {
     MOUNTING, /* the first server starts */
     SERVING,
-    DRAINED,    /* it exits for an upgrade */
+    QUIESCED,   /* it exits for an upgrade */
     RESTARTING, /* its successor starts */
     STOPPING,   /* it exits, and the mount is gone */
 };
@@ -128,9 +128,9 @@ static void on_checker(struct holder *h)
         return;
     }
     child_close(&h->checker);
-    m = (struct link_message){.type = LINK_HAND_OVER, .deadline_ns = clock_deadline(DRAIN_MS)};
+    m = (struct link_message){.type = LINK_HAND_OVER, .deadline_ns = clock_deadline(QUIESCE_MS)};
     link_send(h->server.link, &m);
-    h->deadline_ns = clock_deadline(DRAIN_MS + EXIT_MS);
+    h->deadline_ns = clock_deadline(QUIESCE_MS + EXIT_MS);
 }
 
 static void on_deadline(struct holder *h)
@@ -186,10 +186,10 @@ static void on_message(struct holder *h, const struct link_message *m)
         else if (!h->failure.text[0])
             (void)errmsg_set(&h->failure, -ERR_FAILED, "%s", m->text);
         break;
-    case LINK_DRAINED:
+    case LINK_QUIESCED:
         if (h->checker.link >= 0) /* for a request that was given up */
             give_up_upgrade(h, "an earlier restart has only just begun; try again");
-        h->phase = DRAINED;
+        h->phase = QUIESCED;
         break;
     case LINK_UNMOUNT:
         h->phase = STOPPING;
@@ -238,13 +238,13 @@ static bool note_crash(struct holder *h)
 /* False: the mount ends. */
 static bool replace_server(struct holder *h)
 {
-    const bool upgrades = h->phase == DRAINED;
+    const bool upgrades = h->phase == QUIESCED;
     struct errmsg msg;
 
     child_close(&h->server);
     if (!h->mounted || h->phase == STOPPING || (!upgrades && !note_crash(h)))
         return false;
-    if (!h->ending_signal && guard_is_awake(&h->held.guard)) /* it got one while it drained */
+    if (!h->ending_signal && guard_is_awake(&h->held.guard)) /* it got one while it quiesced */
         h->ending_signal = SIGTERM;
     h->held.told.upgrades += upgrades;
     h->phase = RESTARTING;

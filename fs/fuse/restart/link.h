@@ -20,12 +20,12 @@ enum link_type {
     LINK_START = 1, /* all that the holder has; with a device, it takes over */
     LINK_CHECK,     /* the same, but only say whether it could: LINK_READY or LINK_FAILED */
     LINK_MOUNTED,   /* the same again, after LINK_MOUNT */
-    LINK_HAND_OVER, /* by deadline_ns: LINK_DRAINED, or LINK_FAILED and it goes on serving */
+    LINK_HAND_OVER, /* by deadline_ns: LINK_QUIESCED, or LINK_FAILED and it goes on serving */
     /* From it. The holder answers `raftfs --restart` with one of the first two. */
     LINK_READY,
     LINK_FAILED, /* with the text */
     LINK_MOUNT,  /* with the cluster, and the flags of its certificate */
-    LINK_DRAINED,
+    LINK_QUIESCED,
     LINK_UNMOUNT, /* it has closed the device, and will exit when all is stored */
 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "fs/fuse/restart/drain.h"
+#include "fs/fuse/restart/quiesce.h"
 
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -8,9 +8,9 @@
 
 #define ADVICE "; the old process keeps serving; see `raftfsctl health`"
 
-struct drain {
+struct quiesce {
     struct slots *slots;
-    const struct drain_ops *ops;
+    const struct quiesce_ops *ops;
     void *ctx;
     int stop; /* an eventfd */
     pthread_t thread;
@@ -24,13 +24,13 @@ struct drain {
 
 static void *storer_main(void *arg)
 {
-    struct drain *d = arg;
+    struct quiesce *d = arg;
 
     d->stored = d->ops->store(d->ctx, d->paused, &d->why);
     return NULL;
 }
 
-static int await_storer(struct drain *d, uint64_t until_ns, struct errmsg *msg)
+static int await_storer(struct quiesce *d, uint64_t until_ns, struct errmsg *msg)
 {
     const uint64_t now_ns = clock_mono_ns();
     const struct timespec until = clock_timespec(clock_wall_ns() + MAX(until_ns, now_ns) - now_ns);
@@ -41,7 +41,7 @@ static int await_storer(struct drain *d, uint64_t until_ns, struct errmsg *msg)
     return 0;
 }
 
-static int store(struct drain *d, bool paused, uint64_t until_ns, struct errmsg *msg)
+static int store(struct quiesce *d, bool paused, uint64_t until_ns, struct errmsg *msg)
 {
     int r = await_storer(d, until_ns, msg);
 
@@ -55,7 +55,7 @@ static int store(struct drain *d, bool paused, uint64_t until_ns, struct errmsg 
     return r == 0 && d->stored < 0 ? errmsg_set(msg, d->stored, "%s", d->why.text) : r;
 }
 
-static void hand_over(struct drain *d, uint64_t until_ns)
+static void hand_over(struct quiesce *d, uint64_t until_ns)
 {
     struct errmsg msg;
 
@@ -67,7 +67,7 @@ static void hand_over(struct drain *d, uint64_t until_ns)
         r = store(d, true, until_ns, &msg);
     if (r == 0) {
         d->ops->leave(d->ctx);
-        link_say(SERVER_LINK, LINK_DRAINED, "");
+        link_say(SERVER_LINK, LINK_QUIESCED, "");
         _exit(0);
     }
     slots_resume(d->slots);
@@ -75,9 +75,9 @@ static void hand_over(struct drain *d, uint64_t until_ns)
     link_say(SERVER_LINK, LINK_FAILED, msg.text);
 }
 
-static void *drain_main(void *arg)
+static void *quiesce_main(void *arg)
 {
-    struct drain *d = arg;
+    struct quiesce *d = arg;
     struct pollfd events[] = {{d->stop, POLLIN, 0}, {SERVER_LINK, POLLIN, 0}};
     struct link_message m;
 
@@ -91,12 +91,13 @@ static void *drain_main(void *arg)
     }
 }
 
-int drain_create(struct slots *slots, const struct drain_ops *ops, void *ctx, struct drain **ret)
+int quiesce_create(struct slots *slots, const struct quiesce_ops *ops, void *ctx,
+                   struct quiesce **ret)
 {
-    struct drain *d = g_new(struct drain, 1);
+    struct quiesce *d = g_new(struct quiesce, 1);
 
-    *d = (struct drain){.slots = slots, .ops = ops, .ctx = ctx, .stop = eventfd(0, EFD_CLOEXEC)};
-    if (d->stop >= 0 && thread_start_masked(&d->thread, drain_main, d) == 0) {
+    *d = (struct quiesce){.slots = slots, .ops = ops, .ctx = ctx, .stop = eventfd(0, EFD_CLOEXEC)};
+    if (d->stop >= 0 && thread_start_masked(&d->thread, quiesce_main, d) == 0) {
         *ret = d;
         return 0;
     }
@@ -106,7 +107,7 @@ int drain_create(struct slots *slots, const struct drain_ops *ops, void *ctx, st
     return -ERR_NO_MEMORY;
 }
 
-void drain_destroy(struct drain *d)
+void quiesce_destroy(struct quiesce *d)
 {
     if (!d)
         return;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * drain.h - the old server's part of an upgrade: a thread that waits for LINK_HAND_OVER, brings the mount to a
+ * quiesce.h - the old server's part of an upgrade: a thread that waits for LINK_HAND_OVER, brings the mount to a
  * state in which a crash loses nothing, and exits the process. If that takes too long, the server goes on.
  */
 #pragma once
@@ -8,7 +8,7 @@
 #include "fs/fuse/base/slots.h"
 #include "fs/fuse/restart/link.h"
 
-struct drain_ops {
+struct quiesce_ops {
     /* At the beginning of an attempt, and with false at the end of one that has failed. Does not block. */
     void (*announce)(void *ctx, bool on);
     /* Stores what is only in memory: once while requests are served, to shorten the pause, and once during it.
@@ -17,9 +17,9 @@ struct drain_ops {
     void (*leave)(void *ctx); /* right before the exit */
 };
 
-struct drain;
+struct quiesce;
 
 /* All are borrowed. */
-NODISCARD int drain_create(struct slots *slots, const struct drain_ops *ops, void *ctx,
-                           struct drain **ret);
-void drain_destroy(struct drain *d); /* waits for an attempt and its `store`; accepts NULL */
+NODISCARD int quiesce_create(struct slots *slots, const struct quiesce_ops *ops, void *ctx,
+                             struct quiesce **ret);
+void quiesce_destroy(struct quiesce *d); /* waits for an attempt and its `store`; accepts NULL */
