@@ -17,7 +17,7 @@
 #include "fs/fuse/restart/command.h"
 #include "fs/fuse/restart/guard.h"
 #include "fs/fuse/restart/holder.h"
-#include "fs/fuse/restart/link.h"
+#include "fs/fuse/restart/ipc.h"
 #include "fs/fuse/server.h"
 #include "fs/fuse/umount_helper.h"
 

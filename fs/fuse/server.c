@@ -49,8 +49,8 @@ static int start_client(struct server *s, struct errmsg *msg)
     (void)gethostname(host, sizeof(host) - 1);
     g_autofree char *name = g_strdup_printf("raftfs %s:%s", host, d->mount_point);
     g_free(s->conf);
-    s->conf =
-        s->told.flags & LINK_PRIVATE ? embedded_conf(s->told.store) : realpath(s->told.store, NULL);
+    s->conf = s->told.flags & IPC_PRIVATE_STORE ? embedded_conf(s->told.store)
+                                                : realpath(s->told.store, NULL);
     if (!s->conf)
         return errmsg_set(msg, -ERR_CONFIG, "conf=%s: %s", s->told.store, strerror(errno));
     const struct client_options o = {.conf = s->conf,
@@ -63,7 +63,7 @@ static int start_client(struct server *s, struct errmsg *msg)
 
 static int start_store(struct server *s, struct errmsg *msg)
 {
-    return s->told.flags & LINK_PRIVATE ? embedded_start(s->told.store, &s->embedded, msg) : 0;
+    return s->told.flags & IPC_PRIVATE_STORE ? embedded_start(s->told.store, &s->embedded, msg) : 0;
 }
 
 static uint32_t certificate_of(const struct client *c)
@@ -71,15 +71,15 @@ static uint32_t certificate_of(const struct client *c)
     struct guest_rights rights = {0};
 
     if (!client_guest(c, &rights))
-        return client_reads_only(c) ? LINK_READ_ONLY : 0;
-    return LINK_GUEST | (rights.read_only ? LINK_READ_ONLY : 0U) |
-           (rights.one_user ? LINK_ONE_USER : 0U);
+        return client_reads_only(c) ? IPC_READ_ONLY : 0;
+    return IPC_GUEST | (rights.read_only ? IPC_READ_ONLY : 0U) |
+           (rights.one_user ? IPC_ONE_USER : 0U);
 }
 
 static void choose_kind(struct server *s, uint32_t certificate)
 {
-    s->kind = certificate & LINK_GUEST ? &server_of_guest : &server_of_volume;
-    s->options.one_user = certificate & LINK_ONE_USER;
+    s->kind = certificate & IPC_GUEST ? &server_of_guest : &server_of_volume;
+    s->options.one_user = certificate & IPC_ONE_USER;
 }
 
 static int start_same_client(struct server *s, struct errmsg *msg)
@@ -88,7 +88,7 @@ static int start_same_client(struct server *s, struct errmsg *msg)
 
     if (r < 0)
         return r;
-    if (certificate_of(s->daemon.client) != (s->told.flags & LINK_CERTIFICATE) ||
+    if (certificate_of(s->daemon.client) != (s->told.flags & IPC_CERTIFICATE) ||
         client_cluster(s->daemon.client) != s->told.cluster)
         return errmsg_set(msg, -ERR_CONFIG,
                           "%s now names another cluster or kind of certificate; unmount and mount "
@@ -181,15 +181,15 @@ static int create_session(struct server *s, struct errmsg *msg)
     return 0;
 }
 
-static int attach_device(struct server *s, const int32_t fds[LINK_FDS], struct errmsg *msg)
+static int attach_device(struct server *s, const int32_t fds[IPC_FDS], struct errmsg *msg)
 {
-    g_autofree char *path = g_strdup_printf("/dev/fd/%d", fds[LINK_DEVICE]);
+    g_autofree char *path = g_strdup_printf("/dev/fd/%d", fds[IPC_DEVICE]);
 
     if (fuse_session_mount(s->daemon.session, path) < 0)
         return errmsg_set(msg, -ERR_IO, "%s", libfuse_log_cause("libfuse refuses the device"));
-    if (fds[LINK_GUARD_DEVICE])
-        inval_process_attach(fds[LINK_GUARD_DEVICE], fds[LINK_GUARD_WAKE], fds[LINK_GUARD_USERS]);
-    s->daemon.slots = slots_create(s->daemon.saved, fds[LINK_DEVICE]);
+    if (fds[IPC_GUARD_DEVICE])
+        inval_process_attach(fds[IPC_GUARD_DEVICE], fds[IPC_GUARD_WAKE], fds[IPC_GUARD_USERS]);
+    s->daemon.slots = slots_create(s->daemon.saved, fds[IPC_DEVICE]);
     return s->kind->greet(s, msg);
 }
 
@@ -203,21 +203,21 @@ static int start_first(struct server *s, struct errmsg *msg)
         r = start_client(s, msg);
     if (r < 0)
         return r;
-    struct link_message m = {.type = LINK_MOUNT,
-                             .flags = certificate_of(s->daemon.client),
-                             .cluster = client_cluster(s->daemon.client)};
+    struct ipc_message m = {.type = IPC_MOUNT,
+                            .flags = certificate_of(s->daemon.client),
+                            .cluster = client_cluster(s->daemon.client)};
     choose_kind(s, m.flags);
     r = s->kind->connect(s, msg);
     if (r == 0)
         r = create_session(s, msg);
     if (r < 0)
         return r;
-    link_send(SERVER_LINK, &m);
-    if (!link_receive(SERVER_LINK, &m))
+    ipc_send(SERVER_SOCKET, &m);
+    if (!ipc_receive(SERVER_SOCKET, &m))
         return errmsg_set(msg, -ERR_IO, "exited before it was mounted");
-    (void)close(m.fds[LINK_STATE]); /* second copies */
-    if (m.fds[LINK_LOG])
-        (void)close(m.fds[LINK_LOG]);
+    (void)close(m.fds[IPC_STATE]); /* second copies */
+    if (m.fds[IPC_LOG])
+        (void)close(m.fds[IPC_LOG]);
     return attach_device(s, m.fds, msg);
 }
 
@@ -244,7 +244,7 @@ static int take_over(struct server *s, struct errmsg *msg)
 static int start(struct server *s, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
-    int r = saved_open(s->told.fds[LINK_STATE], &d->saved, msg);
+    int r = saved_open(s->told.fds[IPC_STATE], &d->saved, msg);
 
     if (r < 0)
         return r;
@@ -258,10 +258,10 @@ static int start(struct server *s, struct errmsg *msg)
 /* It changes nothing, for the old server is still at work. */
 static int check(struct server *s, struct errmsg *msg)
 {
-    int r = saved_check(s->told.fds[LINK_STATE], msg);
+    int r = saved_check(s->told.fds[IPC_STATE], msg);
 
     choose_kind(s, s->told.flags);
-    if (r == 0 && (s->told.flags & LINK_PRIVATE))
+    if (r == 0 && (s->told.flags & IPC_PRIVATE_STORE))
         r = embedded_check(s->told.store, msg);
     if (r == 0)
         r = create_session(s, msg);
@@ -283,7 +283,7 @@ static void stop(struct server *s)
     signalled_session = NULL;
     if (d->session)
         fuse_session_destroy(d->session);
-    link_say(SERVER_LINK, LINK_UNMOUNT, "");
+    ipc_say(SERVER_SOCKET, IPC_UNMOUNT, "");
     handles_close_all();
     intake_destroy(d->intake);
     metrics_stop(s->metrics);
@@ -323,16 +323,16 @@ static void keep_memory(void)
 
 static int log_fd_of(const struct server *s)
 {
-    return s->told.fds[LINK_LOG] ? s->told.fds[LINK_LOG] : -1;
+    return s->told.fds[IPC_LOG] ? s->told.fds[IPC_LOG] : -1;
 }
 
 /* Paths come from the holder: those of the command line may be relative to a directory that it has left. */
 static int configure(struct server *s, struct errmsg *msg)
 {
-    const struct link_message *told = &s->told;
+    const struct ipc_message *told = &s->told;
     int r = options_parse(&s->args, &s->options, msg);
 
-    s->takes_over = told->fds[LINK_DEVICE] != 0;
+    s->takes_over = told->fds[IPC_DEVICE] != 0;
     s->daemon = (struct daemon){.mount_point = told->mount_point,
                                 .idmap = s->options.idmap,
                                 .max_read = s->options.max_read,
@@ -342,7 +342,7 @@ static int configure(struct server *s, struct errmsg *msg)
     s->daemon.kcache = kcache_create(cache_changes(s->daemon.cache));
     if (s->options.trust_root)
         caller_trust_hidden_root();
-    if (told->type == LINK_CHECK)
+    if (told->type == IPC_CHECK)
         log_init("raftfs", LOG_ERROR);
     if (!s->options.foreground)
         log_to(log_fd_of(s));
@@ -355,7 +355,7 @@ static int serve(struct server *s)
     if (!s->options.foreground)
         background_detach(log_fd_of(s));
     slots_catch_crashes();
-    link_say(SERVER_LINK, LINK_READY, "");
+    ipc_say(SERVER_SOCKET, IPC_READY, "");
     int r = s->kind->run(s);
     quiesce_destroy(s->quiesce);
     inval_process_take_over(); /* the volume may take long to close */
@@ -370,18 +370,18 @@ int server_main(int argc, char **argv)
     struct server s = {.args = FUSE_ARGS_INIT(argc, argv)};
     struct errmsg msg = {"out of memory, threads or file descriptors"};
 
-    if (fcntl(SERVER_LINK, F_SETFD, FD_CLOEXEC) < 0 || !link_receive(SERVER_LINK, &s.told)) {
+    if (fcntl(SERVER_SOCKET, F_SETFD, FD_CLOEXEC) < 0 || !ipc_receive(SERVER_SOCKET, &s.told)) {
         (void)fprintf(stderr, SERVER_NAME ": only raftfs starts this\n");
         return 2;
     }
-    const bool checks = s.told.type == LINK_CHECK;
+    const bool checks = s.told.type == IPC_CHECK;
     (void)prctl(PR_SET_NAME, checks ? "raftfs-check" : SERVER_NAME);
     keep_memory();
     int r = configure(&s, &msg);
     if (r == 0)
         r = checks ? check(&s, &msg) : start(&s, &msg);
     if (r < 0 || checks)
-        link_say(SERVER_LINK, r < 0 ? LINK_FAILED : LINK_READY, r < 0 ? msg.text : "");
+        ipc_say(SERVER_SOCKET, r < 0 ? IPC_FAILED : IPC_READY, r < 0 ? msg.text : "");
     if (checks || (r < 0 && s.takes_over))
         _exit(r < 0); /* the files and the session are another server's */
     if (r == 0)

@@ -121,7 +121,7 @@ static int store(void *ctx, bool paused UNUSED, struct errmsg *msg)
 
     if (!relay_drain(s->relay))
         return errmsg_set(msg, -ERR_BUSY, "the mount is moving to another node; try again");
-    return saved_check(s->told.fds[LINK_STATE], msg);
+    return saved_check(s->told.fds[IPC_STATE], msg);
 }
 
 static void leave(void *ctx UNUSED)

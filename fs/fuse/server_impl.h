@@ -10,7 +10,7 @@
 struct server {
     struct options options;
     struct fuse_args args;    /* what is for libfuse */
-    struct link_message told; /* by the holder */
+    struct ipc_message told;  /* by the holder */
     bool takes_over;
     struct saved_server *record;
     const struct server_kind *kind;
@@ -28,7 +28,7 @@ struct server {
 /* The first server calls connect and then greet, a later one greet and then connect. */
 struct server_kind {
     const struct fuse_lowlevel_ops *(*fuse_ops)(void);
-    /* For LINK_CHECK: whether the cluster answers this program. */
+    /* For IPC_CHECK: whether the cluster answers this program. */
     int (*probe)(struct server *s, unsigned ms, struct errmsg *msg);
     int (*contact)(struct server *s, unsigned ms, struct errmsg *msg); /* whether any node does */
     int (*connect)(struct server *s, struct errmsg *msg);

@@ -239,7 +239,7 @@ static int store(void *ctx, bool paused, struct errmsg *msg)
                           "the file with inode number %" PRIu64 " is being rewritten on a full "
                           "disk; free some space, or try again when it is closed",
                           left);
-    return saved_check(s->told.fds[LINK_STATE], msg);
+    return saved_check(s->told.fds[IPC_STATE], msg);
 }
 
 static void leave(void *ctx)

@@ -34,25 +34,25 @@ int program_open(const char *path)
     return open(path, O_PATH | O_CLOEXEC);
 }
 
-static _Noreturn void execute(int program, char **argv, int link, pid_t holder)
+static _Noreturn void execute(int program, char **argv, int socket, pid_t holder)
 {
     struct errmsg msg;
 
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != holder)
         _exit(1);
-    program = fcntl(program, F_DUPFD_CLOEXEC, SERVER_LINK + 1);
+    program = fcntl(program, F_DUPFD_CLOEXEC, SERVER_SOCKET + 1);
     argv[0] = (char *)SERVER_NAME;
-    if (program >= 0 && dup2(link, SERVER_LINK) >= 0 && fcntl(SERVER_LINK, F_SETFD, 0) == 0)
+    if (program >= 0 && dup2(socket, SERVER_SOCKET) >= 0 && fcntl(SERVER_SOCKET, F_SETFD, 0) == 0)
         (void)fexecve(program, argv, environ);
     (void)errmsg_set(&msg, -ERR_IO, "the installed raftfs cannot be executed: %s",
                      errno == ENOENT ? "it must be the program itself, not a script"
                                      : strerror(errno));
-    link_say(link, LINK_FAILED, msg.text);
+    ipc_say(socket, IPC_FAILED, msg.text);
     _exit(1);
 }
 
-int child_start(struct child *c, int program, char **argv, const struct link_message *m,
+int child_start(struct child *c, int program, char **argv, const struct ipc_message *m,
                 struct errmsg *msg)
 {
     const pid_t holder = getpid();
@@ -69,8 +69,8 @@ int child_start(struct child *c, int program, char **argv, const struct link_mes
         (void)close(ends[0]);
         return r;
     }
-    *c = (struct child){.pid = pid, .link = ends[0], .started_ns = clock_mono_ns()};
-    link_send(c->link, m);
+    *c = (struct child){.pid = pid, .socket = ends[0], .started_ns = clock_mono_ns()};
+    ipc_send(c->socket, m);
     return 0;
 }
 
@@ -83,9 +83,9 @@ void child_signal(const struct child *c, int signal)
 void child_close(struct child *c)
 {
     child_signal(c, SIGKILL); /* the status of one that is exiting stays */
-    if (c->link >= 0)
-        (void)close(c->link);
-    c->link = -1;
+    if (c->socket >= 0)
+        (void)close(c->socket);
+    c->socket = -1;
 }
 
 void child_await(struct child *c, int ms)

@@ -7,7 +7,7 @@
 #pragma once
 
 #include <sys/types.h>
-#include "fs/fuse/restart/link.h"
+#include "fs/fuse/restart/ipc.h"
 
 /* The path by which this program was started, with its symbolic links, since an upgrade may switch one. g_free. */
 char *program_installed_path(void);
@@ -15,14 +15,14 @@ int program_open(const char *path); /* -1 and errno */
 
 struct child {
     pid_t pid;  /* 0: it was reaped, or there is none */
-    int link;   /* -1: closed */
+    int socket; /* -1: closed */
     int status; /* of waitpid(2), once it was reaped */
     uint64_t started_ns;
 };
 
-/* Runs the program as a server (link.h) with the holder's arguments, and sends it the message. It is killed when
- * the holder exits. If the program cannot be executed, the child says LINK_FAILED. */
-NODISCARD int child_start(struct child *c, int program, char **argv, const struct link_message *m,
+/* Runs the program as a server (ipc.h) with the holder's arguments, and sends it the message. It is killed when
+ * the holder exits. If the program cannot be executed, the child says IPC_FAILED. */
+NODISCARD int child_start(struct child *c, int program, char **argv, const struct ipc_message *m,
                           struct errmsg *msg);
 void child_signal(const struct child *c, int signal);
 void child_close(struct child *c); /* kills it, too, unless it has ended */

@@ -12,7 +12,7 @@
 #include <unistd.h>
 #include "cluster/base/log.h"
 #include "fs/fuse/mount.h"
-#include "fs/fuse/restart/link.h"
+#include "fs/fuse/restart/ipc.h"
 #include "fs/fuse/umount_helper.h"
 
 #define BACKLOG   16
@@ -58,7 +58,7 @@ int restart_accept(int listener)
     const uid_t uid = peer_of(fd).uid;
     if (uid == 0 || uid == geteuid())
         return fd;
-    link_say(fd, LINK_FAILED, "only root and the user who has mounted it may do that");
+    ipc_say(fd, IPC_FAILED, "only root and the user who has mounted it may do that");
     (void)close(fd);
     return -1;
 }
@@ -79,7 +79,7 @@ static int ask(int fd, const struct mount_holder *holder, struct errmsg *msg)
 {
     struct sockaddr_un address;
     const socklen_t size = address_of(holder->lock_offset, &address);
-    struct link_message answer;
+    struct ipc_message answer;
 
     if (connect(fd, (struct sockaddr *)&address, size) < 0 || peer_of(fd).pid != holder->pid)
         return errmsg_set(msg, -ERR_UNREACHABLE,
@@ -89,9 +89,9 @@ static int ask(int fd, const struct mount_holder *holder, struct errmsg *msg)
     if (poll(&(struct pollfd){fd, POLLIN, 0}, 1, ANSWER_MS) <= 0)
         return errmsg_set(msg, -ERR_TIMEOUT, "raftfs (process %d) does not answer",
                           (int)holder->pid);
-    if (!link_receive(fd, &answer))
+    if (!ipc_receive(fd, &answer))
         return errmsg_set(msg, -ERR_CLOSED, "the mount has ended; see the log of raftfs");
-    return answer.type == LINK_READY ? 0 : errmsg_set(msg, -ERR_FAILED, "%s", answer.text);
+    return answer.type == IPC_READY ? 0 : errmsg_set(msg, -ERR_FAILED, "%s", answer.text);
 }
 
 int restart_command(const char *mount_point)

@@ -61,7 +61,7 @@ static void close_if_open(int *fd)
     *fd = -1;
 }
 
-static int start(struct holder *h, struct child *c, enum link_type type, struct errmsg *msg)
+static int start(struct holder *h, struct child *c, enum ipc_type type, struct errmsg *msg)
 {
     h->held.told.type = type;
     return child_start(c, h->candidate >= 0 ? h->candidate : h->program, h->argv, &h->held.told,
@@ -70,13 +70,13 @@ static int start(struct holder *h, struct child *c, enum link_type type, struct 
 
 /* --- upgrades --- */
 
-static void answer_requester(struct holder *h, enum link_type type, const char *text)
+static void answer_requester(struct holder *h, enum ipc_type type, const char *text)
 {
     if (h->requester < 0)
         return;
-    if (type == LINK_FAILED)
+    if (type == IPC_FAILED)
         log_event(LOG_WARN, "restart failed: %s", text);
-    link_say(h->requester, type, text);
+    ipc_say(h->requester, type, text);
     close_if_open(&h->requester);
 }
 
@@ -84,7 +84,7 @@ static void give_up_upgrade(struct holder *h, const char *why)
 {
     child_close(&h->checker);
     close_if_open(&h->candidate);
-    answer_requester(h, LINK_FAILED, why);
+    answer_requester(h, IPC_FAILED, why);
 }
 
 static int start_check(struct holder *h, struct errmsg *msg)
@@ -97,7 +97,7 @@ static int start_check(struct holder *h, struct errmsg *msg)
     if (h->candidate < 0)
         return errmsg_set(msg, -ERR_NOT_FOUND, "%s: %s; install it there", h->installed,
                           strerror(errno));
-    return start(h, &h->checker, LINK_CHECK, msg);
+    return start(h, &h->checker, IPC_CHECK, msg);
 }
 
 static void on_request(struct holder *h)
@@ -109,49 +109,49 @@ static void on_request(struct holder *h)
     if (h->requester < 0)
         return;
     if (h->phase == STOPPING || h->ending_signal)
-        answer_requester(h, LINK_FAILED, "the mount is ending");
+        answer_requester(h, IPC_FAILED, "the mount is ending");
     else if (h->phase != SERVING)
-        answer_requester(h, LINK_FAILED, "a serving process is still starting; try again");
+        answer_requester(h, IPC_FAILED, "a serving process is still starting; try again");
     else if (start_check(h, &msg) < 0)
         give_up_upgrade(h, msg.text);
 }
 
 static void on_checker(struct holder *h)
 {
-    struct link_message m = {0};
+    struct ipc_message m = {0};
     struct errmsg msg;
 
-    if (!link_receive(h->checker.link, &m) || m.type != LINK_READY) {
+    if (!ipc_receive(h->checker.socket, &m) || m.type != IPC_READY) {
         (void)errmsg_set(&msg, -ERR_FAILED, "%s is no raftfs that can take over a mount",
                          h->installed);
-        give_up_upgrade(h, m.type == LINK_FAILED ? m.text : msg.text);
+        give_up_upgrade(h, m.type == IPC_FAILED ? m.text : msg.text);
         return;
     }
     child_close(&h->checker);
-    m = (struct link_message){.type = LINK_HAND_OVER, .deadline_ns = clock_deadline(QUIESCE_MS)};
-    link_send(h->server.link, &m);
+    m = (struct ipc_message){.type = IPC_HAND_OVER, .deadline_ns = clock_deadline(QUIESCE_MS)};
+    ipc_send(h->server.socket, &m);
     h->deadline_ns = clock_deadline(QUIESCE_MS + EXIT_MS);
 }
 
 static void on_deadline(struct holder *h)
 {
     if (h->phase == RESTARTING)
-        answer_requester(h, LINK_FAILED,
+        answer_requester(h, IPC_FAILED,
                          "the new process is waiting for the cluster, and serves when it answers");
     else
-        give_up_upgrade(h, h->checker.link >= 0 ? "the new program does not finish its check"
-                                                : "the serving process does not answer");
+        give_up_upgrade(h, h->checker.socket >= 0 ? "the new program does not finish its check"
+                                                  : "the serving process does not answer");
 }
 
 /* --- the server's messages --- */
 
 static void on_mount(struct holder *h, uint32_t certificate)
 {
-    h->held.told.type = LINK_MOUNTED;
+    h->held.told.type = IPC_MOUNTED;
     if (holdings_mount(&h->held, certificate, &h->failure) == 0)
-        link_send(h->server.link, &h->held.told);
+        ipc_send(h->server.socket, &h->held.told);
     else
-        (void)shutdown(h->server.link, SHUT_WR);
+        (void)shutdown(h->server.socket, SHUT_WR);
 }
 
 static void on_ready(struct holder *h)
@@ -167,31 +167,31 @@ static void on_ready(struct holder *h)
         h->program = h->candidate;
         h->candidate = -1;
     }
-    answer_requester(h, LINK_READY, "");
+    answer_requester(h, IPC_READY, "");
 }
 
-static void on_message(struct holder *h, const struct link_message *m)
+static void on_message(struct holder *h, const struct ipc_message *m)
 {
     switch (m->type) {
-    case LINK_MOUNT:
+    case IPC_MOUNT:
         h->held.told.cluster = m->cluster;
         on_mount(h, m->flags);
         break;
-    case LINK_READY:
+    case IPC_READY:
         on_ready(h);
         break;
-    case LINK_FAILED:
+    case IPC_FAILED:
         if (h->phase == SERVING)
             give_up_upgrade(h, m->text);
         else if (!h->failure.text[0])
             (void)errmsg_set(&h->failure, -ERR_FAILED, "%s", m->text);
         break;
-    case LINK_QUIESCED:
-        if (h->checker.link >= 0) /* for a request that was given up */
+    case IPC_QUIESCED:
+        if (h->checker.socket >= 0) /* for a request that was given up */
             give_up_upgrade(h, "an earlier restart has only just begun; try again");
         h->phase = QUIESCED;
         break;
-    case LINK_UNMOUNT:
+    case IPC_UNMOUNT:
         h->phase = STOPPING;
         h->expects_signal = !h->ending_signal && holdings_are_connected(&h->held);
         give_up_upgrade(h, "the mount is ending");
@@ -250,7 +250,7 @@ static bool replace_server(struct holder *h)
     h->phase = RESTARTING;
     h->failure.text[0] = '\0';
     h->deadline_ns = clock_deadline(START_MS);
-    if (start(h, &h->server, LINK_START, &msg) < 0) {
+    if (start(h, &h->server, IPC_START, &msg) < 0) {
         log_event(LOG_ERROR, "the serving process cannot start: %s", msg.text);
         return false;
     }
@@ -325,16 +325,16 @@ static bool step(struct holder *h)
     const bool listens = h->requester < 0 && defer_ms == 0;
     const int wait_ms = h->requester >= 0 ? ms_until(h->deadline_ns) : defer_ms;
     struct pollfd events[] = {[SIGNALS] = {h->signals, POLLIN, 0},
-                              [SERVER] = {h->server.link, POLLIN, 0},
-                              [CHECKER] = {h->checker.link, POLLIN, 0},
+                              [SERVER] = {h->server.socket, POLLIN, 0},
+                              [CHECKER] = {h->checker.socket, POLLIN, 0},
                               [LISTENER] = {listens ? h->held.listener : -1, POLLIN, 0}};
-    struct link_message m;
+    struct ipc_message m;
 
     if (poll(events, ARRAY_LEN(events), listens ? -1 : wait_ms) == 0 && h->requester >= 0)
         on_deadline(h);
     else if (events[SIGNALS].revents)
         on_signal(h);
-    else if (events[SERVER].revents && link_receive(h->server.link, &m))
+    else if (events[SERVER].revents && ipc_receive(h->server.socket, &m))
         on_message(h, &m);
     else if (events[SERVER].revents)
         return replace_server(h);
@@ -354,7 +354,7 @@ static int start_first(struct holder *h)
     if (h->signals < 0)
         return errmsg_set(&h->failure, -ERR_IO, "cannot start the serving process: %s",
                           strerror(errno));
-    return start(h, &h->server, LINK_START, &h->failure);
+    return start(h, &h->server, IPC_START, &h->failure);
 }
 
 int holder_main(struct options *o, struct fuse_args *args, char **argv)
@@ -363,8 +363,8 @@ int holder_main(struct options *o, struct fuse_args *args, char **argv)
     struct holder h = {.argv = argv,
                        .installed = installed,
                        .candidate = -1,
-                       .server.link = -1,
-                       .checker.link = -1,
+                       .server.socket = -1,
+                       .checker.socket = -1,
                        .requester = -1};
 
     if (holdings_init(&h.held, o, args, &h.failure) == 0 && start_first(&h) == 0)

@@ -34,7 +34,7 @@ static int open_log(struct holdings *h, struct errmsg *msg)
         fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
         if (fd < 0)
             return errmsg_set(msg, -ERR_IO, "log %s: %s", path, strerror(errno));
-        h->told.fds[LINK_LOG] = fd;
+        h->told.fds[IPC_LOG] = fd;
     }
     log_to(fd);
     h->logs = true;
@@ -82,7 +82,7 @@ static int lock_private_store(struct holdings *h, struct errmsg *msg)
     if (r == 0)
         r = embedded_prepare(dir, o->replicas, msg);
     g_strlcpy(h->told.store, dir, sizeof(h->told.store));
-    h->told.flags |= LINK_PRIVATE;
+    h->told.flags |= IPC_PRIVATE_STORE;
     return r < 0 ? r : open_log(h, msg);
 }
 
@@ -101,8 +101,8 @@ int holdings_init(struct holdings *h, struct options *o, struct fuse_args *args,
     if (r < 0)
         return r;
     g_strlcpy(h->told.mount_point, mount_point, sizeof(h->told.mount_point));
-    h->told.fds[LINK_STATE] = memfd_create("raftfs-state", MFD_CLOEXEC);
-    if (h->told.fds[LINK_STATE] < 0)
+    h->told.fds[IPC_STATE] = memfd_create("raftfs-state", MFD_CLOEXEC);
+    if (h->told.fds[IPC_STATE] < 0)
         return errmsg_set(msg, -ERR_IO, "memfd_create: %s", strerror(errno));
     return o->conf ? find_cluster(h, msg) : lock_private_store(h, msg);
 }
@@ -111,9 +111,9 @@ int holdings_mount(struct holdings *h, uint32_t certificate, struct errmsg *msg)
 {
     const struct fuse_lowlevel_ops none = {0};
 
-    h->told.flags |= certificate & LINK_CERTIFICATE;
-    h->options->flags |= certificate & LINK_READ_ONLY ? MS_RDONLY : 0;
-    h->options->one_user = certificate & LINK_ONE_USER;
+    h->told.flags |= certificate & IPC_CERTIFICATE;
+    h->options->flags |= certificate & IPC_READ_ONLY ? MS_RDONLY : 0;
+    h->options->one_user = certificate & IPC_ONE_USER;
     options_for_libfuse(h->options, h->args);
     h->session = fuse_session_new(h->args, &none, sizeof(none), NULL);
     if (!h->session)
@@ -128,27 +128,27 @@ int holdings_mount(struct holdings *h, uint32_t certificate, struct errmsg *msg)
     const int device = fuse_session_fd(h->session);
     (void)fcntl(device, F_SETFD, FD_CLOEXEC);
     guard_start(&h->guard, device);
-    h->told.fds[LINK_DEVICE] = device;
-    h->told.fds[LINK_GUARD_DEVICE] = h->guard.device;
-    h->told.fds[LINK_GUARD_WAKE] = h->guard.wake;
-    h->told.fds[LINK_GUARD_USERS] = h->guard.users;
+    h->told.fds[IPC_DEVICE] = device;
+    h->told.fds[IPC_GUARD_DEVICE] = h->guard.device;
+    h->told.fds[IPC_GUARD_WAKE] = h->guard.wake;
+    h->told.fds[IPC_GUARD_USERS] = h->guard.users;
     return 0;
 }
 
 int holdings_announce(struct holdings *h, struct errmsg *msg)
 {
     const char *at = h->told.mount_point;
-    const int log_fd = h->told.fds[LINK_LOG];
+    const int log_fd = h->told.fds[IPC_LOG];
 
     mount_read_ahead(at);
-    const off_t lock = umount_helper_register(at, h->told.fds[LINK_DEVICE], h->options->writeback);
+    const off_t lock = umount_helper_register(at, h->told.fds[IPC_DEVICE], h->options->writeback);
     int r = h->options->flags & NOT_OF_LIBFUSE ? mount_set_flags(at, h->options->flags, msg) : 0;
     if (r < 0)
         return r;
     h->listener = lock < 0 ? -1 : restart_listen(lock);
     ASSERT(chdir("/") == 0);
     log_event(LOG_INFO, "mounted at=%s%s", at,
-              h->told.flags & LINK_READ_ONLY ? " read-only, because its certificate is" : "");
+              h->told.flags & IPC_READ_ONLY ? " read-only, because its certificate is" : "");
     if (h->ready_fd >= 0)
         background_ready(h->ready_fd, log_fd ? log_fd : -1);
     h->ready_fd = -1;
@@ -178,5 +178,5 @@ void holdings_release(struct holdings *h, bool unmount)
     if (unmount)
         fuse_session_unmount(h->session);
     fuse_session_destroy(TAKE(h->session));
-    h->told.fds[LINK_DEVICE] = 0;
+    h->told.fds[IPC_DEVICE] = 0;
 }

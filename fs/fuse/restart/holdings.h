@@ -8,12 +8,12 @@
 
 #include "fs/fuse/options.h"
 #include "fs/fuse/restart/guard.h"
-#include "fs/fuse/restart/link.h"
+#include "fs/fuse/restart/ipc.h"
 
 struct holdings {
     struct options *options; /* borrowed, like args */
     struct fuse_args *args;
-    struct link_message told;     /* what each server gets */
+    struct ipc_message told;      /* what each server gets */
     struct fuse_session *session; /* while it is mounted; it never serves a request */
     struct guard guard;
     int ready_fd; /* to the process that waits for the mount; -1: none does */

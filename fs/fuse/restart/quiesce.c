@@ -67,26 +67,26 @@ static void hand_over(struct quiesce *d, uint64_t until_ns)
         r = store(d, true, until_ns, &msg);
     if (r == 0) {
         d->ops->leave(d->ctx);
-        link_say(SERVER_LINK, LINK_QUIESCED, "");
+        ipc_say(SERVER_SOCKET, IPC_QUIESCED, "");
         _exit(0);
     }
     slots_resume(d->slots);
     d->ops->announce(d->ctx, false);
-    link_say(SERVER_LINK, LINK_FAILED, msg.text);
+    ipc_say(SERVER_SOCKET, IPC_FAILED, msg.text);
 }
 
 static void *quiesce_main(void *arg)
 {
     struct quiesce *d = arg;
-    struct pollfd events[] = {{d->stop, POLLIN, 0}, {SERVER_LINK, POLLIN, 0}};
-    struct link_message m;
+    struct pollfd events[] = {{d->stop, POLLIN, 0}, {SERVER_SOCKET, POLLIN, 0}};
+    struct ipc_message m;
 
     for (;;) {
         if (poll(events, ARRAY_LEN(events), -1) <= 0)
             continue;
-        if (events[0].revents || !link_receive(SERVER_LINK, &m))
+        if (events[0].revents || !ipc_receive(SERVER_SOCKET, &m))
             return NULL;
-        if (m.type == LINK_HAND_OVER && clock_mono_ns() < m.deadline_ns)
+        if (m.type == IPC_HAND_OVER && clock_mono_ns() < m.deadline_ns)
             hand_over(d, m.deadline_ns);
     }
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * quiesce.h - the old server's part of an upgrade: a thread that waits for LINK_HAND_OVER, brings the mount to a
+ * quiesce.h - the old server's part of an upgrade: a thread that waits for IPC_HAND_OVER, brings the mount to a
  * state in which a crash loses nothing, and exits the process. If that takes too long, the server goes on.
  */
 #pragma once
 
 #include "fs/fuse/base/slots.h"
-#include "fs/fuse/restart/link.h"
+#include "fs/fuse/restart/ipc.h"
 
 struct quiesce_ops {
     /* At the beginning of an attempt, and with false at the end of one that has failed. Does not block. */

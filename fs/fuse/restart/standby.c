@@ -8,7 +8,7 @@
 #include <unistd.h>
 #include "cluster/base/log.h"
 #include "cluster/base/thread.h"
-#include "fs/fuse/restart/link.h"
+#include "fs/fuse/restart/ipc.h"
 
 #define ROUND_MS    200
 #define LAST_ROUNDS 25 /* for a start that will close the session in order */
@@ -43,7 +43,7 @@ static void *standby_main(void *arg)
         slots_stand_by(s->slots, clock_mono_ns() - began_ns);
         if (has_ended(s->session) && ++last_rounds == LAST_ROUNDS) {
             log_event(LOG_WARN, "unmounted while waiting for the cluster");
-            link_say(SERVER_LINK, LINK_UNMOUNT, "");
+            ipc_say(SERVER_SOCKET, IPC_UNMOUNT, "");
             _exit(1);
         }
     }

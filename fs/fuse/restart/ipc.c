@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "fs/fuse/restart/link.h"
+#include "fs/fuse/restart/ipc.h"
 
 #include <errno.h>
 #include <glib.h>
@@ -9,17 +9,17 @@
 
 union control {
     struct cmsghdr header;
-    char bytes[CMSG_SPACE(LINK_FDS * sizeof(int))];
+    char bytes[CMSG_SPACE(IPC_FDS * sizeof(int))];
 };
 
-void link_send(int socket, const struct link_message *m)
+void ipc_send(int socket, const struct ipc_message *m)
 {
     union control control = {.bytes = {0}};
     struct msghdr packet = {.msg_iov = &(struct iovec){(void *)m, sizeof(*m)}, .msg_iovlen = 1};
-    int fds[LINK_FDS];
+    int fds[IPC_FDS];
     size_t n = 0;
 
-    for (unsigned i = 0; i < LINK_FDS; i++)
+    for (unsigned i = 0; i < IPC_FDS; i++)
         if (m->fds[i] > 0)
             fds[n++] = m->fds[i];
     if (n) {
@@ -35,23 +35,23 @@ void link_send(int socket, const struct link_message *m)
         (void)shutdown(socket, SHUT_WR);
 }
 
-void link_say(int socket, enum link_type type, const char *text)
+void ipc_say(int socket, enum ipc_type type, const char *text)
 {
-    struct link_message m = {.type = type};
+    struct ipc_message m = {.type = type};
 
     g_strlcpy(m.text, text, sizeof(m.text));
-    link_send(socket, &m);
+    ipc_send(socket, &m);
 }
 
-bool link_receive(int socket, struct link_message *ret)
+bool ipc_receive(int socket, struct ipc_message *ret)
 {
-    struct link_message m = {0};
+    struct ipc_message m = {0};
     union control control = {.bytes = {0}};
     struct msghdr packet = {.msg_iov = &(struct iovec){&m, sizeof(m)},
                             .msg_iovlen = 1,
                             .msg_control = &control,
                             .msg_controllen = sizeof(control)};
-    int fds[LINK_FDS];
+    int fds[IPC_FDS];
     size_t named = 0;
     ssize_t got;
 
@@ -62,10 +62,10 @@ bool link_receive(int socket, struct link_message *ret)
                          ? (control.header.cmsg_len - CMSG_LEN(0)) / sizeof(int)
                          : 0;
     memcpy(fds, control.bytes + CMSG_LEN(0), sizeof(fds));
-    for (unsigned i = 0; i < LINK_FDS; i++)
+    for (unsigned i = 0; i < IPC_FDS; i++)
         m.fds[i] = m.fds[i] > 0 ? fds[named++] : 0;
     if (got != sizeof(m) || named != n) {
-        for (size_t i = 0; i < MIN(n, LINK_FDS); i++)
+        for (size_t i = 0; i < MIN(n, IPC_FDS); i++)
             (void)close(fds[i]);
         return false;
     }
