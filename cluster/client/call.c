@@ -257,7 +257,7 @@ static int recover(struct client *c, struct client_call *call, int err, uint64_t
     count_retry(c);
     /* If only large packets are lost, and only the reply is large, TCP shows nothing at this end. */
     if (err == -ERR_TIMEOUT && call->conn)
-        path_suspect(c, &c->nodes[call->node], false);
+        reroute_suspect(c, &c->nodes[call->node], false);
     if (err == -ERR_TIMEOUT) /* its other connections may well be all right */
         pool_quit(c, call, true);
     else
@@ -417,7 +417,7 @@ int call_ask(struct client *c, struct client_call *call, unsigned node, uint64_t
     call->node = node;
     do {
         struct errmsg why = {0};
-        uint32_t via = path_via(&c->nodes[node].path);
+        uint32_t via = reroute_via(&c->nodes[node].path);
         r = send_once(c, call, deadline_ns, cancel, &why);
         if (r == 0)
             r = receive_frame(c, call, deadline_ns, cancel);
@@ -435,7 +435,7 @@ int call_ask(struct client *c, struct client_call *call, unsigned node, uint64_t
             pool_quit(c, call, false);
         else
             pool_failed(c, call);
-        if (!stale && !(call->patient && path_await_other(c, &c->nodes[node], via, deadline_ns)))
+        if (!stale && !(call->patient && reroute_await_other(c, &c->nodes[node], via, deadline_ns)))
             return r;
     } while (true);
 }

@@ -40,7 +40,7 @@ void client_destroy(struct client *c)
     announce_finish(c);
     listen_finish(c);
     session_finish(c);
-    paths_finish(c);
+    reroute_finish(c);
     pool_finish(c);
     tls_ctx_destroy(c->tls);
     client_cancel_finish(&c->keeper_cancel);

@@ -4,7 +4,7 @@
  *
  *   conf.c          reads the conf
  *   pool.c          which connection a call goes on
- *   path.c          detours to nodes that cannot be reached directly (path.h)
+ *   reroute.c       detours to nodes that cannot be reached directly (reroute.h)
  *   mux.c           calls on one connection (mux.h)
  *   wire.c          one connection's bytes (wire.h)
  *   cancel.c        what ends a wait
@@ -32,7 +32,7 @@
 #include "cluster/client/client.h"
 #include "cluster/client/locality.h"
 #include "cluster/client/mux.h"
-#include "cluster/client/path.h"
+#include "cluster/client/reroute.h"
 
 #define WIRES_MAX                                                                                  \
     1 /* per node, before small calls share them; more were slower, also for 4 threads */
@@ -83,7 +83,7 @@ struct client_node {
     uint64_t seen;                  /* atomic, see cluster_time.c: the newest time that it told */
     enum locality locality;         /* atomic: as of the last connection that was opened */
     GQueue all;                     /* lock; struct conn: every open one */
-    struct client_path path;
+    struct client_reroute path;
 };
 
 struct ear; /* listen.c */

@@ -205,7 +205,7 @@ static int open_one(struct client *c, struct client_call *call, uint64_t deadlin
     struct client_node *n = &c->nodes[call->node];
     uint64_t generation = call->generation;
     bool anywhere = closest_asks(c, call);
-    struct wire_dial dial = path_dial(c, n, path_via(&n->path));
+    struct wire_dial dial = reroute_dial(c, n, reroute_via(&n->path));
     struct wire *wire;
     struct mux *mux;
 
@@ -217,7 +217,7 @@ static int open_one(struct client *c, struct client_call *call, uint64_t deadlin
     if (r < 0 && dial.via)
         (void)errmsg_prefix(msg, r, "through n%u", dial.via);
     else if (dial.broken)
-        path_suspect(c, n, true);
+        reroute_suspect(c, n, true);
     if (r == 0) {
         __atomic_store_n(&n->locality,
                          !dial.via && wire_is_local(wire) ? LOCALITY_LOCAL : LOCALITY_REMOTE,
@@ -289,12 +289,12 @@ void pool_check_silence(struct client *c, const struct client_call *call)
 {
     struct conn *x = call->conn;
 
-    if (!path_may_change(c))
+    if (!reroute_is_allowed(c))
         return;
     if (!__atomic_exchange_n(&x->watched, true, __ATOMIC_RELAXED))
         tcp_watch(x->fd, true);
     if (tcp_is_stalled(x->fd))
-        path_suspect(c, &c->nodes[call->node], true);
+        reroute_suspect(c, &c->nodes[call->node], true);
 }
 
 /* --- leaving ---------------------------------------------------------------------------------- */

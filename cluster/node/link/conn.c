@@ -196,7 +196,7 @@ static void on_open(void *ctx, struct net_conn *nc, const struct net_peer *peer,
     if (!dialed)
         g_strlcpy(c->text, peer->text ? peer->text : "?", sizeof(c->text));
     if (c->probe)
-        path_send_probe(c);
+        reroute_send_probe(c);
     else if (dialed)
         say_hello(c, HELLO_PROTOCOL);
 }
@@ -261,7 +261,7 @@ static void on_frame(void *ctx, struct net_conn *nc, unsigned type, uint64_t id,
     arena_reset(&n->scratch);
     if (!c->greeted) {
         if (c->probe)
-            path_probe_answered(c, type);
+            reroute_probe_answered(c, type);
         else if (!forward_first_frame(c, type, body))
             on_hello(c, type, id, body);
         return;
@@ -283,7 +283,7 @@ static void on_close(void *ctx, struct net_conn *nc, int err)
                  err_text(err));
     c->closing = true;
     if (c->peer)
-        path_closed(c, err);
+        reroute_closed(c, err);
     if (c->peer && !c->probe) {
         snapshot_link_down(c);
         peer_closed(c);

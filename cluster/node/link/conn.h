@@ -38,7 +38,7 @@ struct conn {
     unsigned n_requests; /* waiting here for an answer */
     GList *link;         /* in node.conn_list */
 
-    /* Detours (path.h, forward.h). A probe and a forwarded connection are never greeted. */
+    /* Detours (reroute.h, forward.h). A probe and a forwarded connection are never greeted. */
     uint32_t via;       /* the third node that it goes through; 0: none, or not told */
     char *via_name;     /* of a client that has told so; owned */
     uint64_t pinged_at; /* tick at which it did so last */

@@ -43,7 +43,7 @@ static const char *obstacle(const struct conn *c, const struct peer *target)
     const struct node *n = c->node;
     if (!target)
         return "asks for a detour to a node that is no other member";
-    if (!n->env.net->ops->forward || !path_is_direct(target) ||
+    if (!n->env.net->ops->forward || !reroute_is_direct(target) ||
         n->now - target->heard_at > HEARD_TICKS)
         return "asks for a detour to a node without a direct link";
     return has_room_for(c) ? NULL : "too many connections are forwarded";
@@ -96,7 +96,7 @@ bool forward_first_frame(struct conn *c, unsigned type, struct bytes body)
         serve_open(c, body);
     } else {
         c->probe = true;
-        path_send_probe(c);
+        reroute_send_probe(c);
     }
     return true;
 }

@@ -241,9 +241,9 @@ void peers_tick(struct node *n)
 {
     for (unsigned i = 0; i < n->n_peers; i++) {
         struct peer *p = n->peers[i];
-        path_tick(n, p);
+        reroute_tick(n, p);
         bool ours = p->id > n->config.id || n->now - p->missed_at > TICKS(MISSED_MS);
-        if (p->link || p->dialing || n->now < p->retry_at || !ours || path_is_connecting(p))
+        if (p->link || p->dialing || n->now < p->retry_at || !ours || reroute_is_connecting(p))
             continue;
         p->dialing = conn_dial(n, p, HELLO_MAIN);
         if (!p->dialing)
@@ -325,7 +325,7 @@ static void link_up(struct peer *p, struct conn *c)
         asks_link_down(n, p->id);
     }
     node_log(n, LOG_INFO, "link node=%u peer=\"%s\"", p->id, c->text);
-    path_link_up(c);
+    reroute_link_up(c);
 }
 
 static int greet_client(struct conn *c, const struct msg_hello *h, struct errmsg *msg)

@@ -5,7 +5,7 @@
  * Dialing: of two members the one with the lower id dials, again and again with a growing pause. So
  * there is one link, without a race of two. A newer link replaces the older one, because the other
  * side may have gone without a word. For a snapshot the leader dials a second one (HELLO_BULK,
- * snapshot.h). If the network between the two is broken, both go through a third node (path.h).
+ * snapshot.h). If the network between the two is broken, both go through a third node (reroute.h).
  *
  * Members: those that the configuration file names, and those that were added since (records,
  * membership.h). A record's address is the newer one, as a rule. But if all machines get new
@@ -31,7 +31,7 @@
 #pragma once
 
 #include "cluster/node/link/outbox.h"
-#include "cluster/node/link/path.h"
+#include "cluster/node/link/reroute.h"
 
 /* A member's time of day (clocks.h). */
 struct peer_clock {
@@ -58,7 +58,7 @@ struct peer {
      * ours speak, as we told it; both on this link, 0: not yet (level_raise.c). */
     unsigned clients_speak, told_clients_speak;
     struct peer_clock clock;
-    struct peer_path path;
+    struct peer_reroute path;
     struct outbox outbox; /* the messages that wait for it */
 };
 

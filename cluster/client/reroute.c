@@ -16,12 +16,12 @@ struct finder {
     uint64_t ping_ns;  /* when the next one is due */
 };
 
-bool path_may_change(const struct client *c)
+bool reroute_is_allowed(const struct client *c)
 {
     return c->tls && tls_ctx_self(c->tls)->role != ROLE_GUEST && client_known(c) > 1;
 }
 
-struct wire_dial path_dial(struct client *c, const struct client_node *n, uint32_t via)
+struct wire_dial reroute_dial(struct client *c, const struct client_node *n, uint32_t via)
 {
     int at = pool_find(c, via);
     const struct client_node *first = at >= 0 ? &c->nodes[at] : n;
@@ -77,7 +77,7 @@ static enum detour_result exchange(const struct finder *f, struct wire *w, struc
 
 static enum detour_result probe_at(const struct finder *f, const char *address)
 {
-    struct wire_dial dial = path_dial(f->client, f->target, 0);
+    struct wire_dial dial = reroute_dial(f->client, f->target, 0);
     struct wire *w CLEANUP(wire_close) = NULL;
     struct enc e CLEANUP(enc_finish) = {0};
     uint64_t deadline_ns = deadline_in(DETOUR_DIAL_MS);
@@ -117,7 +117,7 @@ static bool ping(struct finder *f, uint32_t via)
 
 static enum detour_result take_path(struct finder *f, uint32_t via)
 {
-    struct wire_dial dial = path_dial(f->client, f->target, via);
+    struct wire_dial dial = reroute_dial(f->client, f->target, via);
 
     dial.started = f->started;
     wire_close(TAKE(f->wire));
@@ -163,11 +163,11 @@ static void run_step(struct finder *f, enum detour_step step)
 /* Between steps. The lock is held, but not meanwhile. */
 static void watch(struct finder *f)
 {
-    struct client_path *p = &f->target->path;
+    struct client_reroute *p = &f->target->path;
 
     pthread_mutex_unlock(&f->client->lock);
     bool lost = cancel_sleep(f->cancel, TURN_MS, 0) == 0 && f->wire &&
-                (deadline_over(f->ping_ns) || wire_ended(f->wire)) && !ping(f, path_via(p)) &&
+                (deadline_over(f->ping_ns) || wire_ended(f->wire)) && !ping(f, reroute_via(p)) &&
                 !cancel_fired(f->cancel);
     if (lost)
         pool_reroute(f->client, f->target, 0, true);
@@ -182,7 +182,7 @@ static void *finder_main(void *arg)
 {
     g_autofree struct finder *f = arg;
     struct client *c = f->client;
-    struct client_path *p = &f->target->path;
+    struct client_reroute *p = &f->target->path;
 
     pthread_mutex_lock(&c->lock);
     while (p->running) {
@@ -205,7 +205,7 @@ static void *finder_main(void *arg)
  * before needs it no more. */
 static void start_finder(struct client *c, struct client_node *n)
 {
-    struct client_path *p = &n->path;
+    struct client_reroute *p = &n->path;
     struct finder *f = g_new(struct finder, 1);
 
     *f = (struct finder){.client = c, .target = n, .cancel = &c->keeper_cancel};
@@ -218,9 +218,9 @@ static void start_finder(struct client *c, struct client_node *n)
 
 /* --- for other threads ------------------------------------------------------------------------ */
 
-void path_suspect(struct client *c, struct client_node *n, bool broken)
+void reroute_suspect(struct client *c, struct client_node *n, bool broken)
 {
-    if (!path_may_change(c))
+    if (!reroute_is_allowed(c))
         return;
     pthread_mutex_lock(&c->lock);
     if (broken)
@@ -231,23 +231,24 @@ void path_suspect(struct client *c, struct client_node *n, bool broken)
     pthread_mutex_unlock(&c->lock);
 }
 
-bool path_await_other(struct client *c, struct client_node *n, uint32_t via, uint64_t deadline_ns)
+bool reroute_await_other(struct client *c, struct client_node *n, uint32_t via,
+                         uint64_t deadline_ns)
 {
-    struct client_path *p = &n->path;
+    struct client_reroute *p = &n->path;
     int r = 0;
 
     pthread_mutex_lock(&c->lock);
-    while (r == 0 && p->running && !path_via(p) && clock_mono_ns() >= p->futile_until_ns) {
+    while (r == 0 && p->running && !reroute_via(p) && clock_mono_ns() >= p->futile_until_ns) {
         uint32_t seen = __atomic_load_n(&p->events, __ATOMIC_ACQUIRE);
         pthread_mutex_unlock(&c->lock);
         r = nap(&p->events, seen, deadline_ns, NULL);
         pthread_mutex_lock(&c->lock);
     }
     pthread_mutex_unlock(&c->lock);
-    return path_via(p) != via && !deadline_over(deadline_ns);
+    return reroute_via(p) != via && !deadline_over(deadline_ns);
 }
 
-void paths_finish(struct client *c)
+void reroute_finish(struct client *c)
 {
     for (unsigned i = 0; i < client_known(c); i++)
         if (c->nodes[i].path.joinable)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * path.h - reaches a node through a third one while the network to it is broken.
+ * reroute.h - reaches a node through a third one while the network to it is broken.
  *
  * Calls only report their suspicion, and go on as they would if the node were dead. A thread for that
  * node carries out the steps of base/net/detour.h, and reroutes the pool. It runs during a search and while
@@ -15,7 +15,7 @@
 
 struct client_node;
 
-struct client_path {
+struct client_reroute {
     uint32_t via;    /* atomic: for new connections; 0: they are direct */
     uint32_t events; /* to nap on: a step has ended */
     /* Under the client's lock. */
@@ -26,17 +26,18 @@ struct client_path {
     pthread_t thread;
 };
 
-static inline uint32_t path_via(const struct client_path *p)
+static inline uint32_t reroute_via(const struct client_reroute *p)
 {
     return __atomic_load_n(&p->via, __ATOMIC_ACQUIRE);
 }
 
 /* Not without TLS, and not for a guest, which changes nodes instead. */
-bool path_may_change(const struct client *c);
+bool reroute_is_allowed(const struct client *c);
 /* How to dial n through `via`, a known node; 0: directly. */
-struct wire_dial path_dial(struct client *c, const struct client_node *n, uint32_t via);
+struct wire_dial reroute_dial(struct client *c, const struct client_node *n, uint32_t via);
 /* Starts a search, unless one runs or a detour is in use. broken: TCP blames the path. */
-void path_suspect(struct client *c, struct client_node *n, bool broken);
+void reroute_suspect(struct client *c, struct client_node *n, bool broken);
 /* Waits for the search, if one runs. True: the path is no longer `via`, and there is time to try it. */
-bool path_await_other(struct client *c, struct client_node *n, uint32_t via, uint64_t deadline_ns);
-void paths_finish(struct client *c); /* after session_finish, which stops the threads */
+bool reroute_await_other(struct client *c, struct client_node *n, uint32_t via,
+                         uint64_t deadline_ns);
+void reroute_finish(struct client *c); /* after session_finish, which stops the threads */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * path.h - moves the link to a member onto a detour when the network between the two breaks, and back.
+ * reroute.h - moves the link to a member onto a detour when the network between the two breaks, and back.
  *
  * It carries out the steps of base/net/detour.h. The old link stays until a new one is greeted. Either side
  * may dial a detour, since perhaps only one has something to send; that side then pings the other, and
@@ -12,7 +12,7 @@
 #include "cluster/base/net/detour.h"
 #include "cluster/node/impl.h"
 
-struct peer_path {
+struct peer_reroute {
     struct detour choice;       /* its `via` is set only at the side that has dialed */
     struct conn *attempt;       /* of the PROBE or CONNECT under way */
     bool by_file, last_address; /* of that probe (peer_address) */
@@ -21,16 +21,16 @@ struct peer_path {
     unsigned stalls;            /* checks in a row that found the link stalled */
 };
 
-void path_tick(struct node *n, struct peer *p);
+void reroute_tick(struct node *n, struct peer *p);
 /* A new link is being dialed. A second one would replace it. */
-bool path_is_connecting(const struct peer *p);
+bool reroute_is_connecting(const struct peer *p);
 /* The peer has a direct link that does not stall, and knows about detours. */
-bool path_is_direct(const struct peer *p);
+bool reroute_is_direct(const struct peer *p);
 
-void path_link_up(struct conn *c);         /* c has become its peer's link */
-void path_closed(struct conn *c, int err); /* any connection with a peer; before peer_closed */
-void path_send_probe(struct conn *c);
-void path_probe_answered(struct conn *c, unsigned type);
+void reroute_link_up(struct conn *c);         /* c has become its peer's link */
+void reroute_closed(struct conn *c, int err); /* any connection with a peer; before peer_closed */
+void reroute_send_probe(struct conn *c);
+void reroute_probe_answered(struct conn *c, unsigned type);
 
 int serve_detour_offer(struct conn *c, uint64_t id, struct bytes body);
 /* From members and clients: this node is the target. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/link/path.h"
+#include "cluster/node/link/reroute.h"
 #include "cluster/base/level.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/peer.h"
@@ -14,12 +14,12 @@ static uint64_t now_ms(const struct node *n)
     return n->now * TICK_MS;
 }
 
-bool path_is_connecting(const struct peer *p)
+bool reroute_is_connecting(const struct peer *p)
 {
     return p->path.attempt && !p->path.attempt->probe;
 }
 
-bool path_is_direct(const struct peer *p)
+bool reroute_is_direct(const struct peer *p)
 {
     const struct conn *c = p->link;
     return c && !c->closing && !c->via && c->level >= LEVEL_7 && p->path.stalls == 0;
@@ -64,7 +64,7 @@ static void begin_step(struct node *n, struct peer *p)
     uint32_t others[NODES_MAX] = {0};
     unsigned count = 0;
     for (unsigned i = 0; i < n->n_peers; i++)
-        if (n->peers[i] != p && path_is_direct(n->peers[i]))
+        if (n->peers[i] != p && reroute_is_direct(n->peers[i]))
             others[count++] = n->peers[i]->id;
     switch (detour_next(d, now_ms(n), others, count)) {
     case DETOUR_NONE:
@@ -101,7 +101,7 @@ int serve_detour_offer(struct conn *c, uint64_t id, struct bytes body)
     return 0;
 }
 
-void path_send_probe(struct conn *c)
+void reroute_send_probe(struct conn *c)
 {
     struct enc *out = &c->node->out;
     enc_reset(out);
@@ -109,7 +109,7 @@ void path_send_probe(struct conn *c)
     (void)conn_send(c, enc_view(out)); /* lost: the probe times out */
 }
 
-void path_probe_answered(struct conn *c, unsigned type)
+void reroute_probe_answered(struct conn *c, unsigned type)
 {
     struct peer *p = c->peer;
     if (!p) {
@@ -169,7 +169,7 @@ static void reset(struct peer *p)
     detour_reset(&p->path.choice);
 }
 
-void path_link_up(struct conn *c)
+void reroute_link_up(struct conn *c)
 {
     struct peer *p = c->peer;
     p->path.stalls = 0;
@@ -184,7 +184,7 @@ void path_link_up(struct conn *c)
     follow_link(c);
 }
 
-void path_closed(struct conn *c, int err)
+void reroute_closed(struct conn *c, int err)
 {
     struct peer *p = c->peer;
     bool broken = err == -ERR_UNREACHABLE;
@@ -210,7 +210,7 @@ static void watch_direct(const struct node *n, struct peer *p)
         detour_suspect(&p->path.choice);
 }
 
-void path_tick(struct node *n, struct peer *p)
+void reroute_tick(struct node *n, struct peer *p)
 {
     struct detour *d = &p->path.choice;
     if (!n->env.net->ops->dial_via)
@@ -220,7 +220,7 @@ void path_tick(struct node *n, struct peer *p)
     else if (n->now % CHECK_TICKS == 0)
         watch_direct(n, p);
     /* On the way back, the other side closes the detour before its hello arrives. */
-    if (d->via && !p->link && !path_is_connecting(p)) {
+    if (d->via && !p->link && !reroute_is_connecting(p)) {
         reset(p);
         detour_suspect(d);
     }
