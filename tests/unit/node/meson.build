@@ -2,7 +2,7 @@
 node_cluster = static_library('node_cluster', 'bank.c', 'cluster.c', 'mount.c', 'multi.c', 'operator.c', 'request.c', 'slow_disk.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [node_dep, store_mem_dep, kv_dep, t_dep])
-foreach name : ['balancer', 'bootstrap', 'budget', 'catchup', 'check', 'clocks', 'cold', 'controller', 'coordinate', 'damage', 'disk', 'drain', 'fence', 'formats', 'export', 'groups', 'heal', 'thrift_trial', 'leave', 'level', 'membership', 'met', 'moment', 'leader_move', 'leased_read', 'listen', 'loan', 'outbox', 'promise', 'throttle', 'lock_queue', 'readiness', 'reads', 'recall', 'refill', 'replicate', 'replica_move', 'restart', 'scrub', 'serve', 'session', 'single', 'snapshot', 'snapshot_delta', 'space', 'leader_spread', 'import', 'twophase', 'user_snapshots', 'wait', 'wire']
+foreach name : ['balancer', 'bootstrap', 'budget', 'catchup', 'check', 'clocks', 'cold', 'controller', 'coordinate', 'damage', 'disk', 'drain', 'fence', 'formats', 'export', 'groups', 'heal', 'thrift_trial', 'leave', 'level', 'membership', 'met', 'moment', 'leader_move', 'leased_read', 'listen', 'loan', 'outbox', 'promise', 'throttle', 'lock_queue', 'readiness', 'reads', 'recall', 'refill', 'replicate', 'replica_move', 'restart', 'scrub', 'serve', 'session', 'single', 'snapshot', 'transfer_delta', 'space', 'leader_spread', 'import', 'twophase', 'user_snapshots', 'wait', 'wire']
   exe = executable('node_' + name, name + '.c',
     c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     include_directories: root, implicit_include_directories: false,
@@ -10,7 +10,7 @@ foreach name : ['balancer', 'bootstrap', 'budget', 'catchup', 'check', 'clocks',
     dependencies: [node_dep, store_mem_dep, kv_dep, backup_dep, t_dep])
   test('node_' + name, exe, suite: 'unit', timeout: 120) # real log files: a busy disk's syncs
   # On the real store; its own tests run under sanitizers.
-  if name in ['check', 'damage', 'groups', 'level', 'loan', 'membership', 'met', 'moment', 'restart', 'scrub', 'single', 'snapshot', 'snapshot_delta']
+  if name in ['check', 'damage', 'groups', 'level', 'loan', 'membership', 'met', 'moment', 'restart', 'scrub', 'single', 'snapshot', 'transfer_delta']
     test('node_' + name + '_rocks', exe, suite: 'plain', env: ['NODE_STORE=rocks'], timeout: 120)
   endif
 endforeach
