@@ -45,6 +45,8 @@ struct answer {
     uint64_t ns;
 };
 
+/* Not in base/threads.h, whose users copy one slot at a time under another lock. These slots must change atomically
+ * with the nodes, a request may scan and change those of other threads, and thread 0 needs one too. */
 struct thread {
     uint32_t pid;
     struct answer last;
