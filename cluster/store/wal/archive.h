@@ -4,7 +4,7 @@
  *
  * A segment that this node no longer needs is recycled, unless another member may still need an
  * entry of it. Then it is renamed to `<seq>.old` and described in the TOC (archive_toc.h). Recovery
- * looks at neither, so damage in them costs at most a snapshot, a start reads only the TOC, and
+ * looks at neither, so damage in them costs at most a state transfer, a start reads only the TOC, and
  * programs that do not know the archive ignore it. Its files may be removed at any time.
  *
  * The archive is a row of segments without a hole that ends where the log in use begins. A start

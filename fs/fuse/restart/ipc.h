@@ -12,7 +12,7 @@
 
 /* A serving process has this as argv[0], then the holder's arguments, and its socket as this descriptor. SIGHUP,
  * SIGINT and SIGTERM are blocked. */
-#define SERVER_NAME "raftfs-server"
+#define SERVER_NAME   "raftfs-server"
 #define SERVER_SOCKET 3
 
 enum ipc_type {
