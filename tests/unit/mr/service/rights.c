@@ -96,9 +96,9 @@ TEST(nobody_takes_the_place_of_a_run_in_the_history)
 TEST(users_of_the_system_run_no_jobs)
 {
     struct rig g;
-    rig_begin(&g, 1);
     if (geteuid() != 0)
         skip(); /* it runs only its own user's anyhow */
+    rig_begin(&g, 1);
     g.node[1]->o.min_uid = 1000;
     rig_put(&g, "/in", "one\n");
     T_OK(rig_submit(&g, "x", "input: /in\nmap: cat\n"));
