@@ -57,7 +57,7 @@ after_reboot() {
     as_ann umount /home/ann/kv || fail "umount"
 }
 
-# None may be skipped: a kernel of Debian has all that they need.
+# None may be skipped: a kernel of Debian has all that they need, except that Debian 12 must refuse ID mappings.
 shell_tests() { # NUMBER...
     systemctl stop mnt-kv.automount mnt-kv.mount 'raftfsd@*' || fail "stop"
     mkdir -p /opt/build/sh
@@ -67,7 +67,10 @@ shell_tests() { # NUMBER...
         RAFTFS_KINDS=$kinds RAFTFS_RESTARTS=100 RAFTFS_SH_TIMEOUT=900 \
             sh "$here/shell_test.sh" /opt/build/gcc /opt/build/sh "$here/../sh/$number"-*.sh
     done
-    [ "$(cat /opt/build/sh/*.status | grep -cx 0)" = $# ] || exit 1
+    for number; do
+        grep -qx 0 "/opt/build/sh/$number"-*.status ||
+            tail -n 1 "/opt/build/sh/$number"-*.log | grep -q '^skipped: the rest: ID mappings' || exit 1
+    done
 }
 
 say "Linux $(uname -r), $(systemctl --version | head -n 1), on $(systemd-detect-virt)"
