@@ -126,7 +126,7 @@ static const struct request_kind kinds[] = {
     {MSG_detour_ping, ANYONE, false, serve_detour_ping},
     {MSG_detour_list, ANYONE, false, serve_detour_list},
     {MSG_fetch, ANYONE},
-    {MSG_files, MAY(ROLE_GUEST)},
+    {MSG_files, MAY(ROLE_GUEST) | MAY(ROLE_NODE)}, /* a node forwards GUEST_SETTLE */
 };
 
 /* What this node may be too old for. */

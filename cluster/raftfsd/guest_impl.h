@@ -4,6 +4,7 @@
  *
  *   guest_service.c  requests: from the loop to a thread, and the answer back
  *   guest_mounts.c   the mounts that are served here, and telling them to leave
+ *   guest_settle.c   shortens the wait of a mount that has failed over
  *   guest_volume.c   the keeper: a thread that opens the volume, and closes it after the last mount
  */
 #pragma once
@@ -25,6 +26,7 @@ struct guest_request {
     struct bytes wants;         /* in body: what the guest's kernel asks for */
     struct fuse_in_header head; /* its head; zeros: it has none */
     unsigned lane;
+    bool forwarded; /* by another node */
     bool ends_mount;
     int64_t held;
     struct enc answer;
@@ -83,6 +85,13 @@ void guest_mounts_drop(struct guest_service *s, uint64_t key, uint64_t number, c
 void guest_mounts_drop_silent(struct guest_service *s);
 /* Drops one whose certificate was revoked. False: there is none. */
 bool guest_mounts_take_revoked(struct guest_service *s, uint64_t *ret_key, uint64_t *ret_number);
+
+/* --- guest_settle.c: both block, and need the open volume --- */
+
+/* Passes a valid GUEST_SETTLE on to the node that it names. 0 or -EAGAIN. */
+NODISCARD int guest_settle_forward(struct guest_service *s, const struct guest_request *q);
+/* Closes the sessions that this node's earlier volumes have left behind, best effort. */
+void guest_settle_predecessors(struct guest_service *s);
 
 /* --- guest_volume.c --- */
 

@@ -85,6 +85,11 @@ static int error_of(const struct guest_request *q, size_t at)
     return h.error;
 }
 
+static void set_error(struct guest_request *q, size_t at, int error)
+{
+    put_le32(q->answer.p + at + offsetof(struct fuse_out_header, error), (uint32_t)error);
+}
+
 /* Ended because the node ends. A lock that was waited for is not held; of anything else nobody knows. */
 static int ended(struct guest_request *q, size_t at)
 {
@@ -92,7 +97,7 @@ static int ended(struct guest_request *q, size_t at)
         return 0;
     if (q->lane == LOCKS)
         return -ERR_STOPPED;
-    put_le32(q->answer.p + at + offsetof(struct fuse_out_header, error), (uint32_t)-EIO);
+    set_error(q, at, -EIO);
     return 0;
 }
 
@@ -104,6 +109,8 @@ static void carry_out(struct guest_request *q)
     enc_files_reply(&q->answer, &m); /* the answer is last: its length, and no byte of it */
     size_t at = q->answer.n;
     guests_serve(s->guests, q->key, q->mount, &q->rights, q->wants, &q->answer);
+    if (q->head.opcode == GUEST_SETTLE && error_of(q, at) == -EREMOTE)
+        set_error(q, at, guest_settle_forward(s, q));
     q->ends_mount |= q->head.opcode == GUEST_LEAVE && error_of(q, at) == 0;
     int r = guest_volume_leave(s, q->lane) ? ended(q, at) : 0;
     if (r < 0) {
@@ -176,7 +183,7 @@ static unsigned lane_of(const struct fuse_in_header *h)
     }
 }
 
-/* False: it does not decode. */
+/* False: it does not decode, or a node has sent what only a guest may. */
 static bool read_request(struct guest_request *q, const struct net_peer *from, struct bytes body)
 {
     struct arena a CLEANUP(arena_finish) = {0};
@@ -189,10 +196,12 @@ static bool read_request(struct guest_request *q, const struct net_peer *from, s
     q->wants = m.request;
     if (m.request.n >= sizeof(q->head))
         memcpy(&q->head, m.request.p, sizeof(q->head));
-    q->lane = lane_of(&q->head);
-    q->rights = from->guest;
-    q->rights.directory = g_strdup(from->guest.directory);
-    return true;
+    q->forwarded = from->role != ROLE_GUEST;
+    q->lane = q->forwarded ? MOUNTS : lane_of(&q->head);
+    q->rights =
+        q->forwarded ? (struct guest_rights){.directory = "/", .read_only = true} : from->guest;
+    q->rights.directory = g_strdup(q->rights.directory);
+    return !q->forwarded || q->head.opcode == GUEST_SETTLE;
 }
 
 /* Takes q over if it returns 0. With the lock. */

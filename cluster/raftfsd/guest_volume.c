@@ -60,6 +60,8 @@ static int open_volume(struct guest_service *s, struct errmsg *msg)
         r = no == -ENOENT ? -ERR_NOT_FOUND : -ERR_BUSY;
     if (r < 0)
         close_volume(s);
+    else
+        guest_settle_predecessors(s);
     return r;
 }
 

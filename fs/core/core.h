@@ -110,7 +110,7 @@ uint64_t volume_session(struct volume *v);
 /* The same, but opens a new session if that one has ended. What belongs to a session (a buffer, a
  * lock, a write by a lock owner) is written under the session that this returned before errors were
  * checked. A thread that is interrupted meanwhile may still get the old one. */
-uint64_t volume_live_session(struct volume *v);
+uint64_t volume_live_session(struct volume *v); /* a pinned thread gets that of its pin */
 /* Makes sure that a session is alive and registered, before something is held open under it.
  * *ret_session (may be NULL) is that session. There may be a newer, unregistered one by now. */
 NODISCARD int volume_need_session(struct volume *v, uint64_t *ret_session);
@@ -138,6 +138,8 @@ NODISCARD int volume_wait_to_end(struct volume *v, struct txn *t, uint64_t sessi
 NODISCARD int volume_probe(struct volume *v, struct txn *t, unsigned ms);
 /* Converts the result of a direct call to the client, and handles a lost session. */
 NODISCARD int volume_outcome(struct volume *v, int rc, uint64_t session);
+/* Whether an abandoned transaction may still change an inode or a name. */
+bool volume_is_in_doubt(struct volume *v);
 /* Sleeps briefly after the n-th lost race. 0 or -EINTR. */
 NODISCARD int volume_backoff(unsigned n);
 
@@ -154,6 +156,19 @@ bool volume_space_expected(struct volume *v, uint64_t began_ns);
 unsigned volume_timeout_ms(void);
 /* Binds its writes to a session. 0: whichever is open. */
 void volume_thread_session(uint64_t session);
+/* Confines a whole operation to one session, and overrides the above. Once that session has ended in
+ * all groups, other machines know that the operation can change nothing more. */
+struct session_pin {
+    uint64_t session;
+    bool wrote; /* result: a transaction may have been applied */
+};
+
+/* The calling thread writes and buffers under this session, or fails with -EIO. pin is borrowed; NULL: none.
+ * Returns the previous one. */
+struct session_pin *volume_thread_pin(struct session_pin *pin);
+/* Whether the thread is pinned to a session that has ended. Check it under the lock of a buffer: if it is false, the
+ * end of the session will drop what is added. */
+bool volume_pin_has_expired(struct volume *v);
 /* While on, its writes do not wait for expected space. */
 void volume_thread_fail_fast(bool on);
 /* For the keeper: its requests are not counted, and it never waits for space, which it frees itself. */

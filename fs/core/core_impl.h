@@ -21,6 +21,7 @@ struct core_state {
     uint64_t ended;               /* session_lock: the last session that ended */
 
     GPtrArray *in_doubt;     /* volume.lock; struct write_through: abandoned, but may be applied */
+    unsigned n_in_doubt; /* atomic: those, even while a thread has taken them out to check them */
     struct saved_number *saved_session; /* volume.lock: that of the saved locks; or NULL */
     pthread_mutex_t refill_lock; /* one thread at a time takes inode numbers; before session_lock */
     struct ino_range inos; /* volume.lock: for new inodes, except those that write-back numbers */

@@ -16,6 +16,7 @@
 static __thread struct client_cancel *thread_cancel;
 static __thread unsigned thread_patience_ms;
 static __thread uint64_t thread_session; /* 0: whichever is open */
+static __thread struct session_pin *thread_pin; /* overrides that */
 static __thread bool thread_fails_fast, thread_is_background;
 static __thread unsigned thread_in_flight; /* started, and not yet waited for */
 static __thread struct rng thread_rng;
@@ -72,10 +73,34 @@ uint64_t volume_session(struct volume *v)
     return s;
 }
 
+struct session_pin *volume_thread_pin(struct session_pin *pin)
+{
+    struct session_pin *before = thread_pin;
+    thread_pin = pin;
+    return before;
+}
+
+bool volume_pin_has_expired(struct volume *v)
+{
+    return thread_pin && thread_pin->session != client_session(v->client);
+}
+
+/* The session that the thread's writes are confined to, or `otherwise`. */
+static uint64_t bound_session(uint64_t otherwise)
+{
+    return thread_pin ? thread_pin->session : thread_session ? thread_session : otherwise;
+}
+
+static void note_sent(const struct txn *t)
+{
+    if (thread_pin && t->m.n_writes)
+        thread_pin->wrote = true;
+}
+
 struct writeback_caller session_caller(struct volume *v)
 {
     uint64_t ms = patience_ms() || !thread_is_background ? patience_ms() : BACKGROUND_WAIT_MS;
-    return (struct writeback_caller){.session = thread_session ? thread_session : volume_session(v),
+    return (struct writeback_caller){.session = bound_session(volume_session(v)),
                                      .cancel = thread_cancel,
                                      .deadline_ns = ms ? clock_mono_ns() + ms * 1000000 : 0,
                                      .background = thread_is_background,
@@ -130,10 +155,11 @@ static int session_lost(struct volume *v, uint64_t session)
 uint64_t volume_live_session(struct volume *v)
 {
     uint64_t session = volume_session(v);
-    if (v->snapshot || client_awake_session(v->client) == session)
-        return session;
-    (void)!session_lost(v, session); /* then what is written under this one fails */
-    return volume_session(v);
+    if (!v->snapshot && client_awake_session(v->client) != session) {
+        (void)!session_lost(v, session); /* then what is written under this one fails */
+        session = volume_session(v);
+    }
+    return thread_pin ? thread_pin->session : session;
 }
 
 static int member_register(struct volume *v, uint64_t session)
@@ -160,6 +186,8 @@ int volume_need_session(struct volume *v, uint64_t *ret_session)
             *ret_session = session;
         if (same)
             return rc;
+        if (thread_pin)
+            return -EIO;
     }
 }
 
@@ -188,7 +216,7 @@ int volume_outcome(struct volume *v, int rc, uint64_t session)
         __atomic_store_n(&v->core->room, 0, __ATOMIC_RELAXED);
     int lost = 0;
     if (rc == -ERR_NO_SESSION)
-        lost = session_lost(v, thread_session ? thread_session : session);
+        lost = session_lost(v, bound_session(session));
     return lost ? lost : -err_errno(rc);
 }
 
@@ -249,7 +277,8 @@ int volume_start(struct volume *v, struct txn *t, uint64_t session)
     if (rc != ROUTE_SEND)
         return volume_outcome(v, rc, session);
     count(v, t);
-    t->session = thread_session;
+    t->session = bound_session(0);
+    note_sent(t);
     rc = txn_start(v->client, t);
     if (rc)
         route_end(v, t, rc);
@@ -322,8 +351,10 @@ static int run_once(struct volume *v, struct txn *t)
         return rc;
     count(v, t);
     write_through_begin(v, t, &w);
-    t->session = thread_session;
+    t->session = bound_session(0);
     rc = txn_run(v->client, t, patience_ms(), thread_cancel);
+    if (rc != -ERR_FAILED && !(rc == -ERR_NO_SESSION && t->undone))
+        note_sent(t);
     write_through_end(v, t, rc, &w);
     route_end(v, t, rc);
     if (rc == 0)
@@ -339,7 +370,7 @@ int volume_run(struct volume *v, struct txn *t)
     for (;;) {
         uint64_t session = volume_session(v);
         int rc = run_once(v, t);
-        bool again = rc == -ERR_NO_SESSION && t->undone && !thread_session;
+        bool again = rc == -ERR_NO_SESSION && t->undone && !bound_session(0);
         rc = txn_outcome(v, t, rc, session);
         if (rc == -ENOSPC && t->undone && volume_space_expected(v, began_ns)) {
             rc = volume_backoff(UINT_MAX);

@@ -216,6 +216,7 @@ static bool leave_in_doubt(struct volume *v, const struct txn *t, struct write_t
         w->arena = (struct arena){0};
         w->session = t->m.client;
         w->seq = t->m.seq;
+        __atomic_add_fetch(&v->core->n_in_doubt, 1, __ATOMIC_SEQ_CST);
         g_ptr_array_add(v->core->in_doubt, g_memdup2(w, sizeof(*w)));
     }
     pthread_mutex_unlock(&v->lock);
@@ -276,6 +277,7 @@ void write_through_settle(struct volume *v)
         if (client_settled(v->client, w->session, w->seq)) {
             end_unknown(v, w);
             g_free(w);
+            __atomic_sub_fetch(&v->core->n_in_doubt, 1, __ATOMIC_SEQ_CST);
             continue;
         }
         pthread_mutex_lock(&v->lock);
@@ -284,4 +286,10 @@ void write_through_settle(struct volume *v)
     }
     g_ptr_array_free(all, TRUE);
     route_settle(v);
+}
+
+bool volume_is_in_doubt(struct volume *v)
+{
+    write_through_settle(v);
+    return __atomic_load_n(&v->core->n_in_doubt, __ATOMIC_SEQ_CST) > 0;
 }

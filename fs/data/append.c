@@ -126,7 +126,7 @@ static bool buffer_append(struct volume_file *f, const void *p, size_t n, bool p
 {
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
-    bool buffered = may_buffer(f, n);
+    bool buffered = may_buffer(f, n) && !volume_pin_has_expired(vn->v);
     if (buffered) {
         uint64_t before = vn->dirty.bytes;
         buffer_write(&vn->dirty, p, n, buffer_end(&vn->dirty));

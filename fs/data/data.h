@@ -241,6 +241,7 @@ enum flush_reason {
     FLUSH_TIMER_CLOSED, /* the same, and nobody has the file open here */
     FLUSH_MEMORY,       /* a writer has reached a limit of the buffers */
     FLUSH_NO_SPACE,     /* a write that may not fit waits for the result */
+    FLUSH_SETTLE,       /* a guest may overwrite the file through another node */
     FLUSH_BARRIER,      /* what follows is ordered after the data: link, rename, unlock, ... */
     /* With the flush slot held: */
     FLUSH_MODIFY,  /* before setattr, an append or a punch */

@@ -384,6 +384,7 @@ static const struct {
     [FLUSH_TIMER_CLOSED] = {SLOT_WAIT, COMPLETE},
     [FLUSH_MEMORY] = {SLOT_WAIT, PARTIAL},
     [FLUSH_NO_SPACE] = {SLOT_WAIT, PARTIAL_URGENT},
+    [FLUSH_SETTLE] = {SLOT_WAIT, PARTIAL_URGENT},
     [FLUSH_BARRIER] = {SLOT_WAIT, COMPLETE},
     [FLUSH_MODIFY] = {SLOT_HELD, COMPLETE},
     [FLUSH_REWRITE] = {SLOT_HELD, COMPLETE_IF_WRITTEN},
@@ -397,12 +398,15 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
      * later one than this: a buffer is never sent again under a new session. */
     struct client_cancel *x = volume_cancel();
     volume_thread_cancel(NULL);
+    struct session_pin *pin = volume_thread_pin(NULL); /* the data may be another caller's */
     uint64_t session = volume_live_session(vn->v), drops;
     bool complete = contents >= COMPLETE_IF_WRITTEN;
     int rc = 0;
     if (vn->along && vn->along->session != session) /* it is to fail, the data is not */
         vn->along = NULL;
     if (take_dirty(vn, &drops)) {
+        if (pin)
+            pin->wrote = true;
         /* A flush that was begun ends, however long it takes: a block that was left on its way
          * could land on top of a later one. */
         volume_thread_session(session);
@@ -411,6 +415,7 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
     }
     if (rc == 0 && complete && (contents == COMPLETE || !rollback_is_empty(vn)))
         rollback_discard(vn);
+    (void)volume_thread_pin(pin);
     volume_thread_cancel(x);
     return rc;
 }

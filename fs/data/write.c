@@ -47,8 +47,9 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
     struct vnode *vn = f->vn;
     struct volume *v = vn->v;
     pthread_mutex_lock(&vn->lock);
-    if (vn->lost || f->errors_seen != vn->errors) {
-        int rc = vn->lost ? -EIO : vn->error;
+    const bool lost = vn->lost || volume_pin_has_expired(v);
+    if (lost || f->errors_seen != vn->errors) {
+        int rc = lost ? -EIO : vn->error;
         pthread_mutex_unlock(&vn->lock);
         return rc;
     }

@@ -237,7 +237,19 @@ int op_fsync(struct op *r)
     struct handle *h CLEANUP(handle_unref) = NULL;
     int rc = find_file(r, r->in.fsync.fh, O_PATH, &h);
 
-    return rc ? rc : volume_fsync(h->file);
+    if (rc)
+        return rc;
+    rc = volume_fsync(h->file);
+    /* The volume reports a loss once, but the mount repeats a request whose reply was lost. */
+    pthread_mutex_lock(&r->guest->all->lock);
+    if (rc && rc != -EINTR) {
+        h->failed_sync = r->head.unique;
+        h->sync_error = rc;
+    } else if (rc == 0 && h->failed_sync == r->head.unique) {
+        rc = h->sync_error;
+    }
+    pthread_mutex_unlock(&r->guest->all->lock);
+    return rc;
 }
 
 int op_fallocate(struct op *r)

@@ -196,7 +196,7 @@ static int execute(struct op *r)
     if (rc == 0 && (r->kind->flags & OP_CHANGES) && r->rights->read_only)
         rc = -EROFS;
     if (rc == 0)
-        rc = r->kind->run(r);
+        rc = binding_run(r);
     return rc == -EINTR && fence_has_cancelled(r) ? -GUEST_FENCED : rc;
 }
 

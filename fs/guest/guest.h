@@ -40,7 +40,8 @@ void guests_destroy(struct guests *g);
  * identified by `key`, that of its certificate, and `mount`, a random number that it chose. The
  * reply, a struct fuse_out_header and its payload, is appended to `answer`; nothing is if the
  * kernel expects no reply (FORGET, INTERRUPT). An empty request is a keepalive. The mount handles
- * INIT itself, and the caller handles GUEST_WATCH. */
+ * INIT itself, and the caller handles GUEST_WATCH. A GUEST_SETTLE that fails with EREMOTE is for
+ * the caller to forward to the node that it names. */
 void guests_serve(struct guests *g, uint64_t key, uint64_t mount, const struct guest_rights *rights,
                   struct bytes request, struct enc *answer);
 /* For the reply to GUEST_WATCH: appends the unlinked files that this mount's kernel should forget.

@@ -44,6 +44,8 @@ struct guest {
     bool ended;    /* no longer listed */
     bool has_generation;
     uint16_t generation; /* the newest that a request had */
+    uint16_t epoch;      /* of the binding; 0: there is none */
+    struct guest_binding binding;
     uint64_t heard_ns;
     struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
     GHashTable *inodes;  /* struct known */
@@ -83,6 +85,8 @@ union op_args { /* the fixed part of a request */
     struct fuse_interrupt_in interrupt;
     uint8_t statx[24]; /* struct fuse_statx_in: nothing in it matters */
     struct guest_leave_in leave;
+    struct guest_bind_in bind;
+    struct guest_settle_in settle;
 };
 
 /* One request, on its thread's stack. */
@@ -100,6 +104,7 @@ struct op {
     long searched;            /* .. the directory entries that it has read */
     struct volume_ticket since; /* taken when it began, for volume_ref */
     struct volume_caller who;
+    uint64_t ticket; /* guests.lock: of the binding that it runs under, or 0 */
     struct enc *answer;
     struct client_cancel cancel;
     bool cancels; /* `cancel` is initialized */
@@ -142,6 +147,13 @@ void guest_end(struct guest *g);
 NODISCARD int fence_pass(struct op *r);
 /* Whether a later generation has cancelled this request, a wait for a lock. */
 bool fence_has_cancelled(const struct op *r);
+
+/* --- binding.c --- */
+
+/* Runs the request's function, under its binding if it names one. -GUEST_UNBOUND. */
+NODISCARD int binding_run(struct op *r);
+int op_bind(struct op *r);
+int op_settle(struct op *r);
 
 /* --- inodes.c --- */
 
@@ -203,6 +215,8 @@ struct handle {
     fs_ino ino;
     int flags;                /* of open(2) */
     struct volume_file *file; /* NULL: a directory */
+    uint64_t failed_sync;     /* guests.lock, both: the last FSYNC that failed, and its error */
+    int sync_error;
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);

@@ -74,6 +74,26 @@ static inline void guest_set_generation(void *header, uint16_t generation)
  * mount sends it again. No operation fails with this number. */
 #define GUEST_FENCED ERESTART
 
+/* --- bindings (binding.c) --- */
+
+/* A change carries the epoch of its mount's binding, where the kernel would put the length of
+ * extensions. 0: it has none, as those of an older mount. */
+#define GUEST_EPOCH_AT (GUEST_GENERATION_AT - sizeof(uint16_t))
+
+static inline uint16_t guest_epoch(const void *header)
+{
+    return get_be16((const uint8_t *)header + GUEST_EPOCH_AT);
+}
+
+static inline void guest_set_epoch(void *header, uint16_t epoch)
+{
+    put_be16((uint8_t *)header + GUEST_EPOCH_AT, epoch);
+}
+
+/* The error of a change that was not executed because its binding has ended. The mount binds and
+ * sends it again. No operation fails with this number. */
+#define GUEST_UNBOUND EREMCHG
+
 /* --- the mount's own requests --- */
 
 enum guest_opcode {
@@ -92,6 +112,25 @@ enum guest_opcode {
     /* Like FUSE_LINK, for a call with a path: if the file has been replaced under that name, the
      * replacement is linked. */
     GUEST_RELINK,
+    /* Replaces the mount's binding on this node. In: guest_bind_in. Out: guest_binding. */
+    GUEST_BIND,
+    /* To any node. Succeeds once no change under a binding can take effect any more; until then
+     * EAGAIN. In: guest_settle_in. The reply is empty. */
+    GUEST_SETTLE,
+};
+
+struct guest_bind_in {
+    uint16_t epoch; /* not 0, and a new one for each attempt */
+    uint16_t padding[3];
+};
+struct guest_binding {
+    uint64_t session; /* the node's */
+    uint64_t ticket;  /* not 0; names the binding, and other guests cannot guess it */
+};
+struct guest_settle_in {
+    struct guest_binding binding;
+    uint32_t node;   /* that made it */
+    uint32_t retire; /* else it stays valid, and the reply covers only changes that have arrived */
 };
 
 #define GUEST_EVICTIONS_MAX 4096
@@ -145,6 +184,8 @@ static inline bool guest_has_effect(uint32_t opcode, const void *in)
     case FUSE_INTERRUPT:
     case GUEST_WATCH:
     case GUEST_STAMPS:
+    case GUEST_BIND:
+    case GUEST_SETTLE:
         return false;
     case FUSE_OPEN:
         return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) & O_TRUNC;

@@ -64,6 +64,8 @@ static const struct op_kind own_kinds[] = {
     [GUEST_REOPEN - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_reopen},
     [GUEST_STAMPS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_stamps},
     [GUEST_RELINK - GUEST_WATCH] = {FIXED(link), "n", false, OP_CHANGES, op_relink},
+    [GUEST_BIND - GUEST_WATCH] = {FIXED(bind), "", false, OP_NO_INODE, op_bind},
+    [GUEST_SETTLE - GUEST_WATCH] = {FIXED(settle), "", false, OP_NO_INODE, op_settle},
 };
 
 static const struct op_kind *find_kind(uint32_t opcode)

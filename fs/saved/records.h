@@ -43,7 +43,8 @@
     X(SAVED_SNAPDIR_NODE, saved_snapdir_node, 48)                                                  \
     X(SAVED_GUEST, saved_guest, 16)                                                                \
     X(SAVED_GUEST_FILE, saved_count, 16)                                                           \
-    X(SAVED_GUEST_LOOKUPS, saved_count, 16)
+    X(SAVED_GUEST_LOOKUPS, saved_count, 16)                                                        \
+    X(SAVED_GUEST_BINDING, saved_binding, 24)
 
 #define SAVED_KIND_NAME(kind, type, size) kind,
 enum saved_kind { SAVED_FREE, SAVED_KINDS(SAVED_KIND_NAME) SAVED_KIND_END };
@@ -221,6 +222,14 @@ struct saved_guest {
     uint64_t mount;
     uint32_t node;       /* that has the open files; 0: none */
     uint32_t generation; /* fs/guest/protocol.h */
+};
+
+struct saved_binding {
+    uint64_t session, ticket; /* fs/guest/protocol.h; ticket 0: the node is of an older release */
+    uint32_t node;
+    uint16_t epoch;      /* of the last GUEST_BIND that was sent */
+    uint8_t usable;      /* changes may be sent under it */
+    uint8_t outstanding; /* the node may yet store one of them */
 };
 
 struct saved_count {

@@ -8,7 +8,6 @@
 #define SILENT_MS  2000 /* for the answer of a node that was silent before: it may be busy */
 #define SLOW_NS    UINT64_C(1000000000) /* an answer that takes so long is a reason to look */
 #define LOOK_NS    UINT64_C(5000000000) /* without one; the node hears that the mount is there */
-#define PAUSE_MS   100
 #define REFUSED_NS 1000000000u
 #define TELL_MS    500
 #define PARTING_MS 10000 /* the node writes what its open files have */
@@ -33,6 +32,7 @@ struct relay_nodes *relay_nodes_create(struct client *client, struct saved *save
         n->served = true;
         n->asked = clock_mono_ns(); /* the node may still have requests of the earlier process */
     }
+    relay_binding_init(&n->binding, saved);
     g_queue_init(&n->under_way);
     pthread_mutex_init(&n->lock, NULL);
     pthread_cond_init(&n->changed, NULL);
@@ -97,16 +97,6 @@ static int exchange_once(struct relay_nodes *n, struct client_once *o, int *ret_
     return 0;
 }
 
-/* A positive errno, or 0. */
-static int error_of(struct bytes answer)
-{
-    struct fuse_out_header h = {0};
-
-    if (answer.n >= sizeof(h))
-        memcpy(&h, answer.p, sizeof(h));
-    return -h.error;
-}
-
 /* exchange_once under the current generation, and again if a later one overtakes it. body: the
  * bytes of o->body, whose head it fills in. */
 static int exchange(struct relay_nodes *n, struct client_once *o, uint8_t *body, int *ret_status,
@@ -123,7 +113,7 @@ static int exchange(struct relay_nodes *n, struct client_once *o, uint8_t *body,
             abandon(n, body + RELAY_HEAD, generation);
         if (r < 0 || *ret_status < 0)
             return r;
-        if (error_of(answer) != GUEST_FENCED) {
+        if (relay_error_of(answer) != GUEST_FENCED) {
             *ret = reply;
             *ret_answer = answer;
             return 0;
@@ -158,7 +148,7 @@ static int decode_own(struct bytes answer, struct enc *ret_out)
 
     if (answer.n > head)
         enc_raw(ret_out, answer.p + head, answer.n - head);
-    return error_of(answer);
+    return relay_error_of(answer);
 }
 
 int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct errmsg *msg)
@@ -381,11 +371,6 @@ int relay_nodes_find(struct relay_nodes *n, unsigned ms, int *ret_error, struct 
     return r;
 }
 
-static bool cancel_is_fired(const struct client_cancel *cancel)
-{
-    return __atomic_load_n(&cancel->fired, __ATOMIC_ACQUIRE);
-}
-
 /* Waits until there is one. */
 static int need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32_t *ret)
 {
@@ -393,7 +378,7 @@ static int need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32
 
     pthread_mutex_lock(&n->lock);
     while (r == 0 && !n->node) {
-        if (cancel_is_fired(cancel)) {
+        if (relay_is_cancelled(cancel)) {
             r = -ERR_CANCELED;
         } else if (n->refused && clock_mono_ns() - n->refused_ns < REFUSED_NS) {
             r = n->refused;
@@ -514,9 +499,8 @@ static bool end(struct relay_nodes *n, struct relay_ask *a)
     return a->lost;
 }
 
-/* Asks this node. -ERR_BUSY: ask again, it was not done. */
-static int ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, struct buf **ret,
-                    struct bytes *ret_answer)
+int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, struct buf **ret,
+                   struct bytes *ret_answer)
 {
     struct client_once o = {.node = node,
                             .body = bytes_of(a->body, RELAY_HEAD + a->len),
@@ -531,7 +515,7 @@ static int ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, s
         return -ERR_BUSY;
     int r = exchange(n, &o, a->body, &status, &reply, &answer, NULL);
     bool lost = end(n, a);
-    if (r == 0 && status == 0 && a->moved && error_of(answer) == EINTR) {
+    if (r == 0 && status == 0 && a->moved && relay_error_of(answer) == EINTR) {
         buf_unref(reply);
         return -ERR_BUSY;
     }
@@ -559,13 +543,13 @@ int relay_nodes_ask(struct relay_nodes *n, struct relay_ask *a, struct buf **ret
     do {
         r = need_node(n, a->cancel, &node);
         if (r == 0)
-            r = ask_node(n, a, node, ret, ret_answer);
+            r = relay_binding_ask(n, a, node, ret, ret_answer);
     } while (r == -ERR_BUSY);
     return r;
 }
 
-int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
-                      struct client_cancel *cancel, struct enc *ret)
+int relay_query_node(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in,
+                     struct client_cancel *cancel, struct enc *ret)
 {
     struct enc body CLEANUP(enc_finish) = {0};
     struct buf *reply = NULL;
@@ -574,10 +558,24 @@ int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
     (void)encode_own(n, opcode, in, &body);
     struct relay_ask a = {
         .body = body.p, .len = body.n - RELAY_HEAD, .again = true, .small = true, .cancel = cancel};
-    int r = relay_nodes_ask(n, &a, &reply, &answer);
+    int r = relay_ask_node(n, &a, node, &reply, &answer);
     if (r == 0)
         r = decode_own(answer, ret);
     buf_unref(reply);
+    return r;
+}
+
+int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
+                      struct client_cancel *cancel, struct enc *ret)
+{
+    uint32_t node;
+    int r;
+
+    do {
+        r = need_node(n, cancel, &node);
+        if (r == 0)
+            r = relay_query_node(n, node, opcode, in, cancel, ret);
+    } while (r == -ERR_BUSY);
     return r;
 }
 
@@ -591,6 +589,7 @@ void relay_nodes_destroy(struct relay_nodes *n)
     if (n->node)
         (void)say_briefly(n, n->node, &q, NULL);
     g_bytes_unref(TAKE(n->open_files));
+    relay_binding_finish(&n->binding);
     saved_remove(n->record);
     pthread_cond_destroy(&n->changed);
     pthread_mutex_destroy(&n->lock);

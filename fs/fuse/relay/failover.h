@@ -8,7 +8,7 @@
  * down cleanly hands the open files over first (handover.c).
  *
  * A request that ends without an answer takes effect before any later one to the same node, or never
- * (fs/guest/fence.c).
+ * (fs/guest/fence.c). Changes to another node wait until the same holds for them (binding.c).
  *
  * Thread safe. Errors: negative codes of err.h.
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* failover_impl.h - what failover.c and handover.c share. */
+/* failover_impl.h - what failover.c, binding.c and handover.c share. */
 #pragma once
 
 #include <pthread.h>
@@ -8,6 +8,18 @@
 #include "fs/saved/records.h"
 
 #define CHECK_MS 2500 /* for the answer of a node, which may have to open its volume first */
+#define PAUSE_MS 100
+
+/* binding.c's. Times are ticks of `clock`. */
+struct relay_binding {
+    struct saved_binding *record;
+    bool renewing;         /* one thread does that for all */
+    bool waiting;          /* .. and has logged that the old node holds it up */
+    unsigned in_flight;    /* changes */
+    GHashTable *unflushed; /* struct unflushed, by handle */
+    uint64_t doubt; /* when a change last ended with an unknown outcome; 0: all are settled */
+    uint64_t clock;
+};
 
 struct relay_nodes {
     struct client *client;
@@ -27,6 +39,7 @@ struct relay_nodes {
     bool was_silent;
     uint64_t checked_ns;
     GBytes *open_files; /* that the last node has handed over, for the next one; or NULL */
+    struct relay_binding binding;
 
     /* handover.c */
     pthread_t watcher;
@@ -70,6 +83,38 @@ NODISCARD int relay_search(struct relay_nodes *n, uint32_t except, struct client
 int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, int *ret_error,
                          struct errmsg *msg);
 void relay_pause(struct client_cancel *cancel, int ms);
+/* One attempt of relay_nodes_ask or relay_nodes_query, at this node. -ERR_BUSY: ask again. */
+NODISCARD int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
+                             struct buf **ret, struct bytes *ret_answer);
+NODISCARD int relay_query_node(struct relay_nodes *n, uint32_t node, unsigned opcode,
+                               struct bytes in, struct client_cancel *cancel, struct enc *ret);
+
+/* A positive errno, or 0. */
+static inline int relay_error_of(struct bytes answer)
+{
+    struct fuse_out_header h = {0};
+
+    if (answer.n >= sizeof(h))
+        memcpy(&h, answer.p, sizeof(h));
+    return -h.error;
+}
+
+static inline bool relay_is_cancelled(const struct client_cancel *cancel)
+{
+    return __atomic_load_n(&cancel->fired, __ATOMIC_ACQUIRE);
+}
+
+/* --- binding.c --- */
+
+void relay_binding_init(struct relay_binding *b, struct saved *saved);
+void relay_binding_finish(struct relay_binding *b);
+/* relay_ask_node, but a change is sent only under a binding to that node. */
+NODISCARD int relay_binding_ask(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
+                                struct buf **ret, struct bytes *ret_answer);
+/* Asks a node that works to settle changes with an unknown outcome, so that they delay no failover. */
+void relay_binding_resolve(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel);
+/* With the lock held: this node has answered GUEST_LEAVE with these files. */
+void relay_binding_left(struct relay_binding *b, uint32_t node, struct bytes files);
 
 /* --- handover.c --- */
 

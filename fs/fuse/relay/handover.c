@@ -156,6 +156,7 @@ static bool try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
     else if (r == 0)
         n->open_files = g_bytes_new(q.out.p, q.out.n);
     if (!stays) {
+        relay_binding_left(&n->binding, node, enc_view(&q.out));
         n->record->node = 0; /* a crash from here on loses the open files */
         (void)relay_search_for_all(n, &n->watch_cancel, &error, NULL);
     }
@@ -200,6 +201,8 @@ static int follow(struct relay_nodes *n, uint32_t node)
         leave_drained(n, node);
     else if (advice == GUEST_STOPPING)
         (void)try_to_leave(n, node, true);
+    else
+        relay_binding_resolve(n, node, &n->watch_cancel);
     return clock_mono_ns() - began_ns < ROUND_MS * UINT64_C(1000000) ? ROUND_MS : 0;
 }
 

@@ -215,10 +215,11 @@ TEST(one_certificate_fills_only_a_part_of_that_list)
     cluster_destroy(c);
 }
 
-TEST(only_a_guest_may_ask_for_files)
+/* A node may, to forward a guest's request. */
+TEST(a_client_may_not_ask_for_files)
 {
     struct cluster *c = one();
-    static const enum role others[] = {ROLE_CLIENT, ROLE_ADMIN, ROLE_NODE};
+    static const enum role others[] = {ROLE_CLIENT, ROLE_ADMIN};
     const struct msg_files files = {.mount = 7};
     c->nodes[0].node->env.on_other = serve_files;
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
@@ -547,7 +548,7 @@ TEST(random_messages_of_a_member_end_no_process)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_guest_may_ask_for_files_and_addresses_only), T(only_a_guest_may_ask_for_files),
+T_MAIN(T(a_guest_may_ask_for_files_and_addresses_only), T(a_client_may_not_ask_for_files),
        T(a_read_only_mount_is_listed_until_it_is_gone_or_silent),
        T(one_certificate_fills_only_a_part_of_that_list),
        T(a_hello_of_another_cluster_or_protocol_is_refused),

@@ -38,7 +38,7 @@ enum how {
 static struct {
     pthread_mutex_t lock;
     enum how how[NODES + 1];
-    unsigned done[NODES + 1][OWN(GUEST_STAMPS) + 1]; /* by opcode */
+    unsigned done[NODES + 1][OWN(GUEST_BIND) + 1]; /* by opcode */
     uint64_t mount;
     uint16_t generation;  /* of the last request */
     uint64_t interrupted; /* the request that a node shall end */
@@ -114,7 +114,7 @@ static struct buf *answer_own(enum how how, const struct fuse_in_header *h)
                                                   : how == ENDS  ? GUEST_STOPPING
                                                                  : GUEST_STAY};
 
-    if (how == OLDER)
+    if (how == OLDER || h->opcode == GUEST_BIND) /* guest_failover.c tests bindings */
         return answer(ENOSYS, h->unique);
     if (h->opcode == GUEST_REOPEN)
         assert_memory_equal(h + 1, "files", 5);
@@ -494,10 +494,10 @@ TEST(while_no_node_works_requests_wait)
 
 TEST(a_node_that_hangs_is_left_for_one_that_works)
 {
-    const uint8_t in[64] = {0};
     uint32_t node = asked_now();
+    assert_int_equal(hear(tell(FUSE_MKDIR, &node, sizeof(node))), 0); /* binds the mount */
     set(node, SILENT);
-    uint64_t change = tell(FUSE_MKDIR, in, sizeof(in));
+    uint64_t change = tell(FUSE_MKDIR, &node, sizeof(node));
     T_EVENTUALLY(relay_probe(relay, 10, NULL) == -ERR_TIMEOUT); /* it may be busy */
     T_OK(relay_probe(relay, 10, NULL));
     assert_int_equal(hear(change), EIO);

@@ -1,0 +1,364 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A mount leaves a node that may still store its changes. Both are the real code; the test is the network. */
+#include <sys/mman.h>
+#include <unistd.h>
+#include "fs/core/core.h"
+#include "fs/fuse/relay/failover_impl.h"
+#include "tests/unit/fs/guest/guest_t.h"
+
+#define TOP   FUSE_ROOT_ID
+#define NODES 3
+
+static struct node observer; /* serves no mount */
+static struct {
+    struct mount m;
+    struct guests *guests;
+    enum { UP, HIDDEN /* from the guest */, STOPPED } state;
+} servers[NODES + 1];
+static struct relay_nodes *nodes;
+static struct saved *records;
+static int saved_fd;
+static struct kernel program; /* has "f" open, at node 1 */
+static uint64_t f, fh;
+
+/* --- the network --- */
+
+static bool delays;        /* the next message fails, and stays in the socket of node 1 */
+static struct enc delayed; /* that message */
+
+unsigned client_nodes(struct client *c UNUSED, uint32_t *ret_ids, unsigned max UNUSED)
+{
+    for (unsigned i = 0; i < NODES; i++)
+        ret_ids[i] = i + 1;
+    return NODES;
+}
+
+const char *client_name(const struct client *c UNUSED)
+{
+    return "raftfs laptop:/mnt";
+}
+
+/* As raftfsd does. */
+static void forward(struct bytes request, struct enc *answer)
+{
+    struct guest_settle_in in;
+
+    memcpy(&in, request.p + sizeof(struct fuse_in_header), sizeof(in));
+    if (servers[in.node].state == STOPPED)
+        return;
+    enc_reset(answer);
+    guests_serve(servers[in.node].guests, 0, 0, &program.rights, request, answer);
+}
+
+/* A program that has to wait is interrupted. */
+static struct buf *deliver(uint32_t node, struct bytes message, struct client_cancel *cancel)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct enc answer CLEANUP(enc_finish) = {0};
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct msg_files m;
+
+    T_OK(dec_files(message, &a, &m));
+    guests_serve(servers[node].guests, program.key, m.mount, &program.rights, m.request, &answer);
+    if (relay_error_of(enc_view(&answer)) == EREMOTE)
+        forward(m.request, &answer);
+    const int error = relay_error_of(enc_view(&answer));
+    if (cancel && (error == EREMOTE || error == EAGAIN))
+        cancel->fired = true;
+    enc_files_reply(&e, &(struct msg_files_reply){.answer = enc_view(&answer)});
+    return buf_copy(enc_view(&e));
+}
+
+int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *ret_type,
+                    struct buf **ret, struct errmsg *msg UNUSED)
+{
+    o->sent = servers[o->node].state == UP;
+    if (!o->sent)
+        return -ERR_UNREACHABLE;
+    if (delays) {
+        delays = false;
+        enc_raw(&delayed, o->body.p, o->body.n);
+        return -ERR_CLOSED;
+    }
+    *ret_type = MSG_files_reply;
+    *ret = deliver(o->node, o->body, o->cancel);
+    return 0;
+}
+
+/* Node 1 executes and flushes all that it has. */
+static void resume(void)
+{
+    if (delayed.n)
+        buf_unref(deliver(1, enc_view(&delayed), NULL));
+    guests_tick(servers[1].guests, UINT64_MAX);
+}
+
+/* --- the mount --- */
+
+static int relay(struct bytes request, struct enc *ret)
+{
+    struct enc body CLEANUP(enc_finish) = {0};
+    struct client_cancel cancel = {.fd = -1};
+    struct buf *reply;
+    struct bytes answer;
+
+    (void)enc_room(&body, RELAY_HEAD);
+    enc_raw(&body, request.p, request.n);
+    struct relay_ask a = {.body = body.p, .len = request.n, .cancel = &cancel};
+    int r = relay_nodes_ask(nodes, &a, &reply, &answer);
+    if (r < 0)
+        return -err_errno(r);
+    enc_raw(ret, answer.p, answer.n);
+    buf_unref(reply);
+    return 0;
+}
+
+static void start_process(int fd)
+{
+    saved_fd = fd;
+    T_OK(saved_open(fd, &records, NULL));
+    nodes = relay_nodes_create(NULL, records);
+}
+
+static void end_process(void)
+{
+    nodes->node = 0; /* it tells no node */
+    relay_nodes_destroy(nodes);
+    saved_close(records);
+    (void)close(saved_fd);
+}
+
+static void restart_process(void)
+{
+    const int copy = memfd_create("saved", MFD_CLOEXEC);
+    char page[4096];
+    ssize_t n;
+
+    for (off_t at = 0; (n = pread(saved_fd, page, sizeof(page), at)) > 0; at += n)
+        assert_int_equal(write(copy, page, (size_t)n), n);
+    end_process();
+    start_process(copy);
+}
+
+static int set_up(void **state UNUSED)
+{
+    observer = node_begin();
+    for (unsigned i = 1; i <= NODES; i++) {
+        servers[i].m = mount_on(observer.cluster);
+        servers[i].state = UP;
+        T_OK(guests_create(servers[i].m.v, &servers[i].guests));
+    }
+    start_process(memfd_create("saved", MFD_CLOEXEC));
+    nodes->last = 1;
+    program = kernel_of(&observer, "/home", 11);
+    program.relay = relay;
+    f = (uint64_t)T_COUNT(k_create(&program, TOP, "f", 0644, &fh));
+    return 0;
+}
+
+static int tear_down(void **state UNUSED)
+{
+    end_process();
+    enc_finish(&delayed);
+    kernel_end(&program);
+    for (unsigned i = 1; i <= NODES; i++) {
+        guests_destroy(servers[i].guests);
+        mount_end(&servers[i].m);
+    }
+    node_end(&observer);
+    return 0;
+}
+
+/* -EINTR: it has to wait. */
+static int change_mode(void)
+{
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    return k_chmod(&program, f, 0600);
+}
+
+static void abandon_unlink(void)
+{
+    delays = true;
+    T_ERRNO(EIO, ASK_OF(&program, FUSE_UNLINK, TOP, "g"));
+}
+
+static void expect_new_file_to_stay(void)
+{
+    const int64_t g = T_COUNT(k_create(&program, TOP, "g", 0644, &fh));
+    resume();
+    assert_int_equal(k_lookup(&observer.lab, TOP, "g"), g);
+}
+
+static void expect_new_data_to_stay(void)
+{
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    T_OK(k_open(&program, f, O_RDWR, &fh));
+    T_OK(k_write(&program, f, fh, "new"));
+    T_OK(k_flush(&program, f, fh, 1));
+    resume();
+    T_COUNT(k_lookup(&observer.lab, TOP, "f"));
+    T_OK(k_open(&observer.lab, f, O_RDONLY, &fh));
+    assert_string_equal(k_read(&observer.lab, f, fh), "new");
+}
+
+static void stop_with_buffered_data(void)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    servers[1].state = STOPPED;
+}
+
+static void expire(void *arg UNUSED)
+{
+    fake_expire(servers[1].m.client);
+}
+
+/* --- nothing is overwritten --- */
+
+TEST(a_node_that_lives_flushes_before_the_next_one_writes)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    servers[1].state = HIDDEN;
+    expect_new_data_to_stay();
+}
+
+TEST(a_node_that_lives_refuses_a_late_change)
+{
+    abandon_unlink();
+    servers[1].state = HIDDEN;
+    expect_new_file_to_stay();
+}
+
+TEST(a_node_that_has_forgotten_the_mount_refuses_a_late_change)
+{
+    abandon_unlink();
+    servers[1].state = HIDDEN;
+    guests_tick(servers[1].guests, UINT64_MAX);
+    expect_new_file_to_stay();
+}
+
+TEST(a_late_change_does_not_run_under_the_next_session)
+{
+    abandon_unlink();
+    servers[1].state = STOPPED;
+    expire(NULL);
+    expect_new_file_to_stay();
+}
+
+TEST(a_running_write_is_not_buffered_under_the_next_session)
+{
+    struct volume *v = servers[1].m.v;
+    struct session_pin pin = {.session = client_session(servers[1].m.client)};
+    struct volume_file *file;
+
+    T_OK(volume_file_open(v, f, O_RDWR, &root, &file));
+    expire(NULL);
+    (void)make_dir(v, FS_ROOT, "under the next session");
+    (void)volume_thread_pin(&pin);
+    const int64_t written = volume_write(file, "old", 3, 0, &root);
+    (void)volume_thread_pin(NULL);
+    volume_file_close(file);
+    assert_int_equal(written, -EIO);
+}
+
+/* --- who waits --- */
+
+TEST(changes_wait_for_the_session_of_a_stopped_node)
+{
+    stop_with_buffered_data();
+    T_ERRNO(EINTR, change_mode());
+    expire(NULL);
+    expect_new_data_to_stay();
+}
+
+TEST(changes_wait_for_a_transaction_that_the_old_node_has_given_up)
+{
+    fake_fail_write(servers[1].m.client, 1, -ERR_CANCELED);
+    T_ERRNO(EINTR, k_chmod(&program, f, 0666));
+    servers[1].state = HIDDEN;
+    T_ERRNO(EINTR, change_mode());
+    fake_finish_write(servers[1].m.client);
+    T_OK(change_mode());
+}
+
+TEST(the_wait_survives_a_second_failover)
+{
+    stop_with_buffered_data();
+    T_ERRNO(EINTR, change_mode());
+    servers[2].state = STOPPED;
+    T_ERRNO(EINTR, change_mode());
+    expire(NULL);
+    T_OK(change_mode());
+}
+
+TEST(the_wait_survives_a_restart)
+{
+    stop_with_buffered_data();
+    restart_process();
+    T_ERRNO(EINTR, change_mode());
+    restart_process();
+    T_ERRNO(EINTR, change_mode());
+    servers[1].state = UP;
+    expect_new_data_to_stay();
+}
+
+TEST(a_reader_does_not_wait)
+{
+    stop_with_buffered_data();
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    T_OK(k_open(&program, f, O_RDONLY, &fh));
+    (void)k_read(&program, f, fh);
+    T_OK(k_flush(&program, f, fh, 1));
+    T_OK(k_release(&program, f, fh));
+}
+
+TEST(a_mount_that_has_flushed_does_not_wait)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    T_OK(k_flush(&program, f, fh, 1));
+    servers[1].state = STOPPED;
+    T_OK(change_mode());
+}
+
+TEST(an_earlier_reconnect_causes_no_wait)
+{
+    abandon_unlink();
+    relay_binding_resolve(nodes, 1, NULL);
+    servers[1].state = STOPPED;
+    expect_new_file_to_stay();
+}
+
+/* --- a mount that stays --- */
+
+TEST(a_change_succeeds_when_the_node_needs_a_new_session)
+{
+    fake_before_write_by(servers[1].m.client, pthread_self(), expire, NULL);
+    T_COUNT(k_mkdir(&program, TOP, "d", 0755));
+}
+
+TEST(a_repeated_fsync_reports_the_same_loss)
+{
+    const struct fuse_fsync_in in = {.fh = fh};
+
+    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
+    T_OK(k_write(&program, f, fh, "old"));
+    expire(NULL);
+    (void)make_dir(servers[1].m.v, FS_ROOT, "under the next session");
+    T_ERRNO(EIO, ASK(&program, FUSE_FSYNC, f, &in, NULL));
+    program.unique--;
+    T_ERRNO(EIO, ASK(&program, FUSE_FSYNC, f, &in, NULL));
+    T_OK(ASK(&program, FUSE_FSYNC, f, &in, NULL));
+}
+
+#define MOUNTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
+       MOUNTED(a_node_that_lives_refuses_a_late_change),
+       MOUNTED(a_node_that_has_forgotten_the_mount_refuses_a_late_change),
+       MOUNTED(a_late_change_does_not_run_under_the_next_session),
+       MOUNTED(a_running_write_is_not_buffered_under_the_next_session),
+       MOUNTED(changes_wait_for_the_session_of_a_stopped_node),
+       MOUNTED(changes_wait_for_a_transaction_that_the_old_node_has_given_up),
+       MOUNTED(the_wait_survives_a_second_failover), MOUNTED(the_wait_survives_a_restart),
+       MOUNTED(a_reader_does_not_wait), MOUNTED(a_mount_that_has_flushed_does_not_wait),
+       MOUNTED(an_earlier_reconnect_causes_no_wait),
+       MOUNTED(a_change_succeeds_when_the_node_needs_a_new_session),
+       MOUNTED(a_repeated_fsync_reports_the_same_loss))
