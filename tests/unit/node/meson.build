@@ -61,6 +61,13 @@ test('host_fair_pool',
     dependencies: [host_dep, t_dep, threads]),
   suite: ['unit', 'threads'])
 host_dir = '../../../cluster/raftfsd'
+test('host_guest_service',
+  executable('host_guest_service', 'guest_service.c', host_dir / 'guest_mounts.c',
+    host_dir / 'guest_service.c', host_dir / 'guest_settle.c', host_dir / 'guest_volume.c',
+    c_args: ['-Dnode_answer=test_answer', '-Dnode_conn_token=test_conn_token'], # there is no node
+    include_directories: root, implicit_include_directories: false,
+    dependencies: [host_dep, node_dep, kv_dep, store_dep, guest_dep, fs_dep, client_dep, version_dep, t_dep]),
+  suite: 'unit')
 test('host_local_reader',
   executable('host_local_reader', 'local_reader.c', host_dir / 'local_reader.c',
     include_directories: root, implicit_include_directories: false,
