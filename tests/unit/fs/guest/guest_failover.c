@@ -142,6 +142,7 @@ static void restart_process(void)
 
 static int set_up(void **state UNUSED)
 {
+    mounts_flush_after_ns = UINT64_C(3600000000000);
     observer = node_begin();
     for (unsigned i = 1; i <= NODES; i++) {
         servers[i].m = mount_on(observer.cluster);
@@ -221,6 +222,20 @@ TEST(a_node_that_lives_flushes_before_the_next_one_writes)
     expect_new_data_to_stay();
 }
 
+TEST(it_also_flushes_a_buffer_that_another_guest_has_added_to)
+{
+    struct volume_file *file = open_file(servers[1].m.v, f, O_RDWR);
+    struct session_pin pin = {.session = client_session(servers[1].m.client)};
+
+    T_OK(k_write(&program, f, fh, "old"));
+    (void)volume_thread_pin(&pin);
+    put(file, "O", 0);
+    (void)volume_thread_pin(NULL);
+    servers[1].state = HIDDEN;
+    expect_new_data_to_stay();
+    volume_file_close(file);
+}
+
 TEST(a_node_that_lives_refuses_a_late_change)
 {
     abandon_unlink();
@@ -280,6 +295,18 @@ TEST(changes_wait_for_a_transaction_that_the_old_node_has_given_up)
     T_OK(change_mode());
 }
 
+TEST(the_old_node_answers_while_a_flush_is_stuck)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(servers[1].m.v, f);
+
+    T_OK(k_write(&program, f, fh, "old"));
+    T_OK(vnode_claim(vn));
+    servers[1].state = HIDDEN;
+    T_ERRNO(EINTR, change_mode());
+    vnode_release(vn);
+    expect_new_data_to_stay();
+}
+
 TEST(the_wait_survives_a_second_failover)
 {
     stop_with_buffered_data();
@@ -327,6 +354,53 @@ TEST(an_earlier_reconnect_causes_no_wait)
     expect_new_file_to_stay();
 }
 
+/* --- a full disk: new contents fit only once they are complete --- */
+
+static char *large_text(char c)
+{
+    return g_strnfill(KIB(200), c);
+}
+
+static void begin_rewrite(struct kernel *k)
+{
+    g_autofree char *before = large_text('o'), *after = large_text('n');
+
+    f = (uint64_t)T_COUNT(k_create(k, TOP, "large", 0644, &fh));
+    T_OK(k_write(k, f, fh, before));
+    T_OK(k_flush(k, f, fh, 1));
+    T_OK(k_open(k, f, O_WRONLY | O_TRUNC, &fh));
+    T_OK(k_write(k, f, fh, after));
+    servers[1].m.v->core->space_wait_ns = 0;
+    fake_full(observer.cluster, true);
+}
+
+static void expect_rewrite_to_succeed(struct kernel *k)
+{
+    T_OK(k_flush(k, f, fh, 1));
+    assert_true(holds(observer.m.v, f, KIB(200), 'n'));
+}
+
+TEST(a_failover_does_not_fail_the_rewrite_of_another_guest)
+{
+    struct kernel neighbor = kernel_of(&observer, "/home", 12);
+
+    neighbor.guests = servers[1].guests;
+    begin_rewrite(&neighbor);
+    abandon_unlink();
+    servers[1].state = HIDDEN;
+    T_ERRNO(ENOENT, ASK_OF(&program, FUSE_UNLINK, TOP, "g"));
+    expect_rewrite_to_succeed(&neighbor);
+    kernel_end(&neighbor);
+}
+
+TEST(a_reconnect_does_not_fail_a_rewrite)
+{
+    begin_rewrite(&program);
+    abandon_unlink();
+    relay_binding_resolve(nodes, 1, NULL);
+    expect_rewrite_to_succeed(&program);
+}
+
 /* --- a mount that stays --- */
 
 TEST(a_change_succeeds_when_the_node_needs_a_new_session)
@@ -360,5 +434,9 @@ T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
        MOUNTED(the_wait_survives_a_second_failover), MOUNTED(the_wait_survives_a_restart),
        MOUNTED(a_reader_does_not_wait), MOUNTED(a_mount_that_has_flushed_does_not_wait),
        MOUNTED(an_earlier_reconnect_causes_no_wait),
+       MOUNTED(it_also_flushes_a_buffer_that_another_guest_has_added_to),
+       MOUNTED(a_failover_does_not_fail_the_rewrite_of_another_guest),
+       MOUNTED(a_reconnect_does_not_fail_a_rewrite),
+       MOUNTED(the_old_node_answers_while_a_flush_is_stuck),
        MOUNTED(a_change_succeeds_when_the_node_needs_a_new_session),
        MOUNTED(a_repeated_fsync_reports_the_same_loss))

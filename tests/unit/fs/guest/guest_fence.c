@@ -17,6 +17,7 @@ static _Atomic int result;
 
 static int set_up(void **state UNUSED)
 {
+    mounts_flush_after_ns = UINT64_C(3600000000000);
     node = node_begin();
     before = after = kernel_of(&node, "/home", 11);
     before.generation = UINT16_MAX; /* the next one is 0 */
@@ -93,6 +94,69 @@ TEST(a_request_that_waits_for_an_old_one_can_be_interrupted)
     T_ERRNO(EINTR, result);
 }
 
+static int sync_file(struct kernel *k)
+{
+    const struct fuse_fsync_in in = {.fh = fh};
+    return ASK(k, FUSE_FSYNC, f, &in, NULL);
+}
+
+static void *make_directory(void *arg UNUSED)
+{
+    result = k_mkdir(&after, TOP, "d", 0755) < 0 ? -EIO : 0;
+    return NULL;
+}
+
+static void restart_and_make_directory(void *ret_waits)
+{
+    T_OK(pthread_create(&thread, NULL, make_directory, NULL));
+    T_EVENTUALLY(result != PENDING || count(&node.guests->fenced) == 1);
+    *(bool *)ret_waits = result == PENDING;
+}
+
+/* Its group may be unavailable, and its caller was killed for that reason. */
+TEST(an_old_fsync_does_not_hold_up_other_files)
+{
+    bool waits = true;
+
+    T_OK(k_write(&before, f, fh, "old"));
+    fake_before_write_by(node.m.client, pthread_self(), restart_and_make_directory, &waits);
+    T_OK(sync_file(&before));
+    T_OK(await_result());
+    assert_false(waits);
+}
+
+static void interrupt_and_expire(void *arg UNUSED)
+{
+    const struct fuse_interrupt_in in = {before.unique};
+    T_OK(ASK(&after, FUSE_INTERRUPT, TOP, &in, NULL));
+    fake_expire(node.m.client);
+}
+
+/* The program has got EINTR from the mount, and never sees this reply. */
+static void lose_data_in_interrupted_fsync(void)
+{
+    after.unique = 100;
+    T_OK(k_write(&before, f, fh, "old"));
+    fake_before_write_by(node.m.client, pthread_self(), interrupt_and_expire, NULL);
+    T_ERRNO(EIO, sync_file(&before));
+}
+
+TEST(the_next_fsync_reports_the_error_of_an_interrupted_one)
+{
+    lose_data_in_interrupted_fsync();
+    T_ERRNO(EIO, sync_file(&after));
+    T_OK(sync_file(&after));
+}
+
+TEST(a_file_with_such_an_error_is_not_handed_over)
+{
+    const struct guest_leave_in in = {0};
+
+    lose_data_in_interrupted_fsync();
+    T_OK(ASK(&after, GUEST_LEAVE, TOP, &in, NULL));
+    assert_int_equal(answer_of(&after).n, 0);
+}
+
 TEST(a_late_unlock_does_not_release_a_newer_lock)
 {
     T_OK(k_lock(&after, FUSE_SETLK, f, fh, 1, F_WRLCK));
@@ -125,6 +189,9 @@ TEST(a_destroy_of_any_generation_ends_the_mount)
 #define RESTARTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 T_MAIN(RESTARTED(a_running_write_does_not_overwrite_a_newer_one),
        RESTARTED(a_request_that_waits_for_an_old_one_can_be_interrupted),
+       RESTARTED(an_old_fsync_does_not_hold_up_other_files),
+       RESTARTED(the_next_fsync_reports_the_error_of_an_interrupted_one),
+       RESTARTED(a_file_with_such_an_error_is_not_handed_over),
        RESTARTED(a_late_unlock_does_not_release_a_newer_lock),
        RESTARTED(an_old_wait_for_a_lock_is_cancelled),
        RESTARTED(a_destroy_of_any_generation_ends_the_mount))
