@@ -160,7 +160,8 @@ void volume_thread_session(uint64_t session);
  * all groups, other machines know that the operation can change nothing more. */
 struct session_pin {
     uint64_t session;
-    bool wrote; /* result: a transaction may have been applied */
+    uint64_t writer; /* marks what it buffers, for data_settle */
+    bool wrote;      /* result: a transaction may have been applied */
 };
 
 /* The calling thread writes and buffers under this session, or fails with -EIO. pin is borrowed; NULL: none.
@@ -169,6 +170,7 @@ struct session_pin *volume_thread_pin(struct session_pin *pin);
 /* Whether the thread is pinned to a session that has ended. Check it under the lock of a buffer: if it is false, the
  * end of the session will drop what is added. */
 bool volume_pin_has_expired(struct volume *v);
+uint64_t volume_pin_writer(void); /* 0 without a pin */
 /* While on, its writes do not wait for expected space. */
 void volume_thread_fail_fast(bool on);
 /* For the keeper: its requests are not counted, and it never waits for space, which it frees itself. */

@@ -85,6 +85,11 @@ bool volume_pin_has_expired(struct volume *v)
     return thread_pin && thread_pin->session != client_session(v->client);
 }
 
+uint64_t volume_pin_writer(void)
+{
+    return thread_pin ? thread_pin->writer : 0;
+}
+
 /* The session that the thread's writes are confined to, or `otherwise`. */
 static uint64_t bound_session(uint64_t otherwise)
 {

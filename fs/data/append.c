@@ -129,6 +129,7 @@ static bool buffer_append(struct volume_file *f, const void *p, size_t n, bool p
     bool buffered = may_buffer(f, n) && !volume_pin_has_expired(vn->v);
     if (buffered) {
         uint64_t before = vn->dirty.bytes;
+        vnode_note_writer(vn);
         buffer_write(&vn->dirty, p, n, buffer_end(&vn->dirty));
         vn->dirty.tail = true;
         vn->dirty.plain |= plain;

@@ -37,6 +37,8 @@ struct vnode {
     bool known;             /* `last` holds something */
     struct inode last;      /* the newest state seen of the cluster's inode (no target) */
     struct buffer dirty, flushing;
+    uint64_t writer;       /* session_pin.writer of the last write to them */
+    bool mixed;            /* they may also hold data of other writers */
     struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
     struct rollback rollback;
     struct quota_hold hold; /* for the growth that its buffers will cause */
@@ -241,7 +243,6 @@ enum flush_reason {
     FLUSH_TIMER_CLOSED, /* the same, and nobody has the file open here */
     FLUSH_MEMORY,       /* a writer has reached a limit of the buffers */
     FLUSH_NO_SPACE,     /* a write that may not fit waits for the result */
-    FLUSH_SETTLE,       /* a guest may overwrite the file through another node */
     FLUSH_BARRIER,      /* what follows is ordered after the data: link, rename, unlock, ... */
     /* With the flush slot held: */
     FLUSH_MODIFY,  /* before setattr, an append or a punch */
@@ -259,6 +260,10 @@ NODISCARD int inode_flush(struct volume *v, fs_ino ino, enum flush_reason reason
  * so that every earlier operation is durable. An error of a flush goes to that file's handles. */
 NODISCARD int data_sync(struct volume *v);
 NODISCARD int data_sync_all(struct volume *v); /* the same without write-back, too */
+/* Flushes the files that hold data of this session_pin.writer. An error of a flush goes to that file's handles.
+ * force: also an incomplete rewrite, which then fails on a full disk (rollback.h). 0: none of the data is buffered any
+ * more; -EAGAIN: such a rewrite is, or another flush is stuck; -EINTR. */
+NODISCARD int data_settle(struct volume *v, uint64_t writer, bool force);
 
 /* --- flusher.c --- */
 NODISCARD int flusher_start(struct volume *v); /* with volume.lock held; -EAGAIN */

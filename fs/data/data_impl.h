@@ -163,6 +163,9 @@ uint64_t hi_step(uint64_t end);
  * and version knows its `hi`. 0, and *n is updated; 1: the file has changed; or an errno. */
 NODISCARD int raise_hi(struct vnode *vn, struct inode *n, uint64_t end);
 
+/* With vnode.lock held, before the calling thread adds data to vnode.dirty. */
+void vnode_note_writer(struct vnode *vn);
+
 /* --- flusher.c --- */
 /* For a writer that finds the buffer full: true if a flusher is about to empty it, or just has. */
 bool flusher_will_drain(struct vnode *vn);

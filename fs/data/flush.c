@@ -19,6 +19,7 @@
 
 #define ONE_TXN_BYTES   KIB(128)
 #define ONE_TXN_STRIPES 4
+#define SETTLE_WAIT_MS  1000
 
 uint64_t hi_step(uint64_t end)
 {
@@ -384,7 +385,6 @@ static const struct {
     [FLUSH_TIMER_CLOSED] = {SLOT_WAIT, COMPLETE},
     [FLUSH_MEMORY] = {SLOT_WAIT, PARTIAL},
     [FLUSH_NO_SPACE] = {SLOT_WAIT, PARTIAL_URGENT},
-    [FLUSH_SETTLE] = {SLOT_WAIT, PARTIAL_URGENT},
     [FLUSH_BARRIER] = {SLOT_WAIT, COMPLETE},
     [FLUSH_MODIFY] = {SLOT_HELD, COMPLETE},
     [FLUSH_REWRITE] = {SLOT_HELD, COMPLETE_IF_WRITTEN},
@@ -526,4 +526,45 @@ int data_sync_all(struct volume *v)
             rc = vnode_flush(all->pdata[i], FLUSH_SYNC);
     g_ptr_array_free(all, TRUE);
     return rc == -EINTR ? rc : volume_sync(v);
+}
+
+/* --- the data of one writer ------------------------------------------------------------------- */
+
+void vnode_note_writer(struct vnode *vn)
+{
+    const uint64_t writer = volume_pin_writer();
+    vn->mixed = vnode_is_buffered(vn) && (vn->mixed || vn->writer != writer);
+    vn->writer = writer;
+}
+
+/* The caller asks repeatedly, so an unavailable group must not keep a thread for each attempt. */
+static int settle(struct vnode *vn, uint64_t writer, bool force)
+{
+    pthread_mutex_lock(&vn->lock);
+    const bool has_data = vnode_is_buffered(vn) && (vn->mixed || vn->writer == writer);
+    pthread_mutex_unlock(&vn->lock);
+    if (!has_data)
+        return 0;
+    if (flush_would_wait(vn))
+        return -EAGAIN;
+    int rc = vnode_claim_until(vn, clock_deadline(SETTLE_WAIT_MS));
+    if (rc == -EIO) /* the file is lost, with its buffer */
+        return 0;
+    if (rc)
+        return rc == -EINTR ? rc : -EAGAIN;
+    if (force || !rollback_is_empty(vn))
+        (void)flush_claimed(vn, PARTIAL_URGENT);
+    else
+        rc = -EAGAIN;
+    vnode_release(vn);
+    return rc;
+}
+
+int data_settle(struct volume *v, uint64_t writer, bool force)
+{
+    g_autoptr(GPtrArray) all = vnodes_all(v);
+    int rc = 0;
+    for (guint i = 0; i < all->len && rc == 0; i++)
+        rc = settle(all->pdata[i], writer, force);
+    return rc;
 }

@@ -60,6 +60,7 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
         return first;
     }
     uint64_t before = vn->dirty.bytes;
+    vnode_note_writer(vn);
     buffer_write(&vn->dirty, p, n, off);
     vn->dirty.plain |= plain;
     __atomic_add_fetch(vnode_bytes(vn), vn->dirty.bytes - before, __ATOMIC_RELAXED);

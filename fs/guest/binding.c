@@ -51,6 +51,7 @@ int binding_run(struct op *r)
     pthread_mutex_unlock(&g->all->lock);
     if (!r->ticket)
         return -GUEST_UNBOUND;
+    pin.writer = r->ticket;
     (void)volume_thread_pin(&pin);
     int rc = r->kind->run(r);
     if (rc == -EIO && !pin.wrote && volume_pin_has_expired(r->volume) && may_resend(r))
@@ -87,18 +88,6 @@ static bool has_running_change(struct guests *all, uint64_t ticket)
     return has;
 }
 
-/* Those of all guests, because a buffer can outlive its handle and its mount. A flush that fails
- * drops the data, and the file's handles report that. */
-static int flush_buffers(struct volume *v)
-{
-    g_autoptr(GPtrArray) all = vnodes_all(v);
-
-    for (guint i = 0; i < all->len; i++)
-        if (vnode_flush(all->pdata[i], FLUSH_SETTLE) == -EINTR)
-            return -EINTR;
-    return 0;
-}
-
 static int settle_own_session(struct op *r)
 {
     const struct guest_binding *b = &r->in.settle.binding;
@@ -106,7 +95,7 @@ static int settle_own_session(struct op *r)
     retire(r);
     if (has_running_change(r->guest->all, b->ticket))
         return -EAGAIN;
-    int rc = flush_buffers(r->volume);
+    int rc = data_settle(r->volume, b->ticket, r->in.settle.retire);
     /* If the session has just ended, some groups may still accept its writes. */
     if (rc == 0 && (volume_is_in_doubt(r->volume) || volume_live_session(r->volume) != b->session))
         rc = -EAGAIN;
