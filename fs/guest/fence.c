@@ -10,7 +10,6 @@
  *
  * The node cannot tell which of the older requests were abandoned. The mount resends the rest.
  */
-#include <poll.h>
 #include "cluster/base/thread.h"
 #include "fs/guest/impl.h"
 
@@ -42,11 +41,11 @@ static bool may_overtake(const struct op *r)
            (r->head.opcode == FUSE_GETATTR && r->head.nodeid == FUSE_ROOT_ID);
 }
 
-static bool is_cancelled(const struct op *r)
+/* A FLUSH or FSYNC concerns one file, and cannot be cancelled while its group is unavailable. */
+static bool must_precede(const struct op *old, const struct op *r)
 {
-    struct pollfd p = {.fd = r->cancel.fd, .events = POLLIN};
-
-    return r->cancels && poll(&p, 1, 0) > 0;
+    return has_effect(old) && (!(old->kind->flags & OP_FLUSHES) ||
+                               old->head.nodeid == r->head.nodeid || r->head.opcode == GUEST_LEAVE);
 }
 
 /* With the lock held, as the next two. */
@@ -55,11 +54,13 @@ static bool is_stale(const struct op *r)
     return (int16_t)(guest_generation(&r->head) - r->guest->generation) < 0;
 }
 
-static bool has_stale_change(const struct guest *g)
+static bool follows_stale_change(const struct op *r)
 {
-    for (guint i = 0; i < g->all->running->len; i++) {
-        const struct op *r = g->all->running->pdata[i];
-        if (r->guest == g && is_stale(r) && has_effect(r))
+    const GPtrArray *running = r->guest->all->running;
+
+    for (guint i = 0; i < running->len; i++) {
+        const struct op *old = running->pdata[i];
+        if (old->guest == r->guest && is_stale(old) && must_precede(old, r))
             return true;
     }
     return false;
@@ -86,11 +87,11 @@ int fence_pass(struct op *r)
     pthread_mutex_lock(&g->all->lock);
     if (!g->has_generation || (generation != g->generation && !is_stale(r)))
         advance(g, generation);
-    while (rc == 0 && !is_stale(r) && !may_overtake(r) && has_stale_change(g)) {
+    while (rc == 0 && !is_stale(r) && !may_overtake(r) && follows_stale_change(r)) {
         g->all->fenced++;
         cond_wait_until(&g->all->op_ended, &g->all->lock, clock_deadline(CANCEL_POLL_MS));
         g->all->fenced--;
-        if (is_cancelled(r))
+        if (op_is_cancelled(r))
             rc = -EINTR;
     }
     if (is_stale(r) && !may_be_late(r))

@@ -232,24 +232,30 @@ int op_release(struct op *r)
     return 0;
 }
 
+/* The volume reports a loss once. But the mount repeats a request whose reply was lost, and
+ * abandons an interrupted one that does not end. */
+int handle_sync(struct op *r, struct handle *h)
+{
+    int rc = volume_fsync(h->file);
+
+    pthread_mutex_lock(&r->guest->all->lock);
+    if (rc == 0 && (h->sync_interrupted || h->failed_sync == r->head.unique))
+        rc = h->sync_error;
+    if (rc && rc != -EINTR) {
+        h->failed_sync = r->head.unique;
+        h->sync_error = rc;
+        h->sync_interrupted = op_is_cancelled(r);
+    }
+    pthread_mutex_unlock(&r->guest->all->lock);
+    return rc;
+}
+
 int op_fsync(struct op *r)
 {
     struct handle *h CLEANUP(handle_unref) = NULL;
     int rc = find_file(r, r->in.fsync.fh, O_PATH, &h);
 
-    if (rc)
-        return rc;
-    rc = volume_fsync(h->file);
-    /* The volume reports a loss once, but the mount repeats a request whose reply was lost. */
-    pthread_mutex_lock(&r->guest->all->lock);
-    if (rc && rc != -EINTR) {
-        h->failed_sync = r->head.unique;
-        h->sync_error = rc;
-    } else if (rc == 0 && h->failed_sync == r->head.unique) {
-        rc = h->sync_error;
-    }
-    pthread_mutex_unlock(&r->guest->all->lock);
-    return rc;
+    return rc ? rc : handle_sync(r, h);
 }
 
 int op_fallocate(struct op *r)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of guest mounts, and the dispatch of their requests. */
+#include <poll.h>
 #include "cluster/base/clock.h"
 #include "fs/guest/impl.h"
 
@@ -124,6 +125,13 @@ static void op_begin(struct op *r)
     if (r->cancels && (all->cancelled || (r->guest->ended && r->guest->refs > 0)))
         client_cancel_fire(&r->cancel);
     pthread_mutex_unlock(&all->lock);
+}
+
+bool op_is_cancelled(const struct op *r)
+{
+    struct pollfd p = {.fd = r->cancel.fd, .events = POLLIN};
+
+    return r->cancels && poll(&p, 1, 0) > 0;
 }
 
 static void op_end(struct op *r)

@@ -12,9 +12,9 @@
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
 
-static void hand_over(struct op *r, const struct handle *h)
+static void hand_over(struct op *r, struct handle *h)
 {
-    if (h->file && (volume_fsync(h->file) < 0 || locks_held(r->guest, h->ino)))
+    if (h->file && (handle_sync(r, h) < 0 || locks_held(r->guest, h->ino)))
         return;
     const struct location at = inode_location(r->guest, h->ino);
     const struct guest_open_file file = {.handle = h->number,

@@ -139,6 +139,7 @@ void guest_unref(struct guest *g);
 /* With the lock held, for a mount that is unmounted or has expired: unlists it and cancels its
  * running requests. The caller drops the list's reference. */
 void guest_end(struct guest *g);
+bool op_is_cancelled(const struct op *r);
 
 /* --- fence.c --- */
 
@@ -215,8 +216,9 @@ struct handle {
     fs_ino ino;
     int flags;                /* of open(2) */
     struct volume_file *file; /* NULL: a directory */
-    uint64_t failed_sync;     /* guests.lock, both: the last FSYNC that failed, and its error */
+    uint64_t failed_sync; /* guests.lock, all three: the last FSYNC that failed, and its error */
     int sync_error;
+    bool sync_interrupted; /* so its caller may have got EINTR instead */
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);
@@ -271,6 +273,8 @@ int op_read(struct op *r);
 int op_write(struct op *r);
 int op_flush(struct op *r);
 int op_release(struct op *r);
+/* volume_fsync, but it repeats an error that may not have reached the program. */
+NODISCARD int handle_sync(struct op *r, struct handle *h);
 int op_fsync(struct op *r);
 int op_fallocate(struct op *r);
 int op_lseek(struct op *r);
