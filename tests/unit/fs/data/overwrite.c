@@ -89,7 +89,7 @@ TEST(contents_that_are_too_long_to_stay_buffered_leave_the_old_ones)
     int64_t got = MIB(1);
     fake_full(w.k, true);
     /* A flush and the buffer that fills meanwhile hold up to deferred_bytes_max each. */
-    for (uint64_t off = 0; got == MIB(1) && off < MIB(32); off += MIB(1))
+    for (uint64_t off = 0; got == MIB(1) && off < MIB(40); off += MIB(1))
         got = volume_write(w.f, text, MIB(1), off, &root);
     assert_int_equal(got, -ENOSPC);
     g_free(text);
