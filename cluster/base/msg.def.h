@@ -158,7 +158,8 @@ enum refill_wish {
 /* A request of a guest's kernel, whole (fs/guest/protocol.h); mount: a random number that names the
  * mount. An empty request only says that the mount is still there. Answered by FILES_REPLY; the answer
  * is empty where the kernel wants none. No feature level has these: only a guest sends FILES, and a
- * node that does not know it refuses a guest's certificate. */
+ * node that does not know it refuses a guest's certificate. The exception is GUEST_SETTLE, which a node
+ * forwards to the node that made the binding, and so knows it. */
 #define FILES_FIELDS(F, L)       F(U64, mount) F(BYTES, request)
 #define FILES_REPLY_FIELDS(F, L) F(U16, status) F(BYTES, answer)
 
