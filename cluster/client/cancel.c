@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
+#include "cluster/base/fd.h"
 #include "cluster/client/impl.h"
 
 int client_cancel_init(struct client_cancel *x)
@@ -26,9 +27,7 @@ int client_cancel_init(struct client_cancel *x)
 
 void client_cancel_finish(struct client_cancel *x)
 {
-    if (x->fd >= 0)
-        (void)close(x->fd);
-    x->fd = -1;
+    close_fd(&x->fd);
 }
 
 void client_cancel_fire(struct client_cancel *x)

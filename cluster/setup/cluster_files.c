@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/text/duration.h"
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 
 /* A configuration has no quoting: what it cannot say is refused here. */
 int files_check_text(const char *what, const char *text, size_t max, struct errmsg *msg)

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 #include "mr/base/hash.h"
 
 #define MAGIC      UINT32_C(0x50534652) /* "RFSP" */

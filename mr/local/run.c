@@ -15,7 +15,7 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 #include "mr/base/column_map.h"
 #include "mr/glob.h"
 #include "mr/service/worker/attempt_impl.h"
@@ -359,9 +359,7 @@ static int end_output(struct run *r, const struct task *t, int rc)
         rc = check_header(r, t);
     if (rc == 0 && r->part >= 0)
         rc = print_part(r, t);
-    if (r->part >= 0)
-        close(r->part);
-    r->part = -1;
+    close_fd(&r->part);
     r->header.n = r->own_columns.n = 0;
     return rc;
 }
@@ -526,9 +524,7 @@ static int run_stage(struct run *r)
     if (rc == 0)
         rc = run_tasks(r, &p);
     plan_finish(&p);
-    if (r->sections >= 0)
-        close(r->sections);
-    r->sections = -1;
+    close_fd(&r->sections);
     r->sections_end = r->skipped = 0;
     r->first_header = BYTES_NONE;
     column_map_finish(&r->columns);

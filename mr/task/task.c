@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 
 #define PROGRESS_MS 200
 

@@ -11,7 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 #include "cluster/base/net/tls_pem.h"
 
 #define VALID_DAYS   3650

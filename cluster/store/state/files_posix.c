@@ -11,7 +11,7 @@
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 #include "cluster/store/state/dir.h"
 
 #define PREFETCH_BYTES MIB(4)

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
+#include "cluster/base/fd.h"
 #include "cluster/store/state/dir.h"
 
 #define HEAD_FIXED 20 /* up to and with the number of files */
@@ -76,18 +77,11 @@ static struct store_image *image_new(const char *dir)
     return i;
 }
 
-static void close_fd(struct store_image *i)
-{
-    if (i->fd >= 0)
-        close(i->fd);
-    i->fd = -1;
-}
-
 void image_close(struct store_image *i)
 {
     if (!i)
         return;
-    close_fd(i);
+    close_fd(&i->fd);
     enc_finish(&i->head);
     g_array_free(i->files, TRUE);
     g_free(i->p);
@@ -179,7 +173,7 @@ static int open_to_read(struct store_image *i, guint file)
 {
     if (i->fd >= 0 && i->file == file)
         return 0;
-    close_fd(i);
+    close_fd(&i->fd);
     char *path = path_of(i, file_at(i, file));
     i->fd = open(path, O_RDONLY | O_CLOEXEC);
     g_free(path);
@@ -353,7 +347,7 @@ static int take_head(struct store_image *i, const uint8_t **p, size_t *n)
 static int close_synced(struct store_image *i)
 {
     int err = fsync(i->fd) < 0 ? err_from_errno(errno) : 0;
-    close_fd(i);
+    close_fd(&i->fd);
     return err;
 }
 

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
 
 #define SELF "/proc/self/exe"
 
@@ -83,9 +84,7 @@ void child_signal(const struct child *c, int signal)
 void child_close(struct child *c)
 {
     child_signal(c, SIGKILL); /* the status of one that is exiting stays */
-    if (c->socket >= 0)
-        (void)close(c->socket);
-    c->socket = -1;
+    close_fd(&c->socket);
 }
 
 void child_await(struct child *c, int ms)

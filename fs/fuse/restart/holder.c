@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
 #include "cluster/base/log.h"
 #include "fs/fuse/restart/child.h"
 #include "fs/fuse/restart/command.h"
@@ -54,13 +55,6 @@ struct holder {
     uint64_t deadline_ns;   /* for its present step */
 };
 
-static void close_if_open(int *fd)
-{
-    if (*fd >= 0)
-        (void)close(*fd);
-    *fd = -1;
-}
-
 static int start(struct holder *h, struct child *c, enum ipc_type type, struct errmsg *msg)
 {
     h->held.told.type = type;
@@ -77,13 +71,13 @@ static void answer_requester(struct holder *h, enum ipc_type type, const char *t
     if (type == IPC_FAILED)
         log_event(LOG_WARN, "restart failed: %s", text);
     ipc_say(h->requester, type, text);
-    close_if_open(&h->requester);
+    close_fd(&h->requester);
 }
 
 static void give_up_upgrade(struct holder *h, const char *why)
 {
     child_close(&h->checker);
-    close_if_open(&h->candidate);
+    close_fd(&h->candidate);
     answer_requester(h, IPC_FAILED, why);
 }
 
@@ -163,7 +157,7 @@ static void on_ready(struct holder *h)
     h->mounted = true;
     h->phase = SERVING;
     if (h->candidate >= 0) {
-        close_if_open(&h->program);
+        close_fd(&h->program);
         h->program = h->candidate;
         h->candidate = -1;
     }

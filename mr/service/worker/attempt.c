@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
 
 #define REPORT_PAUSE_MS 200
 #define REMOVE_MS       2000
@@ -134,9 +135,7 @@ void attempt_leave(struct attempt *a)
     if (a->scratch)
         remove_tree(a->scratch);
     g_clear_pointer(&a->scratch, g_free);
-    if (a->file_fd >= 0)
-        close(a->file_fd);
-    a->file_fd = -1;
+    close_fd(&a->file_fd);
 }
 
 /* --- running ---------------------------------------------------------------------------------- */

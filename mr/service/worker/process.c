@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
 #include "mr/base/cgroup.h"
 #include "mr/base/column_map.h"
 #include "mr/service/skipped.h"
@@ -43,13 +44,6 @@ struct process {
     struct stderr_log log;
     uint8_t *buf;
 };
-
-static void close_fd(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
 
 /* --- starting --------------------------------------------------------------------------------- */
 

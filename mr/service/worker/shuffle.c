@@ -7,7 +7,7 @@
 #include <poll.h>
 #include <string.h>
 #include <unistd.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 #include "mr/base/spill.h"
 
 #define FETCH_BYTES    MIB(1)

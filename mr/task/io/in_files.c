@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 
 #define SUFFIX_BYTES G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "."
 #define SUFFIX_MAX   32

@@ -2,7 +2,7 @@
 #include "mr/task/io/outbuf.h"
 
 #include <string.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 
 void outbuf_init(struct outbuf *o, int fd, size_t cap)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/process/command.h"
+#include "cluster/base/fd.h"
 #include "mr/task/process/reaper.h"
 #include "mr/task/process/plain_command.h"
 
@@ -39,13 +40,6 @@ struct running {
     struct overrun_tracer tracer;
     uint8_t *buf;
 };
-
-static void close_fd(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
 
 static void set_limit(int what, uint64_t value)
 {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 #include <sys/wait.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 #include "mr/task/process/file_command.h"
 #include "mr/task/process/printed_header.h"
 #include "mr/task/process/skip.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 #include "mr/task/process/scratch.h"
 
 #define PIECE_BYTES   KIB(64)

@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/fd.h"
 #include "mr/task/process/scratch.h"
 #include "mr/task/sort/merge.h"
 
@@ -395,9 +396,7 @@ static void forget_all(struct collector *c)
 {
     clear(c);
     g_ptr_array_set_size(c->runs, 0);
-    if (c->run_fd >= 0)
-        close(c->run_fd);
-    c->run_fd = -1;
+    close_fd(&c->run_fd);
     c->run_end = 0;
 }
 

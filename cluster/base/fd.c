@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/base/fd_write.h"
+#include "cluster/base/fd.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -25,4 +25,11 @@ int fd_write_all_at(int fd, struct bytes data, uint64_t offset)
         done += (size_t)n;
     }
     return 0;
+}
+
+void close_fd(int *fd)
+{
+    if (*fd >= 0)
+        (void)close(*fd);
+    *fd = -1;
 }

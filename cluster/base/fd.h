@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fd.h - helpers for file descriptors. Any thread. */
+#pragma once
+
+#include "cluster/base/bytes.h"
+
+/* Both write all of a buffer to a blocking descriptor, and continue after a short write or EINTR.
+ * They return 0 or a negative errno, which is no code of err.h. After a failure errno is set, too,
+ * and a part of the data may have been written. */
+NODISCARD int fd_write_all(int fd, struct bytes data);
+NODISCARD int fd_write_all_at(int fd, struct bytes data, uint64_t offset);
+
+/* Closes *fd unless it is negative, and sets it to -1. Ignores errors. */
+void close_fd(int *fd);
