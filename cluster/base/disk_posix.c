@@ -13,6 +13,7 @@
 #include <unistd.h>
 #include "cluster/base/direct_write.h"
 #include "cluster/base/err.h"
+#include "cluster/base/fd.h"
 
 #define IOV_BATCH 64
 
@@ -88,18 +89,8 @@ static void posix_close(struct disk_file *f)
 
 static int64_t posix_read(struct disk_file *f, void *p, size_t n, uint64_t off)
 {
-    size_t done = 0;
-    while (done < n) {
-        ssize_t r = pread(fd_of(f), (uint8_t *)p + done, n - done, (off_t)(off + done));
-        if (r < 0 && errno == EINTR)
-            continue;
-        if (r < 0)
-            return disk_err(errno);
-        if (r == 0)
-            break;
-        done += (size_t)r;
-    }
-    return (int64_t)done;
+    const int64_t got = fd_read_all_at(fd_of(f), p, n, off);
+    return got < 0 ? disk_err(errno) : got;
 }
 
 /* Copies what of iov is left after the first `skip` bytes of iov[0] into batch; returns how many.

@@ -27,6 +27,21 @@ int fd_write_all_at(int fd, struct bytes data, uint64_t offset)
     return 0;
 }
 
+int64_t fd_read_all_at(int fd, void *p, size_t n, uint64_t offset)
+{
+    size_t done = 0;
+    while (done < n) {
+        const off_t at = (off_t)(offset + done);
+        ssize_t got = TEMP_FAILURE_RETRY(pread(fd, (uint8_t *)p + done, n - done, at));
+        if (got < 0)
+            return -errno;
+        if (got == 0)
+            break;
+        done += (size_t)got;
+    }
+    return (int64_t)done;
+}
+
 void close_fd(int *fd)
 {
     if (*fd >= 0)

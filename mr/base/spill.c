@@ -34,19 +34,10 @@ static int write_all(int fd, const uint8_t *p, size_t n, uint64_t off)
 
 static int read_all(int fd, uint8_t *p, size_t n, uint64_t off)
 {
-    while (n) {
-        ssize_t k = pread(fd, p, n, (off_t)off);
-        if (k < 0 && errno == EINTR)
-            continue;
-        if (k < 0)
-            return -ERR_IO;
-        if (k == 0)
-            return -ERR_CORRUPT;
-        p += k;
-        off += (uint64_t)k;
-        n -= (size_t)k;
-    }
-    return 0;
+    const int64_t got = fd_read_all_at(fd, p, n, off);
+    if (got < 0)
+        return -ERR_IO;
+    return (size_t)got < n ? -ERR_CORRUPT : 0;
 }
 
 static uint8_t *put_varint(uint8_t *p, uint32_t v)

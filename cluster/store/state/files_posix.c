@@ -86,15 +86,10 @@ static int posix_sync_dir(struct store_files *fs UNUSED, const char *dir)
 
 static int read_fully(int fd, uint8_t *p, size_t n, uint64_t offset)
 {
-    for (size_t done = 0; done < n;) {
-        ssize_t r = pread(fd, p + done, n - done, (off_t)(offset + done));
-        if (r < 0 && errno == EINTR)
-            continue;
-        if (r <= 0)
-            return r < 0 ? err_from_errno(errno) : -ERR_CORRUPT;
-        done += (size_t)r;
-    }
-    return 0;
+    const int64_t got = fd_read_all_at(fd, p, n, offset);
+    if (got < 0)
+        return err_from_errno(errno);
+    return (size_t)got < n ? -ERR_CORRUPT : 0;
 }
 
 static int posix_read(struct store_files *fs UNUSED, const char *path, void *p, size_t n,

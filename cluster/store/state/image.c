@@ -187,15 +187,12 @@ static int load_block(struct store_image *i, guint file, uint64_t block)
     int err = open_to_read(i, file);
     if (err < 0 || (i->n > 0 && i->block == block))
         return err;
-    size_t n = block_bytes(file_at(i, file), block), done = 0;
-    while (done < n) {
-        ssize_t r = pread(i->fd, i->p + done, n - done, (off_t)(block * IMAGE_BLOCK + done));
-        if (r < 0 && errno == EINTR)
-            continue;
-        if (r <= 0)
-            return r < 0 ? err_from_errno(errno) : -ERR_CORRUPT; /* it became shorter */
-        done += (size_t)r;
-    }
+    size_t n = block_bytes(file_at(i, file), block);
+    const int64_t got = fd_read_all_at(i->fd, i->p, n, block * IMAGE_BLOCK);
+    if (got < 0)
+        return err_from_errno(errno);
+    if ((size_t)got < n)
+        return -ERR_CORRUPT; /* it became shorter */
     put_le32(i->p + n, block_crc(file, block, i->p, n));
     i->block = block;
     i->n = n + CRC;
