@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "fs/fuse/mount.h"
+#include "cluster/base/fd.h"
 
 extern char **environ;
 
@@ -232,18 +233,8 @@ int background_begin(int *ret_fd, struct errmsg *msg)
 
 static void report(int fd, const char *text)
 {
-    size_t n = strlen(text);
-
     (void)prctl(PR_SET_PDEATHSIG, 0); /* the parent ends when it has read this */
-    while (n) {
-        ssize_t put = write(fd, text, n);
-        if (put < 0 && errno != EINTR)
-            break;
-        if (put > 0) {
-            text += put;
-            n -= (size_t)put;
-        }
-    }
+    (void)!fd_write_all(fd, bytes_str(text));
     (void)close(fd);
 }
 

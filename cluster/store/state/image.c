@@ -385,17 +385,11 @@ static void start_writeback(const struct store_image *i)
 
 static int write_block(struct store_image *i)
 {
-    size_t n = i->n - CRC, done = 0;
+    size_t n = i->n - CRC;
     if (get_le32(i->p + n) != block_crc(i->file, i->block, i->p, n))
         return -ERR_CORRUPT;
-    while (done < n) {
-        ssize_t w = write(i->fd, i->p + done, n - done);
-        if (w < 0 && errno == EINTR)
-            continue;
-        if (w < 0)
-            return err_from_errno(errno);
-        done += (size_t)w;
-    }
+    if (fd_write_all(i->fd, bytes_of(i->p, n)) < 0)
+        return err_from_errno(errno);
     i->block++;
     i->n = 0;
     start_writeback(i);
