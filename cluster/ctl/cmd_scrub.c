@@ -97,10 +97,7 @@ static void print_json(const struct look *l, const GArray *findings)
         const struct finding *f = &g_array_index(findings, struct finding, i);
         json_open(&j, NULL, '{');
         json_string(&j, "kind", f->kind);
-        if (f->node)
-            json_number(&j, "node", f->node);
-        else
-            json_null(&j, "node");
+        json_number_or_null(&j, "node", f->node != 0, f->node);
         json_string(&j, "text", f->text);
         json_close(&j, '}');
     }

@@ -207,14 +207,6 @@ void balance_status_text(const struct balance_status *s, const struct status_gro
 
 /* --- for programs ----------------------------------------------------------------------------- */
 
-static void json_figure(struct json *j, const char *key, bool known, uint64_t value)
-{
-    if (known)
-        json_number(j, key, value);
-    else
-        json_null(j, key);
-}
-
 static const char *state_name(const struct balance_status *s)
 {
     if (s->phase == BALANCE_MOVING)
@@ -234,9 +226,9 @@ static void disks_json(const struct balance_status *s, const struct status_group
         const bool answers = stored_bytes(g, n->id, &stored);
         json_open(j, NULL, '{');
         json_number(j, "node", n->id);
-        json_figure(j, "size", n->size > 0, n->size);
-        json_figure(j, "bytes", answers, stored);
-        json_figure(j, "bytes_planned", s->complete, planned.nodes[i].bytes);
+        json_number_or_null(j, "size", n->size > 0, n->size);
+        json_number_or_null(j, "bytes", answers, stored);
+        json_number_or_null(j, "bytes_planned", s->complete, planned.nodes[i].bytes);
         json_number(j, "shards", now->nodes[i].shards);
         json_close(j, '}');
     }
@@ -259,10 +251,11 @@ void balance_status_json(const struct balance_status *s, const struct status_gro
     json_string(j, "mode", s->automatic ? BALANCE_AUTO : BALANCE_MANUAL);
     json_string(j, "state", state_name(s));
     json_string(j, "text", activity->str);
-    json_figure(j, "bytes_left", s->complete, r.bytes);
-    json_figure(j, "seconds_left", s->complete && r.seconds > 0, r.seconds);
-    json_figure(j, "capacity", knows_all_sizes(s), MIN(capacity_usable(&s->now), now.maximum));
-    json_figure(j, "capacity_max", knows_all_sizes(s), now.maximum);
+    json_number_or_null(j, "bytes_left", s->complete, r.bytes);
+    json_number_or_null(j, "seconds_left", s->complete && r.seconds > 0, r.seconds);
+    json_number_or_null(j, "capacity", knows_all_sizes(s),
+                        MIN(capacity_usable(&s->now), now.maximum));
+    json_number_or_null(j, "capacity_max", knows_all_sizes(s), now.maximum);
     disks_json(s, g, &now, j);
     json_close(j, '}');
 }

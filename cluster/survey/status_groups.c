@@ -360,10 +360,7 @@ void status_moves_json(const struct status_groups *g, struct json *j)
             json_number(j, "to", v->gid);
             json_string(j, "phase", t->phase < ARRAY_LEN(phases) ? phases[t->phase] : "?");
             json_number(j, "bytes", t->bytes);
-            if (t->expected > 0)
-                json_number(j, "bytes_expected", t->expected);
-            else
-                json_null(j, "bytes_expected");
+            json_number_or_null(j, "bytes_expected", t->expected > 0, t->expected);
             json_close(j, '}');
         }
     }
@@ -388,10 +385,7 @@ void status_groups_json(const struct status_groups *g, struct json *j)
             continue;
         json_open(j, NULL, '{');
         json_number(j, "gid", v->gid);
-        if (v->leader)
-            json_number(j, "leader", v->leader);
-        else
-            json_null(j, "leader");
+        json_number_or_null(j, "leader", v->leader != 0, v->leader);
         json_bool(j, "quorum", v->quorum);
         json_number(j, "term", v->status->term);
         json_number(j, "commit", v->status->commit);

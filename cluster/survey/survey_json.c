@@ -33,10 +33,7 @@ static void json_member(struct json *j, const struct survey *s, const struct sur
         if (g->suspect && g->repair_goal > 0)
             json_number(j, "repair_goal", g->repair_goal);
     }
-    if (lag >= 0)
-        json_number(j, "lag", (uint64_t)lag);
-    else
-        json_null(j, "lag");
+    json_number_or_null(j, "lag", lag >= 0, (uint64_t)lag);
     if (a->follows && a != s->leader)
         json_number(j, "heard_ms", a->follows->heard_ms);
     json_close(j, '}');

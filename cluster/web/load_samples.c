@@ -145,10 +145,7 @@ void load_samples_json(const struct load_samples *h, struct json *j)
         json_open(j, lines[l].json, '[');
         for (unsigned i = 0; i < LOAD_STEPS; i++) {
             const struct step *s = &h->steps[(h->next + i) % LOAD_STEPS];
-            if (s->known)
-                json_number(j, NULL, s->per_s[l]);
-            else
-                json_null(j, NULL);
+            json_number_or_null(j, NULL, s->known, s->per_s[l]);
         }
         json_close(j, ']');
     }

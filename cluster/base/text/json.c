@@ -107,6 +107,14 @@ void json_null(struct json *j, const char *key)
     g_string_append(j->text, "null");
 }
 
+void json_number_or_null(struct json *j, const char *key, bool known, uint64_t value)
+{
+    if (known)
+        json_number(j, key, value);
+    else
+        json_null(j, key);
+}
+
 void json_line_begin(struct json *j, const char *is)
 {
     json_init(j);

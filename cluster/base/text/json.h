@@ -26,6 +26,7 @@ void json_bytes(struct json *j, const char *key,
 void json_number(struct json *j, const char *key, uint64_t value);
 void json_bool(struct json *j, const char *key, bool value);
 void json_null(struct json *j, const char *key);
+void json_number_or_null(struct json *j, const char *key, bool known, uint64_t value);
 
 /* An object on a line of its own, from json_init to json_finish; its "is" says what it describes. */
 void json_line_begin(struct json *j, const char *is);

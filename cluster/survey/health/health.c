@@ -296,10 +296,7 @@ void findings_json(const GArray *findings, struct json *j)
         json_open(j, NULL, '{');
         json_string(j, "health", health_name(f->how));
         json_string(j, "kind", f->kind);
-        if (f->node)
-            json_number(j, "node", f->node);
-        else
-            json_null(j, "node");
+        json_number_or_null(j, "node", f->node != 0, f->node);
         json_string(j, "text", f->text);
         if (f->result) {
             json_string(j, "result", f->result);

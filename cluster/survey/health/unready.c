@@ -152,14 +152,6 @@ void unready_text(const struct status_groups *g, GString *out)
 
 /* --- for programs ----------------------------------------------------------------------------- */
 
-static void json_known(struct json *j, const char *key, uint64_t value)
-{
-    if (value > 0)
-        json_number(j, key, value);
-    else
-        json_null(j, key);
-}
-
 static void json_replica(struct json *j, uint32_t gid, const struct member_readiness *m)
 {
     json_open(j, NULL, '{');
@@ -168,8 +160,9 @@ static void json_replica(struct json *j, uint32_t gid, const struct member_readi
     json_bool(j, "voter", replica_votes(m));
     json_string(j, "reason", replica_reason(m));
     json_number(j, "bytes_done", m->bytes_done);
-    json_known(j, "bytes_left", m->bytes_left);
-    json_known(j, "seconds_left", replica_seconds_left(m));
+    json_number_or_null(j, "bytes_left", m->bytes_left > 0, m->bytes_left);
+    const uint64_t seconds = replica_seconds_left(m);
+    json_number_or_null(j, "seconds_left", seconds > 0, seconds);
     json_close(j, '}');
 }
 
