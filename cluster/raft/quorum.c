@@ -1,34 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/raft/quorum.h"
 #include "cluster/base/err.h"
-
-static bool contains(const raft_id *ids, unsigned n, raft_id id)
-{
-    for (unsigned i = 0; i < n; i++)
-        if (ids[i] == id)
-            return true;
-    return false;
-}
+#include "cluster/base/search.h"
 
 bool quorum_is_incoming(const struct raft_conf *conf, raft_id id)
 {
-    return contains(conf->voters, conf->n_voters, id);
+    return ids_have(conf->voters, conf->n_voters, id);
 }
 
 bool quorum_is_voter(const struct raft_conf *conf, raft_id id)
 {
-    return quorum_is_incoming(conf, id) || contains(conf->outgoing, conf->n_outgoing, id);
+    return quorum_is_incoming(conf, id) || ids_have(conf->outgoing, conf->n_outgoing, id);
 }
 
 bool quorum_is_member(const struct raft_conf *conf, raft_id id)
 {
-    return quorum_is_voter(conf, id) || contains(conf->learners, conf->n_learners, id);
+    return quorum_is_voter(conf, id) || ids_have(conf->learners, conf->n_learners, id);
 }
 
 static bool distinct(const raft_id *ids, unsigned n)
 {
     for (unsigned i = 0; i < n; i++)
-        if (ids[i] == RAFT_NONE || contains(ids, i, ids[i]))
+        if (ids[i] == RAFT_NONE || ids_have(ids, i, ids[i]))
             return false;
     return true;
 }
@@ -52,7 +45,7 @@ static bool same_set(const raft_id *a, unsigned n_a, const raft_id *b, unsigned 
     if (n_a != n_b)
         return false;
     for (unsigned i = 0; i < n_a; i++)
-        if (!contains(b, n_b, a[i]))
+        if (!ids_have(b, n_b, a[i]))
             return false;
     return true;
 }

@@ -128,13 +128,8 @@ static int plan_away(struct vacate *d, struct home *h, const struct group_place 
 
 static bool may_keep(const struct vacate *d, uint32_t node)
 {
-    for (unsigned i = 0; i < d->plan.n_drained; i++)
-        if (d->plan.drained[i] == node)
-            return true;
-    for (unsigned i = 0; i < d->plan.n_nodes; i++)
-        if (d->plan.nodes[i] == node)
-            return true;
-    return false;
+    return ids_have(d->plan.drained, d->plan.n_drained, node) ||
+           ids_have(d->plan.nodes, d->plan.n_nodes, node);
 }
 
 /* The group was sent to a node that does not answer any more: chooses another one. */

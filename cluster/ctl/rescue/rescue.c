@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "cluster/base/placement/capacity.h"
+#include "cluster/base/search.h"
 #include "cluster/ctl/rescue/rescue_replica.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/shard/rescue.h"
@@ -76,17 +77,10 @@ static bool has_vote(const struct rescuer *r, const struct rescue_replica *g)
     struct raft_conf conf;
     uint64_t index;
     struct bytes data = kv_conf(g->kv, &index);
-    if (index > 0 && raft_conf_decode(data, &conf) == 0) {
-        for (unsigned i = 0; i < conf.n_voters; i++)
-            if (conf.voters[i] == r->self)
-                return true;
-        return false;
-    }
+    if (index > 0 && raft_conf_decode(data, &conf) == 0)
+        return ids_have(conf.voters, conf.n_voters, r->self);
     const struct kv_group *row = g->gid ? kv_group(r->all[0].kv, g->gid) : NULL;
-    for (unsigned i = 0; row && i < row->n_members; i++)
-        if (row->members[i] == r->self)
-            return true;
-    return g->gid == 0;
+    return g->gid == 0 || (row && ids_have(row->members, row->n_members, r->self));
 }
 
 static int open_replica(struct rescuer *r, uint32_t gid, struct errmsg *msg)

@@ -112,13 +112,7 @@ void groups_set(struct groups *s, const struct kv_group *g)
 
 bool group_home_has(const struct kv_group *g, uint32_t node)
 {
-    bool has = false;
-
-    for (unsigned i = 0; i < g->n_home; i++)
-        has |= g->home[i] == node;
-    for (unsigned i = 0; i < g->n_held; i++)
-        has |= g->held[i] == node;
-    return has;
+    return ids_have(g->home, g->n_home, node) || ids_have(g->held, g->n_held, node);
 }
 
 static unsigned without_removed(const struct nodes *nodes, const uint32_t *from, unsigned n,
