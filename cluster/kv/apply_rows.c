@@ -63,13 +63,12 @@ void apply_touched(struct kv *kv, struct bytes key)
         return;
     unsigned shard = layout_shard(key);
     enum shard_state state = kv_shard(kv, shard)->state;
-    uint8_t p[8];
 
     if (state != SHARD_MOVING && state != SHARD_CLOSING)
         return;
-    put_le64(p, kv->index + 1); /* the entry that is being applied */
-    round_put(&kv->round, layout_touched_key(&kv->arena, shard, bytes_of(key.p + 2, key.n - 2)),
-              bytes_of(p, sizeof(p)));
+    round_put_le64(&kv->round,
+                   layout_touched_key(&kv->arena, shard, bytes_of(key.p + 2, key.n - 2)),
+                   kv->index + 1); /* the entry that is being applied */
 }
 
 int apply_edit_overlay(struct kv *kv, const struct msg_txn_reply *reply)

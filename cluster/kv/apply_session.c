@@ -100,10 +100,8 @@ static int fence(struct kv *kv, uint64_t client)
 static void await_fencing(struct kv *kv, const struct kv_entry *e, uint64_t client)
 {
     struct kv_fencing f = {client, e->index};
-    uint8_t p[8];
 
-    put_le64(p, e->index);
-    round_put(&kv->round, layout_fencing_key(&kv->arena, client), bytes_of(p, sizeof(p)));
+    round_put_le64(&kv->round, layout_fencing_key(&kv->arena, client), e->index);
     g_array_append_val(kv->fencing, f);
 }
 
@@ -270,7 +268,6 @@ static int drop_strangers(struct kv *kv, const struct msg_session_set *m)
 
 static int take_set(struct kv *kv, const struct kv_entry *e, const struct msg_session_set *m)
 {
-    uint8_t p[8];
     int err = drop_strangers(kv, m);
 
     for (unsigned i = kv->sessions.live->len; !err && i > 0; i--) {
@@ -289,8 +286,7 @@ static int take_set(struct kv *kv, const struct kv_entry *e, const struct msg_se
         sessions_add(&kv->sessions, client, 0, e->time_ns, BYTES_NONE);
     }
     kv->sessions_as_of = m->as_of;
-    put_le64(p, m->as_of);
-    round_put(&kv->round, layout_sessions_as_of_key(&kv->arena), bytes_of(p, sizeof(p)));
+    round_put_le64(&kv->round, layout_sessions_as_of_key(&kv->arena), m->as_of);
     return err;
 }
 

@@ -154,6 +154,14 @@ void round_put(struct round *r, struct bytes key, struct bytes value)
     put(r, slot_of(r, key), value);
 }
 
+void round_put_le64(struct round *r, struct bytes key, uint64_t value)
+{
+    uint8_t p[8];
+
+    put_le64(p, value);
+    round_put(r, key, bytes_of(p, sizeof(p)));
+}
+
 void round_edit(struct round *r, struct bytes key, struct body_edit *edit)
 {
     struct overlay_slot *slot = slot_of(r, key);

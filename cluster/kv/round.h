@@ -68,6 +68,7 @@ NODISCARD int round_warm(struct round *r, struct bytes key, struct store_part pa
 /* The size of a value, which is not read. -ERR_NOT_FOUND. */
 NODISCARD int round_get_size(struct round *r, struct bytes key, size_t *ret);
 void round_put(struct round *r, struct bytes key, struct bytes value);
+void round_put_le64(struct round *r, struct bytes key, uint64_t value);
 /* In a group with pages. The row cannot be read until the round is written. */
 void round_edit(struct round *r, struct bytes key, struct body_edit *edit);
 /* The same for a row that is put again and again: `at` remembers where it lies, so that most of the

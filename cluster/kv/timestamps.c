@@ -19,17 +19,9 @@ uint64_t kv_date(const struct kv *kv)
     return MAX(date_of(kv, kv->time_ns), kv->time_floor);
 }
 
-static void put_number(struct kv *kv, struct bytes key, uint64_t value)
-{
-    uint8_t p[8];
-
-    put_le64(p, value);
-    round_put(&kv->round, key, bytes_of(p, sizeof(p)));
-}
-
 static void put_time_floor(struct kv *kv, uint64_t time)
 {
-    put_number(kv, layout_time_key(&kv->arena), time);
+    round_put_le64(&kv->round, layout_time_key(&kv->arena), time);
     kv->time_floor = time;
 }
 
@@ -59,7 +51,7 @@ int apply_clock(struct kv *kv, const struct kv_entry *e, struct bytes in,
 
     if (dec_clock_ahead(in, &kv->arena, &m) < 0 || m.ahead > kv->entry_time)
         return apply_status(kv, e, sink, -ERR_INVALID);
-    put_number(kv, layout_ahead_key(&kv->arena), m.ahead);
+    round_put_le64(&kv->round, layout_ahead_key(&kv->arena), m.ahead);
     put_time_floor(kv, 0);
     kv->ahead = m.ahead;
     return apply_status(kv, e, sink, 0);

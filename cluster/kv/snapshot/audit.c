@@ -187,14 +187,6 @@ static int repair_live(struct census *c, struct bytes key, struct bytes row)
     return 0;
 }
 
-static void put_number(struct census *c, struct bytes key, uint64_t number)
-{
-    uint8_t p[8];
-
-    put_le64(p, number);
-    round_put(&c->kv->round, key, bytes_of(p, sizeof(p)));
-}
-
 static void repair_bodies(struct census *c)
 {
     for (unsigned i = 0; i < c->bodies->len; i++) {
@@ -204,7 +196,8 @@ static void repair_bodies(struct census *c)
         if (body->references == 0)
             round_delete(&c->kv->round, layout_body_key(&c->arena, c->shard, name));
         if (body->references > 1) {
-            put_number(c, layout_shared_key(&c->arena, c->shard, name), body->references - 1);
+            round_put_le64(&c->kv->round, layout_shared_key(&c->arena, c->shard, name),
+                           body->references - 1);
             c->n_shared++;
         }
     }
@@ -226,7 +219,7 @@ static int repair_totals(struct census *c)
     kv->counters[c->shard].value = COUNTER_UNKNOWN;
     int err = apply_counter(kv, c->shard, &counter);
     if (!err && counter < c->highest) {
-        put_number(c, layout_counter_key(&c->arena, c->shard), c->highest);
+        round_put_le64(&c->kv->round, layout_counter_key(&c->arena, c->shard), c->highest);
         kv->counters[c->shard].value = c->highest;
     }
     return err;
