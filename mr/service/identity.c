@@ -67,7 +67,6 @@ int service_find_job_user(struct mr_service *s, struct errmsg *msg)
     struct passwd pw, *found = NULL;
     char buf[4096];
     s->own_uid = geteuid();
-    s->own_gid = getegid();
     if (s->own_uid != 0)
         return 0;
     getpwnam_r(name, &pw, buf, sizeof buf, &found);

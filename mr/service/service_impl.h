@@ -24,7 +24,7 @@ struct mr_service {
     struct mr_service_options o; /* with copies of the strings */
     uint64_t incarnation;        /* of the worker: random; new unless its map output was retained */
     uint32_t job_uid, job_gid;   /* of job_user */
-    uint32_t own_uid, own_gid;   /* ours; uid 0: jobs run as their owners */
+    uint32_t own_uid;            /* ours; uid 0: jobs run as their owners */
     char *cgroup;                /* for those of the tasks; NULL: none to be had (cgroup.h) */
     pthread_mutex_t lock;
     struct door *door; /* under lock; NULL or lost: to be opened */

@@ -28,7 +28,7 @@ struct state_dump {
     struct store *store;
     struct arena arena;
     struct shard_sum *shards; /* by number */
-    uint64_t n_sessions, n_damaged;
+    uint64_t n_damaged;
 };
 
 /* --- lines ------------------------------------------------------------------------------------ */
@@ -111,7 +111,6 @@ static void tell_session(struct state_dump *d, struct bytes key, struct bytes va
     g_autoptr(GString) name = g_string_new(NULL);
     g_autofree char *opened = time_text(get_le64(value.p + 8));
     escape_bytes(name, bytes_of(value.p + 16, value.n - 16));
-    d->n_sessions++;
     if (d->o->json) {
         struct json j;
         json_line_begin(&j, "session");
