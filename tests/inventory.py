@@ -63,6 +63,8 @@ def expected_tests():
     for script in tracked("tests/sh/*"):
         if script != "tests/sh/lib.sh" and "\n# Tier: long." not in Path(script).read_text():
             yield f"sh:{Path(script).stem}"
+        if "\n# Tier: quick." in Path(script).read_text():
+            yield f"asan-sh:{Path(script).stem}"
     for source in tracked("tests/fuzz/*.c"):
         if re.search(r"^\w+ fuzz_one\(", Path(source).read_text(), re.M):
             yield f"fuzz:{Path(source).stem}"

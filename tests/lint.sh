@@ -87,6 +87,9 @@ lint() {
         [ -e "$cache/$key" ] || printf '%s\n' "$key" "$command"
     done <"$work/jobs" | xargs -r -d '\n' -n 2 -P "$(nproc)" sh tests/lint.sh --one "$build" "$cache"
 
+    while read -r key file _; do
+        [ -e "$cache/$key" ] || echo "$file has no result in $cache"
+    done <"$work/jobs"
     cut -f 2 "$work/jobs" >"$build/linted" # for inventory.py
     cut -f 1 "$work/jobs" >"$work/keys"
     (cd "$cache" && xargs -r touch -c <"$work/keys" && xargs -r cat <"$work/keys" 2>/dev/null) | sort -u |

@@ -18,6 +18,13 @@
 set -u
 . "$(dirname "$0")/lib/prepare.sh"
 . "$top/tests/lib/long.sh"
+build=${RAFTFS_BUILD:-$top/build}
+# Two runs in one directory would erase each other's results. No daemon of a test inherits the lock.
+if [ "${RAFTFS_LOCKED:-}" != "$build" ]; then
+    mkdir -p "$build" || exit 1
+    flock -n "$build" true || echo "waiting for another run in $build; set RAFTFS_BUILD to run beside it" >&2
+    RAFTFS_LOCKED=$build exec flock -o "$build" sh "$0" "$@"
+fi
 tier=default folder='' pattern='' long_part=''
 usage() {
     echo "usage: run.sh [--quick | --ci | --long] [FOLDER | PATTERN]
@@ -49,7 +56,6 @@ default:*) tiers='quick default ci' ;; # a test that is asked for by name is mea
 ci:*) tiers=ci ;;
 long:*) tiers='quick default ci long' ;;
 esac
-build=${RAFTFS_BUILD:-$top/build}
 RAFTFS_DRAW=${RAFTFS_DRAW:-$(git -C "$top" rev-parse --short=15 HEAD 2>/dev/null)}
 export RAFTFS_DRAW RAFTFS_TIER="$tier"
 cores=$(nproc)
@@ -235,9 +241,8 @@ simulations() (
     patience=30
     meson_tests plain "$build/gcc" sim trace
     asan_options
-    # asan_tests reports a build that fails.
-    ! with_lower_tiers build_asan 2>/dev/null || [ ! -d "$build/asan" ] ||
-        with_lower_tiers meson_tests asan "$build/asan" sim trace
+    with_lower_tiers build_asan || exit 1
+    [ ! -d "$build/asan" ] || with_lower_tiers meson_tests asan "$build/asan" sim trace
 )
 
 lint_and_package() {
@@ -281,7 +286,7 @@ ci_tier() { # SUITE..., besides the simulations
     shell_tests sh "$build/gcc"
     took shell
     plain_tests "$@"
-    wait "$background"
+    wait "$background" || count simulations 1
     cat "$build/simulations.log"
     took 'the rest of the builds and simulations'
     for kind in asan tsan fuzz; do

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # long.sh - the parts of `run.sh --long`. Sourced by run.sh, whose variables and functions it uses.
 #
-# A part that has passed leaves a file in BUILD/long/TREE, so that a run of hours can be interrupted and continued.
+# A part that has passed leaves its results in BUILD/long/TREE, so that a run of hours can be interrupted and continued.
 #
 #   long_parts       prints their names, in the order in which they run
 #   run_long_parts   runs $long_part if it is set, or else all that have not passed on this tree
@@ -45,29 +45,39 @@ run_long_part() { # PART
     esac
 }
 
-# What decides the result of a part: the tree, and what this user may do.
-tree_and_rights() (
-    id -u
-    [ ! -w /dev/fuse ] || echo fuse
-    cd "$top" && git rev-parse HEAD && git diff HEAD && git ls-files -oz --exclude-standard | xargs -0r sha256sum
-)
+# A hash of what decides the result of a part: the tree, and what this user may do. Outside a clone nothing tells whether
+# the tree has changed, so it differs each time.
+tree_hash() {
+    {
+        id -u
+        [ ! -w /dev/fuse ] || echo fuse
+        cd "$top" && git rev-parse HEAD && git diff HEAD && git ls-files -oz --exclude-standard | xargs -0r sha256sum || date
+    } 2>/dev/null | sha256sum | cut -c 1-16
+}
+
+# A part whose tests were skipped, for example without a mirror, must run again, unless CI allows these skips.
+has_passed() { # RESULTS
+    sed '/^#/d; /^$/d; s/\*/.*/g; s/^/skipped [0-9]* /' "$top/.ci/skips" >"$build/long/allowed"
+    grep -q '^passed ' "$1" && ! grep -E '^(failed|skipped) ' "$1" | grep -qvxf "$build/long/allowed"
+}
 
 run_long_parts() {
-    # Outside a clone nothing tells whether the tree has changed, so each run has its own name.
-    tree=$({ tree_and_rights || date; } 2>/dev/null | sha256sum | cut -c 1-16)
+    tree=$(tree_hash)
     mkdir -p "$build/long/$tree"
     for this in ${long_part:-$(long_parts)}; do
         if [ -z "$long_part" ] && [ -e "$build/long/$tree/$this" ]; then
             echo "=== $this has passed on this tree"
-            count "$this" 0
+            cat "$build/long/$tree/$this" >>"$results"
             continue
         fi
         echo "=== $this"
         rm -f "$build/long/$tree/$this"
-        before="$(counted failed) $(counted passed)"
+        before=$(wc -l <"$results")
         run_long_part "$this"
         took "$this"
-        [ "$(counted failed)" != "${before% *}" ] || [ "$(counted passed)" = "${before#* }" ] ||
-            touch "$build/long/$tree/$this"
+        tail -n +$((before + 1)) "$results" >"$build/long/part"
+        if has_passed "$build/long/part" && [ "$(tree_hash)" = "$tree" ]; then
+            mv "$build/long/part" "$build/long/$tree/$this"
+        fi
     done
 }

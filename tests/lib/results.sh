@@ -16,7 +16,7 @@ began=$(date +%s) times=
 
 begin_results() {
     results=$build/$1.results
-    mkdir -p "$build" && : >"$results"
+    : >"$results"
 }
 
 count() {

@@ -97,7 +97,7 @@ crash "$T/home/mnt"
 $as_user rm home/mnt/f || fail "the file"
 
 # fusermount3 3.14 does not do that for an ordinary user.
-[ "$(id -u)" = 0 ] || exit 0
+[ "$(id -u)" = 0 ] || skip "the rest: auto_unmount needs root"
 say "auto_unmount waits for the death of the holder"
 crash "$T/mnt"
 same "$(cat mnt/f)" a "the file"

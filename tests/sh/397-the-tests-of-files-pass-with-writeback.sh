@@ -8,6 +8,7 @@
 need_fuse
 [ -z "${RAFTFS_WRITEBACK:-}" ] || skip "RAFTFS_WRITEBACK is set for the whole run"
 numbers=${TESTS:-$(by_tier '340|355' '[1-6]')}
+accepted=$(by_tier 0 '0|77') # exit statuses
 ROUNDS=$(by_tier 150 '')
 export ROUNDS RAFTFS_TIER=default
 tests_for() { # WAY
@@ -23,5 +24,5 @@ for way in ${WAYS:-all first}; do
     RAFTFS_WRITEBACK=$way xargs -d '\n' -n 1 -P 4 sh "$top/tests/lib/shell_test.sh" "$bin" "$T/$way/sh" <"$way/tests"
     same "$(cat "$way"/sh/*.status | wc -l)" "$(wc -l <"$way/tests")" "tests that have ended"
 done
-failed=$(grep -vxlE '0|77' ./*/sh/*.status)
+failed=$(grep -vxlE "$accepted" ./*/sh/*.status)
 same "$failed" "" "tests that failed"
