@@ -148,6 +148,26 @@ TEST(the_next_fsync_reports_the_error_of_an_interrupted_one)
     T_OK(sync_file(&after));
 }
 
+TEST(close_reports_the_error_of_an_interrupted_fsync)
+{
+    lose_data_in_interrupted_fsync();
+    T_ERRNO(EIO, k_flush(&after, f, fh, 1));
+    T_ERRNO(EIO, sync_file(&after));
+    T_OK(k_flush(&after, f, fh, 1));
+}
+
+TEST(close_reports_the_loss_that_an_interrupted_write_has_found)
+{
+    const struct fuse_write_in in = {
+        .fh = fh, .size = sizeof("new"), .flags = guest_flags_encode(O_RDWR | O_DIRECT)};
+
+    after.unique = 100;
+    T_OK(k_write(&before, f, fh, "old"));
+    fake_before_write_by(node.m.client, pthread_self(), interrupt_and_expire, NULL);
+    T_ERRNO(EIO, ASK(&before, FUSE_WRITE, f, &in, "new"));
+    T_ERRNO(EIO, k_flush(&after, f, fh, 1));
+}
+
 TEST(a_file_with_such_an_error_is_not_handed_over)
 {
     const struct guest_leave_in in = {0};
@@ -191,6 +211,8 @@ T_MAIN(RESTARTED(a_running_write_does_not_overwrite_a_newer_one),
        RESTARTED(a_request_that_waits_for_an_old_one_can_be_interrupted),
        RESTARTED(an_old_fsync_does_not_hold_up_other_files),
        RESTARTED(the_next_fsync_reports_the_error_of_an_interrupted_one),
+       RESTARTED(close_reports_the_error_of_an_interrupted_fsync),
+       RESTARTED(close_reports_the_loss_that_an_interrupted_write_has_found),
        RESTARTED(a_file_with_such_an_error_is_not_handed_over),
        RESTARTED(a_late_unlock_does_not_release_a_newer_lock),
        RESTARTED(an_old_wait_for_a_lock_is_cancelled),

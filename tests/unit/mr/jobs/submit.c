@@ -259,6 +259,27 @@ TEST(a_job_that_was_refused_for_lack_of_space_does_not_run)
     rig_end(&g);
 }
 
+static void free_space(void *arg UNUSED)
+{
+    fake_full(g.cluster, false);
+}
+
+static void refuse_this_write(void *arg UNUSED)
+{
+    fake_full(g.cluster, true);
+    fake_before_write_by(g.client, pthread_self(), free_space, NULL);
+}
+
+/* After an interrupted close(2), nothing else can tell the user. */
+TEST(a_submission_that_fails_at_the_release_writes_last_error)
+{
+    begin();
+    fake_before_write_by(g.client, pthread_self(), refuse_this_write, NULL);
+    release_spec(&g);
+    T_CONTAINS(rig_cat(&g, NULL, "last-error"), "x.job: not submitted: No space left");
+    rig_end(&g);
+}
+
 T_MAIN(T(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run),
        T(an_empty_directory_does_not_block_a_later_run),
        T(the_empty_directory_of_another_user_stays), T(a_file_or_a_directory_with_files_stays),
@@ -269,4 +290,5 @@ T_MAIN(T(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run),
        T(the_loser_does_not_move_the_run_of_the_winner_into_the_history),
        T(a_submission_succeeds_although_the_loser_removes_its_directory),
        T(each_open_file_keeps_the_result_of_its_own_close),
-       T(a_job_that_was_refused_for_lack_of_space_does_not_run))
+       T(a_job_that_was_refused_for_lack_of_space_does_not_run),
+       T(a_submission_that_fails_at_the_release_writes_last_error))
