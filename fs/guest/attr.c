@@ -186,7 +186,7 @@ int op_setattr(struct op *r)
                 : volume_setattr(r->volume, r->ino, &r->who, which, &want, &a);
     if (rc == 0)
         answer_attr(r, &a);
-    return rc;
+    return opened ? handle_keep_loss(r, h, rc) : rc;
 }
 
 /* --- the rest ----------------------------------------------------------------------------------- */

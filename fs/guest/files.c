@@ -171,6 +171,17 @@ static int find_file(struct op *r, uint64_t number, int access, struct handle **
     return rc;
 }
 
+int handle_keep_loss(const struct op *r, struct handle *h, int rc)
+{
+    if ((rc == -EIO || rc == -ENOSPC || rc == -EDQUOT) && op_is_cancelled(r)) {
+        pthread_mutex_lock(&r->guest->all->lock);
+        h->error = rc;
+        h->unreported = true;
+        pthread_mutex_unlock(&r->guest->all->lock);
+    }
+    return rc;
+}
+
 int op_read(struct op *r)
 {
     const struct fuse_read_in *in = &r->in.read;
@@ -207,7 +218,7 @@ int op_write(struct op *r)
     int64_t n =
         volume_write_piece(h->file, r->data.p, r->data.n, in->offset, mapped ? NULL : &r->who);
     if (n < 0)
-        return (int)n;
+        return handle_keep_loss(r, h, (int)n);
     out.size = (uint32_t)n;
     op_answer(r, &out, sizeof(out));
     return 0;
@@ -222,6 +233,10 @@ int op_flush(struct op *r)
         return rc;
     int unlocked = locks_closed(r, r->in.flush.lock_owner);
     rc = volume_flush(h->file);
+    pthread_mutex_lock(&r->guest->all->lock);
+    if (rc == 0 && h->unreported)
+        rc = h->error;
+    pthread_mutex_unlock(&r->guest->all->lock);
     lock_owners_flushed(r->guest->lockers, h->number);
     return rc ? rc : unlocked;
 }
@@ -239,12 +254,12 @@ int handle_sync(struct op *r, struct handle *h)
     int rc = volume_fsync(h->file);
 
     pthread_mutex_lock(&r->guest->all->lock);
-    if (rc == 0 && (h->sync_interrupted || h->failed_sync == r->head.unique))
-        rc = h->sync_error;
+    if (rc == 0 && (h->unreported || h->failed_sync == r->head.unique))
+        rc = h->error;
     if (rc && rc != -EINTR) {
         h->failed_sync = r->head.unique;
-        h->sync_error = rc;
-        h->sync_interrupted = op_is_cancelled(r);
+        h->error = rc;
+        h->unreported = op_is_cancelled(r);
     }
     pthread_mutex_unlock(&r->guest->all->lock);
     return rc;
@@ -266,7 +281,10 @@ int op_fallocate(struct op *r)
 
     if (rc == 0)
         rc = privilege_drop(r);
-    return rc ? rc : volume_fallocate(h->file, (int)in->mode, in->offset, in->length, &r->who);
+    if (rc)
+        return rc;
+    rc = volume_fallocate(h->file, (int)in->mode, in->offset, in->length, &r->who);
+    return handle_keep_loss(r, h, rc);
 }
 
 int op_lseek(struct op *r)
@@ -280,7 +298,7 @@ int op_lseek(struct op *r)
         return rc;
     int64_t at = volume_seek(h->file, in->offset, (int)in->whence);
     if (at < 0)
-        return (int)at;
+        return handle_keep_loss(r, h, (int)at);
     out.offset = (uint64_t)at;
     op_answer(r, &out, sizeof(out));
     return 0;

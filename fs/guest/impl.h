@@ -216,9 +216,9 @@ struct handle {
     fs_ino ino;
     int flags;                /* of open(2) */
     struct volume_file *file; /* NULL: a directory */
-    uint64_t failed_sync; /* guests.lock, all three: the last FSYNC that failed, and its error */
-    int sync_error;
-    bool sync_interrupted; /* so its caller may have got EINTR instead */
+    uint64_t failed_sync;     /* guests.lock, all three: the last FSYNC that failed */
+    int error;                /* of that, or of a later request that was interrupted */
+    bool unreported;          /* the program may have got EINTR instead */
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);
@@ -273,6 +273,9 @@ int op_read(struct op *r);
 int op_write(struct op *r);
 int op_flush(struct op *r);
 int op_release(struct op *r);
+/* Returns rc, the result of a call that reports lost data only once. If the request was interrupted,
+ * each FLUSH repeats such an error, until an FSYNC has. */
+NODISCARD int handle_keep_loss(const struct op *r, struct handle *h, int rc);
 /* volume_fsync, but it repeats an error that may not have reached the program. */
 NODISCARD int handle_sync(struct op *r, struct handle *h);
 int op_fsync(struct op *r);
