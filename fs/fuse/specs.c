@@ -106,6 +106,6 @@ void spec_renamed(struct daemon *d, fs_ino from_dir, const char *from, fs_ino di
     if (volume_lookup(d->volume, dir, name, &a) < 0)
         return;
     spec_remember(d, dir, name, a.ino, 0);
-    if (o->ops->check(o->ctx, dir, name, a.ino, who) == 0)
-        o->ops->settled(o->ctx, dir, name, a.ino, who);
+    (void)o->ops->check(o->ctx, dir, name, a.ino, who); /* `settled` knows its result */
+    o->ops->settled(o->ctx, dir, name, a.ino, who);
 }

@@ -336,6 +336,13 @@ static bool take_checked(struct submit *s, fs_ino ino)
     return known;
 }
 
+static void explain_error(struct submit *s, int no)
+{
+    if (no < 0 && !s->msg.text[0])
+        errmsg_set(&s->msg, err_from_errno(-no), "%s: not submitted: %s", s->file,
+                   no == -EBUSY ? "another submission of this job was faster" : strerror(-no));
+}
+
 int jobs_check(void *ctx, fs_ino dir, const char *name, fs_ino ino, const struct volume_caller *who)
 {
     struct submit s = {.o = ctx, .who = who, .file = name};
@@ -344,9 +351,7 @@ int jobs_check(void *ctx, fs_ino dir, const char *name, fs_ino ino, const struct
     if (!s.msg.text[0] && (no == -EINTR || no == -ETIMEDOUT || no == -EIO)) {
         (void)take_checked(&s, ino); /* so the RELEASE tries again */
     } else {
-        if (no < 0 && !s.msg.text[0])
-            errmsg_set(&s.msg, err_from_errno(-no), "%s: not submitted: %s", name,
-                       no == -EBUSY ? "another submission of this job was faster" : strerror(-no));
+        explain_error(&s, no);
         if (s.msg.text[0])
             submit_reject(&s);
         note_checked(&s, ino, no == 0 ? s.run : 0);
@@ -385,6 +390,7 @@ void jobs_settled(void *ctx, fs_ino dir, const char *name, fs_ino ino,
 {
     struct submit s = {.o = ctx, .who = who, .file = name};
     int no = take_checked(&s, ino) ? submit_begin(&s) : submit_spec(&s, dir, ino);
+    explain_error(&s, no);
     if (no == 0 && s.run && !s.msg.text[0] && submit_launch(&s) < 0)
         errmsg_set(&s.msg, -ERR_IO, "%s: launching failed; copy it again", name);
     if (s.msg.text[0])
