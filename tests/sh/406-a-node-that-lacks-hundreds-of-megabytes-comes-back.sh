@@ -20,8 +20,7 @@ counter() { # NODE NAME
 }
 is_more() { [ "$(counter "$1" "$2")" -gt "$3" ]; }
 
-in_groups() { [ "$(ctl config --json | jq '[.owners[] | select(. == 0)] | length')" = 0 ]; }
-wait_for 60 in_groups || fail "group 0 keeps shards" # its replica would have all at once
+await_shards # else the replica of group 0 would have all at once, and the fill would wait for frozen shards
 say "n$away is away while some 200 MB are written"
 node_kill "$away"
 puts=0
