@@ -3,7 +3,7 @@
 # demo.sh - from nothing to a word count on a mounted, replicated directory.
 #
 # Installs missing packages, builds, makes a cluster of three nodes with mutual TLS, mounts it, copies
-# at least 20 MB of this machine's real text in, counts its words with a MapReduce job, kills the
+# 20 to 60 MB of this machine's real text in, counts its words with a MapReduce job, kills the
 # leading node in the middle of it, and compares the result with tr | sort | uniq -c over the same
 # files. Ends with "all good" and exit 0, or at the first step that fails. Cleans up after itself.
 #
@@ -34,7 +34,7 @@ gather_text() {
     cat /usr/share/common-licenses/* >books/licences.txt
     for section in 1 2 3 4 5 7 8; do
         find /usr/share/man/man$section -name '*.gz' -type f 2>/dev/null | LC_ALL=C sort |
-            xargs -r zcat 2>/dev/null >books/man$section.txt
+            xargs -r zcat 2>/dev/null | head -c 8000000 >books/man$section.txt
     done
     for more in /usr/share/doc /usr/include /usr/share/perl /usr/lib/python3 /usr/lib; do
         [ "$(du -sb books | cut -f 1)" -ge 21000000 ] && break

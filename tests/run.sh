@@ -174,7 +174,10 @@ shell_tests() { # LABEL DIR
     done
 }
 
-asan_options() { export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1; }
+# Recording the stack of each allocation takes a tenth of the time. A test that is run by hand reports whole stacks.
+asan_options() {
+    export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1:malloc_context_size=4 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
+}
 
 # The unit tests leave out the programs' own code, so the quick tier's shell tests run on this build, too.
 asan_tests() {

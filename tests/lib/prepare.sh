@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # prepare.sh - sourced by the scripts in tests/: installs what is missing, builds.
 #
-# Sets nothing but: top (the checkout), targets (nothing). Functions:
+# Sets nothing but: top (the checkout), targets (nothing), this_run. Functions:
 #   build_packages            prints the packages that building and running need: those of cluster/debian/control
 #   test_packages TIERS       prints what the tests of these tiers need besides: those of tests/packages
 #   install_packages NAME...  those that are not installed, by apt-get
@@ -54,15 +54,18 @@ install_packages() {
     fi
 }
 
-# A directory that is there may have been set up by hand, with other options or before packages were installed.
+# A directory that is there may have been set up by hand, with other options or before packages were installed. So it is
+# configured again, but only once in a run.
+this_run=$(date +%s.%N)
 set_up() { # OPTION...
     if [ ! -f "$dir/build.ninja" ]; then
         linker=
         ! command -v mold >/dev/null || linker='CC_LD=mold CXX_LD=mold'
         env $linker meson setup "$dir" "$top" "$@"
-    elif [ $# -gt 0 ]; then
+    elif [ $# -gt 0 ] && [ "$(cat "$dir/set-up" 2>/dev/null)" != "$this_run $*" ]; then
         meson setup --reconfigure "$dir" "$top" "$@"
-    fi
+    fi || return
+    [ $# = 0 ] || echo "$this_run $*" >"$dir/set-up"
 }
 
 # shellcheck disable=SC2086 # $targets are several

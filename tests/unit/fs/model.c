@@ -370,6 +370,8 @@ static void check_read(struct world *w, unsigned m, int f, uint64_t off, uint64_
     int64_t want = end > n->base + off ? (int64_t)(end - n->base - off) : 0;
     say(w, "read %d on %u: %zu at +%zu", f, m, (size_t)len, (size_t)off);
     SAME(w, volume_read(n->open[m], got, len, n->base + off), want);
+    if (want == 0 || memcmp(got, n->data + off, (size_t)want) == 0)
+        return;
     for (int64_t i = 0; i < want; i++) {
         if (got[i] != n->data[off + (uint64_t)i])
             say(w, "differs at +%zu", (size_t)off + (size_t)i);
