@@ -61,10 +61,12 @@ after_reboot() {
 shell_tests() { # NUMBER...
     systemctl stop mnt-kv.automount mnt-kv.mount 'raftfsd@*' || fail "stop"
     mkdir -p /opt/build/sh
+    restarts=10 # an emulator is too slow for more
+    [ "$(systemd-detect-virt)" != kvm ] || restarts=100
     for number; do
         kinds=
         [ "$number" != 274 ] || kinds=plain
-        RAFTFS_KINDS=$kinds RAFTFS_RESTARTS=100 RAFTFS_SH_TIMEOUT=900 \
+        RAFTFS_KINDS=$kinds RAFTFS_RESTARTS=$restarts RAFTFS_SH_TIMEOUT=900 \
             sh "$here/shell_test.sh" /opt/build/gcc /opt/build/sh "$here/../sh/$number"-*.sh
     done
     for number; do
