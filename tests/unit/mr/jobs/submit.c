@@ -259,25 +259,35 @@ TEST(a_job_that_was_refused_for_lack_of_space_does_not_run)
     rig_end(&g);
 }
 
-static void free_space(void *arg UNUSED)
-{
-    fake_full(g.cluster, false);
-}
+static pthread_t submitter; /* hooks run on another thread */
 
-static void refuse_this_write(void *arg UNUSED)
+static void refuse_one_write(void *arg)
 {
-    fake_full(g.cluster, true);
-    fake_before_write_by(g.client, pthread_self(), free_space, NULL);
+    int *writes_left = arg;
+    fake_full(g.cluster, --*writes_left == 0);
+    fake_before_write_by(g.client, submitter, refuse_one_write, arg);
 }
 
 /* After an interrupted close(2), nothing else can tell the user. */
 TEST(a_submission_that_fails_at_the_release_writes_last_error)
 {
-    begin();
-    fake_before_write_by(g.client, pthread_self(), refuse_this_write, NULL);
-    release_spec(&g);
-    T_CONTAINS(rig_cat(&g, NULL, "last-error"), "x.job: not submitted: No space left");
-    rig_end(&g);
+    unsigned refused = 0;
+    submitter = pthread_self();
+    for (int n = 1, writes_left = 0; writes_left <= 0; n++) {
+        begin();
+        rig_lead(&g, 0);
+        writes_left = n;
+        fake_before_write_by(g.client, submitter, refuse_one_write, &writes_left);
+        release_spec(&g);
+        fake_before_write_by(g.client, submitter, NULL, NULL);
+        fake_full(g.cluster, false);
+        if (!rig_exists(&g, "/jobs/x/spec")) {
+            T_CONTAINS(rig_cat(&g, NULL, "last-error"), "x.job: not submitted: No space left");
+            refused++;
+        }
+        rig_end(&g);
+    }
+    assert_true(refused > 0);
 }
 
 T_MAIN(T(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run),
