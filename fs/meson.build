@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-saved_lib = static_library('saved', 'saved/saved.c',
+saved_lib = static_library('saved', 'saved/losses.c', 'saved/saved.c',
   include_directories: root, implicit_include_directories: false, dependencies: base_dep)
 
 fs_lib = static_library('fs',

@@ -5,12 +5,12 @@
 #include "fs/data/content_cache.h"
 #include "fs/data/data.h"
 #include "fs/quota/quota.h"
+#include "fs/saved/losses.h"
 
 #define BLOCKS_PER_TXN 8 /* 512 KiB: half the limit, so that a node overlaps log and network */
 #define FLUSHERS_MAX   16
 #define EXTENTS_MAX    192 /* of one buffer: below the 256 blocks that one transaction rewrites */
 #define DELETE_STEP    256
-#define LOSSES_MAX     65536 /* closed files whose loss is remembered */
 #define READ_TRIES     4 /* against flushes; then the reader keeps them away */
 
 struct flusher {
@@ -24,9 +24,7 @@ struct flusher {
 struct data_state {
     uint64_t buffer_inode_max, buffer_total_max, flush_after_ns;
     GHashTable *nodes; /* volume.lock: ino -> vnode, every one with refs > 0 */
-    GHashTable *
-        losses; /* volume.lock: a set of struct saved_loss, for vnodes that ended with `unsynced` set */
-    GHashTable *older_losses; /* the same, as it was when it last reached LOSSES_MAX */
+    struct losses losses;     /* volume.lock: of vnodes that ended with `unsynced` set */
     GHashTable *inherited;    /* handle -> struct volume_file, until file_inherit; or NULL */
     struct content_cache *content_cache;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */

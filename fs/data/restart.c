@@ -115,7 +115,7 @@ static void restore_loss(struct volume *v, void *record)
     const struct saved_loss *r = record;
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, r->ino);
     if (!vn) {
-        g_hash_table_add(v->data->losses, record);
+        losses_inherit(&v->data->losses, record);
         return;
     }
     vn->error = r->error;

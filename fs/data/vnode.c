@@ -19,8 +19,7 @@ struct data_state *data_create(const struct volume_options *o)
     d->flush_after_ns = o->flush_after_ns ? o->flush_after_ns : DIRTY_NS;
     d->rollback_ns = ROLLBACK_NS;
     d->nodes = g_hash_table_new(ino_hash, g_int64_equal);
-    d->losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
-    d->older_losses = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    losses_init(&d->losses);
     d->content_cache =
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
     pthread_cond_init(&d->flusher_wake, NULL);
@@ -31,8 +30,7 @@ void data_destroy(struct data_state *d)
 {
     ASSERT(g_hash_table_size(d->nodes) == 0); /* the caller closed its files */
     g_hash_table_destroy(d->nodes);
-    g_hash_table_destroy(d->losses);
-    g_hash_table_destroy(d->older_losses);
+    losses_finish(&d->losses);
     content_cache_destroy(d->content_cache);
     pthread_cond_destroy(&d->flusher_wake);
     g_free(d);
@@ -41,31 +39,20 @@ void data_destroy(struct data_state *d)
 /* With volume.lock held. A loss outlives its vnode, for the fsync of a later open. */
 static void remember_loss(const struct vnode *vn)
 {
-    struct data_state *d = vn->v->data;
-    if (!vn->unsynced)
-        return;
-    if (g_hash_table_size(d->losses) >= LOSSES_MAX) {
-        GHashTable *oldest = d->older_losses;
-        g_hash_table_remove_all(oldest);
-        d->older_losses = d->losses;
-        d->losses = oldest;
-    }
-    const struct saved_loss loss = {.ino = vn->ino, .error = vn->error};
-    g_hash_table_add(d->losses, saved_add(vn->v->saved, SAVED_LOSS, &loss, sizeof(loss)));
+    if (vn->unsynced)
+        losses_add(&vn->v->data->losses, vn->v->saved, vn->ino, vn->error);
 }
 
 /* With volume.lock held. */
 static void recall_loss(struct vnode *vn)
 {
-    const struct data_state *d = vn->v->data;
-    GHashTable *losses = g_hash_table_contains(d->losses, &vn->ino) ? d->losses : d->older_losses;
-    const struct saved_loss *loss = g_hash_table_lookup(losses, &vn->ino);
-    if (!loss)
+    const int error = losses_find(&vn->v->data->losses, vn->ino);
+    if (!error)
         return;
-    vn->error = loss->error;
+    vn->error = error;
     vn->unsynced = true;
     vnode_save(vn);
-    g_hash_table_remove(losses, &vn->ino);
+    losses_remove(&vn->v->data->losses, vn->ino);
 }
 
 /* With volume.lock held. */

@@ -160,9 +160,7 @@ TEST(many_earlier_losses_do_not_hide_a_new_one)
     struct pair w = with_loss();
     pthread_mutex_lock(&w.a.v->lock);
     for (fs_ino gone = 2; gone < 2 + LOSSES_MAX; gone++)
-        g_hash_table_add(w.a.v->data->losses,
-                         saved_add(NULL, SAVED_LOSS, &(struct saved_loss){.ino = gone},
-                                   sizeof(struct saved_loss)));
+        losses_add(&w.a.v->data->losses, NULL, gone, -EIO);
     pthread_mutex_unlock(&w.a.v->lock);
     close_and_drop_vnode(&w);
     w.f = open_file(w.a.v, w.ino, O_RDONLY);
