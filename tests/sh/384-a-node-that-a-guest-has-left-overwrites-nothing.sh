@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/guest fs/fuse
 # A guest leaves a node that still has its buffered data and an unanswered request. Neither overwrites what the guest
-# stores through the next node.
+# stores through the next node, and fsync reports that the data may be lost.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
@@ -11,13 +11,14 @@ cluster_mount "$T/kv" || fail "mount"
 mkdir kv/d && echo text >kv/d/other || fail "prepare"
 ctl cert add guest --subtree /d >/dev/null && guest_mount guest -o log="$T/guest.log" || fail "mount the guest"
 
+serving_node() { sed -n 's/.*served by=n\([0-9]\).*/\1/p' guest.log | tail -n 1; }
 waits() { grep -c 'changes wait' guest.log; }
 is_held_up() { [ "$(waits)" -gt "$waited" ] || [ -e "$file.done" ]; }
 
 # FILE SIGNAL: the guest's node, $old, gets the signal in the middle of a program's work.
 fail_over() {
     file=$1 waited=$(waits)
-    old=$(sed -n 's/.*served by=n\([0-9]\).*/\1/p' guest.log | tail -n 1)
+    old=$(serving_node)
     python3 - "$file" "$2" "$(node_pid "$old")" <<'EOF' &
 import contextlib, os, signal, sys
 name, signal_name, pid = sys.argv[1:]
@@ -28,6 +29,9 @@ with contextlib.suppress(OSError):
     os.pwrite(fd, b"OLD", 0)
 fd = os.open("guest/" + name, os.O_RDWR)
 os.write(fd, b"new")
+with contextlib.suppress(OSError):
+    os.fsync(fd)
+    sys.exit("fsync does not report that the first write may be lost")
 os.fsync(fd)
 open(name + ".done", "w").close()
 EOF
@@ -58,7 +62,16 @@ check
 session=$(sed -n 's/.*changes wait.* session=\([0-9]*\).*/\1/p' guest.log | tail -n 1)
 ! grep "expire client=$session\$" n?.log || fail "the guest has waited for the session to expire"
 
+say "sync checks a redirection whose node has died"
+old=$(serving_node)
+pid=$(node_pid "$old") # in the redirection, the end of this subshell would flush the file
+{ echo lost && kill -KILL "$pid" && wait "$pid"; } >guest/redirected 2>/dev/null
+expect_fail sync guest/redirected -- "Input/output error"
+sync guest/redirected || fail "the loss is reported twice"
+
 if [ "$(by_tier short long)" = long ]; then
+    node_start_and_meet "$old"
+    touch guest/other || fail "changes do not go on"
     say "the node resumes after its session has expired"
     fail_over expired STOP
     wait_for 120 [ -e expired.done ] || fail "changes do not go on"
