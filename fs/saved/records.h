@@ -44,7 +44,8 @@
     X(SAVED_GUEST, saved_guest, 16)                                                                \
     X(SAVED_GUEST_FILE, saved_count, 16)                                                           \
     X(SAVED_GUEST_LOOKUPS, saved_count, 16)                                                        \
-    X(SAVED_GUEST_BINDING, saved_binding, 24)
+    X(SAVED_GUEST_BINDING, saved_binding, 24)                                                      \
+    X(SAVED_GUEST_WRITER, saved_writer, 24)
 
 #define SAVED_KIND_NAME(kind, type, size) kind,
 enum saved_kind { SAVED_FREE, SAVED_KINDS(SAVED_KIND_NAME) SAVED_KIND_END };
@@ -230,6 +231,11 @@ struct saved_binding {
     uint16_t epoch;      /* of the last GUEST_BIND that was sent */
     uint8_t usable;      /* changes may be sent under it */
     uint8_t outstanding; /* the node may yet store one of them */
+};
+
+struct saved_writer {
+    uint64_t handle, ino;
+    uint64_t written; /* relay_unsynced.clock, when its last write was answered */
 };
 
 struct saved_count {

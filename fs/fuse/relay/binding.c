@@ -72,7 +72,7 @@ static bool is_change(const uint8_t *request)
 }
 
 /* The node has flushed a synchronous write or a mapped page, if it has written all of it. */
-static bool may_be_buffered(const uint8_t *request, struct bytes answer)
+bool relay_may_be_buffered(const uint8_t *request, struct bytes answer)
 {
     const size_t head = sizeof(struct fuse_out_header);
     struct fuse_write_in in;
@@ -92,7 +92,8 @@ static void note_change(struct relay_binding *b, const uint8_t *request, int err
     b->in_flight--;
     if (error == EIO || error == EINTR) {
         b->doubt = ++b->clock;
-    } else if (error != GUEST_UNBOUND && error != EAGAIN && may_be_buffered(request, answer)) {
+    } else if (error != GUEST_UNBOUND && error != EAGAIN &&
+               relay_may_be_buffered(request, answer)) {
         const struct unflushed u = {handle_of(request), ++b->clock};
         g_hash_table_add(b->unflushed, g_memdup2(&u, sizeof(u)));
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* failover_impl.h - what failover.c, binding.c and handover.c share. */
+/* failover_impl.h - what failover.c, binding.c, handover.c and unsynced.c share. */
 #pragma once
 
 #include <pthread.h>
@@ -108,6 +108,8 @@ static inline bool relay_is_cancelled(const struct client_cancel *cancel)
 
 void relay_binding_init(struct relay_binding *b, struct saved *saved);
 void relay_binding_finish(struct relay_binding *b);
+/* Whether this is a WRITE whose data may be only in the memory of the node. */
+bool relay_may_be_buffered(const uint8_t *request, struct bytes answer);
 /* relay_ask_node, but a change is sent only under a binding to that node. */
 NODISCARD int relay_binding_ask(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
                                 struct buf **ret, struct bytes *ret_answer);

@@ -29,6 +29,7 @@
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/names.h"
 #include "fs/fuse/relay/privilege.h"
+#include "fs/fuse/relay/unsynced.h"
 #include "fs/fuse/relay/failover.h"
 #include "fs/fuse/base/slots.h"
 
@@ -45,6 +46,7 @@ _Static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
 struct relay {
     struct client *client;
     struct relay_nodes *nodes;
+    struct relay_unsynced *unsynced;
     struct relay_files *files; /* while it runs, both */
     struct relay_names *names;
     struct fuse_session *session;
@@ -187,7 +189,7 @@ static void pass_on(struct worker *w)
     struct read_order *order =
         kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
     kernel_encode(w->h);
-    int err = relay_nodes_ask(r->nodes, &w->ask, &reply, &answer);
+    int err = relay_unsynced_ask(r->unsynced, &w->ask, &reply, &answer);
 
     if (r->debug)
         (void)fprintf(stderr, "opcode %u of inode %llu: %s, %zu bytes\n", w->h->opcode,
@@ -495,6 +497,7 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->client = client;
     r->saved = saved;
     r->nodes = relay_nodes_create(client, saved);
+    r->unsynced = relay_unsynced_create(r->nodes, saved);
     r->debug = debug;
     r->forgets = forgets_new();
     g_queue_init(&r->threads);
@@ -618,6 +621,7 @@ void relay_destroy(struct relay *r)
         return;
     if (r->over >= 0)
         (void)close(r->over);
+    relay_unsynced_destroy(r->unsynced);
     relay_nodes_destroy(r->nodes);
     g_array_free(r->forgets, TRUE);
     pthread_cond_destroy(&r->wanted);

@@ -91,7 +91,7 @@ endforeach
 test('fs-guest_reconnect', executable('test_fs_guest_reconnect', 'guest/guest_reconnect.c',
   '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
   dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
-test('fs-guest_failover', executable('test_fs_guest_failover', 'guest/guest_failover.c',
+test('fs-guest_failover', executable('test_fs_guest_failover', 'guest/guest_failover.c', '../../../fs/fuse/relay/unsynced.c',
   '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
   c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
   dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)

@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "fs/core/core.h"
 #include "fs/fuse/relay/failover_impl.h"
+#include "fs/fuse/relay/unsynced.h"
 #include "tests/unit/fs/guest/guest_t.h"
 
 #define TOP   FUSE_ROOT_ID
@@ -16,6 +17,7 @@ static struct {
     enum { UP, HIDDEN /* from the guest */, STOPPED } state;
 } servers[NODES + 1];
 static struct relay_nodes *nodes;
+static struct relay_unsynced *unsynced;
 static struct saved *records;
 static int saved_fd;
 static struct kernel program; /* has "f" open, at node 1 */
@@ -105,7 +107,7 @@ static int relay(struct bytes request, struct enc *ret)
     (void)enc_room(&body, RELAY_HEAD);
     enc_raw(&body, request.p, request.n);
     struct relay_ask a = {.body = body.p, .len = request.n, .cancel = &cancel};
-    int r = relay_nodes_ask(nodes, &a, &reply, &answer);
+    int r = relay_unsynced_ask(unsynced, &a, &reply, &answer);
     if (r < 0)
         return -err_errno(r);
     enc_raw(ret, answer.p, answer.n);
@@ -118,11 +120,13 @@ static void start_process(int fd)
     saved_fd = fd;
     T_OK(saved_open(fd, &records, NULL));
     nodes = relay_nodes_create(NULL, records);
+    unsynced = relay_unsynced_create(nodes, records);
 }
 
 static void end_process(void)
 {
     nodes->node = 0; /* it tells no node */
+    relay_unsynced_destroy(unsynced);
     relay_nodes_destroy(nodes);
     saved_close(records);
     (void)close(saved_fd);
@@ -401,6 +405,69 @@ TEST(a_reconnect_does_not_fail_a_rewrite)
     expect_rewrite_to_succeed(&program);
 }
 
+/* --- fsync through another descriptor --- */
+
+static int open_and_sync(int flags)
+{
+    uint64_t second;
+
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    T_OK(k_open(&program, f, flags, &second));
+    const struct fuse_fsync_in in = {.fh = second};
+    return ASK(&program, FUSE_FSYNC, f, &in, NULL);
+}
+
+static void write_and_lose_node(void)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    servers[1].state = HIDDEN;
+}
+
+static void expect_one_report(void)
+{
+    T_ERRNO(EIO, open_and_sync(O_RDONLY));
+    T_OK(open_and_sync(O_RDONLY));
+}
+
+TEST(fsync_reports_the_loss_of_a_file_that_is_still_open)
+{
+    write_and_lose_node();
+    restart_process();
+    expect_one_report();
+}
+
+TEST(fsync_reports_the_loss_of_a_closed_file)
+{
+    write_and_lose_node();
+    assert_true(k_flush(&program, f, fh, 1) < 0);
+    (void)k_release(&program, f, fh);
+    restart_process();
+    expect_one_report();
+}
+
+TEST(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted)
+{
+    write_and_lose_node();
+    (void)k_release(&program, f, fh);
+    expect_one_report();
+}
+
+TEST(a_file_that_is_emptied_has_lost_nothing)
+{
+    write_and_lose_node();
+    T_OK(open_and_sync(O_WRONLY | O_TRUNC));
+}
+
+TEST(a_file_that_was_synced_through_another_descriptor_has_lost_nothing)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    T_OK(k_open(&program, f, O_WRONLY, &fh));
+    T_OK(k_write(&program, f, fh, "new"));
+    T_OK(open_and_sync(O_RDONLY));
+    servers[1].state = HIDDEN;
+    T_OK(open_and_sync(O_RDONLY));
+}
+
 /* --- a mount that stays --- */
 
 TEST(a_change_succeeds_when_the_node_needs_a_new_session)
@@ -438,5 +505,10 @@ T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
        MOUNTED(a_failover_does_not_fail_the_rewrite_of_another_guest),
        MOUNTED(a_reconnect_does_not_fail_a_rewrite),
        MOUNTED(the_old_node_answers_while_a_flush_is_stuck),
+       MOUNTED(fsync_reports_the_loss_of_a_file_that_is_still_open),
+       MOUNTED(fsync_reports_the_loss_of_a_closed_file),
+       MOUNTED(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted),
+       MOUNTED(a_file_that_is_emptied_has_lost_nothing),
+       MOUNTED(a_file_that_was_synced_through_another_descriptor_has_lost_nothing),
        MOUNTED(a_change_succeeds_when_the_node_needs_a_new_session),
        MOUNTED(a_repeated_fsync_reports_the_same_loss))

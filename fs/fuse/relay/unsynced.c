@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/relay/unsynced.h"
+
+#include "fs/fuse/relay/failover_impl.h"
+#include "fs/saved/losses.h"
+
+struct relay_unsynced {
+    struct relay_nodes *nodes;
+    struct saved *saved;
+
+    pthread_mutex_t lock; /* guards what follows */
+    GHashTable *writers;  /* a set of struct saved_writer, by handle */
+    struct losses losses;
+    uint64_t clock; /* counts buffered writes */
+};
+
+/* A request of the kernel. It covers the writes that were answered before it began. */
+struct call {
+    struct relay_unsynced *u;
+    struct relay_ask *ask;
+    struct fuse_in_header head;
+    const uint8_t *in; /* what follows the head */
+    uint64_t began;
+};
+
+struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved)
+{
+    struct relay_unsynced *u = g_new0(struct relay_unsynced, 1);
+    g_autoptr(GPtrArray) writers = saved_inherit(saved, SAVED_GUEST_WRITER);
+    g_autoptr(GPtrArray) losses = saved_inherit(saved, SAVED_LOSS);
+
+    u->nodes = nodes;
+    u->saved = saved;
+    pthread_mutex_init(&u->lock, NULL);
+    u->writers = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    for (guint i = 0; i < writers->len; i++) {
+        struct saved_writer *w = writers->pdata[i];
+        u->clock = MAX(u->clock, w->written);
+        g_hash_table_add(u->writers, w);
+    }
+    losses_init(&u->losses);
+    for (guint i = 0; i < losses->len; i++)
+        losses_inherit(&u->losses, losses->pdata[i]);
+    return u;
+}
+
+void relay_unsynced_destroy(struct relay_unsynced *u)
+{
+    losses_finish(&u->losses);
+    g_hash_table_unref(u->writers);
+    pthread_mutex_destroy(&u->lock);
+    g_free(u);
+}
+
+/* --- the lock is held, but not while a node is asked --- */
+
+static void note_write(const struct call *c, uint64_t handle)
+{
+    struct relay_unsynced *u = c->u;
+    const struct saved_writer now = {handle, c->head.nodeid, ++u->clock};
+    struct saved_writer *w = g_hash_table_lookup(u->writers, &handle);
+
+    if (w)
+        *w = now;
+    else
+        g_hash_table_add(u->writers, saved_add(u->saved, SAVED_GUEST_WRITER, &now, sizeof(now)));
+}
+
+/* The outcome of the covered writes through this handle is known. */
+static void end_writes(const struct call *c, uint64_t handle, bool lost)
+{
+    struct relay_unsynced *u = c->u;
+    const struct saved_writer *w = g_hash_table_lookup(u->writers, &handle);
+
+    if (w && lost)
+        losses_add(&u->losses, u->saved, w->ino, -EIO);
+    if (w && w->written <= c->began)
+        g_hash_table_remove(u->writers, &handle);
+}
+
+/* Asks whether the node still has this file open, by a READ of nothing, which nodes of all releases serve. A node that
+ * has it reports its losses itself. */
+static int check_writer(const struct call *c, uint64_t handle)
+{
+    struct enc body CLEANUP(enc_finish) = {0};
+    const struct fuse_read_in in = {.fh = handle};
+    struct fuse_in_header head = c->head;
+    struct buf *reply = NULL;
+    struct bytes answer = BYTES_NONE;
+
+    if (!g_hash_table_contains(c->u->writers, &handle))
+        return 0;
+    head.opcode = FUSE_READ;
+    head.len = sizeof(head) + sizeof(in);
+    (void)enc_room(&body, RELAY_HEAD);
+    enc_raw(&body, &head, sizeof(head));
+    enc_raw(&body, &in, sizeof(in));
+    struct relay_ask a = {
+        .body = body.p, .len = head.len, .again = true, .small = true, .cancel = c->ask->cancel};
+    pthread_mutex_unlock(&c->u->lock);
+    int r = relay_nodes_ask(c->u->nodes, &a, &reply, &answer);
+    const int error = relay_error_of(answer);
+    buf_unref(reply);
+    pthread_mutex_lock(&c->u->lock);
+    if (r < 0 || error == EINTR)
+        return r < 0 ? r : -ERR_CANCELED;
+    end_writes(c, handle, error != 0 && error != EBADF); /* EBADF: open, but not for reading */
+    return 0;
+}
+
+/* The handles through which the request's inode has unflushed writes. */
+static GArray *list_writers(const struct call *c)
+{
+    GArray *handles = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    GHashTableIter all;
+    gpointer key;
+
+    g_hash_table_iter_init(&all, c->u->writers);
+    while (g_hash_table_iter_next(&all, &key, NULL)) {
+        const struct saved_writer *w = key;
+        if (w->ino == c->head.nodeid)
+            g_array_append_val(handles, w->handle);
+    }
+    return handles;
+}
+
+/* An fsync has reported an error, or the file was emptied. */
+static void forget_losses(const struct call *c)
+{
+    g_autoptr(GArray) handles = list_writers(c);
+
+    for (guint i = 0; i < handles->len; i++)
+        end_writes(c, g_array_index(handles, uint64_t, i), false);
+    losses_remove(&c->u->losses, c->head.nodeid);
+}
+
+/* The node has stored all that it knows of. */
+static int check_fsync(const struct call *c, uint64_t own)
+{
+    g_autoptr(GArray) handles = list_writers(c);
+
+    end_writes(c, own, false);
+    for (guint i = 0; i < handles->len; i++) {
+        const uint64_t handle = g_array_index(handles, uint64_t, i);
+        int r = handle == own ? 0 : check_writer(c, handle);
+        if (r < 0)
+            return r;
+    }
+    if (!losses_find(&c->u->losses, c->head.nodeid))
+        return 0;
+    losses_remove(&c->u->losses, c->head.nodeid);
+    return -ERR_IO;
+}
+
+/* The arguments of an OPEN begin with its flags, those of the others with the handle. */
+static int note_answer(const struct call *c, struct bytes answer)
+{
+    const int error = relay_error_of(answer);
+
+    if (error == EINTR)
+        return 0;
+    switch (c->head.opcode) {
+    case FUSE_OPEN:
+        if (!error && (get_le32(c->in) & O_TRUNC))
+            forget_losses(c);
+        break;
+    case FUSE_WRITE:
+        if (!error && relay_may_be_buffered(c->ask->body + RELAY_HEAD, answer))
+            note_write(c, get_le64(c->in));
+        break;
+    case FUSE_FLUSH:
+        end_writes(c, get_le64(c->in), error != 0);
+        break;
+    case FUSE_FSYNC:
+        if (!error)
+            return check_fsync(c, get_le64(c->in));
+        forget_losses(c);
+        break;
+    default:
+        break;
+    }
+    return 0;
+}
+
+/* --- requests --- */
+
+int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf **ret,
+                       struct bytes *ret_answer)
+{
+    struct call c = {.u = u, .ask = a, .in = a->body + RELAY_HEAD + sizeof(c.head)};
+    struct buf *reply = NULL;
+    struct bytes answer = BYTES_NONE;
+
+    memcpy(&c.head, a->body + RELAY_HEAD, sizeof(c.head));
+    pthread_mutex_lock(&u->lock);
+    c.began = u->clock;
+    /* It still has unflushed writes if its FLUSH was interrupted. */
+    if (c.head.opcode == FUSE_RELEASE && check_writer(&c, get_le64(c.in)) < 0)
+        end_writes(&c, get_le64(c.in), true);
+    pthread_mutex_unlock(&u->lock);
+    int r = relay_nodes_ask(u->nodes, a, &reply, &answer);
+    if (r < 0)
+        return r;
+    pthread_mutex_lock(&u->lock);
+    r = note_answer(&c, answer);
+    pthread_mutex_unlock(&u->lock);
+    if (r < 0) {
+        buf_unref(reply);
+        return r;
+    }
+    *ret = reply;
+    *ret_answer = answer;
+    return 0;
+}
