@@ -21,8 +21,8 @@ int files_check_text(const char *what, const char *text, size_t max, struct errm
         return 0;
     g_autofree char *shown = g_strescape(text, NULL);
     return errmsg_set(msg, -ERR_CONFIG,
-                      "%s \"%s\": at most %zu bytes, no control character, no blank at the end or "
-                      "before a #",
+                      "%s \"%.120s\": it needs 1 to %zu bytes, no control character, no blank at "
+                      "the end or before a #",
                       what, shown, max);
 }
 

@@ -379,8 +379,8 @@ int tls_subject_format(const struct tls_peer *who, X509_NAME *name, struct errms
         g_strlcpy(cn, who->name, sizeof(cn));
     if (!role || !name_ok(cn) || (who->role == ROLE_NODE && who->node == 0))
         return errmsg_set(msg, -ERR_CONFIG,
-                          "\"%s\" cannot be in a certificate; a name has 1 to %d letters, digits, "
-                          "'-', '_', '.', '@', a node an id from 1",
+                          "\"%s\" cannot be in a certificate; a name has 1 to %d ASCII letters, "
+                          "digits, '-', '_', '.', '@', a node an id from 1",
                           cn, TLS_NAME_MAX);
     int err = check_rights(who, msg);
     if (err < 0)
