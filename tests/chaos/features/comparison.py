@@ -103,7 +103,9 @@ class Comparison:
         require(explained, f"{what} gave {got.error or 'no error'}, but {wanted.error or 'no error'} on the local disk")
         self.faults.refusals += got.error == "ENOSPC"
         if operation.partial:  # or a later fsync would report this loss
-            users.attempt(0, calls.sync, f"{mount.top}/{operation.paths[0]}")
+            for _ in range(3):  # a guest may lose its next node before the fsync
+                if users.attempt(0, calls.sync, f"{mount.top}/{operation.paths[0]}").error != "EIO":
+                    break
         left = self.read_changes(self.ordinary if mount.is_guest else mount, attempt, whole=interrupted)
         require(leftovers.is_allowed(attempt, left, interrupted, must_restore), "\n".join(
             [f"{what} gave {got}, and left neither the old state:", *trees.differences(left, before),

@@ -447,8 +447,34 @@ TEST(fsync_reports_the_loss_of_a_closed_file)
 
 TEST(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted)
 {
+    T_OK(k_write(&program, f, fh, "old"));
+    T_OK(k_release(&program, f, fh));
+    servers[1].state = HIDDEN;
+    expect_one_report();
+}
+
+TEST(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node)
+{
+    const struct fuse_fsync_in lost = {.fh = fh};
+
     write_and_lose_node();
-    (void)k_release(&program, f, fh);
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    T_OK(k_open(&program, f, O_WRONLY, &fh));
+    T_OK(k_write(&program, f, fh, "new"));
+    T_ERRNO(EIO, ASK(&program, FUSE_FSYNC, f, &lost, NULL));
+    servers[2].state = HIDDEN;
+    expect_one_report();
+}
+
+TEST(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write)
+{
+    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
+    T_OK(k_write(&program, f, fh, "old"));
+    expire(NULL);
+    (void)make_dir(servers[1].m.v, FS_ROOT, "under the next session");
+    T_ERRNO(EIO, k_write(&program, f, fh, "new"));
+    T_OK(k_flush(&program, f, fh, 1));
+    servers[1].state = HIDDEN;
     expect_one_report();
 }
 
@@ -508,6 +534,8 @@ T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
        MOUNTED(fsync_reports_the_loss_of_a_file_that_is_still_open),
        MOUNTED(fsync_reports_the_loss_of_a_closed_file),
        MOUNTED(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted),
+       MOUNTED(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node),
+       MOUNTED(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write),
        MOUNTED(a_file_that_is_emptied_has_lost_nothing),
        MOUNTED(a_file_that_was_synced_through_another_descriptor_has_lost_nothing),
        MOUNTED(a_change_succeeds_when_the_node_needs_a_new_session),
