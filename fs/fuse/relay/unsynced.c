@@ -124,7 +124,7 @@ static GArray *list_writers(const struct call *c)
     return handles;
 }
 
-/* An fsync has reported an error, or the file was emptied. */
+/* The file was emptied. */
 static void forget_losses(const struct call *c)
 {
     g_autoptr(GArray) handles = list_writers(c);
@@ -167,6 +167,8 @@ static int note_answer(const struct call *c, struct bytes answer)
     case FUSE_WRITE:
         if (!error && relay_may_be_buffered(c->ask->body + RELAY_HEAD, answer))
             note_write(c, get_le64(c->in));
+        else if (error == EIO) /* the node's report of a loss, which FLUSH does not repeat */
+            end_writes(c, get_le64(c->in), true);
         break;
     case FUSE_FLUSH:
         end_writes(c, get_le64(c->in), error != 0);
@@ -174,7 +176,8 @@ static int note_answer(const struct call *c, struct bytes answer)
     case FUSE_FSYNC:
         if (!error)
             return check_fsync(c, get_le64(c->in));
-        forget_losses(c);
+        end_writes(c, get_le64(c->in), false); /* those of other handles may not be flushed */
+        losses_remove(&c->u->losses, c->head.nodeid);
         break;
     default:
         break;
@@ -194,8 +197,8 @@ int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf
     memcpy(&c.head, a->body + RELAY_HEAD, sizeof(c.head));
     pthread_mutex_lock(&u->lock);
     c.began = u->clock;
-    /* It still has unflushed writes if its FLUSH was interrupted. */
-    if (c.head.opcode == FUSE_RELEASE && check_writer(&c, get_le64(c.in)) < 0)
+    /* It has unflushed writes if its FLUSH was interrupted. No answer will tell what becomes of them. */
+    if (c.head.opcode == FUSE_RELEASE)
         end_writes(&c, get_le64(c.in), true);
     pthread_mutex_unlock(&u->lock);
     int r = relay_nodes_ask(u->nodes, a, &reply, &answer);
