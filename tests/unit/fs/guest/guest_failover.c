@@ -478,6 +478,59 @@ TEST(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write)
     expect_one_report();
 }
 
+static void lose_write_on_a_full_disk(void)
+{
+    uint64_t second;
+
+    T_OK(k_open(&program, f, O_WRONLY, &second));
+    T_OK(k_write(&program, f, fh, "old"));
+    fake_full(observer.cluster, true);
+    T_ERRNO(ENOSPC, k_flush(&program, f, second, 2));
+    fake_full(observer.cluster, false);
+}
+
+static void close_and_lose_node(void)
+{
+    T_OK(k_flush(&program, f, fh, 1));
+    T_OK(k_release(&program, f, fh));
+    servers[1].state = HIDDEN;
+}
+
+TEST(fsync_repeats_a_loss_that_a_write_has_reported_as_enospc)
+{
+    lose_write_on_a_full_disk();
+    T_ERRNO(ENOSPC, k_write(&program, f, fh, "new"));
+    close_and_lose_node();
+    expect_one_report();
+}
+
+TEST(fsync_repeats_a_loss_that_fallocate_has_reported)
+{
+    const struct fuse_fallocate_in in = {.fh = fh, .length = 10};
+
+    lose_write_on_a_full_disk();
+    T_ERRNO(ENOSPC, ASK(&program, FUSE_FALLOCATE, f, &in, NULL));
+    close_and_lose_node();
+    expect_one_report();
+}
+
+TEST(a_node_that_stays_reports_such_a_loss_once_with_its_own_error)
+{
+    lose_write_on_a_full_disk();
+    T_ERRNO(ENOSPC, k_write(&program, f, fh, "new"));
+    T_OK(k_flush(&program, f, fh, 1));
+    assert_int_equal(program.out.n, sizeof(struct fuse_out_header)); /* the kernel takes no more */
+    T_ERRNO(ENOSPC, open_and_sync(O_RDONLY));
+    T_OK(open_and_sync(O_RDONLY));
+}
+
+TEST(a_file_that_was_closed_in_time_has_lost_nothing)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    close_and_lose_node();
+    T_OK(open_and_sync(O_RDONLY));
+}
+
 TEST(a_file_that_is_emptied_has_lost_nothing)
 {
     write_and_lose_node();
@@ -536,6 +589,10 @@ T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
        MOUNTED(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted),
        MOUNTED(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node),
        MOUNTED(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write),
+       MOUNTED(fsync_repeats_a_loss_that_a_write_has_reported_as_enospc),
+       MOUNTED(fsync_repeats_a_loss_that_fallocate_has_reported),
+       MOUNTED(a_node_that_stays_reports_such_a_loss_once_with_its_own_error),
+       MOUNTED(a_file_that_was_closed_in_time_has_lost_nothing),
        MOUNTED(a_file_that_is_emptied_has_lost_nothing),
        MOUNTED(a_file_that_was_synced_through_another_descriptor_has_lost_nothing),
        MOUNTED(a_change_succeeds_when_the_node_needs_a_new_session),
