@@ -113,6 +113,14 @@ int file_report_sync(struct volume_file *f, int rc)
     return rc;
 }
 
+int volume_unreported_loss(struct volume_file *f)
+{
+    pthread_mutex_lock(&f->vn->lock);
+    const int error = error_since(f, f->errors_synced, 0);
+    pthread_mutex_unlock(&f->vn->lock);
+    return error;
+}
+
 void file_note_lost_page(struct volume_file *f, int error)
 {
     struct vnode *vn = f->vn;

@@ -238,7 +238,12 @@ int op_flush(struct op *r)
         rc = h->error;
     pthread_mutex_unlock(&r->guest->all->lock);
     lock_owners_flushed(r->guest->lockers, h->number);
-    return rc ? rc : unlocked;
+    if (rc || unlocked)
+        return rc ? rc : unlocked;
+    const uint32_t loss = (uint32_t)-volume_unreported_loss(h->file);
+    if (loss && (r->in.flush.unused & GUEST_FLUSH_TELL_LOSS))
+        op_answer(r, &loss, sizeof(loss));
+    return 0;
 }
 
 int op_release(struct op *r)

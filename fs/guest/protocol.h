@@ -94,6 +94,12 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
  * sends it again. No operation fails with this number. */
 #define GUEST_UNBOUND EREMCHG
 
+/* --- losses --- */
+
+/* In the `unused` field of a FLUSH. If it succeeds although an FSYNC of the handle would report a loss, the
+ * reply has a body: that errno (uint32_t). An older node ignores the flag; an older mount sends 0. */
+#define GUEST_FLUSH_TELL_LOSS 1U
+
 /* --- the mount's own requests --- */
 
 enum guest_opcode {

@@ -152,6 +152,12 @@ static int check_fsync(const struct call *c, uint64_t own)
     return -ERR_IO;
 }
 
+/* A FLUSH succeeds after a loss if another call has reported that. */
+static bool tells_loss(const struct call *c, struct bytes answer)
+{
+    return c->head.opcode == FUSE_FLUSH && answer.n > sizeof(struct fuse_out_header);
+}
+
 /* The arguments of an OPEN begin with its flags, those of the others with the handle. */
 static int note_answer(const struct call *c, struct bytes answer)
 {
@@ -167,11 +173,9 @@ static int note_answer(const struct call *c, struct bytes answer)
     case FUSE_WRITE:
         if (!error && relay_may_be_buffered(c->ask->body + RELAY_HEAD, answer))
             note_write(c, get_le64(c->in));
-        else if (error == EIO) /* the node's report of a loss, which FLUSH does not repeat */
-            end_writes(c, get_le64(c->in), true);
         break;
     case FUSE_FLUSH:
-        end_writes(c, get_le64(c->in), error != 0);
+        end_writes(c, get_le64(c->in), error != 0 || tells_loss(c, answer));
         break;
     case FUSE_FSYNC:
         if (!error)
@@ -187,6 +191,18 @@ static int note_answer(const struct call *c, struct bytes answer)
 
 /* --- requests --- */
 
+/* The kernel expects no body in the reply to a FLUSH. */
+static void remove_body(struct buf **reply, struct bytes *answer)
+{
+    struct fuse_out_header out;
+
+    memcpy(&out, answer->p, sizeof(out));
+    out.len = sizeof(out);
+    buf_unref(*reply);
+    *reply = buf_copy(bytes_of(&out, sizeof(out)));
+    *answer = buf_bytes(*reply);
+}
+
 int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf **ret,
                        struct bytes *ret_answer)
 {
@@ -195,6 +211,9 @@ int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf
     struct bytes answer = BYTES_NONE;
 
     memcpy(&c.head, a->body + RELAY_HEAD, sizeof(c.head));
+    if (c.head.opcode == FUSE_FLUSH)
+        put_le32(a->body + RELAY_HEAD + sizeof(c.head) + offsetof(struct fuse_flush_in, unused),
+                 GUEST_FLUSH_TELL_LOSS);
     pthread_mutex_lock(&u->lock);
     c.began = u->clock;
     /* It has unflushed writes if its FLUSH was interrupted. No answer will tell what becomes of them. */
@@ -211,6 +230,8 @@ int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf
         buf_unref(reply);
         return r;
     }
+    if (tells_loss(&c, answer))
+        remove_body(&reply, &answer);
     *ret = reply;
     *ret_answer = answer;
     return 0;
