@@ -52,6 +52,6 @@ for name in MIRROR http_proxy https_proxy no_proxy RAFTFS_SEED RAFTFS_DRAW RAFTF
     if value=$(printenv "$name"); then set -- "$name=$value" "$@"; fi
 done
 [ -z "${RAFTFS_CCACHE:-}" ] ||
-    set -- RAFTFS_CCACHE=/var/cache/ccache CCACHE_DIR=/var/cache/ccache CCACHE_NOHASHDIR=1 "$@"
+    set -- RAFTFS_CCACHE=/var/cache/ccache CCACHE_DIR=/var/cache/ccache CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1 "$@"
 # No exec: this shell stays as the first process, which has to collect orphans.
 env -i HOME=/root PATH="$PATH" "$@" || exit

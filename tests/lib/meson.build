@@ -2,7 +2,9 @@
 draw_dep = declare_dependency(
   link_with: static_library('draw', 'draw.c', include_directories: root, dependencies: base_dep),
   dependencies: base_dep)
-t_lib = static_library('t', 't.c',
+# For few files, because each clone has to compile and lint these again.
+data_dir = '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"'
+t_lib = static_library('t', 't.c', c_args: data_dir,
   include_directories: root,
   dependencies: [draw_dep, cmocka])
 # Most unit tests take longer to optimise than to run.
@@ -16,9 +18,7 @@ store_mem_dep = declare_dependency(
     include_directories: root, implicit_include_directories: false, dependencies: store_dep),
   dependencies: store_dep)
 specs_dep = declare_dependency(
-  link_with: static_library('specs', 'specs.c',
-    c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
-    dependencies: mr_base_dep),
+  link_with: static_library('specs', 'specs.c', c_args: data_dir, dependencies: mr_base_dep),
   dependencies: mr_base_dep)
 # For tests/sh.
 executable('mirror', 'mirror.c', dependencies: fuse)

@@ -13,6 +13,7 @@
 # shellcheck shell=sh
 top=$(cd "$(dirname "$0")/.." && pwd)
 targets=
+export CCACHE_DEPEND=1 # or ccache preprocesses each file that it lacks twice
 
 build_packages() {
     sed -n '/^Build-Depends:/,/^$/s/^ \([a-z0-9+.-]*\).*/\1/p' "$top/cluster/debian/control" | grep -v '^debhelper\|^dh-'

@@ -13,5 +13,6 @@ rm -rf "$dir"
 git -C "$top" archive "$release" | tar -x -C "$dir.source" || exit 1
 # 1709617a cannot mount with libfuse 3.15 or later, which has no option "atime".
 [ "$release" != 1709617a ] || sed -i 's/"noatime", "atime"/"noatime", "noatime"/' "$dir.source/fs/fuse/options.c"
+export CCACHE_DEPEND=1 # as prepare.sh does
 CC="$(command -v ccache) ${CC:-cc}" meson setup "$dir" "$dir.source" -Doptimization=0 -Ddebug=false -Dwarning_level=0 &&
     ninja -C "$dir" raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task && touch "$dir/built"

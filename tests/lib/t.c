@@ -184,6 +184,11 @@ static int remove_one(const char *path, const struct stat *st UNUSED, int type U
     return remove(path);
 }
 
+const char *t_data(const char *name)
+{
+    return t_path(DATA_DIR, name);
+}
+
 void t_rmtree(const char *path)
 {
     nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);

@@ -60,12 +60,12 @@ static void image_has(const char *path, bool shares, size_t n)
 
 TEST(format_1_is_read)
 {
-    image_has(DATA_DIR "/backup-v1.full", false, 3);
+    image_has(t_data("backup-v1.full"), false, 3);
 }
 
 TEST(format_2_is_read)
 {
-    image_has(DATA_DIR "/backup-v2.full", true, ARRAY_LEN(rows));
+    image_has(t_data("backup-v2.full"), true, ARRAY_LEN(rows));
 }
 
 T_MAIN(T(format_1_is_read), T(format_2_is_read))

@@ -3,7 +3,6 @@ foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'sorter', 'st
   test('backup_' + name,
     executable('test_backup_' + name, name + '.c', 'made.c',
       include_directories: root, implicit_include_directories: false,
-      c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
       link_args: name == 'damage' ? ['-Wl,--wrap=read'] : [],
       dependencies: [backup_stream_dep, t_dep]),
     suite: 'unit')

@@ -124,7 +124,8 @@ TEST(a_newer_format_is_told_from_damage)
 /* The image of this format, as a file of a data directory. */
 static const char *put_image(const char *name)
 {
-    g_autofree char *path = g_build_filename(DATA_DIR, name, NULL), *text = NULL;
+    const char *path = t_data(name);
+    g_autofree char *text = NULL;
     const char *dir = t_tmpdir();
     assert_true(g_file_get_contents(path, &text, NULL, NULL));
     t_write_file(t_path(dir, "identity"), text, strlen(text));
@@ -147,7 +148,7 @@ TEST(the_images_of_all_formats_are_read)
 TEST(an_identity_is_written_as_the_image_says)
 {
     g_autofree char *then = NULL, *now = NULL;
-    assert_true(g_file_get_contents(DATA_DIR "/identity-v2", &then, NULL, NULL));
+    assert_true(g_file_get_contents(t_data("identity-v2"), &then, NULL, NULL));
     assert_true(g_file_get_contents(t_path(write_mine(), "identity"), &now, NULL, NULL));
     assert_string_equal(now, then);
 }

@@ -2,7 +2,6 @@
 foreach name : ['addr', 'buf', 'codec', 'conf', 'detour', 'disk_posix', 'duration', 'err', 'identity', 'json', 'level', 'log', 'msg', 'nearest', 'planner', 'rng', 'size', 't']
   test('base_' + name,
     executable('base_' + name, name + '.c',
-      c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
       dependencies: t_dep),
     suite: 'unit')
 endforeach

@@ -16,8 +16,8 @@
 #include "cluster/store/wal/side_file.h"
 #include "tests/lib/t.h"
 
-#define IMAGE_V1 DATA_DIR "/wal-v1-0000000000000001.seg"
-#define STATE_V2 DATA_DIR "/state-v2.image"
+#define IMAGE_V1 t_data("wal-v1-0000000000000001.seg")
+#define STATE_V2 t_data("state-v2.image")
 #define SHARDS   16
 #define SEGMENT  KIB(16)
 #define HOUR_NS  3600000000000u

@@ -9,7 +9,6 @@ test('ctl_rehome',
   suite: 'unit')
 test('ctl_dump',
   executable('ctl_dump_test', 'dump.c',
-    c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     implicit_include_directories: false, dependencies: [ctl_dump_dep, kv_dep, store_dep, t_dep]),
   suite: 'unit', timeout: 120)
 test('ctl_compare',

@@ -6,8 +6,8 @@
 #include "cluster/store/state/image.h"
 #include "tests/unit/kv/marking.h"
 
-#define STATE_V1 DATA_DIR "/state-v1.image"
-#define STATE_V2 DATA_DIR "/state-v2.image"
+#define STATE_V1 t_data("state-v1.image")
+#define STATE_V2 t_data("state-v2.image")
 
 /* --- images ----------------------------------------------------------------------------------- */
 

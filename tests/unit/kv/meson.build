@@ -6,7 +6,6 @@ foreach path : ['check', 'cluster_random', 'meta/config', 'cost', 'damage_random
   name = path.split('/')[-1]
   test('kv-' + name,
     executable('test_kv_' + name, path + '.c',
-      c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
       link_with: kv_fixture,
       dependencies: [kv_dep, store_mem_dep, t_dep]),
     suite: 'unit')

@@ -28,6 +28,8 @@ endforeach
 libraries += shared_module('pages', '../../../mr/examples/pages.c', include_directories: native_include)
 
 # Whole services on a state machine in the test's own process; raftfs-task is the real one.
+service_deps = [mr_dep, mr_task_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads]
+mr_rig = static_library('mr_rig', 'rig.c', dependencies: service_deps)
 foreach path : [
     'glob', 'schema',
     'base/cgroup',
@@ -46,11 +48,8 @@ foreach path : [
     'service/worker/sort_partition', 'service/worker/split',
   ]
   name = path.split('/')[-1]
-  sources = [path + '.c'] + (name in ['glob', 'schema', 'split'] ? [] : ['rig.c'])
   test('mr-' + name,
-    executable('test_mr_' + name, sources,
-      link_with: [fs_fixture, kv_fixture],
-      dependencies: [mr_dep, mr_task_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads]),
+    executable('test_mr_' + name, path + '.c', link_with: [mr_rig, fs_fixture, kv_fixture], dependencies: service_deps),
     env: {'RAFTFS_TASK': raftfs_task.full_path(), 'RAFTFS_LIBRARIES': meson.current_build_dir()},
     depends: [raftfs_task, libraries],
     suite: 'unit', timeout: 300)

@@ -2,7 +2,7 @@
 /* The image of format 1 of `members` that tests/data keeps. */
 #include "tests/unit/node/cluster.h"
 
-#define MEMBERS_V1 DATA_DIR "/members-v1"
+#define MEMBERS_V1 t_data("members-v1")
 
 /* Of three nodes, node 1 gets the file. Each test node's incarnation is 100 * id + 1; the image
  * says so of node 2, and of node 3 that it was met under 42. */

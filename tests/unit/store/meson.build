@@ -6,7 +6,6 @@ store_fake_dep = declare_dependency(link_with: store_fake_lib, dependencies: [st
 foreach path : ['wal/archive', 'state/collect', 'state/collect_random', 'state/delta', 'state/flips', 'state/gets', 'wal/inspect', 'state/names', 'state/nowait', 'state/rocks', 'state/store', 'state/tuning', 'state/verify', 'wal/wal', 'wal/wal_bad_data', 'wal/wal_damage', 'wal/wal_disk', 'wal/wal_random', 'wal/wal_side', 'wal/wal_side_archive', 'wal/wal_side_damage', 'wal/wal_suspect']
   name = path.split('/')[-1]
   exe = executable('store-' + name, path + '.c',
-    c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     implicit_include_directories: false, dependencies: store_fake_dep)
   test('store-' + name, exe, suite: 'unit', timeout: name == 'flips' ? 600 : 120)
   if name == 'rocks' # ASan needs memory of its own
@@ -18,7 +17,6 @@ pages_fixture_lib = static_library('pages_fixture', 'pages/fixture.c',
   implicit_include_directories: false, dependencies: [store_mem_dep, t_dep])
 foreach name : ['page_damage', 'page_files', 'page_pace', 'page_random', 'page_rocks']
   exe = executable('store-' + name, 'pages' / name + '.c', link_with: pages_fixture_lib,
-    c_args: '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"',
     implicit_include_directories: false, dependencies: [store_mem_dep, t_dep])
   test('store-' + name, exe, suite: 'unit', timeout: 120)
   if name == 'page_rocks'

@@ -79,8 +79,8 @@ TEST(a_store_and_its_checkpoints_have_format_1_until_the_first_page_file)
 TEST(the_store_of_a_release_opens_with_the_same_rows_and_format)
 {
     CLEANUP(fixture_destroy)
-    struct fixture *f = fixture_create_rocks(unpack(DATA_DIR "/state-v2.image"), false);
-    struct store *before = open_to_read(unpack(DATA_DIR "/state-v2.image"));
+    struct fixture *f = fixture_create_rocks(unpack(t_data("state-v2.image")), false);
+    struct store *before = open_to_read(unpack(t_data("state-v2.image")));
     struct store *stores[] = {before->tables, f->store->tables, f->store};
     struct enc rows[ARRAY_LEN(stores)] = {0};
     collect(f);
@@ -135,7 +135,7 @@ TEST(the_image_of_format_2_still_opens_and_goes_on)
     write_format_2(f);
     if (path)
         keep_image(checkpoint(f), path);
-    f->dir = unpack(DATA_DIR "/store-v2.image");
+    f->dir = unpack(t_data("store-v2.image"));
     reopen(f);
     assert_format(f->dir, 2);
     assert_int_equal(read_error(f, NULL, 2), STORE_DAMAGED);

@@ -7,10 +7,10 @@
 #include "cluster/store/wal/side_files.h"
 #include "tests/unit/store/wal/wal_model.h"
 
-#define IMAGE_V1        DATA_DIR "/wal-v1-0000000000000001.seg"
-#define IMAGE_V2        DATA_DIR "/wal-v2-0000000000000001.seg"
-#define IMAGE_V3        DATA_DIR "/wal-v3-0000000000000001.seg"
-#define IMAGE_V3_SIDE   DATA_DIR "/wal-v3.pages"
+#define IMAGE_V1        t_data("wal-v1-0000000000000001.seg")
+#define IMAGE_V2        t_data("wal-v2-0000000000000001.seg")
+#define IMAGE_V3        t_data("wal-v3-0000000000000001.seg")
+#define IMAGE_V3_SIDE   t_data("wal-v3.pages")
 #define SEGMENT_BYTES   KIB(16)
 #define SIDE_FILE_BYTES KIB(256)
 
