@@ -55,7 +55,8 @@ set -u
 umask 022
 top=$(cd "$(dirname "$0")/../.." && pwd)
 bin=$(realpath "${RAFTFS_BIN:-$top/build/gcc}")
-PATH=$bin/fs/fuse:$bin:$bin/cluster/ctl:$PATH
+# The tools are those of tests/packages. The python3 of a version manager may take seven times as long to start.
+PATH=$bin/fs/fuse:$bin:$bin/cluster/ctl:/usr/bin:$PATH
 export PATH
 [ -x "$bin/fs/fuse/raftfs" ] || {
     echo "no raftfs in $bin: build first, or set RAFTFS_BIN" >&2
@@ -170,17 +171,19 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# Polls ten times a second; the only place where a test may let time pass.
+# The only place where a test may let time pass. A poll can take 50 ms of processor time, so the pause grows from 0.1 s
+# to 0.5 s, by a tenth of the time waited.
 wait_for() {
-    tries=$(($1 * 10))
+    tenths_max=$(($1 * 10)) tenths_waited=0
     shift
     while ! "$@" >/dev/null 2>&1; do
-        tries=$((tries - 1))
-        [ $tries -gt 0 ] || {
+        [ $tenths_waited -lt $tenths_max ] || {
             echo "never became true: $*" >&2
             return 1
         }
-        sleep 0.1
+        tenths=$((tenths_waited < 40 ? tenths_waited / 10 + 1 : 5))
+        tenths_waited=$((tenths_waited + tenths))
+        sleep 0.$tenths
     done
 }
 
