@@ -31,5 +31,6 @@ wait_for 60 all_wait || fail "the threads do not wait"
 exec 3<&-
 wait $burst || fail "the burst"
 echo "before: $before MB, afterwards: $(megabytes) MB"
-is_small() { [ "$(megabytes)" -lt $((before + 30)) ]; }
+# Eight idle workers keep their buffers. malloc_trim also leaves the end of the second arena, up to M_TRIM_THRESHOLD.
+is_small() { [ "$(megabytes)" -lt $((before + 8 + 24 + 20)) ]; }
 wait_for 20 is_small || fail "the mount keeps $(megabytes) MB; it had $before MB"
