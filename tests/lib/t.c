@@ -106,6 +106,15 @@ struct rng t_rng(void)
     return r;
 }
 
+unsigned t_rounds(unsigned n)
+{
+#ifdef __SANITIZE_ADDRESS__
+    if (g_strcmp0(getenv("RAFTFS_TIER"), "long") != 0)
+        return (n + 3) / 4;
+#endif
+    return n;
+}
+
 /* --- checks ----------------------------------------------------------------------------------- */
 
 int t_check(int got, int want, const char *expr, const char *file, int line)

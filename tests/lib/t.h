@@ -69,3 +69,5 @@ void t_shell(const char *fmt, ...) PRINTF_LIKE(1, 2); /* a command that must suc
 /* The seed of this run: $RAFTFS_SEED, or drawn once. A failing run prints the command to replay. */
 uint64_t t_seed(void);
 struct rng t_rng(void); /* seeded with it: each test that asks gets the same numbers */
+/* How often a slow random test repeats: n, but a quarter of that under ASan, except in the long tier. */
+unsigned t_rounds(unsigned n);

@@ -14,7 +14,8 @@
 #include <stdlib.h>
 #include "tests/unit/raft/group.h"
 
-enum { SEEDS = 240, STEPS = 20000, HEAL_ROUNDS = 400 };
+#define SEEDS t_rounds(240)
+enum { STEPS = 20000, HEAL_ROUNDS = 400 };
 
 struct run {
     struct group g;

@@ -89,7 +89,7 @@ TEST(the_plan_of_any_combination_of_keys_describes_the_same_job)
     };
     struct rng r = t_rng();
     unsigned accepted = 0;
-    for (unsigned round = 0; round < 20000; round++) {
+    for (unsigned round = 0; round < t_rounds(20000); round++) {
         struct spec *s CLEANUP(spec_destroy) = NULL;
         g_autoptr(GString) spec = g_string_new("input: /a\n");
         g_string_append(spec, rng_below(&r, 8) ? "" : "map: cat\nthen:\n");
@@ -103,7 +103,7 @@ TEST(the_plan_of_any_combination_of_keys_describes_the_same_job)
             expect_round_trip(spec->str);
         }
     }
-    assert_true(accepted > 2000);
+    assert_true(accepted > t_rounds(2000));
 }
 
 T_MAIN(T(specs_of_the_first_release_keep_their_meaning),
