@@ -90,7 +90,7 @@ build_plain() { # SUITE...: the programs, and the tests of these suites
 }
 
 # Lowers the priority of the subshell that calls it. $$ is not that subshell.
-yield_cpu() { renice -n 19 -p "$(exec sh -c 'echo $PPID')"; }
+yield_cpu() { renice -n "${1:-19}" -p "$(exec sh -c 'echo $PPID')" >/dev/null 2>&1 || :; }
 
 # -O2 takes half as long again to compile, and runs no faster here. Where UBSan is in a conversion, gcc warns of it
 # wrongly; clang has looked at them (lint.sh).
@@ -159,16 +159,19 @@ shell_queue() { # LABEL DIR SLOTS
 }
 
 # Several for each core, for most of them wait most of the time. Those that only wait for timeouts have a slot of their
-# own. Those from 700 on need two cores each.
-shell_tests() { # LABEL DIR
+# own. Those from 700 on come last: they break whole clusters, which must recover in time, so each needs the first call
+# on two cores. They use little of them, and COMMAND runs meanwhile at a lower priority.
+shell_tests() { # LABEL DIR [COMMAND...]
     mkdir -p "$build/$1"
     rm -f "$build/$1"/*.status
     idle="^($(sed -n 's, sh/,|,g; s/^idle|//p' "$top/tests/tiers"))-"
     selected_shell | grep -E "$idle" | shell_queue "$1" "$2" 1 &
     idle_queue=$!
     selected_shell | grep -vE "$idle|^[7-9]" | shell_queue "$1" "$2" $((2 * cores + 1))
-    selected_shell | grep '^[7-9]' | shell_queue "$1" "$2" $(((cores + 1) / 2))
-    wait "$idle_queue"
+    selected_shell | grep '^[7-9]' | shell_queue "$1" "$2" $(((cores + 1) / 2)) &
+    last_queue=$!
+    [ $# = 2 ] || (shift 2 && yield_cpu 5 && "$@") || count "$1:$3" 1
+    wait "$idle_queue" "$last_queue"
     for name in $(selected_shell); do # without a status it was killed, or never begun
         count "$1:$name" "$(cat "$build/$1/$name.status" 2>/dev/null || echo 1)" "$(cat "$build/$1/$name.seconds" 2>/dev/null)"
     done
@@ -273,29 +276,37 @@ default_tier() { # SUITE...
     plain_tests "$@"
 }
 
-# Shell tests mostly wait, so all that only computes is done meanwhile.
-ci_tier() { # SUITE..., besides the simulations
-    unpack_programs
-    build_plain sim trace "$@"
-    rm -f "$build/package.status" "$build/lint.status"
-    {
-        yield_cpu >/dev/null
-        [ -n "$part" ] || other_builds >"$build/other-builds.log" 2>&1
-        simulations >"$build/simulations.log" 2>&1
-    } &
-    background=$!
-    [ -n "$part" ] || lint_and_package >"$build/lint.log" 2>&1 &
-    [ "$tier" = ci ] || tidy
-    shell_tests sh "$build/gcc"
-    took shell
+# The lock tells when the simulations have ended: a subshell cannot wait for its sibling.
+tests_with_timers() { # SUITE...
+    took 'shell tests below 700'
     plain_tests "$@"
-    wait "$background" || count simulations 1
-    cat "$build/simulations.log"
+    flock "$build/simulations.log" cat "$build/simulations.log"
     took 'the rest of the builds and simulations'
     for kind in asan tsan fuzz; do
         with_lower_tiers ${kind}_tests
         took $kind
     done
+}
+
+# Shell tests mostly wait, so all that only computes is done meanwhile.
+ci_tier() { # SUITE..., besides the simulations
+    unpack_programs
+    build_plain sim trace "$@"
+    rm -f "$build/package.status" "$build/lint.status"
+    exec 7>"$build/simulations.log"
+    flock 7
+    {
+        yield_cpu
+        [ -n "$part" ] || other_builds >"$build/other-builds.log" 2>&1
+        simulations >&7 2>&1
+    } &
+    background=$!
+    exec 7>&-
+    [ -n "$part" ] || lint_and_package >"$build/lint.log" 2>&1 &
+    [ "$tier" = ci ] || tidy
+    shell_tests sh "$build/gcc" tests_with_timers "$@"
+    wait "$background" || count simulations 1
+    took 'the rest of the shell tests'
     [ -z "$part" ] || return 0
     wait
     cat "$build/lint.log"

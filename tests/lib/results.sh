@@ -8,15 +8,16 @@
 #   count NAME STATUS [SECONDS]    adds a test, by its exit status; also from a subshell
 #   count_meson LABEL LOG          adds the tests of a JSON log of meson, and prints those that did not pass
 #   counted RESULT                 prints how many tests have it
-#   took WHAT                      names the time since the last call
+#   took WHAT                      names the time since the last call; also from a subshell
 #   print_times, print_counts      the latter fails if a test did, or if none passed
 
 # shellcheck shell=sh disable=SC2154 # run.sh sets it
-began=$(date +%s) times=
+began=$(date +%s)
 
 begin_results() {
     results=$build/$1.results
     : >"$results"
+    echo "$began" >"$results.times"
 }
 
 count() {
@@ -37,14 +38,11 @@ count_meson() {
 
 counted() { grep -c "^$1 " "$results"; }
 
-took() {
-    now=$(date +%s)
-    times="$times, $1 $((now - began)) s"
-    began=$now
-}
+took() { echo "$(date +%s) $1" >>"$results.times"; }
 
 print_times() {
-    echo "took: ${times#, }; the slowest tests, in seconds:"
+    awk '{ now = $1; $1 = "" } NR > 1 { all = all "," $0 " " now - before " s" } { before = now }
+        END { print "took:" substr(all, 2) "; the slowest tests, in seconds:" }' "$results.times"
     cut -d ' ' -f 2- "$results" | sort -rn | head -n 10
 }
 
