@@ -27,6 +27,7 @@ static uint64_t f, fh;
 
 static bool delays;        /* the next message fails, and stays in the socket of node 1 */
 static struct enc delayed; /* that message */
+static bool ignores_flush_flags;
 
 unsigned client_nodes(struct client *c UNUSED, uint32_t *ret_ids, unsigned max UNUSED)
 {
@@ -61,6 +62,11 @@ static struct buf *deliver(uint32_t node, struct bytes message, struct client_ca
     struct msg_files m;
 
     T_OK(dec_files(message, &a, &m));
+    if (ignores_flush_flags &&
+        get_le32(m.request.p + offsetof(struct fuse_in_header, opcode)) == FUSE_FLUSH)
+        put_le32((uint8_t *)m.request.p + sizeof(struct fuse_in_header) +
+                     offsetof(struct fuse_flush_in, unused),
+                 0);
     guests_serve(servers[node].guests, program.key, m.mount, &program.rights, m.request, &answer);
     if (relay_error_of(enc_view(&answer)) == EREMOTE)
         forward(m.request, &answer);
@@ -147,6 +153,7 @@ static void restart_process(void)
 static int set_up(void **state UNUSED)
 {
     mounts_flush_after_ns = UINT64_C(3600000000000);
+    ignores_flush_flags = false;
     observer = node_begin();
     for (unsigned i = 1; i <= NODES; i++) {
         servers[i].m = mount_on(observer.cluster);
@@ -448,8 +455,32 @@ TEST(fsync_reports_the_loss_of_a_closed_file)
 TEST(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted)
 {
     T_OK(k_write(&program, f, fh, "old"));
+    fake_full(observer.cluster, true);
     T_OK(k_release(&program, f, fh));
     servers[1].state = HIDDEN;
+    expect_one_report();
+}
+
+/* As a loop device does. */
+TEST(a_write_after_the_last_close_is_no_loss)
+{
+    T_OK(k_flush(&program, f, fh, 1));
+    T_OK(k_write(&program, f, fh, "old"));
+    T_OK(k_release(&program, f, fh));
+    T_OK(open_and_sync(O_RDONLY));
+}
+
+TEST(fsync_reports_the_loss_of_a_mapped_page)
+{
+    const struct {
+        struct fuse_write_in in;
+        char data[8];
+    } page = {{.fh = fh, .size = sizeof(page.data), .write_flags = FUSE_WRITE_CACHE}, "mapped"};
+
+    T_OK(k_write(&program, f, fh, "12345678"));
+    T_OK(k_flush(&program, f, fh, 1));
+    servers[1].state = HIDDEN;
+    T_ERRNO(EIO, ASK(&program, FUSE_WRITE, f, &page, NULL));
     expect_one_report();
 }
 
@@ -466,7 +497,7 @@ TEST(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node)
     expect_one_report();
 }
 
-TEST(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write)
+static void expect_fsync_to_repeat_eio(void)
 {
     T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
     T_OK(k_write(&program, f, fh, "old"));
@@ -476,6 +507,17 @@ TEST(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write)
     T_OK(k_flush(&program, f, fh, 1));
     servers[1].state = HIDDEN;
     expect_one_report();
+}
+
+TEST(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write)
+{
+    expect_fsync_to_repeat_eio();
+}
+
+TEST(fsync_repeats_a_loss_that_a_node_of_an_earlier_release_has_reported)
+{
+    ignores_flush_flags = true;
+    expect_fsync_to_repeat_eio();
 }
 
 static void lose_write_on_a_full_disk(void)
@@ -522,6 +564,21 @@ TEST(a_node_that_stays_reports_such_a_loss_once_with_its_own_error)
     assert_int_equal(program.out.n, sizeof(struct fuse_out_header)); /* the kernel takes no more */
     T_ERRNO(ENOSPC, open_and_sync(O_RDONLY));
     T_OK(open_and_sync(O_RDONLY));
+}
+
+TEST(the_fsync_of_another_guest_does_not_use_up_a_loss)
+{
+    struct kernel neighbor = kernel_of(&observer, "/home", 12);
+    uint64_t theirs;
+
+    neighbor.guests = servers[1].guests;
+    lose_write_on_a_full_disk();
+    T_COUNT(k_lookup(&neighbor, TOP, "f"));
+    T_OK(k_open(&neighbor, f, O_RDONLY, &theirs));
+    const struct fuse_fsync_in in = {.fh = theirs};
+    T_ERRNO(ENOSPC, ASK(&neighbor, FUSE_FSYNC, f, &in, NULL));
+    kernel_end(&neighbor);
+    expect_one_report();
 }
 
 TEST(a_file_that_was_closed_in_time_has_lost_nothing)
@@ -592,6 +649,10 @@ T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
        MOUNTED(fsync_repeats_a_loss_that_a_write_has_reported_as_enospc),
        MOUNTED(fsync_repeats_a_loss_that_fallocate_has_reported),
        MOUNTED(a_node_that_stays_reports_such_a_loss_once_with_its_own_error),
+       MOUNTED(the_fsync_of_another_guest_does_not_use_up_a_loss),
+       MOUNTED(a_write_after_the_last_close_is_no_loss),
+       MOUNTED(fsync_reports_the_loss_of_a_mapped_page),
+       MOUNTED(fsync_repeats_a_loss_that_a_node_of_an_earlier_release_has_reported),
        MOUNTED(a_file_that_was_closed_in_time_has_lost_nothing),
        MOUNTED(a_file_that_is_emptied_has_lost_nothing),
        MOUNTED(a_file_that_was_synced_through_another_descriptor_has_lost_nothing),
