@@ -231,13 +231,15 @@ int op_flush(struct op *r)
 
     if (rc)
         return rc;
-    int unlocked = locks_closed(r, r->in.flush.lock_owner);
+    const bool closes = !(r->in.flush.unused & GUEST_FLUSH_NO_CLOSE);
+    int unlocked = closes ? locks_closed(r, r->in.flush.lock_owner) : 0;
     rc = volume_flush(h->file);
     pthread_mutex_lock(&r->guest->all->lock);
     if (rc == 0 && h->unreported)
         rc = h->error;
     pthread_mutex_unlock(&r->guest->all->lock);
-    lock_owners_flushed(r->guest->lockers, h->number);
+    if (closes)
+        lock_owners_flushed(r->guest->lockers, h->number);
     if (rc || unlocked)
         return rc ? rc : unlocked;
     const uint32_t loss = (uint32_t)-volume_unreported_loss(h->file);

@@ -96,9 +96,12 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
 
 /* --- losses --- */
 
-/* In the `unused` field of a FLUSH. If it succeeds although an FSYNC of the handle would report a loss, the
- * reply has a body: that errno (uint32_t). An older node ignores the flag; an older mount sends 0. */
+/* Flags of a FLUSH, in its field `unused`. An older node ignores them; an older mount sends 0. */
+
+/* If it succeeds although an FSYNC of the handle would report a loss, the reply has a body: that errno (uint32_t). */
 #define GUEST_FLUSH_TELL_LOSS 1U
+/* It is the mount's own. No descriptor was closed, so no lock ends. */
+#define GUEST_FLUSH_NO_CLOSE 2U
 
 /* --- the mount's own requests --- */
 

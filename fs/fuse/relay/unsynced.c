@@ -78,19 +78,25 @@ static void end_writes(const struct call *c, uint64_t handle, bool lost)
         g_hash_table_remove(u->writers, &handle);
 }
 
-/* Asks whether the node still has this file open, by a READ of nothing, which nodes of all releases serve. A node that
- * has it reports its losses itself. */
+/* The answer to a FLUSH. It succeeds after a loss if another call has reported that. */
+static bool tells_loss(struct bytes answer)
+{
+    return relay_error_of(answer) != 0 || answer.n > sizeof(struct fuse_out_header);
+}
+
+/* Finds out what has become of the unflushed writes through this handle, if it has any. */
 static int check_writer(const struct call *c, uint64_t handle)
 {
     struct enc body CLEANUP(enc_finish) = {0};
-    const struct fuse_read_in in = {.fh = handle};
+    const struct fuse_flush_in in = {.fh = handle,
+                                     .unused = GUEST_FLUSH_TELL_LOSS | GUEST_FLUSH_NO_CLOSE};
     struct fuse_in_header head = c->head;
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
 
     if (!g_hash_table_contains(c->u->writers, &handle))
         return 0;
-    head.opcode = FUSE_READ;
+    head.opcode = FUSE_FLUSH;
     head.len = sizeof(head) + sizeof(in);
     (void)enc_room(&body, RELAY_HEAD);
     enc_raw(&body, &head, sizeof(head));
@@ -99,13 +105,13 @@ static int check_writer(const struct call *c, uint64_t handle)
         .body = body.p, .len = head.len, .again = true, .small = true, .cancel = c->ask->cancel};
     pthread_mutex_unlock(&c->u->lock);
     int r = relay_nodes_ask(c->u->nodes, &a, &reply, &answer);
-    const int error = relay_error_of(answer);
-    buf_unref(reply);
     pthread_mutex_lock(&c->u->lock);
-    if (r < 0 || error == EINTR)
-        return r < 0 ? r : -ERR_CANCELED;
-    end_writes(c, handle, error != 0 && error != EBADF); /* EBADF: open, but not for reading */
-    return 0;
+    if (r == 0 && relay_error_of(answer) == EINTR)
+        r = -ERR_CANCELED;
+    if (r == 0)
+        end_writes(c, handle, tells_loss(answer));
+    buf_unref(reply);
+    return r;
 }
 
 /* The handles through which the request's inode has unflushed writes. */
@@ -152,12 +158,6 @@ static int check_fsync(const struct call *c, uint64_t own)
     return -ERR_IO;
 }
 
-/* A FLUSH succeeds after a loss if another call has reported that. */
-static bool tells_loss(const struct call *c, struct bytes answer)
-{
-    return c->head.opcode == FUSE_FLUSH && answer.n > sizeof(struct fuse_out_header);
-}
-
 /* The arguments of an OPEN begin with its flags, those of the others with the handle. */
 static int note_answer(const struct call *c, struct bytes answer)
 {
@@ -173,9 +173,11 @@ static int note_answer(const struct call *c, struct bytes answer)
     case FUSE_WRITE:
         if (!error && relay_may_be_buffered(c->ask->body + RELAY_HEAD, answer))
             note_write(c, get_le64(c->in));
+        else if (error == EIO) /* perhaps a loss, of which an older node does not tell at FLUSH */
+            end_writes(c, get_le64(c->in), true);
         break;
     case FUSE_FLUSH:
-        end_writes(c, get_le64(c->in), error != 0 || tells_loss(c, answer));
+        end_writes(c, get_le64(c->in), tells_loss(answer));
         break;
     case FUSE_FSYNC:
         if (!error)
@@ -187,6 +189,13 @@ static int note_answer(const struct call *c, struct bytes answer)
         break;
     }
     return 0;
+}
+
+/* No program hears if this fails. */
+static bool writes_mapped_page(const struct call *c)
+{
+    return c->head.opcode == FUSE_WRITE &&
+           (get_le32(c->in + offsetof(struct fuse_write_in, write_flags)) & FUSE_WRITE_CACHE);
 }
 
 /* --- requests --- */
@@ -216,21 +225,22 @@ int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf
                  GUEST_FLUSH_TELL_LOSS);
     pthread_mutex_lock(&u->lock);
     c.began = u->clock;
-    /* It has unflushed writes if its FLUSH was interrupted. No answer will tell what becomes of them. */
-    if (c.head.opcode == FUSE_RELEASE)
+    /* Its FLUSH was interrupted, or the kernel has written since, as for a loop device. The answer will not tell. */
+    if (c.head.opcode == FUSE_RELEASE && check_writer(&c, get_le64(c.in)) < 0)
         end_writes(&c, get_le64(c.in), true);
     pthread_mutex_unlock(&u->lock);
     int r = relay_nodes_ask(u->nodes, a, &reply, &answer);
-    if (r < 0)
-        return r;
     pthread_mutex_lock(&u->lock);
-    r = note_answer(&c, answer);
+    if (writes_mapped_page(&c) && (r < 0 || relay_error_of(answer)))
+        losses_add(&u->losses, u->saved, c.head.nodeid, -EIO);
+    if (r == 0)
+        r = note_answer(&c, answer);
     pthread_mutex_unlock(&u->lock);
     if (r < 0) {
         buf_unref(reply);
         return r;
     }
-    if (tells_loss(&c, answer))
+    if (c.head.opcode == FUSE_FLUSH && answer.n > sizeof(struct fuse_out_header))
         remove_body(&reply, &answer);
     *ret = reply;
     *ret_answer = answer;

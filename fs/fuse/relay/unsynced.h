@@ -3,8 +3,9 @@
  * unsynced.h - lets fsync(2) report the buffered writes that a guest's node has taken with it.
  *
  * A node reports its own losses to the next fsync of the file, through whichever descriptor. Its successor knows
- * nothing of them. So the mount tracks the open files that have unflushed writes. If the node no longer has such a
- * file open, the next fsync of that inode fails, once. The old node may have stored the data all the same.
+ * nothing of them, and the fsync of another guest uses up the report. So the mount tracks the open files that have
+ * unflushed writes, until a FLUSH tells their outcome. If they are lost, or the node no longer has such a file open,
+ * the next fsync of that inode fails, once. The old node may have stored the data all the same.
  *
  * Any thread.
  */
