@@ -297,8 +297,8 @@ ci_tier() { # SUITE..., besides the simulations
     flock 7
     {
         yield_cpu
-        [ -n "$part" ] || other_builds >"$build/other-builds.log" 2>&1
-        simulations >&7 2>&1
+        [ -n "$part" ] || other_builds >"$build/other-builds.log" 2>&1 7>&-
+        simulations >"$build/simulations.log" 2>&1 7>&-
     } &
     background=$!
     exec 7>&-

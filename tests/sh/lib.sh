@@ -171,19 +171,19 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# The only place where a test may let time pass. A poll can take 50 ms of processor time, so the pause grows from 0.1 s
-# to 0.5 s, by a tenth of the time waited.
+# The only place where a test may let time pass. A poll can take 50 ms of processor time, so after four seconds the pause
+# grows from 0.1 s to 0.4 s. It gives up by the number of polls: a machine on which they are slow gets more time.
 wait_for() {
-    tenths_max=$(($1 * 10)) tenths_waited=0
+    polls_max=$(($1 * 10)) polls=0
+    [ "$1" -le 4 ] || polls_max=$((20 + $1 * 5))
     shift
     while ! "$@" >/dev/null 2>&1; do
-        [ $tenths_waited -lt $tenths_max ] || {
+        polls=$((polls + 1))
+        [ $polls -lt $polls_max ] || {
             echo "never became true: $*" >&2
             return 1
         }
-        tenths=$((tenths_waited < 40 ? tenths_waited / 10 + 1 : 5))
-        tenths_waited=$((tenths_waited + tenths))
-        sleep 0.$tenths
+        sleep 0.$((polls < 40 ? 1 : polls < 55 ? 2 : 4))
     done
 }
 
