@@ -47,10 +47,10 @@ struct glob_request {
     GPtrArray *patterns;
     uint64_t time_ms;
     bool some_empty; /* it is enough that one pattern matches a file */
-    bool inexact;    /* for listing.h: files that keep moving are no error */
+    bool inexact;    /* for input_listing.h: files that keep moving are no error */
 };
 
-/* A live directory that was listed, or a path that was looked up; for listing.h. */
+/* A live directory that was listed, or a path that was looked up; for input_listing.h. */
 struct glob_step {
     const char *path;
     fs_ino ino; /* 0: the path was not there */

@@ -21,7 +21,7 @@ mr_base_dep = declare_dependency(
 
 simdjson = dependency('simdjson')
 mr_table_lib = static_library('mr_table',
-  'table/advice.c', 'table/blank_lines.c', 'table/positions.c',
+  'table/advice.c', 'table/blank_lines.c', 'table/column_positions.c',
   'table/fields.c', 'table/header.c', 'table/json_paths.c', 'table/reader.c', 'table/records.c', 'table/json.cc',
   override_options: cpp_options,
   # Assertions of simdjson and of libstdc++, which newer meson turns on, would run for each token.
@@ -72,7 +72,7 @@ install_data('examples/pages.c', install_dir: get_option('datadir') / 'doc/raftf
 import('pkgconfig').generate(name: 'raftfs', filebase: 'raftfs', description: 'functions for raftfs jobs')
 
 mr_lib = static_library('mr',
-  'after.c', 'destination.c', 'glob.c', 'listing.c', 'schema.c', 'side_inputs.c', 'state.c', 'work_dir.c',
+  'after.c', 'destination.c', 'glob.c', 'input_listing.c', 'schema.c', 'side_inputs.c', 'state.c', 'work_dir.c',
   'own_snapshot.c',
   'job_acl.c', 'location.c', 'parallel.c', 'preview.c',
   'jobs/earlier_runs.c', 'jobs/jobs.c', 'jobs/jobs_dirs.c', 'jobs/jobs_file.c', 'jobs/overview.c',
@@ -88,7 +88,7 @@ mr_lib = static_library('mr',
   'service/coord/coord_workers.c', 'service/coord/fair_share.c', 'service/coord/incremental.c',
   'service/coord/incremental_check.c', 'service/coord/incremental_cleanup.c',
   'service/coord/incremental_plan.c', 'service/coord/incremental_reduce.c',
-  'service/coord/input_search.c', 'service/coord/plan.c', 'service/coord/publish.c',
+  'service/coord/listing_threads.c', 'service/coord/plan.c', 'service/coord/publish.c',
   'service/coord/publish_copy.c', 'service/coord/publish_destination.c', 'service/coord/publish_extra.c',
   'service/coord/publish_skipped.c', 'service/coord/schedule.c', 'service/coord/stage_input.c',
   'service/coord/job_snapshot.c', 'service/coord/result_dir.c', 'service/coord/snapshot_queue.c',

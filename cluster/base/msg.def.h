@@ -145,7 +145,7 @@ enum refill_wish {
  * ticket: a random number, which the copy repeats. A member that cannot say yet does not answer. */
 #define PAGE_ASK_FIELDS(F, L)  F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, key) F(BYTES, pages)
 #define PAGE_COPY_FIELDS(F, L) F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, pages) F(BYTES, bytes)
-/* To the leader of a group that moves (cluster/node/replica/last_copy.h). */
+/* To the leader of a group that moves (cluster/node/replica/move_verify.h). */
 #define STORE_VERIFIED_FIELDS(F, L) F(U32, gid) F(U64, applied) F(U8, is_repaired)
 /* In the log (cluster/kv/lost/lost_inline.h). key: a client's. counter: its shard's, as the leader saw it. */
 #define ABANDON_FIELDS(F, L) F(BYTES, key) F(U64, counter)

@@ -15,7 +15,7 @@
  *   snapshot_read.c         a snapshot's read of several shards
  *   cluster_time.c          the newest time that any group told
  *   session.c       the session, request numbers, the keeper thread
- *   adopt.c         the journal, by which another process adopts the session
+ *   session_adopt.c         the journal, by which another process adopts the session
  *   release.c       what nodes keep for retries, and need not any more
  *   listen.c        what groups promise to tell, and a thread for each that did
  *   client.c        the contract of client.h
@@ -28,7 +28,7 @@
 
 #include <pthread.h>
 #include "cluster/base/clock.h"
-#include "cluster/client/adopt.h"
+#include "cluster/client/session_adopt.h"
 #include "cluster/client/client.h"
 #include "cluster/client/locality.h"
 #include "cluster/client/mux.h"
@@ -343,7 +343,7 @@ void session_finish(struct client *c);
 /* Uses a session that another process has opened, and asks the cluster whether it is alive. */
 NODISCARD int session_adopt(struct client *c, uint64_t session, uint64_t next_seq);
 
-/* adopt.c: with the lock held, for the client's present session. */
+/* session_adopt.c: with the lock held, for the client's present session. */
 void journal_opened(struct client *c);
 void journal_numbered(struct client *c, const struct client_call *call); /* before it is sent */
 void journal_answered(struct client *c, const struct client_call *call);

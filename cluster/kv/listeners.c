@@ -9,7 +9,7 @@
  */
 #include "cluster/base/search.h"
 #include "cluster/kv/apply.h"
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 
 const uint64_t *kv_listeners(const struct kv *kv, unsigned *ret_n)
 {

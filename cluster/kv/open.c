@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* open.c - a state machine is made of what its store holds, and closed. */
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 #include "cluster/kv/state.h"
 
 static int check_format(struct kv *kv, struct bytes v, struct errmsg *msg)

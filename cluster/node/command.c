@@ -4,7 +4,7 @@
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/cold_read.h"
-#include "cluster/node/replica/inputs.h"
+#include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/txn/lock_queue.h"

@@ -79,7 +79,7 @@ struct known_leader {
     uint32_t gid, node;
 };
 
-/* Pieces of large shards that come (budget.h). */
+/* Pieces of large shards that come (import_budget.h). */
 struct budget {
     const struct import *whose; /* turn it is; NULL: the next one that asks gets it */
     uint64_t asked_ns;          /* when the piece under way was asked for; 0: none is */
@@ -161,7 +161,7 @@ struct node {
     struct known_leader leaders[GROUPS_MAX];
     struct asks *asks; /* ask.h */
     struct prefetcher prefetcher; /* reads that missed the caches (replica/cold_read.h) */
-    GQueue inputs;                /* replica/inputs.c; oldest first */
+    GQueue inputs;                /* replica/damaged_inputs.c; oldest first */
     size_t input_bytes;
     struct budget budget;
     struct scrub_reads scrub_reads;

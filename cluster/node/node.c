@@ -37,8 +37,8 @@
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/inputs.h"
-#include "cluster/node/replica/last_copy.h"
+#include "cluster/node/replica/damaged_inputs.h"
+#include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/promise.h"
 #include "cluster/node/replica/rebuild.h"
@@ -55,7 +55,7 @@
 #include "cluster/node/shard/bootstrap.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/shard/import.h"
-#include "cluster/node/shard/throttle.h"
+#include "cluster/node/shard/write_throttle.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
@@ -80,7 +80,7 @@ static const struct replica_part *const parts[] = {
     &export_part,        &throttle_part,     &fence_part,        &replica_move_part,
     &snapshot_part,      &refill_part,       &refill_offer_part, &page_repair_part,
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
-    &invalidate_part,    &recall_part,       &listen_part,       &last_copy_part,
+    &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
     &balancer_part,      &disk_reports_part, &shard_sizes_part,  NULL,
 };
 

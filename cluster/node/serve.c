@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/loan.h"
-#include "cluster/node/replica/last_copy.h"
+#include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/serve.h"

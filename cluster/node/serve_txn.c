@@ -11,12 +11,12 @@
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/inputs.h"
+#include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
-#include "cluster/node/shard/throttle.h"
+#include "cluster/node/shard/write_throttle.h"
 #include "cluster/node/txn/lock_queue.h"
 
 /* The shard that decides where a transaction goes: the lowest that is written, which also keeps the

@@ -239,7 +239,7 @@ void txn_set64(struct txn *t, struct bytes key, uint64_t off, uint64_t value);
 /* Replaces a small row. It works on a full disk, which refuses transactions that only add. */
 void txn_renew(struct txn *t, struct bytes key, struct bytes value);
 
-/* --- usage.c: keeps the usage rows of quotas equal to the inodes (fs/quota/README.md) --- */
+/* --- quota_usage.c: keeps the usage rows of quotas equal to the inodes (fs/quota/README.md) --- */
 /* What a mount has set aside of a quota for a change that is not committed yet. Zero: nothing. */
 struct quota_hold {
     uint32_t quota;

@@ -186,7 +186,7 @@ int64_t read_settled(struct vnode *vn, void *p, size_t n, uint64_t off, uint64_t
 int64_t file_write(struct volume_file *f, uint64_t session, const void *p, size_t n, uint64_t off,
                    bool plain);
 
-/* --- growth.c --- */
+/* --- quota_check.c --- */
 /* Call these around a change that may make the file `n` bytes long, or with `append` so much longer. -EDQUOT:
  * its quota forbids that. vnode_grown ends the hold, whatever became of the change. */
 NODISCARD int vnode_may_grow(struct vnode *vn, uint64_t n, bool append, struct quota_hold *ret);

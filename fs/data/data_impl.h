@@ -70,7 +70,7 @@ void vnode_save(const struct vnode *vn);
 void vnode_save_rollback(struct vnode *vn);
 void file_save(const struct volume_file *f);
 
-/* --- growth.c --- */
+/* --- quota_check.c --- */
 void vnode_trim_hold(struct vnode *vn); /* with vnode.lock held, when buffers have shrunk */
 
 /* --- setattr.c --- */

@@ -4,5 +4,5 @@
 
 #include "fs/data/data.h"
 
-/* --- pinned.c --- */
+/* --- job_read.c --- */
 void pinned_destroy(struct volume *v, struct pinned *p); /* p may be NULL */

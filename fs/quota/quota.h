@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * quota.h - directory quotas: their limits, the check before a change, the borders between them, and
- * reports. README.md has the design; core/usage.c keeps the counts.
+ * reports. README.md has the design; core/quota_usage.c keeps the counts.
  *
  * Any thread. Errors are negative errnos. Nothing here sends a request or starts a thread for an inode
  * whose quota number is 0.
@@ -17,7 +17,7 @@ void quota_destroy(struct quota_state *q);
 /* The cluster has key_walker: counts the trees in the background, unless another mount does. */
 void quota_wake_walker(struct volume *v);
 
-/* --- allowance.c --- */
+/* --- enforce.c --- */
 /* Sets `want` aside before a change of an inode that `uid` owns. -EDQUOT: it would exceed a limit, also after the
  * files that this mount has just removed are reclaimed. May send requests. */
 NODISCARD int quota_reserve(struct volume *v, uint32_t quota, uint32_t uid, struct quota_usage want,
@@ -44,7 +44,7 @@ NODISCARD int crossing_force(struct volume *v, struct inode *n, const struct ino
 /* The transaction also compares n's head, and the quota numbers of the directories. */
 void txn_cross(struct volume *v, struct txn *t, const struct inode *n, const struct crossing *c);
 
-/* --- xattrs.c --- */
+/* --- count_xattr_bytes.c --- */
 struct xattr_change {
     const char *name;
     const struct bytes *value; /* NULL: removes it */

@@ -19,7 +19,7 @@ struct quota_state {
     pthread_mutex_t lock; /* a leaf; guards all of this and the accounts */
     bool stopping;
     struct quota_thread refresher, walker;
-    GHashTable *accounts; /* usage_id -> struct account (allowance.c) */
+    GHashTable *accounts; /* usage_id -> struct account (enforce.c) */
     uint64_t tickets;     /* orders the reads of accounts */
     uint64_t valid_ns;    /* how long an allowance lasts; tests change it */
     bool walks;           /* tests stop the walker from starting */
@@ -29,7 +29,7 @@ struct quota_state {
 /* --- quota.c --- */
 void quota_thread_wake(struct volume *v, struct quota_thread *t); /* with the lock held */
 
-/* --- allowance.c --- */
+/* --- enforce.c --- */
 GHashTable *accounts_create(void);
 void accounts_refresh_wanted(struct volume *v); /* the refresher's work */
 void account_invalidate(struct volume *v, uint32_t quota); /* its limits or its tree have changed */
@@ -68,7 +68,7 @@ void txn_mark_dir(struct txn *t, const struct inode *dir, uint32_t quota, uint8_
 /* --- walker.c --- */
 void walker_run(struct volume *v); /* the walker's work */
 
-/* --- xattrs.c --- */
+/* --- count_xattr_bytes.c --- */
 bool xattrs_are_uncounted(struct volume *v,
                           const struct inode *n); /* if it has any; and they may be */
 /* Counts n's extended attributes, if it has uncounted ones, and updates n->xattrs. No limit refuses that. */

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "cluster/client/adopt.h"
+#include "cluster/client/session_adopt.h"
 #include "fs/saved/saved.h"
 
 #define SAVED_VERSION 1

@@ -138,7 +138,7 @@ NODISCARD int blank_lines_check(struct table_reader *r, const struct raw_record 
                                 struct errmsg *msg);
 NODISCARD int blank_lines_end(const struct table_reader *r, struct errmsg *msg);
 
-/* positions.c. -ERR_NOT_FOUND: the header shows that a numbered column has moved. */
+/* column_positions.c. -ERR_NOT_FOUND: the header shows that a numbered column has moved. */
 NODISCARD int positions_check(struct table_reader *r, struct errmsg *msg);
 
 /* advice.c. What to write in the spec, or NULL if the text does not have that fault: another separator

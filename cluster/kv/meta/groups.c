@@ -4,7 +4,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 
 #define VALUE_HEAD_LEN 9  /* index, number of members */
 #define HOME_HEAD_LEN  10 /* index, numbers of home and held */

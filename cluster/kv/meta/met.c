@@ -4,7 +4,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 #include "cluster/kv/meta/nodes.h"
 
 #define VALUE_LEN 16 /* index, incarnation */

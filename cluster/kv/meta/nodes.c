@@ -5,7 +5,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 
 #define VALUE_MIN 9
 

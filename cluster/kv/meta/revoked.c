@@ -4,7 +4,7 @@
 #include <string.h>
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 
 #define VALUE_HEAD_LEN 8 /* index; the name follows */
 

@@ -2,7 +2,7 @@
 #include "cluster/kv/shard/shards.h"
 
 #include "cluster/kv/layout.h"
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 
 #define ROW_HEAD 29
 

@@ -3,7 +3,7 @@
 
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 
 static void record_free(void *p)
 {

@@ -8,7 +8,7 @@
 #include "cluster/node/member/drain.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
-#include "cluster/node/replica/last_copy.h"
+#include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/table.h"
 
 #define LOOK_TICKS 5
@@ -175,7 +175,7 @@ static void change_voters(struct group *g, const struct kv_group *row, const str
         return;
     }
     look_at(g, row, &behind, &unable);
-    if (behind > 0 || unable * 2 >= to.n_voters || !last_copy_stays(g, &to))
+    if (behind > 0 || unable * 2 >= to.n_voters || !move_verify_is_safe(g, &to))
         return;
     change_conf(g, &to, "voters", 0);
 }

@@ -13,7 +13,7 @@
  * Every step is decided from what is applied, so any leader goes on where another one stopped, and
  * home may change at any time. The voters change only when a majority of the new ones could commit
  * at once: a joint configuration cannot be taken back. And they change only when no page would leave
- * with its last sound copy (../replica/last_copy.h).
+ * with its last sound copy (../replica/move_verify.h).
  *
  * A replica that was left behind is silent: its node is no member, and nobody listens to it. It is
  * removed by its node (replica_drop.h).

@@ -6,7 +6,7 @@
  * it and the entries behind it will read, and then the rest of the core's batch is applied, in
  * order. Meanwhile the core takes messages and ticks as ever, and hands out no other batch. A batch
  * that writes much stops in the same way, until the next round; and so does a large
- * entry that waits for the log (write_once.h), or one that needs a damaged value (inputs.h).
+ * entry that waits for the log (write_once.h), or one that needs a damaged value (damaged_inputs.h).
  *
  * So a follower with a slow disk can log faster than it applies, and unapplied entries stay in
  * memory. With more than a flush interval of them it keeps its core from hearing that log writes

@@ -10,7 +10,7 @@
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/last_copy.h"
+#include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/loan.h"
 #include "cluster/node/replica/rebuild.h"
@@ -241,7 +241,7 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
         goto fail;
     damage_recall(g, origin && origin->damaged);
     if (g->applied == 0)
-        last_copy_verified(g);
+        move_verify_done(g);
     err = restore_core(g, w, msg);
     if (err == 0)
         err = membership_load(g, msg);

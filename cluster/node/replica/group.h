@@ -48,7 +48,7 @@ struct hold;
 struct snapshot_server;
 struct reclaim;
 struct member_change;
-struct last_copy;
+struct move_verify;
 struct page_repair;
 struct readiness;
 struct rebuild;
@@ -134,7 +134,7 @@ struct group {
     raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
     struct rebuild *rebuild; /* NULL unless that is under way; `store` may be NULL then */
     struct page_repair *page_repair;
-    struct last_copy *last_copy;
+    struct move_verify *move_verify;
     struct refill *refill;
     struct refill_offers *refill_offers;
 

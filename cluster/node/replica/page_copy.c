@@ -4,7 +4,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/inputs.h"
+#include "cluster/node/replica/damaged_inputs.h"
 
 /* One that has been deleted or truncated here soon is at the asker, too. */
 static bool is_lacking(int err)

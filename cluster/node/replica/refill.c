@@ -6,7 +6,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/last_copy.h"
+#include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
@@ -56,7 +56,7 @@ static void on_verified(void *arg, int err)
         return;
     r->verified_until = now + TICKS(VERIFIED_MS);
     r->verify_at = 0;
-    last_copy_verified(g);
+    move_verify_done(g);
     if (!g->damaged)
         return;
     damage_forget(g);

@@ -9,7 +9,7 @@
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/inputs.h"
+#include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/store_full.h"

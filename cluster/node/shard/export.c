@@ -7,9 +7,9 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/inputs.h"
+#include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/page_repair.h"
-#include "cluster/node/shard/throttle.h"
+#include "cluster/node/shard/write_throttle.h"
 
 /* Clients' puts wait behind a piece on the links and in the log, so a piece is no larger than a
  * client's write: a file block with its key. One piece is under way at a time, so the shard moves

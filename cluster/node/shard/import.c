@@ -5,7 +5,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/space.h"
-#include "cluster/node/shard/budget.h"
+#include "cluster/node/shard/import_budget.h"
 #include "cluster/node/shard/export.h"
 
 /* So many shards come at once: while one waits, the others use the disk, and more would not use it
@@ -21,7 +21,7 @@
 #define OPEN_MS   10000
 /* While clients write, the old owner deletes a part of the shard only so often. */
 #define DELETE_MS 100
-/* Writers wait for the copying (throttle.h), so there are seldom more than ten. */
+/* Writers wait for the copying (write_throttle.h), so there are seldom more than ten. */
 #define PASSES_MAX 32
 /* A pass that copied so little was short: it is about one piece (export.c). */
 #define SHORT_BYTES KIB(72)
@@ -241,7 +241,7 @@ static void tell_moved(struct import *k)
 
 /* A frozen shard is copied at once, for nobody serves it. Any other waits while the disk here is
  * nearly full, until there is room or the move is taken back. In the middle of the pages or of a
- * pass it also waits for its turn (budget.h); so a small shard, which needs one piece, does not. */
+ * pass it also waits for its turn (import_budget.h); so a small shard, which needs one piece, does not. */
 static bool may_pull(const struct import *k)
 {
     struct node *n = k->all->group->node;

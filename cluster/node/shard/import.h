@@ -9,7 +9,7 @@
  * groups. It may be logged twice, and is refused when it comes too late.
  *
  *   BEGIN     at the old owner, which goes on serving. Then, piece by piece, PULL there and STAGE
- *             here, until a pass over what was written meanwhile was short (throttle.h sees to it
+ *             here, until a pass over what was written meanwhile was short (write_throttle.h sees to it
  *             that most often one is), or until the 32nd pass.
  *   CLOSE     at the old owner: no new transactions over several groups.
  *   FREEZE    at the old owner, once the last of these transactions has ended: from here nobody
@@ -23,7 +23,7 @@
  *
  * Clients of other shards must not feel a move. So a piece is no larger than a client's write, the
  * next one is asked for when the last is applied, and a shard that needs more than one leaves
- * clients their time (budget.h). What was given away is deleted a part each tick, or less often
+ * clients their time (import_budget.h). What was given away is deleted a part each tick, or less often
  * while clients write.
  *
  * What comes must leave the log its room (space.h), so on a disk that is nearly full it waits.

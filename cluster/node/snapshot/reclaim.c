@@ -10,8 +10,8 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/inputs.h"
-#include "cluster/node/shard/budget.h"
+#include "cluster/node/replica/damaged_inputs.h"
+#include "cluster/node/shard/import_budget.h"
 
 #define REST_PER_SWEEP 2
 
@@ -104,7 +104,7 @@ static bool drop_marks(struct group *g)
     return true;
 }
 
-/* 0: the shard needs a sweep, and this replica could apply it (../replica/inputs.h). STORE_MISS: its
+/* 0: the shard needs a sweep, and this replica could apply it (../replica/damaged_inputs.h). STORE_MISS: its
  * inputs are being read. */
 static int check_sweep(struct group *g, unsigned shard)
 {

@@ -22,7 +22,7 @@ NODISCARD int serve_snapshot_usage(struct conn *c, uint64_t id, struct bytes bod
 /* Appends the counters about snapshots to the `count` in ret, up to `max`. Returns the new count. */
 uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
 
-/* After its shard's first mark, a write has more inputs (../replica/inputs.h): the inline values that it
+/* After its shard's first mark, a write has more inputs (../replica/damaged_inputs.h): the inline values that it
  * replaces. Such a MARK *overtakes* the writes that come before it is applied, and are not logged yet.
  * These must be answered with BUSY, so that they are checked again. */
 void reclaim_mark_logged(struct group *g); /* as this leader's last entry */

@@ -12,7 +12,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "mr/service/coord/coord_impl.h"
-#include "mr/service/coord/input_search.h"
+#include "mr/service/coord/listing_threads.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/removed_jobs.h"
 #include "mr/service/coord/snapshot_queue.h"

@@ -46,7 +46,7 @@ struct coord {
     } rest;
     GHashTable *served; /* job's name -> when it last got a slot, of `clock`; for fair_share.h */
     uint64_t clock;
-    GPtrArray *searches; /* of struct search; for input_search.h */
+    GPtrArray *searches; /* of struct search; for listing_threads.h */
     GArray *renewals;    /* recent ones; for job_snapshot.h */
     struct snapshot_queue *snapshot_queue;
     struct {

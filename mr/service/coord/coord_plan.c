@@ -4,7 +4,7 @@
 #include "mr/base/compression.h"
 #include "mr/service/coord/coord_plan.h"
 #include "mr/service/coord/incremental.h"
-#include "mr/service/coord/input_search.h"
+#include "mr/service/coord/listing_threads.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/snapshot_queue.h"
 #include "mr/preview.h"

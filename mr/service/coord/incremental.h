@@ -15,7 +15,7 @@
 #pragma once
 
 #include "mr/service/coord/coord_impl.h"
-#include "mr/service/coord/input_search.h"
+#include "mr/service/coord/listing_threads.h"
 #include "mr/service/coord/plan.h"
 
 /* True for an incremental job that has published its first result. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A client that goes on with the session of another, from a copy of its journal. The first one stays silent. */
-#include "cluster/client/adopt.h"
+#include "cluster/client/session_adopt.h"
 
 #include "tests/unit/client/setup.h"
 

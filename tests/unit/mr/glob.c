@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which files the patterns of users name, and what it costs to find them. */
-#include "mr/listing.h"
+#include "mr/input_listing.h"
 #include "tests/unit/fs/volume_t.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/shard/budget.h"
+#include "cluster/node/shard/import_budget.h"
 #include "tests/lib/t.h"
 
 #define MS UINT64_C(1000000)

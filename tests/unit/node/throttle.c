@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A shard that is written faster than it can be copied (throttle.h). */
+/* A shard that is written faster than it can be copied (write_throttle.h). */
 #include "tests/unit/node/multi.h"
 
 #define SHARD   3

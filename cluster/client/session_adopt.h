@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * adopt.h - lets a new process go on with the session of one that has exited or crashed.
+ * session_adopt.h - lets a new process go on with the session of one that has exited or crashed.
  *
  * A client keeps what that needs in a journal, which its caller has placed in memory that outlives the process.
  * The layout is read by the next release (fs/saved/records.h). The nodes know nothing of this.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * budget.h - large shards that come to a node (import.h) leave time for its clients.
+ * import_budget.h - large shards that come to a node (import.h) leave time for its clients.
  *
  * They come one after another, whatever their groups: several at once would be no faster, and all
  * clients would feel them. While clients write to this node, in whichever group, copying gets a

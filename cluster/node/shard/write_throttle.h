@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * throttle.h - a client that writes a shard faster than it can be copied waits for the copying, so
+ * write_throttle.h - a client that writes a shard faster than it can be copied waits for the copying, so
  * that the move ends with next to nothing left to copy (import.h), not with all that was written
  * meanwhile.
  *

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mr/service/coord/input_search.h"
+#include "mr/service/coord/listing_threads.h"
 
 #include <string.h>
 #include "cluster/base/thread.h"
-#include "mr/listing.h"
+#include "mr/input_listing.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/compressed_split.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/replica/inputs.h"
+#include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/lost/lost_inline.h"
 #include "cluster/node/member/membership.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * inputs.h - the large values that an entry reads, where one of them may be damaged.
+ * damaged_inputs.h - the large values that an entry reads, where one of them may be damaged.
  *
  * A committed entry must be applied, and with the same result everywhere. So:
  *

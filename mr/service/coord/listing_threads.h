@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * input_search.h - expands the input patterns of queued jobs in the background, so that slow
+ * listing_threads.h - expands the input patterns of queued jobs in the background, so that slow
  * patterns and many files delay only the jobs of their own user.
  *
  * Each user has at most one search at a time, in a thread of its own. Called by the

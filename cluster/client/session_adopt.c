@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* adopt.c - keeps the journal, and settles what an earlier process has left in it. */
-#include "cluster/client/adopt.h"
+/* session_adopt.c - keeps the journal, and settles what an earlier process has left in it. */
+#include "cluster/client/session_adopt.h"
 
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/replica/last_copy.h"
+#include "cluster/node/replica/move_verify.h"
 #include "cluster/base/search.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/link/peer.h"
@@ -11,7 +11,7 @@
 #define REPORT_TICKS 5
 #define SILENCE_MS   1000 /* without a report, after which the leader verifies */
 
-struct last_copy {
+struct move_verify {
     bool is_verified; /* during this move */
     /* Of a leader that waits: */
     uint64_t waits_until, verify_at; /* ticks */
@@ -49,14 +49,14 @@ static bool drops_live_voter(const struct group *g, const struct raft_conf *to)
     return false;
 }
 
-bool last_copy_stays(struct group *g, const struct raft_conf *to)
+bool move_verify_is_safe(struct group *g, const struct raft_conf *to)
 {
-    struct last_copy *l = g->last_copy;
+    struct move_verify *l = g->move_verify;
     const uint64_t now = g->node->now;
     if (!kv_has_pages(g->kv) || !drops_live_voter(g, to))
         return true;
     if (now >= l->waits_until)
-        *l = (struct last_copy){l->is_verified, .verify_at = now + TICKS(SILENCE_MS),
+        *l = (struct move_verify){l->is_verified, .verify_at = now + TICKS(SILENCE_MS),
                                 .index = g->applied};
     l->waits_until = now + TICKS(SILENCE_MS);
     if (now >= l->verify_at && !l->is_verified && !g->damaged && !refill_is_verifying(g)) {
@@ -76,44 +76,44 @@ int serve_store_verified(struct conn *c, uint64_t id, struct bytes body)
     const struct kv_group *row = g ? row_of_move(g) : NULL;
     if (!row || !ids_have(row->home, row->n_home, c->peer->id))
         return 0;
-    g->last_copy->verify_at = c->node->now + TICKS(SILENCE_MS);
-    g->last_copy->is_safe |= m.is_repaired && m.applied >= g->last_copy->index;
+    g->move_verify->verify_at = c->node->now + TICKS(SILENCE_MS);
+    g->move_verify->is_safe |= m.is_repaired && m.applied >= g->move_verify->index;
     return 0;
 }
 
 /* --- any member ------------------------------------------------------------------------------- */
 
-void last_copy_verified(struct group *g)
+void move_verify_done(struct group *g)
 {
-    g->last_copy->is_verified = true;
+    g->move_verify->is_verified = true;
 }
 
-static void last_copy_tick(struct group *g)
+static void move_verify_tick(struct group *g)
 {
     struct node *n = g->node;
     if (n->now % REPORT_TICKS != 0)
         return;
     if (!row_of_move(g))
-        *g->last_copy = (struct last_copy){0};
-    const struct peer *leader = g->last_copy->is_verified ? peer_find(n, g->leader) : NULL;
+        *g->move_verify = (struct move_verify){0};
+    const struct peer *leader = g->move_verify->is_verified ? peer_find(n, g->leader) : NULL;
     if (!leader || !leader->link || !g->store || !kv_has_pages(g->kv))
         return;
     const struct msg_store_verified m = {g->gid, g->applied, is_repaired(g)};
     CONN_ANSWER(n, leader->link->token, store_verified, 0, &m);
 }
 
-static void last_copy_create(struct group *g)
+static void move_verify_create(struct group *g)
 {
-    g->last_copy = g_new0(struct last_copy, 1);
+    g->move_verify = g_new0(struct move_verify, 1);
 }
 
-static void last_copy_destroy(struct group *g)
+static void move_verify_destroy(struct group *g)
 {
-    g_free(g->last_copy);
+    g_free(g->move_verify);
 }
 
-const struct replica_part last_copy_part = {
-    .create = last_copy_create,
-    .destroy = last_copy_destroy,
-    .tick = last_copy_tick,
+const struct replica_part move_verify_part = {
+    .create = move_verify_create,
+    .destroy = move_verify_destroy,
+    .tick = move_verify_tick,
 };

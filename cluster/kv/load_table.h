@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* load.h - reads one of the group's own tables when the state is opened. */
+/* load_table.h - reads one of the group's own tables when the state is opened. */
 #pragma once
 
 #include "cluster/kv/layout.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * listing.h - lists the input of a job while other programs move files.
+ * input_listing.h - lists the input of a job while other programs move files.
  *
  * Directories are read one after the other, so a file that moves meanwhile would be found twice or
  * not at all. A listing is exact if nothing that it read has changed by its end. Otherwise it is

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * last_copy.h - a replica that leaves its group (../member/replica_move.h) may have the last sound copy
+ * move_verify.h - a replica that leaves its group (../member/replica_move.h) may have the last sound copy
  * of a page, and nobody may know that. So it stays until a member that remains has *verified* its store
  * since the move was ordered, and has fetched what it lacks (page_repair.h).
  *
@@ -12,10 +12,10 @@
 #include "cluster/node/link/conn.h"
 #include "cluster/node/part.h"
 
-extern const struct replica_part last_copy_part;
+extern const struct replica_part move_verify_part;
 
 /* May this leader, which is in `to`, change to that configuration? It must keep asking. */
-bool last_copy_stays(struct group *g, const struct raft_conf *to);
+bool move_verify_is_safe(struct group *g, const struct raft_conf *to);
 /* The replica has just read all of its store, or that is empty. */
-void last_copy_verified(struct group *g);
+void move_verify_done(struct group *g);
 int serve_store_verified(struct conn *c, uint64_t id, struct bytes body);

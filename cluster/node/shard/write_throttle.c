@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/shard/throttle.h"
+#include "cluster/node/shard/write_throttle.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/kv/load.h"
+#include "cluster/kv/load_table.h"
 
 int load_table(struct store *store, struct arena *a, enum kv_table table, load_row_fn *each,
                void *arg)

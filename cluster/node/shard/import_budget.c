@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/shard/budget.h"
+#include "cluster/node/shard/import_budget.h"
 
 #define SHARE_NS (TICK_MS * UINT64_C(1000000) / 3)
 /* Clients count as writing for so long after their last write. */

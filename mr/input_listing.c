@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mr/listing.h"
+#include "mr/input_listing.h"
 
 #include <errno.h>
 #include <string.h>
