@@ -57,7 +57,7 @@ bool move_verify_is_safe(struct group *g, const struct raft_conf *to)
         return true;
     if (now >= l->waits_until)
         *l = (struct move_verify){l->is_verified, .verify_at = now + TICKS(SILENCE_MS),
-                                .index = g->applied};
+                                  .index = g->applied};
     l->waits_until = now + TICKS(SILENCE_MS);
     if (now >= l->verify_at && !l->is_verified && !g->damaged && !refill_is_verifying(g)) {
         node_log(g->node, LOG_INFO, "verify gid=%u: reads its store before a member leaves",
