@@ -138,12 +138,21 @@ int server_reach(struct server *s, int (*reach)(struct server *s, unsigned ms, s
 /* --- the kernel --- */
 
 static struct fuse_session *_Atomic signalled_session;
+static _Atomic bool signalled;
 
 static void on_signal(int number UNUSED)
 {
+    signalled = true;
     struct fuse_session *session = signalled_session;
-
     if (session)
+        fuse_session_exit(session);
+}
+
+/* Not before INIT is answered: libfuse drops the requests of a session that has ended. */
+static void end_at_signal(struct fuse_session *session)
+{
+    signalled_session = session;
+    if (signalled)
         fuse_session_exit(session);
 }
 
@@ -156,13 +165,12 @@ static void unblock_signals(void)
 }
 
 /* Unlike libfuse's, the handlers stay to the end: a signal to all processes comes again from the holder. */
-static void catch_signals(struct fuse_session *session)
+static void catch_signals(void)
 {
     static const int numbers[] = {SIGHUP, SIGINT, SIGTERM};
     const struct sigaction action = {.sa_handler = on_signal};
     struct sigaction now;
 
-    signalled_session = session;
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         if (sigaction(numbers[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
             (void)sigaction(numbers[i], &action, NULL);
@@ -177,7 +185,7 @@ static int create_session(struct server *s, struct errmsg *msg)
     s->daemon.session = fuse_session_new(&s->args, ops, sizeof(*ops), &s->daemon);
     if (!s->daemon.session)
         return errmsg_set(msg, -ERR_CONFIG, "%s", libfuse_log_cause("libfuse has failed"));
-    catch_signals(s->daemon.session);
+    catch_signals();
     return 0;
 }
 
@@ -190,7 +198,9 @@ static int attach_device(struct server *s, const int32_t fds[IPC_FDS], struct er
     if (fds[IPC_GUARD_DEVICE])
         inval_process_attach(fds[IPC_GUARD_DEVICE], fds[IPC_GUARD_WAKE], fds[IPC_GUARD_USERS]);
     s->daemon.slots = slots_create(s->daemon.saved, fds[IPC_DEVICE]);
-    return s->kind->greet(s, msg);
+    int r = s->kind->greet(s, msg);
+    end_at_signal(s->daemon.session);
+    return r;
 }
 
 /* --- start --- */
