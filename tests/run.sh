@@ -159,8 +159,8 @@ shell_queue() { # LABEL DIR SLOTS
 }
 
 # Several for each core, for most of them wait most of the time. Those that only wait for timeouts have a slot of their
-# own. Those from 700 on come last: they break whole clusters, which must recover in time, so each needs the first call
-# on two cores. They use little of them, and COMMAND runs meanwhile at a lower priority.
+# own. Those from 700 on need two cores each. The upgrades, from 800 on, use little of them, so COMMAND runs meanwhile
+# at a lower priority.
 shell_tests() { # LABEL DIR [COMMAND...]
     mkdir -p "$build/$1"
     rm -f "$build/$1"/*.status
@@ -168,7 +168,8 @@ shell_tests() { # LABEL DIR [COMMAND...]
     selected_shell | grep -E "$idle" | shell_queue "$1" "$2" 1 &
     idle_queue=$!
     selected_shell | grep -vE "$idle|^[7-9]" | shell_queue "$1" "$2" $((2 * cores + 1))
-    selected_shell | grep '^[7-9]' | shell_queue "$1" "$2" $(((cores + 1) / 2)) &
+    selected_shell | grep '^7' | shell_queue "$1" "$2" $(((cores + 1) / 2))
+    selected_shell | grep '^[89]' | shell_queue "$1" "$2" $(((cores + 1) / 2)) &
     last_queue=$!
     [ $# = 2 ] || (shift 2 && yield_cpu 5 && "$@") || count "$1:$3" 1
     wait "$idle_queue" "$last_queue"
@@ -278,7 +279,7 @@ default_tier() { # SUITE...
 
 # The lock tells when the simulations have ended: a subshell cannot wait for its sibling.
 tests_with_timers() { # SUITE...
-    took 'shell tests below 700'
+    took 'shell tests below 800'
     plain_tests "$@"
     flock "$build/simulations.log" cat "$build/simulations.log"
     took 'the rest of the builds and simulations'
