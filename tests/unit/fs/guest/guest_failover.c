@@ -581,6 +581,19 @@ TEST(the_fsync_of_another_guest_does_not_use_up_a_loss)
     expect_one_report();
 }
 
+TEST(a_log_that_stays_open_is_synced_again_after_a_loss)
+{
+    lose_write_on_a_full_disk();
+    T_ERRNO(ENOSPC, k_write(&program, f, fh, "new"));
+    T_OK(k_flush(&program, f, fh, 1));
+    T_ERRNO(ENOSPC, open_and_sync(O_RDONLY));
+    T_OK(k_write(&program, f, fh, "new"));
+    T_OK(open_and_sync(O_RDONLY));
+    T_OK(k_write(&program, f, fh, "newer"));
+    T_OK(k_flush(&program, f, fh, 1));
+    T_OK(open_and_sync(O_RDONLY));
+}
+
 TEST(a_file_that_was_closed_in_time_has_lost_nothing)
 {
     T_OK(k_write(&program, f, fh, "old"));
@@ -653,6 +666,7 @@ T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
        MOUNTED(a_write_after_the_last_close_is_no_loss),
        MOUNTED(fsync_reports_the_loss_of_a_mapped_page),
        MOUNTED(fsync_repeats_a_loss_that_a_node_of_an_earlier_release_has_reported),
+       MOUNTED(a_log_that_stays_open_is_synced_again_after_a_loss),
        MOUNTED(a_file_that_was_closed_in_time_has_lost_nothing),
        MOUNTED(a_file_that_is_emptied_has_lost_nothing),
        MOUNTED(a_file_that_was_synced_through_another_descriptor_has_lost_nothing),
