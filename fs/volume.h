@@ -260,8 +260,11 @@ NODISCARD int volume_file_setattr(struct volume_file *f, const struct volume_cal
                                   struct volume_attr *ret);
 NODISCARD int volume_flush(struct volume_file *f); /* FLUSH: at each close(2) of a descriptor */
 NODISCARD int volume_fsync(struct volume_file *f);
-/* The error that the next volume_fsync of f would report for what is lost already, or 0. It is not used up. */
-NODISCARD int volume_unreported_loss(struct volume_file *f);
+/* Flushes unless that would wait for an outage, and ends no rewrite. False: data of the file is still buffered. */
+NODISCARD bool volume_try_flush(struct volume_file *f);
+/* The error that the next volume_fsync of f would report for what is lost already, or 0. It is not used up.
+ * *ret_count grows with each loss. */
+NODISCARD int volume_unreported_loss(struct volume_file *f, uint64_t *ret_count);
 /* mode 0, FALLOC_FL_KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE; others -EOPNOTSUPP. */
 NODISCARD int volume_fallocate(struct volume_file *f, int mode, uint64_t off, uint64_t len,
                                const struct volume_caller *who);

@@ -113,10 +113,11 @@ int file_report_sync(struct volume_file *f, int rc)
     return rc;
 }
 
-int volume_unreported_loss(struct volume_file *f)
+int volume_unreported_loss(struct volume_file *f, uint64_t *ret_count)
 {
     pthread_mutex_lock(&f->vn->lock);
     const int error = error_since(f, f->errors_synced, 0);
+    *ret_count = f->vn->errors;
     pthread_mutex_unlock(&f->vn->lock);
     return error;
 }

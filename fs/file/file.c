@@ -144,6 +144,12 @@ int volume_flush(struct volume_file *f)
     return file_report_close(f, vnode_flush(f->vn, reason));
 }
 
+bool volume_try_flush(struct volume_file *f)
+{
+    (void)!vnode_flush(f->vn, FLUSH_STAT); /* the handles report a failure */
+    return !inode_has_buffers(f->vn->v, f->vn->ino);
+}
+
 int volume_fsync(struct volume_file *f)
 {
     int rc = vnode_flush(f->vn, FLUSH_FSYNC);

@@ -224,28 +224,57 @@ int op_write(struct op *r)
     return 0;
 }
 
-int op_flush(struct op *r)
+/* The errno of a loss that the handle's FSYNC would report, or 0. Each is told once, because the program may sync
+ * through other handles only; but again if the mount may have missed the reply. */
+static uint32_t take_loss(struct op *r, struct handle *h)
 {
-    struct handle *h CLEANUP(handle_unref) = NULL;
-    int rc = find_file(r, r->in.flush.fh, O_PATH, &h);
+    uint64_t count = 0;
+    int loss = volume_unreported_loss(h->file, &count);
 
-    if (rc)
-        return rc;
-    const bool closes = !(r->in.flush.unused & GUEST_FLUSH_NO_CLOSE);
-    int unlocked = closes ? locks_closed(r, r->in.flush.lock_owner) : 0;
-    rc = volume_flush(h->file);
+    pthread_mutex_lock(&r->guest->all->lock);
+    if (!loss && h->unreported)
+        loss = h->error;
+    if (h->told_by && h->told_by != r->head.unique && h->told_count == count)
+        loss = 0;
+    if (loss && !op_is_cancelled(r)) {
+        h->told_by = r->head.unique;
+        h->told_count = count;
+    }
+    pthread_mutex_unlock(&r->guest->all->lock);
+    return (uint32_t)-loss;
+}
+
+static int flush_at_close(struct op *r, struct handle *h)
+{
+    int unlocked = locks_closed(r, r->in.flush.lock_owner);
+    int rc = volume_flush(h->file);
+
     pthread_mutex_lock(&r->guest->all->lock);
     if (rc == 0 && h->unreported)
         rc = h->error;
     pthread_mutex_unlock(&r->guest->all->lock);
-    if (closes)
-        lock_owners_flushed(r->guest->lockers, h->number);
-    if (rc || unlocked)
-        return rc ? rc : unlocked;
-    const uint32_t loss = (uint32_t)-volume_unreported_loss(h->file);
-    if (loss && (r->in.flush.unused & GUEST_FLUSH_TELL_LOSS))
+    lock_owners_flushed(r->guest->lockers, h->number);
+    return rc ? rc : unlocked;
+}
+
+int op_flush(struct op *r)
+{
+    struct handle *h CLEANUP(handle_unref) = NULL;
+    const uint32_t flags = r->in.flush.unused;
+    int rc = find_file(r, r->in.flush.fh, O_PATH, &h);
+
+    if (rc)
+        return rc;
+    if (flags & GUEST_FLUSH_NO_CLOSE)
+        rc = volume_try_flush(h->file) ? 0 : -EBUSY;
+    else
+        rc = flush_at_close(r, h);
+    const uint32_t loss = rc != -EINTR && (flags & GUEST_FLUSH_TELL_LOSS) ? take_loss(r, h) : 0;
+    if (loss && rc == -EBUSY)
+        return -(int)loss;
+    if (loss && rc == 0)
         op_answer(r, &loss, sizeof(loss));
-    return 0;
+    return rc;
 }
 
 int op_release(struct op *r)

@@ -219,6 +219,8 @@ struct handle {
     uint64_t failed_sync;     /* guests.lock, all three: the last FSYNC that failed */
     int error;                /* of that, or of a later request that was interrupted */
     bool unreported;          /* the program may have got EINTR instead */
+    uint64_t told_by;         /* guests.lock, both: the FLUSH that has last told of a loss, or 0 */
+    uint64_t told_count;      /* of the file's losses then */
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);

@@ -98,9 +98,11 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
 
 /* Flags of a FLUSH, in its field `unused`. An older node ignores them; an older mount sends 0. */
 
-/* If it succeeds although an FSYNC of the handle would report a loss, the reply has a body: that errno (uint32_t). */
+/* If it succeeds although an FSYNC of the handle would report a loss, the reply has a body: that errno (uint32_t).
+ * Each loss is told once for each handle. */
 #define GUEST_FLUSH_TELL_LOSS 1U
-/* It is the mount's own. No descriptor was closed, so no lock ends. */
+/* It is the mount's own. No descriptor was closed, so it ends no lock and no rewrite, and does not wait for an outage.
+ * EBUSY: data of the file is still buffered. */
 #define GUEST_FLUSH_NO_CLOSE 2U
 
 /* --- the mount's own requests --- */

@@ -108,8 +108,10 @@ static int check_writer(const struct call *c, uint64_t handle)
     pthread_mutex_lock(&c->u->lock);
     if (r == 0 && relay_error_of(answer) == EINTR)
         r = -ERR_CANCELED;
+    /* An FSYNC has stored the writes that it covers, so what is buffered now came later. */
+    const bool is_stored = c->head.opcode == FUSE_FSYNC && relay_error_of(answer) == EBUSY;
     if (r == 0)
-        end_writes(c, handle, tells_loss(answer));
+        end_writes(c, handle, !is_stored && tells_loss(answer));
     buf_unref(reply);
     return r;
 }
