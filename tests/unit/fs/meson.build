@@ -91,7 +91,10 @@ endforeach
 test('fs-guest_reconnect', executable('test_fs_guest_reconnect', 'guest/guest_reconnect.c',
   '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
   dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
-test('fs-guest_failover', executable('test_fs_guest_failover', 'guest/guest_failover.c', '../../../fs/fuse/relay/unsynced.c',
-  '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
-  c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
-  dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
+foreach name : ['guest_failover', 'guest_losses']
+  test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', 'guest/failover_t.c',
+    '../../../fs/fuse/relay/unsynced.c', '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c',
+    '../../../fs/fuse/relay/handover.c',
+    c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
+    dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
+endforeach

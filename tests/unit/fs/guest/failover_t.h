@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* failover_t.h - a guest's mount and three nodes. Both are the real code; the test is the network. */
+#pragma once
+
+#include "fs/core/core.h"
+#include "fs/fuse/relay/failover_impl.h"
+#include "tests/unit/fs/guest/guest_t.h"
+
+#define TOP   FUSE_ROOT_ID
+#define NODES 3
+
+struct server {
+    struct mount m;
+    struct guests *guests;
+    enum { UP, HIDDEN /* from the guest */, STOPPED } state;
+};
+
+extern struct node observer; /* serves no mount */
+extern struct server servers[NODES + 1];
+extern struct relay_nodes *nodes;
+extern struct kernel program; /* has "f" open, at node 1 */
+extern uint64_t f, fh;
+
+extern bool delays;                /* the next message fails, and stays in the socket of node 1 */
+extern bool holds_reply;           /* the next message is executed, but its sender gives up */
+extern void (*before_reply)(void); /* runs once, while a reply is on its way */
+extern bool ignores_flush_flags;   /* as an older node does */
+
+void resume(void);          /* node 1 executes and flushes all that it has */
+void expire(void *arg);     /* ends the session of node 1 */
+void restart_process(void); /* of the mount */
+char *large_text(char c);   /* 200 KiB; g_free */
+
+int set_up(void **state);
+int tear_down(void **state);
+#define MOUNTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
