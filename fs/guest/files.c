@@ -244,6 +244,16 @@ static uint32_t take_loss(struct op *r, struct handle *h)
     return (uint32_t)-loss;
 }
 
+static void note_missed_reply(struct op *r, struct handle *h, uint32_t flags)
+{
+    if (!(flags & GUEST_REPLY_MISSED))
+        return;
+    pthread_mutex_lock(&r->guest->all->lock);
+    h->unreported = h->error != 0;
+    h->told_by = 0;
+    pthread_mutex_unlock(&r->guest->all->lock);
+}
+
 static int flush_at_close(struct op *r, struct handle *h)
 {
     int unlocked = locks_closed(r, r->in.flush.lock_owner);
@@ -265,6 +275,7 @@ int op_flush(struct op *r)
 
     if (rc)
         return rc;
+    note_missed_reply(r, h, flags);
     if (flags & GUEST_FLUSH_NO_CLOSE)
         rc = volume_try_flush(h->file) ? 0 : -EBUSY;
     else
@@ -306,7 +317,10 @@ int op_fsync(struct op *r)
     struct handle *h CLEANUP(handle_unref) = NULL;
     int rc = find_file(r, r->in.fsync.fh, O_PATH, &h);
 
-    return rc ? rc : handle_sync(r, h);
+    if (rc)
+        return rc;
+    note_missed_reply(r, h, r->in.fsync.fsync_flags);
+    return handle_sync(r, h);
 }
 
 int op_fallocate(struct op *r)

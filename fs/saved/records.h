@@ -45,7 +45,7 @@
     X(SAVED_GUEST_FILE, saved_count, 16)                                                           \
     X(SAVED_GUEST_LOOKUPS, saved_count, 16)                                                        \
     X(SAVED_GUEST_BINDING, saved_binding, 24)                                                      \
-    X(SAVED_GUEST_WRITER, saved_writer, 24)
+    X(SAVED_GUEST_WRITER, saved_writer, 32)
 
 #define SAVED_KIND_NAME(kind, type, size) kind,
 enum saved_kind { SAVED_FREE, SAVED_KINDS(SAVED_KIND_NAME) SAVED_KIND_END };
@@ -236,6 +236,7 @@ struct saved_binding {
 struct saved_writer {
     uint64_t handle, ino;
     uint64_t written; /* relay_unsynced.clock, when its last write was answered */
+    uint64_t missed;  /* not 0: its next FLUSH or FSYNC has GUEST_REPLY_MISSED */
 };
 
 struct saved_count {

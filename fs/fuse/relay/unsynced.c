@@ -19,8 +19,9 @@ struct call {
     struct relay_unsynced *u;
     struct relay_ask *ask;
     struct fuse_in_header head;
-    const uint8_t *in; /* what follows the head */
+    uint8_t *in; /* what follows the head */
     uint64_t began;
+    bool had_writes; /* its handle had unflushed ones then; a concurrent request may end them */
 };
 
 struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved)
@@ -54,16 +55,19 @@ void relay_unsynced_destroy(struct relay_unsynced *u)
 
 /* --- the lock is held, but not while a node is asked --- */
 
-static void note_write(const struct call *c, uint64_t handle)
+static struct saved_writer *note_write(const struct call *c, uint64_t handle)
 {
     struct relay_unsynced *u = c->u;
-    const struct saved_writer now = {handle, c->head.nodeid, ++u->clock};
+    const struct saved_writer now = {
+        .handle = handle, .ino = c->head.nodeid, .written = ++u->clock};
     struct saved_writer *w = g_hash_table_lookup(u->writers, &handle);
 
-    if (w)
-        *w = now;
-    else
-        g_hash_table_add(u->writers, saved_add(u->saved, SAVED_GUEST_WRITER, &now, sizeof(now)));
+    if (!w) {
+        w = saved_add(u->saved, SAVED_GUEST_WRITER, &now, sizeof(now));
+        g_hash_table_add(u->writers, w);
+    }
+    w->written = now.written;
+    return w;
 }
 
 /* The outcome of the covered writes through this handle is known. */
@@ -72,10 +76,39 @@ static void end_writes(const struct call *c, uint64_t handle, bool lost)
     struct relay_unsynced *u = c->u;
     const struct saved_writer *w = g_hash_table_lookup(u->writers, &handle);
 
-    if (w && lost)
-        losses_add(&u->losses, u->saved, w->ino, -EIO);
-    if (w && w->written <= c->began)
+    if (lost && (w || c->had_writes))
+        losses_add(&u->losses, u->saved, c->head.nodeid, -EIO);
+    if (w && w->written <= c->began && !w->missed)
         g_hash_table_remove(u->writers, &handle);
+}
+
+/* A FLUSH and an FSYNC have their flags in the same place. */
+static void add_flag(const struct call *c, uint32_t flag)
+{
+    uint8_t *flags = c->in + offsetof(struct fuse_fsync_in, fsync_flags);
+
+    put_le32(flags, get_le32(flags) | flag);
+}
+
+/* relay_nodes_ask. A node gives the outcome of writes once, so it has to hear of a reply that has not arrived. */
+static int ask_node(struct call *c, struct buf **ret, struct bytes *ret_answer)
+{
+    const bool syncs = c->head.opcode == FUSE_FLUSH || c->head.opcode == FUSE_FSYNC;
+    const uint64_t handle = syncs ? get_le64(c->in) : 0;
+    struct saved_writer *w = syncs ? g_hash_table_lookup(c->u->writers, &handle) : NULL;
+
+    c->had_writes = w != NULL;
+    const bool missed = w && w->missed;
+    if (missed) {
+        add_flag(c, GUEST_REPLY_MISSED);
+        w->missed = 0;
+    }
+    pthread_mutex_unlock(&c->u->lock);
+    const int r = relay_nodes_ask(c->u->nodes, c->ask, ret, ret_answer);
+    pthread_mutex_lock(&c->u->lock);
+    if (c->had_writes && (r < 0 || (missed && relay_error_of(*ret_answer) == EINTR)))
+        note_write(c, handle)->missed = 1;
+    return r;
 }
 
 /* The answer to a FLUSH. It succeeds after a loss if another call has reported that. */
@@ -90,28 +123,31 @@ static int check_writer(const struct call *c, uint64_t handle)
     struct enc body CLEANUP(enc_finish) = {0};
     const struct fuse_flush_in in = {.fh = handle,
                                      .unused = GUEST_FLUSH_TELL_LOSS | GUEST_FLUSH_NO_CLOSE};
-    struct fuse_in_header head = c->head;
+    struct call own = *c;
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
 
     if (!g_hash_table_contains(c->u->writers, &handle))
         return 0;
-    head.opcode = FUSE_FLUSH;
-    head.len = sizeof(head) + sizeof(in);
+    own.head.opcode = FUSE_FLUSH;
+    own.head.len = sizeof(own.head) + sizeof(in);
     (void)enc_room(&body, RELAY_HEAD);
-    enc_raw(&body, &head, sizeof(head));
+    enc_raw(&body, &own.head, sizeof(own.head));
     enc_raw(&body, &in, sizeof(in));
-    struct relay_ask a = {
-        .body = body.p, .len = head.len, .again = true, .small = true, .cancel = c->ask->cancel};
-    pthread_mutex_unlock(&c->u->lock);
-    int r = relay_nodes_ask(c->u->nodes, &a, &reply, &answer);
-    pthread_mutex_lock(&c->u->lock);
+    struct relay_ask a = {.body = body.p,
+                          .len = own.head.len,
+                          .again = true,
+                          .small = true,
+                          .cancel = c->ask->cancel};
+    own.ask = &a;
+    own.in = body.p + RELAY_HEAD + sizeof(own.head);
+    int r = ask_node(&own, &reply, &answer);
     if (r == 0 && relay_error_of(answer) == EINTR)
         r = -ERR_CANCELED;
     /* An FSYNC has stored the writes that it covers, so what is buffered now came later. */
     const bool is_stored = c->head.opcode == FUSE_FSYNC && relay_error_of(answer) == EBUSY;
     if (r == 0)
-        end_writes(c, handle, !is_stored && tells_loss(answer));
+        end_writes(&own, handle, !is_stored && tells_loss(answer));
     buf_unref(reply);
     return r;
 }
@@ -132,11 +168,13 @@ static GArray *list_writers(const struct call *c)
     return handles;
 }
 
-/* The file was emptied. */
-static void forget_losses(const struct call *c)
+/* The file was emptied through a new handle. A rollback may bring the old contents back, and its FLUSH tells that. */
+static void forget_losses(const struct call *c, uint64_t opened)
 {
     g_autoptr(GArray) handles = list_writers(c);
 
+    if (handles->len > 0 || losses_find(&c->u->losses, c->head.nodeid))
+        (void)note_write(c, opened);
     for (guint i = 0; i < handles->len; i++)
         end_writes(c, g_array_index(handles, uint64_t, i), false);
     losses_remove(&c->u->losses, c->head.nodeid);
@@ -160,21 +198,30 @@ static int check_fsync(const struct call *c, uint64_t own)
     return -ERR_IO;
 }
 
+/* Its FLUSH was interrupted, or the kernel has written since, as for a loop device. The answer will not tell. */
+static void check_release(const struct call *c, uint64_t handle)
+{
+    if (check_writer(c, handle) < 0)
+        end_writes(c, handle, true);
+    g_hash_table_remove(c->u->writers, &handle);
+}
+
 /* The arguments of an OPEN begin with its flags, those of the others with the handle. */
 static int note_answer(const struct call *c, struct bytes answer)
 {
+    const size_t head = sizeof(struct fuse_out_header);
     const int error = relay_error_of(answer);
 
     if (error == EINTR)
         return 0;
     switch (c->head.opcode) {
     case FUSE_OPEN:
-        if (!error && (get_le32(c->in) & O_TRUNC))
-            forget_losses(c);
+        if (answer.n == head + sizeof(struct fuse_open_out) && (get_le32(c->in) & O_TRUNC))
+            forget_losses(c, get_le64(answer.p + head));
         break;
     case FUSE_WRITE:
         if (!error && relay_may_be_buffered(c->ask->body + RELAY_HEAD, answer))
-            note_write(c, get_le64(c->in));
+            (void)note_write(c, get_le64(c->in));
         else if (error == EIO) /* perhaps a loss, of which an older node does not tell at FLUSH */
             end_writes(c, get_le64(c->in), true);
         break;
@@ -223,16 +270,12 @@ int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf
 
     memcpy(&c.head, a->body + RELAY_HEAD, sizeof(c.head));
     if (c.head.opcode == FUSE_FLUSH)
-        put_le32(a->body + RELAY_HEAD + sizeof(c.head) + offsetof(struct fuse_flush_in, unused),
-                 GUEST_FLUSH_TELL_LOSS);
+        add_flag(&c, GUEST_FLUSH_TELL_LOSS);
     pthread_mutex_lock(&u->lock);
     c.began = u->clock;
-    /* Its FLUSH was interrupted, or the kernel has written since, as for a loop device. The answer will not tell. */
-    if (c.head.opcode == FUSE_RELEASE && check_writer(&c, get_le64(c.in)) < 0)
-        end_writes(&c, get_le64(c.in), true);
-    pthread_mutex_unlock(&u->lock);
-    int r = relay_nodes_ask(u->nodes, a, &reply, &answer);
-    pthread_mutex_lock(&u->lock);
+    if (c.head.opcode == FUSE_RELEASE)
+        check_release(&c, get_le64(c.in));
+    int r = ask_node(&c, &reply, &answer);
     if (writes_mapped_page(&c) && (r < 0 || relay_error_of(answer)))
         losses_add(&u->losses, u->saved, c.head.nodeid, -EIO);
     if (r == 0)
