@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/web/status_page.h"
 
-#include <pthread.h>
-#include "cluster/base/thread.h"
+#include "cluster/base/periodic.h"
 #include "cluster/web/load_samples.h"
 #include "cluster/survey/survey.h"
 
@@ -34,17 +33,18 @@ struct page {
     struct client *client;
     struct load_samples *history; /* of the thread */
     char *history_path;
-    pthread_t thread;
+    struct periodic thread;
     pthread_mutex_t lock;
-    pthread_cond_t changed;
     struct shown shown[DOCUMENTS];
     uint64_t watched_ms; /* lock; when it was asked last, by clock_mono_ns */
-    bool stop;           /* lock */
 };
 
-static bool is_watched(const struct page *p) /* lock */
+static bool is_watched(struct page *p)
 {
-    return p->watched_ms > 0 && clock_mono_ms() - p->watched_ms < WATCHED_MS;
+    pthread_mutex_lock(&p->lock);
+    const bool watched = p->watched_ms > 0 && clock_mono_ms() - p->watched_ms < WATCHED_MS;
+    pthread_mutex_unlock(&p->lock);
+    return watched;
 }
 
 /* --- the history on disk ---------------------------------------------------------------------- */
@@ -131,24 +131,14 @@ static void look(struct page *p, bool watched)
             json_finish(&docs[i]);
 }
 
-static void *look_on(void *arg)
+static unsigned look_on(void *page)
 {
-    struct page *p = arg;
-    pthread_mutex_lock(&p->lock);
-    while (!p->stop) {
-        uint64_t began = clock_mono_ms();
-        bool watched = is_watched(p);
-        pthread_mutex_unlock(&p->lock);
-        look(p, watched);
-        pthread_mutex_lock(&p->lock);
-        /* A person who begins to look does not wait for the next step of the history. */
-        for (uint64_t due;
-             !p->stop &&
-             clock_mono_ms() < (due = began + (is_watched(p) ? LOOK_MS : LOAD_STEP_MS));)
-            cond_wait_until(&p->changed, &p->lock, due * 1000000);
-    }
-    pthread_mutex_unlock(&p->lock);
-    return NULL;
+    const uint64_t began = clock_mono_ms();
+    const bool watched = is_watched(page);
+    const unsigned step_ms = watched ? LOOK_MS : LOAD_STEP_MS;
+    look(page, watched);
+    const uint64_t took_ms = clock_mono_ms() - began;
+    return took_ms < step_ms ? step_ms - (unsigned)took_ms : 0;
 }
 
 /* --- pages ------------------------------------------------------------------------------------ */
@@ -157,11 +147,14 @@ static void fill(void *ctx, GString *out)
 {
     const struct shown *s = ctx;
     struct page *p = s->page;
+    const bool was_watched = is_watched(p);
     pthread_mutex_lock(&p->lock);
     p->watched_ms = clock_mono_ms();
     g_string_append_len(out, s->json.text->str, (gssize)s->json.text->len);
-    pthread_cond_signal(&p->changed);
     pthread_mutex_unlock(&p->lock);
+    /* A person who begins to look does not wait for the next step of the history. */
+    if (!was_watched)
+        periodic_wake(&p->thread);
 }
 
 static void add_pages(struct page *p, struct http *h)
@@ -181,11 +174,13 @@ static void add_pages(struct page *p, struct http *h)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-static void page_free(struct page *p)
+void page_destroy(struct page *p)
 {
+    if (!p)
+        return;
+    periodic_stop(&p->thread);
     for (int i = 0; i < DOCUMENTS; i++)
         json_finish(&p->shown[i].json);
-    pthread_cond_destroy(&p->changed);
     pthread_mutex_destroy(&p->lock);
     load_samples_destroy(p->history);
     g_free(p->history_path);
@@ -207,29 +202,16 @@ int page_create(const struct page_options *o, struct http *h, struct page **ret,
     p->history_path = g_build_filename(o->data_dir, "history", NULL);
     load_history(p);
     pthread_mutex_init(&p->lock, NULL);
-    pthread_cond_init(&p->changed, NULL);
     for (int i = 0; i < DOCUMENTS; i++) {
         p->shown[i].page = p;
         json_init(&p->shown[i].json);
         json_null(&p->shown[i].json, NULL);
     }
-    if (pthread_create(&p->thread, NULL, look_on, p) != 0) {
-        page_free(p);
+    if (periodic_start(&p->thread, look_on, p, 0) < 0) {
+        page_destroy(p);
         return errmsg_set(msg, -ERR_NO_MEMORY, "cannot start the thread of the status page");
     }
     add_pages(p, h);
     *ret = p;
     return 0;
-}
-
-void page_destroy(struct page *p)
-{
-    if (!p)
-        return;
-    pthread_mutex_lock(&p->lock);
-    p->stop = true;
-    pthread_cond_signal(&p->changed);
-    pthread_mutex_unlock(&p->lock);
-    (void)pthread_join(p->thread, NULL);
-    page_free(p);
 }

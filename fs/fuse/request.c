@@ -6,7 +6,7 @@
  */
 #include <errno.h>
 #include <malloc.h>
-#include "cluster/base/thread.h"
+#include "cluster/base/periodic.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/daemon.h"
@@ -17,10 +17,8 @@
 #define IDLE_MS 1000
 
 struct request_watch {
+    struct periodic thread;
     pthread_mutex_t lock;
-    pthread_cond_t changed;
-    pthread_t thread;
-    bool started, stop;
     GPtrArray *running; /* struct request */
     struct heap_trim trim;
 };
@@ -102,27 +100,22 @@ static void look_at(struct request *r)
     }
 }
 
-static void *watch_main(void *arg)
+static unsigned look_at_all(void *watch)
 {
-    struct request_watch *w = arg;
+    struct request_watch *w = watch;
+    bool interrupted = false;
 
     pthread_mutex_lock(&w->lock);
-    while (!w->stop) {
-        bool interrupted = false;
-        for (guint i = 0; i < w->running->len; i++) {
-            struct request *r = w->running->pdata[i];
-            interrupted |= r->interrupted || r->fired_ns;
-            look_at(r);
-        }
-        cond_wait_until(&w->changed, &w->lock, clock_deadline(interrupted ? LOOK_MS : IDLE_MS));
-        if (heap_trim_is_due(&w->trim, w->running->len, clock_mono_ns())) {
-            pthread_mutex_unlock(&w->lock);
-            (void)malloc_trim(0);
-            pthread_mutex_lock(&w->lock);
-        }
+    for (guint i = 0; i < w->running->len; i++) {
+        struct request *r = w->running->pdata[i];
+        interrupted |= r->interrupted || r->fired_ns;
+        look_at(r);
     }
+    const bool trims = heap_trim_is_due(&w->trim, w->running->len, clock_mono_ns());
     pthread_mutex_unlock(&w->lock);
-    return NULL;
+    if (trims)
+        (void)malloc_trim(0);
+    return interrupted ? LOOK_MS : IDLE_MS;
 }
 
 int request_watch_create(struct request_watch **ret)
@@ -130,13 +123,11 @@ int request_watch_create(struct request_watch **ret)
     struct request_watch *w = g_new0(struct request_watch, 1);
 
     pthread_mutex_init(&w->lock, NULL);
-    pthread_cond_init(&w->changed, NULL);
     w->running = g_ptr_array_new();
-    if (pthread_create(&w->thread, NULL, watch_main, w) != 0) {
+    if (periodic_start(&w->thread, look_at_all, w, IDLE_MS) < 0) {
         request_watch_destroy(w);
         return -EAGAIN;
     }
-    w->started = true;
     *ret = w;
     return 0;
 }
@@ -145,14 +136,8 @@ void request_watch_destroy(struct request_watch *w)
 {
     if (!w)
         return;
-    pthread_mutex_lock(&w->lock);
-    w->stop = true;
-    pthread_cond_signal(&w->changed);
-    pthread_mutex_unlock(&w->lock);
-    if (w->started)
-        (void)pthread_join(w->thread, NULL);
+    periodic_stop(&w->thread);
     g_ptr_array_unref(w->running);
-    pthread_cond_destroy(&w->changed);
     pthread_mutex_destroy(&w->lock);
     g_free(w);
 }
@@ -168,8 +153,8 @@ static void on_interrupt(fuse_req_t req, void *arg UNUSED)
         struct request *r = w->running->pdata[i];
         r->interrupted |= r->req == req;
     }
-    pthread_cond_signal(&w->changed);
     pthread_mutex_unlock(&w->lock);
+    periodic_wake(&w->thread);
 }
 
 void request_begin(struct request *r, fuse_req_t req)

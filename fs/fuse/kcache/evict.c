@@ -13,6 +13,7 @@
 #include <linux/fuse.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "cluster/base/periodic.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
 #define QUEUE_MAX    16384 /* the volume asks again for what does not fit */
@@ -23,11 +24,9 @@ struct evictor {
     struct node_ids *ids;
     struct volume *volume; /* or NULL */
     bool prunes;
-    pthread_t thread;
+    struct periodic thread;
     pthread_mutex_t lock;
-    pthread_cond_t changed;
     GArray *queue; /* fs_ino */
-    bool stop;
 };
 
 /* -EINVAL: the kernel does not know this message. */
@@ -90,28 +89,19 @@ static void evict_by_name(struct evictor *e, const GArray *inos)
     g_byte_array_free(messages, TRUE);
 }
 
-static void *evictor_main(void *arg)
+static unsigned evict_queued(void *evictor)
 {
-    struct evictor *e = arg;
+    struct evictor *e = evictor;
 
     pthread_mutex_lock(&e->lock);
-    while (!e->stop) {
-        if (e->queue->len == 0) {
-            pthread_cond_wait(&e->changed, &e->lock);
-            continue;
-        }
-        GArray *inos = e->queue;
-        e->queue = g_array_new(FALSE, FALSE, sizeof(fs_ino));
-        pthread_mutex_unlock(&e->lock);
-        if (e->prunes)
-            evict_by_id(e, inos);
-        else
-            evict_by_name(e, inos);
-        g_array_free(inos, TRUE);
-        pthread_mutex_lock(&e->lock);
-    }
+    g_autoptr(GArray) inos = e->queue;
+    e->queue = g_array_new(FALSE, FALSE, sizeof(fs_ino));
     pthread_mutex_unlock(&e->lock);
-    return NULL;
+    if (e->prunes)
+        evict_by_id(e, inos);
+    else
+        evict_by_name(e, inos);
+    return PERIODIC_IDLE;
 }
 
 void evictor_add(void *ctx, const fs_ino *inos, size_t n)
@@ -120,16 +110,8 @@ void evictor_add(void *ctx, const fs_ino *inos, size_t n)
 
     pthread_mutex_lock(&e->lock);
     g_array_append_vals(e->queue, inos, (guint)MIN(n, QUEUE_MAX - e->queue->len));
-    pthread_cond_signal(&e->changed);
     pthread_mutex_unlock(&e->lock);
-}
-
-static void evictor_free(struct evictor *e)
-{
-    g_array_free(e->queue, TRUE);
-    pthread_cond_destroy(&e->changed);
-    pthread_mutex_destroy(&e->lock);
-    g_free(e);
+    periodic_wake(&e->thread);
 }
 
 int evictor_create(struct fuse_session *session, struct node_ids *ids, struct volume *v,
@@ -142,10 +124,9 @@ int evictor_create(struct fuse_session *session, struct node_ids *ids, struct vo
     e->volume = v;
     e->prunes = !g_getenv("RAFTFS_NO_PRUNE") && prune(fuse_session_fd(session), NULL, 0) == 0;
     pthread_mutex_init(&e->lock, NULL);
-    pthread_cond_init(&e->changed, NULL);
     e->queue = g_array_new(FALSE, FALSE, sizeof(fs_ino));
-    if (pthread_create(&e->thread, NULL, evictor_main, e) != 0) {
-        evictor_free(e);
+    if (periodic_start(&e->thread, evict_queued, e, PERIODIC_IDLE) < 0) {
+        evictor_destroy(e);
         return -EAGAIN;
     }
     /* A read-only volume does not keep files from being reclaimed. */
@@ -163,10 +144,8 @@ void evictor_destroy(struct evictor *e)
         return;
     if (e->volume)
         volume_on_evict(e->volume, NULL, NULL);
-    pthread_mutex_lock(&e->lock);
-    e->stop = true;
-    pthread_cond_signal(&e->changed);
-    pthread_mutex_unlock(&e->lock);
-    (void)pthread_join(e->thread, NULL);
-    evictor_free(e);
+    periodic_stop(&e->thread);
+    g_array_free(e->queue, TRUE);
+    pthread_mutex_destroy(&e->lock);
+    g_free(e);
 }

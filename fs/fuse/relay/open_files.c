@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/fuse/relay/open_files.h"
 
-#include <pthread.h>
-#include "cluster/base/thread.h"
+#include "cluster/base/periodic.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/guest/protocol.h"
 #include "fs/schema/schema.h"
 #include "fs/saved/records.h"
 
-#define PERIOD_NS UINT64_C(300000000)
+#define PERIOD_MS 300
 #define ORDERS    256
 
 struct open_file {
@@ -24,15 +23,14 @@ struct relay_files {
     struct fuse_session *session;
     struct saved *saved;
     struct client_cancel cancel;
-    pthread_t thread;
+    struct periodic thread;
     /* Not part of open_file, for RELEASE may follow the answer to a READ at once. */
     struct read_order orders[ORDERS];
 
     pthread_mutex_t lock; /* guards what follows */
-    pthread_cond_t changed;
     GHashTable *open; /* a set of struct open_file */
     unsigned n_readable;
-    bool sleeping, ending;
+    bool sleeping;
 };
 
 void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read)
@@ -52,7 +50,7 @@ void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read)
         f->n_readable++;
     }
     if (to_read && f->sleeping)
-        pthread_cond_signal(&f->changed);
+        periodic_wake(&f->thread);
     pthread_mutex_unlock(&f->lock);
 }
 
@@ -144,27 +142,21 @@ static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
     }
 }
 
-static void *refresher_main(void *arg)
+/* After a sleep it first waits for one period, so a file that is open only briefly costs nothing. */
+static unsigned refresh_all(void *files)
 {
-    struct relay_files *f = arg;
+    struct relay_files *f = files;
 
     pthread_mutex_lock(&f->lock);
-    while (!f->ending) {
-        f->sleeping = f->n_readable == 0;
-        if (f->sleeping)
-            pthread_cond_wait(&f->changed, &f->lock);
-        f->sleeping = false;
-        const uint64_t until_ns = clock_mono_ns() + PERIOD_NS;
-        while (!f->ending && cond_wait_until(&f->changed, &f->lock, until_ns))
-            ;
-        g_autoptr(GArray) inos = list_readable(f);
-        pthread_mutex_unlock(&f->lock);
-        for (guint at = 0; at < inos->len; at += GUEST_STAMPS_MAX)
-            refresh(f, &g_array_index(inos, uint64_t, at), MIN(inos->len - at, GUEST_STAMPS_MAX));
-        pthread_mutex_lock(&f->lock);
-    }
+    g_autoptr(GArray) inos = list_readable(f);
+    const bool slept = f->sleeping, sleeps = f->n_readable == 0;
+    f->sleeping = sleeps && !slept;
     pthread_mutex_unlock(&f->lock);
-    return NULL;
+    if (slept)
+        return PERIOD_MS;
+    for (guint at = 0; at < inos->len; at += GUEST_STAMPS_MAX)
+        refresh(f, &g_array_index(inos, uint64_t, at), MIN(inos->len - at, GUEST_STAMPS_MAX));
+    return sleeps ? PERIODIC_IDLE : PERIOD_MS;
 }
 
 /* --- life --- */
@@ -191,7 +183,6 @@ static void restore(struct relay_files *f)
 static void files_free(struct relay_files *f)
 {
     g_hash_table_unref(f->open);
-    pthread_cond_destroy(&f->changed);
     pthread_mutex_destroy(&f->lock);
     client_cancel_finish(&f->cancel);
     g_free(f);
@@ -209,9 +200,8 @@ int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session, 
     f->saved = saved;
     restore(f);
     pthread_mutex_init(&f->lock, NULL);
-    pthread_cond_init(&f->changed, NULL);
     if (client_cancel_init(&f->cancel) < 0 ||
-        pthread_create(&f->thread, NULL, refresher_main, f) != 0) {
+        periodic_start(&f->thread, refresh_all, f, PERIOD_MS) < 0) {
         files_free(f);
         return -ERR_NO_MEMORY;
     }
@@ -223,11 +213,7 @@ void relay_files_destroy(struct relay_files *f)
 {
     if (!f)
         return;
-    pthread_mutex_lock(&f->lock);
-    f->ending = true;
-    pthread_cond_signal(&f->changed);
-    pthread_mutex_unlock(&f->lock);
     client_cancel_fire(&f->cancel);
-    (void)pthread_join(f->thread, NULL);
+    periodic_stop(&f->thread);
     files_free(f);
 }

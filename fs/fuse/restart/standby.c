@@ -2,12 +2,12 @@
 #define FUSE_USE_VERSION 312
 #include "fs/fuse/restart/standby.h"
 
-#include <fcntl.h>
 #include <fuse_lowlevel.h>
+#include <glib-unix.h>
 #include <poll.h>
 #include <unistd.h>
 #include "cluster/base/log.h"
-#include "cluster/base/thread.h"
+#include "cluster/base/periodic.h"
 #include "fs/fuse/restart/ipc.h"
 
 #define ROUND_MS    200
@@ -16,10 +16,9 @@
 struct standby {
     struct slots *slots;
     struct fuse_session *session;
-    pthread_t thread;
-    pthread_mutex_t lock;
-    pthread_cond_t changed;
-    bool stopping;
+    uint64_t began_ns;
+    unsigned last_rounds;
+    struct periodic thread;
 };
 
 static bool has_ended(struct fuse_session *session)
@@ -28,40 +27,27 @@ static bool has_ended(struct fuse_session *session)
            poll(&(struct pollfd){.fd = fuse_session_fd(session)}, 1, 0) > 0;
 }
 
-static void *standby_main(void *arg)
+static unsigned stand_by(void *standby)
 {
-    struct standby *s = arg;
-    const int device = fuse_session_fd(s->session), flags = fcntl(device, F_GETFL);
-    const uint64_t began_ns = clock_mono_ns();
-    unsigned last_rounds = 0;
+    struct standby *s = standby;
 
-    (void)fcntl(device, F_SETFL, flags | O_NONBLOCK);
-    pthread_mutex_lock(&s->lock);
-    while (!s->stopping) {
-        if (cond_wait_until(&s->changed, &s->lock, clock_deadline(ROUND_MS)))
-            continue;
-        slots_stand_by(s->slots, clock_mono_ns() - began_ns);
-        if (has_ended(s->session) && ++last_rounds == LAST_ROUNDS) {
-            log_event(LOG_WARN, "unmounted while waiting for the cluster");
-            ipc_say(SERVER_SOCKET, IPC_UNMOUNT, "");
-            _exit(1);
-        }
+    slots_stand_by(s->slots, clock_mono_ns() - s->began_ns);
+    if (has_ended(s->session) && ++s->last_rounds == LAST_ROUNDS) {
+        log_event(LOG_WARN, "unmounted while waiting for the cluster");
+        ipc_say(SERVER_SOCKET, IPC_UNMOUNT, "");
+        _exit(1);
     }
-    pthread_mutex_unlock(&s->lock);
-    (void)fcntl(device, F_SETFL, flags & ~O_NONBLOCK);
-    return NULL;
+    return ROUND_MS;
 }
 
 int standby_create(struct slots *slots, struct fuse_session *session, struct standby **ret)
 {
     struct standby *s = g_new(struct standby, 1);
 
-    *s = (struct standby){.slots = slots,
-                          .session = session,
-                          .lock = PTHREAD_MUTEX_INITIALIZER,
-                          .changed = PTHREAD_COND_INITIALIZER};
-    if (thread_start_masked(&s->thread, standby_main, s) < 0) {
-        g_free(s);
+    *s = (struct standby){.slots = slots, .session = session, .began_ns = clock_mono_ns()};
+    (void)g_unix_set_fd_nonblocking(fuse_session_fd(session), TRUE, NULL);
+    if (periodic_start(&s->thread, stand_by, s, ROUND_MS) < 0) {
+        standby_destroy(s);
         return -ERR_NO_MEMORY;
     }
     *ret = s;
@@ -72,10 +58,7 @@ void standby_destroy(struct standby *s)
 {
     if (!s)
         return;
-    pthread_mutex_lock(&s->lock);
-    s->stopping = true;
-    pthread_cond_signal(&s->changed);
-    pthread_mutex_unlock(&s->lock);
-    (void)pthread_join(s->thread, NULL);
+    periodic_stop(&s->thread);
+    (void)g_unix_set_fd_nonblocking(fuse_session_fd(s->session), FALSE, NULL);
     g_free(s);
 }

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <poll.h>
-#include <pthread.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
-#include "cluster/base/thread.h"
+#include "cluster/base/periodic.h"
 #include "fs/fuse/status/outage_log.h"
 
 #define RETRY_MS  1000 /* between probes after one has failed */
@@ -16,14 +11,14 @@ struct outage_log {
     outage_probe_fn *probe;
     void *ctx;
     unsigned every_ms;
-    int stop; /* eventfd */
-    pthread_t thread;
+    struct periodic thread;
     _Atomic uint64_t lost_ns; /* when the outage began; 0: there is none */
     uint64_t logged_ns;       /* when it was last logged; 0: not yet */
 };
 
-static void probe_once(struct outage_log *r)
+static unsigned probe_once(void *outage_log)
 {
+    struct outage_log *r = outage_log;
     struct errmsg msg = {0};
     bool reached = r->probe(r->ctx, PROBE_MS, &msg) == 0;
     uint64_t now = clock_mono_ns();
@@ -34,7 +29,7 @@ static void probe_once(struct outage_log *r)
     if (reached) {
         r->lost_ns = 0;
         r->logged_ns = 0;
-        return;
+        return r->every_ms;
     }
     if (!r->lost_ns) { /* probably an election: wait for the next probe */
         r->lost_ns = now;
@@ -42,16 +37,7 @@ static void probe_once(struct outage_log *r)
         r->logged_ns = now;
         log_event(LOG_WARN, "cluster out of reach: operations wait why=\"%s\"", msg.text);
     }
-}
-
-static void *prober_main(void *arg)
-{
-    struct outage_log *r = arg;
-    struct pollfd p = {.fd = r->stop, .events = POLLIN};
-
-    while (poll(&p, 1, (int)(r->lost_ns ? RETRY_MS : r->every_ms)) == 0)
-        probe_once(r);
-    return NULL;
+    return RETRY_MS;
 }
 
 int outage_log_create(outage_probe_fn *probe, void *ctx, unsigned every_ms, struct outage_log **ret)
@@ -61,10 +47,7 @@ int outage_log_create(outage_probe_fn *probe, void *ctx, unsigned every_ms, stru
     r->probe = probe;
     r->ctx = ctx;
     r->every_ms = every_ms;
-    r->stop = eventfd(0, EFD_CLOEXEC);
-    if (r->stop < 0 || thread_start_masked(&r->thread, prober_main, r) < 0) {
-        if (r->stop >= 0)
-            (void)close(r->stop);
+    if (periodic_start(&r->thread, probe_once, r, every_ms) < 0) {
         g_free(r);
         return -ERR_NO_MEMORY;
     }
@@ -83,8 +66,6 @@ void outage_log_destroy(struct outage_log *r)
 {
     if (!r)
         return;
-    (void)eventfd_write(r->stop, 1);
-    (void)pthread_join(r->thread, NULL);
-    (void)close(r->stop);
+    periodic_stop(&r->thread);
     g_free(r);
 }

@@ -5,6 +5,7 @@ foreach name : ['addr', 'buf', 'codec', 'conf', 'detour', 'disk_posix', 'duratio
       dependencies: t_dep),
     suite: 'unit')
 endforeach
+test('base_periodic', executable('base_periodic', 'periodic.c', dependencies: t_dep), suite: ['unit', 'threads'])
 # With a clock of its own.
 test('base_busy_poll', executable('base_busy_poll', 'busy_poll.c', dependencies: t_dep), suite: 'unit')
 foreach name : ['tls', 'tls_files']
