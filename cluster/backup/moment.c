@@ -3,10 +3,12 @@
 #include "cluster/backup/capture.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/base/periodic.h"
 #include "cluster/base/text/refusal.h"
+#include "cluster/client/query.h"
 
 #define PROBE_MS      10000
-#define KEEP_S        15 /* between two looks at all nodes; they forget after PINNED_VIEW_MS */
+#define KEEP_MS       15000 /* between two looks at all nodes; they forget after PINNED_VIEW_MS */
 #define KEEP_ASK_MS   2000
 #define LET_GO_MS     500
 #define READ_ASK_MS   10000
@@ -20,10 +22,8 @@ struct moment {
     struct client *client;
     struct client_cancel *cancel;
     struct rng rng;
-    GThread *keeper;
-    GMutex lock; /* of the rest, once it is taken */
-    GCond ends;
-    bool ending;
+    struct periodic keeper;
+    GMutex lock;                      /* of the rest, once it is taken */
     uint64_t silent_since[NODES_MAX]; /* ms, by place; 0: its last read was answered */
     struct capture capture;
 };
@@ -72,43 +72,28 @@ static int take(struct moment *m, struct errmsg *msg)
 static void keep(struct moment *m, unsigned place, bool let_go)
 {
     struct arena CLEANUP(arena_finish) a = {0};
-    struct enc CLEANUP(enc_finish) e = {0};
-    struct buf *CLEANUP(buf_unref) answer = NULL;
     const struct msg_moment_keep ask = {.name = m->capture.name, .let_go = let_go};
     struct msg_moment_views views;
-    unsigned type = 0;
-    enc_moment_keep(&e, &ask);
-    int err = client_ask_node(m->client, m->capture.nodes[place], MSG_moment_keep, enc_view(&e),
-                              let_go ? LET_GO_MS : KEEP_ASK_MS, &type, &answer);
-    if (err < 0 || type != MSG_moment_views || dec_moment_views(buf_bytes(answer), &a, &views) < 0)
+    if (CLIENT_QUERY(m->client, m->capture.nodes[place], let_go ? LET_GO_MS : KEEP_ASK_MS,
+                     moment_keep, &ask, moment_views, &a, &views, NULL) < 0)
         return;
     g_mutex_lock(&m->lock);
     capture_update_views(&m->capture, place, &views);
     g_mutex_unlock(&m->lock);
 }
 
-static gpointer keep_all(gpointer p)
+static unsigned keep_all(void *moment)
 {
-    struct moment *m = p;
-    for (;;) {
-        for (unsigned i = 0; i < m->capture.n_nodes; i++)
-            keep(m, i, false);
-        int64_t next = g_get_monotonic_time() + KEEP_S * G_TIME_SPAN_SECOND;
-        g_mutex_lock(&m->lock);
-        while (!m->ending && g_cond_wait_until(&m->ends, &m->lock, next))
-            ;
-        bool ending = m->ending;
-        g_mutex_unlock(&m->lock);
-        if (ending)
-            return NULL;
-    }
+    struct moment *m = moment;
+    for (unsigned i = 0; i < m->capture.n_nodes; i++)
+        keep(m, i, false);
+    return KEEP_MS;
 }
 
 static void moment_free(struct moment *m)
 {
     capture_finish(&m->capture);
     g_mutex_clear(&m->lock);
-    g_cond_clear(&m->ends);
     g_free(m);
 }
 
@@ -124,15 +109,15 @@ int moment_take(struct client *c, struct client_cancel *cancel, struct moment **
     m->client = c;
     m->cancel = cancel;
     g_mutex_init(&m->lock);
-    g_cond_init(&m->ends);
     rng_seed_os(&m->rng);
     capture_init(&m->capture, nodes, n, client_shards(c), &m->rng, clock_mono_ms());
     err = take(m, msg);
+    if (err == 0 && periodic_start(&m->keeper, keep_all, m, 0) < 0)
+        err = errmsg_set(msg, -ERR_NO_MEMORY, "cannot start a thread");
     if (err < 0) {
         moment_free(m);
         return err;
     }
-    m->keeper = g_thread_new("moment", keep_all, m);
     *ret = m;
     return 0;
 }
@@ -141,11 +126,7 @@ void moment_release(struct moment *m)
 {
     if (!m)
         return;
-    g_mutex_lock(&m->lock);
-    m->ending = true;
-    g_cond_signal(&m->ends);
-    g_mutex_unlock(&m->lock);
-    g_thread_join(m->keeper);
+    periodic_stop(&m->keeper);
     for (unsigned i = 0; i < m->capture.n_nodes; i++)
         keep(m, i, true);
     moment_free(m);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/key_text.h"
+#include "cluster/client/query.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/survey/health/finding.h"
@@ -109,25 +110,21 @@ void lost_files_judge(struct lost_files *l, struct client *c, uint64_t deadline_
 static int64_t ask_replica(struct lost_files *l, struct client *c, uint32_t node, uint32_t gid,
                            uint64_t deadline_ms)
 {
-    struct enc request CLEANUP(enc_finish) = {0};
+    g_autoptr(GByteArray) next = g_byte_array_new();
     int64_t found = 0;
-    enc_lost_list(&request, &(struct msg_lost_list){.gid = gid});
     while (clock_mono_ms() < deadline_ms) {
         struct arena a CLEANUP(arena_finish) = {0};
-        struct buf *CLEANUP(buf_unref) answer = NULL;
-        struct msg_lost_keys piece;
-        unsigned type = 0;
-        int err =
-            client_ask_node(c, node, MSG_lost_list, enc_view(&request), ASK_MS, &type, &answer);
-        if (err < 0 || type != MSG_lost_keys || dec_lost_keys(buf_bytes(answer), &a, &piece) < 0)
-            return err < 0 ? err : -ERR_INVALID;
+        const struct msg_lost_list request = {gid, bytes_of(next->data, next->len)};
+        struct msg_lost_keys piece = {0};
+        int err = CLIENT_QUERY(c, node, ASK_MS, lost_list, &request, lost_keys, &a, &piece, NULL);
+        if (err < 0)
+            return err;
         for (uint32_t i = 0; i < piece.n_keys; i++)
             lost_files_add(l, piece.keys[i].key, piece.keys[i].snapshot);
         found += piece.n_keys;
         if (piece.next.n == 0)
             return found;
-        enc_reset(&request);
-        enc_lost_list(&request, &(struct msg_lost_list){gid, piece.next});
+        g_byte_array_append(g_byte_array_set_size(next, 0), piece.next.p, (guint)piece.next.n);
     }
     return -ERR_TIMEOUT;
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/level.h"
+#include "cluster/client/query.h"
 
 /* Any client may call itself anything, and people read this on terminals. */
 static struct bytes printable(struct arena *a, struct bytes name)
@@ -63,22 +64,6 @@ void delegation_list_add_held_up(struct delegation_list *l, const struct msg_hel
             l->awaited[l->n_awaited++] = m->all[i];
 }
 
-static void ask_held_up(struct delegation_list *l, struct client *c, uint32_t node,
-                        unsigned timeout_ms)
-{
-    struct enc e CLEANUP(enc_finish) = {0};
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct msg_held_up_list_reply reply;
-    struct buf *b;
-    unsigned type;
-    enc_held_up_list(&e, &(struct msg_held_up_list){0});
-    if (client_ask_node(c, node, MSG_held_up_list, enc_view(&e), timeout_ms, &type, &b) < 0)
-        return;
-    if (type == MSG_held_up_list_reply && dec_held_up_list_reply(buf_bytes(b), &a, &reply) == 0)
-        delegation_list_add_held_up(l, &reply);
-    buf_unref(b);
-}
-
 static bool others_wait(const struct msg_delegation_list_reply *m)
 {
     for (uint32_t i = 0; i < m->n_holders; i++)
@@ -90,21 +75,17 @@ static bool others_wait(const struct msg_delegation_list_reply *m)
 void delegation_list_ask(struct delegation_list *l, struct client *c, uint32_t node,
                          unsigned timeout_ms)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     struct arena a CLEANUP(arena_finish) = {0};
-    struct msg_delegation_list_reply reply;
-    struct buf *b;
-    unsigned type;
-    enc_delegation_list(&e, &(struct msg_delegation_list){0});
-    if (client_ask_node(c, node, MSG_delegation_list, enc_view(&e), timeout_ms, &type, &b) < 0)
+    struct msg_delegation_list_reply reply = {0};
+    struct msg_held_up_list_reply held_up = {0};
+    if (CLIENT_QUERY(c, node, timeout_ms, delegation_list, &(struct msg_delegation_list){0},
+                     delegation_list_reply, &a, &reply, NULL) < 0)
         return;
-    if (type == MSG_delegation_list_reply &&
-        dec_delegation_list_reply(buf_bytes(b), &a, &reply) == 0) {
-        delegation_list_add(l, &reply);
-        if (others_wait(&reply) && client_level(c) >= LEVEL_7)
-            ask_held_up(l, c, node, timeout_ms);
-    }
-    buf_unref(b);
+    delegation_list_add(l, &reply);
+    if (others_wait(&reply) && client_level(c) >= LEVEL_7 &&
+        CLIENT_QUERY(c, node, timeout_ms, held_up_list, &(struct msg_held_up_list){0},
+                     held_up_list_reply, &a, &held_up, NULL) == 0)
+        delegation_list_add_held_up(l, &held_up);
 }
 
 void delegation_list_finish(struct delegation_list *l)

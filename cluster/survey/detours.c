@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/detours.h"
 
+#include "cluster/client/query.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/redundancy.h"
 
@@ -9,22 +10,12 @@
 void detours_ask(struct client *c, const struct status_node *nodes, unsigned n, unsigned timeout_ms,
                  struct detours *ret)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     *ret = (struct detours){0};
-    enc_detour_list(&e, &(struct msg_detour_list){0});
-    for (unsigned i = 0; i < n; i++) {
-        struct buf *reply;
-        unsigned type;
-        if (!nodes[i].reply || status_counter(nodes[i].reply, "detours", 0) == 0 ||
-            client_ask_node(c, nodes[i].node, MSG_detour_list, enc_view(&e), timeout_ms, &type,
-                            &reply) < 0)
-            continue;
-        struct bytes body = arena_copy(&ret->arena, buf_bytes(reply));
-        buf_unref(reply);
-        if (type == MSG_detour_list_reply &&
-            dec_detour_list_reply(body, &ret->arena, &ret->of[ret->n].list) == 0)
+    for (unsigned i = 0; i < n; i++)
+        if (nodes[i].reply && status_counter(nodes[i].reply, "detours", 0) > 0 &&
+            CLIENT_QUERY(c, nodes[i].node, timeout_ms, detour_list, &(struct msg_detour_list){0},
+                         detour_list_reply, &ret->arena, &ret->of[ret->n].list, NULL) == 0)
             ret->of[ret->n++].target = nodes[i].node;
-    }
 }
 
 void detours_finish(struct detours *d)

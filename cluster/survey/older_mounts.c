@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/level.h"
+#include "cluster/client/query.h"
 #include "cluster/survey/health/finding.h"
 
 #define NAME_PREFIX "raftfs " /* then HOST:DIRECTORY */
@@ -17,22 +18,12 @@ static bool can_name_some(const struct msg_node_status_reply *r)
 void older_mounts_ask(struct client *c, const struct status_node *nodes, unsigned n,
                       unsigned timeout_ms, struct older_mounts *ret)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     *ret = (struct older_mounts){0};
-    enc_older_mounts(&e, &(struct msg_older_mounts){0});
-    for (unsigned i = 0; i < n; i++) {
-        struct buf *reply;
-        unsigned type;
-        if (!can_name_some(nodes[i].reply) ||
-            client_ask_node(c, nodes[i].node, MSG_older_mounts, enc_view(&e), timeout_ms, &type,
-                            &reply) < 0)
-            continue;
-        struct bytes body = arena_copy(&ret->arena, buf_bytes(reply));
-        buf_unref(reply);
-        if (type == MSG_older_mounts_reply &&
-            dec_older_mounts_reply(body, &ret->arena, &ret->of[ret->n]) == 0)
+    for (unsigned i = 0; i < n; i++)
+        if (can_name_some(nodes[i].reply) &&
+            CLIENT_QUERY(c, nodes[i].node, timeout_ms, older_mounts, &(struct msg_older_mounts){0},
+                         older_mounts_reply, &ret->arena, &ret->of[ret->n], NULL) == 0)
             ret->n++;
-    }
 }
 
 void older_mounts_finish(struct older_mounts *m)

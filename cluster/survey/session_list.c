@@ -5,6 +5,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/level.h"
+#include "cluster/client/query.h"
 #include "cluster/survey/each.h"
 #include "cluster/survey/members.h"
 
@@ -105,19 +106,13 @@ static void ask_mounts(struct client *c, unsigned timeout_ms, struct session_lis
 
 unsigned session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     struct arena a CLEANUP(arena_finish) = {0};
-    const struct msg_mount_list m = {0};
-    struct msg_mount_list_reply reply;
-    struct buf *b;
-    unsigned type, guests = 0;
-    enc_mount_list(&e, &m);
-    if (client_ask_node(c, node, MSG_mount_list, enc_view(&e), timeout_ms, &type, &b) < 0)
-        return 0;
-    if (type == MSG_mount_list_reply && dec_mount_list_reply(buf_bytes(b), &a, &reply) == 0)
+    struct msg_mount_list_reply reply = {0};
+    unsigned guests = 0;
+    if (CLIENT_QUERY(c, node, timeout_ms, mount_list, &(struct msg_mount_list){0}, mount_list_reply,
+                     &a, &reply, NULL) == 0)
         for (uint32_t i = 0; i < reply.n_all; i++)
             guests += reply.all[i].directory.n > 0;
-    buf_unref(b);
     return guests;
 }
 
