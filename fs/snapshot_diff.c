@@ -2,6 +2,7 @@
 #include "fs/snapshot_diff.h"
 
 #include <unistd.h>
+#include "cluster/base/search.h"
 #include "fs/core/core.h"
 
 enum side { FROM, TO, SIDES };
@@ -85,7 +86,7 @@ static int is_untouched(struct diff *d, const fs_ino ino[SIDES])
         if (rc)
             return rc;
     }
-    return !g_array_binary_search(d->written[shard], &ino[TO], ino_compare, NULL);
+    return !g_array_binary_search(d->written[shard], &ino[TO], compare_u64, NULL);
 }
 
 /* --- reading one side ------------------------------------------------------------------------- */

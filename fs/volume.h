@@ -51,13 +51,6 @@ static inline unsigned ino_hash(const void *key)
     return (unsigned)((*(const uint64_t *)key * UINT64_C(0x9e3779b97f4a7c15)) >> 32);
 }
 
-/* Sorts inode numbers, or structs that begin with one. Those of one shard end up together. */
-static inline int ino_compare(const void *a, const void *b)
-{
-    fs_ino x = *(const fs_ino *)a, y = *(const fs_ino *)b;
-    return (x > y) - (x < y);
-}
-
 #define FS_ROOT         ((fs_ino)1)
 #define FS_NAME_MAX     255
 #define FS_SYMLINK_MAX  4095

@@ -12,6 +12,13 @@ static inline bool ids_have(const uint32_t *ids, unsigned n, uint32_t id)
     return false;
 }
 
+/* For qsort and the like. */
+static inline int compare_u64(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
 /* The place of the first of N elements that is not BELOW; N: there is none. BELOW is an expression
  * of the place I, and holds for all elements before that one. */
 /* NOLINTBEGIN(bugprone-macro-parentheses): I is a name */
@@ -26,5 +33,15 @@ static inline bool ids_have(const uint32_t *ids, unsigned n, uint32_t id)
                 hi_ = I;                                                                           \
         }                                                                                          \
         lo_;                                                                                       \
+    })
+
+/* In a GArray of TYPE that is sorted by FIELD: the place of KEY, and its element or NULL. */
+#define SORTED_PLACE(ARRAY, TYPE, FIELD, KEY)                                                      \
+    LOWER_BOUND(i_, (ARRAY)->len, g_array_index(ARRAY, TYPE, i_).FIELD < (KEY))
+#define SORTED_FIND(ARRAY, TYPE, FIELD, KEY)                                                       \
+    ({                                                                                             \
+        const guint at_ = SORTED_PLACE(ARRAY, TYPE, FIELD, KEY);                                   \
+        TYPE *found_ = at_ < (ARRAY)->len ? &g_array_index(ARRAY, TYPE, at_) : NULL;               \
+        found_ && found_->FIELD == (KEY) ? found_ : NULL;                                          \
     })
 /* NOLINTEND(bugprone-macro-parentheses) */

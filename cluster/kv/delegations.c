@@ -176,15 +176,11 @@ static const struct delegation_loss *loss_at(const struct kv_delegations *s, uns
     return &g_array_index(s->losses, struct delegation_loss, i);
 }
 
-static unsigned place_of_loss(const struct kv_delegations *s, uint64_t client)
-{
-    return LOWER_BOUND(i, s->losses->len, loss_at(s, i)->client < client);
-}
-
 static void remember_loss(struct kv_delegations *s, struct delegation_loss loss)
 {
     loss.name = own(loss.name);
-    g_array_insert_val(s->losses, place_of_loss(s, loss.client), loss);
+    g_array_insert_val(s->losses,
+                       SORTED_PLACE(s->losses, struct delegation_loss, client, loss.client), loss);
 }
 
 static void drop_oldest_loss(struct kv_delegations *s, struct round *round, struct arena *a)
@@ -202,9 +198,7 @@ static void drop_oldest_loss(struct kv_delegations *s, struct round *round, stru
 void kv_delegation_note_loss(struct kv_delegations *s, const struct delegation_loss *loss,
                              struct round *round, struct arena *a)
 {
-    unsigned at = place_of_loss(s, loss->client);
-
-    if (at < s->losses->len && loss_at(s, at)->client == loss->client)
+    if (SORTED_FIND(s->losses, struct delegation_loss, client, loss->client))
         return;
     if (s->losses->len == DELEGATION_LOSSES_MAX)
         drop_oldest_loss(s, round, a);
@@ -237,7 +231,7 @@ int kv_delegation_loss_decode(struct bytes key, struct bytes value, struct deleg
 {
     uint64_t client;
 
-    if (layout_session_client(key, &client) < 0 || value.n < 8 || value.n > 8 + SESSION_NAME_MAX)
+    if (layout_id64(key, &client) < 0 || value.n < 8 || value.n > 8 + SESSION_NAME_MAX)
         return -ERR_CORRUPT;
     *ret = (struct delegation_loss){client, bytes_of(value.p + 8, value.n - 8), get_le64(value.p)};
     return 0;

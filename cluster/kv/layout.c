@@ -20,6 +20,14 @@ static struct bytes key_be64(struct arena *a, unsigned shard, enum kv_table tabl
     return bytes_of(p, 11);
 }
 
+static struct bytes key_be32(struct arena *a, enum kv_table table, uint32_t id)
+{
+    uint8_t *p = key_begin(a, GROUP_SHARD, table, 4);
+
+    put_be32(p + 3, id);
+    return bytes_of(p, 7);
+}
+
 static struct bytes key_u8(struct arena *a, unsigned shard, enum kv_table table, uint8_t rest)
 {
     uint8_t *p = key_begin(a, shard, table, 1);
@@ -85,34 +93,22 @@ struct bytes layout_conf_key(struct arena *a)
 
 struct bytes layout_node_key(struct arena *a, uint32_t id)
 {
-    uint8_t *p = key_begin(a, GROUP_SHARD, TABLE_NODE, 4);
-
-    put_be32(p + 3, id);
-    return bytes_of(p, 7);
+    return key_be32(a, TABLE_NODE, id);
 }
 
 struct bytes layout_group_key(struct arena *a, uint32_t gid)
 {
-    uint8_t *p = key_begin(a, GROUP_SHARD, TABLE_GROUP, 4);
-
-    put_be32(p + 3, gid);
-    return bytes_of(p, 7);
+    return key_be32(a, TABLE_GROUP, gid);
 }
 
 struct bytes layout_home_key(struct arena *a, uint32_t gid)
 {
-    uint8_t *p = key_begin(a, GROUP_SHARD, TABLE_HOME, 4);
-
-    put_be32(p + 3, gid);
-    return bytes_of(p, 7);
+    return key_be32(a, TABLE_HOME, gid);
 }
 
 struct bytes layout_met_key(struct arena *a, uint32_t id)
 {
-    uint8_t *p = key_begin(a, GROUP_SHARD, TABLE_MET, 4);
-
-    put_be32(p + 3, id);
-    return bytes_of(p, 7);
+    return key_be32(a, TABLE_MET, id);
 }
 
 struct bytes layout_session_key(struct arena *a, uint64_t client)
@@ -168,10 +164,7 @@ struct bytes layout_decision_key(struct arena *a, uint64_t term, uint64_t n)
 
 struct bytes layout_fence_key(struct arena *a, uint32_t gid)
 {
-    uint8_t *p = key_begin(a, GROUP_SHARD, TABLE_FENCE, 4);
-
-    put_be32(p + 3, gid);
-    return bytes_of(p, 7);
+    return key_be32(a, TABLE_FENCE, gid);
 }
 
 struct bytes layout_fencing_key(struct arena *a, uint64_t client)
@@ -318,35 +311,20 @@ void layout_data_range(struct arena *a, struct bytes lo, struct bytes hi, struct
         *ret_hi = bytes_of(key_begin(a, layout_shard(lo), TABLE_DATA + 1, 0), 3);
 }
 
-int layout_session_client(struct bytes internal, uint64_t *ret_client)
+int layout_id64(struct bytes internal, uint64_t *ret_id)
 {
     if (internal.n != 11)
         return -ERR_CORRUPT;
-    *ret_client = get_be64(internal.p + 3);
+    *ret_id = get_be64(internal.p + 3);
     return 0;
 }
 
-int layout_node_id(struct bytes internal, uint32_t *ret_id)
+int layout_id32(struct bytes internal, uint32_t *ret_id)
 {
     if (internal.n != 7)
         return -ERR_CORRUPT;
     *ret_id = get_be32(internal.p + 3);
     return 0;
-}
-
-int layout_group_gid(struct bytes internal, uint32_t *ret_gid)
-{
-    return layout_node_id(internal, ret_gid); /* both are one be32 */
-}
-
-int layout_revoked_of(struct bytes internal, uint64_t *ret_key)
-{
-    return layout_session_client(internal, ret_key); /* both are one be64 */
-}
-
-int layout_met_id(struct bytes internal, uint32_t *ret_id)
-{
-    return layout_node_id(internal, ret_id);
 }
 
 int layout_trace_shard(struct bytes internal, unsigned *ret_shard)
@@ -388,14 +366,6 @@ int layout_decision_id(struct bytes internal, uint64_t *ret_term, uint64_t *ret_
         return -ERR_CORRUPT;
     *ret_term = get_be64(internal.p + 3);
     *ret_n = get_be64(internal.p + 11);
-    return 0;
-}
-
-int layout_fence_gid(struct bytes internal, uint32_t *ret_gid)
-{
-    if (internal.n != 7)
-        return -ERR_CORRUPT;
-    *ret_gid = get_be32(internal.p + 3);
     return 0;
 }
 

@@ -165,12 +165,9 @@ static inline unsigned layout_shard(struct bytes key)
     return get_be16(key.p);
 }
 
-/* The id of a session, node or trace key. The caller has it from the range of that table. */
-NODISCARD int layout_session_client(struct bytes internal, uint64_t *ret_client);
-NODISCARD int layout_node_id(struct bytes internal, uint32_t *ret_id);
-NODISCARD int layout_group_gid(struct bytes internal, uint32_t *ret_gid);
-NODISCARD int layout_revoked_of(struct bytes internal, uint64_t *ret_key);
-NODISCARD int layout_met_id(struct bytes internal, uint32_t *ret_id);
+/* The ids in a key, which the caller has from the range of its table. The first two are for keys with one id. */
+NODISCARD int layout_id64(struct bytes internal, uint64_t *ret_id);
+NODISCARD int layout_id32(struct bytes internal, uint32_t *ret_id);
 NODISCARD int layout_trace_shard(struct bytes internal, unsigned *ret_shard);
 NODISCARD int layout_shard_shard(struct bytes internal, unsigned *ret_shard);
 
@@ -178,7 +175,6 @@ uint64_t layout_trace_client(struct bytes internal);
 NODISCARD int layout_prepared_id(struct bytes internal, uint32_t *ret_gid, uint64_t *ret_term,
                                  uint64_t *ret_n);
 NODISCARD int layout_decision_id(struct bytes internal, uint64_t *ret_term, uint64_t *ret_n);
-NODISCARD int layout_fence_gid(struct bytes internal, uint32_t *ret_gid);
 NODISCARD int layout_delegation_id(struct bytes internal, uint16_t *ret_shard, uint64_t *ret_client);
 
 /* Fills the VALUE_HEAD bytes in front of an inline value's bytes. */

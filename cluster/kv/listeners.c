@@ -68,7 +68,7 @@ int apply_listener(struct kv *kv, const struct kv_entry *e, struct bytes in,
 static int load_one(void *listeners, struct bytes key, struct bytes value)
 {
     uint64_t client;
-    int err = value.n ? -ERR_CORRUPT : layout_session_client(key, &client);
+    int err = value.n ? -ERR_CORRUPT : layout_id64(key, &client);
 
     if (!err)
         g_array_append_val(listeners, client);

@@ -120,7 +120,7 @@ static int load_times(struct kv *kv)
 static int load_fencing(void *fencing, struct bytes key, struct bytes value)
 {
     struct kv_fencing f = {0};
-    int err = value.n == 8 ? layout_session_client(key, &f.client) : -ERR_CORRUPT;
+    int err = value.n == 8 ? layout_id64(key, &f.client) : -ERR_CORRUPT;
 
     if (err)
         return err;

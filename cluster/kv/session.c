@@ -25,28 +25,15 @@ void sessions_finish(struct sessions *s)
     *s = (struct sessions){0};
 }
 
-static struct session *at(const struct sessions *s, unsigned i)
-{
-    return &g_array_index(s->live, struct session, i);
-}
-
-/* The first with an id not below `client`. */
-static unsigned lower_bound(const struct sessions *s, uint64_t client)
-{
-    return LOWER_BOUND(i, s->live->len, at(s, i)->client < client);
-}
-
 const struct session *sessions_find(const struct sessions *s, uint64_t client)
 {
-    unsigned i = lower_bound(s, client);
-
-    return i < s->live->len && at(s, i)->client == client ? at(s, i) : NULL;
+    return SORTED_FIND(s->live, struct session, client, client);
 }
 
 const struct session *sessions_of_nonce(const struct sessions *s, uint64_t nonce, struct bytes name)
 {
     for (unsigned i = 0; nonce && i < s->live->len; i++) {
-        const struct session *session = at(s, i);
+        const struct session *session = &g_array_index(s->live, struct session, i);
 
         if (session->nonce == nonce && bytes_eq(bytes_of(session->name, session->name_len), name))
             return session;
@@ -64,26 +51,23 @@ void sessions_add(struct sessions *s, uint64_t client, uint64_t nonce, uint64_t 
         .name = g_memdup2(name.p, name.n),
         .name_len = name.n,
     };
-    unsigned i = lower_bound(s, client);
 
-    ASSERT(i == s->live->len || at(s, i)->client != client);
-    g_array_insert_val(s->live, i, session);
+    ASSERT(!sessions_find(s, client));
+    g_array_insert_val(s->live, SORTED_PLACE(s->live, struct session, client, client), session);
 }
 
 void sessions_remove(struct sessions *s, uint64_t client)
 {
-    unsigned i = lower_bound(s, client);
-
-    ASSERT(i < s->live->len && at(s, i)->client == client);
-    g_array_remove_index(s->live, i);
+    ASSERT(sessions_find(s, client));
+    g_array_remove_index(s->live, SORTED_PLACE(s->live, struct session, client, client));
 }
 
 void sessions_set_silences(struct sessions *s, uint64_t client, unsigned times)
 {
-    unsigned i = lower_bound(s, client);
+    struct session *session = SORTED_FIND(s->live, struct session, client, client);
 
-    ASSERT(i < s->live->len && at(s, i)->client == client);
-    at(s, i)->silences = times;
+    ASSERT(session);
+    session->silences = times;
 }
 
 struct bytes session_value(struct arena *a, uint64_t nonce, uint64_t opened, struct bytes name)
@@ -101,7 +85,7 @@ static int load_one(void *arg, struct bytes key, struct bytes value)
 {
     struct sessions *s = arg;
     uint64_t client;
-    int err = layout_session_client(key, &client);
+    int err = layout_id64(key, &client);
 
     if (err || value.n < 16)
         return -ERR_CORRUPT;
@@ -114,7 +98,7 @@ static int load_silences(void *arg, struct bytes key, struct bytes value)
 {
     struct sessions *s = arg;
     uint64_t client;
-    int err = layout_session_client(key, &client);
+    int err = layout_id64(key, &client);
 
     if (err)
         return err;

@@ -4,6 +4,7 @@
  * has unlinked are usually cached: one transaction compares and deletes many of them. All others
  * are read first.
  */
+#include "cluster/base/search.h"
 #include "fs/orphan/reclaim.h"
 
 #include "cluster/base/clock.h"
@@ -172,7 +173,7 @@ static bool reap_known(struct keeper *k, const fs_ino *inos, unsigned n)
 static int by_group(const void *a, const void *b, void *k)
 {
     unsigned x = group_of(k, *(const fs_ino *)a), y = group_of(k, *(const fs_ino *)b);
-    return x != y ? (x > y) - (x < y) : ino_compare(a, b);
+    return x != y ? (x > y) - (x < y) : compare_u64(a, b);
 }
 
 /* How many of the next inodes are in one group and in at most `shards` shards. */
@@ -201,7 +202,7 @@ void reap(struct keeper *k)
             g_array_append_vals(unknown, first, n);
         keeper_answer(k);
     }
-    g_array_sort(unknown, ino_compare);
+    g_array_sort(unknown, compare_u64);
     for (unsigned i = 0, n; i < unknown->len; i += n) {
         n = next_run(k, unknown, i, 1);
         (void)!reap_unknown(k, &g_array_index(unknown, fs_ino, i), n);

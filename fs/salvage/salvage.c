@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/base/search.h"
 #include "fs/salvage/salvage_rows.h"
 
 #include <inttypes.h>
@@ -61,7 +62,7 @@ struct salvage {
 
 static void *find_ino(const GArray *a, size_t size, fs_ino ino)
 {
-    return a->len > 0 ? bsearch(&ino, a->data, a->len, size, ino_compare) : NULL;
+    return a->len > 0 ? bsearch(&ino, a->data, a->len, size, compare_u64) : NULL;
 }
 
 /* False: no inode has such a number, so the key is another program's. */
@@ -525,7 +526,7 @@ static void repair(struct salvage *s)
 {
     (void)dir_of(s, FS_ROOT);
     rows_scan(&s->rows, 'I', true, on_inode, s);
-    g_array_sort(s->content_ids, ino_compare);
+    g_array_sort(s->content_ids, compare_u64);
     rows_scan(&s->rows, 'E', true, on_dentry, s);
     rows_scan(&s->rows, 'C', false, on_block, s);
     rows_scan(&s->rows, 'X', false, on_xattr, s);

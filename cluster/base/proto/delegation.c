@@ -10,13 +10,6 @@
 
 /* --- claims ----------------------------------------------------------------------------------- */
 
-static int compare_ids(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return (x > y) - (x < y);
-}
-
 struct bytes delegation_claim_encode(const struct delegation_claim *c, struct arena *a)
 {
     if (c->n_ids == 0 && c->first == c->end)
@@ -31,7 +24,7 @@ struct bytes delegation_claim_encode(const struct delegation_claim *c, struct ar
     put_le64(p + n - RANGE_BYTES, c->first);
     put_le64(p + n - 8, c->end);
     if (c->n_ids > 0)
-        qsort(ids, c->n_ids, sizeof(*ids), compare_ids);
+        qsort(ids, c->n_ids, sizeof(*ids), compare_u64);
     for (size_t i = 0; i < c->n_ids; i++) {
         if (i > 0 && ids[i] == ids[i - 1])
             continue;

@@ -104,7 +104,7 @@ static int tell_head(struct state_dump *d, struct errmsg *msg)
 static void tell_session(struct state_dump *d, struct bytes key, struct bytes value)
 {
     uint64_t client;
-    if (layout_session_client(key, &client) < 0 || value.n < 16) {
+    if (layout_id64(key, &client) < 0 || value.n < 16) {
         damaged(d, key, "not a session");
         return;
     }
@@ -126,7 +126,7 @@ static void tell_session(struct state_dump *d, struct bytes key, struct bytes va
 static void tell_group(struct state_dump *d, struct bytes key, struct bytes value)
 {
     uint32_t gid;
-    if (layout_group_gid(key, &gid) < 0 || value.n < 9 || value.n != 9 + 4u * value.p[8]) {
+    if (layout_id32(key, &gid) < 0 || value.n < 9 || value.n != 9 + 4u * value.p[8]) {
         damaged(d, key, "not a group");
         return;
     }

@@ -21,22 +21,9 @@ void groups_finish(struct groups *s)
     *s = (struct groups){0};
 }
 
-static struct kv_group *at(const struct groups *s, unsigned i)
-{
-    return &g_array_index(s->all, struct kv_group, i);
-}
-
-/* The first with a gid not below `gid`. */
-static unsigned lower_bound(const struct groups *s, uint32_t gid)
-{
-    return LOWER_BOUND(i, s->all->len, at(s, i)->gid < gid);
-}
-
 const struct kv_group *groups_find(const struct groups *s, uint32_t gid)
 {
-    unsigned i = lower_bound(s, gid);
-
-    return i < s->all->len && at(s, i)->gid == gid ? at(s, i) : NULL;
+    return SORTED_FIND(s->all, struct kv_group, gid, gid);
 }
 
 /* In its place. False: no node's id, there already, or one too many. */
@@ -97,14 +84,13 @@ int groups_judge(const struct groups *s, const struct nodes *nodes,
 
 void groups_set(struct groups *s, const struct kv_group *g)
 {
-    unsigned i = lower_bound(s, g->gid);
+    struct kv_group new = *g;
 
-    ASSERT(i == s->all->len || at(s, i)->gid != g->gid);
-    g_array_insert_val(s->all, i, *g);
-    struct kv_group *new = at(s, i);
-    new->n_home = new->n_held = g->n_members;
-    memcpy(new->home, g->members, sizeof(g->members));
-    memcpy(new->held, g->members, sizeof(g->members));
+    ASSERT(!groups_find(s, g->gid));
+    new.n_home = new.n_held = g->n_members;
+    memcpy(new.home, g->members, sizeof(g->members));
+    memcpy(new.held, g->members, sizeof(g->members));
+    g_array_insert_val(s->all, SORTED_PLACE(s->all, struct kv_group, gid, g->gid), new);
     s->index = MAX(s->index, g->index);
 }
 
@@ -175,10 +161,10 @@ int groups_judge_home(const struct groups *s, const struct nodes *nodes,
 
 void groups_set_home(struct groups *s, const struct kv_group *g)
 {
-    unsigned i = lower_bound(s, g->gid);
+    struct kv_group *known = SORTED_FIND(s->all, struct kv_group, gid, g->gid);
 
-    ASSERT(i < s->all->len && at(s, i)->gid == g->gid);
-    *at(s, i) = *g;
+    ASSERT(known);
+    *known = *g;
     s->home_index = MAX(s->home_index, g->home_index);
 }
 
@@ -213,7 +199,7 @@ static int load_home(void *arg, struct bytes key, struct bytes value)
 {
     struct groups *s = arg;
     uint32_t gid;
-    int err = layout_group_gid(key, &gid);
+    int err = layout_id32(key, &gid);
     const struct kv_group *known = err ? NULL : groups_find(s, gid);
 
     if (!known || value.n < HOME_HEAD_LEN ||
@@ -248,7 +234,7 @@ static int load_one(void *arg, struct bytes key, struct bytes value)
 {
     struct groups *s = arg;
     struct kv_group g = {0};
-    int err = layout_group_gid(key, &g.gid);
+    int err = layout_id32(key, &g.gid);
 
     if (err || g.gid == 0 || value.n < VALUE_HEAD_LEN || value.p[8] == 0 ||
         value.n != VALUE_HEAD_LEN + 4u * value.p[8])

@@ -21,22 +21,9 @@ void met_finish(struct met *s)
     *s = (struct met){0};
 }
 
-static struct kv_met *at(const struct met *s, unsigned i)
-{
-    return &g_array_index(s->all, struct kv_met, i);
-}
-
-/* The first with an id not below `id`. */
-static unsigned lower_bound(const struct met *s, uint32_t id)
-{
-    return LOWER_BOUND(i, s->all->len, at(s, i)->id < id);
-}
-
 const struct kv_met *met_find(const struct met *s, uint32_t id)
 {
-    unsigned i = lower_bound(s, id);
-
-    return i < s->all->len && at(s, i)->id == id ? at(s, i) : NULL;
+    return SORTED_FIND(s->all, struct kv_met, id, id);
 }
 
 static bool well_formed(uint32_t id, uint64_t incarnation)
@@ -57,10 +44,8 @@ int met_judge(const struct met *s, uint32_t id, uint64_t incarnation)
 
 void met_set(struct met *s, const struct kv_met *m)
 {
-    unsigned i = lower_bound(s, m->id);
-
-    ASSERT(i == s->all->len || at(s, i)->id != m->id);
-    g_array_insert_val(s->all, i, *m);
+    ASSERT(!met_find(s, m->id));
+    g_array_insert_val(s->all, SORTED_PLACE(s->all, struct kv_met, id, m->id), *m);
     s->index = MAX(s->index, m->index);
 }
 
@@ -77,7 +62,7 @@ static int load_one(void *arg, struct bytes key, struct bytes value)
 {
     struct met *s = arg;
     struct kv_met m;
-    int err = layout_met_id(key, &m.id);
+    int err = layout_id32(key, &m.id);
 
     if (err || value.n != VALUE_LEN)
         return -ERR_CORRUPT;

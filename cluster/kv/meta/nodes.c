@@ -24,22 +24,9 @@ void nodes_finish(struct nodes *s)
     *s = (struct nodes){0};
 }
 
-static struct kv_node *at(const struct nodes *s, unsigned i)
-{
-    return &g_array_index(s->all, struct kv_node, i);
-}
-
-/* The first with an id not below `id`. */
-static unsigned lower_bound(const struct nodes *s, uint32_t id)
-{
-    return LOWER_BOUND(i, s->all->len, at(s, i)->id < id);
-}
-
 const struct kv_node *nodes_find(const struct nodes *s, uint32_t id)
 {
-    unsigned i = lower_bound(s, id);
-
-    return i < s->all->len && at(s, i)->id == id ? at(s, i) : NULL;
+    return SORTED_FIND(s->all, struct kv_node, id, id);
 }
 
 static bool well_formed(uint32_t id, unsigned state, struct bytes address)
@@ -83,15 +70,15 @@ int nodes_judge_member(const struct nodes *s, uint32_t id, unsigned state, struc
 void nodes_set(struct nodes *s, uint32_t id, enum node_state state, uint64_t index,
                struct bytes address)
 {
-    unsigned i = lower_bound(s, id);
+    struct kv_node *known = SORTED_FIND(s->all, struct kv_node, id, id);
     char *text = g_strndup((const char *)address.p, address.n);
     struct kv_node node = {.id = id, .state = state, .index = index, .address = text};
 
     g_ptr_array_add(s->strings, text);
-    if (i < s->all->len && at(s, i)->id == id)
-        *at(s, i) = node;
+    if (known)
+        *known = node;
     else
-        g_array_insert_val(s->all, i, node);
+        g_array_insert_val(s->all, SORTED_PLACE(s->all, struct kv_node, id, id), node);
     s->index = MAX(s->index, index);
 }
 
@@ -111,7 +98,7 @@ static int load_one(void *arg, struct bytes key, struct bytes value)
 {
     struct nodes *s = arg;
     uint32_t id;
-    int err = layout_node_id(key, &id);
+    int err = layout_id32(key, &id);
 
     if (err || value.n < VALUE_MIN)
         return -ERR_CORRUPT;

@@ -4,6 +4,7 @@
 #include <string.h>
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/load_table.h"
 
 #define VALUE_HEAD_LEN 8 /* index; the value follows */
 
@@ -95,8 +96,9 @@ struct bytes record_value(struct arena *a, const struct kv_record *record)
     return bytes_of(p, VALUE_HEAD_LEN + record->value.n);
 }
 
-static int load_row(struct records *r, struct bytes name, struct bytes stored)
+static int load_row(void *r, struct bytes key, struct bytes stored)
 {
+    const struct bytes name = bytes_of(key.p + 3, key.n - 3); /* after shard and table */
     if (stored.n <= VALUE_HEAD_LEN)
         return -ERR_CORRUPT;
     const struct kv_record record = {
@@ -112,12 +114,5 @@ static int load_row(struct records *r, struct bytes name, struct bytes stored)
 
 int records_load(struct records *r, struct store *store, struct arena *a)
 {
-    struct bytes lo, hi, row, stored;
-    int err = 0;
-    layout_table_range(a, TABLE_RECORD, &lo, &hi);
-    struct store_iter *it = store->ops->iter_open(store, NULL, lo, hi);
-    while (!err && store->ops->iter_next(it, &row, &stored))
-        err = load_row(r, bytes_of(row.p + lo.n, row.n - lo.n), stored);
-    int broken = store->ops->iter_close(it);
-    return err ? err : broken;
+    return load_table(store, a, TABLE_RECORD, load_row, r);
 }

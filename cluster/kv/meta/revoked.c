@@ -63,7 +63,7 @@ struct bytes revoked_value(struct arena *a, uint64_t index, struct bytes name)
 static int load_one(void *revoked, struct bytes row, struct bytes value)
 {
     uint64_t key;
-    int err = layout_revoked_of(row, &key);
+    int err = layout_id64(row, &key);
     if (err == 0 && (value.n < VALUE_HEAD_LEN || revoked_judge(revoked, key) != 1))
         err = -ERR_CORRUPT;
     if (err == 0)

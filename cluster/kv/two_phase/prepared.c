@@ -315,7 +315,7 @@ static int load_fence(void *arg, struct bytes key, struct bytes v)
     struct loading *l = arg;
     struct txid f;
 
-    if (layout_fence_gid(key, &f.gid) < 0 || v.n != 16)
+    if (layout_id32(key, &f.gid) < 0 || v.n != 16)
         return -ERR_CORRUPT;
     f.term = get_le64(v.p);
     f.n = get_le64(v.p + 8);

@@ -118,12 +118,6 @@ static void note_name(void *arg, const char *name)
     l->toc |= strcmp(name, TOC_NAME) == 0;
 }
 
-static gint by_number(gconstpointer a, gconstpointer b)
-{
-    const uint64_t *x = a, *y = b;
-    return (*x > *y) - (*x < *y);
-}
-
 /* Takes the files as segments that hold nothing, so that they go soon unless the TOC describes
  * them. Those that are not older than the log in use are of a log that was lost, and their names
  * will be needed. True: there is a TOC. */
@@ -134,7 +128,7 @@ static bool find_files(struct archive *a)
     GArray *seqs = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     struct listing found = {.seqs = seqs};
     (void)d->ops->list(d, a->pool->dir, note_name, &found); /* the next start finds the rest */
-    g_array_sort(seqs, by_number);
+    g_array_sort(seqs, compare_u64);
     for (guint i = 0; i < seqs->len; i++) {
         struct segment *s = segment_create(g_array_index(seqs, uint64_t, i));
         s->archived = true;

@@ -2,6 +2,7 @@
 #include "mr/service/coord/speculate.h"
 
 #include <stdlib.h>
+#include "cluster/base/search.h"
 
 #define LATE_NS    UINT64_C(1000000000) /* beyond twice the time of the others */
 #define ONE_OF     10                   /* tasks of a phase has a backup at a time */
@@ -14,12 +15,6 @@ struct attempt_record *speculative_attempt(struct task_record *t)
         if (a->state == ATTEMPT_RUNNING)
             return a;
     return NULL;
-}
-
-static int by_length(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return x < y ? -1 : x > y;
 }
 
 /* The run time after which a task is late. UINT64_MAX if too few have ended, or some are
@@ -35,7 +30,7 @@ static uint64_t late_after(struct state_task *t, uint32_t n)
         waiting += task_waiting(&t[i].rec);
     }
     if (!waiting && done && 2 * done >= n) {
-        qsort(took, done, sizeof *took, by_length);
+        qsort(took, done, sizeof *took, compare_u64);
         late = 2 * took[done / 2] + LATE_NS;
     }
     g_free(took);
