@@ -23,7 +23,6 @@ struct check {
     struct input input;
     struct table_reader *reader;
     GByteArray *head; /* of the present file */
-    uint8_t *data;
     GString *out;
     const char *label; /* of the lines for records; NULL: none are shown */
     unsigned shown;
@@ -115,18 +114,13 @@ static void append_names(GString *out, char *const *names, size_t n, bool number
 
 /* --- one file --------------------------------------------------------------------------------- */
 
-static uint8_t *reserve(void *check, size_t n UNUSED)
-{
-    return ((struct check *)check)->data;
-}
-
 /* 1: the head is all of the file. */
 static int read_head(struct check *c, uint64_t size)
 {
     struct bytes b;
     int rc = 0;
     g_byte_array_set_size(c->head, 0);
-    while (c->head->len <= TABLE_HEAD_BYTES && (rc = input_next(&c->input, reserve, c, &b)) > 0)
+    while (c->head->len <= TABLE_HEAD_BYTES && (rc = input_next(&c->input, &b)) > 0)
         g_byte_array_append(c->head, b.p, (guint)b.n);
     bool whole = rc == 0 && size <= TASK_CHECK_BYTES;
     rc = input_discard(&c->input);
@@ -270,11 +264,10 @@ int task_check(struct task *t)
     t->format = t->spec->format;
     c.reader = table_reader_create(&t->spec->table, &sink);
     c.head = g_byte_array_new();
-    c.data = g_malloc(TASK_FRAME_MAX);
     c.out = g_string_new(NULL);
     c.paths = g_ptr_array_new_with_free_func(g_free);
     c.seen = g_hash_table_new(NULL, NULL);
-    int rc = input_each_file(&c.input, c.data, check_file, &c);
+    int rc = input_each_file(&c.input, check_file, &c);
     if (rc == 0 && t->spec->table.syntax == TABLE_JSON && !c.broken && c.paths->len)
         rc = check_paths(&c);
     t->fatal = rc == -ERR_NOT_FOUND;
@@ -282,7 +275,6 @@ int task_check(struct task *t)
     fflush(stdout);
     table_reader_destroy(c.reader);
     g_byte_array_unref(c.head);
-    g_free(c.data);
     g_string_free(c.out, TRUE);
     g_free(c.columns);
     g_ptr_array_unref(c.paths);

@@ -35,7 +35,6 @@ struct map {
     struct map_table table;  /* if the input is one */
     struct line_buffer in;   /* input of a built-in or a function */
     struct line_buffer from; /* output of a command */
-    uint8_t *data;           /* input of a command */
     struct bytes lines_in;   /* that a built-in is at */
     uint64_t lines_at;       /* where they are in the text */
     struct format_scan scan; /* of the present file */
@@ -158,7 +157,7 @@ static int map_run_builtin(struct map *m, const char *path, uint64_t off)
     m->lines_at = 0;
     if (m->table.reader)
         return map_read_table(m, off);
-    while ((rc = input_next(&m->input, reserve_lines, m, &b)) > 0) {
+    while ((rc = input_next_into(&m->input, reserve_lines, m, &b)) > 0) {
         rc = m->input.in_shm && !m->input.decompressor
                  ? lines_join(&m->in, b, INPUT_SHM_HEADROOM, &whole)
                  : lines_commit(&m->in, b.n, &whole);
@@ -220,15 +219,6 @@ static int load_functions(struct map *m)
 
 /* --- commands --------------------------------------------------------------------------------- */
 
-static uint8_t *reserve_data(void *map, size_t n)
-{
-    struct map *m = map;
-    ASSERT(n <= TASK_FRAME_MAX);
-    if (!m->data)
-        m->data = g_malloc(TASK_FRAME_MAX);
-    return m->data;
-}
-
 static bool reads_table(const struct map *m)
 {
     return m->table.reader && !m->input.container;
@@ -252,7 +242,7 @@ static int map_feed_command(void *ctx, struct bytes *ret)
     struct map *m = ctx;
     if (reads_table(m))
         return map_table_next(&m->table, ret);
-    int rc = input_next(&m->input, reserve_data, m, ret);
+    int rc = input_next(&m->input, ret);
     if (rc <= 0)
         return rc;
     took_input(m, *ret);
@@ -529,7 +519,6 @@ int task_map(struct task *t)
     outbuf_finish(&m.lines);
     lines_finish(&m.in);
     lines_finish(&m.from);
-    g_free(m.data);
     in_files_finish(&m.files);
     input_finish(&m.input);
     return rc;

@@ -13,16 +13,9 @@ struct probe {
     struct task *t;
     struct input input;
     struct table_reader *reader;
-    struct enc head; /* of the present file's text */
-    uint8_t *piece;
+    struct enc head;          /* of the present file's text */
     uint64_t has[JOIN_SIDES]; /* bit i: the side has the column of condition i */
 };
-
-static uint8_t *reserve_piece(void *probe, size_t n)
-{
-    ASSERT(n <= TASK_FRAME_MAX);
-    return ((struct probe *)probe)->piece;
-}
 
 static int ignore_rows(void *ctx UNUSED, const struct rows *rows UNUSED, struct errmsg *msg UNUSED)
 {
@@ -48,7 +41,7 @@ static int probe_file(void *probe, const char *path, uint64_t size UNUSED)
     int rc = 0;
     p->head.n = 0;
     input_begin(&p->input, path, 0);
-    while (p->head.n < TABLE_HEAD_BYTES && (rc = input_next(&p->input, reserve_piece, p, &b)) > 0)
+    while (p->head.n < TABLE_HEAD_BYTES && (rc = input_next(&p->input, &b)) > 0)
         enc_raw(&p->head, b.p, MIN(b.n, TABLE_HEAD_BYTES - p->head.n));
     if (rc >= 0)
         rc = input_discard(&p->input);
@@ -68,15 +61,14 @@ static int probe_file(void *probe, const char *path, uint64_t size UNUSED)
 int task_find_headings(struct task *t)
 {
     const struct table_sink sink = {.rows = ignore_rows};
-    struct probe p = {.t = t, .input.t = t, .piece = g_malloc(TASK_FRAME_MAX)};
+    struct probe p = {.t = t, .input.t = t};
     struct enc e CLEANUP(enc_finish) = {0};
     t->format = t->spec->format;
     p.reader = table_reader_create(&t->spec->table, &sink);
-    int rc = input_each_file(&p.input, p.piece, probe_file, &p);
+    int rc = input_each_file(&p.input, probe_file, &p);
     table_reader_destroy(p.reader);
     input_finish(&p.input);
     enc_finish(&p.head);
-    g_free(p.piece);
     /* A condition that neither side has a column for stays on both, and fails there. */
     t->headings.foreign[JOIN_LEFT] = p.has[JOIN_RIGHT] & ~p.has[JOIN_LEFT];
     t->headings.foreign[JOIN_RIGHT] = p.has[JOIN_LEFT] & ~p.has[JOIN_RIGHT];

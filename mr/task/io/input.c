@@ -101,18 +101,19 @@ static int next_sent(struct input *in, input_reserve *reserve, void *ctx, struct
     return rc < 0 ? rc : 1;
 }
 
-static uint8_t *reserve_packed(void *ctx, size_t n)
+static uint8_t *reserve_frame(void *buffer, size_t n)
 {
-    struct input *in = ctx;
+    uint8_t **p = buffer;
     ASSERT(n <= TASK_FRAME_MAX);
-    if (!in->packed)
-        in->packed = g_malloc(TASK_FRAME_MAX);
-    return in->packed;
+    if (!*p)
+        *p = g_malloc(TASK_FRAME_MAX);
+    return *p;
 }
 
 static int next_packed(void *ctx, struct bytes *ret)
 {
-    return next_sent(ctx, reserve_packed, ctx, ret);
+    struct input *in = ctx;
+    return next_sent(in, reserve_frame, &in->packed, ret);
 }
 
 /* --- compressed files ------------------------------------------------------------------------- */
@@ -181,7 +182,7 @@ int input_discard(struct input *in)
     struct bytes none;
     int rc = 0;
     while (rc >= 0 && !in->ended)
-        rc = next_sent(in, reserve_packed, in, &none);
+        rc = next_sent(in, reserve_frame, &in->packed, &none);
     return MIN(rc, 0);
 }
 
@@ -242,8 +243,9 @@ int input_take_compression(struct input *in, size_t n)
     return rc;
 }
 
-int input_each_file(struct input *in, uint8_t *frame, input_file_fn *each, void *ctx)
+int input_each_file(struct input *in, input_file_fn *each, void *ctx)
 {
+    uint8_t *frame = reserve_frame(&in->piece, TASK_FRAME_MAX);
     for (;;) {
         enum task_frame type;
         size_t n;
@@ -336,7 +338,7 @@ int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n)
     return MIN(rc, 0);
 }
 
-int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret)
+int input_next_into(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret)
 {
     size_t n = 0;
     int rc = input_examine(in);
@@ -350,6 +352,11 @@ int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes
     return rc;
 }
 
+int input_next(struct input *in, struct bytes *ret)
+{
+    return input_next_into(in, reserve_frame, &in->piece, ret);
+}
+
 void input_end(struct input *in)
 {
     decompressor_destroy(TAKE(in->decompressor));
@@ -360,4 +367,5 @@ void input_end(struct input *in)
 void input_finish(struct input *in)
 {
     g_free(TAKE(in->packed));
+    g_free(TAKE(in->piece));
 }

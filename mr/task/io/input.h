@@ -3,8 +3,8 @@
  * input.h - the text that a map gets: what the worker sends of a file, decompressed if it is compressed.
  *
  *   input_begin(&in, path, offset);
- *   while ((rc = input_next(&in, reserve, ctx, &bytes)) > 0)
- *       bytes are where `reserve` said; or in the shared memory (taskio.h) until the next call, and may be changed
+ *   while ((rc = input_next(&in, &bytes)) > 0)
+ *       bytes are valid until the next call, and may be changed
  *   input_end(&in);
  *
  * All in all they are whole lines. The worker sees to that where it can read the lines (mr/service/worker/split.h).
@@ -24,6 +24,7 @@ struct input {
     bool in_shm;               /* the last bytes are there */
     enum compression detected; /* of the next segment, by the worker; or none */
     struct enc file_head; /* the frame TASK_HEAD, from the first input_next to input_read_head */
+    uint8_t *piece;       /* the buffer of input_next */
     /* Its beginning is read ahead, to see whether it is text: */
     bool unexamined;
     const struct container *container; /* NULL: it is */
@@ -46,9 +47,9 @@ typedef uint8_t *input_reserve(void *ctx, size_t n);
 /* Reads the n bytes of a frame TASK_COMPRESSION. */
 NODISCARD int input_take_compression(struct input *in, size_t n);
 /* For a task that looks at whole files: reads the frames up to TASK_END, and calls `each` at the start of each
- * segment, which is to read it. An error of `each` ends that. frame: room for TASK_FRAME_MAX bytes. */
+ * segment, which is to read it. An error of `each` ends that. */
 typedef int input_file_fn(void *ctx, const char *path, uint64_t size);
-NODISCARD int input_each_file(struct input *in, uint8_t *frame, input_file_fn *each, void *ctx);
+NODISCARD int input_each_file(struct input *in, input_file_fn *each, void *ctx);
 void input_begin(struct input *in, const char *path, uint64_t offset);
 /* Sets in->container; such a file is given byte for byte. -ERR_FORMAT: the map cannot read it.
  * input_next does this if the caller has not. */
@@ -56,7 +57,10 @@ NODISCARD int input_examine(struct input *in);
 /* Takes in->file_head, and gives up to n bytes of its text. */
 NODISCARD int input_read_head(struct input *in, uint8_t *p, size_t n, size_t *ret_n);
 /* 1, 0 at the end, or an error with the task's msg. */
-NODISCARD int input_next(struct input *in, input_reserve *reserve, void *ctx, struct bytes *ret);
+NODISCARD int input_next(struct input *in, struct bytes *ret);
+/* The same, but the bytes are where `reserve` says, unless they are in the shared memory (taskio.h). */
+NODISCARD int input_next_into(struct input *in, input_reserve *reserve, void *ctx,
+                              struct bytes *ret);
 /* Reads the rest of the segment without decompressing it. */
 NODISCARD int input_discard(struct input *in);
 void input_end(struct input *in);

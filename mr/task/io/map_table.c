@@ -42,15 +42,6 @@ _Static_assert(TABLE_NO_OFFSET == PLACE_UNKNOWN, "offsets pass between the two u
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-static uint8_t *reserve(void *ctx, size_t n)
-{
-    struct map_table *t = ctx;
-    ASSERT(n <= TASK_FRAME_MAX);
-    if (!t->data)
-        t->data = g_malloc(TASK_FRAME_MAX);
-    return t->data;
-}
-
 /* A malformed file fails every attempt. */
 static int judge(struct map_table *t, int rc)
 {
@@ -93,7 +84,7 @@ static int take_head(struct map_table *t, bool resumes)
 static int step(struct map_table *t, bool resumes)
 {
     struct bytes b = BYTES_NONE;
-    int more = input_next(t->input, reserve, t, &b);
+    int more = input_next(t->input, &b);
     int rc = more >= 0 && (resumes || t->input->file_head.n) ? take_head(t, resumes) : 0;
     return rc < 0 ? rc : feed(t, more, b);
 }
@@ -174,7 +165,6 @@ void map_table_finish(struct map_table *t)
     row_output_finish(&t->rows);
     if (t->text)
         g_byte_array_unref(t->text);
-    g_free(t->data);
     *t = (struct map_table){0};
 }
 

@@ -24,7 +24,6 @@ struct map_table {
     map_table_fn *map;
     void *ctx;
     struct table_reader *reader;
-    uint8_t *data; /* of a frame */
     bool ended;
     uint64_t bytes_in;
     /* For a command: */
