@@ -2,6 +2,7 @@
 #include "cluster/base/fd.h"
 
 #include <errno.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 int fd_write_all(int fd, struct bytes data)
@@ -40,6 +41,15 @@ int64_t fd_read_all_at(int fd, void *p, size_t n, uint64_t offset)
         done += (size_t)got;
     }
     return (int64_t)done;
+}
+
+void fd_raise_limit(void)
+{
+    struct rlimit r;
+    if (getrlimit(RLIMIT_NOFILE, &r) == 0 && r.rlim_cur < r.rlim_max) {
+        r.rlim_cur = r.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &r);
+    }
 }
 
 void close_fd(int *fd)

@@ -13,5 +13,8 @@ NODISCARD int fd_write_all_at(int fd, struct bytes data, uint64_t offset);
 /* Reads n bytes, or fewer if the file ends. Returns their number; errors are as above. */
 NODISCARD int64_t fd_read_all_at(int fd, void *p, size_t n, uint64_t offset);
 
+/* Raises the limit on open descriptors as far as the process may. */
+void fd_raise_limit(void);
+
 /* Closes *fd unless it is negative, and sets it to -1. Ignores errors. */
 void close_fd(int *fd);

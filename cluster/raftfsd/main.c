@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/msg.h"
@@ -214,16 +214,6 @@ static int daemon_load(struct daemon *d, const char *path, struct errmsg *msg)
     return err == 0 ? check_identity(d, msg) : err;
 }
 
-/* Connections and RocksDB's tables want more than the usual 1024. */
-static void raise_descriptors(void)
-{
-    struct rlimit r;
-    if (getrlimit(RLIMIT_NOFILE, &r) == 0 && r.rlim_cur < r.rlim_max) {
-        r.rlim_cur = r.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &r);
-    }
-}
-
 static int start_node(struct daemon *d, struct errmsg *msg)
 {
     const struct daemon_conf *c = &d->conf;
@@ -281,7 +271,7 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
     int err = identity_lock(d->conf.data, &d->lock_fd, msg);
     if (err < 0)
         return err;
-    raise_descriptors();
+    fd_raise_limit(); /* connections and RocksDB's tables want more than the usual 1024 */
     rng_seed_os(&d->rng);
     d->gate = log_gate_create();
     d->host = host_create(d->tls);

@@ -8,7 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
+#include "cluster/base/fd.h"
 #include "cluster/base/log.h"
 #include "cluster/base/version.h"
 #include "fs/fuse/daemon.h"
@@ -55,24 +55,15 @@ static void usage(void)
         "unmount with: umount MOUNTPOINT, or fusermount3 -u MOUNTPOINT\n");
 }
 
-/* Each worker has one for its cancel. Were they used up while a thousand wait for a cluster that is
- * down, no connection could be opened when it is back. */
-static void take_descriptors(void)
-{
-    struct rlimit r;
-    if (getrlimit(RLIMIT_NOFILE, &r) == 0 && r.rlim_cur < r.rlim_max) {
-        r.rlim_cur = r.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &r);
-    }
-}
-
 static void prepare_daemon(void)
 {
     log_init("raftfs", LOG_INFO);
     libfuse_log_init();
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGCHLD, SIG_DFL); /* ignored, as some leave it, no end of a child is told */
-    take_descriptors();
+    /* Each worker has a descriptor for its cancel. Were they used up while a thousand wait for a cluster that is
+     * down, no connection could be opened when it is back. */
+    fd_raise_limit();
 }
 
 static int fail(const struct errmsg *msg, int status)
