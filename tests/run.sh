@@ -83,7 +83,8 @@ programs() {
 
 build_plain() { # SUITE...: the programs, and the tests of these suites
     targets=build.ninja # which names the programs
-    build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled || exit 1
+    # Line numbers are enough for a backtrace. Full debug information slows the compiler and the linker.
+    build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled -Ddebug=false -Dc_args=-g1 -Dcpp_args=-g1 || exit 1
     targets="$(programs) $([ $# = 0 ] || needed "$@")"
     build_into "$build/gcc" || exit 1
     took build
