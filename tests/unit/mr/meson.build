@@ -12,6 +12,8 @@ foreach path : [
     env: name == 'decompress' ? {'MALLOC_PERTURB_': '0'} : {}, # it would fill thousands of unused windows
     suite: 'unit', timeout: 120)
 endforeach
+test('mr-input', executable('test_mr_input', 'task/io/input.c', dependencies: [mr_task_dep, t_dep],
+  objects: raftfs_task.extract_objects('task/io/input.c', 'task/task.c')), suite: 'unit')
 foreach name : ['quotes', 'table_reader']
   test('mr-' + name,
     executable('test_mr_' + name, 'table' / name + '.c', dependencies: [mr_table_dep, t_dep]),

@@ -11,6 +11,7 @@ struct relay_nodes *nodes;
 struct kernel program;
 uint64_t f, fh;
 bool delays, holds_reply, ignores_flush_flags;
+void (*before_request)(void);
 void (*before_reply)(void);
 
 static struct relay_unsynced *unsynced;
@@ -80,6 +81,8 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
         enc_raw(&delayed, o->body.p, o->body.n);
         return -ERR_CLOSED;
     }
+    if (before_request)
+        TAKE(before_request)();
     struct buf *reply CLEANUP(buf_unref) = deliver(o->node, o->body, o->cancel);
     if (before_reply)
         TAKE(before_reply)();

@@ -107,6 +107,40 @@ TEST(a_file_without_a_name_gives_eio)
     end(&s);
 }
 
+static int sync_file(struct scene *s)
+{
+    const struct fuse_fsync_in in = {.fh = s->fh};
+    return ASK(&s->n.ann, FUSE_FSYNC, s->f, &in, NULL);
+}
+
+static void fail_fsync(struct scene *s)
+{
+    T_OK(k_write(&s->n.ann, s->f, s->fh, "lost"));
+    fake_full(s->n.cluster, true);
+    T_ERRNO(ENOSPC, sync_file(s));
+    fake_full(s->n.cluster, false);
+}
+
+/* The mount may have missed that reply. */
+TEST(a_file_whose_last_fsync_has_failed_gives_eio)
+{
+    struct scene s = begin();
+    fail_fsync(&s);
+    hand_over(&s, false);
+    T_ERRNO(EIO, sync_file(&s));
+    end(&s);
+}
+
+TEST(one_that_was_synced_since_goes_on)
+{
+    struct scene s = begin();
+    fail_fsync(&s);
+    T_OK(sync_file(&s));
+    hand_over(&s, false);
+    T_OK(sync_file(&s));
+    end(&s);
+}
+
 TEST(the_next_node_opens_nothing_that_the_guest_may_not)
 {
     struct scene s = begin();
@@ -173,6 +207,7 @@ TEST(o_direct_of_arm64_and_x86_mean_the_same)
 T_MAIN(T(an_open_file_is_flushed_and_goes_on), T(so_does_an_open_directory),
        T(a_file_with_a_lock_gives_eio_through_all_its_handles), T(one_that_was_unlocked_goes_on),
        T(a_file_without_a_name_gives_eio), T(the_next_node_opens_nothing_that_the_guest_may_not),
+       T(a_file_whose_last_fsync_has_failed_gives_eio), T(one_that_was_synced_since_goes_on),
        T(a_list_that_is_cut_short_is_refused), T(a_stamp_changes_with_the_contents),
        T(a_read_into_the_page_cache_is_never_short_before_the_end),
        T(o_direct_of_arm64_and_x86_mean_the_same))
