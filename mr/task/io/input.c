@@ -275,7 +275,8 @@ void input_begin(struct input *in, const char *path, uint64_t offset)
                                   .mid_file = offset > 0,
                                   .next = next_packed,
                                   .ctx = in};
-    *in = (struct input){.t = in->t, .packed = in->packed, .path = path, .skipping = offset > 0};
+    *in = (struct input){
+        .t = in->t, .packed = in->packed, .piece = in->piece, .path = path, .skipping = offset > 0};
     in->unexamined = !offset && input_is_examined(in->t->spec);
     in->t->place = path;
     in->t->first = offset ? PLACE_UNKNOWN : 0;
