@@ -307,6 +307,8 @@ int handle_sync(struct op *r, struct handle *h)
         h->failed_sync = r->head.unique;
         h->error = rc;
         h->unreported = op_is_cancelled(r);
+    } else if (rc == 0) {
+        h->error = 0;
     }
     pthread_mutex_unlock(&r->guest->all->lock);
     return rc;

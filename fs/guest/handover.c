@@ -5,16 +5,19 @@
  * file like an open by name.
  *
  * A file is left out, and returns EIO from then on, if the move would not be transparent: its fsync
- * has a loss to report, it has no name, or the mount holds a lock on it. Locks do not move, because another
- * mount could take one in between. They belong to processes, so it does not matter through which
- * handle one was taken.
+ * has a loss to report, or has just reported one in a reply that the mount may have missed; it has no
+ * name; or the mount holds a lock on it. Locks do not move, because another mount could take one in
+ * between. They belong to processes, so it does not matter through which handle one was taken.
  */
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
 
 static void hand_over(struct op *r, struct handle *h)
 {
-    if (h->file && (handle_sync(r, h) < 0 || locks_held(r->guest, h->ino)))
+    pthread_mutex_lock(&r->guest->all->lock);
+    const bool has_failed = h->error != 0;
+    pthread_mutex_unlock(&r->guest->all->lock);
+    if (h->file && (handle_sync(r, h) < 0 || has_failed || locks_held(r->guest, h->ino)))
         return;
     const struct location at = inode_location(r->guest, h->ino);
     const struct guest_open_file file = {.handle = h->number,

@@ -217,7 +217,7 @@ struct handle {
     int flags;                /* of open(2) */
     struct volume_file *file; /* NULL: a directory */
     uint64_t failed_sync;     /* guests.lock, all three: the last FSYNC that failed */
-    int error;                /* of that, or of a later request that was interrupted */
+    int error;                /* of that, or of a later request that was interrupted; 0 after a success */
     bool unreported;          /* the program may have got EINTR instead */
     uint64_t told_by;         /* guests.lock, both: the FLUSH that has last told of a loss, or 0 */
     uint64_t told_count;      /* of the file's losses then */

@@ -236,7 +236,8 @@ struct saved_binding {
 struct saved_writer {
     uint64_t handle, ino;
     uint64_t written; /* relay_unsynced.clock, when its last write was answered */
-    uint64_t missed;  /* not 0: its next FLUSH or FSYNC has GUEST_REPLY_MISSED */
+    /* The same, of its last FLUSH or FSYNC whose reply is missing; 0: none is. */
+    uint64_t unanswered;
 };
 
 struct saved_count {

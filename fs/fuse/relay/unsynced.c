@@ -11,7 +11,7 @@ struct relay_unsynced {
     pthread_mutex_t lock; /* guards what follows */
     GHashTable *writers;  /* a set of struct saved_writer, by handle */
     struct losses losses;
-    uint64_t clock; /* counts buffered writes */
+    uint64_t clock; /* counts buffered writes, and the requests for their outcome */
 };
 
 /* A request of the kernel. It covers the writes that were answered before it began. */
@@ -36,7 +36,7 @@ struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct s
     u->writers = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
     for (guint i = 0; i < writers->len; i++) {
         struct saved_writer *w = writers->pdata[i];
-        u->clock = MAX(u->clock, w->written);
+        u->clock = MAX(u->clock, MAX(w->written, w->unanswered));
         g_hash_table_add(u->writers, w);
     }
     losses_init(&u->losses);
@@ -78,7 +78,7 @@ static void end_writes(const struct call *c, uint64_t handle, bool lost)
 
     if (lost && (w || c->had_writes))
         losses_add(&u->losses, u->saved, c->head.nodeid, -EIO);
-    if (w && w->written <= c->began && !w->missed)
+    if (w && w->written <= c->began && !w->unanswered)
         g_hash_table_remove(u->writers, &handle);
 }
 
@@ -90,24 +90,31 @@ static void add_flag(const struct call *c, uint32_t flag)
     put_le32(flags, get_le32(flags) | flag);
 }
 
-/* relay_nodes_ask. A node gives the outcome of writes once, so it has to hear of a reply that has not arrived. */
+/* relay_nodes_ask. A node gives the outcome of writes once, so it has to hear of a reply that has not arrived:
+ * one that was abandoned, or that of an FSYNC in flight. */
 static int ask_node(struct call *c, struct buf **ret, struct bytes *ret_answer)
 {
+    struct relay_unsynced *u = c->u;
     const bool syncs = c->head.opcode == FUSE_FLUSH || c->head.opcode == FUSE_FSYNC;
     const uint64_t handle = syncs ? get_le64(c->in) : 0;
-    struct saved_writer *w = syncs ? g_hash_table_lookup(c->u->writers, &handle) : NULL;
+    struct saved_writer *w = syncs ? g_hash_table_lookup(u->writers, &handle) : NULL;
 
     c->had_writes = w != NULL;
-    const bool missed = w && w->missed;
-    if (missed) {
+    if (w && w->unanswered)
         add_flag(c, GUEST_REPLY_MISSED);
-        w->missed = 0;
-    }
-    pthread_mutex_unlock(&c->u->lock);
-    const int r = relay_nodes_ask(c->u->nodes, c->ask, ret, ret_answer);
-    pthread_mutex_lock(&c->u->lock);
-    if (c->had_writes && (r < 0 || (missed && relay_error_of(*ret_answer) == EINTR)))
-        note_write(c, handle)->missed = 1;
+    if (w && c->head.opcode == FUSE_FSYNC)
+        w->unanswered = ++u->clock;
+    const uint64_t covered = w ? w->unanswered : 0;
+    pthread_mutex_unlock(&u->lock);
+    const int r = relay_nodes_ask(u->nodes, c->ask, ret, ret_answer);
+    pthread_mutex_lock(&u->lock);
+    if (!c->had_writes)
+        return r;
+    w = r < 0 ? note_write(c, handle) : g_hash_table_lookup(u->writers, &handle);
+    if (r < 0)
+        w->unanswered = w->written;
+    else if (w && w->unanswered == covered && relay_error_of(*ret_answer) != EINTR)
+        w->unanswered = 0;
     return r;
 }
 
