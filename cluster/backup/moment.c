@@ -23,7 +23,7 @@ struct moment {
     struct client_cancel *cancel;
     struct rng rng;
     struct periodic keeper;
-    GMutex lock;                      /* of the rest, once it is taken */
+    pthread_mutex_t lock;             /* of the rest, once it is taken */
     uint64_t silent_since[NODES_MAX]; /* ms, by place; 0: its last read was answered */
     struct capture capture;
 };
@@ -77,9 +77,9 @@ static void keep(struct moment *m, unsigned place, bool let_go)
     if (CLIENT_QUERY(m->client, m->capture.nodes[place], let_go ? LET_GO_MS : KEEP_ASK_MS,
                      moment_keep, &ask, moment_views, &a, &views, NULL) < 0)
         return;
-    g_mutex_lock(&m->lock);
+    pthread_mutex_lock(&m->lock);
     capture_update_views(&m->capture, place, &views);
-    g_mutex_unlock(&m->lock);
+    pthread_mutex_unlock(&m->lock);
 }
 
 static unsigned keep_all(void *moment)
@@ -93,7 +93,7 @@ static unsigned keep_all(void *moment)
 static void moment_free(struct moment *m)
 {
     capture_finish(&m->capture);
-    g_mutex_clear(&m->lock);
+    pthread_mutex_destroy(&m->lock);
     g_free(m);
 }
 
@@ -108,7 +108,7 @@ int moment_take(struct client *c, struct client_cancel *cancel, struct moment **
     struct moment *m = g_new0(struct moment, 1);
     m->client = c;
     m->cancel = cancel;
-    g_mutex_init(&m->lock);
+    pthread_mutex_init(&m->lock, NULL);
     rng_seed_os(&m->rng);
     capture_init(&m->capture, nodes, n, client_shards(c), &m->rng, clock_mono_ms());
     err = take(m, msg);
@@ -155,7 +155,7 @@ static unsigned sources(struct moment *m, unsigned shard, unsigned ret[NODES_MAX
     struct capture *t = &m->capture;
     const struct capture_group *g = &t->groups[t->shards[shard].place];
     unsigned n = 0, leader = NODES_MAX;
-    g_mutex_lock(&m->lock);
+    pthread_mutex_lock(&m->lock);
     for (unsigned i = 0; i < t->n_nodes; i++) {
         unsigned place = (i + shard) % t->n_nodes; /* several shards are read at a time */
         if (!(g->pinned_on >> place & 1))
@@ -165,7 +165,7 @@ static unsigned sources(struct moment *m, unsigned shard, unsigned ret[NODES_MAX
         else
             ret[n++] = place;
     }
-    g_mutex_unlock(&m->lock);
+    pthread_mutex_unlock(&m->lock);
     if (leader < NODES_MAX)
         ret[n++] = leader;
     return n;
@@ -175,10 +175,10 @@ static unsigned sources(struct moment *m, unsigned shard, unsigned ret[NODES_MAX
 static void forget_source(struct moment *m, unsigned shard, unsigned place, int err)
 {
     struct capture_group *g = &m->capture.groups[m->capture.shards[shard].place];
-    g_mutex_lock(&m->lock);
+    pthread_mutex_lock(&m->lock);
     g->pinned_on &= ~(UINT64_C(1) << place);
     g->given_up |= err == -ERR_NO_SPACE;
-    g_mutex_unlock(&m->lock);
+    pthread_mutex_unlock(&m->lock);
 }
 
 /* What a node has answered: rows, or that it has lost the value of the next one. */
@@ -230,11 +230,11 @@ static bool is_worth_waiting(struct moment *m, unsigned place, int err)
 {
     const bool is_silent = err == -ERR_UNREACHABLE || err == -ERR_TIMEOUT || err == -ERR_CLOSED;
     const uint64_t now = clock_mono_ms();
-    g_mutex_lock(&m->lock);
+    pthread_mutex_lock(&m->lock);
     if (!is_silent || m->silent_since[place] == 0)
         m->silent_since[place] = is_silent ? now : 0;
     const uint64_t until = m->silent_since[place] + ABSENCE_MS;
-    g_mutex_unlock(&m->lock);
+    pthread_mutex_unlock(&m->lock);
     return is_silent ? now < until : err == -ERR_BUSY;
 }
 

@@ -10,6 +10,7 @@ int thread_start_masked(pthread_t *ret, void *(*run)(void *), void *arg)
     pthread_attr_t attr;
     sigset_t all, old;
     sigfillset(&all);
+    sigdelset(&all, SIGSEGV); /* or a sanitizer could not report the thread's own fault */
     pthread_attr_init(&attr);
     pthread_attr_setdetachstate(&attr, ret ? PTHREAD_CREATE_JOINABLE : PTHREAD_CREATE_DETACHED);
     pthread_sigmask(SIG_SETMASK, &all, &old);

@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include "cluster/base/clock.h"
 
-/* Starts a thread with all signals blocked, so that they go to the program's main thread. With
+/* Starts a thread with signals blocked, so that they go to the program's main thread. With
  * ret NULL it is detached. 0 or a negative errno, which is no code of err.h. */
 NODISCARD int thread_start_masked(pthread_t *ret, void *(*run)(void *), void *arg);
 

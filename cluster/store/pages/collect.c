@@ -5,6 +5,8 @@
  */
 #include "cluster/store/pages/impl.h"
 
+#include <sched.h>
+
 #define STEP_PAGES 256u /* are read without a lock, and then moved in one batch */
 #define STEP_KEYS  64u
 /* A value in more runs than this is moved as a whole, so that reading it takes few seeks; but only
@@ -311,7 +313,7 @@ static struct survey survey_files(struct pages *p)
         if (++n % SURVEY_FILES > 0)
             continue;
         pthread_mutex_unlock(&p->lock);
-        g_thread_yield();
+        (void)sched_yield();
         pthread_mutex_lock(&p->lock);
     }
     p->pace.held = s.held;
