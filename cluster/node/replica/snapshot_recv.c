@@ -85,7 +85,7 @@ static void recv_end(struct group *g, bool keep)
 {
     struct snap_recv *r = TAKE(g->recv);
     r->in->recv = NULL;
-    snapshot_install_stop(r);
+    transfer_install_stop(r);
     if (!keep)
         incoming_remove(r->in);
     if (r->replaces_store)
@@ -196,7 +196,7 @@ void snapshot_recv_tick(struct group *g)
     struct snap_recv *r = g->recv;
     if (!r)
         return;
-    snapshot_install_if_possible(g);
+    transfer_install_if_possible(g);
     if (g->recv && r->offset < r->received)
         r->heard_at = g->node->now; /* the sender waits for us */
     if (g->recv && !r->last_received && g->node->now - r->heard_at > TICKS(2 * SNAP_IDLE_MS)) {
@@ -277,7 +277,7 @@ static void piece_taken(struct group *g, const struct piece *p)
         return;
     }
     if (r->complete)
-        snapshot_install_if_possible(g);
+        transfer_install_if_possible(g);
     else if (!r->asked || r->offset == r->received)
         answer_offset(g);
 }

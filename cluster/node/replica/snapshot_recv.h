@@ -58,10 +58,10 @@ void snapshot_recv_tick(struct group *g);
 void snapshot_recv_refuse(struct group *g, int err);
 void snapshot_recv_accept(struct group *g, bool keep);
 
-/* --- snapshot_install.c: it takes the place of the store --- */
+/* --- transfer_install.c: it takes the place of the store --- */
 
 /* Begins with that if all has arrived, and the store can be closed. */
-void snapshot_install_if_possible(struct group *g);
+void transfer_install_if_possible(struct group *g);
 /* The transfer ends: a job that is submitted after this finds the directory closed. */
-void snapshot_install_stop(struct snap_recv *r);
-void snapshot_install_store_closing(struct group *g); /* the replica's own */
+void transfer_install_stop(struct snap_recv *r);
+void transfer_install_store_closing(struct group *g); /* the replica's own */

@@ -241,7 +241,7 @@ static bool snapshots_keep_leader(const struct group *g)
 }
 
 const struct replica_part snapshot_part = {
-    .store_closing = snapshot_install_store_closing,
+    .store_closing = transfer_install_store_closing,
     .house = transfer_partial_house,
     .keeps_leader = snapshots_keep_leader,
 };

@@ -237,10 +237,10 @@ static void inspection_end(struct inspection *i, int err)
             refill_verify_own(g); /* the damage may be in a file that was reused */
         refuse_damaged(g, i->msg.text[0] ? i->msg.text : err_text(err));
     } else {
-        snapshot_install_stop(g->recv);
+        transfer_install_stop(g->recv);
         g->recv->installing = false;
         g->recv->is_inspected = true;
-        snapshot_install_if_possible(g);
+        transfer_install_if_possible(g);
     }
 }
 
@@ -304,7 +304,7 @@ static void stop_reading_pages(struct inspection *i)
 }
 
 /* The job begins anew, without the own store. */
-void snapshot_install_store_closing(struct group *g)
+void transfer_install_store_closing(struct group *g)
 {
     struct inspection *i = g->recv ? g->recv->inspection : NULL;
     if (!i || !i->is_reading_pages || !i->own)
@@ -361,7 +361,7 @@ static void inspection_begin(struct group *g)
     r->in->stores->submit(r->in->stores, &i->open);
 }
 
-void snapshot_install_stop(struct snap_recv *r)
+void transfer_install_stop(struct snap_recv *r)
 {
     struct inspection *i = TAKE(r->inspection);
     if (!i)
@@ -377,7 +377,7 @@ void snapshot_install_stop(struct snap_recv *r)
 
 /* The store cannot be closed during a flush, or while a checkpoint is made that this node began as
  * the leader. A rebuild waits for both by itself. */
-void snapshot_install_if_possible(struct group *g)
+void transfer_install_if_possible(struct group *g)
 {
     if (!g->recv || !g->recv->complete || g->recv->installing)
         return;
