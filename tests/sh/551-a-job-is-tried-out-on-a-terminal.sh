@@ -66,6 +66,12 @@ at /in/3
 raftfs-run: m-00002: exit status 1 at /in/3" "standard error"
 cmp bad.out/m-00001 mnt/in/2 || fail "no file from MR_OUT"
 
+say "it refuses to decompress a file twice, as the cluster does"
+seq 10 | gzip >mnt/log.gz || fail "gzip"
+printf 'input: /log.gz\nmap: zcat | wc -l\n' >twice.job
+raftfs-run -m mnt twice.job >out 2>err && fail "it printed $(cat out)"
+grep -q 'would do it again' err || fail "standard error: $(cat err)"
+
 say "who has seen enough may go"
 printf 'input: /in\nmap: cat\n' >cat.job
 raftfs-run -m mnt cat.job 2>err | head -n 1 >out
