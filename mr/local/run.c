@@ -487,6 +487,8 @@ static int find_input(struct run *r)
                  : glob_inputs(r->j->v, &r->who, s->inputs, SEARCH_MS, &r->arena, r->files, &why);
     if (rc < 0 && s->stage)
         return rc;
+    if (rc == 0)
+        rc = compressed_split_check(s, r->files, &why);
     if (rc == 0 && !s->stage) {
         const struct preview p = {r->j->v, &r->who, r->j->task_path, s, r->j->text, r->files};
         g_autoptr(GString) shown = g_string_new(NULL);

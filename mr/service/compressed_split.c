@@ -62,3 +62,24 @@ void compressed_split_probe(struct volume *v, const struct volume_caller *who, u
     }
     g_free(buf);
 }
+
+/* An empty file is not compressed text, but what is left where compressing it went wrong. */
+int compressed_split_check(const struct spec *s, const GArray *files, struct errmsg *msg)
+{
+    bool twice = spec_runs(&s->map) && pipeline_decompresses(s->map.text);
+    for (guint i = 0; i < files->len; i++) {
+        const struct glob_file *f = &g_array_index(files, struct glob_file, i);
+        if (!input_compression(s, bytes_str(f->path)))
+            continue;
+        if (!f->size)
+            return errmsg_set(msg, -ERR_CONFIG,
+                              "input: %s is empty, which is not valid for a compressed file",
+                              f->path);
+        if (twice)
+            return errmsg_set(msg, -ERR_CONFIG,
+                              "input: %s is decompressed for the map, whose first command would "
+                              "do it again (remove that command, or use split: file)",
+                              f->path);
+    }
+    return 0;
+}

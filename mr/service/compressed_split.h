@@ -7,6 +7,7 @@
 
 #include "mr/glob.h"
 #include "mr/base/compression.h"
+#include "mr/spec/spec.h"
 
 #define COMPRESSED_SPLIT_BUFFER MIB(1)
 
@@ -18,3 +19,5 @@ NODISCARD int compressed_split_next(struct volume_file *f, enum compression p, u
  * `detect` it also sets `compressed` and `container` for files of that size. */
 void compressed_split_probe(struct volume *v, const struct volume_caller *who, uint64_t size,
                             bool detect, GArray *files);
+/* -ERR_CONFIG: a file that is compressed, by its name, is empty or would be decompressed twice. */
+NODISCARD int compressed_split_check(const struct spec *s, const GArray *files, struct errmsg *msg);

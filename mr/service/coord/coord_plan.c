@@ -7,6 +7,7 @@
 #include "mr/service/coord/listing_threads.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/snapshot_queue.h"
+#include "mr/service/compressed_split.h"
 #include "mr/preview.h"
 #include "mr/stage.h"
 
@@ -16,33 +17,21 @@
 
 #define DELETES_PER_TXN 1000
 
-/* An empty file is not compressed text, but what is left where compressing it went wrong. Nodes of
- * earlier releases do not unpack. */
+/* Nodes of earlier releases do not unpack. */
 static int check_compressed(const struct coord *c, const struct spec *s, GArray *files,
                             struct errmsg *msg)
 {
-    bool twice = spec_runs(&s->map) && pipeline_decompresses(s->map.text);
-    for (guint i = 0; i < files->len; i++) {
+    int rc = compressed_split_check(s, files, msg);
+    for (guint i = 0; rc == 0 && i < files->len; i++) {
         const struct glob_file *f = &g_array_index(files, struct glob_file, i);
-        if (!input_compression(s, bytes_str(f->path)))
-            continue;
-        if (!f->size)
-            return errmsg_set(msg, -ERR_CONFIG,
-                              "input: %s is empty, which is not valid for a compressed file",
-                              f->path);
-        if (twice)
-            return errmsg_set(msg, -ERR_CONFIG,
-                              "input: %s is decompressed for the map, whose first command would "
-                              "do it again (remove that command, or use split: file)",
-                              f->path);
-        if (client_level(c->state.client) < LEVEL_4)
-            return errmsg_set(
+        if (input_compression(s, bytes_str(f->path)) && client_level(c->state.client) < LEVEL_4)
+            rc = errmsg_set(
                 msg, -ERR_CONFIG,
                 "input: %s is compressed, and nodes of an earlier release cannot decompress it "
                 "(use split: file and zcat | ... in map, or upgrade them)",
                 f->path);
     }
-    return 0;
+    return rc;
 }
 
 size_t plan_put_task(struct txn *t, struct coord *c, struct coord_job *j,
