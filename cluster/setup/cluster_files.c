@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "cluster/base/text/duration.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/text/key_text.h"
 
 /* A configuration has no quoting: what it cannot say is refused here. */
 int files_check_text(const char *what, const char *text, size_t max, struct errmsg *msg)
@@ -19,7 +20,8 @@ int files_check_text(const char *what, const char *text, size_t max, struct errm
         ok = ok && !g_ascii_iscntrl(text[i]);
     if (ok)
         return 0;
-    g_autofree char *shown = g_strescape(text, NULL);
+    struct arena a CLEANUP(arena_finish) = {0};
+    const char *shown = printable_text(&a, bytes_str(text));
     return errmsg_set(msg, -ERR_CONFIG,
                       "%s \"%.120s\": it needs 1 to %zu bytes, no control character, no blank at "
                       "the end or before a #",
