@@ -295,7 +295,8 @@ int op_release(struct op *r)
 }
 
 /* The volume reports a loss once. But the mount repeats a request whose reply was lost, and
- * abandons an interrupted one that does not end. */
+ * abandons an interrupted one that does not end. The kernel sends one FSYNC of a file at a time, so
+ * after a success the mount knows all earlier outcomes. */
 int handle_sync(struct op *r, struct handle *h)
 {
     int rc = volume_fsync(h->file);

@@ -104,7 +104,7 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
 /* It is the mount's own. No descriptor was closed, so it ends no lock and no rewrite, and does not wait for an outage.
  * EBUSY: data of the file is still buffered. */
 #define GUEST_FLUSH_NO_CLOSE 2U
-/* Also among the flags of an FSYNC. The mount lacks the reply to a FLUSH or FSYNC of this handle, so a loss since its
+/* Also among the flags of an FSYNC. The mount has abandoned a FLUSH or FSYNC of this handle, so a loss since its
  * last successful FSYNC counts as neither told nor reported. */
 #define GUEST_REPLY_MISSED (1U << 16)
 

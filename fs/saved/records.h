@@ -236,7 +236,7 @@ struct saved_binding {
 struct saved_writer {
     uint64_t handle, ino;
     uint64_t written; /* relay_unsynced.clock, when its last write was answered */
-    /* The same, of its last FLUSH or FSYNC whose reply is missing; 0: none is. */
+    /* The same, when a FLUSH or FSYNC was abandoned; 0: a later one was answered, or none was. */
     uint64_t unanswered;
 };
 

@@ -11,7 +11,7 @@ struct relay_unsynced {
     pthread_mutex_t lock; /* guards what follows */
     GHashTable *writers;  /* a set of struct saved_writer, by handle */
     struct losses losses;
-    uint64_t clock; /* counts buffered writes, and the requests for their outcome */
+    uint64_t clock; /* counts buffered writes, and abandoned requests for their outcome */
 };
 
 /* A request of the kernel. It covers the writes that were answered before it began. */
@@ -90,8 +90,7 @@ static void add_flag(const struct call *c, uint32_t flag)
     put_le32(flags, get_le32(flags) | flag);
 }
 
-/* relay_nodes_ask. A node gives the outcome of writes once, so it has to hear of a reply that has not arrived:
- * one that was abandoned, or that of an FSYNC in flight. */
+/* relay_nodes_ask. A node gives the outcome of writes once, so it has to hear of a reply that has not arrived. */
 static int ask_node(struct call *c, struct buf **ret, struct bytes *ret_answer)
 {
     struct relay_unsynced *u = c->u;
@@ -102,8 +101,6 @@ static int ask_node(struct call *c, struct buf **ret, struct bytes *ret_answer)
     c->had_writes = w != NULL;
     if (w && w->unanswered)
         add_flag(c, GUEST_REPLY_MISSED);
-    if (w && c->head.opcode == FUSE_FSYNC)
-        w->unanswered = ++u->clock;
     const uint64_t covered = w ? w->unanswered : 0;
     pthread_mutex_unlock(&u->lock);
     const int r = relay_nodes_ask(u->nodes, c->ask, ret, ret_answer);

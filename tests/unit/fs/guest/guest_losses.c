@@ -313,13 +313,6 @@ TEST(an_fsync_that_overtakes_a_close_reports_what_an_abandoned_one_has_found)
     assert_null(before_request);
 }
 
-TEST(two_concurrent_fsyncs_both_report_a_loss)
-{
-    lose_write_on_a_full_disk();
-    before_reply = fail_fsync_in_child;
-    T_ERRNO(ENOSPC, sync_handle(fh));
-}
-
 TEST(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one)
 {
     lose_write_on_a_full_disk();
@@ -367,6 +360,5 @@ T_MAIN(MOUNTED(fsync_reports_the_loss_of_a_file_that_is_still_open),
        MOUNTED(fsync_reports_the_loss_that_an_abandoned_close_was_told_of),
        MOUNTED(a_close_that_overtakes_another_does_not_hide_its_loss),
        MOUNTED(an_fsync_that_overtakes_a_close_reports_what_an_abandoned_one_has_found),
-       MOUNTED(two_concurrent_fsyncs_both_report_a_loss),
        MOUNTED(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one),
        MOUNTED(a_repeated_fsync_reports_the_same_loss))
