@@ -6,6 +6,7 @@
 #include "cluster/base/placement/placement.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/node/link/peer.h"
+#include "cluster/node/member/zone.h"
 #include "cluster/node/replica/group.h"
 
 #define HEALED_WITHIN SEC(60)
@@ -244,6 +245,25 @@ static bool may_lose(const struct sim *s, unsigned id)
     return s->n >= 4;
 }
 
+/* Each node knows the zones of all. One whose zone is unknown would count as a zone of its own. */
+static bool zones_are_published(const struct sim *s)
+{
+    for (unsigned i = 0; s->profile.zones > 0 && i < s->n; i++) {
+        struct zones known = {0};
+        if (s->nodes[i].node)
+            zone_list(s->nodes[i].node, &known);
+        if (known.n < s->n)
+            return false;
+    }
+    return true;
+}
+
+static void await_zones(struct sim *s)
+{
+    for (uint64_t began = s->now; !zones_are_published(s); sim_step(s, s->now + MS(100)))
+        CHECK(s, s->now - began < HEALED_WITHIN, "a node does not publish its zone");
+}
+
 /* It is the last node of one of three zones. */
 static bool pauses_healing(const struct sim *s, unsigned id)
 {
@@ -281,10 +301,11 @@ void healing_lose_node(struct sim *s)
     if (!h || s->profile.members)
         return;
     sim_settle(s);
-    sim_step(s, s->now + SEC(2)); /* in which nodes publish their zones */
+    sim_step(s, s->now + SEC(2)); /* in which most upgrades end, so that a node may be lost */
     unsigned id = 1 + (unsigned)rng_below(&h->rng, s->n);
     if (!may_lose(s, id) || !healing_settled(s))
         return;
+    await_zones(s);
     await_votes(s);
     for (uint32_t gid = 1; gid <= s->profile.groups; gid++)
         voters[gid] = h->conf[gid].n_voters;

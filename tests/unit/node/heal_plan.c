@@ -567,10 +567,19 @@ TEST(a_lack_of_space_puts_no_two_replicas_into_one_zone)
     assert_int_equal(status_of(w, 1), HEAL_NO_SPACE);
 }
 
+TEST(a_dead_node_without_a_zone_counts_as_the_third_zone)
+{
+    struct world *w = world("bab-", "234");
+    set_up(w, 4, false);
+    SETTLES_AS(w, "123: 234");
+    assert_int_equal(status_of(w, 1), HEAL_NO_NODE);
+}
+
 T_MAIN(T(none_of_three_zones_keeps_half_of_the_votes),
        T(no_vote_is_taken_from_a_zone_while_a_voter_is_drained),
        T(the_votes_follow_when_a_node_is_healed_and_returns),
        T(a_lack_of_space_puts_no_two_replicas_into_one_zone),
+       T(a_dead_node_without_a_zone_counts_as_the_third_zone),
        T(a_node_is_healed_after_heal_after_and_not_before),
        T(the_count_starts_again_when_the_node_was_up_in_between),
        T(with_never_nothing_is_healed_or_recorded),
