@@ -219,7 +219,7 @@ static void promise_entries(struct sim_node *sn, uint32_t gid, raft_term term, r
     p->ack_term = term;
 }
 
-enum { SUSPECT_FLAG = 8 }; /* msg.def.h: of a raft_wire's flags */
+enum { REJECT_FLAG = 1, SUSPECT_FLAG = 8 }; /* msg.def.h: of a raft_wire's flags */
 
 static bool is_ask(unsigned type)
 {
@@ -258,6 +258,8 @@ static void check_message(struct sim_node *sn, unsigned to, const struct raft_wi
     }
     if (m->type == RAFT_TIMEOUT_NOW)
         check_log_order(sn, m->gid, m->term, to);
+    if ((m->flags & (SUSPECT_FLAG | REJECT_FLAG)) == SUSPECT_FLAG)
+        check_log_suspect_answer(sn, to, m);
     if (m->type == RAFT_VOTE)
         promise_vote(sn, m->gid, m->term, sn->id);
     else if (m->type == RAFT_VOTE_RESP && m->flags == 0)

@@ -25,13 +25,17 @@ struct upto {
     raft_index index;
 };
 
-/* Of one group. */
-struct check_log {
-    GHashTable *entries;          /* struct entry_known by its name */
-    GArray *committed;            /* struct upto, by term: by its leader */
-    GArray *terms;                /* of committed entries, by index; 0: not seen yet */
+struct answers {
     GArray *acked[SIM_NODES + 1]; /* struct upto, by term */
     GArray *votes[SIM_NODES + 1]; /* the same, its index being a node */
+};
+
+/* Of one group. */
+struct check_log {
+    GHashTable *entries;           /* struct entry_known by its name */
+    GArray *committed;             /* struct upto, by term: by its leader */
+    GArray *terms;                 /* of committed entries, by index; 0: not seen yet */
+    struct answers sound, suspect; /* by what the replica was when it answered */
 };
 
 static guint name_hash(gconstpointer p)
@@ -46,6 +50,22 @@ static gboolean name_equal(gconstpointer a, gconstpointer b)
     return x->index == y->index && x->term == y->term;
 }
 
+static void answers_init(struct answers *a)
+{
+    for (unsigned i = 0; i <= SIM_NODES; i++) {
+        a->acked[i] = g_array_new(FALSE, FALSE, sizeof(struct upto));
+        a->votes[i] = g_array_new(FALSE, FALSE, sizeof(struct upto));
+    }
+}
+
+static void answers_finish(struct answers *a)
+{
+    for (unsigned i = 0; i <= SIM_NODES; i++) {
+        g_array_free(a->acked[i], TRUE);
+        g_array_free(a->votes[i], TRUE);
+    }
+}
+
 void check_log_init(struct sim *s)
 {
     s->check_log = g_new0(struct check_log, SIM_GROUPS);
@@ -53,10 +73,8 @@ void check_log_init(struct sim *s)
         c->entries = g_hash_table_new_full(name_hash, name_equal, NULL, g_free);
         c->committed = g_array_new(FALSE, FALSE, sizeof(struct upto));
         c->terms = g_array_new(FALSE, TRUE, sizeof(raft_term));
-        for (unsigned i = 0; i <= SIM_NODES; i++) {
-            c->acked[i] = g_array_new(FALSE, FALSE, sizeof(struct upto));
-            c->votes[i] = g_array_new(FALSE, FALSE, sizeof(struct upto));
-        }
+        answers_init(&c->sound);
+        answers_init(&c->suspect);
     }
 }
 
@@ -66,10 +84,8 @@ void check_log_finish(struct sim *s)
         g_hash_table_destroy(c->entries);
         g_array_free(c->committed, TRUE);
         g_array_free(c->terms, TRUE);
-        for (unsigned i = 0; i <= SIM_NODES; i++) {
-            g_array_free(c->acked[i], TRUE);
-            g_array_free(c->votes[i], TRUE);
-        }
+        answers_finish(&c->sound);
+        answers_finish(&c->suspect);
     }
     g_free(s->check_log);
 }
@@ -142,12 +158,23 @@ void check_log_append(struct sim_node *sn, const struct raft_wire *m)
 
 void check_log_acked(struct sim_node *sn, uint32_t gid, raft_term term, raft_index index)
 {
-    note_upto(sn->sim->check_log[gid].acked[sn->id], term, index);
+    note_upto(sn->sim->check_log[gid].sound.acked[sn->id], term, index);
 }
 
 void check_log_voted(struct sim_node *sn, uint32_t gid, raft_term term, raft_id candidate)
 {
-    note_upto(sn->sim->check_log[gid].votes[sn->id], term, candidate);
+    note_upto(sn->sim->check_log[gid].sound.votes[sn->id], term, candidate);
+}
+
+void check_log_suspect_answer(struct sim_node *sn, raft_id to, const struct raft_wire *m)
+{
+    struct answers *a = &sn->sim->check_log[m->gid].suspect;
+    if (m->type == RAFT_VOTE_RESP)
+        note_upto(a->votes[sn->id], m->term, to);
+    else if (m->type == RAFT_APPEND_RESP)
+        note_upto(a->acked[sn->id], m->term, m->index);
+    else if (m->type == RAFT_HEARTBEAT_RESP)
+        note_upto(a->acked[sn->id], m->term, m->hint);
 }
 
 /* What is asked of each voter about the leader of a term. */
@@ -158,20 +185,24 @@ struct question {
     raft_index index; /* 0: did you vote for him? Else: have you acknowledged this to him? */
 };
 
-static bool says_yes(const struct question *q, raft_id voter)
+static bool says_yes(const struct question *q, const struct answers *a, raft_id voter)
 {
     if (voter == q->sn->id)
         return q->st->persisted >= q->index;
-    return q->index > 0 ? upto_in(q->log->acked[voter], q->st->term) >= q->index
-                        : upto_in(q->log->votes[voter], q->st->term) == q->sn->id;
+    return q->index > 0 ? upto_in(a->acked[voter], q->st->term) >= q->index
+                        : upto_in(a->votes[voter], q->st->term) == q->sn->id;
 }
 
+/* A suspect counts only as one of two voters, beside a sound one (cluster/raft/repair.c). */
 static bool half(const raft_id *ids, unsigned n, const struct question *q)
 {
-    unsigned yes = 0;
+    unsigned sound = 0, suspect = 0;
     for (unsigned i = 0; i < n; i++)
-        yes += says_yes(q, ids[i]);
-    return yes > n / 2;
+        if (says_yes(q, &q->log->sound, ids[i]))
+            sound++;
+        else if (says_yes(q, &q->log->suspect, ids[i]))
+            suspect++;
+    return sound > n / 2 || (n == 2 && sound == 1 && suspect == 1);
 }
 
 bool check_log_majority(const struct sim_node *sn, uint32_t gid, const struct raft_status *st,
@@ -199,7 +230,7 @@ void check_log_order(struct sim_node *sn, uint32_t gid, raft_term term, raft_id 
     if (!node_group_status(sn->node, gid, &st) || st.term != term || st.transfer_to != to)
         return;
     CHECK(
-        sn->sim, upto_in(sn->sim->check_log[gid].acked[to], term) >= st.last,
+        sn->sim, upto_in(sn->sim->check_log[gid].sound.acked[to], term) >= st.last,
         "node %u orders node %u to take over group %u, which has not got entry %" G_GUINT64_FORMAT,
         sn->id, to, gid, st.last);
     sn->sim->counters.timeouts_now++;

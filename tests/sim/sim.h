@@ -520,6 +520,8 @@ void check_log_order(struct sim_node *sn, uint32_t gid, raft_term term, raft_id 
 /* A node has acknowledged an entry to the term's leader; it has voted. */
 void check_log_acked(struct sim_node *sn, uint32_t gid, raft_term term, raft_index index);
 void check_log_voted(struct sim_node *sn, uint32_t gid, raft_term term, raft_id candidate);
+/* A suspect has sent this answer, which is no refusal. */
+void check_log_suspect_answer(struct sim_node *sn, raft_id to, const struct raft_wire *m);
 /* A majority of the configuration, of both halves while it is joint, has acknowledged the entry to
  * the term's leader; index 0: has voted for it. */
 bool check_log_majority(const struct sim_node *sn, uint32_t gid, const struct raft_status *st,
