@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cluster's feature level: when it rises, who hears of it, who is refused then. */
 #include "cluster/base/level.h"
+#include "cluster/node/replica/group.h"
 #include "tests/unit/node/operator.h"
 
 /* A program of the first release says nothing of levels. */
@@ -104,6 +105,30 @@ TEST(a_learner_that_is_older_keeps_the_level_down)
     upgrade(c, 1);
     stays_down(c);
     upgrade(c, id);
+    EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
+    cluster_destroy(c);
+}
+
+/* The first step of an addition, as if the leader had failed after it. */
+static void log_only_the_record(struct cluster *c, unsigned id)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+    const char *address = arena_printf(&c->arena, "node:%u", id);
+    const struct msg_node_record m = {
+        .node = id, .state = NODE_MEMBER, .address = bytes_str(address)};
+    struct group *g = node_group(c->nodes[cluster_leader(c) - 1].node, 0);
+    enc_node_record(&e, &m);
+    T_OK(group_propose(g, KV_CMD_NODE, enc_view(&e), NULL));
+    EVENTUALLY(c, kv_node(g->kv, id) != NULL);
+}
+
+TEST(a_node_whose_addition_was_interrupted_does_not_keep_the_level_down)
+{
+    struct cluster *c = of_old_nodes(1);
+    unsigned id = cluster_join(c);
+    log_only_the_record(c, id);
+    cluster_kill(c, id);
+    upgrade(c, 1);
     EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
     cluster_destroy(c);
 }
@@ -236,6 +261,7 @@ T_MAIN(T(a_new_cluster_has_the_newest_level_at_once), T(a_lone_node_has_it_too),
        T(the_level_rises_when_the_last_member_is_upgraded),
        T(a_member_that_is_away_keeps_the_level_down),
        T(a_learner_that_is_older_keeps_the_level_down),
+       T(a_node_whose_addition_was_interrupted_does_not_keep_the_level_down),
        T(an_older_mount_keeps_the_level_down_until_its_session_ends),
        T(an_older_reader_at_any_node_keeps_the_level_down_until_it_goes),
        T(a_guest_of_any_age_stays_while_the_level_rises),
