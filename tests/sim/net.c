@@ -242,9 +242,12 @@ uint64_t net_resume_at(struct sim *s, struct event *e)
     return c->resumed_at;
 }
 
+/* The rare long delays can outlast a fast election time-out, so they end with the faults. */
 static uint64_t net_delay(struct sim *s)
 {
-    return s->profile.net_delay + sim_spread(&s->net_rng, s->profile.net_jitter);
+    const struct profile *p = &s->profile;
+    const uint64_t jitter = sim_spread(&s->net_rng, p->net_jitter);
+    return p->net_delay + (s->quiet && p->fast ? MIN(jitter, p->net_jitter) : jitter);
 }
 
 static void post_kind(struct sim_conn *to, enum arrival_kind kind, int err, uint64_t delay)
