@@ -133,6 +133,18 @@ TEST(a_node_whose_addition_was_interrupted_does_not_keep_the_level_down)
     cluster_destroy(c);
 }
 
+TEST(the_last_older_node_learns_of_its_removal_before_the_level_rises)
+{
+    struct cluster *c = of_old_nodes(3);
+    upgrade(c, 1);
+    upgrade(c, 2);
+    stays_down(c);
+    DONE(remove_node(c, 3));
+    EVENTUALLY(c, c->nodes[2].removed[0] != 0);
+    EVENTUALLY(c, node_level(c->nodes[0].node) == LEVEL_NEWEST);
+    cluster_destroy(c);
+}
+
 TEST(an_older_mount_keeps_the_level_down_until_its_session_ends)
 {
     struct cluster *c = of_old_nodes(1);
@@ -262,6 +274,7 @@ T_MAIN(T(a_new_cluster_has_the_newest_level_at_once), T(a_lone_node_has_it_too),
        T(a_member_that_is_away_keeps_the_level_down),
        T(a_learner_that_is_older_keeps_the_level_down),
        T(a_node_whose_addition_was_interrupted_does_not_keep_the_level_down),
+       T(the_last_older_node_learns_of_its_removal_before_the_level_rises),
        T(an_older_mount_keeps_the_level_down_until_its_session_ends),
        T(an_older_reader_at_any_node_keeps_the_level_down_until_it_goes),
        T(a_guest_of_any_age_stays_while_the_level_rises),
