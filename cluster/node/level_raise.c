@@ -4,6 +4,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/level.h"
+#include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/node/session.h"
@@ -71,28 +72,37 @@ static void tell_members(struct node *n, unsigned level)
     }
 }
 
-/* The newest level that these members and their clients speak; 0: it is not known. */
-static unsigned nodes_speak(struct node *n, const raft_id *ids, unsigned count)
+static bool all_known(const struct node *n, const raft_id *ids, unsigned count)
 {
+    for (unsigned i = 0; i < count; i++)
+        if (ids[i] != n->config.id && !peer_find((struct node *)n, ids[i]))
+            return false;
+    return true;
+}
+
+/* The newest level that all members and their clients speak; 0: it is not known. */
+static unsigned members_speak(const struct group *g)
+{
+    const struct node *n = g->node;
+    const struct raft_conf *conf = raft_get_conf(g->raft);
     unsigned level = n->config.level_max;
-    for (unsigned i = 0; i < count; i++) {
-        if (ids[i] == n->config.id)
+    if (!all_known(n, conf->voters, conf->n_voters) ||
+        !all_known(n, conf->outgoing, conf->n_outgoing) ||
+        !all_known(n, conf->learners, conf->n_learners))
+        return 0;
+    for (unsigned i = 0; i < n->n_peers; i++) {
+        const struct peer *p = n->peers[i];
+        if (!conf_has(conf, p->id)) {
+            /* An older one could not be told of its removal once the level has risen. */
+            if (p->link)
+                level = MIN(level, p->link->level);
             continue;
-        const struct peer *p = peer_find(n, ids[i]);
-        if (!p || !p->link || n->now - p->heard_at > n->config.election_ticks)
+        }
+        if (!p->link || n->now - p->heard_at > n->config.election_ticks)
             return 0;
         level = MIN(level, MIN(p->link->level, p->clients_speak));
     }
     return level;
-}
-
-static unsigned members_speak(const struct group *g)
-{
-    const struct raft_conf *conf = raft_get_conf(g->raft);
-    const unsigned voters = nodes_speak(g->node, conf->voters, conf->n_voters);
-    const unsigned outgoing = nodes_speak(g->node, conf->outgoing, conf->n_outgoing);
-    const unsigned learners = nodes_speak(g->node, conf->learners, conf->n_learners);
-    return MIN(voters, MIN(outgoing, learners));
 }
 
 static void level_tick(struct group *g)

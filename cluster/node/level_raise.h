@@ -4,8 +4,9 @@
  * one when all speak it.
  *
  * "All" means
- *   - every member, learners too: each must be linked, and heard just now. A node whose addition or
- *     removal was interrupted is in no configuration, gets no entries, and is not waited for;
+ *   - every member, learners too: each must be linked, and heard just now;
+ *   - a node that has a record but is not in the configuration, because it is half added or half
+ *     removed: only while it is linked;
  *   - every client that is connected to any member: they tell each other, for any of them may lead
  *     next;
  *   - every live session: it must have been heard since this node leads, over a connection that
