@@ -133,9 +133,9 @@ static bool members_stay(const struct sim *s, const struct raft_conf *conf)
            operators_pending(s, pending, ARRAY_LEN(pending)) == 0;
 }
 
-/* Until the scrub has verified its repair, a replica that differed refills no other (refill.h). Its own
- * copy of the record may be behind, so all are read. */
-static bool is_blamed_by_scrub(const struct sim *s, const struct group *g)
+/* Until the scrub has verified its repair, such a replica cannot refill a majority (refill.h). A node's
+ * copy of the scrub's record may be behind, so this reads every node's. */
+static bool differed_in_scrub(const struct sim *s, const struct group *g)
 {
     for (unsigned i = 0; i < s->n; i++) {
         CLEANUP(arena_finish) struct arena a = {0};
@@ -145,7 +145,8 @@ static bool is_blamed_by_scrub(const struct sim *s, const struct group *g)
         if (!r || dec_scrub_progress(r->value, &a, &m) < 0)
             continue;
         for (uint32_t k = 0; k < m.n_issues; k++)
-            if (m.issues[k].node == g->node->config.id && scrub_issue_is_open(&m.issues[k]))
+            if (m.issues[k].node == g->node->config.id && m.issues[k].damage == SCRUB_DIFFERENT &&
+                scrub_issue_is_open(&m.issues[k]))
                 return true;
     }
     return false;
@@ -156,7 +157,7 @@ static bool can_refill_all(struct sim *s, const struct group *sound)
     const struct raft_conf *conf = raft_get_conf(sound->raft);
     const struct raft_conf *flushed = raft_conf_at(sound->raft, sound->flushed);
     if (!members_stay(s, conf) || !check_conf_is_voter(conf, sound->node->config.id) || !flushed ||
-        memcmp(flushed, conf, sizeof(*conf)) != 0 || is_blamed_by_scrub(s, sound))
+        memcmp(flushed, conf, sizeof(*conf)) != 0 || differed_in_scrub(s, sound))
         return false;
     for (unsigned i = 0; i < conf->n_voters; i++) {
         const struct group *g = replica_of(sim_node(s, conf->voters[i]), sound->gid);
