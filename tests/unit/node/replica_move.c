@@ -2,6 +2,7 @@
 /* Replicas that move to other nodes while their group serves (replica_move.h). */
 #include "cluster/node/member/replica_drop.h"
 #include "cluster/node/link/route.h"
+#include "cluster/node/replica/damage.h"
 #include "tests/unit/node/multi.h"
 
 struct answer {
@@ -510,6 +511,21 @@ TEST(so_is_one_that_has_lost_its_state)
     cluster_destroy(c);
 }
 
+/* Node 3 has got a state transfer, so it cannot rebuild its state from its own log. */
+TEST(a_group_shrinks_to_a_damaged_replica_once_that_is_refilled)
+{
+    uint64_t client;
+    struct cluster *c = three_lags(&client);
+    c->watch = NULL;
+    EVENTUALLY(c, replica(c, 3, 1)->applied == multi_group(c, 1)->applied);
+    assert_int_equal(ask_home(c, 1, "3").status, 0);
+    EVENTUALLY(c, multi_leader(c, 1) == 3);
+    damage_found(replica(c, 3, 1), -ERR_CORRUPT, "a test");
+    EVENTUALLY(c, is_held(c, 1, "3"));
+    assert_true(cluster_logged(c, 3, "repaired gid=1"));
+    cluster_destroy(c);
+}
+
 TEST(a_group_comes_back_to_a_node_that_it_had_left)
 {
     uint64_t client;
@@ -562,6 +578,7 @@ TEST(what_comes_back_empty_elects_nobody_whose_log_is_old)
 
 T_MAIN(T(a_replica_moves_to_another_node), T(a_whole_group_moves_its_leader_too),
        T(a_group_gets_more_replicas_and_fewer), T(a_dead_nodes_replica_is_replaced),
+       T(a_group_shrinks_to_a_damaged_replica_once_that_is_refilled),
        T(a_replica_moves_though_another_one_is_dead),
        T(no_replica_leaves_while_the_quorum_would_need_one_that_lags),
        T(any_node_may_die_at_any_step), T(all_nodes_may_die_at_any_step),
