@@ -9,6 +9,7 @@
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/move_verify.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
 
 #define LOOK_TICKS 5
@@ -149,14 +150,18 @@ static bool same_voters(const struct raft_conf *a, const struct raft_conf *b)
     return true;
 }
 
+/* A damaged replica would hand the leadership back, and never be refilled (refill.h). */
+static bool may_take_over(const struct group *g, const struct kv_group *row, raft_id id)
+{
+    return ids_have(row->home, row->n_home, id) && !refill_is_asking(g, id);
+}
+
 static void hand_over_home(struct group *g, const struct kv_group *row)
 {
     raft_id to = drain_heir(g);
-    for (unsigned i = 0; i < row->n_home && !ids_have(row->home, row->n_home, to); i++)
+    for (unsigned i = 0; i < row->n_home && !may_take_over(g, row, to); i++)
         to = row->home[i];
-    if (to == RAFT_NONE || !ids_have(row->home, row->n_home, to))
-        return;
-    if (raft_transfer(g->raft, to) == 0)
+    if (may_take_over(g, row, to) && raft_transfer(g->raft, to) == 0)
         group_touch(g);
 }
 
