@@ -436,8 +436,11 @@ static void upgrade_rest(struct sim *s)
 {
     for (unsigned i = 0; s->profile.levels && i < s->n; i++) {
         struct sim_node *sn = &s->nodes[i];
-        if (sn->node && !sn->upgraded && !sn->leaving)
-            sim_post_node(sn, EVENT_NEW(struct event, upgrade_run), SEC(2) * (i + 1));
+        const uint64_t delay = SEC(2) * (i + 1);
+        if (!sn->node || sn->upgraded || sn->leaving)
+            continue;
+        sim_post_node(sn, EVENT_NEW(struct event, upgrade_run), delay);
+        s->upgrades_until = s->now + delay;
     }
 }
 

@@ -301,7 +301,7 @@ void healing_lose_node(struct sim *s)
     if (!h || s->profile.members)
         return;
     sim_settle(s);
-    sim_step(s, s->now + SEC(2)); /* most upgrades finish in this time; may_lose needs them */
+    sim_step(s, s->now + SEC(2)); /* the level rises after the last upgrade; may_lose needs it */
     unsigned id = 1 + (unsigned)rng_below(&h->rng, s->n);
     if (!may_lose(s, id) || !healing_settled(s))
         return;

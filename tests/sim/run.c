@@ -120,6 +120,7 @@ static void wait_idle(struct sim *s, const char *what)
 
 void sim_settle(struct sim *s)
 {
+    sim_step(s, s->upgrades_until);
     uint64_t deadline = s->now + SETTLE_WITHIN;
     while (!check_replicas_settled(s)) {
         if (s->now >= deadline)

@@ -297,6 +297,7 @@ struct sim {
     /* Even then, all Raft messages of this group are lost until that time. */
     uint32_t outage_gid;
     uint64_t outage_until;
+    uint64_t upgrades_until; /* and nodes are restarted to upgrade them until this time */
 
     /* client.c, history in linear.h */
     GPtrArray *clients;
