@@ -526,6 +526,26 @@ TEST(a_group_shrinks_to_a_damaged_replica_once_that_is_refilled)
     cluster_destroy(c);
 }
 
+/* A hand-over holds up all writes until it times out. */
+TEST(a_leader_stays_while_the_new_home_has_only_dead_and_damaged_replicas)
+{
+    uint64_t client;
+    struct cluster *c = three_lags(&client);
+    c->watch = NULL;
+    EVENTUALLY(c, replica(c, 3, 1)->applied == multi_group(c, 1)->applied);
+    const struct group *leader = multi_group(c, 1);
+    const unsigned dead = 3 - leader->node->config.id;
+    cluster_kill(c, dead);
+    cluster_run(c, 2 * ELECTION_TICKS);
+    damage_found(replica(c, 3, 1), -ERR_CORRUPT, "a test");
+    assert_int_equal(ask_home(c, 1, dead == 1 ? "13" : "23").status, 0);
+    for (unsigned i = 0; i < 10 * ELECTION_TICKS; i++) {
+        cluster_run(c, 1);
+        assert_true(leader->leading && !group_hands_over(leader));
+    }
+    cluster_destroy(c);
+}
+
 TEST(a_group_comes_back_to_a_node_that_it_had_left)
 {
     uint64_t client;
@@ -579,6 +599,7 @@ TEST(what_comes_back_empty_elects_nobody_whose_log_is_old)
 T_MAIN(T(a_replica_moves_to_another_node), T(a_whole_group_moves_its_leader_too),
        T(a_group_gets_more_replicas_and_fewer), T(a_dead_nodes_replica_is_replaced),
        T(a_group_shrinks_to_a_damaged_replica_once_that_is_refilled),
+       T(a_leader_stays_while_the_new_home_has_only_dead_and_damaged_replicas),
        T(a_replica_moves_though_another_one_is_dead),
        T(no_replica_leaves_while_the_quorum_would_need_one_that_lags),
        T(any_node_may_die_at_any_step), T(all_nodes_may_die_at_any_step),
