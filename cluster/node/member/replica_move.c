@@ -5,7 +5,6 @@
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
-#include "cluster/node/member/drain.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/move_verify.h"
@@ -150,18 +149,11 @@ static bool same_voters(const struct raft_conf *a, const struct raft_conf *b)
     return true;
 }
 
-/* A damaged replica would hand the leadership back, and never be refilled (refill.h). */
-static bool may_take_over(const struct group *g, const struct kv_group *row, raft_id id)
+/* All other voters are in home by now. A damaged one would hand back, and never be refilled. */
+static void hand_over_home(struct group *g)
 {
-    return ids_have(row->home, row->n_home, id) && !refill_is_asking(g, id);
-}
-
-static void hand_over_home(struct group *g, const struct kv_group *row)
-{
-    raft_id to = drain_heir(g);
-    for (unsigned i = 0; i < row->n_home && !may_take_over(g, row, to); i++)
-        to = row->home[i];
-    if (may_take_over(g, row, to) && raft_transfer(g->raft, to) == 0)
+    raft_id to = refill_sound_heir(g);
+    if (to != RAFT_NONE && raft_transfer(g->raft, to) == 0)
         group_touch(g);
 }
 
@@ -176,7 +168,7 @@ static void change_voters(struct group *g, const struct kv_group *row, const str
         to.voters[to.n_voters++] = g->node->config.id;
     if (same_voters(now, &to)) {
         if (!at_home)
-            hand_over_home(g, row);
+            hand_over_home(g);
         return;
     }
     look_at(g, row, &behind, &unable);

@@ -95,9 +95,7 @@ static void verify_if_due(struct group *g)
 
 /* --- leading ---------------------------------------------------------------------------------- */
 
-/* The sound voter to which this leader can hand over now; RAFT_NONE: there is none, or it does not
- * lead. A drained voter is better than a damaged one. */
-static raft_id heir_of(const struct group *g)
+raft_id refill_sound_heir(const struct group *g)
 {
     struct raft_progress_view view[RAFT_MEMBERS_MAX];
     const struct raft_conf *conf = raft_get_conf(g->raft);
@@ -129,7 +127,7 @@ bool refill_expects_heir(const struct group *g)
 static void hand_over(struct group *g)
 {
     struct node *n = g->node;
-    raft_id to = n->now >= g->refill->hand_over_at ? heir_of(g) : RAFT_NONE;
+    raft_id to = n->now >= g->refill->hand_over_at ? refill_sound_heir(g) : RAFT_NONE;
     if (to == RAFT_NONE || raft_transfer(g->raft, to) < 0)
         return;
     g->refill->hand_over_at = n->now + (uint64_t)HAND_OVER_AGAIN * n->config.election_ticks;
@@ -165,8 +163,8 @@ static bool may_choose(const struct group *g)
     if (!g->damaged || g->starting || g->rebuild || g->refill->sender != RAFT_NONE ||
         !space_for_flush(g->node))
         return false;
-    return g->halted ||
-           (!g->paused && g->node->now >= g->refill->calm_until && heir_of(g) == RAFT_NONE);
+    return g->halted || (!g->paused && g->node->now >= g->refill->calm_until &&
+                         refill_sound_heir(g) == RAFT_NONE);
 }
 
 static void choose(struct group *g, raft_id sender, bool verified)
