@@ -93,7 +93,7 @@ static unsigned members_speak(const struct group *g)
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct peer *p = n->peers[i];
         if (!conf_has(conf, p->id)) {
-            /* An older one could not be told of its removal once the level has risen. */
+            /* Once the level has risen, an older node can no longer be told of its removal. */
             if (p->link)
                 level = MIN(level, p->link->level);
             continue;

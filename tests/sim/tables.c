@@ -2,8 +2,8 @@
 /*
  * Damaged tables: rows of a running replica's store cannot be read any more, or the store is gone after
  * a power loss. Where the members stay and none is of an older release, that hits up to all voters
- * but one at once. That one has all that is committed, so after the faults every replica must
- * become sound, and none may be a suspect on the way.
+ * but one at once. That one has all that is committed and the scrub trusts it, so after the faults
+ * every replica must become sound, and none may be a suspect on the way.
  */
 #include <stdio.h>
 #include "cluster/node/replica/refill.h"
