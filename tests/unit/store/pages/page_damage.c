@@ -397,7 +397,26 @@ TEST(a_store_that_has_arrived_takes_bad_pages_from_the_old_one_and_lists_the_res
     T_ERR(ERR_CANCELED, pages_verify(f->store->pages, NULL, &cancel));
 }
 
-T_MAIN(T(a_flipped_bit_costs_its_page_and_no_other),
+/* The checkpoint stands for a sender's state: its maps still name the bad place. */
+TEST(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired)
+{
+    FIXTURE(f);
+    const _Atomic bool cancel = false;
+    struct errmsg msg = {""};
+    struct store *arrived;
+    fill(f);
+    T_OK_MSG(f->store->ops->checkpoint(f->store, "/incoming", &msg), &msg);
+    flip(f, 0, BAD);
+    assert_int_equal(read_error(f, NULL, 0), STORE_DAMAGED);
+    repair(f, 0, f->expected[0], 0);
+    T_OK(store_mem_open(f->disk, "/incoming", &arrived));
+    T_OK(pages_verify(arrived->pages, f->store->pages, &cancel));
+    assert_shows(arrived, NULL, 0, f->expected[0]);
+    arrived->ops->close(arrived);
+}
+
+T_MAIN(T(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired),
+       T(a_flipped_bit_costs_its_page_and_no_other),
        T(an_unreadable_sector_costs_its_page_and_no_other),
        T(a_page_that_is_wrong_only_in_the_cache_is_not_bad),
        T(a_file_that_opens_at_the_second_try_has_no_bad_page),
