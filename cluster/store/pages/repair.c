@@ -278,14 +278,32 @@ int pages_salvage(struct pages *p, const char *dir, const _Atomic bool *cancel)
     return s.err < 0 ? s.err : pages_flush_now(p);
 }
 
-/* Reads the pages that this value has in that file. */
-static int verify_value(struct pages *p, uint64_t file, struct bytes key)
+/* Does the other store have the value's pages of that file in the same places? */
+static bool has_same_places(struct pages *other, uint64_t file, struct bytes key,
+                            const struct page_map *m, struct arena *a)
+{
+    struct page_map theirs;
+    if (read_map(&(struct reading){.pages = other, .arena = a}, key, &theirs) < 0)
+        return false;
+    for (unsigned i = 0; i < pages_for(m->size); i++)
+        if (m->pages[i].place.file == file &&
+            (i >= pages_for(theirs.size) ||
+             !page_place_equal(m->pages[i].place, theirs.pages[i].place)))
+            return false;
+    return true;
+}
+
+/* Reads the pages that this value has in that file. `sharer`: NULL, or an old store with the same file.
+ * What that still has there need not be read. What it has moved may have been bad, and repaired. */
+static int verify_value(struct pages *p, struct pages *sharer, uint64_t file, struct bytes key)
 {
     CLEANUP(arena_finish) struct arena a = {0};
     const struct reading r = {.pages = p, .arena = &a};
     struct bytes unused;
     struct page_map m;
     int err = read_map(&r, key, &m);
+    if (err == 0 && sharer && has_same_places(sharer, file, key, &m, &a))
+        return 0;
     for (unsigned i = 0, n; err == 0 && i < pages_for(m.size); i += n) {
         n = page_map_run(&m, i, pages_for(m.size));
         const struct store_part run = {i * PAGE_BYTES, n * PAGE_BYTES};
@@ -295,12 +313,13 @@ static int verify_value(struct pages *p, uint64_t file, struct bytes key)
     return err == -ERR_NOT_FOUND ? 0 : err;
 }
 
-static int verify_file(struct pages *p, uint64_t file, const _Atomic bool *cancel)
+static int verify_file(struct pages *p, struct pages *sharer, uint64_t file,
+                       const _Atomic bool *cancel)
 {
     g_autoptr(GArray) keys = NULL;
     int err = file_keys(p, file, &keys);
     for (guint i = 0; err == 0 && i < keys->len; i++)
-        err = *cancel ? -ERR_CANCELED : verify_value(p, file, file_key_at(keys, i));
+        err = *cancel ? -ERR_CANCELED : verify_value(p, sharer, file, file_key_at(keys, i));
     return err;
 }
 
@@ -339,13 +358,12 @@ int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel)
     int err = fs->list(fs, p->config.dir, &files);
     for (guint i = 0; err == 0 && i < files->len; i++) {
         const struct listed_file *f = file_list_at(files, i);
-        if (is_shared(old_files, f))
-            continue;
+        struct pages *sharer = is_shared(old_files, f) ? old : NULL;
         if (*cancel)
             err = -ERR_CANCELED;
         else if (file_name_parse(f->name, &id))
-            err = verify_file(p, id, cancel);
-        else if (!has_bad_blob && tables->is_damaged_blob_file)
+            err = verify_file(p, sharer, id, cancel);
+        else if (!sharer && !has_bad_blob && tables->is_damaged_blob_file)
             has_bad_blob = tables->is_damaged_blob_file(p->tables, f->name);
     }
     if (err == 0 && has_bad_blob)
