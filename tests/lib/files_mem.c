@@ -223,8 +223,10 @@ static int mem_read(struct store_files *fs, const char *path, void *p, size_t n,
 {
     struct store_file *inode = find(fs, path);
     int err = inode ? mem_read_at(inode, p, n, offset, FILE_READ_ANY) : -ERR_NOT_FOUND;
-    if (err == 0 && n > 0 && offset + n > inode->synced)
-        memset(p, 0, n);
+    if (err == 0 && n > 0 && offset + n > inode->synced) {
+        const size_t synced = inode->synced - MIN(inode->synced, offset);
+        memset((uint8_t *)p + synced, 0, n - synced);
+    }
     return err;
 }
 
