@@ -14,7 +14,7 @@
 #include "cluster/node/scrub/pass.h"
 #include "tests/sim/sim.h"
 
-#define PASS_WITHIN SEC(240) /* in peace, with a repair and the second look */
+#define PASS_WITHIN SEC(900) /* in peace, at 8 KiB/s, with a repair and the second look */
 
 static struct sim_node *rotten_node(struct sim *s)
 {
