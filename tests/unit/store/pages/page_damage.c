@@ -415,7 +415,45 @@ TEST(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired)
     arrived->ops->close(arrived);
 }
 
-T_MAIN(T(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired),
+TEST(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad)
+{
+    FIXTURE(f);
+    const _Atomic bool cancel = false;
+    struct errmsg msg = {""};
+    struct store *arrived;
+    fill(f);
+    T_OK_MSG(f->store->ops->checkpoint(f->store, "/incoming", &msg), &msg);
+    flip(f, 0, BAD);
+    assert_int_equal(read_error(f, NULL, 0), STORE_DAMAGED);
+    T_OK(store_mem_open(f->disk, "/incoming", &arrived));
+    T_OK(pages_verify(arrived->pages, f->store->pages, &cancel));
+    assert_int_equal(pages_count_damage(arrived->pages).damaged, 1);
+    arrived->ops->close(arrived);
+}
+
+static bool vouch(const void *answer, struct bytes key, size_t size)
+{
+    return *(const bool *)answer;
+}
+
+TEST(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that_is_vouched_for)
+{
+    FIXTURE(f);
+    FIXTURE(old);
+    put_value(old, 0, BLOCK);
+    put_value(f, 0, BLOCK); /* draws the same bytes */
+    set_plain_readable(f, 0, false);
+    write_at(f, 0, 10, 10);
+    T_OK(pages_take_plain_values(f->store->pages, old->store->pages, vouch, &(bool){false}));
+    assert_int_equal(page_error(f, 0, BAD), STORE_DAMAGED);
+    T_OK(pages_take_plain_values(f->store->pages, old->store->pages, vouch, &(bool){true}));
+    assert_int_equal(counts(f).damaged, 0);
+    assert_shows(f->store, NULL, 0, f->expected[0]);
+}
+
+T_MAIN(T(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad),
+       T(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that_is_vouched_for),
+       T(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired),
        T(a_flipped_bit_costs_its_page_and_no_other),
        T(an_unreadable_sector_costs_its_page_and_no_other),
        T(a_page_that_is_wrong_only_in_the_cache_is_not_bad),

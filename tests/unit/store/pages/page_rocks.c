@@ -233,6 +233,35 @@ TEST(a_damaged_blob_that_only_a_view_has_is_lost_and_no_damage_to_the_store)
     f->store->ops->view_close(f->store, view);
 }
 
+static bool vouch(const void *arg, struct bytes key, size_t size)
+{
+    return true;
+}
+
+/* The checkpoint stands for a sender's state: its tables still name the bad blob. */
+TEST(a_store_that_reuses_a_blob_file_keeps_a_value_that_the_old_one_has_repaired)
+{
+    ROCKS(f, false);
+    const _Atomic bool cancel = false;
+    struct errmsg msg = {""};
+    const char *dir = arena_printf(&f->arena, "%s.recv", f->dir);
+    put_value(f, 0, BLOCK);
+    put_value(f, 1, BLOCK);
+    T_OK(try_flush(f));
+    T_OK_MSG(f->store->ops->checkpoint(f->store, dir, &msg), &msg);
+    damage_the_blob_file(f);
+    pages_store_list(f->store->pages);
+    assert_int_equal(read_error(f, NULL, 0), STORE_DAMAGED);
+    const struct value_copy copy = {
+        .key = key_of(0), .serial = serial_of(f, 0), .bytes = f->expected[0]};
+    T_OK(pages_repair(f->store->pages, &copy));
+    assert_shows(f->store, NULL, 0, f->expected[0]);
+    CLEANUP(fixture_destroy) struct fixture *arrived = fixture_create_rocks(dir, false);
+    T_OK(pages_verify(arrived->store->pages, f->store->pages, &cancel));
+    T_OK(pages_take_plain_values(arrived->store->pages, f->store->pages, vouch, NULL));
+    assert_shows(arrived->store, NULL, 0, f->expected[0]);
+}
+
 TEST(an_older_program_finds_no_list_of_damaged_values)
 {
     ROCKS(f, false);
@@ -493,6 +522,7 @@ int main(int argc, char **argv)
         T(a_store_that_is_opened_to_read_changes_no_file),
         T(a_damaged_blob_costs_its_value_and_no_other),
         T(a_damaged_blob_that_only_a_view_has_is_lost_and_no_damage_to_the_store),
+        T(a_store_that_reuses_a_blob_file_keeps_a_value_that_the_old_one_has_repaired),
         T(an_older_program_finds_no_list_of_damaged_values),
         T(a_flush_that_rocksdb_begins_by_itself_has_its_pages_after_a_kill),
         T(a_kill_in_the_barrier_leaves_no_map),
