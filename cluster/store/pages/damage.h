@@ -60,8 +60,9 @@ NODISCARD int pages_repair(struct pages *p, const struct value_copy *copy);
 
 /* (job) For a store that has arrived from another node, and is not in use yet: reads all its pages
  * and blobs. Of files that it shares with `old`, it reads only the pages that `old` does not have in the
- * same place. Bad pages are taken from `old` where that has the same contents; other damage is listed.
- * Then it is flushed. `old` may be NULL. -ERR_CANCELED: `cancel` was set. */
+ * same place or knows to be bad, and the blobs that `old` has repaired. Bad pages are taken from `old`
+ * where that has the same contents; other damage is listed. Then it is flushed. `old` may be NULL.
+ * -ERR_CANCELED: `cancel` was set. */
 NODISCARD int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel);
 /* (job) After that: searches the page files in `dir` for the pages that are still bad, by their checksums,
  * and flushes. For an old store whose tables cannot tell. `dir` may be absent, and may be read whole. */

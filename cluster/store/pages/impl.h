@@ -9,6 +9,8 @@
  *                                           none there any more
  *   STORE_KEYS_END 'd' key of a value       its struct page_set (damage.h)
  *   STORE_KEYS_END 'f' file be64            le32 live, le32 length, le32 n_lists (struct page_file)
+ *   STORE_KEYS_END 'r' key of a value       empty: its plain row was repaired, so a blob file may have
+ *                                           a bad copy. Written only when the 'd' rows are
  *
  * A key has a map or a plain row. It has both only while the plain row is the map's base. Once the
  * store has maps, an editable key gets no new large plain row, so a base never changes.
@@ -30,6 +32,7 @@
 #define ROW_LIST     'b'
 #define ROW_DAMAGE   'd'
 #define ROW_FILE     'f'
+#define ROW_REPAIRED 'r'
 #define OWN_KEY_HEAD (sizeof(STORE_KEYS_END)) /* with the letter */
 
 /* As stored in the file's row. */

@@ -15,6 +15,10 @@ static int repair_plain(struct batch *b, const struct value_copy *copy)
 {
     batch_add_row(b, (struct store_write){.op = STORE_PUT, .key = copy->key, .value = copy->bytes});
     batch_set_damage(b, copy->key, NULL);
+    if (b->pages->has_maps || b->pages->stores_list) {
+        const struct bytes note = own_key(b->reading.arena, ROW_REPAIRED, copy->key);
+        batch_add_row(b, (struct store_write){.op = STORE_PUT, .key = note});
+    }
     int err = batch_write(b);
     count_repaired(b->pages, err == 0);
     return err;
@@ -88,7 +92,8 @@ static bool read_old_page(struct pages *p, const struct page_map *m, unsigned i,
     return true;
 }
 
-static int reread_pages(const struct reading *r, struct value_copy *copy)
+/* `bases`: the store that the map's base is read from. */
+static int reread_pages(const struct reading *r, struct pages *bases, struct value_copy *copy)
 {
     struct bytes base = BYTES_NONE;
     struct page_map m;
@@ -96,7 +101,7 @@ static int reread_pages(const struct reading *r, struct value_copy *copy)
     if (err < 0)
         return err;
     if (m.base.n > 0)
-        (void)!read_row(r, m.base, &base);
+        (void)!read_row(&(struct reading){.pages = bases, .arena = r->arena}, m.base, &base);
     uint8_t *to = arena_alloc(r->arena, (size_t)pages_for(m.size) * PAGE_BYTES);
     copy->bytes = bytes_of(to, 0);
     for (unsigned i = 0; i < pages_for(m.size); i++) {
@@ -120,7 +125,7 @@ int pages_reread(struct pages *p, struct bytes key)
     if (page_set_count(&v.pages) == 0)
         return read_row(&r, key, &copy.bytes) < 0 ? 0 : pages_repair(p, &copy);
     pin_take(p, &pin, false);
-    int err = reread_pages(&r, &copy);
+    int err = reread_pages(&r, p, &copy);
     pin_release(p, &pin);
     if (err < 0)
         return err == -ERR_NOT_FOUND ? 0 : err;
@@ -278,7 +283,7 @@ int pages_salvage(struct pages *p, const char *dir, const _Atomic bool *cancel)
     return s.err < 0 ? s.err : pages_flush_now(p);
 }
 
-/* Does the other store have the value's pages of that file in the same places? */
+/* Does the other store have the value's pages of that file in the same places, and not as bad? */
 static bool has_same_places(struct pages *other, uint64_t file, struct bytes key,
                             const struct page_map *m, struct arena *a)
 {
@@ -287,7 +292,7 @@ static bool has_same_places(struct pages *other, uint64_t file, struct bytes key
         return false;
     for (unsigned i = 0; i < pages_for(m->size); i++)
         if (m->pages[i].place.file == file &&
-            (i >= pages_for(theirs.size) ||
+            (i >= pages_for(theirs.size) || theirs.pages[i].is_bad ||
              !page_place_equal(m->pages[i].place, theirs.pages[i].place)))
             return false;
     return true;
@@ -335,6 +340,35 @@ static int verify_all_values(struct pages *p, const _Atomic bool *cancel)
     return *cancel ? -ERR_CANCELED : err;
 }
 
+struct repaired_walk {
+    struct pages *pages;
+    const _Atomic bool *cancel;
+    int err; /* of `pages`; those of the old store only end the walk */
+};
+
+static int verify_repaired_value(void *arg, struct bytes key, struct bytes row)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct repaired_walk *w = arg;
+    struct bytes unused;
+    if (*w->cancel)
+        return w->err = -ERR_CANCELED;
+    int err =
+        read_value(&(struct reading){.pages = w->pages, .arena = &a}, key, WHOLE_VALUE, &unused);
+    if (store_is_value_damage(err))
+        err = pages_error(w->pages);
+    return w->err = err == -ERR_NOT_FOUND ? 0 : err;
+}
+
+/* Blobs have no places to compare. One that the old store has repaired is still bad in a reused file. */
+static int verify_repaired_values(struct pages *p, struct pages *old, const _Atomic bool *cancel)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct repaired_walk w = {p, cancel};
+    (void)!own_rows(old, own_key(&a, ROW_REPAIRED, BYTES_NONE), verify_repaired_value, &w);
+    return w.err;
+}
+
 /* A file that a transfer has reused is a link to the old store's. */
 static bool is_shared(const GArray *old, const struct listed_file *f)
 {
@@ -368,11 +402,32 @@ int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel)
     }
     if (err == 0 && has_bad_blob)
         err = verify_all_values(p, cancel);
+    else if (err == 0 && old)
+        err = verify_repaired_values(p, old, cancel);
     while (err == 0 && old && pages_find_damage(p, arena_key_after(&a, v.key), &a, &v))
         err = *cancel ? -ERR_CANCELED : repair_from_store(p, old, v.key);
     if (err == 0 && old)
         err = repair_from_kin(p, old, cancel);
     return err < 0 || (p->batch == 0 && p->n_damaged == 0) ? err : pages_flush_now(p);
+}
+
+/* A plain value that was written to since it went bad is the base of its map. */
+static int take_plain_value(struct pages *p, struct pages *old, const struct damaged_value *v,
+                            same_value_fn *is_same, const void *arg)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    const struct reading r = {.pages = p, .arena = &a};
+    struct value_copy copy = {.key = v->key, .serial = v->serial};
+    struct page_map m = {.base = v->key};
+    size_t size;
+    const bool has_map = page_set_count(&v->pages) > 0;
+    if ((has_map && read_map(&r, v->key, &m) < 0) || m.base.n == 0 ||
+        !plain_is_large(&r, m.base, &size) || !is_same(arg, m.base, size) ||
+        read_row(&(struct reading){.pages = old, .arena = &a}, m.base, &copy.bytes) < 0 ||
+        copy.bytes.n != size)
+        return 0;
+    int err = has_map ? reread_pages(&r, old, &copy) : 0;
+    return err < 0 || copy.bytes.n == 0 ? err : pages_repair(p, &copy);
 }
 
 int pages_take_plain_values(struct pages *p, struct pages *old, same_value_fn *is_same,
@@ -381,16 +436,8 @@ int pages_take_plain_values(struct pages *p, struct pages *old, same_value_fn *i
     CLEANUP(arena_finish) struct arena keys = {0};
     struct damaged_value v = {0};
     int err = 0;
-    while (err == 0 && pages_find_damage(p, arena_key_after(&keys, v.key), &keys, &v)) {
-        CLEANUP(arena_finish) struct arena a = {0};
-        struct value_copy copy = {.key = v.key, .serial = v.serial};
-        size_t size;
-        if (plain_is_large(&(struct reading){.pages = p, .arena = &a}, v.key, &size) &&
-            is_same(arg, v.key, size) &&
-            read_row(&(struct reading){.pages = old, .arena = &a}, v.key, &copy.bytes) == 0 &&
-            copy.bytes.n == size)
-            err = pages_repair(p, &copy);
-    }
+    while (err == 0 && pages_find_damage(p, arena_key_after(&keys, v.key), &keys, &v))
+        err = take_plain_value(p, old, &v, is_same, arg);
     return err < 0 || v.key.n == 0 ? err : pages_flush_now(p);
 }
 
