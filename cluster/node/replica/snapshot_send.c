@@ -20,6 +20,7 @@
 #define RETRY_TICKS TICKS(10000)
 #define IDLE_FILE_MS    2 /* added to SNAP_IDLE_MS for each file */
 #define VERIFIED_BYTES_PER_MS KIB(10) /* by a slow receiver, before it installs */
+#define COMPARED_BYTES_PER_MS KIB(256) /* of reused files, whose maps it compares with its own */
 #define READ_AHEAD_PART 4 /* of the window */
 /* While a state is sent, the log in memory holds 1 / HOLD_PART of its size: at 50 MB/s that is
  * enough for 6 MB/s of writes. It is at least log_hold_bytes, and at most HOLD_TIMES_MAX times
@@ -588,7 +589,9 @@ static void redial(struct snap_send *s)
 static uint64_t idle_ticks(const struct snap_send *s)
 {
     const struct delta_offer *offer = s->checkpoint->offer;
-    const uint64_t verifying = s->last_sent ? s->size / VERIFIED_BYTES_PER_MS : 0;
+    const uint64_t reused = s->checkpoint->size - MIN(s->checkpoint->size, s->size);
+    const uint64_t verifying =
+        s->last_sent ? s->size / VERIFIED_BYTES_PER_MS + reused / COMPARED_BYTES_PER_MS : 0;
     return TICKS(SNAP_IDLE_MS + verifying +
                  (offer ? (uint64_t)delta_offer_files(offer) * IDLE_FILE_MS : 0));
 }
