@@ -10,7 +10,7 @@
  *   tell     group 0 which members the group has now (HELD)
  *
  * A leader outside of home stays a voter until it has handed over to one in home, which goes on.
- * That one must have caught up, and a damaged one is refilled first (../replica/refill.h).
+ * A damaged one is refilled first (../replica/refill.h).
  * Every step is decided from what is applied, so any leader goes on where another one stopped, and
  * home may change at any time. The voters change only when a majority of the new ones could commit
  * at once: a joint configuration cannot be taken back. And they change only when no page would leave
