@@ -60,9 +60,12 @@
  * member refills a damaged state store; bodies in page files, their repair, and side files of the log.
  * Connections through a third node; automatic placement, and more than 64 groups. */
 #define LEVEL_7 7
+/* Group 0 tells an evicted session from one that timed out, and a mount may take over the locks of
+ * the latter; a write-back mount reports the changes that it lost in a crash. */
+#define LEVEL_8 8
 
 #define LEVEL_OLDEST LEVEL_1
-#define LEVEL_NEWEST LEVEL_7
+#define LEVEL_NEWEST LEVEL_8
 #define LEVEL_MAX    9999 /* of any program */
 
 /* The field `software` of a hello: "raftfs VERSION levels=1-2"; a node adds " cluster=2". Unknown
