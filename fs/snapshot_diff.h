@@ -12,7 +12,7 @@
 enum diff_kind {
     DIFF_ADDED = '+',
     DIFF_REMOVED = '-',
-    DIFF_MODIFIED = 'M', /* a file in any way; a directory in its owner, group, mode or ACL */
+    DIFF_MODIFIED = 'M',   /* a file in any way; a directory in its owner, group, mode or ACL */
     DIFF_UNREADABLE = '?', /* a directory whose contents `who` may not see */
 };
 

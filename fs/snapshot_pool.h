@@ -11,7 +11,8 @@
 
 /* The caches of all snapshots together. They may exceed it by what is read between two calls of volume_release. */
 #define SNAPSHOT_CACHE_BYTES MIB(64)
-#define SNAPSHOT_IDLE_MAX    32 /* volumes that stay open for their caches; an empty one takes 160 KiB */
+#define SNAPSHOT_IDLE_MAX                                                                          \
+    32 /* volumes that stay open for their caches; an empty one takes 160 KiB */
 
 struct snapshot_pool {
     struct volume *live;

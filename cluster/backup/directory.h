@@ -14,10 +14,10 @@
 struct backup_file {
     char *name; /* relative to the directory */
     uint64_t bytes;
-    bool cut;     /* truncated: its end is missing */
+    bool cut;      /* truncated: its end is missing */
     bool has_gaps; /* stream.h; it is never a base */
-    bool checked; /* verify.h has run, and has set damage */
-    char *damage; /* the first error, with the file's path; NULL: none */
+    bool checked;  /* verify.h has run, and has set damage */
+    char *damage;  /* the first error, with the file's path; NULL: none */
     struct backup_head head;
 };
 

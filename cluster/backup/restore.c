@@ -40,7 +40,7 @@ struct restore {
     unsigned done; /* shards that a call before has filled */
     bool resumed;  /* that call may have written to the other shards, too */
     struct copy_queue *copies;
-    unsigned at;   /* the slot that is being filled */
+    unsigned at; /* the slot that is being filled */
     struct slot slots[TXNS];
 };
 

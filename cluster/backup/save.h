@@ -14,9 +14,9 @@ struct save_progress {
 
 struct save_options {
     const struct snapshot_info *snapshot; /* what to save; NULL: the present moment */
-    const struct backup_head *base; /* what it may build on; NULL: a full one */
-    const char *const *base_paths;  /* with a base: its files, as for base_copies_create */
-    uint64_t rate;                  /* bytes a second that are read at most; 0: no limit */
+    const struct backup_head *base;       /* what it may build on; NULL: a full one */
+    const char *const *base_paths;        /* with a base: its files, as for base_copies_create */
+    uint64_t rate;                        /* bytes a second that are read at most; 0: no limit */
     void (*tell)(void *ctx, const struct save_progress *p); /* after each MiB or so; or NULL */
     void (*on_lost)(void *ctx, struct bytes key);           /* for each gap; or NULL */
     void *ctx;

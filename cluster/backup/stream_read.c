@@ -28,9 +28,9 @@ struct stream {
     struct backup_totals totals;
     bool ended;
     bool seeks_copies;
-    bool lost;     /* the last call failed: `at` may be anywhere */
+    bool lost;       /* the last call failed: `at` may be anywhere */
     bool has_failed; /* some call did */
-    size_t last_n; /* the key of the row before */
+    size_t last_n;   /* the key of the row before */
     uint8_t last[KEY_MAX];
 };
 

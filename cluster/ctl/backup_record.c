@@ -65,12 +65,14 @@ void backup_record_end(struct client *c, bool made, const char *text)
 
 void backup_record_clear(struct client *c)
 {
-    static const char *const names[] = {BACKUP_GOOD_RECORD, BACKUP_LAST_RECORD, BACKUP_BEGUN_RECORD};
+    static const char *const names[] = {BACKUP_GOOD_RECORD, BACKUP_LAST_RECORD,
+                                        BACKUP_BEGUN_RECORD};
     const uint64_t deadline_ns = deadline();
     struct errmsg msg = {""};
     int err = 0;
     for (size_t i = 0; i < ARRAY_LEN(names) && err == 0; i++)
         err = put(c, names[i], BYTES_NONE, deadline_ns, &msg);
     if (is_worth_reporting(c, err))
-        (void)ctl_error("restore: health may report a backup from before the restore: %s", msg.text);
+        (void)ctl_error("restore: health may report a backup from before the restore: %s",
+                        msg.text);
 }

@@ -25,7 +25,7 @@ struct entry_result {
 
 struct replica_part {
     void (*create)(struct group *g);
-    void (*destroy)(struct group *g); /* after create of all; the state may be closed */
+    void (*destroy)(struct group *g);       /* after create of all; the state may be closed */
     void (*store_closing)(struct group *g); /* its views must go now; also after `destroy` */
 
     void (*tick)(struct group *g);  /* not while the replica is paused */

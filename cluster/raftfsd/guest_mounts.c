@@ -109,7 +109,7 @@ int guest_mounts_watch(struct guest_service *s, struct guest_request *q,
     if (m) {
         guest_mounts_note(s, q, from);
         read_only_mounts_heard(s->node, from, m->number,
-                          bytes_of(q->wants.p + fixed, q->wants.n - fixed));
+                               bytes_of(q->wants.p + fixed, q->wants.n - fixed));
         m->watched_ns = clock_mono_ns();
         if (m->watch)
             answer_watch(s, TAKE(m->watch), false);

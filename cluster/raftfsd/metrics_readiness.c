@@ -91,6 +91,7 @@ void metrics_write_readiness(const struct msg_readiness_reply *r, struct exposit
     for (uint32_t k = 0; k < r->n_groups; k++) {
         (void)snprintf(gid, sizeof(gid), "%u", r->groups[k].gid);
         if (r->groups[k].state != REPLICA_READY)
-            expose_value(e, 1, "group", gid, "reason", replica_state_name(r->groups[k].state), NULL);
+            expose_value(e, 1, "group", gid, "reason", replica_state_name(r->groups[k].state),
+                         NULL);
     }
 }

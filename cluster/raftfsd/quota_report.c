@@ -82,14 +82,16 @@ void quota_reporter_look(void *reporter, bool watched, struct json *j)
     json_close(j, '}');
 }
 
-static void expose_each(const GArray *list, struct exposition *e, enum quota_limit which, bool limit)
+static void expose_each(const GArray *list, struct exposition *e, enum quota_limit which,
+                        bool limit)
 {
     for (guint i = 0; list && i < list->len; i++) {
         const struct quota_report *q = &g_array_index(list, struct quota_report, i);
         g_autofree char *name = name_of(q);
         uint64_t used = which == LIMIT_BYTES ? q->used.bytes : q->used.files;
         if (!limit || q->record.limit[which])
-            expose_value(e, (double)(limit ? q->record.limit[which] : used), "directory", name, NULL);
+            expose_value(e, (double)(limit ? q->record.limit[which] : used), "directory", name,
+                         NULL);
     }
 }
 

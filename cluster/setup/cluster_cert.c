@@ -97,8 +97,9 @@ int cluster_cert_add(const char *dir, const char *admin_conf, const char *name,
     g_autofree char *key = g_strdup_printf("%s/%s.key", dir, name);
     struct tls_peer who = *is;
     if (strchr(name, '/') || g_strlcpy(who.name, name, sizeof(who.name)) >= sizeof(who.name))
-        return errmsg_set(msg, -ERR_CONFIG, "%s: a name has up to %d ASCII letters, digits, - _ . @",
-                          name, TLS_NAME_MAX);
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "%s: a name has up to %d ASCII letters, digits, - _ . @", name,
+                          TLS_NAME_MAX);
     int err = tls_make_cert(ca, ca_key, &who, cert, key, msg);
     if (err < 0)
         return err;

@@ -9,7 +9,7 @@
 #include "cluster/survey/each.h"
 #include "cluster/survey/members.h"
 
-#define SECONDS_TEXT 19 /* of a time, "2026-11-22T07:47:15" */
+#define SECONDS_TEXT 19   /* of a time, "2026-11-22T07:47:15" */
 #define MOUNTS_MS    2000 /* a node that hangs has been waited for once already */
 
 static int list(struct client *c, uint64_t deadline_ns, struct session_list *s, struct errmsg *msg)

@@ -14,7 +14,7 @@ struct status_level {
     unsigned n_older, n_away;
     unsigned sessions; /* of older programs, or not heard yet */
     unsigned mounts;   /* those of them that are known to belong to mounts */
-    unsigned clients; /* connections of older programs */
+    unsigned clients;  /* connections of older programs */
 };
 
 /* Nodes that do not answer and are no members any more have to be left out by the caller. */

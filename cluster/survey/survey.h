@@ -33,9 +33,9 @@ struct survey {
     unsigned n_up;                 /* voters that count and the leader hears, itself included */
     unsigned n_suspect;            /* nodes that say that they are damaged, and not repaired yet */
     bool quorum;
-    struct members members; /* as the leader says; empty if nobody does */
+    struct members members;       /* as the leader says; empty if nobody does */
     struct members members_guess; /* without a leader: as the most advanced node says */
-    struct owners owners;   /* the same; no owners if nobody does */
+    struct owners owners;         /* the same; no owners if nobody does */
     struct msg_groups_reply places;
     struct msg_record_list_reply records; /* empty if nobody lists them */
     struct arena places_arena;            /* of both */

@@ -322,7 +322,8 @@ size_t cache_known_names(struct cache *c, fs_ino dir, uint64_t after_hash, struc
     for (size_t i = 0; at && n < most && i < 4 * most; i++, at = g_tree_node_next(at)) {
         const struct name *next = g_tree_node_value(at);
         if (next->ino)
-            ret[n++] = (struct cache_name){.hash = next->hash, .ino = next->ino, .type = next->type};
+            ret[n++] =
+                (struct cache_name){.hash = next->hash, .ino = next->ino, .type = next->type};
     }
     pthread_mutex_unlock(&c->lock);
     return n;

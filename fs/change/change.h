@@ -55,8 +55,8 @@ enum change_kind {
 
 struct change {
     enum change_kind kind;
-    bool local;  /* INODE, NAME: made by this mount */
-    bool shrunk; /* OBSERVED: the file is shorter than in the version seen before */
+    bool local;       /* INODE, NAME: made by this mount */
+    bool shrunk;      /* OBSERVED: the file is shorter than in the version seen before */
     bool whole_group; /* RECALL: all delegations in group gid; else that of `shard`, for ino */
     uint16_t shard;
     uint32_t gid;

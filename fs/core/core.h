@@ -225,7 +225,7 @@ NODISCARD int inode_read(struct volume *v, fs_ino ino, struct txn *t, struct ino
 NODISCARD int inode_get_dir(struct volume *v, fs_ino ino, bool hinted, struct inode *ret);
 
 /* These append to a transaction. */
-unsigned txn_head(struct txn *t, const struct inode *n);  /* compares n's head; returns the index */
+unsigned txn_head(struct txn *t, const struct inode *n); /* compares n's head; returns the index */
 void txn_same_nlink(struct txn *t, const struct inode *n);
 void txn_same_data(struct txn *t, const struct inode *n); /* compares n's size and data version */
 /* For a transaction that does so, steps the version once and changes no byte below the size: records

@@ -8,7 +8,7 @@
 /* A snapshot never changes, so what is read from it is cached under a lease that never expires. */
 #define SNAPSHOT_PROMISE ((struct promise){.term = 1})
 
-#define SPACE_MARGIN MIB(64) /* twice what a mount buffers */
+#define SPACE_MARGIN    MIB(64) /* twice what a mount buffers */
 #define REFRESH_WAIT_NS UINT64_C(50000000)
 
 struct core_state {
@@ -20,7 +20,7 @@ struct core_state {
     pthread_mutex_t session_lock; /* one thread at a time opens a session; before volume.lock */
     uint64_t ended;               /* session_lock: the last session that ended */
 
-    GPtrArray *in_doubt;     /* volume.lock; struct write_through: abandoned, but may be applied */
+    GPtrArray *in_doubt; /* volume.lock; struct write_through: abandoned, but may be applied */
     unsigned n_in_doubt; /* atomic: those, even while a thread has taken them out to check them */
     struct saved_number *saved_session; /* volume.lock: that of the saved locks; or NULL */
     pthread_mutex_t refill_lock; /* one thread at a time takes inode numbers; before session_lock */

@@ -15,7 +15,7 @@
 
 static __thread struct client_cancel *thread_cancel;
 static __thread unsigned thread_patience_ms;
-static __thread uint64_t thread_session; /* 0: whichever is open */
+static __thread uint64_t thread_session;        /* 0: whichever is open */
 static __thread struct session_pin *thread_pin; /* overrides that */
 static __thread bool thread_fails_fast, thread_is_background;
 static __thread unsigned thread_in_flight; /* started, and not yet waited for */

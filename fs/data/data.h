@@ -42,7 +42,7 @@ struct vnode {
     struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
     struct rollback rollback;
     struct quota_hold hold; /* for the growth that its buffers will cause */
-    bool aside;          /* atomic: they count as laid aside; changed with the lock */
+    bool aside;             /* atomic: they count as laid aside; changed with the lock */
     uint64_t appended;   /* the file's data version after the last append here; 0: there was none */
     uint64_t shared_ns;  /* when it was seen that others change the file, too; 0: never */
     uint64_t drops;      /* flushes ended: what was read before may miss what they dropped */
@@ -77,9 +77,9 @@ struct volume_file {
     int page_error;         /* vnode.lock: a page of a mapping was lost, and no fsync has said so */
     struct write_trail trail; /* vnode.lock */
     _Atomic bool wrote;
-    _Atomic bool truncated; /* it has truncated the file to rewrite it */
-    uint64_t read_near;     /* atomic: bytes */
-    struct pinned *pinned;  /* or NULL; of the one thread that calls volume_read_pinned */
+    _Atomic bool truncated;    /* it has truncated the file to rewrite it */
+    uint64_t read_near;        /* atomic: bytes */
+    struct pinned *pinned;     /* or NULL; of the one thread that calls volume_read_pinned */
     struct saved_file *record; /* vnode.lock; or NULL */
 };
 

@@ -23,9 +23,9 @@ struct flusher {
 
 struct data_state {
     uint64_t buffer_inode_max, buffer_total_max, flush_after_ns;
-    GHashTable *nodes; /* volume.lock: ino -> vnode, every one with refs > 0 */
-    struct losses losses;     /* volume.lock: of vnodes that ended with `unsynced` set */
-    GHashTable *inherited;    /* handle -> struct volume_file, until file_inherit; or NULL */
+    GHashTable *nodes;     /* volume.lock: ino -> vnode, every one with refs > 0 */
+    struct losses losses;  /* volume.lock: of vnodes that ended with `unsynced` set */
+    GHashTable *inherited; /* handle -> struct volume_file, until file_inherit; or NULL */
     struct content_cache *content_cache;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
 

@@ -9,8 +9,8 @@
 static uint64_t final_size(const struct vnode *vn)
 {
     uint64_t size = vn->last.size;
-    size = vn->flushing.tail ? size + buffer_end(&vn->flushing)
-                             : MAX(size, buffer_end(&vn->flushing));
+    size =
+        vn->flushing.tail ? size + buffer_end(&vn->flushing) : MAX(size, buffer_end(&vn->flushing));
     return vn->dirty.tail ? size + buffer_end(&vn->dirty) : MAX(size, buffer_end(&vn->dirty));
 }
 

@@ -12,10 +12,7 @@
 #define MS_NOSYMFOLLOW 256
 #endif
 
-#define OPTION(text, member)                                                                       \
-    {                                                                                              \
-        text, offsetof(struct options, member), 1                                                  \
-    }
+#define OPTION(text, member) {text, offsetof(struct options, member), 1}
 static const struct fuse_opt ours[] = {OPTION("data=%s", data),
                                        OPTION("conf=%s", conf),
                                        OPTION("http=%s", http),

@@ -18,19 +18,19 @@ struct options {
     char *source, *mount_point;
     char *conf; /* of a cluster; NULL: a private store */
     char *data, *log;
-    char *http;   /* where to serve figures; NULL: nowhere */
+    char *http;    /* where to serve figures; NULL: nowhere */
     char *snapdir; /* the name of .snap; empty: none; NULL: the default */
-    char *fsname; /* what the mount table calls the source */
-    char *type;   /* as mount(8) tells it: not needed */
+    char *fsname;  /* what the mount table calls the source */
+    char *type;    /* as mount(8) tells it: not needed */
     unsigned replicas, max_read, max_crashes;
     unsigned long flags; /* MS_* of mount(2) */
     int foreground, debug, help, version, restart;
     bool one_user; /* a node checks permissions, for one user */
     bool shared;   /* allow_other or allow_root */
     int writeback, trust_root, idmap;
-    int sleeps;    /* busy_poll=no */
-    int remount;   /* only change the flags of what is mounted */
-    bool fake;     /* `mount -f`: do all but mount */
+    int sleeps;  /* busy_poll=no */
+    int remount; /* only change the flags of what is mounted */
+    bool fake;   /* `mount -f`: do all but mount */
 };
 
 /* Takes ours out of args and leaves libfuse's. -ERR_CONFIG with text. Finish o in any case. */

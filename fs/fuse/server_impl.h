@@ -9,8 +9,8 @@
 
 struct server {
     struct options options;
-    struct fuse_args args;    /* what is for libfuse */
-    struct ipc_message told;  /* by the holder */
+    struct fuse_args args;   /* what is for libfuse */
+    struct ipc_message told; /* by the holder */
     bool takes_over;
     struct saved_server *record;
     const struct server_kind *kind;

@@ -26,9 +26,9 @@
 
 struct guests {
     struct volume *volume;
-    pthread_mutex_t lock;  /* guards the rest and each guest's tables; before volume.lock */
-    GPtrArray *mounts;     /* struct guest */
-    GPtrArray *running;    /* struct op */
+    pthread_mutex_t lock; /* guards the rest and each guest's tables; before volume.lock */
+    GPtrArray *mounts;    /* struct guest */
+    GPtrArray *running;   /* struct op */
     struct rng rng;
     unsigned handles, waiting;
     bool cancelled;
@@ -48,10 +48,10 @@ struct guest {
     struct guest_binding binding;
     uint64_t heard_ns;
     struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
-    GHashTable *inodes;  /* struct known */
+    GHashTable *inodes;         /* struct known */
     bool evicts, has_evictions; /* it polls for evictions; some may be pending */
     uint64_t lru_clock;         /* a clock for LRU: ticks with each use of an inode */
-    GHashTable *handles; /* struct handle */
+    GHashTable *handles;        /* struct handle */
     uint64_t last_handle;
     struct lock_owners *lockers;
     GHashTable *held; /* locks.c */
@@ -97,11 +97,11 @@ struct op {
     const struct guest_rights *rights;
     struct fuse_in_header head;
     union op_args in;
-    const char *name, *other; /* its strings, in order */
-    struct bytes data;        /* what follows them */
-    fs_ino ino;               /* what head.nodeid means; 0 if the request is not about an inode */
-    fs_ino root;              /* subtree.c: the guest's directory; 0: not looked up yet */
-    long searched;            /* .. the directory entries that it has read */
+    const char *name, *other;   /* its strings, in order */
+    struct bytes data;          /* what follows them */
+    fs_ino ino;                 /* what head.nodeid means; 0 if the request is not about an inode */
+    fs_ino root;                /* subtree.c: the guest's directory; 0: not looked up yet */
+    long searched;              /* .. the directory entries that it has read */
     struct volume_ticket since; /* taken when it began, for volume_ref */
     struct volume_caller who;
     uint64_t ticket; /* guests.lock: of the binding that it runs under, or 0 */
@@ -122,7 +122,7 @@ enum {                 /* of a request */
 struct op_kind {
     uint8_t fixed;       /* bytes before the strings */
     const char *strings; /* one letter each: n file name, x xattr name, t anything */
-    bool data;         /* bytes follow */
+    bool data;           /* bytes follow */
     uint8_t flags;
     int (*run)(
         struct op *r); /* 0 or a negative errno; adds to the answer what follows its header */
@@ -217,10 +217,10 @@ struct handle {
     int flags;                /* of open(2) */
     struct volume_file *file; /* NULL: a directory */
     uint64_t failed_sync;     /* guests.lock, all three: the last FSYNC that failed */
-    int error;                /* of that, or of a later request that was interrupted; 0 after a success */
-    bool unreported;          /* the program may have got EINTR instead */
-    uint64_t told_by;         /* guests.lock, both: the FLUSH that has last told of a loss, or 0 */
-    uint64_t told_count;      /* of the file's losses then */
+    int error;        /* of that, or of a later request that was interrupted; 0 after a success */
+    bool unreported;  /* the program may have got EINTR instead */
+    uint64_t told_by; /* guests.lock, both: the FLUSH that has last told of a loss, or 0 */
+    uint64_t told_count; /* of the file's losses then */
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);

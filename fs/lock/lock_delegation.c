@@ -19,7 +19,7 @@ struct lock_delegation {
     bool due;   /* delegations.lock: to be returned at once */
     struct cache_ask ask;
     struct promise promise;
-    uint64_t used_ns; /* atomic */
+    uint64_t used_ns;               /* atomic */
     struct saved_lock_list *record; /* vnode.lock; or NULL */
 };
 

@@ -13,9 +13,9 @@
 
 struct owner {
     fs_ino ino;
-    uint64_t id, handle; /* handle 0: it is closed, but the unlock has failed */
-    uint64_t closed_ns; /* the last FLUSH of the handle; 0: none */
-    bool flock, ends;   /* ends: its RELEASE has come */
+    uint64_t id, handle;             /* handle 0: it is closed, but the unlock has failed */
+    uint64_t closed_ns;              /* the last FLUSH of the handle; 0: none */
+    bool flock, ends;                /* ends: its RELEASE has come */
     struct saved_lock_owner *record; /* or NULL */
 };
 

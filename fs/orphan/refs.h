@@ -11,7 +11,7 @@ struct refs {
     GHashTable *dirs; /* a set of struct saved_directory (removed_dir.c) */
     uint64_t ticket;
     struct saved_scans *scans;
-    bool awaited;                 /* the keeper waits for references to be dropped */
+    bool awaited; /* the keeper waits for references to be dropped */
 
     pthread_mutex_t evict_lock; /* held while evict runs */
     volume_evict_fn *evict;

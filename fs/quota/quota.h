@@ -83,7 +83,7 @@ struct quota_report {
     struct quota_record record;
     struct quota_usage used;
     char *path;
-    uint32_t uid;      /* of the directory */
+    uint32_t uid;     /* of the directory */
     bool public_path; /* every user can find the path by listing directories */
     GArray *users;    /* struct quota_user, sorted; empty unless it counts users */
 };

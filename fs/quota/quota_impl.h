@@ -19,10 +19,10 @@ struct quota_state {
     pthread_mutex_t lock; /* a leaf; guards all of this and the accounts */
     bool stopping;
     struct quota_thread refresher, walker;
-    GHashTable *accounts; /* usage_id -> struct account (enforce.c) */
-    uint64_t tickets;     /* orders the reads of accounts */
-    uint64_t valid_ns;    /* how long an allowance lasts; tests change it */
-    bool walks;           /* tests stop the walker from starting */
+    GHashTable *accounts;     /* usage_id -> struct account (enforce.c) */
+    uint64_t tickets;         /* orders the reads of accounts */
+    uint64_t valid_ns;        /* how long an allowance lasts; tests change it */
+    bool walks;               /* tests stop the walker from starting */
     _Atomic unsigned holders; /* quota_note_holders */
 };
 
@@ -31,7 +31,7 @@ void quota_thread_wake(struct volume *v, struct quota_thread *t); /* with the lo
 
 /* --- enforce.c --- */
 GHashTable *accounts_create(void);
-void accounts_refresh_wanted(struct volume *v); /* the refresher's work */
+void accounts_refresh_wanted(struct volume *v);            /* the refresher's work */
 void account_invalidate(struct volume *v, uint32_t quota); /* its limits or its tree have changed */
 /* The record, and the usage including this mount's buffers. ret_record->which 0: there is no such quota. */
 NODISCARD int account_read(struct volume *v, usage_id id, struct quota_record *ret_record,

@@ -54,9 +54,9 @@ struct salvage {
     GArray *files, *content_ids;         /* struct file, fs_ino; both ascending */
     GHashTable *dirs, *damages, *strays; /* by number */
     GArray *findings;
-    uint64_t mount;          /* no inode has this mount number, or a later one */
-    struct ino_range inos;   /* for new inodes */
-    struct dir *lost_found;  /* NULL until it is needed */
+    uint64_t mount;         /* no inode has this mount number, or a later one */
+    struct ino_range inos;  /* for new inodes */
+    struct dir *lost_found; /* NULL until it is needed */
     bool has_quotas;
 };
 

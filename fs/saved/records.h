@@ -67,7 +67,7 @@ struct saved_server {
 struct saved_request {
     uint16_t started;     /* it may have had an effect */
     uint16_t owes_unlock; /* a FLUSH that must run even if it is answered */
-    uint32_t crashes; /* of a thread that was serving it */
+    uint32_t crashes;     /* of a thread that was serving it */
     uint8_t headroom[16];
     uint64_t
         header[5]; /* struct fuse_in_header, with unique 0 if there is none; the rest follows */

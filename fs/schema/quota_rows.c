@@ -3,9 +3,9 @@
 
 #include <errno.h>
 
-#define USAGE_KEY  7
+#define USAGE_KEY      7
 #define USER_USAGE_KEY 10
-#define RECORD_KEY 8
+#define RECORD_KEY     8
 
 static size_t record_size(uint32_t quota)
 {

@@ -12,7 +12,7 @@
  * another group, which the client learns only from a request for that shard alone. It is refused
  * if it meets another mount's delegation, which it must not recall. Then prefetching pauses. */
 #define PREFETCH_MS 1000
-#define REST_NS  UINT64_C(10000000000)
+#define REST_NS     UINT64_C(10000000000)
 
 #define PREFETCH_DIRS 16
 

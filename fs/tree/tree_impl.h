@@ -7,10 +7,10 @@
 #include "fs/quota/quota.h"
 #include "fs/tree/tree.h"
 
-#define LARGE_DIRECTORY 4096 /* entries beyond which new files' inodes go to hashed shards */
+#define LARGE_DIRECTORY     4096 /* entries beyond which new files' inodes go to hashed shards */
 #define MANY_SUBDIRECTORIES 16   /* from so many on, new ones go to other shards */
-#define LINK_MAX_NLINK  UINT32_C(0x7fffffff)
-#define XATTR_VALUE_MAX KIB(64)
+#define LINK_MAX_NLINK      UINT32_C(0x7fffffff)
+#define XATTR_VALUE_MAX     KIB(64)
 
 /* --- name.c --- */
 NODISCARD int volume_check_name(const char *name);

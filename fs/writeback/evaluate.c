@@ -147,7 +147,8 @@ bool evaluate_write(const struct kv_write *w, uint64_t time, struct arena *a,
 struct written {
     struct bytes key;
     struct known_value value;
-    uint64_t extended; /* to this length at least, by an empty WRITE that only ADD64s have followed */
+    uint64_t
+        extended; /* to this length at least, by an empty WRITE that only ADD64s have followed */
 };
 
 static struct written *find_written(struct written *all, uint32_t n, struct bytes key)

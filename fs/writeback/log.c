@@ -18,10 +18,10 @@ struct log_batch {
     struct batch *writes;
     uint64_t number, session, began_ns;
     unsigned changes;
-    GArray *inos; /* whose keys it writes */
+    GArray *inos;       /* whose keys it writes */
     GPtrArray *records; /* the same, as SAVED_LOGGED_INODE */
-    bool sent;    /* the sender's: at least once, */
-    uint64_t seq; /* the last time with this number */
+    bool sent;          /* the sender's: at least once, */
+    uint64_t seq;       /* the last time with this number */
 };
 
 static struct log_batch *oldest(const struct writeback *wb)

@@ -14,7 +14,7 @@
 #include "cluster/base/rng.h"
 #include "fs/writeback/writeback.h"
 
-#define MILLISECONDS(n) ((n)*UINT64_C(1000000))
+#define MILLISECONDS(n) ((n) * UINT64_C(1000000))
 
 #define KEY_INODE_END   11 /* shard, tag, inode number */
 #define WORKERS_AT_ONCE 64
@@ -69,9 +69,9 @@ struct write_delegation {
     unsigned n_listed;
     uint64_t last_batch, used_ns; /* of its last change */
 
-    bool busy;      /* a worker sends its TAKE, CLEAN or RETURN */
+    bool busy;         /* a worker sends its TAKE, CLEAN or RETURN */
     uint64_t asked_ns; /* since when that has waited for the cluster; 0: it does not */
-    GArray *wanted; /* struct wanted_inode; NULL: no TAKE is wanted */
+    GArray *wanted;    /* struct wanted_inode; NULL: no TAKE is wanted */
     uint64_t no_take_until_ns, no_ahead_until_ns;
 };
 

@@ -29,17 +29,17 @@ struct table_options {
     bool trims_text; /* also in records that are passed on whole */
     /* Built-ins of the previous stage wrote the rows, so nothing is cleaned up or suspected. */
     bool exact;
-    bool escaped;     /* they wrote the escapes of row_append_field */
-    bool blank_rows;  /* in a file of one column, a blank line is a row */
-    bool quotes_blank; /* it is passed on as "", because engines skip blank lines */
-    unsigned legacy;   /* the level of spec_use_legacy_tables; 0: it does not apply */
-    bool keeps_blank;  /* a blank line is a row in any file, as below level 6 */
+    bool escaped;       /* they wrote the escapes of row_append_field */
+    bool blank_rows;    /* in a file of one column, a blank line is a row */
+    bool quotes_blank;  /* it is passed on as "", because engines skip blank lines */
+    unsigned legacy;    /* the level of spec_use_legacy_tables; 0: it does not apply */
+    bool keeps_blank;   /* a blank line is a row in any file, as below level 6 */
     bool refuses_blank; /* a blank row is an error, because other tasks may have skipped theirs */
-    bool joins;        /* each side of a join has its own columns */
-    bool first_only;  /* the spec needs one column, so a file of blank lines has one */
-    bool selects;     /* the map is @select */
-    bool keyed;       /* a built-in takes its key from whole records */
-    bool by_position; /* there are headers, and the spec has a column's number */
+    bool joins;         /* each side of a join has its own columns */
+    bool first_only;    /* the spec needs one column, so a file of blank lines has one */
+    bool selects;       /* the map is @select */
+    bool keyed;         /* a built-in takes its key from whole records */
+    bool by_position;   /* there are headers, and the spec has a column's number */
     /* Records must be UTF-8 and well-formed, and have as many fields as the first. CSV is not
      * checked in specs that earlier releases accepted, nor are lines without a header. */
     bool strict;
@@ -48,10 +48,10 @@ struct table_options {
     bool check_quotes; /* lines must not look as if they were CSV */
     bool check_header; /* nor the header, as if the previous stage had printed none */
     bool same_columns; /* the map cannot tell the columns, so all headers must agree */
-    char *encoding; /* a name for iconv(3), or "bytes" for any; NULL: UTF-8 */
-    char point;     /* the decimal point: '.' or ',' */
-    bool own_point; /* the spec names it */
-    char **nulls;   /* the spellings of an empty field; NULL: none */
+    char *encoding;    /* a name for iconv(3), or "bytes" for any; NULL: UTF-8 */
+    char point;        /* the decimal point: '.' or ',' */
+    bool own_point;    /* the spec names it */
+    char **nulls;      /* the spellings of an empty field; NULL: none */
     /* The last column, from 1, at which a key of `sort` or `partition` begins; 0: not checked. */
     unsigned sort_column;
     struct field_set filter_fields; /* the pipeline_fields of the map; they count as numbered */

@@ -27,12 +27,12 @@ struct condition {
     bool less, equal, greater; /* the outcomes that satisfy it; a match counts as equal */
     char *constant;
     bool numeric;
-    bool word;             /* the constant is unquoted text for = or !=, so it may be a mistake */
-    bool null;             /* it is an unquoted null, which only JSON has */
-    unsigned date_bytes;   /* it begins with a date or time of this length, and is for < or > */
-    bool has_offset;       /* that has an offset from UTC, so fields are compared with `time` */
-    bool two_words;        /* it is a date and a time without quotes */
-    bool has_operator;     /* it begins with one, and `lookalike` is the condition with that */
+    bool word;           /* the constant is unquoted text for = or !=, so it may be a mistake */
+    bool null;           /* it is an unquoted null, which only JSON has */
+    unsigned date_bytes; /* it begins with a date or time of this length, and is for < or > */
+    bool has_offset;     /* that has an offset from UTC, so fields are compared with `time` */
+    bool two_words;      /* it is a date and a time without quotes */
+    bool has_operator;   /* it begins with one, and `lookalike` is the condition with that */
     struct iso_time time;
     struct number number;  /* points into `constant` */
     regex_t *pattern;      /* NULL: it is a comparison */

@@ -190,8 +190,8 @@ int submit_check_text(struct submit *s)
     if (!job_name_ok((const char *)s->name.p, s->name.n))
         return errmsg_set(
             &s->msg, -ERR_CONFIG,
-            "%s: not a valid job name (ASCII letters, digits, ._+@- and at most %d of them)", s->file,
-            JOB_NAME_MAX);
+            "%s: not a valid job name (ASCII letters, digits, ._+@- and at most %d of them)",
+            s->file, JOB_NAME_MAX);
     int rc = spec_parse(s->file, s->text, s->n, &spec, &s->msg);
     if (rc == 0)
         rc = check_level(s, spec);

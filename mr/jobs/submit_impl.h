@@ -22,7 +22,7 @@ struct submit {
     uint32_t gid;     /* its group */
     char *text;
     size_t n;
-    struct bytes preview; /* of the input, for `mode: check`; in the arena */
+    struct bytes preview;      /* of the input, for `mode: check`; in the arena */
     const char *preview_error; /* with that, the job fails; NULL: there is none */
     bool lost;         /* it has not got the name: a record there is that of another submission */
     uint64_t run;      /* the run that is submitted now; 0: none */

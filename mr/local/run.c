@@ -43,16 +43,16 @@ struct run {
     struct split_record *side; /* of spec->files */
     int sections;              /* file with what the maps give to the reduce; -1: there is none */
     uint64_t sections_end;
-    GArray *runs;          /* of struct fetched_run: what is in there */
-    struct bytes headings; /* of this stage, if it needs them */
-    struct enc header;     /* the row that the present task has reported (header_row.h) */
+    GArray *runs;              /* of struct fetched_run: what is in there */
+    struct bytes headings;     /* of this stage, if it needs them */
+    struct enc header;         /* the row that the present task has reported (header_row.h) */
     struct bytes first_header; /* the first one of its phase; or none */
     struct bytes map_header;
     struct enc own_columns;    /* that the present task has reported */
     struct column_map columns; /* of the earlier tasks of this stage */
-    unsigned headers_due;  /* for parts that have ended before there was one */
-    int part;              /* where the task writes, if not straight to standard output; -1 */
-    uint64_t skipped;      /* records, of this stage */
+    unsigned headers_due;      /* for parts that have ended before there was one */
+    int part;                  /* where the task writes, if not straight to standard output; -1 */
+    uint64_t skipped;          /* records, of this stage */
     struct errmsg *msg;
 };
 

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#define BLANKS " \t\n"
+#define BLANKS         " \t\n"
 #define NO_BREAK_SPACE "\u00a0"
 
 static bool is_any(const char *word, const char *choices)

@@ -44,17 +44,17 @@ struct table_reader {
     const struct where *where;
     uint8_t side;        /* of table_begin_side */
     unsigned side_width; /* the number of table_expect_headings; 0: not known */
-    bool allow_missing; /* conditions on columns that the header lacks are ignored */
-    uint64_t origin;    /* where in the file the text begins; TABLE_NO_OFFSET: unknown */
-    uint64_t skip;      /* bytes still to come that are not below the header */
-    uint64_t offset;    /* of buffer[0], from the origin */
-    uint64_t line;      /* of the next record, from the origin */
-    uint64_t titles;    /* stats.titles of the files before it */
+    bool allow_missing;  /* conditions on columns that the header lacks are ignored */
+    uint64_t origin;     /* where in the file the text begins; TABLE_NO_OFFSET: unknown */
+    uint64_t skip;       /* bytes still to come that are not below the header */
+    uint64_t offset;     /* of buffer[0], from the origin */
+    uint64_t line;       /* of the next record, from the origin */
+    uint64_t titles;     /* stats.titles of the files before it */
 
     /* reader.c: from bytes to text. */
     GByteArray *pending; /* the file's head until `started`, then an incomplete character */
     bool started;
-    bool head_only; /* stop after the header */
+    bool head_only;  /* stop after the header */
     bool has_header; /* table_examine_head has found it, perhaps beyond what is fed */
     struct text_form form;
     GIConv converter;        /* NULL: none */
@@ -91,8 +91,8 @@ struct table_reader {
     /* records.c */
     struct splitter splitter;
     uint64_t below_title; /* the line after it; its last record may have several */
-    bool has_quotes;   /* anywhere in the buffer, if options->check_quotes */
-    bool verbatim;     /* its selected fields need no check, and no change but for their quotes */
+    bool has_quotes;      /* anywhere in the buffer, if options->check_quotes */
+    bool verbatim; /* its selected fields need no check, and no change but for their quotes */
     struct table_text run; /* records that have not been passed on yet */
     struct bytes *batch;   /* or rows */
     unsigned n_rows;

@@ -206,7 +206,7 @@ static bool is_verbatim(const struct table_reader *r)
     size_t at = 0;
     for (; at + sizeof odd <= r->length; at += sizeof odd)
         for (size_t i = 0; i < sizeof odd; i++)
-            odd[i] |= (int8_t) - ((int8_t)r->buffer[at + i] <= 0);
+            odd[i] |= (int8_t)-((int8_t)r->buffer[at + i] <= 0);
     return !memchr(odd, -1, sizeof odd) && is_plain_ascii(bytes_of(r->buffer + at, r->length - at));
 }
 

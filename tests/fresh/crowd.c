@@ -29,7 +29,7 @@ enum what { CREATE, LINK, RENAME, REMOVE, WHATS };
 static struct {
     int64_t names; /* made and not removed */
     uint64_t done[WHATS];
-} * all; /* of all processes */
+} *all; /* of all processes */
 
 static int act(enum what what, const char *from, const char *to)
 {

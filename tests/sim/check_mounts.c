@@ -144,7 +144,8 @@ static void take_state(struct sim_mounts *all, uint32_t gid, const struct kv *kv
         const struct kv_delegation *d = kv_delegation_at(table, i);
         unsigned state = kv_shard(kv, d->shard)->state;
         CHECK(s, state == SHARD_OWNED || state == SHARD_MOVING,
-              "group %u has a delegation of shard %u, which it has closed or given away", gid, d->shard);
+              "group %u has a delegation of shard %u, which it has closed or given away", gid,
+              d->shard);
         seen->all[i] = summarize(all, d);
     }
     check_exclusive(all, seen, kv);

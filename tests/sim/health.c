@@ -25,7 +25,7 @@
 #define NODES     5 /* at most */
 #define GROUPS    2 /* besides group 0, at most */
 #define LOOK      MS(40)
-#define TIME_OUT  MS((uint64_t)ELECTION_TICKS * TICK_MS)
+#define TIME_OUT  MS((uint64_t)ELECTION_TICKS *TICK_MS)
 #define ELECTION  (8 * TIME_OUT) /* up to two time-outs each, and votes may be split */
 #define NOTICED   (2 * TIME_OUT) /* nobody can know of a silent fault before */
 #define SETTLE    MS(500)        /* so long a survey asks again when leaders change */
@@ -132,7 +132,8 @@ static void check_serves_without(struct sim *s, unsigned victim)
     uint64_t deadline = s->now + ELECTION;
     sim_step(s, s->now + TIME_OUT);
     for (uint32_t gid = 0; gid <= s->profile.groups; gid++) {
-        while (in_use(s, gid) && !(find_leader(s, gid, &st) && goal[gid] && st.commit >= goal[gid])) {
+        while (in_use(s, gid) &&
+               !(find_leader(s, gid, &st) && goal[gid] && st.commit >= goal[gid])) {
             CHECK(s, s->now < deadline, "health was content, but group %u stops without n%u", gid,
                   victim);
             goal[gid] = goal[gid] ? goal[gid] : st.last;
@@ -288,8 +289,8 @@ static void run(uint64_t seed)
     check_no_alarm(s, SEC(10));
     for (enum harm harm = 0; harm < HARMS; harm++)
         play_round(s, harm);
-    printf("seed %" G_GUINT64_FORMAT ": %u nodes, %u groups, %" G_GUINT64_FORMAT " snapshots\n", seed,
-           s->n, profile.groups + 1, s->counters.snapshots);
+    printf("seed %" G_GUINT64_FORMAT ": %u nodes, %u groups, %" G_GUINT64_FORMAT " snapshots\n",
+           seed, s->n, profile.groups + 1, s->counters.snapshots);
     sim_destroy(s);
 }
 

@@ -25,7 +25,7 @@ uint64_t keeper_lease(struct sim *s);
 struct sim_keeper *keeper_create(struct sim_client *k);
 void keeper_destroy(struct sim_keeper *p);
 
-void keeper_run(struct sim_keeper *p); /* each time its client does something */
+void keeper_run(struct sim_keeper *p);    /* each time its client does something */
 void keeper_leaves(struct sim_keeper *p); /* its session is about to be closed */
 
 /* A request begins. */

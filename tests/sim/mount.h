@@ -56,7 +56,7 @@ struct hold {
     struct call *call;   /* the one TAKE, CLEAN or RETURN in flight */
     uint32_t taking;     /* the inodes that this TAKE claims */
     struct call *held_up;
-    bool overtaken;      /* a group was forgotten while it was in flight */
+    bool overtaken; /* a group was forgotten while it was in flight */
 };
 
 enum thread_step {

@@ -36,8 +36,8 @@
 #define SCRUB_UNITS       1026
 #define SCRUB_DONE_BYTES  ((SCRUB_UNITS + 7) / 8)
 /* In place of the hash of a piece with a lost value. Such a piece is verified, but not compared. */
-#define SCRUB_NO_HASH 0
-#define SCRUB_CURSOR_MAX  (KEY_MAX + 8) /* an internal key and a byte more */
+#define SCRUB_NO_HASH    0
+#define SCRUB_CURSOR_MAX (KEY_MAX + 8) /* an internal key and a byte more */
 
 #define SCRUB_GROUP_ISSUES_MAX NODES_MAX
 #define SCRUB_STATE_ISSUES_MAX (2 * NODES_MAX)

@@ -81,7 +81,7 @@ static void tell(const struct rescue_cmd *c)
                r->lost, c->shards);
     if (r->behind > 0)
         printf("%u of %" PRIu64 " shards are old copies from before they moved to another group: "
-                                "later writes to them are lost\n",
+               "later writes to them are lost\n",
                r->behind, c->shards);
     if (r->patched_files > 0 || r->damaged_values > 0)
         printf("Some file data is damaged (known blocks: %zu; absent, short or unreadable page "

@@ -53,8 +53,8 @@ struct rescue_report {
     unsigned lost;   /* shards that are empty now, or lack something */
     unsigned behind; /* shards that are as they were before another group got them */
     unsigned snapshots, lost_snapshots; /* that group 0 lists; of these, the removed ones */
-    unsigned patched_files;             /* page files that were absent, short or partly unreadable */
-    size_t damaged_values;              /* that the stores have listed; no page is read to find more */
+    unsigned patched_files; /* page files that were absent, short or partly unreadable */
+    size_t damaged_values;  /* that the stores have listed; no page is read to find more */
 };
 
 /* from: the old data directory, which nobody has open, of the node that `id` names. to: has nothing

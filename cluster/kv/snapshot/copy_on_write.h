@@ -24,8 +24,8 @@ struct cow {
     struct round *round;
     const struct shard_marks *marks; /* by shard */
     struct arena *arena;
-    struct overlay rows;                    /* to be put, or deleted unless they exist */
-    struct cow_shard shards[VERSIONS_MAX];  /* these store bodies afterwards */
+    struct overlay rows;                   /* to be put, or deleted unless they exist */
+    struct cow_shard shards[VERSIONS_MAX]; /* these store bodies afterwards */
     unsigned n_shards;
     uint32_t n_bodies; /* named so far */
     uint64_t copied;   /* bytes of old values that it stores again */

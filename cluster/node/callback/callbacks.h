@@ -94,7 +94,7 @@ void callbacks_run(struct callbacks *c);
 /* --- mounts that listen ----------------------------------------------------------------------- */
 
 enum callbacks_want {
-    CALLBACKS_TELL,  /* recalls only: the lease may expire, and then no change waits for the mount */
+    CALLBACKS_TELL, /* recalls only: the lease may expire, and then no change waits for the mount */
     CALLBACKS_LEASE, /* also renew the lease */
 };
 

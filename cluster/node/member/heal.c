@@ -22,7 +22,7 @@
 #define REPORTS_DUE_MS 2500 /* after they were asked for, all nodes that are up have reported */
 #define REPORT_OLD_MS  5000
 #define ZONES_DUE_MS   3000 /* nodes that start together publish their zones within this time */
-#define COUNT_STEPS    32 /* in which the time up to heal-after is logged */
+#define COUNT_STEPS    32   /* in which the time up to heal-after is logged */
 #define STEP_MAX_MS    10000
 /* Percent of a disk below which a node receives no more. The gap to PLACEMENT_SPACE_KEPT absorbs
  * errors in the estimated sizes. */

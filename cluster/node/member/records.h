@@ -12,7 +12,8 @@
 
 /* As this node has applied it; empty: absent. Borrowed until the next entry is applied. */
 struct bytes record_applied(const struct group *g0, const char *name);
-bool record_says_auto(const struct group *g0); /* placement is automatic (base/placement/capacity.h) */
+/* Whether placement is automatic (base/placement/capacity.h). */
+bool record_says_auto(const struct group *g0);
 /* At group 0's leader. 1: proposed. 0: that is the applied value. Errors of records_judge and
  * group_propose. */
 NODISCARD int record_propose(struct group *g0, const char *name, struct bytes value);

@@ -32,7 +32,7 @@ struct repair {
     struct arena arena;
     struct damaged_value value;
     uint64_t ticket;
-    raft_index index; /* applied when it began */
+    raft_index index;       /* applied when it began */
     uint64_t began, ask_at; /* ticks */
     GArray *answered;       /* raft_id */
     GQueue copies;          /* struct copy, not used yet */
@@ -57,7 +57,7 @@ struct page_repair {
     uint64_t retry_at, retry_ms;
     /* Ticks: a value was lost; a pass began that retries; the last one began that has ended. */
     uint64_t lost_at, retry_began, retried_at;
-    uint64_t links; /* the sum of the members' links: it changes when one returns */
+    uint64_t links;               /* the sum of the members' links: it changes when one returns */
     struct damage_counts counted; /* in the node's counters */
 };
 
@@ -102,7 +102,8 @@ static struct silence ask_members(struct repair *r)
         if (p && p->link && p->link->level < LEVEL_7) {
             s.is_older = true;
         } else if (p) {
-            s.is_awaited |= n->now - (p->link ? r->began : MIN(p->missed_at, r->began)) < TICKS(PAGE_WAIT_MS);
+            s.is_awaited |=
+                n->now - (p->link ? r->began : MIN(p->missed_at, r->began)) < TICKS(PAGE_WAIT_MS);
             if (p->link && is_due)
                 CONN_ANSWER(n, p->link->token, page_ask, 0, &m);
         }
@@ -336,7 +337,8 @@ static bool is_retry_due(struct group *g)
     const uint64_t links = sum_of_links(g);
     if (all->retries_lost || (links == all->links && g->node->now < all->retry_at))
         return false;
-    all->retry_ms = links == all->links ? CLAMP(2 * all->retry_ms, RETRY_MS, RETRY_MAX_MS) : RETRY_MS;
+    all->retry_ms =
+        links == all->links ? CLAMP(2 * all->retry_ms, RETRY_MS, RETRY_MAX_MS) : RETRY_MS;
     all->retry_at = g->node->now + TICKS(all->retry_ms);
     all->links = links;
     return true;
@@ -428,7 +430,8 @@ int serve_page_copy(struct conn *c, uint64_t id, struct bytes body)
 static void page_repair_create(struct group *g)
 {
     g->page_repair = g_new(struct page_repair, 1);
-    *g->page_repair = (struct page_repair){.repairs = g_ptr_array_new_with_free_func(repair_destroy)};
+    *g->page_repair =
+        (struct page_repair){.repairs = g_ptr_array_new_with_free_func(repair_destroy)};
 }
 
 static void page_repair_store_closing(struct group *g)

@@ -148,8 +148,8 @@ struct inspection {
     bool is_refill, may_reject;
     struct verify *verify;
     bool is_reading_pages;
-    struct pages *own; /* for that job; may be NULL */
-    bool has_pages;    /* says the state; else a member may be too old to repair a value */
+    struct pages *own;         /* for that job; may be NULL */
+    bool has_pages;            /* says the state; else a member may be too old to repair a value */
     bool is_paged[SHARDS_MAX]; /* is_same_in_own */
     _Atomic bool cancel;
 };

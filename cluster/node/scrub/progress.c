@@ -162,7 +162,8 @@ static bool has_read(const struct scrub_answer *a)
 
 /* Each store has table files of its own. And a replica that lacks a page must not outvote the one that
  * has it. */
-static bool is_comparable(const struct scrub_progress *p, const struct scrub_answer *all, unsigned n)
+static bool is_comparable(const struct scrub_progress *p, const struct scrub_answer *all,
+                          unsigned n)
 {
     for (unsigned i = 0; i < n; i++)
         if (has_read(&all[i]) && all[i].hash == SCRUB_NO_HASH)
@@ -177,8 +178,8 @@ static bool agree(bool compares, const struct scrub_answer *a, const struct scru
 }
 
 /* An answer that more than half of all voters gave, and at least two; NULL: there is none. */
-static const struct scrub_answer *majority_of(bool compares,
-                                              const struct scrub_answer *all, unsigned n)
+static const struct scrub_answer *majority_of(bool compares, const struct scrub_answer *all,
+                                              unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         unsigned voters = 0, same = 0;
@@ -194,9 +195,8 @@ static const struct scrub_answer *majority_of(bool compares,
 
 /* Of the answers that count, the one that has come least far, so that nothing is skipped. NULL:
  * nobody could read the piece. */
-static const struct scrub_answer *slowest_of(bool compares,
-                                             const struct scrub_answer *all, unsigned n,
-                                             const struct scrub_answer *majority)
+static const struct scrub_answer *slowest_of(bool compares, const struct scrub_answer *all,
+                                             unsigned n, const struct scrub_answer *majority)
 {
     const struct scrub_answer *slowest = NULL;
     for (unsigned i = 0; i < n; i++) {
@@ -257,7 +257,8 @@ const struct scrub_answer *scrub_progress_take(struct scrub_progress *p,
         if (issue && a->node == issue->node)
             patient = a;
     }
-    if (patient && judge_patient(p, all, n, patient, majority && agree(compares, patient, majority)))
+    if (patient &&
+        judge_patient(p, all, n, patient, majority && agree(compares, patient, majority)))
         return patient;
     move_on(p, slowest);
     return NULL;

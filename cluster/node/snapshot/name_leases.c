@@ -3,9 +3,9 @@
 
 void name_leases_init(struct name_leases *l, uint64_t now)
 {
-    *l = (struct name_leases){
-        .until = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
-        .inherited = now + SNAPSHOT_NAME_LEASE_MS};
+    *l = (struct name_leases){.until =
+                                  g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
+                              .inherited = now + SNAPSHOT_NAME_LEASE_MS};
 }
 
 void name_leases_finish(struct name_leases *l)

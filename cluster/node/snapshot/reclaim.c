@@ -16,13 +16,13 @@
 #define REST_PER_SWEEP 2
 
 struct reclaim {
-    uint64_t ask;       /* for the entry in the log; 0: there is none */
+    uint64_t ask;        /* for the entry in the log; 0: there is none */
     enum kv_command cmd; /* that entry's */
-    uint64_t asked_ns;  /* when it was proposed */
-    uint64_t resume_ns; /* while clients write, the next sweep waits until then */
-    bool check;         /* bodies and marks are to be looked at */
-    bool sweep;         /* a shard may need a sweep */
-    unsigned shard;     /* the one that was swept last */
+    uint64_t asked_ns;   /* when it was proposed */
+    uint64_t resume_ns;  /* while clients write, the next sweep waits until then */
+    bool check;          /* bodies and marks are to be looked at */
+    bool sweep;          /* a shard may need a sweep */
+    unsigned shard;      /* the one that was swept last */
 
     struct group *group;
     struct prefetch inputs;      /* of the next sweep */

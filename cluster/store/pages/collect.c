@@ -21,8 +21,8 @@
 #define ROW_PART          8
 #define FLUSH_EXTRA_BYTES KIB(256)
 #define SHARED_MANY       8
-#define SURVEY_FILES 1024 /* are looked at under the lock at a time */
-#define REMOVALS_MAX 64   /* in a pass */
+#define SURVEY_FILES      1024 /* are looked at under the lock at a time */
+#define REMOVALS_MAX      64   /* in a pass */
 
 /* --- the values in a file --------------------------------------------------------------------- */
 

@@ -48,9 +48,9 @@ struct page_file {
     struct file_counts counts;
     uint64_t first_batch, last_batch; /* that changed its counts; 0: before the opening */
     /* lock: */
-    uint32_t size;             /* in pages, with garbage and with what is still in the buffer */
-    uint32_t written;          /* the pages before this one are in the file */
-    bool is_open;              /* it may get more pages, or is not synced yet */
+    uint32_t size;    /* in pages, with garbage and with what is still in the buffer */
+    uint32_t written; /* the pages before this one are in the file */
+    bool is_open;     /* it may get more pages, or is not synced yet */
     /* It is an offered file itself, so it may take more of that file's pages. One that was there at the
      * opening may be a shorter copy, which a transfer has brought. False once it is being removed. */
     bool is_linked;
@@ -67,7 +67,7 @@ struct page_file {
     uint64_t shared_until;
     uint8_t shared_for; /* the length of that wait */
     uint32_t copied;    /* pages, to empty it */
-    bool is_kept;     /* it could not be removed, and stays until the store is opened again */
+    bool is_kept;       /* it could not be removed, and stays until the store is opened again */
 };
 
 /* Keeps page files from being removed. A view needs those that had live pages when it was opened.
@@ -95,7 +95,7 @@ struct appender {
 
     _Atomic bool needs_dir_sync;
     _Atomic bool has_format; /* store_ops.require_pages has succeeded */
-    _Atomic int err; /* stays: a second sync could succeed without the data */
+    _Atomic int err;         /* stays: a second sync could succeed without the data */
 };
 
 /* With `lock`. In pages. */
@@ -112,9 +112,9 @@ struct pages {
     struct store *tables;
     struct pages_config config; /* with a copy of `dir` */
     pthread_mutex_t write_lock, disk_lock, lock;
-    _Atomic bool has_maps; /* false: it has never had any, so none is looked for */
+    _Atomic bool has_maps;    /* false: it has never had any, so none is looked for */
     _Atomic bool stores_list; /* pages_store_list */
-    _Atomic int err;       /* of a write or flush: nothing more is written */
+    _Atomic int err;          /* of a write or flush: nothing more is written */
 
     /* (both) */
     uint64_t batch;    /* the number of the last one that changed a map */
@@ -130,7 +130,7 @@ struct pages {
     GTree *damaged;            /* (both, but for is_lost) struct damaged_value by key */
     _Atomic size_t n_damaged;
     struct damage_counts damage; /* but for `damaged` */
-    bool has_unflushed_damage; /* the list has changed, which no entry of the log brings back */
+    bool has_unflushed_damage;   /* the list has changed, which no entry of the log brings back */
 
     struct appender appender;
     struct pace pace;
@@ -139,7 +139,7 @@ struct pages {
         struct arena arena;
         guint next;
         uint64_t unlinkable; /* the last file that could not be linked */
-        uint64_t taken; /* lock: pages so far */
+        uint64_t taken;      /* lock: pages so far */
     } offers;
     struct arena batch_arena;         /* write_lock */
     _Atomic uint64_t unflushed_bytes; /* of rows, since a flush began */
@@ -159,7 +159,7 @@ struct pages {
         bool is_collecting, is_joining; /* between the thresholds */
         bool owes_flush;                /* it has emptied a file since its last flush */
         uint64_t seen_collect, seen_batch;
-        bool is_calm; /* no map has changed for a second */
+        bool is_calm;      /* no map has changed for a second */
         unsigned n_shared; /* victims in a row that had another link */
     } pass;
 };

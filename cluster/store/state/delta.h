@@ -44,7 +44,7 @@ uint64_t delta_offer_size(const struct delta_offer *o); /* of the stream, if all
 /* -ERR_INVALID: the bitmap has another length than the list asks for. */
 NODISCARD int delta_select(const struct delta_offer *o, struct bytes needed,
                            struct delta_selection **ret);
-void delta_selection_destroy(struct delta_selection *s);       /* NULL is fine */
+void delta_selection_destroy(struct delta_selection *s);        /* NULL is fine */
 uint64_t delta_selection_size(const struct delta_selection *s); /* of the stream */
 
 #define DELTA_LIST UINT32_MAX

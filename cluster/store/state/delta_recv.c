@@ -143,7 +143,7 @@ static void reuse(struct delta_writer *w, guint i, const char *dir, const char *
     g_autofree char *to = g_build_filename(w->new_dir, f->name, NULL);
     if (!is_needed(w, i) || w->fs->link(w->fs, from, to) < 0)
         return;
-    w->needed[i / 8] &= (uint8_t) ~(1u << (i % 8));
+    w->needed[i / 8] &= (uint8_t)~(1u << (i % 8));
     w->plan.size -= f->size;
     w->plan.reused += f->size;
 }

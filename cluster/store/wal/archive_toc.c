@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/store/wal/archive_toc.h"
 
-#define TOC_VERSION           1u
-#define TOC_VERSION_SIDES     2u
-#define ITEM_HEAD_BYTES       8
-#define SIDE_BYTES            36u
+#define TOC_VERSION       1u
+#define TOC_VERSION_SIDES 2u
+#define ITEM_HEAD_BYTES   8
+#define SIDE_BYTES        36u
 
 static void put_span(struct enc *e, uint32_t gid, const struct log_span *s)
 {

@@ -16,10 +16,10 @@
 struct side_file {
     uint64_t id;
     uint32_t gid;
-    uint64_t bytes; /* written, or being written */
+    uint64_t bytes;       /* written, or being written */
     uint64_t first, last; /* the lowest and the highest entry that has pages in it; 0: none */
-    uint64_t kept;  /* no entry above it is left, after truncations and resets */
-    uint64_t seq;   /* the last segment that refers to it; 0: none does */
+    uint64_t kept;        /* no entry above it is left, after truncations and resets */
+    uint64_t seq;         /* the last segment that refers to it; 0: none does */
     /* The durable batch since which no entry needs it. 0: one may. */
     uint64_t freed_in;
     struct disk_file *file; /* open while it is the next or the current one */

@@ -10,9 +10,9 @@ const char *health_name(enum health how);
 
 struct finding {
     enum health how;
-    const char *kind; /* for programs: "node-down" */
-    uint32_t node;    /* 0: it is about no single one */
-    char *text;       /* for people, with what to do */
+    const char *kind;   /* for programs: "node-down" */
+    uint32_t node;      /* 0: it is about no single one */
+    char *text;         /* for people, with what to do */
     const char *result; /* for programs, of a scrub or backup that ended age_s ago; or NULL */
     uint64_t age_s;
     bool awaited; /* `health --wait` does not return before it is gone */
@@ -35,7 +35,7 @@ struct health_view {
     bool restoring;                              /* from a backup (base/proto/restoring.h) */
     /* The certificates of the client that asks. cert_name NULL: it has none, or a node's. */
     const char *cert_name;
-    uint64_t cert_ends, authority_ends; /* since 1970; 0: there is none */
+    uint64_t cert_ends, authority_ends;        /* since 1970; 0: there is none */
     const struct delegation_list *delegations; /* may be NULL */
     const struct detours *detours;             /* may be NULL */
     const struct older_mounts *older_mounts;   /* may be NULL */

@@ -245,10 +245,11 @@ static void judge_lone_nodes(const struct health_view *v, const struct zones *zo
     for (unsigned i = 0; i < n; i++) {
         const char *zone = zones_name(zones, all[i]);
         if (zone && reply_of(v, all[i]) && zones_shared(zones, all[i], all, n) == 0)
-            findings_add(ret, HEALTH_WELL, "lone-in-zone", all[i],
-                         "n%u is the only node of zone %s, so healing would pause if it failed; add "
-                         "a second node there: raftfsctl node add --zone %s",
-                         all[i], zone, zone);
+            findings_add(
+                ret, HEALTH_WELL, "lone-in-zone", all[i],
+                "n%u is the only node of zone %s, so healing would pause if it failed; add "
+                "a second node there: raftfsctl node add --zone %s",
+                all[i], zone, zone);
     }
 }
 

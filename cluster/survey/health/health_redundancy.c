@@ -144,8 +144,9 @@ static void judge_replicas(const struct health_view *v, GArray *first, GArray *r
         else if (u->state == REPLICA_DISK_FULL)
             g_string_append(text, "; give it more space");
         else if (u->state == REPLICA_DISK_HUNG)
-            g_string_append(text, "; check the disk. A node that answers is not healed: if the disk "
-                                  "is broken, kill its raftfsd");
+            g_string_append(text,
+                            "; check the disk. A node that answers is not healed: if the disk "
+                            "is broken, kill its raftfsd");
         findings_add(u->needed ? first : rest,
                      u->needed || disk || store ? HEALTH_DEGRADED : HEALTH_WELL,
                      u->state == REPLICA_DOWN ? "cut-off" : replica_state_name(u->state), u->node,

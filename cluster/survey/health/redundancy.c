@@ -234,7 +234,8 @@ enum outlook redundancy_without(const struct status_groups *g, const struct grou
     for (unsigned i = 0; i < count; i++)
         for (unsigned k = 0; k < n; k++)
             absent |= (uint64_t)(all[i].is.node == nodes[k]) << i;
-    return v->leader ? outlook_of(g, all, count, absent) : leaderless_outlook(v, all, count, absent);
+    return v->leader ? outlook_of(g, all, count, absent)
+                     : leaderless_outlook(v, all, count, absent);
 }
 
 bool redundancy_has_spare(const struct status_groups *g, const struct group_view *v)

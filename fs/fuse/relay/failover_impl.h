@@ -34,7 +34,7 @@ struct relay_nodes {
     bool searching; /* or leaving a node: one thread does that for all */
     int refused;    /* all nodes said this, at that time */
     uint64_t refused_ns;
-    GQueue under_way; /* struct relay_ask */
+    GQueue under_way;           /* struct relay_ask */
     struct saved_guest *record; /* its generation is atomic */
     bool was_silent;
     uint64_t checked_ns;

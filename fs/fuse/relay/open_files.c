@@ -28,7 +28,7 @@ struct relay_files {
     struct read_order orders[ORDERS];
 
     pthread_mutex_t lock; /* guards what follows */
-    GHashTable *open; /* a set of struct open_file */
+    GHashTable *open;     /* a set of struct open_file */
     unsigned n_readable;
     bool sleeping;
 };

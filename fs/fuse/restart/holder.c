@@ -21,13 +21,13 @@
 #include "fs/fuse/restart/command.h"
 #include "fs/fuse/restart/holdings.h"
 
-#define STABLE_NS UINT64_C(10000000000) /* a server that lives longer ends a series of crashes */
-#define CHECK_MS  15000
+#define STABLE_NS  UINT64_C(10000000000) /* a server that lives longer ends a series of crashes */
+#define CHECK_MS   15000
 #define QUIESCE_MS 10000
-#define EXIT_MS   15000 /* after that: it stops a private store */
-#define START_MS  30000
-#define STATUS_MS 50
-#define DEFER_MS  3000 /* a request waits so long for a server that is starting */
+#define EXIT_MS    15000 /* after that: it stops a private store */
+#define START_MS   30000
+#define STATUS_MS  50
+#define DEFER_MS   3000 /* a request waits so long for a server that is starting */
 
 enum phase {
     MOUNTING, /* the first server starts */

@@ -56,7 +56,8 @@ static int place_init(const struct daemon *d, fuse_ino_t node, struct place *ret
 {
     int err = snapdir_nodes_find(d->snapdir->nodes, node, &ret->key);
 
-    return err || !ret->key.snapshot ? err : volume_at(d->volume, ret->key.snapshot, &ret->snapshot);
+    return err || !ret->key.snapshot ? err
+                                     : volume_at(d->volume, ret->key.snapshot, &ret->snapshot);
 }
 
 static void place_finish_p(struct place *p)
@@ -525,8 +526,8 @@ static int list_snapshots(struct request *r, fs_ino dir, uint64_t cookie, volume
         err = check_ancestors(r->d, r, all[i].number, dir);
         if (err == -EACCES || err == -ESTALE)
             err = 0;
-        else if (err == 0 && !each(arg, all[i].name, ino_in_snapshot(dir, all[i].number),
-                                   S_IFDIR, COOKIE_FIRST + all[i].number, NULL))
+        else if (err == 0 && !each(arg, all[i].name, ino_in_snapshot(dir, all[i].number), S_IFDIR,
+                                   COOKIE_FIRST + all[i].number, NULL))
             break;
     }
     return err;

@@ -18,7 +18,7 @@ static inline bool snapdir_is(uint64_t id)
 }
 
 struct snapdir_key {
-    uint64_t root;     /* the ID of the .snap above it; for a .snap, the kernel's ID of its directory */
+    uint64_t root; /* the ID of the .snap above it; for a .snap, the kernel's ID of its directory */
     uint64_t snapshot; /* 0: it is a .snap */
     fs_ino ino;        /* for a .snap, its directory */
     fs_ino top;        /* in a snapshot: the directory of that .snap */

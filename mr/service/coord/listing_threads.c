@@ -25,8 +25,8 @@ struct search {
     struct volume_caller who;
     GPtrArray *patterns, *side; /* the spec's, which nobody changes */
     uint64_t split;
-    bool detect; /* compression, by the contents */
-    bool update; /* of an incremental job */
+    bool detect;                  /* compression, by the contents */
+    bool update;                  /* of an incremental job */
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
     bool incomplete;              /* it may have missed inputs */
     struct source base;

@@ -13,7 +13,7 @@
 
 struct result_copy {
     struct result_place at;
-    const char *delivery;       /* the same in each try of one delivery, and in no other of the job */
+    const char *delivery; /* the same in each try of one delivery, and in no other of the job */
     char name[FS_NAME_MAX + 1]; /* the hidden one, after result_copy_make */
     fs_ino made;                /* its inode; 0: none yet */
 };

@@ -18,7 +18,7 @@ struct in_files {
     const char *command;
     unsigned n;
     uint64_t bytes;
-    GString *origins; /* of the files, one on each line */
+    GString *origins;   /* of the files, one on each line */
     GPtrArray *headers; /* of char *: their distinct header rows, without line ends */
     GPtrArray *tables;  /* of char *: the paths of those that have one */
 };

@@ -9,7 +9,7 @@
 #include "mr/task/process/command.h"
 #include "mr/task/process/printed_header.h"
 
-#define ORIGINS_MAX  KIB(120) /* Linux takes no variable of more than 128 KiB */
+#define ORIGINS_MAX KIB(120) /* Linux takes no variable of more than 128 KiB */
 
 struct printed {
     struct task *t;

@@ -271,7 +271,7 @@ int native_map(struct native *n, struct bytes whole, uint64_t at)
 
 int native_groups(struct native *n, uint64_t *ret_records, uint64_t *ret_groups)
 {
-    int (*f)(struct mr_task * t, const char *key, size_t n) =
+    int (*f)(struct mr_task *t, const char *key, size_t n) =
         n->role == NATIVE_REDUCE ? n->f->reduce : n->f->combine;
     uint64_t groups = 0;
     int rc;

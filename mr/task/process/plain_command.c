@@ -23,8 +23,8 @@ static bool is_plain(const char *text)
  * same name that may do something else. */
 static bool means_a_program(const char *word)
 {
-    static const char *const not [] = {"echo", "false", "kill", "printf", "pwd",
-                                       "test", "time",  "true", NULL};
+    static const char *const not[] = {"echo", "false", "kill", "printf", "pwd",
+                                      "test", "time",  "true", NULL};
     return *word && !strchr(word, '=') && !g_strv_contains(not, word);
 }
 

@@ -5,10 +5,7 @@
 #include "cluster/backup/stream.h"
 #include "tests/lib/t.h"
 
-#define B(text)                                                                                    \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
+#define B(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 static const struct moment_row rows[] = {
     {B("\0\0empty"), 1, B("")},

@@ -53,7 +53,7 @@ struct fake_cluster {
     uint64_t index, time;
     bool shuffle, silent, full, blocks_lost;
     struct bytes lost_inline; /* a key; empty: none */
-    uint64_t left; /* of room, while the disk is full */
+    uint64_t left;            /* of room, while the disk is full */
     uint64_t disk_total, disk_free, disk_room;
     unsigned nodes;
     _Atomic unsigned level;
@@ -91,7 +91,7 @@ struct client {
     bool fail_scan;
     void (*prepare)(void *arg, bool direct); /* k->lock */
     void *prepare_arg;
-    bool holds_batches; /* k->lock */
+    bool holds_batches;                          /* k->lock */
     struct fake_held_up held_up[GROUPS_MAX + 1]; /* k->lock; by client_group */
     uint32_t beside;
     struct bytes silent;  /* k->lock */

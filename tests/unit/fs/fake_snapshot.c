@@ -74,8 +74,7 @@ int snapshots_list(struct client *c, unsigned deadline_ms UNUSED,
 static void drop_and_sweep(struct fake_cluster *k, uint64_t number)
 {
     struct enc drop CLEANUP(enc_finish) = {0};
-    enc_mark_drop(&drop,
-                  &(struct msg_mark_drop){.marks = &(struct mark_id){number}, .n_marks = 1});
+    enc_mark_drop(&drop, &(struct msg_mark_drop){.marks = &(struct mark_id){number}, .n_marks = 1});
     buf_unref(fake_apply(k, KV_CMD_MARK_DROP, enc_view(&drop)));
     for (uint16_t shard = 0; shard < FAKE_SHARDS; shard++) {
         struct enc sweep CLEANUP(enc_finish) = {0};

@@ -335,4 +335,5 @@ T_MAIN(T(only_a_read_of_the_bad_page_fails),
        T(a_lost_page_stays_lost_in_a_move_and_all_others_arrive),
        T(a_page_that_is_lost_after_its_body_was_written_in_a_move_stays_lost),
        T(a_group_takes_a_lost_page_only_once_it_has_pages),
-       T(a_lost_body_from_before_pages_arrives_with_all_pages_lost), T(malformed_rows_of_bodies_are_refused))
+       T(a_lost_body_from_before_pages_arrives_with_all_pages_lost),
+       T(malformed_rows_of_bodies_are_refused))

@@ -11,36 +11,12 @@
 #define TERM 7
 
 /* Keys: shard, tag, id, and for names something behind it. */
-#define ROW                                                                                        \
-    (struct bytes)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)"\0\5I\0\0\0\0\0\0\0\1", 11                                               \
-    }
-#define OTHER                                                                                      \
-    (struct bytes)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)"\0\6I\0\0\0\0\0\0\0\2", 11                                               \
-    }
-#define DIR                                                                                        \
-    (struct bytes)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)"\0\5E\0\0\0\0\0\0\0\3", 11                                               \
-    }
-#define NAME_X                                                                                     \
-    (struct bytes)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)"\0\5E\0\0\0\0\0\0\0\3x", 12                                              \
-    }
-#define NAME_Y                                                                                     \
-    (struct bytes)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)"\0\5E\0\0\0\0\0\0\0\3y", 12                                              \
-    }
-#define SHARD                                                                                      \
-    (struct bytes)                                                                                 \
-    {                                                                                              \
-        (const uint8_t *)"\0\5", 2                                                                 \
-    }
+#define ROW    (struct bytes){(const uint8_t *)"\0\5I\0\0\0\0\0\0\0\1", 11}
+#define OTHER  (struct bytes){(const uint8_t *)"\0\6I\0\0\0\0\0\0\0\2", 11}
+#define DIR    (struct bytes){(const uint8_t *)"\0\5E\0\0\0\0\0\0\0\3", 11}
+#define NAME_X (struct bytes){(const uint8_t *)"\0\5E\0\0\0\0\0\0\0\3x", 12}
+#define NAME_Y (struct bytes){(const uint8_t *)"\0\5E\0\0\0\0\0\0\0\3y", 12}
+#define SHARD  (struct bytes){(const uint8_t *)"\0\5", 2}
 
 /* What the module told its user. */
 static struct told {

@@ -58,8 +58,7 @@ static void miss(struct scene *s, unsigned values)
 static bool caught_up(struct scene *s)
 {
     unsigned leader = cluster_leader(s->c);
-    return leader &&
-           cluster_status(s->c, s->away).applied >= cluster_status(s->c, leader).applied;
+    return leader && cluster_status(s->c, s->away).applied >= cluster_status(s->c, leader).applied;
 }
 
 static void come_back(struct scene *s)

@@ -41,8 +41,8 @@ static unsigned put(struct cluster *c, struct test_client *k, uint64_t me, uint6
     return commit(c, k, me, seq, &w, 1);
 }
 
-static unsigned delete (struct cluster *c, struct test_client *k, uint64_t me, uint64_t seq,
-                        const char *key)
+static unsigned delete(struct cluster *c, struct test_client *k, uint64_t me, uint64_t seq,
+                       const char *key)
 {
     return commit(c, k, me, seq, &(struct kv_write){.op = KV_DELETE, .key = test_key(c, key)}, 1);
 }

@@ -5,9 +5,9 @@
 
 #include "tests/lib/t.h"
 
-#define NODES  5
-#define GROUPS 4
-#define NOW_S  UINT64_C(1800000000)
+#define NODES   5
+#define GROUPS  4
+#define NOW_S   UINT64_C(1800000000)
 #define DAYS(n) (NOW_S + (n) * UINT64_C(86400))
 
 struct play {
@@ -66,7 +66,8 @@ static void begin(struct play *p, unsigned n)
         p->nodes[i] = (struct status_node){i + 1, &p->replies[i], &p->readiness[i]};
         p->known[i] = (struct member){.node = i + 1, .roles = MEMBER_VOTER};
     }
-    p->view = (struct health_view){p->nodes, p->errors, n, &p->groups, &p->level, NOW_S, &p->members};
+    p->view =
+        (struct health_view){p->nodes, p->errors, n, &p->groups, &p->level, NOW_S, &p->members};
 }
 
 static void is_in_all_groups(struct play *p, unsigned node, enum replica_state state)
@@ -179,9 +180,12 @@ TEST(a_snapshot_is_shown_with_its_progress_and_then_its_effect_in_one_line)
     struct play p;
     begin(&p, 3);
     for (unsigned gid = 1; gid <= 2; gid++)
-        p.seen[gid][2] = (struct member_readiness){
-            3, MEMBER_VOTER, REPLICA_SNAPSHOT, .bytes_done = 1000000000, .bytes_left = 3000000000,
-            .rate = 10000000 * gid};
+        p.seen[gid][2] = (struct member_readiness){3,
+                                                   MEMBER_VOTER,
+                                                   REPLICA_SNAPSHOT,
+                                                   .bytes_done = 1000000000,
+                                                   .bytes_left = 3000000000,
+                                                   .rate = 10000000 * gid};
     p.seen[3][2].state = REPLICA_QUEUED;
     p.seen[3][2].bytes_left = 4000000000;
     finds(&p, "degraded\n"
@@ -211,12 +215,13 @@ TEST(a_group_whose_majority_needs_a_replica_that_catches_up_does_not_serve)
     begin(&p, 3);
     is_down(&p, 2);
     p.seen[1][2].state = REPLICA_SNAPSHOT;
-    finds(&p, "not serving\n"
-              "n2 does not answer (an error); start raftfsd there, or if it is lost: raftfsctl node "
-              "replace\n"
-              "n3 receives a snapshot of group 1\n"
-              "group 1 does not serve: too few of its nodes are up; start n2\n"
-              "groups 0, 2, 3 stop if one more of their nodes fails\n");
+    finds(&p,
+          "not serving\n"
+          "n2 does not answer (an error); start raftfsd there, or if it is lost: raftfsctl node "
+          "replace\n"
+          "n3 receives a snapshot of group 1\n"
+          "group 1 does not serve: too few of its nodes are up; start n2\n"
+          "groups 0, 2, 3 stop if one more of their nodes fails\n");
 }
 
 TEST(followers_that_could_not_elect_a_leader_are_not_well)
@@ -236,8 +241,9 @@ TEST(a_learner_that_catches_up_is_shown_and_raises_no_alarm)
     is_learner(&p, 4, 2);
     p.seen[2][3].state = REPLICA_BEHIND;
     p.seen[2][3].bytes_left = 5000000;
-    finds(&p, "well\nn4 (learner) is behind in the log of group 2: it lacks about 5.0 MB, time left "
-              "unknown\n");
+    finds(&p,
+          "well\nn4 (learner) is behind in the log of group 2: it lacks about 5.0 MB, time left "
+          "unknown\n");
     assert_false(waits(&p));
 }
 
@@ -340,8 +346,9 @@ TEST(a_cluster_that_is_being_restored_does_not_serve)
     struct play p;
     begin(&p, 3);
     p.view.restoring = true;
-    finds(&p, "not serving\nthe cluster is being restored from a backup, and cannot be mounted yet; "
-              "if raftfsctl restore was interrupted, repeat it\n");
+    finds(&p,
+          "not serving\nthe cluster is being restored from a backup, and cannot be mounted yet; "
+          "if raftfsctl restore was interrupted, repeat it\n");
 }
 
 /* --- certificates ----------------------------------------------------------------------------- */
@@ -406,8 +413,7 @@ TEST(two_of_five_may_go_only_if_the_other_three_count)
     assert_int_equal(without(&p, "12"), OUTLOOK_LATER);
 }
 
-T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more),
-       T(two_nodes_are_not_well),
+T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_well),
        T(two_voters_beside_a_learner_are_not_well),
        T(a_snapshot_is_shown_with_its_progress_and_then_its_effect_in_one_line),
        T(no_state_but_ready_is_well_whether_the_leader_or_the_replica_reports_it),

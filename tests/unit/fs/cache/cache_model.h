@@ -89,7 +89,7 @@ extern struct seen {
 uint64_t any(uint64_t lo_us, uint64_t hi_us);
 #define ONE_OF(...)                                                                                \
     ((const uint64_t[]){__VA_ARGS__}[rng_below(&w.r, sizeof((uint64_t[]){__VA_ARGS__}) / 8)])
-#define PERCENT(n) rng_chance(&w.r, (n)*10000)
+#define PERCENT(n) rng_chance(&w.r, (n) * 10000)
 
 void after(uint64_t us, void (*run)(void *what), void *what);
 /* The same when a majority has confirmed that l leads, and l has heard of that; else never. */

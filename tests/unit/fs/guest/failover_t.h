@@ -21,11 +21,11 @@ extern struct relay_nodes *nodes;
 extern struct kernel program; /* has "f" open, at node 1 */
 extern uint64_t f, fh;
 
-extern bool delays;                /* the next message fails, and stays in the socket of node 1 */
-extern bool holds_reply;           /* the next message is executed, but its sender gives up */
+extern bool delays;                  /* the next message fails, and stays in the socket of node 1 */
+extern bool holds_reply;             /* the next message is executed, but its sender gives up */
 extern void (*before_request)(void); /* runs once, while a request is on its way */
-extern void (*before_reply)(void); /* runs once, while a reply is on its way */
-extern bool ignores_flush_flags;   /* as an older node does */
+extern void (*before_reply)(void);   /* runs once, while a reply is on its way */
+extern bool ignores_flush_flags;     /* as an older node does */
 
 void resume(void);          /* node 1 executes and flushes all that it has */
 void expire(void *arg);     /* ends the session of node 1 */

@@ -78,7 +78,8 @@ TEST(a_limit_is_set_read_changed_and_removed_and_never_listed)
 
 TEST(a_bad_limit_is_refused_and_changes_nothing)
 {
-    static const char *const bad[] = {"", "-1", "1.5G", "G", "5 G", "5X", "5GG", " 5", "0x10", "\n"};
+    static const char *const bad[] = {"",   "-1",  "1.5G", "G",    "5 G",
+                                      "5X", "5GG", " 5",   "0x10", "\n"};
     struct pair p = pair_begin();
     fs_ino dir = limited_dir(p.a.v, FS_ROOT, "d", BYTES, "1k");
     for (unsigned i = 0; i < ARRAY_LEN(bad); i++)
@@ -463,8 +464,7 @@ TEST(the_list_has_each_quota_with_its_present_path)
 
 T_MAIN(T(a_limit_is_set_read_changed_and_removed_and_never_listed),
        T(a_bad_limit_is_refused_and_changes_nothing),
-       T(no_quota_can_be_set_while_old_mounts_may_run),
-       T(removing_the_directory_ends_its_quota),
+       T(no_quota_can_be_set_while_old_mounts_may_run), T(removing_the_directory_ends_its_quota),
        T(one_mount_writes_or_appends_exactly_up_to_the_limit_and_close_succeeds),
        T(a_full_quota_still_allows_overwriting_and_shrinking_but_no_growth_of_any_kind),
        T(one_mount_creates_exactly_up_to_the_limit_and_the_directory_is_one_of_the_files),

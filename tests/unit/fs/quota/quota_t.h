@@ -6,8 +6,8 @@
 #include "fs/quota/quota_impl.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
 
-#define BYTES "raftfs.quota.bytes"
-#define FILES "raftfs.quota.files"
+#define BYTES      "raftfs.quota.bytes"
+#define FILES      "raftfs.quota.files"
 #define USER_BYTES "raftfs.quota.user-bytes"
 #define USER_FILES "raftfs.quota.user-files"
 

@@ -489,7 +489,8 @@ TEST(after_a_salvage_the_usage_is_that_of_the_files_that_are_left)
         const struct key lost[] = {[A_FILE] = key_inode(find(p.a.v, dir, "0")),
                                    [A_DIRECTORY] = key_inode(dir),
                                    [THE_TOP] = key_inode(top),
-                                   [A_USAGE_ROW] = key_usage(ino_shard(dir), row_of(p.a.v, top).quota),
+                                   [A_USAGE_ROW] =
+                                       key_usage(ino_shard(dir), row_of(p.a.v, top).quota),
                                    [THE_RECORD] = key_quota(row_of(p.a.v, top).quota)};
         mount_end(&p.a);
         mount_end(&p.b);

@@ -97,8 +97,7 @@ TEST(nobody_waits_for_a_collector_without_room)
 }
 
 T_MAIN(T(overwrites_beyond_the_limit_wait_until_the_collector_has_gained_as_much),
-       T(a_store_whose_overwrites_do_not_wait_falls_behind),
-       T(a_deletion_makes_nobody_wait),
+       T(a_store_whose_overwrites_do_not_wait_falls_behind), T(a_deletion_makes_nobody_wait),
        T(new_data_waits_only_for_a_bounded_part_of_a_deletion),
        T(a_burst_on_a_small_store_does_not_wait),
        T(nobody_waits_for_garbage_that_a_checkpoint_keeps),

@@ -86,8 +86,8 @@ static struct delta_offer *offer_of(struct replica *r)
 }
 
 /* The stream from `offset` to `end`; gives the error of the first chunk that is refused. */
-static int copy(const struct delta_offer *o, const struct delta_selection *s, struct delta_writer *w,
-                uint64_t offset, uint64_t end)
+static int copy(const struct delta_offer *o, const struct delta_selection *s,
+                struct delta_writer *w, uint64_t offset, uint64_t end)
 {
     static uint8_t data[CHUNK];
     int err = 0;
@@ -335,9 +335,10 @@ TEST(a_chunk_of_another_file_than_the_receiver_expects_is_refused)
     const struct bytes needed = delta_writer_plan(w)->needed;
     g_autofree uint8_t *without_first = g_memdup2(needed.p, needed.n);
     /* The list may begin with an empty file, whose absence changes no byte of the stream. */
-    for (unsigned i = 0; !other || delta_selection_size(other) == delta_selection_size(agreed); i++) {
+    for (unsigned i = 0; !other || delta_selection_size(other) == delta_selection_size(agreed);
+         i++) {
         assert_true(i < 8);
-        without_first[0] &= (uint8_t) ~(1u << i);
+        without_first[0] &= (uint8_t)~(1u << i);
         delta_selection_destroy(other);
         T_OK(delta_select(o, bytes_of(without_first, needed.n), &other));
     }

@@ -3,9 +3,9 @@
 #include "cluster/store/wal/archive.h"
 #include "tests/unit/store/wal/fake_log.h"
 
-#define GID     1
-#define NOBODY  UINT64_MAX
-#define TOC     LOG_DIR "/catalog"
+#define GID    1
+#define NOBODY UINT64_MAX
+#define TOC    LOG_DIR "/catalog"
 
 static uint64_t needed; /* by some member, in every group */
 

@@ -18,7 +18,7 @@
 #include "fs/fuse/base/slots.h"
 
 #define NODES       3
-#define OWN(opcode) (64 + (opcode)-GUEST_WATCH) /* in cluster.done */
+#define OWN(opcode) (64 + (opcode) - GUEST_WATCH) /* in cluster.done */
 
 enum how {
     WORKS,
