@@ -72,6 +72,13 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define SESSION_STATES_FIELDS(F, L)       F(U8, unused)
 #define SESSION_STATES_REPLY_FIELDS(F, L) F(U16, status) L(session_state, all, SESSIONS_MAX)
 
+/* From LEVEL_8 on, both linearizable (kv_timed_out). END: is this session in SESSION_LIST, and is it
+ * recorded as timed out? TIMED_OUT_LIST: all that are so recorded. */
+#define SESSION_END_FIELDS(F, L)          F(U64, client)
+#define SESSION_END_REPLY_FIELDS(F, L)    F(U16, status) F(U8, listed) F(U8, timed_out)
+#define TIMED_OUT_LIST_FIELDS(F, L)       F(U8, unused)
+#define TIMED_OUT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(session_event, all, SESSIONS_MAX)
+
 /* Mounts without a session (cluster/node/read_only_mounts.h). ANNOUNCE: a read-only mount, named by a random
  * number, is there or gone; answered by STATUS. LIST: those that this node knows, guests included. No
  * feature level has these: nothing is stored, and a node that does not know them answers INVALID. */
@@ -411,13 +418,16 @@ enum revoke_reason { REVOKE_CLEAN = 1, REVOKE_SESSION_ENDED = 2 };
 #define DELEGATION_LIST_FIELDS(F, L) F(U8, unused)
 #define DELEGATION_LIST_REPLY_FIELDS(F, L)                                                         \
     F(U16, status) L(delegation_holder, holders, SESSIONS_MAX)                                     \
-    L(delegation_loss, losses, (GROUPS_MAX + 1) * DELEGATION_LOSSES_MAX)
+    L(session_event, losses, (GROUPS_MAX + 1) * DELEGATION_LOSSES_MAX)
 /* From LEVEL_7 on. HELD_UP: of a holder, to the leader of the group that has `shard`: its requests to the
  * shards `awaited` get no result. Answered by STATUS. LIST: answered by any node at once, for the groups
  * that it leads. */
 #define HELD_UP_FIELDS(F, L)            F(U64, client) F(U16, shard) L(shard_id, awaited, SHARDS_MAX)
 #define HELD_UP_LIST_FIELDS(F, L)       F(U8, unused)
 #define HELD_UP_LIST_REPLY_FIELDS(F, L) F(U16, status) L(awaited_group, all, SESSIONS_MAX)
+/* From LEVEL_8 on, to the leader of group 0: the mount of this live session has lost changes that it had not
+ * sent. Answered by STATUS once that is recorded. */
+#define LOSS_REPORT_FIELDS(F, L) F(U64, client)
 
 /* The catalog of snapshots (snapshot.h), from LEVEL_6 on. Clients ask group 0's leader. TAKE: nonce is a
  * random number, the same in each retry; answered by TAKEN, whose record is a SNAPSHOT_RECORD. LIST:
@@ -504,6 +514,10 @@ enum snapshot_op {
     X(session_evict, 26, SESSION_EVICT_FIELDS)                                                     \
     X(session_states, 27, SESSION_STATES_FIELDS)                                                   \
     X(session_states_reply, 28, SESSION_STATES_REPLY_FIELDS)                                       \
+    X(session_end, 35, SESSION_END_FIELDS)                                                         \
+    X(session_end_reply, 36, SESSION_END_REPLY_FIELDS)                                             \
+    X(timed_out_list, 37, TIMED_OUT_LIST_FIELDS)                                                   \
+    X(timed_out_list_reply, 38, TIMED_OUT_LIST_REPLY_FIELDS)                                       \
     X(locate, 20, LOCATE_FIELDS)                                                                   \
     X(locate_reply, 21, LOCATE_REPLY_FIELDS)                                                       \
     X(node_status, 22, NODE_STATUS_FIELDS)                                                         \
@@ -599,6 +613,7 @@ enum snapshot_op {
     X(held_up, 153, HELD_UP_FIELDS)                                                                \
     X(held_up_list, 154, HELD_UP_LIST_FIELDS)                                                      \
     X(held_up_list_reply, 155, HELD_UP_LIST_REPLY_FIELDS)                                          \
+    X(loss_report, 156, LOSS_REPORT_FIELDS)                                                        \
     X(detour_ask, 230, DETOUR_ASK_FIELDS)                                                          \
     X(detour_offer, 231, DETOUR_OFFER_FIELDS)                                                      \
     X(detour_open, 232, DETOUR_OPEN_FIELDS)                                                        \

@@ -176,8 +176,8 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define DELEGATION_HOLDER_FIELDS(F, L)                                                             \
     F(U64, client) F(BYTES, name) F(U32, delegations) F(U32, dirty) F(U32, recalled)               \
     F(U32, waited_ms)
-/* A dirty delegation of this session was revoked. time: of day; name: empty if it is not known. */
-#define DELEGATION_LOSS_FIELDS(F, L) F(U64, client) F(BYTES, name) F(U64, time)
+/* This session has timed out, or may have lost changes. time: of day; name: empty if it is not known. */
+#define SESSION_EVENT_FIELDS(F, L) F(U64, client) F(BYTES, name) F(U64, time)
 /* This holder has said lately that it is held up, and may be waiting for this group. */
 #define AWAITED_GROUP_FIELDS(F, L) F(U64, client) F(U32, gid)
 /* snapshot: the number of one that has the lost value under this key; 0: the key has it now. */
@@ -224,7 +224,7 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(mount_state, MOUNT_STATE_FIELDS)                                                             \
     X(kv_record, RECORD_FIELDS)                                                                    \
     X(delegation_holder, DELEGATION_HOLDER_FIELDS)                                                 \
-    X(delegation_loss, DELEGATION_LOSS_FIELDS)                                                     \
+    X(session_event, SESSION_EVENT_FIELDS)                                                         \
     X(awaited_group, AWAITED_GROUP_FIELDS)                                                         \
     X(detour_report, DETOUR_REPORT_FIELDS)                                                         \
     X(client_id, CLIENT_ID_FIELDS)                                                                 \

@@ -56,6 +56,8 @@ static const char *table_name(enum kv_table table)
         return "incarnations of nodes";
     case TABLE_SILENT:
         return "silent sessions";
+    case TABLE_TIMED_OUT:
+        return "sessions that timed out";
     case TABLE_LISTENER:
         return "sessions that listen";
     case TABLE_DELEGATION:

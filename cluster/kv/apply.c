@@ -442,6 +442,7 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
     case KV_CMD_SESSION_OPEN:
         return apply_session_open(kv, e, body, sink);
     case KV_CMD_SESSION_CLOSE:
+    case KV_CMD_SESSION_TIME_OUT:
         return apply_session_close(kv, e, body, sink);
     case KV_CMD_SESSION_RELEASE: /* leaves rows as older programs know them */
         return apply_session_release(kv, e, body, sink);
@@ -469,6 +470,8 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
         return apply_listener(kv, e, body, sink);
     case KV_CMD_DELEGATION_REVOKE:
         return apply_delegation_revoke(kv, e, body, sink);
+    case KV_CMD_LOSS_REPORT:
+        return apply_loss_report(kv, e, body, sink);
     case KV_CMD_SWEEP:
         return apply_sweep(kv, e, body, sink);
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* apply_delegation.c - TAKE, CLEAN, RETURN and REVOKE of write delegations (base/proto/delegation.h). */
+#include "cluster/base/level.h"
 #include "cluster/kv/apply.h"
 
 const struct kv_delegations *kv_delegations(const struct kv *kv)
@@ -129,13 +130,26 @@ void apply_delegation_write(struct kv *kv, const struct msg_txn *t, uint64_t ver
 
 /* --- revocation ------------------------------------------------------------------------------- */
 
+/* A session's delegations are revoked one by one, and the first stands for all. But group 0, the only one that knows
+ * the level, may have the session's report of an earlier loss, which an administrator may have dismissed. */
+static void note_loss(struct kv *kv, struct session_event loss)
+{
+    const struct session_event *old = session_events_find(&kv->delegations.losses, loss.client);
+
+    if (old && kv->level < LEVEL_8)
+        return;
+    if (old)
+        loss.name = arena_copy(&kv->arena, old->name);
+    session_events_put(&kv->delegations.losses, &loss, &kv->round, &kv->arena);
+}
+
 static void revoke_delegation(struct kv *kv, const struct kv_entry *e,
                               const struct kv_delegation *d, struct bytes name)
 {
-    const struct delegation_loss loss = {d->client, name, e->time_ns};
+    const struct session_event loss = {d->client, name, e->time_ns};
 
     if (d->dirty)
-        kv_delegation_note_loss(&kv->delegations, &loss, &kv->round, &kv->arena);
+        note_loss(kv, loss);
     kv_delegation_delete(&kv->delegations, d, &kv->round, &kv->arena);
 }
 
@@ -165,4 +179,19 @@ void apply_delegations_end(struct kv *kv, const struct kv_entry *e, uint64_t cli
         if (d->client == client)
             revoke_delegation(kv, e, d, BYTES_NONE);
     }
+}
+
+int apply_loss_report(struct kv *kv, const struct kv_entry *e, struct bytes in,
+                      const struct kv_sink *sink)
+{
+    struct msg_loss_report m;
+
+    if (kv->gid != 0 || dec_loss_report(in, &kv->arena, &m) < 0)
+        return apply_status(kv, e, sink, -ERR_INVALID);
+    const struct session *s = sessions_find(&kv->sessions, m.client);
+    if (!s)
+        return apply_status(kv, e, sink, -ERR_NO_SESSION);
+    const struct session_event loss = {m.client, bytes_of(s->name, s->name_len), e->time_ns};
+    session_events_put(&kv->delegations.losses, &loss, &kv->round, &kv->arena);
+    return apply_status(kv, e, sink, 0);
 }

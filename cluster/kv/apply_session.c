@@ -105,6 +105,34 @@ static void await_fencing(struct kv *kv, const struct kv_entry *e, uint64_t clie
     g_array_append_val(kv->fencing, f);
 }
 
+bool kv_lists_session(const struct kv *kv, uint64_t client)
+{
+    for (unsigned i = 0; i < kv->fencing->len; i++) {
+        if (g_array_index(kv->fencing, struct kv_fencing, i).client == client)
+            return true;
+    }
+    return kv_has_session(kv, client);
+}
+
+const struct session_events *kv_timed_out(const struct kv *kv)
+{
+    return &kv->timed_out;
+}
+
+/* SESSION_CLOSE wins in either order: it deletes the record, and only a live session gets one. */
+static void record_end(struct kv *kv, const struct kv_entry *e, uint64_t client)
+{
+    const struct session *s = sessions_find(&kv->sessions, client);
+
+    if (e->data.p[0] == KV_CMD_SESSION_CLOSE) {
+        session_events_delete(&kv->timed_out, client, &kv->round, &kv->arena);
+    } else if (s) {
+        const struct session_event end = {client, bytes_of(s->name, s->name_len), e->time_ns};
+
+        session_events_put(&kv->timed_out, &end, &kv->round, &kv->arena);
+    }
+}
+
 int apply_session_close(struct kv *kv, const struct kv_entry *e, struct bytes in,
                         const struct kv_sink *sink)
 {
@@ -112,6 +140,7 @@ int apply_session_close(struct kv *kv, const struct kv_entry *e, struct bytes in
 
     if (kv->gid != 0 || dec_session_close(in, &kv->arena, &m) < 0)
         return answer_session(kv, e, sink, ERR_INVALID, 0);
+    record_end(kv, e, m.client);
     if (!sessions_find(&kv->sessions, m.client))
         return answer_session(kv, e, sink, ERR_NO_SESSION, m.client);
     if (kv_config(kv)->num > 0)

@@ -4,7 +4,6 @@
 #include "cluster/base/search.h"
 #include "cluster/kv/layout.h"
 #include "cluster/kv/load_table.h"
-#include "cluster/kv/session.h"
 #include "cluster/kv/snapshot/clone.h"
 
 #define ROW_HEAD 9 /* epoch and dirty, before the claim */
@@ -22,25 +21,19 @@ static void clear_delegation(void *p)
     g_free((void *)d->claim.ids);
 }
 
-static void clear_loss(void *p)
-{
-    g_free((void *)((const struct delegation_loss *)p)->name.p);
-}
-
 void kv_delegations_init(struct kv_delegations *s)
 {
     *s = (struct kv_delegations){
         .all = g_array_new(false, false, sizeof(struct kv_delegation)),
-        .losses = g_array_new(false, false, sizeof(struct delegation_loss)),
     };
     g_array_set_clear_func(s->all, clear_delegation);
-    g_array_set_clear_func(s->losses, clear_loss);
+    session_events_init(&s->losses, TABLE_LOSS, DELEGATION_LOSSES_MAX);
 }
 
 void kv_delegations_finish(struct kv_delegations *s)
 {
     g_array_unref(s->all);
-    g_array_unref(s->losses);
+    session_events_finish(&s->losses);
 }
 
 /* --- queries ---------------------------------------------------------------------------------- */
@@ -171,45 +164,6 @@ void kv_delegation_delete(struct kv_delegations *s, const struct kv_delegation *
     g_array_remove_index(s->all, place_of(s, d->shard, d->client));
 }
 
-static const struct delegation_loss *loss_at(const struct kv_delegations *s, unsigned i)
-{
-    return &g_array_index(s->losses, struct delegation_loss, i);
-}
-
-static void remember_loss(struct kv_delegations *s, struct delegation_loss loss)
-{
-    loss.name = own(loss.name);
-    g_array_insert_val(s->losses,
-                       SORTED_PLACE(s->losses, struct delegation_loss, client, loss.client), loss);
-}
-
-static void drop_oldest_loss(struct kv_delegations *s, struct round *round, struct arena *a)
-{
-    unsigned oldest = 0;
-
-    for (unsigned i = 1; i < s->losses->len; i++) {
-        if (loss_at(s, i)->time < loss_at(s, oldest)->time)
-            oldest = i;
-    }
-    round_delete(round, layout_loss_key(a, loss_at(s, oldest)->client));
-    g_array_remove_index(s->losses, oldest);
-}
-
-void kv_delegation_note_loss(struct kv_delegations *s, const struct delegation_loss *loss,
-                             struct round *round, struct arena *a)
-{
-    if (SORTED_FIND(s->losses, struct delegation_loss, client, loss->client))
-        return;
-    if (s->losses->len == DELEGATION_LOSSES_MAX)
-        drop_oldest_loss(s, round, a);
-    uint8_t *p = arena_alloc(a, 8 + loss->name.n);
-    put_le64(p, loss->time);
-    if (loss->name.n > 0)
-        memcpy(p + 8, loss->name.p, loss->name.n);
-    round_put(round, layout_loss_key(a, loss->client), bytes_of(p, 8 + loss->name.n));
-    remember_loss(s, *loss);
-}
-
 /* --- rows ------------------------------------------------------------------------------------- */
 
 int kv_delegation_decode(struct bytes key, struct bytes value, struct arena *a,
@@ -224,16 +178,6 @@ int kv_delegation_decode(struct bytes key, struct bytes value, struct arena *a,
     d.epoch = get_le64(value.p);
     d.dirty = value.p[8];
     *ret = d;
-    return 0;
-}
-
-int kv_delegation_loss_decode(struct bytes key, struct bytes value, struct delegation_loss *ret)
-{
-    uint64_t client;
-
-    if (layout_id64(key, &client) < 0 || value.n < 8 || value.n > 8 + SESSION_NAME_MAX)
-        return -ERR_CORRUPT;
-    *ret = (struct delegation_loss){client, bytes_of(value.p + 8, value.n - 8), get_le64(value.p)};
     return 0;
 }
 
@@ -254,22 +198,11 @@ static int load_delegation(void *arg, struct bytes key, struct bytes value)
     return 0;
 }
 
-static int load_loss(void *arg, struct bytes key, struct bytes value)
-{
-    struct kv_delegations *s = arg;
-    struct delegation_loss loss;
-
-    if (kv_delegation_loss_decode(key, value, &loss) < 0 || s->losses->len == DELEGATION_LOSSES_MAX)
-        return -ERR_CORRUPT;
-    remember_loss(s, loss);
-    return 0;
-}
-
 int kv_delegations_load(struct kv_delegations *s, unsigned shards, struct store *store,
                         struct arena *a)
 {
     struct loading l = {s, shards};
     int err = load_table(store, a, TABLE_DELEGATION, load_delegation, &l);
 
-    return err ? err : load_table(store, a, TABLE_LOSS, load_loss, s);
+    return err ? err : session_events_load(&s->losses, store, a);
 }

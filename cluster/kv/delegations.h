@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * delegations.h - the write delegations of one group's shards, and the sessions that may have lost
- * changes when one was revoked. cluster/base/proto/delegation.h has the rules; apply_delegation.c applies
+ * changes under one. cluster/base/proto/delegation.h has the rules; apply_delegation.c applies
  * the commands.
  *
  * Both tables are rows of the group's own (layout.h), and are kept whole in memory.
@@ -14,7 +14,7 @@
 #pragma once
 
 #include "cluster/base/proto/delegation.h"
-#include "cluster/kv/round.h"
+#include "cluster/kv/session_events.h"
 
 struct kv_delegation {
     uint16_t shard;
@@ -27,7 +27,7 @@ struct kv_delegations {
     GArray *all;      /* struct kv_delegation, by shard and client; they own their claims */
     size_t n_ids;     /* listed in all of them */
     uint64_t changes; /* steps when one is created or deleted; not part of the state */
-    GArray *losses;   /* struct delegation_loss, by client; they own their names */
+    struct session_events losses;
 };
 
 void kv_delegations_init(struct kv_delegations *s);
@@ -64,12 +64,7 @@ void kv_delegation_put(struct kv_delegations *s, const struct kv_delegation *d, 
                        struct arena *a);
 void kv_delegation_delete(struct kv_delegations *s, const struct kv_delegation *d,
                           struct round *round, struct arena *a);
-/* Only a session's first loss is kept. Beyond DELEGATION_LOSSES_MAX the oldest is dropped. */
-void kv_delegation_note_loss(struct kv_delegations *s, const struct delegation_loss *loss,
-                             struct round *round, struct arena *a);
 
-/* Rows, by their internal keys. The results point into `value` and `a`. -ERR_CORRUPT. */
+/* A row, by its internal key. The result points into `value` and `a`. -ERR_CORRUPT. */
 NODISCARD int kv_delegation_decode(struct bytes key, struct bytes value, struct arena *a,
                                    struct kv_delegation *ret);
-NODISCARD int kv_delegation_loss_decode(struct bytes key, struct bytes value,
-                                        struct delegation_loss *ret);

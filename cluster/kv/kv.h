@@ -47,7 +47,7 @@
 enum kv_command {
     KV_CMD_TXN = 1,           /* msg_txn */
     KV_CMD_SESSION_OPEN = 2,  /* msg_session_open; the client id is the entry's index */
-    KV_CMD_SESSION_CLOSE = 3, /* msg_session_close; also proposed by the leader on expiry */
+    KV_CMD_SESSION_CLOSE = 3, /* msg_session_close; below LEVEL_8 also on expiry */
     KV_CMD_PREPARE = 4,       /* msg_prepare; answered by a txn_reply: the vote, or why not */
     KV_CMD_DECIDE = 5,        /* msg_decide; answered by decided */
     KV_CMD_OUTCOME = 6,       /* msg_outcome */
@@ -93,6 +93,8 @@ enum kv_command {
     KV_CMD_PAGES = 47, /* no message; LEVEL_7; by the leader: bodies go to page files from now on */
     KV_CMD_ABANDON = 48, /* msg_abandon; LEVEL_7; by the leader (lost_inline.h) */
     KV_CMD_ASSIGN = 49,  /* msg_config_assign; LEVEL_7; group 0 only */
+    KV_CMD_SESSION_TIME_OUT = 50, /* msg_session_close; LEVEL_8; group 0 only */
+    KV_CMD_LOSS_REPORT = 51,      /* msg_loss_report; LEVEL_8; group 0 only */
 };
 
 struct kv_entry {
@@ -320,6 +322,11 @@ void kv_session_set(const struct kv *kv, struct arena *a, struct msg_session_set
 uint64_t kv_sessions_as_of(const struct kv *kv);              /* of group 0: its applied index */
 size_t kv_fencing(const struct kv *kv, uint64_t *ret_newest); /* and the newest's closing entry */
 void kv_each_fencing(const struct kv *kv, void (*each)(void *arg, uint64_t client), void *arg);
+/* Does it live, or is it among these? */
+bool kv_lists_session(const struct kv *kv, uint64_t client);
+/* Of group 0: the last SESSIONS_MAX sessions that SESSION_TIME_OUT has ended, but for those that a
+ * SESSION_CLOSE has named since (session_events.h). */
+const struct session_events *kv_timed_out(const struct kv *kv);
 
 /* The bytes of one command, for proposing. */
 struct buf *kv_command(enum kv_command cmd, struct bytes body);

@@ -191,9 +191,9 @@ struct bytes layout_delegation_key(struct arena *a, unsigned shard, uint64_t cli
     return bytes_of(p, 13);
 }
 
-struct bytes layout_loss_key(struct arena *a, uint64_t client)
+struct bytes layout_session_event_key(struct arena *a, enum kv_table table, uint64_t client)
 {
-    return key_be64(a, GROUP_SHARD, TABLE_LOSS, client);
+    return key_be64(a, GROUP_SHARD, table, client);
 }
 
 struct bytes layout_revoked_key(struct arena *a, uint64_t key)

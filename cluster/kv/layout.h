@@ -49,7 +49,8 @@
  *   TABLE_REVOKED  0x5e   key be64                 le64 index, name of a certificate (revoked.h); of group 0
  *   TABLE_RECORD   0x5f   name                     le64 index, value (records.h); of group 0
  *   TABLE_DELEGATION 0x60 shard be16, client be64  le64 epoch, u8 dirty, claim (base/proto/delegation.h)
- *   TABLE_LOSS     0x61   client be64              le64 time, name of the session (delegations.h)
+ *   TABLE_LOSS     0x61   client be64              le64 time, name of the session (session_events.h)
+ *   TABLE_TIMED_OUT 0x62  client be64              the same; of group 0
  *
  * Format 2 has the tables from TABLE_CONFIG on, but for TABLE_MET, and 'p', 's' and 't'. A store
  * becomes one of format 2 with the first such row: until then an older program can open it, from
@@ -96,6 +97,7 @@ enum kv_table {
     TABLE_RECORD = 0x5f,
     TABLE_DELEGATION = 0x60,
     TABLE_LOSS = 0x61,
+    TABLE_TIMED_OUT = 0x62,
 };
 
 #define VALUE_INLINE 0
@@ -126,7 +128,7 @@ struct bytes layout_fencing_key(struct arena *a, uint64_t client);
 struct bytes layout_silent_key(struct arena *a, uint64_t client);
 struct bytes layout_listener_key(struct arena *a, uint64_t client);
 struct bytes layout_delegation_key(struct arena *a, unsigned shard, uint64_t client);
-struct bytes layout_loss_key(struct arena *a, uint64_t client);
+struct bytes layout_session_event_key(struct arena *a, enum kv_table table, uint64_t client);
 struct bytes layout_revoked_key(struct arena *a, uint64_t key);
 struct bytes layout_record_key(struct arena *a, struct bytes name);
 struct bytes layout_sessions_as_of_key(struct arena *a);

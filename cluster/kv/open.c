@@ -216,6 +216,10 @@ static int load_tables(struct kv *kv, const char **ret_what)
     err = load_table(kv->store, &kv->arena, TABLE_FENCING, load_fencing, kv->fencing);
     if (err)
         return err;
+    *ret_what = "sessions that timed out";
+    err = session_events_load(&kv->timed_out, store, a);
+    if (err)
+        return err;
     *ret_what = "write delegations";
     err = kv_delegations_load(&kv->delegations, kv->shards, store, a);
     if (err)
@@ -232,6 +236,7 @@ static struct kv *kv_alloc(struct store *store, uint32_t gid, uint16_t shards)
     kv->gid = gid;
     kv->shards = shards;
     sessions_init(&kv->sessions);
+    session_events_init(&kv->timed_out, TABLE_TIMED_OUT, SESSIONS_MAX);
     nodes_init(&kv->nodes);
     groups_init(&kv->groups);
     met_init(&kv->met);
@@ -309,6 +314,7 @@ void kv_close(struct kv *kv)
         return;
     drop_kept(kv);
     sessions_finish(&kv->sessions);
+    session_events_finish(&kv->timed_out);
     nodes_finish(&kv->nodes);
     groups_finish(&kv->groups);
     met_finish(&kv->met);

@@ -497,6 +497,7 @@ static void (*const wants[])(struct kv *kv, struct arena *a, struct bytes in) = 
     [KV_CMD_DECIDE] = want_decide,
     [KV_CMD_OUTCOME] = want_outcome,
     [KV_CMD_SESSION_CLOSE] = want_session_close,
+    [KV_CMD_SESSION_TIME_OUT] = want_session_close,
     [KV_CMD_SESSION_RELEASE] = want_session_release,
     [KV_CMD_SESSION_SET] = want_session_set,
     [KV_CMD_MOVE_DELETE] = want_move_delete,

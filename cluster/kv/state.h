@@ -42,6 +42,7 @@ struct kv {
     uint64_t index, term, time_ns; /* applied */
 
     struct sessions sessions;
+    struct session_events timed_out;
     struct nodes nodes;
     struct groups groups;
     struct met met;

@@ -21,6 +21,7 @@ static bool for_members(unsigned cmd)
     case KV_CMD_MOVE_DELETE:
     case KV_CMD_SESSION_SET:
     case KV_CMD_SESSION_CLOSE: /* of a holder that does not return a delegation */
+    case KV_CMD_SESSION_TIME_OUT:
     case KV_CMD_MOVED:
     case KV_CMD_KEPT:
     case KV_CMD_HELD:

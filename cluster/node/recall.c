@@ -213,7 +213,7 @@ static void evict_if_due(struct group *g, const struct recall *r)
     }
     h->evict_at = n->now + TICKS(AGAIN_MS);
     enc_session_close(&e, &m);
-    (void)ask_command(n, 0, KV_CMD_SESSION_CLOSE, enc_view(&e), AGAIN_MS, on_evicted, NULL);
+    (void)ask_command(n, 0, session_time_out_command(n), enc_view(&e), AGAIN_MS, on_evicted, NULL);
 }
 
 /* Leases go by the clock. */
@@ -366,7 +366,7 @@ void recall_stats(const struct node *n, struct recall_stats *ret)
         const struct kv_delegations *all = kv_delegations(g->kv);
         for (unsigned k = 0; k < kv_delegations_count(all); k++)
             count(g, kv_delegation_at(all, k), &sum);
-        losses += all->losses->len;
+        losses += all->losses.all->len;
     }
     *ret = (struct recall_stats){sum.delegations, sum.dirty, sum.recalled, sum.waited_ms, losses};
 }
@@ -403,10 +403,10 @@ int serve_delegation_list(struct conn *c, uint64_t id, struct bytes body)
         const struct group *g = g_ptr_array_index(n->groups, i);
         if (!g->leading)
             continue;
-        const GArray *losses = kv_delegations(g->kv)->losses;
+        const GArray *losses = kv_delegations(g->kv)->losses.all;
         list_holders(g, &reply);
         for (guint k = 0; k < losses->len; k++)
-            reply.losses[reply.n_losses++] = g_array_index(losses, struct delegation_loss, k);
+            reply.losses[reply.n_losses++] = g_array_index(losses, struct session_event, k);
     }
     CONN_ANSWER(n, c->token, delegation_list_reply, id, &reply);
     return 0;

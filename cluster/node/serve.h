@@ -33,6 +33,11 @@ int serve_session_states(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_release(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_list(struct conn *c, uint64_t id, struct bytes body);
 void read_session_list(struct group *g, struct request *r, const struct raft_read *read);
+int serve_session_end(struct conn *c, uint64_t id, struct bytes body);
+void read_session_end(struct group *g, struct request *r, const struct raft_read *read);
+int serve_timed_out_list(struct conn *c, uint64_t id, struct bytes body);
+void read_timed_out_list(struct group *g, struct request *r, const struct raft_read *read);
+int serve_loss_report(struct conn *c, uint64_t id, struct bytes body);
 int serve_keepalive(struct conn *c, uint64_t id, struct bytes body);
 void read_keepalive(struct group *g, struct request *r, const struct raft_read *read);
 /* status.c */

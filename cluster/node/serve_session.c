@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What clients ask about sessions: group 0 has them. */
+#include "cluster/base/level.h"
+#include "cluster/kv/session_events.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -145,6 +147,60 @@ void read_session_list(struct group *g, struct request *r, const struct raft_rea
     struct msg_session_reply reply = {.n_live = l.n, .live = l.live};
     CONN_ANSWER(g->node, r->token, session_reply, r->id, &reply);
     request_destroy(r);
+}
+
+int serve_session_end(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_session_end m;
+    if (dec_session_end(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    return group_read_for(session_group(c), c, id, MSG_session_end, body);
+}
+
+void read_session_end(struct group *g, struct request *r, const struct raft_read *read)
+{
+    struct msg_session_end m;
+    int err = dec_session_end(buf_bytes(r->body), &g->node->scratch, &m);
+    ASSERT(err == 0); /* serve_session_end has decoded it */
+    const struct msg_session_end_reply reply = {
+        .listed = kv_lists_session(g->kv, m.client),
+        .timed_out = session_events_find(kv_timed_out(g->kv), m.client) != NULL,
+    };
+    if (!group_read_holds(g, read, r))
+        return;
+    CONN_ANSWER(g->node, r->token, session_end_reply, r->id, &reply);
+    request_destroy(r);
+}
+
+int serve_timed_out_list(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_timed_out_list m;
+    if (dec_timed_out_list(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    return group_read_for(session_group(c), c, id, MSG_timed_out_list, body);
+}
+
+void read_timed_out_list(struct group *g, struct request *r, const struct raft_read *read)
+{
+    const GArray *all = kv_timed_out(g->kv)->all;
+    const struct msg_timed_out_list_reply reply = {.n_all = all->len, .all = (void *)all->data};
+    if (!group_read_holds(g, read, r))
+        return;
+    CONN_ANSWER(g->node, r->token, timed_out_list_reply, r->id, &reply);
+    request_destroy(r);
+}
+
+int serve_loss_report(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_loss_report m;
+    if (dec_loss_report(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    if (c->read_only)
+        return -ERR_DENIED;
+    struct group *g = session_group(c);
+    if (group_is_leader(g) && node_level(c->node) < LEVEL_8)
+        return -ERR_BUSY;
+    return group_propose_for(g, c, id, KV_CMD_LOSS_REPORT, body);
 }
 
 struct session_telling {

@@ -5,7 +5,7 @@
  * Only the leader knows when it last heard a session, in memory. After a third of
  * SESSION_TIMEOUT_MS without a word it logs that silence (SESSION_SILENT). A leader that hears
  * nothing for a further third logs the second one, and the third silence ends the session
- * (SESSION_CLOSE). So a session also ends if no leader stays for as long as the time-out. Time in
+ * (SESSION_TIME_OUT). So a session also ends if no leader stays for as long as the time-out. Time in
  * which nobody led, or all nodes were down, does not count. A session that is heard logs nothing.
  *
  * Once a silent session is heard again, its KEEPALIVE is logged, too, and answered only then: no
@@ -18,6 +18,8 @@
 
 extern const struct replica_part session_part;
 
+/* The command that ends a session for its silence, at the present feature level. */
+enum kv_command session_time_out_command(const struct node *n);
 /* The session was heard, over a connection that speaks `level`. */
 void session_heard(struct session_clock *s, uint64_t client, unsigned level);
 /* A KEEPALIVE came. True: the session's silence is in the log, or soon will be, so the KEEPALIVE

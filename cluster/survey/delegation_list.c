@@ -34,13 +34,13 @@ static void add_holder(struct delegation_list *l, const struct delegation_holder
     sum_up(&l->holders[at], h);
 }
 
-static void add_loss(struct delegation_list *l, const struct delegation_loss *loss)
+static void add_loss(struct delegation_list *l, const struct session_event *loss)
 {
     size_t at = 0;
     while (at < l->n_losses && l->losses[at].client != loss->client)
         at++;
     if (at == l->n_losses)
-        l->losses[l->n_losses++] = (struct delegation_loss){loss->client};
+        l->losses[l->n_losses++] = (struct session_event){loss->client};
     if (l->losses[at].name.n == 0)
         l->losses[at].name = printable(&l->arena, loss->name);
     l->losses[at].time = MAX(l->losses[at].time, loss->time);
@@ -49,7 +49,7 @@ static void add_loss(struct delegation_list *l, const struct delegation_loss *lo
 void delegation_list_add(struct delegation_list *l, const struct msg_delegation_list_reply *m)
 {
     l->holders = g_renew(struct delegation_holder, l->holders, l->n_holders + m->n_holders + 1);
-    l->losses = g_renew(struct delegation_loss, l->losses, l->n_losses + m->n_losses + 1);
+    l->losses = g_renew(struct session_event, l->losses, l->n_losses + m->n_losses + 1);
     for (uint32_t i = 0; i < m->n_holders; i++)
         add_holder(l, &m->holders[i]);
     for (uint32_t i = 0; i < m->n_losses; i++)

@@ -14,8 +14,8 @@
 /* A session is a holder once at most, and has one loss at most. Names are printable, and live in the arena. */
 struct delegation_list {
     struct delegation_holder *holders;
-    struct delegation_loss *losses; /* with the time of the newest */
-    struct awaited_group *awaited;  /* by holders that are held up; each pair is there once */
+    struct session_event *losses;  /* with the time of the newest */
+    struct awaited_group *awaited; /* by holders that are held up; each pair is there once */
     size_t n_holders, n_losses, n_awaited;
     struct arena arena;
 };

@@ -149,8 +149,8 @@ static void take_state(struct sim_mounts *all, uint32_t gid, const struct kv *kv
         seen->all[i] = summarize(all, d);
     }
     check_exclusive(all, seen, kv);
-    for (guint i = 0; i < table->losses->len; i++) {
-        uint64_t session = g_array_index(table->losses, struct delegation_loss, i).client;
+    for (guint i = 0; i < table->losses.all->len; i++) {
+        uint64_t session = g_array_index(table->losses.all, struct session_event, i).client;
         if (contains(all->reported, session))
             continue;
         g_array_append_val(all->reported, session);

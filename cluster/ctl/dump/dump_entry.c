@@ -31,6 +31,7 @@ static unsigned message_of(enum kv_command command)
     case KV_CMD_SESSION_OPEN:
         return MSG_session_open;
     case KV_CMD_SESSION_CLOSE:
+    case KV_CMD_SESSION_TIME_OUT:
         return MSG_session_close;
     case KV_CMD_SESSION_RELEASE:
         return MSG_session_release;
@@ -106,6 +107,8 @@ static unsigned message_of(enum kv_command command)
         return MSG_clock_ahead;
     case KV_CMD_LISTENER:
         return MSG_listener;
+    case KV_CMD_LOSS_REPORT:
+        return MSG_loss_report;
     case KV_CMD_DELEGATION_REVOKE:
         return MSG_delegation_revoke;
     }
@@ -130,6 +133,8 @@ static const char *step_of(enum kv_command command)
         return "drop ";
     case KV_CMD_KEPT:
         return "kept ";
+    case KV_CMD_SESSION_TIME_OUT:
+        return "timed-out ";
     case KV_CMD_HELD:
         return "held ";
     default:

@@ -78,23 +78,23 @@ static const char *delegation_row(GString *s, struct bytes key, struct bytes v)
     return "delegation";
 }
 
-static const char *loss_row(GString *s, struct bytes key, struct bytes v)
+static const char *event_row(GString *s, const char *kind, struct bytes key, struct bytes v)
 {
-    struct delegation_loss loss;
-    if (kv_delegation_loss_decode(key, v, &loss) < 0)
+    struct session_event event;
+    if (session_event_decode(key, v, &event) < 0)
         return NULL;
-    g_string_append_printf(s, "loss client=%" PRIu64 " time=", loss.client);
-    append_time(s, loss.time);
+    g_string_append_printf(s, "%s client=%" PRIu64 " time=", kind, event.client);
+    append_time(s, event.time);
     g_string_append(s, " name=");
-    escape_bytes(s, loss.name);
-    return "loss";
+    escape_bytes(s, event.name);
+    return kind;
 }
 
 bool own_row_known(struct bytes key)
 {
     return key.n >= 3 && get_be16(key.p) == GROUP_SHARD &&
            (key.p[2] == TABLE_CONFIG || key.p[2] == TABLE_PREPARED || key.p[2] == TABLE_DECISION ||
-            key.p[2] == TABLE_DELEGATION || key.p[2] == TABLE_LOSS);
+            key.p[2] == TABLE_DELEGATION || key.p[2] == TABLE_LOSS || key.p[2] == TABLE_TIMED_OUT);
 }
 
 const char *own_row_text(GString *s, struct bytes key, struct bytes value)
@@ -104,6 +104,7 @@ const char *own_row_text(GString *s, struct bytes key, struct bytes value)
     return key.p[2] == TABLE_CONFIG       ? config_row(s, value)
            : key.p[2] == TABLE_PREPARED   ? prepared_row(s, key, value)
            : key.p[2] == TABLE_DELEGATION ? delegation_row(s, key, value)
-           : key.p[2] == TABLE_LOSS       ? loss_row(s, key, value)
+           : key.p[2] == TABLE_LOSS       ? event_row(s, "loss", key, value)
+           : key.p[2] == TABLE_TIMED_OUT  ? event_row(s, "timed-out", key, value)
                                           : decision_row(s, key, value);
 }

@@ -6,6 +6,7 @@
 #include "cluster/base/placement/capacity.h"
 #include "cluster/base/search.h"
 #include "cluster/ctl/rescue/rescue_replica.h"
+#include "cluster/kv/session_events.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/shard/rescue.h"
 #include "cluster/kv/meta/records.h"
@@ -181,6 +182,9 @@ static int close_sessions(struct rescue_replica *g0)
     g_autoptr(GArray) clients = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     int err = 0;
     kv_each_session(g0->kv, collect_session, clients);
+    const GArray *timed_out = kv_timed_out(g0->kv)->all;
+    for (guint i = 0; i < timed_out->len; i++)
+        g_array_append_val(clients, g_array_index(timed_out, struct session_event, i).client);
     for (guint i = 0; i < clients->len && err == 0; i++)
         err = RUN(g0, KV_CMD_SESSION_CLOSE, session_close,
                   .client = g_array_index(clients, uint64_t, i));

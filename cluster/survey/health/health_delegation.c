@@ -81,7 +81,7 @@ static void judge_holder(const struct health_view *v, const struct delegation_ho
                  h->waited_ms / 1000, mount, outlook, h->client);
 }
 
-static void judge_loss(const struct health_view *v, const struct delegation_loss *loss, GArray *ret)
+static void judge_loss(const struct health_view *v, const struct session_event *loss, GArray *ret)
 {
     const struct kv_record *dismissed = record_list_find(v->records, LOSS_DISMISSED_RECORD);
     uint64_t age_s = age_of(loss->time / 1000000000, v->now_s);

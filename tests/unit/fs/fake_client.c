@@ -87,16 +87,26 @@ static void open_session(struct client *c)
     holder_begin(&c->holder, c->k->term);
 }
 
-void fake_expire(struct client *c)
+static void end_session(struct client *c, enum kv_command command)
 {
     struct enc e CLEANUP(enc_finish) = {0};
     fake_prepare(c, false);
     pthread_mutex_lock(&c->k->lock);
     struct msg_session_close m = {.client = c->session};
     enc_session_close(&e, &m);
-    buf_unref(fake_apply(c->k, KV_CMD_SESSION_CLOSE, enc_view(&e)));
+    buf_unref(fake_apply(c->k, command, enc_view(&e)));
     fake_revoke_all(c);
     pthread_mutex_unlock(&c->k->lock);
+}
+
+void fake_expire(struct client *c)
+{
+    end_session(c, KV_CMD_SESSION_CLOSE);
+}
+
+void fake_time_out(struct client *c)
+{
+    end_session(c, client_level(c) >= LEVEL_8 ? KV_CMD_SESSION_TIME_OUT : KV_CMD_SESSION_CLOSE);
 }
 
 void fake_idle(struct client *c)
@@ -487,34 +497,6 @@ void fake_level(struct fake_cluster *k, unsigned level)
 unsigned client_level(const struct client *c)
 {
     return c->k->level;
-}
-
-struct sessions {
-    struct arena *a;
-    struct counter *list;
-    size_t n;
-};
-
-static void add_session(void *arg, uint64_t client, struct bytes name)
-{
-    struct sessions *s = arg;
-    s->list[s->n++] = (struct counter){.name = arena_copy(s->a, name), .value = client};
-}
-
-int client_sessions(struct client *c, struct arena *a, struct counter **ret, size_t *ret_n)
-{
-    if (c->fail_sessions) {
-        c->fail_sessions = false;
-        return -ERR_TIMEOUT;
-    }
-    pthread_mutex_lock(&c->k->lock);
-    struct sessions s = {.a = a,
-                         .list = arena_array(a, kv_sessions(c->k->kv) + 1, sizeof(struct counter))};
-    kv_each_session(c->k->kv, add_session, &s);
-    pthread_mutex_unlock(&c->k->lock);
-    *ret = s.list;
-    *ret_n = s.n;
-    return 0;
 }
 
 static _Atomic unsigned cancels_fail;

@@ -55,8 +55,10 @@ void fake_nearly_full(struct fake_cluster *k, uint64_t left);
 void fake_idle(struct client *c);
 /* What is kept of c in the shard that has most of it, in bytes. */
 size_t fake_kept(struct client *c);
-/* The session of c ends, as if it had expired. */
+/* The session of c is fenced, as by `session evict`; also one that has timed out, while c has no new one. */
 void fake_expire(struct client *c);
+/* The session of c ends by silence. Below LEVEL_8 that is a fence, too. */
+void fake_time_out(struct client *c);
 /* c gets no new session until this is false. */
 void fake_refuse_session(struct client *c, bool on);
 /* The n-th write from now on (1: the next) fails with this code, unexecuted; 0: none. */

@@ -338,7 +338,7 @@ TEST(a_delegation_that_is_dirty_again_is_not_revoked_as_a_clean_one)
     RUN(&r, r.holder, WRITE(clean(r.a, 1, epoch)));
     assert_int_equal(revoke_for(&r, r.holder, epoch, REVOKE_CLEAN), 0);
     assert_null(held(&r));
-    assert_int_equal(table(&r)->losses->len, 0);
+    assert_int_equal(table(&r)->losses.all->len, 0);
     rig_destroy(&r);
 }
 
@@ -351,9 +351,9 @@ TEST(a_dirty_delegation_outlives_its_session_and_is_revoked_only_then_as_a_loss)
     assert_non_null(held(&r));
     assert_int_equal(revoke_for(&r, r.holder, epoch, REVOKE_SESSION_ENDED), 0);
     for (unsigned i = 0; i < 3; i++) {
-        const struct delegation_loss *loss = (void *)table(&r)->losses->data;
+        const struct session_event *loss = (void *)table(&r)->losses.all->data;
         assert_null(held(&r));
-        assert_int_equal(table(&r)->losses->len, 1);
+        assert_int_equal(table(&r)->losses.all->len, 1);
         assert_int_equal(loss->client, r.holder);
         assert_true(bytes_eq(loss->name, bytes_str("m")));
         kvc_restart(r.c, 0);
@@ -373,8 +373,8 @@ TEST(delegations_go_with_the_listener_and_only_the_newest_losses_are_kept)
     }
     kvc_restart(r.c, 0);
     assert_int_equal(kv_delegations_count(table(&r)), 0);
-    assert_int_equal(table(&r)->losses->len, DELEGATION_LOSSES_MAX);
-    assert_int_equal(g_array_index(table(&r)->losses, struct delegation_loss, 0).client,
+    assert_int_equal(table(&r)->losses.all->len, DELEGATION_LOSSES_MAX);
+    assert_int_equal(g_array_index(table(&r)->losses.all, struct session_event, 0).client,
                      clients[1]);
     rig_destroy(&r);
 }

@@ -15,7 +15,7 @@ static void add_holder(struct delegation_list *l, struct delegation_holder h)
 
 static void add_loss(struct delegation_list *l, uint64_t client, const char *name, uint64_t age_s)
 {
-    struct delegation_loss loss = {client, bytes_str(name), (NOW_S - age_s) * SECOND_NS};
+    struct session_event loss = {client, bytes_str(name), (NOW_S - age_s) * SECOND_NS};
     delegation_list_add(l, &(struct msg_delegation_list_reply){.n_losses = 1, .losses = &loss});
 }
 

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * session_end.h - asks group 0 how a session has ended. Any thread; it needs no session.
+ *
+ * An administrator may evict a session after it has timed out, so TIMED_OUT can turn into FENCED. A caller that
+ * goes on with the work of an old session must open its new one before it asks. Then `raftfsctl session evict`
+ * either comes in time, or finds the new session.
+ */
+#pragma once
+
+#include "cluster/base/err.h"
+
+struct client;
+
+enum session_end {
+    /* It is still listed, so a write of it may still land in some group. */
+    SESSION_END_PENDING,
+    /* All groups refuse it, and it has ended only by silence, at LEVEL_8 or later. An unanswered recall is silence. */
+    SESSION_END_TIMED_OUT,
+    /* It was evicted or closed, it ended below LEVEL_8, or the cluster does not remember. */
+    SESSION_END_FENCED,
+};
+
+/* Linearizable. -ERR_TIMEOUT after some seconds. Below LEVEL_8 the answer is FENCED at once, even if the session
+ * is still listed. */
+NODISCARD int client_session_end(struct client *c, uint64_t session, enum session_end *ret);
