@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # lint.sh - looks for bugs in code that differs from the first release: clang-tidy in its lines, and shellcheck. A line
-# that only moved does not differ. Clang's warnings count in all lines.
+# that only moved does not differ. Clang's warnings count in all lines. format.sh checks the layout.
 #
 #   sh tests/lint.sh                    as tests/run.sh --ci does
 #   sh tests/lint.sh build/gcc main     with the compile_commands.json there, only what differs from that commit, and
@@ -101,6 +101,7 @@ has_history=true
 git cat-file -e "$since^{commit}" 2>/dev/null || has_history=false
 if $has_history; then new_lines; fi >"$work/new"
 lint >"$work/found"
+! $has_history || sh tests/format.sh "$since" >>"$work/found"
 sed 's/^/lint: /' "$work/found"
 [ ! -s "$work/found" ] || exit 1
 $has_history || {
