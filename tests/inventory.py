@@ -54,7 +54,7 @@ def source_faults():
 def expected_tests():
     yield from ("tidy", "lint", "package")
     long = {name for line in lines("tests/tiers") if line.startswith("long ") for name in line.split()[1:]}
-    labels = {"unit": ["plain", "asan"], "trace": ["plain", "asan"], "sim": ["plain", "asan"], "threads": ["tsan"]}
+    labels = {"unit": ["plain", "asan"], "trace": ["plain", "asan"], "sim": ["plain", "asan"], "threads": ["tsan"], "sh": []}
     for test in meson("tests"):
         if test["name"] not in long:
             for suite in test["suite"]:

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# shell_test.sh - runs one shell test for tests/run.sh and says how it went.
+# shell_test.sh - runs one shell test for tests/run.sh or meson, says how it went, and exits with 0, 1 or 77.
 #
 #   shell_test.sh BIN LOGS FILE    with the programs of the build directory BIN; leaves NAME.log, NAME.seconds and, with
 #                                  its exit status, NAME.status in LOGS
@@ -8,6 +8,7 @@ set -u
 bin=$1 logs=$2 file=$3
 name=$(basename "$file" .sh)
 log=$logs/$name.log label=${logs##*/}:$name
+mkdir -p "$logs" || exit 1
 began=$(date +%s)
 # A mount namespace that is made meanwhile, by `ip netns exec` or for a new Debian, has copies of the mounts around
 # it, and a raftfs lives as long as one of these. So each test keeps its mounts to itself.
@@ -31,10 +32,11 @@ echo $seconds >"$logs/$name.seconds"
 echo $status >"$logs/$name.status"
 case $status in
 0) echo "ok   $label ($seconds s)" ;;
-77) echo "skip $label: $(tail -n 1 "$log")" ;;
+77) echo "skip $label: $(tail -n 1 "$log")" && exit 77 ;;
 *)
     # What the test said comes before the logs of its daemons.
     echo "FAIL $label (exit $status); its output ends:
 $({ sed '/^== /,$d' "$log" | tail -n 15; sed -n '/^== /,$p' "$log" | tail -n 25; } | sed 's/^/    /')"
+    exit 1
     ;;
 esac
