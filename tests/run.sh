@@ -12,8 +12,8 @@
 #   sh tests/run.sh PATTERN      only tests whose name contains PATTERN
 #
 # Environment: RAFTFS_BUILD (where to build, default build/ in the checkout), RAFTFS_SEED (replays a
-# seeded test), RAFTFS_DRAW (hexadecimal: where fresh seeds come from, default the commit, so that
-# what passed once passes again; tests/sim/soak draws others). A test that needs what this machine
+# seeded test), RAFTFS_DRAW (hexadecimal: all seeds follow from it; a constant by default, so that a run
+# fails only for the change, but new for each --long=soak). A test that needs what this machine
 # lacks exits 77 and is counted as skipped.
 set -u
 . "$(dirname "$0")/lib/prepare.sh"
@@ -56,7 +56,8 @@ default:*) tiers='quick default ci' ;; # a test that is asked for by name is mea
 ci:*) tiers=ci ;;
 long:*) tiers='quick default ci long' ;;
 esac
-RAFTFS_DRAW=${RAFTFS_DRAW:-$(git -C "$top" rev-parse --short=15 HEAD 2>/dev/null)}
+given_draw=${RAFTFS_DRAW:-}
+RAFTFS_DRAW=${given_draw:-5368616e63b2f0a}
 export RAFTFS_DRAW RAFTFS_TIER="$tier"
 cores=$(nproc)
 . "$top/tests/lib/select.sh"
@@ -240,7 +241,7 @@ with_lower_tiers() { (tiers="quick default $tiers" && "$@"); }
 
 # In the order in which they are needed. The tests that need one build it again, and report why that fails.
 other_builds() {
-    for release in d97c76f 1709617a 8a6a4542; do sh "$top/tests/lib/release.sh" "$build/gcc" $release; done
+    for release in d97c76f 1709617a 8a6a4542 5368616e; do sh "$top/tests/lib/release.sh" "$build/gcc" $release; done
     for variant in asan tsan fuzz; do with_lower_tiers build_$variant; done
 }
 

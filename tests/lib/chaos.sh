@@ -9,8 +9,7 @@
 # RAFTFS_SEED draws the same faults again (not the same schedules: these are real processes);
 # RAFTFS_KINDS="freeze_leader kill" has only such ones.
 
-chaos_draw=${RAFTFS_DRAW:-$(od -An -N2 -tx2 /dev/urandom | tr -d ' ')}
-chaos_seed=${RAFTFS_SEED:-$(printf %d "0x$(printf %.4s "$chaos_draw")")}
+chaos_seed=$RAFTFS_SEED
 chaos_state=$chaos_seed
 draw() { # N: prints nothing, sets $drawn to 0 .. N-1
     chaos_state=$(((chaos_state * 1103515245 + 12345) & 2147483647))

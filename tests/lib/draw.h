@@ -2,8 +2,8 @@
 /*
  * draw.h - where a test that wants a fresh seed gets it.
  *
- * tests/run.sh names the commit in RAFTFS_DRAW, and the seeds follow from that: each commit has its
- * own, and a commit that passed once passes again. Without it they come from the OS.
+ * The seeds follow from RAFTFS_DRAW. tests/run.sh sets it to a constant, except in a soak.
+ * Without it they come from the OS.
  */
 #pragma once
 

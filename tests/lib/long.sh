@@ -14,6 +14,19 @@ long_parts() {
     printf '%s\n' soak fuzz debian13 debian12 testing arm64 boot
 }
 
+# Runs all tests in their short forms, rather than a list of the seeded ones that could miss some.
+soak() (
+    RAFTFS_DRAW=${given_draw:-$(od -An -N7 -tx1 /dev/urandom | tr -d ' ')}
+    export RAFTFS_TIER=ci
+    # shellcheck disable=SC2034 # select.sh reads it
+    tiers='quick default ci'
+    echo "replay: RAFTFS_DRAW=$RAFTFS_DRAW sh tests/run.sh --long=soak"
+    unpack_programs
+    default_tier unit trace sim plain course
+    RAFTFS_BIN=$build/gcc sh "$top/tests/sim/soak" 600
+    count soak $?
+)
+
 run_long_part() { # PART
     case $1 in
     tests) ci_tier unit lint plain course ;;
@@ -21,11 +34,7 @@ run_long_part() { # PART
         sh "$top/tests/mutate/run.sh" "${1#*-}-$((${1#*-} + 49))"
         count "$1" $?
         ;;
-    soak)
-        build_plain sim
-        RAFTFS_BIN=$build/gcc sh "$top/tests/sim/soak" 600
-        count soak $?
-        ;;
+    soak) soak || count soak:build 1 ;;
     fuzz)
         build_plain sim
         for name in $(selected_fuzz); do

@@ -66,7 +66,7 @@ def flip_one(rng, dirs):
 
 
 def main():
-    seed = int(os.environ.get("RAFTFS_SEED") or random.randrange(1 << 32))
+    seed = int(os.environ["RAFTFS_SEED"])
     print(f"page_load.py {sys.argv[1]}: RAFTFS_SEED={seed}", flush=True)
     rng = random.Random(seed)
     if sys.argv[1] == "load":

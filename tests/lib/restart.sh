@@ -13,8 +13,7 @@
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
 unset RAFTFS_WRITEBACK RAFTFS_GUESTS # these tests choose for each mount
-RAFTFS_SEED=${RAFTFS_SEED:-$(printf %d "0x$(printf %.4s "${RAFTFS_DRAW:-$$}")")}
-export RAFTFS_SEED PYTHONDONTWRITEBYTECODE=1 LC_ALL=C
+export PYTHONDONTWRITEBYTECODE=1 LC_ALL=C
 
 need_own_mounts() {
     [ -z "${RAFTFS_OWN_MOUNTS:-}" ] || return 0

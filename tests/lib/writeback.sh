@@ -17,8 +17,7 @@
 need_fuse
 python=$(python3 -c 'import sys; print(sys.executable)') || skip "no python3"
 unset RAFTFS_WRITEBACK # these tests choose for each mount
-RAFTFS_SEED=${RAFTFS_SEED:-$(printf %d "0x$(printf %.4s "${RAFTFS_DRAW:-$$}")")}
-export RAFTFS_SEED PYTHONPATH="$top/tests/lib" PYTHONDONTWRITEBYTECODE=1
+export PYTHONPATH="$top/tests/lib" PYTHONDONTWRITEBYTECODE=1
 say "replay: RAFTFS_SEED=$RAFTFS_SEED sh $0"
 
 history() { "$python" "$top/tests/lib/history.py" "$@"; }

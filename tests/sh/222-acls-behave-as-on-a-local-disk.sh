@@ -11,7 +11,7 @@ cluster_start 1
 await_level cluster
 cluster_mount "$T/a" && cluster_mount "$T/b" -o writeback || fail "mount"
 ctl cert add guest --subtree / --privileged >/dev/null && guest_mount guest || fail "mount a guest"
-seed=${RAFTFS_SEED:-$(echo "${RAFTFS_DRAW:-$$}" | cksum | cut -d ' ' -f 1)}
+seed=$RAFTFS_SEED
 
 compare() { # DIRECTORY STEPS MOUNT...
     directory=$1 steps=$2

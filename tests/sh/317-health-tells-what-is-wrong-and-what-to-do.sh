@@ -6,7 +6,7 @@
 cluster_start 3
 
 health_is() { # STATUS: prints what it said to ./health
-    ctl health >health
+    health >health
     [ $? -eq "$1" ]
 }
 

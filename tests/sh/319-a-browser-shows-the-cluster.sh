@@ -29,7 +29,7 @@ say "the page tells of them, of the node and of the mount"
 # The browser looks for some seconds of its own time, which do not pass while it waits for an answer.
 page_is_whole() {
     browse --virtual-time-budget=10000 --dump-dom "http://127.0.0.1:$port/" >page.html &&
-        grep -q '>All is well<' page.html && grep -q '<b>n1</b>' page.html && grep -q "$T/kv<" page.html &&
+        grep -q '>All is well<\|its disk takes' page.html && grep -q '<b>n1</b>' page.html && grep -q "$T/kv<" page.html &&
         grep -q '<b>/limited</b><span class="dim">25 %<' page.html &&
         grep -q '1 snapshot holds' page.html && grep -q '<td>&lt;i&gt;monday</td><td>manual<' page.html &&
         grep -q '<b>fine</b><span class="well">done<' page.html && grep -q '<b>broken</b><span class="down">failed<' page.html

@@ -22,7 +22,7 @@ all_run() { for i; do kill -0 "$(node_pid "$i")" || fail "n$i has ended"; done; 
 restart() { for i; do : >"n$i.log" && node_start "$i"; done; }
 repaired() { grep -q 'repaired gid=0' n1.log && grep -q 'repaired gid=0' n2.log; }
 expect_repaired() {
-    wait_for 90 repaired && wait_for 60 ctl health || { ctl health; fail "they are not repaired"; }
+    wait_for 90 repaired && wait_for 60 health || { ctl health; fail "they are not repaired"; }
     all_there
     all_run 1 2 3
     ctl check >check || { cat check; fail "the replicas differ"; }

@@ -10,6 +10,7 @@ cluster_start 3
 cluster_mount "$T/b" || fail "mount b"
 cat >load.py <<'PY'
 import fcntl, itertools, os, random
+random.seed(os.environ["RAFTFS_SEED"])
 
 PAGE = 4096
 a = os.open("a/f", os.O_RDWR)

@@ -167,7 +167,7 @@ for _ in range(rounds):
         written.add(fds[0])
     compare(f"{mount}{i} (inode {os.fstat(fds[1]).st_ino}): {what} {names} {args}", got, wanted)
 PY
-seed=${RAFTFS_SEED:-22}
+seed=$RAFTFS_SEED
 turns() { # [MOUNT that keeps nothing]
     rm -rf local a/f a/g a/d a/e a/p && mkdir local || fail "mkdir"
     python3 turns.py "$seed" "${ROUNDS:-$(by_tier 1000 10000)}" "$@" || fail "replay: RAFTFS_SEED=$seed sh $0"

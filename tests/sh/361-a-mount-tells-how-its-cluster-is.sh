@@ -17,7 +17,7 @@ as_user() { setpriv --reuid 12345 --regid 12345 --clear-groups "$@"; }
 say "it is found by name, and not met by programs that walk the mount"
 same "$(ls -A a; find a -name '.raftfs*')" "jobs" "what is listed"
 same "$(ls -A "$about" | tr '\n' ' ')" "health locks quotas restarts sessions status version writeback " "what is in it"
-same "$(cat "$about/health")" well "the health"
+says_well "$about/health" || fail "the health: $(cat "$about/health")"
 grep -q "leader n1" "$about/status" || fail "status: $(cat "$about/status")"
 grep -q " raftfs $(hostname):$T/a$" "$about/sessions" || fail "sessions: $(cat "$about/sessions")"
 
@@ -27,7 +27,7 @@ for change in "rm -f $about/health" "rmdir $about" "mkdir $about" "mv $about x" 
 done
 (echo x >"$about/health") 2>/dev/null && fail "it can be written"
 if [ -n "$options" ]; then
-    same "$(as_user cat "$about/health")" well "the health for other users"
+    as_user cat "$about/health" | says_well - || fail "the health for other users"
     as_user cat "$about/status" 2>/dev/null && fail "other users see addresses"
 fi
 

@@ -142,6 +142,6 @@ for scene, (change, paths, table, processes) in SCENES.items():
     failed |= bool(errors) or any(p.exitcode for p in callers)
 sys.exit(failed)
 PY
-seed=${RAFTFS_SEED:-30}
+seed=$RAFTFS_SEED
 python3 race.py "$seed" "${CALLS:-$(by_tier 150 2500)}" || fail "replay: RAFTFS_SEED=$seed sh $0"
 unmount "$T/a" && unmount "$T/b" || fail "unmount"

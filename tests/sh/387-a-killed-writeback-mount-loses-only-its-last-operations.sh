@@ -18,7 +18,9 @@ has_logged a
 ./umount.fuse.raftfs "$T/a" || fail "umount"
 holder_has_ended || fail "umount has not waited"
 history check b/umount 200 || fail "after umount"
-ctl health >health || fail "health: $(cat health)"
+ctl health --json >health
+jq -e '.health != "not serving" and all(.findings[]; .kind != "possible-loss" and .kind != "delegation-wait")' health >/dev/null ||
+    fail "health: $(cat health)"
 
 say "killed at random moments"
 for tree in $crashes; do

@@ -34,7 +34,7 @@ PY
 burst_and_stop() { made=$("$python" burst.py "a/$1" "$server") || fail "no burst in $1"; }
 count() { find "$1" -mindepth 1 | wc -l; }
 health_says() { ctl health | grep -F "$T/a" | grep -q "$1"; }
-is_healthy() { ctl health >health; }
+is_healthy() { health >health; }
 
 say "it is stopped with a log: others wait there, and nowhere else"
 mkdir b/elsewhere || fail "mkdir"

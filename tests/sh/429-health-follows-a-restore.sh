@@ -15,7 +15,7 @@ unmount m && wait_for 20 flock -n store true || fail "unmount"
 raftfsctl init cluster --nodes 1 --port "$(free_port)" --from store >init.log || fail "init --from"
 nodes_start 1
 ctl health --wait=60 >health 2>/dev/null
-same "$(cat health)" well "health"
+says_well health || fail "health: $(cat health)"
 node_end 1
 rm -r cluster n1.log
 
@@ -46,5 +46,5 @@ tail -c +1500001 all >&3
 exec 3>&-
 wait $restore || fail "restore"
 ctl health --wait=60 >health 2>/dev/null
-same "$(cat health)" well "health"
+says_well health || fail "health: $(cat health)"
 cluster_mount m && cmp large m/large || fail "the file"

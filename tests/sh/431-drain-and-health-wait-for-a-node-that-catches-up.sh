@@ -27,7 +27,7 @@ node_start $late
 
 say "health, status, .raftfs, the page and the metrics show the transfer"
 progress="n$late receives a snapshot of group 0: .* of .* MB, about .* left"
-shows() { ctl health >health; [ $? = 1 ] && sed -n 2p health | grep -q "^$progress"; }
+shows() { health >health; [ $? = 1 ] && sed -n 2p health | grep -q "^$progress"; }
 wait_for 30 shows || fail "health says: $(cat health)"
 same "$(sed -n 3p health)" "group 0 stops if one more of its nodes fails" "the effect"
 ctl status | grep -q "$progress" || fail "status says: $(ctl status)"

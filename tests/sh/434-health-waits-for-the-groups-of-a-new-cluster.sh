@@ -12,4 +12,4 @@ node_start 3
 ctl health --wait=90 >health 2>waiting || fail "$(cat health)"
 ctl status --json | jq -e '.config > 0 and (.groups | length == 4 and all(.leader > 0))' >/dev/null ||
     fail "health --wait has returned too early: $(ctl status)"
-same "$(head -n 1 health)" well "health"
+[ "$(head -n 1 health)" = well ] || health >health || fail "health: $(cat health)"

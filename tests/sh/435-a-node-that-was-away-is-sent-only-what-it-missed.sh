@@ -38,7 +38,7 @@ done
 say "n3 returns"
 before=$(sent)
 node_start 3
-wait_for 120 ctl health || fail "the cluster does not become well"
+wait_for 120 health || fail "the cluster does not become well"
 wait_for 60 ctl check || fail "the replicas differ"
 same "$(counter 3 snapshots_installed)" 0 "snapshots that n3 installed"
 percent=$((($(sent) - before) * 100 / (mb * 1048576)))

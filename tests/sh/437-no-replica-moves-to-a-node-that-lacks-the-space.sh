@@ -19,7 +19,7 @@ mv cluster/n4 n4 && tmpfs_mount cluster/n4 400M && cp -a n4/. cluster/n4 || fail
 node_start 4
 ctl node promote n4 >/dev/null || fail "promote"
 is_nearly_full() {
-    ctl health | grep "^n4: its disk" && return
+    health | grep "^n4: its disk" && return
     head -c 10M /dev/zero >>cluster/n4/other
     return 1
 }
@@ -37,7 +37,7 @@ same "$(on_n4)" 0 "replicas on n4"
 
 say "it has enough"
 rm cluster/n4/other
-wait_for 30 ctl health || fail "$(ctl health)"
+wait_for 30 health || fail "$(ctl health)"
 wait_for 30 planner_accepts_n4 || fail "rebalance --dry-run: $(cat said)"
 ctl rebalance >said 2>&1 && ! grep "lacks the space" said || fail "rebalance: $(cat said)"
 ctl node remove n3 >/dev/null || fail "node remove"

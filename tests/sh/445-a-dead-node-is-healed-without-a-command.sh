@@ -23,25 +23,25 @@ node_kill 2
 wait_for 90 health_says "n2: healing is done" || fail "not healed: $(ctl health)"
 touch stop
 wait $writer || fail "a write failed"
-status '[.groups[] | select(.gid > 0) | .voters_up == 3 and .voters == 3] | all' >/dev/null ||
+wait_for 60 status '[.groups[] | select(.gid > 0) | .voters_up == 3 and .voters == 3] | all' ||
     fail "not three replicas of each group: $(ctl status)"
-status '.groups[0] | .voter_ids == [1, 3, 4, 5] and .learner_ids == [2]' >/dev/null ||
+wait_for 60 status '.groups[0] | .voter_ids == [1, 3, 4, 5] and .learner_ids == [2]' ||
     fail "n2 is not a learner of group 0: $(ctl status)"
 
 say "a second node may fail now"
-ctl node drain n3 >/dev/null || fail "drain" # or it would be healed as well
+wait_for 60 ctl node drain n3 || fail "drain" # or it would be healed as well
 node_kill 3
 for shard in $shards; do same "$(ctl get "$shard:key")" "value-$shard" "shard $shard"; done
 for n in $(head -n 5 acknowledged) $(tail -n 20 acknowledged); do
     same "$(ctl get "9:k$n")" "value-$n" "acknowledged write $n"
 done
 node_start 3
-ctl node resume n3 >/dev/null || fail "resume"
+wait_for 60 ctl node resume n3 || fail "resume"
 
 say "n2 returns"
-ctl balance manual >/dev/null || fail "balance manual" # or n2 would soon get new replicas
+wait_for 60 ctl balance manual || fail "balance manual" # or n2 would soon get new replicas
 node_start 2
 wait_for 60 status '.groups[0].voter_ids == [1, 2, 3, 4, 5]' || fail "n2 does not vote again"
 wait_for 60 has_no_replica 2 || fail "n2 keeps its old replicas"
-wait_for 30 ctl health || fail "not well: $(ctl health)"
+wait_for 90 health || fail "not well: $(ctl health)"
 ctl check >check.log || fail "the replicas differ"

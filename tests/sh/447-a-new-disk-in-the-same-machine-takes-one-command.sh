@@ -30,6 +30,6 @@ grep -qx "zone b" cluster/n4.conf || fail "n4 is not in the zone of n2"
 grep -qx "heal-after 2h" cluster/n4.conf || fail "n4 does not have the cluster's heal-after"
 wait_for 20 status '[.groups[] | .voters == 3 and .voters_up == 3] | all' ||
     fail "not three replicas of each group: $(ctl status)"
-wait_for 20 ctl health || fail "not well: $(ctl health)"
+wait_for 20 health || fail "not well: $(ctl health)"
 node_kill 1
 for shard in $shards; do same "$(ctl get "$shard:key")" "value-$shard" "shard $shard"; done

@@ -8,7 +8,7 @@ health_says() { ctl --timeout 3 health | grep -q "$1"; }
 raftfsctl init cluster --nodes 5 --port "$(free_port 5)" --groups 0 >init.log || fail "init"
 sed -i 's/^heal-after .*/heal-after 1s/' cluster/n?.conf
 nodes_start 5
-wait_for 30 ctl health || fail "not well: $(ctl health)"
+wait_for 30 health || fail "not well: $(ctl health)"
 for i in 1 2; do
     ctl put "9:k$i" "value-$i" || fail "put"
     node_kill $i

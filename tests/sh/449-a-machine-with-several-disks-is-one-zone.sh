@@ -33,7 +33,7 @@ add --learner
 node_start 11
 add
 grep -q "Its zone has enough votes" add.log || fail "$(cat add.log)"
-is_well() { [ "$(ctl health)" = well ]; }
+is_well() { [ "$(health)" = well ]; }
 wait_for 30 is_well || fail "$(ctl health)"
 
 say "the largest machine fails"

@@ -18,7 +18,7 @@ store() { echo "$T/cluster/n$1/groups/1"; }
 flip_pages() { for f in "$(store "$1")"/*.pages; do flip "$f" 500000; done; }
 leader_of_1() { ctl status --json | jq -er '.groups[] | select(.gid == 1) | .leader | select(. > 0)'; }
 has() { grep -q -- "$2" "$1" || { cat "$1"; fail "no \"$2\" in $1"; }; }
-well() { ctl health >health.out; }
+well() { health >health.out; }
 all_run() { for i in 1 2 3; do kill -0 "$(node_pid $i)" || fail "n$i has ended"; done; }
 for i in 1 2 3; do wait_for 30 has_maps "$(store $i)" || fail "n$i has flushed nothing"; done
 
@@ -66,7 +66,7 @@ for i in $second $third; do
 done
 ctl scrub >scrub.out && fail "it ends with status 0"
 has scrub.out "n$third: .* it was not repaired, as the group has more damage"
-ctl health >health.out
+health >health.out
 same $? 1 "the exit status of health"
 has health.out "n$second: .* unreadable in .*"
 all_run

@@ -16,7 +16,7 @@ metric() { curl -sf "http://127.0.0.1:$port/metrics" | sed -n "s/^raftfs_$1 //p"
 metric_is() { metric "$1" | jq -e ". $2"; }
 has() { grep -q -- "$2" "$1" || { cat "$1"; fail "no \"$2\" in $1"; }; }
 health_is() {
-    ctl health >health.out
+    health >health.out
     [ $? = "$1" ] && grep -q -- "$2" health.out
 }
 

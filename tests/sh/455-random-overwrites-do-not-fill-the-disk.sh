@@ -7,7 +7,7 @@
 need_fuse
 embedded_mount mnt || fail "mount"
 head -c 96M /dev/urandom >model && cp model mnt/file || fail "write"
-seed=${RAFTFS_SEED:-$$}
+seed=$RAFTFS_SEED
 say "RAFTFS_SEED=$seed"
 perl -MIO::Handle -e '
     srand($ARGV[0]);

@@ -43,5 +43,5 @@ expect_fail cat mnt/file -- "Input/output error"
 ctl health >health.out
 grep -q 'start the nodes that are down' health.out && grep -q ' /file,' health.out || fail "health: $(cat health.out)"
 node_start 3
-wait_for 60 ctl health || fail "health: $(ctl health)"
+wait_for 60 health || fail "health: $(ctl health)"
 cmp data mnt/file || fail "the file"

@@ -6,7 +6,7 @@
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
 PATH=$bin/mr/local:$PATH
-seed=${RAFTFS_SEED:-${RAFTFS_DRAW:-1}}
+seed=$RAFTFS_SEED
 say "replay with RAFTFS_SEED=$seed"
 embedded_mount "$T/mnt" || fail "mount"
 

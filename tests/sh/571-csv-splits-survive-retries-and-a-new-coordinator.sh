@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
-seed=${RAFTFS_SEED:-${RAFTFS_DRAW:-1}}
+seed=$RAFTFS_SEED
 say "replay with RAFTFS_SEED=$seed"
 tables() { python3 "$top/tests/lib/random_tables.py" "$@"; }
 cluster_start 3

@@ -6,7 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
-seed=${RAFTFS_SEED:-$(shuf -i 1-1000000 -n 1)}
+seed=$RAFTFS_SEED
 say "RAFTFS_SEED=$seed"
 embedded_mount "$T/mnt" || fail "mount"
 python3 "$top/tests/lib/table_jobs.py" mnt "$seed" || fail "a result differs from Python's"

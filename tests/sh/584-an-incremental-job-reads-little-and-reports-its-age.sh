@@ -16,7 +16,7 @@ job=mnt/jobs/sum
 sums() { [ "$(cat "$job"/out/part-* | tr '\t\n' '= ')" = "$1" ] && grep -q '^state *kept' "$job/status"; }
 shows() { wait_for 60 sums "$1" || fail "not '$1': $(cat "$job"/out/part-* "$job/status" "$job/error")"; }
 metric() { curl -sf "http://127.0.0.1:$port/metrics" | grep -q "^$1"; }
-health_says() { ctl health >health.txt && grep -q "$1" health.txt; }
+health_says() { health >health.txt && grep -q "$1" health.txt; }
 
 mkdir mnt/logs
 printf 'a\t1\n' >mnt/logs/app.log

@@ -8,7 +8,7 @@ need_fuse
 cluster_start 3
 await_level cluster
 cluster_mount mnt || fail "mount"
-seed=${RAFTFS_SEED:-$$}
+seed=$RAFTFS_SEED
 say "replay with RAFTFS_SEED=$seed"
 
 rows() { # NUMBER

@@ -6,7 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
-seed=${RAFTFS_SEED:-$(echo "${RAFTFS_DRAW:-1}" | cksum | cut -d ' ' -f 1)}
+seed=$RAFTFS_SEED
 queries() { python3 "$top/tests/lib/random_queries.py" "$@"; }
 
 embedded_mount "$T/mnt" || fail "mount"

@@ -8,7 +8,7 @@ need_fuse
 python=$(python3 -c 'import sys; print(sys.executable)') || skip "no python3"
 : >probe
 setfattr -n user.a probe && setfacl -m u:4001:r probe || skip "no extended attributes or ACLs in $T"
-seed=${RAFTFS_SEED:-$(printf %d "0x$(printf %.4s "${RAFTFS_DRAW:-$$}")")}
+seed=$RAFTFS_SEED
 seconds=${RAFTFS_SECONDS:-$(by_tier 40 600)}
 say "replay: RAFTFS_SEED=$seed RAFTFS_SECONDS=$seconds sh $0"
 

@@ -25,7 +25,7 @@ say "each of them gets a replica, and status knows how far each is"
 ctl --timeout 300 rebalance >said 2>&1 || fail "rebalance: $(cat said)"
 same "$(json '[.groups[] | select(.gid > 0) | .home[]] | unique | length')" "$all" "nodes with replicas"
 wait_for 60 json "[.groups[0].members[] | select(.lag != null)] | length == $all" || fail "status: $(ctl status)"
-wait_for 60 ctl health || fail "health: $(ctl health)"
+wait_for 60 health || fail "health: $(ctl health)"
 
 say "the leader dies"
 node_kill "$(leader)"

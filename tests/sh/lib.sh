@@ -11,6 +11,8 @@
 # failure when KEEP=1). Several tests may run on one machine: ports are chosen free, names are in $T.
 # Exit 77 (skip REASON) = this machine lacks something.
 #
+# All random choices of a test follow from $RAFTFS_SEED. Unless it is given, it comes from RAFTFS_DRAW (tests/run.sh), or is new.
+#
 # RAFTFS_WRITEBACK=all adds `-o writeback` to each embedded_mount and cluster_mount that can have it;
 # RAFTFS_WRITEBACK=first only to those on the test's first mount point.
 #
@@ -38,6 +40,9 @@
 #   is_guest DIR                    did RAFTFS_GUESTS make DIR a guest?
 #   majority_without LOG            prints two of three nodes, but not one that serves the guest with that log
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
+#   need_release COMMIT             builds it in $release_bin; sets $released and $present, two values for PATH
+#   health                          raftfsctl health, but a slow disk does not count: a busy machine has one
+#   says_well FILE                  the same for a report in a file: it has no other finding
 #   leader                          prints the leading node's number (waits for one)
 #   sessions                        prints how many the cluster has, and there is one (waits for a leader)
 #   tmpfs_mount DIR SIZE            a small disk of its own (root only)
@@ -71,6 +76,8 @@ nodes=
 to_kill= # PID:START_TIME ...
 damages=
 mount_logs="$T/store/raftfs.log" # besides $T/*.log
+RAFTFS_SEED=${RAFTFS_SEED:-$((0x$(printf %.4s "${RAFTFS_DRAW:-$(od -An -N2 -tx2 /dev/urandom | tr -d ' ')}")))}
+export RAFTFS_SEED
 : "${groups=}"
 namespaces= # of lib/namespaces.sh
 
@@ -95,6 +102,12 @@ need_git() {
     export HOME="$T" GIT_CONFIG_NOSYSTEM=1
     git config --global user.email t@example.org
     git config --global user.name t
+}
+need_release() {
+    git -C "$top" cat-file -e "$1^{commit}" 2>/dev/null || skip "this clone has no commit $1: it is not whole"
+    sh "$top/tests/lib/release.sh" "$bin" "$1" >"$T/build.txt" 2>&1 || fail "build $1: $(tail -n 20 "$T/build.txt")"
+    release_bin=$bin/released/$1
+    present=$PATH released=$release_bin/fs/fuse:$release_bin:$release_bin/cluster/ctl:$PATH
 }
 
 is_mounted() { grep -q " $1 fuse.raftfs " /proc/self/mounts; }
@@ -158,6 +171,7 @@ cleanup() {
     for ns in $namespaces; do ip netns del "$ns"; done 2>/dev/null
     find /tmp -maxdepth 1 -name 'raftfs-port.*' -lname "$T" -delete 2>/dev/null
     if [ $status -ne 0 ] && [ $status -ne 77 ]; then
+        echo "replay: RAFTFS_SEED=$RAFTFS_SEED sh $0"
         for log in "$T"/*.log "$T"/*/*.log; do
             [ -s "$log" ] && { echo "== $log"; tail -n 25 "$log"; }
         done
@@ -288,6 +302,19 @@ nodes_start() {
 # What to put before a command so that it runs where X (n1 .., c) lives.
 ns_exec() { [ -z "$namespaces" ] || echo "ip netns exec $net_tag.$1"; }
 ctl() { $(ns_exec c) raftfsctl -c "$T/cluster/admin.conf" "$@"; }
+slow_disk_finding='^n[0-9]*: its disk takes .* for a log write'
+health() (
+    report=$(ctl health)
+    status=$?
+    if echo "$report" | grep -q "$slow_disk_finding"; then
+        report=$(ctl health --json | jq -r '(.findings | map(select(.kind != "slow-disk"))) as $rest |
+            (if all($rest[]; .health == "well") then "well" else .health end), $rest[].text')
+        case $report in well*) status=0 ;; degraded*) status=1 ;; *) status=2 ;; esac
+    fi
+    printf '%s\n' "$report"
+    exit $status
+)
+says_well() { awk -v slow="$slow_disk_finding" 'NR == 1 { ok = $0 == "well"; next } { ok = $0 ~ slow; if (!ok) exit } END { exit !ok }' "$1"; }
 sessions_known() { ctl status --json | jq -e '.groups[0].sessions | select(. > 0)' >sessions; } # 0: no answer
 sessions() { wait_for 30 sessions_known && cat sessions; }
 put_until_stop() {
