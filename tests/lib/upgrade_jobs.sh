@@ -30,16 +30,20 @@ job_is_refused() {
 }
 
 jobs_beside_older_node() { # ITS-LEVEL
-    each_new_job job_is_refused
+    if [ "$1" -lt 7 ]; then each_new_job job_is_refused; else each_new_job job_gives; fi
     [ "$1" -ge 5 ] || return 0
     mkdir newer/blank || fail "mkdir"
     for i in $(seq 8); do printf 'a\n\n' >"newer/blank/narrow$i" && printf 'b,c\n\n' >"newer/blank/wide$i"; done
     printf 'input: /blank\nformat: csv\nsplit: file\nreduce: @count\nevery: 1s\n' >blank.job
-    if [ "$1" = 5 ]; then job_gives blank ',16 a,8 b,8'; else job_gives blank 'a,8 b,8'; fi
+    case $1 in
+    5) job_gives blank ',16 a,8 b,8' ;;
+    6) job_gives blank 'a,8 b,8' ;;
+    *) job_gives blank ',8 a,8 b,8' ;;
+    esac
 }
 
 jobs_after_upgrade() { # FORMER-LEVEL
-    each_new_job job_gives
+    [ "$1" -ge 7 ] || each_new_job job_gives
     [ "$1" -ge 5 ] || return 0
     echo >>newer/blank/narrow1
     wait_for 60 job_shows blank ',9 a,8 b,8' || fail "blank lines after the upgrade: $(cat newer/jobs/blank/status)"

@@ -6,23 +6,14 @@ release=${RELEASE:-d97c76f}
 case $release in
 d97c76f) its_level=1 refusal="speaks protocol" ;;
 1709617a) its_level=5 refusal="upgrade raftfs on this machine" ;;
-*) its_level=6 refusal="upgrade raftfs on this machine" ;;
+8a6a4542) its_level=6 refusal="upgrade raftfs on this machine" ;;
+*) its_level=7 refusal="upgrade raftfs on this machine" ;;
 esac
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/upgrade_jobs.sh"
 expect_damage
 need_fuse
-git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null ||
-    skip "this clone has no commit $release: it is not whole"
-
-say "the programs of $release"
-sh "$top/tests/lib/release.sh" "$bin" "$release" >"$T/build.txt" 2>&1 || {
-    tail -n 20 "$T/build.txt"
-    fail "build $release"
-}
-present=$PATH
-released=$bin/released/$release
-released=$released/fs/fuse:$released:$released/cluster/ctl:$PATH
+need_release "$release"
 
 level_is() { [ "$(ctl status --json | jq -r .level)" = "$1" ]; }
 newest=$(sed -n 's/^#define LEVEL_NEWEST LEVEL_//p' "$top/cluster/base/level.h")
@@ -59,7 +50,9 @@ snapshot_keeps_old() {
     diff -r before "$1/.snap/upgraded" || fail "the snapshot of $1 differs"
     diff -r after "$1" || fail "$1 differs"
 }
-has_blobs() { find "cluster/n$1/groups" -name '*.blob' -size +200k | grep . >blobs; }
+# From level 7 on, contents are in page files instead of blob files.
+if [ $its_level -lt 7 ]; then contents='*.blob' remedy='unmount and mount again'; else contents='*.pages' remedy='run .raftfs --restart'; fi
+has_blobs() { find "cluster/n$1/groups" -name "$contents" -size +200k | grep . >blobs; }
 transfers() { grep -cE 'snapshot-(installed|verified) ' n3.log; }
 has_more_transfers() { [ "$(transfers)" -gt "$1" ]; }
 # n3 loses its store of group 1, whose log has been cut.
@@ -152,7 +145,7 @@ node_end 1
 node_start_and_meet 1
 level_is $its_level || fail "the level rose in spite of an older mount"
 wait_for 20 status_says "1 mount is older" || fail "status does not count the mount: $(ctl status)"
-health_names() { ctl health | grep -q "mount .*:$T/$1 supports only feature level $its_level: .* unmount and mount again"; }
+health_names() { ctl health | grep -q "mount .*:$T/$1 supports only feature level $its_level: .* $remedy"; }
 wait_for 20 health_names older && ! health_names newer || fail "health does not name the older mount: $(ctl health)"
 if [ $its_level -ge 6 ]; then
     ctl cert add reader --read-only >/dev/null && PATH=$released guest_mount reader || fail "a read-only mount"

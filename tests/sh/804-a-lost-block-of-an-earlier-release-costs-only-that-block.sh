@@ -7,11 +7,7 @@
 . "$top/tests/lib/flip_page.sh"
 need_fuse
 release=1709617a
-git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null || skip "this clone has no commit $release: it is not whole"
-sh "$top/tests/lib/release.sh" "$bin" $release >build.log 2>&1 || fail "build $release"
-present=$PATH
-released=$bin/released/$release
-released=$released/fs/fuse:$released:$released/cluster/ctl:$PATH
+need_release $release
 restart_with() { node_end 1 && PATH=$1 && nodes_start 1; }
 page() { dd if="$1" bs=4096 skip="$2" count=1 iflag=direct status=none; }
 flushes() { find cluster/n1/groups -name '*.blob' | wc -l; }
@@ -53,5 +49,5 @@ wait_for 60 ctl backup live || fail "the live files have gaps: $(ctl backup live
 ! ctl backup --snapshot before kept >out 2>&1 && grep -q "lost data in /.snap/before/dir/file," out ||
     fail "the backup of the snapshot: $(cat out)"
 ctl snapshot remove before >/dev/null && ctl backup live >/dev/null || fail "remove the snapshot"
-wait_for 60 ctl health || fail "health: $(ctl health)"
+wait_for 60 health || fail "health: $(ctl health)"
 same "$(cat mnt/dir/other)" sound "another file"
