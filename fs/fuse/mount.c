@@ -60,24 +60,37 @@ static int unmount_lazily(const char *path)
     return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : -ERR_IO;
 }
 
-/* As the mount table has it. Of what is not there, or a dead mount that realpath(3) cannot look at,
- * the parent is resolved and the last part kept. */
+#define SYMLINKS_MAX 40 /* in one path, as in Linux */
+
+/* realpath(3) looks into the directory if a slash or a dot follows its name. But a mount may hang, be dead, or
+ * keep root out. readlink(2) of a mount point sends it no request. */
 char *mount_absolute(const char *path)
 {
-    char *whole = realpath(path, NULL);
-    if (whole)
-        return whole;
-    char *dir = g_path_get_dirname(path), *base = g_path_get_basename(path);
-    char *real = realpath(dir, NULL), *ret = NULL;
+    g_autofree char *resolved = *path == '/' ? g_strdup("/") : getcwd(NULL, 0);
+    g_autoptr(GString) rest = g_string_new(path);
+    unsigned symlinks = 0;
 
-    if (real)
-        ret = g_strcmp0(base, ".") == 0 || g_strcmp0(base, "/") == 0
-                  ? g_strdup(real)
-                  : g_build_filename(real, base, NULL);
-    free(real);
-    g_free(dir);
-    g_free(base);
-    return ret;
+    while (resolved && rest->len) {
+        const size_t n = MAX(strcspn(rest->str, "/"), 1); /* a name, or the root */
+        g_autofree char *name = g_strndup(rest->str, n);
+        g_autofree char *next = g_canonicalize_filename(name, resolved);
+        char target[PATH_MAX];
+
+        g_string_erase(rest, 0, (gssize)(n + strspn(rest->str + n, "/")));
+        const ssize_t length = readlink(next, target, sizeof(target));
+        if (length < 0 && errno != EINVAL && rest->len)
+            return NULL;
+        if (length < 0) {
+            g_free(resolved);
+            resolved = TAKE(next);
+        } else if (++symlinks <= SYMLINKS_MAX) {
+            g_string_prepend_len(g_string_prepend_c(rest, '/'), target, length);
+        } else {
+            errno = ELOOP;
+            return NULL;
+        }
+    }
+    return TAKE(resolved);
 }
 
 /* Was it mounted by a process that was killed? That one may have let the kernel answer stat(2) for a

@@ -8,7 +8,8 @@
 
 #include "cluster/base/err.h"
 
-/* The path as the mount table would have it; g_free. NULL: its parent does not exist. */
+/* The path as the mount table would have it, without a request to what is mounted there; g_free. NULL, with
+ * errno: its parent cannot be resolved. */
 char *mount_absolute(const char *path);
 /* Is `path` a directory that can be mounted on? A dead mount of ours (ENOTCONN) is unmounted lazily
  * first; a live one is -ERR_LOCKED. *ret: the absolute path, free with g_free. */

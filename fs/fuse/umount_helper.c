@@ -19,6 +19,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "fs/fuse/mount.h"
 
 #define TYPE      "fuse.raftfs"
 #define UMOUNT    "/bin/umount"
@@ -288,11 +289,13 @@ int umount_helper_main(int argc, char **argv)
         (void)fprintf(stderr, "usage: umount MOUNTPOINT, which runs " UMOUNT_HELPER_NAME "\n");
         return MNT_EX_USAGE;
     }
-    pid_t pid = may_wait(argc, argv) && find_mount(argv[1], &m) ? find_daemon(&m).pid : 0;
+    g_autofree char *target = may_wait(argc, argv) ? mount_absolute(argv[1]) : NULL;
+    pid_t pid = target && find_mount(target, &m) ? find_daemon(&m).pid : 0;
     int pidfd = pid ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
     if (pidfd < 0)
         return run_umount(argc, argv);
 
+    argv[1] = target;
     bool writeback = find_daemon(&(struct mounted){m.minor + WRITEBACK_MINOR, m.owner}).pid == pid;
     bool stored = !writeback || drain_log(argv[1]);
     int backing = open_backing_device(&m), status = run_umount(argc, argv);
