@@ -6,6 +6,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/survey/members.h"
@@ -14,17 +15,22 @@
 
 #define PAUSE_US 50000
 
-static int list(const struct session_list *s, bool as_json)
+static int list(const struct session_list *s, bool timed_out, bool as_json)
 {
     struct json j;
     json_init(&j);
     if (as_json)
-        session_list_json(s, &j);
+        (timed_out ? session_list_timed_out_json : session_list_json)(s, &j);
     else
-        session_list_text(s, j.text);
+        (timed_out ? session_list_timed_out_text : session_list_text)(s, j.text);
     printf(as_json ? "%s\n" : "%s", j.text->str);
     json_finish(&j);
     return CTL_OK;
+}
+
+static const char *name_of(const struct session_seen *s)
+{
+    return s->name[0] ? s->name : "a client without a name";
 }
 
 static bool is_called(const char *full, const char *name)
@@ -41,13 +47,23 @@ static bool is_sessionless(const struct session_list *s, const char *name)
     return false;
 }
 
-/* By its number or its name. NULL: the error was printed. */
+/* The newest with this id or, unless that is NULL, this name. NULL: there is none. */
+static const struct session_seen *find_timed_out(const struct session_list *s, uint64_t id,
+                                                 const char *name)
+{
+    for (size_t i = s->n_timed_out; i-- > 0;)
+        if (name ? is_called(s->timed_out[i].name, name) : s->timed_out[i].id == id)
+            return &s->timed_out[i];
+    return NULL;
+}
+
+/* By its number or its name, for which a live session comes first. NULL: the error was printed. */
 static const struct session_seen *find(const struct session_list *s, const char *which)
 {
     const struct session_seen *found = NULL;
     guint64 id;
     if (g_ascii_string_to_unsigned(which, 10, 1, UINT64_MAX, &id, NULL)) {
-        found = session_list_find(s, id);
+        found = find_timed_out(s, id, NULL) ?: session_list_find(s, id);
         if (!found)
             (void)ctl_error("session evict: there is no session %s; it may have ended", which);
         return found;
@@ -63,6 +79,8 @@ static const struct session_seen *find(const struct session_list *s, const char 
         }
         found = &s->all[i];
     }
+    if (!found && !is_sessionless(s, which))
+        found = find_timed_out(s, 0, which);
     if (!found && is_sessionless(s, which))
         (void)ctl_error("session evict: %s is a guest or a read-only mount, and has no session; "
                         "lock it out with raftfsctl cert revoke",
@@ -90,7 +108,7 @@ static int end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errms
         members_get(c, MSG_session_evict, enc_view(&e), MSG_session_reply, deadline_ns, &b, msg);
     if (err == 0 && dec_session_reply(buf_bytes(b), &a, &reply) < 0)
         err = errmsg_set(msg, -ERR_INVALID, "unexpected reply from the leader");
-    /* It may have ended meanwhile, by the same request whose answer was lost. */
+    /* It may have timed out, or have ended by the same request whose answer was lost. */
     if (err == 0 && reply.status && reply.status != ERR_NO_SESSION)
         err = refusal_set(msg, reply.status, 0, BYTES_NONE);
     buf_unref(b);
@@ -120,22 +138,60 @@ static int await_end(struct client *c, uint64_t id, uint64_t deadline_ns, struct
                   : 0;
 }
 
+/* A mount that timed out repeatedly may have locks and buffers from any of those sessions. */
+static int fence_timed_out(const struct ctl *ctl, struct client *c, const struct session_list *s,
+                           const char *name, struct errmsg *msg)
+{
+    int err = 0;
+    for (size_t i = 0; i < s->n_timed_out && err == 0; i++)
+        if (strcmp(s->timed_out[i].name, name) == 0)
+            err = end(c, s->timed_out[i].id, clock_deadline(ctl->timeout_s * UINT64_C(1000)), msg);
+    return err;
+}
+
+/* The fence of a session that timed out is too late if its mount has gone on with a new one. */
+static int report_fence(struct client *c, const struct session_seen *s)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct counter *live;
+    size_t n;
+    int err = client_sessions(c, &a, &live, &n);
+    if (err)
+        return ctl_error("session evict: it is fenced, but may have a new session: %s; see "
+                         "raftfsctl session list",
+                         err_text(err));
+    for (size_t i = 0; i < n; i++)
+        if (live[i].value > s->id && strcmp(printable_text(&a, live[i].name), s->name) == 0)
+            return ctl_error("session evict: %s is back with a new session, which may have taken "
+                             "over its locks; "
+                             "to end that one, run: raftfsctl session evict %" PRIu64,
+                             s->name, live[i].value);
+    printf("fenced session %" PRIu64
+           " of %s, which had timed out: its locks and unflushed writes are lost\n",
+           s->id, name_of(s));
+    return CTL_OK;
+}
+
 static int evict(struct ctl *ctl, struct client *c, const struct session_list *all,
                  const char *which)
 {
-    uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
     const struct session_seen *s = find(all, which);
     struct errmsg msg = {""};
     if (!s)
         return CTL_FAILED;
-    int err = end(c, s->id, deadline_ns, &msg);
+    int err = fence_timed_out(ctl, c, all, s->name, &msg);
+    uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
+    if (err == 0)
+        err = end(c, s->id, deadline_ns, &msg);
     if (err == 0)
         err = await_end(c, s->id, deadline_ns, &msg);
     if (err)
         return ctl_error("session evict: %s", msg.text);
+    if (find_timed_out(all, s->id, NULL))
+        return report_fence(c, s);
     printf("ended session %" PRIu64
            " of %s: its locks are free; its unflushed writes, a second's worth at most, are lost\n",
-           s->id, s->name[0] ? s->name : "a client without a name");
+           s->id, name_of(s));
     return CTL_OK;
 }
 
@@ -157,9 +213,11 @@ static int dismiss(const struct ctl *ctl, struct client *c, const struct delegat
 
 int cmd_session(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
 {
-    gboolean as_json = FALSE;
+    gboolean as_json = FALSE, timed_out = FALSE;
     const GOptionEntry entries[] = {
         {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "list: print a JSON array", NULL},
+        {"timed-out", 0, 0, G_OPTION_ARG_NONE, &timed_out,
+         "list: show the sessions that have timed out instead", NULL},
         {NULL},
     };
     if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, 2))
@@ -169,6 +227,8 @@ int cmd_session(struct ctl *ctl, const struct ctl_command *self, int argc, char 
     if (!lists && !dismisses && !(strcmp(argv[1], "evict") == 0 && argc == 3))
         return ctl_usage(
             "session: expected list, or evict and a session's number or name, or dismiss");
+    if (timed_out && !lists)
+        return ctl_usage("session: --timed-out is an option of list");
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     struct session_list s CLEANUP(session_list_finish) = {0};
     struct errmsg msg = {""};
@@ -178,5 +238,7 @@ int cmd_session(struct ctl *ctl, const struct ctl_command *self, int argc, char 
         return ctl_error("session: %s", msg.text);
     if (dismisses)
         return dismiss(ctl, c, &s.delegations);
-    return lists ? list(&s, as_json) : evict(ctl, c, &s, argv[2]);
+    if ((timed_out || !lists) && session_list_ask_timed_out(c, ctl->timeout_s * 1000, &s, &msg) < 0)
+        return ctl_error("session: %s", msg.text);
+    return lists ? list(&s, timed_out, as_json) : evict(ctl, c, &s, argv[2]);
 }

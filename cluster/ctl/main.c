@@ -56,6 +56,7 @@ static const struct ctl_command commands[] = {
      "NODE is nID, e.g. n2. Returns when that node leads. Clients see no error.", cmd_leader},
     {"session", "VERB ...", "list mounts, or end the session of one",
      "session list [--json]    show each session's start, address and name, and if it is slow\n"
+     "session list --timed-out show those that have timed out, which evict can still fence\n"
      "session evict ID|NAME    release its locks immediately; its unflushed writes are lost\n"
      "session dismiss          end health's reports that a write-back mount may have lost changes",
      cmd_session},

@@ -140,6 +140,34 @@ int session_list_ask(struct client *c, unsigned timeout_ms, struct session_list 
     return 0;
 }
 
+int session_list_ask_timed_out(struct client *c, unsigned timeout_ms, struct session_list *s,
+                               struct errmsg *msg)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct buf *b CLEANUP(buf_unref) = NULL;
+    struct msg_timed_out_list_reply reply;
+    if (client_level(c) < LEVEL_8)
+        return 0;
+    enc_timed_out_list(&e, &(struct msg_timed_out_list){0});
+    int err = members_get(c, MSG_timed_out_list, enc_view(&e), MSG_timed_out_list_reply,
+                          clock_deadline(timeout_ms), &b, msg);
+    if (err)
+        return err;
+    if (dec_timed_out_list_reply(buf_bytes(b), &s->arena, &reply) < 0)
+        return errmsg_set(msg, -ERR_INVALID,
+                          "unexpected reply from the leader to a request for the sessions");
+    s->n_timed_out = reply.n_all;
+    s->timed_out = arena_array(&s->arena, s->n_timed_out + 1, sizeof(*s->timed_out));
+    for (size_t i = 0; i < s->n_timed_out; i++)
+        s->timed_out[i] = (struct session_seen){
+            .id = reply.all[i].client,
+            .name = printable_text(&s->arena, reply.all[i].name),
+            .since_ns = reply.all[i].time,
+            .from = "",
+        };
+    return 0;
+}
+
 void session_list_finish(struct session_list *s)
 {
     delegation_list_finish(&s->delegations);
@@ -245,5 +273,30 @@ void session_list_json(const struct session_list *s, struct json *j)
     }
     for (size_t i = 0; i < s->n_mounts; i++)
         mount_json(&s->mounts[i], j);
+    json_close(j, ']');
+}
+
+void session_list_timed_out_text(const struct session_list *s, GString *out)
+{
+    g_string_append_printf(out, "%-10s %-20s %s\n", "SESSION", "ENDED", "NAME");
+    for (size_t i = 0; i < s->n_timed_out; i++) {
+        g_string_append_printf(out, "%-10" PRIu64 " ", s->timed_out[i].id);
+        append_since(out, s->timed_out[i].since_ns);
+        g_string_append_printf(out, " %s\n", s->timed_out[i].name);
+    }
+}
+
+void session_list_timed_out_json(const struct session_list *s, struct json *j)
+{
+    json_open(j, NULL, '[');
+    for (size_t i = 0; i < s->n_timed_out; i++) {
+        g_autoptr(GString) ended = g_string_new(NULL);
+        append_since(ended, s->timed_out[i].since_ns);
+        json_open(j, NULL, '{');
+        json_number(j, "session", s->timed_out[i].id);
+        json_string(j, "name", s->timed_out[i].name);
+        json_string(j, "ended", ended->str);
+        json_close(j, '}');
+    }
     json_close(j, ']');
 }

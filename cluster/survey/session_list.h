@@ -30,6 +30,9 @@ struct session_list {
     size_t n;
     struct mount_seen *mounts; /* those that the nodes which answer know of */
     size_t n_mounts;
+    struct session_seen
+        *timed_out; /* by id; since_ns is their end. See session_list_ask_timed_out */
+    size_t n_timed_out;
     struct delegation_list delegations;
     struct arena arena; /* of what is in it */
 };
@@ -37,6 +40,9 @@ struct session_list {
 /* The list is that of the leader, as of now. -ERR_UNREACHABLE, with a reason, past the deadline. */
 NODISCARD int session_list_ask(struct client *c, unsigned timeout_ms, struct session_list *ret,
                                struct errmsg *msg);
+/* Adds the sessions that have timed out and were not evicted since; none below LEVEL_8. Errors as above. */
+NODISCARD int session_list_ask_timed_out(struct client *c, unsigned timeout_ms,
+                                         struct session_list *s, struct errmsg *msg);
 void session_list_finish(struct session_list *s);
 static inline UNUSED void session_list_finish_p(struct session_list *s)
 {
@@ -49,3 +55,5 @@ unsigned session_list_guests(struct client *c, uint32_t node, unsigned timeout_m
 
 void session_list_text(const struct session_list *s, GString *out);
 void session_list_json(const struct session_list *s, struct json *j);
+void session_list_timed_out_text(const struct session_list *s, GString *out);
+void session_list_timed_out_json(const struct session_list *s, struct json *j);

@@ -301,7 +301,7 @@ static void script_step(struct script *s, struct rng *rng, struct client *c)
     if (rng_below(rng, 60) == 0) {
         struct msg_session_close m = {.client = c->id};
         enc_session_close(&e, &m);
-        script_add(s, KV_CMD_SESSION_CLOSE, &e);
+        script_add(s, rng_below(rng, 2) ? KV_CMD_SESSION_CLOSE : KV_CMD_SESSION_TIME_OUT, &e);
         if (rng_below(rng, 2))
             client_init(c, script_open(s), c->writes, rng, &s->arena);
         return;
@@ -532,6 +532,8 @@ static const uint16_t message_of[] = {
     [KV_CMD_MARK_DROP] = MSG_mark_drop,
     [KV_CMD_SWEEP] = MSG_sweep,
     [KV_CMD_DELEGATION_REVOKE] = MSG_delegation_revoke,
+    [KV_CMD_SESSION_TIME_OUT] = MSG_session_close,
+    [KV_CMD_LOSS_REPORT] = MSG_loss_report,
 };
 
 static bool is_well_formed(struct bytes entry)

@@ -2,6 +2,7 @@
 /* Exactly once and sessions. */
 #include "tests/unit/kv/fixture.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/session_events.h"
 
 #define STATUS(r, want) assert_int_equal((r)->status, (want))
 
@@ -376,6 +377,50 @@ TEST(how_long_a_session_was_silent_is_known_after_reopening_and_goes_with_it)
     kvt_destroy(f);
 }
 
+static void time_out(struct kvt *f, uint64_t client)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+
+    enc_u8(&e, KV_CMD_SESSION_TIME_OUT);
+    enc_session_close(&e, &(struct msg_session_close){client});
+    T_OK(kvt_apply(f, enc_view(&e)));
+}
+
+static bool has_timed_out(struct kvt *f, uint64_t client)
+{
+    kvt_reopen(f);
+    return session_events_find(kv_timed_out(f->kv), client) != NULL;
+}
+
+TEST(a_close_fences_a_session_before_or_after_its_time_out)
+{
+    struct kvt *f = kvt_create();
+    uint64_t before = kvt_session(f, "before"), after = kvt_session(f, "after");
+    kvt_close_session(f, before);
+    time_out(f, before);
+    assert_false(has_timed_out(f, before));
+    time_out(f, after);
+    time_out(f, after);
+    assert_true(has_timed_out(f, after));
+    kvt_close_session(f, after);
+    time_out(f, after);
+    assert_false(has_timed_out(f, after));
+    kvt_destroy(f);
+}
+
+TEST(the_session_that_timed_out_first_is_forgotten_first)
+{
+    struct kvt *f = kvt_create();
+    uint64_t second = kvt_session(f, "second"), first = kvt_session(f, "first");
+    time_out(f, first);
+    time_out(f, second);
+    for (unsigned i = 1; i < SESSIONS_MAX; i++)
+        time_out(f, kvt_session(f, "later"));
+    assert_false(has_timed_out(f, first));
+    assert_true(has_timed_out(f, second));
+    kvt_destroy(f);
+}
+
 static uint64_t open_with_nonce(struct kvt *f, uint64_t nonce, const char *name)
 {
     CLEANUP(enc_finish) struct enc e = {0};
@@ -432,4 +477,6 @@ T_MAIN(T(a_retry_gets_the_first_result_and_changes_nothing),
        T(closing_one_session_leaves_the_results_of_others), T(closing_an_unknown_session_says_so),
        T(live_sessions_are_listed_in_order_also_after_reopening),
        T(how_long_a_session_was_silent_is_known_after_reopening_and_goes_with_it),
+       T(a_close_fences_a_session_before_or_after_its_time_out),
+       T(the_session_that_timed_out_first_is_forgotten_first),
        T(a_repeated_open_gets_the_session_it_has_made), T(a_busy_client_costs_no_get_but_its_keys))

@@ -379,6 +379,8 @@ TEST(a_recall_that_is_unmet_for_30_seconds_ends_the_session_from_any_group)
     assert_int_equal(m.n_losses, 1);
     assert_int_equal(m.losses[0].client, r.holder.client);
     assert_true(m.losses[0].name.n > 0);
+    const struct kv *first = node_group(r.c->nodes[0].node, 0)->kv;
+    assert_non_null(session_events_find(kv_timed_out(first), r.holder.client));
     cluster_destroy(r.c);
 }
 

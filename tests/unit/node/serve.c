@@ -414,7 +414,7 @@ TEST(random_bodies_of_every_type_do_no_harm)
     const unsigned types[] = {MSG_txn,        MSG_wait,         MSG_session_open, MSG_session_close,
                               MSG_keepalive,  MSG_session_list, MSG_locate,       MSG_node_status,
                               MSG_raft_batch, MSG_snap_chunk,   MSG_snap_ack,     MSG_hello,
-                              MSG_check,      MSG_check_ask};
+                              MSG_check,      MSG_check_ask,    MSG_session_end,  MSG_loss_report};
     for (unsigned i = 0; i < 500; i++) {
         struct test_client *k = client_connect(c, 1, ROLE_CLIENT, false);
         uint8_t body[64];

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions: opened, kept alive, expired by the leader, fenced. */
+#include "cluster/base/level.h"
 #include "tests/unit/node/cluster.h"
 
 #define TIMEOUT_TICKS (SESSION_TIMEOUT_MS / TICK_MS)
@@ -164,7 +165,47 @@ TEST(a_session_that_was_heard_tells_where_it_is)
     cluster_destroy(c);
 }
 
-T_MAIN(T(an_administrator_ends_a_session_and_no_client_does),
+static struct msg_session_end_reply ask_end(struct cluster *c, uint64_t client)
+{
+    struct test_client *k = client_at_leader(c, ROLE_CLIENT);
+    struct msg_session_end m = {client};
+    struct msg_session_end_reply reply;
+    T_OK(dec_session_end_reply(client_wait(k, CLIENT_ASK(k, session_end, &m)).body, &c->arena,
+                               &reply));
+    return reply;
+}
+
+TEST(each_leader_knows_that_a_session_timed_out_until_it_is_evicted)
+{
+    struct test_client *k;
+    struct cluster *c = start(3, &k);
+    uint64_t me = client_open_session(k);
+    assert_int_equal(keepalive(k, c, me), 0); /* the level rises once it was heard */
+    assert_true(ask_end(c, me).listed);
+    cluster_run(c, TIMEOUT_TICKS + 400);
+    change_leader(c, 0);
+    assert_true(ask_end(c, me).timed_out && !ask_end(c, me).listed);
+    k = client_at_leader(c, ROLE_ADMIN);
+    client_wait(k, CLIENT_ASK(k, session_evict, &(struct msg_session_evict){me}));
+    assert_false(ask_end(c, me).timed_out);
+    cluster_destroy(c);
+}
+
+TEST(below_level_8_neither_a_time_out_nor_a_reported_loss_is_stored)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .level_max = LEVEL_7});
+    struct test_client *k = client_at_leader(c, ROLE_CLIENT);
+    const struct msg_loss_report m = {client_open_session(k)};
+    assert_int_equal(frame_status(c, client_wait(k, CLIENT_ASK(k, loss_report, &m)), NULL),
+                     ERR_BUSY);
+    cluster_run(c, TIMEOUT_TICKS + 400);
+    assert_false(ask_end(c, m.client).timed_out || ask_end(c, m.client).listed);
+    cluster_destroy(c);
+}
+
+T_MAIN(T(each_leader_knows_that_a_session_timed_out_until_it_is_evicted),
+       T(below_level_8_neither_a_time_out_nor_a_reported_loss_is_stored),
+       T(an_administrator_ends_a_session_and_no_client_does),
        T(a_session_that_was_heard_tells_where_it_is), T(a_silent_session_expires_and_is_fenced),
        T(a_session_that_is_heard_lives),
        T(a_silent_session_expires_though_no_leader_stays_for_the_time_out),
