@@ -2,7 +2,8 @@
 # unpack.sh - programs that tests need, but that Debian lacks or whose installation would start a server. They are
 # unpacked into BUILD/NAME instead. Sourced by run.sh, which sets $build.
 #
-#   unpack_programs   promtool and DuckDB (sh/592), which it adds to PATH; smbd (sh/241); PostgreSQL (sh/395)
+#   unpack_programs   promtool and DuckDB (sh/592), which it adds to PATH; smbd (sh/241); PostgreSQL (sh/395, sh/705);
+#                     Redis (sh/705)
 
 # shellcheck shell=sh disable=SC2154 # run.sh sets it
 
@@ -33,6 +34,10 @@ unpack_programs() {
     [ -x "/usr/lib/postgresql/$version/bin/postgres" ] ||
         unpack postgresql "postgresql-$version" "postgresql-client-$version" ||
         echo "PostgreSQL cannot be had: it is not tested on a write-back mount"
+
+    # The server is a link to a program of redis-tools, whose installation brings the libraries.
+    command -v redis-server >/dev/null || unpack redis redis-server redis-tools ||
+        echo "Redis cannot be had: real programs are not tested under faults"
 
     PATH=$PATH:$build/duckdb/bin
     command -v duckdb >/dev/null ||

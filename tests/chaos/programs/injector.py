@@ -1,0 +1,199 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The faults of a lane. Each is a method, which returns when the fault is over."""
+import contextlib
+import os
+import random
+import shutil
+import signal
+import time
+
+import service
+from cluster import HERE, output_of
+from faults import MIB, resize
+from lane import within
+from report import eventually, require
+
+# A session takes 30 seconds to time out, so those faults are rare.
+WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 1, "timeout-rival": 1,
+           "node": 3, "all-nodes": 1, "failover": 5, "full-disk": 2, "quota": 3}
+RIVALS = "sqlite-delete", "sqlite-truncate", "sqlite-persist"
+GUEST_TIMEOUT_SECONDS = 65  # after which a node has certainly given up a silent guest
+
+
+def applies(fault, mount_kind):
+    return fault != ("remount" if mount_kind == "guest" else "failover")
+
+
+class Injector:
+    def __init__(self, lane):
+        self.lane, self.cluster, self.mount = lane, lane.cluster, lane.mount
+
+    def inject(self, fault):
+        self.random = random.Random(f"{self.lane.seed} {self.lane.number}")
+        self.lane.note(f"FAULT {self.lane.number}: {fault}")
+        getattr(self, fault.replace("-", "_"))()
+        self.release()
+        self.lane.note(f"FAULT {self.lane.number} is over")
+
+    def aim(self, preferred=(), may_release=True):
+        """Returns when one program has just buffered data. The others wait at such a moment, or are on their way there."""
+        services = self.lane.services
+        target = self.random.choice([s for s in services if s.program in preferred] or services)
+        for s in services:
+            s.exposed.clear()
+            s.set("aim", 1)
+            s.set("begun", self.lane.number)
+        target.exposed.wait(10)
+        within(0.3, lambda: all(s.exposed.is_set() for s in services))  # buffers last for a second
+        if self.random.random() < 0.3 and may_release:  # this hits calls in progress, such as the fsync of a commit
+            self.release()
+            time.sleep(self.random.uniform(0.01, 0.1))
+        self.lane.note(f"FAULT {self.lane.number} strikes, aimed at {target.directory}")
+
+    def release(self):
+        for s in self.lane.services:
+            s.set("aim", 0)
+
+    @staticmethod
+    def expect_restart():
+        with open(f"{HERE}/.restarts", "a") as f:  # see sh/lib.sh
+            f.write("\n")
+
+    def crash(self):
+        self.expect_restart()
+        server = self.mount.server()
+        self.aim()
+        os.kill(server, signal.SIGKILL)
+        self.release()
+        eventually(lambda: require(self.mount.server() not in (server, self.mount.process.pid), "no new serving process"))
+
+    def restart(self):
+        self.expect_restart()
+        self.aim()
+        eventually(lambda: output_of("raftfs", "--restart", self.mount.point))
+
+    def remount(self):
+        self.aim()
+        self.mount.kill()
+        self.release()
+        time.sleep(0.3)
+        service.stop(self.lane.services)
+        self.mount.replace()
+        service.start(self.lane.services)
+
+    def sessions(self, *endings):
+        return {s["session"] for s in self.cluster.query("session", "list") if s["session"] and s["name"].endswith(endings)}
+
+    def own_sessions(self):
+        """A guest uses one of its node."""
+        ending = f"guests on node {self.mount.node()}" if self.mount.is_guest else f":{self.mount.point}"
+        sessions = self.sessions(ending)
+        require(sessions, f"no session's name ends with '{ending}'")
+        return sessions
+
+    def end_sessions(self, sessions):
+        for session in sessions:
+            self.cluster.try_ctl("session", "evict", str(session))
+
+    @contextlib.contextmanager
+    def rivals(self, programs):
+        """They commit before the body lets the owners go on, and for a moment beside them. Then they are killed."""
+        owners = [s for s in self.lane.services if s.program in programs]
+        rivals = [service.Service(self.lane, s.program, s.directory, "rival") for s in owners]
+        service.start(rivals)
+        # An owner that had no lock at the fault may have taken one since, and keeps its rival out.
+        within(20, lambda: all(rival.commits or rival.wrong or rival.errors > 1 for rival in rivals))
+        yield
+        if rivals:
+            time.sleep(self.random.choice((0, 0.2, 0.6)))
+        service.stop(rivals)
+        for owner, rival in zip(owners, rivals):
+            if rival.wrong:
+                owner.wrong = f"seen by the rival: {rival.wrong}"
+
+    def evict(self, rivals=()):
+        sessions = eventually(self.own_sessions)
+        self.aim(rivals, may_release=not rivals)
+        for session in sessions:
+            self.cluster.ctl("session", "evict", str(session))
+        with self.rivals(rivals):
+            self.release()
+
+    def evict_rival(self):
+        self.evict(RIVALS)
+
+    def timeout(self, rivals=()):
+        """Stops the serving process, or in most cases the node of a guest."""
+        sessions = eventually(self.own_sessions)
+        stops_node = self.mount.is_guest and self.random.random() < 0.7
+        pid = self.cluster.nodes[self.mount.node()].pid if stops_node else self.mount.server()
+        self.aim(rivals)
+        os.kill(pid, signal.SIGSTOP)
+        self.lane.note(f"the {'node' if stops_node else 'serving process'} is stopped")
+        if self.random.random() < 0.5:
+            self.release()
+        if self.mount.is_guest and not stops_node:
+            time.sleep(GUEST_TIMEOUT_SECONDS)
+        else:
+            time.sleep(29)
+            eventually(lambda: require(not sessions & self.sessions(""), "the session does not time out"))
+        with self.rivals(rivals):
+            os.kill(pid, signal.SIGCONT)
+            self.release()
+
+    def timeout_rival(self):
+        self.timeout(RIVALS)
+
+    def kill_nodes(self, nodes):
+        sessions = self.sessions(*(f"node {node}" for node in nodes))
+        self.aim()
+        for node in nodes:
+            self.cluster.end_node(node, kill=True)
+        self.lane.note(f"nodes {nodes} are killed")
+        self.release()
+        time.sleep(self.random.uniform(0, 1.5))
+        for node in nodes:
+            self.cluster.start_node(node)
+        self.cluster.await_health()
+        self.end_sessions(sessions)  # their locks would last for 30 seconds
+
+    def node(self):
+        self.kill_nodes([self.random.choice([node for node in self.cluster.nodes if node != self.mount.node()])])
+
+    def all_nodes(self):
+        self.kill_nodes(list(self.cluster.nodes))
+
+    def failover(self):
+        self.kill_nodes([self.mount.node()])
+
+    def await_refusals(self, seconds):
+        def errors():
+            return sum(s.errors for s in self.lane.services)
+
+        enough = errors() + len(self.lane.services)
+        self.release()
+        within(seconds, lambda: errors() >= enough)
+
+    def full_disk(self):
+        """The disks shrink to less than a node's reserve. A write may wait for ten seconds before it is refused."""
+        disks = [f"{self.lane.home}/disk{node}" for node in self.cluster.nodes]
+        size, left = shutil.disk_usage(disks[0]).total, self.random.choice((10, 20, 40)) * MIB
+        self.aim()
+        for disk in disks:
+            eventually(lambda: resize(disk, shutil.disk_usage(disk).used + left))
+        self.await_refusals(15)
+        for disk in disks:
+            resize(disk, size)
+        eventually(lambda: require(os.statvfs(self.mount.point).f_bavail, "the mount shows a full disk"))
+        eventually(lambda: output_of("dd", "if=/dev/zero", f"of={self.lane.other.root}/probe", "count=1", "conv=fsync"))
+
+    def quota(self):
+        other, limit = self.lane.other, "raftfs.quota.bytes"
+        os.setxattr(other.top, limit, b"1G")
+        eventually(lambda: require("counting" not in other.status_file("quotas"), "the quota is not counted"))
+        used = shutil.disk_usage(other.top).used
+        self.aim()
+        os.setxattr(other.top, limit, b"%d" % max(1, used - self.random.choice((0, MIB // 4, used))))
+        self.await_refusals(4)
+        os.removexattr(other.top, limit)
+        time.sleep(1)  # other mounts apply a limit for so long

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""main.py SEED FAULTS LANE... - real programs judge mounts under faults, by the standard of a disk that loses power.
+
+sh/705 prepares the working directory, and puts chaos/features on the module path. tests/README.md has the settings.
+"""
+import collections
+import itertools
+import os
+import random
+import sys
+import threading
+import time
+import traceback
+
+from cluster import HERE, output_of
+from driver import PROGRAMS
+from injector import WEIGHTS, Injector, applies
+from lane import Lane
+from service import DRIVER
+
+
+def chosen(variable, known):
+    names = os.environ.get(variable, "").replace(",", " ").split()
+    for name in names:
+        if name not in known:
+            sys.exit(f"{variable} has '{name}', which is none of: {' '.join(known)}")
+    return names
+
+
+def draw_faults(lane, kinds):
+    deck, r = [kind for kind in kinds if applies(kind, lane.kind)], random.Random(f"{lane.seed} faults")
+    while deck:
+        r.shuffle(deck)
+        yield from deck
+
+
+def run_lane(lane, programs, faults, must_stop):
+    try:
+        lane.start(programs)
+        injector = Injector(lane)
+        for fault in faults:
+            if must_stop():
+                return
+            lane.replace_failed()
+            lane.number, lane.fault, began = lane.number + 1, fault, time.monotonic()
+            injector.inject(fault)
+            lane.recover()
+            lane.count(fault, "faults")
+            lane.count(fault, "seconds", time.monotonic() - began)
+            if lane.number % 10 == 0:
+                print(f"-- {lane.name}: {lane.number} faults", flush=True)
+        if not must_stop():
+            lane.replace_failed()
+            lane.finish()
+    except Exception:
+        lane.fail("the lane ends", traceback.format_exc())
+
+
+def print_table(lanes, rows, columns):
+    """Each cell has a number for each kind of mount."""
+    kinds = list(dict.fromkeys(lane.kind for lane in lanes))
+    table = [["/".join(kinds), *columns]]
+    for title, summed in *((row, [row]) for row in rows), ("all", rows):
+        table.append([title, *("/".join(
+            f"{sum(lane.counts[row][column] for lane in lanes if lane.kind == kind for row in summed):.0f}"
+            for kind in kinds) for column in columns)])
+    widths = [max(map(len, column)) for column in zip(*table)]
+    for line in [], *table:
+        print("  ".join(map(str.ljust, line, widths)).rstrip())
+
+
+def main(seed, faults, names):
+    programs = chosen("RAFTFS_PROGRAMS", PROGRAMS) or list(PROGRAMS)
+    kinds = chosen("RAFTFS_KINDS", WEIGHTS) or list(collections.Counter(WEIGHTS).elements())
+    failure_limit = int(os.environ.get("RAFTFS_FAILURES", 1))
+    for program in programs:
+        os.makedirs(f"templates/{program}")
+        output_of(*DRIVER, "create", program, f"{HERE}/templates/{program}", f"{HERE}/templates", seed)
+    lanes = [Lane(name, seed) for name in names]
+
+    def failures():
+        return [failure for lane in lanes for failure in lane.failures]
+
+    def must_stop():
+        return len(failures()) >= failure_limit or os.path.exists("stop")
+
+    threads = []
+    for index, lane in enumerate(lanes):
+        share = itertools.islice(draw_faults(lane, kinds), len(range(index, faults, len(lanes))))
+        threads.append(threading.Thread(target=run_lane, args=(lane, programs, share, must_stop), daemon=True))
+        threads[-1].start()
+    for thread in threads:
+        thread.join()
+    print_table(lanes, programs, ("commit", "rival commit", "audit", "exposed", "error", "exit",
+                                  "remedy", "remedy again", "failed"))
+    print_table(lanes, [kind for kind in WEIGHTS if kind in kinds], ("faults", "seconds", "remedy", "failed"))
+    for failure in failures():
+        print(f"FAILED: {failure}")
+    sys.stdout.flush()
+    os._exit(bool(failures()))  # the drivers end with their input
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], int(sys.argv[2]), sys.argv[3:])

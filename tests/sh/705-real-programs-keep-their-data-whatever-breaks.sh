@@ -1,0 +1,56 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs
+# PostgreSQL, SQLite, git, Redis, ext4 and write-then-rename run on each kind of mount while mounts crash, sessions end,
+# nodes die and space runs out. They may fail, but never answer wrongly, lose a durable commit, or stay broken.
+# See "Real programs" in tests/README.md. The servers are the installed ones, or those that run.sh has unpacked.
+. "$(dirname "$0")/lib.sh"
+need_fuse
+need_git
+python3 -c 'import sqlite3' 2>/dev/null || skip "no python3 with sqlite3"
+unshare --pid --ipc --fork true 2>/dev/null || skip "run as root, for PID namespaces"
+
+runs() { case ${RAFTFS_PROGRAMS:-$1} in *"$1"*) ;; *) false ;; esac; }
+if runs postgres; then
+    server=$(find /usr/lib/postgresql/*/bin/postgres 2>/dev/null | sort -V | tail -n 1)
+    if [ -z "$server" ] && cp -r "$bin/../postgresql/usr" . 2>/dev/null; then # the server's user may not reach the build
+        server=$(find "$T"/usr/lib/postgresql/*/bin/postgres)
+    fi
+    [ -n "$server" ] || skip "no PostgreSQL"
+    PATH=${server%/*}:$PATH
+fi
+PATH=$PATH:/usr/sbin:$bin/../redis/usr/bin:$top/build/redis/usr/bin
+! runs redis || redis-server --version >/dev/null 2>&1 || skip "no Redis"
+! runs ext4 || [ -w /dev/loop-control ] || skip "no loop devices"
+
+seed=${RAFTFS_SEED:-$(printf %d "0x$(printf %.4s "${RAFTFS_DRAW:-$$}")")}
+# The short form has no time for the slow faults.
+[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,quota,node,failover,remount '')}"
+: "${RAFTFS_FAULTS:=$(by_tier 15 150)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
+export RAFTFS_KINDS
+say "replay: RAFTFS_SEED=$seed RAFTFS_FAULTS=$RAFTFS_FAULTS RAFTFS_MOUNTS='$RAFTFS_MOUNTS'" \
+    "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' sh $0"
+say "journals: $T/*/journal.log"
+
+set --
+for kind in $(echo "$RAFTFS_MOUNTS" | tr , ' '); do
+    case $kind in
+    ordinary | writeback | guest) ;;
+    *) fail "RAFTFS_MOUNTS has '$kind', which is none of: ordinary writeback guest" ;;
+    esac
+    lane=$kind
+    [ ! -e "$lane" ] || lane=$kind$#
+    set -- "$@" "$lane"
+    mounts="$mounts $T/$lane-mount $T/$lane-other"
+    raftfsctl init "$T/$lane-cluster" --nodes 3 --groups 0 --shards 8 --port "$(free_port 3)" >/dev/null ||
+        fail "raftfsctl init"
+    for i in 1 2 3; do
+        tmpfs_mount "$lane/disk$i" 1500m
+        mv "$lane-cluster/n$i" "$lane/disk$i" && sed -i "s|^data .*|data $T/$lane/disk$i/n$i|" "$lane-cluster/n$i.conf" ||
+            fail "move n$i"
+        echo "lease-reads yes" >>"$lane-cluster/n$i.conf" # a guest asks for every name
+    done
+done
+unset PYTHONDONTWRITEBYTECODE # drivers start thousands of times
+LC_ALL=C PYTHONPATH=$top/tests/chaos/features PYTHONPYCACHEPREFIX=$T/bytecode \
+    python3 "$top/tests/chaos/programs/main.py" "$seed" "$RAFTFS_FAULTS" "$@" || fail "seed $seed"
