@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-saved_lib = static_library('saved', 'saved/losses.c', 'saved/saved.c',
+saved_lib = static_library('saved', 'saved/losses.c', 'saved/marks.c', 'saved/saved.c',
   include_directories: root, implicit_include_directories: false, dependencies: base_dep)
 
 fs_lib = static_library('fs',
@@ -13,7 +13,7 @@ fs_lib = static_library('fs',
   'orphan/reap.c', 'orphan/reclaim.c', 'orphan/reclaim_wake.c', 'orphan/refs.c', 'orphan/removed_dir.c',
   'data/append.c', 'data/block_count.c', 'data/block_lease.c', 'data/buffer.c', 'data/content_cache.c',
   'data/clone.c', 'data/data.c', 'data/flush.c', 'data/flusher.c', 'data/getattr.c', 'data/handle.c', 'data/read.c',
-  'data/quota_check.c', 'data/overwrite.c', 'data/restart.c', 'data/revalidate.c',
+  'data/loss.c', 'data/quota_check.c', 'data/overwrite.c', 'data/restart.c', 'data/revalidate.c',
   'data/rollback.c', 'data/setattr.c', 'data/truncate.c', 'data/vnode.c', 'data/write.c',
   'quota/enforce.c', 'quota/rename_link.c', 'quota/each_shard.c', 'quota/limits.c', 'quota/quota.c',
   'quota/record.c', 'quota/recount.c', 'quota/report.c', 'quota/walk.c', 'quota/walker.c',

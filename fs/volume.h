@@ -107,6 +107,8 @@ struct volume_options {
     bool existing;             /* makes none: a new cluster stays empty, and can be restored */
     bool read_only;            /* writes nothing, ever, not even to open it */
     bool writeback;            /* changes may return before they are durable; needs `cache` */
+    /* Files that lose writes stay readable (fs/saved/marks.h): for callers that check every flush. */
+    bool no_marks;
     /* Borrowed, or NULL. The volume keeps its references, locks, open files and unreported errors there
      * (fs/saved/saved.h), and takes over those of an earlier process, whose session the client has adopted. */
     struct saved *saved;

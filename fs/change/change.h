@@ -16,7 +16,7 @@
  *   DATA         the writing thread                                  none
  *   COMMITTED    the writing thread                                  none (*)
  *   OBSERVED     any thread that has read the inode                  vnode.lock
- *   ROLLED_BACK  the flushing thread, or the one that handles LOST   vnode.lock
+ *   ROLLED_BACK  the thread that loses data, or ends a mark          vnode.lock
  *   RECALL       the thread that listens to the group                none
  *   LOST         the thread that sends the write-back log            none
  *
@@ -47,7 +47,7 @@ enum change_kind {
     /* Has happened to the data of ino: */
     CHANGE_COMMITTED = 1 << 5,   /* a transaction of this mount raised old_version to version */
     CHANGE_OBSERVED = 1 << 6,    /* a newer version was read, whichever mount has made it */
-    CHANGE_ROLLED_BACK = 1 << 7, /* what this mount wrote was replaced by the old contents */
+    CHANGE_ROLLED_BACK = 1 << 7, /* what this mount wrote is lost, so all pages are stale */
     /* Write-back: */
     CHANGE_RECALL = 1 << 8, /* write delegations must be returned; the cache is invalidated next */
     CHANGE_LOST = 1 << 9,   /* logged changes of ino will never reach the cluster */

@@ -131,7 +131,7 @@ static bool buffer_append(struct volume_file *f, const void *p, size_t n, bool p
         uint64_t before = vn->dirty.bytes;
         vnode_note_writer(vn);
         buffer_write(&vn->dirty, p, n, buffer_end(&vn->dirty));
-        vn->dirty.tail = true;
+        vn->dirty.tail = vn->dirty.acknowledged = true;
         vn->dirty.plain |= plain;
         __atomic_add_fetch(vnode_bytes(vn), vn->dirty.bytes - before, __ATOMIC_RELAXED);
         vn->written_ns = clock_wall_ns();
@@ -148,7 +148,7 @@ int64_t file_append(struct volume_file *f, uint64_t session, const void *p, size
 {
     struct vnode *vn = f->vn;
     size_t done = 0;
-    if (!volume_space_is_tight(vn->v) && buffer_append(f, p, n, plain))
+    if (!data_writes_through(vn->v) && buffer_append(f, p, n, plain))
         return (int64_t)n;
     while (done < n) {
         size_t part = MIN(n - done, FS_APPEND_MAX);

@@ -142,6 +142,7 @@ void buffer_merge(struct buffer *b, struct buffer *over)
     for (unsigned i = 0; i < buffer_count(over); i++)
         buffer_write(b, at(over, i)->data, at(over, i)->len, at(over, i)->off);
     b->plain |= over->plain;
+    b->acknowledged |= over->acknowledged;
     b->touch |= over->touch;
     buffer_finish(over);
 }
@@ -158,6 +159,7 @@ void buffer_extend(struct buffer *b, struct buffer *next)
     g_array_append_vals(b->extents, next->extents->data, next->extents->len);
     b->bytes += next->bytes;
     b->plain |= next->plain;
+    b->acknowledged |= next->acknowledged;
     b->touch |= next->touch;
     g_array_free(next->extents, TRUE);
     *next = (struct buffer){0};

@@ -21,6 +21,7 @@ struct buffer {
     uint64_t bytes;  /* memory held: what the limits count */
     bool tail;       /* appended: offsets count from the file's end, wherever that will be */
     bool plain;      /* somebody unprivileged wrote some of it: suid and sgid go */
+    bool acknowledged; /* a program was told that some of it is written */
     bool touch;      /* the file's change time is to be set */
 };
 

@@ -248,6 +248,8 @@ int64_t vnode_clone(struct vnode *to, struct vnode *from, uint64_t off, uint64_t
     if (!is_promising(&c, n))
         return -EOPNOTSUPP;
     int rc = prepare_source(&c, n, session);
+    if (rc == 0) /* the caller's reads then stop at the loss */
+        rc = vnode_check_read(from, UINT64_MAX);
     if (rc == 0)
         rc = vnode_may_grow(to, c.end, false, &hold);
     if (rc == 0) {

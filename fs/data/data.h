@@ -15,6 +15,7 @@
 #include "fs/core/core.h"
 #include "fs/data/buffer.h"
 #include "fs/data/rollback.h"
+#include "fs/saved/marks.h"
 
 #define DIRTY_NS  UINT64_C(1000000000)
 #define OUTAGE_NS UINT64_C(3000000000) /* longer than it takes to replace a leader */
@@ -37,6 +38,10 @@ struct vnode {
     bool known;             /* `last` holds something */
     struct inode last;      /* the newest state seen of the cluster's inode (no target) */
     struct buffer dirty, flushing;
+    /* The data version on which they and the holder of the flush slot build. Only this mount's commits
+     * advance it meanwhile. */
+    uint64_t base_version;
+    unsigned readers, updaters; /* open files that can read; those of them that are is_updater */
     uint64_t writer;       /* session_pin.writer of the last write to them */
     bool mixed;            /* they may also hold data of other writers */
     struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
@@ -55,10 +60,11 @@ struct vnode {
     uint64_t session;   /* since which other mounts know that it is in use; 0: not open yet */
     bool loss_reported; /* the loss of `flushing` is counted in `errors` already */
     bool lost; /* atomic: it may be reclaimed, or its logged changes are lost; -EIO for good */
+    _Atomic bool lock_lost; /* it is `lost` only because a lock is, and until its last close */
     struct vnode_locks *locks; /* fs/lock's; NULL, or one block that is freed with the vnode */
 
     bool inherited; /* from an earlier process, so it is open although `last` may be unknown */
-    struct saved_vnode *record; /* NULL: nothing is saved, or it has left the table */
+    struct saved_vnode_writes *record; /* NULL: nothing is saved, or it has left the table */
     struct saved_rollback *rollback_record;
 };
 
@@ -72,6 +78,7 @@ struct write_trail {
 struct volume_file {
     struct vnode *vn;
     _Atomic int flags;
+    bool updater; /* it counts in vnode.updaters */
     uint64_t errors_seen;   /* vnode.lock */
     uint64_t errors_synced; /* vnode.lock: the same for fsync alone */
     int page_error;         /* vnode.lock: a page of a mapping was lost, and no fsync has said so */
@@ -146,8 +153,12 @@ int file_report_error(struct volume_file *f, int rc);
 int file_report_close(struct volume_file *f, int rc);
 /* The same for fsync and synchronous writes, which report every loss since the last of them. */
 int file_report_sync(struct volume_file *f, int rc);
-/* The kernel could not write a page of a mapping through f. The program has not seen that error. */
-void file_note_lost_page(struct volume_file *f, int error);
+/* The kernel could not write n bytes of a mapping through f. The program has not seen that error. */
+void file_note_lost_page(struct volume_file *f, uint64_t off, size_t n, int error);
+static inline bool file_is_lost(const struct volume_file *f) /* for good */
+{
+    return __atomic_load_n(&f->vn->lost, __ATOMIC_RELAXED);
+}
 /* f truncates the file for good, not to rewrite it. */
 void file_end_rewrite(struct volume_file *f);
 /* f has emptied the file, so it no longer matters what was lost of it. */
@@ -158,6 +169,22 @@ bool file_is_superseded(const struct volume_file *f);
  * sets *ret_seen for the second. done: the write's count or errno. */
 NODISCARD int file_begin_piece(struct volume_file *f, uint64_t off, uint64_t *ret_seen);
 void file_end_piece(struct volume_file *f, uint64_t off, uint64_t seen, int64_t done);
+
+/* --- loss.c: files that have lost writes (fs/saved/marks.h) --- */
+struct marks *volume_marks(const struct volume *v);
+/* After a read up to `end`, for a flush may fail meanwhile. -EIO: it may have missed a lost write. */
+NODISCARD int vnode_check_read(struct vnode *vn, uint64_t end);
+/* inode_to_attr for programs, which see at least the size that they have written. */
+void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret);
+/* Before a rename or link: stores the file's data. -EIO: it has lost some, and nobody knows yet. */
+NODISCARD int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces);
+/* Before an open with these flags: waits for errors that are about to end. n: the file's row. 0 or -EINTR. */
+NODISCARD int vnode_await_usable(struct vnode *vn, const struct inode *n, int flags);
+void data_expire_marks(struct volume *v); /* call it periodically; it sends no request */
+/* The user accepts all losses, as by an fsync of each file and volume_resume. */
+NODISCARD int data_resume(struct volume *v);
+/* marks_list, without the files that turn out by until_ns to be deleted. The caller frees it. */
+GArray *data_list_marks(struct volume *v, uint64_t until_ns);
 
 /* --- restart.c --- */
 
@@ -205,6 +232,8 @@ NODISCARD int vnode_place_appended(struct vnode *vn);
 /* The inode with the size and times that its buffered writes give it. */
 NODISCARD int getattr_settled(struct vnode *vn, struct inode *n);
 bool inode_has_buffers(struct volume *v, fs_ino ino);
+/* Whether a kernel may cache the attributes in its row: no buffer and no loss changes what reads give. */
+bool inode_is_cacheable(struct volume *v, fs_ino ino);
 
 /* --- setattr.c --- */
 /* With VOLUME_SIZE: nothing is changed if the file is that large already. */

@@ -25,6 +25,8 @@ struct data_state {
     uint64_t buffer_inode_max, buffer_total_max, flush_after_ns;
     GHashTable *nodes;     /* volume.lock: ino -> vnode, every one with refs > 0 */
     struct losses losses;  /* volume.lock: of vnodes that ended with `unsynced` set */
+    struct marks *marks;
+    bool no_marks; /* as in volume_options */
     GHashTable *inherited; /* handle -> struct volume_file, until file_inherit; or NULL */
     struct content_cache *content_cache;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
@@ -52,16 +54,37 @@ static inline uint64_t deferred_bytes_max(const struct volume *v)
     return v->data->buffer_total_max / 2;
 }
 
+/* Whether writes are stored at once, because a buffer may not fit or its loss could not be recorded. */
+static inline bool data_writes_through(struct volume *v)
+{
+    return volume_space_is_tight(v) || marks_are_full(v->data->marks);
+}
+
 /* --- vnode.c --- */
 
 /* A new vnode that takes over the record, with one reference. NULL: its inode has one already. */
-struct vnode *vnode_inherit(struct volume *v, struct saved_vnode *record);
+struct vnode *vnode_inherit(struct volume *v, struct saved_vnode_writes *record);
 /* With vnode.lock held. If no handle is left, the next open starts afresh, even while a flusher has it queued. */
 void vnode_retire_if_lost(struct vnode *vn);
 /* Takes the flush slot, in turn. -EINTR; -EIO if the file is lost. */
 NODISCARD int vnode_claim(struct vnode *vn);
 NODISCARD int vnode_claim_until(struct vnode *vn, uint64_t until_ns); /* or -ETIMEDOUT */
 void vnode_release(struct vnode *vn);
+/* With vnode.lock held, before data is buffered or the flush slot is taken: sets base_version. */
+void vnode_begin_change(struct vnode *vn);
+
+/* --- loss.c: vnode.lock is held --- */
+enum {
+    UNSTORED_FLUSHING = 1,
+    UNSTORED_DIRTY = 2,
+    UNSTORED_IN_DOUBT = 4, /* a transaction that is in flight may commit without an answer */
+};
+/* The acknowledged writes in these buffers. */
+struct saved_writes vnode_unstored(const struct vnode *vn, unsigned which);
+/* Before written data is dropped: the next fsync gives `error`, and the file is marked unless `lost` is
+ * empty. The caller counts the error for the open files, and saves the vnode. */
+void vnode_lose_writes(struct vnode *vn, int error, struct saved_writes lost);
+void vnode_lose_rewrite(struct vnode *vn, int error); /* the same after a rollback */
 
 /* --- restart.c --- */
 

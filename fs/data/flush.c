@@ -309,16 +309,18 @@ static void drop_flushed(struct vnode *vn, int rc)
     pthread_mutex_lock(&vn->lock);
     bool restored = rollback_flush_ended(vn);
     bool reported = vn->loss_reported && !(restored && buffer_count(&vn->dirty));
+    const unsigned unstored = UNSTORED_FLUSHING | (rc == -EIO ? UNSTORED_IN_DOUBT : 0);
+    if (restored)
+        vnode_lose_rewrite(vn, rc);
+    else if (rc)
+        vnode_lose_writes(vn, rc, vnode_unstored(vn, unstored));
     if (restored)
         drop(vn, &vn->dirty);
     drop(vn, &vn->flushing);
     vn->drops++;
     vnode_trim_hold(vn);
-    if (rc && !reported) {
-        vn->error = rc;
+    if (rc && !reported)
         vn->errors++;
-        vn->unsynced = true;
-    }
     vn->loss_reported = false;
     vnode_save(vn);
     pthread_mutex_unlock(&vn->lock);
@@ -533,6 +535,7 @@ int data_sync_all(struct volume *v)
 void vnode_note_writer(struct vnode *vn)
 {
     const uint64_t writer = volume_pin_writer();
+    vnode_begin_change(vn);
     vn->mixed = vnode_is_buffered(vn) && (vn->mixed || vn->writer != writer);
     vn->writer = writer;
 }

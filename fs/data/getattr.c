@@ -59,3 +59,15 @@ bool inode_has_buffers(struct volume *v, fs_ino ino)
     pthread_mutex_unlock(&vn->lock);
     return has;
 }
+
+bool inode_is_cacheable(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    bool cacheable = true;
+    if (vn) {
+        pthread_mutex_lock(&vn->lock);
+        cacheable = !vnode_is_buffered(vn) && !vn->lost;
+        pthread_mutex_unlock(&vn->lock);
+    }
+    return cacheable && marks_size(volume_marks(v), ino) == 0; /* last: a buffer may become a mark */
+}

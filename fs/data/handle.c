@@ -7,9 +7,11 @@
  * - The next fsync reports it whoever else has, because repeating a failed write does not fill the hole.
  * - A write of a mapping's page reports to the kernel alone, so its failure stays until an fsync.
  *
- * As on Linux, a handle that is opened later inherits a loss of data that no fsync has reported yet.
+ * As on Linux, a handle that is opened later inherits a loss of data that no fsync has reported yet. What a
+ * report means for reads and renames of the file is in fs/saved/marks.h.
  */
 #include "fs/data/data_impl.h"
+#include "cluster/base/clock.h"
 #include "fs/saved/saved.h"
 
 #define PAGE_MIN KIB(4)
@@ -19,10 +21,13 @@ struct volume_file *file_create(struct vnode *vn, int flags)
     struct volume_file *f = g_new0(struct volume_file, 1);
     f->vn = vn;
     f->flags = flags;
+    f->updater = is_updater(flags);
     pthread_mutex_lock(&vn->v->lock);
     vn->opens++;
     pthread_mutex_unlock(&vn->v->lock);
     pthread_mutex_lock(&vn->lock);
+    vn->readers += (flags & O_ACCMODE) != O_WRONLY;
+    vn->updaters += f->updater;
     f->errors_seen = vn->errors;
     f->errors_synced = vn->errors - vn->unsynced;
     pthread_mutex_unlock(&vn->lock);
@@ -42,6 +47,8 @@ void file_destroy(struct volume_file *f)
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
     saved_remove(TAKE(f->record));
+    vn->readers -= (f->flags & O_ACCMODE) != O_WRONLY;
+    vn->updaters -= f->updater;
     bool rewriter = vn->rewriter == f;
     if (rewriter)
         vn->rewriter = NULL;
@@ -67,6 +74,7 @@ static int report_error(struct volume_file *f)
     if (f->errors_seen != vn->errors) {
         f->errors_seen = vn->errors;
         rc = rc ? rc : vn->error;
+        marks_write_failed(volume_marks(vn->v), vn->ino, f->flags);
     }
     file_save(f);
     pthread_mutex_unlock(&vn->lock);
@@ -99,18 +107,26 @@ int file_report_close(struct volume_file *f, int rc)
     return rc;
 }
 
-int file_report_sync(struct volume_file *f, int rc)
+/* With vnode.lock held. */
+static void settle_errors(struct volume_file *f)
 {
     struct vnode *vn = f->vn;
-    pthread_mutex_lock(&vn->lock);
-    rc = error_since(f, f->errors_synced, rc);
     f->errors_seen = f->errors_synced = vn->errors;
     f->trail.error = f->page_error = 0;
     vn->unsynced = false;
     file_save(f);
     vnode_save(vn);
+}
+
+int file_report_sync(struct volume_file *f, int rc)
+{
+    struct vnode *vn = f->vn;
+    pthread_mutex_lock(&vn->lock);
+    rc = error_since(f, f->errors_synced, rc);
+    const int marked = marks_fsync(volume_marks(vn->v), vn->ino, f->flags);
+    settle_errors(f);
     pthread_mutex_unlock(&vn->lock);
-    return rc;
+    return rc ? rc : marked;
 }
 
 int volume_unreported_loss(struct volume_file *f, uint64_t *ret_count)
@@ -122,17 +138,20 @@ int volume_unreported_loss(struct volume_file *f, uint64_t *ret_count)
     return error;
 }
 
-void file_note_lost_page(struct volume_file *f, int error)
+void file_note_lost_page(struct volume_file *f, uint64_t off, size_t n, int error)
 {
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
     f->page_error = error;
-    if (!vn->unsynced)
-        vn->error = error;
-    vn->unsynced = true;
+    const struct saved_writes lost = {.from = off,
+                                      .size = n ? off + n : 0,
+                                      .version = vn->last.data_version + (error == -EIO),
+                                      .written_ns = clock_wall_ns()};
+    vnode_lose_writes(vn, vn->unsynced ? vn->error : error, lost);
     file_save(f);
     vnode_save(vn);
     pthread_mutex_unlock(&vn->lock);
+    volume_changes(vn->v, vn->ino); /* so that the next read(2) asks */
 }
 
 void file_end_rewrite(struct volume_file *f)
@@ -145,7 +164,9 @@ void file_end_rewrite(struct volume_file *f)
 
 void file_forget_losses(struct volume_file *f)
 {
-    (void)file_report_sync(f, 0);
+    pthread_mutex_lock(&f->vn->lock);
+    settle_errors(f);
+    pthread_mutex_unlock(&f->vn->lock);
 }
 
 int file_begin_piece(struct volume_file *f, uint64_t off, uint64_t *ret_seen)

@@ -11,9 +11,11 @@
 
 void vnode_save(const struct vnode *vn)
 {
-    volatile struct saved_vnode *r = vn->record;
-    if (!r)
+    if (!vn->record)
         return;
+    volatile struct saved_vnode *r = &vn->record->vnode;
+    vn->record->writes = vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY | UNSTORED_IN_DOUBT);
+    saved_order();
     r->error = vn->error;
     r->unsynced = vn->unsynced;
     r->errors = vn->errors;
@@ -84,22 +86,36 @@ fs_ino data_drain(struct volume *v)
 
 /* --- restoring: no other thread uses the volume yet --- */
 
-static struct vnode *restore_vnode(struct volume *v, struct saved_vnode *r)
+/* A record of 0.4.0 does not say which writes were buffered, so their loss marks nothing. */
+static struct saved_vnode_writes *convert_vnode(struct volume *v, void *record)
 {
-    struct vnode *vn = vnode_inherit(v, r);
+    if (saved_size(record) >= sizeof(struct saved_vnode_writes))
+        return record;
+    const struct saved_vnode_writes contents = {.vnode = *(const struct saved_vnode *)record};
+    void *converted = saved_add(v->saved, SAVED_VNODE, &contents, sizeof(contents));
+    saved_remove(record);
+    return converted;
+}
+
+static struct vnode *restore_vnode(struct volume *v, struct saved_vnode_writes *record)
+{
+    const struct saved_vnode *r = &record->vnode;
+    struct vnode *vn = vnode_inherit(v, record);
     if (!vn) {
-        saved_remove(r);
+        saved_remove(record);
         return NULL;
     }
     vn->inherited = true;
     vn->session = r->session;
-    vn->error = r->buffered ? -EIO : r->error;
+    vn->error = r->error;
     vn->errors = r->errors + r->buffered;
-    vn->unsynced = r->unsynced || r->buffered;
+    vn->unsynced = r->unsynced;
     vn->lost = r->lost;
     vn->unnamed = r->unnamed;
     vn->written_ns = r->written ? clock_wall_ns() : 0;
+    marks_committed(volume_marks(v), vn->ino, record->writes.version);
     if (r->buffered) {
+        vnode_lose_writes(vn, -EIO, record->writes);
         core_note_lost_buffer(v);
         log_limited(LOG_ERROR, "buffer lost",
                     "buffered data was lost in the crash, and the file reports EIO: "
@@ -118,8 +134,7 @@ static void restore_loss(struct volume *v, void *record)
         losses_inherit(&v->data->losses, record);
         return;
     }
-    vn->error = r->error;
-    vn->unsynced = true;
+    vnode_lose_writes(vn, r->error, (struct saved_writes){0});
     vnode_save(vn);
     saved_remove(record);
 }
@@ -181,7 +196,7 @@ void data_restore(struct volume *v)
     v->data->inherited =
         g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, (GDestroyNotify)file_destroy);
     for (guint i = 0; i < records->len; i++)
-        g_ptr_array_add(vnodes, restore_vnode(v, records->pdata[i]));
+        g_ptr_array_add(vnodes, restore_vnode(v, convert_vnode(v, records->pdata[i])));
     restore_each(v, SAVED_LOSS, restore_loss);
     restore_each(v, SAVED_ROLLBACK, restore_rollback);
     restore_each(v, SAVED_FILE, restore_file);

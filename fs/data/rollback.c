@@ -14,6 +14,8 @@ static void move(struct vnode *vn, enum rollback_state to)
     ASSERT(rollback_transitions[vn->rollback.state][to]);
     vn->rollback.state = to;
     vnode_save_rollback(vn);
+    if (to == ROLLBACK_NONE)
+        marks_truncation_is_final(volume_marks(vn->v), vn->ino);
 }
 
 /* Leaves SAVED or DEFERRED; does nothing in other states. The caller gets the holder's reference. */
@@ -361,7 +363,6 @@ bool rollback_flush_ended(struct vnode *vn)
     if (vn->rollback.state != ROLLBACK_RECOVERING)
         return false;
     move(vn, ROLLBACK_RESTORED);
-    change_publish(vn->v->changes, (struct change){.kind = CHANGE_ROLLED_BACK, .ino = vn->ino});
     return true;
 }
 

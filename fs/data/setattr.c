@@ -216,6 +216,13 @@ static bool is_moot(const struct setattr *s, const struct inode *n)
                     : (s->which & VOLUME_GROW) && n->size >= s->a->size;
 }
 
+static void truncate_mark(struct vnode *vn, uint64_t size)
+{
+    pthread_mutex_lock(&vn->lock);
+    marks_truncated(volume_marks(vn->v), vn->ino, size, vn->rollback.saved.holder != NULL);
+    pthread_mutex_unlock(&vn->lock);
+}
+
 /* The caller has the flush slot, and nothing is left to flush. */
 static int setattr_claimed(struct vnode *vn, const struct setattr *s, struct inode *ret)
 {
@@ -246,6 +253,8 @@ static int setattr_claimed(struct vnode *vn, const struct setattr *s, struct ino
     if (rc)
         return rc;
     vnode_learn(vn, &n);
+    if ((which & VOLUME_SIZE) && !(which & VOLUME_GROW))
+        truncate_mark(vn, n.size);
     *ret = n;
     if ((which & VOLUME_SIZE) && n.size < old.size && n.hi > FS_INODE_STRIPE &&
         n.content_id == old.content_id)
@@ -302,7 +311,7 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
     struct inode n;
     int rc = touch_later(vn, &s, &n);
     if (rc == 0)
-        inode_to_attr(&n, ret);
+        inode_show(vn->v, &n, ret);
     if (rc <= 0)
         return rc;
     rc = vnode_claim(vn);
@@ -333,7 +342,7 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
     }
     vnode_release(vn);
     if (rc == 0)
-        inode_to_attr(&n, ret);
+        inode_show(vn->v, &n, ret);
     return rc;
 }
 

@@ -20,6 +20,8 @@ struct data_state *data_create(const struct volume_options *o)
     d->rollback_ns = ROLLBACK_NS;
     d->nodes = g_hash_table_new(ino_hash, g_int64_equal);
     losses_init(&d->losses);
+    d->marks = marks_create(o->saved);
+    d->no_marks = o->no_marks;
     d->content_cache =
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
     pthread_cond_init(&d->flusher_wake, NULL);
@@ -31,6 +33,7 @@ void data_destroy(struct data_state *d)
     ASSERT(g_hash_table_size(d->nodes) == 0); /* the caller closed its files */
     g_hash_table_destroy(d->nodes);
     losses_finish(&d->losses);
+    marks_destroy(d->marks);
     content_cache_destroy(d->content_cache);
     pthread_cond_destroy(&d->flusher_wake);
     g_free(d);
@@ -56,7 +59,7 @@ static void recall_loss(struct vnode *vn)
 }
 
 /* With volume.lock held. */
-static struct vnode *vnode_create(struct volume *v, fs_ino ino, struct saved_vnode *record)
+static struct vnode *vnode_create(struct volume *v, fs_ino ino, struct saved_vnode_writes *record)
 {
     struct vnode *vn = g_new0(struct vnode, 1);
     vn->v = v;
@@ -104,7 +107,7 @@ struct vnode *vnode_get(struct volume *v, fs_ino ino)
     if (vn) {
         vn->refs++;
     } else {
-        const struct saved_vnode fresh = {.ino = ino};
+        const struct saved_vnode_writes fresh = {.vnode.ino = ino};
         vn = vnode_create(
             v, ino, v->saved ? saved_add(v->saved, SAVED_VNODE, &fresh, sizeof(fresh)) : NULL);
     }
@@ -112,10 +115,11 @@ struct vnode *vnode_get(struct volume *v, fs_ino ino)
     return vn;
 }
 
-struct vnode *vnode_inherit(struct volume *v, struct saved_vnode *record)
+struct vnode *vnode_inherit(struct volume *v, struct saved_vnode_writes *record)
 {
+    const fs_ino ino = record->vnode.ino;
     pthread_mutex_lock(&v->lock);
-    struct vnode *vn = vnode_peek(v, record->ino) ? NULL : vnode_create(v, record->ino, record);
+    struct vnode *vn = vnode_peek(v, ino) ? NULL : vnode_create(v, ino, record);
     pthread_mutex_unlock(&v->lock);
     return vn;
 }
@@ -158,6 +162,12 @@ int vnode_wait(struct vnode *vn)
     return rc;
 }
 
+void vnode_begin_change(struct vnode *vn)
+{
+    if (!vn->claimed && !buffer_count(&vn->dirty))
+        vn->base_version = vn->last.data_version;
+}
+
 int vnode_claim_until(struct vnode *vn, uint64_t until_ns)
 {
     int rc = 0;
@@ -173,8 +183,11 @@ int vnode_claim_until(struct vnode *vn, uint64_t until_ns)
     }
     if (rc == 0 && vn->lost)
         rc = -EIO;
-    if (rc == 0)
+    if (rc == 0) {
+        vnode_begin_change(vn);
         vn->claimed = true;
+        vnode_save(vn);
+    }
     pthread_mutex_unlock(&vn->lock);
     return rc;
 }
@@ -188,6 +201,7 @@ void vnode_release(struct vnode *vn)
 {
     pthread_mutex_lock(&vn->lock);
     vn->claimed = false;
+    vnode_save(vn);
     if (vn->streams) /* some wait for room, not for the slot */
         pthread_cond_broadcast(&vn->changed);
     else
@@ -246,6 +260,15 @@ static void lose_changes(struct vnode *vn)
     vnode_retire_if_lost(vn);
 }
 
+/* With vnode.lock held. */
+static void note_commit(struct vnode *vn, const struct change *change)
+{
+    rollback_stepped(vn, change->old_version, change->version);
+    marks_committed(volume_marks(vn->v), vn->ino, change->version);
+    vn->base_version = change->version;
+    vnode_save(vn);
+}
+
 void vnodes_on_change(void *volume, const struct change *change)
 {
     struct volume *v = volume;
@@ -255,7 +278,7 @@ void vnodes_on_change(void *volume, const struct change *change)
         if (change->kind == CHANGE_LOST)
             lose_changes(vn);
         else
-            rollback_stepped(vn, change->old_version, change->version);
+            note_commit(vn, change);
         pthread_mutex_unlock(&vn->lock);
     }
     /* Other contents may reach the same data version. This comes last: no flush caches a lost file. */
@@ -351,11 +374,12 @@ static void end_session(struct vnode *vn, unsigned (*drop_locks)(struct vnode *v
     pthread_mutex_lock(&vn->lock);
     /* A kill between the removal of the saved locks and the saving of the error must not hide their loss. */
     if (vn->record && vn->locks)
-        vn->record->buffered = true;
+        vn->record->vnode.buffered = true;
     unsigned refs = drop_locks(vn);
     if (refs || buffer_count(&vn->dirty)) {
         vn->loss_reported = !buffer_empty(&vn->flushing);
-        vn->unsynced |= buffer_count(&vn->dirty) || buffer_count(&vn->flushing);
+        if (buffer_count(&vn->dirty))
+            vnode_lose_writes(vn, -EIO, vnode_unstored(vn, UNSTORED_DIRTY | UNSTORED_IN_DOUBT));
         vn->error = -EIO;
         vn->errors++;
     }

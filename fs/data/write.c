@@ -63,6 +63,7 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
     vnode_note_writer(vn);
     buffer_write(&vn->dirty, p, n, off);
     vn->dirty.plain |= plain;
+    vn->dirty.acknowledged |= !file_bypasses(f->flags);
     __atomic_add_fetch(vnode_bytes(vn), vn->dirty.bytes - before, __ATOMIC_RELAXED);
     vn->written_ns = clock_wall_ns();
     vnode_save(vn);
@@ -122,7 +123,7 @@ int64_t file_write(struct volume_file *f, uint64_t session, const void *p, size_
     for (size_t done = 0; done < n;) { /* a caller without a kernel may write more than a buffer */
         size_t part = MIN(n - done, MAX(f->vn->v->data->buffer_inode_max / 4, FS_BLOCK));
         const uint8_t *from = (const uint8_t *)p + done;
-        int rc = volume_space_is_tight(f->vn->v)
+        int rc = data_writes_through(f->vn->v)
                      ? write_tight(f, session, from, part, off + done, plain)
                      : write_part(f, from, part, off + done, plain);
         if (rc)

@@ -7,12 +7,12 @@
 
 static int grow(struct vnode *vn, uint64_t end)
 {
-    struct volume_attr a;
-    int rc = volume_getattr(vn->v, vn->ino, &a);
-    if (rc || a.size >= end)
+    struct inode n;
+    int rc = getattr_settled(vn, &n);
+    if (rc || n.size >= end)
         return rc;
     struct volume_caller daemon = {.capable = true};
-    a.size = end;
+    struct volume_attr a = {.size = end};
     return volume_setattr(vn->v, vn->ino, &daemon, VOLUME_SIZE | VOLUME_GROW, &a, &a);
 }
 

@@ -67,6 +67,8 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
     struct inode n;
     rc = vnode_newest(vn, &n);
+    if (rc == 0)
+        rc = vnode_await_usable(vn, &n, flags);
     if (rc)
         return rc;
     if (S_ISDIR(n.mode))
@@ -173,6 +175,10 @@ int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t off)
     if (rc)
         return rc;
     int64_t got = read_settled(vn, p, MIN(n, FS_FILE_MAX - off), off, &near);
+    /* A short count would tell where the file ends. */
+    rc = got < 0 ? 0 : vnode_check_read(vn, (size_t)got < n ? UINT64_MAX : off + n);
+    if (rc)
+        return rc;
     if (got > 0 && near)
         __atomic_fetch_add(&f->read_near, MIN(near, (uint64_t)got), __ATOMIC_RELAXED);
     return got;
@@ -202,6 +208,8 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
     int rc = may_change(f, &session);
     if (rc == 0)
         rc = volume_check_loss(vn->v);
+    if (rc == 0)
+        rc = marks_check_write(volume_marks(vn->v), vn->ino, f->flags);
     if (rc)
         return rc;
     if (n == 0)
@@ -247,7 +255,7 @@ int64_t volume_write(struct volume_file *f, const void *p, size_t n, uint64_t of
 {
     int64_t done = sync_if_due(f, write_or_append(f, p, n, off, who));
     if (!who && done < 0)
-        file_note_lost_page(f, (int)done);
+        file_note_lost_page(f, off, n, (int)done);
     return done;
 }
 

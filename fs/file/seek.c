@@ -150,6 +150,8 @@ int64_t volume_seek(struct volume_file *f, uint64_t off, int whence)
     int rc = whence == SEEK_DATA || whence == SEEK_HOLE ? volume_file_usable(f) : -EINVAL;
     if (rc == 0)
         rc = search_begin(&s, f->vn, &size);
+    if (rc == 0) /* a lost write would look like a hole */
+        rc = vnode_check_read(f->vn, UINT64_MAX);
     if (rc == 0 && off >= size)
         rc = -ENXIO;
     if (rc == 0)

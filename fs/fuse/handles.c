@@ -149,6 +149,23 @@ static bool reopen(struct daemon *d, struct handle *h)
     return h->file || h->synth;
 }
 
+/* The calls that the crash has cut short fail, and so tell their programs of what was lost with it. */
+static void report_losses(struct daemon *d)
+{
+    const GArray *unfinished = slots_unfinished(d->slots);
+    struct marks *marks = volume_marks(d->volume);
+
+    for (guint i = 0; i < unfinished->len; i++) {
+        const struct unfinished_request *r =
+            &g_array_index(unfinished, struct unfinished_request, i);
+        const struct handle *h = g_hash_table_lookup(handles, &r->handle);
+        if (h && r->fails_fsync)
+            (void)marks_fsync(marks, h->record->node, h->record->flags);
+        if (h && r->fails_write)
+            marks_write_failed(marks, h->record->node, h->record->flags);
+    }
+}
+
 void handles_restore(struct daemon *d)
 {
     g_autoptr(GPtrArray) records = saved_inherit(d->saved, SAVED_HANDLE);
@@ -160,6 +177,7 @@ void handles_restore(struct daemon *d)
         if (!kernel_has(d, h->record) || !reopen(d, h))
             handle_unref(h);
     }
+    report_losses(d);
     data_close_inherited(d->volume);
     synth_drop_inherited(d->synthetic);
 }

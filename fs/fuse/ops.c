@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include "fs/acl/acl.h"
+#include "fs/data/data.h"
 #include "fs/fuse/status/status_dir.h"
 #include "fs/fuse/handles.h"
 #include "fs/fuse/snapdir/snapdir.h"
@@ -124,6 +125,16 @@ static void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_dat
     fuse_reply_none(req);
 }
 
+/* A lost file may be shorter than what was written to it, and the kernel would answer "end of file". */
+static int getattr_for_read(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi,
+                            struct volume_attr *ret)
+{
+    struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
+    int err = volume_getattr(r->d->volume, ino, ret);
+
+    return h && h->file && file_is_lost(h->file) ? -EIO : err;
+}
+
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct volume_attr a;
@@ -144,7 +155,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         if (ino == FS_ROOT)
             err = status_dir_root(r.d, &a, &old);
         else
-            err = fi ? volume_getattr(r.d->volume, ino, &a) : volume_stat(r.d->volume, ino, &a);
+            err = fi ? getattr_for_read(&r, ino, fi, &a) : volume_stat(r.d->volume, ino, &a);
         r.lasts = fi && err == 0 ? invalidate_before_read(r.d->kcache, &a) : !old;
         request_attr(&r, err, &a);
         return;

@@ -22,6 +22,7 @@ static void forget_orphan(struct keeper *k, fs_ino ino)
     if (g_hash_table_remove(k->v->orphans.inos, &ino))
         k->seen--;
     pthread_mutex_unlock(&k->v->lock);
+    marks_remove(volume_marks(k->v), ino);
 }
 
 /* n NULL: the inode is gone, and its number may be another inode's content id by now. */

@@ -490,6 +490,7 @@ static void *keeper_main(void *arg)
     do {
         write_through_settle(v);
         rollbacks_expire(v);
+        data_expire_marks(v);
         keeper_step(&k);
     } while (keeper_sleep(&k, pause_ns(&k)));
     if (memchr(k.unscanned, true, sizeof(k.unscanned)))

@@ -10,7 +10,10 @@
 #include "cluster/client/session_adopt.h"
 #include "fs/saved/saved.h"
 
-#define SAVED_VERSION 1
+/* A state has the oldest version that knows all its records, so that a mount can go back to that release. */
+#define SAVED_VERSION_OLDEST 1
+#define SAVED_VERSION_MARKS  2
+#define SAVED_VERSION        SAVED_VERSION_MARKS
 
 /* X(kind, its struct, the size of that), numbered from 1. */
 #define SAVED_KINDS(X)                                                                             \
@@ -45,7 +48,8 @@
     X(SAVED_GUEST_FILE, saved_count, 16)                                                           \
     X(SAVED_GUEST_LOOKUPS, saved_count, 16)                                                        \
     X(SAVED_GUEST_BINDING, saved_binding, 24)                                                      \
-    X(SAVED_GUEST_WRITER, saved_writer, 32)
+    X(SAVED_GUEST_WRITER, saved_writer, 32)                                                        \
+    X(SAVED_MARK, saved_mark, 56)
 
 #define SAVED_KIND_NAME(kind, type, size) kind,
 enum saved_kind { SAVED_FREE, SAVED_KINDS(SAVED_KIND_NAME) SAVED_KIND_END };
@@ -79,6 +83,26 @@ struct saved_log {
     uint64_t pending, lost; /* changes in the log; lost ones that the user has not acknowledged */
 };
 
+/* --- saved/marks.c --- */
+
+/* Acknowledged writes to one file that are not stored. */
+struct saved_writes {
+    uint64_t from;       /* their lowest offset */
+    uint64_t size;       /* of the file with them; 0: there are none */
+    uint64_t version;    /* the highest data version that this mount may have given the file */
+    uint64_t written_ns; /* wall time of the last one */
+};
+
+struct saved_mark {
+    uint64_t ino;
+    struct saved_writes lost; /* none: the mark has ended, but its report is not confirmed */
+    uint64_t reported_ns;     /* 0: it is not reported */
+    uint8_t confirmed;
+    uint8_t sealed;    /* the fsync of an updater has failed */
+    uint8_t truncated; /* it counts only if a rollback restores the file's old contents */
+    uint8_t padding[5];
+};
+
 /* --- data/restart.c: the fields are those of data.h and rollback.h --- */
 
 struct saved_vnode {
@@ -87,6 +111,12 @@ struct saved_vnode {
     uint8_t unsynced, lost, unnamed, written;
     uint8_t buffered; /* a write has returned whose data is only in memory */
     uint8_t padding[7];
+};
+
+/* A SAVED_VNODE from version 0.5.0 on. 0.4.0 ignores the second part, which is empty after a flush. */
+struct saved_vnode_writes {
+    struct saved_vnode vnode;
+    struct saved_writes writes;
 };
 
 struct saved_loss {

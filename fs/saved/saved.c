@@ -276,9 +276,9 @@ int saved_check(int fd, struct errmsg *msg)
     if (pread(fd, &h, sizeof(h), 0) != sizeof(h) || h.magic != MAGIC)
         return errmsg_set(msg, -ERR_FORMAT,
                           "the mount has no saved state; unmount and mount again");
-    if (h.version != SAVED_VERSION)
+    if (h.version < SAVED_VERSION_OLDEST || h.version > SAVED_VERSION)
         return errmsg_set(msg, -ERR_FORMAT,
-                          "the saved state has version %u, and this raftfs reads version %u; "
+                          "the saved state has version %u, and this raftfs reads up to %u; "
                           "unmount and mount again",
                           h.version, SAVED_VERSION);
     if (h.abandoned)
@@ -349,7 +349,7 @@ int saved_open(int fd, struct saved **ret, struct errmsg *msg)
                         .lock = PTHREAD_MUTEX_INITIALIZER,
                         .chunks = g_ptr_array_new_with_free_func(chunk_destroy)};
     if (is_new)
-        *header = (struct file_header){.magic = MAGIC, .version = SAVED_VERSION, .end = ALIGNMENT};
+        *header = (struct file_header){.magic = MAGIC, .version = SAVED_VERSION_OLDEST, .end = ALIGNMENT};
     else
         r = load_chunks(s, (uint64_t)st.st_size);
     if (r < 0) {
@@ -358,6 +358,12 @@ int saved_open(int fd, struct saved **ret, struct errmsg *msg)
     }
     *ret = s;
     return 0;
+}
+
+void saved_set_version(struct saved *s, unsigned version)
+{
+    if (s)
+        s->header->version = version;
 }
 
 void saved_abandon(struct saved *s)

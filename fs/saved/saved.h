@@ -20,6 +20,8 @@ NODISCARD int saved_check(int fd, struct errmsg *msg);
 /* An empty file becomes a new state. fd is borrowed. -ERR_FORMAT, -ERR_CORRUPT, -ERR_NO_MEMORY. */
 NODISCARD int saved_open(int fd, struct saved **ret, struct errmsg *msg);
 void saved_close(struct saved *s); /* leaves the records in the file; accepts NULL */
+/* Before the first record of a newer kind is added, and after the last is removed. One thread at a time. */
+void saved_set_version(struct saved *s, unsigned version);
 /* The records no longer describe the mount, so no process may open the file again. Accepts NULL. */
 void saved_abandon(struct saved *s);
 

@@ -19,7 +19,7 @@ int volume_getattr(struct volume *v, fs_ino ino, struct volume_attr *ret)
     struct inode n;
     int rc = vn ? getattr_settled(vn, &n) : inode_get(v, ino, NULL, &n);
     if (rc == 0)
-        inode_to_attr(&n, ret);
+        inode_show(v, &n, ret);
     return removed_dir_getattr(v, ino, rc, ret);
 }
 
@@ -27,7 +27,7 @@ bool volume_get_valid_attr(struct volume *v, fs_ino ino, struct valid_attr *ret)
 {
     struct inode n;
     ret->until_ns = cache_valid_until(v->cache, clock_boot_ns(), ino, &n, &ret->stamp);
-    if (ret->until_ns == 0 || inode_has_buffers(v, ino))
+    if (ret->until_ns == 0 || !inode_is_cacheable(v, ino))
         return false;
     inode_to_attr(&n, &ret->attr);
     return true;

@@ -142,7 +142,7 @@ int volume_lookup(struct volume *v, fs_ino dir, const char *name, struct volume_
             if (busy) /* what is buffered here is part of its size and times */
                 rc = volume_getattr(v, n.ino, ret);
             else
-                inode_to_attr(&n, ret);
+                inode_show(v, &n, ret);
         }
         if (rc != -ESTALE || v->snapshot)
             return rc;
@@ -419,7 +419,7 @@ static int add_link(struct volume *v, fs_ino ino, fs_ino dir, const char *name, 
     struct inode parent, n;
     int rc = volume_check_name(name);
     if (rc == 0)
-        rc = inode_flush(v, ino, FLUSH_BARRIER);
+        rc = inode_prepare_name(v, ino, false);
     if (rc == 0)
         rc = inode_get_dir(v, dir, true, &parent);
     for (unsigned tries = 0; rc == 0; tries++) {
@@ -464,7 +464,7 @@ static int add_link(struct volume *v, fs_ino ino, fs_ino dir, const char *name, 
             note_crossed(v, &n, &crossing);
             n.nlink++;
             n.ctime = t.reply.time;
-            inode_to_attr(&n, ret);
+            inode_show(v, &n, ret);
             return 0;
         }
         if (rc > 0)

@@ -267,7 +267,9 @@ static int rename_once(struct rename *r)
     if (rc)
         return rc;
     /* Written, closed and renamed into place: the data is there before the name. */
-    rc = inode_flush(r->v, r->moved.ino, FLUSH_BARRIER);
+    rc = inode_prepare_name(r->v, r->moved.ino, r->target.ino != 0);
+    if (rc == 0 && (r->flags & RENAME_EXCHANGE))
+        rc = inode_prepare_name(r->v, r->target.ino, true);
     if (rc)
         return rc;
     if (r->moved.ino == r->target.ino) /* two names of one file, unless it was just moved */

@@ -53,7 +53,8 @@ static int door_open(struct mr_service *s, struct door **ret, struct errmsg *msg
     int rc = d ? 0 : door_connect(s, &d, msg);
     if (rc < 0)
         return rc;
-    struct volume_options vo = {.client = d->client, .near = s->o.near, .existing = true};
+    struct volume_options vo = {
+        .client = d->client, .near = s->o.near, .existing = true, .no_marks = true};
     int no = volume_open(&vo, &d->volume, msg);
     s->no_volume = no == -ENOENT || no == -EBUSY;
     if (s->no_volume) {

@@ -476,6 +476,18 @@ static bool is_due(const struct slots *s, struct saved_request *record)
     return h->opcode != FUSE_INTERRUPT && (!is_answered(s, h) || record->owes_unlock);
 }
 
+static struct unfinished_request describe(const struct fuse_in_header *h)
+{
+    struct unfinished_request r = {.unique = h->unique,
+                                   .takes_lock = takes_lock(h),
+                                   .fails_fsync = h->opcode == FUSE_FSYNC,
+                                   .fails_write = h->opcode == FUSE_WRITE && !is_repeatable(h)};
+
+    if (h->len >= sizeof(*h) + sizeof(r.handle))
+        memcpy(&r.handle, h + 1, sizeof(r.handle));
+    return r;
+}
+
 struct slots *slots_create(struct saved *saved, int device)
 {
     g_autoptr(GPtrArray) records = saved_inherit(saved, SAVED_REQUEST);
@@ -497,7 +509,7 @@ struct slots *slots_create(struct saved *saved, int device)
             continue;
         }
         last = header_of(record)->unique;
-        const struct unfinished_request request = {last, takes_lock(header_of(record))};
+        const struct unfinished_request request = describe(header_of(record));
         if (record->started)
             g_array_append_val(s->unfinished, request);
         if (record->owes_unlock && is_answered(s, header_of(record)))

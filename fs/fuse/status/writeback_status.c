@@ -2,10 +2,14 @@
 #include "fs/fuse/status/writeback_status.h"
 
 #include <inttypes.h>
+#include "cluster/base/clock.h"
 #include "cluster/survey/health/health.h"
-#include "fs/core/core.h"
+#include "fs/data/data.h"
 #include "fs/fuse/base/caller_privilege.h"
 #include "fs/writeback/writeback.h"
+
+#define MARKS_NAMED    20
+#define MARKS_CHECK_MS 1000
 
 #define FIELD(name) offsetof(struct writeback_stats, name)
 
@@ -77,12 +81,33 @@ void writeback_status_metrics(struct volume *v, struct exposition *e)
         expose_value(e, (double)s.direct[r], "reason", direct_reason_name(r), NULL);
 }
 
+static void judge_marks(struct volume *v, const char *quoted, GArray *findings)
+{
+    const struct patience before = patience_begin(MARKS_CHECK_MS);
+    g_autoptr(GArray) inos = data_list_marks(v, clock_deadline(MARKS_CHECK_MS));
+    struct finding f = {.how = HEALTH_DEGRADED, .kind = "writes-lost"};
+    patience_end(before);
+    for (guint i = 0; i < MIN(inos->len, MARKS_NAMED); i++) {
+        f.text = g_strdup_printf("a file has lost writes, and gives EIO on this mount (find %s "
+                                 "-inum %" PRIu64 "); to use what is left of it, " MARK_REMEDY,
+                                 quoted, g_array_index(inos, fs_ino, i));
+        g_array_append_val(findings, f);
+    }
+    if (inos->len <= 1)
+        return;
+    f.text = g_strdup_printf("%u files have lost writes; for all of them at once, stop their "
+                             "programs and run: " WRITEBACK_RESUME_COMMAND " %s",
+                             inos->len, quoted);
+    g_array_append_val(findings, f);
+}
+
 void writeback_status_judge(struct volume *v, const char *mount_point, GArray *findings)
 {
+    g_autofree char *quoted = g_shell_quote(mount_point);
     struct writeback_stats s;
+    judge_marks(v, quoted, findings);
     if (!volume_get_writeback(v, &s) || s.lost_changes == 0)
         return;
-    g_autofree char *quoted = g_shell_quote(mount_point);
     const struct finding f = {
         .how = HEALTH_DOWN,
         .kind = "writeback-lost",
@@ -103,5 +128,5 @@ int writeback_status_command(struct volume *v, const struct volume_caller *who, 
 {
     if (!caller_may_administer(who))
         return -EPERM;
-    return bytes_eq(value, bytes_str(WRITEBACK_RESUME)) ? volume_resume(v) : -EINVAL;
+    return bytes_eq(value, bytes_str(WRITEBACK_RESUME)) ? data_resume(v) : -EINVAL;
 }

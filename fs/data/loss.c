@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Marks the files of a volume that lose writes, and ends their marks. fs/saved/marks.h has the rules. */
+#include "fs/data/data_impl.h"
+
+#include "cluster/base/clock.h"
+
+/* The kernel releases a file some time after close(2), so the next open may arrive first. */
+#define RELEASE_WAIT_NS UINT64_C(100000000)
+
+struct marks *volume_marks(const struct volume *v)
+{
+    return v->data->marks;
+}
+
+/* --- marking: vnode.lock is held --- */
+
+static void add_buffer(const struct vnode *vn, const struct buffer *b, struct saved_writes *w)
+{
+    if (!b->acknowledged || buffer_count(b) == 0)
+        return;
+    /* Appends go behind the earlier writes. The hole before a write beyond the end is lost with it. */
+    const uint64_t origin = b->tail ? MAX(w->size, vn->last.size) : 0;
+    const uint64_t from = MIN(origin + buffer_at(b, 0)->off, vn->last.size);
+    w->from = w->size ? MIN(w->from, from) : from;
+    w->size = MAX(w->size, origin + buffer_end(b));
+}
+
+struct saved_writes vnode_unstored(const struct vnode *vn, unsigned which)
+{
+    struct saved_writes w = {.version = vn->base_version, .written_ns = vn->written_ns};
+    if (which & UNSTORED_FLUSHING)
+        add_buffer(vn, &vn->flushing, &w);
+    if (which & UNSTORED_DIRTY)
+        add_buffer(vn, &vn->dirty, &w);
+    if (which & UNSTORED_IN_DOUBT)
+        w.version += vn->claimed;
+    return w;
+}
+
+static void invalidate_pages(struct volume *v, fs_ino ino)
+{
+    change_publish(v->changes, (struct change){.kind = CHANGE_ROLLED_BACK, .ino = ino});
+}
+
+void vnode_lose_writes(struct vnode *vn, int error, struct saved_writes lost)
+{
+    if (lost.size && !vn->v->data->no_marks)
+        marks_add(volume_marks(vn->v), vn->ino, &lost);
+    vn->error = error;
+    vn->unsynced = true;
+    invalidate_pages(vn->v, vn->ino);
+}
+
+void vnode_lose_rewrite(struct vnode *vn, int error)
+{
+    struct saved_writes lost = vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY);
+    lost.from = 0;
+    lost.size = MAX(MAX(lost.size, vn->last.size), 1);
+    const bool may_be_read = vn->readers > 0;
+    if (!vn->v->data->no_marks)
+        marks_rolled_back(volume_marks(vn->v), vn->ino, may_be_read ? &lost : NULL);
+    vnode_lose_writes(vn, error, (struct saved_writes){0});
+}
+
+/* --- ending --- */
+
+static void expire(struct volume *v, fs_ino ino)
+{
+    if (!marks_due_ns(volume_marks(v), ino))
+        return;
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    pthread_mutex_lock(&vn->lock);
+    if (vn->updaters == 0 && marks_expire(volume_marks(v), ino))
+        invalidate_pages(v, ino);
+    pthread_mutex_unlock(&vn->lock);
+}
+
+void data_expire_marks(struct volume *v)
+{
+    g_autoptr(GArray) due = marks_list(volume_marks(v), true);
+    for (guint i = 0; i < due->len; i++)
+        expire(v, g_array_index(due, fs_ino, i));
+}
+
+/* A change by another mount is a report. This mount's own one would look the same until it is answered. */
+static void observe(struct volume *v, const struct inode *n)
+{
+    if (!marks_has(volume_marks(v), n->ino))
+        return;
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, n->ino);
+    const bool in_doubt = volume_is_in_doubt(v);
+    pthread_mutex_lock(&vn->lock);
+    if (!vn->claimed && !in_doubt)
+        marks_observed(volume_marks(v), n->ino, n->data_version, n->ctime);
+    pthread_mutex_unlock(&vn->lock);
+    expire(v, n->ino);
+}
+
+int vnode_await_usable(struct vnode *vn, const struct inode *n, int flags)
+{
+    struct marks *marks = volume_marks(vn->v);
+    uint64_t until_ns = 0;
+    int rc = 0;
+    observe(vn->v, n);
+    while (rc == 0) {
+        expire(vn->v, vn->ino);
+        const uint64_t due_ns = flags & O_TRUNC ? 0 : marks_due_ns(marks, vn->ino);
+        if (!due_ns && !vn->lock_lost)
+            break;
+        if (!until_ns)
+            until_ns = MAX(due_ns, clock_mono_ns()) + RELEASE_WAIT_NS;
+        if (clock_mono_ns() >= until_ns)
+            break;
+        rc = volume_backoff(UINT_MAX);
+    }
+    return rc;
+}
+
+int data_resume(struct volume *v)
+{
+    int rc = volume_has_log(v) ? volume_resume(v) : 0;
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&v->lock);
+    losses_finish(&v->data->losses);
+    losses_init(&v->data->losses);
+    pthread_mutex_unlock(&v->lock);
+    g_autoptr(GPtrArray) all = vnodes_all(v);
+    for (guint i = 0; i < all->len; i++) {
+        struct vnode *vn = all->pdata[i];
+        pthread_mutex_lock(&vn->lock);
+        vn->unsynced = false;
+        vnode_save(vn);
+        pthread_mutex_unlock(&vn->lock);
+    }
+    marks_report_all(volume_marks(v));
+    return 0;
+}
+
+/* --- what programs see --- */
+
+int vnode_check_read(struct vnode *vn, uint64_t end)
+{
+    expire(vn->v, vn->ino);
+    return marks_check_read(volume_marks(vn->v), vn->ino, end);
+}
+
+void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret)
+{
+    observe(v, n);
+    const uint64_t written = marks_size(volume_marks(v), n->ino);
+    inode_to_attr(n, ret);
+    ret->size = MAX(ret->size, written);
+    /* tar --sparse takes a file without blocks for one hole, and does not read it. */
+    if (written)
+        ret->blocks = MAX(ret->blocks, (ret->size + 511) / 512);
+}
+
+int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces)
+{
+    int rc = inode_flush(v, ino, FLUSH_BARRIER);
+    return rc ? rc : marks_check_name(volume_marks(v), ino, replaces);
+}
+
+GArray *data_list_marks(struct volume *v, uint64_t until_ns)
+{
+    g_autoptr(GArray) inos = marks_list(volume_marks(v), false);
+    for (guint i = 0; i < inos->len && clock_mono_ns() < until_ns; i++) {
+        const fs_ino ino = g_array_index(inos, fs_ino, i);
+        struct inode n;
+        int rc = inode_get(v, ino, NULL, &n);
+        if ((rc == -ESTALE || (rc == 0 && n.nlink == 0)) && !volume_is_open(v, ino))
+            marks_remove(volume_marks(v), ino);
+        else if (rc == 0)
+            observe(v, &n);
+    }
+    return marks_list(volume_marks(v), false);
+}

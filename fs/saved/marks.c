@@ -1,0 +1,369 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/saved/marks.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/log.h"
+
+struct marks {
+    struct saved *saved;
+    pthread_mutex_t lock;
+    GHashTable *records; /* a set of struct saved_mark, by inode */
+    _Atomic unsigned count;
+};
+
+/* After a change of the set. */
+static void recount(struct marks *m)
+{
+    m->count = g_hash_table_size(m->records);
+    if (m->count == 0)
+        saved_set_version(m->saved, SAVED_VERSION_OLDEST);
+}
+
+struct marks *marks_create(struct saved *saved)
+{
+    struct marks *m = g_new0(struct marks, 1);
+
+    m->saved = saved;
+    pthread_mutex_init(&m->lock, NULL);
+    m->records = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    saved_inherit_set(saved, SAVED_MARK, m->records);
+    recount(m);
+    return m;
+}
+
+void marks_destroy(struct marks *m)
+{
+    if (m->saved)
+        g_hash_table_steal_all(m->records);
+    g_hash_table_unref(m->records);
+    pthread_mutex_destroy(&m->lock);
+    g_free(m);
+}
+
+/* --- records: they are volatile, so that a kill leaves the stores in their order --- */
+
+typedef volatile struct saved_mark mark;
+
+/* Takes the lock, unless it returns NULL. */
+static mark *lock_record(struct marks *m, uint64_t ino)
+{
+    if (m->count == 0)
+        return NULL;
+    pthread_mutex_lock(&m->lock);
+    mark *r = g_hash_table_lookup(m->records, &ino);
+    if (!r)
+        pthread_mutex_unlock(&m->lock);
+    return r;
+}
+
+/* The same, but only one that is about the file's present contents. */
+static mark *lock_current(struct marks *m, uint64_t ino)
+{
+    mark *r = lock_record(m, ino);
+
+    if (!r || !r->truncated)
+        return r;
+    pthread_mutex_unlock(&m->lock);
+    return NULL;
+}
+
+/* What a file without a record behaves like: a mark that has ended. */
+static struct saved_mark ended(uint64_t ino)
+{
+    return (struct saved_mark){.ino = ino, .reported_ns = 1, .confirmed = true};
+}
+
+static mark *lock_or_add(struct marks *m, uint64_t ino)
+{
+    const struct saved_mark fresh = ended(ino);
+
+    pthread_mutex_lock(&m->lock);
+    struct saved_mark *r = g_hash_table_lookup(m->records, &ino);
+    if (r)
+        return r;
+    saved_set_version(m->saved, SAVED_VERSION_MARKS);
+    r = saved_add(m->saved, SAVED_MARK, &fresh, sizeof(fresh));
+    g_hash_table_add(m->records, r);
+    recount(m);
+    return r;
+}
+
+static bool is_spent(const mark *r)
+{
+    return r->lost.size == 0 && r->confirmed;
+}
+
+/* Removes the record if it forbids nothing any more. */
+static void unlock_record(struct marks *m, mark *r)
+{
+    const uint64_t ino = r->ino;
+
+    if (is_spent(r)) {
+        g_hash_table_remove(m->records, &ino);
+        recount(m);
+    }
+    pthread_mutex_unlock(&m->lock);
+}
+
+static struct saved_mark copy_of(struct marks *m, uint64_t ino)
+{
+    mark *r = lock_current(m, ino);
+
+    if (!r)
+        return ended(ino);
+    const struct saved_mark copy = *r;
+    unlock_record(m, r);
+    return copy;
+}
+
+static void widen(mark *r, const struct saved_writes *lost)
+{
+    r->lost.version = MAX(r->lost.version, lost->version);
+    r->lost.written_ns = MAX(r->lost.written_ns, lost->written_ns);
+    r->lost.from = r->lost.size ? MIN(r->lost.from, lost->from) : lost->from;
+    r->lost.size = MAX(r->lost.size, lost->size);
+}
+
+static void report(mark *r, bool confirms)
+{
+    if (!r->reported_ns)
+        r->reported_ns = clock_mono_ns();
+    if (confirms)
+        r->confirmed = true;
+}
+
+static void end(mark *r)
+{
+    r->sealed = false;
+    r->lost.size = 0;
+}
+
+static void erase(mark *r)
+{
+    report(r, true);
+    end(r);
+}
+
+static uint64_t due_ns(const mark *r)
+{
+    return r->lost.size && r->reported_ns ? r->reported_ns + MARK_GRACE_NS : 0;
+}
+
+static bool is_due(const mark *r)
+{
+    return due_ns(r) && due_ns(r) <= clock_mono_ns();
+}
+
+/* --- events --- */
+
+void marks_add(struct marks *m, uint64_t ino, const struct saved_writes *lost)
+{
+    ASSERT(lost->size > 0);
+    mark *r = lock_or_add(m, ino);
+    r->confirmed = false;
+    r->reported_ns = 0;
+    widen(r, lost);
+    r->truncated = false;
+    unlock_record(m, r);
+    log_limited(LOG_ERROR, "writes lost",
+                "a file gives EIO from byte %" PRIu64 " on (find MOUNTPOINT -inum %" PRIu64
+                "); to use what is left of it, " MARK_REMEDY,
+                lost->from, ino);
+}
+
+void marks_truncated(struct marks *m, uint64_t ino, uint64_t size, bool revocable)
+{
+    mark *r = lock_current(m, ino);
+
+    if (!r)
+        return;
+    if (revocable) {
+        r->truncated = true;
+        r->sealed = false;
+    } else if (size <= r->lost.from) {
+        erase(r);
+    } else if (r->lost.size) {
+        r->lost.size = size;
+    }
+    unlock_record(m, r);
+}
+
+void marks_truncation_is_final(struct marks *m, uint64_t ino)
+{
+    mark *r = lock_record(m, ino);
+
+    if (!r)
+        return;
+    if (r->truncated)
+        erase(r);
+    unlock_record(m, r);
+}
+
+void marks_rolled_back(struct marks *m, uint64_t ino, const struct saved_writes *lost)
+{
+    mark *r = lock_or_add(m, ino);
+
+    r->confirmed = false;
+    r->truncated = false;
+    if (lost && r->reported_ns)
+        r->reported_ns = clock_mono_ns();
+    if (lost)
+        widen(r, lost);
+    unlock_record(m, r);
+}
+
+void marks_committed(struct marks *m, uint64_t ino, uint64_t version)
+{
+    mark *r = lock_record(m, ino);
+
+    if (!r)
+        return;
+    r->lost.version = MAX(r->lost.version, version);
+    unlock_record(m, r);
+}
+
+void marks_observed(struct marks *m, uint64_t ino, uint64_t version, uint64_t ctime_ns)
+{
+    mark *r = lock_current(m, ino);
+
+    if (!r)
+        return;
+    /* The version alone may be that of an earlier change, which this mount had not seen. */
+    if (version > r->lost.version && ctime_ns > r->lost.written_ns)
+        report(r, true);
+    unlock_record(m, r);
+}
+
+void marks_write_failed(struct marks *m, uint64_t ino, int flags)
+{
+    mark *r = is_updater(flags) || (flags & O_ACCMODE) == O_RDONLY ? NULL : lock_current(m, ino);
+
+    if (!r)
+        return;
+    report(r, flags & O_APPEND);
+    unlock_record(m, r);
+}
+
+int marks_fsync(struct marks *m, uint64_t ino, int flags)
+{
+    mark *r = lock_current(m, ino);
+
+    if (!r)
+        return 0;
+    const bool seals = is_updater(flags) && r->lost.size, fails = seals || !r->reported_ns;
+    if (seals)
+        r->sealed = true;
+    report(r, true);
+    unlock_record(m, r);
+    return fails ? -EIO : 0;
+}
+
+static gboolean report_one(void *record, void *value UNUSED, void *arg UNUSED)
+{
+    report(record, true);
+    return is_spent(record);
+}
+
+void marks_report_all(struct marks *m)
+{
+    pthread_mutex_lock(&m->lock);
+    g_hash_table_foreach_remove(m->records, report_one, NULL);
+    recount(m);
+    pthread_mutex_unlock(&m->lock);
+}
+
+bool marks_expire(struct marks *m, uint64_t ino)
+{
+    mark *r = lock_current(m, ino);
+
+    if (!r)
+        return false;
+    const bool ends = is_due(r);
+    if (ends)
+        end(r);
+    unlock_record(m, r);
+    return ends;
+}
+
+void marks_remove(struct marks *m, uint64_t ino)
+{
+    mark *r = lock_record(m, ino);
+
+    if (!r)
+        return;
+    erase(r);
+    unlock_record(m, r);
+}
+
+/* --- decisions --- */
+
+bool marks_has(struct marks *m, uint64_t ino)
+{
+    const struct saved_mark r = copy_of(m, ino);
+
+    return !is_spent(&r);
+}
+
+int marks_check_read(struct marks *m, uint64_t ino, uint64_t end)
+{
+    const struct saved_mark r = copy_of(m, ino);
+
+    return r.lost.size && end > r.lost.from ? -EIO : 0;
+}
+
+int marks_check_write(struct marks *m, uint64_t ino, int flags)
+{
+    return is_updater(flags) && copy_of(m, ino).sealed ? -EIO : 0;
+}
+
+int marks_check_name(struct marks *m, uint64_t ino, bool replaces)
+{
+    const struct saved_mark r = copy_of(m, ino);
+
+    if (replaces ? r.confirmed : r.reported_ns != 0)
+        return 0;
+    log_limited(LOG_ERROR, "rename or link refused",
+                "the file has lost writes (find MOUNTPOINT -inum %" PRIu64
+                "); to use it all the same, " MARK_REMEDY,
+                ino);
+    return -EIO;
+}
+
+uint64_t marks_size(struct marks *m, uint64_t ino)
+{
+    return copy_of(m, ino).lost.size;
+}
+
+uint64_t marks_due_ns(struct marks *m, uint64_t ino)
+{
+    const struct saved_mark r = copy_of(m, ino);
+
+    return due_ns(&r);
+}
+
+bool marks_are_full(const struct marks *m)
+{
+    return m->count >= MARKED_FILES_MAX;
+}
+
+GArray *marks_list(struct marks *m, bool only_due)
+{
+    GArray *inos = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    GHashTableIter all;
+    void *key;
+
+    if (m->count == 0)
+        return inos;
+    pthread_mutex_lock(&m->lock);
+    g_hash_table_iter_init(&all, m->records);
+    while (g_hash_table_iter_next(&all, &key, NULL)) {
+        const struct saved_mark *r = key;
+        if (r->lost.size && !r->truncated && (!only_due || is_due(r)))
+            g_array_append_val(inos, r->ino);
+    }
+    pthread_mutex_unlock(&m->lock);
+    return inos;
+}
