@@ -53,6 +53,22 @@ TEST(only_the_handles_of_files_that_lost_changes_keep_their_error)
     pair_end(&p);
 }
 
+TEST(until_resume_a_file_opens_only_for_reading)
+{
+    struct pair p = writeback_pair();
+    struct volume_file *f;
+    fs_ino ino = save_in(p.a.v, p.ino, "f", "old");
+    T_OK(volume_sync(p.a.v));
+    T_OK(try_chmod(p.a.v, ino, 0600));
+    lose_log(&p);
+    T_ERRNO(EIO, volume_file_open(p.a.v, ino, O_RDWR, &root, &f));
+    T_ERRNO(EIO, volume_file_open(p.a.v, ino, O_WRONLY | O_APPEND, &root, &f));
+    assert_string_equal(text_of(p.a.v, ino), "old");
+    T_OK(volume_resume(p.a.v));
+    volume_file_close(open_file(p.a.v, ino, O_RDWR));
+    pair_end(&p);
+}
+
 TEST(resume_does_not_acknowledge_a_later_loss)
 {
     struct pair p = writeback_pair();
@@ -109,7 +125,7 @@ TEST(a_reclaim_that_has_seen_a_lost_unlink_deletes_nothing_afterwards)
     pair_end(&p);
 }
 
-T_MAIN(T(after_resume_changes_are_logged_again),
+T_MAIN(T(until_resume_a_file_opens_only_for_reading), T(after_resume_changes_are_logged_again),
        T(only_the_handles_of_files_that_lost_changes_keep_their_error),
        T(resume_does_not_acknowledge_a_later_loss), T(a_mount_without_write_back_cannot_be_resumed),
        T(a_reclaim_that_has_seen_a_lost_unlink_deletes_nothing_afterwards))
