@@ -82,6 +82,10 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
         return -ELOOP;
     if (v->read_only && is_for_writing(flags))
         return -EROFS;
+    /* A database would read the old state of what it has written, and act on that. */
+    rc = is_for_writing(flags) ? volume_check_loss(v) : 0;
+    if (rc)
+        return rc;
     struct volume_file *f = file_create(TAKE(vn), flags);
     if ((flags & O_TRUNC) && S_ISREG(n.mode))
         rc = truncate_opened(f, who);

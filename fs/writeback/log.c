@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/log.h"
+#include "cluster/client/loss_report.h"
 #include "fs/saved/records.h"
 
 #define BATCHES_MAX   8
@@ -271,6 +272,15 @@ void writeback_count_lost_buffer(struct writeback *wb)
     wb->log.record->pending++;
 }
 
+/* The session lives on and its delegations were returned, so the cluster cannot notice this loss itself. */
+static void report_crash(struct writeback *wb)
+{
+    int rc = client_report_loss(wb->o.client);
+    if (rc)
+        log_event(LOG_WARN, "write-back: raftfsctl health will not show the loss: %s",
+                  err_text(rc));
+}
+
 void writeback_restore(struct writeback *wb)
 {
     g_autoptr(GPtrArray) inos = saved_inherit(wb->log.saved, SAVED_LOGGED_INODE);
@@ -282,6 +292,8 @@ void writeback_restore(struct writeback *wb)
                            (struct change){.kind = CHANGE_LOST, .ino = ino->value});
         saved_remove(ino);
     }
+    if (record->pending) /* before save_loss, so that the next process repeats it after a crash */
+        report_crash(wb);
     pthread_mutex_lock(&wb->lock);
     wb->stats.lost_changes = MAX(record->lost, record->pending);
     wb->log.lost = wb->stats.lost_changes > 0;

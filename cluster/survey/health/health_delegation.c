@@ -91,8 +91,10 @@ static void judge_loss(const struct health_view *v, const struct session_event *
         return;
     g_autofree char *mount = session_text(loss->client, loss->name);
     findings_add(ret, HEALTH_DEGRADED, "possible-loss", 0,
-                 "%s may have lost its last second of changes: its session ended %s ago with "
-                 "write-back in use. Check what ran there. This report ends after a day, or with: "
+                 "%s may have lost its last second of changes: it crashed or its session ended %s "
+                 "ago with write-back in use. Check what ran there. If it refuses changes, run "
+                 "there: setfattr -n raftfs.writeback -v resume MOUNTPOINT. This report ends "
+                 "after a day, or with: "
                  "raftfsctl session dismiss",
                  mount, age_text(age_s, age));
 }

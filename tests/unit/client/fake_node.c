@@ -172,6 +172,18 @@ static void answer_release(struct fake *f, struct enc *e, uint64_t id, struct by
     FRAME(e, session_released, id, &reply);
 }
 
+/* Each session that has ended has timed out. */
+static void answer_end(struct fake *f, struct enc *e, uint64_t id, struct bytes body)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct msg_session_end m;
+    T_OK(dec_session_end(body, &a, &m));
+    const struct msg_session_end_reply reply = {
+        .listed = m.client > f->live_above && m.client <= f->last_session,
+        .timed_out = m.client <= f->live_above};
+    FRAME(e, session_end_reply, id, &reply);
+}
+
 static void encode_answer(struct fake *f, struct enc *e, unsigned type, uint64_t id,
                           struct bytes body)
 {
@@ -187,6 +199,9 @@ static void encode_answer(struct fake *f, struct enc *e, unsigned type, uint64_t
         break;
     case MSG_node_status:
         FRAME(e, node_status_reply, id, &status);
+        break;
+    case MSG_session_end:
+        answer_end(f, e, id, body);
         break;
     case MSG_session_release:
         answer_release(f, e, id, body);

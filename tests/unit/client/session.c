@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The session: opened at the first write, lost once, opened again. Cancels and deadlines. */
+#include "cluster/base/level.h"
+#include "cluster/client/session_end.h"
 #include "cluster/client/impl.h"
 #include "tests/unit/client/setup.h"
 
@@ -50,6 +52,27 @@ TEST(an_expired_session_is_told_once_and_writes_fail_until_there_is_a_new_one)
     T_OK(put_key(x.client, 0, NULL));
     assert_int_equal(fake_seen(x.fake, MSG_txn, fake_count(x.fake, MSG_txn) - 1).seq, 1);
     assert_int_equal(lost(), 1);
+}
+
+static enum session_end end_of(uint64_t session)
+{
+    enum session_end end;
+    T_OK(client_session_end(x.client, session, &end));
+    return end;
+}
+
+TEST(the_end_of_a_session_is_asked_for_only_from_level_8_on)
+{
+    T_OK(put_key(x.client, 0, NULL));
+    uint64_t session = client_session(x.client);
+    assert_int_equal(end_of(session), SESSION_END_FENCED);
+    assert_int_equal(fake_count(x.fake, MSG_session_end), 0);
+    fake_level(x.fake, 1, LEVEL_8, LEVEL_8);
+    T_OK(get_key(x.client, 0, NULL));
+    assert_int_equal(end_of(session), SESSION_END_PENDING);
+    fake_expire(x.fake);
+    assert_int_equal(end_of(session), SESSION_END_TIMED_OUT);
+    assert_int_equal(end_of(session + 1), SESSION_END_FENCED);
 }
 
 /* Once in a test: the keeper may wake from it first, and would take a second one back. */
@@ -262,7 +285,8 @@ TEST(a_client_can_be_destroyed_with_cancelled_writes_and_idle_connections)
 }
 
 #define S(fn) cmocka_unit_test_setup_teardown(fn, one_node, tear_down)
-T_MAIN(S(the_first_write_opens_it_and_destroy_closes_it), S(threads_that_write_first_share_one),
+T_MAIN(S(the_end_of_a_session_is_asked_for_only_from_level_8_on),
+       S(the_first_write_opens_it_and_destroy_closes_it), S(threads_that_write_first_share_one),
        S(an_expired_session_is_told_once_and_writes_fail_until_there_is_a_new_one),
        S(a_session_that_has_outlived_a_sleep_goes_on),
        S(a_session_that_has_ended_during_a_sleep_is_not_used),

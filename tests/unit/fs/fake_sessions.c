@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the fake cluster answers about sessions. */
 #include "cluster/base/level.h"
+#include "cluster/client/loss_report.h"
 #include "cluster/client/session_end.h"
 #include "cluster/kv/session_events.h"
 #include "tests/unit/fs/fake_impl.h"
@@ -44,5 +45,10 @@ int client_session_end(struct client *c, uint64_t session, enum session_end *ret
     bool timed_out = session_events_find(kv_timed_out(c->k->kv), session) != NULL;
     pthread_mutex_unlock(&c->k->lock);
     *ret = listed ? SESSION_END_PENDING : timed_out ? SESSION_END_TIMED_OUT : SESSION_END_FENCED;
+    return 0;
+}
+
+int client_report_loss(struct client *c UNUSED)
+{
     return 0;
 }

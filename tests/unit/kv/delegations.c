@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Write delegations in the state machine (cluster/base/proto/delegation.h). */
+#include "cluster/base/level.h"
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/layout.h"
 #include "tests/unit/kv/claim.h"
@@ -135,7 +136,7 @@ static struct bytes key_drawn(struct rng *rng, struct arena *a)
 {
     uint8_t *p = arena_zalloc(a, DELEGATION_KEY + 1);
 
-    delegation_key(p, 1, (uint8_t)"DEFIJ"[rng_below(rng, 5)], rng_below(rng, 8));
+    delegation_key(p, 1, (uint8_t) "DEFIJ"[rng_below(rng, 5)], rng_below(rng, 8));
     p[DELEGATION_KEY] = (uint8_t)rng_below(rng, 2);
     return bytes_of(p, rng_below(rng, 3) ? rng_between(rng, 10, 12) : rng_between(rng, 2, 4));
 }
@@ -361,6 +362,21 @@ TEST(a_dirty_delegation_outlives_its_session_and_is_revoked_only_then_as_a_loss)
     rig_destroy(&r);
 }
 
+TEST(a_revocation_renews_the_loss_that_its_session_has_reported)
+{
+    struct rig r = rig_create();
+    struct enc level = {0}, report = {0};
+    enc_level(&level, &(struct msg_level){LEVEL_8});
+    assert_int_equal(kvc_status(r.c, 0, KV_CMD_LEVEL, &level), 0);
+    enc_loss_report(&report, &(struct msg_loss_report){r.holder});
+    assert_int_equal(kvc_status(r.c, 0, KV_CMD_LOSS_REPORT, &report), 0);
+    uint64_t reported = session_events_find(&table(&r)->losses, r.holder)->time;
+    takes(&r, r.holder, 1, CLAIM(IDS(5)));
+    listener(&r, 0, r.holder, true);
+    assert_true(session_events_find(&table(&r)->losses, r.holder)->time > reported);
+    rig_destroy(&r);
+}
+
 TEST(delegations_go_with_the_listener_and_only_the_newest_losses_are_kept)
 {
     struct rig r = rig_create();
@@ -468,6 +484,7 @@ T_MAIN(T(another_client_can_neither_compare_nor_read_nor_write_a_covered_key),
        T(the_compare_of_a_prepared_batch_locks_nothing),
        T(a_delegation_that_is_dirty_again_is_not_revoked_as_a_clean_one),
        T(a_dirty_delegation_outlives_its_session_and_is_revoked_only_then_as_a_loss),
+       T(a_revocation_renews_the_loss_that_its_session_has_reported),
        T(delegations_go_with_the_listener_and_only_the_newest_losses_are_kept),
        T(a_shard_that_moves_grants_nothing_and_closes_only_without_delegations),
        T(after_random_takes_returns_and_restarts_each_id_is_open_to_its_holder_alone),

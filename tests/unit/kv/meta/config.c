@@ -475,6 +475,7 @@ TEST(a_session_that_ended_is_listed_until_every_group_has_forgotten_it)
         kvt_reopen(f);
         assert_int_equal(kv_fencing(f->kv, &newest), 1);
         assert_int_equal(newest, closed);
+        assert_true(kv_lists_session(f->kv, f->client));
         kv_each_fencing(f->kv, note_client, &listed);
         assert_int_equal(listed, f->client);
         enc_sessions_fenced(&e, &m);
@@ -489,6 +490,7 @@ TEST(a_session_that_ended_is_listed_until_every_group_has_forgotten_it)
     assert_int_equal(kv_fencing(f->kv, &newest), 0);
     kvt_reopen(f);
     assert_int_equal(kv_fencing(f->kv, &newest), 0);
+    assert_false(kv_lists_session(f->kv, f->client));
     kvt_destroy(f);
 }
 
