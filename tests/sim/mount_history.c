@@ -43,7 +43,7 @@ void mount_op_saw(struct mount_op *op, unsigned inode, struct bytes value)
 
 static struct bytes list_of(struct bytes value)
 {
-    return value.n > VALUE_HEAD ? bytes_of(value.p + VALUE_HEAD, value.n - VALUE_HEAD) : BYTES_NONE;
+    return value.n > LIST_START ? bytes_of(value.p + LIST_START, value.n - LIST_START) : BYTES_NONE;
 }
 
 static void describe(const struct mount_op *op, GString *text)

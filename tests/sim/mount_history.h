@@ -16,7 +16,7 @@
 
 #define MOUNT_INODES 32 /* of a run, numbered from 0; a set of them is a bit mask */
 #define OP_INODES    3
-#define VALUE_HEAD   8 /* bytes before the list */
+#define LIST_START   8 /* bytes before the list */
 #define LOG_AGE_MAX  SEC(1)
 
 enum op_kind { OP_READ, OP_WRITE, OP_FSYNC };

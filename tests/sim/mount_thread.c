@@ -74,7 +74,7 @@ static void wake_another(struct sim_mount *m, const struct mount_thread *t)
 static void learn_inodes(struct sim_mount *m, struct bytes value)
 {
     GPtrArray *ops = m->all->history.ops;
-    for (size_t at = VALUE_HEAD; at + 8 <= value.n; at += 8) {
+    for (size_t at = LIST_START; at + 8 <= value.n; at += 8) {
         uint64_t number = get_le64(value.p + at);
         if (number > 0 && number <= ops->len)
             m->known |= ((struct mount_op *)g_ptr_array_index(ops, number - 1))->writes;
@@ -177,7 +177,7 @@ static struct call *build_write(struct sim_mount *m, const struct mount_thread *
         txn->compares[txn->n_compares++] =
             (struct kv_compare){.op = old.n ? KV_BYTES : KV_ABSENT,
                                 .key = key,
-                                .value = arena_copy(a, bytes_of(old.p, MIN(old.n, VALUE_HEAD)))};
+                                .value = arena_copy(a, bytes_of(old.p, MIN(old.n, LIST_START)))};
         if (gets)
             txn->reads[txn->n_reads++] = (struct kv_read){.op = KV_GET, .key = key};
         if (!(t->op->writes & INODE_BIT(t->inodes[i])))
@@ -185,7 +185,7 @@ static struct call *build_write(struct sim_mount *m, const struct mount_thread *
         txn->writes[txn->n_writes++] =
             (struct kv_write){.op = KV_WRITE, .key = key, .value = number};
         txn->writes[txn->n_writes++] = (struct kv_write){
-            .op = KV_WRITE, .key = key, .arg = MAX(old.n, VALUE_HEAD), .value = number};
+            .op = KV_WRITE, .key = key, .arg = MAX(old.n, LIST_START), .value = number};
     }
     return call;
 }
