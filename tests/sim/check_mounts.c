@@ -279,4 +279,8 @@ void check_mounts_end(struct sim *s)
     for (guint i = 0; i < all->closed->len; i++)
         CHECK(s, !contains(all->reported, g_array_index(all->closed, uint64_t, i)),
               "a loss is reported of a session that ended with an unmount");
+    const struct session_events *timed_out = kv_timed_out(check_owner_state(s, 0));
+    for (guint i = 0; i < all->evicted->len; i++)
+        CHECK(s, !session_events_find(timed_out, g_array_index(all->evicted, uint64_t, i)),
+              "a session that was evicted counts as timed out");
 }
