@@ -10,6 +10,7 @@
 #include "fs/orphan/orphan.h"
 #include "fs/quota/quota.h"
 #include "fs/restored.h"
+#include "fs/session_recovery.h"
 #include "fs/snapshot_pool.h"
 #include "fs/tree/tree.h"
 #include "fs/saved/saved.h"
@@ -79,7 +80,9 @@ static int start_threads(struct volume *v)
     if (rc || v->read_only) /* the others deal with other mounts */
         return rc;
     rc = reclaim_start(v);
-    return rc ? rc : delegations_start(v);
+    if (rc == 0)
+        rc = delegations_start(v);
+    return rc ? rc : session_recovery_start(v->recovery);
 }
 
 /* -ENOENT: there is none, and none is to be made. Whether it is being restored is asked last: then what
@@ -132,11 +135,6 @@ static int start(struct volume *v, const struct volume_options *o, struct errmsg
     return rc ? errmsg_set(msg, rc, "start threads: %s", g_strerror(-rc)) : 0;
 }
 
-static void drop_buffers_and_locks(struct volume *v)
-{
-    vnodes_end_session(v, vnode_forget_lockers);
-}
-
 static void stop_threads(struct volume *v)
 {
     pthread_mutex_lock(&v->lock);
@@ -146,8 +144,8 @@ static void stop_threads(struct volume *v)
     volume_space_stop(v);
     quota_stop(v);
     flushers_stop(v);
+    session_recovery_stop(v->recovery);
     delegations_stop(v);
-    drop_buffers_and_locks(v); /* locks that are still held */
     core_drain(v);
 }
 
@@ -157,6 +155,7 @@ void volume_free(struct volume *v)
         snapshot_pool_destroy(v->snapshots);
     change_unsubscribe(v->changes, vnodes_on_change, v);
     data_close_inherited(v);
+    session_recovery_destroy(v->recovery);
     tree_destroy(v->tree);
     orphan_destroy(v->orphan);
     data_destroy(v->data);
@@ -166,7 +165,8 @@ void volume_free(struct volume *v)
 
 struct volume *volume_new(const struct volume_options *o)
 {
-    struct volume *v = core_create(o, drop_buffers_and_locks);
+    struct volume *v = core_create(o, session_recovery_begin);
+    v->recovery = session_recovery_create(v, v->recovers);
     v->data = data_create(o);
     v->quota = quota_create();
     v->orphan = orphan_create();

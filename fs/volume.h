@@ -16,10 +16,12 @@
  * error of the flush once per handle.
  *
  * Sessions: the cluster ends that of a volume which it has not heard of for 30 s, and gives its
- * locks to others. Then
- * - data that was not flushed, and locks, are lost: each handle of such a file gets -EIO once, at
- *   its next write, fallocate or volume_file_usable, before anything is changed. Each flush until
- *   then reports it too, and so does the next fsync in any case (data/handle.c);
+ * locks to others. Unless it is recovered (volume_options.recovers),
+ * - data that was not flushed is lost: each handle of such a file gets -EIO once, at its next write,
+ *   fallocate or volume_file_usable, before anything is changed. Each flush until then reports it
+ *   too, and so does the next fsync in any case (data/handle.c). As after any loss of data, reads
+ *   and renames fail for a while (saved/marks.h);
+ * - locks are lost: such a file gives -EIO until its last handle is closed;
  * - a file that was unlinked before this volume had its next session may be reclaimed: its handles
  *   get -EIO for good;
  * - all else goes on under the next session, which is opened by whoever needs it. An operation that
@@ -107,6 +109,9 @@ struct volume_options {
     bool existing;             /* makes none: a new cluster stays empty, and can be restored */
     bool read_only;            /* writes nothing, ever, not even to open it */
     bool writeback;            /* changes may return before they are durable; needs `cache` */
+    /* A session that times out may keep its buffers and locks (session_recovery.h). Not for a node's volumes:
+     * guests and jobs rely on the end of their sessions as a fence. */
+    bool recovers;
     /* Files that lose writes stay readable (fs/saved/marks.h): for callers that check every flush. */
     bool no_marks;
     /* Borrowed, or NULL. The volume keeps its references, locks, open files and unreported errors there

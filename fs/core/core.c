@@ -26,6 +26,7 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
     v->cache = o->cache ? o->cache : cache_create(VOLUME_CACHE);
     v->changes = cache_changes(v->cache);
     v->read_only = o->read_only;
+    v->recovers = o->recovers && !o->read_only;
     v->registered = o->read_only; /* nobody asks it before a file is reclaimed */
     v->near = o->near;
     v->saved = o->saved;
@@ -71,9 +72,19 @@ void core_restore(struct volume *v)
     struct saved_number *session = saved_inherit_one(v->saved, SAVED_SESSION);
     route_restore(v);
     if (session->value != v->session)
-        v->core->on_session_end(v);
-    session->value = v->session;
+        v->core->on_session_end(v, session->value);
+    pthread_mutex_lock(&v->lock);
     v->core->saved_session = session;
+    session_save(v);
+    pthread_mutex_unlock(&v->lock);
+}
+
+void core_keep_saved_session(struct volume *v, bool on)
+{
+    pthread_mutex_lock(&v->lock);
+    v->core->keeps_saved_session = on;
+    session_save(v);
+    pthread_mutex_unlock(&v->lock);
 }
 
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot)

@@ -59,6 +59,7 @@ struct volume {
     struct siphash_key name_key;
     struct cache *cache;
     bool read_only;             /* it has no session and no mount number */
+    bool recovers;              /* as in volume_options */
     uint64_t snapshot;          /* at which it reads (volume_at); 0: it is the live volume */
     struct local_reader *near;  /* or NULL */
     struct change_bus *changes; /* the cache's */
@@ -78,13 +79,14 @@ struct volume {
     struct delegations *delegations; /* fs/lock; NULL if read-only */
     struct tree_state *tree;
     struct quota_state *quota;
+    struct session_recovery *recovery;
     struct snapshot_pool *snapshots; /* the live volume's */
 };
 
 /* --- core.c --- */
-/* Called once for each session that ends, before the next one is opened, to drop what belonged to it.
+/* Called once for each session that ends, before the next one is opened, to drop or suspend what belonged to it.
  * The only call from this layer into those above. It must not run transactions. */
-typedef void session_end_fn(struct volume *v);
+typedef void session_end_fn(struct volume *v, uint64_t session);
 /* A volume without the state of the upper layers. It sends no request. */
 struct volume *core_create(const struct volume_options *o, session_end_fn *on_session_end);
 void core_destroy(struct volume *v);
@@ -93,6 +95,8 @@ NODISCARD int core_join(struct volume *v, const struct volume_options *o, struct
 /* After that, when the upper layers have restored their saved state: tells them what was lost with the earlier
  * process, which is its write-back log and perhaps its session. */
 void core_restore(struct volume *v);
+/* While this is on, the saved state names the session that has ended, so a later process recovers it again. */
+void core_keep_saved_session(struct volume *v, bool on);
 /* Makes a new read-only volume, which has its own cache, read `live` at a snapshot. */
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot);
 
@@ -111,6 +115,8 @@ uint64_t volume_session(struct volume *v);
  * lock, a write by a lock owner) is written under the session that this returned before errors were
  * checked. A thread that is interrupted meanwhile may still get the old one. */
 uint64_t volume_live_session(struct volume *v); /* a pinned thread gets that of its pin */
+/* True: *session has ended, and becomes the live one, under which a volume that recovers may repeat a request. */
+bool volume_next_session(struct volume *v, uint64_t *session);
 /* Makes sure that a session is alive and registered, before something is held open under it.
  * *ret_session (may be NULL) is that session. There may be a newer, unregistered one by now. */
 NODISCARD int volume_need_session(struct volume *v, uint64_t *ret_session);

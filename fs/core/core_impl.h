@@ -23,6 +23,7 @@ struct core_state {
     GPtrArray *in_doubt; /* volume.lock; struct write_through: abandoned, but may be applied */
     unsigned n_in_doubt; /* atomic: those, even while a thread has taken them out to check them */
     struct saved_number *saved_session; /* volume.lock: that of the saved locks; or NULL */
+    bool keeps_saved_session;           /* volume.lock */
     pthread_mutex_t refill_lock; /* one thread at a time takes inode numbers; before session_lock */
     struct ino_range inos; /* volume.lock: for new inodes, except those that write-back numbers */
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
@@ -46,6 +47,7 @@ struct core_state {
 };
 
 /* --- session.c --- */
+void session_save(struct volume *v);                      /* with volume.lock held */
 struct writeback_caller session_caller(struct volume *v); /* the calling thread's settings */
 /* For a lock that another thread may hold for as long as the cluster is unreachable. 0; -EINTR; or -ETIMEDOUT
  * for a thread with a timeout. */

@@ -130,8 +130,14 @@ static int open_session(struct volume *v)
     return rc;
 }
 
-/* Drops what belonged to the session, so that handles report the loss, and opens a new one. If that
- * fails, the next operation tries again. */
+void session_save(struct volume *v)
+{
+    if (v->core->saved_session && !v->core->keeps_saved_session)
+        v->core->saved_session->value = v->session;
+}
+
+/* Drops or suspends what belonged to the session, and opens a new one. If that fails, the next
+ * operation tries again. */
 static int session_lost(struct volume *v, uint64_t session)
 {
     int rc = session_lock_patiently(&v->core->session_lock);
@@ -139,14 +145,13 @@ static int session_lost(struct volume *v, uint64_t session)
         return rc;
     if (volume_session(v) == session) {
         if (v->core->ended != session)
-            v->core->on_session_end(v);
+            v->core->on_session_end(v, session);
         v->core->ended = session;
         rc = open_session(v);
         if (rc == 0) {
             pthread_mutex_lock(&v->lock);
             v->session = client_session(v->client);
-            if (v->core->saved_session)
-                v->core->saved_session->value = v->session;
+            session_save(v);
             v->registered = false;
             pthread_cond_signal(&v->orphans.wake);
             pthread_mutex_unlock(&v->lock);
@@ -165,6 +170,14 @@ uint64_t volume_live_session(struct volume *v)
         session = volume_session(v);
     }
     return thread_pin ? thread_pin->session : session;
+}
+
+bool volume_next_session(struct volume *v, uint64_t *session)
+{
+    const uint64_t before = *session;
+    if (v->recovers)
+        *session = volume_live_session(v);
+    return *session != before;
 }
 
 static int member_register(struct volume *v, uint64_t session)

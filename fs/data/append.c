@@ -105,7 +105,9 @@ static int append_now(struct vnode *vn, uint64_t session, const void *p, size_t 
         return rc;
     buffer_write(&b, p, n, 0);
     volume_thread_session(session);
-    rc = append_claimed(vn, &b);
+    do
+        rc = append_claimed(vn, &b);
+    while (vnode_may_repeat(vn, rc, &session));
     volume_thread_session(0);
     return rc;
 }

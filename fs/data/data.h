@@ -42,9 +42,9 @@ struct vnode {
      * advance it meanwhile. */
     uint64_t base_version;
     unsigned readers, updaters; /* open files that can read; those of them that are is_updater */
-    uint64_t writer;       /* session_pin.writer of the last write to them */
-    bool mixed;            /* they may also hold data of other writers */
-    struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
+    uint64_t writer;            /* session_pin.writer of the last write to them */
+    bool mixed;                 /* they may also hold data of other writers */
+    struct setattr *along;      /* flush slot: goes with the flush's last transaction; or NULL */
     struct rollback rollback;
     struct quota_hold hold; /* for the growth that its buffers will cause */
     bool aside;             /* atomic: they count as laid aside; changed with the lock */
@@ -57,10 +57,13 @@ struct vnode {
     uint64_t errors;
     bool unsynced;                      /* data was lost, and no fsync has reported that */
     const struct volume_file *rewriter; /* the open file that last truncated it to rewrite it */
-    uint64_t session;   /* since which other mounts know that it is in use; 0: not open yet */
+    uint64_t session;       /* since which other mounts know that it is in use; 0: not open yet */
+    _Atomic bool suspended; /* its session has ended, and calls wait for the recovery */
+    uint64_t
+        fenced_session; /* no change that failed under this one or an earlier one is repeated */
     bool loss_reported; /* the loss of `flushing` is counted in `errors` already */
     bool lost; /* atomic: it may be reclaimed, or its logged changes are lost; -EIO for good */
-    _Atomic bool lock_lost; /* it is `lost` only because a lock is, and until its last close */
+    _Atomic bool lock_lost;    /* it is `lost` only because a lock is, and until its last close */
     struct vnode_locks *locks; /* fs/lock's; NULL, or one block that is freed with the vnode */
 
     bool inherited; /* from an earlier process, so it is open although `last` may be unknown */
@@ -78,7 +81,7 @@ struct write_trail {
 struct volume_file {
     struct vnode *vn;
     _Atomic int flags;
-    bool updater; /* it counts in vnode.updaters */
+    bool updater;           /* it counts in vnode.updaters */
     uint64_t errors_seen;   /* vnode.lock */
     uint64_t errors_synced; /* vnode.lock: the same for fsync alone */
     int page_error;         /* vnode.lock: a page of a mapping was lost, and no fsync has said so */
@@ -139,9 +142,26 @@ NODISCARD int vnode_known(struct vnode *vn, struct inode *ret);
 NODISCARD int vnode_hold(struct vnode *vn, uint64_t session);
 /* Records that it had links when it was read under this registered session. */
 void vnode_held(struct vnode *vn, uint64_t session);
-/* Drops all buffers and locks. Each handle of a file that had some gets -EIO once. drop_locks is
- * called with vnode.lock held, and returns how many references to the vnode the locks held. */
-void vnodes_end_session(struct volume *v, unsigned (*drop_locks)(struct vnode *vn));
+
+/* --- suspension.c: the end of a session (fs/session_recovery.h) --- */
+/* Call it after volume_live_session, and before errors are checked. 0 or -EINTR. */
+NODISCARD int vnode_await_recovery(struct vnode *vn);
+/* With vnode.lock held. False: it has nothing to recover, or is suspended already. */
+bool vnode_suspend(struct vnode *vn, bool has_lockers);
+void vnode_end_suspension(struct vnode *vn);
+enum buffer_verdict {
+    BUFFERS_KEPT,
+    BUFFERS_KEPT_IF_UNSENT, /* the file has changed, perhaps by the request that was in flight */
+    BUFFERS_CONFLICT,       /* it has changed, and the buffers may overwrite that */
+    BUFFERS_LOST,
+};
+/* For a suspended file, once no old write can land. session: the live one. */
+NODISCARD int vnode_judge_buffers(struct vnode *vn, uint64_t session, enum buffer_verdict *ret);
+/* session: the last one that has ended. */
+void vnode_apply_verdict(struct vnode *vn, uint64_t session, enum buffer_verdict verdict);
+/* With vnode.lock held. One error would not do: SQLite would roll its journal back over the commits of the
+ * lock's next holder. So the file gives -EIO until its last close. */
+void vnode_lose_lock(struct vnode *vn);
 
 /* --- handle.c --- */
 struct volume_file *file_create(struct vnode *vn, int flags); /* takes over a reference */
@@ -174,6 +194,8 @@ void file_end_piece(struct volume_file *f, uint64_t off, uint64_t seen, int64_t 
 struct marks *volume_marks(const struct volume *v);
 /* After a read up to `end`, for a flush may fail meanwhile. -EIO: it may have missed a lost write. */
 NODISCARD int vnode_check_read(struct vnode *vn, uint64_t end);
+/* marks_check_write, if a write at `off` would replace stored data. A log may go on growing. */
+NODISCARD int file_check_overwrite(struct volume_file *f, uint64_t off);
 /* inode_to_attr for programs, which see at least the size that they have written. */
 void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret);
 /* Before a rename or link: stores the file's data. -EIO: it has lost some, and nobody knows yet. */

@@ -23,10 +23,10 @@ struct flusher {
 
 struct data_state {
     uint64_t buffer_inode_max, buffer_total_max, flush_after_ns;
-    GHashTable *nodes;     /* volume.lock: ino -> vnode, every one with refs > 0 */
-    struct losses losses;  /* volume.lock: of vnodes that ended with `unsynced` set */
+    GHashTable *nodes;    /* volume.lock: ino -> vnode, every one with refs > 0 */
+    struct losses losses; /* volume.lock: of vnodes that ended with `unsynced` set */
     struct marks *marks;
-    bool no_marks; /* as in volume_options */
+    bool no_marks;         /* as in volume_options */
     GHashTable *inherited; /* handle -> struct volume_file, until file_inherit; or NULL */
     struct content_cache *content_cache;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
@@ -72,6 +72,12 @@ NODISCARD int vnode_claim_until(struct vnode *vn, uint64_t until_ns); /* or -ETI
 void vnode_release(struct vnode *vn);
 /* With vnode.lock held, before data is buffered or the flush slot is taken: sets base_version. */
 void vnode_begin_change(struct vnode *vn);
+void vnode_drop_dirty(struct vnode *vn); /* with vnode.lock held */
+
+/* --- suspension.c --- */
+/* For the holder of the flush slot, after a change of the data under *session has returned rc. True: the change
+ * has failed only because that session timed out. *session is then the next one, and the thread is bound to it. */
+bool vnode_may_repeat(struct vnode *vn, int rc, uint64_t *session);
 
 /* --- loss.c: vnode.lock is held --- */
 enum {

@@ -336,8 +336,8 @@ static void touch(struct vnode *vn)
     (void)!volume_run(vn->v, &t);
 }
 
-/* complete, urgent, drops: as for rollback_flush. */
-static int flush_taken(struct vnode *vn, bool complete, bool urgent, uint64_t drops)
+/* Stores `flushing`. complete, urgent, drops and the result: as for rollback_flush. */
+static int store_taken(struct vnode *vn, bool complete, bool urgent, uint64_t drops)
 {
     const struct buffer *b = &vn->flushing;
     int rc = 0;
@@ -345,13 +345,23 @@ static int flush_taken(struct vnode *vn, bool complete, bool urgent, uint64_t dr
         rc = append_claimed(vn, b);
     } else if (buffer_count(b)) {
         rc = rollback_flush(vn, complete, urgent, drops, flush_buffer);
-        if (rc > 0)
-            return 0;
         if (rc == 0)
             rc = drop_privilege(vn, b);
     } else if (!vn->along) {
         touch(vn);
     }
+    return rc;
+}
+
+static int flush_taken(struct vnode *vn, uint64_t session, bool complete, bool urgent,
+                       uint64_t drops)
+{
+    int rc;
+    do
+        rc = store_taken(vn, complete, urgent, drops);
+    while (vnode_may_repeat(vn, rc, &session));
+    if (rc > 0)
+        return 0;
     drop_flushed(vn, rc);
     return rc;
 }
@@ -395,15 +405,14 @@ _Static_assert(ARRAY_LEN(policies) == FLUSH_REASONS, "each reason has a policy")
 
 static int flush_claimed(struct vnode *vn, enum contents contents)
 {
-    /* Read before the data is taken: a loss of the session drops what is dirty before a new one is
-     * known. So what is taken was written under this session or a later one, and is sent under no
-     * later one than this: a buffer is never sent again under a new session. */
+    /* The session is read before the data is taken: its loss drops or suspends what is dirty before a
+     * new one is known. So a buffer is sent under a later session only if it was recovered. */
     struct client_cancel *x = volume_cancel();
     volume_thread_cancel(NULL);
     struct session_pin *pin = volume_thread_pin(NULL); /* the data may be another caller's */
     uint64_t session = volume_live_session(vn->v), drops;
     bool complete = contents >= COMPLETE_IF_WRITTEN;
-    int rc = 0;
+    int rc = vnode_await_recovery(vn); /* it cannot be interrupted here */
     if (vn->along && vn->along->session != session) /* it is to fail, the data is not */
         vn->along = NULL;
     if (take_dirty(vn, &drops)) {
@@ -412,7 +421,7 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
         /* A flush that was begun ends, however long it takes: a block that was left on its way
          * could land on top of a later one. */
         volume_thread_session(session);
-        rc = flush_taken(vn, complete, contents == PARTIAL_URGENT, drops);
+        rc = flush_taken(vn, session, complete, contents == PARTIAL_URGENT, drops);
         volume_thread_session(0);
     }
     if (rc == 0 && complete && (contents == COMPLETE || !rollback_is_empty(vn)))
@@ -429,7 +438,8 @@ int vnode_flush(struct vnode *vn, enum flush_reason reason)
         return flush_claimed(vn, policies[reason].contents);
     pthread_mutex_lock(&vn->lock);
     bool buffered = vnode_is_buffered(vn);
-    bool clean = !buffered && !vn->claimed && !vn->lost && !vn->rollback.saved.holder;
+    bool clean = !buffered && !vn->claimed && !vn->lost && !vn->suspended &&
+                 !vn->rollback.saved.holder;
     pthread_mutex_unlock(&vn->lock);
     if (clean || (slot == SLOT_BOUNDED && (!buffered || flush_would_wait(vn))))
         return 0;
@@ -456,7 +466,10 @@ static int store_now(struct vnode *vn, uint64_t session, const void *p, size_t n
     volume_thread_cancel(NULL); /* as in a flush */
     volume_thread_session(session);
     volume_thread_fail_fast(true);
-    int rc = flush_buffer(vn, &vn->flushing);
+    int rc;
+    do
+        rc = flush_buffer(vn, &vn->flushing);
+    while (vnode_may_repeat(vn, rc, &session));
     volume_thread_fail_fast(false);
     if (rc == 0)
         rc = drop_privilege(vn, &vn->flushing);

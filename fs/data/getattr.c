@@ -69,5 +69,6 @@ bool inode_is_cacheable(struct volume *v, fs_ino ino)
         cacheable = !vnode_is_buffered(vn) && !vn->lost;
         pthread_mutex_unlock(&vn->lock);
     }
-    return cacheable && marks_size(volume_marks(v), ino) == 0; /* last: a buffer may become a mark */
+    return cacheable &&
+           marks_size(volume_marks(v), ino) == 0; /* last: a buffer may become a mark */
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The handles of a vnode, and how each reports a failed flush or a lost lock:
+ * The handles of a vnode, and how each reports a failed flush:
  *
  * - The next write reports it, once. Errors are not permanent, or one full disk would end a log for good.
  * - Every close reports it until a write or fsync has: the close may be that of a child, which ignores it.

@@ -145,6 +145,13 @@ int vnode_check_read(struct vnode *vn, uint64_t end)
     return marks_check_read(volume_marks(vn->v), vn->ino, end);
 }
 
+int file_check_overwrite(struct volume_file *f, uint64_t off)
+{
+    struct inode n;
+    int rc = marks_check_write(volume_marks(f->vn->v), f->vn->ino, f->flags);
+    return rc && vnode_known(f->vn, &n) == 0 && off >= n.size ? 0 : rc;
+}
+
 void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret)
 {
     observe(v, n);

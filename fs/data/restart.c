@@ -77,7 +77,8 @@ fs_ino data_drain(struct volume *v)
     (void)!data_sync_all(v); /* a loss is part of the saved state */
     g_autoptr(GPtrArray) all = vnodes_all(v);
     for (guint i = 0; i < all->len; i++) {
-        const struct vnode *vn = all->pdata[i];
+        struct vnode *vn = all->pdata[i];
+        (void)!vnode_await_recovery(vn); /* the next process may be too old to finish it */
         if (inode_has_buffers(v, vn->ino))
             left = vn->ino;
     }

@@ -327,7 +327,9 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
         rc = vnode_known(vn, &n);
     } else if (rc == 0) {
         volume_thread_session(s.session);
-        rc = setattr_claimed(vn, &s, &n);
+        do /* only a change of the size shows in the data version, if it has landed */
+            rc = setattr_claimed(vn, &s, &n);
+        while ((s.which & VOLUME_SIZE) && vnode_may_repeat(vn, rc, &s.session));
         volume_thread_session(0);
     }
     if (rc == 0) {

@@ -333,7 +333,9 @@ int vnode_punch(struct vnode *vn, uint64_t off, uint64_t end)
     rc = vnode_flush(vn, FLUSH_MODIFY);
     if (rc == 0) {
         volume_thread_session(session);
-        rc = punch_claimed(vn, off, end);
+        do
+            rc = punch_claimed(vn, off, end);
+        while (vnode_may_repeat(vn, rc, &session));
         volume_thread_session(0);
     }
     volume_thread_cancel(x);

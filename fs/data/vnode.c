@@ -175,7 +175,7 @@ int vnode_claim_until(struct vnode *vn, uint64_t until_ns)
     pthread_mutex_lock(&vn->lock);
     /* A thread that comes later waits, too, or one that flushes without a pause would keep all others
      * out. */
-    while (rc == 0 && (vn->claimed || (vn->claimants > 0 && !waited))) {
+    while (rc == 0 && (vn->claimed || vn->suspended || (vn->claimants > 0 && !waited))) {
         vn->claimants++;
         rc = clock_mono_ns() < until_ns ? vnode_wait(vn) : -ETIMEDOUT;
         vn->claimants--;
@@ -229,8 +229,7 @@ void vnode_learn(struct vnode *vn, const struct inode *n)
     pthread_mutex_unlock(&vn->lock);
 }
 
-/* With vnode.lock held. */
-static void drop_dirty(struct vnode *vn)
+void vnode_drop_dirty(struct vnode *vn)
 {
     __atomic_sub_fetch(vnode_bytes(vn), vn->dirty.bytes, __ATOMIC_RELAXED);
     buffer_finish(&vn->dirty);
@@ -244,7 +243,11 @@ void vnode_retire_if_lost(struct vnode *vn)
     if (!vn->lost)
         return;
     pthread_mutex_lock(&vn->v->lock);
-    if (vn->opens == 0 && !vn->locks && vnode_peek(vn->v, vn->ino) == vn) {
+    if (vn->opens == 0 && vn->lock_lost) { /* what is known of the file is still right */
+        __atomic_store_n(&vn->lost, false, __ATOMIC_RELAXED);
+        vn->lock_lost = false;
+        vnode_save(vn);
+    } else if (vn->opens == 0 && !vn->locks && vnode_peek(vn->v, vn->ino) == vn) {
         g_hash_table_remove(vn->v->data->nodes, &vn->ino);
         remove_records(vn);
     }
@@ -255,7 +258,8 @@ void vnode_retire_if_lost(struct vnode *vn)
 static void lose_changes(struct vnode *vn)
 {
     __atomic_store_n(&vn->lost, true, __ATOMIC_RELAXED);
-    drop_dirty(vn);
+    vn->lock_lost = false;
+    vnode_drop_dirty(vn);
     change_publish(vn->v->changes, (struct change){.kind = CHANGE_ROLLED_BACK, .ino = vn->ino});
     vnode_retire_if_lost(vn);
 }
@@ -363,31 +367,10 @@ int vnode_hold(struct vnode *vn, uint64_t session)
     pthread_mutex_lock(&vn->lock);
     if (vn->session != session) { /* else another thread saw it in time */
         __atomic_store_n(&vn->lost, true, __ATOMIC_RELAXED);
-        drop_dirty(vn);
+        vnode_drop_dirty(vn);
     }
     pthread_mutex_unlock(&vn->lock);
     return hold_state(vn, session);
-}
-
-static void end_session(struct vnode *vn, unsigned (*drop_locks)(struct vnode *vn))
-{
-    pthread_mutex_lock(&vn->lock);
-    /* A kill between the removal of the saved locks and the saving of the error must not hide their loss. */
-    if (vn->record && vn->locks)
-        vn->record->vnode.buffered = true;
-    unsigned refs = drop_locks(vn);
-    if (refs || buffer_count(&vn->dirty)) {
-        vn->loss_reported = !buffer_empty(&vn->flushing);
-        if (buffer_count(&vn->dirty))
-            vnode_lose_writes(vn, -EIO, vnode_unstored(vn, UNSTORED_DIRTY | UNSTORED_IN_DOUBT));
-        vn->error = -EIO;
-        vn->errors++;
-    }
-    drop_dirty(vn);
-    pthread_mutex_unlock(&vn->lock);
-    rollback_discard(vn);
-    while (refs--)
-        vnode_put(vn);
 }
 
 GPtrArray *vnodes_all(struct volume *v)
@@ -403,12 +386,4 @@ GPtrArray *vnodes_all(struct volume *v)
     }
     pthread_mutex_unlock(&v->lock);
     return all;
-}
-
-void vnodes_end_session(struct volume *v, unsigned (*drop_locks)(struct vnode *vn))
-{
-    GPtrArray *all = vnodes_all(v);
-    for (guint i = 0; i < all->len; i++)
-        end_session(all->pdata[i], drop_locks);
-    g_ptr_array_free(all, TRUE);
 }

@@ -118,7 +118,8 @@ fs_ino volume_file_ino(const struct volume_file *f)
 static int may_change(struct volume_file *f, uint64_t *ret_session)
 {
     *ret_session = volume_live_session(f->vn->v);
-    return file_report_error(f, vnode_hold(f->vn, *ret_session));
+    int rc = vnode_await_recovery(f->vn);
+    return rc ? rc : file_report_error(f, vnode_hold(f->vn, *ret_session));
 }
 
 int volume_file_usable(struct volume_file *f)
@@ -170,7 +171,10 @@ int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t off)
 {
     struct vnode *vn = f->vn;
     uint64_t near;
-    int rc = vnode_hold(vn, volume_live_session(vn->v));
+    const uint64_t session = volume_live_session(vn->v);
+    int rc = vnode_await_recovery(vn);
+    if (rc == 0)
+        rc = vnode_hold(vn, session);
     if (rc)
         return rc;
     if (off >= FS_FILE_MAX || n == 0)
@@ -213,7 +217,7 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
     if (rc == 0)
         rc = volume_check_loss(vn->v);
     if (rc == 0)
-        rc = marks_check_write(volume_marks(vn->v), vn->ino, f->flags);
+        rc = file_check_overwrite(f, off);
     if (rc)
         return rc;
     if (n == 0)

@@ -60,6 +60,7 @@ static int open_volume(struct server *s, unsigned ms, struct errmsg *msg)
                                 .cache = d->cache,
                                 .saved = d->saved,
                                 .read_only = client_reads_only(d->client),
+                                .recovers = true,
                                 .writeback = s->options.writeback};
     struct client_cancel never;
     int r = client_cancel_init(&never);

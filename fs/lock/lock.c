@@ -6,7 +6,7 @@
  * mount alone locks a file, it has the list (lock_delegation.h).
  */
 #include "fs/lock/lock_delegation.h"
-#include "fs/saved/records.h"
+#include "fs/lock/lockers.h"
 
 #define WAIT_MS   5000 /* then ended sessions are looked for again */
 #define ASK_MS    2000 /* so long a mount has to say which locks it gave out */
@@ -14,148 +14,6 @@
 
 #define DEADLOCK_STEPS  16 /* circles of more owners that wait for each other are not found */
 #define SQLITE_SHM_BYTE 128
-
-/* An owner that took a lock through this volume. An owner that took none needs no request to
- * unlock. It keeps the vnode in use. Its threads may ask at the same time. */
-struct locker {
-    uint64_t owner;
-    uint64_t mark;    /* steps when a lock is asked for, and when it may have been got */
-    unsigned unlocks; /* under way */
-    bool flock;
-    struct saved_lock_owner *record;
-};
-
-static void locker_finish(void *locker)
-{
-    saved_remove(((struct locker *)locker)->record);
-}
-
-/* With vnode.lock held, as the next one. NULL: it took none. */
-static struct locker *find_locker(struct vnode *vn, const struct range *r)
-{
-    GArray *lockers = locks_of(vn)->lockers;
-    for (unsigned i = 0; lockers && i < lockers->len; i++) {
-        struct locker *l = &g_array_index(lockers, struct locker, i);
-        if (l->owner == r->owner && l->flock == r->flock)
-            return l;
-    }
-    return NULL;
-}
-
-/* Each entry of lockers holds a reference on the vnode. */
-static struct locker *add_locker(struct vnode *vn, const struct range *r)
-{
-    struct locker fresh = {.owner = r->owner, .flock = r->flock};
-    const struct saved_lock_owner record = {.ino = vn->ino, .id = r->owner, .flock = r->flock};
-    fresh.record = saved_add(vn->v->saved, SAVED_LOCKER, &record, sizeof(record));
-    if (!vn->locks->lockers) {
-        vn->locks->lockers = g_array_new(FALSE, FALSE, sizeof(struct locker));
-        g_array_set_clear_func(vn->locks->lockers, locker_finish);
-    }
-    g_array_append_val(vn->locks->lockers, fresh);
-    pthread_mutex_lock(&vn->v->lock);
-    vn->refs++;
-    pthread_mutex_unlock(&vn->v->lock);
-    return &g_array_index(vn->locks->lockers, struct locker, vn->locks->lockers->len - 1);
-}
-
-static uint64_t mark_locker(struct vnode *vn, const struct range *r)
-{
-    struct locker *l = find_locker(vn, r);
-    if (!l && vn->lost)
-        return 0;
-    if (!l)
-        l = add_locker(vn, r);
-    return l->mark = ++vn->locks->marks;
-}
-
-/* A request that failed may still be carried out, so an owner counts as one before it asks. While
- * an unlock of its own is under way it waits: after a close that was answered early the kernel may
- * call another process by the same name. */
-static int lock_begins(struct vnode *vn, const struct range *r, bool *ret_held, uint64_t *ret_mark)
-{
-    const struct locker *l;
-    int rc = 0;
-    pthread_mutex_lock(&vn->lock);
-    while ((l = find_locker(vn, r)) && l->unlocks && rc == 0)
-        rc = vnode_wait(vn);
-    *ret_held = l != NULL;
-    if (rc == 0)
-        *ret_mark = mark_locker(vn, r);
-    pthread_mutex_unlock(&vn->lock);
-    return rc;
-}
-
-/* False: it took none. */
-static bool unlock_begins(struct vnode *vn, const struct range *r, uint64_t *ret_mark)
-{
-    pthread_mutex_lock(&vn->lock);
-    struct locker *l = find_locker(vn, r);
-    if (l) {
-        l->unlocks++;
-        *ret_mark = l->mark;
-    }
-    pthread_mutex_unlock(&vn->lock);
-    return l != NULL;
-}
-
-/* It has none left, unless another thread of its asked since it had this mark. */
-static void forget_locker(struct vnode *vn, const struct range *r, uint64_t mark)
-{
-    pthread_mutex_lock(&vn->lock);
-    struct locker *l = find_locker(vn, r);
-    bool gone = l && l->mark == mark && l->unlocks == 0;
-    if (gone)
-        g_array_remove_index_fast(
-            vn->locks->lockers, (guint)(l - &g_array_index(vn->locks->lockers, struct locker, 0)));
-    if (gone && vn->locks->lockers->len == 0)
-        g_array_unref(TAKE(vn->locks->lockers));
-    pthread_mutex_unlock(&vn->lock);
-    if (gone)
-        vnode_put(vn);
-}
-
-static void unlock_ended(struct vnode *vn, const struct range *r)
-{
-    pthread_mutex_lock(&vn->lock);
-    struct locker *l = find_locker(vn, r);
-    if (l && l->unlocks) /* else the session ended meanwhile */
-        l->unlocks--;
-    pthread_cond_broadcast(&vn->changed);
-    pthread_mutex_unlock(&vn->lock);
-}
-
-/* It may have got the lock while another thread of its unlocked. */
-static void lock_ended(struct vnode *vn, const struct range *r)
-{
-    pthread_mutex_lock(&vn->lock);
-    (void)mark_locker(vn, r);
-    pthread_mutex_unlock(&vn->lock);
-}
-
-void lockers_restore(struct volume *v)
-{
-    g_autoptr(GPtrArray) records = saved_inherit(v->saved, SAVED_LOCKER);
-    for (guint i = 0; i < records->len; i++) {
-        struct saved_lock_owner *old = records->pdata[i];
-        const struct range r = {.owner = old->id, .flock = old->flock};
-        struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, old->ino);
-        pthread_mutex_lock(&vn->lock);
-        if (!find_locker(vn, &r))
-            (void)add_locker(vn, &r);
-        pthread_mutex_unlock(&vn->lock);
-        saved_remove(old);
-    }
-}
-
-unsigned vnode_forget_lockers(struct vnode *vn)
-{
-    if (!vn->locks || !vn->locks->lockers)
-        return 0;
-    unsigned n = vn->locks->lockers->len;
-    g_array_unref(TAKE(vn->locks->lockers));
-    return n;
-}
 
 /* --- the key ---------------------------------------------------------------------------------- */
 
@@ -369,7 +227,9 @@ static int look_once(struct vnode *vn, const struct range *want, struct locks *l
 {
     const struct range *found;
     GArray *here;
-    int rc = lock_delegation_open(vn, want->session, &here);
+    int rc = vnode_await_recovery(vn);
+    if (rc == 0)
+        rc = lock_delegation_open(vn, want->session, &here);
     if (rc < 0)
         return rc;
     if (rc == 0) {
@@ -381,8 +241,12 @@ static int look_once(struct vnode *vn, const struct range *want, struct locks *l
     rc = locks_read(vn->v, vn->ino, l);
     if (rc == 0 && lock_delegation_is_here(vn, l, want->session))
         return 1;
+    const unsigned listed = l->list->len;
     if (rc == 0)
         rc = find_conflict(vn->v, vn->ino, l, want, &found);
+    /* The caller may rely on the absence of a dead lock, so its mount must not get it back. */
+    if (rc == 0 && l->list->len < listed)
+        rc = locks_write(vn->v, vn->ino, l, want->session, NULL);
     if (rc == 0)
         *ret = found ? *found : (struct range){0};
     return rc;
@@ -399,9 +263,11 @@ int volume_getlk(struct volume *v, fs_ino ino, struct volume_lock *lock)
     struct locks l = {.list = g_array_new(FALSE, FALSE, sizeof(struct range))};
     unsigned tries = 0;
     int rc;
-    do
+    do {
         rc = look_once(vn, &want, &l, &found);
-    while (rc > 0 && (rc = volume_backoff(tries++)) == 0);
+        if (rc != -EINTR && volume_next_session(v, &want.session))
+            rc = 1;
+    } while (rc > 0 && (rc = volume_backoff(tries++)) == 0);
     g_array_free(l.list, TRUE);
     if (rc)
         return rc;
@@ -418,7 +284,8 @@ int volume_getlk(struct volume *v, fs_ino ino, struct volume_lock *lock)
 }
 
 /* By the list that is here. 1: there is none, or no more; -EAGAIN: it conflicts. */
-static int set_here(struct vnode *vn, const struct range *want, bool unlock, bool wait)
+static int set_here(struct vnode *vn, const struct range *want, bool unlock, bool wait,
+                    bool *ret_holds)
 {
     GArray *list;
     int rc = lock_delegation_open(vn, want->session, &list);
@@ -429,6 +296,7 @@ static int set_here(struct vnode *vn, const struct range *want, bool unlock, boo
     if (sets) {
         ranges_set(list, want, unlock);
         lock_delegation_save(vn);
+        *ret_holds = ranges_have_owner(list, want);
     }
     lock_delegation_close(vn);
     if (sets)
@@ -477,7 +345,9 @@ static int stand_aside(struct volume *v, fs_ino ino, const struct range *want, s
     return rc ? rc : 1;
 }
 
-static int set_lock(struct vnode *vn, const struct range *want, bool unlock, bool wait)
+/* *ret_holds: the owner has some lock on the file afterwards. */
+static int set_lock(struct vnode *vn, const struct range *want, bool unlock, bool wait,
+                    bool *ret_holds)
 {
     struct volume *v = vn->v;
     fs_ino ino = vn->ino;
@@ -487,9 +357,9 @@ static int set_lock(struct vnode *vn, const struct range *want, bool unlock, boo
     bool waits = false;
     int rc;
     do {
-        rc = set_here(vn, want, unlock, wait);
-        if (rc > 0)
-            rc = set_once(vn, want, unlock, &l);
+        rc = set_here(vn, want, unlock, wait, ret_holds);
+        if (rc > 0 && (rc = set_once(vn, want, unlock, &l)) == 0)
+            *ret_holds = ranges_have_owner(l.list, want);
         if (rc == -EAGAIN && wait) {
             if (!waits)
                 waiter_add(&me);
@@ -528,9 +398,11 @@ static int flush_for_unlock(struct vnode *vn)
 
 static int take(struct vnode *vn, const struct range *want, bool wait)
 {
-    bool held;
+    bool held, holds;
     uint64_t mark;
-    int rc = lock_begins(vn, want, &held, &mark);
+    int rc = __atomic_load_n(&vn->lost, __ATOMIC_RELAXED) ? -EIO : 0;
+    if (rc == 0)
+        rc = lock_begins(vn, want, &held, &mark);
     if (rc)
         return rc;
     /* A write lock that becomes a read lock lets others in, as an unlock does. */
@@ -538,9 +410,9 @@ static int take(struct vnode *vn, const struct range *want, bool wait)
         rc = flush_for_unlock(vn);
     if (rc)
         return rc;
-    rc = set_lock(vn, want, false, wait);
+    rc = set_lock(vn, want, false, wait, &holds);
     if (!took_nothing(rc))
-        lock_ended(vn, want);
+        rc = lock_ended(vn, want, rc);
     else if (!held)
         forget_locker(vn, want, mark);
     /* The next reader here sees what earlier holders wrote. It has the lock, also if a signal comes
@@ -554,14 +426,15 @@ static int take(struct vnode *vn, const struct range *want, bool wait)
 static int let_go(struct vnode *vn, const struct range *want)
 {
     uint64_t mark;
+    bool holds = true;
     if (!unlock_begins(vn, want, &mark))
-        return 0;
+        return vn->lock_lost ? -EIO : 0;
     /* What was written under the lock is there before the next holder reads. If that fails for
      * good, holding the lock mends nothing. */
     int flushed = flush_for_unlock(vn);
-    int rc = flushed == -EINTR ? -EINTR : set_lock(vn, want, true, false);
+    int rc = flushed == -EINTR ? -EINTR : set_lock(vn, want, true, false, &holds);
     unlock_ended(vn, want);
-    if (rc == 0 && want->start == 0 && want->end == UINT64_MAX)
+    if (rc == 0 && !holds)
         forget_locker(vn, want, mark);
     return rc ? rc : flushed;
 }
@@ -574,5 +447,11 @@ int volume_setlk(struct volume *v, fs_ino ino, const struct volume_lock *lock, b
         return lock->type == F_UNLCK ? 0 : -ENOLCK;
     struct range want = range_of(v, lock);
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
-    return lock->type == F_UNLCK ? let_go(vn, &want) : take(vn, &want, wait);
+    int rc;
+    do {
+        rc = vnode_await_recovery(vn);
+        if (rc == 0)
+            rc = lock->type == F_UNLCK ? let_go(vn, &want) : take(vn, &want, wait);
+    } while (rc && rc != -EINTR && volume_next_session(v, &want.session));
+    return rc;
 }

@@ -10,11 +10,19 @@
 
 struct vnode;
 
-/* --- lock.c --- */
+/* --- lockers.c --- */
+/* With vnode.lock held: whether an owner holds or requests a lock; whether one was told that it holds one. */
+bool vnode_has_lockers(const struct vnode *vn);
+bool vnode_holds_locks(const struct vnode *vn);
 /* With vnode.lock held, when the session has ended: forgets the lock owners of a file. Returns how
  * many references to the vnode they held; the caller drops them. */
 unsigned vnode_forget_lockers(struct vnode *vn);
 void lockers_restore(struct volume *v); /* takes over those in volume.saved */
+
+/* --- lock_recovery.c --- */
+/* Moves the locks on a suspended file from these sessions (uint64_t; NULL: none) to `to`. 0: its owners have all
+ * that they were granted; -ENOLCK: they have none; or an error of the cluster. It may be repeated. */
+NODISCARD int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to);
 
 /* --- lock_delegation.c --- */
 NODISCARD int delegations_start(struct volume *v); /* -EAGAIN */

@@ -107,6 +107,16 @@ bool lock_delegation_is_here(struct vnode *vn, struct locks *l, uint64_t session
     return here;
 }
 
+void lock_delegation_resolve(struct vnode *vn, GArray *list, uint64_t session)
+{
+    const struct lock_delegation *d = locks_of(vn)->delegation;
+    if (!ranges_undelegate(list, session))
+        return;
+    g_array_set_size(list, 0);
+    if (d && d->session == session && d->list->len)
+        g_array_append_vals(list, d->list->data, d->list->len);
+}
+
 /* --- returning -------------------------------------------------------------------------------- */
 
 /* Always writes the row, so that an abandoned request to take the delegation fails its compare. */
@@ -171,9 +181,9 @@ int lock_delegation_return(struct vnode *vn)
     pthread_mutex_unlock(&vn->lock);
     if (!d)
         return rc;
-    /* The locks of an ended session are void, and so are those of a deleted file. */
-    rc = volume_session(vn->v) == d->session ? give_back(d) : 0;
-    bool over = rc == 0 || rc == -ESTALE || volume_session(vn->v) != d->session;
+    /* The list of a deleted file is void. That of an ended session is needed until it is recovered. */
+    rc = volume_session(vn->v) == d->session ? give_back(d) : -EIO;
+    bool over = rc == 0 || rc == -ESTALE || (volume_session(vn->v) != d->session && !vn->suspended);
     __atomic_store_n(&d->used_ns, 0, __ATOMIC_RELAXED); /* if it failed, retry soon */
     end(d, over);
     return over ? 0 : rc;

@@ -61,6 +61,10 @@ NODISCARD int lock_delegation_return(struct vnode *vn);
 /* After the row was read. True: the locks were delegated to this mount meanwhile. */
 bool lock_delegation_is_here(struct vnode *vn, struct locks *l, uint64_t session);
 
+/* With vnode.lock held. If the row's list says that it is delegated to this ended session of the mount, it becomes
+ * the list that the mount has. */
+void lock_delegation_resolve(struct vnode *vn, GArray *list, uint64_t session);
+
 /* After the row was read for a lock or unlock: whether to take a delegation with the next write. */
 bool lock_delegation_pays(struct vnode *vn, const struct locks *l, uint64_t session);
 /* locks_write, and delegates them. */

@@ -127,6 +127,14 @@ void ranges_set(GArray *list, const struct range *set, bool unlock)
     g_array_free(out, TRUE);
 }
 
+bool ranges_have_owner(const GArray *list, const struct range *of)
+{
+    bool found = false;
+    for (unsigned i = 0; i < list->len && !found; i++)
+        found = same_owner(at(list, i), of);
+    return found;
+}
+
 bool ranges_only_of(const GArray *list, uint64_t session)
 {
     bool only = true;

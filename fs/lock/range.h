@@ -30,6 +30,7 @@ const struct range *ranges_conflict(const GArray *list, const struct range *want
 /* Gives the owner of `set` its range: with `unlock` nothing there, else a lock of set's type. */
 void ranges_set(GArray *list, const struct range *set, bool unlock);
 
+bool ranges_have_owner(const GArray *list, const struct range *of); /* any lock of its kind */
 /* Whether nobody else has any lock. */
 bool ranges_only_of(const GArray *list, uint64_t session);
 void ranges_delegate(GArray *list, uint64_t session);

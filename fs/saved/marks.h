@@ -23,9 +23,9 @@
 #include "fs/saved/records.h"
 
 /* In this time a RELEASE arrives, and a database stops its other processes. */
-#define MARK_GRACE_NS UINT64_C(1000000000)
-#define MARKED_FILES_MAX     65536
-#define MARK_REMEDY   "stop the programs that write to it, and run `sync FILE`"
+#define MARK_GRACE_NS    UINT64_C(1000000000)
+#define MARKED_FILES_MAX 65536
+#define MARK_REMEDY      "stop the programs that write to it, and run `sync FILE`"
 
 /* Databases and disk images are opened like this. */
 static inline bool is_updater(int flags)
@@ -68,8 +68,8 @@ void marks_remove(struct marks *m, uint64_t ino); /* the file has no name, and i
 bool marks_has(struct marks *m, uint64_t ino); /* false: all checks of this file pass */
 /* -EIO if a read up to `end` might show the loss. */
 NODISCARD int marks_check_read(struct marks *m, uint64_t ino, uint64_t end);
-/* -EIO for updaters once the fsync of one has failed. ext4 in an image ignores some failed flushes,
- * and its next write would discard the journal that can repair the loss. */
+/* For a write over stored data: -EIO for updaters once the fsync of one has failed. ext4 in an image
+ * ignores some failed flushes, and its next write would discard the journal that can repair the loss. */
 NODISCARD int marks_check_write(struct marks *m, uint64_t ino, int flags);
 /* -EIO if the file may not get a new name, by rename or link. */
 NODISCARD int marks_check_name(struct marks *m, uint64_t ino, bool replaces);

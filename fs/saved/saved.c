@@ -349,7 +349,8 @@ int saved_open(int fd, struct saved **ret, struct errmsg *msg)
                         .lock = PTHREAD_MUTEX_INITIALIZER,
                         .chunks = g_ptr_array_new_with_free_func(chunk_destroy)};
     if (is_new)
-        *header = (struct file_header){.magic = MAGIC, .version = SAVED_VERSION_OLDEST, .end = ALIGNMENT};
+        *header =
+            (struct file_header){.magic = MAGIC, .version = SAVED_VERSION_OLDEST, .end = ALIGNMENT};
     else
         r = load_chunks(s, (uint64_t)st.st_size);
     if (r < 0) {

@@ -18,6 +18,7 @@ fs_threads = {
   'quota_usage': ['*while*'],
   'races': ['*flush*'],
   'refs': ['*'],
+  'session_recovery': ['*'],
   'sessions': ['*'],
   'snapshots': ['*threads*'],
   'streaming': ['*'],
@@ -33,7 +34,7 @@ fs_promises = {'files': ['none'], 'model': ['none', 'reads'], 'names': ['none'],
 # These also run with write-back, on all of their mounts or on the first.
 fs_writeback = {'clone': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
 foreach path : [
-  'model', 'restored', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
+  'model', 'restored', 'session_recovery', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
   'salvage/damaged_files', 'salvage/salvage',
   'file/files', 'file/pinned', 'file/races',
   'tree/names', 'tree/placement', 'tree/privilege', 'tree/snapdir',
@@ -41,7 +42,7 @@ foreach path : [
   'orphan/reclaim', 'orphan/refs', 'orphan/unnamed',
   'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/flush_setattr', 'data/holes',
   'data/clone', 'data/outage', 'data/overwrite', 'data/rewrite', 'data/rollback', 'data/rounds',
-  'data/streaming', 'data/write_errors',
+  'data/lost_writes', 'data/streaming', 'data/write_errors',
   'quota/quota_limits', 'quota/quota_usage', 'quota/quota_xattrs', 'quota/quota_users',
   'core/inode_numbers', 'core/read_only', 'core/sessions', 'core/space', 'core/write_through',
   'writeback/evaluate', 'writeback/writeback_delegations', 'writeback/writeback_log',

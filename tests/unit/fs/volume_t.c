@@ -17,6 +17,7 @@ static const char *keep(char *s)
 }
 
 uint64_t mounts_flush_after_ns;
+bool mounts_recover;
 enum promises mounts_promises = PROMISE_ALL;
 
 /* Before main: a test may say otherwise. */
@@ -78,6 +79,7 @@ struct mount mount_on(struct fake_cluster *k)
     struct mount m = {.client = fake_client_create(k)};
     struct volume_options o = {.client = m.client,
                                .buffer_inode_max = MIB(4), /* a larger text takes several flushes */
+                               .recovers = mounts_recover,
                                .flush_after_ns = mounts_flush_after_ns};
     m.cache = o.cache = cache_create(VOLUME_CACHE);
     o.writeback = mounts_writeback == WRITEBACK_ALL ||

@@ -50,6 +50,7 @@ struct pair pair_begin(void);
 struct pair pair_unpromised(void); /* nobody promises these anything, so they ask */
 /* volume_options.flush_after_ns of the mounts that are made from here on. */
 extern uint64_t mounts_flush_after_ns;
+extern bool mounts_recover; /* the same for volume_options.recovers */
 struct pair pair_with_file(int flags); /* a new one, "f" */
 void pair_end(struct pair *p);         /* closes the file */
 

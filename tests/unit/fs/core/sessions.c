@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The session ends while files are open: a laptop slept, say. What was lost is an error, once; all
- * else goes on under the next session. */
+/* The session ends while files are open: a laptop slept, say. It is not recovered, so what was lost
+ * is an error; all else goes on under the next session. */
 #include <linux/falloc.h>
 #include "tests/unit/fs/volume_t.h"
 
@@ -33,13 +33,13 @@ TEST(files_that_are_open_go_on_under_the_next_session)
 
 TEST(data_that_was_not_written_is_an_error_once_for_each_handle)
 {
-    struct pair w = pair_with_file(O_RDWR);
-    struct volume_file *g = open_file(w.a.v, w.ino, O_RDWR);
+    struct pair w = pair_with_file(O_WRONLY);
+    struct volume_file *g = open_file(w.a.v, w.ino, O_WRONLY);
     put(w.f, "lost", 0);
     fake_expire(w.a.client);
     make_dir(w.a.v, FS_ROOT, "d");
     T_ERRNO(EIO, volume_fsync(w.f));
-    assert_int_equal(attr_of(w.a.v, w.ino).size, 0);
+    assert_int_equal(attr_of(w.b.v, w.ino).size, 0);
     put(w.f, "new", 0);
     T_OK(volume_fsync(w.f));
     assert_int_equal(append_x(g), -EIO);
@@ -54,7 +54,7 @@ TEST(data_that_was_not_written_is_an_error_once_for_each_handle)
 /* A flush finds out: what it sends is as old as the session. */
 TEST(a_flush_is_not_sent_again_under_the_next_session)
 {
-    struct pair w = pair_with_file(O_RDWR);
+    struct pair w = pair_with_file(O_WRONLY);
     put(w.f, "old", 0);
     fake_expire(w.a.client);
     T_ERRNO(EIO, volume_fsync(w.f));
@@ -79,10 +79,9 @@ TEST(a_program_that_held_a_lock_hears_of_its_loss_before_it_writes)
         make_dir(w.a.v, FS_ROOT, "d");
         T_OK(volume_setlk(w.b.v, w.ino, &l, false));
         assert_int_equal(append_x(w.f), -EIO);
-        T_ERRNO(EAGAIN, volume_setlk(w.a.v, w.ino, &l, false));
-        assert_int_equal(append_x(w.f), 1); /* the caller knows */
+        assert_int_equal(append_x(w.f), -EIO);
+        T_ERRNO(EIO, volume_setlk(w.a.v, w.ino, &l, false));
         T_ERRNO(EIO, volume_fsync(w.f));
-        T_OK(volume_fsync(w.f));
         pair_end(&w);
     }
 }
@@ -97,7 +96,7 @@ TEST(a_program_that_held_a_lock_truncates_nothing_before_it_hears_of_its_loss)
     fake_expire(w.a.client);
     make_dir(w.a.v, FS_ROOT, "d");
     T_ERRNO(EIO, volume_fallocate(w.f, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 4, &root));
-    T_OK(volume_file_usable(w.f)); /* what ftruncate(2) asks for */
+    T_ERRNO(EIO, volume_file_usable(w.f)); /* what ftruncate(2) asks for */
     assert_string_equal(text_of(w.b.v, w.ino), "text");
     pair_end(&w);
 }

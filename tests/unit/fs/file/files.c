@@ -553,8 +553,8 @@ TEST(a_file_whose_removal_was_refused_and_done_all_the_same_is_reclaimed)
 TEST(a_failed_flush_is_told_to_each_handle_once)
 {
     struct pair w = pair_begin();
-    struct volume_file *f = create_file(w.a.v, "f", O_RDWR);
-    struct volume_file *g = open_file(w.a.v, volume_file_ino(f), O_RDWR);
+    struct volume_file *f = create_file(w.a.v, "f", O_WRONLY);
+    struct volume_file *g = open_file(w.a.v, volume_file_ino(f), O_WRONLY);
     put(f, "lost", 0);
     fake_fail_write(w.a.client, 1, -ERR_NO_SPACE);
     T_ERRNO(ENOSPC, volume_fsync(f));

@@ -7,6 +7,7 @@
 #include "fs/orphan/orphan.h"
 #include "fs/orphan/reclaim.h"
 #include "fs/saved/saved.h"
+#include "fs/session_recovery.h"
 #include "tests/unit/fs/volume_t.h"
 
 #define HANDLE 1
@@ -27,6 +28,7 @@ static void start(void)
     const struct volume_options o = {.client = client,
                                      .writeback = writeback,
                                      .saved = records,
+                                     .recovers = true,
                                      .flush_after_ns = UINT64_MAX / 4};
     T_OK(volume_open(&o, &v, NULL));
     v->core->space_margin = 0;
@@ -36,7 +38,7 @@ static void start(void)
 /* Stores no buffer, and releases no lock. */
 static void stop(void)
 {
-    vnodes_end_session(v, vnode_forget_lockers);
+    session_recovery_stop(v->recovery);
     volume_file_close(f);
     volume_close(v);
     saved_close(records);
@@ -109,6 +111,7 @@ TEST(after_a_drain_nothing_is_lost_or_reported)
 
 TEST(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between)
 {
+    reopen(O_WRONLY);
     put(f, "new", 0);
     restart();
     restart();
@@ -119,6 +122,46 @@ TEST(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_betw
     T_ERRNO(EIO, volume_fsync(f));
     restart();
     T_OK(volume_fsync(f));
+}
+
+static uint32_t state_version(void)
+{
+    uint32_t version = 0;
+    assert_int_equal(pread(state_fd, &version, sizeof(version), 8), sizeof(version));
+    return version;
+}
+
+TEST(a_lost_write_is_not_read_as_old_data_however_often_the_mount_crashes)
+{
+    char c;
+    put(f, "longer", 1);
+    for (int i = 0; i < 2; i++) {
+        restart();
+        assert_int_equal(volume_read(f, &c, 1, 0), 1);
+        T_ERRNO(EIO, (int)volume_read(f, &c, 1, 1));
+        assert_int_equal(attr_of(v, ino).size, 7);
+    }
+}
+
+TEST(the_state_has_the_first_version_unless_a_file_is_marked)
+{
+    put(f, "new", 0);
+    assert_int_equal(state_version(), 1);
+    restart();
+    assert_int_equal(state_version(), SAVED_VERSION_MARKS);
+    resize(v, ino, 0);
+    assert_int_equal(state_version(), 1);
+}
+
+TEST(a_lock_is_recovered_if_the_session_times_out_between_two_processes)
+{
+    T_OK(lock(v, F_WRLCK));
+    crash();
+    fake_time_out(client);
+    T_OK(client_new_session(client));
+    start();
+    T_OK(volume_file_usable(f));
+    T_ERRNO(EAGAIN, lock(peer.v, F_WRLCK));
 }
 
 TEST(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged)
@@ -207,6 +250,9 @@ TEST(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back)
 #define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 T_MAIN(FIXED(after_a_drain_nothing_is_lost_or_reported),
        FIXED(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between),
+       FIXED(a_lost_write_is_not_read_as_old_data_however_often_the_mount_crashes),
+       FIXED(the_state_has_the_first_version_unless_a_file_is_marked),
+       FIXED(a_lock_is_recovered_if_the_session_times_out_between_two_processes),
        FIXED(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged),
        FIXED(buffered_appends_are_reported),
        FIXED(the_loss_of_a_closed_file_waits_for_a_later_fsync),
