@@ -200,8 +200,9 @@ NODISCARD int file_check_overwrite(struct volume_file *f, uint64_t off);
 void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret);
 /* Before a rename or link: stores the file's data. -EIO: it has lost some, and nobody knows yet. */
 NODISCARD int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces);
-/* Before an open with these flags: waits for errors that are about to end. n: the file's row. 0 or -EINTR. */
-NODISCARD int vnode_await_usable(struct vnode *vn, const struct inode *n, int flags);
+/* Before a stat, and before an open: they wait for errors that are about to end. n: the file's row. 0 or -EINTR. */
+NODISCARD int inode_await_grace(struct volume *v, fs_ino ino);
+NODISCARD int vnode_await_usable(struct vnode *vn, const struct inode *n);
 void data_expire_marks(struct volume *v); /* call it periodically; it sends no request */
 /* The user accepts all losses, as by an fsync of each file and volume_resume. */
 NODISCARD int data_resume(struct volume *v);

@@ -96,23 +96,29 @@ static void observe(struct volume *v, const struct inode *n)
     expire(v, n->ino);
 }
 
-int vnode_await_usable(struct vnode *vn, const struct inode *n, int flags)
+int inode_await_grace(struct volume *v, fs_ino ino)
 {
-    struct marks *marks = volume_marks(vn->v);
-    uint64_t until_ns = 0;
+    const uint64_t due_ns = marks_due_ns(volume_marks(v), ino);
     int rc = 0;
-    observe(vn->v, n);
-    while (rc == 0) {
-        expire(vn->v, vn->ino);
-        const uint64_t due_ns = flags & O_TRUNC ? 0 : marks_due_ns(marks, vn->ino);
-        if (!due_ns && !vn->lock_lost)
-            break;
-        if (!until_ns)
-            until_ns = MAX(due_ns, clock_mono_ns()) + RELEASE_WAIT_NS;
-        if (clock_mono_ns() >= until_ns)
-            break;
+    while (rc == 0 && due_ns && clock_mono_ns() < due_ns)
         rc = volume_backoff(UINT_MAX);
-    }
+    return rc;
+}
+
+/* Whether only open files keep its errors from ending. */
+static bool awaits_release(struct vnode *vn)
+{
+    expire(vn->v, vn->ino);
+    return vn->lock_lost || marks_due_ns(volume_marks(vn->v), vn->ino);
+}
+
+int vnode_await_usable(struct vnode *vn, const struct inode *n)
+{
+    observe(vn->v, n);
+    int rc = inode_await_grace(vn->v, vn->ino);
+    const uint64_t until_ns = clock_mono_ns() + RELEASE_WAIT_NS;
+    while (rc == 0 && awaits_release(vn) && clock_mono_ns() < until_ns)
+        rc = volume_backoff(UINT_MAX);
     return rc;
 }
 

@@ -68,7 +68,7 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
     struct inode n;
     rc = vnode_newest(vn, &n);
     if (rc == 0)
-        rc = vnode_await_usable(vn, &n, flags);
+        rc = vnode_await_usable(vn, &n);
     if (rc)
         return rc;
     if (S_ISDIR(n.mode))

@@ -38,7 +38,7 @@
 static void on_session_lost(void *ctx)
 {
     (void)ctx;
-    log_event(LOG_WARN, "session lost: open files with unwritten data now return EIO");
+    log_event(LOG_WARN, "session lost: the mount was silent for too long, or was evicted");
 }
 
 static int start_client(struct server *s, struct errmsg *msg)

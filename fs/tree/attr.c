@@ -38,6 +38,8 @@ int volume_stat(struct volume *v, fs_ino ino, struct volume_attr *ret)
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
     /* An error is its handles' business. */
     int rc = vn ? vnode_flush(vn, FLUSH_STAT) : 0;
+    if (rc != -EINTR) /* or tar would find the file shorter than stat has said */
+        rc = inode_await_grace(v, ino);
     return rc == -EINTR ? rc : volume_getattr(v, ino, ret);
 }
 

@@ -87,7 +87,7 @@ def crash(most):
     for _ in range(kills):
         pid = kill_server(other_than=pid)
     await_steps()
-    if os.path.basename(mount) == "writeback":
+    if os.path.basename(mount) != "guest":
         os.setxattr(mount, "raftfs.writeback", b"resume")
         await_steps()
     crashing.value = False

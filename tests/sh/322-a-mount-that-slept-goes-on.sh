@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/core
-# A laptop sleeps until its session has ended. Afterwards programs and open files go on; a program
-# that lost a lock or data hears of it once.
+# A laptop sleeps until its session has ended. Afterwards programs and open files go on, with their
+# locks and buffers.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v python3 >/dev/null || skip "no python3"
@@ -45,8 +45,11 @@ wait_for 90 session_ended || fail "the session lives on"
 kill -CONT "$raftfs"
 
 echo new >a/new || fail "a new file"
+cluster_mount "$T/b" 5>&- || fail "mount"
+has_lock() { grep -q "^$(stat -c %i b/locked) " b/.raftfs/locks; }
+wait_for 30 has_lock || fail "the lock is gone: $(cat b/.raftfs/locks)"
 exec 5>&-
 wait $program || { cat program.out; fail "the program"; }
-same "$(tail -n 1 program.out)" "log 1 1 read 6888896 locked Input/output error 1" "what it met"
+same "$(tail -n 1 program.out)" "log 1 1 read 6888896 locked 1 1" "what it met"
 same "$(cat a/log a/new)" "xxxnew" "the log and the new file"
 unmount "$T/a" || fail "unmount"

@@ -289,6 +289,12 @@ TEST(a_session_that_ends_during_the_recovery_is_recovered_too_unless_it_is_evict
     }
 }
 
+static void time_out_and_notice(void *name)
+{
+    time_out(NULL);
+    make_dir(w.a.v, FS_ROOT, name);
+}
+
 TEST(numbered_appends_over_many_sessions_are_each_there_once_or_reported)
 {
     SKIP_WITH_WRITEBACK("it places faults at single writes");
@@ -302,7 +308,7 @@ TEST(numbered_appends_over_many_sessions_are_each_there_once_or_reported)
         if (in_doubt) /* it is applied, but the session ends before the answer arrives */
             fake_fail_answer(w.a.client, 1, -ERR_IO);
         (in_doubt ? fake_after_write_by : fake_before_write_by)(w.a.client, pthread_self(),
-                                                                time_out, NULL);
+                                                                time_out_and_notice, line);
         const bool stored =
             volume_write(log, line, strlen(line), 0, &root) > 0 && volume_fsync(log) == 0;
         assert_true(stored || in_doubt);
