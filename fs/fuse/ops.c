@@ -70,8 +70,10 @@ static int lookup_name(struct request *r, struct volume_attr *ret)
         if (err)
             volume_unref(r->d->volume, ret->ino, 1);
     }
-    if (err == 0)
+    if (err == 0) {
+        invalidate_before_growth(r->d->kcache, ret);
         link_race_found(r, r->dir, r->name, ret);
+    }
     if (err == -ENOENT)
         node_ids_absent(r->d->nodes, r->who.pid, r->node, r->name);
     return err;
@@ -157,6 +159,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         else
             err = fi ? getattr_for_read(&r, ino, fi, &a) : volume_stat(r.d->volume, ino, &a);
         r.lasts = fi && err == 0 ? invalidate_before_read(r.d->kcache, &a) : !old;
+        if (err == 0)
+            invalidate_before_growth(r.d->kcache, &a);
         request_attr(&r, err, &a);
         return;
     }

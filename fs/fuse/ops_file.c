@@ -176,6 +176,22 @@ static bool is_behind_end(const struct request *r, fuse_ino_t ino, uint64_t off)
     return volume_getattr(r->d->volume, ino, &a) == 0 && a.size < off;
 }
 
+/* Only a READ or WRITE that bypasses the page cache has a lock owner. */
+static bool is_direct(const struct fuse_file_info *fi)
+{
+    return fi->lock_owner != 0;
+}
+
+static int64_t read_into_cache(const struct request *r, struct handle *h, void *p, size_t size, uint64_t off)
+{
+    struct eof_io io;
+
+    page_cache_read_begin(&h->pages, &io, r->who.pid, off, size);
+    int64_t n = volume_read(h->file, p, size, off);
+    page_cache_read_end(&h->pages, &io, n);
+    return n;
+}
+
 static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
                     struct fuse_file_info *fi)
 {
@@ -197,10 +213,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
         return;
     }
     read_order_begin(&h->order);
-    page_cache_read(&h->pages, r.who.pid, (uint64_t)off, size);
-    int64_t n = volume_read(h->file, p, size, (uint64_t)off);
-    /* Only a READ that bypasses the page cache has a lock owner. */
-    bool yields = n == 0 && !fi->lock_owner && is_behind_end(&r, ino, (uint64_t)off);
+    int64_t n = is_direct(fi) ? volume_read(h->file, p, size, (uint64_t)off) : read_into_cache(&r, h, p, size, (uint64_t)off);
+    bool yields = n == 0 && !is_direct(fi) && is_behind_end(&r, ino, (uint64_t)off);
     if (yields)
         read_order_yield(&h->order, r.began_ns);
     reply_read(&r, p, n);
@@ -214,6 +228,16 @@ static bool tell_written(const struct request *r, struct handle *h, size_t size,
     if (off < 0)
         return page_cache_wrote(&h->pages, r->who.pid, 0, FS_FILE_MAX);
     return page_cache_wrote(&h->pages, r->who.pid, (uint64_t)off, size);
+}
+
+static int64_t write_direct(const struct request *r, struct handle *h, const char *p, size_t size, uint64_t off, bool appends)
+{
+    struct eof_io io;
+
+    page_cache_direct_begin(&h->pages, &io, off, size);
+    int64_t n = volume_write_piece(h->file, p, size, off, &r->who);
+    page_cache_direct_end(&h->pages, &io, n, appends);
+    return n;
 }
 
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size, off_t off,
@@ -236,7 +260,10 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
             }
             volume_file_set_flags(h->file, fi->flags);
         }
-        n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
+        if (is_direct(fi))
+            n = write_direct(&r, h, p, size, (uint64_t)off, fi->flags & O_APPEND);
+        else
+            n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
     }
     if (n < 0) {
         request_error(&r, (int)n);
@@ -245,7 +272,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
     if (!request_end(&r))
         return;
     bool crossed =
-        h->file && !fi->writepage && tell_written(&r, h, size, fi->flags & O_APPEND ? -1 : off);
+        h->file && !fi->writepage && !is_direct(fi) && tell_written(&r, h, size, fi->flags & O_APPEND ? -1 : off);
     op_stats_count_written((size_t)n);
     (void)fuse_reply_write(req, (size_t)n);
     if (crossed)

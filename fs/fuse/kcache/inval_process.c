@@ -25,6 +25,7 @@ static pthread_cond_t finished = PTHREAD_COND_INITIALIZER;
 static int device = -1; /* the second descriptor; -1: there is no helper */
 static int wake = -1;   /* a byte activates the helper; -1: it is active, or there is none */
 static int users = -1;  /* the helper stays while this is open */
+static GSList *overdue; /* struct message whose sender has left */
 
 void inval_process_attach(int second_device, int wake_pipe, int users_pipe)
 {
@@ -34,8 +35,7 @@ void inval_process_attach(int second_device, int wake_pipe, int users_pipe)
 }
 
 struct message {
-    uint64_t ino;
-    uint64_t size;
+    struct page_drop drop;
     bool sent, failed; /* guarded by the lock */
     bool left;         /* its sender has stopped waiting */
     size_t n;          /* bytes in `ready`: encoded messages to send instead */
@@ -50,6 +50,21 @@ static void send_ready(const struct message *m)
         memcpy(&h, m->ready + at, sizeof(h));
         (void)!write(device, m->ready + at, h.len);
     }
+}
+
+static void send_drop(const struct message *m)
+{
+    const struct page_drop *drop = &m->drop;
+
+    (void)!notify_inval_pages(device, drop->ino, drop->from);
+    pthread_mutex_lock(&lock);
+    bool is_late = m->left; /* the file may have been truncated since */
+    pthread_mutex_unlock(&lock);
+    if (!is_late)
+        notify_grow(device, drop->ino, drop->size);
+    /* The kernel learns a smaller size from a short read, unless this notification overtakes it.
+     * The zeros past the end would then stay in its pages. */
+    (void)!notify_inval_pages(device, drop->ino, drop->from);
 }
 
 /* Gives the thread a table of its own with these two descriptors. */
@@ -68,16 +83,13 @@ static void *notifier_main(void *arg)
     if (alone && m->n) {
         send_ready(m);
     } else if (alone) {
-        (void)!notify_inval_pages(device, m->ino);
-        notify_grow(device, m->ino, m->size);
-        /* The kernel learns a smaller size from a short read, unless this notification overtakes it.
-         * The zeros past the end would then stay in its pages. */
-        (void)!notify_inval_pages(device, m->ino);
+        send_drop(m);
     }
     pthread_mutex_lock(&lock);
     m->sent = alone;
     m->failed = !alone;
     bool left = m->left;
+    overdue = g_slist_remove(overdue, m);
     pthread_cond_broadcast(&finished);
     pthread_mutex_unlock(&lock);
     if (left)
@@ -98,11 +110,23 @@ static void take_over(void)
  * READs that the notification waits for. Nothing wakes it for that signal, so it polls. */
 static void await(struct fuse_session *session, const struct message *m)
 {
-    while (!m->sent && !m->failed && wake >= 0) {
-        cond_wait_until(&finished, &lock, clock_mono_ns() + POLL_NS);
+    const uint64_t until_ns =
+        m->drop.timeout_ns ? clock_mono_ns() + m->drop.timeout_ns : UINT64_MAX;
+
+    while (!m->sent && !m->failed && wake >= 0 && clock_mono_ns() < until_ns) {
+        cond_wait_until(&finished, &lock, MIN(until_ns, clock_mono_ns() + POLL_NS));
         if (fuse_session_exited(session))
             take_over();
     }
+}
+
+/* With the lock held. */
+static bool has_overdue_drop(uint64_t ino)
+{
+    for (const GSList *l = overdue; l; l = l->next)
+        if (((const struct message *)l->data)->drop.ino == ino)
+            return true;
+    return false;
 }
 
 /* Takes ownership of m. */
@@ -111,25 +135,27 @@ static bool deliver(struct fuse_session *session, struct message *m)
     pthread_t thread;
 
     pthread_mutex_lock(&lock);
-    m->failed = wake < 0 || pthread_create(&thread, NULL, notifier_main, m) != 0;
+    m->failed = wake < 0 || (m->drop.timeout_ns && has_overdue_drop(m->drop.ino)) ||
+                pthread_create(&thread, NULL, notifier_main, m) != 0;
     if (!m->failed)
         (void)pthread_detach(thread);
     await(session, m);
     bool done = m->sent;
     m->left = !done && !m->failed;
     bool left = m->left;
+    if (left)
+        overdue = g_slist_prepend(overdue, m);
     pthread_mutex_unlock(&lock);
     if (!left)
         g_free(m);
     return done;
 }
 
-bool inval_process_drop_pages(struct fuse_session *session, uint64_t ino, uint64_t size)
+bool inval_process_drop_pages(struct fuse_session *session, struct page_drop drop)
 {
     struct message *m = g_new0(struct message, 1);
 
-    m->ino = ino;
-    m->size = size;
+    m->drop = drop;
     return deliver(session, m);
 }
 

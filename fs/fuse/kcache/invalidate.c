@@ -16,29 +16,59 @@
 #define INVALIDATIONS_MAX 100
 #define CANCEL_POLL_NS    UINT64_C(50000000)
 
-void invalidate_stale_pages(struct kcache *k, fs_ino ino)
+static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns)
 {
     struct bucket *b = bucket_lock(k, ino);
     struct open_pages *o = entry_find_open(b, ino);
     bool stale = o && pages_are_stale(o);
     uint64_t version = o ? o->file_version : 0, serial = b->serial;
+    /* The kernel knows the size after its own writes. Raising it then could undo a truncation. */
+    bool grows = stale && (o->file_version > o->version || o->rolled_back);
+    struct eof_page *eof CLEANUP(eof_page_unref) = stale ? eof_page_ref(o->eof) : NULL;
     struct volume_data now;
 
     bucket_unlock(b);
     if (!stale || !volume_get_data(k->volume, ino, &now))
         return;
-    bool dropped = ++k->page_invalidations <= INVALIDATIONS_MAX &&
-                   inval_process_drop_pages(k->session, ino, now.size);
+    const struct page_drop drop = {
+        .ino = ino, .size = grows ? now.size : 0, .timeout_ns = timeout_ns};
+    eof_page_drop_begin(eof);
+    bool dropped =
+        ++k->page_invalidations <= INVALIDATIONS_MAX && inval_process_drop_pages(k->session, drop);
     k->page_invalidations--;
+    eof_page_drop_end(eof, dropped);
     if (!dropped)
         return;
     b = bucket_lock(k, ino);
     o = entry_find_open(b, ino);
     if (o)
         o->version = MAX(o->version, version);
-    if (o && o->stale_serial <= serial)
+    if (o && o->stale_serial <= serial) {
         o->stale_serial = 0;
+        o->rolled_back = false;
+    }
     bucket_unlock(b);
+}
+
+void invalidate_stale_pages(struct kcache *k, fs_ino ino)
+{
+    drop_if_stale(k, ino, 0);
+}
+
+/* The kernel would wait for the same pages when it applies the reply, so a LOOKUP holds its directory no longer
+ * for this. A file that was shortened is left to the reply, which a drop would discard. */
+void invalidate_before_growth(struct kcache *k, const struct volume_attr *a)
+{
+    struct bucket *b = bucket_lock(k, a->ino);
+    const struct open_pages *o = entry_find_open(b, a->ino);
+    struct eof_page *eof CLEANUP(eof_page_unref) = o ? eof_page_ref(o->eof) : NULL;
+    bool changed_elsewhere = o && o->file_version > o->version && !o->ever_shrunk;
+
+    bucket_unlock(b);
+    if (changed_elsewhere && eof_page_is_below(eof, a->size))
+        drop_if_stale(k, a->ino, EOF_PAGE_WAIT_NS);
+    else if (eof)
+        eof_page_await_writes(eof, a->size);
 }
 
 static bool is_interrupted(void)

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "fs/change/change.h"
+#include "fs/fuse/kcache/eof_page.h"
 #include "fs/volume.h"
 
 /* We assume that a request is read, and that the calling process applies a reply, within this time. */
@@ -90,6 +91,7 @@ bool dentry_cache_moved(struct kcache *k, fs_ino dir, const char *name, fs_ino i
 struct page_handle {
     struct kcache *kcache;
     struct inode_entry *entry;
+    struct eof_page *eof;
     uint64_t drop_serial;
 };
 /* After the volume has opened or created the file, before the reply. readable: not O_WRONLY; sendfile(2)
@@ -106,10 +108,16 @@ bool page_cache_must_bypass(const struct page_handle *h);
 bool page_cache_may_keep(struct page_handle *h);
 /* A FLUSH has arrived. */
 void page_cache_flush(struct page_handle *h);
-/* A READ is about to be executed. thread: the caller's, or 0 if unknown. */
-void page_cache_read(struct page_handle *h, uint32_t thread, uint64_t off, uint64_t n);
-/* A write(2) was executed and is about to be answered. True: it raced with a read, so call
- * invalidate_stale_pages after the reply. */
+/* Call these before a READ into the page cache is executed, and before its reply. thread: the caller's, or 0
+ * if unknown. done: a count or a negative errno. */
+void page_cache_read_begin(struct page_handle *h, struct eof_io *io, uint32_t thread, uint64_t off,
+                           uint64_t n);
+void page_cache_read_end(struct page_handle *h, struct eof_io *io, int64_t done);
+/* The same for a direct WRITE. The second call may wait, as eof_page_write_end does. */
+void page_cache_direct_begin(struct page_handle *h, struct eof_io *io, uint64_t off, uint64_t n);
+void page_cache_direct_end(struct page_handle *h, struct eof_io *io, int64_t done, bool appended);
+/* A write(2) through the page cache was executed and is about to be answered. True: it raced with a read, so
+ * call invalidate_stale_pages after the reply. */
 bool page_cache_wrote(struct page_handle *h, uint32_t thread, uint64_t off, uint64_t n);
 
 /* --- invalidate.c ------------------------------------------------------------------------------- */
@@ -121,6 +129,9 @@ void invalidate_stale_pages(struct kcache *k, fs_ino ino);
 /* The same before the GETATTR of a read(2) is answered with *a. False: *a was altered for this read,
  * and must not get a timeout. */
 NODISCARD bool invalidate_before_read(struct kcache *k, struct volume_attr *a);
+/* Before any LOOKUP or GETATTR is answered with *a, so that a larger size exposes no padding (eof_page.h).
+ * Not for SETATTR, during which the kernel cannot write back a dirty page in order to drop it. */
+void invalidate_before_growth(struct kcache *k, const struct volume_attr *a);
 
 /* --- notify.c ----------------------------------------------------------------------------------- */
 
@@ -129,8 +140,9 @@ NODISCARD bool invalidate_before_read(struct kcache *k, struct volume_attr *a);
 /* Invalidates the attributes only, which never blocks. 0; -ENOENT: the kernel has no such inode; or
  * another negative errno. */
 int notify_inval_attr(int device, uint64_t id);
-/* Also the pages: waits for those that are being read or written, so see inval_process_drop_pages. */
-int notify_inval_pages(int device, uint64_t id);
+/* Also the pages from the one with byte `from` on. Waits for those that are being read or written, so see
+ * inval_process_drop_pages. */
+int notify_inval_pages(int device, uint64_t id, uint64_t from);
 /* Raises the size that the kernel knows. Waits for the last page. */
 void notify_grow(int device, uint64_t id, uint64_t size);
 
@@ -194,9 +206,16 @@ void evictor_destroy(struct evictor *e);
 /* A helper process keeps invalidations from hanging when raftfs exits (fs/fuse/restart/guard.h). This takes its
  * descriptors, before the first notification. Without it, none is sent that may wait. */
 void inval_process_attach(int second_device, int wake_pipe, int users_pipe);
-/* Drops the kernel's pages of a file, and raises the size that it knows to `size`. Waits for READs of
- * the file. False: it may not have happened, because there is no helper or raftfs is exiting. */
-bool inval_process_drop_pages(struct fuse_session *session, uint64_t ino, uint64_t size);
+struct page_drop {
+    uint64_t ino;
+    uint64_t from;       /* the pages before the one with this byte stay */
+    uint64_t size;       /* the size that the kernel knows is raised to this */
+    uint64_t timeout_ns; /* 0: none */
+};
+/* Drops the kernel's pages of a file. Waits for READs of the file. False: it may not have happened, because
+ * there is no helper, raftfs is exiting, or the timeout has passed. With a timeout it fails at once while an
+ * earlier drop of the file is overdue. */
+bool inval_process_drop_pages(struct fuse_session *session, struct page_drop drop);
 /* No worker reads requests any more: from now on the helper fails them. */
 void inval_process_take_over(void);
 

@@ -2,7 +2,7 @@
 /*
  * kcache_impl.h - the entry for each inode, and what the files of this folder share.
  *
- * Lock order: vnode.lock or kcache.names_lock, then bucket.lock, then revalidator.lock or the lock of
+ * Lock order: vnode.lock or kcache.names_lock, then bucket.lock, then revalidator.lock, eof_page.lock or the lock of
  * the mount's cache. Change events arrive under vnode.lock, so nothing here calls the volume under
  * bucket.lock, except to check a block lease. No lock is held while a thread sleeps or asks the cluster.
  */
@@ -51,10 +51,13 @@ struct cached_pages {
 /* The pages of a file while it is open (page_cache.c, invalidate.c, revalidator.c). */
 struct open_pages {
     unsigned handles;
+    struct eof_page *eof;
+    bool ever_cached;      /* false: the kernel has no page of the file */
     bool has_version;      /* false only while the first open is in progress */
     uint64_t version;      /* the pages hold this data version or a newer one */
     uint64_t file_version; /* the newest that the volume has seen */
     uint64_t stale_serial; /* of the last event that left stale pages at any version; 0: none */
+    bool rolled_back;      /* one of those events may have changed the size, too */
     bool shrunk;           /* by another mount, since the last GETATTR of a read */
     bool ever_shrunk;
     uint64_t read_blocks; /* since the last write: a bit for each block number modulo 64 */

@@ -22,9 +22,9 @@ int notify_inval_attr(int device, uint64_t id)
     return inval_inode(device, id, -1);
 }
 
-int notify_inval_pages(int device, uint64_t id)
+int notify_inval_pages(int device, uint64_t id, uint64_t from)
 {
-    return inval_inode(device, id, 0);
+    return inval_inode(device, id, (int64_t)from);
 }
 
 /* No notification sets only the size. STORE does it before it copies the data, and here the copy fails on

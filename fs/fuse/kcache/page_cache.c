@@ -14,7 +14,7 @@
  * - The pages are dropped when the opening process applies the reply. No other open may rely on that until
  *   a request has arrived with the new handle.
  *
- * While the file is open, its pages become stale in three ways, and invalidate.c drops them:
+ * While the file is open, its pages become stale in four ways, and invalidate.c drops them:
  *
  * - Another mount changes it. This mount's own writes are in the pages already, so a commit advances the
  *   pages' version; but only from that very version, since another mount may have written in between.
@@ -22,6 +22,8 @@
  *   the page just then, another thread can read the old bytes into it, and they stay after write(2) returns.
  *   The kernel does not report dropped pages, so every such read counts. Reads from before the reply to the
  *   previous write are harmless: the kernel writes a file one call at a time, and waits for pages being read.
+ * - A direct write overwrites what they hold. Before Linux 6.6 only a new mtime would drop them, and the next
+ *   write can make the kernel discard that reply. For one that extends the file, see eof_page.h.
  * - What this mount wrote is rolled back.
  */
 #include "fs/fuse/kcache/kcache_impl.h"
@@ -34,8 +36,10 @@ void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_ha
     struct bucket *b = bucket_lock(k, ino);
     struct inode_entry *e = entry_get(b, ino, true);
 
-    if (!e->open)
+    if (!e->open) {
         e->open = g_new0(struct open_pages, 1);
+        e->open->eof = eof_page_create(ino);
+    }
     struct open_pages *o = e->open;
     o->handles++;
     if (!o->has_version) { /* read only now, so that no event between the two is missed */
@@ -49,12 +53,13 @@ void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_ha
     if (readable)
         revalidator_watch(&k->revalidator, e);
     bucket_unlock(b);
-    *ret = (struct page_handle){.kcache = k, .entry = e};
+    *ret = (struct page_handle){.kcache = k, .entry = e, .eof = o->eof};
 }
 
 void page_cache_inherit(struct kcache *k, fs_ino ino, bool readable, struct page_handle *ret)
 {
     page_cache_open(k, ino, readable, ret);
+    eof_page_assume(ret->eof, 0);
     page_cache_track(k, &(struct change){.kind = CHANGE_ROLLED_BACK, .ino = ino});
 }
 
@@ -67,6 +72,7 @@ void page_cache_close(struct page_handle *h)
     struct bucket *b = bucket_lock(h->kcache, e->ino);
     if (--e->open->handles == 0) {
         revalidator_unwatch(&h->kcache->revalidator, e);
+        eof_page_unref(e->open->eof);
         g_free(TAKE(e->open));
         (void)bucket_trim(b, BUCKET_ENTRIES);
     }
@@ -134,6 +140,10 @@ bool page_cache_may_keep(struct page_handle *h)
                                            .lease = TAKE(lease)});
     h->drop_serial = valid ? e->pages.drop_serial : 0;
     bool keep = current && h->drop_serial == 0;
+    if (keep) {
+        e->open->ever_cached = true;
+        eof_page_assume(h->eof, now.attr.size);
+    }
     bucket_unlock(b);
     block_lease_destroy(lease);
     return keep;
@@ -168,8 +178,10 @@ void page_cache_track(struct kcache *k, const struct change *change)
         if (change->shrunk && change->version > o->version)
             o->shrunk = o->ever_shrunk = true;
     }
-    if (o && change->kind == CHANGE_ROLLED_BACK)
+    if (o && change->kind == CHANGE_ROLLED_BACK) {
         o->stale_serial = ++b->serial;
+        o->rolled_back = true;
+    }
     bucket_unlock(b);
 }
 
@@ -182,7 +194,8 @@ static uint64_t block_bits(uint64_t off, uint64_t n)
     return bits << first % 64 | bits >> (64 - first % 64) % 64;
 }
 
-void page_cache_read(struct page_handle *h, uint32_t thread, uint64_t off, uint64_t n)
+void page_cache_read_begin(struct page_handle *h, struct eof_io *io, uint32_t thread, uint64_t off,
+                           uint64_t n)
 {
     struct bucket *b = bucket_lock(h->kcache, h->entry->ino);
     struct open_pages *o = h->entry->open;
@@ -190,6 +203,29 @@ void page_cache_read(struct page_handle *h, uint32_t thread, uint64_t off, uint6
     confirm_drop(h);
     o->reader = !o->read_blocks || o->reader == thread ? thread : 0;
     o->read_blocks |= block_bits(off, n);
+    o->ever_cached = true;
+    bucket_unlock(b);
+    eof_page_read_begin(h->eof, io, off, n);
+}
+
+void page_cache_read_end(struct page_handle *h, struct eof_io *io, int64_t done)
+{
+    eof_page_read_end(h->eof, io, done);
+}
+
+void page_cache_direct_begin(struct page_handle *h, struct eof_io *io, uint64_t off, uint64_t n)
+{
+    eof_page_write_begin(h->eof, io, off, n);
+}
+
+void page_cache_direct_end(struct page_handle *h, struct eof_io *io, int64_t done, bool appended)
+{
+    bool is_clean = eof_page_write_end(h->eof, io, done, h->kcache->session);
+    struct bucket *b = bucket_lock(h->kcache, h->entry->ino);
+    struct open_pages *o = h->entry->open;
+
+    if (!is_clean || (!appended && o->ever_cached))
+        o->stale_serial = ++b->serial;
     bucket_unlock(b);
 }
 
@@ -203,6 +239,7 @@ bool page_cache_wrote(struct page_handle *h, uint32_t thread, uint64_t off, uint
     if (raced)
         o->stale_serial = ++b->serial;
     o->read_blocks = 0;
+    o->ever_cached = true;
     bucket_unlock(b);
     return raced;
 }

@@ -158,6 +158,42 @@ uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer)
     return entry.nodeid;
 }
 
+/* False: the answer is too short, as that with an error is. */
+static bool copy_body(struct bytes answer, void *ret, size_t n)
+{
+    if (answer.n < sizeof(struct fuse_out_header) + n)
+        return false;
+    memcpy(ret, answer.p + sizeof(struct fuse_out_header), n);
+    return true;
+}
+
+struct inode_size kernel_size_shown(const struct fuse_in_header *h, struct bytes answer)
+{
+    struct fuse_entry_out entry;
+    struct fuse_attr_out attr;
+    struct statx_reply extended;
+
+    if (h->opcode == FUSE_LOOKUP && copy_body(answer, &entry, sizeof(entry)))
+        return (struct inode_size){entry.nodeid, entry.attr.size};
+    if (h->opcode == FUSE_GETATTR && copy_body(answer, &attr, sizeof(attr)))
+        return (struct inode_size){h->nodeid, attr.attr.size};
+    if (h->opcode == STATX_OPCODE && copy_body(answer, &extended, sizeof(extended)))
+        return (struct inode_size){h->nodeid, extended.stat.stx_size};
+    return (struct inode_size){0};
+}
+
+int64_t kernel_bytes_done(const struct fuse_in_header *h, struct bytes answer)
+{
+    const size_t at = sizeof(struct fuse_out_header);
+    struct fuse_write_out written;
+
+    if (answer.n < at || kernel_error_of(answer))
+        return -1;
+    if (h->opcode == FUSE_READ)
+        return (int64_t)(answer.n - at);
+    return copy_body(answer, &written, sizeof(written)) ? (int64_t)written.size : -1;
+}
+
 bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct)
 {
     struct fuse_open_out opened; /* ends each answer that opens a file */

@@ -39,6 +39,13 @@ uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer);
 
 /* Of a request that opens a file. */
 bool kernel_opens_to_read(const struct fuse_in_header *h);
+struct inode_size {
+    uint64_t ino, size;
+};
+/* What an answer to LOOKUP, GETATTR or STATX shows. Zeroed for any other, even an empty one. */
+struct inode_size kernel_size_shown(const struct fuse_in_header *h, struct bytes answer);
+/* The count in an answer to READ or WRITE; -1 for an error or an empty one. */
+int64_t kernel_bytes_done(const struct fuse_in_header *h, struct bytes answer);
 /* It reads into the page cache. */
 bool kernel_fills_cache(const struct fuse_in_header *h);
 bool kernel_wants_no_answer(unsigned opcode);

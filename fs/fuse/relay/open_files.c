@@ -3,6 +3,7 @@
 
 #include "cluster/base/periodic.h"
 #include "fs/fuse/kcache/kcache.h"
+#include "fs/fuse/relay/kernel.h"
 #include "fs/guest/protocol.h"
 #include "fs/schema/schema.h"
 #include "fs/saved/records.h"
@@ -13,6 +14,8 @@
 struct open_file {
     uint64_t ino;
     struct saved_count *opens;
+    struct eof_page *eof;
+    uint64_t size;  /* in the last answer with attributes, or after this mount's writes since */
     bool readable;  /* the kernel may have pages of it */
     bool stamped;   /* .. and none of them is older than the stamp */
     uint64_t stamp; /* struct guest_stamp */
@@ -40,6 +43,7 @@ void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read)
     if (!file) {
         file = g_new0(struct open_file, 1);
         file->ino = ino;
+        file->eof = eof_page_create(ino);
         file->opens = saved_add(f->saved, SAVED_GUEST_FILE, &(struct saved_count){.ino = ino},
                                 sizeof(*file->opens));
         g_hash_table_add(f->open, file);
@@ -72,6 +76,78 @@ void relay_files_closed(struct relay_files *f, uint64_t ino)
         g_hash_table_remove(f->open, file);
     }
     pthread_mutex_unlock(&f->lock);
+}
+
+/* NULL: the file is not open. ret_size may be NULL. */
+static struct eof_page *ref_eof_page(struct relay_files *f, uint64_t ino, uint64_t *ret_size)
+{
+    pthread_mutex_lock(&f->lock);
+    const struct open_file *file = g_hash_table_lookup(f->open, &ino);
+    struct eof_page *eof = file ? eof_page_ref(file->eof) : NULL;
+    if (file && ret_size)
+        *ret_size = file->size;
+    pthread_mutex_unlock(&f->lock);
+    return eof;
+}
+
+static void record_size(struct relay_files *f, uint64_t ino, uint64_t size, bool may_shrink)
+{
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &ino);
+    if (file && (may_shrink || size > file->size))
+        file->size = size;
+    pthread_mutex_unlock(&f->lock);
+}
+
+/* Growth that this mount's writes do not explain is another mount's. The drop makes the kernel discard the
+ * answer, so it does what that would have done: it drops all pages, and raises the size. */
+static void before_size_is_shown(struct relay_files *f, struct inode_size shown)
+{
+    uint64_t known = 0;
+    struct eof_page *eof CLEANUP(eof_page_unref) = ref_eof_page(f, shown.ino, &known);
+    const struct page_drop drop = {
+        .ino = shown.ino, .size = shown.size, .timeout_ns = EOF_PAGE_WAIT_NS};
+
+    if (!eof)
+        return;
+    if (shown.size > known && eof_page_is_below(eof, shown.size)) {
+        eof_page_drop_begin(eof);
+        eof_page_drop_end(eof, inval_process_drop_pages(f->session, drop));
+    } else {
+        eof_page_await_writes(eof, shown.size);
+    }
+    record_size(f, shown.ino, shown.size, true);
+}
+
+void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
+                          const struct fuse_in_header *h)
+{
+    const struct fuse_read_in *read = (const void *)(h + 1);
+    const struct fuse_write_in *write = (const void *)(h + 1);
+
+    if (h->opcode == FUSE_WRITE)
+        record_size(f, h->nodeid, write->offset + write->size, false);
+    io->writes = h->opcode == FUSE_WRITE && (write->write_flags & FUSE_WRITE_LOCKOWNER);
+    io->eof = io->writes || kernel_fills_cache(h) ? ref_eof_page(f, h->nodeid, NULL) : NULL;
+    if (io->eof && io->writes)
+        eof_page_write_begin(io->eof, &io->range, write->offset, write->size);
+    else if (io->eof)
+        eof_page_read_begin(io->eof, &io->range, read->offset, read->size);
+}
+
+/* If a drop fails, the thread's next round makes up for it. */
+void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct fuse_in_header *h,
+                        struct bytes answer)
+{
+    const struct inode_size shown = kernel_size_shown(h, answer);
+
+    if (shown.ino)
+        before_size_is_shown(f, shown);
+    else if (io->eof && io->writes)
+        (void)eof_page_write_end(io->eof, &io->range, kernel_bytes_done(h, answer), f->session);
+    else if (io->eof)
+        eof_page_read_end(io->eof, &io->range, kernel_bytes_done(h, answer));
+    eof_page_unref(TAKE(io->eof));
 }
 
 struct read_order *relay_files_read_begin(struct relay_files *f, uint64_t ino)
@@ -138,7 +214,8 @@ static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
     for (size_t i = 0; i < n; i++) {
         memcpy(&now, stamps.p + i * sizeof(now), sizeof(now));
         if (take_stamp(f, inos[i], now.stamp))
-            (void)inval_process_drop_pages(f->session, inos[i], now.size);
+            (void)inval_process_drop_pages(f->session,
+                                           (struct page_drop){.ino = inos[i], .size = now.size});
     }
 }
 
@@ -164,6 +241,7 @@ static unsigned refresh_all(void *files)
 static void file_destroy(void *file)
 {
     saved_remove(((struct open_file *)file)->opens);
+    eof_page_unref(((struct open_file *)file)->eof);
     g_free(file);
 }
 
@@ -174,7 +252,11 @@ static void restore(struct relay_files *f)
 
     for (guint i = 0; i < records->len; i++) {
         struct saved_count *opens = records->pdata[i];
-        const struct open_file file = {.ino = opens->ino, .opens = opens, .readable = true};
+        const struct open_file file = {.ino = opens->ino,
+                                       .opens = opens,
+                                       .eof = eof_page_create(opens->ino),
+                                       .readable = true};
+        eof_page_assume(file.eof, 0);
         g_hash_table_add(f->open, g_memdup2(&file, sizeof(file)));
     }
     f->n_readable = g_hash_table_size(f->open);

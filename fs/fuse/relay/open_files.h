@@ -14,6 +14,7 @@
 #include "fs/fuse/relay/failover.h"
 
 struct relay_files;
+struct fuse_in_header;
 struct fuse_session;
 
 /* Starts the thread. All are borrowed; saved: as for relay_create. */
@@ -26,6 +27,19 @@ void relay_files_destroy(struct relay_files *f);
 void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read);
 void relay_files_closed(struct relay_files *f, uint64_t ino);
 bool relay_files_is_open(struct relay_files *f, uint64_t ino);
+
+/* A request in progress; the fields are private. */
+struct relay_io {
+    struct eof_page *eof;
+    struct eof_io range;
+    bool writes;
+};
+/* Call these before any request goes to the node, and before the kernel gets the answer, which is empty if
+ * none came. The second may wait for a page to be dropped (fs/fuse/kcache/eof_page.h). */
+void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
+                          const struct fuse_in_header *h);
+void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct fuse_in_header *h,
+                        struct bytes answer);
 
 /* Before a READ into the page cache. The caller ends it as kcache.h says. */
 struct read_order *relay_files_read_begin(struct relay_files *f, uint64_t ino);

@@ -181,6 +181,7 @@ static void pass_on(struct worker *w)
     struct relay *r = w->relay;
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
+    struct relay_io io;
     const struct fuse_read_in *read = (const void *)(w->h + 1);
     const struct relay_original was = relay_names_request(r->names, w->h);
 
@@ -188,8 +189,10 @@ static void pass_on(struct worker *w)
         relay_files_closed(r->files, w->h->nodeid);
     struct read_order *order =
         kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
+    relay_files_io_begin(r->files, &io, w->h);
     kernel_encode(w->h);
     int err = relay_unsynced_ask(r->unsynced, &w->ask, &reply, &answer);
+    relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
 
     if (r->debug)
         (void)fprintf(stderr, "opcode %u of inode %llu: %s, %zu bytes\n", w->h->opcode,

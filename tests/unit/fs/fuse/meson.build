@@ -4,7 +4,7 @@ fuse_headers = fuse.partial_dependency(compile_args: true, includes: true)
 fake_cluster_dep = declare_dependency(link_with: [fs_fixture, kv_fixture],
   dependencies: [fs_dep, client_txn_dep, kv_dep])
 kcache_sources = []
-foreach name : ['attr_cache', 'dentry_cache', 'inode_table', 'invalidate', 'kcache', 'page_cache', 'revalidator']
+foreach name : ['attr_cache', 'dentry_cache', 'eof_page', 'inode_table', 'invalidate', 'kcache', 'page_cache', 'revalidator']
   kcache_sources += '../../../../fs/fuse/kcache' / name + '.c'
 endforeach
 kcache_lib = static_library('kcache', kcache_sources,
@@ -24,7 +24,7 @@ foreach path, t : {
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c', 'fuse/relay/unsynced.c',
     'fuse/relay/binding.c', 'fuse/relay/privilege.c', 'fuse/base/caller_privilege.c', 'acl/capability.c',
     'fuse/relay/open_files.c', 'fuse/relay/relay.c', 'fuse/kcache/node_ids.c', 'fuse/kcache/node_names.c',
-    'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', 'fuse/base/threads.c',
+    'fuse/kcache/eof_page.c', 'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', 'fuse/base/threads.c',
     'fuse/base/slots.c', '../cluster/client/cancel.c']},
   'kcache/attr_cache': on_fake_volume,
   'kcache/dentry_cache': on_fake_volume,

@@ -11,12 +11,12 @@ int notify_inval_attr(int device UNUSED, uint64_t id UNUSED)
     return 0;
 }
 
-bool inval_process_drop_pages(struct fuse_session *session UNUSED, uint64_t ino UNUSED,
-                              uint64_t size)
+bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop)
 {
     if (kernel.refuses)
         return false;
-    kernel.size = size;
+    kernel.size = drop.size;
+    kernel.from = drop.from;
     kernel.drops++;
     return true;
 }

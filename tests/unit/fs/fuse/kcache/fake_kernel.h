@@ -11,6 +11,7 @@ extern struct fake_kernel {
     struct page_handle file; /* the pair's, if it has one */
     _Atomic unsigned drops;  /* of a file's pages */
     _Atomic uint64_t size;   /* that the last one gave */
+    _Atomic uint64_t from;   /* where it began */
     bool refuses;            /* they fail */
 } kernel;
 

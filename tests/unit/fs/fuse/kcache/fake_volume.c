@@ -82,8 +82,7 @@ int notify_inval_attr(int device UNUSED, uint64_t id UNUSED)
     return -ENOENT;
 }
 
-bool inval_process_drop_pages(struct fuse_session *session UNUSED, uint64_t ino UNUSED,
-                              uint64_t size UNUSED)
+bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop UNUSED)
 {
     return true;
 }

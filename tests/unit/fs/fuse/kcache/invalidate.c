@@ -71,10 +71,17 @@ TEST(taking_a_lock_finds_another_mounts_write)
     kernel_end(&w);
 }
 
+static void read_pages(unsigned thread, uint64_t off, uint64_t n)
+{
+    struct eof_io io;
+    page_cache_read_begin(&kernel.file, &io, thread, off, n);
+    page_cache_read_end(&kernel.file, &io, (int64_t)n);
+}
+
 /* A read by one thread, then a write by another one: whether the pages may be older than the write. */
 static bool races(struct pair *w, unsigned reader, uint64_t read, unsigned writer, uint64_t written)
 {
-    page_cache_read(&kernel.file, reader, read, MIB(1));
+    read_pages(reader, read, MIB(1));
     bool raced = page_cache_wrote(&kernel.file, writer, written, 1);
     assert_int_equal(drops_pages(w), raced);
     assert_false(read_drops_pages(w));
@@ -91,10 +98,10 @@ TEST(a_write_races_with_other_threads_reads_of_its_range_since_the_last_write)
     assert_false(races(&w, 1, 0, 1, 0));
     assert_false(races(&w, 1, 0, 2, MIB(1)));
     assert_true(races(&w, 0, 0, 0, 0)); /* unknown threads */
-    page_cache_read(&kernel.file, 1, 0, 1);
+    read_pages(1, 0, 1);
     assert_true(races(&w, 2, 0, 2, 0));
-    page_cache_read(&kernel.file, 1, 0, 1);
-    page_cache_read(&kernel.file, 2, 0, 1);
+    read_pages(1, 0, 1);
+    read_pages(2, 0, 1);
     assert_true(races(&w, 1, 0, 1, 0));
     kernel_end(&w);
 }
@@ -161,6 +168,91 @@ TEST(a_rollback_makes_the_pages_stale)
     kernel_end(&w);
 }
 
+static void read_to_end(int64_t size)
+{
+    struct eof_io io;
+    page_cache_read_begin(&kernel.file, &io, 1, 0, KIB(64));
+    page_cache_read_end(&kernel.file, &io, size);
+}
+
+/* Of ten bytes: whether pages are dropped before its reply. */
+static bool direct_write_drops(uint64_t off, bool appends)
+{
+    unsigned before = kernel.drops;
+    struct eof_io io;
+    page_cache_direct_begin(&kernel.file, &io, off, 10);
+    page_cache_direct_end(&kernel.file, &io, 10, appends);
+    return kernel.drops > before;
+}
+
+TEST(an_append_drops_nothing_unless_the_end_was_read)
+{
+    struct pair w = kernel_begin(pair_with_file(O_RDWR));
+    read_pages(1, 0, KIB(4));
+    assert_false(direct_write_drops(5000, true));
+    assert_false(read_drops_pages(&w));
+    kernel_end(&w);
+}
+
+TEST(an_append_drops_the_padded_page_once_before_its_reply)
+{
+    struct pair w = kernel_begin(pair_with_file(O_RDWR));
+    read_to_end(5000);
+    assert_true(direct_write_drops(5000, true));
+    assert_int_equal(kernel.from, 5000);
+    assert_false(direct_write_drops(5010, true));
+    kernel_end(&w);
+}
+
+TEST(an_append_drops_a_page_that_is_still_being_read)
+{
+    struct pair w = kernel_begin(pair_with_file(O_RDWR));
+    struct eof_io io;
+    page_cache_read_begin(&kernel.file, &io, 1, KIB(4), KIB(4));
+    assert_true(direct_write_drops(5000, true));
+    page_cache_read_end(&kernel.file, &io, 904);
+    kernel_end(&w);
+}
+
+TEST(a_page_that_an_append_could_not_drop_stays_stale)
+{
+    struct pair w = kernel_begin(pair_with_file(O_RDWR));
+    read_to_end(5000);
+    kernel.refuses = true;
+    assert_false(direct_write_drops(5000, true));
+    kernel.refuses = false;
+    assert_true(direct_write_drops(5010, true));
+    assert_int_equal(kernel.from, 5000);
+    assert_true(read_drops_pages(&w));
+    kernel_end(&w);
+}
+
+/* Raising the size could undo a truncation. */
+TEST(a_direct_overwrite_makes_cached_pages_stale_but_not_the_size)
+{
+    struct pair w = kernel_begin(pair_with_file(O_RDWR));
+    put_many(w.f, 'x', KIB(8), 0);
+    assert_false(direct_write_drops(0, false) || read_drops_pages(&w));
+    read_pages(1, 0, KIB(4));
+    assert_false(direct_write_drops(0, false));
+    assert_true(read_drops_pages(&w));
+    assert_int_equal(kernel.size, 0);
+    kernel_end(&w);
+}
+
+TEST(a_stat_that_shows_another_mounts_append_drops_only_padded_pages)
+{
+    struct pair w = kernel_begin(pair_with_file(O_RDWR));
+    write_elsewhere(&w, w.ino, "theirs");
+    const struct volume_attr a = attr_of(w.a.v, w.ino);
+    invalidate_before_growth(kernel.k, &a);
+    assert_int_equal(kernel.drops, 0);
+    read_to_end(3);
+    invalidate_before_growth(kernel.k, &a);
+    assert_int_equal(kernel.size, 6);
+    kernel_end(&w);
+}
+
 T_MAIN(T(this_mounts_writes_leave_the_pages),
        T(another_mounts_write_is_invalidated_once_with_the_new_size),
        T(a_later_write_of_this_mount_does_not_hide_another_mounts),
@@ -170,4 +262,9 @@ T_MAIN(T(this_mounts_writes_leave_the_pages),
        T(a_second_open_does_not_hide_a_change_from_the_first),
        T(a_smaller_size_is_left_to_the_reply_which_gets_a_new_mtime),
        T(only_a_file_that_shrank_elsewhere_and_is_written_here_bypasses_the_page_cache),
-       T(a_rollback_makes_the_pages_stale))
+       T(a_rollback_makes_the_pages_stale), T(an_append_drops_nothing_unless_the_end_was_read),
+       T(an_append_drops_the_padded_page_once_before_its_reply),
+       T(an_append_drops_a_page_that_is_still_being_read),
+       T(a_page_that_an_append_could_not_drop_stays_stale),
+       T(a_direct_overwrite_makes_cached_pages_stale_but_not_the_size),
+       T(a_stat_that_shows_another_mounts_append_drops_only_padded_pages))

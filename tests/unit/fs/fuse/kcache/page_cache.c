@@ -19,7 +19,9 @@ static bool open_keeps(struct kcache *k, struct page_handle *ret)
 
 static void read_and_close(struct page_handle *h)
 {
-    page_cache_read(h, 1, 0, 1);
+    struct eof_io io;
+    page_cache_read_begin(h, &io, 1, 0, 1);
+    page_cache_read_end(h, &io, 1);
     page_cache_close(h);
 }
 

@@ -246,8 +246,7 @@ int fuse_session_exited(struct fuse_session *s UNUSED)
     return __atomic_load_n(&exited, __ATOMIC_RELAXED);
 }
 
-bool inval_process_drop_pages(struct fuse_session *session UNUSED, uint64_t ino UNUSED,
-                              uint64_t size UNUSED)
+bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop UNUSED)
 {
     return true;
 }
