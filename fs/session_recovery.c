@@ -35,6 +35,11 @@ struct attempt {
     const char *failure; /* why all buffers are lost; or NULL */
 };
 
+static uint64_t last_of(const GArray *sessions)
+{
+    return g_array_index(sessions, uint64_t, sessions->len - 1);
+}
+
 /* --- applying a verdict --- */
 
 static void drop_locks(struct vnode *vn)
@@ -73,7 +78,7 @@ static void drop_all(struct session_recovery *r, uint64_t session)
 
 static void apply(struct session_recovery *r, const struct attempt *a)
 {
-    const uint64_t session = g_array_index(a->ended, uint64_t, a->ended->len - 1);
+    const uint64_t session = last_of(a->ended);
 
     if (a->failure)
         log_event(LOG_WARN, "session %" PRIu64 " is not recovered: %s", session, a->failure);
@@ -137,13 +142,10 @@ static int check_buffers(struct attempt *a, uint64_t session)
     return 0;
 }
 
-static int judge(struct attempt *a)
+static int judge(struct attempt *a, uint64_t session)
 {
-    uint64_t session;
-    int rc = volume_need_session(a->v, &session);
+    int rc = check_sessions(a);
 
-    if (rc == 0)
-        rc = check_sessions(a);
     if (rc == 0)
         rc = take_over_locks(a, session);
     return rc ? rc : check_buffers(a, session);
@@ -152,6 +154,14 @@ static int judge(struct attempt *a)
 /* Drops the lock meanwhile. False: the files are still suspended. */
 static bool try_to_recover(struct session_recovery *r)
 {
+    uint64_t session;
+
+    /* The new session comes first, so that the attempt asks about all that have ended before it. */
+    pthread_mutex_unlock(&r->lock);
+    int rc = volume_need_session(r->v, &session);
+    pthread_mutex_lock(&r->lock);
+    if (rc || session <= last_of(r->ended))
+        return false;
     g_autoptr(GArray) ended = g_array_copy(r->ended);
     g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(struct file_verdict));
     struct attempt a = {.v = r->v, .ended = ended, .files = files};
@@ -159,7 +169,7 @@ static bool try_to_recover(struct session_recovery *r)
     for (guint i = 0; i < r->files->len; i++)
         g_array_append_val(files, ((struct file_verdict){.vn = r->files->pdata[i]}));
     pthread_mutex_unlock(&r->lock);
-    const int rc = judge(&a);
+    rc = judge(&a, session);
     pthread_mutex_lock(&r->lock);
     if (rc || r->ended->len != ended->len)
         return false;

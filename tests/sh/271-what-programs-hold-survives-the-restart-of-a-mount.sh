@@ -77,6 +77,7 @@ try:
     os.fsync(buffered)
     assert Path(other, "buffered").read_text() == "old upgrade crash", "a loss was not reported"
 except OSError as e:
+    os.close(buffered)
     assert e.errno == errno.EIO and Path(other, "buffered").read_text().startswith("old upgrade")
 if kind == "writeback":
     os.setxattr(mount, "raftfs.writeback", b"resume")

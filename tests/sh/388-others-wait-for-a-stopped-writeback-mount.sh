@@ -121,7 +121,7 @@ grep -qF "$resume '$T/a'" a/.raftfs/health && grep -qF "$resume" a.log || fail "
 expect_fail setfattr -n raftfs.writeback -v other a -- "Invalid argument"
 # shellcheck disable=SC2086
 {
-    expect_fail $resume b -- "not supported"
+    $resume b || fail "resume on a mount that has lost nothing"
     [ "$(id -u)" != 0 ] || expect_fail setpriv --bounding-set -sys_admin $resume a -- "not permitted"
     expect_fail mkdir a/new -- "Input/output error"
     $resume a && $resume a || fail "resume"

@@ -136,7 +136,7 @@ static struct bytes key_drawn(struct rng *rng, struct arena *a)
 {
     uint8_t *p = arena_zalloc(a, DELEGATION_KEY + 1);
 
-    delegation_key(p, 1, (uint8_t) "DEFIJ"[rng_below(rng, 5)], rng_below(rng, 8));
+    delegation_key(p, 1, (uint8_t)"DEFIJ"[rng_below(rng, 5)], rng_below(rng, 8));
     p[DELEGATION_KEY] = (uint8_t)rng_below(rng, 2);
     return bytes_of(p, rng_below(rng, 3) ? rng_between(rng, 10, 12) : rng_between(rng, 2, 4));
 }
