@@ -3,7 +3,7 @@
  * check.c - what a message must look like before the core looks at what it says.
  *
  * A peer is authenticated but may be broken. Every field that a handler uses is bounded here, so
- * handlers compute with trusted numbers, and only contradictions of Raft itself are asserted there.
+ * handlers compute with trusted numbers, and may assert that committed entries agree.
  */
 #include "cluster/raft/core.h"
 
@@ -89,6 +89,30 @@ static bool answer_ok(const struct raft *r, const struct raft_msg *m)
            m->read_round <= r->read_round;
 }
 
+/* Can a log that has an entry of this term at this index not contain all that is committed here? Of
+ * compacted entries we know only that their terms do not exceed that of the base. */
+static bool contradicts(const struct raft *r, raft_index index, raft_term term)
+{
+    if (index > r->commit)
+        return false;
+    return index < r->log.base ? term > r->log.base_term : term != raftlog_term_at(&r->log, index);
+}
+
+/* Each later leader has all committed entries (paper 5.4), unless its voters have lost data. */
+static bool denies_committed(const struct raft *r, const struct raft_msg *m)
+{
+    if (m->term < r->hard.term || raft_is_mute(r))
+        return false;
+    if (m->type == RAFT_HEARTBEAT)
+        return m->log_term > 0 && contradicts(r, m->commit, m->log_term);
+    if (m->type != RAFT_APPEND)
+        return false;
+    for (unsigned i = 0; i < m->n_entries; i++)
+        if (contradicts(r, m->entries[i].index, m->entries[i].term))
+            return true;
+    return contradicts(r, m->index, m->log_term);
+}
+
 int raft_check_msg(const struct raft *r, const struct raft_msg *m)
 {
     bool ok = m->to == r->id && m->from != r->id && m->from != RAFT_NONE && m->term > 0 &&
@@ -107,8 +131,8 @@ int raft_check_msg(const struct raft *r, const struct raft_msg *m)
     case RAFT_PREVOTE_RESP:
     case RAFT_VOTE_RESP:
         break;
-    case RAFT_APPEND:
-        ok = sender_leads(r, m) && append_ok(m) && times_ok(r, m);
+    case RAFT_APPEND: /* The times of a log that has diverged need not fit ours. */
+        ok = sender_leads(r, m) && append_ok(m) && (times_ok(r, m) || denies_committed(r, m));
         break;
     case RAFT_APPEND_RESP:
         ok = answer_ok(r, m) &&
@@ -134,5 +158,7 @@ int raft_check_msg(const struct raft *r, const struct raft_msg *m)
     default:
         ok = false;
     }
-    return ok ? 0 : -ERR_INVALID;
+    if (!ok)
+        return -ERR_INVALID;
+    return denies_committed(r, m) ? -ERR_CORRUPT : 0;
 }

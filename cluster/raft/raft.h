@@ -287,7 +287,9 @@ void raft_clock(struct raft *r, uint64_t ticks);
 /* A message from the network. Anything may come; nonsense (wrong `to`, impossible fields) is
  * dropped with -ERR_INVALID and changes nothing. The sender need not be a member: who asks may know
  * of a newer configuration (dissertation 4.1), so the host lets only nodes of its cluster speak.
- * Answers of strangers are ignored. The entries' data is referenced. */
+ * Answers of strangers are ignored. The entries' data is referenced.
+ * -ERR_CORRUPT: a leader contradicts an entry that is committed here, so other members have lost
+ * data. Nothing has changed, and the host must stop this replica before it is overwritten. */
 int raft_step(struct raft *r, const struct raft_msg *m);
 
 /* Leader only. Takes a reference on data. -ERR_NOT_LEADER; -ERR_BUSY over UNCOMMITTED_BYTES_MAX and

@@ -25,8 +25,8 @@ static struct raft *make_core(struct rng *rng)
     return r;
 }
 
-/* A host whose disk and state machine are at once. terms: of the entries applied, from index 1. */
-static void serve(struct raft *r, GArray *terms)
+/* A host whose disk and state machine are at once. */
+static void serve(struct raft *r)
 {
     struct raft_ready ready;
 
@@ -34,28 +34,11 @@ static void serve(struct raft *r, GArray *terms)
         raft_ready(r, &ready);
         raft_index applied = ready.n_apply ? ready.apply[ready.n_apply - 1].index : 0;
         uint64_t ticket = ready.persist.ticket;
-        for (unsigned i = 0; i < ready.n_apply; i++)
-            g_array_append_val(terms, ready.apply[i].term);
         if (ticket)
             raft_persisted(r, ticket);
         if (applied)
             raft_applied(r, applied);
     }
-}
-
-/* What is committed is in the log of every later leader (paper 5.4). Against a node that says
- * otherwise Raft knows no defence; the core stops rather than go on. */
-static bool denies_committed(const struct raft_msg *m, const GArray *terms)
-{
-    bool denies = m->index > 0 && m->index <= terms->len &&
-                  g_array_index(terms, raft_term, m->index - 1) != m->log_term;
-
-    for (unsigned i = 0; i < m->n_entries; i++) {
-        raft_index at = m->entries[i].index;
-        denies |= at > 0 && at <= terms->len &&
-                  g_array_index(terms, raft_term, at - 1) != m->entries[i].term;
-    }
-    return m->type == RAFT_APPEND && denies;
 }
 
 void fuzz_one(struct bytes in)
@@ -67,23 +50,20 @@ void fuzz_one(struct bytes in)
     if (dec_raft_batch(in, &a, &batch) < 0)
         return;
     struct raft *r = make_core(&rng);
-    GArray *terms = g_array_new(FALSE, FALSE, sizeof(raft_term));
     for (uint32_t i = 0; i < batch.n_messages; i++) {
         const struct raft_wire *w = &batch.messages[i];
         struct raft_msg m;
 
         for (uint32_t ticks = w->gid >> 8 & 31; ticks; ticks--)
             raft_tick(r);
-        serve(r, terms);
+        serve(r);
         if (wire_get_raft(w, 2 + (w->gid & 3), SELF, &a, &m) < 0)
             continue;
-        if (!denies_committed(&m, terms))
-            (void)raft_step(r, &m);
+        (void)raft_step(r, &m);
         wire_release(&m);
-        serve(r, terms);
+        serve(r);
     }
     raft_destroy(r);
-    g_array_free(terms, TRUE);
 }
 
 /* --- seeds --- */

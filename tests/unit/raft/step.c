@@ -4,18 +4,23 @@
 #include "cluster/raft/print.h"
 #include "tests/unit/raft/lone.h"
 
-static void refused(struct raft *r, struct raft_msg m)
+static void fails(struct raft *r, struct raft_msg m, int err)
 {
     GString *before = g_string_new(NULL), *after = g_string_new(NULL);
     struct raft_status st = lone_status(r);
 
     raft_print_status(before, &st);
-    T_ERR(ERR_INVALID, raft_step(r, &m));
+    T_ERR(err, raft_step(r, &m));
     st = lone_status(r);
     raft_print_status(after, &st);
     assert_string_equal(before->str, after->str);
     g_string_free(before, true);
     g_string_free(after, true);
+}
+
+static void refused(struct raft *r, struct raft_msg m)
+{
+    fails(r, m, ERR_INVALID);
 }
 
 TEST(a_message_for_or_from_somebody_else_is_refused)
@@ -627,7 +632,25 @@ TEST(nonsense_is_survived)
     }
 }
 
-T_MAIN(T(a_member_that_others_had_better_lead_stands_later_but_stands),
+TEST(a_leader_that_contradicts_a_committed_entry_is_an_error_and_changes_nothing)
+{
+    for (raft_index base = 0; base <= 3; base++) {
+        struct raft *r = lone_node("112", 2, false);
+        const struct raft_entry other = lone_entry(2, 5);
+        const struct raft_msg beat = {
+            .type = RAFT_HEARTBEAT, .from = 1, .to = 2, .term = 5, .commit = 2, .log_term = 5};
+        raft_learn_commit(r, 2, 3, 2);
+        lone_settle(r, NULL);
+        raft_compact(r, base);
+        fails(r, lone_append(5, 1, 1, &other, 1), ERR_CORRUPT);
+        fails(r, lone_append(5, 3, 1, NULL, 0), ERR_CORRUPT);
+        fails(r, beat, ERR_CORRUPT);
+        raft_destroy(r);
+    }
+}
+
+T_MAIN(T(a_leader_that_contradicts_a_committed_entry_is_an_error_and_changes_nothing),
+       T(a_member_that_others_had_better_lead_stands_later_but_stands),
        T(a_message_for_or_from_somebody_else_is_refused), T(an_unknown_type_is_refused),
        T(numbers_that_no_log_reaches_are_refused),
        T(entries_must_be_consecutive_with_terms_that_do_not_fall),
