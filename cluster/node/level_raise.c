@@ -9,6 +9,9 @@
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/node/session.h"
 
+/* A first member that has never been met holds the level back for so long. */
+#define LATE_MEMBER_MS 10000
+
 /* The newest level that all clients of this node speak, also those without a session. */
 static unsigned clients_speak(const struct node *n)
 {
@@ -80,6 +83,23 @@ static bool all_known(const struct node *n, const raft_id *ids, unsigned count)
     return true;
 }
 
+/* Every node that was added has a record; a first member gets one when it is drained or moved. */
+static bool is_first_member(const struct group *g, uint32_t id)
+{
+    const struct node_config *file = &g->node->config;
+    for (unsigned i = 0; i < file->n_peers && !file->join; i++)
+        if (file->peers[i].id == id)
+            return true;
+    return !kv_node(g->kv, id);
+}
+
+/* Such a member has no data that an older program would have to read. */
+static bool is_late(const struct group *g, const struct peer *p)
+{
+    return p->incarnation == 0 && g->node->now - p->missed_at > TICKS(LATE_MEMBER_MS) &&
+           is_first_member(g, p->id);
+}
+
 /* The newest level that all members and their clients speak; 0: it is not known. */
 static unsigned members_speak(const struct group *g)
 {
@@ -98,6 +118,8 @@ static unsigned members_speak(const struct group *g)
                 level = MIN(level, p->link->level);
             continue;
         }
+        if (is_late(g, p))
+            continue;
         if (!p->link || n->now - p->heard_at > n->config.election_ticks)
             return 0;
         level = MIN(level, MIN(p->link->level, p->clients_speak));

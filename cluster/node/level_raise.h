@@ -4,7 +4,8 @@
  * one when all speak it.
  *
  * "All" means
- *   - every member, learners too: each must be linked, and heard just now;
+ *   - every member, learners too: each must be linked, and heard just now. But a first member that
+ *     has never been met is awaited for 10 s only, or a new cluster would lack most features;
  *   - a node that has a record but is not in the configuration, because it is half added or half
  *     removed: only while it is linked;
  *   - every client that is connected to any member: they tell each other, for any of them may lead

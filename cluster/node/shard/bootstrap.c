@@ -16,8 +16,8 @@
 #define PATIENCE_MS 10000
 #define ASK_MS      2000
 #define AGAIN_MS    1000
-/* Zones are recorded only once all nodes have been up (LEVEL_6), and groups that are made without
- * them would have to move again. So a leader that has a zone waits longer. */
+/* A zone is recorded only once its node has been up (LEVEL_6), and groups that are made without
+ * zones would have to move again. So a leader that has a zone waits longer. */
 #define ZONES_PATIENCE_MS 600000
 
 /* Does a leader of the group answer? */
@@ -193,6 +193,16 @@ static void make_one(struct bootstrap *b, uint32_t gid, const struct node_set *m
     b->told = true;
 }
 
+static bool all_met(struct node *n, const struct hosts *hosts)
+{
+    for (unsigned i = 0; i < hosts->n; i++) {
+        const struct peer *p = peer_find(n, hosts->ids[i]);
+        if (p && p->incarnation == 0)
+            return false;
+    }
+    return true;
+}
+
 static bool waits_for_zones(struct bootstrap *b)
 {
     struct node *n = b->group->node;
@@ -201,7 +211,8 @@ static bool waits_for_zones(struct bootstrap *b)
     zone_list(n, &zones);
     if (!n->config.zone && zones.n == 0)
         return false;
-    if (node_level(n) >= LEVEL_6) /* a node that has no record by then has no zone */
+    /* A node that has been up, and has no record by then, has no zone. */
+    if (node_level(n) >= LEVEL_6 && all_met(n, &hosts))
         b->zones_due = MIN(b->zones_due, n->now + TICKS(PATIENCE_MS));
     for (unsigned i = 0; i < hosts.n; i++)
         if (!zones_name(&zones, hosts.ids[i]))

@@ -325,7 +325,20 @@ TEST(a_group_that_an_operator_made_is_taken_as_it_is)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_new_cluster_has_the_groups_of_its_configuration_and_they_share_the_shards),
+TEST(the_first_groups_wait_for_the_zone_of_a_late_node_although_the_level_rises)
+{
+    struct cluster *c =
+        cluster_create(&(struct cluster_options){.n = 3, .groups = 3, .zones = {"a", "b", "c"}});
+    cluster_kill(c, 3);
+    cluster_run(c, 60000 / TICK_MS);
+    assert_int_equal(n_made(c), 0);
+    cluster_start(c, 3);
+    assert_bootstrapped(c, 3);
+    cluster_destroy(c);
+}
+
+T_MAIN(T(the_first_groups_wait_for_the_zone_of_a_late_node_although_the_level_rises),
+       T(a_new_cluster_has_the_groups_of_its_configuration_and_they_share_the_shards),
        T(replicas_are_spread_over_the_nodes),
        T(each_node_leads_one_of_as_many_groups_as_there_are_nodes),
        T(groups_of_a_cluster_of_one_or_two_nodes_have_as_many_replicas),

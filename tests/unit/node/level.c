@@ -90,6 +90,7 @@ TEST(a_member_that_is_away_keeps_the_level_down)
     cluster_kill(c, 3);
     upgrade(c, 1);
     upgrade(c, 2);
+    cluster_run(c, 10000 / TICK_MS); /* longer than one that was never met */
     stays_down(c);
     cluster_start(c, 3);
     EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
@@ -269,7 +270,22 @@ TEST(the_level_is_known_at_a_start)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_new_cluster_has_the_newest_level_at_once), T(a_lone_node_has_it_too),
+TEST(the_level_rises_without_a_first_member_that_was_never_met)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
+    cluster_kill(c, 3);
+    EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
+    c->options.level_max = LEVEL_7;
+    cluster_start(c, 3);
+    EVENTUALLY(c, cluster_logged(c, 3, "upgrade raftfs on this machine"));
+    c->options.level_max = 0;
+    upgrade(c, 3);
+    EVENTUALLY(c, has_all(c, 3));
+    cluster_destroy(c);
+}
+
+T_MAIN(T(the_level_rises_without_a_first_member_that_was_never_met),
+       T(a_new_cluster_has_the_newest_level_at_once), T(a_lone_node_has_it_too),
        T(the_level_rises_when_the_last_member_is_upgraded),
        T(a_member_that_is_away_keeps_the_level_down),
        T(a_learner_that_is_older_keeps_the_level_down),
