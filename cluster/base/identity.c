@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/codec.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/search.h"
 
@@ -39,12 +41,13 @@ static GString *text_of(const struct identity *id)
     GString *s = g_string_new(NULL);
     g_string_printf(s,
                     "raftfs-identity %d\ncluster %016" PRIx64 "\nnode %" PRIu32
-                    "\nincarnation %016" PRIx64 "\nvoters",
-                    IDENTITY_VERSION, id->cluster, id->node, id->incarnation);
+                    "\nincarnation %016" PRIx64 "%s",
+                    id->n_voters ? IDENTITY_VERSION : 1, id->cluster, id->node, id->incarnation,
+                    id->n_voters ? "\nvoters" : "");
     for (unsigned i = 0; i < id->n_voters; i++)
         g_string_append_printf(s, " %" PRIu32, id->voters[i]);
     g_string_append_c(s, '\n');
-    ASSERT(id->n_voters > 0 && s->len <= IDENTITY_BYTES_MAX);
+    ASSERT(s->len <= IDENTITY_BYTES_MAX);
     return s;
 }
 
@@ -54,6 +57,7 @@ int identity_write(const char *dir, const struct identity *id, struct errmsg *ms
     g_autofree char *fresh = g_strdup_printf("%s/identity.new", dir);
     g_autoptr(GString) text = text_of(id);
 
+    ASSERT(id->n_voters > 0);
     int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return errmsg_set(msg, err_from_errno(errno), "write %s: %s", fresh, strerror(errno));
@@ -146,7 +150,7 @@ static int parse(const char *text, struct identity *ret, uint64_t *ret_version)
     return 0;
 }
 
-int identity_read(const char *dir, struct identity *ret, struct errmsg *msg)
+static int read_identity_file(const char *dir, struct identity *ret, struct errmsg *msg)
 {
     g_autofree char *path = g_strdup_printf("%s/identity", dir);
     char text[IDENTITY_BYTES_MAX + 1] = "";
@@ -180,6 +184,83 @@ int identity_read(const char *dir, struct identity *ret, struct errmsg *msg)
     if (err < 0)
         return errmsg_set(msg, err, "%s is damaged: restore it from a backup, or replace this node",
                           path);
+    return 0;
+}
+
+/* The checksum also covers the cluster and the node, so that another node's file does not count. */
+static char *incarnation_text(const struct identity *id, uint64_t incarnation)
+{
+    uint8_t covered[20];
+    put_le64(covered, id->cluster);
+    put_le32(covered + 8, id->node);
+    put_le64(covered + 12, incarnation);
+    return g_strdup_printf("%016" PRIx64 " %08" PRIx32 "\n", incarnation,
+                           crc32c(0, covered, sizeof(covered)));
+}
+
+/* Returns that of DIR/incarnation if the file is valid, else that of `id`. */
+static uint64_t current_incarnation(const char *dir, const struct identity *id)
+{
+    g_autofree char *path = g_strdup_printf("%s/incarnation", dir);
+    g_autofree char *text = NULL;
+    if (!g_file_get_contents(path, &text, NULL, NULL))
+        return id->incarnation;
+    uint64_t drawn = g_ascii_strtoull(text, NULL, 16);
+    g_autofree char *valid = incarnation_text(id, drawn);
+    return drawn != 0 && strcmp(text, valid) == 0 ? drawn : id->incarnation;
+}
+
+int identity_read(const char *dir, struct identity *ret, struct errmsg *msg)
+{
+    int err = read_identity_file(dir, ret, msg);
+    if (err == 0)
+        ret->incarnation = current_incarnation(dir, ret);
+    return err;
+}
+
+/* Replaces the file atomically and durably. */
+static int replace_file(const char *dir, const char *name, const char *text, struct errmsg *msg)
+{
+    g_autofree char *path = g_strdup_printf("%s/%s", dir, name);
+    g_autofree char *fresh = g_strdup_printf("%s.new", path);
+    (void)unlink(fresh); /* An interrupted identity_write leaves it as a link to `path`. */
+    int fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    bool ok = fd >= 0 && write_synced(fd, text, strlen(text)) == 0 && rename(fresh, path) == 0 &&
+              sync_dir(dir) == 0;
+    int saved = errno;
+    if (fd >= 0)
+        close(fd);
+    return ok ? 0 : errmsg_set(msg, err_from_errno(saved), "write %s: %s", path, strerror(saved));
+}
+
+static bool is_absent(const char *dir, const char *name)
+{
+    g_autofree char *path = g_strdup_printf("%s/%s", dir, name);
+    struct stat st;
+    return lstat(path, &st) < 0 && errno == ENOENT;
+}
+
+int identity_start(const char *dir, uint64_t drawn, struct identity *ret, struct errmsg *msg)
+{
+    struct identity id = {0};
+    ASSERT(drawn != 0);
+    int err = read_identity_file(dir, &id, msg);
+    bool first = is_absent(dir, "wal") && is_absent(dir, "groups") && is_absent(dir, "members");
+    if (err == 0 && first) {
+        g_autofree char *text = incarnation_text(&id, drawn);
+        err = replace_file(dir, "incarnation", text, msg);
+    }
+    if (err < 0)
+        return err;
+    uint64_t current = first ? drawn : current_incarnation(dir, &id);
+    if (id.incarnation != current) {
+        id.incarnation = current;
+        g_autoptr(GString) text = text_of(&id);
+        err = replace_file(dir, "identity", text->str, first ? msg : NULL);
+        if (err < 0 && first) /* A node with data must start on a full disk, too. */
+            return err;
+    }
+    *ret = id;
     return 0;
 }
 

@@ -2,10 +2,11 @@
 /*
  * identity.h - which node of which cluster a data directory belongs to.
  *
- * DIR/identity is written once, when a cluster or a node is made (cluster/setup), and never by
+ * DIR/identity is created when a cluster or a node is made (cluster/setup), and never by
  * raftfsd: a daemon that finds none refuses to start, so an unmounted disk or a mistyped path
- * cannot become an empty voter. The incarnation is drawn at random with it; peers refuse another
- * one under a known node id, so a wiped and re-made directory cannot vote twice in one term.
+ * cannot become an empty voter. Peers refuse another incarnation under a known node id, so a wiped
+ * and re-made directory cannot vote twice in one term. The incarnation is drawn again at the first
+ * start, so that two copies of an unused directory differ, too.
  *
  * The file is text, one `key value` per line, in this order, and valid if and only if it is exactly
  *
@@ -17,6 +18,10 @@
  *
  * Format 1, which is still read, has no voters. They are the same in all directories of a cluster,
  * so a configuration whose peers were edited cannot make a second cluster out of a part of it.
+ *
+ * DIR/incarnation holds what the first start drew: 16 hex digits, a blank, 8 hex digits of a
+ * checksum, and a newline. If it is valid, it overrides DIR/identity, which an administrator may
+ * overwrite by copying the unused directory again. Releases up to 0.4.0 read only DIR/identity.
  *
  * DIR/lock is held with flock(2) as long as a raftfsd runs on the directory.
  *
@@ -43,6 +48,12 @@ NODISCARD int identity_write(const char *dir, const struct identity *id, struct 
 /* -ERR_NOT_FOUND: no identity; -ERR_FORMAT: newer; -ERR_CORRUPT: not what the rule above says;
  * -ERR_IO: unreadable. */
 NODISCARD int identity_read(const char *dir, struct identity *ret, struct errmsg *msg);
+/* Reads the identity for a node that holds the lock and is about to start. If the directory has none
+ * of wal, groups and members, `drawn` (random, not 0) durably becomes its incarnation; the node must
+ * then create one of them before it talks. Otherwise an outdated DIR/identity is corrected, if
+ * possible. Fails as identity_read does, or with the error of a write. */
+NODISCARD int identity_start(const char *dir, uint64_t drawn, struct identity *ret,
+                             struct errmsg *msg);
 /* -ERR_WRONG_CLUSTER unless the directory belongs to this cluster and node. */
 NODISCARD int identity_check(const char *dir, const struct identity *found, uint64_t cluster,
                              uint32_t node, struct errmsg *msg);

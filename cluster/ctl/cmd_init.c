@@ -44,6 +44,9 @@ static bool print_copies(const struct cluster_init *o, const char *dir)
         printf("Copy each node's files to its machine, at the same path. From n%u's machine:",
                o->nodes[0].id);
     printf("\n\n    cd %s\n%s\n", dir, commands->str);
+    if (o->fill)
+        printf("Then delete the data directories that you have copied from this machine: a node "
+               "that is later set up from such an old copy can lose writes.\n");
     return true;
 }
 

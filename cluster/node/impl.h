@@ -183,6 +183,7 @@ struct node {
     uint64_t freed_bytes;   /* removed on the nearly full disk, and not written again since */
     uint64_t reused_bytes;  /* of these so many are written again, and may not be flushed */
     bool met_before;        /* there was a file of members at the start */
+    bool started_empty;     /* admission.h: group 0 had no entry at the start */
     bool log_lost;          /* damage.h: groups that the log does not know may be old */
     uint64_t doubts_logged; /* damage.c: the log says so once n_logged is that much */
     char damage[400];       /* what is wrong with the log, found at this start */

@@ -23,7 +23,7 @@ node_lib = static_library('node',
   'member/clocks.c', 'member/drain.c', 'member/leader_move.c', 'member/leader_spread.c', 'member/leave.c', 'member/level.c',
   'balance/balancer.c', 'balance/move_batch.c', 'balance/disk_reports.c', 'balance/shard_sizes.c',
   'member/heal.c', 'member/heal_plan.c', 'member/zone.c',
-  'member/member_change.c', 'member/membership.c', 'member/met.c', 'member/replica_drop.c',
+  'member/member_change.c', 'member/membership.c', 'member/met.c', 'member/admission.c', 'member/quarantine.c', 'member/replica_drop.c',
   'member/records.c', 'member/replica_move.c', 'member/replicas.c', 'member/revoke.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, raft_dep, glib, threads])

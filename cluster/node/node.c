@@ -172,6 +172,7 @@ static int open_groups(struct node *n, struct wal_recovery *rec, struct errmsg *
     if (err < 0)
         return err;
     table_add(n, g);
+    n->started_empty = group_last_index(g) == 0;
     return replicas_open(n, rec, msg);
 }
 

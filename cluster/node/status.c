@@ -9,6 +9,7 @@
 #include "cluster/node/link/forward.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/route.h"
+#include "cluster/node/member/admission.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/membership.h"
@@ -29,7 +30,7 @@
 #include "cluster/node/wait.h"
 #include "cluster/store/wal/archive.h"
 
-#define COUNTERS 160 /* room for all of them */
+#define COUNTERS (160 + NODES_MAX) /* room for all of them */
 
 int serve_locate(struct conn *c, uint64_t id, struct bytes body)
 {
@@ -368,6 +369,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     if (n->env.more_counters)
         count += n->env.more_counters(n->env.ctx, ret + count, max - count);
     count = lost_values_counters(n, ret, count, max);
+    count = admission_counters(n, ret, count, max);
     count = reclaim_counters(n, ret, count, max);
     return fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
 }

@@ -17,6 +17,7 @@
 #include "cluster/base/msg.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/base/version.h"
+#include "cluster/node/member/quarantine.h"
 #include "cluster/raftfsd/guest_service.h"
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
@@ -200,6 +201,11 @@ static int check_identity(struct daemon *d, struct errmsg *msg)
         err = identity_check(c->data, &d->identity, c->cluster, c->node, msg);
     if (err == 0)
         err = identity_check_voters(c->data, &d->identity, voters, c->join ? 1 : n_voters, msg);
+    if (err == 0) {
+        struct disk *disk = disk_posix_create();
+        err = quarantine_check(disk, c->data, c->node, msg);
+        disk_posix_destroy(disk);
+    }
     return err;
 }
 
@@ -284,6 +290,8 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
         err = host_watch_parent(d->host, parent_fd, msg);
     for (unsigned i = 0; i < d->conf.n_listen && err == 0; i++)
         err = net_uv_bind(host_net(d->host), d->conf.listen[i], msg);
+    if (err == 0 && d->tls) /* The directories of a private store are only copied together. */
+        err = identity_start(d->conf.data, rng_next(&d->rng) | 1, &d->identity, msg);
     if (err == 0)
         err = start_node(d, msg);
     if (err == 0)

@@ -143,11 +143,22 @@ static void end_removed_run(struct sim *s, struct event *e)
     host_restart_later(sn, rng_below(&s->rng, SEC(2)));
 }
 
+/* It is still a member. Starting it again, without quarantine_check, tests more refusals. */
+static void end_refused_run(struct sim *s, struct event *e)
+{
+    host_stop(e->node, END_KILLED);
+    host_restart_later(e->node, rng_below(&s->rng, SEC(2)));
+}
+
 static void env_removed(void *ctx, const char *text)
 {
     struct sim_node *sn = ctx;
     trace_line(sn->sim, "n%u ends: %s", sn->id, text);
     check_conf_told(sn);
+    if (!check_conf_removed(sn->sim, sn->id)) {
+        sim_post_node(sn, EVENT_NEW(struct event, end_refused_run), US(1));
+        return;
+    }
     sn->told = true;
     sn->sim->counters.nodes_told++;
     sim_post_node(sn, EVENT_NEW(struct event, end_removed_run), US(1));

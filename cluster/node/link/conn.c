@@ -268,6 +268,8 @@ static void on_frame(void *ctx, struct net_conn *nc, unsigned type, uint64_t id,
     }
     if (c->peer)
         c->peer->heard_at = n->now;
+    if (c->peer && type != MSG_status)
+        c->peer->admission = (struct peer_admission){.accepts_us = true};
     n->on_frame(c, type, id, body);
 }
 

@@ -4,6 +4,7 @@
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/forward.h"
 #include "cluster/node/link/incarnations.h"
+#include "cluster/node/member/admission.h"
 #include "cluster/node/member/level.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/met.h"
@@ -145,6 +146,7 @@ void peer_met(struct node *n, uint32_t id, uint64_t incarnation)
         return;
     if (p->incarnation) {
         node_log(n, LOG_WARN, "node %u first joined with another data directory", id);
+        p->admission.refused = p->link != NULL;
         end_links(n, p, -ERR_WRONG_CLUSTER, "it has another data directory than before");
     }
     p->incarnation = incarnation;
@@ -288,11 +290,13 @@ static int check_member(struct conn *c, const struct msg_hello *h, struct peer *
         return errmsg_set(msg, -ERR_WRONG_CLUSTER, "expected node %u at %s, found node %u",
                           c->peer->id, c->peer->address, h->node);
     bool known = p->incarnation && !is_guest(p);
-    if ((logged && logged != h->incarnation) || (known && p->incarnation != h->incarnation))
+    if ((logged && logged != h->incarnation) || (known && p->incarnation != h->incarnation)) {
+        p->admission.refused = true;
         return errmsg_set(msg, -ERR_WRONG_CLUSTER,
                           "node %u has another data directory than before; remove the node and add "
                           "it under a new id",
                           h->node);
+    }
     /* After a power loss the third node may still have a link to the process before. */
     if (c == p->path.attempt && c->via && h->started != p->path.started)
         return errmsg_set(msg, -ERR_UNREACHABLE, "node %u has restarted, and needs no detour",
@@ -404,6 +408,7 @@ void peer_told(struct conn *c, struct bytes status)
         membership_end(n);
     if (m.status == ERR_LOCKED)
         told_of_twin(n, &m);
+    admission_told(n, c->peer, &m);
 }
 
 void peer_closed(struct conn *c)

@@ -41,6 +41,13 @@ struct peer_clock {
     int64_t distance;  /* from our monotonic clock */
 };
 
+/* What a member and this node make of each other's data directory (member/admission.h). */
+struct peer_admission {
+    bool accepts_us; /* It has sent more than a hello and a status, which a refusal has, too. */
+    bool refuses_us; /* Since the last such frame, it has refused our incarnation. */
+    bool refused;    /* Since the last such frame, we have refused its incarnation. */
+};
+
 struct peer {
     uint32_t id;
     const char *address;  /* "" for a guest */
@@ -57,6 +64,7 @@ struct peer {
     /* The newest feature level that all clients of this peer speak, as it told us, and that all of
      * ours speak, as we told it; both on this link, 0: not yet (level_raise.c). */
     unsigned clients_speak, told_clients_speak;
+    struct peer_admission admission;
     struct peer_clock clock;
     struct peer_reroute path;
     struct outbox outbox; /* the messages that wait for it */
@@ -85,8 +93,8 @@ const char *peer_address(const struct node *n, const struct peer *p, bool by_fil
 /* A hello arrived on c: 0 and c is greeted, or an error with text for both sides. */
 NODISCARD int peer_greet(struct conn *c, const struct msg_hello *hello, struct errmsg *msg);
 void peer_closed(struct conn *c);
-/* A member sent a status that answers no request: it refuses this node (ERR_REMOVED, ERR_LOCKED),
- * or complains, and has logged why. */
+/* A member sent a status that answers no request: it refuses this node (ERR_REMOVED, ERR_LOCKED,
+ * ERR_WRONG_CLUSTER), or complains, and has logged why. */
 void peer_told(struct conn *c, struct bytes status);
 
 void peer_send_raft(struct node *n, uint32_t gid, const struct raft_msg *m);

@@ -2,9 +2,11 @@
 /* A replica's life: what it finds on disk at start, its clock, the requests it takes. */
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
+#include "cluster/node/member/admission.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/quarantine.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/catchup.h"
@@ -336,7 +338,7 @@ static void campaign_at_start(struct group *g)
     const struct raft_conf *conf = raft_get_conf(g->raft);
     if (g->leader_seen || group_is_alone(g) || g->damaged || others_should_lead(n))
         return;
-    if (!peers_reach_majority(n, conf)) {
+    if (!peers_reach_majority(n, conf) || admission_is_pending(n)) {
         g->campaign_at = 0;
         return;
     }
@@ -360,7 +362,8 @@ void group_tick(struct group *g)
     raft_hold_back(g->raft, g->damaged || others_should_lead(g->node));
     thrift_trial_tick(&g->trial);
     raft_be_thrifty(g->raft, thrift_trial_way(&g->trial));
-    raft_tick(g->raft);
+    if (!admission_is_pending(g->node))
+        raft_tick(g->raft);
     if (beat_is_due(g->node))
         raft_beat(g->raft);
     campaign_at_start(g);
@@ -450,8 +453,16 @@ void group_step(struct group *g, const struct raft_msg *m)
         return;
     if (m->type == RAFT_APPEND && m->n_entries > 0 && upkeep_must_wait(g))
         return; /* like a lost message: the leader sends the entries again */
+    if ((m->type == RAFT_PREVOTE || m->type == RAFT_VOTE) && admission_is_pending(g->node))
+        return;
     group_clock(g);
-    if (raft_step(g->raft, m) < 0)
+    int err = raft_step(g->raft, m);
+    if (err == -ERR_CORRUPT) {
+        node_log(g->node, LOG_ERROR, "diverged gid=%u leader=%u term=%" G_GUINT64_FORMAT, g->gid,
+                 m->from, m->term);
+        quarantine_enter(g->node, QUARANTINE_DIVERGED);
+    }
+    if (err < 0)
         return;
     g->node->counters.raft_received++;
     group_touch(g);

@@ -199,7 +199,93 @@ TEST(a_directory_is_locked_until_its_holder_lets_go)
     close(second);
 }
 
-T_MAIN(T(an_identity_is_read_back_as_written), T(an_identity_is_never_replaced),
+static uint64_t start(const char *dir, uint64_t drawn)
+{
+    struct errmsg msg;
+    struct identity id;
+    T_OK_MSG(identity_start(dir, drawn, &id, &msg), &msg);
+    return id.incarnation;
+}
+
+static uint64_t incarnation_in(const char *dir)
+{
+    struct identity id;
+    T_OK(identity_read(dir, &id, NULL));
+    return id.incarnation;
+}
+
+TEST(the_first_start_draws_an_incarnation_that_older_programs_read_too)
+{
+    const char *const dirs[] = {put_image("identity-v1"), put_image("identity-v2")};
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
+        assert_int_equal(start(dirs[i], 11), 11);
+        t_shell("rm %s/incarnation", dirs[i]);
+        assert_int_equal(incarnation_in(dirs[i]), 11);
+    }
+}
+
+TEST(a_directory_with_any_trace_of_use_keeps_its_incarnation)
+{
+    static const char *const traces[] = {"wal", "groups", "members"};
+    for (size_t i = 0; i < ARRAY_LEN(traces); i++) {
+        const char *dir = write_mine();
+        t_write_file(t_path(dir, traces[i]), "", 0);
+        assert_int_equal(start(dir, 11), mine.incarnation);
+    }
+}
+
+TEST(a_first_start_that_was_interrupted_at_any_step_draws_again)
+{
+    const char *done = write_mine();
+    static const char *const leftovers[] = {
+        ": >incarnation.new",
+        "cp $finished/incarnation .",
+        "cp $finished/incarnation . && : >identity.new",
+        "cp $finished/* .",
+    };
+    start(done, 11);
+    for (size_t i = 0; i < ARRAY_LEN(leftovers); i++) {
+        const char *dir = write_mine();
+        t_shell("finished=%s && cd %s && %s", done, dir, leftovers[i]);
+        assert_int_equal(start(dir, 12), 12);
+        assert_int_equal(incarnation_in(dir), 12);
+    }
+}
+
+TEST(an_identity_that_is_copied_again_is_overruled_and_corrected)
+{
+    const char *dir = write_mine();
+    start(dir, 11);
+    t_shell("mkdir %s/groups && cp %s/identity %s", dir, write_mine(), dir);
+    assert_int_equal(incarnation_in(dir), 11);
+    assert_int_equal(start(dir, 12), 11);
+    t_shell("rm %s/incarnation", dir);
+    assert_int_equal(incarnation_in(dir), 11);
+}
+
+TEST(a_used_directory_starts_even_if_its_identity_cannot_be_corrected)
+{
+    const char *dir = write_mine();
+    start(dir, 11);
+    t_shell("cd %s && mkdir groups identity.new && cp %s/identity .", dir, write_mine());
+    assert_int_equal(start(dir, 12), 11);
+}
+
+TEST(a_damaged_incarnation_does_not_count)
+{
+    const char *dir = write_mine();
+    start(dir, 11);
+    t_shell("sed -i s/^0/1/ %s/incarnation", dir);
+    assert_int_equal(incarnation_in(dir), 11);
+}
+
+T_MAIN(T(the_first_start_draws_an_incarnation_that_older_programs_read_too),
+       T(a_directory_with_any_trace_of_use_keeps_its_incarnation),
+       T(a_first_start_that_was_interrupted_at_any_step_draws_again),
+       T(an_identity_that_is_copied_again_is_overruled_and_corrected),
+       T(a_used_directory_starts_even_if_its_identity_cannot_be_corrected),
+       T(a_damaged_incarnation_does_not_count),
+       T(an_identity_is_read_back_as_written), T(an_identity_is_never_replaced),
        T(what_a_crash_left_half_written_is_in_nobodys_way), T(an_absent_identity_asks_for_the_disk),
        T(a_text_that_is_not_exactly_an_identity_is_damaged), T(a_newer_format_is_told_from_damage),
        T(the_images_of_all_formats_are_read), T(an_identity_is_written_as_the_image_says),

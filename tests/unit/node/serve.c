@@ -277,15 +277,17 @@ TEST(a_data_directory_made_anew_under_an_old_id_is_refused)
     EVENTUALLY(c, cluster_leader(c) != 0);
     cluster_kill(c, 2);
     cluster_wipe(c, 2);
+    cluster_cut(c, 2, 3, true); /* The first refusal ends it. */
     cluster_start(c, 2);
     cluster_run(c, 200);
     T_CONTAINS(c->nodes[0].log->str, "another data directory");
     g_string_truncate(c->nodes[0].log, 0);
     cluster_kill(c, 1);
     cluster_start(c, 1);
+    cluster_start(c, 2);
     cluster_run(c, 200);
     T_CONTAINS(c->nodes[0].log->str, "another data directory");
-    assert_int_equal(cluster_status(c, 2).applied, 0);
+    assert_null(c->nodes[1].node);
     cluster_destroy(c);
 }
 
