@@ -14,6 +14,7 @@
 #include "cluster/survey/health/health_jobs.h"
 #include "cluster/survey/health/health_pages.h"
 #include "cluster/survey/health/health_redundancy.h"
+#include "cluster/survey/health/health_refused.h"
 #include "cluster/survey/health/health_scrub.h"
 #include "cluster/survey/health/health_zones.h"
 #include "cluster/survey/older_mounts.h"
@@ -223,7 +224,7 @@ static int worst_first(const void *a, const void *b)
 
 void health_judge(const struct health_view *v, GArray *ret)
 {
-    if (judge_revoked(v, ret))
+    if (judge_revoked(v, ret) || health_refused_majority(v, ret))
         return;
     /* Its findings move to `ret`, so it frees none. */
     g_autoptr(GArray) first = g_array_new(FALSE, FALSE, sizeof(struct finding));

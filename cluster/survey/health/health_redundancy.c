@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_redundancy.h"
 
 #include "cluster/survey/detours.h"
+#include "cluster/survey/health/health_refused.h"
 #include "cluster/survey/health/health_zones.h"
 #include "cluster/survey/health/unready.h"
 
@@ -113,6 +114,8 @@ static void judge_presence(const struct health_view *v, unsigned i, GArray *firs
 {
     const struct status_node *n = &v->nodes[i];
     const struct member *m = member_find(v->members, n->node);
+    if (health_refused_node(v, n->node, is_needed(v, n->node) ? first : rest))
+        return;
     if (is_half_member(v, n->node)) {
         findings_add(rest, HEALTH_WELL, "half-member", n->node,
                      "n%u is being added or removed; if that command was interrupted, repeat it",

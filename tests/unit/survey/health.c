@@ -230,7 +230,33 @@ TEST(full_disks_stop_no_writes_in_a_group_without_shards)
     finds(&p, "degraded\nn1" IS_FULL "n2" IS_FULL);
 }
 
-T_MAIN(T(full_disks_stop_no_writes_in_a_group_without_shards),
+TEST(a_refused_node_is_to_be_replaced)
+{
+    struct play p;
+    begin(&p);
+    falls_silent(&p, 3);
+    p.counters[1][3] = (struct counter){bytes_str("refuses_n3"), 1};
+    finds(&p, "degraded\n"
+              "n3 is refused by n2, because it came back with another data directory; mount the "
+              "right disk there, or if that is lost: raftfsctl node replace n3 nID=HOST:PORT\n"
+              "group 0 stops if one more of its nodes fails\n");
+}
+
+TEST(the_survivor_of_a_refused_majority_is_to_be_rescued_even_while_it_is_down)
+{
+    struct play p;
+    begin(&p);
+    falls_silent(&p, 3);
+    p.counters[0][3] = p.counters[1][3] = (struct counter){bytes_str("refused_by_n3"), 1};
+    finds(&p, "not serving\n"
+              "n3 refuses n1, n2, which came back with another data directory; keep that of n3, "
+              "which has the earlier files. Stop n1, n2, and check that the right disks are "
+              "mounted; if a majority is lost, make a new cluster from n3: raftfsctl rescue\n");
+}
+
+T_MAIN(T(a_refused_node_is_to_be_replaced),
+       T(the_survivor_of_a_refused_majority_is_to_be_rescued_even_while_it_is_down),
+       T(full_disks_stop_no_writes_in_a_group_without_shards),
        T(a_cluster_without_findings_is_well), T(with_one_node_down_no_other_may_fail),
        T(a_drained_node_is_to_be_resumed_and_started_if_it_is_down),
        T(without_a_majority_the_nodes_to_start_come_first), T(a_disk_is_named_before_it_is_full),
