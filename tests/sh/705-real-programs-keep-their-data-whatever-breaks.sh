@@ -23,7 +23,7 @@ PATH=$PATH:/usr/sbin:$bin/../redis/usr/bin:$top/build/redis/usr/bin
 ! runs redis || redis-server --version >/dev/null 2>&1 || skip "no Redis"
 ! runs ext4 || [ -w /dev/loop-control ] || skip "no loop devices"
 
-seed=${RAFTFS_SEED:-$(printf %d "0x$(printf %.4s "${RAFTFS_DRAW:-$$}")")}
+seed=$RAFTFS_SEED
 # The short form has no time for the slow faults.
 [ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,quota,node,failover,remount '')}"
 : "${RAFTFS_FAULTS:=$(by_tier 15 150)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"

@@ -181,7 +181,7 @@ class Injector:
         self.aim()
         for disk in disks:
             eventually(lambda: resize(disk, shutil.disk_usage(disk).used + left))
-        self.await_refusals(15)
+        self.await_refusals(20)
         for disk in disks:
             resize(disk, size)
         eventually(lambda: require(os.statvfs(self.mount.point).f_bavail, "the mount shows a full disk"))
@@ -194,6 +194,6 @@ class Injector:
         used = shutil.disk_usage(other.top).used
         self.aim()
         os.setxattr(other.top, limit, b"%d" % max(1, used - self.random.choice((0, MIB // 4, used))))
-        self.await_refusals(4)
+        self.await_refusals(8)
         os.removexattr(other.top, limit)
         time.sleep(1)  # other mounts apply a limit for so long

@@ -58,6 +58,7 @@ class Service:
             self.commits += 1
         elif event in ("error", "busy"):
             self.errors += 1
+            self.lane.count(self.lane.fault, event)
             self.last_error, self.is_busy = text, event == "busy"
         elif event == "exit":
             self.exits += not self.is_busy
