@@ -15,7 +15,7 @@ from report import eventually, require
 
 # A session takes 30 seconds to time out, so those faults are rare.
 WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 1, "timeout-rival": 1,
-           "node": 3, "all-nodes": 1, "failover": 5, "full-disk": 2, "quota": 3}
+           "rival": 1, "node": 3, "all-nodes": 1, "failover": 5, "full-disk": 2, "quota": 3}
 RIVALS = "sqlite-delete", "sqlite-truncate", "sqlite-persist"
 GUEST_TIMEOUT_SECONDS = 65  # after which a node has certainly given up a silent guest
 
@@ -110,6 +110,12 @@ class Injector:
         for owner, rival in zip(owners, rivals):
             if rival.wrong:
                 owner.wrong = f"seen by the rival: {rival.wrong}"
+
+    def rival(self):
+        self.aim(RIVALS)
+        self.release()
+        with self.rivals(RIVALS):
+            pass
 
     def evict(self, rivals=()):
         sessions = eventually(self.own_sessions)
