@@ -436,7 +436,9 @@ static int let_go(struct vnode *vn, const struct range *want)
     unlock_ended(vn, want);
     if (rc == 0 && !holds)
         forget_locker(vn, want, mark);
-    return rc ? rc : flushed;
+    /* Only the last unlock reports the flush. After the failure of an earlier one, SQLite believes
+     * that it still has its write lock, and reads past a journal that it should roll back. */
+    return rc || holds ? rc : flushed;
 }
 
 int volume_setlk(struct volume *v, fs_ino ino, const struct volume_lock *lock, bool wait)
