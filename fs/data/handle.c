@@ -5,7 +5,7 @@
  * - The next write reports it, once. Errors are not permanent, or one full disk would end a log for good.
  * - Every close reports it until a write or fsync has: the close may be that of a child, which ignores it.
  * - The next fsync reports it whoever else has, because repeating a failed write does not fill the hole.
- * - A write of a mapping's page reports to the kernel alone, so its failure stays until an fsync.
+ * - No program sees the write of a mapping's page, so its failure stays until an fsync.
  *
  * As on Linux, a handle that is opened later inherits a loss of data that no fsync has reported yet. What a
  * report means for reads and renames of the file is in fs/saved/marks.h.
@@ -148,6 +148,9 @@ void file_note_lost_page(struct volume_file *f, uint64_t off, size_t n, int erro
                                       .version = vn->last.data_version + (error == -EIO),
                                       .written_ns = clock_wall_ns()};
     vnode_lose_writes(vn, vn->unsynced ? vn->error : error, lost);
+    /* The kernel may have chosen the handle of any mapping, so the others report it, too. */
+    f->errors_seen += f->errors_seen == vn->errors;
+    vn->errors++;
     file_save(f);
     vnode_save(vn);
     pthread_mutex_unlock(&vn->lock);

@@ -264,6 +264,10 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
             n = write_direct(&r, h, p, size, (uint64_t)off, fi->flags & O_APPEND);
         else
             n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
+        /* The volume reports a lost page itself. If the kernel knew, it would fail the next fsync
+         * without sending it, and the mark would not learn of that report. */
+        if (fi->writepage && n < 0)
+            n = (int64_t)size;
     }
     if (n < 0) {
         request_error(&r, (int)n);

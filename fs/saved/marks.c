@@ -174,6 +174,13 @@ void marks_add(struct marks *m, uint64_t ino, const struct saved_writes *lost)
                 lost->from, ino);
 }
 
+/* SQLite discards its mapped NAME-shm by a truncation to 3 bytes, which it never reads. With the
+ * mark, each start of its program would end in SIGBUS. */
+static bool resets_sqlite_index(const mark *r, uint64_t size)
+{
+    return size == 3 && r->lost.size % KIB(4) == 0;
+}
+
 void marks_truncated(struct marks *m, uint64_t ino, uint64_t size, bool revocable)
 {
     mark *r = lock_current(m, ino);
@@ -183,7 +190,7 @@ void marks_truncated(struct marks *m, uint64_t ino, uint64_t size, bool revocabl
     if (revocable) {
         r->truncated = true;
         r->sealed = false;
-    } else if (size <= r->lost.from) {
+    } else if (size <= r->lost.from || resets_sqlite_index(r, size)) {
         erase(r);
     } else if (r->lost.size) {
         r->lost.size = size;

@@ -201,6 +201,34 @@ TEST(a_truncation_ends_the_mark_only_if_it_cuts_off_all_that_was_lost)
     pair_end(&w);
 }
 
+TEST(sqlite_can_reset_an_index_that_has_lost_a_mapped_page)
+{
+    static const char page[KIB(4)] = "index";
+    struct pair w = pair_with_file(O_RDWR);
+    fake_fail_write(w.a.client, 1, -ERR_NO_SPACE);
+    T_ERRNO(ENOSPC, (int)volume_write(w.f, page, sizeof(page), 0, NULL));
+    resize(w.a.v, w.ino, 3);
+    resize(w.a.v, w.ino, sizeof(page));
+    assert_false(is_unreadable(&w));
+    pair_end(&w);
+}
+
+/* SQLite would go on as if it had the lock. */
+TEST(an_unlock_that_leaves_other_locks_does_not_fail_for_its_flush)
+{
+    struct pair w = after_loss(O_RDWR, REFUSED_PAGE);
+    struct volume_lock l = {.owner = 1, .end = 1, .type = F_WRLCK};
+    T_OK(volume_setlk(w.a.v, w.ino, &l, false));
+    l.type = F_UNLCK;
+    for (l.end = 0; l.end < 2; l.end++) {
+        (void)!volume_file_usable(w.f);
+        put(w.f, "x", 0);
+        fake_fail_write(w.a.client, 1, -ERR_NO_SPACE);
+        assert_int_equal(volume_setlk(w.a.v, w.ino, &l, false), l.end ? -ENOSPC : 0);
+    }
+    pair_end(&w);
+}
+
 TEST(a_rewrite_ends_the_mark_unless_it_is_rolled_back)
 {
     for (int fits = 0; fits < 2; fits++) {
@@ -253,6 +281,8 @@ T_MAIN(T(no_call_shows_a_lost_write_as_old_data_or_as_the_end_of_the_file),
        T(output_with_a_failed_write_replaces_no_file_even_after_its_mark_has_ended),
        T(resume_reports_all_losses), T(a_later_change_by_another_mount_is_a_report),
        T(a_truncation_ends_the_mark_only_if_it_cuts_off_all_that_was_lost),
+       T(sqlite_can_reset_an_index_that_has_lost_a_mapped_page),
+       T(an_unlock_that_leaves_other_locks_does_not_fail_for_its_flush),
        T(a_rewrite_ends_the_mark_unless_it_is_rolled_back),
        T(a_deleted_file_keeps_its_mark_until_it_is_closed),
        T(with_too_many_marks_none_is_forgotten_and_no_write_is_buffered))
