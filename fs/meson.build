@@ -41,7 +41,7 @@ fs_dep = declare_dependency(
 # The files of guests, for nodes.
 guest_lib = static_library('guest',
   'guest/attr.c', 'guest/binding.c',
-  'guest/fence.c', 'guest/files.c', 'guest/guest.c', 'guest/handles.c', 'guest/handover.c', 'guest/inodes.c', 'guest/locks.c',
+  'guest/fence.c', 'guest/file_state.c', 'guest/files.c', 'guest/guest.c', 'guest/handles.c', 'guest/handover.c', 'guest/inodes.c', 'guest/locks.c',
   'guest/names.c', 'guest/permissions.c', 'guest/privilege.c', 'guest/request.c', 'guest/subtree.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, glib, threads])

@@ -29,8 +29,11 @@ static void close_volume(struct guest_service *s)
 static int open_files(struct guest_service *s, struct errmsg *msg)
 {
     const struct volume_caller founder = {.uid = s->founder_uid, .gid = s->founder_gid};
-    const struct volume_options o = {
-        .client = s->client, .cache = s->cache, .founder = &founder, .existing = !s->may_found};
+    const struct volume_options o = {.client = s->client,
+                                     .cache = s->cache,
+                                     .founder = &founder,
+                                     .existing = !s->may_found,
+                                     .no_marks = true /* each guest keeps its own */};
     struct client_cancel never; /* patience counts only with one */
     int r = client_cancel_init(&never);
     if (r < 0)

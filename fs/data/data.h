@@ -206,6 +206,13 @@ NODISCARD int vnode_await_usable(struct vnode *vn, const struct inode *n);
 void data_expire_marks(struct volume *v); /* call it periodically; it sends no request */
 /* The user accepts all losses, as by an fsync of each file and volume_resume. */
 NODISCARD int data_resume(struct volume *v);
+/* What has become of a file's buffered writes, for callers that keep their own marks. It sends no request. */
+struct buffer_state {
+    uint64_t losses; /* rises with each loss; comparable only while the file stays open */
+    struct saved_writes unstored;
+    bool rolled_back; /* the last rewrite was */
+};
+struct buffer_state inode_buffer_state(struct volume *v, fs_ino ino);
 /* marks_list, without the files that turn out by until_ns to be deleted. The caller frees it. */
 GArray *data_list_marks(struct volume *v, uint64_t until_ns);
 

@@ -175,6 +175,20 @@ int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces)
     return rc ? rc : marks_check_name(volume_marks(v), ino, replaces);
 }
 
+struct buffer_state inode_buffer_state(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    if (!vn)
+        return (struct buffer_state){0};
+    pthread_mutex_lock(&vn->lock);
+    const struct buffer_state state = {
+        .losses = vn->errors + vn->lost,
+        .unstored = vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY),
+        .rolled_back = vn->rollback.state == ROLLBACK_RESTORED};
+    pthread_mutex_unlock(&vn->lock);
+    return state;
+}
+
 GArray *data_list_marks(struct volume *v, uint64_t until_ns)
 {
     g_autoptr(GArray) inos = marks_list(volume_marks(v), false);

@@ -215,10 +215,12 @@ int op_write(struct op *r)
     op_take_verdict(r, CAP_FSETID, !(in->write_flags & FUSE_WRITE_KILL_SUIDGID));
     if (!mapped)
         volume_file_set_flags(h->file, guest_flags_decode(in->flags));
+    const struct guest_file_state before = file_state_of(r, r->ino);
     int64_t n =
         volume_write_piece(h->file, r->data.p, r->data.n, in->offset, mapped ? NULL : &r->who);
     if (n < 0)
         return handle_keep_loss(r, h, (int)n);
+    r->before_write = before;
     out.size = (uint32_t)n;
     op_answer(r, &out, sizeof(out));
     return 0;

@@ -242,12 +242,14 @@ void guests_serve(struct guests *all, uint64_t key, uint64_t mount,
         op_begin(&r);
         rc = execute(&r);
         op_end(&r);
-        guest_unref(g);
+    }
+    finish_answer(&r, begin, rc);
+    if (r.guest) {
+        file_state_append(&r, begin);
+        guest_unref(r.guest);
     }
     if (silent)
         answer->n = begin;
-    else
-        finish_answer(&r, begin, rc);
 }
 
 void guests_take_evictions(struct guests *all, uint64_t key, uint64_t mount, struct enc *ret)

@@ -4,7 +4,7 @@
  * passes the list to the next node (GUEST_REOPEN). That node trusts nothing in it, and checks each
  * file like an open by name.
  *
- * A file is left out, and returns EIO from then on, if the move would not be transparent: its fsync
+ * A file is not reopened, and returns EIO from then on, if the move would not be transparent: its fsync
  * has a loss to report, or has just reported one in a reply that the mount may have missed; it has no
  * name; or the mount holds a lock on it. Locks do not move, because another mount could take one in
  * between. They belong to processes, so it does not matter through which handle one was taken.
@@ -17,11 +17,11 @@ static void hand_over(struct op *r, struct handle *h)
     pthread_mutex_lock(&r->guest->all->lock);
     const bool has_failed = h->error != 0;
     pthread_mutex_unlock(&r->guest->all->lock);
-    if (h->file && (handle_sync(r, h) < 0 || has_failed || locks_held(r->guest, h->ino)))
+    if (h->file && (handle_sync(r, h) < 0 || has_failed))
         return;
     const struct location at = inode_location(r->guest, h->ino);
     const struct guest_open_file file = {.handle = h->number,
-                                         .ino = h->ino,
+                                         .ino = locks_held(r->guest, h->ino) ? 0 : h->ino,
                                          .dir = at.dir,
                                          .flags = guest_flags_encode((uint32_t)h->flags),
                                          .name_len = (uint32_t)strlen(at.name)};

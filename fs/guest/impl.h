@@ -46,6 +46,8 @@ struct guest {
     uint16_t generation; /* the newest that a request had */
     uint16_t epoch;      /* of the binding; 0: there is none */
     struct guest_binding binding;
+    bool wants_states; /* GUEST_WANTS_STATES, in this generation: */
+    uint16_t states_generation;
     uint64_t heard_ns;
     struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
     GHashTable *inodes;         /* struct known */
@@ -104,7 +106,8 @@ struct op {
     long searched;              /* .. the directory entries that it has read */
     struct volume_ticket since; /* taken when it began, for volume_ref */
     struct volume_caller who;
-    uint64_t ticket; /* guests.lock: of the binding that it runs under, or 0 */
+    uint64_t ticket;                      /* guests.lock: of the binding that it runs under, or 0 */
+    struct guest_file_state before_write; /* of a WRITE that has succeeded */
     struct enc *answer;
     struct client_cancel cancel;
     bool cancels; /* `cancel` is initialized */
@@ -156,6 +159,12 @@ NODISCARD int binding_run(struct op *r);
 int op_bind(struct op *r);
 int op_settle(struct op *r);
 
+/* --- file_state.c --- */
+
+struct guest_file_state file_state_of(const struct op *r, fs_ino ino);
+/* After the reply, which starts at `begin` in r->answer, is complete. */
+void file_state_append(struct op *r, size_t begin);
+
 /* --- inodes.c --- */
 
 /* A name of a file. dir 0: none is known. */
@@ -176,6 +185,7 @@ void inode_found(struct op *r, const struct volume_attr *a);
 void inode_moved(struct guest *g, fs_ino ino, const struct location *to);
 struct location inode_location(struct guest *g, fs_ino ino);
 bool inode_is_open(struct guest *g, fs_ino ino);
+uint64_t inode_opening(struct guest *g, fs_ino ino); /* as in guest_file_state */
 void inode_forget(struct guest *g, uint64_t nodeid, uint64_t lookups);
 void inode_opened(struct guest *g, fs_ino ino); /* with the lock held, both */
 void inode_closed(struct guest *g, fs_ino ino);

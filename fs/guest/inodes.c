@@ -20,6 +20,7 @@ struct guest_inode {
     uint64_t lookups, used;
     uint64_t checked_ns, data_version; /* as of the last check that found it inside */
     unsigned opens;
+    uint64_t opening; /* as in guest_file_state, while it is open */
     bool is_directory;
     bool outside; /* a file that left the subtree: not searched again before a lookup */
     bool removed; /* it lost its last name inside */
@@ -143,13 +144,18 @@ struct location inode_location(struct guest *g, fs_ino ino)
     return at;
 }
 
-bool inode_is_open(struct guest *g, fs_ino ino)
+uint64_t inode_opening(struct guest *g, fs_ino ino)
 {
     pthread_mutex_lock(&g->all->lock);
     const struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
-    bool open = k && k->opens > 0;
+    const uint64_t opening = k && k->opens > 0 ? k->opening : 0;
     pthread_mutex_unlock(&g->all->lock);
-    return open;
+    return opening;
+}
+
+bool inode_is_open(struct guest *g, fs_ino ino)
+{
+    return inode_opening(g, ino) != 0;
 }
 
 static void drop_unused(struct guest *g, struct guest_inode *k)
@@ -175,8 +181,8 @@ void inode_opened(struct guest *g, fs_ino ino)
 {
     struct guest_inode *k = find(g, ino);
 
-    if (k)
-        k->opens++;
+    if (k && k->opens++ == 0)
+        k->opening = siphash24(&g->owners, bytes_of(&k->used, sizeof(k->used))) | 1;
 }
 
 void inode_closed(struct guest *g, fs_ino ino)

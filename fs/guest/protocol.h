@@ -108,6 +108,37 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
  * last successful FSYNC counts as neither told nor reported. */
 #define GUEST_REPLY_MISSED (1U << 16)
 
+/* Among the flags of a GETATTR or FLUSH of the mount's own: each reply that is about a file (guest_file_of) is to be
+ * followed by a guest_file_state, which the length in its header does not count. That lasts for this generation,
+ * because the next serving process may be of an older release. */
+#define GUEST_WANTS_STATES (1U << 17)
+
+/* As of the end of the request. It is zero if the mount does not have the file open on this node. */
+struct guest_file_state {
+    uint64_t opening; /* random, and constant for as long as it does */
+    uint64_t losses;  /* rises within an opening whenever buffered writes may be lost */
+    uint64_t from,
+        size; /* the lowest offset and the end of those that are buffered; size 0: none */
+    uint8_t rolled_back; /* the last rewrite was */
+    uint8_t locked;      /* by this mount */
+    uint8_t padding[6];
+};
+
+/* Its reply ends with a fuse_open_out. */
+static inline bool guest_opens_file(uint32_t opcode)
+{
+    return opcode == FUSE_OPEN || opcode == FUSE_CREATE || opcode == FUSE_TMPFILE;
+}
+
+/* Its arguments begin with the handle of a regular file. */
+static inline bool guest_names_handle(uint32_t opcode)
+{
+    return opcode == FUSE_READ || opcode == FUSE_WRITE || opcode == FUSE_FLUSH ||
+           opcode == FUSE_FSYNC || opcode == FUSE_RELEASE || opcode == FUSE_FALLOCATE ||
+           opcode == FUSE_LSEEK || opcode == FUSE_GETLK || opcode == FUSE_SETLK ||
+           opcode == FUSE_SETLKW;
+}
+
 /* --- the mount's own requests --- */
 
 enum guest_opcode {
@@ -116,7 +147,7 @@ enum guest_opcode {
      * forget. */
     GUEST_WATCH = 8192,
     /* Flushes all files and ends the mount on this node. No other request may be in flight. In:
-     * guest_leave_in. Out: a guest_open_file for each file that can be reopened elsewhere. */
+     * guest_leave_in. Out: a guest_open_file for each file whose writes are all stored. */
     GUEST_LEAVE,
     /* Reopens those files under the same handles, if this node finds that the guest is allowed to.
      * The reply is empty. */
@@ -162,7 +193,8 @@ struct guest_leave_in {
     uint32_t padding;
 };
 struct guest_open_file {
-    uint64_t handle, ino;
+    uint64_t handle;
+    uint64_t ino; /* 0: it must not be reopened */
     uint64_t dir; /* where a file was last seen */
     uint32_t flags;
     uint32_t name_len; /* the length of its name there, which follows */
@@ -173,6 +205,26 @@ struct guest_stamp {
     uint64_t stamp; /* changes with the contents; 0: the file cannot be used any more */
     uint64_t size;
 };
+
+/* Its reply begins with the fuse_entry_out of an inode that may be open. */
+static inline bool guest_finds_file(uint32_t opcode)
+{
+    return opcode == FUSE_LOOKUP || opcode == FUSE_CREATE || opcode == FUSE_TMPFILE ||
+           opcode == FUSE_LINK || opcode == GUEST_RELINK;
+}
+
+/* The inode whose contents, size or locks a request and its reply are about; or 0. The reply may be empty. */
+static inline uint64_t guest_file_of(const struct fuse_in_header *h, struct bytes reply)
+{
+    const size_t head = sizeof(struct fuse_out_header);
+
+    if (guest_finds_file(h->opcode))
+        return reply.n >= head + sizeof(struct fuse_entry_out) ? get_le64(reply.p + head) : 0;
+    const bool names_file = guest_names_handle(h->opcode) || h->opcode == FUSE_OPEN ||
+                            h->opcode == FUSE_GETATTR || h->opcode == STATX_OPCODE ||
+                            h->opcode == FUSE_SETATTR;
+    return names_file && h->nodeid != FUSE_ROOT_ID ? h->nodeid : 0;
+}
 
 /* Whether a request may change files or locks, or close a file. in: its fixed part, at any alignment. */
 static inline bool guest_has_effect(uint32_t opcode, const void *in)

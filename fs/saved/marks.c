@@ -7,6 +7,12 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 
+/* So many files are logged without a rate limit, because a guest has no other list of them. */
+#define MARKS_LOGGED 100
+#define MARK_MESSAGE                                                                               \
+    "a file gives EIO from byte %" PRIu64 " on (find MOUNTPOINT -inum %" PRIu64                    \
+    "); to use what is left of it, " MARK_REMEDY
+
 struct marks {
     struct saved *saved;
     pthread_mutex_t lock;
@@ -163,15 +169,16 @@ void marks_add(struct marks *m, uint64_t ino, const struct saved_writes *lost)
 {
     ASSERT(lost->size > 0);
     mark *r = lock_or_add(m, ino);
+    const bool is_new = is_spent(r);
     r->confirmed = false;
     r->reported_ns = 0;
     widen(r, lost);
     r->truncated = false;
     unlock_record(m, r);
-    log_limited(LOG_ERROR, "writes lost",
-                "a file gives EIO from byte %" PRIu64 " on (find MOUNTPOINT -inum %" PRIu64
-                "); to use what is left of it, " MARK_REMEDY,
-                lost->from, ino);
+    if (is_new && m->count <= MARKS_LOGGED)
+        log_event(LOG_ERROR, MARK_MESSAGE, lost->from, ino);
+    else
+        log_limited(LOG_ERROR, "writes lost", MARK_MESSAGE, lost->from, ino);
 }
 
 /* SQLite discards its mapped NAME-shm by a truncation to 3 bytes, which it never reads. With the

@@ -270,6 +270,22 @@ struct saved_writer {
     uint64_t unanswered;
 };
 
+/* A SAVED_GUEST_WRITER from version 0.5.0 on, which has one for each open file. 0.4.0 ignores the rest. */
+struct saved_guest_handle {
+    struct saved_writer writer; /* `written` is 0 if the outcome of all writes is known */
+    uint64_t from, size;        /* of the other writes, as in saved_writes */
+    uint64_t described;         /* `written`, unless 0.4.0 has written since */
+    uint64_t opening, losses;   /* of the last guest_file_state that applied to it; or 0 */
+    uint64_t request;           /* that has opened it; 0: 0.4.0 has served that */
+    uint64_t locked;            /* when it was last granted a lock; 0: the file has none now */
+    int32_t flags;
+    uint8_t lock_lost;
+    uint8_t rewrites; /* it has emptied the file, and a rollback may undo that */
+    uint8_t saw_loss; /* the file has lost writes since it was opened */
+    uint8_t failed_write, failed_sync; /* since the last write, and without a node's reply */
+    uint8_t padding[7];
+};
+
 struct saved_count {
     uint64_t ino, count;
 };

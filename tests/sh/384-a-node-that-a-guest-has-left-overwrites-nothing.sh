@@ -27,7 +27,7 @@ os.write(fd, b"old")
 os.kill(int(pid), signal.Signals["SIG" + signal_name])
 with contextlib.suppress(OSError):
     os.pwrite(fd, b"OLD", 0)
-fd = os.open("guest/" + name, os.O_RDWR)
+fd = os.open("guest/" + name, os.O_WRONLY)
 os.write(fd, b"new")
 with contextlib.suppress(OSError):
     os.fsync(fd)

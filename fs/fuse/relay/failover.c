@@ -209,7 +209,7 @@ void relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique
 static int check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client_cancel *cancel,
                  int *ret_error, struct errmsg *msg)
 {
-    const struct fuse_getattr_in in = {0};
+    const struct fuse_getattr_in in = {.getattr_flags = GUEST_WANTS_STATES};
     struct relay_own q = {
         .opcode = FUSE_GETATTR, .in = bytes_of(&in, sizeof(in)), .ms = ms, .cancel = cancel};
     int r = say_briefly(n, node, &q, msg);

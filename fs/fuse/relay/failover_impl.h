@@ -21,6 +21,9 @@ struct relay_binding {
     uint64_t clock;
 };
 
+/* A node that the mount leaves has stored all writes through this handle. relay_nodes.lock is held. */
+typedef void relay_stored_fn(void *ctx, uint64_t handle);
+
 struct relay_nodes {
     struct client *client;
     uint64_t mount; /* atomic */
@@ -47,6 +50,8 @@ struct relay_nodes {
     struct client_cancel watch_cancel; /* fired, with the lock, when there is another node */
     relay_evict_fn *evict;
     void *evict_ctx;
+    relay_stored_fn *stored; /* or NULL */
+    void *stored_ctx;
 };
 
 /* A request of our own, and its answer. */
@@ -116,7 +121,7 @@ NODISCARD int relay_binding_ask(struct relay_nodes *n, struct relay_ask *a, uint
 /* Asks a node that works to settle changes with an unknown outcome, so that they delay no failover. */
 void relay_binding_resolve(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel);
 /* With the lock held: this node has answered GUEST_LEAVE with these files. */
-void relay_binding_left(struct relay_binding *b, uint32_t node, struct bytes files);
+void relay_binding_left(struct relay_nodes *n, uint32_t node, struct bytes files);
 
 /* --- handover.c --- */
 

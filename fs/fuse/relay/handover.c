@@ -156,7 +156,7 @@ static bool try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
     else if (r == 0)
         n->open_files = g_bytes_new(q.out.p, q.out.n);
     if (!stays) {
-        relay_binding_left(&n->binding, node, enc_view(&q.out));
+        relay_binding_left(n, node, enc_view(&q.out));
         n->record->node = 0; /* a crash from here on loses the open files */
         (void)relay_search_for_all(n, &n->watch_cancel, &error, NULL);
     }

@@ -6,7 +6,7 @@
 #include "fs/fuse/relay/kernel.h"
 #include "fs/guest/protocol.h"
 #include "fs/schema/schema.h"
-#include "fs/saved/records.h"
+#include "fs/saved/marks.h"
 
 #define PERIOD_MS 300
 #define ORDERS    256
@@ -24,6 +24,7 @@ struct open_file {
 struct relay_files {
     struct relay_nodes *nodes;
     struct fuse_session *session;
+    struct marks *marks;
     struct saved *saved;
     struct client_cancel cancel;
     struct periodic thread;
@@ -213,7 +214,7 @@ static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
         return;
     for (size_t i = 0; i < n; i++) {
         memcpy(&now, stamps.p + i * sizeof(now), sizeof(now));
-        if (take_stamp(f, inos[i], now.stamp))
+        if (take_stamp(f, inos[i], now.stamp ^ marks_size(f->marks, inos[i])))
             (void)inval_process_drop_pages(f->session,
                                            (struct page_drop){.ino = inos[i], .size = now.size});
     }
@@ -270,13 +271,14 @@ static void files_free(struct relay_files *f)
     g_free(f);
 }
 
-int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session, struct saved *saved,
-                       struct relay_files **ret)
+int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session, struct marks *marks,
+                       struct saved *saved, struct relay_files **ret)
 {
     struct relay_files *f = g_new0(struct relay_files, 1);
 
     f->nodes = nodes;
     f->session = session;
+    f->marks = marks;
     f->cancel.fd = -1;
     f->open = g_hash_table_new_full(ino_hash, g_int64_equal, file_destroy, NULL);
     f->saved = saved;

@@ -4,7 +4,7 @@
  *
  * sendfile(2), splice(2) and mappings use the page cache without revalidating it, and a guest gets no change
  * notifications. So while a file is open for reading, a thread polls the node three times a second, and drops
- * the file's pages when it has changed.
+ * the file's pages when it has changed, or when its mark begins or ends.
  *
  * Any thread.
  */
@@ -16,10 +16,12 @@
 struct relay_files;
 struct fuse_in_header;
 struct fuse_session;
+struct marks;
 
 /* Starts the thread. All are borrowed; saved: as for relay_create. */
 NODISCARD int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session,
-                                 struct saved *saved, struct relay_files **ret);
+                                 struct marks *marks, struct saved *saved,
+                                 struct relay_files **ret);
 /* After inval_process_take_over. NULL is fine. */
 void relay_files_destroy(struct relay_files *f);
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include "fs/acl/acl.h"
 #include "fs/fuse/base/caller_privilege.h"
+#include "fs/writeback/writeback.h"
 
 #define QUOTA_PREFIX "raftfs.quota."
 #define NOBODY       65534
@@ -19,6 +20,12 @@ static bool changes_quota(const struct fuse_in_header *h)
     return strncmp(name, QUOTA_PREFIX, strlen(QUOTA_PREFIX)) == 0;
 }
 
+bool relay_is_command(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_SETXATTR &&
+           strcmp((const char *)(h + 1) + FUSE_COMPAT_SETXATTR_IN_SIZE, WRITEBACK_XATTR) == 0;
+}
+
 int relay_apply_privilege(struct fuse_in_header *h)
 {
     struct caller_privilege process;
@@ -30,7 +37,7 @@ int relay_apply_privilege(struct fuse_in_header *h)
         privileged = caller_may_list_trusted(&who);
     else if (h->opcode == FUSE_FALLOCATE)
         privileged = capable_on_mount(&who, CAP_FSETID);
-    else if (!changes_quota(h))
+    else if (!changes_quota(h) && !relay_is_command(h))
         return 0;
     else if (caller_may_administer(&who))
         privileged = true;

@@ -12,3 +12,5 @@
 
 /* May change h->uid. 0, or the errno with which the request is refused. A SETXATTR has the short form. Reads /proc. */
 NODISCARD int relay_apply_privilege(struct fuse_in_header *h);
+/* Whether it sets the attribute by which the mount's administrator accepts losses. No node gets that. */
+bool relay_is_command(const struct fuse_in_header *h);

@@ -32,6 +32,7 @@
 #include "fs/fuse/relay/unsynced.h"
 #include "fs/fuse/relay/failover.h"
 #include "fs/fuse/base/slots.h"
+#include "fs/writeback/writeback.h"
 
 #define READERS     2
 #define RESTING     8       /* further threads end */
@@ -116,6 +117,7 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
             &g_array_index(unfinished, struct unfinished_request, i);
         if (u->takes_lock)
             relay_nodes_interrupt(r->nodes, 0, u->unique);
+        relay_unsynced_inherit(r->unsynced, u);
     }
 }
 
@@ -334,6 +336,7 @@ static void *watch_main(void *arg)
             relay_nodes_interrupt(r->nodes, d.node, d.unique);
         }
         g_array_free(due, TRUE);
+        relay_unsynced_expire(r->unsynced);
         pthread_mutex_lock(&r->lock);
         send_forgets(r);
         cond_wait_until(&r->changed, &r->lock, clock_deadline(soon ? LOOK_MS : IDLE_MS));
@@ -387,12 +390,24 @@ static void replace_reader(struct relay *r)
         (void)add_worker(r); /* else the next that is done reads */
 }
 
+/* Returns an errno, or 0. */
+static int run_command(struct worker *w)
+{
+    const size_t at = sizeof(*w->h) + FUSE_COMPAT_SETXATTR_IN_SIZE + sizeof(WRITEBACK_XATTR);
+
+    if (!bytes_eq(bytes_of((const uint8_t *)w->h + at, w->h->len - at),
+                  bytes_str(WRITEBACK_RESUME)))
+        return EINVAL;
+    const int err = relay_unsynced_resume(w->relay->unsynced, &w->ask);
+    return err ? errno_of(err) : 0;
+}
+
 static void serve(struct worker *w)
 {
     int error = relay_apply_privilege(w->h);
 
-    if (error) {
-        kernel_refuse(w->relay->device, w->h->unique, error);
+    if (error || relay_is_command(w->h)) {
+        kernel_refuse(w->relay->device, w->h->unique, error ? error : run_command(w));
         return;
     }
     switch (w->h->opcode) {
@@ -573,7 +588,8 @@ static void end_threads(struct relay *r)
 
 static int start_threads(struct relay *r, struct evictor *evictor)
 {
-    int err = relay_files_create(r->nodes, r->session, r->saved, &r->files);
+    int err = relay_files_create(r->nodes, r->session, relay_unsynced_marks(r->unsynced), r->saved,
+                                 &r->files);
 
     if (err == 0)
         err = relay_nodes_watch(r->nodes, evictor_add, evictor);

@@ -1,297 +1,431 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "fs/fuse/relay/unsynced.h"
+#include "fs/fuse/relay/unsynced_impl.h"
 
-#include "fs/fuse/relay/failover_impl.h"
-#include "fs/saved/losses.h"
+#include "cluster/base/clock.h"
+#include "cluster/base/rng.h"
+#include "fs/fuse/base/slots.h"
 
-struct relay_unsynced {
-    struct relay_nodes *nodes;
-    struct saved *saved;
-
-    pthread_mutex_t lock; /* guards what follows */
-    GHashTable *writers;  /* a set of struct saved_writer, by handle */
-    struct losses losses;
-    uint64_t clock; /* counts buffered writes, and abandoned requests for their outcome */
-};
-
-/* A request of the kernel. It covers the writes that were answered before it began. */
-struct call {
-    struct relay_unsynced *u;
-    struct relay_ask *ask;
-    struct fuse_in_header head;
-    uint8_t *in; /* what follows the head */
-    uint64_t began;
-    bool had_writes; /* its handle had unflushed ones then; a concurrent request may end them */
-};
+/* The kernel releases a file some time after close(2), so the next open may arrive first. */
+#define RELEASE_WAIT_NS UINT64_C(100000000)
+#define POLL_MS         10
 
 struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved)
 {
     struct relay_unsynced *u = g_new0(struct relay_unsynced, 1);
-    g_autoptr(GPtrArray) writers = saved_inherit(saved, SAVED_GUEST_WRITER);
     g_autoptr(GPtrArray) losses = saved_inherit(saved, SAVED_LOSS);
+    struct rng rng;
 
+    rng_seed_os(&rng);
+    u->name_key = (struct siphash_key){rng_next(&rng), rng_next(&rng)};
     u->nodes = nodes;
     u->saved = saved;
+    u->marks = marks_create(saved);
     pthread_mutex_init(&u->lock, NULL);
-    u->writers = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
-    for (guint i = 0; i < writers->len; i++) {
-        struct saved_writer *w = writers->pdata[i];
-        u->clock = MAX(u->clock, MAX(w->written, w->unanswered));
-        g_hash_table_add(u->writers, w);
-    }
+    relay_handles_init(u);
     losses_init(&u->losses);
     for (guint i = 0; i < losses->len; i++)
         losses_inherit(&u->losses, losses->pdata[i]);
+    nodes->stored = outcome_on_stored;
+    nodes->stored_ctx = u;
     return u;
 }
 
 void relay_unsynced_destroy(struct relay_unsynced *u)
 {
+    u->nodes->stored = NULL;
     losses_finish(&u->losses);
-    g_hash_table_unref(u->writers);
+    relay_handles_finish(u);
+    marks_destroy(u->marks);
     pthread_mutex_destroy(&u->lock);
     g_free(u);
 }
 
-/* --- the lock is held, but not while a node is asked --- */
-
-static struct saved_writer *note_write(const struct call *c, uint64_t handle)
+static gboolean is_opened_by(void *handle, void *value UNUSED, void *unique)
 {
-    struct relay_unsynced *u = c->u;
-    const struct saved_writer now = {
-        .handle = handle, .ino = c->head.nodeid, .written = ++u->clock};
-    struct saved_writer *w = g_hash_table_lookup(u->writers, &handle);
-
-    if (!w) {
-        w = saved_add(u->saved, SAVED_GUEST_WRITER, &now, sizeof(now));
-        g_hash_table_add(u->writers, w);
-    }
-    w->written = now.written;
-    return w;
+    return ((const struct saved_guest_handle *)handle)->request == *(const uint64_t *)unique;
 }
 
-/* The outcome of the covered writes through this handle is known. */
-static void end_writes(const struct call *c, uint64_t handle, bool lost)
+void relay_unsynced_inherit(struct relay_unsynced *u, const struct unfinished_request *request)
 {
-    struct relay_unsynced *u = c->u;
-    const struct saved_writer *w = g_hash_table_lookup(u->writers, &handle);
+    uint64_t unique = request->unique;
 
-    if (lost && (w || c->had_writes))
-        losses_add(&u->losses, u->saved, c->head.nodeid, -EIO);
-    if (w && w->written <= c->began && !w->unanswered)
-        g_hash_table_remove(u->writers, &handle);
-}
-
-/* A FLUSH and an FSYNC have their flags in the same place. */
-static void add_flag(const struct call *c, uint32_t flag)
-{
-    uint8_t *flags = c->in + offsetof(struct fuse_fsync_in, fsync_flags);
-
-    put_le32(flags, get_le32(flags) | flag);
-}
-
-/* relay_nodes_ask. A node gives the outcome of writes once, so it has to hear of a reply that has not arrived. */
-static int ask_node(struct call *c, struct buf **ret, struct bytes *ret_answer)
-{
-    struct relay_unsynced *u = c->u;
-    const bool syncs = c->head.opcode == FUSE_FLUSH || c->head.opcode == FUSE_FSYNC;
-    const uint64_t handle = syncs ? get_le64(c->in) : 0;
-    struct saved_writer *w = syncs ? g_hash_table_lookup(u->writers, &handle) : NULL;
-
-    c->had_writes = w != NULL;
-    if (w && w->unanswered)
-        add_flag(c, GUEST_REPLY_MISSED);
-    const uint64_t covered = w ? w->unanswered : 0;
-    pthread_mutex_unlock(&u->lock);
-    const int r = relay_nodes_ask(u->nodes, c->ask, ret, ret_answer);
     pthread_mutex_lock(&u->lock);
-    if (!c->had_writes)
-        return r;
-    w = r < 0 ? note_write(c, handle) : g_hash_table_lookup(u->writers, &handle);
-    if (r < 0)
-        w->unanswered = w->written;
-    else if (w && w->unanswered == covered && relay_error_of(*ret_answer) != EINTR)
-        w->unanswered = 0;
-    return r;
+    const struct saved_guest_handle *unseen = g_hash_table_find(u->handles, is_opened_by, &unique);
+    if (unseen) /* the kernel will never release it */
+        relay_handle_remove(u, unseen->writer.handle);
+    if (request->fails_fsync || request->fails_write)
+        outcome_report(u, request->handle, request->fails_fsync, true);
+    pthread_mutex_unlock(&u->lock);
 }
 
-/* The answer to a FLUSH. It succeeds after a loss if another call has reported that. */
-static bool tells_loss(struct bytes answer)
+struct marks *relay_unsynced_marks(const struct relay_unsynced *u)
 {
-    return relay_error_of(answer) != 0 || answer.n > sizeof(struct fuse_out_header);
+    return u->marks;
 }
 
-/* Finds out what has become of the unflushed writes through this handle, if it has any. */
-static int check_writer(const struct call *c, uint64_t handle)
-{
-    struct enc body CLEANUP(enc_finish) = {0};
-    const struct fuse_flush_in in = {.fh = handle,
-                                     .unused = GUEST_FLUSH_TELL_LOSS | GUEST_FLUSH_NO_CLOSE};
-    struct call own = *c;
-    struct buf *reply = NULL;
-    struct bytes answer = BYTES_NONE;
+/* --- the state of a file: from here on, static functions need the lock --- */
 
-    if (!g_hash_table_contains(c->u->writers, &handle))
-        return 0;
-    own.head.opcode = FUSE_FLUSH;
-    own.head.len = sizeof(own.head) + sizeof(in);
-    (void)enc_room(&body, RELAY_HEAD);
-    enc_raw(&body, &own.head, sizeof(own.head));
-    enc_raw(&body, &in, sizeof(in));
-    struct relay_ask a = {.body = body.p,
-                          .len = own.head.len,
-                          .again = true,
-                          .small = true,
-                          .cancel = c->ask->cancel};
-    own.ask = &a;
-    own.in = body.p + RELAY_HEAD + sizeof(own.head);
-    int r = ask_node(&own, &reply, &answer);
-    if (r == 0 && relay_error_of(answer) == EINTR)
-        r = -ERR_CANCELED;
-    /* An FSYNC has stored the writes that it covers, so what is buffered now came later. */
-    const bool is_stored = c->head.opcode == FUSE_FSYNC && relay_error_of(answer) == EBUSY;
-    if (r == 0)
-        end_writes(&own, handle, !is_stored && tells_loss(answer));
-    buf_unref(reply);
-    return r;
+static void expire(struct relay_unsynced *u, uint64_t ino)
+{
+    if (!marks_due_ns(u->marks, ino))
+        return;
+    for (const GList *l = relay_handles_of(u, ino); l; l = l->next)
+        if (is_updater(((const struct saved_guest_handle *)l->data)->flags))
+            return;
+    (void)marks_expire(u->marks, ino);
 }
 
-/* The handles through which the request's inode has unflushed writes. */
-static GArray *list_writers(const struct call *c)
+static int check_locks(const struct relay_call *c)
 {
-    GArray *handles = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-    GHashTableIter all;
-    gpointer key;
-
-    g_hash_table_iter_init(&all, c->u->writers);
-    while (g_hash_table_iter_next(&all, &key, NULL)) {
-        const struct saved_writer *w = key;
-        if (w->ino == c->head.nodeid)
-            g_array_append_val(handles, w->handle);
-    }
-    return handles;
-}
-
-/* The file was emptied through a new handle. A rollback may bring the old contents back, and its FLUSH tells that. */
-static void forget_losses(const struct call *c, uint64_t opened)
-{
-    g_autoptr(GArray) handles = list_writers(c);
-
-    if (handles->len > 0 || losses_find(&c->u->losses, c->head.nodeid))
-        (void)note_write(c, opened);
-    for (guint i = 0; i < handles->len; i++)
-        end_writes(c, g_array_index(handles, uint64_t, i), false);
-    losses_remove(&c->u->losses, c->head.nodeid);
-}
-
-/* The node has stored all that it knows of. */
-static int check_fsync(const struct call *c, uint64_t own)
-{
-    g_autoptr(GArray) handles = list_writers(c);
-
-    end_writes(c, own, false);
-    for (guint i = 0; i < handles->len; i++) {
-        const uint64_t handle = g_array_index(handles, uint64_t, i);
-        int r = handle == own ? 0 : check_writer(c, handle);
-        if (r < 0)
-            return r;
-    }
-    if (!losses_find(&c->u->losses, c->head.nodeid))
-        return 0;
-    losses_remove(&c->u->losses, c->head.nodeid);
-    return -ERR_IO;
-}
-
-/* Its FLUSH was interrupted, or the kernel has written since, as for a loop device. The answer will not tell. */
-static void check_release(const struct call *c, uint64_t handle)
-{
-    if (check_writer(c, handle) < 0)
-        end_writes(c, handle, true);
-    g_hash_table_remove(c->u->writers, &handle);
-}
-
-/* The arguments of an OPEN begin with its flags, those of the others with the handle. */
-static int note_answer(const struct call *c, struct bytes answer)
-{
-    const size_t head = sizeof(struct fuse_out_header);
-    const int error = relay_error_of(answer);
-
-    if (error == EINTR)
-        return 0;
-    switch (c->head.opcode) {
-    case FUSE_OPEN:
-        if (answer.n == head + sizeof(struct fuse_open_out) && (get_le32(c->in) & O_TRUNC))
-            forget_losses(c, get_le64(answer.p + head));
-        break;
-    case FUSE_WRITE:
-        if (!error && relay_may_be_buffered(c->ask->body + RELAY_HEAD, answer))
-            (void)note_write(c, get_le64(c->in));
-        else if (error == EIO) /* perhaps a loss, of which an older node does not tell at FLUSH */
-            end_writes(c, get_le64(c->in), true);
-        break;
-    case FUSE_FLUSH:
-        end_writes(c, get_le64(c->in), tells_loss(answer));
-        break;
-    case FUSE_FSYNC:
-        if (!error)
-            return check_fsync(c, get_le64(c->in));
-        end_writes(c, get_le64(c->in), false); /* those of other handles may not be flushed */
-        losses_remove(&c->u->losses, c->head.nodeid);
-        break;
-    default:
-        break;
-    }
+    for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next)
+        if (((const struct saved_guest_handle *)l->data)->lock_lost)
+            return -ERR_IO;
     return 0;
 }
 
-/* No program hears if this fails. */
-static bool writes_mapped_page(const struct call *c)
+/* False: the request is cancelled. */
+static bool pause_briefly(const struct relay_call *c)
 {
-    return c->head.opcode == FUSE_WRITE &&
-           (get_le32(c->in + offsetof(struct fuse_write_in, write_flags)) & FUSE_WRITE_CACHE);
+    pthread_mutex_unlock(&c->u->lock);
+    relay_pause(c->ask->cancel, POLL_MS);
+    pthread_mutex_lock(&c->u->lock);
+    return !relay_is_cancelled(c->ask->cancel);
+}
+
+/* Before an open: waits for errors that are about to end. */
+static int await_usable(const struct relay_call *c)
+{
+    struct relay_unsynced *u = c->u;
+    uint64_t until_ns = 0;
+
+    for (;;) {
+        expire(u, c->ino);
+        const uint64_t due_ns = c->in.open.flags & O_TRUNC ? 0 : marks_due_ns(u->marks, c->ino);
+        const int r = check_locks(c);
+        if (!due_ns && r == 0)
+            return 0;
+        if (!until_ns)
+            until_ns = MAX(due_ns, clock_mono_ns()) + (r ? MARK_GRACE_NS : RELEASE_WAIT_NS);
+        if (clock_mono_ns() >= until_ns)
+            return r;
+        if (!pause_briefly(c))
+            return -ERR_CANCELED;
+    }
+}
+
+/* Where the size is in the result; the number of blocks follows it. 0: there is none. */
+static size_t offset_of_size(uint32_t opcode)
+{
+    if (opcode == FUSE_GETATTR || opcode == FUSE_SETATTR)
+        return offsetof(struct fuse_attr_out, attr.size);
+    if (opcode == STATX_OPCODE)
+        return offsetof(struct statx_reply, stat.stx_size);
+    return guest_finds_file(opcode) ? offsetof(struct fuse_entry_out, attr.size) : 0;
+}
+
+static void show_written_size(const struct relay_call *c)
+{
+    const size_t at = offset_of_size(c->head.opcode);
+    uint8_t *result = at ? relay_call_result(c, at + 2 * sizeof(uint64_t)) : NULL;
+
+    expire(c->u, c->ino);
+    const uint64_t written = marks_size(c->u->marks, c->ino);
+    if (!result || !written)
+        return;
+    uint8_t *size = result + at, *blocks = size + sizeof(uint64_t);
+    put_le64(size, MAX(get_le64(size), written));
+    /* tar --sparse takes a file without blocks for one hole, and does not read it. */
+    put_le64(blocks, MAX(get_le64(blocks), (get_le64(size) + 511) / 512));
 }
 
 /* --- requests --- */
 
-/* The kernel expects no body in the reply to a FLUSH. */
-static void remove_body(struct buf **reply, struct bytes *answer)
+static int send_and_verify(struct relay_call *c)
 {
-    struct fuse_out_header out;
+    const int r = relay_call_send(c);
 
-    memcpy(&out, answer->p, sizeof(out));
-    out.len = sizeof(out);
-    buf_unref(*reply);
-    *reply = buf_copy(bytes_of(&out, sizeof(out)));
-    *answer = buf_bytes(*reply);
+    return r < 0 || c->error == EINTR ? r : outcome_verify(c);
+}
+
+static int serve_lookup(struct relay_call *c)
+{
+    const int r = send_and_verify(c);
+
+    if (r == 0)
+        renames_note_lookup(c);
+    return r;
+}
+
+/* stat(2) waits as open(2) does, or tar would find the file shorter than stat has said. */
+static int serve_getattr(struct relay_call *c)
+{
+    const bool is_for_read = c->in.getattr.getattr_flags & FUSE_GETATTR_FH;
+    const uint64_t due_ns = is_for_read ? 0 : marks_due_ns(c->u->marks, c->ino);
+
+    while (due_ns && clock_mono_ns() < due_ns)
+        if (!pause_briefly(c))
+            return -ERR_CANCELED;
+    return send_and_verify(c);
+}
+
+static void release_unseen(const struct relay_call *c)
+{
+    const struct fuse_release_in in = {.fh = c->handle};
+
+    pthread_mutex_unlock(&c->u->lock);
+    relay_nodes_tell(c->u->nodes, 0, FUSE_RELEASE, bytes_of(&in, sizeof(in)));
+    pthread_mutex_lock(&c->u->lock);
+}
+
+static int serve_open(struct relay_call *c)
+{
+    const bool truncates = c->in.open.flags & O_TRUNC;
+    int r = truncates ? await_usable(c) : 0;
+
+    if (r == 0)
+        r = send_and_verify(c);
+    if (!c->handle)
+        return r;
+    if (r == 0)
+        r = await_usable(c);
+    if (r < 0) {
+        release_unseen(c);
+        return r;
+    }
+    (void)relay_handle_get(c);
+    if (truncates)
+        outcome_truncated(c, 0);
+    return 0;
+}
+
+static int serve_setattr(struct relay_call *c)
+{
+    const bool truncates = c->in.setattr.valid & FATTR_SIZE;
+    int r = truncates ? check_locks(c) : 0;
+
+    if (r == 0)
+        r = send_and_verify(c);
+    if (r == 0 && !c->error && truncates)
+        outcome_truncated(c, c->in.setattr.size);
+    return r;
+}
+
+/* The mount has not seen the flags of a handle that version 0.4.0 has opened. */
+static void learn_flags(const struct relay_call *c, uint32_t flags)
+{
+    struct saved_guest_handle *h = relay_handle_get(c);
+
+    if (!h->request)
+        h->flags = (int32_t)flags;
+}
+
+/* A READ or an LSEEK. The check comes last, because a flush may fail meanwhile. */
+static int serve_read(struct relay_call *c)
+{
+    const struct fuse_read_in *in = &c->in.read;
+    const bool reads = c->head.opcode == FUSE_READ;
+
+    if (reads)
+        learn_flags(c, in->flags);
+    const int r = send_and_verify(c);
+    if (r < 0 || c->error == EINTR)
+        return r;
+    /* A short count would tell where the file ends, and a lost write would look like a hole. */
+    const uint64_t end =
+        reads && relay_call_result(c, in->size) ? in->offset + in->size : UINT64_MAX;
+    expire(c->u, c->ino);
+    return marks_check_read(c->u->marks, c->ino, end) ? -ERR_IO : check_locks(c);
+}
+
+/* After an FSYNC or a synchronous write has been answered. The node's own error says more than EIO. */
+static int report_to_sync(const struct relay_call *c)
+{
+    struct relay_unsynced *u = c->u;
+    const struct saved_guest_handle *h = relay_handle_find(u, c->handle);
+    const bool fails = marks_fsync(u->marks, c->ino, h ? h->flags : O_RDWR) ||
+                       losses_find(&u->losses, c->ino) || check_locks(c);
+
+    losses_remove(&u->losses, c->ino);
+    return fails && !c->error ? -ERR_IO : 0;
+}
+
+static int serve_fsync(struct relay_call *c)
+{
+    const int r = send_and_verify(c);
+
+    return r < 0 || c->error == EINTR ? r : report_to_sync(c);
+}
+
+/* marks_check_write, if the write would replace data. A log may go on growing. */
+static int check_overwrite(const struct relay_call *c)
+{
+    if (marks_check_write(c->u->marks, c->ino, relay_handle_get(c)->flags) == 0)
+        return 0;
+    const struct fuse_getattr_in in = {.getattr_flags = FUSE_GETATTR_FH, .fh = c->handle};
+    struct relay_call own CLEANUP(relay_call_finish) = {0};
+    const int r = relay_call_send_own(c, FUSE_GETATTR, c->ino, bytes_of(&in, sizeof(in)), &own);
+    if (r < 0)
+        return r;
+    const uint8_t *attr = relay_call_result(&own, sizeof(struct fuse_attr_out));
+    return attr && c->in.write.offset >= get_le64(attr + offset_of_size(FUSE_GETATTR)) ? 0
+                                                                                       : -ERR_IO;
+}
+
+static int send_write(struct relay_call *c)
+{
+    int r = check_locks(c) ? -ERR_IO : check_overwrite(c);
+
+    if (r < 0)
+        return r;
+    if (marks_are_full(c->u->marks))
+        put_le32(relay_call_arguments(c) + offsetof(struct fuse_write_in, flags),
+                 c->in.write.flags | GUEST_O_DIRECT);
+    r = relay_call_send(c);
+    if (r == 0 && !c->error)
+        outcome_wrote(c);
+    return r;
+}
+
+/* No program hears if this fails. */
+static int serve_mapped_page(struct relay_call *c)
+{
+    const int r = send_write(c);
+
+    if (r < 0 || c->error)
+        outcome_lose_page(c);
+    return r;
+}
+
+static int serve_write(struct relay_call *c)
+{
+    const bool syncs = c->in.write.flags & O_DSYNC;
+
+    learn_flags(c, c->in.write.flags);
+    const int r = send_write(c);
+    if (r == 0 && !c->error) /* a program would repeat an append that is stored */
+        return syncs && !(c->in.write.flags & O_APPEND) ? report_to_sync(c) : 0;
+    const int error = r < 0 ? err_errno(r) : c->error;
+    if (error == EIO || error == ENOSPC || error == EDQUOT)
+        outcome_report(c->u, c->handle, syncs, r < 0 || outcome_verify(c) < 0);
+    return r;
+}
+
+/* The kernel expects no body in the reply. */
+static int serve_flush(struct relay_call *c)
+{
+    const int r = relay_call_send(c);
+
+    if (r == 0 && relay_call_result(c, 1)) {
+        c->answer.n = sizeof(struct fuse_out_header);
+        put_le32((uint8_t *)c->answer.p, (uint32_t)c->answer.n);
+    }
+    return r;
+}
+
+static int serve_setlk(struct relay_call *c)
+{
+    if (c->in.lk.lk.type == F_UNLCK)
+        return relay_call_send(c);
+    const int r = check_locks(c) ? -ERR_IO : relay_call_send(c);
+    if (r == 0 && !c->error)
+        outcome_locked(c);
+    return r;
+}
+
+static int serve(struct relay_call *c)
+{
+    switch (c->head.opcode) {
+    case FUSE_LOOKUP:
+        return serve_lookup(c);
+    case FUSE_GETATTR:
+    case STATX_OPCODE:
+        return serve_getattr(c);
+    case FUSE_SETATTR:
+        return serve_setattr(c);
+    case FUSE_OPEN:
+    case FUSE_CREATE:
+    case FUSE_TMPFILE:
+        return serve_open(c);
+    case FUSE_READ:
+    case FUSE_LSEEK:
+        return serve_read(c);
+    case FUSE_WRITE:
+        return c->in.write.write_flags & FUSE_WRITE_CACHE ? serve_mapped_page(c) : serve_write(c);
+    case FUSE_FLUSH:
+        return serve_flush(c);
+    case FUSE_FSYNC:
+        return serve_fsync(c);
+    case FUSE_RELEASE:
+        outcome_release(c);
+        return relay_call_send(c);
+    case FUSE_SETLK:
+    case FUSE_SETLKW:
+        return serve_setlk(c);
+    case FUSE_GETLK:
+    case FUSE_FALLOCATE:
+        return check_locks(c) ? -ERR_IO : relay_call_send(c);
+    case FUSE_RENAME:
+    case FUSE_RENAME2:
+    case FUSE_LINK:
+    case GUEST_RELINK:
+    case FUSE_UNLINK:
+        return renames_send(c);
+    default:
+        return relay_call_send(c);
+    }
 }
 
 int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf **ret,
                        struct bytes *ret_answer)
 {
-    struct call c = {.u = u, .ask = a, .in = a->body + RELAY_HEAD + sizeof(c.head)};
-    struct buf *reply = NULL;
-    struct bytes answer = BYTES_NONE;
+    struct relay_call c CLEANUP(relay_call_finish) = {0};
 
-    memcpy(&c.head, a->body + RELAY_HEAD, sizeof(c.head));
-    if (c.head.opcode == FUSE_FLUSH)
-        add_flag(&c, GUEST_FLUSH_TELL_LOSS);
     pthread_mutex_lock(&u->lock);
-    c.began = u->clock;
-    if (c.head.opcode == FUSE_RELEASE)
-        check_release(&c, get_le64(c.in));
-    int r = ask_node(&c, &reply, &answer);
-    if (writes_mapped_page(&c) && (r < 0 || relay_error_of(answer)))
-        losses_add(&u->losses, u->saved, c.head.nodeid, -EIO);
+    relay_call_init(&c, u, a);
+    const int r = serve(&c);
     if (r == 0)
-        r = note_answer(&c, answer);
+        show_written_size(&c);
     pthread_mutex_unlock(&u->lock);
-    if (r < 0) {
-        buf_unref(reply);
+    if (r < 0)
         return r;
-    }
-    if (c.head.opcode == FUSE_FLUSH && answer.n > sizeof(struct fuse_out_header))
-        remove_body(&reply, &answer);
-    *ret = reply;
-    *ret_answer = answer;
+    *ret = TAKE(c.reply);
+    *ret_answer = c.answer;
     return 0;
+}
+
+/* --- the end of marks --- */
+
+static void append_ino(void *ino, void *value UNUSED, void *inos)
+{
+    g_array_append_vals(inos, ino, 1);
+}
+
+int relay_unsynced_resume(struct relay_unsynced *u, struct relay_ask *a)
+{
+    g_autoptr(GArray) inos = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    struct relay_call c CLEANUP(relay_call_finish) = {0};
+    int r = 0;
+
+    pthread_mutex_lock(&u->lock);
+    relay_call_init(&c, u, a);
+    g_hash_table_foreach(u->files, append_ino, inos);
+    for (guint i = 0; i < inos->len && r == 0; i++) /* some losses may not be known yet */
+        r = outcome_settle(&c, g_array_index(inos, uint64_t, i), false);
+    if (r == 0) {
+        losses_finish(&u->losses);
+        losses_init(&u->losses);
+        marks_report_all(u->marks);
+    }
+    pthread_mutex_unlock(&u->lock);
+    return r;
+}
+
+void relay_unsynced_expire(struct relay_unsynced *u)
+{
+    g_autoptr(GArray) due = marks_list(u->marks, true);
+
+    pthread_mutex_lock(&u->lock);
+    for (guint i = 0; i < due->len; i++)
+        expire(u, g_array_index(due, uint64_t, i));
+    pthread_mutex_unlock(&u->lock);
 }

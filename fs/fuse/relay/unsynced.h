@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * unsynced.h - lets fsync(2) report the buffered writes that a guest's node has taken with it.
+ * unsynced.h - gives errors where a guest's programs would see a lost write as data, or go on without a lost lock.
  *
- * A node reports its own losses to the next fsync of the file, through whichever descriptor. Its successor knows
- * nothing of them, and the fsync of another guest uses up the report. So the mount tracks the open files that have
- * unflushed writes, until a FLUSH tells their outcome. If they are lost, or the node no longer has such a file open,
- * the next fsync of that inode fails, once. The old node may have stored the data all the same.
+ * The mount keeps the marks (fs/saved/marks.h), because a node may die, and serves other guests too. It records
+ * which writes through each open file may be only in the node's memory. Before the kernel gets a reply that could
+ * show their loss, it finds out what has become of them. They count as lost if the node no longer has the file
+ * open, although an old node may have stored them.
+ *
+ * A file whose lock was lost with its handle gives EIO, also at open(2), until the kernel releases that handle.
  *
  * Any thread.
  */
@@ -14,11 +16,19 @@
 #include "fs/fuse/relay/failover.h"
 
 struct relay_unsynced;
+struct unfinished_request;
 
 /* Both are borrowed; saved: as for relay_create. */
 struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved);
 void relay_unsynced_destroy(struct relay_unsynced *u);
+/* Before the first request, for each one that an earlier process has left unanswered. */
+void relay_unsynced_inherit(struct relay_unsynced *u, const struct unfinished_request *request);
+struct marks *relay_unsynced_marks(const struct relay_unsynced *u); /* borrowed */
 
-/* relay_nodes_ask, for each request of the kernel. -ERR_IO also if it is an FSYNC that reports a loss. */
+/* relay_nodes_ask, for each request of the kernel. -ERR_IO also if it fails because of a loss. */
 NODISCARD int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf **ret,
                                  struct bytes *ret_answer);
+/* The user accepts all losses, as by an fsync of each file. a: the request for that, which is not sent. */
+NODISCARD int relay_unsynced_resume(struct relay_unsynced *u, struct relay_ask *a);
+/* Ends the marks that are due. Call it periodically; it sends no request. */
+void relay_unsynced_expire(struct relay_unsynced *u);

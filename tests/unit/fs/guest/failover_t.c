@@ -3,18 +3,19 @@
 
 #include <sys/mman.h>
 #include <unistd.h>
-#include "fs/fuse/relay/unsynced.h"
+#include "fs/data/data_impl.h"
 
 struct node observer;
 struct server servers[NODES + 1];
 struct relay_nodes *nodes;
 struct kernel program;
 uint64_t f, fh;
-bool delays, holds_reply, ignores_flush_flags;
+bool delays, holds_reply, ignores_flush_flags, sends_no_states;
 void (*before_request)(void);
 void (*before_reply)(void);
+struct relay_unsynced *unsynced;
+uint64_t messages;
 
-static struct relay_unsynced *unsynced;
 static struct saved *records;
 static int saved_fd;
 
@@ -63,6 +64,9 @@ static struct buf *deliver(uint32_t node, struct bytes message, struct client_ca
     guests_serve(servers[node].guests, program.key, m.mount, &program.rights, m.request, &answer);
     if (relay_error_of(enc_view(&answer)) == EREMOTE)
         forward(m.request, &answer);
+    if ((sends_no_states || ignores_flush_flags) && answer.n)
+        answer.n = get_le32(answer.p);
+    messages++;
     const int error = relay_error_of(enc_view(&answer));
     if (cancel && (error == EREMOTE || error == EAGAIN))
         cancel->fired = true;
@@ -154,10 +158,11 @@ void restart_process(void)
 int set_up(void **state UNUSED)
 {
     mounts_flush_after_ns = UINT64_C(3600000000000);
-    ignores_flush_flags = false;
+    ignores_flush_flags = sends_no_states = false;
     observer = node_begin();
     for (unsigned i = 1; i <= NODES; i++) {
         servers[i].m = mount_on(observer.cluster);
+        servers[i].m.v->data->no_marks = true; /* as in raftfsd */
         servers[i].state = UP;
         T_OK(guests_create(servers[i].m.v, &servers[i].guests));
     }

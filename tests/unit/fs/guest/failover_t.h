@@ -4,6 +4,7 @@
 
 #include "fs/core/core.h"
 #include "fs/fuse/relay/failover_impl.h"
+#include "fs/fuse/relay/unsynced.h"
 #include "tests/unit/fs/guest/guest_t.h"
 
 #define TOP   FUSE_ROOT_ID
@@ -18,6 +19,8 @@ struct server {
 extern struct node observer; /* serves no mount */
 extern struct server servers[NODES + 1];
 extern struct relay_nodes *nodes;
+extern struct relay_unsynced *unsynced;
+extern uint64_t messages;     /* that the nodes have got */
 extern struct kernel program; /* has "f" open, at node 1 */
 extern uint64_t f, fh;
 
@@ -25,7 +28,8 @@ extern bool delays;                  /* the next message fails, and stays in the
 extern bool holds_reply;             /* the next message is executed, but its sender gives up */
 extern void (*before_request)(void); /* runs once, while a request is on its way */
 extern void (*before_reply)(void);   /* runs once, while a reply is on its way */
-extern bool ignores_flush_flags;     /* as an older node does */
+extern bool ignores_flush_flags;     /* as a node before 0.4.0 does */
+extern bool sends_no_states;         /* as one of 0.4.0 */
 
 void resume(void);          /* node 1 executes and flushes all that it has */
 void expire(void *arg);     /* ends the session of node 1 */

@@ -11,6 +11,7 @@ static int change_mode(void)
 
 static void abandon_unlink(void)
 {
+    (void)k_lookup(&program, TOP, "g"); /* as the kernel does */
     delays = true;
     T_ERRNO(EIO, ASK_OF(&program, FUSE_UNLINK, TOP, "g"));
 }
@@ -157,8 +158,11 @@ TEST(the_wait_survives_a_restart)
 
 TEST(a_reader_does_not_wait)
 {
+    uint64_t created;
+
+    T_COUNT(k_create(&program, TOP, "sound", 0644, &created));
     stop_with_buffered_data();
-    T_COUNT(k_lookup(&program, TOP, "f"));
+    f = (uint64_t)T_COUNT(k_lookup(&program, TOP, "sound"));
     T_OK(k_open(&program, f, O_RDONLY, &fh));
     (void)k_read(&program, f, fh);
     T_OK(k_flush(&program, f, fh, 1));

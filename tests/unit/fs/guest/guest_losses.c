@@ -96,7 +96,6 @@ TEST(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node)
 
 static void expect_fsync_to_repeat_eio(void)
 {
-    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
     T_OK(k_write(&program, f, fh, "old"));
     expire(NULL);
     (void)make_dir(servers[1].m.v, FS_ROOT, "under the next session");
@@ -221,7 +220,8 @@ TEST(the_loss_returns_with_old_contents_that_a_quota_brings_back)
     T_COUNT(k_lookup(&program, TOP, "d"));
     T_COUNT(k_lookup(&program, dir, "f"));
     T_OK(k_open(&program, f, O_RDONLY, &fh));
-    assert_string_equal(k_read(&program, f, fh), "s");
+    const struct fuse_read_in in = {.fh = fh, .size = 1};
+    T_ERRNO(EIO, ASK(&program, FUSE_READ, f, &in, NULL));
     T_ERRNO(EIO, sync_handle(fh));
 }
 
@@ -245,6 +245,7 @@ static void abandon_fsync(void)
 
 TEST(the_next_fsync_reports_the_loss_that_an_abandoned_one_has_found)
 {
+    T_OK(k_open(&program, f, O_WRONLY, &fh)); /* each fsync of an updater would fail */
     lose_write_on_a_full_disk();
     abandon_fsync();
     restart_process();
@@ -315,6 +316,7 @@ TEST(an_fsync_that_overtakes_a_close_reports_what_an_abandoned_one_has_found)
 
 TEST(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one)
 {
+    T_OK(k_open(&program, f, O_WRONLY, &fh)); /* each fsync of an updater would fail */
     lose_write_on_a_full_disk();
     T_ERRNO(ENOSPC, sync_handle(fh));
     T_OK(sync_handle(fh));
@@ -325,9 +327,8 @@ TEST(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one)
 
 TEST(a_repeated_fsync_reports_the_same_loss)
 {
+    T_OK(k_open(&program, f, O_WRONLY, &fh)); /* each fsync of an updater would fail */
     const struct fuse_fsync_in in = {.fh = fh};
-
-    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
     T_OK(k_write(&program, f, fh, "old"));
     expire(NULL);
     (void)make_dir(servers[1].m.v, FS_ROOT, "under the next session");

@@ -76,7 +76,7 @@ static int relay(struct bytes request, struct enc *ret)
     int r = relay_nodes_ask(nodes, &a, &reply, &answer);
     if (r < 0)
         return -err_errno(r);
-    enc_raw(ret, answer.p, answer.n);
+    enc_raw(ret, answer.p, get_le32(answer.p)); /* without the state of the file */
     buf_unref(reply);
     return 0;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/fs/guest/guest_t.h"
 
+#include "fs/data/data_impl.h"
+
 struct kernel kernel_of(struct node *n, const char *directory, uint64_t mount)
 {
     return (struct kernel){
@@ -25,6 +27,7 @@ struct node node_begin(void)
 {
     struct node n = {.cluster = fake_cluster_create()};
     n.m = mount_on(n.cluster);
+    n.m.v->data->no_marks = true; /* as in raftfsd */
     T_OK(guests_create(n.m.v, &n.guests));
     n.home = make_dir(n.m.v, FS_ROOT, "home");
     n.ann_ino = make_home(n.m.v, n.home, "ann", 1000);

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* handles.c - the handles that a guest's kernel holds, whether or not a node still has them. */
+#include "fs/fuse/relay/unsynced_impl.h"
+
+struct file_handles {
+    uint64_t ino;
+    GList *handles; /* struct saved_guest_handle; never empty */
+    bool unlinked;
+};
+
+static void file_destroy(void *file)
+{
+    g_list_free(((struct file_handles *)file)->handles);
+    g_free(file);
+}
+
+static void insert(struct relay_unsynced *u, struct saved_guest_handle *h)
+{
+    struct file_handles *file = g_hash_table_lookup(u->files, &h->writer.ino);
+
+    if (!file) {
+        file = g_new0(struct file_handles, 1);
+        file->ino = h->writer.ino;
+        g_hash_table_add(u->files, file);
+    }
+    file->handles = g_list_prepend(file->handles, h);
+    g_hash_table_add(u->handles, h);
+}
+
+/* Version 0.4.0 does not record where it has written. */
+static struct saved_guest_handle *convert(struct saved *saved, void *record)
+{
+    struct saved_guest_handle *h = record;
+
+    if (saved_size(record) < sizeof(*h)) {
+        const struct saved_guest_handle longer = {.writer = *(const struct saved_writer *)record,
+                                                  .flags = O_RDWR};
+        h = saved_add(saved, SAVED_GUEST_WRITER, &longer, sizeof(longer));
+        saved_remove(record);
+    }
+    if (h->writer.written && h->writer.written != h->described) {
+        h->opening = h->from = 0;
+        h->size = MAX(h->size, 1);
+    }
+    return h;
+}
+
+void relay_handles_init(struct relay_unsynced *u)
+{
+    g_autoptr(GPtrArray) records = saved_inherit(u->saved, SAVED_GUEST_WRITER);
+
+    u->handles = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    u->files = g_hash_table_new_full(g_int64_hash, g_int64_equal, file_destroy, NULL);
+    for (guint i = 0; i < records->len; i++) {
+        struct saved_guest_handle *h = convert(u->saved, records->pdata[i]);
+        u->clock = MAX(u->clock, MAX(h->writer.written, h->writer.unanswered));
+        u->clock = MAX(u->clock, h->locked);
+        relay_handle_remove(u, h->writer.handle); /* a kill during the conversion leaves two */
+        insert(u, h);
+    }
+}
+
+void relay_handles_finish(struct relay_unsynced *u)
+{
+    g_hash_table_unref(u->files);
+    g_hash_table_unref(u->handles);
+}
+
+struct saved_guest_handle *relay_handle_find(const struct relay_unsynced *u, uint64_t number)
+{
+    return g_hash_table_lookup(u->handles, &number);
+}
+
+struct saved_guest_handle *relay_handle_get(const struct relay_call *c)
+{
+    struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
+
+    if (h)
+        return h;
+    const bool opens = guest_opens_file(c->head.opcode);
+    const struct saved_guest_handle fresh = {.writer = {.handle = c->handle, .ino = c->ino},
+                                             .request = opens ? c->head.unique : 0,
+                                             .flags = opens ? (int32_t)c->in.open.flags : O_RDWR};
+    h = saved_add(c->u->saved, SAVED_GUEST_WRITER, &fresh, sizeof(fresh));
+    insert(c->u, h);
+    return h;
+}
+
+void relay_handle_remove(struct relay_unsynced *u, uint64_t number)
+{
+    struct saved_guest_handle *h = relay_handle_find(u, number);
+
+    if (!h)
+        return;
+    struct file_handles *file = g_hash_table_lookup(u->files, &h->writer.ino);
+    if (h->rewrites)
+        marks_truncation_is_final(u->marks, file->ino);
+    file->handles = g_list_remove(file->handles, h);
+    g_hash_table_remove(u->handles, &number);
+    if (file->handles)
+        return;
+    if (file->unlinked)
+        marks_remove(u->marks, file->ino);
+    g_hash_table_remove(u->files, file);
+}
+
+const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino)
+{
+    const struct file_handles *file = g_hash_table_lookup(u->files, &ino);
+
+    return file ? file->handles : NULL;
+}
+
+void relay_handles_unlinked(struct relay_unsynced *u, uint64_t ino)
+{
+    struct file_handles *file = g_hash_table_lookup(u->files, &ino);
+
+    if (file)
+        file->unlinked = true;
+    else
+        marks_remove(u->marks, ino);
+}

@@ -1,0 +1,396 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * outcome.c - finds out what has become of the writes and locks of a guest's handles, and marks the files.
+ *
+ * Usually the state that comes with each reply tells (struct guest_file_state). If it is of another opening, or an
+ * older node sends none, the mount *probes* the handle with a FLUSH of its own.
+ */
+#include <inttypes.h>
+#include "cluster/base/log.h"
+#include "fs/fuse/relay/unsynced_impl.h"
+
+/* --- the writes of one handle --- */
+
+static bool is_comparable(const struct relay_call *c, const struct saved_guest_handle *h)
+{
+    return c->state.opening && c->state.opening == h->opening;
+}
+
+static void adopt_state(const struct relay_call *c, struct saved_guest_handle *h)
+{
+    h->losses = c->state.losses;
+    saved_order();
+    h->opening = c->state.opening;
+}
+
+static void add_writes(struct relay_unsynced *u, struct saved_guest_handle *h, uint64_t from,
+                       uint64_t size)
+{
+    h->from = h->writer.written ? MIN(h->from, from) : from;
+    h->size = h->writer.written ? MAX(h->size, size) : size;
+    h->failed_write = h->failed_sync = false;
+    h->described = ++u->clock;
+    saved_order();
+    h->writer.written = h->described;
+}
+
+static void end_covered_writes(const struct relay_call *c, struct saved_guest_handle *h)
+{
+    if (h->writer.written <= c->began)
+        h->writer.written = 0;
+}
+
+static void note_loss(struct relay_unsynced *u, uint64_t ino)
+{
+    losses_add(&u->losses, u->saved, ino, -EIO);
+    for (const GList *l = relay_handles_of(u, ino); l; l = l->next)
+        ((struct saved_guest_handle *)l->data)->saw_loss = true;
+}
+
+static void lose_writes(struct relay_unsynced *u, struct saved_guest_handle *h)
+{
+    if (!h->writer.written)
+        return;
+    marks_add(u->marks, h->writer.ino, &(struct saved_writes){.from = h->from, .size = h->size});
+    note_loss(u, h->writer.ino);
+    h->writer.written = 0;
+    if (h->failed_write || h->failed_sync)
+        outcome_report(u, h->writer.handle, h->failed_sync, false);
+}
+
+static void lose_rewrite(struct relay_unsynced *u, struct saved_guest_handle *h)
+{
+    const struct saved_writes lost = {.size = MAX(h->size, 1)};
+    bool may_be_read = false;
+
+    for (const GList *l = relay_handles_of(u, h->writer.ino); l; l = l->next)
+        may_be_read |= (((struct saved_guest_handle *)l->data)->flags & O_ACCMODE) != O_WRONLY;
+    marks_rolled_back(u->marks, h->writer.ino, may_be_read ? &lost : NULL);
+    note_loss(u, h->writer.ino);
+    h->writer.written = 0;
+}
+
+static void lose_locks(struct saved_guest_handle *h)
+{
+    if (!h->locked)
+        return;
+    h->lock_lost = true;
+    saved_order();
+    h->locked = 0;
+    log_limited(LOG_ERROR, "lock lost",
+                "a file gives EIO until the programs that had locked it close it "
+                "(find MOUNTPOINT -inum %" PRIu64 ")",
+                h->writer.ino);
+}
+
+/* --- what a reply tells --- */
+
+static void apply_state(const struct relay_call *c, struct saved_guest_handle *h)
+{
+    const struct guest_file_state *now = &c->state;
+    const bool has_flushed = c->head.opcode == FUSE_FSYNC ||
+                             (c->head.opcode == FUSE_FLUSH && c->handle == h->writer.handle);
+
+    if (now->losses > h->losses) {
+        if (h->rewrites && now->rolled_back)
+            lose_rewrite(c->u, h);
+        lose_writes(c->u, h);
+        adopt_state(c, h);
+    } else if (now->size == 0 || (has_flushed && !c->error)) {
+        end_covered_writes(c, h);
+    } else if (h->writer.written <= c->began) {
+        h->from = now->from; /* the node has stored all before that */
+        h->size = MAX(h->size, now->size);
+    }
+    if (!now->locked && h->locked <= c->began)
+        h->locked = 0;
+}
+
+/* The reply to a FLUSH or FSYNC of this handle, without a comparable state. */
+static void apply_sync(const struct relay_call *c, struct saved_guest_handle *h)
+{
+    const uint8_t *told = relay_call_result(c, sizeof(uint32_t));
+    const int loss = told ? (int)get_le32(told) : c->error;
+
+    if (loss == EINTR)
+        return;
+    if (h->rewrites && (loss == ENOSPC || loss == EDQUOT)) /* the old contents may be back */
+        marks_rolled_back(c->u->marks, c->ino, NULL);
+    if (loss == 0)
+        end_covered_writes(c, h);
+    else if (loss != EBUSY)
+        lose_writes(c->u, h);
+    if (c->error == EIO)
+        lose_locks(h);
+    else if (c->has_state)
+        adopt_state(c, h);
+}
+
+static bool is_sync(const struct relay_call *c)
+{
+    return c->head.opcode == FUSE_FLUSH || c->head.opcode == FUSE_FSYNC;
+}
+
+/* An older node may not tell again of a loss that such a write has reported. */
+static bool may_use_up_loss(const struct relay_call *c)
+{
+    return c->head.opcode == FUSE_WRITE && !c->has_state && c->error && c->error != EINTR &&
+           (c->error == EIO || (c->in.write.flags & O_DSYNC));
+}
+
+static void apply_reply(const struct relay_call *c)
+{
+    for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next) {
+        struct saved_guest_handle *h = l->data;
+        if (is_comparable(c, h))
+            apply_state(c, h);
+        else if (h->writer.handle == c->handle && (is_sync(c) || may_use_up_loss(c)))
+            apply_sync(c, h);
+    }
+}
+
+/* --- requests --- */
+
+void relay_call_init(struct relay_call *c, struct relay_unsynced *u, struct relay_ask *a)
+{
+    *c = (struct relay_call){.u = u, .ask = a, .began = u->clock};
+    memcpy(&c->head, a->body + RELAY_HEAD, sizeof(c->head));
+    memcpy(&c->in, relay_call_arguments(c), MIN(sizeof(c->in), a->len - sizeof(c->head)));
+    c->ino = guest_file_of(&c->head, BYTES_NONE);
+    if (guest_names_handle(c->head.opcode))
+        c->handle = c->in.read.fh;
+    else if (c->head.opcode == FUSE_SETATTR && (c->in.setattr.valid & FATTR_FH))
+        c->handle = c->in.setattr.fh;
+}
+
+void relay_call_finish(struct relay_call *c)
+{
+    buf_unref(TAKE(c->reply));
+}
+
+/* A FLUSH and an FSYNC have their flags in the same place. */
+static void add_flag(const struct relay_call *c, uint32_t flag)
+{
+    uint8_t *flags = relay_call_arguments(c) + offsetof(struct fuse_fsync_in, fsync_flags);
+
+    put_le32(flags, get_le32(flags) | flag);
+}
+
+static void parse_reply(struct relay_call *c)
+{
+    const size_t opened = sizeof(struct fuse_open_out);
+
+    c->error = relay_error_of(c->answer);
+    c->has_state = relay_call_result(c, sizeof(c->state)) &&
+                   get_le32(c->answer.p) == c->answer.n - sizeof(c->state);
+    if (c->has_state) {
+        c->answer.n -= sizeof(c->state);
+        memcpy(&c->state, c->answer.p + c->answer.n, sizeof(c->state));
+    }
+    c->ino = guest_file_of(&c->head, c->answer);
+    if (guest_opens_file(c->head.opcode) && relay_call_result(c, opened))
+        c->handle = get_le64(c->answer.p + c->answer.n - opened);
+}
+
+/* A node reports a loss once, so it has to hear of a reply that has not arrived. */
+int relay_call_send(struct relay_call *c)
+{
+    struct relay_unsynced *u = c->u;
+    struct saved_guest_handle *h = is_sync(c) ? relay_handle_find(u, c->handle) : NULL;
+    const uint64_t missed = h ? h->writer.unanswered : 0;
+    const bool may_report = h && (h->writer.written || h->saw_loss || missed);
+
+    if (c->head.opcode == FUSE_FLUSH)
+        add_flag(c, GUEST_FLUSH_TELL_LOSS);
+    if (missed)
+        add_flag(c, GUEST_REPLY_MISSED);
+    pthread_mutex_unlock(&u->lock);
+    const int r = relay_nodes_ask(u->nodes, c->ask, &c->reply, &c->answer);
+    pthread_mutex_lock(&u->lock);
+    if (r == 0) {
+        parse_reply(c);
+        apply_reply(c);
+    }
+    h = may_report ? relay_handle_find(u, c->handle) : NULL;
+    if (h && r < 0)
+        h->writer.unanswered = ++u->clock;
+    else if (h && h->writer.unanswered == missed && c->error != EINTR)
+        h->writer.unanswered = 0;
+    return r;
+}
+
+int relay_call_send_own(const struct relay_call *parent, uint32_t opcode, uint64_t nodeid,
+                        struct bytes in, struct relay_call *own)
+{
+    struct enc body CLEANUP(enc_finish) = {0};
+    struct fuse_in_header head = parent->head;
+
+    head.opcode = opcode;
+    head.nodeid = nodeid;
+    head.len = (uint32_t)(sizeof(head) + in.n);
+    guest_set_epoch(&head, 0);
+    (void)enc_room(&body, RELAY_HEAD);
+    enc_raw(&body, &head, sizeof(head));
+    enc_raw(&body, in.p, in.n);
+    struct relay_ask a = {.body = body.p,
+                          .len = head.len,
+                          .again = true,
+                          .small = true,
+                          .cancel = parent->ask->cancel};
+    relay_call_init(own, parent->u, &a);
+    const int r = relay_call_send(own);
+    own->ask = NULL;
+    return r == 0 && own->error == EINTR ? -ERR_CANCELED : r;
+}
+
+/* --- probes --- */
+
+/* 1: the handle works, and data of the file is still buffered. */
+static int probe(const struct relay_call *c, uint64_t ino, uint64_t handle, uint32_t flags)
+{
+    const struct fuse_flush_in in = {.fh = handle, .unused = flags | GUEST_WANTS_STATES};
+    struct relay_call own CLEANUP(relay_call_finish) = {0};
+    const int r = relay_call_send_own(c, FUSE_FLUSH, ino, bytes_of(&in, sizeof(in)), &own);
+
+    return r < 0 ? r : own.error == EBUSY;
+}
+
+/* Probes the handles that c's state does not cover, if they have unstored writes; with `locks` also those with locks. */
+static int probe_all(const struct relay_call *c, uint64_t ino, bool locks, bool waits)
+{
+    g_autoptr(GArray) due = NULL;
+    int r = 0;
+
+    for (const GList *l = relay_handles_of(c->u, ino); l; l = l->next) {
+        const struct saved_guest_handle *h = l->data;
+        if (is_comparable(c, h) || !(h->writer.written || (locks && h->locked)))
+            continue;
+        if (!due)
+            due = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        g_array_append_val(due, h->writer.handle);
+    }
+    for (guint i = 0; due && i < due->len && r >= 0; i++) {
+        r = probe(c, ino, g_array_index(due, uint64_t, i), GUEST_FLUSH_NO_CLOSE);
+        if (r > 0 && waits)
+            r = probe(c, ino, g_array_index(due, uint64_t, i), 0);
+    }
+    return MIN(r, 0);
+}
+
+int outcome_verify(const struct relay_call *c)
+{
+    /* An older node would be asked each time, but only a new descriptor can outlive a lost lock. */
+    const bool locks =
+        c->has_state || c->head.opcode == FUSE_LOOKUP || guest_opens_file(c->head.opcode);
+
+    return probe_all(c, c->ino, locks, false);
+}
+
+int outcome_settle(const struct relay_call *c, uint64_t ino, bool waits)
+{
+    return probe_all(c, ino, false, waits);
+}
+
+/* Another writer of the file has the same buffer on the node, and will learn the outcome. */
+static bool pass_writes_on(struct relay_unsynced *u, const struct saved_guest_handle *h)
+{
+    for (const GList *l = relay_handles_of(u, h->writer.ino); l; l = l->next) {
+        struct saved_guest_handle *heir = l->data;
+        if (heir != h && (heir->flags & O_ACCMODE) != O_RDONLY && h->opening &&
+            heir->opening == h->opening && heir->losses == h->losses) {
+            add_writes(u, heir, h->from, h->size);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Writes are left if its FLUSH was interrupted, or if the kernel has written since, as for a loop device. */
+void outcome_release(const struct relay_call *c)
+{
+    struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
+
+    if (h && h->writer.written) {
+        (void)probe(c, h->writer.ino, c->handle, GUEST_FLUSH_NO_CLOSE);
+        h = relay_handle_find(c->u, c->handle);
+    }
+    if (h && h->writer.written && !pass_writes_on(c->u, h))
+        lose_writes(c->u, h);
+    relay_handle_remove(c->u, c->handle);
+}
+
+/* --- events --- */
+
+void outcome_wrote(const struct relay_call *c)
+{
+    struct saved_guest_handle *h = relay_handle_get(c);
+    const struct fuse_write_in *in = &c->in.write;
+
+    /* A concurrent request may have seen a later loss, which this write may be part of. */
+    if (!h->writer.written || (is_comparable(c, h) && c->state.losses < h->losses))
+        adopt_state(c, h);
+    if (!in->size || !relay_may_be_buffered(c->ask->body + RELAY_HEAD, c->answer))
+        return;
+    if (!c->state.opening)
+        add_writes(c->u, h, in->offset, in->offset + in->size);
+    else if (c->state.size) /* only the node knows where an append goes */
+        add_writes(c->u, h, c->state.from, c->state.size);
+}
+
+void outcome_locked(const struct relay_call *c)
+{
+    struct saved_guest_handle *h = relay_handle_get(c);
+
+    if (!h->writer.written && !is_comparable(c, h))
+        adopt_state(c, h);
+    h->locked = ++c->u->clock;
+}
+
+void outcome_truncated(const struct relay_call *c, uint64_t size)
+{
+    struct saved_guest_handle *own = c->handle && size == 0 ? relay_handle_get(c) : NULL;
+    const bool revocable = own && !(own->flags & O_APPEND);
+
+    for (const GList *l = relay_handles_of(c->u, c->ino); l && revocable; l = l->next)
+        ((struct saved_guest_handle *)l->data)->rewrites = l->data == own;
+    if (revocable && !own->writer.written)
+        adopt_state(c, own);
+    marks_truncated(c->u->marks, c->ino, size, revocable);
+    if (size == 0)
+        losses_remove(&c->u->losses, c->ino);
+}
+
+void outcome_lose_page(const struct relay_call *c)
+{
+    const struct fuse_write_in *in = &c->in.write;
+
+    if (in->size)
+        marks_add(c->u->marks, c->ino,
+                  &(struct saved_writes){.from = in->offset, .size = in->offset + in->size});
+    note_loss(c->u, c->ino);
+}
+
+void outcome_report(struct relay_unsynced *u, uint64_t handle, bool syncs, bool in_doubt)
+{
+    struct saved_guest_handle *h = relay_handle_find(u, handle);
+
+    if (!h)
+        return;
+    if (syncs)
+        (void)marks_fsync(u->marks, h->writer.ino, h->flags);
+    else if (h->saw_loss)
+        marks_write_failed(u->marks, h->writer.ino, h->flags);
+    h->failed_sync |= in_doubt && syncs;
+    h->failed_write |= in_doubt && !syncs;
+}
+
+void outcome_on_stored(void *unsynced, uint64_t handle)
+{
+    struct relay_unsynced *u = unsynced;
+
+    pthread_mutex_lock(&u->lock);
+    struct saved_guest_handle *h = relay_handle_find(u, handle);
+    if (h)
+        h->writer.written = 0;
+    pthread_mutex_unlock(&u->lock);
+}

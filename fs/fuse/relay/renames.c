@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * renames.c - keeps a file that has lost writes from getting a new name, and ends its mark with its last name.
+ *
+ * A RENAME or UNLINK does not say which inodes it is about. But a guest's kernel caches no names, so the same thread
+ * has just looked them up.
+ */
+#include <stdio.h>
+#include "fs/fuse/relay/unsynced_impl.h"
+
+static uint64_t key_of(const struct relay_call *c, uint64_t dir, const char *name)
+{
+    const uint64_t parts[] = {c->head.pid, dir, siphash24(&c->u->name_key, bytes_str(name))};
+
+    return siphash24(&c->u->name_key, bytes_of(parts, sizeof(parts))) | UINT64_C(1) << 63;
+}
+
+static struct recent_name found_by(const struct relay_call *lookup, uint64_t key)
+{
+    const uint8_t *entry = relay_call_result(lookup, sizeof(struct fuse_entry_out));
+
+    return (struct recent_name){
+        .key = key,
+        .ino = lookup->ino,
+        .nlink = entry ? get_le32(entry + offsetof(struct fuse_entry_out, attr.nlink)) : 0};
+}
+
+void renames_note_lookup(const struct relay_call *c)
+{
+    const uint64_t key = key_of(c, c->head.nodeid, (const char *)relay_call_arguments(c));
+
+    if (c->error == 0 || c->error == ENOENT)
+        c->u->names[key % RECENT_NAMES] = found_by(c, key);
+}
+
+static void forget(struct relay_unsynced *u, uint64_t ino)
+{
+    const struct {
+        struct fuse_batch_forget_in in;
+        struct fuse_forget_one one;
+    } batch = {{.count = 1}, {.nodeid = ino, .nlookup = 1}};
+
+    pthread_mutex_unlock(&u->lock);
+    relay_nodes_tell(u->nodes, 0, FUSE_BATCH_FORGET, bytes_of(&batch, sizeof(batch)));
+    pthread_mutex_lock(&u->lock);
+}
+
+/* It asks the node only if another name has taken the slot, or an earlier process has served the LOOKUP. */
+static int resolve(const struct relay_call *c, uint64_t dir, const char *name,
+                   struct recent_name *ret)
+{
+    const uint64_t key = key_of(c, dir, name);
+    struct recent_name *slot = &c->u->names[key % RECENT_NAMES];
+    struct relay_call own CLEANUP(relay_call_finish) = {0};
+
+    if (slot->key == key) {
+        *ret = *slot;
+        slot->key = 0;
+        return 0;
+    }
+    const int r = relay_call_send_own(c, FUSE_LOOKUP, dir, bytes_of(name, strlen(name) + 1), &own);
+    if (r < 0 || own.error == EIO) /* the request itself will get any other error */
+        return r < 0 ? r : -ERR_IO;
+    if (own.ino)
+        forget(c->u, own.ino);
+    *ret = found_by(&own, key);
+    return 0;
+}
+
+/* The node would store the data first, too. But the request may go to its successor. */
+static int prepare_name(const struct relay_call *c, uint64_t ino, bool replaces)
+{
+    const int r = outcome_settle(c, ino, true);
+
+    return r == 0 && marks_check_name(c->u->marks, ino, replaces) ? -ERR_IO : r;
+}
+
+static int prepare_rename(const struct relay_call *c, struct recent_name *ret_removed)
+{
+    const bool has_flags = c->head.opcode == FUSE_RENAME2;
+    const char *name = (const char *)relay_call_arguments(c) +
+                       (has_flags ? sizeof(struct fuse_rename2_in) : sizeof(struct fuse_rename_in));
+    struct recent_name source = {0}, target = {0};
+    int r = resolve(c, c->head.nodeid, name, &source);
+
+    if (r == 0)
+        r = resolve(c, c->in.rename.newdir, name + strlen(name) + 1, &target);
+    if (r == 0)
+        r = prepare_name(c, source.ino, target.ino != 0);
+    if (r == 0 && has_flags && (c->in.rename.flags & RENAME_EXCHANGE))
+        return prepare_name(c, target.ino, true);
+    if (r == 0 && target.ino != source.ino)
+        *ret_removed = target;
+    return r;
+}
+
+int renames_send(struct relay_call *c)
+{
+    struct recent_name removed = {0};
+    int r;
+
+    if (c->head.opcode == FUSE_UNLINK)
+        r = resolve(c, c->head.nodeid, (const char *)relay_call_arguments(c), &removed);
+    else if (c->head.opcode == FUSE_RENAME || c->head.opcode == FUSE_RENAME2)
+        r = prepare_rename(c, &removed);
+    else
+        r = prepare_name(c, c->in.link.oldnodeid, false);
+    if (r == 0)
+        r = relay_call_send(c);
+    if (r == 0 && !c->error && removed.nlink == 1)
+        relay_handles_unlinked(c->u, removed.ino);
+    return r;
+}

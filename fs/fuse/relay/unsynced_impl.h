@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * unsynced_impl.h - what unsynced.c, handles.c, outcome.c and renames.c share.
+ *
+ * All functions need the lock. Those that return an int may release it to ask a node, which invalidates pointers
+ * to handles and files; their errors are those of relay_unsynced_ask.
+ */
+#pragma once
+
+#include "fs/fuse/relay/failover_impl.h"
+#include "fs/fuse/relay/unsynced.h"
+#include "fs/saved/losses.h"
+#include "fs/saved/marks.h"
+#include "fs/schema/schema.h"
+
+#define RECENT_NAMES 4096
+
+/* What a thread's LOOKUP has found. */
+struct recent_name {
+    uint64_t key; /* a hash of the thread, directory and name; 0: the slot is free */
+    uint64_t ino; /* 0: nothing */
+    uint32_t nlink;
+};
+
+struct relay_unsynced {
+    struct relay_nodes *nodes;
+    struct saved *saved;
+    struct marks *marks;
+    struct siphash_key name_key;
+
+    pthread_mutex_t lock; /* guards what follows; after relay_nodes.lock */
+    GHashTable *handles;  /* a set of struct saved_guest_handle, by number */
+    GHashTable *files;    /* handles.c: the same by inode */
+    struct losses losses; /* whose next fsync fails, even if a write has reported the loss */
+    uint64_t clock;       /* counts writes, locks, and abandoned requests for their outcome */
+    struct recent_name names[RECENT_NAMES];
+};
+
+/* A request and its reply. It covers the writes and locks that were answered before it began. */
+struct relay_call {
+    struct relay_unsynced *u;
+    struct relay_ask *ask;
+    struct fuse_in_header head;
+    union {                       /* a copy of what follows the head */
+        struct fuse_open_in open; /* a CREATE begins with the flags, too */
+        struct fuse_read_in read;
+        struct fuse_write_in write;
+        struct fuse_getattr_in getattr; /* a STATX begins so, too */
+        struct fuse_setattr_in setattr;
+        struct fuse_lk_in lk;
+        struct fuse_rename2_in rename;
+        struct fuse_link_in link;
+    } in;
+    uint64_t began;
+    uint64_t ino, handle; /* the file that it is about, and the open one; or 0 */
+
+    struct buf *reply;
+    struct bytes answer; /* in `reply`, without the state */
+    int error;           /* its positive errno */
+    bool has_state;
+    struct guest_file_state state; /* else zero */
+};
+
+static inline uint8_t *relay_call_arguments(const struct relay_call *c)
+{
+    return c->ask->body + RELAY_HEAD + sizeof(c->head);
+}
+
+/* What follows the header of the answer, at any alignment. NULL: less than `size` bytes do. */
+static inline uint8_t *relay_call_result(const struct relay_call *c, size_t size)
+{
+    const size_t head = sizeof(struct fuse_out_header);
+
+    return c->answer.n >= head + size ? (uint8_t *)c->answer.p + head : NULL;
+}
+
+/* --- handles.c --- */
+
+void relay_handles_init(struct relay_unsynced *u);
+void relay_handles_finish(struct relay_unsynced *u);
+struct saved_guest_handle *relay_handle_find(const struct relay_unsynced *u, uint64_t number);
+/* The handle of the call. It adds one that is new, or that version 0.4.0 has opened. */
+struct saved_guest_handle *relay_handle_get(const struct relay_call *c);
+void relay_handle_remove(struct relay_unsynced *u, uint64_t number);
+const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino); /* borrowed */
+/* The file has lost its last name, so its mark ends with its last handle. */
+void relay_handles_unlinked(struct relay_unsynced *u, uint64_t ino);
+
+/* --- outcome.c --- */
+
+void relay_call_init(struct relay_call *c, struct relay_unsynced *u, struct relay_ask *a);
+void relay_call_finish(struct relay_call *c);
+static inline void relay_call_finish_p(struct relay_call *c)
+{
+    relay_call_finish(c);
+}
+/* Sends the request, and marks the file if the reply tells of a loss. */
+NODISCARD int relay_call_send(struct relay_call *c);
+/* The same for a request of the mount's own, on behalf of `parent`. The caller finishes *own in any case. */
+NODISCARD int relay_call_send_own(const struct relay_call *parent, uint32_t opcode, uint64_t nodeid,
+                                  struct bytes in, struct relay_call *own);
+
+/* After relay_call_send: asks about the file's writes and locks of which the reply has told nothing. */
+NODISCARD int outcome_verify(const struct relay_call *c);
+/* Has the file's writes stored, or marks it. waits: also during an outage; that ends a rewrite. */
+NODISCARD int outcome_settle(const struct relay_call *c, uint64_t ino, bool waits);
+void outcome_release(
+    const struct relay_call *c); /* before a RELEASE is sent; it may release the lock */
+/* After such a request has succeeded. */
+void outcome_wrote(const struct relay_call *c);
+void outcome_locked(const struct relay_call *c);
+void outcome_truncated(const struct relay_call *c, uint64_t size);
+void outcome_lose_page(const struct relay_call *c); /* the WRITE of a mapped page has failed */
+/* A program has got an error from a write or an fsync through this handle. in_doubt: no node has answered, so it
+ * also reports a loss of the handle's writes that is found later. */
+void outcome_report(struct relay_unsynced *u, uint64_t handle, bool syncs, bool in_doubt);
+void outcome_on_stored(void *unsynced, uint64_t handle); /* a relay_stored_fn; it takes the lock */
+
+/* --- renames.c --- */
+
+void renames_note_lookup(const struct relay_call *c);
+/* relay_call_send for a request that adds, moves or removes a file's name. */
+NODISCARD int renames_send(struct relay_call *c);
