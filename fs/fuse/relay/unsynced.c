@@ -286,14 +286,22 @@ static int send_write(struct relay_call *c)
     return r;
 }
 
-/* No program hears if this fails. */
+/* The kernel is not told of a failure. It would fail the next fsync without sending it, and the mark would not learn
+ * of that report. */
 static int serve_mapped_page(struct relay_call *c)
 {
-    const int r = send_write(c);
+    const struct {
+        struct fuse_out_header head;
+        struct fuse_write_out out;
+    } written = {{.len = sizeof(written), .unique = c->head.unique}, {.size = c->in.write.size}};
 
-    if (r < 0 || c->error)
-        outcome_lose_page(c);
-    return r;
+    if (send_write(c) == 0 && !c->error)
+        return 0;
+    outcome_lose_page(c);
+    buf_unref(c->reply);
+    c->reply = buf_copy(bytes_of(&written, sizeof(written)));
+    c->answer = buf_bytes(c->reply);
+    return 0;
 }
 
 static int serve_write(struct relay_call *c)

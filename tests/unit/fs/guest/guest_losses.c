@@ -77,7 +77,7 @@ TEST(fsync_reports_the_loss_of_a_mapped_page)
     T_OK(k_write(&program, f, fh, "12345678"));
     T_OK(k_flush(&program, f, fh, 1));
     servers[1].state = HIDDEN;
-    T_ERRNO(EIO, ASK(&program, FUSE_WRITE, f, &page, NULL));
+    T_OK(ASK(&program, FUSE_WRITE, f, &page, NULL));
     expect_one_report();
 }
 

@@ -127,7 +127,7 @@ TEST(a_refused_page_marks_a_file)
     write_twice();
     T_OK(sync_handle(fh));
     servers[1].state = HIDDEN;
-    T_ERRNO(EIO, ASK(&program, FUSE_WRITE, f, &page, NULL, NULL, bytes_str("page")));
+    T_OK(ASK(&program, FUSE_WRITE, f, &page, NULL, NULL, bytes_str("page")));
     expect_mark(reopen(O_RDONLY));
 }
 
