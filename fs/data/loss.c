@@ -181,10 +181,10 @@ struct buffer_state inode_buffer_state(struct volume *v, fs_ino ino)
     if (!vn)
         return (struct buffer_state){0};
     pthread_mutex_lock(&vn->lock);
-    const struct buffer_state state = {
-        .losses = vn->errors + vn->lost,
-        .unstored = vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY),
-        .rolled_back = vn->rollback.state == ROLLBACK_RESTORED};
+    const struct buffer_state state = {.losses = vn->errors + vn->lost,
+                                       .unstored =
+                                           vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY),
+                                       .rolled_back = vn->rollback.state == ROLLBACK_RESTORED};
     pthread_mutex_unlock(&vn->lock);
     return state;
 }

@@ -280,8 +280,8 @@ struct saved_guest_handle {
     uint64_t locked;            /* when it was last granted a lock; 0: the file has none now */
     int32_t flags;
     uint8_t lock_lost;
-    uint8_t rewrites; /* it has emptied the file, and a rollback may undo that */
-    uint8_t saw_loss; /* the file has lost writes since it was opened */
+    uint8_t rewrites;                  /* it has emptied the file, and a rollback may undo that */
+    uint8_t saw_loss;                  /* the file has lost writes since it was opened */
     uint8_t failed_write, failed_sync; /* since the last write, and without a node's reply */
     uint8_t padding[7];
 };
