@@ -45,7 +45,7 @@ allow() { # FOLDER: sets $allowed
     cluster/ctl) allowed="cluster/base cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
     fs/guest) allowed="cluster/base cluster/client $fs_layers fs/guest" ;;
     fs/fuse) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/setup $fs_layers fs/saved fs/fuse fs/fuse/relay fs/fuse/kcache fs/fuse/base fs/guest" ;;
-    fs/fuse/relay) allowed="cluster/base cluster/client fs/acl fs/saved fs/schema fs/writeback fs/guest fs/fuse/relay fs/fuse/kcache fs/fuse/base" ;;
+    fs/fuse/relay) allowed="cluster/base cluster/client fs/acl fs/saved fs/schema fs/guest fs/fuse/relay fs/fuse/kcache fs/fuse/base" ;;
     fs/fuse/kcache) allowed="cluster/base fs fs/change fs/saved fs/schema fs/fuse/kcache fs/fuse/base" ;;
     fs/fuse/base) allowed="cluster/base fs/acl fs/saved fs/fuse/base" ;;
     fs/change) allowed="cluster/base fs/change" ;;

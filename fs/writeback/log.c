@@ -9,6 +9,7 @@
 #include "cluster/base/log.h"
 #include "cluster/client/loss_report.h"
 #include "fs/saved/records.h"
+#include "fs/saved/resume.h"
 
 #define BATCHES_MAX   8
 #define RETRY_NS      MILLISECONDS(100)

@@ -104,11 +104,6 @@ bool writeback_is_lost(struct writeback *wb);
 /* Accepts changes again. Calls that waited for the lost log still fail. Does nothing without a loss. */
 NODISCARD int writeback_resume(struct writeback *wb, const struct writeback_caller *caller);
 
-/* What a user runs for that, followed by the mount point. */
-#define WRITEBACK_XATTR          "raftfs.writeback"
-#define WRITEBACK_RESUME         "resume"
-#define WRITEBACK_RESUME_COMMAND "setfattr -n " WRITEBACK_XATTR " -v " WRITEBACK_RESUME
-
 /* --- for status output ------------------------------------------------------------------------ */
 
 /* Why a write was sent directly. */

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include "fs/acl/acl.h"
 #include "fs/fuse/base/caller_privilege.h"
-#include "fs/writeback/writeback.h"
+#include "fs/saved/resume.h"
 
 #define QUOTA_PREFIX "raftfs.quota."
 #define NOBODY       65534

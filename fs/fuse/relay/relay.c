@@ -32,7 +32,7 @@
 #include "fs/fuse/relay/unsynced.h"
 #include "fs/fuse/relay/failover.h"
 #include "fs/fuse/base/slots.h"
-#include "fs/writeback/writeback.h"
+#include "fs/saved/resume.h"
 
 #define READERS     2
 #define RESTING     8       /* further threads end */

@@ -6,6 +6,7 @@
 #include "cluster/survey/health/health.h"
 #include "fs/data/data.h"
 #include "fs/fuse/base/caller_privilege.h"
+#include "fs/saved/resume.h"
 #include "fs/writeback/writeback.h"
 
 #define MARKS_NAMED    20
