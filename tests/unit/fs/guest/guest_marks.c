@@ -71,6 +71,15 @@ static void fail_late_flush(void)
     fake_full(observer.cluster, false);
 }
 
+static void end_session(void)
+{
+    static unsigned count;
+    g_autofree char *name = g_strdup_printf("after session %u", ++count);
+
+    expire(NULL);
+    (void)make_dir(servers[1].m.v, FS_ROOT, name); /* so that the node notices */
+}
+
 static void expect_mark(uint64_t reader)
 {
     const struct fuse_lseek_in seek = {.fh = reader, .offset = 4, .whence = SEEK_DATA};
@@ -82,6 +91,21 @@ static void expect_mark(uint64_t reader)
     assert_int_equal(shown_size(), 8);
     T_ERRNO(EIO, rename_to("g"));
     T_ERRNO(EIO, ASK(&program, FUSE_LINK, TOP, &link, "g"));
+}
+
+static void stay_idle(void)
+{
+}
+
+/* The mount knows that the first four bytes of the new contents are stored. */
+static void begin_rewrite(void)
+{
+    T_OK(k_write(&program, f, fh, "the old contents"));
+    T_OK(k_release(&program, f, fh));
+    T_OK(k_open(&program, f, O_RDWR | O_TRUNC, &fh));
+    T_OK(write_at(fh, 0, 0));
+    T_OK(inode_flush(servers[1].m.v, f, FLUSH_TIMER));
+    T_OK(read_start(fh, 4));
 }
 
 /* --- causes --- */
@@ -114,8 +138,7 @@ TEST(so_it_does_with_a_node_that_sends_no_states)
 TEST(the_end_of_the_nodes_session_marks_a_file)
 {
     write_twice();
-    expire(NULL);
-    (void)make_dir(servers[1].m.v, FS_ROOT, "under the next session");
+    end_session();
     expect_mark(fh);
 }
 
@@ -140,7 +163,77 @@ TEST(a_failover_between_lookup_and_rename_fails_the_rename)
     T_ERRNO(EIO, rename_to("g"));
 }
 
+TEST(close_reports_a_page_that_never_reached_the_node_until_an_fsync_has)
+{
+    const struct fuse_write_in page = {.fh = fh, .size = 4, .write_flags = FUSE_WRITE_CACHE};
+
+    write_twice();
+    delays = true;
+    T_OK(ASK(&program, FUSE_WRITE, f, &page, NULL, NULL, bytes_str("page")));
+    T_ERRNO(EIO, k_flush(&program, f, fh, 1));
+    restart_process();
+    T_ERRNO(EIO, k_flush(&program, f, fh, 1));
+    T_ERRNO(EIO, sync_handle(fh));
+    T_OK(k_flush(&program, f, fh, 1));
+}
+
+TEST(a_rollback_by_a_node_that_then_dies_marks_the_whole_file)
+{
+    begin_rewrite();
+    T_OK(write_at(fh, 4, 0));
+    fail_late_flush();
+    servers[1].state = HIDDEN;
+    T_ERRNO(EIO, read_start(reopen(O_RDONLY), 4));
+}
+
+TEST(so_does_a_rollback_by_a_node_that_sends_no_states)
+{
+    sends_no_states = true;
+    begin_rewrite();
+    T_OK(write_at(fh, 4, 0));
+    fail_late_flush();
+    T_ERRNO(EIO, read_start(fh, 4));
+}
+
+TEST(so_does_its_rollback_within_a_write)
+{
+    const fs_ino dir = limited_dir(observer.m.v, observer.home, "d", BYTES, "64K");
+    g_autofree char *too_large = large_text('n');
+
+    sends_no_states = true;
+    T_COUNT(k_lookup(&program, TOP, "d"));
+    f = (uint64_t)T_COUNT(k_create(&program, dir, "f", 0644, &fh));
+    begin_rewrite();
+    T_ERRNO(EDQUOT, k_write(&program, f, fh, too_large));
+    T_ERRNO(EIO, read_start(fh, 4));
+}
+
 /* --- sound data --- */
+
+static void expect_no_mark_after_idle_failover(void)
+{
+    write_twice();
+    T_OK(inode_flush(servers[1].m.v, f, FLUSH_TIMER));
+    stay_idle();
+    const uint64_t before = messages;
+    stay_idle();
+    assert_int_equal(messages, before);
+    servers[1].state = HIDDEN;
+    T_ERRNO(EIO, write_at(fh, 8, 0));
+    T_OK(read_start(reopen(O_RDONLY), 100));
+    T_OK(rename_to("g"));
+}
+
+TEST(a_failover_does_not_mark_the_file_of_an_idle_writer)
+{
+    expect_no_mark_after_idle_failover();
+}
+
+TEST(nor_does_it_with_a_node_that_sends_no_states)
+{
+    sends_no_states = true;
+    expect_no_mark_after_idle_failover();
+}
 
 TEST(writes_that_the_node_has_stored_by_itself_stay_readable)
 {
@@ -235,6 +328,20 @@ TEST(a_file_that_is_emptied_has_no_mark)
     assert_string_equal(k_read(&program, f, reopen(O_RDWR | O_TRUNC)), "");
 }
 
+TEST(the_mark_of_old_contents_ends_when_the_node_discards_them)
+{
+    write_twice();
+    end_session();
+    const uint64_t log = reopen(O_WRONLY | O_TRUNC);
+    for (uint64_t at = 0; at < 12; at += 4)
+        T_OK(write_at(log, at, 0));
+    T_OK(inode_flush(servers[1].m.v, f, FLUSH_BARRIER));
+    T_OK(write_at(log, 12, 0));
+    end_session();
+    T_ERRNO(EIO, read_start(fh, 13));
+    T_OK(read_start(fh, 12));
+}
+
 TEST(a_deleted_file_keeps_its_mark_until_its_last_close)
 {
     write_twice();
@@ -288,6 +395,40 @@ TEST(a_lock_stays_lost_when_the_mount_returns_to_its_node)
     T_ERRNO(EIO, k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
 }
 
+static void lose_lock_with_session(void)
+{
+    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
+    end_session();
+}
+
+TEST(a_lock_that_ends_with_the_nodes_session_blocks_only_its_guest_until_the_holder_closes)
+{
+    struct kernel neighbor = kernel_of(&observer, "/home", 12);
+    uint64_t theirs, second;
+
+    neighbor.guests = servers[1].guests;
+    T_COUNT(k_lookup(&neighbor, TOP, "f"));
+    T_OK(k_open(&neighbor, f, O_RDWR, &theirs));
+    lose_lock_with_session();
+    T_OK(k_write(&neighbor, f, theirs, "theirs"));
+    T_ERRNO(EIO, write_at(fh, 0, 0));
+    T_ERRNO(EIO, k_open(&program, f, O_RDWR, &second));
+    T_OK(k_release(&program, f, fh));
+    second = reopen(O_RDWR);
+    T_OK(k_lock(&program, FUSE_SETLK, f, second, 1, F_WRLCK));
+    assert_string_equal(k_read(&program, f, second), "theirs");
+    kernel_end(&neighbor);
+}
+
+TEST(the_node_stops_the_holder_also_if_its_mount_gets_no_states)
+{
+    sends_no_states = true;
+    lose_lock_with_session();
+    T_ERRNO(EIO, k_lock(&program, FUSE_SETLK, f, fh, 1, F_UNLCK));
+    T_ERRNO(EIO, read_start(fh, 1));
+    T_ERRNO(EIO, write_at(fh, 0, 0));
+}
+
 TEST(a_lock_that_was_released_in_time_is_not_lost)
 {
     T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
@@ -296,21 +437,31 @@ TEST(a_lock_that_was_released_in_time_is_not_lost)
     T_OK(read_start(reopen(O_RDWR), 1));
 }
 
-T_MAIN(MOUNTED(a_failover_marks_a_file_also_across_restarts),
-       MOUNTED(the_first_read_after_a_failed_flush_finds_the_mark),
-       MOUNTED(so_it_does_with_a_node_that_sends_no_states),
-       MOUNTED(the_end_of_the_nodes_session_marks_a_file), MOUNTED(a_refused_page_marks_a_file),
-       MOUNTED(a_failover_between_lookup_and_rename_fails_the_rename),
-       MOUNTED(writes_that_the_node_has_stored_by_itself_stay_readable),
-       MOUNTED(without_a_fault_each_request_is_one_message),
-       MOUNTED(another_guest_neither_has_the_mark_nor_ends_it),
-       MOUNTED(an_updater_that_died_with_its_node_holds_the_mark_until_its_release),
-       MOUNTED(each_fsync_of_an_updater_fails_and_then_it_can_only_extend_the_file),
-       MOUNTED(a_failed_append_is_a_report_and_the_log_goes_on),
-       MOUNTED(an_fsync_that_a_crash_has_failed_is_a_report),
-       MOUNTED(a_file_that_is_emptied_has_no_mark),
-       MOUNTED(a_deleted_file_keeps_its_mark_until_its_last_close),
-       MOUNTED(old_contents_that_a_quota_brings_back_are_readable),
-       MOUNTED(a_file_cannot_be_opened_until_the_holder_of_its_lost_lock_closes_it),
-       MOUNTED(a_lock_stays_lost_when_the_mount_returns_to_its_node),
-       MOUNTED(a_lock_that_was_released_in_time_is_not_lost))
+T_MAIN(
+    MOUNTED(a_failover_marks_a_file_also_across_restarts),
+    MOUNTED(the_first_read_after_a_failed_flush_finds_the_mark),
+    MOUNTED(so_it_does_with_a_node_that_sends_no_states),
+    MOUNTED(the_end_of_the_nodes_session_marks_a_file), MOUNTED(a_refused_page_marks_a_file),
+    MOUNTED(a_failover_between_lookup_and_rename_fails_the_rename),
+    MOUNTED(close_reports_a_page_that_never_reached_the_node_until_an_fsync_has),
+    MOUNTED(a_rollback_by_a_node_that_then_dies_marks_the_whole_file),
+    MOUNTED(so_does_a_rollback_by_a_node_that_sends_no_states),
+    MOUNTED(so_does_its_rollback_within_a_write),
+    MOUNTED(a_failover_does_not_mark_the_file_of_an_idle_writer),
+    MOUNTED(nor_does_it_with_a_node_that_sends_no_states),
+    MOUNTED(writes_that_the_node_has_stored_by_itself_stay_readable),
+    MOUNTED(without_a_fault_each_request_is_one_message),
+    MOUNTED(another_guest_neither_has_the_mark_nor_ends_it),
+    MOUNTED(an_updater_that_died_with_its_node_holds_the_mark_until_its_release),
+    MOUNTED(each_fsync_of_an_updater_fails_and_then_it_can_only_extend_the_file),
+    MOUNTED(a_failed_append_is_a_report_and_the_log_goes_on),
+    MOUNTED(an_fsync_that_a_crash_has_failed_is_a_report),
+    MOUNTED(a_file_that_is_emptied_has_no_mark),
+    MOUNTED(the_mark_of_old_contents_ends_when_the_node_discards_them),
+    MOUNTED(a_deleted_file_keeps_its_mark_until_its_last_close),
+    MOUNTED(old_contents_that_a_quota_brings_back_are_readable),
+    MOUNTED(a_file_cannot_be_opened_until_the_holder_of_its_lost_lock_closes_it),
+    MOUNTED(a_lock_stays_lost_when_the_mount_returns_to_its_node),
+    MOUNTED(a_lock_that_ends_with_the_nodes_session_blocks_only_its_guest_until_the_holder_closes),
+    MOUNTED(the_node_stops_the_holder_also_if_its_mount_gets_no_states),
+    MOUNTED(a_lock_that_was_released_in_time_is_not_lost))
