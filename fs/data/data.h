@@ -211,6 +211,7 @@ struct buffer_state {
     uint64_t losses; /* rises with each loss; comparable only while the file stays open */
     struct saved_writes unstored;
     bool rolled_back; /* the last rewrite was */
+    bool revocable;   /* it was, or still may be */
 };
 struct buffer_state inode_buffer_state(struct volume *v, fs_ino ino);
 /* marks_list, without the files that turn out by until_ns to be deleted. The caller frees it. */

@@ -184,7 +184,8 @@ struct buffer_state inode_buffer_state(struct volume *v, fs_ino ino)
     const struct buffer_state state = {.losses = vn->errors + vn->lost,
                                        .unstored =
                                            vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY),
-                                       .rolled_back = vn->rollback.state == ROLLBACK_RESTORED};
+                                       .rolled_back = vn->rollback.state == ROLLBACK_RESTORED,
+                                       .revocable = vn->rollback.state != ROLLBACK_NONE};
     pthread_mutex_unlock(&vn->lock);
     return state;
 }

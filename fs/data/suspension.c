@@ -75,7 +75,8 @@ void vnode_apply_verdict(struct vnode *vn, uint64_t session, enum buffer_verdict
 void vnode_lose_lock(struct vnode *vn)
 {
     lose_dirty(vn);
-    if (vn->lost || vnode_opens(vn) == 0)
+    /* All guests of a node share the vnode, so fs/guest stops only the one that held the lock. */
+    if (vn->v->data->no_marks || vn->lost || vnode_opens(vn) == 0)
         return;
     __atomic_store_n(&vn->lost, true, __ATOMIC_RELAXED);
     vn->lock_lost = true;

@@ -34,7 +34,9 @@ struct guest_file_state file_state_of(const struct op *r, fs_ino ino)
                                      .from = buffers.unstored.from,
                                      .size = buffers.unstored.size,
                                      .rolled_back = buffers.rolled_back,
-                                     .locked = locks_held(r->guest, ino)};
+                                     .revocable = buffers.revocable,
+                                     .locked = locks_held(r->guest, ino),
+                                     .lock_lost = locks_lost(r->guest, ino)};
     state.opening = inode_opening(r->guest, ino); /* last, so that it vouches for the rest */
     return state;
 }

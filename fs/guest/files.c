@@ -42,7 +42,7 @@ static int open_file(struct op *r, int flags, bool drops_setid, struct volume_fi
 
     op_take_verdict(r, CAP_FSETID, !drops_setid);
     if (rc == 0 && (flags & O_TRUNC))
-        rc = privilege_drop(r);
+        rc = locks_lost(r->guest, r->ino) ? -EIO : privilege_drop(r);
     return rc ? rc : volume_file_open(r->volume, r->ino, flags & VOLUME_OPEN_FLAGS, &r->who, ret);
 }
 

@@ -118,6 +118,8 @@ int handle_find(struct op *r, uint64_t number, int access, struct handle **ret)
     struct guest *g = r->guest;
     int rc = 0;
 
+    if (locks_lost(g, r->ino))
+        return -EIO;
     pthread_mutex_lock(&g->all->lock);
     struct handle *h = g_hash_table_lookup(g->handles, &number);
     if (!h || h->ino != r->ino)

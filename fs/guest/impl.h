@@ -242,7 +242,7 @@ NODISCARD int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file
 GPtrArray *handles_list(struct guest *g);
 /* Closes it and releases its locks, as RELEASE does. */
 void handle_close(struct op *r, uint64_t number);
-/* Finds a handle of the request's inode and takes a reference. -EIO: it was lost or never existed.
+/* Finds a handle of the request's inode and takes a reference. -EIO: it was lost or never existed; locks_lost.
  * access: O_RDONLY, O_WRONLY, or O_PATH for any; -EBADF if the handle does not allow it. */
 NODISCARD int handle_find(struct op *r, uint64_t number, int access, struct handle **ret);
 void handle_unref(struct handle *h);
@@ -300,6 +300,9 @@ int op_reopen(struct op *r);
 void lockers_init(struct guest *g);
 /* Whether the mount holds a lock of this file; ino 0: of any. */
 bool locks_held(struct guest *g, fs_ino ino);
+/* Whether it believes that it holds a lock of this file which has ended with the node's session. That lasts until it
+ * releases the lock's handle. */
+bool locks_lost(struct guest *g, fs_ino ino);
 void lockers_free(struct op *r); /* and all locks of its mount */
 /* For FLUSH: releases the locks of the process that closed a descriptor. 0 or an errno. */
 NODISCARD int locks_closed(struct op *r, uint64_t owner);

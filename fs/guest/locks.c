@@ -4,6 +4,7 @@
  * all guests of a node are one mount, so lock owners are mapped to ids that no two guest mounts
  * share.
  */
+#include "fs/core/core.h"
 #include "fs/guest/impl.h"
 
 #define SHM_BYTE    128 /* of SQLite, see fs/lock/lock.c */
@@ -12,7 +13,8 @@
 /* The locks that the mount was granted of one file, and has not unlocked. */
 struct held {
     fs_ino ino;
-    GArray *ranges; /* struct range; never empty */
+    uint64_t session; /* the node's, when the first was granted */
+    GArray *ranges;   /* struct range; never empty */
 };
 
 static void held_destroy(gpointer p)
@@ -37,31 +39,47 @@ bool locks_held(struct guest *g, fs_ino ino)
     return held;
 }
 
-/* lock_owners_setlk, and the mount's own record of it. */
-static int change_lock(struct op *r, fs_ino ino, const struct volume_lock *lock, bool wait)
+bool locks_lost(struct guest *g, fs_ino ino)
+{
+    pthread_mutex_lock(&g->all->lock);
+    const struct held *h = g_hash_table_lookup(g->held, &ino);
+    const uint64_t session = h ? h->session : 0;
+    pthread_mutex_unlock(&g->all->lock);
+    return session && session != client_session(g->all->volume->client);
+}
+
+/* An unlock needs no session. */
+static void record_lock(struct guest *g, fs_ino ino, const struct volume_lock *lock,
+                        uint64_t session)
 {
     const struct range range = {.owner = lock->owner,
                                 .start = lock->start,
                                 .end = lock->end,
                                 .write = lock->type == F_WRLCK,
                                 .flock = lock->flock};
-    struct guest *g = r->guest;
-    int rc = lock_owners_setlk(g->lockers, ino, lock, wait);
 
-    if (rc)
-        return rc;
     pthread_mutex_lock(&g->all->lock);
     struct held *h = g_hash_table_lookup(g->held, &ino);
     if (!h) {
         h = g_new(struct held, 1);
-        *h = (struct held){ino, g_array_new(FALSE, FALSE, sizeof(struct range))};
+        *h = (struct held){ino, session, g_array_new(FALSE, FALSE, sizeof(struct range))};
         g_hash_table_insert(g->held, &h->ino, h);
     }
     ranges_set(h->ranges, &range, lock->type == F_UNLCK);
     if (h->ranges->len == 0)
         g_hash_table_remove(g->held, &ino);
     pthread_mutex_unlock(&g->all->lock);
-    return 0;
+}
+
+/* lock_owners_setlk, and the mount's own record of it. */
+static int change_lock(struct op *r, fs_ino ino, const struct volume_lock *lock, bool wait)
+{
+    const uint64_t session = lock->type == F_UNLCK ? 0 : volume_live_session(r->volume);
+    const int rc = lock_owners_setlk(r->guest->lockers, ino, lock, wait);
+
+    if (rc == 0)
+        record_lock(r->guest, ino, lock, session);
+    return rc;
 }
 
 static uint64_t owner_name(const struct guest *g, bool flock, uint64_t owner)
@@ -85,7 +103,11 @@ int locks_closed(struct op *r, uint64_t owner)
 /* If it is interrupted, the lock is released with the mount, or else with the session. */
 static int release(void *op, fs_ino ino, const struct volume_lock *unlock)
 {
-    return change_lock(op, ino, unlock, false);
+    struct guest *g = ((struct op *)op)->guest;
+    const int rc = lock_owners_setlk(g->lockers, ino, unlock, false);
+
+    record_lock(g, ino, unlock, 0); /* even after a failure, no program relies on the lock */
+    return rc;
 }
 
 void locks_released(struct op *r, const struct handle *h)
@@ -176,12 +198,14 @@ static int keep_if_open(struct op *r, const struct volume_lock *lock)
 {
     const struct volume_lock unlock = {
         .flock = lock->flock, .owner = lock->owner, .end = UINT64_MAX, .type = F_UNLCK};
-    struct handle *h CLEANUP(handle_unref) = NULL;
-    int rc = handle_find(r, r->in.lk.fh, O_PATH, &h);
+    struct guest *g = r->guest;
 
-    if (rc)
-        (void)change_lock(r, r->ino, &unlock, false);
-    return rc;
+    pthread_mutex_lock(&g->all->lock);
+    const bool is_open = g_hash_table_contains(g->handles, &r->in.lk.fh);
+    pthread_mutex_unlock(&g->all->lock);
+    if (!is_open)
+        (void)release(r, r->ino, &unlock);
+    return is_open && !locks_lost(g, r->ino) ? 0 : -EIO;
 }
 
 static int set_lock(struct op *r, bool wait)

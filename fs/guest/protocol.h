@@ -120,8 +120,10 @@ struct guest_file_state {
     uint64_t from,
         size; /* the lowest offset and the end of those that are buffered; size 0: none */
     uint8_t rolled_back; /* the last rewrite was */
+    uint8_t revocable;   /* it was, or still may be */
     uint8_t locked;      /* by this mount */
-    uint8_t padding[6];
+    uint8_t lock_lost;   /* those locks have ended with the node's session */
+    uint8_t padding[4];
 };
 
 /* Its reply ends with a fuse_open_out. */
