@@ -278,9 +278,10 @@ struct saved_guest_handle {
     uint64_t opening, losses;   /* of the last guest_file_state that applied to it; or 0 */
     uint64_t request;           /* that has opened it; 0: 0.4.0 has served that */
     uint64_t locked;            /* when it was last granted a lock; 0: the file has none now */
+    uint64_t rewrites;          /* when it has emptied the file; 0: no rollback can undo that */
     int32_t flags;
     uint8_t lock_lost;
-    uint8_t rewrites;                  /* it has emptied the file, and a rollback may undo that */
+    uint8_t page_lost;                 /* of a mapping of the file, since its last fsync */
     uint8_t saw_loss;                  /* the file has lost writes since it was opened */
     uint8_t failed_write, failed_sync; /* since the last write, and without a node's reply */
     uint8_t padding[7];

@@ -25,6 +25,7 @@ static void insert(struct relay_unsynced *u, struct saved_guest_handle *h)
     }
     file->handles = g_list_prepend(file->handles, h);
     g_hash_table_add(u->handles, h);
+    u->lost_locks += h->lock_lost;
 }
 
 /* Version 0.4.0 does not record where it has written. */
@@ -54,7 +55,7 @@ void relay_handles_init(struct relay_unsynced *u)
     for (guint i = 0; i < records->len; i++) {
         struct saved_guest_handle *h = convert(u->saved, records->pdata[i]);
         u->clock = MAX(u->clock, MAX(h->writer.written, h->writer.unanswered));
-        u->clock = MAX(u->clock, h->locked);
+        u->clock = MAX(u->clock, MAX(h->locked, h->rewrites));
         relay_handle_remove(u, h->writer.handle); /* a kill during the conversion leaves two */
         insert(u, h);
     }
@@ -95,6 +96,7 @@ void relay_handle_remove(struct relay_unsynced *u, uint64_t number)
     struct file_handles *file = g_hash_table_lookup(u->files, &h->writer.ino);
     if (h->rewrites)
         marks_truncation_is_final(u->marks, file->ino);
+    u->lost_locks -= h->lock_lost;
     file->handles = g_list_remove(file->handles, h);
     g_hash_table_remove(u->handles, &number);
     if (file->handles)

@@ -9,6 +9,9 @@
 #include "cluster/base/log.h"
 #include "fs/fuse/relay/unsynced_impl.h"
 
+/* The numbers of polls begin here, above those of the kernel and of failover.c. */
+#define FIRST_POLL (UINT64_C(3) << 62)
+
 /* --- the writes of one handle --- */
 
 static bool is_comparable(const struct relay_call *c, const struct saved_guest_handle *h)
@@ -27,7 +30,7 @@ static void add_writes(struct relay_unsynced *u, struct saved_guest_handle *h, u
                        uint64_t size)
 {
     h->from = h->writer.written ? MIN(h->from, from) : from;
-    h->size = h->writer.written ? MAX(h->size, size) : size;
+    h->size = h->writer.written || h->rewrites ? MAX(h->size, size) : size;
     h->failed_write = h->failed_sync = false;
     h->described = ++u->clock;
     saved_order();
@@ -47,11 +50,33 @@ static void note_loss(struct relay_unsynced *u, uint64_t ino)
         ((struct saved_guest_handle *)l->data)->saw_loss = true;
 }
 
+static struct saved_guest_handle *find_rewriter(const struct relay_unsynced *u, uint64_t ino)
+{
+    for (const GList *l = relay_handles_of(u, ino); l; l = l->next)
+        if (((const struct saved_guest_handle *)l->data)->rewrites)
+            return l->data;
+    return NULL;
+}
+
+static void end_rewrite(struct relay_unsynced *u, struct saved_guest_handle *h)
+{
+    if (h->rewrites)
+        marks_truncation_is_final(u->marks, h->writer.ino);
+    h->rewrites = 0;
+}
+
+/* A rollback also undoes the writes that are stored. */
+static uint64_t first_at_risk(const struct relay_unsynced *u, const struct saved_guest_handle *h)
+{
+    return find_rewriter(u, h->writer.ino) ? 0 : h->from;
+}
+
 static void lose_writes(struct relay_unsynced *u, struct saved_guest_handle *h)
 {
     if (!h->writer.written)
         return;
-    marks_add(u->marks, h->writer.ino, &(struct saved_writes){.from = h->from, .size = h->size});
+    marks_add(u->marks, h->writer.ino,
+              &(struct saved_writes){.from = first_at_risk(u, h), .size = h->size});
     note_loss(u, h->writer.ino);
     h->writer.written = 0;
     if (h->failed_write || h->failed_sync)
@@ -70,10 +95,11 @@ static void lose_rewrite(struct relay_unsynced *u, struct saved_guest_handle *h)
     h->writer.written = 0;
 }
 
-static void lose_locks(struct saved_guest_handle *h)
+static void lose_locks(struct relay_unsynced *u, struct saved_guest_handle *h)
 {
     if (!h->locked)
         return;
+    u->lost_locks += !h->lock_lost;
     h->lock_lost = true;
     saved_order();
     h->locked = 0;
@@ -91,6 +117,8 @@ static void apply_state(const struct relay_call *c, struct saved_guest_handle *h
     const bool has_flushed = c->head.opcode == FUSE_FSYNC ||
                              (c->head.opcode == FUSE_FLUSH && c->handle == h->writer.handle);
 
+    if (!now->revocable && now->losses == h->losses && h->rewrites <= c->began)
+        end_rewrite(c->u, h);
     if (now->losses > h->losses) {
         if (h->rewrites && now->rolled_back)
             lose_rewrite(c->u, h);
@@ -102,6 +130,8 @@ static void apply_state(const struct relay_call *c, struct saved_guest_handle *h
         h->from = now->from; /* the node has stored all before that */
         h->size = MAX(h->size, now->size);
     }
+    if (now->lock_lost && h->locked <= c->began)
+        lose_locks(c->u, h);
     if (!now->locked && h->locked <= c->began)
         h->locked = 0;
 }
@@ -120,8 +150,12 @@ static void apply_sync(const struct relay_call *c, struct saved_guest_handle *h)
         end_covered_writes(c, h);
     else if (loss != EBUSY)
         lose_writes(c->u, h);
+    /* After a rollback, the next write empties the file again, even if an fsync lies between. */
+    const bool completes = c->head.opcode == FUSE_FSYNC && !h->saw_loss && loss == 0;
+    if ((completes || c->error == EIO) && h->rewrites <= c->began)
+        end_rewrite(c->u, h);
     if (c->error == EIO)
-        lose_locks(h);
+        lose_locks(c->u, h);
     else if (c->has_state)
         adopt_state(c, h);
 }
@@ -138,7 +172,7 @@ static bool may_use_up_loss(const struct relay_call *c)
            (c->error == EIO || (c->in.write.flags & O_DSYNC));
 }
 
-static void apply_reply(const struct relay_call *c)
+static void apply_reply(struct relay_call *c)
 {
     for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next) {
         struct saved_guest_handle *h = l->data;
@@ -146,6 +180,7 @@ static void apply_reply(const struct relay_call *c)
             apply_state(c, h);
         else if (h->writer.handle == c->handle && (is_sync(c) || may_use_up_loss(c)))
             apply_sync(c, h);
+        c->leaves_doubt |= !is_comparable(c, h) && (h->writer.written || h->locked);
     }
 }
 
@@ -197,13 +232,16 @@ int relay_call_send(struct relay_call *c)
 {
     struct relay_unsynced *u = c->u;
     struct saved_guest_handle *h = is_sync(c) ? relay_handle_find(u, c->handle) : NULL;
-    const uint64_t missed = h ? h->writer.unanswered : 0;
+    uint64_t missed = h ? h->writer.unanswered : 0;
     const bool may_report = h && (h->writer.written || h->saw_loss || missed);
 
     if (c->head.opcode == FUSE_FLUSH)
         add_flag(c, GUEST_FLUSH_TELL_LOSS);
     if (missed)
         add_flag(c, GUEST_REPLY_MISSED);
+    /* A restart neither waits for a poll nor repeats it, and without states only its reply tells. */
+    if (may_report && !h->opening && c->head.unique >= FIRST_POLL)
+        missed = h->writer.unanswered = ++u->clock;
     pthread_mutex_unlock(&u->lock);
     const int r = relay_nodes_ask(u->nodes, c->ask, &c->reply, &c->answer);
     pthread_mutex_lock(&u->lock);
@@ -283,12 +321,43 @@ int outcome_verify(const struct relay_call *c)
     const bool locks =
         c->has_state || c->head.opcode == FUSE_LOOKUP || guest_opens_file(c->head.opcode);
 
-    return probe_all(c, c->ino, locks, false);
+    return c->leaves_doubt ? probe_all(c, c->ino, locks, false) : 0;
 }
 
 int outcome_settle(const struct relay_call *c, uint64_t ino, bool waits)
 {
     return probe_all(c, ino, false, waits);
+}
+
+/* Only a state tells that a rewrite has ended by itself. */
+static bool needs_poll(const struct relay_unsynced *u, const struct saved_guest_handle *h)
+{
+    const uint64_t active = MAX(h->writer.written, h->opening ? h->rewrites : 0);
+
+    return active && active <= u->polled;
+}
+
+void relay_unsynced_poll(struct relay_unsynced *u, struct client_cancel *cancel)
+{
+    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct saved_writer));
+    struct relay_ask ask = {.cancel = cancel};
+    struct relay_call c = {.u = u, .ask = &ask};
+    GHashTableIter all;
+    void *h;
+    int r = 0;
+
+    pthread_mutex_lock(&u->lock);
+    g_hash_table_iter_init(&all, u->handles);
+    while (g_hash_table_iter_next(&all, &h, NULL))
+        if (needs_poll(u, h))
+            g_array_append_val(due, ((struct saved_guest_handle *)h)->writer);
+    for (guint i = 0; i < due->len && r >= 0; i++) {
+        const struct saved_writer *w = &g_array_index(due, struct saved_writer, i);
+        c.head.unique = FIRST_POLL | ++u->clock << 1;
+        r = probe(&c, w->ino, w->handle, GUEST_FLUSH_NO_CLOSE);
+    }
+    u->polled = u->clock;
+    pthread_mutex_unlock(&u->lock);
 }
 
 /* Another writer of the file has the same buffer on the node, and will learn the outcome. */
@@ -298,7 +367,7 @@ static bool pass_writes_on(struct relay_unsynced *u, const struct saved_guest_ha
         struct saved_guest_handle *heir = l->data;
         if (heir != h && (heir->flags & O_ACCMODE) != O_RDONLY && h->opening &&
             heir->opening == h->opening && heir->losses == h->losses) {
-            add_writes(u, heir, h->from, h->size);
+            add_writes(u, heir, first_at_risk(u, h), h->size);
             return true;
         }
     }
@@ -349,15 +418,30 @@ void outcome_locked(const struct relay_call *c)
 void outcome_truncated(const struct relay_call *c, uint64_t size)
 {
     struct saved_guest_handle *own = c->handle && size == 0 ? relay_handle_get(c) : NULL;
-    const bool revocable = own && !(own->flags & O_APPEND);
+    const bool revocable =
+        own && !(own->flags & O_APPEND) && (c->state.revocable || !c->state.opening);
 
     for (const GList *l = relay_handles_of(c->u, c->ino); l && revocable; l = l->next)
-        ((struct saved_guest_handle *)l->data)->rewrites = l->data == own;
-    if (revocable && !own->writer.written)
+        ((struct saved_guest_handle *)l->data)->rewrites = l->data == own ? ++c->u->clock : 0;
+    if (revocable && !own->writer.written) {
         adopt_state(c, own);
+        own->size = 0;
+    }
+    if (own)
+        own->page_lost = false;
     marks_truncated(c->u->marks, c->ino, size, revocable);
     if (size == 0)
         losses_remove(&c->u->losses, c->ino);
+}
+
+void outcome_doubt_rewrite(struct relay_call *c)
+{
+    struct saved_guest_handle *h = find_rewriter(c->u, c->ino);
+
+    if (!h || !h->size)
+        return;
+    add_writes(c->u, h, 0, h->size);
+    c->leaves_doubt = true;
 }
 
 void outcome_lose_page(const struct relay_call *c)
@@ -368,6 +452,11 @@ void outcome_lose_page(const struct relay_call *c)
         marks_add(c->u->marks, c->ino,
                   &(struct saved_writes){.from = in->offset, .size = in->offset + in->size});
     note_loss(c->u, c->ino);
+    /* The kernel may have chosen the handle of any mapping. */
+    for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next) {
+        struct saved_guest_handle *h = l->data;
+        h->page_lost |= (h->flags & O_ACCMODE) == O_RDWR;
+    }
 }
 
 void outcome_report(struct relay_unsynced *u, uint64_t handle, bool syncs, bool in_doubt)
@@ -390,7 +479,9 @@ void outcome_on_stored(void *unsynced, uint64_t handle)
 
     pthread_mutex_lock(&u->lock);
     struct saved_guest_handle *h = relay_handle_find(u, handle);
-    if (h)
+    if (h) {
         h->writer.written = 0;
+        end_rewrite(u, h);
+    }
     pthread_mutex_unlock(&u->lock);
 }

@@ -20,6 +20,7 @@
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
 #include "cluster/base/net.h"
+#include "cluster/base/periodic.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
@@ -39,6 +40,7 @@
 #define KICK        SIGUSR1 /* ends a read(2) */
 #define LOOK_MS     250
 #define IDLE_MS     1000
+#define POLL_MS     2000
 #define TOLD_MAX    4 /* so often the node is asked to end a request */
 #define FORGETS_MAX 512
 
@@ -50,6 +52,8 @@ struct relay {
     struct relay_unsynced *unsynced;
     struct relay_files *files; /* while it runs, both */
     struct relay_names *names;
+    struct periodic poller; /* a thread of its own, because a flush may take long */
+    struct client_cancel poll_cancel;
     struct fuse_session *session;
     int device;
     struct saved *saved;
@@ -523,7 +527,8 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     pthread_cond_init(&r->wanted, NULL);
     pthread_cond_init(&r->changed, NULL);
     r->over = eventfd(0, EFD_CLOEXEC);
-    if (r->over < 0) {
+    r->poll_cancel.fd = -1;
+    if (r->over < 0 || client_cancel_init(&r->poll_cancel) < 0) {
         relay_destroy(r);
         return -ERR_NO_MEMORY;
     }
@@ -586,6 +591,14 @@ static void end_threads(struct relay *r)
         (void)pthread_join(r->watch, NULL);
 }
 
+static unsigned poll_writes(void *relay)
+{
+    struct relay *r = relay;
+
+    relay_unsynced_poll(r->unsynced, &r->poll_cancel);
+    return POLL_MS;
+}
+
 static int start_threads(struct relay *r, struct evictor *evictor)
 {
     int err = relay_files_create(r->nodes, r->session, relay_unsynced_marks(r->unsynced), r->saved,
@@ -593,6 +606,8 @@ static int start_threads(struct relay *r, struct evictor *evictor)
 
     if (err == 0)
         err = relay_nodes_watch(r->nodes, evictor_add, evictor);
+    if (err == 0)
+        err = periodic_start(&r->poller, poll_writes, r, POLL_MS);
     if (err)
         return err;
     pthread_mutex_lock(&r->lock);
@@ -612,6 +627,8 @@ int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor)
     while (err == 0 && !fuse_session_exited(r->session) && ppoll(&p, 1, NULL, &r->usual) <= 0)
         ;
     end_threads(r);
+    client_cancel_fire(&r->poll_cancel);
+    periodic_stop(&r->poller);
     inval_process_take_over();
     relay_files_destroy(TAKE(r->files));
     relay_nodes_unwatch(r->nodes);
@@ -640,6 +657,7 @@ void relay_destroy(struct relay *r)
         return;
     if (r->over >= 0)
         (void)close(r->over);
+    client_cancel_finish(&r->poll_cancel);
     relay_unsynced_destroy(r->unsynced);
     relay_nodes_destroy(r->nodes);
     g_array_free(r->forgets, TRUE);

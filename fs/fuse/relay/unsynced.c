@@ -77,6 +77,8 @@ static void expire(struct relay_unsynced *u, uint64_t ino)
 
 static int check_locks(const struct relay_call *c)
 {
+    if (c->u->lost_locks == 0)
+        return 0;
     for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next)
         if (((const struct saved_guest_handle *)l->data)->lock_lost)
             return -ERR_IO;
@@ -241,10 +243,12 @@ static int serve_read(struct relay_call *c)
 static int report_to_sync(const struct relay_call *c)
 {
     struct relay_unsynced *u = c->u;
-    const struct saved_guest_handle *h = relay_handle_find(u, c->handle);
+    struct saved_guest_handle *h = relay_handle_find(u, c->handle);
     const bool fails = marks_fsync(u->marks, c->ino, h ? h->flags : O_RDWR) ||
-                       losses_find(&u->losses, c->ino) || check_locks(c);
+                       losses_find(&u->losses, c->ino) || check_locks(c) || (h && h->page_lost);
 
+    if (h)
+        h->page_lost = false;
     losses_remove(&u->losses, c->ino);
     return fails && !c->error ? -ERR_IO : 0;
 }
@@ -283,6 +287,8 @@ static int send_write(struct relay_call *c)
     r = relay_call_send(c);
     if (r == 0 && !c->error)
         outcome_wrote(c);
+    else if (r < 0 || (!c->has_state && (c->error == ENOSPC || c->error == EDQUOT)))
+        outcome_doubt_rewrite(c);
     return r;
 }
 
@@ -318,15 +324,31 @@ static int serve_write(struct relay_call *c)
     return r;
 }
 
-/* The kernel expects no body in the reply. */
 static int serve_flush(struct relay_call *c)
 {
     const int r = relay_call_send(c);
+    const struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
 
-    if (r == 0 && relay_call_result(c, 1)) {
+    if (r == 0 && !c->error && h && h->page_lost) /* the node may never have seen that page */
+        return -ERR_IO;
+    if (r == 0 && relay_call_result(c, 1)) { /* the kernel expects no body */
         c->answer.n = sizeof(struct fuse_out_header);
         put_le32((uint8_t *)c->answer.p, (uint32_t)c->answer.n);
     }
+    return r;
+}
+
+static int serve_release(struct relay_call *c)
+{
+    const struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
+
+    if (!h || !h->lock_lost) {
+        outcome_release(c);
+        return relay_call_send(c);
+    }
+    /* The node refuses the file until it has this request, so opens must wait that long. */
+    const int r = relay_call_send(c);
+    outcome_release(c);
     return r;
 }
 
@@ -364,8 +386,7 @@ static int serve(struct relay_call *c)
     case FUSE_FSYNC:
         return serve_fsync(c);
     case FUSE_RELEASE:
-        outcome_release(c);
-        return relay_call_send(c);
+        return serve_release(c);
     case FUSE_SETLK:
     case FUSE_SETLKW:
         return serve_setlk(c);

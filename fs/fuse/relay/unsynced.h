@@ -30,5 +30,8 @@ NODISCARD int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, 
                                  struct bytes *ret_answer);
 /* The user accepts all losses, as by an fsync of each file. a: the request for that, which is not sent. */
 NODISCARD int relay_unsynced_resume(struct relay_unsynced *u, struct relay_ask *a);
+/* Asks the node about the writes and rewrites that have been idle since the last call, so that a failover marks no
+ * file that was stored long ago. Call it periodically. It waits for a node until `cancel` fires. */
+void relay_unsynced_poll(struct relay_unsynced *u, struct client_cancel *cancel);
 /* Ends the marks that are due. Call it periodically; it sends no request. */
 void relay_unsynced_expire(struct relay_unsynced *u);

@@ -32,7 +32,9 @@ struct relay_unsynced {
     GHashTable *handles;  /* a set of struct saved_guest_handle, by number */
     GHashTable *files;    /* handles.c: the same by inode */
     struct losses losses; /* whose next fsync fails, even if a write has reported the loss */
-    uint64_t clock;       /* counts writes, locks, and abandoned requests for their outcome */
+    uint64_t clock;  /* counts writes, rewrites, locks, and abandoned requests for their outcome */
+    uint64_t polled; /* the clock at the last relay_unsynced_poll */
+    unsigned lost_locks; /* the handles with `lock_lost` */
     struct recent_name names[RECENT_NAMES];
 };
 
@@ -57,6 +59,7 @@ struct relay_call {
     struct buf *reply;
     struct bytes answer; /* in `reply`, without the state */
     int error;           /* its positive errno */
+    bool leaves_doubt;   /* the state does not cover some handle with writes or locks */
     bool has_state;
     struct guest_file_state state; /* else zero */
 };
@@ -110,6 +113,8 @@ void outcome_release(
 void outcome_wrote(const struct relay_call *c);
 void outcome_locked(const struct relay_call *c);
 void outcome_truncated(const struct relay_call *c, uint64_t size);
+/* A WRITE has failed, and no state tells whether it has caused a rollback. */
+void outcome_doubt_rewrite(struct relay_call *c);
 void outcome_lose_page(const struct relay_call *c); /* the WRITE of a mapped page has failed */
 /* A program has got an error from a write or an fsync through this handle. in_doubt: no node has answered, so it
  * also reports a loss of the handle's writes that is found later. */

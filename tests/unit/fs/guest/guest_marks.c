@@ -95,6 +95,10 @@ static void expect_mark(uint64_t reader)
 
 static void stay_idle(void)
 {
+    struct client_cancel cancel = {.fd = -1};
+
+    relay_unsynced_poll(unsynced, &cancel);
+    relay_unsynced_poll(unsynced, &cancel);
 }
 
 /* The mount knows that the first four bytes of the new contents are stored. */
