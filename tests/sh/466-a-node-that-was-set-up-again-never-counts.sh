@@ -5,8 +5,9 @@
 . "$(dirname "$0")/lib.sh"
 health_says() { ctl --timeout 3 health >said; grep -q "$1" said; }
 set_up_again() { rm -r "cluster/n$1" && tar xf unused.tar -C cluster "n$1" || fail "set up n$1"; }
+is_marked() { [ -e "cluster/n$1/refused" ] || [ -e "cluster/n$1/refused.d" ]; }
 is_refused() {
-    wait_for 60 [ -e "cluster/n$1/refused" ] || fail "n$1 is not refused"
+    wait_for 60 is_marked "$1" || fail "n$1 is not refused"
     wait "$(node_pid "$1")"
     same $? 1 "status of n$1"
     expect_fail raftfsd -c "$T/cluster/n$1.conf" -- "is the right disk mounted?"
@@ -36,6 +37,7 @@ node_kill 2
 ctl --timeout 60 put 9:ledger synced || fail "put"
 node_kill 1
 node_kill 3
+cp -a cluster/n3 real || fail "copy"
 set_up_again 3
 node_start 2
 node_start 3
@@ -44,8 +46,20 @@ node_start 1
 same "$(ctl --timeout 60 get 9:ledger)" synced "the write"
 wait_for 30 health_says "n3 is refused by n2.*node replace n3" || fail "health: $(cat said)"
 
-say "two nodes are set up again"
+say "the unused directory does not lift the refusal, but the real one does"
+tar xf unused.tar -C cluster n3 || fail "tar"
+expect_fail raftfsd -c "$T/cluster/n3.conf" -- "is the right disk mounted?"
+rm real/incarnation || fail "rm" # Version 0.4.0 wrote none.
+cp -a real/. cluster/n3 || fail "copy"
+raftfsd --check -c "$T/cluster/n3.conf" || fail "the real directory is refused"
+same "$(cd cluster/n3 && find wal groups | sort)" "$(cd real && find wal groups | sort)" "files"
+node_start 3
+await_level cluster
 node_kill 2
+same "$(ctl --timeout 60 get 9:ledger)" synced "the write, with the vote of n3"
+
+say "two nodes are set up again"
+node_kill 3
 for i in 2 3; do
     set_up_again $i
     node_start $i

@@ -11,6 +11,12 @@ node_start 2
 leader >/dev/null
 cluster_mount mnt || fail "mount"
 echo text >mnt/file || fail "write"
+# On a slow machine the level has risen already.
+for command in "snapshot take early" "backup early"; do
+    # shellcheck disable=SC2086
+    ctl $command >said 2>&1 || ! grep upgrade said || grep -q "new cluster" said ||
+        fail "$command blames only older programs"
+done
 wait_for 60 ctl snapshot take first || fail "snapshot: $(ctl snapshot take first 2>&1)"
 ctl backup backups >backup.log || fail "backup"
 wait_for 20 setfacl -m u:1234:r mnt/file || fail "no ACLs"

@@ -119,6 +119,28 @@ TEST(two_new_directories_elect_nobody_before_a_slow_survivor_refuses_them)
     cluster_destroy(c);
 }
 
+/* Node 1 gets through to a node only when that has dialed it for the second time. */
+static bool loses_first_dial(void *ctx, unsigned from, unsigned to, const struct frame *f)
+{
+    unsigned *dials = ctx;
+    if (to == 1 && f->type == MSG_hello)
+        return ++dials[from] > 1;
+    return from != 1 || dials[to] > 1;
+}
+
+TEST(two_new_directories_have_time_to_dial_a_survivor_with_a_lower_id_again)
+{
+    struct cluster *c = serving(3);
+    unsigned dials[4] = {0};
+    c->watch = loses_first_dial;
+    c->watch_ctx = dials;
+    set_up_again(c, 2);
+    set_up_again(c, 3);
+    for (unsigned id = 2; id <= 3; id++)
+        ends_for_good(c, id, "is the right disk mounted?");
+    cluster_destroy(c);
+}
+
 TEST(the_founder_of_a_cluster_that_began_with_one_node_ends_when_it_is_set_up_again)
 {
     struct cluster *c = serving(1);
@@ -182,6 +204,7 @@ TEST(a_node_whose_committed_entries_a_leader_contradicts_ends_and_keeps_them)
 
 T_MAIN(T(a_new_cluster_whose_nodes_all_run_does_not_wait_for_a_refusal),
        T(two_new_directories_elect_nobody_before_a_slow_survivor_refuses_them),
+       T(two_new_directories_have_time_to_dial_a_survivor_with_a_lower_id_again),
        T(the_founder_of_a_cluster_that_began_with_one_node_ends_when_it_is_set_up_again),
        T(a_survivor_that_returns_to_two_new_directories_keeps_its_log_and_both_sides_report_it),
        T(a_node_whose_committed_entries_a_leader_contradicts_ends_and_keeps_them),

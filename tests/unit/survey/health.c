@@ -238,24 +238,54 @@ TEST(a_refused_node_is_to_be_replaced)
     p.counters[1][3] = (struct counter){bytes_str("refuses_n3"), 1};
     finds(&p, "degraded\n"
               "n3 is refused by n2, because it came back with another data directory; mount the "
-              "right disk there, or if that is lost: raftfsctl node replace n3 nID=HOST:PORT\n"
+              "right disk there, or if that is lost: raftfsctl node replace n3 nID=HOST:PORT. Keep "
+              "its directory until you have seen your files in the cluster\n"
               "group 0 stops if one more of its nodes fails\n");
 }
 
-TEST(the_survivor_of_a_refused_majority_is_to_be_rescued_even_while_it_is_down)
+#define KEEP_ALL                                                                                   \
+    ". Either side may have your files, so keep every data directory. Check on each node that "    \
+    "the "                                                                                         \
+    "right disk is mounted. If disks are lost, raftfsctl rescue makes a copy of a stopped node, "  \
+    "in "                                                                                          \
+    "which you can look for the files; see raftfs-troubleshooting(7)\n"
+
+TEST(a_node_that_refuses_a_majority_is_not_to_be_replaced_even_while_it_is_down)
 {
     struct play p;
     begin(&p);
     falls_silent(&p, 3);
     p.counters[0][3] = p.counters[1][3] = (struct counter){bytes_str("refused_by_n3"), 1};
     finds(&p, "not serving\n"
-              "n3 refuses n1, n2, which came back with another data directory; keep that of n3, "
-              "which has the earlier files. Stop n1, n2, and check that the right disks are "
-              "mounted; if a majority is lost, make a new cluster from n3: raftfsctl rescue\n");
+              "nodes came back with another data directory: n3 refuses n1, n2" KEEP_ALL);
+}
+
+TEST(no_survivor_is_named_when_the_leader_and_another_node_refuse_each_other)
+{
+    struct play p;
+    begin(&p);
+    p.counters[0][3] = p.counters[1][3] = (struct counter){bytes_str("refuses_n3"), 1};
+    p.counters[2][3] = (struct counter){bytes_str("refuses_n1"), 1};
+    finds(&p, "not serving\n"
+              "nodes came back with another data directory: n1 refuses n3; n2 refuses n3; "
+              "n3 refuses n1" KEEP_ALL);
+}
+
+TEST(neither_of_two_followers_that_refuse_each_other_is_to_be_replaced)
+{
+    struct play p;
+    begin(&p);
+    p.counters[1][3] = (struct counter){bytes_str("refuses_n3"), 1};
+    p.counters[2][3] = (struct counter){bytes_str("refuses_n2"), 1};
+    finds(&p, "degraded\n"
+              "n2 is refused by n3, because it came back with another data directory" KEEP_ALL
+              "n3 is refused by n2, because it came back with another data directory" KEEP_ALL);
 }
 
 T_MAIN(T(a_refused_node_is_to_be_replaced),
-       T(the_survivor_of_a_refused_majority_is_to_be_rescued_even_while_it_is_down),
+       T(a_node_that_refuses_a_majority_is_not_to_be_replaced_even_while_it_is_down),
+       T(no_survivor_is_named_when_the_leader_and_another_node_refuse_each_other),
+       T(neither_of_two_followers_that_refuse_each_other_is_to_be_replaced),
        T(full_disks_stop_no_writes_in_a_group_without_shards),
        T(a_cluster_without_findings_is_well), T(with_one_node_down_no_other_may_fail),
        T(a_drained_node_is_to_be_resumed_and_started_if_it_is_down),
