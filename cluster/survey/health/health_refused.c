@@ -4,6 +4,12 @@
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/finding.h"
 
+#define KEEP_ALL                                                                                   \
+    "Either side may have your files, so keep every data directory. Check on each node that the "  \
+    "right disk is mounted. If disks are lost, raftfsctl rescue makes a copy of a stopped node, "  \
+    "in "                                                                                          \
+    "which you can look for the files; see raftfs-troubleshooting(7)"
+
 static bool reports(const struct status_node *n, const char *what, uint32_t other)
 {
     char name[32];
@@ -28,6 +34,16 @@ static unsigned list_refusers(const struct health_view *v, const struct status_n
     return count;
 }
 
+static unsigned list_refused(const struct health_view *v, const struct status_node *by,
+                             uint32_t ret[NODES_MAX])
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < v->groups->n_nodes; i++)
+        if (refuses(by, &v->groups->nodes[i]))
+            ret[count++] = v->groups->nodes[i].node;
+    return count;
+}
+
 /* Without a list of members, any node may vote. */
 static bool votes(const struct health_view *v, uint32_t node)
 {
@@ -35,15 +51,15 @@ static bool votes(const struct health_view *v, uint32_t node)
     return m ? (m->roles & (MEMBER_VOTER | MEMBER_LEAVING)) != 0 : v->members->n_members == 0;
 }
 
-/* Do the nodes that `survivor` refuses have half of the votes, or lead group 0? */
-static bool is_outvoted(const struct health_view *v, const struct status_node *survivor)
+/* Do the nodes that `refuser` refuses have half of the votes, or lead group 0? */
+static bool is_outvoted(const struct health_view *v, const struct status_node *refuser)
 {
     unsigned voters = 0, lost = 0;
     for (unsigned i = 0; i < v->groups->n_nodes; i++) {
         const struct status_node *n = &v->groups->nodes[i];
         const struct group_status *zero = status_replica(n, 0);
         voters += votes(v, n->node);
-        if (!refuses(survivor, n))
+        if (!refuses(refuser, n))
             continue;
         if (zero && zero->role == ROLE_LEADER)
             return true;
@@ -55,24 +71,21 @@ static bool is_outvoted(const struct health_view *v, const struct status_node *s
 bool health_refused_majority(const struct health_view *v, GArray *ret)
 {
     const struct status_groups *all = v->groups;
+    g_autoptr(GString) refusals = g_string_new(NULL);
     bool found = false;
     for (const struct status_node *n = all->nodes; n < all->nodes + all->n_nodes; n++) {
-        if (!is_outvoted(v, n))
-            continue;
         uint32_t ids[NODES_MAX];
-        unsigned count = 0;
-        for (unsigned i = 0; i < all->n_nodes; i++)
-            if (refuses(n, &all->nodes[i]))
-                ids[count++] = all->nodes[i].node;
+        unsigned count = list_refused(v, n, ids);
+        if (count == 0)
+            continue;
         g_autofree char *refused = nodes_text(ids, count, ", ");
-        findings_add(
-            ret, HEALTH_DOWN, "majority-refused", n->node,
-            "n%u refuses %s, which came back with another data directory; keep that of "
-            "n%u, which has the earlier files. Stop %s, and check that the right disks are "
-            "mounted; if a majority is lost, make a new cluster from n%u: raftfsctl rescue",
-            n->node, refused, n->node, refused, n->node);
-        found = true;
+        g_string_append_printf(refusals, "%sn%u refuses %s", refusals->len ? "; " : "", n->node,
+                               refused);
+        found = found || is_outvoted(v, n);
     }
+    if (found)
+        findings_add(ret, HEALTH_DOWN, "majority-refused", 0,
+                     "nodes came back with another data directory: %s. " KEEP_ALL, refusals->str);
     return found;
 }
 
@@ -85,10 +98,19 @@ bool health_refused_node(const struct health_view *v, uint32_t node, GArray *ret
         return false;
     const struct group_view *zero = status_group(v->groups, 0);
     g_autofree char *refusers = nodes_text(ids, count, ", ");
+    /* A node with a new directory exits when it is refused, and knows nobody to refuse. */
+    if (n->reply || list_refused(v, n, ids) > 0) {
+        findings_add(
+            ret, HEALTH_DEGRADED, "node-refused", node,
+            "n%u is refused by %s, because it came back with another data directory. " KEEP_ALL,
+            node, refusers);
+        return true;
+    }
     findings_add(
         ret, HEALTH_DEGRADED, "node-refused", node,
         "n%u is refused by %s, because it came back with another data directory; mount the "
-        "right disk there, or if that is lost%s: raftfsctl node replace n%u nID=HOST:PORT",
+        "right disk there, or if that is lost%s: raftfsctl node replace n%u nID=HOST:PORT. Keep "
+        "its directory until you have seen your files in the cluster",
         node, refusers, zero && zero->quorum ? "" : ", start the other nodes, then", node);
     return true;
 }

@@ -2,6 +2,9 @@
 /*
  * health_refused.h - findings on nodes that others refuse, because they have another data directory
  * than before (cluster/node/member/admission.h). Either side's report is enough. Pure.
+ *
+ * A refusal does not tell which side has the user's files: a node that ran without its disk, beside
+ * another such node, refuses that one's real directory. So no finding names a survivor.
  */
 #pragma once
 
