@@ -19,6 +19,9 @@
 #define DIAL_DOUBLINGS   2u
 /* Longer than the longest pause of the node that should dial. */
 #define MISSED_MS 3000
+/* A node that could found a cluster must reach all members before it votes (admission.h). It leaves
+ * the other side only the time for one dial, so that two dials do not cross at a normal start. */
+#define FOUNDER_MISSED_MS 500
 
 /* The index of the peer in n->peers, or the one where it belongs. */
 static unsigned place_of(const struct node *n, uint32_t id)
@@ -241,10 +244,11 @@ static void dial_later(struct node *n, struct peer *p)
 
 void peers_tick(struct node *n)
 {
+    unsigned missed_ms = !n->config.join && admission_is_pending(n) ? FOUNDER_MISSED_MS : MISSED_MS;
     for (unsigned i = 0; i < n->n_peers; i++) {
         struct peer *p = n->peers[i];
         reroute_tick(n, p);
-        bool ours = p->id > n->config.id || n->now - p->missed_at > TICKS(MISSED_MS);
+        bool ours = p->id > n->config.id || n->now - p->missed_at > TICKS(missed_ms);
         if (p->link || p->dialing || n->now < p->retry_at || !ours || reroute_is_connecting(p))
             continue;
         p->dialing = conn_dial(n, p, HELLO_MAIN);

@@ -3,7 +3,7 @@
 #include "cluster/node/member/quarantine.h"
 #include "cluster/node/replica/group.h"
 
-/* Within this time both nodes of each pair have dialed (MISSED_MS in link/peer.c). */
+/* Within this time a first member dials each silent peer three times (link/peer.c). */
 #define LISTEN_MS 4000
 /* Other refusals have the same error code, but all releases use these words for this one. */
 #define REFUSAL_WORDS "another data directory"
