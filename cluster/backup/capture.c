@@ -346,7 +346,8 @@ static void on_refusal(struct capture *t, int err)
         give_up(t, err, "only an administrator may read a whole cluster: use admin.conf");
     else if (err == -ERR_FORMAT)
         give_up(t, err,
-                "a backup needs a newer raftfs on all nodes and mounts: upgrade them first");
+                "a backup needs a higher feature level: in a new cluster, try again in 10 seconds; "
+                "otherwise start or upgrade what raftfsctl status names");
     else if (err == -ERR_BUSY)
         give_up(t, err, "another backup is starting, or too many are running: try again later");
     else

@@ -34,9 +34,10 @@ static int run(struct client *c, struct client_call *call, unsigned deadline_ms,
         return refusal_set(msg, -ERR_INVALID, 0, BYTES_NONE);
     /* Older nodes do not know these requests. */
     if (status.status == ERR_FORMAT || (status.status == ERR_INVALID && client_level(c) < LEVEL_6))
-        return errmsg_set(msg, -ERR_FORMAT,
-                          "snapshots need feature level 6: upgrade all nodes and mounts first "
-                          "(raftfsctl status names the older ones)");
+        return errmsg_set(
+            msg, -ERR_FORMAT,
+            "snapshots need feature level 6: in a new cluster, try again in 10 seconds; "
+            "otherwise start or upgrade what raftfsctl status names");
     return refusal_set(msg, status.status, 0, status.detail);
 }
 
