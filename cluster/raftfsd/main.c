@@ -117,6 +117,10 @@ NORETURN static void on_fatal(void *ctx, int err, const char *text)
  * with. */
 static void on_removed(void *ctx, const char *text)
 {
+    const struct daemon *d = ctx;
+    struct errmsg msg;
+    if (quarantine_set_aside(d->disk, d->conf.data, d->identity.incarnation, &msg) < 0)
+        tell(msg.text);
     tell(text);
     _exit(EXIT_FAILURE);
 }

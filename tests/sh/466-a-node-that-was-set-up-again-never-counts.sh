@@ -5,9 +5,8 @@
 . "$(dirname "$0")/lib.sh"
 health_says() { ctl --timeout 3 health >said; grep -q "$1" said; }
 set_up_again() { rm -r "cluster/n$1" && tar xf unused.tar -C cluster "n$1" || fail "set up n$1"; }
-is_marked() { [ -e "cluster/n$1/refused" ] || [ -e "cluster/n$1/refused.d" ]; }
 is_refused() {
-    wait_for 60 is_marked "$1" || fail "n$1 is not refused"
+    wait_for 60 [ -e "cluster/n$1/refused.d" ] || fail "n$1 is not refused"
     wait "$(node_pid "$1")"
     same $? 1 "status of n$1"
     expect_fail raftfsd -c "$T/cluster/n$1.conf" -- "is the right disk mounted?"

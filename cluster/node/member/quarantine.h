@@ -17,6 +17,11 @@ enum quarantine_reason {
 
 /* Writes the file, and ends the node through env.on_removed. Runs on the node's thread. */
 void quarantine_enter(struct node *n, enum quarantine_reason reason);
-/* The host calls this before node_create. -ERR_WRONG_CLUSTER, with advice: there is such a file. */
+/* The host calls this from env.on_removed, just before it exits. If the directory was refused, its
+ * files move to refused.d/INCARNATION, or they would mix with those of the real directory when that
+ * is copied over it. It stays refused until such a copy; after an error, also beyond that. */
+NODISCARD int quarantine_set_aside(struct disk *d, const char *data_dir, uint64_t incarnation,
+                                   struct errmsg *msg);
+/* The host calls this before node_create. -ERR_WRONG_CLUSTER, with advice: it must not start. */
 NODISCARD int quarantine_check(struct disk *d, const char *data_dir, uint32_t node,
                                struct errmsg *msg);
