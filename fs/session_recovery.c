@@ -210,6 +210,10 @@ static void suspend_all(struct session_recovery *r, uint64_t session)
     }
     if (r->files->len == 0)
         return;
+    log_event(LOG_INFO,
+              "%u files wait for the recovery of session %" PRIu64
+              ", which needs all groups; if that takes long, see `raftfsctl health`",
+              r->files->len, session);
     g_array_append_val(r->ended, session);
     core_keep_saved_session(r->v, true);
     pthread_cond_signal(&r->wake);

@@ -160,7 +160,7 @@ NODISCARD int vnode_judge_buffers(struct vnode *vn, uint64_t session, enum buffe
 /* session: the last one that has ended. */
 void vnode_apply_verdict(struct vnode *vn, uint64_t session, enum buffer_verdict verdict);
 /* With vnode.lock held. One error would not do: SQLite would roll its journal back over the commits of the
- * lock's next holder. So the file gives -EIO until its last close. */
+ * lock's next holder. So the file gives -EIO until its last close, except with volume_options.no_marks. */
 void vnode_lose_lock(struct vnode *vn);
 
 /* --- handle.c --- */
@@ -203,6 +203,9 @@ NODISCARD int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces);
 /* Before a stat, and before an open: they wait for errors that are about to end. n: the file's row. 0 or -EINTR. */
 NODISCARD int inode_await_grace(struct volume *v, fs_ino ino);
 NODISCARD int vnode_await_usable(struct vnode *vn, const struct inode *n);
+/* Increments the data version in a transaction that neither reads nor compares it. No CHANGE_COMMITTED follows, so
+ * a mark would take that for another mount's change. */
+void txn_step_unread(struct volume *v, struct txn *t, fs_ino ino);
 void data_expire_marks(struct volume *v); /* call it periodically; it sends no request */
 /* The user accepts all losses, as by an fsync of each file and volume_resume. */
 NODISCARD int data_resume(struct volume *v);

@@ -443,6 +443,9 @@ int vnode_flush(struct vnode *vn, enum flush_reason reason)
     pthread_mutex_unlock(&vn->lock);
     if (clean || (slot == SLOT_BOUNDED && (!buffered || flush_would_wait(vn))))
         return 0;
+    /* If the session has ended, this suspends the file, and the wait for that can be interrupted. */
+    if (vn->v->recovers && slot == SLOT_WAIT)
+        (void)volume_live_session(vn->v);
     int rc = vnode_claim_until(vn, slot == SLOT_BOUNDED ? clock_mono_ns() + OUTAGE_NS : UINT64_MAX);
     if (rc)
         return rc;

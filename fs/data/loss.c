@@ -34,6 +34,8 @@ struct saved_writes vnode_unstored(const struct vnode *vn, unsigned which)
         add_buffer(vn, &vn->dirty, &w);
     if (which & UNSTORED_IN_DOUBT)
         w.version += vn->claimed;
+    if (vn->rollback.state == ROLLBACK_RECOVERING) /* the old contents may be back at any moment */
+        w.from = 0;
     return w;
 }
 
@@ -96,6 +98,12 @@ static void observe(struct volume *v, const struct inode *n)
     expire(v, n->ino);
 }
 
+void txn_step_unread(struct volume *v, struct txn *t, fs_ino ino)
+{
+    marks_skip_version(volume_marks(v), ino);
+    txn_add64(t, KEY(key_inode(ino)), INODE_DATA_VERSION, 1);
+}
+
 int inode_await_grace(struct volume *v, fs_ino ino)
 {
     const uint64_t due_ns = marks_due_ns(volume_marks(v), ino);
@@ -124,14 +132,18 @@ int vnode_await_usable(struct vnode *vn, const struct inode *n)
 
 int data_resume(struct volume *v)
 {
-    int rc = volume_has_log(v) ? volume_resume(v) : 0;
+    g_autoptr(GPtrArray) all = vnodes_all(v);
+    int rc = 0;
+    for (guint i = 0; i < all->len && rc == 0; i++) /* a recovery must see that the log is lost */
+        rc = vnode_await_recovery(all->pdata[i]);
+    if (rc == 0 && volume_has_log(v))
+        rc = volume_resume(v);
     if (rc)
         return rc;
     pthread_mutex_lock(&v->lock);
     losses_finish(&v->data->losses);
     losses_init(&v->data->losses);
     pthread_mutex_unlock(&v->lock);
-    g_autoptr(GPtrArray) all = vnodes_all(v);
     for (guint i = 0; i < all->len; i++) {
         struct vnode *vn = all->pdata[i];
         pthread_mutex_lock(&vn->lock);

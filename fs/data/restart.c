@@ -19,6 +19,7 @@ void vnode_save(const struct vnode *vn)
     r->error = vn->error;
     r->unsynced = vn->unsynced;
     r->errors = vn->errors;
+    r->lock_lost = vn->lock_lost;
     r->lost = vn->lost;
     r->session = vn->session;
     r->unnamed = vn->unnamed;
@@ -112,6 +113,7 @@ static struct vnode *restore_vnode(struct volume *v, struct saved_vnode_writes *
     vn->errors = r->errors + r->buffered;
     vn->unsynced = r->unsynced;
     vn->lost = r->lost;
+    vn->lock_lost = r->lost && r->lock_lost;
     vn->unnamed = r->unnamed;
     vn->written_ns = r->written ? clock_wall_ns() : 0;
     marks_committed(volume_marks(v), vn->ino, record->writes.version);

@@ -111,7 +111,7 @@ void volume_revalidate(struct volume *v, const fs_ino *inos, size_t n, volume_re
         if (!vn)
             continue;
         pthread_mutex_lock(&vn->lock);
-        bool lost = vn->lost, changing = vn->claimed;
+        bool lost = vn->lost && !vn->lock_lost, changing = vn->claimed;
         pthread_mutex_unlock(&vn->lock);
         if (lost)
             continue;

@@ -13,6 +13,8 @@ static void move(struct vnode *vn, enum rollback_state to)
 {
     ASSERT(rollback_transitions[vn->rollback.state][to]);
     vn->rollback.state = to;
+    if (to == ROLLBACK_RECOVERING)
+        vnode_save(vn);
     vnode_save_rollback(vn);
     if (to == ROLLBACK_NONE)
         marks_truncation_is_final(volume_marks(vn->v), vn->ino);

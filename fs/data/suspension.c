@@ -81,6 +81,7 @@ void vnode_lose_lock(struct vnode *vn)
     __atomic_store_n(&vn->lost, true, __ATOMIC_RELAXED);
     vn->lock_lost = true;
     vnode_save(vn);
+    change_publish(vn->v->changes, (struct change){.kind = CHANGE_ROLLED_BACK, .ino = vn->ino});
     log_limited(LOG_ERROR, "lock lost",
                 "a file has lost its lock, and gives EIO until all programs have closed it: "
                 "find MOUNTPOINT -inum %" PRIu64,

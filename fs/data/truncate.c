@@ -220,10 +220,10 @@ void free_tail(struct vnode *vn, struct inode *n)
 
 /* Whoever keeps the first blocks knows by the data version that they are as they were. So it steps
  * with them. */
-static void step_near(struct txn *t, fs_ino ino, uint64_t block)
+static void step_near(struct volume *v, struct txn *t, fs_ino ino, uint64_t block)
 {
     if (block < BLOCKS_WITH_INODE)
-        txn_add64(t, KEY(key_inode(ino)), INODE_DATA_VERSION, 1);
+        txn_step_unread(v, t, ino);
 }
 
 /* Zeros over a part of one block, if there is one. */
@@ -237,7 +237,7 @@ static int zero_part(struct volume *v, const struct inode *n, uint64_t off, uint
     struct txn t CLEANUP(txn_finish) = {0};
     txn_exists(&t, key_view(&key));
     txn_write(&t, key_view(&key), off % FS_BLOCK, bytes_of(zeros, len));
-    step_near(&t, n->ino, block);
+    step_near(v, &t, n->ino, block);
     int rc = volume_run(v, &t);
     return rc > 0 ? 0 : rc; /* a hole already */
 }
@@ -248,7 +248,7 @@ static int delete_near(struct volume *v, fs_ino ino, struct bytes lo, struct byt
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_delete_range(&t, lo, hi, DELETE_STEP);
-    step_near(&t, ino, 0);
+    step_near(v, &t, ino, 0);
     int rc = volume_run(v, &t);
     if (rc == 0 && t.reply.n_deleted == 1)
         *count += t.reply.deleted[0].value;
@@ -296,7 +296,7 @@ static int touch_data(struct vnode *vn, uint64_t went, struct inode *ret)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_inode(vn->ino));
-    txn_add64(&t, key, INODE_DATA_VERSION, 1);
+    txn_step_unread(vn->v, &t, vn->ino);
     if (went)
         txn_add64(&t, key, INODE_COUNTED, -(int64_t)went);
     txn_touch(&t, key);

@@ -48,8 +48,8 @@ int volume_fallocate(struct volume_file *f, int mode, uint64_t off, uint64_t len
         return -EFBIG;
     struct vnode *vn = f->vn;
     int rc = volume_file_usable(f);
-    if (rc == 0 && !hole && !zero)
-        rc = check_space(vn, off, off + len);
+    if (rc == 0)
+        rc = hole || zero ? file_check_overwrite(f, off) : check_space(vn, off, off + len);
     struct inode n;
     if (rc == 0)
         rc = vnode_newest(vn, &n); /* another mount may have made it setuid */

@@ -243,6 +243,8 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
     vnode_grown(vn, &hold);
     if (done < 0)
         return file_report_error(f, (int)done);
+    if (append)
+        marks_appended(volume_marks(vn->v), vn->ino, (uint64_t)done);
     if (append || (size_t)done < n || (who && !file_bypasses(f->flags)))
         return done;
     rc = vnode_flush(vn, FLUSH_CLOSE);

@@ -28,7 +28,8 @@ int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info 
 int locks_release(void *volume, fs_ino ino, const struct volume_lock *unlock)
 {
     if (volume_setlk(volume, ino, unlock, false) < 0) /* it goes with the session */
-        log_limited(LOG_WARN, "unlock at release", "ino=%llu", (unsigned long long)ino);
+        log_limited(LOG_WARN, "unlock at release", "unlock at close failed ino=%llu",
+                    (unsigned long long)ino);
     return 0;
 }
 

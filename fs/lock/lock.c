@@ -321,7 +321,10 @@ static int set_once(struct vnode *vn, const struct range *want, bool unlock, str
         return -EAGAIN;
     if (rc)
         return rc;
+    const bool was_listed = ranges_have_owner(l->list, want);
     ranges_set(l->list, want, unlock);
+    if (was_listed && unlock)
+        locker_will_hold(vn, want, ranges_have_owner(l->list, want));
     if (l->list->len > LOCKS_MAX)
         return -ENOLCK;
     if (lock_delegation_pays(vn, l, want->session) && !unlock)

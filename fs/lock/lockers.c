@@ -9,7 +9,6 @@ struct locker {
     uint64_t mark;    /* steps when a lock is asked for, and when it may have been got */
     unsigned unlocks; /* under way */
     bool flock;
-    bool granted; /* it was told that it has a lock; otherwise it only waits for one */
     struct saved_lock_owner *record;
 };
 
@@ -31,10 +30,11 @@ static struct locker *find_locker(struct vnode *vn, const struct range *r)
 }
 
 /* Each entry of lockers holds a reference on the vnode. */
-static struct locker *add_locker(struct vnode *vn, const struct range *r)
+static struct locker *add_locker(struct vnode *vn, const struct range *r, bool holds_none)
 {
     struct locker fresh = {.owner = r->owner, .flock = r->flock};
-    const struct saved_lock_owner record = {.ino = vn->ino, .id = r->owner, .flock = r->flock};
+    const struct saved_lock_owner record = {
+        .ino = vn->ino, .id = r->owner, .flock = r->flock, .holds_none = holds_none};
     fresh.record = saved_add(vn->v->saved, SAVED_LOCKER, &record, sizeof(record));
     if (!vn->locks->lockers) {
         vn->locks->lockers = g_array_new(FALSE, FALSE, sizeof(struct locker));
@@ -53,7 +53,7 @@ static uint64_t mark_locker(struct vnode *vn, const struct range *r)
     if (!l && vn->lost)
         return 0;
     if (!l)
-        l = add_locker(vn, r);
+        l = add_locker(vn, r, true);
     return l->mark = ++vn->locks->marks;
 }
 
@@ -120,9 +120,18 @@ int lock_ended(struct vnode *vn, const struct range *r, int rc)
     if (rc == 0 && client_session(vn->v->client) != r->session)
         rc = -EIO;
     if (mark_locker(vn, r) && rc == 0)
-        find_locker(vn, r)->granted = true;
+        find_locker(vn, r)->record->holds_none = false;
     pthread_mutex_unlock(&vn->lock);
     return rc;
+}
+
+void locker_will_hold(struct vnode *vn, const struct range *r, bool some)
+{
+    pthread_mutex_lock(&vn->lock);
+    struct locker *l = find_locker(vn, r);
+    if (l)
+        l->record->holds_none = !some;
+    pthread_mutex_unlock(&vn->lock);
 }
 
 bool locker_exists(struct vnode *vn, const struct range *r)
@@ -138,7 +147,7 @@ bool vnode_has_lockers(const struct vnode *vn)
 bool vnode_holds_locks(const struct vnode *vn)
 {
     for (guint i = 0; vnode_has_lockers(vn) && i < vn->locks->lockers->len; i++)
-        if (g_array_index(vn->locks->lockers, struct locker, i).granted)
+        if (!g_array_index(vn->locks->lockers, struct locker, i).record->holds_none)
             return true;
     return false;
 }
@@ -152,7 +161,7 @@ void lockers_restore(struct volume *v)
         struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, old->ino);
         pthread_mutex_lock(&vn->lock);
         if (!find_locker(vn, &r))
-            add_locker(vn, &r)->granted = true; /* or it may have been */
+            (void)add_locker(vn, &r, old->holds_none);
         pthread_mutex_unlock(&vn->lock);
         saved_remove(old);
     }

@@ -18,5 +18,7 @@ NODISCARD int lock_ended(struct vnode *vn, const struct range *r, int rc);
 /* Around an unlock. False: it has no lock, and no second call follows. */
 bool unlock_begins(struct vnode *vn, const struct range *r, uint64_t *ret_mark);
 void unlock_ended(struct vnode *vn, const struct range *r);
+/* Before an unlock is sent. If its answer is lost, a recovery must not take the released lock for a lost one. */
+void locker_will_hold(struct vnode *vn, const struct range *r, bool some);
 void forget_locker(struct vnode *vn, const struct range *r, uint64_t mark);
 bool locker_exists(struct vnode *vn, const struct range *r); /* with vnode.lock held */

@@ -239,6 +239,27 @@ void marks_committed(struct marks *m, uint64_t ino, uint64_t version)
     unlock_record(m, r);
 }
 
+void marks_skip_version(struct marks *m, uint64_t ino)
+{
+    mark *r = lock_record(m, ino);
+
+    if (!r)
+        return;
+    r->lost.version++;
+    unlock_record(m, r);
+}
+
+void marks_appended(struct marks *m, uint64_t ino, uint64_t n)
+{
+    mark *r = lock_current(m, ino);
+
+    if (!r)
+        return;
+    if (r->lost.size)
+        r->lost.size += n;
+    unlock_record(m, r);
+}
+
 void marks_observed(struct marks *m, uint64_t ino, uint64_t version, uint64_t ctime_ns)
 {
     mark *r = lock_current(m, ino);
@@ -375,7 +396,7 @@ GArray *marks_list(struct marks *m, bool only_due)
     g_hash_table_iter_init(&all, m->records);
     while (g_hash_table_iter_next(&all, &key, NULL)) {
         const struct saved_mark *r = key;
-        if (r->lost.size && !r->truncated && (!only_due || is_due(r)))
+        if (!r->truncated && (!only_due || is_due(r)))
             g_array_append_val(inos, r->ino);
     }
     pthread_mutex_unlock(&m->lock);

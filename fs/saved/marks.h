@@ -52,6 +52,8 @@ void marks_truncation_is_final(struct marks *m, uint64_t ino);
 void marks_rolled_back(struct marks *m, uint64_t ino, const struct saved_writes *lost);
 /* This mount has raised the file's data version, or may have. */
 void marks_committed(struct marks *m, uint64_t ino, uint64_t version);
+void marks_skip_version(struct marks *m, uint64_t ino); /* before it does so without reading it */
+void marks_appended(struct marks *m, uint64_t ino, uint64_t n); /* n bytes, behind the lost ones */
 /* The file has this data version and change time. A later change by another mount is a report. */
 void marks_observed(struct marks *m, uint64_t ino, uint64_t version, uint64_t ctime_ns);
 /* A write through such a descriptor has failed because of the loss. */
@@ -79,5 +81,5 @@ uint64_t marks_size(struct marks *m, uint64_t ino);
 uint64_t marks_due_ns(struct marks *m, uint64_t ino);
 /* No mark is ever forgotten, so with MARKED_FILES_MAX of them the mount buffers no writes. */
 bool marks_are_full(const struct marks *m);
-/* The marked inodes (uint64_t), in no order; or only those that are due. The caller frees it. */
+/* The inodes (uint64_t) of marks_has, in no order; or only those that are due. The caller frees it. */
 GArray *marks_list(struct marks *m, bool only_due);

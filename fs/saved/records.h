@@ -109,8 +109,9 @@ struct saved_vnode {
     uint64_t ino, session, errors;
     int32_t error;
     uint8_t unsynced, lost, unnamed, written;
-    uint8_t buffered; /* a write has returned whose data is only in memory */
-    uint8_t padding[7];
+    uint8_t buffered;  /* a write has returned whose data is only in memory */
+    uint8_t lock_lost; /* padding for 0.4.0 */
+    uint8_t padding[6];
 };
 
 /* A SAVED_VNODE from version 0.5.0 on. 0.4.0 ignores the second part, which is empty after a flush. */
@@ -158,7 +159,9 @@ struct saved_scans {
 struct saved_lock_owner {
     uint64_t ino, id;
     uint64_t handle; /* 0 in a SAVED_LOCKER */
-    uint8_t flock, padding[7];
+    uint8_t flock;
+    uint8_t holds_none; /* of a SAVED_LOCKER; padding for 0.4.0 */
+    uint8_t padding[6];
 };
 
 struct saved_lock_list {

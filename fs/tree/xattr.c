@@ -56,7 +56,7 @@ static int change_capability(struct volume *v, struct txn *t, struct inode *n,
     else
         txn_delete(t, key);
     /* So that a mount on which it is open looks at it again before it appends. */
-    txn_add64(t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
+    txn_step_unread(v, t, n->ino);
     txn_time64(t, KEY(key_inode(n->ino)), INODE_CTIME);
     return volume_run(v, t);
 }

@@ -261,7 +261,7 @@ static int serve_fsync(struct relay_call *c)
 }
 
 /* marks_check_write, if the write would replace data. A log may go on growing. */
-static int check_overwrite(const struct relay_call *c)
+static int check_overwrite(const struct relay_call *c, uint64_t off)
 {
     if (marks_check_write(c->u->marks, c->ino, relay_handle_get(c)->flags) == 0)
         return 0;
@@ -271,13 +271,12 @@ static int check_overwrite(const struct relay_call *c)
     if (r < 0)
         return r;
     const uint8_t *attr = relay_call_result(&own, sizeof(struct fuse_attr_out));
-    return attr && c->in.write.offset >= get_le64(attr + offset_of_size(FUSE_GETATTR)) ? 0
-                                                                                       : -ERR_IO;
+    return attr && off >= get_le64(attr + offset_of_size(FUSE_GETATTR)) ? 0 : -ERR_IO;
 }
 
 static int send_write(struct relay_call *c)
 {
-    int r = check_locks(c) ? -ERR_IO : check_overwrite(c);
+    int r = check_locks(c) ? -ERR_IO : check_overwrite(c, c->in.write.offset);
 
     if (r < 0)
         return r;
@@ -322,6 +321,17 @@ static int serve_write(struct relay_call *c)
     if (error == EIO || error == ENOSPC || error == EDQUOT)
         outcome_report(c->u, c->handle, syncs, r < 0 || outcome_verify(c) < 0);
     return r;
+}
+
+static int serve_fallocate(struct relay_call *c)
+{
+    struct fuse_fallocate_in in;
+
+    memcpy(&in, relay_call_arguments(c), sizeof(in));
+    int r = check_locks(c) ? -ERR_IO : 0;
+    if (r == 0 && (in.mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)))
+        r = check_overwrite(c, in.offset);
+    return r < 0 ? r : relay_call_send(c);
 }
 
 static int serve_flush(struct relay_call *c)
@@ -390,8 +400,9 @@ static int serve(struct relay_call *c)
     case FUSE_SETLK:
     case FUSE_SETLKW:
         return serve_setlk(c);
-    case FUSE_GETLK:
     case FUSE_FALLOCATE:
+        return serve_fallocate(c);
+    case FUSE_GETLK:
         return check_locks(c) ? -ERR_IO : relay_call_send(c);
     case FUSE_RENAME:
     case FUSE_RENAME2:

@@ -82,16 +82,26 @@ void writeback_status_metrics(struct volume *v, struct exposition *e)
         expose_value(e, (double)s.direct[r], "reason", direct_reason_name(r), NULL);
 }
 
+static int unreadable_first(const void *a, const void *b, void *marks)
+{
+    return (marks_size(marks, *(const fs_ino *)b) > 0) -
+           (marks_size(marks, *(const fs_ino *)a) > 0);
+}
+
 static void judge_marks(struct volume *v, const char *quoted, GArray *findings)
 {
     const struct patience before = patience_begin(MARKS_CHECK_MS);
     g_autoptr(GArray) inos = data_list_marks(v, clock_deadline(MARKS_CHECK_MS));
-    struct finding f = {.how = HEALTH_DEGRADED, .kind = "writes-lost"};
+    struct finding f = {.kind = "writes-lost"};
     patience_end(before);
+    g_array_sort_with_data(inos, unreadable_first, volume_marks(v));
     for (guint i = 0; i < MIN(inos->len, MARKS_NAMED); i++) {
-        f.text = g_strdup_printf("a file has lost writes, and gives EIO on this mount (find %s "
-                                 "-inum %" PRIu64 "); to use what is left of it, " MARK_REMEDY,
-                                 quoted, g_array_index(inos, fs_ino, i));
+        const fs_ino ino = g_array_index(inos, fs_ino, i);
+        const bool readable = marks_size(volume_marks(v), ino) == 0;
+        f.how = readable ? HEALTH_WELL : HEALTH_DEGRADED;
+        f.text = g_strdup_printf("a file has lost writes, and %s on this mount (find %s -inum "
+                                 "%" PRIu64 "); to use what is left of it, " MARK_REMEDY,
+                                 readable ? "cannot replace another" : "gives EIO", quoted, ino);
         g_array_append_val(findings, f);
     }
     if (inos->len <= 1)
@@ -106,9 +116,11 @@ void writeback_status_judge(struct volume *v, const char *mount_point, GArray *f
 {
     g_autofree char *quoted = g_shell_quote(mount_point);
     struct writeback_stats s;
-    judge_marks(v, quoted, findings);
-    if (!volume_get_writeback(v, &s) || s.lost_changes == 0)
+    /* With a lost log every fsync fails, and its remedy is that of the marks, too. */
+    if (!volume_get_writeback(v, &s) || s.lost_changes == 0) {
+        judge_marks(v, quoted, findings);
         return;
+    }
     const struct finding f = {
         .how = HEALTH_DOWN,
         .kind = "writeback-lost",

@@ -295,6 +295,22 @@ static void time_out_and_notice(void *name)
     make_dir(w.a.v, FS_ROOT, name);
 }
 
+static void time_out_and_recover(void *name)
+{
+    time_out_and_notice(name);
+    (void)!vnode_await_recovery(guard->vn);
+}
+
+TEST(an_unlock_whose_answer_comes_too_late_loses_nothing)
+{
+    begin();
+    T_OK(lock(&w.a, F_WRLCK));
+    fake_after_write_by(w.a.client, pthread_self(), time_out_and_recover, "d");
+    T_OK(lock(&w.a, F_UNLCK));
+    assert_kept();
+    end();
+}
+
 TEST(numbered_appends_over_many_sessions_are_each_there_once_or_reported)
 {
     SKIP_WITH_WRITEBACK("it places faults at single writes");
@@ -329,4 +345,5 @@ T_MAIN(T(buffers_and_locks_outlive_a_time_out), T(delegated_locks_come_back_as_t
        T(calls_that_wait_during_the_outage_succeed),
        T(a_program_that_waits_for_a_lock_has_lost_none_and_waits_on),
        T(a_session_that_ends_during_the_recovery_is_recovered_too_unless_it_is_evicted),
+       T(an_unlock_whose_answer_comes_too_late_loses_nothing),
        T(numbered_appends_over_many_sessions_are_each_there_once_or_reported))

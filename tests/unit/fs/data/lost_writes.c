@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A program reads what it wrote, or gets an error. */
+#include <linux/falloc.h>
 #include <stdio.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
@@ -171,6 +172,41 @@ TEST(output_with_a_failed_write_replaces_no_file_even_after_its_mark_has_ended)
     pair_end(&w);
 }
 
+static int punch(struct pair *w)
+{
+    return volume_fallocate(w->f, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 1, &root);
+}
+
+TEST(a_hole_that_this_mount_punches_is_no_report)
+{
+    struct pair w = after_loss(O_RDWR, FULL_DISK);
+    struct volume_attr a = {.ctime_ns = clock_wall_ns()};
+    T_ERRNO(ENOSPC, punch(&w));
+    T_OK(punch(&w));
+    T_OK(volume_setattr(w.a.v, w.ino, &root, VOLUME_CTIME, &a, &a));
+    volume_file_close(TAKE(w.f));
+    assert_true(is_unreadable(&w));
+    pair_end(&w);
+}
+
+TEST(an_updater_whose_fsync_has_failed_punches_no_hole)
+{
+    struct pair w = after_loss(O_RDWR, FULL_DISK);
+    T_ERRNO(ENOSPC, volume_fsync(w.f));
+    T_ERRNO(EIO, punch(&w));
+    pair_end(&w);
+}
+
+TEST(a_marked_log_grows_with_the_appends_of_a_later_open)
+{
+    struct pair w = after_loss(O_WRONLY | O_APPEND, FULL_DISK);
+    volume_file_close(w.f);
+    w.f = open_file(w.a.v, w.ino, O_WRONLY | O_APPEND);
+    put(w.f, "more", 0);
+    assert_int_equal(attr_of(w.a.v, w.ino).size, strlen("stored+writtenmore"));
+    pair_end(&w);
+}
+
 TEST(resume_reports_all_losses)
 {
     struct pair w = after_loss(O_RDWR, FULL_DISK);
@@ -279,7 +315,10 @@ T_MAIN(T(no_call_shows_a_lost_write_as_old_data_or_as_the_end_of_the_file),
        T(neither_the_failed_write_of_an_updater_nor_its_later_ones_are_a_report),
        T(a_log_is_written_read_and_rotated_after_one_error_beside_a_reader),
        T(output_with_a_failed_write_replaces_no_file_even_after_its_mark_has_ended),
-       T(resume_reports_all_losses), T(a_later_change_by_another_mount_is_a_report),
+       T(a_hole_that_this_mount_punches_is_no_report),
+       T(an_updater_whose_fsync_has_failed_punches_no_hole),
+       T(a_marked_log_grows_with_the_appends_of_a_later_open), T(resume_reports_all_losses),
+       T(a_later_change_by_another_mount_is_a_report),
        T(a_truncation_ends_the_mark_only_if_it_cuts_off_all_that_was_lost),
        T(sqlite_can_reset_an_index_that_has_lost_a_mapped_page),
        T(an_unlock_that_leaves_other_locks_does_not_fail_for_its_flush),
