@@ -269,7 +269,7 @@ static void fence_house(struct group *g)
     struct fence *f = g->fence;
     uint64_t newest, index;
     unsigned n;
-    if (g->gid != 0 || !g->leading || g->store_full || kv_fencing(g->kv, &newest) == 0)
+    if (g->gid != 0 || !g->leading || group_is_full(g) || kv_fencing(g->kv, &newest) == 0)
         return;
     const struct kv_group *groups = kv_groups(g->kv, &n, &index);
     for (unsigned i = 0; i < n; i++) {

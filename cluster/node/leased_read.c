@@ -16,7 +16,7 @@ int serve_leased_read(struct conn *c, uint64_t id, struct bytes body)
     if (t.n_writes > 0)
         return -ERR_INVALID;
     struct group *g = node_group(n, m.gid);
-    if (!g || g->paused || kv_check(g->kv, &t) < 0 || !kv_serves(g->kv, &t) ||
+    if (!g || group_is_paused(g) || kv_check(g->kv, &t) < 0 || !kv_serves(g->kv, &t) ||
         !listen_lease_suffices(g, m.term, &t))
         return serve_txn(c, id, m.txn);
     struct request *r = request_create(n, c, id, MSG_txn, m.txn);

@@ -137,7 +137,7 @@ static void level_tick(struct group *g)
         return;
     unsigned clients = clients_speak(n);
     tell_members(n, clients);
-    if (!g->leading || g->store_full)
+    if (!g->leading || group_is_full(g))
         return;
     struct msg_level m = {MIN(clients, members_speak(g))};
     if (m.level > n->level_due)

@@ -408,7 +408,7 @@ static void listen_tick(struct group *g)
 static void listen_house(struct group *g)
 {
     unsigned n;
-    if (!g->leading || g->paused)
+    if (!g->leading || group_is_paused(g))
         return;
     const uint64_t *clients = kv_listeners(g->kv, &n);
     for (unsigned i = 0; i < n; i++)

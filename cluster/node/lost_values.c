@@ -39,7 +39,7 @@ int serve_lost_list(struct conn *c, uint64_t id, struct bytes body)
     struct group *g = node_group(n, m.gid);
     if (!g)
         return -ERR_NOT_FOUND;
-    if (g->paused || g->store_full || !g->store)
+    if (group_is_paused(g) || group_is_full(g) || !g->store)
         return -ERR_BUSY;
     int err = kv_lost_keys(g->kv, cold_read_prefetch(g), m.cursor, &n->scratch, &reply);
     if (err == STORE_MISS)

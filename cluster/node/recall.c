@@ -445,7 +445,7 @@ static void recalls_applied(struct group *g)
 /* Group 0's replica may have been behind, or a snapshot may have replaced the state. */
 static void recalls_house(struct group *g)
 {
-    if (!g->paused && kv_delegations_count(kv_delegations(g->kv)) > 0)
+    if (!group_is_paused(g) && kv_delegations_count(kv_delegations(g->kv)) > 0)
         update_holders(g);
 }
 

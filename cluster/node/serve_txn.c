@@ -87,7 +87,7 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     int err = kv_check(g->kv, &t);
     if (err < 0)
         return err;
-    if (g->store_full && t.n_writes > 0 && group_is_alone(g))
+    if (group_is_full(g) && t.n_writes > 0 && group_is_alone(g))
         return delegation_is_used(&t) ? -ERR_BUSY : -ERR_NO_SPACE; /* nobody else can take it */
     if (t.n_writes == 0) {
         session_heard(g->sessions, t.client, c->level);
@@ -172,7 +172,7 @@ int serve_snapshot_read(struct conn *c, uint64_t id, struct bytes body)
     struct group *g = route_shard_group(n, shard);
     if (!g)
         return route_elsewhere(c, id, shard);
-    if (!g->leading || g->paused)
+    if (!g->leading || group_is_paused(g))
         return group_read_for(g, c, id, MSG_snapshot_read, body);
     struct request *r = request_create(n, c, id, MSG_snapshot_read, body);
     if (!r)

@@ -221,7 +221,7 @@ static void log_silence(struct session_clock *s, uint64_t client)
 static void sessions_house(struct group *g)
 {
     struct session_clock *s = g->sessions;
-    if (g->gid != 0 || !g->leading || g->store_full)
+    if (g->gid != 0 || !g->leading || group_is_full(g))
         return;
     g_hash_table_foreach_remove(s->heard, is_gone, s);
     struct search search = {s, g_array_new(FALSE, FALSE, sizeof(uint64_t))};

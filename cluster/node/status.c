@@ -95,9 +95,9 @@ static const char *refill_note(struct node *n)
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = g_ptr_array_index(n->groups, i);
         uint64_t bytes = 0;
-        if (!g->damaged)
+        if (!group_is_damaged(g))
             continue;
-        const char *how = g->halted            ? "waits for a sound member, does not vote"
+        const char *how = group_is_halted(g)   ? "waits for a sound member, does not vote"
                           : damage_is_alone(g) ? "no other replica can repair it"
                                                : "works on until a sound member can refill it";
         (void)snapshot_incoming(g, &bytes);
@@ -159,7 +159,7 @@ static const char *status_note(struct node *n, const struct group *g, const stru
                             bytes >> 20);
     if (space_paused(n))
         return "the disk is full: the log waits for space, nothing is acknowledged";
-    if (g->store_full)
+    if (group_is_full(g))
         return "the disk is full: the state store waits for space";
     if (node_log_overdue(n))
         return "a log write has been under way for longer than an election time-out";
@@ -214,7 +214,7 @@ static void fill_group(struct node *n, struct group *g, struct group_status *ret
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (g->halted) { /* its core may still take itself for the leader */
+    if (group_is_halted(g)) { /* its core may still take itself for the leader */
         s.role = RAFT_FOLLOWER;
         s.leader = group_hint(g);
         s.applied = g->applied;
@@ -232,7 +232,7 @@ static void fill_group(struct node *n, struct group *g, struct group_status *ret
         .sessions = kv_sessions(g->kv),
         .shards = (uint16_t)kv_shards_served(g->kv),
         .n_voters = raft_get_conf(g->raft)->n_voters,
-        .suspect = s.suspect || g->damaged,
+        .suspect = s.suspect || group_is_damaged(g),
         .repair_goal = s.repair_goal,
         .bytes = g->store ? g->store->ops->approximate_bytes(g->store) : 0,
         .requests = g->requests,

@@ -108,7 +108,7 @@ static bool may_be_suspect(struct sim_node *sn)
     for (unsigned gid = 0; gid <= sn->sim->profile.groups; gid++)
         if (sim_has_replica(sn->sim, sn->id, gid) &&
             (!node_group_status(sn->node, gid, &st) || st.suspect ||
-             node_group(sn->node, gid)->halted))
+             group_is_halted(node_group(sn->node, gid))))
             return true;
     return false;
 }
@@ -136,11 +136,13 @@ static void note_rebuilt(struct sim_node *sn, uint32_t gid, const struct raft_st
 
 static void check_group(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
 {
+    const char *broken = replica_broken_invariant(node_group(sn->node, gid));
+    CHECK(sn->sim, !broken, "node %u, replica of group %u: %s", sn->id, gid, broken);
     if (sn->rebuilt[gid])
         note_rebuilt(sn, gid, st);
     bool commits = st->commit > sn->seen[gid].commit;
     check_suspicion(sn, gid, st);
-    if (node_group(sn->node, gid)->stateless) { /* it does not know the members */
+    if (group_is_stateless(node_group(sn->node, gid))) { /* it does not know the members */
         CHECK(sn->sim, st->role == RAFT_FOLLOWER, "node %u campaigns without a state", sn->id);
         return;
     }
@@ -494,8 +496,9 @@ static bool group_settled(struct sim *s, uint32_t gid)
         if (!has_replica(s, sn, gid))
             continue;
         if (!sn->node || !node_group_status(sn->node, gid, &st) || st.suspect ||
-            node_group(sn->node, gid)->halted || st.applied < s->check->groups[gid].applied->len ||
-            st.last != st.applied || st.applied == 0 || (applied > 0 && st.applied != applied))
+            group_is_halted(node_group(sn->node, gid)) ||
+            st.applied < s->check->groups[gid].applied->len || st.last != st.applied ||
+            st.applied == 0 || (applied > 0 && st.applied != applied))
             return false;
         applied = st.applied;
     }

@@ -24,7 +24,7 @@
 static struct group *replica_of(struct sim_node *sn, uint32_t gid)
 {
     struct group *g = sn->node && !sn->stopped ? node_group(sn->node, gid) : NULL;
-    return g && g->store && !g->paused && !g->store_full && !sn->disk->full ? g : NULL;
+    return g && g->store && !group_is_paused(g) && !group_is_full(g) && !sn->disk->full ? g : NULL;
 }
 
 static void on_flushed(void *arg, int err)

@@ -205,7 +205,7 @@ static bool is_repaired(struct sim *s, const struct sim_node *sn)
         return true;
     if (!g)
         return sn->tables.one_in == 0 && sn->dropped[s->tables_gid];
-    return sn->tables.one_in == 0 && !g->damaged && !g->halted;
+    return sn->tables.one_in == 0 && !group_is_damaged(g) && !group_is_halted(g);
 }
 
 static bool any_damaged(struct sim *s)
@@ -271,7 +271,7 @@ void tables_last(struct sim *s)
             s->counters.read_errors_passed += passes && sn->tables.one_in > 0;
             if (passes)
                 sn->tables.one_in = 0;
-            if (g && !g->damaged && !sn->paused && sn->tables.one_in > 0)
+            if (g && !group_is_damaged(g) && !sn->paused && sn->tables.one_in > 0)
                 host_enter(sn, call_verify, g);
         }
         sim_step(s, s->now + LOOK_EACH);

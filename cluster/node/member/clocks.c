@@ -201,7 +201,7 @@ static void set_dates_right(struct group *g)
 {
     struct node *n = g->node;
     uint64_t now = clocks_now(n), last = raft_last_time(g->raft);
-    if (!g->leading || g->store_full || node_level(n) < LEVEL_2 ||
+    if (!g->leading || group_is_full(g) || node_level(n) < LEVEL_2 ||
         kv_date(g->kv) <= now + 2 * SEEN_NS || last < now)
         return;
     CLEANUP(enc_finish) struct enc e = {0};

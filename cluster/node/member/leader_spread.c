@@ -83,7 +83,7 @@ static bool may_ask(const struct group *g)
 {
     const struct node *n = g->node;
     struct raft_status s;
-    if (g->paused || g->starting || g->store_full || g->damaged)
+    if (group_is_paused(g) || g->starting || group_is_full(g) || group_is_damaged(g))
         return false;
     raft_get_status(g->raft, &s);
     return s.leader != RAFT_NONE && s.leader != s.id && !s.suspect &&

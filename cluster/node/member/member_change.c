@@ -470,7 +470,7 @@ static void propose_step(struct group *g)
     raft_index index = 0;
     struct errmsg msg = {"the leader is busy with another change"};
     group_touch(g);
-    int err = g->store_full          ? -ERR_NO_SPACE
+    int err = group_is_full(g)       ? -ERR_NO_SPACE
               : c->step == STEP_CONF ? propose_conf(g, &index, &msg)
                                      : propose_record(g, &index);
     if (err == 0)

@@ -66,7 +66,8 @@ static void met_log(struct group *g, uint32_t id, uint64_t incarnation)
 void met_propose(struct group *g)
 {
     struct node *n = g->node;
-    if (g->gid != 0 || !g->leading || g->paused || g->store_full || g->applied < g->met_asked)
+    if (g->gid != 0 || !g->leading || group_is_paused(g) || group_is_full(g) ||
+        g->applied < g->met_asked)
         return;
     met_log(g, n->config.id, n->config.incarnation);
     for (unsigned i = 0; i < n->n_peers; i++)

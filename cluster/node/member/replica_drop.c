@@ -43,7 +43,8 @@ static bool is_busy(const struct group *g)
  * still take itself for the leader, so its role says nothing. */
 static bool is_idle(const struct group *g)
 {
-    return g->paused ? g->store_full || (g->halted && !g->rebuild) : g->role != RAFT_LEADER;
+    return group_is_paused(g) ? group_is_full(g) || (group_is_halted(g) && !g->rebuild)
+                              : g->role != RAFT_LEADER;
 }
 
 static bool is_left_behind(const struct group *g)
@@ -65,8 +66,7 @@ static void forget_log(struct group *g)
     raft_get_status(g->raft, &s);
     node_log(n, LOG_INFO, "drop gid=%u: the group lives elsewhere", g->gid);
     group_fail_requests(g, -ERR_NOT_LEADER);
-    g->paused = true;
-    g->store_full = g->halted = false; /* else the replica would speak, or log, again */
+    replica_enter(g, PHASE_DROPPING);
     damage_forget(g);
     wal_suspect(n->wal, g->gid, s.term, s.vote, 0, 0, 0);
     node_log_ticket(n, g, 0);

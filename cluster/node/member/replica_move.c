@@ -190,8 +190,8 @@ static void replica_move_tick(struct group *g)
 {
     struct replica_move *s = g->replica_move;
     struct group *g0 = node_group(g->node, 0);
-    if (g->gid == 0 || g->node->now % LOOK_TICKS != 0 || !g->leading || g->paused ||
-        g->store_full || !g0->kv)
+    if (g->gid == 0 || g->node->now % LOOK_TICKS != 0 || !g->leading || group_is_paused(g) ||
+        group_is_full(g) || !g0->kv)
         return;
     const struct kv_group *row = kv_group(g0->kv, g->gid);
     const struct raft_conf *now = raft_get_conf(g->raft);

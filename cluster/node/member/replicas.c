@@ -182,7 +182,7 @@ void replicas_tick(struct node *n)
 {
     struct group *g0 = node_group(n, 0);
     struct errmsg msg = {""};
-    if (g0->paused || n->replica_drop || rows_index(g0) == n->placed)
+    if (group_is_paused(g0) || n->replica_drop || rows_index(g0) == n->placed)
         return;
     const struct kv_group *row = next_missing(n, g0);
     if (!row) {

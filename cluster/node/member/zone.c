@@ -27,7 +27,7 @@ static struct bytes own_zone(const struct node *n)
 bool zone_is_pending(struct node *n)
 {
     const struct group *g0 = node_group(n, 0);
-    return node_level(n) >= LEVEL_6 && g0->kv && !g0->paused && g0->leader != RAFT_NONE &&
+    return node_level(n) >= LEVEL_6 && g0->kv && !group_is_paused(g0) && g0->leader != RAFT_NONE &&
            !bytes_eq(recorded_zone(g0, n->config.id), own_zone(n));
 }
 

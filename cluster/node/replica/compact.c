@@ -41,7 +41,7 @@ void compact_applied(struct group *g, uint64_t payload)
 
 static bool flush_due(const struct group *g)
 {
-    if (g->flushing || g->halted || g->store_full || !space_for_flush(g->node))
+    if (g->flushing || group_is_halted(g) || group_is_full(g) || !space_for_flush(g->node))
         return false;
     return (g->flush_wanted && g->applied > g->flushed) ||
            g->bytes_applied - g->bytes_flushed >= upkeep_flush_bytes(g);
@@ -157,7 +157,7 @@ static const struct raft_entry *tail_of(const struct group *g, unsigned *ret_n)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (g->halted)
+    if (group_is_halted(g))
         return raft_entries(g->raft, g->log_start + 1, s.last, UINT64_MAX, ret_n);
     return s.persisted < s.last ? NULL
                                 : raft_entries(g->raft, g->applied + 1, s.last, UINT64_MAX, ret_n);
@@ -180,12 +180,13 @@ void compact_log_again(struct group *g)
     struct node *n = g->node;
     unsigned count;
     const struct raft_entry *e = tail_of(g, &count);
-    if (!g->halted && (!e || g->paused || g->starting || g->flushing || g->applied > g->flushed))
+    if (!group_is_halted(g) &&
+        (!e || group_is_paused(g) || g->starting || g->flushing || g->applied > g->flushed))
         return;
     /* If such entries are half of the log already, they would be written round and round. */
     if (n->n_logged < n->logged_again || wal_bytes(n->wal) < 2 * tail_bytes(n))
         return;
-    if (g->halted) {
+    if (group_is_halted(g)) {
         rebuild_log_again(g);
     } else {
         wal_join(n->wal); /* they may have been acknowledged */
@@ -206,7 +207,7 @@ static void flush_if_idle(struct group *g)
 
 void compact_house(struct group *g)
 {
-    if (g->paused || g->store_full)
+    if (group_is_paused(g) || group_is_full(g))
         return;
     flush_if_idle(g);
     if (!g->store->ops->wants_flush)

@@ -115,22 +115,22 @@ static void write_note(const struct group *g)
 
 void damage_found(struct group *g, int err, const char *what)
 {
-    if (g->damaged || g->halted)
+    if (group_is_damaged(g) || group_is_halted(g))
         return;
-    g->damaged = true;
+    replica_mark_store(g, group_is_stateless(g) ? CONDITION_ABSENT : CONDITION_DAMAGED);
     node_log(g->node, LOG_ERROR, "damaged gid=%u: the state store in %s failed in %s: %s; %s",
              g->gid, g->dir, what, err_text(err),
              damage_is_alone(g) ? "it is the only replica, so what cannot be read gives an error"
                                 : "it keeps its log and its vote, and asks the others for a state");
     write_note(g);
-    if (!g->paused)
+    if (!group_is_paused(g))
         snapshot_recv_drop(g); /* that would keep files of this store */
 }
 
 /* A store without room cannot repair anything, but the next leader's can. */
 static bool is_final(const struct group *g, int err)
 {
-    return err == STORE_LOST && (!g->store_full || damage_is_alone(g));
+    return err == STORE_LOST && (!group_is_full(g) || damage_is_alone(g));
 }
 
 int damage_read_failed(struct group *g, int err)
@@ -158,7 +158,7 @@ void damage_forget(struct group *g)
 {
     struct disk *d = g->node->env.disk;
     g_autofree char *note = note_of(g);
-    g->damaged = false;
+    replica_mark_store(g, group_is_stateless(g) ? CONDITION_ABANDONED : CONDITION_SOUND);
     if (d->ops->remove(d, note) == 0) /* a note that stays costs a refill, and no more */
         (void)!sync_names(g->node);
 }
@@ -172,7 +172,7 @@ void damage_recall(struct group *g, bool known)
         damage_forget(g); /* that was another store */
         return;
     }
-    g->damaged = true;
+    replica_mark_store(g, CONDITION_DAMAGED);
     node_log(g->node, LOG_ERROR, "damaged gid=%u: a part of its state store could not be read",
              g->gid);
 }
@@ -213,7 +213,7 @@ static int judge_store(struct group *g, const struct wal_group *w, struct errmsg
         g->store_dropped ? "damaged" : "older than the start of its log", w->start_index + 1);
     if (damage_is_alone(g))
         return damage_refuse(g, what, msg);
-    g->damaged = g->stateless = true;
+    replica_mark_store(g, CONDITION_ABSENT);
     node_log(g->node, LOG_ERROR,
              "damaged gid=%u: %s; it keeps its log and its vote, and is silent until another "
              "member has sent it a state",

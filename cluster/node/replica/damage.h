@@ -72,7 +72,7 @@ bool damage_is_alone(const struct group *g);
 
 /* The store is open: does the log cover all that may have been promised? If not, *w becomes *anew, a
  * suspect without entries, unless damage_mark has made it one. *ret_marked: its mark was queued now.
- * Sets g->stateless. -ERR_CORRUPT: refused. */
+ * May mark the store as absent. -ERR_CORRUPT: refused. */
 NODISCARD int damage_judge(struct group *g, const struct wal_group **w, struct wal_group *anew,
                            bool *ret_marked, struct errmsg *msg);
 

@@ -49,7 +49,8 @@ static bool abandon_written(struct group *g, const struct msg_txn *t)
 /* Tables that are damaged only here cost a refill. The only replica would halt for good. */
 static bool is_thorough(const struct group *g)
 {
-    return group_is_alone(g) || g->damaged || pages_count_damage(g->store->pages).damaged > 0;
+    return group_is_alone(g) || group_is_damaged(g) ||
+           pages_count_damage(g->store->pages).damaged > 0;
 }
 
 bool inputs_checks_inline(const struct group *g)

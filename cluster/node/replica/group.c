@@ -120,7 +120,7 @@ static void reconcile(struct group *g, const struct wal_group *w, struct raft_en
         .entries = entries,
         .n_entries = w->n_entries,
     };
-    if (g->stateless) { /* its core only holds the log */
+    if (group_is_stateless(g)) { /* its core only holds the log */
         ret->applied = w->start_index;
         return;
     }
@@ -146,7 +146,8 @@ static void reconcile(struct group *g, const struct wal_group *w, struct raft_en
 static unsigned promised_ticks(const struct group *g, const struct raft_restore *restore)
 {
     const struct node *n = g->node;
-    return MAX(n->promised_ticks, restore->suspect || g->stateless ? n->config.election_ticks : 0);
+    return MAX(n->promised_ticks,
+               restore->suspect || group_is_stateless(g) ? n->config.election_ticks : 0);
 }
 
 static int open_core(struct group *g, const struct raft_restore *restore, struct errmsg *msg)
@@ -249,12 +250,12 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
         err = membership_load(g, msg);
     if (err < 0)
         goto fail;
-    if (g->stateless)
+    if (group_is_stateless(g))
         rebuild_halt(g);
     snapshots_restart(g);
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (!s.suspect && !g->store_dropped && !g->damaged)
+    if (!s.suspect && !g->store_dropped && !group_is_damaged(g))
         damage_clean(g);
     node_log(n, LOG_INFO,
              "open gid=%u term=%" G_GUINT64_FORMAT " applied=%" G_GUINT64_FORMAT " log_entries=%zu",
@@ -336,7 +337,7 @@ static void campaign_at_start(struct group *g)
 {
     struct node *n = g->node;
     const struct raft_conf *conf = raft_get_conf(g->raft);
-    if (g->leader_seen || group_is_alone(g) || g->damaged || others_should_lead(n))
+    if (g->leader_seen || group_is_alone(g) || group_is_damaged(g) || others_should_lead(n))
         return;
     if (!peers_reach_majority(n, conf) || admission_is_pending(n)) {
         g->campaign_at = 0;
@@ -354,12 +355,12 @@ static void campaign_at_start(struct group *g)
 void group_tick(struct group *g)
 {
     refill_tick(g);
-    if (g->halted)
+    if (group_is_halted(g))
         snapshots_tick(g);
-    if (g->paused || g->starting)
+    if (group_is_paused(g) || g->starting)
         return;
     group_clock(g);
-    raft_hold_back(g->raft, g->damaged || others_should_lead(g->node));
+    raft_hold_back(g->raft, group_is_damaged(g) || others_should_lead(g->node));
     thrift_trial_tick(&g->trial);
     raft_be_thrifty(g->raft, thrift_trial_way(&g->trial));
     if (!admission_is_pending(g->node))
@@ -406,7 +407,7 @@ bool group_is_leader(const struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    return s.role == RAFT_LEADER && !g->paused;
+    return s.role == RAFT_LEADER && !group_is_paused(g);
 }
 
 bool group_hands_over(const struct group *g)
@@ -420,11 +421,11 @@ raft_id group_hint(const struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (g->halted) /* its core hears nothing */
+    if (group_is_halted(g)) /* its core hears nothing */
         return g->node->now - g->heard_at <= g->node->config.election_ticks ? g->heard_from
                                                                             : RAFT_NONE;
     /* A lone replica is still the one to ask, if only for the reason of its refusal. */
-    bool silent = g->paused && !group_is_alone(g);
+    bool silent = group_is_paused(g) && !group_is_alone(g);
     return s.leader == s.id && (s.role != RAFT_LEADER || silent) ? RAFT_NONE : s.leader;
 }
 
@@ -433,8 +434,8 @@ static bool follows(const struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    return !g->paused && !g->damaged && s.leader != RAFT_NONE && s.leader != s.id &&
-           conf_has(raft_get_conf(g->raft), s.id);
+    return !group_is_paused(g) && !group_is_damaged(g) && s.leader != RAFT_NONE &&
+           s.leader != s.id && conf_has(raft_get_conf(g->raft), s.id);
 }
 
 void group_clock(struct group *g)
@@ -449,7 +450,7 @@ void group_step(struct group *g, const struct raft_msg *m)
         g->heard_at = g->node->now;
         g->heard_from = m->from;
     }
-    if (g->paused || g->starting)
+    if (group_is_paused(g) || g->starting)
         return;
     if (m->type == RAFT_APPEND && m->n_entries > 0 && upkeep_must_wait(g))
         return; /* like a lost message: the leader sends the entries again */
@@ -478,7 +479,7 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
     raft_index index;
     raft_term term;
     struct buf *data = kv_command(cmd, body);
-    int err = g->store_full ? -ERR_NO_SPACE : g->halted ? -ERR_NOT_LEADER : 0;
+    int err = group_is_full(g) ? -ERR_NO_SPACE : group_is_halted(g) ? -ERR_NOT_LEADER : 0;
     if (err == 0)
         err = raft_propose(g->raft, data, clocks_entry_time(g), &index, &term);
     buf_unref(data);

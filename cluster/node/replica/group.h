@@ -21,6 +21,7 @@
 #include "cluster/kv/kv.h"
 #include "cluster/node/impl.h"
 #include "cluster/node/replica/cold_apply.h"
+#include "cluster/node/replica/state.h"
 #include "cluster/node/replica/thrift_trial.h"
 
 struct wait_table;
@@ -124,13 +125,9 @@ struct group {
     raft_index refused; /* the last entry that the store had no room for; 0: none */
 
     bool store_dropped; /* by this start, because it was damaged */
-    bool damaged;       /* its store is, or is gone (damage.h) */
-    bool stateless;     /* damaged and halted: its store does not reach the start of its log */
-    bool store_full;    /* the state store refuses writes until it is opened again (store_full.h) */
-    /* The core is left alone: an entry could not be applied, a snapshot is being installed (`store`
-     * is NULL then), or the replica is about to be removed (replica_drop.h). */
-    bool paused;
-    bool halted;             /* paused until a new replica takes its place (rebuild.h) */
+    enum replica_phase phase;
+    enum store_condition condition;
+    bool paused, store_full; /* read-only copies of group_is_paused and group_is_full */
     raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
     struct rebuild *rebuild; /* NULL unless that is under way; `store` may be NULL then */
     struct page_repair *page_repair;

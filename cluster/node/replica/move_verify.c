@@ -33,7 +33,7 @@ static const struct kv_group *row_of_move(const struct group *g)
 
 static bool is_repaired(const struct group *g)
 {
-    return !g->damaged && page_repair_is_idle(g);
+    return !group_is_damaged(g) && page_repair_is_idle(g);
 }
 
 /* --- the leader ------------------------------------------------------------------------------- */
@@ -59,7 +59,7 @@ bool move_verify_is_safe(struct group *g, const struct raft_conf *to)
         *l = (struct move_verify){l->is_verified, .verify_at = now + TICKS(SILENCE_MS),
                                   .index = g->applied};
     l->waits_until = now + TICKS(SILENCE_MS);
-    if (now >= l->verify_at && !l->is_verified && !g->damaged && !refill_is_verifying(g)) {
+    if (now >= l->verify_at && !l->is_verified && !group_is_damaged(g) && !refill_is_verifying(g)) {
         node_log(g->node, LOG_INFO, "verify gid=%u: reads its store before a member leaves",
                  g->gid);
         refill_verify_own(g);

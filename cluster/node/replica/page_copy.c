@@ -54,7 +54,7 @@ static int read_plain(struct group *g, const struct msg_page_ask *m, struct byte
 /* A state that differed in a scrub may be the wrong one, and not every copy can be checked. */
 static bool can_answer(const struct group *g, raft_index index)
 {
-    return g && g->store && !g->paused && g->applied >= index && !PARTS_ANY(g, distrusts);
+    return g && g->store && !group_is_paused(g) && g->applied >= index && !PARTS_ANY(g, distrusts);
 }
 
 int serve_page_ask(struct conn *c, uint64_t id, struct bytes body)

@@ -318,7 +318,7 @@ static void begin_repairs(struct group *g)
 static void repairs_advance(struct group *g)
 {
     struct page_repair *all = g->page_repair;
-    if (g->paused || g->store_full)
+    if (group_is_paused(g) || group_is_full(g))
         return;
     for (guint i = all->repairs->len; i-- > 0;)
         if (!repair_advance(all->repairs->pdata[i]))

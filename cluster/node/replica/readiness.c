@@ -54,17 +54,17 @@ static enum replica_state own_state(const struct group *g)
     struct raft_status s;
     uint64_t bytes;
     raft_get_status(g->raft, &s);
-    if (space_paused(n) || g->store_full)
+    if (space_paused(n) || group_is_full(g))
         return REPLICA_DISK_FULL;
     if (node_log_overdue(n))
         return REPLICA_DISK_HUNG;
-    if (g->halted && g->damaged)
+    if (group_is_halted(g) && group_is_damaged(g))
         return refill_sender(g) != RAFT_NONE ? REPLICA_REFILLING : REPLICA_HALTED;
     if (s.suspect)
         return REPLICA_SUSPECT;
     if (snapshot_incoming(g, &bytes))
         return REPLICA_SNAPSHOT;
-    if (n->starting || g->starting || g->paused || s.leader == RAFT_NONE ||
+    if (n->starting || g->starting || group_is_paused(g) || s.leader == RAFT_NONE ||
         (s.role == RAFT_LEADER && !g->leading))
         return REPLICA_CONNECTING;
     return g->applied < due_index(g) ? REPLICA_APPLYING : REPLICA_READY;
@@ -75,7 +75,7 @@ enum replica_state readiness_own(const struct group *g)
     const enum replica_state state = own_state(g);
     const bool works =
         state == REPLICA_READY || state == REPLICA_APPLYING || state == REPLICA_CONNECTING;
-    return works && g->damaged ? REPLICA_DAMAGED : state;
+    return works && group_is_damaged(g) ? REPLICA_DAMAGED : state;
 }
 
 static enum replica_state member_state(const struct group *g, const struct raft_progress_view *v)
@@ -141,7 +141,7 @@ unsigned readiness_members(const struct group *g, struct member_readiness ret[NO
     struct raft_progress_view view[NODES_MAX - 1];
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (s.role != RAFT_LEADER || g->halted)
+    if (s.role != RAFT_LEADER || group_is_halted(g))
         return 0;
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     ret[0] = (struct member_readiness){.node = s.id,

@@ -24,11 +24,10 @@ struct rebuild {
 void rebuild_halt(struct group *g)
 {
     struct raft_status s;
-    if (g->halted)
+    if (group_is_halted(g))
         return;
     raft_get_status(g->raft, &s);
-    g->paused = g->halted = true;
-    g->store_full = false; /* the new replica finds out for itself */
+    replica_enter(g, PHASE_HALTED); /* if the store is full, the new replica finds that out */
     g->log_start = MAX(g->flushed, s.first - 1);
     g->to_apply = NULL;
     g->n_to_apply = 0;
@@ -40,7 +39,7 @@ void rebuild_log_again(struct group *g)
 {
     struct wal *log = g->node->wal;
     struct raft_restore s;
-    ASSERT(g->halted);
+    ASSERT(group_is_halted(g));
     raft_save(g->raft, g->log_start, &s);
     wal_join(log); /* the entries may have been acknowledged */
     if (s.suspect) {
@@ -182,7 +181,7 @@ static void replace_replica(struct rebuild *r)
         wal_hard(n->wal, w.gid, w.term, w.vote); /* so that the ticket below has a record */
     }
     group_fail_requests(old, -ERR_NOT_LEADER);
-    const struct group_origin origin = {TAKE(r->store), TAKE(r->kv), old->damaged};
+    const struct group_origin origin = {TAKE(r->store), TAKE(r->kv), group_is_damaged(old)};
     int err = group_open(n, w.gid, &w, &origin, &g, &msg);
     g_free(w.entries);
     if (err == -ERR_REMOVED || err == -ERR_WRONG_CLUSTER) {

@@ -52,12 +52,12 @@ static void on_verified(void *arg, int err)
     r->verify_at = now + MAX(TICKS(RETRY_MS), VERIFY_PART * (now - r->verify_began));
     if (damage_shows(err))
         damage_found(g, err, "a verification");
-    if (err < 0 || g->halted)
+    if (err < 0 || group_is_halted(g))
         return;
     r->verified_until = now + TICKS(VERIFIED_MS);
     r->verify_at = 0;
     move_verify_done(g);
-    if (!g->damaged)
+    if (!group_is_damaged(g))
         return;
     damage_forget(g);
     node_log(g->node, LOG_INFO, "intact gid=%u: all of the state store can be read again", g->gid);
@@ -66,7 +66,7 @@ static void on_verified(void *arg, int err)
 void refill_verify_own(struct group *g)
 {
     struct refill *r = g->refill;
-    if (r->verify || g->paused)
+    if (r->verify || group_is_paused(g))
         return;
     r->verify_began = g->node->now;
     r->verified_until = 0;
@@ -99,7 +99,7 @@ raft_id refill_sound_heir(const struct group *g)
 {
     struct raft_progress_view view[RAFT_MEMBERS_MAX];
     const struct raft_conf *conf = raft_get_conf(g->raft);
-    unsigned count = g->paused ? 0 : raft_get_progress(g->raft, view, ARRAY_LEN(view));
+    unsigned count = group_is_paused(g) ? 0 : raft_get_progress(g->raft, view, ARRAY_LEN(view));
     raft_id heir = RAFT_NONE;
     for (unsigned i = 0; i < count; i++) {
         const raft_id id = view[i].id;
@@ -160,18 +160,18 @@ static raft_id wanted_sender(const struct group *g)
 
 static bool may_choose(const struct group *g)
 {
-    if (!g->damaged || g->starting || g->rebuild || g->refill->sender != RAFT_NONE ||
+    if (!group_is_damaged(g) || g->starting || g->rebuild || g->refill->sender != RAFT_NONE ||
         !space_for_flush(g->node))
         return false;
-    return g->halted || (!g->paused && g->node->now >= g->refill->calm_until &&
-                         refill_sound_heir(g) == RAFT_NONE);
+    return group_is_halted(g) || (!group_is_paused(g) && g->node->now >= g->refill->calm_until &&
+                                  refill_sound_heir(g) == RAFT_NONE);
 }
 
 static void choose(struct group *g, raft_id sender, bool verified)
 {
     struct refill *r = g->refill;
     const uint64_t now = g->node->now;
-    if (!g->halted)
+    if (!group_is_halted(g))
         r->reopen_at = now; /* it worked, so it goes on at once if this comes to nothing */
     rebuild_halt(g);
     verify_destroy(TAKE(r->verify));
@@ -258,7 +258,7 @@ static raft_id only_other_voter(const struct group *g)
     const struct raft_conf *conf = raft_get_conf(g->raft);
     const raft_id *ids = conf->voters;
     unsigned count = conf->n_outgoing == 0 ? conf->n_voters : 0;
-    if (g->stateless) {
+    if (group_is_stateless(g)) {
         const struct kv_group *row = g->gid > 0 ? kv_group(node_group(n, 0)->kv, g->gid) : NULL;
         ids = row ? row->held : NULL;
         count = row ? row->n_held : 0;
@@ -286,7 +286,7 @@ static bool must_elect_older(struct group *g)
 {
     struct node *n = g->node;
     struct refill *r = g->refill;
-    if (!g->stateless || g->gid > 0)
+    if (!group_is_stateless(g) || g->gid > 0)
         return is_older(n, only_other_voter(g));
     if (!reaches_only_older(n))
         r->only_older_since = 0;
@@ -316,7 +316,7 @@ static enum refill_wish wish_of(const struct group *g)
         return REFILL_SEND;
     if (!may_choose(g))
         return REFILL_NOT_NOW;
-    return g->halted ? REFILL_HALTED : REFILL_WORKING;
+    return group_is_halted(g) ? REFILL_HALTED : REFILL_WORKING;
 }
 
 static void ask_all(struct group *g)
@@ -378,9 +378,10 @@ void refill_tick(struct group *g)
 {
     struct node *n = g->node;
     struct refill *r = g->refill;
-    if (!g->damaged && !g->paused && !g->starting && g->store->tables->skips_compactions)
+    if (!group_is_damaged(g) && !group_is_paused(g) && !g->starting &&
+        g->store->tables->skips_compactions)
         rebuild_begin(g, REBUILD_OWN, 0); /* it has passed a verification */
-    if (!g->damaged)
+    if (!group_is_damaged(g))
         return;
     if (r->sender != RAFT_NONE && !g->rebuild && !snapshot_has_arrived(g)) {
         if (is_older(n, r->sender))
@@ -390,9 +391,9 @@ void refill_tick(struct group *g)
     }
     if (may_choose(g))
         look_for_a_way(g);
-    if (g->halted && !g->stateless && !g->rebuild && r->sender == RAFT_NONE)
+    if (group_is_halted(g) && !group_is_stateless(g) && !g->rebuild && r->sender == RAFT_NONE)
         reopen_if_due(g);
-    if (!g->paused && !g->starting) {
+    if (!group_is_paused(g) && !g->starting) {
         hand_over(g);
         verify_if_due(g);
     }
@@ -406,7 +407,7 @@ void refill_inherit(struct group *g, const struct group *old)
 {
     g->refill->calm_until = old->refill->calm_until;
     g->refill->replay_at = old->refill->replay_at;
-    g->refill->has_rejected = g->damaged && old->refill->has_rejected;
+    g->refill->has_rejected = group_is_damaged(g) && old->refill->has_rejected;
 }
 
 static void refill_create(struct group *g)

@@ -71,7 +71,8 @@ static bool may_offer(const struct group *g, raft_id to, const struct msg_refill
 {
     struct node *n = g->node;
     const struct raft_conf *conf = raft_get_conf(g->raft);
-    if (g->damaged || refill_is_verifying(g) || g->store_full || !space_for_flush(n) || g->recv)
+    if (group_is_damaged(g) || refill_is_verifying(g) || group_is_full(g) || !space_for_flush(n) ||
+        g->recv)
         return false;
     if (g->applied < MAX(m->index, 1) || !conf_has(conf, n->config.id) || !conf_has(conf, to) ||
         !peer_find(n, to))
@@ -92,7 +93,7 @@ int serve_refill_ask(struct conn *c, uint64_t id, struct bytes body)
         return 0;
     const struct asker asker = {c->peer->id, n->now + TICKS(REFILL_FORGET_MS)};
     note_asker(g, asker);
-    if (g->paused || g->starting)
+    if (group_is_paused(g) || g->starting)
         return 0;
     raft_learn_commit(g->raft, m.term, m.index, m.index_term);
     group_touch(g);

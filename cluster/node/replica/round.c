@@ -190,11 +190,11 @@ static void queue_log(struct group *g, const struct raft_persist *p)
 
 void group_collect(struct group *g)
 {
-    if (g->paused || g->starting)
+    if (group_is_paused(g) || g->starting)
         return;
     ASSERT(g->n_to_apply == 0);
     compact_poll(g);
-    if (g->halted)
+    if (group_is_halted(g))
         return;
     PARTS_CALL(g, propose);
     ask_read_point(g);
@@ -378,14 +378,14 @@ static void serve_read_batches(struct group *g)
 
 void group_apply(struct group *g)
 {
-    if (!g->paused && cold_apply_is_ready(g)) {
+    if (!group_is_paused(g) && cold_apply_is_ready(g)) {
         g->to_apply =
             raft_entries(g->raft, g->applied + 1, g->cold_apply.upto, UINT64_MAX, &g->n_to_apply);
         ASSERT(g->to_apply); /* only applied entries are cut off the log */
     }
     if (g->n_to_apply > 0)
         apply_entries(g);
-    if (g->paused || g->starting)
+    if (group_is_paused(g) || g->starting)
         return;
     cold_apply_update(g);
     struct raft_status s;
@@ -398,7 +398,7 @@ void group_apply(struct group *g)
 
 void group_persisted(struct group *g, uint64_t ticket)
 {
-    if (ticket > 0 && !g->halted)
+    if (ticket > 0 && !group_is_halted(g))
         cold_apply_persisted(g, ticket);
     g->starting = false; /* log writes end in order, so its first record is durable, too */
     group_touch(g);
@@ -406,7 +406,7 @@ void group_persisted(struct group *g, uint64_t ticket)
 
 bool group_has_work(const struct group *g)
 {
-    if (g->paused || g->starting)
+    if (group_is_paused(g) || g->starting)
         return false;
     return raft_has_ready(g->raft) || g->new_reads->len > 0 || compact_has_work(g) ||
            may_serve(g) || cold_apply_is_ready(g) || PARTS_ANY(g, has_work);

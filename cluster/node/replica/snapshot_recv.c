@@ -270,7 +270,7 @@ static void piece_taken(struct group *g, const struct piece *p)
         const uint64_t rest = p->size - r->offset + g->node->config.flush_log_bytes;
         recv_refuse_for_space(g);
         /* It may fit without the damaged store, when the sender comes again. */
-        if (g->halted)
+        if (group_is_halted(g))
             refill_lacks_room(g, rest - MIN(rest, g->node->free_bytes));
         else
             damage_clean(g);
@@ -360,7 +360,7 @@ static struct snap_recv *recv_create(struct group *g, const struct snap_recv *fr
         in->delta = delta_writer_create(in->stores->files, g->dir, in->dir, r->from);
     else
         put_tag(&in->tag, r);
-    if (r->is_delta && g->damaged)
+    if (r->is_delta && group_is_damaged(g))
         delta_writer_distrust_store(in->delta);
     return r;
 }
@@ -397,7 +397,7 @@ static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chu
 {
     struct node *n = g->node;
     struct raft_conf conf;
-    if (g->recv && !g->halted && m->term < g->recv->term)
+    if (g->recv && !group_is_halted(g) && m->term < g->recv->term)
         return -ERR_STALE;
     if (wire_get_conf(m->conf, &conf) < 0)
         return -ERR_INVALID;
@@ -428,9 +428,9 @@ static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chu
         return -ERR_INVALID;
     if (g->recv && g->recv->installing)
         return g->recv->id == m->id ? 0 : -ERR_BUSY;
-    if (g->store_full || !space_for_flush(g->node))
+    if (group_is_full(g) || !space_for_flush(g->node))
         return -ERR_NO_SPACE;
-    if (g->damaged || g->halted) {
+    if (group_is_damaged(g) || group_is_halted(g)) {
         if (g->rebuild || c->peer->id != refill_sender(g))
             return -ERR_BUSY;
         if (m->index + 1 < s.first) /* the log must have all that follows the state */

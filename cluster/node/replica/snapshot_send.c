@@ -144,7 +144,7 @@ static void drop_obsolete_sends(struct group *g)
         struct snap_send *s = g_ptr_array_index(g->sends, i);
         if (s->refill)
             s->term = g->term; /* it depends on no leadership */
-        if (g->paused || s->term != g->term ||
+        if (group_is_paused(g) || s->term != g->term ||
             (g->role != RAFT_LEADER && !s->checkpoint && !s->refill))
             send_drop(s);
     }
@@ -609,7 +609,8 @@ static void consider_other_sender(const struct snap_send *s)
 static void send_tick(struct snap_send *s)
 {
     struct node *n = s->group->node;
-    if (s->group->damaged && !damage_is_alone(s->group)) { /* the receiver's state may be sound */
+    /* The receiver's state may be sound. */
+    if (group_is_damaged(s->group) && !damage_is_alone(s->group)) {
         send_release(s);
         s->give_up_at = n->now + RETRY_TICKS;
         return;

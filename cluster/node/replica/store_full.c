@@ -8,12 +8,11 @@
 
 static void note_full(struct group *g)
 {
-    if (g->halted)
+    if (group_is_halted(g) || group_is_full(g))
         return;
-    if (!g->store_full)
-        node_log(g->node, LOG_ERROR, "store-full gid=%u: the state store waits for space in %s",
-                 g->gid, g->dir);
-    g->store_full = true;
+    node_log(g->node, LOG_ERROR, "store-full gid=%u: the state store waits for space in %s", g->gid,
+             g->dir);
+    replica_enter(g, group_is_paused(g) ? PHASE_AWAITS_SPACE : PHASE_STORE_FULL);
 }
 
 void store_full_flush_failed(struct group *g)
@@ -23,7 +22,7 @@ void store_full_flush_failed(struct group *g)
 
 static void fall_silent(struct group *g)
 {
-    g->paused = true;
+    replica_enter(g, PHASE_AWAITS_SPACE);
     group_yield(g);
     snapshot_recv_drop(g);
 }
@@ -95,7 +94,7 @@ static void end_outage(struct group *g)
     raft_applied(g->raft, g->applied);
     g->refused = 0;
     send_again(g);
-    g->store_full = g->paused = false;
+    replica_enter(g, PHASE_RUNNING);
     group_want_flush(g);
     node_log(g->node, LOG_INFO,
              "store-has-room-again gid=%u: applied %" G_GUINT64_FORMAT "..%" G_GUINT64_FORMAT
@@ -106,7 +105,7 @@ static void end_outage(struct group *g)
 
 void store_full_house(struct group *g)
 {
-    if (!g->store_full || !space_for_flush(g->node) || checkpoint_busy(g))
+    if (!group_is_full(g) || !space_for_flush(g->node) || checkpoint_busy(g))
         return;
     end_outage(g);
 }

@@ -58,7 +58,7 @@ void snapshots_restart(struct group *g)
 {
     g->partial_last = last_index(g);
     clean_submit(g, (struct clean){.job.work = restart_work,
-                                   .received = g->damaged || !snapshot_recv_resume(g)});
+                                   .received = group_is_damaged(g) || !snapshot_recv_resume(g)});
 }
 
 void transfer_partial_left(struct group *g)
@@ -84,6 +84,6 @@ void transfer_partial_house(struct group *g)
 {
     if (!g->has_partial || g->recv)
         return;
-    if (last_index(g) > g->partial_last || g->store_full || space_is_short(g->node))
+    if (last_index(g) > g->partial_last || group_is_full(g) || space_is_short(g->node))
         transfer_partial_discard(g, 0);
 }

@@ -76,7 +76,7 @@ static void take_installed(struct group *g, struct install *in)
         node_fatal(n, -ERR_CORRUPT,
                    "group %u: the core does not take the snapshot of entry %" G_GUINT64_FORMAT,
                    g->gid, r->index);
-    g->paused = false;
+    replica_enter(g, PHASE_RUNNING);
     group_touch(g);
     compact_reset(g);
     membership_applied(g);
@@ -116,8 +116,8 @@ static void install_done(struct store_job *j)
 static void install_begin(struct group *g)
 {
     struct snap_recv *r = g->recv;
-    if (g->store_full || !raft_wants_snapshot(g->raft, r->index, r->index_term)) {
-        snapshot_recv_refuse(g, g->store_full ? -ERR_NO_SPACE : -ERR_STALE);
+    if (group_is_full(g) || !raft_wants_snapshot(g->raft, r->index, r->index_term)) {
+        snapshot_recv_refuse(g, group_is_full(g) ? -ERR_NO_SPACE : -ERR_STALE);
         return;
     }
     group_fail_requests(g, -ERR_NOT_LEADER);
@@ -125,7 +125,8 @@ static void install_begin(struct group *g)
     in->job = (struct store_job){.work = install_work, .done = install_done};
     in->group = g;
     in->old = group_detach_store(g);
-    g->paused = r->installing = r->replaces_store = true;
+    replica_enter(g, PHASE_INSTALLING);
+    r->installing = r->replaces_store = true;
     r->in->stores->submit(r->in->stores, &in->job);
 }
 
@@ -347,8 +348,8 @@ static void inspection_begin(struct group *g)
     *i = (struct inspection){
         .open = {.work = open_work, .done = open_done},
         .read_pages = {.work = read_pages_work, .done = read_pages_done},
-        .is_refill = g->halted,
-        .may_reject = g->halted && !refill_has_rejected(g),
+        .is_refill = group_is_halted(g),
+        .may_reject = group_is_halted(g) && !refill_has_rejected(g),
         .close = {.work = close_work, .done = close_done},
         .node = g->node,
         .group = g,
@@ -381,7 +382,7 @@ void transfer_install_if_possible(struct group *g)
 {
     if (!g->recv || !g->recv->complete || g->recv->installing)
         return;
-    if (g->halted || !g->recv->is_inspected)
+    if (group_is_halted(g) || !g->recv->is_inspected)
         inspection_begin(g);
     else if (!g->flushing && !checkpoint_busy(g))
         install_begin(g);

@@ -30,7 +30,7 @@ static struct sums sum_up(const struct node *n)
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = g_ptr_array_index(n->groups, i);
         for (const struct store *s = g->store; s; s = s->tables) {
-            const uint64_t claimed = g->store_full ? 0 : s->usage.claimed;
+            const uint64_t claimed = group_is_full(g) ? 0 : s->usage.claimed;
             const uint64_t expected = s->usage.expected;
             sum.bytes += s->usage.bytes;
             sum.garbage += s->usage.garbage;

@@ -47,7 +47,7 @@ static struct large_entry *large_entry_create(struct group *g, const struct raft
     const struct bytes data = buf_bytes(e->data);
     struct msg_txn t;
     uint64_t pages = 0;
-    if (least == 0 || g->paused || data.n < least || e->type == RAFT_ENTRY_CONF ||
+    if (least == 0 || group_is_paused(g) || data.n < least || e->type == RAFT_ENTRY_CONF ||
         data.p[0] != KV_CMD_TXN || !kv_has_pages(g->kv) ||
         dec_txn(bytes_of(data.p + 1, data.n - 1), &g->node->round, &t) < 0)
         return NULL;

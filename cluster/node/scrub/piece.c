@@ -317,7 +317,7 @@ static void replica_destroy(struct group *g)
 static void obey_order(struct group *g)
 {
     scrub_piece_report_damage(g);
-    if (group_is_leader(g) || g->damaged || g->store_full || !space_for_flush(g->node))
+    if (group_is_leader(g) || group_is_damaged(g) || group_is_full(g) || !space_for_flush(g->node))
         return;
     node_log(g->node, LOG_ERROR, "discard gid=%u: the scrub found that its state differs", g->gid);
     rebuild_begin(g, REBUILD_SUSPECT, 0);

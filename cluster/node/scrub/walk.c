@@ -124,7 +124,7 @@ static bool may_repair(const struct group *g, raft_id id)
     if (!g->leading || id == g->node->config.id || conf->n_voters < SCRUB_VOTERS_MIN ||
         conf->n_outgoing > 0 || !applied || memcmp(applied, conf, sizeof(*conf)) != 0)
         return false;
-    if (g->damaged || refill_is_asking(g, id))
+    if (group_is_damaged(g) || refill_is_asking(g, id))
         return false; /* the refill comes first */
     for (unsigned i = 0; i < conf->n_voters; i++) {
         raft_id voter = conf->voters[i];

@@ -305,7 +305,7 @@ static void join_all(struct bootstrap *b)
 static bool may_go_on(const struct bootstrap *b)
 {
     const struct group *g0 = b->group;
-    return g0->leading && !g0->paused && !g0->store_full && !is_over(b) &&
+    return g0->leading && !group_is_paused(g0) && !group_is_full(g0) && !is_over(b) &&
            g0->applied >= b->asked && g0->node->now >= b->again_at;
 }
 

@@ -170,7 +170,7 @@ static void open_closed(struct group *g)
 
 static void exports_tick(struct group *g)
 {
-    if (!g->leading || g->paused || g->store_full)
+    if (!g->leading || group_is_paused(g) || group_is_full(g))
         return;
     keep_recalled(g);
     open_closed(g);

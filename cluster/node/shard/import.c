@@ -588,7 +588,7 @@ static void imports_tick(struct group *g)
 {
     struct imports *t = g->imports;
     const struct kv *kv = controller(t);
-    if (!kv || !g->leading || g->paused || g->store_full)
+    if (!kv || !g->leading || group_is_paused(g) || group_is_full(g))
         return;
     drop_rests(t);
     if (kv_config_pending(kv) == 0 && t->all->len == 0)

@@ -101,7 +101,7 @@ static void coordinator_destroy(struct group *g)
 bool coordinator_leads(struct coordinator *c)
 {
     struct group *g = c->group;
-    if (!g->leading || g->paused || g->role != RAFT_LEADER)
+    if (!g->leading || group_is_paused(g) || g->role != RAFT_LEADER)
         return false;
     if (c->term == g->term)
         return true;

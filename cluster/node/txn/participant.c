@@ -128,7 +128,7 @@ void participant_house(struct group *g)
     unsigned n;
     uint32_t ended_gid = UINT32_MAX;
     raft_index old = c->seen;
-    if (!coordinator_leads(c) || g->paused || g->store_full || c->asks->len > 0)
+    if (!coordinator_leads(c) || group_is_paused(g) || group_is_full(g) || c->asks->len > 0)
         return;
     const struct txn_record *const *all = kv_records(g->kv, &n);
     for (unsigned i = 0; i < n && c->asks->len < ATTEMPTS_MAX; i++) {

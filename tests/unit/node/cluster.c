@@ -280,7 +280,7 @@ static void check_pages(const struct test_node *tn)
     for (guint i = 0; tn->node && !tn->cluster->has_damage && i < tn->node->groups->len; i++) {
         const struct group *g = g_ptr_array_index(tn->node->groups, i);
         struct errmsg msg = {""};
-        if (!g->store || g->paused || g->damaged)
+        if (!g->store || group_is_paused(g) || group_is_damaged(g))
             continue;
         assert_int_equal(pages_count_damage(g->store->pages).found, 0);
         T_OK_MSG(pages_audit(g->store->pages, &msg), &msg);

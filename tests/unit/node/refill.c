@@ -155,7 +155,7 @@ TEST(two_damaged_replicas_take_turns_so_that_the_group_serves)
     spoil_and_notice(s, s->b, "k2");
     for (unsigned i = 0; !is_sound(s, s->a) || !is_sound(s, s->b); i++) {
         assert_true(i < PATIENCE);
-        assert_false(replica(s, s->a)->halted && replica(s, s->b)->halted);
+        assert_false(group_is_halted(replica(s, s->a)) && group_is_halted(replica(s, s->b)));
         cluster_run(s->c, 1);
     }
     assert_int_equal(cluster_status(s->c, s->leader).term, term);
@@ -180,12 +180,12 @@ TEST(a_replica_goes_on_with_its_own_store_when_its_sender_dies)
     struct scene *s = three();
     s->lost_type = MSG_snap_delta;
     spoil_and_notice(s, s->a, "k1");
-    EVENTUALLY(s->c, replica(s, s->a)->halted);
+    EVENTUALLY(s->c, group_is_halted(replica(s, s->a)));
     s->lost_type = MSG_refill_ask;
     cluster_kill(s->c, s->leader);
     EVENTUALLY(s->c, has_leader(s));
     write_keys(s, 1);
-    assert_true(replica(s, s->a)->damaged);
+    assert_true(group_is_damaged(replica(s, s->a)));
     cluster_destroy(s->c);
 }
 
@@ -198,7 +198,7 @@ TEST(a_state_that_cannot_be_read_replaces_no_store_and_its_sender_is_repaired_to
     spoil_and_notice(s, s->a, "k1");
     EVENTUALLY(s->c, cluster_logged(s->c, s->a, "snapshot-damaged gid=0"));
     assert_true(has_state(s, s->a, "groups/0"));
-    EVENTUALLY(s->c, replica(s, s->leader)->damaged);
+    EVENTUALLY(s->c, group_is_damaged(replica(s, s->leader)));
     assert_all_whole(s);
 }
 
@@ -356,7 +356,7 @@ TEST(a_damaged_store_makes_room_only_for_a_state_that_its_sender_has_verified)
     cluster_run(s->c, HOUSE_TICKS);
     spoil(s, s->leader, "k2");
     spoil_and_notice(s, s->a, "k1");
-    EVENTUALLY(s->c, replica(s, s->leader)->damaged);
+    EVENTUALLY(s->c, group_is_damaged(replica(s, s->leader)));
     cluster_run(s->c, 10);
     assert_false(cluster_logged(s->c, s->a, "the state store was removed"));
     assert_whole(s, s->a);
@@ -445,7 +445,7 @@ TEST(a_restart_remembers_the_damage)
     spoil_and_notice(s, s->a, "k1");
     cluster_kill(s->c, s->a);
     cluster_start(s->c, s->a);
-    assert_true(replica(s, s->a)->damaged);
+    assert_true(group_is_damaged(replica(s, s->a)));
     assert_whole(s, s->a);
     assert_false(g_file_test(path_of(s, s->a, "groups/0.unreadable"), G_FILE_TEST_EXISTS));
     cluster_destroy(s->c);

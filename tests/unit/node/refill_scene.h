@@ -105,7 +105,7 @@ static inline void lose_store(struct scene *s, unsigned id)
 {
     kill_and_lose_store(s, id);
     cluster_start(s->c, id);
-    assert_true(replica(s, id)->stateless);
+    assert_true(group_is_stateless(replica(s, id)));
 }
 
 static inline void expect_success(void *arg, int err)
@@ -143,12 +143,12 @@ static inline bool has_state(const struct scene *s, unsigned id, const char *nam
 
 static inline bool is_sound(const struct scene *s, unsigned id)
 {
-    return !replica(s, id)->damaged && !replica(s, id)->paused;
+    return !group_is_damaged(replica(s, id)) && !group_is_paused(replica(s, id));
 }
 
 static inline bool has_leader(const struct scene *s)
 {
-    return cluster_leader(s->c) != 0 && !replica(s, cluster_leader(s->c))->paused;
+    return cluster_leader(s->c) != 0 && !group_is_paused(replica(s, cluster_leader(s->c)));
 }
 
 /* It comes to be a full member, and serves all keys from its own store. */

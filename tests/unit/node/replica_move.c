@@ -424,11 +424,11 @@ TEST(so_is_one_whose_state_store_is_full)
     cluster_run(c, HOUSE_TICKS);
     store_mem_disk_set_room(c->nodes[2].mem, STORE_MEM_NO_FLUSH);
     group_want_flush(g);
-    EVENTUALLY(c, g->store_full);
+    EVENTUALLY(c, group_is_full(g));
     store_mem_disk_set_room(c->nodes[2].mem, STORE_MEM_ROOM); /* group 0 has met nothing yet */
     cluster_fill_disk(c, 3, true);
     assert_int_equal(multi_put(c, client, 100, 3, "key", bytes_str("new")), 0);
-    EVENTUALLY(c, g->paused);
+    EVENTUALLY(c, group_is_paused(g));
     assert_int_equal(ask_home(c, 1, "124").status, 0);
     EVENTUALLY(c, !replica(c, 3, 1) && !is_on_disk(c, 3));
     assert_string_equal(multi_get(c, 3, "key"), "new");
@@ -506,8 +506,8 @@ TEST(so_is_one_that_has_lost_its_state)
     cluster_kill(c, 1);
     T_OK(tn->stores->destroy(tn->stores, t_path(tn->dir, "groups/2")));
     cluster_start(c, 1);
-    assert_true(node_group(tn->node, 2)->stateless);
-    EVENTUALLY(c, !node_group(tn->node, 2)->damaged);
+    assert_true(group_is_stateless(node_group(tn->node, 2)));
+    EVENTUALLY(c, !group_is_damaged(node_group(tn->node, 2)));
     cluster_destroy(c);
 }
 

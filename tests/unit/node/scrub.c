@@ -397,7 +397,7 @@ TEST(a_follower_that_differed_refills_nobody)
     T_OK(tn->stores->destroy(tn->stores, t_path(tn->dir, "groups/0")));
     cluster_start(c, id);
     cluster_run(c, 10 * ELECTION_TICKS);
-    assert_true(node_group(tn->node, 0)->stateless);
+    assert_true(group_is_stateless(node_group(tn->node, 0)));
     cluster_destroy(c);
 }
 

@@ -378,7 +378,8 @@ TEST(a_member_stays_while_it_is_connected_and_does_not_answer)
 
 static bool fills_store_of_3(void *scene, unsigned from, unsigned to, const struct frame *f)
 {
-    replica(scene, 3)->store_full |= to == 3 && f->type == MSG_page_ask;
+    if (to == 3 && f->type == MSG_page_ask && !group_is_full(replica(scene, 3)))
+        replica_enter(replica(scene, 3), PHASE_STORE_FULL);
     return true;
 }
 
@@ -541,11 +542,12 @@ TEST(the_only_replica_serves_without_compactions_while_they_meet_damage)
         put(&s, SHARD, "other", bytes_str("after"));
         flush(&s);
     }
-    assert_true(replica(&s, 1)->damaged && replica(&s, 1)->term == term);
+    assert_true(group_is_damaged(replica(&s, 1)) && replica(&s, 1)->term == term);
 
     flip(&s, 1);
-    EVENTUALLY(s.c, !replica(&s, 1)->paused && !replica(&s, 1)->store->tables->skips_compactions);
-    assert_false(replica(&s, 1)->damaged);
+    EVENTUALLY(s.c, !group_is_paused(replica(&s, 1)) &&
+                        !replica(&s, 1)->store->tables->skips_compactions);
+    assert_false(group_is_damaged(replica(&s, 1)));
     assert_int_equal(read_page(&s, 0), 0);
     cluster_destroy(s.c);
 }
