@@ -19,6 +19,31 @@ unsigned capacity_group_index(const struct capacity *c, uint32_t gid)
     return i;
 }
 
+bool capacity_is_usable(const struct capacity *c, uint32_t id)
+{
+    const unsigned i = capacity_node_index(c, id);
+    return i < c->n_nodes && c->nodes[i].usable;
+}
+
+bool capacity_can_receive(const struct capacity_node *n, uint64_t free, uint64_t bytes)
+{
+    return n->usable && bytes < placement_space(free, n->kept) &&
+           (n->too_large == 0 || MAX(bytes, TOO_LARGE_ALL) < n->too_large);
+}
+
+void capacity_charge(struct capacity *c, uint32_t id, uint64_t bytes)
+{
+    const unsigned i = capacity_node_index(c, id);
+    if (i < c->n_nodes && c->nodes[i].room != CAPACITY_ROOM_ANY)
+        c->nodes[i].room -= MIN(c->nodes[i].room, bytes);
+}
+
+void capacity_ignore_room(struct capacity *c)
+{
+    for (unsigned i = 0; i < c->n_nodes; i++)
+        c->nodes[i].room = CAPACITY_ROOM_ANY;
+}
+
 /* --- loads ------------------------------------------------------------------------------------ */
 
 /* Returns the number of zones. With too few for one copy in each, every node counts as one. */
@@ -69,6 +94,7 @@ static void load_add(struct load *to, const struct load *more)
     to->shards += more->shards;
     to->bytes += more->bytes;
     to->weight += more->weight;
+    to->replicas += more->replicas;
 }
 
 void capacity_weigh(const struct capacity *c, struct loads *ret)
@@ -80,10 +106,16 @@ void capacity_weigh(const struct capacity *c, struct loads *ret)
     }
     ret->growth = (double)(ret->maximum - MIN(ret->bytes, ret->maximum)) / MAX(c->n_shards, 1);
     for (unsigned i = 0; i < c->n_groups; i++) {
+        const struct capacity_group *g = &c->groups[i];
         struct load *group = &ret->groups[i];
         group->weight = (double)group->bytes + ret->growth * group->shards;
-        for (unsigned k = 0; k < c->groups[i].home.n; k++)
-            load_add(&ret->nodes[capacity_node_index(c, c->groups[i].home.ids[k])], group);
+        load_add(group,
+                 &(struct load){.bytes = g->bytes, .weight = g->weight, .replicas = !g->silent});
+        for (unsigned k = 0; k < g->home.n; k++) {
+            const unsigned node = capacity_node_index(c, g->home.ids[k]);
+            if (node < c->n_nodes)
+                load_add(&ret->nodes[node], group);
+        }
     }
 }
 

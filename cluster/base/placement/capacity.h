@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * capacity.h - a cluster's disks, and the data on each: what the planner (planner.h) works on. Group 0's
- * leader assembles it, and sends it to `raftfsctl` and the status page. Pure. All sizes are in bytes.
+ * leader assembles it, and sends it to `raftfsctl` and the status page. For the moves that `raftfsctl` plans
+ * itself, it assembles one without shards (ctl/placement/balance.h). Pure. All sizes are in bytes.
  *
  *   size     of a node: what its replicas could hold
  *   maximum  the most data that these nodes could hold, with all copies in different zones
@@ -30,6 +31,7 @@
 #define PLANNER_GID_MIN (GID_MAX + 1 - (GROUPS_MAX - GROUPS_MANUAL_MAX))
 
 #define CAPACITY_BYTES_MAX (UINT64_C(1) << 52) /* of a disk or a shard, so that no sum overflows */
+#define CAPACITY_ROOM_ANY  UINT64_MAX          /* the room of a node whose disk sets no limit */
 
 struct capacity_node {
     uint32_t id;
@@ -45,6 +47,10 @@ struct capacity_node {
 struct capacity_group {
     uint32_t gid;
     struct node_set home;
+    /* The rest is zero in a model that has shards, and is not part of the message. */
+    bool silent;    /* most of its holders are away or removed, so it cannot move */
+    uint64_t bytes; /* of one replica; 0: unknown */
+    double weight;  /* 0: unknown */
 };
 
 struct capacity_shard {
@@ -52,8 +58,12 @@ struct capacity_shard {
     uint64_t bytes;
 };
 
-/* Every node of a home is among `nodes`. */
+/* How nodes are compared: by their fill, or by their number of replicas. */
+enum capacity_measure { BY_BYTES, BY_COUNT };
+
+/* In a model that has shards, every node of a home is among `nodes`. */
 struct capacity {
+    enum capacity_measure measure;
     unsigned n_nodes, n_groups, n_shards;
     struct capacity_node nodes[NODES_MAX];
     struct capacity_group groups[GROUPS_MAX]; /* those that may own shards */
@@ -67,6 +77,14 @@ struct capacity {
 unsigned capacity_node_index(const struct capacity *c, uint32_t id);
 unsigned capacity_group_index(const struct capacity *c, uint32_t gid);
 
+bool capacity_is_usable(const struct capacity *c, uint32_t id); /* false if it is not listed */
+/* May the node be sent so many bytes, if `free` bytes of its disk are free? */
+bool capacity_can_receive(const struct capacity_node *n, uint64_t free, uint64_t bytes);
+/* Takes bytes that are on their way to a node off its room, if the node is listed. */
+void capacity_charge(struct capacity *c, uint32_t id, uint64_t bytes);
+/* Gives every node CAPACITY_ROOM_ANY, to find the moves that only a lack of room prevents. */
+void capacity_ignore_room(struct capacity *c);
+
 /* What follows from a struct capacity, by the same indexes. */
 struct loads {
     uint64_t bytes, maximum; /* of the cluster, with one copy */
@@ -75,6 +93,7 @@ struct loads {
         unsigned shards;
         uint64_t bytes;
         double weight;
+        unsigned replicas; /* of groups that are not silent */
     } nodes[NODES_MAX], groups[GROUPS_MAX];
 };
 void capacity_weigh(const struct capacity *c, struct loads *ret);

@@ -18,6 +18,9 @@ enum target { TO_USED_GROUP, TO_EMPTY_GROUP, TO_EMPTIEST_NODES, TARGETS };
 struct search {
     const struct capacity *c;
     struct loads loads;
+    /* Moves must fit a node's room, and not its size less its data. Automatic placement does not ask
+     * for that: space that is freed late should delay a step, not lead to another one. */
+    bool by_room;
     double slack, limit;
     unsigned fullest[NODES_MAX];                        /* the nodes, by falling fill */
     unsigned smallest[GROUPS_MAX], largest[GROUPS_MAX]; /* shard of each group that has any */
@@ -46,20 +49,18 @@ static bool is_overloaded(const struct search *s, unsigned node)
     return fill_with(s, node, 0) > FILL_HIGH + s->slack;
 }
 
-/* Not by its room: space that is freed late should delay a step, not lead to another one. */
 static bool can_receive(const struct search *s, unsigned node, uint64_t bytes)
 {
     const struct capacity_node *n = &s->c->nodes[node];
     const uint64_t left = n->size - MIN(s->loads.nodes[node].bytes, n->size);
-    return n->usable && bytes < placement_space(left, n->kept) &&
-           (n->too_large == 0 || MAX(bytes, TOO_LARGE_ALL) < n->too_large);
+    return capacity_can_receive(n, s->by_room ? n->room : left, bytes);
 }
 
 static unsigned count_usable(const struct capacity *c, const struct node_set *nodes)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < nodes->n; i++)
-        n += c->nodes[capacity_node_index(c, nodes->ids[i])].usable;
+        n += capacity_is_usable(c, nodes->ids[i]);
     return n;
 }
 
@@ -107,7 +108,9 @@ static void list_candidates(const struct search *s, const struct node_set *membe
         const bool member = node_set_has(members, n->id);
         const double weight = s->loads.nodes[i].weight + (member ? 0 : load->weight);
         if (member ? n->usable : can_receive(s, i, load->bytes))
-            placement_add(ret, n->id, placement_fill(weight, n->size));
+            placement_add(ret, n->id,
+                          s->c->measure == BY_COUNT ? s->loads.nodes[i].replicas
+                                                    : placement_fill(weight, n->size));
     }
 }
 
@@ -129,6 +132,8 @@ static struct planner_step replica_step(const struct search *s, unsigned group, 
 static bool can_move_replicas(const struct search *s, unsigned group)
 {
     const struct node_set *home = &s->c->groups[group].home;
+    if (s->c->measure == BY_COUNT)
+        return !s->c->groups[group].silent;
     return 2 * count_usable(s->c, home) > home->n;
 }
 
@@ -162,6 +167,19 @@ static void move_replica(struct search *s, unsigned group, unsigned node, bool m
             relieves(s, node, load->weight, home, &step.home) && can_move_replicas(s, group) &&
             placement_cost(&s->c->zones, home, step.from, step.to) <= 0)
             offer(s, gain_of(s, load->weight, home, &step.home), step);
+    }
+}
+
+/* Offers the first replica that can go from one node to the other without harm to its zones. */
+static void move_any_replica(struct search *s, unsigned giver, unsigned receiver, double gain)
+{
+    const uint32_t from = s->c->nodes[giver].id, to = s->c->nodes[receiver].id;
+    for (unsigned group = 0; group < s->c->n_groups && gain > s->gain; group++) {
+        const struct node_set *home = &s->c->groups[group].home;
+        if (node_set_has(home, from) && !node_set_has(home, to) && can_move_replicas(s, group) &&
+            can_receive(s, receiver, s->loads.groups[group].bytes) &&
+            placement_cost(&s->c->zones, home, from, to) <= 0)
+            offer(s, gain, replica_step(s, group, from, to));
     }
 }
 
@@ -263,7 +281,8 @@ static double group_limit(const struct capacity *c, const struct loads *l)
 static void search_init(struct search *s, const struct capacity *c)
 {
     bool seen[GROUPS_MAX] = {false};
-    *s = (struct search){.c = c, .slack = c->started ? 0 : FILL_SLACK};
+    *s = (struct search){
+        .c = c, .by_room = c->measure == BY_COUNT, .slack = c->started ? 0 : FILL_SLACK};
     capacity_weigh(c, &s->loads);
     s->limit = group_limit(c, &s->loads);
     for (unsigned i = 0; i < c->n_shards; i++) {
@@ -311,21 +330,60 @@ static void spread_shards(struct search *s, enum target target)
                 move_shard(s, group, &s->fullest[i], target);
 }
 
-bool planner_next(const struct capacity *c, struct planner_step *ret)
+static void even_out_bytes(struct search *s)
+{
+    for (enum target t = 0; t < TARGETS && !s->found; t++)
+        split_groups(s, t);
+    spread_replicas(s, false);
+    for (enum target t = 0; t < TARGETS; t++)
+        spread_shards(s, t);
+    spread_replicas(s, true);
+}
+
+static void even_out_counts(struct search *s)
+{
+    const struct load *loads = s->loads.nodes;
+    for (unsigned from = 0; from < s->c->n_nodes; from++)
+        for (unsigned to = 0; to < s->c->n_nodes; to++)
+            if (s->c->nodes[from].usable && loads[from].replicas > loads[to].replicas + 1)
+                move_any_replica(s, from, to, loads[from].replicas - loads[to].replicas);
+}
+
+static bool find_step(const struct capacity *c, void (*even_out)(struct search *s),
+                      struct planner_step *ret)
 {
     struct search s;
     search_init(&s, c);
     for (unsigned group = 0; group < c->n_groups; group++)
         restore_redundancy(&s, group);
-    for (enum target t = 0; t < TARGETS && !s.found; t++)
-        split_groups(&s, t);
-    spread_replicas(&s, false);
-    for (enum target t = 0; t < TARGETS; t++)
-        spread_shards(&s, t);
-    spread_replicas(&s, true);
+    if (!s.found && even_out)
+        even_out(&s);
     if (s.found)
         *ret = s.best;
     return s.found;
+}
+
+bool planner_next(const struct capacity *c, struct planner_step *ret)
+{
+    return find_step(c, c->measure == BY_COUNT ? even_out_counts : even_out_bytes, ret);
+}
+
+bool planner_next_repair(const struct capacity *c, struct planner_step *ret)
+{
+    return find_step(c, NULL, ret);
+}
+
+uint32_t planner_choose(const struct capacity *c, const struct capacity_group *g, uint32_t from)
+{
+    const struct node_set rest = node_set_replace(&g->home, from, 0);
+    struct search s = {.c = c, .by_room = true};
+    struct placement all, others = {.zones = &c->zones};
+    capacity_weigh(c, &s.loads);
+    list_candidates(&s, &g->home, &(struct load){.bytes = g->bytes, .weight = g->weight}, &all);
+    for (unsigned i = 0; i < all.n; i++)
+        if (all.nodes[i] != from)
+            placement_add(&others, all.nodes[i], all.loads[i]);
+    return placement_choose(&others, &rest);
 }
 
 void planner_apply(struct capacity *c, const struct planner_step *s)
@@ -335,6 +393,8 @@ void planner_apply(struct capacity *c, const struct planner_step *s)
         c->groups[c->n_groups++].gid = c->next_gid--;
     if (s->kind == PLAN_SHARD)
         c->shards[s->shard].group = s->group;
+    if (c->measure == BY_COUNT)
+        capacity_charge(c, s->to, s->bytes);
     c->groups[s->group].home = s->home;
 }
 

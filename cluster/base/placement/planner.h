@@ -19,6 +19,10 @@
  * Steps 3 to 5 lower the sum of load * load / size over the nodes, so a plan ends. No step leaves data with
  * fewer copies or in fewer zones. It takes a larger imbalance to start than to continue, so sizes that
  * waver cause no moves.
+ *
+ * BY_COUNT, for manual placement, moves no shards. After step 1, one replica after another goes from a node
+ * with the most to one with the fewest, until they differ by one at most, as far as the zones allow. Silent
+ * groups are left alone. All moves of such a plan start together, so they must fit the nodes' present room.
  */
 #pragma once
 
@@ -34,7 +38,12 @@ struct planner_step {
 };
 
 bool planner_next(const struct capacity *c, struct planner_step *ret); /* false: there is none */
+bool planner_next_repair(const struct capacity *c, struct planner_step *ret); /* only step 1 */
 void planner_apply(struct capacity *c, const struct planner_step *s);
+
+/* The best node (placement.h) that has the room to take the place of `from` in a group, or with `from` 0 to
+ * join it; 0: there is none. For a model without shards, which need not list the group. */
+uint32_t planner_choose(const struct capacity *c, const struct capacity_group *g, uint32_t from);
 
 struct planner_totals {
     unsigned replicas, shards, groups; /* steps of each kind */

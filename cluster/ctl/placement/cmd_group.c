@@ -27,9 +27,9 @@ struct group_cmd {
     uint64_t deadline_ns;
     struct homes now;
     struct answers answers;
-    struct balance all; /* what there is, also what is made here */
-    struct home given;  /* --members */
-    struct home made[GROUPS_MAX];
+    struct capacity all;         /* what there is, also what is made here */
+    struct capacity_group given; /* --members */
+    struct capacity_group made[GROUPS_MAX];
     uint32_t leader[GROUPS_MAX]; /* of those made; 0: not known yet */
     unsigned n_made;
 };
@@ -52,27 +52,27 @@ static uint32_t free_gid(const struct group_cmd *c)
     return gid;
 }
 
-static void choose(const struct group_cmd *c, struct home *h)
+static void choose(const struct group_cmd *c, struct capacity_group *h)
 {
     uint32_t node;
-    while (h->n < PLACEMENT_REPLICAS && (node = balance_choose(&c->all, h, 0)) != 0)
-        h->nodes[h->n++] = node;
+    while (h->home.n < PLACEMENT_REPLICAS && (node = planner_choose(&c->all, h, 0)) != 0)
+        h->home.ids[h->home.n++] = node;
 }
 
 /* --- making ----------------------------------------------------------------------------------- */
 
 static int group_make(struct group_cmd *c, uint32_t gid)
 {
-    struct home *h = &c->made[c->n_made];
+    struct capacity_group *h = &c->made[c->n_made];
     struct enc e CLEANUP(enc_finish) = {0};
     struct group_member members[VOTERS_MAX];
     *h = c->given;
     h->gid = gid;
-    if (h->n == 0)
+    if (h->home.n == 0)
         choose(c, h);
-    for (unsigned i = 0; i < h->n; i++)
-        members[i].node = h->nodes[i];
-    const struct msg_group_create m = {gid, h->n, members};
+    for (unsigned i = 0; i < h->home.n; i++)
+        members[i].node = h->home.ids[i];
+    const struct msg_group_create m = {gid, h->home.n, members};
     enc_group_create(&e, &m);
     for (;;) {
         struct errmsg msg = {""};
@@ -126,7 +126,7 @@ static int wait_led(struct group_cmd *c)
             g_usleep(PAUSE_US);
     }
     for (unsigned k = 0; k < c->n_made; k++) {
-        g_autofree char *members = nodes_text(c->made[k].nodes, c->made[k].n, ", ");
+        g_autofree char *members = nodes_text(c->made[k].home.ids, c->made[k].home.n, ", ");
         if (c->leader[k])
             printf("group %" PRIu32 ": members %s, led by n%" PRIu32 "\n", c->made[k].gid, members,
                    c->leader[k]);
@@ -152,11 +152,11 @@ static bool parse_members(struct group_cmd *c, const char *text)
             return ctl_usage("group create: --members: \"%s\" is not a node; expected nID, e.g. n2",
                              names[i]),
                    false;
-        if (c->given.n == HOME_MAX)
+        if (c->given.home.n == HOME_MAX)
             return ctl_usage("group create: --members: at most %d", HOME_MAX), false;
-        c->given.nodes[c->given.n++] = (uint32_t)id;
+        c->given.home.ids[c->given.home.n++] = (uint32_t)id;
     }
-    return c->given.n > 0 || (ctl_usage("group create: --members: not enough members"), false);
+    return c->given.home.n > 0 || (ctl_usage("group create: --members: not enough members"), false);
 }
 
 static int group_create(struct group_cmd *c, int gid, int count)
@@ -168,7 +168,7 @@ static int group_create(struct group_cmd *c, int gid, int count)
     homes_balance(&c->now, &c->all);
     for (int i = 0; i < count && status == CTL_OK; i++)
         status = group_make(c, gid ? (uint32_t)(gid + i) : free_gid(c));
-    if (c->n_made > 0 && c->all.automatic &&
+    if (c->n_made > 0 && homes_are_automatic(&c->now) &&
         manual_mode_enter(c->ctl, c->client, "group create", true) != CTL_OK)
         status = CTL_FAILED;
     int led = c->n_made ? wait_led(c) : CTL_OK;

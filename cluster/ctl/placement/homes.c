@@ -41,35 +41,35 @@ bool homes_are_automatic(const struct homes *h)
     return mode && bytes_eq(mode->value, bytes_str(BALANCE_AUTO));
 }
 
-void homes_balance(const struct homes *h, struct balance *ret)
+void homes_balance(const struct homes *h, struct capacity *ret)
 {
     balance_begin(ret, &h->members.reply, &h->groups);
     zone_list_make(&h->members.reply, &h->records, &ret->zones);
-    ret->automatic = homes_are_automatic(h);
 }
 
-static void weigh_group(const struct group_view *v, struct home *h, struct balance *b)
+static void weigh_group(const struct group_view *v, struct capacity_group *h, struct capacity *b)
 {
     h->bytes = v->status->bytes;
-    for (unsigned i = 0; v->leader && i < h->n; i++) {
-        const struct member_status *m = status_member(v, h->nodes[i]);
-        if (h->nodes[i] != v->leader && !(m && m->voter)) /* it is on its way */
-            balance_charge(b, h->nodes[i], h->bytes);
+    for (unsigned i = 0; v->leader && i < h->home.n; i++) {
+        const struct member_status *m = status_member(v, h->home.ids[i]);
+        if (h->home.ids[i] != v->leader && !(m && m->voter)) /* it is on its way */
+            capacity_charge(b, h->home.ids[i], h->bytes);
     }
 }
 
-void homes_weigh(const struct answers *a, struct balance *b)
+void homes_weigh(const struct answers *a, struct capacity *b)
 {
     struct status_node nodes[NODES_MAX];
     struct status_groups groups;
     const unsigned n = answers_nodes(a, nodes);
-    b->n_disks = 0;
     for (unsigned i = 0; i < n; i++) {
         const struct msg_node_status_reply *r = nodes[i].reply;
         uint64_t total = r ? status_counter(r, "disk_total", 0) : 0;
-        if (total > 0)
-            b->disks[b->n_disks++] = (struct balance_disk){
-                nodes[i].node, total, status_counter(r, "disk_room", UINT64_MAX)};
+        const unsigned k = capacity_node_index(b, nodes[i].node);
+        if (total == 0 || k == b->n_nodes)
+            continue;
+        b->nodes[k].room = status_counter(r, "disk_room", CAPACITY_ROOM_ANY);
+        b->nodes[k].kept = total / 100 * PLACEMENT_SPACE_KEPT;
     }
     status_groups_make(&groups, nodes, n, AWAY_MS);
     for (unsigned i = 0; i < b->n_groups; i++) {
@@ -80,18 +80,20 @@ void homes_weigh(const struct answers *a, struct balance *b)
     status_groups_finish(&groups);
 }
 
-void homes_weigh_by_fill(struct client *c, const struct homes *h, struct balance *b)
+void homes_weigh_by_fill(struct client *c, const struct homes *h, struct capacity *b)
 {
     g_autofree struct balance_status *s =
-        b->automatic ? balance_status_of_node(c, h->members.reply.leader, TELL_MS) : NULL;
+        homes_are_automatic(h) ? balance_status_of_node(c, h->members.reply.leader, TELL_MS) : NULL;
     struct loads l;
-    b->weighed = s && s->complete;
-    if (!b->weighed)
+    if (!s || !s->complete)
         return;
+    b->measure = BY_BYTES;
     capacity_weigh(&s->now, &l);
-    for (unsigned i = 0; i < b->n_disks; i++) {
-        const unsigned k = capacity_node_index(&s->now, b->disks[i].node);
-        b->disks[i].size = k < s->now.n_nodes ? s->now.nodes[k].size : 0;
+    for (unsigned i = 0; i < b->n_nodes; i++) {
+        const unsigned k = capacity_node_index(&s->now, b->nodes[i].id);
+        /* A node that has not told its room gets no size, so that it is chosen last. */
+        const bool answered = b->nodes[i].room != CAPACITY_ROOM_ANY;
+        b->nodes[i].size = answered && k < s->now.n_nodes ? s->now.nodes[k].size : 0;
     }
     for (unsigned i = 0; i < b->n_groups; i++) {
         const unsigned k = capacity_group_index(&s->now, b->groups[i].gid);
@@ -107,13 +109,13 @@ uint64_t homes_bytes_received(const struct answers *a)
     return sum;
 }
 
-int homes_ask(struct client *c, const struct home *to, struct errmsg *msg)
+int homes_ask(struct client *c, const struct capacity_group *to, struct errmsg *msg)
 {
     struct enc e CLEANUP(enc_finish) = {0};
     struct group_member nodes[VOTERS_MAX];
-    const struct msg_group_home m = {.gid = to->gid, .n_members = to->n, .members = nodes};
-    for (unsigned i = 0; i < to->n; i++)
-        nodes[i].node = to->nodes[i];
+    const struct msg_group_home m = {.gid = to->gid, .n_members = to->home.n, .members = nodes};
+    for (unsigned i = 0; i < to->home.n; i++)
+        nodes[i].node = to->home.ids[i];
     enc_group_home(&e, &m);
     return members_tell(c, MSG_group_home, enc_view(&e), clock_deadline(TELL_MS), msg);
 }
@@ -122,11 +124,11 @@ void homes_hint(struct client *c, uint64_t deadline_ns)
 {
     struct owners CLEANUP(owners_finish) o = {0};
     struct homes now = {0};
-    struct balance b;
+    struct capacity b;
     struct errmsg msg;
     g_autoptr(GString) s = g_string_new(NULL);
     if (owners_get(c, CONFIG_LATEST, deadline_ns, &o, &msg) == 0 &&
-        homes_look(c, &now, &msg) == 0) {
+        homes_look(c, &now, &msg) == 0 && !homes_are_automatic(&now)) {
         homes_balance(&now, &b);
         balance_hint(&b, &o.reply, s);
     }

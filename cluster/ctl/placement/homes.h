@@ -26,17 +26,17 @@ static inline UNUSED void homes_finish_p(struct homes *h)
 }
 bool homes_are_automatic(const struct homes *h); /* the planner places the data */
 /* The nodes, their zones and the groups, to plan with. */
-void homes_balance(const struct homes *h, struct balance *ret);
+void homes_balance(const struct homes *h, struct capacity *ret);
 /* Adds the sizes of the replicas and the nodes' free space to a plan. */
-void homes_weigh(const struct answers *a, struct balance *b);
+void homes_weigh(const struct answers *a, struct capacity *b);
 /* After that, with automatic placement: has the plan choose nodes as healing does. */
-void homes_weigh_by_fill(struct client *c, const struct homes *h, struct balance *b);
+void homes_weigh_by_fill(struct client *c, const struct homes *h, struct capacity *b);
 /* The bytes of snapshots that these nodes have received since they were started. */
 uint64_t homes_bytes_received(const struct answers *a);
 
 /* Asks that the group moves to the nodes of `to`. -ERR_BUSY: ask again in a moment; the errors of
  * members_tell. */
-NODISCARD int homes_ask(struct client *c, const struct home *to, struct errmsg *msg);
+NODISCARD int homes_ask(struct client *c, const struct capacity_group *to, struct errmsg *msg);
 
 /* Prints what to run if there are fewer groups than nodes, so that some lead none. Prints nothing
  * if that cannot be found out now. */

@@ -49,12 +49,12 @@ int manual_mode_ask_sizes(struct client *c, uint64_t deadline_ns, struct balance
     }
 }
 
-static uint64_t bytes_on_node(const struct capacity *c, const struct balance *homes,
+static uint64_t bytes_on_node(const struct capacity *c, const struct capacity *homes,
                               const struct msg_config_reply *config, uint32_t node)
 {
     uint64_t bytes = 0;
-    for (const struct home *h = homes->groups; h < homes->groups + homes->n_groups; h++)
-        for (unsigned i = 0; home_has(h, node) && i < c->n_shards; i++)
+    for (const struct capacity_group *h = homes->groups; h < homes->groups + homes->n_groups; h++)
+        for (unsigned i = 0; node_set_has(&h->home, node) && i < c->n_shards; i++)
             bytes += config->owners[i].gid == h->gid ? c->shards[i].bytes : 0;
     return bytes;
 }
@@ -63,7 +63,7 @@ int manual_mode_check_space(struct client *c, const struct balance_status *s,
                             const struct msg_config_reply *next, struct errmsg *msg)
 {
     CLEANUP(homes_finish) struct homes now = {0};
-    struct balance homes;
+    struct capacity homes;
     struct loads l;
     struct errmsg ignored;
     char a[SIZE_TEXT], b[SIZE_TEXT];

@@ -19,7 +19,7 @@ struct rebalance {
     struct client *client;
     struct homes now;
     struct answers answers;
-    struct balance plan;
+    struct capacity plan;
     GArray *moves;                    /* struct balance_move */
     struct rehome groups[GROUPS_MAX]; /* those with a move */
     unsigned n_groups;
@@ -58,11 +58,22 @@ static unsigned group_of(const struct rebalance *b, const struct balance_move *m
     return i;
 }
 
+/* Makes the next move in *plan. With automatic placement, evening out is left to group 0's leader. */
+static bool next_move(const struct rebalance *b, struct capacity *plan, struct balance_move *ret)
+{
+    struct planner_step s;
+    if (!(homes_are_automatic(&b->now) ? planner_next_repair(plan, &s) : planner_next(plan, &s)))
+        return false;
+    planner_apply(plan, &s);
+    *ret = (struct balance_move){plan->groups[s.group].gid, s.from, s.to};
+    return true;
+}
+
 static void rebalance_plan(struct rebalance *b)
 {
-    struct balance before = b->plan;
+    struct capacity before = b->plan;
     struct balance_move m;
-    while (balance_step(&b->plan, &m)) {
+    while (next_move(b, &b->plan, &m)) {
         g_array_append_val(b->moves, m);
         if (!b->o->json)
             rebalance_print_move(&m);
@@ -118,10 +129,10 @@ static void tell_moves(struct rebalance *b, struct json *j)
 /* Names each node that would get more replicas if it had the space. */
 static void report_lack_of_space(const struct rebalance *b)
 {
-    struct balance unlimited = b->plan;
+    struct capacity unlimited = b->plan;
     g_autoptr(GHashTable) named = g_hash_table_new(NULL, NULL);
-    unlimited.n_disks = 0;
-    for (struct balance_move m; balance_step(&unlimited, &m);) {
+    capacity_ignore_room(&unlimited);
+    for (struct balance_move m; next_move(b, &unlimited, &m);) {
         if (!g_hash_table_add(named, GUINT_TO_POINTER(m.to)))
             continue;
         g_autofree char *text = balance_space_text(&b->plan, m.gid, m.to);
@@ -243,7 +254,8 @@ static int rebalance_all(struct rebalance *b, struct errmsg *msg)
     if (err < 0)
         return err;
     homes_balance(&b->now, &b->plan);
-    b->plan.only_to = b->only_to;
+    if (b->only_to != 0)
+        balance_fill_only(&b->plan, b->only_to);
     answers_ask(b->client, ANSWER_MS, &b->answers);
     homes_weigh(&b->answers, &b->plan);
     rebalance_plan(b);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rebalance.h - the part of `raftfsctl rebalance` that spreads replicas over the nodes (balance.h):
+ * rebalance.h - the part of `raftfsctl rebalance` that spreads replicas over the nodes (planner.h):
  * says what moves, asks each group for its new home once (rehome.h), and waits until the new
  * replicas count.
  */

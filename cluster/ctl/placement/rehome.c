@@ -4,11 +4,11 @@
 /* A new leader of group 0 may lag for a moment behind what the one before it has told. */
 #define STRANGE_MAX 2
 
-static bool home_is(const struct home *h, const struct group_member *nodes, uint32_t n)
+static bool home_is(const struct capacity_group *h, const struct group_member *nodes, uint32_t n)
 {
-    bool all = n == h->n;
+    bool all = n == h->home.n;
     for (uint32_t i = 0; i < n; i++)
-        all &= home_has(h, nodes[i].node);
+        all &= node_set_has(&h->home, nodes[i].node);
     return all;
 }
 
@@ -17,7 +17,7 @@ bool rehome_see(struct rehome *r, const struct group_place *now, unsigned n_vote
     if (r->state == REHOME_MOVED || r->state == REHOME_GIVEN_UP)
         return false;
     if (home_is(&r->to, now->home, now->n_home)) {
-        bool counts = home_is(&r->to, now->held, now->n_held) && n_voters == r->to.n;
+        bool counts = home_is(&r->to, now->held, now->n_held) && n_voters == r->to.home.n;
         r->state = counts ? REHOME_MOVED : REHOME_MOVES;
         r->strange = 0;
         return false;

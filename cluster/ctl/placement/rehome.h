@@ -19,7 +19,7 @@ enum rehome_state {
 };
 
 struct rehome {
-    struct home was, to;
+    struct capacity_group was, to;
     enum rehome_state state;
     unsigned strange; /* looks in a row that showed neither `was` nor `to` */
 };

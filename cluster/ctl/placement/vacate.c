@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include "cluster/base/placement/capacity.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/search.h"
 #include "cluster/ctl/placement/vacate.h"
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/survey/records.h"
@@ -18,7 +17,7 @@ struct vacate {
     enum vacate_mode mode;
     uint64_t received; /* by all nodes, when they were last asked */
     struct homes now;
-    struct balance plan; /* the groups as they shall live; the nodes that may take a replica */
+    struct capacity plan; /* the groups as they shall live; the nodes that may take a replica */
 };
 
 static bool has(const struct group_member *all, uint32_t n, uint32_t node)
@@ -32,17 +31,15 @@ static bool has(const struct group_member *all, uint32_t n, uint32_t node)
 static bool lacks_candidate(const struct vacate *d, const struct answers *answers)
 {
     for (const struct answer *a = answers->all; a < answers->all + answers->n; a++)
-        for (unsigned i = 0; i < d->plan.n_nodes; i++)
-            if (a->error < 0 && a->node == d->plan.nodes[i] && a->node != d->node)
-                return true;
+        if (a->error < 0 && capacity_is_usable(&d->plan, a->node) && a->node != d->node)
+            return true;
     return false;
 }
 
 static int vacate_look(struct vacate *d, struct errmsg *msg)
 {
     struct answers CLEANUP(answers_finish) all = {0};
-    struct balance *b = &d->plan;
-    unsigned n = 0;
+    struct capacity *b = &d->plan;
     int err = homes_look(d->client, &d->now, msg);
     if (err < 0)
         return err;
@@ -53,9 +50,7 @@ static int vacate_look(struct vacate *d, struct errmsg *msg)
     homes_weigh(&all, b);
     homes_weigh_by_fill(d->client, &d->now, b);
     for (unsigned i = 0; i < b->n_nodes; i++)
-        if (b->nodes[i] != d->node)
-            b->nodes[n++] = b->nodes[i];
-    b->n_nodes = n;
+        b->nodes[i].usable &= b->nodes[i].id != d->node;
     return 0;
 }
 
@@ -72,31 +67,30 @@ static unsigned count_left(const struct vacate *d)
 }
 
 /* The node to take the replica of `from`; 0: no other node answers. -ERR_NO_SPACE. */
-static int choose_target(struct vacate *d, const struct home *h, uint32_t from, uint32_t *ret,
-                         struct errmsg *msg)
+static int choose_target(struct vacate *d, const struct capacity_group *h, uint32_t from,
+                         uint32_t *ret, struct errmsg *msg)
 {
-    struct balance unlimited = d->plan;
-    unlimited.n_disks = 0;
-    uint32_t to = balance_choose(&d->plan, h, from), wanted = balance_choose(&unlimited, h, from);
+    struct capacity unlimited = d->plan;
+    capacity_ignore_room(&unlimited);
+    uint32_t to = planner_choose(&d->plan, h, from), wanted = planner_choose(&unlimited, h, from);
     if (to == 0 && wanted != 0) {
         g_autofree char *text = balance_space_text(&d->plan, h->gid, wanted);
         return errmsg_set(msg, -ERR_NO_SPACE,
                           "%s; no other node can take it, so free space or add a node", text);
     }
-    balance_charge(&d->plan, to, h->bytes);
+    capacity_charge(&d->plan, to, h->bytes);
     *ret = to;
     return 0;
 }
 
 /* A node that the planner was moving the group away from, and that still has its replica; or 0. */
-static uint32_t former_holder(const struct vacate *d, const struct home *h,
+static uint32_t former_holder(const struct vacate *d, const struct capacity_group *h,
                               const struct group_place *g)
 {
-    const struct node_set home = node_set_of(h->nodes, h->n);
-    for (uint32_t i = 0; d->plan.automatic && i < g->n_held; i++) {
+    for (uint32_t i = 0; homes_are_automatic(&d->now) && i < g->n_held; i++) {
         const uint32_t id = g->held[i].node;
-        if (!home_has(h, id) && ids_have(d->plan.nodes, d->plan.n_nodes, id) &&
-            placement_cost(&d->plan.zones, &home, d->node, id) <= 0)
+        if (!node_set_has(&h->home, id) && capacity_is_usable(&d->plan, id) &&
+            placement_cost(&d->plan.zones, &h->home, d->node, id) <= 0)
             return id;
     }
     return 0;
@@ -111,16 +105,16 @@ static int mark_leaving(struct vacate *d, struct errmsg *msg)
 }
 
 /* These two return 1 if they have changed *h. */
-static int plan_away(struct vacate *d, struct home *h, const struct group_place *g,
+static int plan_away(struct vacate *d, struct capacity_group *h, const struct group_place *g,
                      struct errmsg *msg)
 {
-    bool drops = d->mode == VACATE_FOR_SUCCESSOR && h->n <= PLACEMENT_REPLICAS;
+    bool drops = d->mode == VACATE_FOR_SUCCESSOR && h->home.n <= PLACEMENT_REPLICAS;
     uint32_t to = former_holder(d, h, g);
     int err = drops || to != 0 ? 0 : choose_target(d, h, d->node, &to, msg);
     if (err < 0)
         return err;
-    home_replace(h, d->node, to);
-    if (h->n == 0)
+    h->home = node_set_replace(&h->home, d->node, to);
+    if (h->home.n == 0)
         return errmsg_set(msg, -ERR_INVALID, "n%u has the only replica of group %" PRIu32, d->node,
                           h->gid);
     return 1;
@@ -128,28 +122,27 @@ static int plan_away(struct vacate *d, struct home *h, const struct group_place 
 
 static bool may_keep(const struct vacate *d, uint32_t node)
 {
-    return ids_have(d->plan.drained, d->plan.n_drained, node) ||
-           ids_have(d->plan.nodes, d->plan.n_nodes, node);
+    return capacity_node_index(&d->plan, node) < d->plan.n_nodes;
 }
 
 /* The group was sent to a node that does not answer any more: chooses another one. */
-static int plan_elsewhere(struct vacate *d, struct home *h, struct errmsg *msg)
+static int plan_elsewhere(struct vacate *d, struct capacity_group *h, struct errmsg *msg)
 {
-    for (unsigned i = 0; i < h->n; i++) {
+    for (unsigned i = 0; i < h->home.n; i++) {
         uint32_t to = 0;
-        int err = may_keep(d, h->nodes[i]) ? 0 : choose_target(d, h, h->nodes[i], &to, msg);
+        int err = may_keep(d, h->home.ids[i]) ? 0 : choose_target(d, h, h->home.ids[i], &to, msg);
         if (err < 0)
             return err;
         if (to == 0)
             continue;
-        home_replace(h, h->nodes[i], to);
+        h->home = node_set_replace(&h->home, h->home.ids[i], to);
         return 1;
     }
     return 0;
 }
 
 /* Large replicas choose first, for they have the fewest places to go. */
-static unsigned take_heaviest(const struct balance *b, bool taken[GROUPS_MAX])
+static unsigned take_heaviest(const struct capacity *b, bool taken[GROUPS_MAX])
 {
     unsigned best = 0;
     for (unsigned i = 1; i < b->n_groups; i++)
@@ -163,14 +156,14 @@ static unsigned take_heaviest(const struct balance *b, bool taken[GROUPS_MAX])
 static int send_all_away(struct vacate *d, struct errmsg *msg)
 {
     bool taken[GROUPS_MAX] = {false};
-    const struct home *changed[GROUPS_MAX];
+    const struct capacity_group *changed[GROUPS_MAX];
     unsigned n = 0;
     for (unsigned left = d->plan.n_groups; left > 0; left--) {
         const unsigned i = take_heaviest(&d->plan, taken);
-        struct home *h = &d->plan.groups[i];
+        struct capacity_group *h = &d->plan.groups[i];
         const struct group_place *g = &d->now.groups.groups[i];
         int changes = 0;
-        if (!h->silent && home_has(h, d->node))
+        if (!h->silent && node_set_has(&h->home, d->node))
             changes = plan_away(d, h, g, msg);
         else if (!h->silent && has(g->held, g->n_held, d->node))
             changes = plan_elsewhere(d, h, msg);
@@ -179,7 +172,7 @@ static int send_all_away(struct vacate *d, struct errmsg *msg)
         if (changes)
             changed[n++] = h;
     }
-    int err = n > 0 && d->plan.automatic ? mark_leaving(d, msg) : 0;
+    int err = n > 0 && homes_are_automatic(&d->now) ? mark_leaving(d, msg) : 0;
     for (unsigned i = 0; i < n && err == 0; i++)
         err = homes_ask(d->client, changed[i], msg);
     return err == -ERR_BUSY ? 0 : err; /* at the next look */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * vacate.h - moves the replicas of all groups besides group 0 away from a node, to those that
- * balance.h chooses; where no other node answers, a group lives on one replica less.
+ * planner.h chooses; where no other node answers, a group lives on one replica less.
  *
  * It asks, looks, and asks again, so it may be interrupted and repeated; the groups go on by
  * themselves with what was asked.

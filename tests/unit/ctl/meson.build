@@ -4,7 +4,7 @@ test('ctl_balance',
     implicit_include_directories: false, dependencies: t_dep),
   suite: 'unit')
 test('ctl_rehome',
-  executable('ctl_rehome', 'rehome.c', '../../../cluster/ctl/placement/balance.c', '../../../cluster/ctl/placement/rehome.c',
+  executable('ctl_rehome', 'rehome.c', '../../../cluster/ctl/placement/rehome.c',
     implicit_include_directories: false, dependencies: t_dep),
   suite: 'unit')
 test('ctl_dump',

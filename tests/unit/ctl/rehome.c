@@ -14,7 +14,7 @@ static unsigned members(const char *digits, struct group_member *ret)
 /* The group moves from nodes 1 and 2 to 1, 2 and 4. */
 static struct rehome begin(void)
 {
-    return (struct rehome){.was = {1, 2, {1, 2}}, .to = {1, 3, {1, 2, 4}}};
+    return (struct rehome){.was = {1, {2, {1, 2}}}, .to = {1, {3, {1, 2, 4}}}};
 }
 
 /* Group 0 says that the group shall live at `home`, and that `held` are its members. */
