@@ -19,15 +19,22 @@ unsigned capacity_group_index(const struct capacity *c, uint32_t gid)
     return i;
 }
 
-bool capacity_is_usable(const struct capacity *c, uint32_t id)
+const struct capacity_node *capacity_node_of(const struct capacity *c, uint32_t id)
 {
+    static const struct capacity_node absent = {0};
     const unsigned i = capacity_node_index(c, id);
-    return i < c->n_nodes && c->nodes[i].usable;
+    return i < c->n_nodes ? &c->nodes[i] : &absent;
+}
+
+const struct capacity_group *capacity_group_of(const struct capacity *c, uint32_t gid)
+{
+    const unsigned i = capacity_group_index(c, gid);
+    return i < c->n_groups ? &c->groups[i] : NULL;
 }
 
 bool capacity_can_receive(const struct capacity_node *n, uint64_t free, uint64_t bytes)
 {
-    return n->usable && bytes < placement_space(free, n->kept) &&
+    return !n->full && bytes < placement_space(free, n->kept) &&
            (n->too_large == 0 || MAX(bytes, TOO_LARGE_ALL) < n->too_large);
 }
 
@@ -119,6 +126,13 @@ void capacity_weigh(const struct capacity *c, struct loads *ret)
     }
 }
 
+unsigned capacity_rank(const struct capacity *c, const struct loads *l, unsigned node, double more)
+{
+    if (c->measure == BY_COUNT)
+        return l->nodes[node].replicas;
+    return placement_fill(l->nodes[node].weight + more, c->nodes[node].size);
+}
+
 uint64_t capacity_usable(const struct capacity *c)
 {
     struct loads l;
@@ -148,8 +162,7 @@ static bool rebuild_replica(const struct capacity *c, struct loads *l, unsigned 
             continue;
         possible = true;
         if (l->nodes[i].bytes + replica->bytes + n->kept <= n->size)
-            placement_add(&candidates, n->id,
-                          placement_fill(l->nodes[i].weight + replica->weight, n->size));
+            placement_add(&candidates, n->id, capacity_rank(c, l, i, replica->weight));
     }
     const uint32_t to = placement_choose(&candidates, &rest);
     if (to != 0)

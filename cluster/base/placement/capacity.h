@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * capacity.h - a cluster's disks, and the data on each: what the planner (planner.h) works on. Group 0's
- * leader assembles it, and sends it to `raftfsctl` and the status page. For the moves that `raftfsctl` plans
- * itself, it assembles one without shards (ctl/placement/balance.h). Pure. All sizes are in bytes.
+ * capacity.h - the model of placement: a cluster's nodes, groups and disks. Pure. All sizes are in bytes.
+ *
+ * Automatic placement (planner.h) works on a model with shards. Group 0's leader assembles it, and sends it
+ * to `raftfsctl` and the status page. Healing (node/member/heal_plan.h) and `raftfsctl` itself
+ * (ctl/placement/balance.h) move whole replicas, also before any shard is measured. Their models have no
+ * shards, and each group carries its own size.
  *
  *   size     of a node: what its replicas could hold
  *   maximum  the most data that these nodes could hold, with all copies in different zones
@@ -42,6 +45,11 @@ struct capacity_node {
     /* It gets no move of this size or more, whatever the other figures say; 0: there is no such bound.
      * Garbage that is never collected, here or in the files that are sent, takes space, too. */
     uint64_t too_large;
+    /* Only heal_view_cluster sets the rest. Healing goes by these, and not by `usable`. */
+    bool voter, caught_up; /* in group 0 */
+    bool up, drained;
+    bool reported; /* `room` and `full` are known */
+    bool full;     /* it should not go on receiving replicas */
 };
 
 struct capacity_group {
@@ -51,6 +59,9 @@ struct capacity_group {
     bool silent;    /* most of its holders are away or removed, so it cannot move */
     uint64_t bytes; /* of one replica; 0: unknown */
     double weight;  /* 0: unknown */
+    /* Only heal_view_cluster sets these. */
+    struct node_set held;              /* kv/meta/groups.h */
+    struct node_set voters, caught_up; /* empty without a report from its leader */
 };
 
 struct capacity_shard {
@@ -66,7 +77,8 @@ struct capacity {
     enum capacity_measure measure;
     unsigned n_nodes, n_groups, n_shards;
     struct capacity_node nodes[NODES_MAX];
-    struct capacity_group groups[GROUPS_MAX]; /* those that may own shards */
+    struct capacity_group
+        groups[GROUPS_MAX]; /* never group 0; with shards, those that may own any */
     struct capacity_shard shards[SHARDS_MAX];
     struct zones zones;
     uint32_t next_gid; /* for a new group; below PLANNER_GID_MIN: there may be none */
@@ -77,8 +89,12 @@ struct capacity {
 unsigned capacity_node_index(const struct capacity *c, uint32_t id);
 unsigned capacity_group_index(const struct capacity *c, uint32_t gid);
 
-bool capacity_is_usable(const struct capacity *c, uint32_t id); /* false if it is not listed */
-/* May the node be sent so many bytes, if `free` bytes of its disk are free? */
+/* The node; or one that is all zero, and so neither up nor usable. */
+const struct capacity_node *capacity_node_of(const struct capacity *c, uint32_t id);
+const struct capacity_group *capacity_group_of(const struct capacity *c,
+                                               uint32_t gid); /* or NULL */
+
+/* Has the node the space for so many bytes, if `free` bytes of its disk are free? */
 bool capacity_can_receive(const struct capacity_node *n, uint64_t free, uint64_t bytes);
 /* Takes bytes that are on their way to a node off its room, if the node is listed. */
 void capacity_charge(struct capacity *c, uint32_t id, uint64_t bytes);
@@ -97,6 +113,8 @@ struct loads {
     } nodes[NODES_MAX], groups[GROUPS_MAX];
 };
 void capacity_weigh(const struct capacity *c, struct loads *ret);
+/* The load for placement_add of the node with this index: its replicas, or its fill with `more` weight. */
+unsigned capacity_rank(const struct capacity *c, const struct loads *l, unsigned node, double more);
 
 /* How much data the cluster holds when its first node is full. */
 uint64_t capacity_usable(const struct capacity *c);

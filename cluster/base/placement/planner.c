@@ -53,14 +53,14 @@ static bool can_receive(const struct search *s, unsigned node, uint64_t bytes)
 {
     const struct capacity_node *n = &s->c->nodes[node];
     const uint64_t left = n->size - MIN(s->loads.nodes[node].bytes, n->size);
-    return capacity_can_receive(n, s->by_room ? n->room : left, bytes);
+    return n->usable && capacity_can_receive(n, s->by_room ? n->room : left, bytes);
 }
 
 static unsigned count_usable(const struct capacity *c, const struct node_set *nodes)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < nodes->n; i++)
-        n += capacity_is_usable(c, nodes->ids[i]);
+        n += capacity_node_of(c, nodes->ids[i])->usable;
     return n;
 }
 
@@ -106,11 +106,8 @@ static void list_candidates(const struct search *s, const struct node_set *membe
     for (unsigned i = 0; i < s->c->n_nodes; i++) {
         const struct capacity_node *n = &s->c->nodes[i];
         const bool member = node_set_has(members, n->id);
-        const double weight = s->loads.nodes[i].weight + (member ? 0 : load->weight);
         if (member ? n->usable : can_receive(s, i, load->bytes))
-            placement_add(ret, n->id,
-                          s->c->measure == BY_COUNT ? s->loads.nodes[i].replicas
-                                                    : placement_fill(weight, n->size));
+            placement_add(ret, n->id, capacity_rank(s->c, &s->loads, i, member ? 0 : load->weight));
     }
 }
 

@@ -31,7 +31,7 @@ static bool has(const struct group_member *all, uint32_t n, uint32_t node)
 static bool lacks_candidate(const struct vacate *d, const struct answers *answers)
 {
     for (const struct answer *a = answers->all; a < answers->all + answers->n; a++)
-        if (a->error < 0 && capacity_is_usable(&d->plan, a->node) && a->node != d->node)
+        if (a->error < 0 && capacity_node_of(&d->plan, a->node)->usable && a->node != d->node)
             return true;
     return false;
 }
@@ -89,7 +89,7 @@ static uint32_t former_holder(const struct vacate *d, const struct capacity_grou
 {
     for (uint32_t i = 0; homes_are_automatic(&d->now) && i < g->n_held; i++) {
         const uint32_t id = g->held[i].node;
-        if (!node_set_has(&h->home, id) && capacity_is_usable(&d->plan, id) &&
+        if (!node_set_has(&h->home, id) && capacity_node_of(&d->plan, id)->usable &&
             placement_cost(&d->plan.zones, &h->home, d->node, id) <= 0)
             return id;
     }

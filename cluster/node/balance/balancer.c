@@ -31,8 +31,8 @@ struct balancer {
 };
 
 struct cluster_state {
-    struct heal_view view;
-    struct capacity capacity;
+    struct capacity view;     /* all members and groups, as healing sees them */
+    struct capacity capacity; /* those that the planner works on, with the shards */
 };
 
 static struct balancer *balancer_of(struct group *g0)
@@ -107,15 +107,15 @@ void balancer_disturb(struct group *g0)
     g0->balancer->hurried = false;
 }
 
-static void watch_members(struct group *g0, const struct heal_view *v)
+static void watch_members(struct group *g0, const struct capacity *v)
 {
     struct balancer *b = g0->balancer;
     unsigned n_up = 0;
-    for (unsigned i = 0; i < v->n_members; i++)
-        n_up += v->members[i].up && !v->members[i].drained;
-    if (b->n_members > 0 && (v->n_members != b->n_members || n_up != b->n_up))
+    for (unsigned i = 0; i < v->n_nodes; i++)
+        n_up += v->nodes[i].up && !v->nodes[i].drained;
+    if (b->n_members > 0 && (v->n_nodes != b->n_members || n_up != b->n_up))
         balancer_disturb(g0);
-    b->n_members = v->n_members;
+    b->n_members = v->n_nodes;
     b->n_up = n_up;
 }
 
@@ -126,8 +126,8 @@ static uint32_t absent_node(const struct cluster_state *s)
     bool lacks_copies = false;
     for (unsigned i = 0; i < c->n_groups; i++)
         lacks_copies |= c->groups[i].home.n < PLACEMENT_REPLICAS;
-    for (unsigned i = 0; i < s->view.n_members; i++) {
-        const struct heal_member *m = &s->view.members[i];
+    for (unsigned i = 0; i < s->view.n_nodes; i++) {
+        const struct capacity_node *m = &s->view.nodes[i];
         if ((!m->up || m->drained) && (lacks_copies || capacity_node_index(c, m->id) < c->n_nodes))
             return m->id;
     }
@@ -137,7 +137,7 @@ static uint32_t absent_node(const struct cluster_state *s)
 static bool others_move_data(const struct group *g0, const struct cluster_state *s)
 {
     for (unsigned i = 0; i < s->capacity.n_groups; i++) {
-        const struct heal_replicas *g = heal_view_group(&s->view, s->capacity.groups[i].gid);
+        const struct capacity_group *g = capacity_group_of(&s->view, s->capacity.groups[i].gid);
         if (!node_set_equal(&g->home, &g->held) || (g->voters.n > 0 && g->voters.n < g->home.n))
             return true;
     }
@@ -146,8 +146,8 @@ static bool others_move_data(const struct group *g0, const struct cluster_state 
 
 static bool knows_sizes(const struct group *g0, const struct cluster_state *s)
 {
-    for (unsigned i = 0; i < s->view.n_members; i++)
-        if (s->view.members[i].up && !disk_reports_node(g0, s->view.members[i].id).usable)
+    for (unsigned i = 0; i < s->view.n_nodes; i++)
+        if (s->view.nodes[i].up && !disk_reports_node(g0, s->view.nodes[i].id).usable)
             return false;
     return !disk_reports_resizing(g0) && disk_reports_complete(g0, g0->balancer->moved_at);
 }
@@ -284,21 +284,21 @@ bool balancer_wants_reports(const struct group *g0)
     return record_says_auto(g0) || move_batch_load(g0, &batch);
 }
 
-void balancer_weigh(const struct group *g0, struct heal_view *v)
+void balancer_weigh(const struct group *g0, struct capacity *v)
 {
-    if (!record_says_auto(g0) || !v->has_reports)
+    if (!record_says_auto(g0))
         return;
     g_autofree struct capacity *c = g_new(struct capacity, 1);
     struct loads l;
     disk_reports_capacity(g0, v, c);
     capacity_weigh(c, &l);
-    for (unsigned i = 0; i < v->n_members; i++)
-        v->members[i].size = disk_reports_node(g0, v->members[i].id).size;
+    for (unsigned i = 0; i < v->n_nodes; i++)
+        v->nodes[i].size = disk_reports_node(g0, v->nodes[i].id).size;
     for (unsigned i = 0; i < v->n_groups; i++) {
         const unsigned k = capacity_group_index(c, v->groups[i].gid);
         v->groups[i].weight = k < c->n_groups ? l.groups[k].weight : 0;
     }
-    v->weighed = c->n_shards > 0;
+    v->measure = c->n_shards > 0 ? BY_BYTES : BY_COUNT;
 }
 
 static void balancer_yield(struct group *g)

@@ -12,8 +12,8 @@
  */
 #pragma once
 
+#include "cluster/base/placement/capacity.h"
 #include "cluster/node/link/conn.h"
-#include "cluster/node/member/heal_plan.h"
 #include "cluster/node/replica/group.h"
 
 #define BALANCE_CALM 50 /* election time-outs, the shortest: 30 s */
@@ -33,4 +33,4 @@ bool balancer_owns_config(const struct group *g0);
 /* On any node: should it send HEAL_REPORTs? */
 bool balancer_wants_reports(const struct group *g0);
 /* Adds the sizes of nodes and the weights of groups, if placement is automatic and they are known. */
-void balancer_weigh(const struct group *g0, struct heal_view *v);
+void balancer_weigh(const struct group *g0, struct capacity *v);

@@ -170,12 +170,12 @@ static bool is_in_a_home(const struct capacity *c, uint32_t id)
     return false;
 }
 
-static struct node_set members_among(const struct heal_view *v, const struct node_set *nodes)
+static struct node_set members_among(const struct capacity *v, const struct node_set *nodes)
 {
     struct node_set members = {0};
-    for (unsigned i = 0; i < v->n_members; i++)
-        if (node_set_has(nodes, v->members[i].id))
-            members.ids[members.n++] = v->members[i].id;
+    for (unsigned i = 0; i < v->n_nodes; i++)
+        if (node_set_has(nodes, v->nodes[i].id))
+            members.ids[members.n++] = v->nodes[i].id;
     return members;
 }
 
@@ -192,15 +192,15 @@ static uint32_t next_gid(const struct group *g0)
     return GID_MAX;
 }
 
-void disk_reports_capacity(const struct group *g0, const struct heal_view *v, struct capacity *ret)
+void disk_reports_capacity(const struct group *g0, const struct capacity *v, struct capacity *ret)
 {
     const struct config *config = kv_config(g0->kv);
     *ret = (struct capacity){.zones = v->zones, .next_gid = next_gid(g0)};
-    for (const struct heal_replicas *g = v->groups; g < v->groups + v->n_groups; g++)
+    for (const struct capacity_group *g = v->groups; g < v->groups + v->n_groups; g++)
         if (config_has_group(config, g->gid) || g->gid >= PLANNER_GID_MIN)
             ret->groups[ret->n_groups++] =
                 (struct capacity_group){g->gid, members_among(v, &g->home)};
-    for (const struct heal_member *m = v->members; m < v->members + v->n_members; m++) {
+    for (const struct capacity_node *m = v->nodes; m < v->nodes + v->n_nodes; m++) {
         struct capacity_node node = disk_reports_node(g0, m->id);
         node.usable &= m->up && !m->drained;
         if (is_leaving(g0, m->id))

@@ -7,7 +7,6 @@
 
 #include "cluster/base/placement/capacity.h"
 #include "cluster/node/link/conn.h"
-#include "cluster/node/member/heal_plan.h"
 #include "cluster/node/replica/group.h"
 
 extern const struct replica_part disk_reports_part;
@@ -18,8 +17,9 @@ NODISCARD int serve_disk_report(struct conn *c, uint64_t id, struct bytes body);
 
 /* The node as it last reported; it is `usable` if that was recently. */
 struct capacity_node disk_reports_node(const struct group *g0, uint32_t id);
-/* The cluster, without nodes that are down and hold nothing. It has no shards while group 0 owns any. */
-void disk_reports_capacity(const struct group *g0, const struct heal_view *v, struct capacity *ret);
+/* The cluster, without nodes that are down and hold nothing. It has no shards while group 0 owns any.
+ * v: from heal_view_cluster. */
+void disk_reports_capacity(const struct group *g0, const struct capacity *v, struct capacity *ret);
 /* A disk has changed its size by much, but not yet for long enough to count. */
 bool disk_reports_resizing(const struct group *g0);
 /* Has each shard been reported at all; and by its owner, recently and after this tick? */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/balance/move_batch.h"
 
+#include "cluster/base/proto/heal_state.h"
 #include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/records.h"
@@ -96,10 +97,10 @@ int move_batch_assign(struct group *g0, const struct capacity *c, bool join_all)
 /* --- starting --------------------------------------------------------------------------------- */
 
 /* All of its nodes that are usable vote, and have caught up. */
-static bool is_ready(const struct heal_view *v, const struct capacity *c, unsigned group)
+static bool is_ready(const struct capacity *v, const struct capacity *c, unsigned group)
 {
     const struct node_set *home = &c->groups[group].home;
-    const struct heal_replicas *g = heal_view_group(v, c->groups[group].gid);
+    const struct capacity_group *g = capacity_group_of(v, c->groups[group].gid);
     for (unsigned i = 0; i < home->n; i++)
         if (c->nodes[capacity_node_index(c, home->ids[i])].usable &&
             !node_set_has(&g->caught_up, home->ids[i]))
@@ -108,19 +109,19 @@ static bool is_ready(const struct heal_view *v, const struct capacity *c, unsign
 }
 
 /* Takes the step's bytes off the room of its receivers. */
-static enum balance_phase admit(const struct heal_view *v, struct capacity *c,
+static enum balance_phase admit(const struct capacity *v, struct capacity *c,
                                 const struct planner_step *s, uint32_t *ret_subject)
 {
     const struct node_set receivers = s->kind == PLAN_REPLICA ? node_set_of(&s->to, 1) : s->home;
     /* A replica may be behind because its disk is full, which is why it has to move. */
     if (s->kind == PLAN_SHARD ? !is_ready(v, c, s->group)
-                              : heal_view_group(v, c->groups[s->group].gid)->voters.n == 0) {
+                              : capacity_group_of(v, c->groups[s->group].gid)->voters.n == 0) {
         *ret_subject = c->groups[s->group].gid;
         return BALANCE_AWAITS_GROUP;
     }
     for (unsigned i = 0; i < receivers.n; i++) {
         struct capacity_node *n = &c->nodes[capacity_node_index(c, receivers.ids[i])];
-        if (s->bytes >= placement_space(n->room, n->kept)) {
+        if (!capacity_can_receive(n, n->room, s->bytes)) {
             *ret_subject = n->id;
             return BALANCE_AWAITS_SPACE;
         }
@@ -129,7 +130,7 @@ static enum balance_phase admit(const struct heal_view *v, struct capacity *c,
     return BALANCE_MOVING;
 }
 
-static void start_shards(struct group *g0, const struct heal_view *v, struct capacity *c,
+static void start_shards(struct group *g0, const struct capacity *v, struct capacity *c,
                          struct planner_step s)
 {
     struct move_batch b = {.config = kv_config(g0->kv)->num + 1};
@@ -153,7 +154,7 @@ static bool conflicts(const struct move_batch *b, uint32_t gid, uint32_t to)
     return false;
 }
 
-static void start_replicas(struct group *g0, const struct heal_view *v, struct capacity *c,
+static void start_replicas(struct group *g0, const struct capacity *v, struct capacity *c,
                            struct planner_step s)
 {
     struct move_batch b = {0};
@@ -171,7 +172,7 @@ static void start_replicas(struct group *g0, const struct heal_view *v, struct c
             node_log(g0->node, LOG_INFO, "balance gid=%u from=%u to=%u", m->gid, m->from, m->to);
 }
 
-enum balance_phase move_batch_start(struct group *g0, const struct heal_view *v, struct capacity *c,
+enum balance_phase move_batch_start(struct group *g0, const struct capacity *v, struct capacity *c,
                                     uint32_t *ret_subject)
 {
     struct planner_step s;
@@ -192,7 +193,7 @@ enum balance_phase move_batch_start(struct group *g0, const struct heal_view *v,
 
 struct watch {
     struct group *g0;
-    const struct heal_view *view;
+    const struct capacity *view;
     const struct capacity *capacity;
     struct heal_state healing;
     bool cancelled;
@@ -206,7 +207,7 @@ static const char *objection(const struct watch *w, uint32_t to, uint64_t bytes,
     const unsigned i = capacity_node_index(c, to);
     if (!record_says_auto(w->g0))
         return "placement is manual";
-    if (heal_view_member(w->view, to)->full && i < c->n_nodes && c->nodes[i].usable &&
+    if (capacity_node_of(w->view, to)->full && i < c->n_nodes && c->nodes[i].usable &&
         bytes >= placement_space(c->nodes[i].room, c->nodes[i].kept)) {
         disk_reports_did_not_fit(w->g0, to, bytes, REPEAT_TICKS);
         return "the receiver is full";
@@ -215,7 +216,7 @@ static const char *objection(const struct watch *w, uint32_t to, uint64_t bytes,
         if (w->healing.nodes[k].phase == HEAL_DUE && w->healing.nodes[k].node != leaving)
             return "a node is due for healing";
     /* Alone, it may only be rebooting. */
-    if (!heal_view_member(w->view, to)->up && w->healing.pause != HEAL_NOT_PAUSED)
+    if (!capacity_node_of(w->view, to)->up && w->healing.pause != HEAL_NOT_PAUSED)
         return "the receiver is down";
     return NULL;
 }
@@ -223,7 +224,7 @@ static const char *objection(const struct watch *w, uint32_t to, uint64_t bytes,
 /* False: the move has ended, or was never logged, or somebody else has changed it. */
 static bool watch_replica(struct watch *w, const struct replica_step *m)
 {
-    const struct heal_replicas *g = heal_view_group(w->view, m->gid);
+    const struct capacity_group *g = capacity_group_of(w->view, m->gid);
     if (!g || !node_set_has(&g->home, m->to) || node_set_has(&g->home, m->from))
         return false;
     const bool left = m->from != 0 && !node_set_has(&g->held, m->from);
@@ -247,7 +248,7 @@ static void watch_receiving_group(struct watch *w, const struct capacity_group *
     const struct load incoming = incoming_shards(w->g0, w->capacity, g);
     const char *why = NULL;
     for (unsigned i = 0; incoming.shards > 0 && i < g->home.n && !why; i++)
-        why = heal_view_member(w->view, g->home.ids[i])->up
+        why = capacity_node_of(w->view, g->home.ids[i])->up
                   ? objection(w, g->home.ids[i], incoming.bytes, 0)
                   : "the receiver is down";
     if (!why)
@@ -291,7 +292,7 @@ static bool watch_config(struct watch *w, uint64_t num)
     return kv_config_pending(w->g0->kv) > 0;
 }
 
-bool move_batch_watch(struct group *g0, const struct heal_view *v, const struct capacity *c,
+bool move_batch_watch(struct group *g0, const struct capacity *v, const struct capacity *c,
                       const struct move_batch *b)
 {
     struct watch w = {.g0 = g0, .view = v, .capacity = c};

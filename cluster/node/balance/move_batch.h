@@ -9,11 +9,12 @@
  *   - when a receiver fills up;
  *   - when the move could hold up healing, which rebuilds one replica of a group at a time;
  *   - when a shard would arrive in a group that lacks a node.
+ *
+ * Below, `v` is from heal_view_cluster, and `c` from disk_reports_capacity.
  */
 #pragma once
 
 #include "cluster/base/placement/planner.h"
-#include "cluster/node/member/heal_plan.h"
 #include "cluster/node/replica/group.h"
 
 struct move_batch {
@@ -30,11 +31,11 @@ uint64_t move_batch_bytes(const struct group *g0, const struct capacity *c,
 
 /* Starts the planner's next steps, and applies them to *c. BALANCE_MOVING, or why the first has to wait:
  * BALANCE_AWAITS_SPACE on node *ret_subject, or BALANCE_AWAITS_GROUP *ret_subject. */
-enum balance_phase move_batch_start(struct group *g0, const struct heal_view *v, struct capacity *c,
+enum balance_phase move_batch_start(struct group *g0, const struct capacity *v, struct capacity *c,
                                     uint32_t *ret_subject);
 /* Cancels moves by the rules above, and removes those that have ended from the record. True: it has
  * cancelled one. */
-bool move_batch_watch(struct group *g0, const struct heal_view *v, const struct capacity *c,
+bool move_batch_watch(struct group *g0, const struct capacity *v, const struct capacity *c,
                       const struct move_batch *b);
 
 /* Proposes the config that *c describes; its groups with shards join, or all of them. */

@@ -199,10 +199,10 @@ static bool is_up(struct node *n, const struct raft_progress_view *p)
 }
 
 static void view_member(const struct group *g0, uint32_t id, const struct raft_progress_view *p,
-                        struct heal_member *ret)
+                        struct capacity_node *ret)
 {
     const struct raft_conf *conf = raft_get_conf(g0->raft);
-    *ret = (struct heal_member){
+    *ret = (struct capacity_node){
         .id = id,
         .voter = ids_have(conf->voters, conf->n_voters, id),
         .caught_up = !p || p->caught_up,
@@ -215,14 +215,14 @@ static void view_member(const struct group *g0, uint32_t id, const struct raft_p
             continue;
         ret->reported = true;
         ret->full = r->full;
-        ret->space = r->space;
+        ret->room = r->space; /* the node has taken off what it keeps, so `kept` stays 0 */
     }
 }
 
 static void view_group(const struct group *g0, const struct kv_group *row,
-                       struct heal_replicas *ret)
+                       struct capacity_group *ret)
 {
-    *ret = (struct heal_replicas){
+    *ret = (struct capacity_group){
         .gid = row->gid,
         .home = node_set_of(row->home, row->n_home),
         .held = node_set_of(row->held, row->n_held),
@@ -237,22 +237,19 @@ static void view_group(const struct group *g0, const struct kv_group *row,
     }
 }
 
-void heal_view_cluster(const struct group *g0, struct heal_view *ret)
+void heal_view_cluster(const struct group *g0, struct capacity *ret)
 {
     struct node *n = g0->node;
     struct raft_progress_view all[RAFT_MEMBERS_MAX];
     unsigned n_all = raft_get_progress(g0->raft, all, ARRAY_LEN(all)), n_rows;
-    uint64_t index, since = g0->heal ? g0->heal->reports_since : 0;
+    uint64_t index;
     const struct kv_group *rows = kv_groups(g0->kv, &n_rows, &index);
-    ret->heal_after_ms = n->config.heal_after_s * 1000;
-    ret->has_reports = since > 0 && n->now - since >= TICKS(REPORTS_DUE_MS);
-    ret->n_members = ret->n_groups = 0;
-    ret->weighed = ret->zones_changing = false;
+    *ret = (struct capacity){.measure = BY_COUNT};
     for (unsigned i = 0; i <= n->n_peers; i++) {
         const char *address;
         uint32_t id = peer_nth(n, i, &address);
         if (conf_has(raft_get_conf(g0->raft), id))
-            view_member(g0, id, progress_of(g0, id, all, n_all), &ret->members[ret->n_members++]);
+            view_member(g0, id, progress_of(g0, id, all, n_all), &ret->nodes[ret->n_nodes++]);
     }
     for (unsigned i = 0; i < n_rows; i++)
         if (!replicas_is_gone(n, &rows[i]))
@@ -350,21 +347,25 @@ static void look(struct group *g0)
     struct node *n = g0->node;
     struct heal *h = g0->heal;
     struct heal_state next = h->state;
-    g_autofree struct heal_view *view = g_new(struct heal_view, 1);
+    g_autofree struct capacity *view = g_new(struct capacity, 1);
     if (!wants_reports(g0))
         h->reports_since = 0;
     else if (h->reports_since == 0)
         h->reports_since = n->now;
     heal_view_cluster(g0, view);
-    balancer_weigh(g0, view);
     if (view->zones.n != h->n_zoned)
         h->zoned_at = n->now;
     h->n_zoned = view->zones.n;
-    view->zones_changing =
-        h->n_zoned < view->n_members && n->now - h->zoned_at < TICKS(ZONES_DUE_MS);
+    const struct heal_timers timers = {
+        .heal_after_ms = n->config.heal_after_s * 1000,
+        .has_reports = h->reports_since > 0 && n->now - h->reports_since >= TICKS(REPORTS_DUE_MS),
+        .zones_changing = h->n_zoned < view->n_nodes && n->now - h->zoned_at < TICKS(ZONES_DUE_MS),
+    };
+    if (timers.has_reports)
+        balancer_weigh(g0, view);
     /* Nobody knows what happened while this leader could not look. */
     uint64_t elapsed = MIN(n->now - h->looked_at, LOOK_TICKS + down_ticks(n));
-    const struct heal_change c = heal_plan(view, (uint32_t)(elapsed * TICK_MS), &next);
+    const struct heal_change c = heal_plan(view, &timers, (uint32_t)(elapsed * TICK_MS), &next);
     if (log_state(g0, next) < 0)
         return;
     log_phases(n, &h->state, &next);

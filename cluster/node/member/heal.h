@@ -32,8 +32,8 @@ NODISCARD int serve_heal_report(struct conn *c, uint64_t id, struct bytes body);
 
 /* These two at group 0's leader. Settled: it knows who is up, and what was proposed about members and homes
  * is applied. */
-struct heal_view;
-void heal_view_cluster(const struct group *g0, struct heal_view *ret);
+struct capacity;
+void heal_view_cluster(const struct group *g0, struct capacity *ret);
 bool heal_is_settled(const struct group *g0);
 
 /* As this node has applied the record; for its counters. */

@@ -4,29 +4,13 @@
 #define VOTERS_MIN 3
 
 struct plan {
-    const struct heal_view *view;
+    const struct capacity *view;
+    const struct heal_timers *timers;
     const struct heal_state *before;
     struct heal_state after;
     struct node_set voters; /* of group 0 */
     struct heal_change change;
 };
-
-const struct heal_member *heal_view_member(const struct heal_view *v, uint32_t id)
-{
-    static const struct heal_member removed = {0};
-    for (unsigned i = 0; i < v->n_members; i++)
-        if (v->members[i].id == id)
-            return &v->members[i];
-    return &removed;
-}
-
-const struct heal_replicas *heal_view_group(const struct heal_view *v, uint32_t gid)
-{
-    for (unsigned i = 0; i < v->n_groups; i++)
-        if (v->groups[i].gid == gid)
-            return &v->groups[i];
-    return NULL;
-}
 
 static struct heal_node *entry_of(struct plan *p, uint32_t id)
 {
@@ -42,7 +26,7 @@ static bool is_due(const struct plan *p, uint32_t id)
     return e && e->phase == HEAL_DUE && p->after.pause == HEAL_NOT_PAUSED;
 }
 
-static bool is_usable(const struct heal_member *m)
+static bool is_usable(const struct capacity_node *m)
 {
     return m->up && m->caught_up && !m->drained;
 }
@@ -75,7 +59,7 @@ static void note_group(struct plan *p, uint32_t gid, enum heal_status status, ui
 }
 
 /* The move that healing has begun in the group; NULL: there is none, or it is over. */
-static const struct heal_group *move_of(const struct plan *p, const struct heal_replicas *g)
+static const struct heal_group *move_of(const struct plan *p, const struct capacity_group *g)
 {
     const struct heal_group *e = heal_state_group(p->before, g->gid);
     bool moves = e && e->status == HEAL_REBUILDING && !node_set_has(&g->home, e->from) &&
@@ -85,17 +69,17 @@ static const struct heal_group *move_of(const struct plan *p, const struct heal_
 
 /* --- nodes that are down ---------------------------------------------------------------------- */
 
-static bool is_target(const struct plan *p, const struct heal_replicas *g, uint32_t id)
+static bool is_target(const struct plan *p, const struct capacity_group *g, uint32_t id)
 {
     const struct heal_group *move = move_of(p, g);
     return move && move->to == id;
 }
 
 /* Does a group count on the node? as_target: also if it only waits for the node's new replica. */
-static bool is_needed(const struct plan *p, const struct heal_member *m, bool as_target)
+static bool is_needed(const struct plan *p, const struct capacity_node *m, bool as_target)
 {
     for (unsigned i = 0; i < p->view->n_groups; i++) {
-        const struct heal_replicas *g = &p->view->groups[i];
+        const struct capacity_group *g = &p->view->groups[i];
         if ((node_set_has(&g->home, m->id) || node_set_has(&g->held, m->id)) &&
             (as_target || !is_target(p, g, m->id)))
             return true;
@@ -105,14 +89,14 @@ static bool is_needed(const struct plan *p, const struct heal_member *m, bool as
 
 static enum heal_pause pause_of(const struct plan *p)
 {
-    const struct heal_view *v = p->view;
+    const struct capacity *v = p->view;
     uint32_t up[NODES_MAX], down[NODES_MAX];
     unsigned n_up = 0, n_down = 0;
-    for (unsigned i = 0; i < v->n_members; i++) {
-        if (v->members[i].up)
-            up[n_up++] = v->members[i].id;
-        else if (is_needed(p, &v->members[i], false))
-            down[n_down++] = v->members[i].id;
+    for (unsigned i = 0; i < v->n_nodes; i++) {
+        if (v->nodes[i].up)
+            up[n_up++] = v->nodes[i].id;
+        else if (is_needed(p, &v->nodes[i], false))
+            down[n_down++] = v->nodes[i].id;
     }
     if (n_down == 0)
         return HEAL_NOT_PAUSED;
@@ -123,10 +107,10 @@ static enum heal_pause pause_of(const struct plan *p)
     return n_down > 1 ? HEAL_PAUSED_NODES : HEAL_NOT_PAUSED;
 }
 
-static void count_down_time(const struct plan *p, const struct heal_member *m, uint32_t elapsed_ms,
-                            struct heal_node *e)
+static void count_down_time(const struct plan *p, const struct capacity_node *m,
+                            uint32_t elapsed_ms, struct heal_node *e)
 {
-    uint32_t limit_ms = p->view->heal_after_ms;
+    uint32_t limit_ms = p->timers->heal_after_ms;
     if (m->drained) {
         e->phase = HEAL_DRAINED;
         e->down_ms = 0;
@@ -144,10 +128,10 @@ static void count_down_time(const struct plan *p, const struct heal_member *m, u
 
 static void plan_nodes(struct plan *p, uint32_t elapsed_ms)
 {
-    const struct heal_view *v = p->view;
+    const struct capacity *v = p->view;
     p->after.pause = pause_of(p);
-    for (unsigned i = 0; i < v->n_members; i++) {
-        const struct heal_member *m = &v->members[i];
+    for (unsigned i = 0; i < v->n_nodes; i++) {
+        const struct capacity_node *m = &v->nodes[i];
         const struct heal_node *before = heal_state_node(p->before, m->id);
         struct heal_node e = before ? *before : (struct heal_node){.node = m->id};
         if (m->voter) {
@@ -160,19 +144,19 @@ static void plan_nodes(struct plan *p, uint32_t elapsed_ms)
         } else {
             count_down_time(p, m, elapsed_ms, &e);
         }
-        if (e.demoted || (!m->up && (before || v->heal_after_ms > 0)))
+        if (e.demoted || (!m->up && (before || p->timers->heal_after_ms > 0)))
             p->after.nodes[p->after.n_nodes++] = e;
     }
 }
 
 /* --- group 0 ---------------------------------------------------------------------------------- */
 
-static bool has_majority(const struct heal_view *v, const struct node_set *voters)
+static bool has_majority(const struct capacity *v, const struct node_set *voters)
 {
     unsigned ready = 0;
     for (unsigned i = 0; i < voters->n; i++)
-        ready += heal_view_member(v, voters->ids[i])->up &&
-                 heal_view_member(v, voters->ids[i])->caught_up;
+        ready += capacity_node_of(v, voters->ids[i])->up &&
+                 capacity_node_of(v, voters->ids[i])->caught_up;
     return ready * 2 > voters->n;
 }
 
@@ -183,12 +167,12 @@ static bool may_change_voters(const struct plan *p, uint32_t from, uint32_t to)
     return has_majority(p->view, &p->voters) && has_majority(p->view, &next);
 }
 
-static void voter_candidates(const struct heal_view *v, struct placement *ret)
+static void voter_candidates(const struct capacity *v, struct placement *ret)
 {
     *ret = (struct placement){.zones = &v->zones};
-    for (unsigned i = 0; i < v->n_members; i++)
-        if (is_usable(&v->members[i]) && !v->members[i].full)
-            placement_add(ret, v->members[i].id, 0);
+    for (unsigned i = 0; i < v->n_nodes; i++)
+        if (is_usable(&v->nodes[i]) && !v->nodes[i].full)
+            placement_add(ret, v->nodes[i].id, 0);
 }
 
 static void demote_voter(struct plan *p, struct heal_node *e)
@@ -223,8 +207,8 @@ static void spread_voters(struct plan *p)
     struct placement candidates;
     uint32_t from, to;
     voter_candidates(p->view, &candidates);
-    for (unsigned i = 0; i < p->view->n_members; i++)
-        if (!is_usable(&p->view->members[i]) && is_needed(p, &p->view->members[i], true))
+    for (unsigned i = 0; i < p->view->n_nodes; i++)
+        if (!is_usable(&p->view->nodes[i]) && is_needed(p, &p->view->nodes[i], true))
             return;
     if (placement_spread(&candidates, &p->voters, &from, &to))
         (void)choose_change(p, 0, &p->voters, from, to, "too many voters share a zone");
@@ -234,8 +218,8 @@ static void limit_votes_of_zones(struct plan *p)
 {
     struct placement candidates = {.zones = &p->view->zones};
     uint32_t from, to;
-    for (unsigned i = 0; i < p->view->n_members; i++) {
-        const struct heal_member *m = &p->view->members[i];
+    for (unsigned i = 0; i < p->view->n_nodes; i++) {
+        const struct capacity_node *m = &p->view->nodes[i];
         if (is_usable(m) && (m->voter || !m->full))
             placement_add(&candidates, m->id, 0);
     }
@@ -245,9 +229,9 @@ static void limit_votes_of_zones(struct plan *p)
 
 static void plan_voters(struct plan *p)
 {
-    const struct heal_view *v = p->view;
-    for (unsigned i = 0; i < v->n_members; i++) {
-        const struct heal_member *m = &v->members[i];
+    const struct capacity *v = p->view;
+    for (unsigned i = 0; i < v->n_nodes; i++) {
+        const struct capacity_node *m = &v->nodes[i];
         struct heal_node *e = entry_of(p, m->id);
         if (m->voter && is_due(p, m->id))
             demote_voter(p, e);
@@ -256,56 +240,43 @@ static void plan_voters(struct plan *p)
     }
     if (p->voters.n == VOTERS_MAX)
         spread_voters(p);
-    if (!v->zones_changing)
+    if (!p->timers->zones_changing)
         limit_votes_of_zones(p);
 }
 
 /* --- other groups ----------------------------------------------------------------------------- */
 
 /* The bytes of the replicas that are on their way to the node. */
-static uint64_t incoming_bytes(const struct heal_view *v, uint32_t id)
+static uint64_t incoming_bytes(const struct capacity *v, uint32_t id)
 {
     uint64_t bytes = 0;
     for (unsigned i = 0; i < v->n_groups; i++) {
-        const struct heal_replicas *g = &v->groups[i];
+        const struct capacity_group *g = &v->groups[i];
         if (node_set_has(&g->home, id) && !node_set_has(&g->voters, id))
             bytes += MIN(g->bytes, UINT64_MAX - bytes);
     }
     return bytes;
 }
 
-static bool has_space(const struct heal_view *v, const struct heal_member *m,
-                      const struct heal_replicas *g)
+static bool has_space(const struct capacity *v, const struct capacity_node *m,
+                      const struct capacity_group *g)
 {
     if (node_set_has(&g->voters, m->id))
         return true; /* it has the replica still */
     uint64_t incoming = incoming_bytes(v, m->id);
-    return !m->full && m->space > incoming && m->space - incoming >= g->bytes;
+    return capacity_can_receive(m, m->room - MIN(m->room, incoming), g->bytes);
 }
 
-static unsigned load_with(const struct heal_view *v, const struct heal_member *m,
-                          const struct heal_replicas *more)
-{
-    unsigned n = 0;
-    double weight = more->weight;
-    for (unsigned i = 0; i < v->n_groups; i++)
-        if (node_set_has(&v->groups[i].home, m->id)) {
-            n++;
-            weight += v->groups[i].weight;
-        }
-    return v->weighed ? placement_fill(weight, m->size) : n;
-}
-
-static unsigned zone_count(const struct heal_view *v)
+static unsigned zone_count(const struct capacity *v)
 {
     uint32_t all[NODES_MAX];
-    for (unsigned i = 0; i < v->n_members; i++)
-        all[i] = v->members[i].id;
-    return zones_count(&v->zones, all, v->n_members);
+    for (unsigned i = 0; i < v->n_nodes; i++)
+        all[i] = v->nodes[i].id;
+    return zones_count(&v->zones, all, v->n_nodes);
 }
 
 /* Would the group come to depend on one zone, in a cluster that has enough of them? */
-static bool crowds_zone(const struct heal_view *v, const struct node_set *home, uint32_t from,
+static bool crowds_zone(const struct capacity *v, const struct node_set *home, uint32_t from,
                         uint32_t to)
 {
     const struct node_set next = node_set_replace(home, from, to);
@@ -314,26 +285,28 @@ static bool crowds_zone(const struct heal_view *v, const struct node_set *home, 
 }
 
 /* The node to take the place of `from` in the group's home; 0: there is none, for *ret_why. */
-static uint32_t choose_target(const struct heal_view *v, const struct heal_replicas *g,
+static uint32_t choose_target(const struct capacity *v, const struct capacity_group *g,
                               uint32_t from, enum heal_status *ret_why)
 {
     const struct node_set rest = node_set_replace(&g->home, from, 0);
     struct placement candidates = {.zones = &v->zones};
+    struct loads loads;
+    capacity_weigh(v, &loads);
     *ret_why = HEAL_NO_NODE;
-    for (unsigned i = 0; i < v->n_members; i++) {
-        const struct heal_member *m = &v->members[i];
+    for (unsigned i = 0; i < v->n_nodes; i++) {
+        const struct capacity_node *m = &v->nodes[i];
         if (!is_usable(m) || !m->reported || node_set_has(&g->home, m->id) ||
             crowds_zone(v, &g->home, from, m->id))
             continue;
         *ret_why = HEAL_NO_SPACE;
         if (has_space(v, m, g))
-            placement_add(&candidates, m->id, load_with(v, m, g));
+            placement_add(&candidates, m->id, capacity_rank(v, &loads, i, g->weight));
     }
     return placement_choose(&candidates, &rest);
 }
 
 /* A node of the group's home, other than `but`, that does not vote yet; 0: there is none. */
-static uint32_t newcomer(const struct heal_replicas *g, uint32_t but)
+static uint32_t newcomer(const struct capacity_group *g, uint32_t but)
 {
     for (unsigned i = 0; i < g->home.n; i++)
         if (g->home.ids[i] != but && !node_set_has(&g->voters, g->home.ids[i]))
@@ -341,7 +314,7 @@ static uint32_t newcomer(const struct heal_replicas *g, uint32_t but)
     return 0;
 }
 
-static void begin_move(struct plan *p, const struct heal_replicas *g, uint32_t from)
+static void begin_move(struct plan *p, const struct capacity_group *g, uint32_t from)
 {
     enum heal_status why = HEAL_NO_MAJORITY;
     uint32_t to = 0;
@@ -356,11 +329,11 @@ static void begin_move(struct plan *p, const struct heal_replicas *g, uint32_t f
 }
 
 /* Changes the move's target if that has failed, or is not needed any more. */
-static void watch_move(struct plan *p, const struct heal_replicas *g, uint32_t from, uint32_t to)
+static void watch_move(struct plan *p, const struct capacity_group *g, uint32_t from, uint32_t to)
 {
-    const struct heal_member *source = heal_view_member(p->view, from);
+    const struct capacity_node *source = capacity_node_of(p->view, from);
     bool returned = source->up && node_set_has(&g->caught_up, from);
-    bool failed = is_due(p, to) || heal_view_member(p->view, to)->full;
+    bool failed = is_due(p, to) || capacity_node_of(p->view, to)->full;
     enum heal_status unused;
     if (returned) {
         (void)choose_change(p, g->gid, &g->home, to, from, "the node has returned");
@@ -381,11 +354,11 @@ static uint32_t due_node(const struct plan *p, const struct node_set *nodes)
     return 0;
 }
 
-static void plan_group(struct plan *p, const struct heal_replicas *g)
+static void plan_group(struct plan *p, const struct capacity_group *g)
 {
     const struct heal_group *move = move_of(p, g);
     uint32_t due = due_node(p, &g->home), to = newcomer(g, 0);
-    if (!p->view->has_reports || (move && g->voters.n == 0)) {
+    if (!p->timers->has_reports || (move && g->voters.n == 0)) {
         if (move)
             note_group(p, g->gid, HEAL_REBUILDING, move->from, move->to);
         return;
@@ -403,8 +376,8 @@ static void plan_group(struct plan *p, const struct heal_replicas *g)
 
 static void plan_groups(struct plan *p)
 {
-    const struct heal_view *v = p->view;
-    const struct heal_replicas *heaviest[GROUPS_MAX];
+    const struct capacity *v = p->view;
+    const struct capacity_group *heaviest[GROUPS_MAX];
     const unsigned n = v->n_groups;
     for (unsigned i = 0; i < n; i++) {
         unsigned at = i;
@@ -416,13 +389,13 @@ static void plan_groups(struct plan *p)
         plan_group(p, heaviest[i]);
 }
 
-struct heal_change heal_plan(const struct heal_view *v, uint32_t elapsed_ms,
-                             struct heal_state *state)
+struct heal_change heal_plan(const struct capacity *v, const struct heal_timers *timers,
+                             uint32_t elapsed_ms, struct heal_state *state)
 {
-    struct plan p = {.view = v, .before = state};
-    for (unsigned i = 0; i < v->n_members; i++)
-        if (v->members[i].voter)
-            p.voters = node_set_replace(&p.voters, 0, v->members[i].id);
+    struct plan p = {.view = v, .timers = timers, .before = state};
+    for (unsigned i = 0; i < v->n_nodes; i++)
+        if (v->nodes[i].voter)
+            p.voters = node_set_replace(&p.voters, 0, v->nodes[i].id);
     plan_nodes(&p, elapsed_ms);
     plan_voters(&p);
     plan_groups(&p);

@@ -24,44 +24,14 @@
  */
 #pragma once
 
-#include "cluster/base/placement/placement.h"
+#include "cluster/base/placement/capacity.h"
 #include "cluster/base/proto/heal_state.h"
 
-struct heal_member {
-    uint32_t id;
-    bool voter, caught_up; /* in group 0 */
-    bool up, drained;
-    /* The rest is from its report; all zero without one. */
-    bool reported;
-    bool full;      /* it should not go on receiving replicas */
-    uint64_t space; /* bytes that new replicas may take */
-    uint64_t size;  /* base/placement/capacity.h; if the view is `weighed` */
-};
-
-/* A group other than group 0. */
-struct heal_replicas {
-    uint32_t gid;
-    struct node_set home, held; /* kv/meta/groups.h */
-    /* The rest is from its leader's report; all zero without one. */
-    struct node_set voters, caught_up;
-    uint64_t bytes;
-    double weight; /* base/placement/capacity.h; if the view is `weighed` */
-};
-
-struct heal_view {
+struct heal_timers {
     uint32_t heal_after_ms; /* 0: never */
     bool has_reports;       /* the nodes have had the time to send theirs */
-    unsigned n_members, n_groups;
-    struct heal_member members[NODES_MAX];
-    struct heal_replicas groups[GROUPS_MAX];
-    struct zones zones;
-    bool zones_changing; /* nodes without a zone may be about to publish one */
-    bool weighed;        /* placement is automatic */
+    bool zones_changing;    /* nodes without a zone may be about to publish one */
 };
-
-const struct heal_member *heal_view_member(const struct heal_view *v,
-                                           uint32_t id); /* or all zero */
-const struct heal_replicas *heal_view_group(const struct heal_view *v, uint32_t gid); /* or NULL */
 
 enum heal_change_kind { HEAL_CHANGE_NONE, HEAL_CHANGE_HOME, HEAL_CHANGE_VOTERS };
 
@@ -75,5 +45,5 @@ struct heal_change {
 
 /* Advances *state, which was last advanced elapsed_ms ago, and returns at most one change. The
  * state must be logged before the change. The change may then be lost: the next call notices. */
-struct heal_change heal_plan(const struct heal_view *v, uint32_t elapsed_ms,
-                             struct heal_state *state);
+struct heal_change heal_plan(const struct capacity *v, const struct heal_timers *timers,
+                             uint32_t elapsed_ms, struct heal_state *state);

@@ -167,7 +167,7 @@ TEST(nodes_that_are_away_or_have_not_caught_up_are_given_nothing)
     struct capacity b;
     balance_begin(&b, &r, &none);
     for (uint32_t node = 1; node <= 6; node++)
-        assert_int_equal(capacity_is_usable(&b, node), node == 1 || node == 3);
+        assert_int_equal(capacity_node_of(&b, node)->usable, node == 1 || node == 3);
 }
 
 TEST(replicas_are_counted_where_they_shall_live_not_where_they_were_made)

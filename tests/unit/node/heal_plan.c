@@ -9,19 +9,25 @@
 #define BYTES    100 /* of a group */
 
 struct world {
-    struct heal_view view;
+    struct capacity view;
+    struct heal_timers timers;
     struct heal_state state;
 };
 
-static struct heal_member *node(struct world *w, uint32_t id)
+static struct capacity_node *node(struct world *w, uint32_t id)
 {
-    return &w->view.members[id - 1];
+    return &w->view.nodes[id - 1];
 }
 
 static void add_group(struct world *w, struct node_set home)
 {
-    struct heal_view *v = &w->view;
-    v->groups[v->n_groups] = (struct heal_replicas){v->n_groups + 1, home, home, home, home, BYTES};
+    struct capacity *v = &w->view;
+    v->groups[v->n_groups] = (struct capacity_group){.gid = v->n_groups + 1,
+                                                     .home = home,
+                                                     .bytes = BYTES,
+                                                     .held = home,
+                                                     .voters = home,
+                                                     .caught_up = home};
     v->n_groups++;
 }
 
@@ -30,16 +36,17 @@ static void add_group(struct world *w, struct node_set home)
 static struct world *world(const char *nodes, const char *homes)
 {
     static struct world w;
-    w = (struct world){.view = {.heal_after_ms = AFTER_MS, .has_reports = true}};
+    w = (struct world){.view.measure = BY_COUNT,
+                       .timers = {.heal_after_ms = AFTER_MS, .has_reports = true}};
     for (uint32_t id = 1; nodes[id - 1]; id++) {
         char zone = g_ascii_tolower(nodes[id - 1]);
-        w.view.members[w.view.n_members++] = (struct heal_member){
+        w.view.nodes[w.view.n_nodes++] = (struct capacity_node){
             .id = id,
             .voter = zone == nodes[id - 1],
             .caught_up = true,
             .up = true,
             .reported = true,
-            .space = 100 * BYTES,
+            .room = 100 * BYTES,
         };
         if (zone != '-' && zone != 'l')
             zones_add(&w.view.zones, id, bytes_of(&zone, 1));
@@ -65,12 +72,12 @@ static void apply(struct world *w, const struct heal_change *c)
 {
     if (c->kind == HEAL_CHANGE_HOME)
         w->view.groups[c->gid - 1].home = c->nodes;
-    for (uint32_t id = 1; c->kind == HEAL_CHANGE_VOTERS && id <= w->view.n_members; id++)
+    for (uint32_t id = 1; c->kind == HEAL_CHANGE_VOTERS && id <= w->view.n_nodes; id++)
         node(w, id)->voter = node_set_has(&c->nodes, id);
 }
 
 /* The group's leader makes the nodes of its home learners, and removes other learners. */
-static void add_learners(struct heal_replicas *g)
+static void add_learners(struct capacity_group *g)
 {
     g->held = g->voters;
     for (unsigned i = 0; i < g->home.n; i++)
@@ -79,11 +86,11 @@ static void add_learners(struct heal_replicas *g)
 }
 
 /* Its members catch up where they can, and then it swaps. */
-static void catch_up(struct world *w, struct heal_replicas *g)
+static void catch_up(struct world *w, struct capacity_group *g)
 {
     bool ready = true;
     for (unsigned i = 0; i < g->home.n; i++) {
-        const struct heal_member *m = node(w, g->home.ids[i]);
+        const struct capacity_node *m = node(w, g->home.ids[i]);
         ready &= node_set_has(&g->voters, m->id) || (m->up && !m->full);
     }
     if (ready)
@@ -99,7 +106,7 @@ static void catch_up(struct world *w, struct heal_replicas *g)
 static void pass(struct world *w, unsigned ms)
 {
     for (unsigned i = 0; i < ms / LOOK_MS; i++) {
-        const struct heal_change c = heal_plan(&w->view, LOOK_MS, &w->state);
+        const struct heal_change c = heal_plan(&w->view, &w->timers, LOOK_MS, &w->state);
         apply(w, &c);
         for (unsigned k = 0; k < w->view.n_groups; k++)
             add_learners(&w->view.groups[k]);
@@ -121,13 +128,13 @@ static const char *layout(struct world *w)
 {
     static char text[200];
     g_autoptr(GString) s = g_string_new(NULL);
-    for (uint32_t id = 1; id <= w->view.n_members; id++)
+    for (uint32_t id = 1; id <= w->view.n_nodes; id++)
         if (node(w, id)->voter)
             g_string_append_printf(s, "%x", id);
     g_string_append_c(s, ':');
     for (unsigned i = 0; i < w->view.n_groups; i++) {
         g_string_append_c(s, ' ');
-        for (uint32_t id = 1; id <= w->view.n_members; id++)
+        for (uint32_t id = 1; id <= w->view.n_nodes; id++)
             if (node_set_has(&w->view.groups[i].home, id))
                 g_string_append_printf(s, "%x", id);
     }
@@ -177,7 +184,7 @@ TEST(the_count_starts_again_when_the_node_was_up_in_between)
 TEST(with_never_nothing_is_healed_or_recorded)
 {
     struct world *w = world("-----", "123");
-    w->view.heal_after_ms = 0;
+    w->timers.heal_after_ms = 0;
     set_up(w, 1, false);
     SETTLES_AS(w, "12345: 123");
     assert_int_equal(w->state.n_nodes, 0);
@@ -243,7 +250,7 @@ TEST(the_new_replica_goes_to_a_zone_that_the_group_lacks)
 TEST(replicas_on_their_way_count_against_a_nodes_space)
 {
     struct world *w = world("----", "123 123");
-    node(w, 4)->space = 2 * BYTES - 1;
+    node(w, 4)->room = 2 * BYTES - 1;
     set_up(w, 1, false);
     pass(w, 3 * AFTER_MS);
     LAYOUT_IS(w, "234: 234 123");
@@ -265,7 +272,8 @@ TEST(a_group_without_a_leader_keeps_its_home)
     set_up(w, 1, false);
     w->view.groups[0].voters.n = 0;
     for (unsigned i = 0; i < 30; i++)
-        assert_int_not_equal(heal_plan(&w->view, LOOK_MS, &w->state).kind, HEAL_CHANGE_HOME);
+        assert_int_not_equal(heal_plan(&w->view, &w->timers, LOOK_MS, &w->state).kind,
+                             HEAL_CHANGE_HOME);
     assert_int_equal(status_of(w, 1), HEAL_NO_MAJORITY);
 }
 
@@ -348,7 +356,7 @@ TEST(a_demoted_node_votes_again_even_if_healing_is_off_by_then)
     struct world *w = world("-----", "");
     set_up(w, 1, false);
     settle(w);
-    w->view.heal_after_ms = 0;
+    w->timers.heal_after_ms = 0;
     set_up(w, 1, true);
     SETTLES_AS(w, "12345:");
 }
@@ -385,9 +393,9 @@ static struct world *draw_world(struct rng *r)
 
 static void disturb(struct world *w, struct rng *r)
 {
-    uint32_t id = 1 + (uint32_t)rng_below(r, w->view.n_members);
+    uint32_t id = 1 + (uint32_t)rng_below(r, w->view.n_nodes);
     uint64_t what = rng_below(r, 100);
-    struct heal_replicas *g = &w->view.groups[rng_below(r, MAX(w->view.n_groups, 1))];
+    struct capacity_group *g = &w->view.groups[rng_below(r, MAX(w->view.n_groups, 1))];
     if (what < 3 || (what < 20 && !node(w, id)->up))
         set_up(w, id, !node(w, id)->up);
     else if (what < 24)
@@ -395,7 +403,7 @@ static void disturb(struct world *w, struct rng *r)
     else if (what < 28)
         node(w, id)->full = what == 24;
     else if (what < 30)
-        node(w, id)->space = rng_below(r, 4 * BYTES);
+        node(w, id)->room = rng_below(r, 4 * BYTES);
     else if (what < 32 && g->home.n > 0 && !node_set_has(&g->home, id))
         g->home.ids[0] = id; /* an administrator */
     else if (what < 50)
@@ -412,8 +420,8 @@ static unsigned count_up(struct world *w, const struct node_set *nodes)
 
 static void check_home(struct world *w, const struct heal_change *c, const unsigned *down_ms)
 {
-    const struct heal_replicas *g = &w->view.groups[c->gid - 1];
-    const struct heal_member *to = node(w, c->to);
+    const struct capacity_group *g = &w->view.groups[c->gid - 1];
+    const struct capacity_node *to = node(w, c->to);
     assert_int_equal(c->nodes.n, g->home.n);
     assert_false(node_set_has(&g->home, c->to));
     if (node_set_has(&g->voters, c->from)) { /* a replica that counts is given up */
@@ -424,7 +432,7 @@ static void check_home(struct world *w, const struct heal_change *c, const unsig
             assert_true(node_set_has(&g->voters, g->home.ids[i]));
     }
     if (!node_set_has(&g->voters, c->to))
-        assert_true(to->up && !to->drained && !to->full && to->space >= BYTES);
+        assert_true(to->up && !to->drained && !to->full && to->room >= BYTES);
 }
 
 static void check_voters(struct world *w, const struct heal_change *c, const unsigned *down_ms)
@@ -449,9 +457,9 @@ TEST(whatever_happens_each_change_keeps_the_rules)
         unsigned down_ms[NODES_MAX + 1] = {0};
         for (unsigned step = 0; step < 400; step++) {
             disturb(w, &r);
-            for (uint32_t id = 1; id <= w->view.n_members; id++)
+            for (uint32_t id = 1; id <= w->view.n_nodes; id++)
                 down_ms[id] = node(w, id)->up ? 0 : down_ms[id] + LOOK_MS;
-            const struct heal_change c = heal_plan(&w->view, LOOK_MS, &w->state);
+            const struct heal_change c = heal_plan(&w->view, &w->timers, LOOK_MS, &w->state);
             if (c.kind == HEAL_CHANGE_HOME)
                 check_home(w, &c, down_ms);
             else if (c.kind == HEAL_CHANGE_VOTERS)
@@ -485,12 +493,13 @@ TEST(whatever_has_happened_all_comes_to_rest_when_the_nodes_are_back)
             disturb(w, &r);
             pass(w, LOOK_MS);
         }
-        for (uint32_t id = 1; id <= w->view.n_members; id++) {
+        for (uint32_t id = 1; id <= w->view.n_nodes; id++) {
             set_up(w, id, true);
             node(w, id)->drained = node(w, id)->full = false;
         }
         settle(w);
-        assert_int_equal(heal_plan(&w->view, LOOK_MS, &w->state).kind, HEAL_CHANGE_NONE);
+        assert_int_equal(heal_plan(&w->view, &w->timers, LOOK_MS, &w->state).kind,
+                         HEAL_CHANGE_NONE);
         assert_int_equal(w->state.n_nodes + w->state.n_groups, 0);
         check_any_zone_may_fail(w);
     }
@@ -501,17 +510,17 @@ TEST(a_dead_node_leaves_every_group_unless_a_reason_is_given)
     struct rng r = t_rng();
     for (unsigned run = 0; run < 300; run++) {
         struct world *w = draw_world(&r);
-        uint32_t dead = 1 + (uint32_t)rng_below(&r, w->view.n_members);
+        uint32_t dead = 1 + (uint32_t)rng_below(&r, w->view.n_nodes);
         set_up(w, dead, false);
         settle(w);
         if (w->state.pause == HEAL_PAUSED_ZONE)
             continue;
         for (unsigned i = 0; i < w->view.n_groups; i++)
-            if (w->view.n_members > 3)
+            if (w->view.n_nodes > 3)
                 assert_int_equal(count_up(w, &w->view.groups[i].voters), 3);
             else
                 assert_int_equal(status_of(w, i + 1), HEAL_NO_NODE);
-        assert_int_equal(node(w, dead)->voter, w->view.n_members == 3);
+        assert_int_equal(node(w, dead)->voter, w->view.n_nodes == 3);
     }
 }
 
@@ -537,7 +546,7 @@ TEST(none_of_three_zones_keeps_half_of_the_votes)
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct world *w = world(cases[i][0], "");
-        w->view.heal_after_ms = 0;
+        w->timers.heal_after_ms = 0;
         SETTLES_AS(w, cases[i][1]);
     }
 }
@@ -561,7 +570,7 @@ TEST(the_votes_follow_when_a_node_is_healed_and_returns)
 TEST(a_lack_of_space_puts_no_two_replicas_into_one_zone)
 {
     struct world *w = world("aabbcc", "135");
-    node(w, 6)->space = 0;
+    node(w, 6)->room = 0;
     set_up(w, 5, false);
     SETTLES_AS(w, "12346: 135");
     assert_int_equal(status_of(w, 1), HEAL_NO_SPACE);
