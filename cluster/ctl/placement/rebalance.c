@@ -7,9 +7,9 @@
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/placement/config_text.h"
 #include "cluster/ctl/placement/homes.h"
+#include "cluster/ctl/placement/moves_await.h"
 #include "cluster/ctl/meter.h"
 
-#define LOOK_US   200000
 #define ANSWER_MS 1000
 
 struct rebalance {
@@ -213,27 +213,35 @@ static void see_replicas(struct rebalance *b)
     meter_show(&b->meter, &b->progress);
 }
 
+static unsigned moves_left(const struct rebalance *b)
+{
+    return count_moves(b, REHOME_PLANNED, NULL) + count_moves(b, REHOME_MOVES, NULL);
+}
+
+static int rebalance_look(void *arg, bool last_chance, struct errmsg *msg)
+{
+    struct rebalance *b = arg;
+    const uint64_t pulse = b->progress.pulse;
+    int err = go_on(b, msg);
+    if (err < 0)
+        return err;
+    if (moves_left(b) == 0 || (b->o->no_wait && count_moves(b, REHOME_PLANNED, NULL) == 0))
+        return MOVES_DONE;
+    see_replicas(b);
+    return b->progress.pulse != pulse ? MOVES_ADVANCED : MOVES_STALLED;
+}
+
 static int rebalance_wait(struct rebalance *b, struct errmsg *msg)
 {
-    uint64_t deadline_ns = deadline(b), pulse = 0;
-    for (;;) {
-        int err = go_on(b, msg);
-        unsigned planned = count_moves(b, REHOME_PLANNED, NULL);
-        unsigned left = planned + count_moves(b, REHOME_MOVES, NULL);
-        if (err < 0 || left == 0 || (b->o->no_wait && planned == 0))
-            return err;
-        see_replicas(b);
-        if (b->progress.pulse != pulse)
-            deadline_ns = deadline(b);
-        pulse = b->progress.pulse;
-        if (clock_mono_ns() >= deadline_ns)
-            return errmsg_set(msg, -ERR_TIMEOUT,
-                              "%u replica%s still moving, and go%s on moving in the background: no "
-                              "progress for %u s (see raftfsctl status)",
-                              left, left == 1 ? " is" : "s are", left == 1 ? "es" : "",
-                              rebalance_patience_s(b->ctl));
-        g_usleep(LOOK_US);
-    }
+    const int state = moves_await(rebalance_look, b, rebalance_patience_s(b->ctl), msg);
+    if (state != MOVES_STALLED)
+        return state;
+    const unsigned left = moves_left(b);
+    return errmsg_set(msg, -ERR_TIMEOUT,
+                      "%u replica%s still moving, and go%s on moving in the background: no "
+                      "progress for %u s (see raftfsctl status)",
+                      left, left == 1 ? " is" : "s are", left == 1 ? "es" : "",
+                      rebalance_patience_s(b->ctl));
 }
 
 static void print_end(struct rebalance *b)

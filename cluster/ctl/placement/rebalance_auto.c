@@ -7,12 +7,12 @@
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/placement/config_text.h"
 #include "cluster/ctl/placement/homes.h"
+#include "cluster/ctl/placement/moves_await.h"
 #include "cluster/ctl/placement/progress.h"
 #include "cluster/ctl/placement/rebalance.h"
 #include "cluster/survey/balance_status.h"
 #include "cluster/survey/owners.h"
 
-#define LOOK_US   250000
 #define ANSWER_MS 1000
 #define LINE_MS   5000
 
@@ -31,11 +31,6 @@ struct run {
 static uint64_t deadline(const struct run *r)
 {
     return clock_deadline(r->ctl->timeout_s * 1000);
-}
-
-static uint64_t patience(const struct run *r)
-{
-    return clock_deadline(rebalance_patience_s(r->ctl) * 1000);
 }
 
 /* --- the difference between two placements ---------------------------------------------------- */
@@ -199,32 +194,45 @@ static bool is_done(const struct balance_status *s)
     return s->phase == BALANCE_IDLE && balance_steps_left(s) == 0;
 }
 
+struct wait {
+    struct run *run;
+    bool (*condition)(const struct balance_status *s);
+    bool hurry;
+    uint64_t pulse, line_ns;
+    GString *activity;
+};
+
+static int look_at_planner(void *arg, bool last_chance, struct errmsg *msg)
+{
+    struct wait *w = arg;
+    struct run *r = w->run;
+    const uint64_t before = w->pulse;
+    int err = ask(r, w->hurry);
+    if (err < 0)
+        return err;
+    if (w->condition(r->status))
+        return MOVES_DONE;
+    if (!r->status->automatic)
+        return errmsg_set(msg, -ERR_FAILED, "another command has made placement manual");
+    w->pulse = look_at_moves(r, g_string_truncate(w->activity, 0));
+    if (!r->o->json && clock_mono_ns() >= w->line_ns) {
+        puts(w->activity->str);
+        (void)fflush(stdout);
+        w->line_ns = clock_deadline(LINE_MS);
+    }
+    return w->pulse != before ? MOVES_ADVANCED : MOVES_STALLED;
+}
+
 static int await(struct run *r, bool (*condition)(const struct balance_status *s), bool hurry)
 {
-    uint64_t until_ns = patience(r), line_ns = clock_deadline(LINE_MS), pulse = 0;
-    while (!condition(r->status)) {
-        g_autoptr(GString) activity = g_string_new(NULL);
-        const uint64_t now = look_at_moves(r, activity);
-        if (!r->status->automatic)
-            return errmsg_set(&r->msg, -ERR_FAILED, "another command has made placement manual");
-        if (now != pulse)
-            until_ns = patience(r);
-        else if (clock_mono_ns() >= until_ns)
-            return errmsg_set(&r->msg, -ERR_TIMEOUT,
-                              "no progress for %u s (%s); it continues in the background",
-                              rebalance_patience_s(r->ctl), activity->str);
-        pulse = now;
-        if (!r->o->json && clock_mono_ns() >= line_ns) {
-            puts(activity->str);
-            (void)fflush(stdout);
-            line_ns = clock_deadline(LINE_MS);
-        }
-        g_usleep(LOOK_US);
-        int err = ask(r, hurry);
-        if (err < 0)
-            return err;
-    }
-    return 0;
+    g_autoptr(GString) activity = g_string_new(NULL);
+    struct wait w = {r, condition, hurry, .line_ns = clock_deadline(LINE_MS), .activity = activity};
+    const int state = moves_await(look_at_planner, &w, rebalance_patience_s(r->ctl), &r->msg);
+    if (state != MOVES_STALLED)
+        return state;
+    return errmsg_set(&r->msg, -ERR_TIMEOUT,
+                      "no progress for %u s (%s); it continues in the background",
+                      rebalance_patience_s(r->ctl), activity->str);
 }
 
 static int run_planner(struct run *r, struct json *j)
@@ -247,9 +255,7 @@ static int run_planner(struct run *r, struct json *j)
         tell_outcome(r, REHOME_PLANNED, j);
         return 0;
     }
-    err = ask(r, true);
-    if (err == 0 && !r->o->no_wait)
-        err = await(r, is_done, true);
+    err = r->o->no_wait ? ask(r, true) : await(r, is_done, true);
     tell_outcome(r, err < 0 || r->o->no_wait ? REHOME_MOVES : REHOME_MOVED, j);
     return err;
 }

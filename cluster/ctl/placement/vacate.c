@@ -5,9 +5,9 @@
 #include "cluster/base/clock.h"
 #include "cluster/ctl/placement/vacate.h"
 #include "cluster/ctl/placement/homes.h"
+#include "cluster/ctl/placement/moves_await.h"
 #include "cluster/survey/records.h"
 
-#define LOOK_US 200000
 #define ASK_MS  1000
 #define TELL_MS 10000
 
@@ -16,6 +16,7 @@ struct vacate {
     uint32_t node;
     enum vacate_mode mode;
     uint64_t received; /* by all nodes, when they were last asked */
+    unsigned least;    /* the fewest groups that were seen left; UINT32_MAX: none was seen */
     struct homes now;
     struct capacity plan; /* the groups as they shall live; the nodes that may take a replica */
 };
@@ -188,44 +189,45 @@ static bool is_copying(struct vacate *d)
     return d->received > before;
 }
 
+static int vacate_step(void *arg, bool last_chance, struct errmsg *msg)
+{
+    struct vacate *d = arg;
+    int err = vacate_look(d, msg);
+    if (err < 0)
+        return err;
+    const unsigned left = count_left(d);
+    if (left == 0)
+        return MOVES_DONE;
+    const bool fewer = left < d->least;
+    if (fewer) { /* `least` never rises: somebody may send replicas here for ever */
+        printf("  %u %s a replica on n%u%s\n", left, left == 1 ? "group has" : "groups have",
+               d->node, d->mode == VACATE_MOVE ? ": it moves to another node" : "");
+        (void)fflush(stdout);
+        (void)is_copying(d);
+        d->least = left;
+    }
+    err = send_all_away(d, msg);
+    if (err < 0)
+        return err;
+    return fewer || (last_chance && is_copying(d)) ? MOVES_ADVANCED : MOVES_STALLED;
+}
+
 static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
 {
-    uint64_t deadline_ns = clock_deadline(timeout_s * 1000);
-    unsigned least = UINT32_MAX;
-    for (;;) {
-        int err = vacate_look(d, msg);
-        if (err < 0)
-            return err;
-        unsigned left = count_left(d);
-        if (left == 0)
-            return least == UINT32_MAX;
-        if (left < least) { /* `least` never rises: somebody may send replicas here for ever */
-            printf("  %u %s a replica on n%u%s\n", left, left == 1 ? "group has" : "groups have",
-                   d->node, d->mode == VACATE_MOVE ? ": it moves to another node" : "");
-            (void)fflush(stdout);
-            (void)is_copying(d);
-            deadline_ns = clock_deadline(timeout_s * 1000);
-        }
-        least = MIN(least, left);
-        err = send_all_away(d, msg);
-        if (err < 0)
-            return err;
-        if (clock_mono_ns() >= deadline_ns && is_copying(d))
-            deadline_ns = clock_deadline(timeout_s * 1000);
-        else if (clock_mono_ns() >= deadline_ns)
-            return errmsg_set(
-                msg, -ERR_TIMEOUT,
-                "%u %s a replica left there, and none has moved for %u s: a node is down, or "
-                "another command is moving replicas there (see raftfsctl status)",
-                left, left == 1 ? "group has" : "groups have", timeout_s);
-        g_usleep(LOOK_US);
-    }
+    const int state = moves_await(vacate_step, d, timeout_s, msg);
+    if (state != MOVES_STALLED)
+        return state < 0 ? state : d->least == UINT32_MAX;
+    const unsigned left = count_left(d);
+    return errmsg_set(msg, -ERR_TIMEOUT,
+                      "%u %s a replica left there, and none has moved for %u s: a node is down, or "
+                      "another command is moving replicas there (see raftfsctl status)",
+                      left, left == 1 ? "group has" : "groups have", timeout_s);
 }
 
 int vacate_node(struct client *c, uint32_t node, enum vacate_mode mode, unsigned timeout_s,
                 struct errmsg *msg)
 {
-    struct vacate d = {.client = c, .node = node, .mode = mode};
+    struct vacate d = {.client = c, .node = node, .mode = mode, .least = UINT32_MAX};
     int err = vacate_all(&d, timeout_s, msg);
     homes_finish(&d.now);
     return err;
