@@ -252,7 +252,7 @@ int serve_capacity(struct conn *c, uint64_t id, struct bytes body)
         return MALFORMED;
     if (m.hurry && c->role != ROLE_ADMIN)
         return -ERR_DENIED;
-    if (!g0->leading || g0->paused || !group_is_leader(g0)) {
+    if (!g0->leading || group_is_paused(g0) || !group_is_leader(g0)) {
         conn_answer_status(n, c->token, id, -ERR_NOT_LEADER, g0->leader, NULL);
         return 0;
     }

@@ -113,7 +113,7 @@ static void send_disk_report(struct group *g0)
         return;
     for (guint i = 0; i < n->groups->len; i++) {
         struct group *g = g_ptr_array_index(n->groups, i);
-        if (g->gid != 0 && g->leading && !g->paused && group_is_leader(g))
+        if (g->gid != 0 && g->leading && !group_is_paused(g) && group_is_leader(g))
             shard_sizes_report(g, &m);
     }
     const struct peer *leader = peer_find(n, g0->leader);

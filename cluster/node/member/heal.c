@@ -162,7 +162,7 @@ static void describe_node(struct node *n, struct arena *a, struct msg_heal_repor
     };
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = g_ptr_array_index(n->groups, i);
-        if (g->gid != 0 && g->leading && !g->paused && group_is_leader(g))
+        if (g->gid != 0 && g->leading && !group_is_paused(g) && group_is_leader(g))
             ret->groups[ret->n_groups++] = describe_group(g, a);
     }
 }
@@ -388,7 +388,7 @@ bool heal_is_settled(const struct group *g0)
     const struct raft_conf *applied = raft_conf_at(g0->raft, g0->applied);
     return g0->applied >= g0->heal->proposed && !replicas_is_busy(g0) && !g0->change &&
            conf->n_outgoing == 0 && applied && memcmp(applied, conf, sizeof(*conf)) == 0 &&
-           !g0->store_full && !group_hands_over(g0);
+           !group_is_full(g0) && !group_hands_over(g0);
 }
 
 static void heal_tick(struct group *g)

@@ -127,7 +127,6 @@ struct group {
     bool store_dropped; /* by this start, because it was damaged */
     enum replica_phase phase;
     enum store_condition condition;
-    bool paused, store_full; /* read-only copies of group_is_paused and group_is_full */
     raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
     struct rebuild *rebuild; /* NULL unless that is under way; `store` may be NULL then */
     struct page_repair *page_repair;

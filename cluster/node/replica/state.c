@@ -26,8 +26,6 @@ void replica_enter(struct group *g, enum replica_phase phase)
 {
     ASSERT(phase == g->phase || (next_phases[g->phase] & TO(phase)));
     g->phase = phase;
-    g->paused = group_is_paused(g);
-    g->store_full = group_is_full(g);
 }
 
 void replica_mark_store(struct group *g, enum store_condition condition)

@@ -7,8 +7,8 @@
  * read. Nothing is lost by opening it again: the log has all that was not flushed (compact.h), on
  * disk and in the core's memory, and the missing entries are applied from there.
  *
- *   flush failed:  sets `store_full`: no write is taken, no flush is tried, and reads go on.
- *   batch failed:  also sets `paused`: the replica falls silent as if its process had been stopped,
+ *   flush failed:  STORE_FULL: no write is taken, no flush is tried, and reads go on.
+ *   batch failed:  AWAITS_SPACE: the replica falls silent as if its process had been stopped,
  *                  and waiting requests are told to ask another one. Its votes and log stay.
  *   room again:    the replica pauses, opens the store, applies what is missing, goes on, and
  *                  flushes. If the disk is full again, the next housekeeping tries once more.
