@@ -3,6 +3,7 @@
  * Job specs, with the patterns of @grep in them. Of each accepted one the plan is parsed again, and the
  * mount's own code renders all files of its job, from records that are made up here.
  */
+#include "cluster/client/snapshots.h"
 #include "mr/jobs/jobs_impl.h"
 #include "mr/jobs/text.h"
 #include "mr/base/pattern.h"
@@ -45,6 +46,14 @@ int state_scan(struct state *s UNUSED, struct arena *a UNUSED, struct bytes lo U
 {
     *ret = NULL;
     *ret_n = 0;
+    return 0;
+}
+
+int snapshots_list(struct client *c UNUSED, unsigned deadline_ms UNUSED,
+                   struct client_cancel *cancel UNUSED, struct snapshot_catalog *ret,
+                   struct errmsg *msg UNUSED)
+{
+    ret->n = 0;
     return 0;
 }
 
