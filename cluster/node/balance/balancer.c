@@ -214,7 +214,7 @@ static enum balance_phase look(struct group *g0)
         return BALANCE_AWAITS_MOVES;
     }
     b->started = true;
-    if (move_batch_watch(g0, &s->view, &s->capacity, &batch)) {
+    if (move_batch_watch(g0, &s->view, &s->capacity, &batch, g0->node->now - b->calm_since)) {
         b->batch_bytes = 0;
         balancer_disturb(g0);
     }

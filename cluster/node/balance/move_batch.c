@@ -196,6 +196,7 @@ struct watch {
     const struct capacity *view;
     const struct capacity *capacity;
     struct heal_state healing;
+    uint64_t calm_ticks;
     bool cancelled;
 };
 
@@ -215,8 +216,31 @@ static const char *objection(const struct watch *w, uint32_t to, uint64_t bytes,
     for (unsigned k = 0; k < w->healing.n_nodes; k++)
         if (w->healing.nodes[k].phase == HEAL_DUE && w->healing.nodes[k].node != leaving)
             return "a node is due for healing";
-    /* Alone, it may only be rebooting. */
-    if (!capacity_node_of(w->view, to)->up && w->healing.pause != HEAL_NOT_PAUSED)
+    return NULL;
+}
+
+static const char *replica_objection(const struct watch *w, const struct replica_step *m)
+{
+    const char *why = objection(w, m->to, group_bytes(w->capacity, m->gid), m->from);
+    /* If the receiver is the only node that is down, it may be rebooting, so the move is kept. */
+    if (!why && !capacity_node_of(w->view, m->to)->up && w->healing.pause != HEAL_NOT_PAUSED)
+        return "the receiver is down";
+    return why;
+}
+
+static const char *shard_objection(const struct watch *w, const struct node_set *home,
+                                   uint64_t bytes)
+{
+    unsigned n_up = 0;
+    for (unsigned i = 0; i < home->n; i++) {
+        const char *why = objection(w, home->ids[i], bytes, 0);
+        if (why)
+            return why;
+        n_up += capacity_node_of(w->view, home->ids[i])->up;
+    }
+    if (n_up <= home->n / 2)
+        return "the receiving group has no majority";
+    if (n_up < home->n && w->calm_ticks >= TICKS(MOVE_RECEIVER_WAIT_MS))
         return "the receiver is down";
     return NULL;
 }
@@ -231,8 +255,7 @@ static bool watch_replica(struct watch *w, const struct replica_step *m)
     if (left || node_set_has(&g->voters, m->to))
         return !left && m->from != 0;
     /* Only the group's leader knows whether the receiver votes by now. */
-    const char *why =
-        g->voters.n > 0 ? objection(w, m->to, group_bytes(w->capacity, m->gid), m->from) : NULL;
+    const char *why = g->voters.n > 0 ? replica_objection(w, m) : NULL;
     const struct node_set before = node_set_replace(&g->home, m->to, m->from);
     if (why && m->from == 0 && !record_says_auto(w->g0))
         return false; /* a missing copy is wanted in either mode */
@@ -246,11 +269,7 @@ static bool watch_replica(struct watch *w, const struct replica_step *m)
 static void watch_receiving_group(struct watch *w, const struct capacity_group *g)
 {
     const struct load incoming = incoming_shards(w->g0, w->capacity, g);
-    const char *why = NULL;
-    for (unsigned i = 0; incoming.shards > 0 && i < g->home.n && !why; i++)
-        why = capacity_node_of(w->view, g->home.ids[i])->up
-                  ? objection(w, g->home.ids[i], incoming.bytes, 0)
-                  : "the receiver is down";
+    const char *why = incoming.shards > 0 ? shard_objection(w, &g->home, incoming.bytes) : NULL;
     if (!why)
         return;
     CLEANUP(enc_finish) struct enc e = {0};
@@ -293,9 +312,9 @@ static bool watch_config(struct watch *w, uint64_t num)
 }
 
 bool move_batch_watch(struct group *g0, const struct capacity *v, const struct capacity *c,
-                      const struct move_batch *b)
+                      const struct move_batch *b, uint64_t calm_ticks)
 {
-    struct watch w = {.g0 = g0, .view = v, .capacity = c};
+    struct watch w = {.g0 = g0, .view = v, .capacity = c, .calm_ticks = calm_ticks};
     struct move_batch rest = {0};
     heal_state_decode(record_applied(g0, HEAL_RECORD), &w.healing);
     if (b->config != 0 && watch_config(&w, b->config))

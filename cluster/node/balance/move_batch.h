@@ -8,7 +8,8 @@
  *   - when placement becomes manual;
  *   - when a receiver fills up;
  *   - when the move could hold up healing, which rebuilds one replica of a group at a time;
- *   - when a shard would arrive in a group that lacks a node.
+ *   - when shards go to a group that has lost its majority, or has lacked a node for MOVE_RECEIVER_WAIT_MS.
+ *     Until then they are copied, but not handed over (import.h), so a reboot wastes nothing.
  *
  * Below, `v` is from heal_view_cluster, and `c` from disk_reports_capacity.
  */
@@ -16,6 +17,8 @@
 
 #include "cluster/base/placement/planner.h"
 #include "cluster/node/replica/group.h"
+
+#define MOVE_RECEIVER_WAIT_MS (30 * 60 * 1000)
 
 struct move_batch {
     uint64_t config; /* the number of the config that moves its shards; 0: none */
@@ -34,9 +37,9 @@ uint64_t move_batch_bytes(const struct group *g0, const struct capacity *c,
 enum balance_phase move_batch_start(struct group *g0, const struct capacity *v, struct capacity *c,
                                     uint32_t *ret_subject);
 /* Cancels moves by the rules above, and removes those that have ended from the record. True: it has
- * cancelled one. */
+ * cancelled one. calm_ticks: for how long the same number of nodes has been up. */
 bool move_batch_watch(struct group *g0, const struct capacity *v, const struct capacity *c,
-                      const struct move_batch *b);
+                      const struct move_batch *b, uint64_t calm_ticks);
 
 /* Proposes the config that *c describes; its groups with shards join, or all of them. */
 NODISCARD int move_batch_assign(struct group *g0, const struct capacity *c, bool join_all);

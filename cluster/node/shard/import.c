@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/import.h"
+#include "cluster/node/balance/balancer.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/ask.h"
+#include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/space.h"
@@ -250,6 +252,15 @@ static bool may_pull(const struct import *k)
     return !space_refuses(n) && (k->last != PIECE_AMID || budget_may_go(n, k, k->n_passes > 0));
 }
 
+/* The planner's moves are in no hurry, so none of them leaves a shard with fewer live copies. */
+static bool awaits_replica(const struct group *g)
+{
+    const struct group *g0 = node_group(g->node, 0);
+    return peers_silent(g->node, raft_get_conf(g->raft)) > 0 && g0->kv && balancer_owns_config(g0);
+}
+
+static void import_try_again(struct import *k, int err);
+
 static void import_step(struct import *k)
 {
     if (k->step == STEP_STAGE)
@@ -265,7 +276,10 @@ static void import_step(struct import *k)
             k->again_at = k->all->group->node->now + 1;
         break;
     case STEP_CLOSE:
-        ask_old(k, KV_CMD_MOVE_CLOSE);
+        if (awaits_replica(k->all->group))
+            import_try_again(k, -ERR_BUSY);
+        else
+            ask_old(k, KV_CMD_MOVE_CLOSE);
         break;
     case STEP_FREEZE:
         ask_old(k, KV_CMD_MOVE_FREEZE);
@@ -438,7 +452,7 @@ static void import_try_again(struct import *k, int err)
 {
     struct node *n = k->all->group->node;
     k->again_at = n->now + pause_after(k, err);
-    if (err == -ERR_BUSY && k->step == STEP_CLOSE) { /* delegations: it goes on copying meanwhile */
+    if (err == -ERR_BUSY && k->step == STEP_CLOSE) { /* it goes on copying meanwhile */
         k->again_at = n->now + TICKS(AGAIN_MS);
         k->step = STEP_PULL;
         copy_again(k);

@@ -11,7 +11,8 @@
  *   BEGIN     at the old owner, which goes on serving. Then, piece by piece, PULL there and STAGE
  *             here, until a pass over what was written meanwhile was short (write_throttle.h sees to it
  *             that most often one is), or until the 32nd pass.
- *   CLOSE     at the old owner: no new transactions over several groups.
+ *   CLOSE     at the old owner: no new transactions over several groups. A move of the planner goes on
+ *             copying instead while a voter of this group is down.
  *   FREEZE    at the old owner, once the last of these transactions has ended: from here nobody
  *             serves the shard. If one does not end, for its coordinator is dead, the shard is
  *             opened again (BEGIN) and closed later.

@@ -229,7 +229,53 @@ TEST(shards_do_not_go_to_a_group_that_has_lost_a_node)
     struct cluster *c = moving_shards();
     cluster_kill(c, 6);
     EVENTUALLY(c, multi_settled(c));
+    assert_true(logged(c, "a node is due for healing"));
+    cluster_destroy(c);
+}
+
+/* The shards could arrive, but a node of their group is away for maintenance. */
+static struct cluster *moving_shards_without_n6(void)
+{
+    struct cluster *c = moving_shards();
+    DONE(change(c, MEMBER_DRAIN, 6, ""));
+    cluster_kill(c, 6);
+    cluster_run(c, TICKS(3000));
+    c->watch = NULL;
+    cluster_run(c, TICKS(10000));
+    return c;
+}
+
+TEST(a_shard_move_outlasts_the_restart_of_a_receiver)
+{
+    struct cluster *c = moving_shards_without_n6();
+    cluster_start(c, 6);
+    EVENTUALLY(c, multi_settled(c));
+    assert_false(logged(c, "balance-cancel"));
+    cluster_destroy(c);
+}
+
+TEST(shards_keep_their_three_copies_while_a_receiver_is_down)
+{
+    struct cluster *c = moving_shards_without_n6();
+    for (unsigned shard = 0; shard < TEST_SHARDS; shard++)
+        assert_int_not_equal(multi_state(c, GID_MAX, shard), SHARD_OWNED);
+    cluster_destroy(c);
+}
+
+TEST(a_shard_move_is_cancelled_if_a_receiver_stays_down)
+{
+    struct cluster *c = moving_shards_without_n6();
+    cluster_run(c, TICKS(MOVE_RECEIVER_WAIT_MS));
+    EVENTUALLY(c, multi_settled(c));
     assert_true(logged(c, "the receiver is down"));
+    cluster_destroy(c);
+}
+
+TEST(a_shard_move_is_cancelled_if_its_group_loses_the_majority)
+{
+    struct cluster *c = moving_shards_without_n6();
+    cluster_kill(c, 5);
+    EVENTUALLY(c, logged(c, "the receiving group has no majority"));
     cluster_destroy(c);
 }
 
@@ -255,4 +301,8 @@ T_MAIN(T(a_new_cluster_fits_its_first_config_to_the_disks),
        T(a_move_does_not_hold_up_the_healing_of_its_group),
        T(shard_moves_give_way_to_an_administrator_and_their_group_stays_joined),
        T(shards_do_not_go_to_a_group_that_has_lost_a_node),
+       T(a_shard_move_outlasts_the_restart_of_a_receiver),
+       T(shards_keep_their_three_copies_while_a_receiver_is_down),
+       T(a_shard_move_is_cancelled_if_a_receiver_stays_down),
+       T(a_shard_move_is_cancelled_if_its_group_loses_the_majority),
        T(the_next_leader_cancels_the_moves_of_the_last))
