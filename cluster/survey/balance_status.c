@@ -75,11 +75,23 @@ struct remainder {
     uint64_t bytes, seconds; /* seconds 0: unknown */
 };
 
+/* What has been copied of the shards in transit, counted for each replica as in `moving_bytes`. */
+static uint64_t copied_shard_bytes(const struct status_groups *g)
+{
+    uint64_t sum = 0;
+    for (guint i = 0; i < g->all->len; i++) {
+        const struct group_status *s = g_array_index(g->all, struct group_view, i).status;
+        for (uint32_t k = 0; k < s->n_takes; k++)
+            sum += s->takes[k].bytes * s->n_voters;
+    }
+    return sum;
+}
+
 /* Replicas in transit tell their own progress and rate, which is all there is in the first batch. */
 static struct remainder remainder_of(const struct balance_status *s, const struct status_groups *g)
 {
     g_autoptr(GArray) all = unready_find(g);
-    uint64_t done = 0, rate = 0;
+    uint64_t done = copied_shard_bytes(g), rate = 0;
     for (guint i = 0; i < all->len; i++) {
         const struct unready *u = &g_array_index(all, struct unready, i);
         if (u->votes || !u->answers)

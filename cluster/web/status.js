@@ -138,6 +138,17 @@ function node(n, groups) {
               n.note ? el("div", "degraded", n.note) : null);
 }
 
+function shardMove(m)
+{
+    const what = `Shard ${m.shard} moves from group ${m.from} to group ${m.to}`;
+    if (m.phase !== "copying")
+        return el("li", "", `${what}: ${m.phase}.`, bar(1));
+    if (!m.bytes_expected)
+        return el("li", "", `${what}: ${bytes(m.bytes)} copied.`);
+    return el("li", "", `${what}: ${bytes(m.bytes)} of about ${bytes(m.bytes_expected)} copied.`,
+              bar(m.bytes / m.bytes_expected));
+}
+
 function showDisks({balance, moves, replica_moves})
 {
     place("placement").hidden = !balance;
@@ -164,8 +175,7 @@ function showDisks({balance, moves, replica_moves})
         ...replica_moves.map(
             m => el("li", "",
                     `A replica of group ${m.gid} moves from ${name(m.from)} to ${name(m.to)}.`)),
-        ...moves.map(
-            m => el("li", "", `Shard ${m.shard} moves from group ${m.from} to group ${m.to}.`)));
+        ...moves.map(shardMove));
 }
 
 function showGroups(groups)

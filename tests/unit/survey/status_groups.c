@@ -3,6 +3,7 @@
 #include "cluster/survey/status_replicas.h"
 
 #include "cluster/base/text/key_text.h"
+#include "cluster/survey/balance_status.h"
 #include "tests/lib/t.h"
 
 #define HEARD_MS_MAX 3000
@@ -248,6 +249,22 @@ TEST(a_shard_on_its_way_is_told_with_how_far_it_is)
     T_CONTAINS(large, ": 1.5 MB of about 90 MB copied\n");
 }
 
+TEST(what_is_left_to_copy_shrinks_while_a_shard_moves)
+{
+    static const struct balance_status moving = {
+        .automatic = true, .phase = BALANCE_MOVING, .complete = true, .moving_bytes = 90000000};
+    g_autoptr(GString) text = g_string_new(NULL);
+    struct play p;
+    begin(&p);
+    p.takes[0] = (struct shard_take){.shard = 9, .from = 1, .bytes = 10000000};
+    p.replicas[0][0].n_takes = 1;
+    p.replicas[0][0].takes = p.takes;
+    status_groups_make(&p.groups, p.nodes, 3, HEARD_MS_MAX);
+    balance_status_activity(&moving, &p.groups, text);
+    status_groups_finish(&p.groups);
+    T_CONTAINS(text->str, "60 MB to copy");
+}
+
 TEST(a_size_has_three_digits_at_most)
 {
     static const struct {
@@ -271,4 +288,6 @@ T_MAIN(T(a_line_tells_who_leads_a_group_and_how_large_and_busy_it_is),
        T(one_more_replica_is_on_its_way_though_its_group_holds_it),
        T(a_group_without_a_leader_or_a_quorum_is_not_well),
        T(a_node_that_does_not_answer_is_a_member_if_the_leader_says_so),
-       T(a_shard_on_its_way_is_told_with_how_far_it_is), T(a_size_has_three_digits_at_most))
+       T(a_shard_on_its_way_is_told_with_how_far_it_is),
+       T(what_is_left_to_copy_shrinks_while_a_shard_moves),
+       T(a_size_has_three_digits_at_most))
