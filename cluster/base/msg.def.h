@@ -316,6 +316,14 @@ enum prepare_wait {
 #define SHARD_PIECE_FIELDS(F, L)                                                                   \
     F(U16, status) F(U64, time) F(U64, as_of) F(U8, ends_pass) F(U8, frozen) F(U16, before)        \
     F(BYTES, next) L(shard_row, rows, SHARD_ROWS_MAX)
+/* From LEVEL_8 on: a PULL of which several may be in flight, for a piece of about so many bytes.
+ * follows: the cursor is not given, but is the one behind the piece that was sent last; STALE if there
+ * is none. The reply is the cursor that was used, and then the fields of a PIECE. */
+#define SHARD_STREAM_FIELDS(F, L)       SHARD_PULL_FIELDS(F, L) F(U32, bytes) F(U8, follows)
+#define SHARD_STREAM_REPLY_FIELDS(F, L) F(BYTES, cursor) SHARD_PIECE_FIELDS(F, L)
+/* From LEVEL_8 on, unanswered: the part of the time that the sender's clients leave to moves
+ * (cluster/node/replica/pace.h). */
+#define PACE_FIELDS(F, L) F(U8, percent)
 /* The live sessions as of entry as_of of group 0, ascending: a command of every other group. FENCED:
  * of group 0: all other groups have logged a set as of this entry, or a later one. */
 /* SILENT: of group 0: it was not heard for so many parts of the time-out, one after the other; 0: it
@@ -645,6 +653,9 @@ enum snapshot_op {
     X(shard_install, 84, SHARD_INSTALL_FIELDS)                                                     \
     X(shard_pull, 85, SHARD_PULL_FIELDS)                                                           \
     X(shard_piece, 86, SHARD_PIECE_FIELDS)                                                         \
+    X(shard_stream, 211, SHARD_STREAM_FIELDS)                                                      \
+    X(shard_stream_reply, 212, SHARD_STREAM_REPLY_FIELDS)                                          \
+    X(pace, 213, PACE_FIELDS)                                                                      \
     X(config_get, 88, CONFIG_GET_FIELDS)                                                           \
     X(config_preview, 89, CONFIG_CHANGE_FIELDS)                                                    \
     X(config_reply, 90, CONFIG_REPLY_FIELDS)
