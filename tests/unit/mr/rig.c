@@ -156,6 +156,17 @@ void rig_lead(struct rig *r, unsigned node)
         mr_service_lead(r->node[node], true);
 }
 
+static bool worker_is_registered(const struct rig *r, unsigned node)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct state st;
+    struct bytes record;
+    uint64_t version;
+    T_OK(state_init(&st, r->client, NULL));
+    T_OK(state_get(&st, &a, key_worker(&a, node), &record, &version));
+    return record.n > 0;
+}
+
 void rig_begin(struct rig *r, unsigned nodes)
 {
     struct errmsg msg;
@@ -172,6 +183,8 @@ void rig_begin(struct rig *r, unsigned nodes)
         .uid = uid ? uid : 1000, .gid = uid ? getegid() : 1000, .umask = 022};
     for (unsigned i = 1; i <= nodes; i++)
         rig_start(r, i);
+    for (unsigned i = 1; i <= nodes; i++) /* a plan depends on the number of slots */
+        T_EVENTUALLY(worker_is_registered(r, i));
     rig_lead(r, 1);
 }
 
