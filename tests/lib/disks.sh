@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # disks.sh - nodes on small disks of their own. Sourced after sh/lib.sh; needs root.
 #
-#   node_disk I MIB            moves the data directory of a node that has not started to the tmpfs diskI
+#   node_disk I MIB            moves the data directory of a node that has not started to diskI (disk_mount)
 #   fill_with_files DIR MIB    copies the file `sample` until so much is written or a write fails; prints the MiB
 #   mib_available DIR          as df says
 
 # shellcheck shell=sh
 
 node_disk() {
-    tmpfs_mount "disk$1" "$2m"
+    disk_mount "disk$1" "$2"
     mv "cluster/n$1" "disk$1" && sed -i "s|^data .*|data $T/disk$1/n$1|" "cluster/n$1.conf" || fail "move n$1"
 }
 

@@ -11,7 +11,7 @@
 long_parts() {
     echo tests
     grep -c '^bug: ' "$top/tests/mutate/bugs" | awk '{ for (i = 1; i <= $1; i += 50) print "bugs-" i }'
-    printf '%s\n' soak fuzz debian13 debian12 testing arm64 boot
+    printf '%s\n' soak fuzz filesystems debian13 debian12 testing arm64 boot
 }
 
 # Runs all tests in their short forms, rather than a list of the seeded ones that could miss some.
@@ -35,6 +35,11 @@ run_long_part() { # PART
         count "$1" $?
         ;;
     soak) soak || count soak:build 1 ;;
+    filesystems)
+        build_plain
+        RAFTFS_TIER=ci RAFTFS_BIN=$build/gcc sh "$top/tests/filesystems.sh"
+        count "$1" $?
+        ;;
     fuzz)
         build_plain sim
         for name in $(selected_fuzz); do

@@ -4,7 +4,7 @@
 # On a full disk a file can be written as soon as one of its size was removed.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-tmpfs_mount small 400m
+disk_mount small 400
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 tr '\0' x </dev/zero 2>errors | cat >mnt/old 2>>errors
 grep -q "No space left" errors || fail "the disk is not full: $(cat errors)"

@@ -37,7 +37,7 @@ leave_free() { fallocate -l $(($(df -BM --output=avail cluster | tr -dc 0-9) - $
 # Leaves less than a flush needs, and no ballast. The node is stopped meanwhile, so that it sees only the result.
 fill_disk() {
     kill -STOP "$(node_pid 1)"
-    rm -f cluster/n1/ballast
+    rm -rf cluster/n1/ballast*
     leave_free 12
     kill -CONT "$(node_pid 1)"
     wait_for 20 node_sees_full_disk

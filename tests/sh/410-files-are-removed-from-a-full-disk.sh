@@ -4,7 +4,7 @@
 # When the disk is so full that writes are refused, locks, mounts, truncation and rm still work.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-tmpfs_mount small 400m
+disk_mount small 400
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 for f in kept cut gone; do echo $f >mnt/$f || fail "write"; done
 

@@ -5,7 +5,7 @@
 # what it holds, and files can be removed.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-tmpfs_mount small 300m
+disk_mount small 300
 again() { embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"; }
 again
 wait_for 10 [ -e small/store/n1/ballast ] || fail "there is nothing to give up"
@@ -14,7 +14,7 @@ unmount "$T/mnt" || fail "unmount"
 
 say "not a byte is left"
 head -c 1000000000 /dev/zero >small/other 2>errors && fail "1 GB went into 300 MB"
-same "$(df --output=avail small | tail -n 1 | tr -d ' ')" 0 "what is free"
+[ "$(df --output=avail small | tail -n 1)" -le 1024 ] || fail "space is left: $(df small)"
 again
 same "$(cat mnt/kept)" kept "what was written before"
 rm mnt/large || fail "rm"

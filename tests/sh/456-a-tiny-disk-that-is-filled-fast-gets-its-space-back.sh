@@ -4,7 +4,7 @@
 # A disk of 130 MiB is filled at full speed. The file can be removed, and others written.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-tmpfs_mount small 130m
+disk_mount small 130
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 echo kept >mnt/kept || fail "write"
 tr '\0' x </dev/zero 2>errors | cat >mnt/large 2>>errors

@@ -4,7 +4,7 @@
 # Another program takes the last byte of a disk of 200 MiB. Removing a file gives its space back.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-tmpfs_mount small 200m
+disk_mount small 200
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 echo kept >mnt/kept && head -c 50000000 /dev/urandom >mnt/large && sync mnt/large || fail "write"
 node=$(pgrep -f -- "raftfsd -c $T/small/store") || fail "no node"

@@ -5,7 +5,7 @@
 # copy seven bytes for each and a writer takes what it can meanwhile.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-tmpfs_mount small 300m
+disk_mount small 300
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 head -c 1048576 /dev/urandom >text
 n=0

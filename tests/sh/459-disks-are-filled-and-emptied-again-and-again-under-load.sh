@@ -8,7 +8,7 @@ need_fuse
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 >init.log || fail "raftfsctl init"
 for i in 1 2 3; do
     mkdir -p cluster/n$i && mv cluster/n$i made || fail "mv"
-    tmpfs_mount cluster/n$i "$(by_tier 560m 900m)" # the log uses side files only on the larger one
+    disk_mount cluster/n$i "$(by_tier 560 900)" # the log uses side files only on the larger one
     cp -a made/. cluster/n$i && rm -r made || fail "cp"
 done
 nodes_start 3

@@ -46,6 +46,8 @@
 #   leader                          prints the leading node's number (waits for one)
 #   sessions                        prints how many the cluster has, and there is one (waits for a leader)
 #   tmpfs_mount DIR SIZE            a small disk of its own (root only)
+#   loop_mount DIR MIB TYPE         the same with an ext4, xfs or btrfs on a loop device, on which so much is free
+#   disk_mount DIR MIB              one of these two, as $RAFTFS_FS says; by default a tmpfs
 #   put_until_stop                  puts keys 9:k1, 9:k2 and so on until there is a file `stop`; the file
 #                                   `acknowledged` lists the numbers that were acknowledged
 #   kill_at_end PID...              kills them when the test ends, if they still run
@@ -268,6 +270,24 @@ tmpfs_mount() {
     mkdir -p "$1"
     mount -t tmpfs -o "size=$2,mode=700" tmpfs "$1" 2>/dev/null || skip "cannot mount a tmpfs"
     tmpfs="$tmpfs $(realpath "$1")"
+}
+# XFS and btrfs have a minimum size, so a file that DIR does not show takes what is too much.
+loop_mount() {
+    [ "$(id -u)" = 0 ] || skip "run as root, to mount a loop device"
+    command -v "mkfs.$3" >/dev/null || skip "no mkfs.$3"
+    whole=$(mktemp -d "$T/loop.XXXXXX") && truncate -s $(($2 + $2 / 10 + 400))M "$whole.img" || fail "make an image"
+    case $3 in
+    ext4) mkfs.ext4 -q -m 0 -T default "$whole.img" ;;
+    *) "mkfs.$3" -q "$whole.img" ;;
+    esac >/dev/null || fail "mkfs.$3"
+    mount -o loop "$whole.img" "$whole" 2>/dev/null || skip "cannot mount $3 on a loop device"
+    mkdir -p "$1"
+    tmpfs="$tmpfs $(realpath "$1") $whole"
+    fallocate -l $(($(df -m --output=avail "$whole" | tail -n 1) - $2))M "$whole/padding" && sync -f "$whole" &&
+        mkdir -m 700 "$whole/shown" && mount --bind "$whole/shown" "$1" || fail "prepare $1"
+}
+disk_mount() {
+    if [ "${RAFTFS_FS:-tmpfs}" = tmpfs ]; then tmpfs_mount "$1" "$2m"; else loop_mount "$1" "$2" "$RAFTFS_FS"; fi
 }
 
 # A free port, or the first of N in a row, below those that the kernel gives to outgoing connections:

@@ -1,0 +1,26 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/store
+# A side file of the log becomes a page file. On btrfs it has checksums, unlike the segments beside it, and the room that
+# was reserved for it and not used comes back.
+. "$(dirname "$0")/lib.sh"
+need_fuse
+loop_mount small 600 btrfs
+embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
+await_level small/store
+side_files() { find small/store/n1/groups -name '[89a-f]*.pages'; }
+is_linked() { dd if=/dev/urandom of="$(mktemp -p mnt)" bs=1M count=1 conv=fsync status=none && side_files | grep .; }
+wait_for 30 is_linked || fail "the store has taken no side file"
+unmount "$T/mnt" || fail "unmount"
+has_ended() { ! pgrep -f -- "raftfsd -c $T/small/store"; }
+wait_for 30 has_ended || fail "the node still runs"
+# A start gives back what the end has not.
+embedded_mount "$T/mnt" -o data="$T/small/store" && unmount "$T/mnt" && wait_for 30 has_ended || fail "mount again"
+
+file=$(side_files | head -n 1)
+! lsattr "$file" | grep '^[^ ]*C' || fail "it has no checksums"
+used() { sync -f small && sync -f small && df -k --output=used small | tail -n 1; }
+size=$(($(stat -c %s "$file") / 1024)) before=$(used)
+: >"$file"
+taken=$((before - $(used)))
+[ $taken -le $((size + 2048)) ] || fail "$size KiB took $taken KiB"
