@@ -7,15 +7,19 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/base/direct_write.h"
 #include "cluster/base/err.h"
 #include "cluster/base/fd.h"
 
 #define IOV_BATCH 64
+/* btrfs frees an extent only when no part of it is in use, and makes one for each allocation. */
+#define BTRFS_EXTENT_BYTES MIB(1)
 
 struct posix_file {
     struct disk_file file;
@@ -156,12 +160,31 @@ static int posix_size(struct disk_file *f, uint64_t *ret)
     return 0;
 }
 
+/* Most file systems do not know this attribute, nor need it. */
+static void set_copy_on_write(int fd, bool on)
+{
+    int flags;
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL) != on) {
+        flags ^= FS_NOCOW_FL;
+        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+    }
+}
+
 static int posix_reserve(struct disk_file *f, uint64_t size)
 {
-    int r;
-    do
-        r = fallocate(fd_of(f), FALLOC_FL_KEEP_SIZE, 0, (off_t)size);
-    while (r < 0 && errno == EINTR);
+    struct statfs fs;
+    const bool is_btrfs = fstatfs(fd_of(f), &fs) == 0 && (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC;
+    const uint64_t step = is_btrfs ? BTRFS_EXTENT_BYTES : size;
+    int r = 0;
+    /* Without copy-on-write the file would have no checksums. The first write to reserved space is in
+     * place either way. */
+    if (is_btrfs)
+        set_copy_on_write(fd_of(f), true);
+    for (uint64_t at = 0; r == 0 && at < size; at += step) {
+        do
+            r = fallocate(fd_of(f), FALLOC_FL_KEEP_SIZE, (off_t)at, (off_t)MIN(step, size - at));
+        while (r < 0 && errno == EINTR);
+    }
     /* Without a journal, a sync of the directory would leave a name without an inode. */
     while (r == 0 && fsync(fd_of(f)) < 0)
         r = errno == EINTR ? 0 : -1;
@@ -234,13 +257,10 @@ static int posix_sync_dir(struct disk *d, const char *path)
 
 static void posix_overwrites(struct disk *d, const char *path)
 {
-    int flags, fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return;
-    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL)) {
-        flags |= FS_NOCOW_FL;
-        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags); /* most do not know it, nor need it */
-    }
+    set_copy_on_write(fd, false);
     close(fd);
 }
 
