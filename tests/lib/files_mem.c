@@ -17,6 +17,7 @@ struct store_file {
     struct files_mem *mem;
     struct enc data;
     size_t synced;
+    uint64_t holes;
     uint64_t mtime_ns;
     bool has_durable_name;
     GArray *unreadable; /* uint64_t numbers of sectors; or NULL */
@@ -53,8 +54,10 @@ static int mem_list(struct store_files *fs, const char *dir, GArray **ret)
     g_hash_table_iter_init(&it, names);
     while (g_hash_table_iter_next(&it, &name, &value)) {
         const struct store_file *inode = value;
-        const struct listed_file f = {
-            .name = g_strdup(name), .size = inode->data.n, .mtime_ns = inode->mtime_ns};
+        const struct listed_file f = {.name = g_strdup(name),
+                                      .size = inode->data.n,
+                                      .mtime_ns = inode->mtime_ns,
+                                      .holes = inode->holes};
         g_array_append_val(*ret, f);
     }
     file_list_sort(*ret);
@@ -275,6 +278,29 @@ static void mem_close(struct store_file *f)
     inode_unref(f);
 }
 
+/* Durable at once, which is the worst case. A sector of zeros counts as a hole that is there already. */
+static int mem_punch(struct store_files *fs, const char *path, uint64_t offset, uint64_t n)
+{
+    static const uint8_t zeros[SECTOR_BYTES];
+    struct store_file *f = find(fs, path);
+    if (!f || mem_has_other_links(fs, path))
+        return f ? -ERR_BUSY : -ERR_NOT_FOUND;
+    for (uint64_t at = offset; at + SECTOR_BYTES <= MIN(offset + n, f->data.n);
+         at += SECTOR_BYTES) {
+        if (memcmp(f->data.p + at, zeros, SECTOR_BYTES) == 0)
+            continue;
+        memset(f->data.p + at, 0, SECTOR_BYTES);
+        f->holes += SECTOR_BYTES;
+        f->mtime_ns = ++f->mem->clock;
+    }
+    return 0;
+}
+
+static bool mem_frees_whole_extents(struct store_files *fs, const char *dir)
+{
+    return false;
+}
+
 /* --- files of others --------------------------------------------------------------------------- */
 
 struct store_file *files_mem_foreign_create(struct store_files *fs)
@@ -339,6 +365,8 @@ struct store_files *files_mem_create(void)
         .append = mem_append,
         .sync = mem_sync,
         .close = mem_close,
+        .punch = mem_punch,
+        .frees_whole_extents = mem_frees_whole_extents,
         .rename = mem_rename,
         .link = mem_link,
         .hard_link = mem_link,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * collect.c - the passes over page files: copies the live pages out of those with much garbage, and
- * removes those without any. Only this file removes one, so its pointers to them stay valid.
+ * removes those without any. Only this file removes one, so its pointers to them stay valid. On a
+ * nearly full disk it has holes punched first (punch.c).
  */
 #include "cluster/store/pages/impl.h"
 
@@ -23,6 +24,11 @@
 #define SHARED_MANY       8
 #define SURVEY_FILES      1024 /* are looked at under the lock at a time */
 #define REMOVALS_MAX      64   /* in a pass */
+#define PUNCHES_MAX       64
+/* Punching goes on for so many calls of collect after the disk was nearly full: the first files that
+ * a user removes end that state, and the space of the others is wanted just as soon. */
+#define PUNCH_COLLECTS 60
+#define STEP_BYTES_MAX ((uint64_t)(STEP_PAGES + VALUE_PAGES_MAX) * PAGE_BYTES)
 
 /* --- the values in a file --------------------------------------------------------------------- */
 
@@ -58,6 +64,23 @@ int file_keys(struct pages *p, uint64_t id, GArray **ret)
     return 0;
 }
 
+int file_maps(struct pages *p, uint64_t id, file_map_fn *each, void *arg)
+{
+    CLEANUP(arena_finish) struct arena a = {0};
+    const struct reading r = {.pages = p, .arena = &a};
+    g_autoptr(GArray) keys = NULL;
+    struct page_map m;
+    int err = file_keys(p, id, &keys);
+    for (guint i = 0; err == 0 && i < keys->len; i++) {
+        arena_reset(&a);
+        err = read_map(&r, file_key_at(keys, i), &m);
+        if (err == 0)
+            each(arg, &m);
+        err = err == -ERR_NOT_FOUND ? 0 : err;
+    }
+    return err;
+}
+
 static unsigned pages_in(const struct page_map *m, uint64_t file)
 {
     unsigned n = 0;
@@ -68,29 +91,34 @@ static unsigned pages_in(const struct page_map *m, uint64_t file)
 
 /* --- removing empty files --------------------------------------------------------------------- */
 
-/* With `lock`. A crash must not bring back a map that needs it. */
+bool file_garbage_is_free(const struct pages *p, const struct page_file *f)
+{
+    return f->last_batch <= p->durable_batch && !file_is_pinned(p, f);
+}
+
+/* With `lock`. */
 static bool may_remove(const struct pages *p, const struct page_file *f)
 {
-    return f->counts.live == 0 && !f->is_open && !f->is_kept && f->last_batch <= p->durable_batch &&
-           !file_is_pinned(p, f);
+    return f->counts.live == 0 && !f->is_open && !f->is_kept && file_garbage_is_free(p, f);
+}
+
+struct use {
+    uint64_t file;
+    bool is_found;
+};
+
+static void find_use(void *arg, const struct page_map *m)
+{
+    struct use *use = arg;
+    use->is_found |= pages_in(m, use->file) > 0;
 }
 
 /* A wrong count would destroy data here, so the maps have the last word. */
 static int check_unused(struct pages *p, uint64_t file)
 {
-    CLEANUP(arena_finish) struct arena a = {0};
-    const struct reading r = {.pages = p, .arena = &a};
-    g_autoptr(GArray) keys = NULL;
-    struct page_map m;
-    int err = file_keys(p, file, &keys);
-    for (guint i = 0; err == 0 && i < keys->len; i++) {
-        arena_reset(&a);
-        err = read_map(&r, file_key_at(keys, i), &m);
-        if (err == 0 && pages_in(&m, file) > 0)
-            return -ERR_CORRUPT;
-        err = err == -ERR_NOT_FOUND ? 0 : err;
-    }
-    return err;
+    struct use use = {.file = file};
+    int err = file_maps(p, file, find_use, &use);
+    return use.is_found ? -ERR_CORRUPT : err;
 }
 
 /* If the store takes no more batches, the rows stay: they do no harm. */
@@ -120,7 +148,7 @@ static void remove_file(struct pages *p, struct page_file *f)
         f->is_kept = true;
         return;
     }
-    p->store.usage.freed += (uint64_t)(f->size - MIN(f->copied, f->size)) * PAGE_BYTES;
+    p->store.usage.freed += (uint64_t)(f->size - MIN(f->copied + f->holes, f->size)) * PAGE_BYTES;
     pace_count_gain(p, f->copied > 0 ? 0 : f->size); /* else its steps have counted it */
     forget_file(p, f);
 }
@@ -202,12 +230,15 @@ static int write_step(struct step *s)
     return err < 0 || s->n_pages == 0 ? err : batch_write(&b);
 }
 
-static void empty_file(struct pages *p, struct page_file *victim, uint64_t garbage)
+/* False: it has stopped early, so as to copy no more than `budget` bytes. */
+static bool empty_file(struct pages *p, struct page_file *victim, uint64_t garbage, uint64_t budget)
 {
     const uint64_t spare_room = 2 * (uint64_t)files_pages_each(p) * PAGE_BYTES;
     g_autoptr(GArray) keys = NULL;
     int err = file_keys(p, victim->id, &keys);
     for (guint next = 0; err == 0 && next < keys->len && !collector_is_stopped(p->collector);) {
+        if (budget < STEP_BYTES_MAX)
+            return false;
         const bool joins_runs = !collector_is_urgent(p->collector) && collector_room() > spare_room;
         struct step s = {.pages = p, .victim = victim->id};
         const guint first = next;
@@ -218,6 +249,7 @@ static void empty_file(struct pages *p, struct page_file *victim, uint64_t garba
         if (err == 0 && appender_is_behind(p))
             err = appender_sync(p);
         arena_finish(&s.arena);
+        budget -= (uint64_t)s.n_pages * PAGE_BYTES;
         victim->copied += s.n_pages;
         p->pass.owes_flush |= s.n_pages > 0;
         collector_take_room((uint64_t)s.n_pages * PAGE_BYTES);
@@ -225,6 +257,7 @@ static void empty_file(struct pages *p, struct page_file *victim, uint64_t garba
         pace_count_gain(p, garbage * next / keys->len - garbage * first / keys->len);
         collector_end_step(p->collector, pace_must_hurry(p));
     }
+    return true;
 }
 
 /* --- choosing --------------------------------------------------------------------------------- */
@@ -233,18 +266,14 @@ static void empty_file(struct pages *p, struct page_file *victim, uint64_t garba
 struct survey {
     uint64_t all, garbage; /* in files with live pages */
     uint64_t unflushed;    /* in files that a flush would let go */
+    uint64_t unpunched;    /* garbage that could be punched after a flush */
     uint64_t held;         /* garbage that cannot be freed for now */
     bool has_new_damage;
     uint32_t small_below;
-    unsigned n_small, n_removable;
-    struct page_file *removable[REMOVALS_MAX];
+    unsigned n_small, n_removable, n_punchable;
+    struct page_file *removable[REMOVALS_MAX], *punchable[PUNCHES_MAX];
     struct page_file *most_garbage, *smallest; /* of those that may be emptied; or NULL */
 };
-
-static uint32_t garbage_of(const struct page_file *f)
-{
-    return f->size - MIN(f->counts.live, f->size);
-}
 
 /* With `lock`. */
 static bool has_long_pin(const struct pages *p, const struct page_file *f)
@@ -265,6 +294,20 @@ static bool may_empty(const struct pages *p, const struct page_file *f, bool is_
     return f->stuck_live != f->counts.live || p->n_collects >= f->stuck_until;
 }
 
+/* With `lock`. Punching reads all maps of the file, so a busy store waits until that gains enough. */
+static void survey_holes(const struct pages *p, struct page_file *f, struct survey *s)
+{
+    const uint32_t gain = file_garbage(f) - MIN(f->punched, file_garbage(f));
+    if (p->n_collects >= p->pass.punches_until || p->pass.cannot_punch || gain == 0 ||
+        (!p->pass.is_calm && gain < f->size / COLLECT_VICTIM_PART_URGENT))
+        return;
+    if (f->last_batch > p->durable_batch)
+        s->unpunched += gain;
+    else if (s->n_punchable < PUNCHES_MAX && p->n_collects >= f->next_punch &&
+             !file_is_pinned(p, f))
+        s->punchable[s->n_punchable++] = f;
+}
+
 static void survey_file(const struct pages *p, struct page_file *f, struct survey *s)
 {
     const struct page_file *best = s->most_garbage;
@@ -279,18 +322,19 @@ static void survey_file(const struct pages *p, struct page_file *f, struct surve
     }
     /* Copying a file that something else keeps would only take more space. */
     if (p->n_collects < f->shared_until || has_long_pin(p, f)) {
-        s->held += garbage_of(f);
+        s->held += file_garbage(f);
         return;
     }
+    survey_holes(p, f, s);
     s->all += f->size;
-    s->garbage += garbage_of(f);
+    s->garbage += file_garbage(f);
     const bool is_small = !f->is_open && f->size < s->small_below;
     const bool has_more =
-        !best || (uint64_t)garbage_of(f) * best->size > (uint64_t)garbage_of(best) * f->size;
+        !best || (uint64_t)file_garbage(f) * best->size > (uint64_t)file_garbage(best) * f->size;
     if ((!has_more && !is_small) || !may_empty(p, f, collector_is_urgent(p->collector)))
         return;
     s->n_small += is_small;
-    if (has_more && garbage_of(f) > 0)
+    if (has_more && file_garbage(f) > 0)
         s->most_garbage = f;
     if (is_small && (!s->smallest || f->size < s->smallest->size))
         s->smallest = f;
@@ -306,8 +350,11 @@ static struct survey survey_files(struct pages *p)
         p->pass.is_calm = p->pass.seen_batch == p->batch;
         p->pass.seen_collect = p->n_collects;
         p->pass.seen_batch = p->batch;
+        p->pass.has_flushed = false;
         s.has_new_damage = p->has_unflushed_damage;
     }
+    if (collector_is_urgent(p->collector))
+        p->pass.punches_until = p->n_collects + PUNCH_COLLECTS;
     for (const GList *l = p->in_order.head; l; l = l->next) {
         survey_file(p, l->data, &s);
         if (++n % SURVEY_FILES > 0)
@@ -321,17 +368,21 @@ static struct survey survey_files(struct pages *p)
     return s;
 }
 
+static uint64_t least_gain(const struct survey *s)
+{
+    return CLAMP(s->small_below, 1, COLLECT_GARBAGE_MIN / PAGE_BYTES);
+}
+
 /* With `lock`. NULL: none is worth it. */
 static struct page_file *choose_victim(struct pages *p, const struct survey *s, bool is_urgent)
 {
     const struct page_file *f = s->most_garbage;
     const unsigned part = p->pass.is_collecting ? COLLECT_END_PART : COLLECT_BEGIN_PART;
     const uint64_t tolerated = MIN(s->all / part, pace_limit(p) / 8 * 7);
-    const uint64_t least = MIN(COLLECT_GARBAGE_MIN / PAGE_BYTES, s->small_below);
-    p->pass.is_collecting = s->garbage >= least && (is_urgent || s->garbage > tolerated);
+    p->pass.is_collecting = s->garbage >= least_gain(s) && (is_urgent || s->garbage > tolerated);
     p->pass.is_joining = !is_urgent && s->n_small >= (p->pass.is_joining ? 1 : SMALL_MANY);
     if (p->pass.is_collecting && f &&
-        garbage_of(f) >= f->size / (is_urgent ? COLLECT_VICTIM_PART_URGENT : COLLECT_VICTIM_PART))
+        file_garbage(f) >= f->size / (is_urgent ? COLLECT_VICTIM_PART_URGENT : COLLECT_VICTIM_PART))
         return s->most_garbage;
     return p->pass.is_joining ? s->smallest : NULL;
 }
@@ -378,28 +429,32 @@ static void note_stuck(struct pages *p, struct page_file *f)
     pthread_mutex_unlock(&p->lock);
 }
 
-static void collect_file(struct pages *p, struct page_file *f, uint64_t garbage)
+static bool is_shared(struct pages *p, struct page_file *f)
 {
-    if (check_shared(p, f)) {
-        if (++p->pass.n_shared % SHARED_MANY == 0)
-            check_all_shared(p);
+    p->pass.n_shared = check_shared(p, f) ? p->pass.n_shared + 1 : 0;
+    if (p->pass.n_shared > 0 && p->pass.n_shared % SHARED_MANY == 0)
+        check_all_shared(p);
+    return p->pass.n_shared > 0;
+}
+
+static void collect_file(struct pages *p, struct page_file *f, uint64_t garbage, uint64_t budget)
+{
+    if (is_shared(p, f))
         return;
-    }
-    p->pass.n_shared = 0;
     pthread_mutex_lock(&p->write_lock);
     if (appender_is_at(p, f)) {
         appender_close_file(p);
         p->pass.owes_flush = true;
     }
     pthread_mutex_unlock(&p->write_lock);
-    empty_file(p, f, garbage);
-    note_stuck(p, f);
+    if (empty_file(p, f, garbage, budget))
+        note_stuck(p, f);
 }
 
 /* Nothing is freed before a flush, and the owner flushes only after entries of its log. */
 static bool flush_is_due(const struct pages *p, const struct survey *s, bool has_victim)
 {
-    if (s->has_new_damage)
+    if (s->has_new_damage || (s->unpunched >= least_gain(s) && !p->pass.has_flushed))
         return true;
     if (s->unflushed >= files_pages_each(p) && (p->pass.owes_flush || !has_victim))
         return true;
@@ -409,33 +464,67 @@ static bool flush_is_due(const struct pages *p, const struct survey *s, bool has
                            (p->pass.is_calm && s->unflushed * PAGE_BYTES >= COLLECT_GARBAGE_MIN));
 }
 
+/* Does what needs no room. Returns whether the survey had to leave some of that out. */
+static bool free_in_place(struct pages *p, const struct survey *s)
+{
+    for (unsigned i = 0; i < s->n_removable && !collector_is_stopped(p->collector); i++)
+        remove_file(p, s->removable[i]);
+    for (unsigned i = 0; i < s->n_punchable && !collector_is_stopped(p->collector); i++)
+        if (!is_shared(p, s->punchable[i]))
+            punch_file(p, s->punchable[i]);
+    return s->n_removable == REMOVALS_MAX || s->n_punchable == PUNCHES_MAX;
+}
+
+/* Where small holes free nothing, a victim that does not fit is emptied in parts. Each leaves a large
+ * hole, which makes room for the next. */
+static bool copies_in_parts(const struct pages *p)
+{
+    return collector_is_urgent(p->collector) && !p->pass.cannot_punch &&
+           p->config.files->frees_whole_extents(p->config.files, p->config.dir);
+}
+
+static uint64_t with_rows(uint64_t bytes)
+{
+    return bytes + bytes / ROW_PART;
+}
+
 static bool run_pass(struct pages *p)
 {
     const struct survey s = survey_files(p);
-    for (unsigned i = 0; i < s.n_removable && !collector_is_stopped(p->collector); i++)
-        remove_file(p, s.removable[i]);
-    const bool removes_more = s.n_removable == REMOVALS_MAX;
-    if (removes_more || pages_error(p) < 0 || collector_is_stopped(p->collector))
-        return removes_more;
+    const bool frees_more = free_in_place(p, &s);
+    if (frees_more || pages_error(p) < 0 || collector_is_stopped(p->collector))
+        return frees_more;
 
     pthread_mutex_lock(&p->lock);
     struct page_file *victim = choose_victim(p, &s, collector_is_urgent(p->collector));
     const uint64_t live = victim ? (uint64_t)victim->counts.live * PAGE_BYTES : 0;
-    const uint64_t garbage = victim ? garbage_of(victim) : 0;
-    const uint64_t flush = room_for_flush(p), needed = flush + live + live / ROW_PART;
+    const uint64_t garbage = victim ? file_garbage(victim) : 0;
+    const uint64_t flush = room_for_flush(p);
     pthread_mutex_unlock(&p->lock);
 
-    p->store.usage.claimed = victim && needed <= collector_room_given() ? needed : 0;
-    if (needed > collector_room())
+    const uint64_t given = collector_room_given(), room = collector_room();
+    const bool in_parts = victim && flush + with_rows(live) > given && copies_in_parts(p);
+    const uint64_t needed = flush + with_rows(in_parts ? STEP_BYTES_MAX : live);
+    p->pass.is_starved = (flush > given && s.unflushed + s.unpunched >= least_gain(&s)) ||
+                         (in_parts && needed > given);
+    p->store.usage.claimed = victim && needed <= given ? needed : 0;
+    if (needed > room)
         victim = NULL;
     /* The collector's own copies have been taken from the room already. */
-    if (flush_is_due(p, &s, victim != NULL) && flush <= collector_room_given()) {
+    if (flush_is_due(p, &s, victim != NULL) && flush <= given) {
         p->pass.owes_flush = false;
+        p->pass.has_flushed = true;
         return pages_flush_now(p) == 0;
     }
     if (victim)
-        collect_file(p, victim, garbage);
+        collect_file(p, victim, garbage,
+                     in_parts ? (room - flush) / (ROW_PART + 1) * ROW_PART : UINT64_MAX);
     return victim != NULL;
+}
+
+bool pages_collector_is_starved(struct pages *p)
+{
+    return p->pass.is_starved;
 }
 
 bool collect_pass(void *pages)

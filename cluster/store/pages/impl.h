@@ -49,6 +49,7 @@ struct page_file {
     uint64_t first_batch, last_batch; /* that changed its counts; 0: before the opening */
     /* lock: */
     uint32_t size;    /* in pages, with garbage and with what is still in the buffer */
+    uint32_t holes;   /* pages of its garbage that take no space */
     uint32_t written; /* the pages before this one are in the file */
     bool is_open;     /* it may get more pages, or is not synced yet */
     /* It is an offered file itself, so it may take more of that file's pages. One that was there at the
@@ -65,10 +66,17 @@ struct page_file {
     uint64_t stuck_until;
     /* It had another link, so copying it frees nothing. That is believed until this n_collects. */
     uint64_t shared_until;
-    uint8_t shared_for; /* the length of that wait */
-    uint32_t copied;    /* pages, to empty it */
-    bool is_kept;       /* it could not be removed, and stays until the store is opened again */
+    uint8_t shared_for;  /* the length of that wait */
+    uint32_t copied;     /* pages, to empty it */
+    bool is_kept;        /* it could not be removed, and stays until the store is opened again */
+    uint32_t punched;    /* its garbage when it was last punched, since the opening */
+    uint64_t next_punch; /* not before this n_collects */
 };
+
+static inline uint32_t file_garbage(const struct page_file *f)
+{
+    return f->size - MIN(f->counts.live, f->size);
+}
 
 /* Keeps page files from being removed. A view needs those that had live pages when it was opened.
  * Any other reader may also meet newer ones. */
@@ -123,6 +131,7 @@ struct pages {
     /* lock: */
     uint64_t durable_batch;
     uint64_t all_pages, live_pages; /* sums over the files; the second is (both) */
+    uint64_t hole_pages;            /* also such a sum */
     GQueue in_order;                /* the files, for a walk during which others may be added */
     GQueue pins;
     GQueue readers;            /* files with a descriptor, the one used last at the tail */
@@ -159,8 +168,12 @@ struct pages {
         bool is_collecting, is_joining; /* between the thresholds */
         bool owes_flush;                /* it has emptied a file since its last flush */
         uint64_t seen_collect, seen_batch;
-        bool is_calm;      /* no map has changed for a second */
-        unsigned n_shared; /* victims in a row that had another link */
+        bool is_calm;            /* no map has changed for a second */
+        unsigned n_shared;       /* victims in a row that had another link */
+        uint64_t punches_until;  /* this n_collects */
+        bool has_flushed;        /* since the last call of collect */
+        bool cannot_punch;       /* the file system has no holes */
+        _Atomic bool is_starved; /* pages_collector_is_starved */
     } pass;
 };
 
@@ -196,6 +209,7 @@ struct page_file *file_add(struct pages *p, uint64_t id);
 void file_set_counts(struct pages *p, struct page_file *f, struct file_counts counts);
 /* With `lock`: */
 void file_grow(struct pages *p, struct page_file *f, uint32_t size);
+void file_set_holes(struct pages *p, struct page_file *f, uint32_t holes);
 bool file_is_pinned(const struct pages *p, const struct page_file *f);
 /* Of a file that nobody reads any more. Without a lock. */
 void file_close_reader(struct pages *p, struct page_file *f);
@@ -365,6 +379,17 @@ static inline struct bytes file_key_at(const GArray *keys, guint i)
 {
     return bytes_of(keys->data + (size_t)i * STORE_EDITABLE_SIZE, STORE_EDITABLE_SIZE);
 }
+
+/* Calls `each` with the maps of those keys. */
+typedef void file_map_fn(void *arg, const struct page_map *m);
+NODISCARD int file_maps(struct pages *p, uint64_t id, file_map_fn *each, void *arg);
+/* With `lock`. Neither a reader nor a crash can bring back a map that needs its dead pages. */
+bool file_garbage_is_free(const struct pages *p, const struct page_file *f);
+
+/* --- punch.c ---------------------------------------------------------------------------------- */
+
+/* In a pass, without a lock. Punches holes for the dead pages, unless anything may still need them. */
+void punch_file(struct pages *p, struct page_file *f);
 
 /* --- pace.c: back pressure on overwrites; all in pages ---------------------------------------- */
 

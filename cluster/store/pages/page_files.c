@@ -90,9 +90,10 @@ void pages_set_file_pages(struct pages *p, uint32_t n)
 
 static void publish_usage(struct pages *p)
 {
-    p->tables->page_bytes = p->store.usage.bytes = p->all_pages * PAGE_BYTES;
+    const uint64_t stored = p->all_pages - MIN(p->hole_pages, p->all_pages);
+    p->tables->page_bytes = p->store.usage.bytes = stored * PAGE_BYTES;
     /* Copies of a bad page share its place. */
-    p->store.usage.garbage = (p->all_pages - MIN(p->live_pages, p->all_pages)) * PAGE_BYTES;
+    p->store.usage.garbage = (stored - MIN(p->live_pages, stored)) * PAGE_BYTES;
 }
 
 struct page_file *file_find(const struct pages *p, uint64_t id)
@@ -127,6 +128,13 @@ void file_grow(struct pages *p, struct page_file *f, uint32_t size)
     publish_usage(p);
 }
 
+void file_set_holes(struct pages *p, struct page_file *f, uint32_t holes)
+{
+    p->hole_pages = p->hole_pages - f->holes + holes;
+    f->holes = holes;
+    publish_usage(p);
+}
+
 static void file_destroy(struct pages *p, struct page_file *f)
 {
     if (f->reader)
@@ -152,6 +160,7 @@ void file_forget(struct pages *p, struct page_file *f)
     g_hash_table_remove(p->files, &f->id);
     g_queue_unlink(&p->in_order, &f->link);
     p->all_pages -= f->size;
+    p->hole_pages -= f->holes;
     publish_usage(p);
     pthread_mutex_unlock(&p->lock);
     file_destroy(p, f);
@@ -180,6 +189,7 @@ static void note_file(struct pages *p, const struct listed_file *listed)
     if (!f)
         f = file_add(p, id);
     file_grow(p, f, (uint32_t)MIN(listed->size / PAGE_BYTES, UINT32_MAX));
+    file_set_holes(p, f, (uint32_t)MIN(listed->holes / PAGE_BYTES, file_garbage(f)));
 }
 
 int files_load(struct pages *p, struct errmsg *msg)

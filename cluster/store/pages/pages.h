@@ -46,6 +46,8 @@ uint64_t pages_count_taken(struct pages *p); /* offered pages, since the opening
 /* Overwrites are outrunning garbage collection: take no writes of pages for now. If they go on all
  * the same, the store soon is_behind. Cheap enough for each request. */
 bool pages_collector_lags(struct pages *p);
+/* The last pass could have freed space, but lacked the little room that it needs to begin. */
+bool pages_collector_is_starved(struct pages *p);
 
 /* For tests. Changes pages_config.file_pages. */
 void pages_set_file_pages(struct pages *p, uint32_t n);

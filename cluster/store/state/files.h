@@ -19,7 +19,7 @@ enum file_read {
 };
 
 struct store_files {
-    /* The regular files of dir, sorted, with name, size and mtime_ns (file_list.h). */
+    /* The regular files of dir, sorted, with name, size, holes and mtime_ns (file_list.h). */
     int (*list)(struct store_files *fs, const char *dir, GArray **ret);
     int (*make_dir)(struct store_files *fs, const char *dir);   /* durable; it may exist */
     int (*remove_dir)(struct store_files *fs, const char *dir); /* with contents; may be absent */
@@ -35,6 +35,12 @@ struct store_files {
     int (*append)(struct store_file *f, struct bytes data);
     int (*sync)(struct store_file *f);
     void (*close)(struct store_file *f); /* any thread */
+
+    /* Frees the space of these bytes, which become zeros; the size stays. Not synced. -ERR_BUSY: the
+     * file has another link. -ERR_INVALID: the file system has no holes. */
+    int (*punch)(struct store_files *fs, const char *path, uint64_t offset, uint64_t n);
+    /* A hole frees only the extents that it covers entirely, as on btrfs. */
+    bool (*frees_whole_extents)(struct store_files *fs, const char *dir);
 
     int (*rename)(struct store_files *fs, const char *from, const char *to);
     /* A hard link; a synced copy on a file system that has none. */

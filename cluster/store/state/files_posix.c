@@ -46,6 +46,7 @@ static int list_entries(DIR *d, GArray *list)
         const struct listed_file f = {
             .name = g_strdup(e->d_name),
             .size = (uint64_t)st.st_size,
+            .holes = (uint64_t)MAX(st.st_size - st.st_blocks * S_BLKSIZE, 0),
             .mtime_ns = (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec,
         };
         g_array_append_val(list, f);
@@ -172,6 +173,40 @@ static void posix_close(struct store_file *f)
     g_free(f);
 }
 
+/* --- holes ------------------------------------------------------------------------------------ */
+
+static int punch_unless_shared(int fd, uint64_t offset, uint64_t n)
+{
+    struct stat st;
+    if (fstat(fd, &st) < 0)
+        return err_from_errno(errno);
+    if (st.st_nlink > 1)
+        return -ERR_BUSY;
+    /* A hole that is there already must not change the file's time, and so its identity. */
+    const off_t data = lseek(fd, (off_t)offset, SEEK_DATA);
+    if (data < 0 ? errno == ENXIO : (uint64_t)data >= offset + n)
+        return 0;
+    if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)n) == 0)
+        return 0;
+    return errno == EOPNOTSUPP || errno == ENOSYS ? -ERR_INVALID : err_from_errno(errno);
+}
+
+static int posix_punch(struct store_files *fs UNUSED, const char *path, uint64_t offset, uint64_t n)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0)
+        return err_from_errno(errno);
+    int err = punch_unless_shared(fd, offset, n);
+    close(fd);
+    return err;
+}
+
+static bool posix_frees_whole_extents(struct store_files *fs UNUSED, const char *dir)
+{
+    struct statfs st;
+    return statfs(dir, &st) == 0 && (uint32_t)st.f_type == BTRFS_SUPER_MAGIC;
+}
+
 /* --- names ------------------------------------------------------------------------------------ */
 
 static int posix_rename(struct store_files *fs UNUSED, const char *from, const char *to)
@@ -240,6 +275,8 @@ struct store_files *store_files_posix(void)
         .append = posix_append,
         .sync = posix_sync,
         .close = posix_close,
+        .punch = posix_punch,
+        .frees_whole_extents = posix_frees_whole_extents,
         .rename = posix_rename,
         .link = posix_link,
         .hard_link = posix_hard_link,
