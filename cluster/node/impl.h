@@ -18,6 +18,7 @@
 #include "cluster/kv/meta/revoked.h"
 #include "cluster/kv/prefetch.h"
 #include "cluster/node/node.h"
+#include "cluster/node/replica/ballast.h"
 #include "cluster/raft/raft.h"
 #include "cluster/store/wal/wal.h"
 
@@ -188,7 +189,7 @@ struct node {
     uint64_t doubts_logged; /* damage.c: the log says so once n_logged is that much */
     char damage[400];       /* what is wrong with the log, found at this start */
     unsigned n_cleaning;    /* damage.c: jobs that remove a store that was put aside */
-    bool ballast;           /* space.h: the file is there */
+    struct ballast ballast;
     bool low_space;         /* housekeeping found less free than the reserve */
     bool log_full;          /* a log write found no room and waits for it */
     uint64_t full_since;    /* tick */

@@ -221,7 +221,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     n->starting = true; /* so nothing is begun here that completes later */
     conns_init(n);
     asks_init(n);
-    space_begin(n);
+    ballast_begin(n);
     err = peers_init(n, msg);
     if (err == 0)
         err = make_dirs(n, msg);

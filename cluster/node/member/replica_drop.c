@@ -36,7 +36,7 @@ void replica_drop_finish(struct node *n)
 static bool is_busy(const struct group *g)
 {
     return (g->flushing && !g->flush_done) || g->checkpoint_slots != 0 || g->recv ||
-           g->sends->len > 0;
+           g->sends->len > 0 || g->phase == PHASE_REOPENING;
 }
 
 /* The replica leads nothing. One that a full disk paused (store_full.h), or that has halted, may

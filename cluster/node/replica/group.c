@@ -83,19 +83,6 @@ void group_close_state(struct group *g)
         store->ops->close(store);
 }
 
-int group_reopen(struct group *g, struct errmsg *msg)
-{
-    struct store *store = group_detach_store(g);
-    struct kv *kv = NULL;
-    store->ops->close(store);
-    int err = group_open_store(g, g->dir, &store, &kv, msg);
-    if (err < 0)
-        return err;
-    kv_close(TAKE(g->kv));
-    group_take_state(g, store, kv);
-    return 0;
-}
-
 /* Does the log hold the applied entry itself, so that what follows it belongs to it? */
 static bool log_agrees(const struct group *g, const struct wal_group *w)
 {

@@ -275,6 +275,3 @@ NODISCARD int group_open_state(struct group *g, struct errmsg *msg); /* does bot
 void group_close_state(struct group *g);
 /* Takes the store away, to be closed. What the state machine has in memory can still be read. */
 struct store *group_detach_store(struct group *g);
-/* Closes store and state machine and opens them again; the core is not touched. Nothing may be
- * under way on the store. After an error the replica has no store. */
-NODISCARD int group_reopen(struct group *g, struct errmsg *msg);

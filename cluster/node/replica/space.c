@@ -6,6 +6,7 @@
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/upkeep.h"
+#include "cluster/store/pages/pages.h"
 #include "cluster/store/wal/archive.h"
 
 /* What a transaction that deletes may write on a disk that fills up. */
@@ -18,6 +19,8 @@
 #define LOG_SEGMENTS 4
 /* A leader that has not given way for so long will not do so. */
 #define KEPT_LEAD_MS 5000
+/* What opening a store writes, unless it is very large. */
+#define OPENING_BYTES MIB(1)
 
 uint64_t space_free(struct node *n)
 {
@@ -86,78 +89,16 @@ void space_tick(struct node *n)
     wal_trim(n->wal);
 }
 
-/* --- ballast ---------------------------------------------------------------------------------- */
-
-/* Enough for a flush, and for what is written until then. */
-static uint64_t ballast_bytes(const struct node *n)
-{
-    return 2 * n->config.flush_log_bytes;
-}
-
-static char *ballast_path(const struct node *n)
-{
-    return g_strdup_printf("%s/ballast", n->config.data_dir);
-}
-
-static void ballast_drop(struct node *n)
-{
-    struct disk *d = n->env.disk;
-    char *path = ballast_path(n);
-    if (d->ops->remove(d, path) == 0)
-        node_log(n, LOG_WARN, "disk-full: removed %s to free space", path);
-    g_free(path);
-    n->ballast = false;
-}
-
-/* Failure is harmless: the node needs the ballast only if another program fills the disk. */
-static void ballast_take(struct node *n)
-{
-    struct disk *d = n->env.disk;
-    struct disk_file *f;
-    char *path = ballast_path(n);
-    int err = d->ops->open(d, path, DISK_CREATE, &f);
-    if (err == 0) {
-        err = d->ops->allocate(f, ballast_bytes(n));
-        d->ops->close(f);
-    }
-    if (err < 0)
-        (void)d->ops->remove(d, path);
-    n->ballast = err == 0;
-    g_free(path);
-}
-
-static void ballast_house(struct node *n, uint64_t free)
-{
-    if (free < n->config.flush_log_bytes && n->ballast)
-        ballast_drop(n);
-    else if (free != SPACE_UNKNOWN && free >= reserve(n) + 2 * ballast_bytes(n) && !n->ballast)
-        ballast_take(n);
-}
-
-void space_begin(struct node *n)
-{
-    struct disk *d = n->env.disk;
-    struct disk_file *f;
-    uint64_t size = 0;
-    char *path = ballast_path(n);
-    if (d->ops->open(d, path, DISK_READ, &f) == 0) {
-        n->ballast = d->ops->size(f, &size) == 0 && size >= ballast_bytes(n);
-        d->ops->close(f);
-    }
-    g_free(path);
-    if (space_free(n) < n->config.flush_log_bytes && size > 0)
-        ballast_drop(n);
-}
+/* --- the disk as it is ------------------------------------------------------------------------ */
 
 /* A small disk can fill up before the first housekeeping. */
 void space_opened(struct node *n)
 {
     limit_archive(n);
-    ballast_house(n, space_free(n));
+    ballast_house(n, reserve(n));
     n->free_bytes = space_free(n);
+    ballast_house_slices(n, false);
 }
-
-/* --- the disk as it is ------------------------------------------------------------------------ */
 
 /* Has the log room for a segment more? Asks the disk for one if not. */
 static bool log_has_room(struct node *n)
@@ -188,7 +129,21 @@ static uint64_t room_to_collect(const struct node *n)
 {
     if (n->free_bytes >= 2 * reserve(n))
         return n->free_bytes - reserve(n);
-    return space_for_flush(n) ? n->free_bytes - n->config.flush_log_bytes : n->free_bytes / 3;
+    const uint64_t for_flush = MIN(n->free_bytes, n->config.flush_log_bytes);
+    return MAX(n->free_bytes - for_flush, for_flush / 3);
+}
+
+/* Deletions cannot be logged, applied or collected before the node gets some space. */
+static bool is_starved(const struct node *n)
+{
+    if (space_for_flush(n))
+        return false;
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        if (group_is_full(g) || (g->store && pages_collector_is_starved(g->store->pages)))
+            return true;
+    }
+    return n->log_full;
 }
 
 /* Another member may have room. Each replica gives way once, or members without room would pass the
@@ -212,7 +167,7 @@ void space_house(struct node *n)
      * full after each write, and have room again a second later, for minutes. */
     const bool seemed_full = space_refuses(n);
     n->large_reserve = upkeep_reserve(n);
-    ballast_house(n, space_free(n));
+    ballast_house(n, reserve(n));
     bool room = log_has_room(n);
     uint64_t free = n->free_bytes = space_free(n);
     bool low = !room || free < reserve(n);
@@ -240,6 +195,7 @@ void space_house(struct node *n)
         n->log_full = false;
     if (low || seemed_full)
         free_room(n);
+    ballast_house_slices(n, is_starved(n));
 }
 
 void space_log_full(struct node *n)
@@ -338,6 +294,11 @@ int space_check_owed(const struct group *g, const struct msg_txn *t)
 bool space_for(const struct node *n, uint64_t bytes)
 {
     return space_for_flush(n) && n->free_bytes - n->config.flush_log_bytes >= bytes;
+}
+
+bool space_for_opening(const struct node *n)
+{
+    return space_for_flush(n) || n->free_bytes >= OPENING_BYTES;
 }
 
 bool space_for_flush(const struct node *n)

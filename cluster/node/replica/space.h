@@ -21,17 +21,13 @@
  * Old segments that are kept for other members (catchup.h) count as free space everywhere. They take
  * at most the node's share of the disk, and go long before the reserve is reached.
  *
- * Other programs may fill the disk to the last byte, and even opening the stores writes some. So
- * the data directory has a file `ballast` that only takes room. It is removed when there is no room
- * left for a flush, so that the node can start and files can be removed. It comes back when there
- * is room.
+ * Other programs may fill the disk to the last byte: see ballast.h.
  */
 #pragma once
 
 #include "cluster/node/impl.h"
 
-void space_begin(struct node *n); /* before anything is opened */
-void space_opened(struct node *n); /* after the log and the stores are */
+void space_opened(struct node *n); /* after the log and the stores are open */
 void space_tick(struct node *n);
 void space_house(struct node *n);
 void space_log_full(struct node *n); /* the log's write found no room */
@@ -48,9 +44,10 @@ NODISCARD int space_check(const struct group *g, const struct msg_txn *t, bool p
 /* The same for a batch or a part of one, and for TAKE, CLEAN and RETURN (base/proto/delegation.h). A batch
  * was acknowledged already, so it may use the reserve while a flush still fits. 0 or -ERR_BUSY. */
 NODISCARD int space_check_owed(const struct group *g, const struct msg_txn *t);
-/* Is there room for a flush and for opening a store, as far as is known? A flush that fails costs
+/* Is there room for a flush of the usual size, as far as is known? A flush that fails costs
  * an outage (store_full.h), so none is begun without room. */
 bool space_for_flush(const struct node *n);
+bool space_for_opening(const struct node *n); /* of a store */
 bool space_for(const struct node *n, uint64_t bytes); /* and then still for a flush */
 #define SPACE_UNKNOWN UINT64_MAX
 uint64_t space_free(struct node *n);  /* SPACE_UNKNOWN: the disk does not tell */

@@ -8,7 +8,8 @@ static const unsigned next_phases[] = {
     [PHASE_RUNNING] =
         TO(PHASE_STORE_FULL) | TO(PHASE_INSTALLING) | TO(PHASE_HALTED) | TO(PHASE_DROPPING),
     [PHASE_STORE_FULL] = TO(PHASE_AWAITS_SPACE) | TO(PHASE_HALTED) | TO(PHASE_DROPPING),
-    [PHASE_AWAITS_SPACE] = TO(PHASE_RUNNING) | TO(PHASE_HALTED) | TO(PHASE_DROPPING),
+    [PHASE_AWAITS_SPACE] = TO(PHASE_REOPENING) | TO(PHASE_HALTED) | TO(PHASE_DROPPING),
+    [PHASE_REOPENING] = TO(PHASE_RUNNING) | TO(PHASE_AWAITS_SPACE) | TO(PHASE_HALTED),
     [PHASE_INSTALLING] = TO(PHASE_RUNNING) | TO(PHASE_HALTED),
     [PHASE_HALTED] = TO(PHASE_DROPPING),
     /* Until the replica is removed, a peer may still send it a state, and its store may fail. */
@@ -46,7 +47,8 @@ bool group_is_halted(const struct group *g)
 
 bool group_is_full(const struct group *g)
 {
-    return g->phase == PHASE_STORE_FULL || g->phase == PHASE_AWAITS_SPACE;
+    return g->phase == PHASE_STORE_FULL || g->phase == PHASE_AWAITS_SPACE ||
+           g->phase == PHASE_REOPENING;
 }
 
 bool group_is_damaged(const struct group *g)
@@ -64,7 +66,9 @@ const char *replica_broken_invariant(const struct group *g)
     const bool is_ending = g->phase == PHASE_HALTED || g->phase == PHASE_DROPPING;
     if (g->phase == PHASE_INSTALLING && (g->store || !g->recv))
         return "it installs a state, but has an open store or no transfer";
-    if (g->phase != PHASE_INSTALLING && !is_ending && (!g->store || !g->kv))
+    if (g->phase == PHASE_REOPENING && g->store)
+        return "a job reopens its store, but it still has one";
+    if (!group_is_paused(g) && (!g->store || !g->kv))
         return "its phase needs an open store, but it has none";
     if (group_is_stateless(g) && !is_ending)
         return "it has no state, but has not halted";
@@ -72,7 +76,7 @@ const char *replica_broken_invariant(const struct group *g)
         return "it is being rebuilt, but has not halted";
     if (group_is_halted(g) && !g->rebuild && !group_is_damaged(g))
         return "it has halted, but awaits neither a refill nor a rebuild";
-    if ((group_is_halted(g) || g->phase == PHASE_AWAITS_SPACE) && g->leading)
+    if ((group_is_halted(g) || (group_is_full(g) && group_is_paused(g))) && g->leading)
         return "it is silent, but still serves as the leader";
     if (g->refused != 0 && !group_is_paused(g))
         return "it runs, but has not applied the entries that its full store refused";

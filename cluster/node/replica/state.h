@@ -14,7 +14,8 @@ struct group;
 enum replica_phase {
     PHASE_RUNNING,
     PHASE_STORE_FULL,   /* the store refuses writes, but the core still runs (store_full.h) */
-    PHASE_AWAITS_SPACE, /* paused until the full store is reopened and has caught up */
+    PHASE_AWAITS_SPACE, /* paused until there is room to reopen the full store */
+    PHASE_REOPENING,    /* paused while a job closes that store and opens it again */
     PHASE_INSTALLING,   /* paused while a job exchanges the store for a received one */
     PHASE_HALTED,       /* paused until a new replica takes its place (rebuild.h) */
     PHASE_DROPPING,     /* paused until it is removed (replica_drop.h) */

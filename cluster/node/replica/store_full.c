@@ -69,24 +69,18 @@ static void send_again(struct group *g)
             raft_snapshot_sent(g->raft, view[i].id, 0, false);
 }
 
-static void end_outage(struct group *g)
+static void catch_up(struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    fall_silent(g); /* the state goes back behind the core, and WAITs lose their watches */
-    struct errmsg msg = {""};
-    int err = group_reopen(g, &msg);
-    compact_reopened(g);
-    if (err < 0) {
-        damage_halt(g, err, msg.text);
-        return;
-    }
     raft_index flushed = g->applied;
     /* As at a start: a checkpoint may have flushed more than the log was told. */
     wal_start(g->node->wal, g->gid, flushed, g->applied_term, g->applied_time, false);
-    err = apply_again(g, MAX(s.applied, g->refused));
-    if (err == -ERR_NO_SPACE)
-        return; /* again at the next housekeeping */
+    int err = apply_again(g, MAX(s.applied, g->refused));
+    if (err == -ERR_NO_SPACE) {
+        replica_enter(g, PHASE_AWAITS_SPACE);
+        return;
+    }
     if (err < 0) {
         damage_halt(g, err, "applying entries");
         return;
@@ -103,9 +97,64 @@ static void end_outage(struct group *g)
     group_apply(g);
 }
 
+/* Closing and opening take time that grows with the store. */
+struct reopening {
+    struct store_job job;
+    struct group *group;
+    struct store *store; /* the old one until the job has closed it, then the new one; or NULL */
+    struct kv *kv;       /* of the new one */
+    int err;
+    struct errmsg msg;
+};
+
+static void close_state(struct reopening *r)
+{
+    struct store *store = TAKE(r->store);
+    kv_close(TAKE(r->kv));
+    if (store)
+        store->ops->close(store);
+}
+
+static void reopen_work(struct store_job *j)
+{
+    struct reopening *r = container_of(j, struct reopening, job);
+    close_state(r);
+    r->err = group_open_store(r->group, r->group->dir, &r->store, &r->kv, &r->msg);
+}
+
+static void reopen_done(struct store_job *j)
+{
+    struct reopening *r = container_of(j, struct reopening, job);
+    struct group *g = r->group;
+    if (g->node->ending) {
+        close_state(r);
+    } else if (r->err == -ERR_NO_SPACE) {
+        replica_enter(g, PHASE_AWAITS_SPACE);
+    } else if (r->err < 0) {
+        damage_halt(g, r->err, r->msg.text);
+    } else {
+        r->store->short_of_room = space_is_short(g->node); /* so that new pages wait for a flush */
+        kv_close(TAKE(g->kv));
+        group_take_state(g, r->store, r->kv);
+        catch_up(g);
+    }
+    g_free(r);
+}
+
 void store_full_house(struct group *g)
 {
-    if (!group_is_full(g) || !space_for_flush(g->node) || checkpoint_busy(g))
+    struct store_maker *stores = g->node->env.stores;
+    if (!group_is_full(g) || g->phase == PHASE_REOPENING || !space_for_opening(g->node) ||
+        checkpoint_busy(g) || (g->flushing && !g->flush_done))
         return;
-    end_outage(g);
+    fall_silent(g); /* the state goes back behind the core, and WAITs lose their watches */
+    compact_reopened(g);
+    struct reopening *r = g_new(struct reopening, 1);
+    *r = (struct reopening){
+        .job = {.work = reopen_work, .done = reopen_done},
+        .group = g,
+        .store = group_detach_store(g),
+    };
+    replica_enter(g, PHASE_REOPENING);
+    stores->submit(stores, &r->job);
 }

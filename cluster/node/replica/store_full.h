@@ -10,8 +10,9 @@
  *   flush failed:  STORE_FULL: no write is taken, no flush is tried, and reads go on.
  *   batch failed:  AWAITS_SPACE: the replica falls silent as if its process had been stopped,
  *                  and waiting requests are told to ask another one. Its votes and log stay.
- *   room again:    the replica pauses, opens the store, applies what is missing, goes on, and
- *                  flushes. If the disk is full again, the next housekeeping tries once more.
+ *   room again:    the replica pauses while a job reopens the store (REOPENING). It then applies what
+ *                  is missing, goes on, and flushes. If the disk is full again, it awaits space once
+ *                  more, perhaps without a store.
  */
 #pragma once
 
@@ -19,5 +20,5 @@
 
 void store_full_flush_failed(struct group *g); /* or a checkpoint, which begins with one */
 void store_full_apply_failed(struct group *g);
-/* Each housekeeping: ends the outage if there is room. Not between collect and apply. */
+/* Each housekeeping: begins to end the outage if there is room. Not between collect and apply. */
 void store_full_house(struct group *g);

@@ -4,6 +4,9 @@
 #include "cluster/kv/kv.h"
 #include "cluster/node/command.h"
 #include "cluster/node/link/conn.h"
+#include "cluster/node/replica/group.h"
+#include "cluster/node/replica/store_full.h"
+#include "cluster/node/replica/table.h"
 #include "tests/unit/node/cluster.h"
 
 static struct cluster *start(struct test_client **ret, uint64_t *ret_me)
@@ -112,7 +115,73 @@ TEST(a_part_that_no_node_would_send_is_refused_on_a_full_disk_too)
     cluster_destroy(c);
 }
 
-T_MAIN(T(what_is_removed_from_a_full_disk_can_be_written_again_at_once),
+static struct {
+    int (*open)(struct store_maker *m, const char *dir, struct store **ret, struct errmsg *msg);
+    void (*submit)(struct store_maker *m, struct store_job *j);
+    struct store_job *job;
+} held;
+
+static void hold_job(struct store_maker *m, struct store_job *j)
+{
+    m->submit = held.submit;
+    held.job = j;
+}
+
+static int fail_open_once(struct store_maker *m, const char *dir, struct store **ret,
+                          struct errmsg *msg)
+{
+    m->open = held.open;
+    return -ERR_NO_SPACE;
+}
+
+TEST(a_full_store_is_reopened_by_a_job_and_again_if_that_finds_no_room)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(&k, &me);
+    struct group *g = node_group(c->nodes[0].node, 0);
+    struct store_maker *m = g->node->env.stores;
+    assert_int_equal(put(c, k, me, 1, "a"), 0);
+    const raft_index applied = g->applied;
+    held = (typeof(held)){m->open, m->submit};
+    m->open = fail_open_once;
+    m->submit = hold_job;
+    store_full_flush_failed(g);
+    store_full_house(g);
+    cluster_run(c, 3 * HOUSE_TICKS);
+    assert_null(g->store);
+    m->submit(m, held.job);
+    EVENTUALLY(c, !group_is_full(g));
+    assert_true(m->open == held.open && g->applied >= applied);
+    assert_int_equal(put(c, k, me, 2, "b"), 0);
+    cluster_destroy(c);
+}
+
+static int no_room(struct disk *d UNUSED, const char *path UNUSED, uint64_t *ret)
+{
+    *ret = 0;
+    return 0;
+}
+
+TEST(slices_of_ballast_go_only_when_needed_and_slowly_while_their_space_vanishes)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(&k, &me);
+    struct node *n = c->nodes[0].node;
+    const unsigned all = n->ballast.n_slices;
+    c->nodes[0].disk_ops.free_bytes = no_room;
+    cluster_run(c, 3 * HOUSE_TICKS);
+    assert_int_equal(n->ballast.n_slices, all);
+    store_full_flush_failed(node_group(n, 0));
+    cluster_run(c, 20 * HOUSE_TICKS);
+    assert_int_equal(n->ballast.n_slices, all - 4); /* after 1, 3, 7 and 15 */
+    cluster_destroy(c);
+}
+
+T_MAIN(T(a_full_store_is_reopened_by_a_job_and_again_if_that_finds_no_room),
+       T(slices_of_ballast_go_only_when_needed_and_slowly_while_their_space_vanishes),
+       T(what_is_removed_from_a_full_disk_can_be_written_again_at_once),
        T(on_a_full_disk_a_value_takes_the_place_of_one_of_its_size),
        T(what_is_written_again_on_a_full_disk_waits_for_a_flush_now_and_then),
        T(a_part_that_no_node_would_send_is_refused_on_a_full_disk_too))

@@ -166,7 +166,8 @@ TEST(a_store_takes_no_pages_from_its_copy_of_a_side_file)
     group_want_flush(g);
     EVENTUALLY(r.c, g->flushed == g->applied);
     replace_page_files_by_copies(g->dir);
-    T_OK_MSG(group_reopen(g, &msg), &msg);
+    group_close_state(g);
+    T_OK_MSG(group_open_state(g, &msg), &msg);
     put(&r);
     await_applied(&r, r.follower);
     assert_int_equal(taken(&r, r.follower), 0);

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/replica/ballast.h"
+#include "cluster/node/replica/space.h"
+
+#define SLICES_MAX 16 /* together as large as the file */
+#define DISK_PART  64 /* the slices take at most one part in so many of the disk */
+/* One housekeeping sees the space of a slice, and the next one whether that was enough. */
+#define PATIENCE_MIN 2
+
+/* Enough for a flush, and for what is written until then. */
+static uint64_t file_bytes(const struct node *n)
+{
+    return 2 * n->config.flush_log_bytes;
+}
+
+static uint64_t slice_bytes(const struct node *n)
+{
+    return MAX(file_bytes(n) / SLICES_MAX, 1);
+}
+
+static char *file_path(const struct node *n)
+{
+    return g_strdup_printf("%s/ballast", n->config.data_dir);
+}
+
+static char *slice_path(const struct node *n, unsigned i)
+{
+    return g_strdup_printf("%s/ballast.d/%u", n->config.data_dir, i);
+}
+
+/* 0: it is absent. */
+static uint64_t size_of(struct disk *d, const char *path)
+{
+    struct disk_stat st;
+    return d->ops->stat(d, path, &st) == 0 ? st.size : 0;
+}
+
+static bool allocate(struct disk *d, const char *path, uint64_t bytes)
+{
+    struct disk_file *f;
+    int err = d->ops->open(d, path, DISK_CREATE, &f);
+    if (err == 0) {
+        err = d->ops->allocate(f, bytes);
+        d->ops->close(f);
+    }
+    if (err < 0)
+        (void)d->ops->remove(d, path);
+    return err == 0;
+}
+
+static void give_up(struct node *n, const char *path)
+{
+    struct disk *d = n->env.disk;
+    if (d->ops->remove(d, path) == 0)
+        node_log(n, LOG_WARN, "disk-full: removed %s to free space", path);
+}
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+void ballast_house(struct node *n, uint64_t reserve)
+{
+    g_autofree char *path = file_path(n);
+    const uint64_t free = space_free(n);
+    if (free < n->config.flush_log_bytes && TAKE(n->ballast.has_file))
+        give_up(n, path);
+    else if (free != SPACE_UNKNOWN && free >= reserve + 2 * file_bytes(n) && !n->ballast.has_file)
+        n->ballast.has_file = allocate(n->env.disk, path, file_bytes(n));
+}
+
+/* --- the slices ------------------------------------------------------------------------------- */
+
+static void drop_slice(struct node *n)
+{
+    if (n->ballast.n_slices == 0)
+        return;
+    g_autofree char *path = slice_path(n, --n->ballast.n_slices);
+    give_up(n, path);
+}
+
+static bool take_slice(struct node *n)
+{
+    struct disk *d = n->env.disk;
+    g_autofree char *path = slice_path(n, n->ballast.n_slices), *dir = g_path_get_dirname(path);
+    if (d->ops->make_dir(d, dir) < 0 || !allocate(d, path, slice_bytes(n)))
+        return false;
+    n->ballast.n_slices++;
+    n->free_bytes -= slice_bytes(n);
+    return true;
+}
+
+static bool wants_slice(struct node *n)
+{
+    const unsigned has = n->ballast.n_slices;
+    return has < SLICES_MAX && n->free_bytes != SPACE_UNKNOWN && !space_refuses(n) &&
+           n->free_bytes >= 2 * file_bytes(n) && has < space_total(n) / DISK_PART / slice_bytes(n);
+}
+
+void ballast_house_slices(struct node *n, bool is_starved)
+{
+    struct ballast *b = &n->ballast;
+    if (!is_starved) {
+        b->patience = b->waited = 0;
+        while (wants_slice(n) && take_slice(n))
+            continue;
+        return;
+    }
+    if (b->n_slices == 0 || ++b->waited < b->patience)
+        return;
+    const bool has_vanished = n->free_bytes < b->free_before + slice_bytes(n) / 2;
+    b->patience = MAX(has_vanished ? 2 * b->patience : 0, PATIENCE_MIN);
+    b->waited = 0;
+    b->free_before = n->free_bytes;
+    drop_slice(n);
+}
+
+/* --- the start -------------------------------------------------------------------------------- */
+
+static bool has_slice(const struct node *n, unsigned i)
+{
+    g_autofree char *path = slice_path(n, i);
+    return size_of(n->env.disk, path) > 0;
+}
+
+void ballast_begin(struct node *n)
+{
+    g_autofree char *path = file_path(n);
+    const uint64_t size = size_of(n->env.disk, path), free = space_free(n);
+    while (n->ballast.n_slices < SLICES_MAX && has_slice(n, n->ballast.n_slices))
+        n->ballast.n_slices++;
+    if (free >= n->config.flush_log_bytes)
+        n->ballast.has_file = size >= file_bytes(n);
+    else if (size > 0)
+        give_up(n, path);
+    else if (free < slice_bytes(n))
+        drop_slice(n);
+}
