@@ -86,6 +86,8 @@ allow() { # FOLDER: sets $allowed
         *:fs/fuse/kcache/* | *:fs/fuse/relay/*) complain "$file may not include $included: it is private to its folder" ;;
         # Healing, commands and the planner all move replicas, and have to take turns.
         cluster/node/member/*:cluster/node/balance/balancer.h) ;;
+        # Healing and the planner read one table of the nodes' reports.
+        cluster/node/member/heal.c:cluster/node/balance/disk_reports.h) ;;
         # Links, replicas and members need each other, and know no part of a replica by name (part.h). The
         # parts know them, and those of txn/ and shard/ not each other.
         cluster/node/link/*:cluster/node/* | cluster/node/replica/*:cluster/node/* | cluster/node/member/*:cluster/node/*)

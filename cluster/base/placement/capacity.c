@@ -161,7 +161,7 @@ static bool rebuild_replica(const struct capacity *c, struct loads *l, unsigned 
         if (node_set_has(home, n->id) || placement_cost(&c->zones, home, lost, n->id) > 0)
             continue;
         possible = true;
-        if (l->nodes[i].bytes + replica->bytes + n->kept <= n->size)
+        if (replica->bytes < placement_space(n->size - MIN(l->nodes[i].bytes, n->size), n->kept))
             placement_add(&candidates, n->id, capacity_rank(c, l, i, replica->weight));
     }
     const uint32_t to = placement_choose(&candidates, &rest);

@@ -4,6 +4,11 @@
 #include <string.h>
 #include "cluster/base/search.h"
 
+uint64_t placement_kept(uint64_t disk_bytes)
+{
+    return disk_bytes / 100 * PLACEMENT_SPACE_KEPT;
+}
+
 uint64_t placement_space(uint64_t free, uint64_t kept)
 {
     return MAX(free - MIN(free, kept), free / 100);

@@ -15,6 +15,7 @@
 
 /* Percent of a disk that new replicas leave free, so that `health` does not warn of it. */
 #define PLACEMENT_SPACE_KEPT 10
+uint64_t placement_kept(uint64_t disk_bytes); /* the same in bytes */
 
 /* How many of these free bytes a move may take: all but `kept`; or a hundredth, so that a small cluster on
  * a crowded disk can still be changed. */

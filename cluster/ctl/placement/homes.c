@@ -69,7 +69,7 @@ void homes_weigh(const struct answers *a, struct capacity *b)
         if (total == 0 || k == b->n_nodes)
             continue;
         b->nodes[k].room = status_counter(r, "disk_room", CAPACITY_ROOM_ANY);
-        b->nodes[k].kept = total / 100 * PLACEMENT_SPACE_KEPT;
+        b->nodes[k].kept = placement_kept(total);
     }
     status_groups_make(&groups, nodes, n, AWAY_MS);
     for (unsigned i = 0; i < b->n_groups; i++) {

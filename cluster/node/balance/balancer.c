@@ -292,8 +292,6 @@ void balancer_weigh(const struct group *g0, struct capacity *v)
     struct loads l;
     disk_reports_capacity(g0, v, c);
     capacity_weigh(c, &l);
-    for (unsigned i = 0; i < v->n_nodes; i++)
-        v->nodes[i].size = disk_reports_node(g0, v->nodes[i].id).size;
     for (unsigned i = 0; i < v->n_groups; i++) {
         const unsigned k = capacity_group_index(c, v->groups[i].gid);
         v->groups[i].weight = k < c->n_groups ? l.groups[k].weight : 0;

@@ -32,5 +32,5 @@ bool balancer_owns_config(const struct group *g0);
 
 /* On any node: should it send HEAL_REPORTs? */
 bool balancer_wants_reports(const struct group *g0);
-/* Adds the sizes of nodes and the weights of groups, if placement is automatic and they are known. */
+/* Adds the weights of groups, if placement is automatic and they are known. */
 void balancer_weigh(const struct group *g0, struct capacity *v);

@@ -22,13 +22,20 @@
 struct disk_reports {
     struct reported_disk {
         struct capacity_node node;
-        uint64_t at;
+        uint64_t at, healing_at; /* of its last DISK_REPORT and HEAL_REPORT */
+        bool full;               /* not in `node`, because the planner does not go by it */
         int change; /* its reports are above node.size (1), or below it (-1) */
         uint64_t change_at;
         bool resizing; /* and that by a quarter or more */
         uint64_t bound_until,
             bound_size; /* node.too_large ends then, or when the disk outgrows this */
     } disks[NODES_MAX];
+    struct reported_group {
+        uint32_t gid;
+        raft_term term;
+        uint64_t bytes, at;
+        struct node_set voters, caught_up;
+    } groups[GROUPS_MAX];
     struct reported_shard {
         uint64_t bytes, at;
     } shards[SHARDS_MAX];
@@ -42,6 +49,16 @@ static bool is_recent(const struct node *n, uint64_t at)
 
 /* --- reports ---------------------------------------------------------------------------------- */
 
+/* NULL: this node does not lead group 0, so it keeps no reports. */
+static struct disk_reports *reports_of(struct group *g0)
+{
+    if (!g0->leading || !g0->kv)
+        return NULL;
+    if (!g0->disk_reports)
+        g0->disk_reports = g_new0(struct disk_reports, 1);
+    return g0->disk_reports;
+}
+
 /* The node's own slot, or else the oldest. */
 static struct reported_disk *slot_for(struct disk_reports *r, uint32_t id)
 {
@@ -49,7 +66,7 @@ static struct reported_disk *slot_for(struct disk_reports *r, uint32_t id)
     for (struct reported_disk *d = r->disks; d < r->disks + NODES_MAX; d++) {
         if (d->node.id == id)
             return d;
-        if (d->at < oldest->at)
+        if (MAX(d->at, d->healing_at) < MAX(oldest->at, oldest->healing_at))
             oldest = d;
     }
     *oldest = (struct reported_disk){.node.id = id};
@@ -74,15 +91,13 @@ static void take_size(const struct disk_reports *r, struct reported_disk *d, uin
 static void take_disk_report(struct group *g0, uint32_t from, const struct msg_disk_report *m)
 {
     const uint64_t now = g0->node->now;
-    if (!g0->leading || !g0->kv)
+    struct disk_reports *r = reports_of(g0);
+    if (!r)
         return;
-    if (!g0->disk_reports)
-        g0->disk_reports = g_new0(struct disk_reports, 1);
-    struct disk_reports *r = g0->disk_reports;
     struct reported_disk *d = slot_for(r, from);
     d->at = now;
     d->node.room = MIN(m->room, CAPACITY_BYTES_MAX);
-    d->node.kept = MIN(m->total, CAPACITY_BYTES_MAX) / 100 * PLACEMENT_SPACE_KEPT;
+    d->node.kept = placement_kept(MIN(m->total, CAPACITY_BYTES_MAX));
     take_size(r, d, MIN(m->size, CAPACITY_BYTES_MAX), now);
     if (now >= d->bound_until || d->node.size > d->bound_size)
         d->node.too_large = 0;
@@ -92,6 +107,41 @@ static void take_disk_report(struct group *g0, uint32_t from, const struct msg_d
         if (s->shard < config->n_shards && config->owner[s->shard] == s->gid)
             r->shards[s->shard] = (struct reported_shard){MIN(s->bytes, CAPACITY_BYTES_MAX), now};
     }
+}
+
+static void take_group_report(struct group *g0, const struct heal_led_group *m)
+{
+    struct disk_reports *r = g0->disk_reports;
+    struct reported_group *slot = &r->groups[0]; /* the group's own, or else the oldest */
+    for (unsigned i = 1; i < GROUPS_MAX && slot->gid != m->gid; i++)
+        if (r->groups[i].gid == m->gid || r->groups[i].at < slot->at)
+            slot = &r->groups[i];
+    if (slot->gid == m->gid && slot->term > m->term && is_recent(g0->node, slot->at))
+        return;
+    *slot = (struct reported_group){
+        .gid = m->gid, .at = g0->node->now, .term = m->term, .bytes = m->bytes};
+    for (uint32_t i = 0; i < m->n_voters; i++) {
+        slot->voters.ids[slot->voters.n++] = m->voters[i].node;
+        if (m->voters[i].caught_up)
+            slot->caught_up.ids[slot->caught_up.n++] = m->voters[i].node;
+    }
+}
+
+void disk_reports_take_healing(struct group *g0, uint32_t from, const struct msg_heal_report *m)
+{
+    struct disk_reports *r = reports_of(g0);
+    if (!r)
+        return;
+    struct reported_disk *d = slot_for(r, from);
+    d->healing_at = g0->node->now;
+    d->full = m->full != 0;
+    /* A node of level 6 sends no DISK_REPORT. It has taken what it keeps off `space` itself. */
+    if (!is_recent(g0->node, d->at)) {
+        d->node.room = MIN(m->space, CAPACITY_BYTES_MAX);
+        d->node.kept = 0;
+    }
+    for (uint32_t i = 0; i < m->n_groups; i++)
+        take_group_report(g0, &m->groups[i]);
 }
 
 int serve_disk_report(struct conn *c, uint64_t id, struct bytes body)
@@ -153,6 +203,31 @@ struct capacity_node disk_reports_node(const struct group *g0, uint32_t id)
         }
     }
     return node;
+}
+
+void disk_reports_fill_view(const struct group *g0, struct capacity *v)
+{
+    const struct disk_reports *r = g0->disk_reports;
+    if (!r)
+        return;
+    for (const struct reported_disk *d = r->disks; d < r->disks + NODES_MAX; d++) {
+        struct capacity_node *n = v->nodes + capacity_node_index(v, d->node.id);
+        if (n == v->nodes + v->n_nodes || !is_recent(g0->node, d->healing_at))
+            continue;
+        n->reported = true;
+        n->full = d->full;
+        n->size = d->node.size;
+        n->room = d->node.room;
+        n->kept = d->node.kept;
+    }
+    for (const struct reported_group *e = r->groups; e < r->groups + GROUPS_MAX; e++) {
+        struct capacity_group *g = v->groups + capacity_group_index(v, e->gid);
+        if (g == v->groups + v->n_groups || !is_recent(g0->node, e->at))
+            continue;
+        g->voters = e->voters;
+        g->caught_up = e->caught_up;
+        g->bytes = e->bytes;
+    }
 }
 
 static bool is_leaving(const struct group *g0, uint32_t id)

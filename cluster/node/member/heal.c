@@ -3,6 +3,7 @@
 #include "cluster/base/level.h"
 #include "cluster/base/search.h"
 #include "cluster/node/balance/balancer.h"
+#include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
@@ -20,28 +21,12 @@
 #define LOOK_TICKS     TICKS(200)
 #define DOWN_TIMEOUTS  2    /* election time-outs of silence after which a node is down */
 #define REPORTS_DUE_MS 2500 /* after they were asked for, all nodes that are up have reported */
-#define REPORT_OLD_MS  5000
 #define ZONES_DUE_MS   3000 /* nodes that start together publish their zones within this time */
 #define COUNT_STEPS    32   /* in which the time up to heal-after is logged */
 #define STEP_MAX_MS    10000
 /* Percent of a disk below which a node receives no more. The gap to PLACEMENT_SPACE_KEPT absorbs
  * errors in the estimated sizes. */
 #define SPACE_FULL 5
-
-struct node_report {
-    uint32_t node;
-    uint64_t at; /* tick; 0: a free slot */
-    uint64_t space;
-    bool full;
-};
-
-struct group_report {
-    uint32_t gid;
-    uint64_t at; /* tick; 0: a free slot */
-    raft_term term;
-    uint64_t bytes;
-    struct node_set voters, caught_up;
-};
 
 /* Of one leadership of group 0. */
 struct heal {
@@ -51,8 +36,6 @@ struct heal {
     raft_index proposed;          /* the newest entry of healing */
     unsigned n_zoned;             /* nodes that have a zone */
     uint64_t zoned_at;            /* tick at which that number changed */
-    struct node_report nodes[NODES_MAX];
-    struct group_report groups[GROUPS_MAX];
 };
 
 struct heal_figures heal_figures(const struct group *g0)
@@ -77,49 +60,12 @@ static bool wants_reports(const struct group *g0)
 
 /* --- reports ---------------------------------------------------------------------------------- */
 
-static bool is_fresh(const struct node *n, uint64_t at)
-{
-    return at > 0 && n->now - at <= TICKS(REPORT_OLD_MS);
-}
-
-static void take_group_report(struct group *g0, const struct heal_led_group *m)
-{
-    struct heal *h = g0->heal;
-    struct group_report *slot = &h->groups[0]; /* the group's own, or else the oldest */
-    for (unsigned i = 1; i < GROUPS_MAX && slot->gid != m->gid; i++)
-        if (h->groups[i].gid == m->gid || h->groups[i].at < slot->at)
-            slot = &h->groups[i];
-    if (slot->gid == m->gid && slot->term > m->term && is_fresh(g0->node, slot->at))
-        return;
-    *slot = (struct group_report){
-        .gid = m->gid, .at = g0->node->now, .term = m->term, .bytes = m->bytes};
-    for (uint32_t i = 0; i < m->n_voters; i++) {
-        slot->voters.ids[slot->voters.n++] = m->voters[i].node;
-        if (m->voters[i].caught_up)
-            slot->caught_up.ids[slot->caught_up.n++] = m->voters[i].node;
-    }
-}
-
-static void take_report(struct group *g0, uint32_t from, const struct msg_heal_report *m)
-{
-    struct heal *h = g0->heal;
-    if (!h)
-        return;
-    struct node_report *slot = &h->nodes[0]; /* the node's own, or else the oldest */
-    for (unsigned i = 1; i < NODES_MAX && slot->node != from; i++)
-        if (h->nodes[i].node == from || h->nodes[i].at < slot->at)
-            slot = &h->nodes[i];
-    *slot = (struct node_report){from, g0->node->now, m->space, m->full != 0};
-    for (uint32_t i = 0; i < m->n_groups; i++)
-        take_group_report(g0, &m->groups[i]);
-}
-
 int serve_heal_report(struct conn *c, uint64_t id, struct bytes body)
 {
     struct msg_heal_report m;
     if (dec_heal_report(body, &c->node->scratch, &m) < 0)
         return MALFORMED;
-    take_report(node_group(c->node, 0), c->peer->id, &m);
+    disk_reports_take_healing(node_group(c->node, 0), c->peer->id, &m);
     return 0;
 }
 
@@ -154,10 +100,10 @@ static struct heal_led_group describe_group(const struct group *g, struct arena 
 
 static void describe_node(struct node *n, struct arena *a, struct msg_heal_report *ret)
 {
-    uint64_t space = space_room(n), percent = space_total(n) / 100;
+    const uint64_t room = space_room(n), total = space_total(n);
     *ret = (struct msg_heal_report){
-        .space = space - MIN(space, PLACEMENT_SPACE_KEPT * percent),
-        .full = space_refuses(n) || space <= SPACE_FULL * percent,
+        .space = placement_space(room, placement_kept(total)),
+        .full = space_refuses(n) || room <= total / 100 * SPACE_FULL,
         .groups = arena_array(a, n->groups->len, sizeof(*ret->groups)),
     };
     for (guint i = 0; i < n->groups->len; i++) {
@@ -177,7 +123,7 @@ static void heal_house(struct group *g)
     describe_node(n, &a, &m);
     const struct peer *leader = peer_find(n, g->leader);
     if (g->leader == n->config.id) {
-        take_report(g, n->config.id, &m);
+        disk_reports_take_healing(g, n->config.id, &m);
     } else if (leader && leader->link && leader->link->level >= LEVEL_6) {
         enc_reset(&n->out);
         FRAME(&n->out, heal_report, 0, &m);
@@ -209,32 +155,6 @@ static void view_member(const struct group *g0, uint32_t id, const struct raft_p
         .up = !p || is_up(g0->node, p),
         .drained = drain_has(g0->node, id),
     };
-    for (unsigned i = 0; g0->heal && i < NODES_MAX; i++) {
-        const struct node_report *r = &g0->heal->nodes[i];
-        if (r->node != id || !is_fresh(g0->node, r->at))
-            continue;
-        ret->reported = true;
-        ret->full = r->full;
-        ret->room = r->space; /* the node has taken off what it keeps, so `kept` stays 0 */
-    }
-}
-
-static void view_group(const struct group *g0, const struct kv_group *row,
-                       struct capacity_group *ret)
-{
-    *ret = (struct capacity_group){
-        .gid = row->gid,
-        .home = node_set_of(row->home, row->n_home),
-        .held = node_set_of(row->held, row->n_held),
-    };
-    for (unsigned i = 0; g0->heal && i < GROUPS_MAX; i++) {
-        const struct group_report *r = &g0->heal->groups[i];
-        if (r->gid != row->gid || !is_fresh(g0->node, r->at))
-            continue;
-        ret->voters = r->voters;
-        ret->caught_up = r->caught_up;
-        ret->bytes = r->bytes;
-    }
 }
 
 void heal_view_cluster(const struct group *g0, struct capacity *ret)
@@ -253,7 +173,12 @@ void heal_view_cluster(const struct group *g0, struct capacity *ret)
     }
     for (unsigned i = 0; i < n_rows; i++)
         if (!replicas_is_gone(n, &rows[i]))
-            view_group(g0, &rows[i], &ret->groups[ret->n_groups++]);
+            ret->groups[ret->n_groups++] = (struct capacity_group){
+                .gid = rows[i].gid,
+                .home = node_set_of(rows[i].home, rows[i].n_home),
+                .held = node_set_of(rows[i].held, rows[i].n_held),
+            };
+    disk_reports_fill_view(g0, ret);
     zone_list(n, &ret->zones);
 }
 
