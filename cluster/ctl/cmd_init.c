@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/identity.h"
+#include "cluster/base/placement/placement.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/private_store.h"
 #include "cluster/setup/machine.h"
+#include "cluster/survey/zone_list.h"
 
 struct init_options {
     char **nodes, **zones;
@@ -50,6 +52,14 @@ static bool print_copies(const struct cluster_init *o, const char *dir)
     return true;
 }
 
+static void print_zones(const struct zones *zones)
+{
+    g_autoptr(GString) text = g_string_new(zones->n > 0 ? "Copies are spread over the " : "");
+    zone_list_text(zones, text);
+    zone_list_warnings(zones, text);
+    (void)fputs(text->str, stdout);
+}
+
 static void print_next_steps(const struct cluster_init *o)
 {
     g_autofree char *dir = realpath(o->dir, NULL);
@@ -59,6 +69,7 @@ static void print_next_steps(const struct cluster_init *o)
         printf(" It will share its data among %u %s; group 0 records where it is.", o->groups,
                o->groups == 1 ? "group" : "groups");
     printf("\n");
+    print_zones(o->zones);
     bool spread = print_copies(o, dir);
     printf("Start its nodes%s:\n\n", spread ? ", each on its machine" : "");
     for (unsigned i = 0; i < n; i++)
@@ -121,6 +132,22 @@ static int parse_zone(const char *text, struct zones *zones)
     return CTL_OK;
 }
 
+/* Does a node without a zone share its host, where there are enough hosts to keep all copies apart? Not
+ * if --zone has divided a host: then hosts are not machines here. */
+static bool needs_machine_zones(const struct zones *z)
+{
+    bool shares = false;
+    for (const uint32_t *a = z->located; a < z->located + z->n_located; a++)
+        for (const uint32_t *b = z->located; b < a; b++) {
+            if (!zones_same_host(z, *a, *b) || zones_shared(z, *a, b, 1) > 0)
+                continue;
+            if (zones_name(z, *a) && zones_name(z, *b))
+                return false;
+            shares = true;
+        }
+    return shares && zones_count_hosts(z) >= PLACEMENT_REPLICAS;
+}
+
 /* A node without a zone gets that of the other nodes of its machine, or one named after the host. */
 static int add_machine_zones(const struct node_list *list, struct zones *zones)
 {
@@ -137,8 +164,9 @@ static int add_machine_zones(const struct node_list *list, struct zones *zones)
                     n->id, zone, other);
             zone = other ? other : zone;
         }
-        g_autofree char *name = zone ? g_strdup(zone) : machine_zone(n->address);
-        zones_add(zones, n->id, bytes_str(name));
+        char host[ZONE_NAME_MAX + 1];
+        zone_of_host(n->address, host);
+        zones_add(zones, n->id, bytes_str(zone ? zone : host));
     }
     return CTL_OK;
 }
@@ -155,7 +183,9 @@ static int run_init(const struct init_options *in, struct node_list *list, const
         if (machine_parse(*at, list, &msg) < 0)
             return ctl_usage("init: %s", msg.text);
     o.n_nodes = list->n;
-    if (has_disks(&o) && add_machine_zones(list, &zones) != CTL_OK)
+    for (unsigned i = 0; i < list->n; i++)
+        zones_locate(&zones, list->nodes[i].id, list->nodes[i].address);
+    if ((has_disks(&o) || needs_machine_zones(&zones)) && add_machine_zones(list, &zones) != CTL_OK)
         return CTL_USAGE;
     if (check_nodes(in, o.n_nodes > 0) != CTL_OK || check_shards(in) != CTL_OK)
         return CTL_USAGE;

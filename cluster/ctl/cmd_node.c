@@ -236,6 +236,18 @@ static void tell_rebalance(struct node_cmd *c)
     homes_hint(c->client, c->deadline_ns);
 }
 
+/* Has an earlier call added all nodes? Their files are never rewritten, so their zone is decided. */
+static bool were_added(const struct node_cmd *c, const struct homes *now)
+{
+    for (unsigned i = 0; i < c->added.n; i++) {
+        const uint32_t id = c->added.nodes[i].id;
+        g_autofree char *conf = g_strdup_printf("%s/n%u.conf", c->dir, id);
+        if (member_roles(&now->members.reply, id) == 0 || !g_file_test(conf, G_FILE_TEST_EXISTS))
+            return false;
+    }
+    return true;
+}
+
 /* Makes the nodes learners and writes their files. What can be refused here is refused first. */
 static int add_learners(struct node_cmd *c, const struct homes *now)
 {
@@ -248,7 +260,9 @@ static int add_learners(struct node_cmd *c, const struct homes *now)
         if (cluster_add_check(&o, &msg) < 0)
             return ctl_error("node add n%u: %s", o.node.id, msg.text);
     }
-    if (!c->zone && newcomer_zone(now, &all->nodes[0], c->leaving, &c->zone, &msg) < 0)
+    if (were_added(c, now))
+        c->zone = c->zone ? c->zone : recorded_zone(now, all->nodes[0].id);
+    else if (newcomer_zone(now, &all->nodes[0], c->leaving, &c->zone, &msg) < 0)
         return ctl_error("node add n%u: %s", all->nodes[0].id, msg.text);
     if (all->nodes[0].disk)
         o.machine_nodes = newcomer_machine_nodes(now, all, c->leaving);
@@ -259,12 +273,16 @@ static int add_learners(struct node_cmd *c, const struct homes *now)
         if (status == CTL_OK)
             status = add_files(c, &one, &now->members);
     }
+    if (status == CTL_OK && c->leaving == 0) /* `node replace` warns once the old node is gone */
+        homes_warn_of_machines(c->client);
     return status;
 }
 
 static void tell_start(const struct node_cmd *c, const struct cluster_init_node *node)
 {
     printf("n%u is added as a learner. ", node->id);
+    if (c->zone)
+        printf("It is in zone %s. ", c->zone);
     if (node->disk && !machine_is_here(node->address)) {
         g_autoptr(GString) commands = g_string_new(NULL);
         machine_copy_commands(c->dir, node, commands);
@@ -457,6 +475,8 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
         status = replace_remove_first(c, old, node, &now);
     else
         status = replace_add_first(c, old, node, &now.members);
+    if (status == CTL_OK)
+        homes_warn_of_machines(c->client);
     homes_finish(&now);
     return status;
 }
@@ -493,6 +513,7 @@ static int node_address(struct node_cmd *c, const struct cluster_init_node *node
         printf("\nand with %s, which has the new address.\n", conf);
     else
         printf(";\n`listen` in its n%u.conf must match the new address.\n", node->id);
+    homes_warn_of_machines(c->client);
     return CTL_OK;
 }
 

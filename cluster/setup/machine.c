@@ -50,18 +50,6 @@ bool machine_is_here(const char *address)
            g_ascii_strcasecmp(a.host, g_get_host_name()) == 0 || is_own_address(a.host);
 }
 
-char *machine_zone(const char *address)
-{
-    enum { HASH_DIGITS = 8 };
-    const struct addr a = tcp_address(address);
-    g_autofree char *name = g_ascii_strdown(a.host[0] ? a.host : "localhost", -1);
-    g_strcanon(name, G_CSET_a_2_z G_CSET_DIGITS "._", '-');
-    if (strlen(name) <= ZONE_NAME_MAX)
-        return TAKE(name);
-    g_autofree char *hash = g_compute_checksum_for_string(G_CHECKSUM_SHA256, name, -1);
-    return g_strdup_printf("%.*s-%.*s", ZONE_NAME_MAX - HASH_DIGITS - 1, name, HASH_DIGITS, hash);
-}
-
 /* --- lists of disks --------------------------------------------------------------------------- */
 
 static int append_node(struct node_list *list, struct cluster_init_node node, struct errmsg *msg)

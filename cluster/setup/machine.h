@@ -23,8 +23,6 @@ NODISCARD int machine_parse(const char *text, struct node_list *list, struct err
 bool machine_is_same(const char *a, const char *b);
 /* The host is an address of this machine, or its name. Nothing is looked up. */
 bool machine_is_here(const char *address);
-/* A valid zone name that is made from the host; g_free it. */
-char *machine_zone(const char *address);
 
 /* Where the node's data directory is created: on its disk if that is here, or else in the cluster's
  * directory `dir`, from where it has to be copied. g_free it. */

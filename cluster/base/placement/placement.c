@@ -119,6 +119,21 @@ uint32_t placement_decisive(const struct zones *z, const struct node_set *voters
     return found;
 }
 
+static unsigned pairs_sharing_a_zone(const struct zones *z, const struct node_set *members)
+{
+    unsigned pairs = 0;
+    for (unsigned i = 0; i < members->n; i++)
+        pairs += zones_shared(z, members->ids[i], members->ids, i);
+    return pairs;
+}
+
+bool placement_crowds_zone(const struct zones *z, unsigned n_zones, const struct node_set *before,
+                           const struct node_set *after)
+{
+    return n_zones >= PLACEMENT_REPLICAS && placement_decisive(z, after) != 0 &&
+           pairs_sharing_a_zone(z, after) > pairs_sharing_a_zone(z, before);
+}
+
 static bool promotion_is_enough(const struct zones *z, const struct node_set *voters, uint32_t node)
 {
     if (voters->n == VOTERS_MAX)

@@ -56,6 +56,10 @@ int placement_cost(const struct zones *z, const struct node_set *members, uint32
 /* A voter whose zone has half of the votes or more, so that the others are no majority without that
  * zone; 0: there is none. Of several, the one with the highest id. */
 uint32_t placement_decisive(const struct zones *z, const struct node_set *voters);
+/* Does the change put more of a group's members together, so that it cannot do without one zone,
+ * although the cluster's n_zones would be enough to avoid that? */
+bool placement_crowds_zone(const struct zones *z, unsigned n_zones, const struct node_set *before,
+                           const struct node_set *after);
 /* The next step towards voters of group 0 that can do without any one zone: a promotion (*ret_from 0) if
  * that is enough, else a swap, else a demotion (*ret_to 0), which leaves three voters or more. False:
  * none is needed; or the candidates are in fewer than three zones, or lack one of the voters. */

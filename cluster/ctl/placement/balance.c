@@ -59,6 +59,33 @@ char *balance_space_text(const struct capacity *b, uint32_t gid, uint32_t node)
                            size_text(placement_space(b->nodes[i].room, b->nodes[i].kept), usable));
 }
 
+/* The host counts only for a node without a zone, and not in a trial on one host. */
+static bool may_fail_together(const struct zones *z, uint32_t a, uint32_t b)
+{
+    if (zones_name(z, a) && zones_name(z, b))
+        return g_str_equal(zones_name(z, a), zones_name(z, b));
+    return zones_same_host(z, a, b) && zones_count_hosts(z) > 1;
+}
+
+char *balance_crowding_text(const struct zones *z, const struct node_set *before,
+                            const struct capacity_group *after)
+{
+    const struct node_set *home = &after->home;
+    for (const uint32_t *to = home->ids; to < home->ids + home->n; to++) {
+        struct node_set crowd = {0};
+        for (unsigned i = 0; i < home->n; i++)
+            if (may_fail_together(z, *to, home->ids[i]))
+                crowd.ids[crowd.n++] = home->ids[i];
+        if (node_set_has(before, *to) || crowd.n < 2 || 2 * crowd.n < home->n)
+            continue;
+        const char *zone = zones_count(z, crowd.ids, crowd.n) == 1 ? zones_name(z, *to) : NULL;
+        g_autofree char *nodes = nodes_text(crowd.ids, crowd.n, ", ");
+        return g_strdup_printf("group %" PRIu32 " gets %u of its %u copies %s%s (%s), and stops if that fails",
+                               after->gid, crowd.n, home->n, zone ? "in zone " : "on one machine", zone ? zone : "", nodes);
+    }
+    return NULL;
+}
+
 /* --- more groups ------------------------------------------------------------------------------ */
 
 static bool has_joined(const struct msg_config_reply *config, uint32_t gid)

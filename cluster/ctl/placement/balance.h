@@ -23,6 +23,10 @@ void balance_begin(struct capacity *b, const struct msg_members_reply *members,
 void balance_fill_only(struct capacity *b, uint32_t node);
 /* "n4 lacks the space for a replica of group 2: ..."; g_free it. */
 char *balance_space_text(const struct capacity *b, uint32_t gid, uint32_t node);
+/* "group 2 gets 2 of its 3 copies in zone a ..."; g_free it. NULL unless a node that is new in the home
+ * may fail together with other members, and these are half of it or more. */
+char *balance_crowding_text(const struct zones *z, const struct node_set *before,
+                            const struct capacity_group *after);
 
 /* If fewer groups have joined than there are nodes, some node leads none: appends a line that says
  * what to run. Before any group has joined it appends nothing, for all data in group 0 may be what

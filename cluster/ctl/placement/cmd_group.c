@@ -86,6 +86,7 @@ static int group_make(struct group_cmd *c, uint32_t gid)
     }
     if (!is_known(c, gid) && c->all.n_groups < GROUPS_MAX)
         c->all.groups[c->all.n_groups++] = *h;
+    homes_warn_of_crowding(&c->all.zones, &(struct node_set){0}, h);
     c->n_made++;
     return CTL_OK;
 }

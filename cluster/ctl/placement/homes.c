@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/ctl/ctl.h"
 #include "cluster/survey/balance_status.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/places.h"
@@ -23,6 +24,7 @@ int homes_look(struct client *c, struct homes *h, struct errmsg *msg)
     int err = members_ask(c, clock_deadline(TELL_MS), &h->members, msg);
     if (err < 0)
         return err;
+    h->level = client_level(c);
     arena_reset(&h->arena);
     h->records = (struct msg_record_list_reply){0};
     err = places_ask(c, h->members.reply.leader, TELL_MS, &h->arena, &h->groups, msg);
@@ -41,10 +43,36 @@ bool homes_are_automatic(const struct homes *h)
     return mode && bytes_eq(mode->value, bytes_str(BALANCE_AUTO));
 }
 
+void homes_zones(const struct homes *h, struct zones *ret)
+{
+    zone_list_make(&h->members.reply, &h->records, h->level, ret);
+}
+
+void homes_warn_of_crowding(const struct zones *z, const struct node_set *before,
+                            const struct capacity_group *after)
+{
+    g_autofree char *text = balance_crowding_text(z, before, after);
+    if (text)
+        (void)ctl_error("warning: %s", text);
+}
+
+void homes_warn_of_machines(struct client *c)
+{
+    struct homes now CLEANUP(homes_finish) = {0};
+    g_autoptr(GString) text = g_string_new(NULL);
+    struct zones zones;
+    struct errmsg msg;
+    if (homes_look(c, &now, &msg) < 0)
+        return;
+    homes_zones(&now, &zones);
+    zone_list_warnings(&zones, text);
+    (void)fputs(text->str, stdout);
+}
+
 void homes_balance(const struct homes *h, struct capacity *ret)
 {
     balance_begin(ret, &h->members.reply, &h->groups);
-    zone_list_make(&h->members.reply, &h->records, &ret->zones);
+    homes_zones(h, &ret->zones);
 }
 
 static void weigh_group(const struct group_view *v, struct capacity_group *h, struct capacity *b)

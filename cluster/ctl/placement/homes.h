@@ -14,6 +14,7 @@ struct homes {
     struct members members;
     struct msg_groups_reply groups;
     struct msg_record_list_reply records;
+    unsigned level; /* the cluster's feature level */
     struct arena arena; /* of groups and records */
 };
 
@@ -25,6 +26,12 @@ static inline UNUSED void homes_finish_p(struct homes *h)
     homes_finish(h);
 }
 bool homes_are_automatic(const struct homes *h); /* the planner places the data */
+void homes_zones(const struct homes *h, struct zones *ret);
+/* Warns on standard error if a group's new home has a balance_crowding_text. */
+void homes_warn_of_crowding(const struct zones *z, const struct node_set *before,
+                            const struct capacity_group *after);
+/* Prints the zone_list_warnings of the cluster, if it answers. */
+void homes_warn_of_machines(struct client *c);
 /* The nodes, their zones and the groups, to plan with. */
 void homes_balance(const struct homes *h, struct capacity *ret);
 /* Adds the sizes of the replicas and the nodes' free space to a plan. */

@@ -83,6 +83,7 @@ static void rebalance_plan(struct rebalance *b)
             if (g_array_index(b->moves, struct balance_move, k).gid == before.groups[i].gid) {
                 b->groups[b->n_groups++] =
                     (struct rehome){.was = before.groups[i], .to = b->plan.groups[i]};
+ homes_warn_of_crowding(&b->plan.zones, &before.groups[i].home, &b->plan.groups[i]);
                 break;
             }
 }

@@ -125,6 +125,22 @@ static void name_skipped_nodes(const struct capacity *now, const struct capacity
     }
 }
 
+static void name_crowded_groups(const struct run *r)
+{
+    static const struct node_set none = {0};
+    const struct capacity *planned = &r->status->planned;
+    struct homes now CLEANUP(homes_finish) = {0};
+    struct zones zones = planned->zones;
+    struct errmsg msg;
+    if (homes_look(r->client, &now, &msg) == 0) /* the planner's model lacks the hosts */
+        homes_zones(&now, &zones);
+    for (unsigned i = 0; i < planned->n_groups; i++) {
+        const struct capacity_group *old =
+            capacity_group_of(&r->status->now, planned->groups[i].gid);
+        homes_warn_of_crowding(&zones, old ? &old->home : &none, &planned->groups[i]);
+    }
+}
+
 static void print_moved(const struct progress *p, uint64_t ms)
 {
     if (p->moving > 0)
@@ -250,6 +266,7 @@ static int run_planner(struct run *r, struct json *j)
     r->began_ns = clock_mono_ns();
     if (!r->o->json)
         print_plan(&r->before, &r->status->planned);
+    name_crowded_groups(r);
     name_skipped_nodes(&r->before, &r->status->planned);
     if (r->o->dry_run) {
         tell_outcome(r, REHOME_PLANNED, j);

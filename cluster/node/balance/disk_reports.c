@@ -24,7 +24,7 @@ struct disk_reports {
         struct capacity_node node;
         uint64_t at, healing_at; /* of its last DISK_REPORT and HEAL_REPORT */
         bool full;               /* not in `node`, because the planner does not go by it */
-        int change; /* its reports are above node.size (1), or below it (-1) */
+        int change;              /* its reports are above node.size (1), or below it (-1) */
         uint64_t change_at;
         bool resizing; /* and that by a quarter or more */
         uint64_t bound_until,

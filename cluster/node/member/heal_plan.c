@@ -87,6 +87,15 @@ static bool is_needed(const struct plan *p, const struct capacity_node *m, bool 
     return m->voter;
 }
 
+/* The host alone does not tell, because NAT gives several machines one address. */
+static bool is_one_machine(const struct zones *z, const uint32_t *nodes, unsigned n)
+{
+    for (unsigned i = 1; i < n; i++)
+        if (!zones_same_host(z, nodes[0], nodes[i]))
+            return false;
+    return zones_count(z, nodes, n) == 1;
+}
+
 static enum heal_pause pause_of(const struct plan *p)
 {
     const struct capacity *v = p->view;
@@ -98,11 +107,12 @@ static enum heal_pause pause_of(const struct plan *p)
         else if (is_needed(p, &v->nodes[i], false))
             down[n_down++] = v->nodes[i].id;
     }
-    if (n_down == 0)
+    if (n_down == 0 || (is_one_machine(&v->zones, down, n_down) &&
+                        zones_count(&v->zones, up, n_up) >= PLACEMENT_REPLICAS))
         return HEAL_NOT_PAUSED;
     bool whole_zone = zones_name(&v->zones, down[0]) && zones_count(&v->zones, down, n_down) == 1 &&
                       zones_shared(&v->zones, down[0], up, n_up) == 0;
-    if (whole_zone && (n_down > 1 || zones_count(&v->zones, up, n_up) < PLACEMENT_REPLICAS))
+    if (whole_zone)
         return HEAL_PAUSED_ZONE;
     return n_down > 1 ? HEAL_PAUSED_NODES : HEAL_NOT_PAUSED;
 }
@@ -275,28 +285,21 @@ static unsigned zone_count(const struct capacity *v)
     return zones_count(&v->zones, all, v->n_nodes);
 }
 
-/* Would the group come to depend on one zone, in a cluster that has enough of them? */
-static bool crowds_zone(const struct capacity *v, const struct node_set *home, uint32_t from,
-                        uint32_t to)
-{
-    const struct node_set next = node_set_replace(home, from, to);
-    return placement_cost(&v->zones, home, from, to) > 0 &&
-           placement_decisive(&v->zones, &next) != 0 && zone_count(v) >= PLACEMENT_REPLICAS;
-}
-
 /* The node to take the place of `from` in the group's home; 0: there is none, for *ret_why. */
 static uint32_t choose_target(const struct capacity *v, const struct capacity_group *g,
                               uint32_t from, enum heal_status *ret_why)
 {
     const struct node_set rest = node_set_replace(&g->home, from, 0);
     struct placement candidates = {.zones = &v->zones};
+    const unsigned n_zones = zone_count(v);
     struct loads loads;
     capacity_weigh(v, &loads);
     *ret_why = HEAL_NO_NODE;
     for (unsigned i = 0; i < v->n_nodes; i++) {
         const struct capacity_node *m = &v->nodes[i];
+        const struct node_set next = node_set_replace(&g->home, from, m->id);
         if (!is_usable(m) || !m->reported || node_set_has(&g->home, m->id) ||
-            crowds_zone(v, &g->home, from, m->id))
+            placement_crowds_zone(&v->zones, n_zones, &g->home, &next))
             continue;
         *ret_why = HEAL_NO_SPACE;
         if (has_space(v, m, g))

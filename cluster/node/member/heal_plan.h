@@ -5,8 +5,8 @@
  * The rules:
  *   - A node is *due* once it has been down for heal-after. A drained node never is.
  *   - While several nodes or a whole zone are down, healing is paused: no time is counted and
- *     nothing is begun. A node that no group counts on any more is not among these. A zone's last
- *     node pauses healing only if fewer than PLACEMENT_REPLICAS zones are left.
+ *     nothing is begun. A node that no group counts on any more is not among these. But one machine,
+ *     which is the nodes with the same zone and host, is healed if PLACEMENT_REPLICAS zones are up.
  *   - In a group's home a due node is replaced by one that is up, not drained and has the space
  *     (placement.h). A home keeps its size, and a group gets one new replica at a time. With three
  *     zones or more, it waits rather than give one zone half of its replicas.

@@ -48,10 +48,12 @@ void zone_house(struct node *n)
 
 void zone_list(struct node *n, struct zones *ret)
 {
-    ret->n = 0;
+    ret->n = ret->n_located = 0;
     for (unsigned i = 0; i <= n->n_peers; i++) {
         const char *address;
         uint32_t id = peer_nth(n, i, &address);
         zones_add(ret, id, recorded_zone(node_group(n, 0), id));
+        zones_locate(ret, id, address);
     }
+    zones_join_hosts(ret, node_level(n));
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health/health_zones.h"
 
+#include "cluster/base/level.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/unready.h"
@@ -16,7 +17,7 @@ static bool list_zones(const struct health_view *v, struct zones *zones)
     for (uint32_t i = 0; i < v->members->n_members && n < NODES_MAX; i++)
         if (v->members->members[i].roles != 0)
             all[n++] = v->members->members[i].node;
-    zone_list_make(v->members, v->records, zones);
+    zone_list_make(v->members, v->records, v->level->level, zones);
     return zones->n > 0 && zones_count(zones, all, n) >= PLACEMENT_REPLICAS;
 }
 
@@ -100,6 +101,18 @@ static void judge_replicas(const struct health_view *v, const struct zones *zone
                  groups, hit.n == 1 ? "s" : "", zone);
 }
 
+/* This is only a notice, because an address does not prove that nodes are on one machine. */
+static void note_split_hosts(const struct zones *zones, GArray *rest)
+{
+    if (zones_count_hosts(zones) < PLACEMENT_REPLICAS)
+        return;
+    for (unsigned i = 0; i < zones->n_located; i++) {
+        g_autofree char *text = zone_list_split_host(zones, i, false);
+        if (text)
+            findings_add(rest, HEALTH_WELL, "shared-host", 0, "%s", text);
+    }
+}
+
 void health_zones(const struct health_view *v, GArray *first, GArray *rest)
 {
     struct zones zones;
@@ -108,7 +121,10 @@ void health_zones(const struct health_view *v, GArray *first, GArray *rest)
             replica_own_state(&v->nodes[i], 0) == REPLICA_READY)
             findings_add(first, HEALTH_DEGRADED, "zone-pending", v->nodes[i].node,
                          "n%u is about to record its zone", v->nodes[i].node);
-    if (!list_zones(v, &zones))
+    const bool enough = list_zones(v, &zones);
+    if (v->members->leader != 0 && v->level->level >= LEVEL_6) /* or the zones are unknown */
+        note_split_hosts(&zones, rest);
+    if (!enough)
         return;
     judge_votes(v, &zones, first, rest);
     for (unsigned i = 0; i < zones.n; i++)

@@ -121,6 +121,31 @@ TEST(nothing_is_healed_below_level_6)
     cluster_destroy(c);
 }
 
+TEST(nodes_that_send_no_disk_reports_are_healed)
+{
+    struct cluster *c =
+        with_data(&(struct cluster_options){.n = 4, .heal_after_s = AFTER_S, .level_max = LEVEL_6});
+    cluster_kill(c, 1);
+    EVENTUALLY(c, conf_is(c, 1, "234"));
+    cluster_destroy(c);
+}
+
+static int large_disk(struct disk *d, const char *path, uint64_t *ret)
+{
+    *ret = GIB(100);
+    return 0;
+}
+
+TEST(a_small_replica_is_rebuilt_on_a_disk_with_less_than_a_tenth_free)
+{
+    struct cluster *c = with_data(
+        &(struct cluster_options){.n = 4, .heal_after_s = AFTER_S, .disk_bytes[3] = GIB(8)});
+    c->nodes[3].disk_ops.total_bytes = large_disk;
+    cluster_kill(c, 1);
+    EVENTUALLY(c, conf_is(c, 1, "234"));
+    cluster_destroy(c);
+}
+
 TEST(a_drained_node_is_left_alone)
 {
     struct cluster *c = healing(5);
@@ -246,6 +271,19 @@ TEST(a_nodes_zone_follows_its_configuration_and_is_known_while_it_is_down)
     cluster_destroy(c);
 }
 
+/* The host of all nodes here is "node". */
+TEST(a_node_without_a_zone_joins_that_of_its_host_from_level_8_on)
+{
+    for (unsigned level = LEVEL_7; level <= LEVEL_8; level++) {
+        struct cluster *c = cluster_create(
+            &(struct cluster_options){.n = 3, .zones = {"node", "b"}, .level_max = level});
+        EVENTUALLY(c, node_level(c->nodes[1].node) == level && zone_is(c, 1, "node") &&
+                          zone_is(c, 2, "b"));
+        assert_true(zone_is(c, 3, level == LEVEL_8 ? "node" : NULL));
+        cluster_destroy(c);
+    }
+}
+
 TEST(a_new_cluster_spreads_its_groups_over_the_zones_even_if_a_node_starts_late)
 {
     struct cluster *c = cluster_create(
@@ -293,7 +331,10 @@ TEST(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes),
+T_MAIN(T(a_node_without_a_zone_joins_that_of_its_host_from_level_8_on),
+       T(nodes_that_send_no_disk_reports_are_healed),
+       T(a_small_replica_is_rebuilt_on_a_disk_with_less_than_a_tenth_free),
+       T(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes),
        T(a_node_that_joins_can_learn_the_address_of_a_demoted_first_member),
        T(a_dead_nodes_replica_is_rebuilt_so_that_another_node_may_fail),
        T(a_healed_node_that_returns_votes_again_and_deletes_its_replica),

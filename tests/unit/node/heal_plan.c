@@ -238,6 +238,36 @@ TEST(a_node_that_is_a_zone_by_itself_is_healed_if_three_zones_are_left)
     SETTLES_AS(w, "2345: 234");
 }
 
+/* A letter for each node: its host. n1 and n2 are down. */
+static struct world *two_down(const char *nodes, const char *hosts)
+{
+    struct world *w = world(nodes, "134 234");
+    for (uint32_t id = 1; hosts[id - 1]; id++)
+        zones_locate(&w->view.zones, id, (char[]){hosts[id - 1], ':', '1', '\0'});
+    set_up(w, 1, false);
+    set_up(w, 2, false);
+    return w;
+}
+
+TEST(a_machine_with_two_disks_is_healed_if_three_zones_are_left)
+{
+    struct world *w = two_down("aabcd", "ppqrs");
+    SETTLES_AS(w, "345: 345 345");
+    set_up(w, 1, true);
+    set_up(w, 2, true);
+    SETTLES_AS(w, "12345: 345 345");
+}
+
+TEST(two_nodes_pause_healing_unless_they_share_zone_and_host_and_three_zones_are_left)
+{
+    static const char *const cases[][2] = {
+        {"aabcd", "opqrs"}, {"-----", "ppqrs"}, {"abcde", "ppqrs"}, {"aabcc", "ppqrs"}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct world *w = two_down(cases[i][0], cases[i][1]);
+        SETTLES_AS(w, "12345: 134 234");
+    }
+}
+
 /* --- where ------------------------------------------------------------------------------------ */
 
 TEST(the_new_replica_goes_to_a_zone_that_the_group_lacks)
@@ -379,6 +409,8 @@ static struct world *draw_world(struct rng *r)
         nodes[i] = i >= voters ? g_ascii_toupper(zone) : zones ? zone : '-';
     }
     struct world *w = world(nodes, "");
+    for (uint32_t id = 1; id <= n; id++)
+        zones_locate(&w->view.zones, id, rng_below(r, 3) ? "p:1" : "q:1");
     for (uint64_t groups = rng_below(r, 8); groups > 0; groups--) {
         struct node_set home = {0};
         while (home.n < 3) {
@@ -584,7 +616,9 @@ TEST(a_dead_node_without_a_zone_counts_as_the_third_zone)
     assert_int_equal(status_of(w, 1), HEAL_NO_NODE);
 }
 
-T_MAIN(T(none_of_three_zones_keeps_half_of_the_votes),
+T_MAIN(T(a_machine_with_two_disks_is_healed_if_three_zones_are_left),
+       T(two_nodes_pause_healing_unless_they_share_zone_and_host_and_three_zones_are_left),
+       T(none_of_three_zones_keeps_half_of_the_votes),
        T(no_vote_is_taken_from_a_zone_while_a_voter_is_drained),
        T(the_votes_follow_when_a_node_is_healed_and_returns),
        T(a_lack_of_space_puts_no_two_replicas_into_one_zone),

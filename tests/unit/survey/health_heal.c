@@ -52,6 +52,7 @@ static void says(const struct play *p, const char *text)
         .nodes = nodes,
         .n = p->n,
         .groups = &(struct status_groups){0},
+        .level = &(struct status_level){0},
         .members = &(struct msg_members_reply){.leader = 1, .n_members = p->n, .members = members},
         .records = &(struct msg_record_list_reply){.n_records = n_records, .records = records},
     };
