@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/search.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/base/text/nearest.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/drain.h"
@@ -17,6 +19,7 @@
 #include "cluster/ctl/placement/vacate.h"
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/newcomer.h"
+#include "cluster/ctl/removal.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/records.h"
@@ -37,6 +40,7 @@ struct node_cmd {
     struct node_list added; /* all on one machine */
     uint32_t leaving;       /* the node that is replaced, or 0 */
     char *zone;             /* of those added; NULL: none */
+    struct leavers removed; /* by `node remove` or `node replace` */
     enum vacate_mode vacate;
     bool full; /* the one that was added got no vote: group 0 or its zone has enough */
 };
@@ -116,14 +120,15 @@ static void show_delay(struct delay *d)
     fflush(stdout);
 }
 
-/* Moves the replicas of other groups away from the node. 1: some cannot move now; an error was
+/* Moves the replicas of other groups away from c->removed. 1: some cannot move now; an error was
  * printed. */
-static int node_vacate(struct node_cmd *c, const struct cluster_init_node *node, const char *what)
+static int node_vacate(struct node_cmd *c, const char *what)
 {
     struct errmsg msg = {""};
-    int err = vacate_node(c->client, node->id, c->vacate, c->ctl->timeout_s, &msg);
+    g_autofree char *names = nodes_text(c->removed.ids, c->removed.n, " ");
+    int err = vacate_nodes(c->client, &c->removed, c->vacate, c->ctl->timeout_s, &msg);
     if (err < 0)
-        (void)ctl_error("node %s n%u: %s; run the same command again to continue", what, node->id,
+        (void)ctl_error("node %s %s: %s; run the same command again to continue", what, names,
                         msg.text[0] ? msg.text : err_text(err));
     if (err == 0)
         c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
@@ -148,7 +153,7 @@ static int node_change(struct node_cmd *c, unsigned op, const struct cluster_ini
             return CTL_OK;
         }
         if (err == -ERR_MOVING && op == MEMBER_REMOVE) {
-            int left = node_vacate(c, node, what);
+            int left = node_vacate(c, what);
             if (left < 0)
                 return CTL_FAILED;
             if (left == 0)
@@ -395,6 +400,32 @@ static int node_remove(struct node_cmd *c, const struct cluster_init_node *node)
     return CTL_OK;
 }
 
+/* Checks the whole request, and moves all replicas, before the first node is gone for good. */
+static int vacate_together(struct node_cmd *c)
+{
+    struct errmsg msg = {""};
+    int err;
+    while ((err = removal_prepare(c->client, &c->removed, c->deadline_ns, &msg)) == -ERR_BUSY &&
+           clock_mono_ns() < c->deadline_ns)
+        g_usleep(RETRY_US);
+    if (err < 0)
+        return ctl_error("node remove: %s", msg.text[0] ? msg.text : err_text(err));
+    return node_vacate(c, "remove") < 0 ? CTL_FAILED : CTL_OK;
+}
+
+static int node_remove_all(struct node_cmd *c)
+{
+    c->vacate = c->force ? VACATE_FORCE : VACATE_MOVE;
+    int status = c->removed.n > 1 ? vacate_together(c) : CTL_OK;
+    for (unsigned i = 0; i < c->removed.n && status == CTL_OK; i++) {
+        c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+        status = node_remove(c, &(struct cluster_init_node){c->removed.ids[i], ""});
+    }
+    if (status == CTL_OK)
+        homes_warn_of_machines(c->client);
+    return status;
+}
+
 static int replace_add_first(struct node_cmd *c, const struct cluster_init_node *old,
                              const struct cluster_init_node *node, const struct members *m)
 {
@@ -466,6 +497,8 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     struct errmsg msg = {""};
     int status;
     c->leaving = old->id;
+    c->removed = (struct leavers){1, {old->id}};
+    c->vacate = VACATE_FORCE;
     /* If the old node is no member, an earlier call may have removed it; if it never was one, asking
      * for its removal fails, and nothing is added in its place. */
     if (look(c, &now, &msg) < 0)
@@ -538,25 +571,38 @@ static bool parse_added(struct node_cmd *c, const char *text, struct cluster_ini
     return true;
 }
 
+static bool parse_removed(struct node_cmd *c, int n, char **texts)
+{
+    for (int i = 0; i < n; i++) {
+        struct cluster_init_node node;
+        if (!parse_id(texts[i], &node))
+            return false;
+        if (ids_have(c->removed.ids, c->removed.n, node.id))
+            return ctl_usage("node remove: n%u is given twice", node.id), false;
+        c->removed.ids[c->removed.n++] = node.id;
+    }
+    return true;
+}
+
 static int node_verb(struct node_cmd *c, int argc, char **argv)
 {
     static const struct {
         const char *name;
         int (*run)(struct node_cmd *c, const struct cluster_init_node *node);
-    } simple[] = {{"add", node_add},     {"promote", node_promote}, {"remove", node_remove},
+    } simple[] = {{"add", node_add},     {"promote", node_promote},
                   {"drain", node_drain}, {"resume", node_resume},   {"address", node_address}};
     static const char *const verbs[] = {"add",   "promote", "remove",  "replace",
                                         "drain", "resume",  "address", NULL};
     struct cluster_init_node a = {0}, b = {0};
     const char *verb = argv[1];
     bool is_replace = strcmp(verb, "replace") == 0, is_add = strcmp(verb, "add") == 0;
-    bool is_address = strcmp(verb, "address") == 0;
+    bool is_address = strcmp(verb, "address") == 0, is_remove = strcmp(verb, "remove") == 0;
     if (!g_strv_contains(verbs, verb)) {
         const char *near = nearest_name(verb, verbs);
         return near ? ctl_usage("node: unknown verb \"%s\": did you mean %s?", verb, near)
                     : ctl_usage("node: unknown verb \"%s\"; see raftfsctl node --help", verb);
     }
-    if (argc - 2 != 1 + (is_replace || is_address))
+    if (!is_remove && argc - 2 != 1 + (is_replace || is_address))
         return ctl_usage("node %s: expected %s; see raftfsctl node --help", verb,
                          is_replace   ? "nOLD nNEW=HOST:PORT"
                          : is_address ? "nID HOST:PORT"
@@ -568,8 +614,10 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
         return ctl_usage("node %s: --zone is for node add and node replace", verb);
     if (c->zone && !zone_name_is_valid(bytes_str(c->zone)))
         return ctl_usage("node %s: --zone: a name has " ZONE_NAME_RULE, verb);
-    if (c->force && strcmp(verb, "drain") != 0)
-        return ctl_usage("node %s: --force is for node drain", verb);
+    if (c->force && !is_remove && strcmp(verb, "drain") != 0)
+        return ctl_usage("node %s: --force is for node drain and node remove", verb);
+    if (is_remove && !parse_removed(c, argc - 2, argv + 2))
+        return CTL_USAGE;
     if (is_add ? !parse_added(c, argv[2], &a) : !parse_id(argv[2], &a))
         return CTL_USAGE;
     if (is_replace && !parse_added(c, argv[3], &b))
@@ -586,6 +634,8 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
         return CTL_FAILED;
     if (is_replace)
         return node_replace(c, &a, &b);
+    if (is_remove)
+        return node_remove_all(c);
     unsigned i = 0;
     while (strcmp(simple[i].name, verb) != 0)
         i++;
@@ -600,11 +650,11 @@ int cmd_node(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         {"learner", 0, 0, G_OPTION_ARG_NONE, &learner,
          "add: do not wait, and leave the node a learner", NULL},
         {"zone", 0, 0, G_OPTION_ARG_STRING, &c.zone, "add, replace: the new node's zone", "NAME"},
-        {"force", 0, 0, G_OPTION_ARG_NONE, &force, "drain: do not wait for other nodes to catch up",
-         NULL},
+        {"force", 0, 0, G_OPTION_ARG_NONE, &force,
+         "drain: do not wait for others to catch up; remove: let copies share a zone", NULL},
         {NULL},
     };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 2, 3))
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 2, 1 + NODES_MAX))
         return CTL_USAGE;
     c.learner = learner;
     c.force = force;

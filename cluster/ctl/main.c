@@ -44,7 +44,7 @@ static const struct ctl_command commands[] = {
      "node add nID=HOST:PORT [--learner]    add a node; it votes once it has caught up\n"
      "node add nID=HOST:PORT,DIR,DIR...     add a machine, with a node for each disk\n"
      "node promote nID                      make a learner that has caught up a voter\n"
-     "node remove nID                       remove a node permanently; its id is never reused\n"
+     "node remove nID... [--force]          remove nodes permanently; an id is never reused\n"
      "node replace nOLD nNEW=HOST:PORT      add the new node and remove the old one;\n"
      "                                      for a new disk, give the old node's address\n"
      "node drain nID [--force]              prepare for maintenance; returns when it can stop\n"

@@ -26,9 +26,10 @@
 #define BALANCE_AUTO        "auto"
 #define BALANCE_MANUAL      "manual"
 
-/* The node that `raftfsctl node remove` has begun to empty, as "n4". The planner gives it nothing. */
+/* The nodes that `raftfsctl node remove` has begun to empty, as "n4 n5"; only one below LEVEL_8. The planner
+ * gives them nothing. */
 #define BALANCE_LEAVING_RECORD "balance/leaving"
-#define TOO_LARGE_ALL          1 /* its `too_large` */
+#define TOO_LARGE_ALL          1 /* their `too_large` */
 
 /* The planner numbers its groups from GID_MAX down to this, out of the way of scripts. */
 #define PLANNER_GID_MIN (GID_MAX + 1 - (GROUPS_MAX - GROUPS_MANUAL_MAX))

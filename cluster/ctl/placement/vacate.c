@@ -3,6 +3,9 @@
 #include <stdio.h>
 #include "cluster/base/placement/capacity.h"
 #include "cluster/base/clock.h"
+#include "cluster/base/level.h"
+#include "cluster/base/search.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/ctl/placement/vacate.h"
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/placement/moves_await.h"
@@ -13,7 +16,8 @@
 
 struct vacate {
     struct client *client;
-    uint32_t node;
+    const struct leavers *nodes;
+    const char *names; /* "n4, n5" */
     enum vacate_mode mode;
     uint64_t received; /* by all nodes, when they were last asked */
     unsigned least;    /* the fewest groups that were seen left; UINT32_MAX: none was seen */
@@ -21,18 +25,32 @@ struct vacate {
     struct capacity plan; /* the groups as they shall live; the nodes that may take a replica */
 };
 
-static bool has(const struct group_member *all, uint32_t n, uint32_t node)
+static bool leaves(const struct vacate *d, uint32_t node)
+{
+    return ids_have(d->nodes->ids, d->nodes->n, node);
+}
+
+static bool any_leaves(const struct vacate *d, const struct group_member *all, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++)
-        if (all[i].node == node)
+        if (leaves(d, all[i].node))
             return true;
     return false;
+}
+
+static struct node_set without_leavers(const struct vacate *d, const struct node_set *home)
+{
+    struct node_set rest = {0};
+    for (unsigned i = 0; i < home->n; i++)
+        if (!leaves(d, home->ids[i]))
+            rest.ids[rest.n++] = home->ids[i];
+    return rest;
 }
 
 static bool lacks_candidate(const struct vacate *d, const struct answers *answers)
 {
     for (const struct answer *a = answers->all; a < answers->all + answers->n; a++)
-        if (a->error < 0 && capacity_node_of(&d->plan, a->node)->usable && a->node != d->node)
+        if (a->error < 0 && capacity_node_of(&d->plan, a->node)->usable && !leaves(d, a->node))
             return true;
     return false;
 }
@@ -51,7 +69,7 @@ static int vacate_look(struct vacate *d, struct errmsg *msg)
     homes_weigh(&all, b);
     homes_weigh_by_fill(d->client, &d->now, b);
     for (unsigned i = 0; i < b->n_nodes; i++)
-        b->nodes[i].usable &= b->nodes[i].id != d->node;
+        b->nodes[i].usable &= !leaves(d, b->nodes[i].id);
     return 0;
 }
 
@@ -62,9 +80,24 @@ static unsigned count_left(const struct vacate *d)
     for (uint32_t i = 0; i < d->plan.n_groups; i++) {
         const struct group_place *g = &d->now.groups.groups[i];
         n += !d->plan.groups[i].silent &&
-             (has(g->home, g->n_home, d->node) || has(g->held, g->n_held, d->node));
+             (any_leaves(d, g->home, g->n_home) || any_leaves(d, g->held, g->n_held));
     }
     return n;
+}
+
+/* The zones of nodes that are away count, too, although the plan does not list those nodes. */
+static bool is_too_crowded(const struct vacate *d, const struct node_set *before,
+                           const struct node_set *after)
+{
+    const struct msg_members_reply *r = &d->now.members.reply;
+    const struct zones *z = &d->plan.zones;
+    uint32_t staying[NODES_MAX];
+    unsigned n = 0;
+    for (const struct member *m = r->members; m < r->members + r->n_members; m++)
+        if (m->roles != 0 && !leaves(d, m->node))
+            staying[n++] = m->node;
+    return d->mode == VACATE_MOVE &&
+           placement_crowds_zone(z, zones_count(z, staying, n), before, after);
 }
 
 /* The node to take the replica of `from`; 0: no other node answers. -ERR_NO_SPACE. */
@@ -72,53 +105,81 @@ static int choose_target(struct vacate *d, const struct capacity_group *h, uint3
                          uint32_t *ret, struct errmsg *msg)
 {
     struct capacity unlimited = d->plan;
+    struct capacity_group rest = *h;
     capacity_ignore_room(&unlimited);
-    uint32_t to = planner_choose(&d->plan, h, from), wanted = planner_choose(&unlimited, h, from);
+    rest.home = without_leavers(d, &h->home);
+    const uint32_t to = planner_choose(&d->plan, &rest, from);
+    const uint32_t wanted = planner_choose(&unlimited, &rest, from);
     if (to == 0 && wanted != 0) {
         g_autofree char *text = balance_space_text(&d->plan, h->gid, wanted);
         return errmsg_set(msg, -ERR_NO_SPACE,
                           "%s; no other node can take it, so free space or add a node", text);
     }
-    capacity_charge(&d->plan, to, h->bytes);
     *ret = to;
     return 0;
 }
 
 /* A node that the planner was moving the group away from, and that still has its replica; or 0. */
 static uint32_t former_holder(const struct vacate *d, const struct capacity_group *h,
-                              const struct group_place *g)
+                              const struct group_place *g, uint32_t from)
 {
     for (uint32_t i = 0; homes_are_automatic(&d->now) && i < g->n_held; i++) {
         const uint32_t id = g->held[i].node;
         if (!node_set_has(&h->home, id) && capacity_node_of(&d->plan, id)->usable &&
-            placement_cost(&d->plan.zones, &h->home, d->node, id) <= 0)
+            placement_cost(&d->plan.zones, &h->home, from, id) <= 0)
             return id;
     }
     return 0;
 }
 
-/* Or the planner would fill the node again if this command is interrupted. */
+/* Without the mark, the planner would fill the nodes again if this command is interrupted. */
 static int mark_leaving(struct vacate *d, struct errmsg *msg)
 {
-    g_autofree char *name = g_strdup_printf("n%" PRIu32, d->node);
-    return record_put(d->client, BALANCE_LEAVING_RECORD, bytes_str(name), clock_deadline(TELL_MS),
+    g_autofree char *names =
+        nodes_text(d->nodes->ids, d->now.level >= LEVEL_8 ? d->nodes->n : 1, " ");
+    return record_put(d->client, BALANCE_LEAVING_RECORD, bytes_str(names), clock_deadline(TELL_MS),
                       msg);
 }
 
-/* These two return 1 if they have changed *h. */
+static int check_home(const struct vacate *d, const struct node_set *before,
+                      const struct capacity_group *h, const struct group_place *g,
+                      struct errmsg *msg)
+{
+    unsigned while_moving = h->home.n;
+    for (uint32_t i = 0; i < g->n_held; i++)
+        while_moving += !node_set_has(&h->home, g->held[i].node);
+    if (h->home.n == 0)
+        return errmsg_set(msg, -ERR_INVALID, "%s %s of group %" PRIu32, d->names,
+                          d->nodes->n == 1 ? "has the only replica" : "have all replicas", h->gid);
+    if (while_moving >= VOTERS_MAX && d->nodes->n > 1)
+        return errmsg_set(msg, -ERR_TOO_BIG, "group %" PRIu32 " cannot move so many replicas at once, so remove fewer nodes first", h->gid);
+    if (!is_too_crowded(d, before, &h->home))
+        return 0;
+    const char *zone = zones_name(&d->plan.zones, placement_decisive(&d->plan.zones, &h->home));
+    return errmsg_set(msg, -ERR_CONFIG,
+                      "group %" PRIu32 " would stop if zone %s failed: no node in another zone is up, not drained and has "
+                      "the space for its replica; provide one, or give --force", h->gid, zone);
+}
+
+/* These two change h->home. */
 static int plan_away(struct vacate *d, struct capacity_group *h, const struct group_place *g,
                      struct errmsg *msg)
 {
-    bool drops = d->mode == VACATE_FOR_SUCCESSOR && h->home.n <= PLACEMENT_REPLICAS;
-    uint32_t to = former_holder(d, h, g);
-    int err = drops || to != 0 ? 0 : choose_target(d, h, d->node, &to, msg);
-    if (err < 0)
-        return err;
-    h->home = node_set_replace(&h->home, d->node, to);
-    if (h->home.n == 0)
-        return errmsg_set(msg, -ERR_INVALID, "n%u has the only replica of group %" PRIu32, d->node,
-                          h->gid);
-    return 1;
+    const struct node_set before = h->home;
+    const bool drops = d->mode == VACATE_FOR_SUCCESSOR && before.n <= PLACEMENT_REPLICAS;
+    for (const uint32_t *from = before.ids; from < before.ids + before.n; from++) {
+        if (!leaves(d, *from))
+            continue;
+        uint32_t to = former_holder(d, h, g, *from);
+        if (to == 0 && !drops) {
+            int err = choose_target(d, h, *from, &to, msg);
+            if (err < 0)
+                return err;
+            capacity_charge(&d->plan, to, h->bytes);
+        }
+        h->home = node_set_replace(&h->home, *from, to);
+    }
+    return check_home(d, &before, h, g, msg);
 }
 
 static bool may_keep(const struct vacate *d, uint32_t node)
@@ -134,10 +195,12 @@ static int plan_elsewhere(struct vacate *d, struct capacity_group *h, struct err
         int err = may_keep(d, h->home.ids[i]) ? 0 : choose_target(d, h, h->home.ids[i], &to, msg);
         if (err < 0)
             return err;
-        if (to == 0)
+        const struct node_set next = node_set_replace(&h->home, h->home.ids[i], to);
+        if (to == 0 || is_too_crowded(d, &h->home, &next))
             continue;
-        h->home = node_set_replace(&h->home, h->home.ids[i], to);
-        return 1;
+        capacity_charge(&d->plan, to, h->bytes);
+        h->home = next;
+        break;
     }
     return 0;
 }
@@ -153,29 +216,42 @@ static unsigned take_heaviest(const struct capacity *b, bool taken[GROUPS_MAX])
     return best;
 }
 
+static void warn_of_weaker_home(const struct vacate *d, const struct node_set *before,
+                                const struct capacity_group *h)
+{
+    homes_warn_of_crowding(&d->plan.zones, before, h);
+    if (d->mode != VACATE_FOR_SUCCESSOR && h->home.n < MIN(before->n, PLACEMENT_REPLICAS))
+        (void)ctl_error("warning: group %" PRIu32 " keeps only %u of its %u copies: no other node is available", h->gid, h->home.n, before->n);
+}
+
 /* Nothing moves unless every replica has a place. */
 static int send_all_away(struct vacate *d, struct errmsg *msg)
 {
     bool taken[GROUPS_MAX] = {false};
     const struct capacity_group *changed[GROUPS_MAX];
+    struct node_set before[GROUPS_MAX];
     unsigned n = 0;
     for (unsigned left = d->plan.n_groups; left > 0; left--) {
         const unsigned i = take_heaviest(&d->plan, taken);
         struct capacity_group *h = &d->plan.groups[i];
         const struct group_place *g = &d->now.groups.groups[i];
-        int changes = 0;
-        if (!h->silent && node_set_has(&h->home, d->node))
-            changes = plan_away(d, h, g, msg);
-        else if (!h->silent && has(g->held, g->n_held, d->node))
-            changes = plan_elsewhere(d, h, msg);
-        if (changes < 0)
-            return changes;
-        if (changes)
+        int err = 0;
+        before[n] = h->home;
+        if (!h->silent && any_leaves(d, g->home, g->n_home))
+            err = plan_away(d, h, g, msg);
+        else if (!h->silent && any_leaves(d, g->held, g->n_held))
+            err = plan_elsewhere(d, h, msg);
+        if (err < 0)
+            return err;
+        if (!node_set_equal(&before[n], &h->home))
             changed[n++] = h;
     }
     int err = n > 0 && homes_are_automatic(&d->now) ? mark_leaving(d, msg) : 0;
-    for (unsigned i = 0; i < n && err == 0; i++)
+    for (unsigned i = 0; i < n && err == 0; i++) {
         err = homes_ask(d->client, changed[i], msg);
+        if (err == 0)
+            warn_of_weaker_home(d, &before[i], changed[i]);
+    }
     return err == -ERR_BUSY ? 0 : err; /* at the next look */
 }
 
@@ -189,6 +265,16 @@ static bool is_copying(struct vacate *d)
     return d->received > before;
 }
 
+/* Does a node answer that the plan does not list yet? It may be in the zone that a group needs. */
+static bool is_catching_up(const struct vacate *d)
+{
+    const struct msg_members_reply *r = &d->now.members.reply;
+    for (const struct member *m = r->members; m < r->members + r->n_members; m++)
+        if (m->roles != 0 && m->heard_ms < AWAY_MS && !leaves(d, m->node) && !may_keep(d, m->node))
+            return true;
+    return false;
+}
+
 static int vacate_step(void *arg, bool last_chance, struct errmsg *msg)
 {
     struct vacate *d = arg;
@@ -198,17 +284,19 @@ static int vacate_step(void *arg, bool last_chance, struct errmsg *msg)
     const unsigned left = count_left(d);
     if (left == 0)
         return MOVES_DONE;
+    err = send_all_away(d, msg);
+    if (err == -ERR_CONFIG && !last_chance && is_catching_up(d))
+        return MOVES_STALLED;
+    if (err < 0)
+        return err;
     const bool fewer = left < d->least;
     if (fewer) { /* `least` never rises: somebody may send replicas here for ever */
-        printf("  %u %s a replica on n%u%s\n", left, left == 1 ? "group has" : "groups have",
-               d->node, d->mode == VACATE_MOVE ? ": it moves to another node" : "");
+        printf("  %u %s a replica on %s%s\n", left, left == 1 ? "group has" : "groups have",
+               d->names, d->mode != VACATE_FOR_SUCCESSOR ? ": it moves to another node" : "");
         (void)fflush(stdout);
         (void)is_copying(d);
         d->least = left;
     }
-    err = send_all_away(d, msg);
-    if (err < 0)
-        return err;
     return fewer || (last_chance && is_copying(d)) ? MOVES_ADVANCED : MOVES_STALLED;
 }
 
@@ -224,10 +312,11 @@ static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
                       left, left == 1 ? "group has" : "groups have", timeout_s);
 }
 
-int vacate_node(struct client *c, uint32_t node, enum vacate_mode mode, unsigned timeout_s,
-                struct errmsg *msg)
+int vacate_nodes(struct client *c, const struct leavers *nodes, enum vacate_mode mode,
+                 unsigned timeout_s, struct errmsg *msg)
 {
-    struct vacate d = {.client = c, .node = node, .mode = mode, .least = UINT32_MAX};
+    g_autofree char *names = nodes_text(nodes->ids, nodes->n, ", ");
+    struct vacate d = {.client = c, .nodes = nodes, .names = names, .mode = mode, .least = UINT32_MAX};
     int err = vacate_all(&d, timeout_s, msg);
     homes_finish(&d.now);
     return err;

@@ -232,9 +232,12 @@ void disk_reports_fill_view(const struct group *g0, struct capacity *v)
 
 static bool is_leaving(const struct group *g0, uint32_t id)
 {
-    char name[16];
-    g_snprintf(name, sizeof(name), "n%u", id);
-    return bytes_eq(record_applied(g0, BALANCE_LEAVING_RECORD), bytes_str(name));
+    const struct bytes value = record_applied(g0, BALANCE_LEAVING_RECORD);
+    if (value.n == 0)
+        return false;
+    g_autofree char *names = g_strdup_printf(" %.*s ", (int)value.n, (const char *)value.p);
+    g_autofree char *name = g_strdup_printf(" n%u ", id);
+    return strstr(names, name) != NULL;
 }
 
 static bool is_in_a_home(const struct capacity *c, uint32_t id)

@@ -196,7 +196,7 @@ TEST(a_copy_that_has_filled_its_receiver_is_repeated_only_on_a_larger_disk)
 TEST(a_node_that_is_being_removed_gets_nothing)
 {
     struct cluster *c = automatic("111");
-    T_COUNT(record_propose(multi_group(c, 0), BALANCE_LEAVING_RECORD, bytes_str("n4")));
+    T_COUNT(record_propose(multi_group(c, 0), BALANCE_LEAVING_RECORD, bytes_str("n9 n4")));
     add_node(c);
     cluster_run(c, LONG);
     assert_int_equal(shards_on(c, 4), 0);
