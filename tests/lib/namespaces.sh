@@ -7,7 +7,7 @@
 #   net_make N            namespaces n1 .. nN and c; addresses 10.77.0.1 .. N and .100
 #   net_cluster_init [N]  its cluster's files in $T/cluster, for nodes_start. N: so many nodes at first;
 #                         the other namespaces are for nodes to come
-#   net_mount DIR         the cluster on DIR, as the client c; to be seen from everywhere
+#   net_mount DIR [CERT]  the cluster on DIR, as the client c; to be seen from everywhere
 #   net_node I            what raftfsctl calls node I: nI=ADDRESS
 #   cut_way A B           A's packets to B are lost; B's still arrive
 #   drop_way A B          the same, but A gets no error when it sends or dials
@@ -51,7 +51,7 @@ net_mount() {
     mkdir -p "$1"
     mounts="$mounts $(realpath "$1")"
     # ip netns exec would mount it where only c sees it.
-    nsenter --net="/run/netns/$net_tag.c" raftfs -o log="$T/mounts.log" -o conf="$T/cluster/client.conf" "$1"
+    nsenter --net="/run/netns/$net_tag.c" raftfs -o log="$T/mounts.log" -o conf="$T/cluster/${2:-client}.conf" "$1"
 }
 
 cut_way() { ip -n "$net_tag.$1" route add blackhole "$(net_address "$2")/32"; }
