@@ -14,8 +14,13 @@
  * one that hangs or is cut off, and its connections stay open. The other nodes know the difference,
  * since a leader that hangs is replaced: they are asked (leader.c) while the request stays where it
  * is, and only if one names another leader it is sent there.
+ *
+ * An attempt that times out makes the next ones longer (slowness.h). That hides no failure: past the
+ * usual time a call stays only while the node's machine answers, and it keeps asking who leads.
  */
 #include "cluster/client/impl.h"
+
+#define LAST_LOOK_MS 2 /* for a reply that has arrived while the thread did something else */
 
 struct client_call *call_create(struct client *c, unsigned expect)
 {
@@ -123,6 +128,47 @@ static int next_node(struct client *c, struct client_call *call, uint64_t deadli
     return back_off(call, deadline_ns, cancel);
 }
 
+/* How long the present attempt may take, as of now. */
+static unsigned attempt_limit_ms(const struct client *c, const struct client_call *call)
+{
+    unsigned ms = slowness_deadline_ms(&call->slowness, call->attempt_ms);
+
+    ms = slowness_deadline_ms(&c->nodes[call->node].slowness, ms);
+    return call->urgent || pool_is_stalled(call) ? call->attempt_ms : ms;
+}
+
+/* If only large packets are lost, and only the reply is large, TCP shows nothing at this end. But a
+ * search costs the node a handshake, so a slow node gets fewer. */
+static void suspect_path(struct client *c, struct client_node *n)
+{
+    if (ms_since(__atomic_load_n(&n->suspected_ns, __ATOMIC_RELAXED)) <
+        slowness_deadline_ms(&n->slowness, 0))
+        return;
+    __atomic_store_n(&n->suspected_ns, clock_mono_ns(), __ATOMIC_RELAXED);
+    reroute_suspect(c, n, false);
+}
+
+/* The node is still silent. -ERR_TIMEOUT: the attempt is over. */
+static int check_attempt(struct client *c, struct client_call *call)
+{
+    struct client_node *n = &c->nodes[call->node];
+    uint64_t waited_ms = ms_since(call->sent_ns);
+
+    if (waited_ms < call->attempt_ms)
+        return 0;
+    if (!call->overdue)
+        suspect_path(c, n);
+    call->overdue = true;
+    unsigned limit_ms = attempt_limit_ms(c, call);
+    if (waited_ms < limit_ms)
+        return 0;
+    if (!call->urgent && !pool_is_stalled(call)) {
+        slowness_timed_out(&call->slowness, limit_ms);
+        slowness_timed_out(&n->slowness, limit_ms);
+    }
+    return -ERR_TIMEOUT;
+}
+
 /* Takes a connection and sends the frame. */
 static int send_once(struct client *c, struct client_call *call, uint64_t deadline_ns,
                      struct client_cancel *cancel, struct errmsg *msg)
@@ -135,11 +181,14 @@ static int send_once(struct client *c, struct client_call *call, uint64_t deadli
         return -ERR_CLOSED;
     call->sent_again = call->ever_sent;
     call->ever_sent = true;
+    call->overdue = false;
     call->sent_ns = clock_mono_ns();
     call->hearsay_ns = call->sent_ns + call->patience_ms * UINT64_C(1000000);
     r = pool_send(call, deadline_first(deadline_ns, deadline_in(call->attempt_ms)), cancel);
     if (r == -ERR_TIMEOUT)
         pool_check_silence(c, call);
+    if (r == -ERR_TIMEOUT && !call->once) /* the rest can go out while it waits for the reply */
+        r = check_attempt(c, call);
     if (r < 0) {
         pool_quit(c, call, false);
         return r;
@@ -201,6 +250,7 @@ static int receive_frame(struct client *c, struct client_call *call, uint64_t de
     call->reply_type = type;
     call->reply = reply;
     __atomic_fetch_add(&c->stats.bytes_in, reply->len, __ATOMIC_RELAXED);
+    slowness_replied(&c->nodes[call->node].slowness, ms_since(call->sent_ns));
     pool_give(c, call);
     return 0;
 }
@@ -210,17 +260,23 @@ static int receive_frame(struct client *c, struct client_call *call, uint64_t de
 static int receive(struct client *c, struct client_call *call, uint64_t deadline_ns,
                    struct client_cancel *cancel)
 {
-    uint64_t attempt_ns = call->sent_ns + call->attempt_ms * UINT64_C(1000000);
     unsigned other;
 
     for (;;) {
-        uint64_t until_ns = deadline_first(deadline_ns, attempt_ns);
-        bool ask = !call->went_by_word && client_known(c) > 1;
-        bool look = ask || call->spans;
-        int r = receive_frame(c, call, look ? MIN(until_ns, call->hearsay_ns) : until_ns, cancel);
-        if (r != -ERR_TIMEOUT || deadline_over(until_ns))
+        unsigned limit_ms = call->overdue ? attempt_limit_ms(c, call) : call->attempt_ms;
+        uint64_t until_ns =
+            deadline_first(deadline_ns, call->sent_ns + limit_ms * UINT64_C(1000000));
+        uint64_t soon_ns = deadline_in(LAST_LOOK_MS);
+        uint64_t look_ns = MAX(MIN(until_ns, call->hearsay_ns), soon_ns);
+        int r = receive_frame(c, call, deadline_first(deadline_ns, look_ns), cancel);
+        if (r != -ERR_TIMEOUT || deadline_over(deadline_ns) || check_attempt(c, call) < 0)
             return r;
+        if (deadline_over(until_ns)) /* the attempt was extended */
+            continue;
+        bool ask = (!call->went_by_word || call->overdue) && client_known(c) > 1;
         r = call->spans && session_held_up(c, call) ? blank_run(c, call, until_ns, cancel) : 0;
+        if (r == -ERR_TIMEOUT)
+            continue;
         if (r < 0 || call->reply)
             return r;
         r = ask ? leader_elsewhere(c, call, until_ns, cancel, &other) : 0;
@@ -255,9 +311,6 @@ static int recover(struct client *c, struct client_call *call, int err, uint64_t
     bool stale = err == -ERR_CLOSED && call->reused && !call->stale_tried;
 
     count_retry(c);
-    /* If only large packets are lost, and only the reply is large, TCP shows nothing at this end. */
-    if (err == -ERR_TIMEOUT && call->conn)
-        reroute_suspect(c, &c->nodes[call->node], false);
     if (err == -ERR_TIMEOUT) /* its other connections may well be all right */
         pool_quit(c, call, true);
     else

@@ -28,6 +28,7 @@
 
 #include <pthread.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/net/slowness.h"
 #include "cluster/client/session_adopt.h"
 #include "cluster/client/client.h"
 #include "cluster/client/locality.h"
@@ -37,7 +38,7 @@
 #define WIRES_MAX                                                                                  \
     1 /* per node, before small calls share them; more were slower, also for 4 threads */
 #define IDLE_WIRES_MAX 48   /* per node; beyond it a connection is closed after use */
-#define CONNECT_MS     1000 /* TCP, TLS and hello of one node */
+#define CONNECT_MS     1000 /* that a call waits for TCP, TLS and hello of one node */
 #define ATTEMPT_MS     3000 /* without an answer the request is sent again under the same name */
 #define BACKOFF_MIN_MS 10
 #define BACKOFF_MAX_MS 200
@@ -74,6 +75,7 @@ struct client_node {
     const char *address;            /* atomic; interned, as others may read the one before still */
     const char *told;               /* lock; another one that was told, or NULL (leader.c) */
     GQueue idle;                    /* lock; struct conn; the last used is the first */
+    GQueue parked;                  /* lock; struct conn: silent ones, the last used first */
     GQueue busy[CALL_KINDS];        /* lock; struct conn: those that a call may join */
     unsigned n_opening[CALL_KINDS]; /* lock; threads that are opening one */
     GQueue waiting;                 /* lock; struct client_call: until one is open */
@@ -84,6 +86,8 @@ struct client_node {
     enum locality locality;         /* atomic: as of the last connection that was opened */
     GQueue all;                     /* lock; struct conn: every open one */
     struct client_reroute path;
+    struct slowness slowness;
+    uint64_t suspected_ns; /* atomic: when mere silence last started a search for a detour */
 };
 
 struct ear; /* listen.c */
@@ -187,6 +191,8 @@ struct client_call {
     struct client_group *only;  /* not NULL: it goes to this one, wherever shards lie */
     struct client_group *group; /* that it was last aimed at */
     unsigned attempt_ms, patience_ms;
+    struct slowness slowness; /* of this request: a node may be quick to answer all others */
+    bool urgent;              /* its attempts do not get longer */
 
     unsigned node;   /* index of the node asked */
     unsigned tried;  /* nodes tried since the last back-off */
@@ -203,6 +209,7 @@ struct client_call {
     uint32_t *opening;            /* lock; not NULL: sleeps on this word until one is open */
     int opened;                   /* lock; how that ended */
     uint64_t sent_ns, hearsay_ns; /* when it was sent; when to ask who leads */
+    bool overdue;                 /* this attempt has taken more than attempt_ms */
     bool ever_sent;               /* it may have been executed */
     bool sent_again;              /* that may be by an attempt before the one that was answered */
 
@@ -230,6 +237,7 @@ void pool_quit(struct client *c, struct client_call *call, bool silent);
 void pool_failed(struct client *c, struct client_call *call);
 /* The call's connection has been silent for a while: checks whether the network is the cause. */
 void pool_check_silence(struct client *c, const struct client_call *call);
+bool pool_is_stalled(const struct client_call *call); /* its connection, see tcp_stall.h */
 /* Of any node: new connections go through `via` (0: directly), and the present ones take no more calls.
  * With `broken` their calls fail at once. */
 void pool_reroute(struct client *c, struct client_node *n, uint32_t via, bool broken);
@@ -390,6 +398,10 @@ static inline uint64_t deadline_in(uint64_t ms)
 static inline uint64_t deadline_first(uint64_t a, uint64_t b)
 {
     return !a ? b : !b ? a : MIN(a, b);
+}
+static inline uint64_t ms_since(uint64_t time_ns)
+{
+    return (clock_mono_ns() - time_ns) / 1000000u;
 }
 static inline bool deadline_over(uint64_t deadline_ns)
 {

@@ -34,6 +34,7 @@ struct queue {
 struct mux {
     struct wire *wire;
     int kick; /* eventfd */
+    unsigned dropped; /* atomic: see mux_take_dropped */
 
     pthread_mutex_t lock;        /* guards what follows */
     int err;                     /* not 0: broken */
@@ -283,6 +284,7 @@ static void hand_out(struct mux *m, struct answers *a, struct wakes *wakes)
             t = t->next;
         if (!t) {
             buf_unref(a->of[i].body);
+            __atomic_fetch_add(&m->dropped, 1, __ATOMIC_RELAXED);
             continue;
         }
         t->woken = t->asleep != NULL;
@@ -438,10 +440,20 @@ bool mux_ended(const struct mux *m)
     return wire_ended(m->wire);
 }
 
-bool mux_rest(struct mux *m)
+unsigned mux_take_dropped(struct mux *m)
+{
+    return __atomic_exchange_n(&m->dropped, 0, __ATOMIC_RELAXED);
+}
+
+bool mux_is_sound(const struct mux *m)
 {
     ASSERT(!m->first && !m->writing && !m->reader);
-    if (m->err || queued(&m->out) || !wire_rest(m->wire))
+    return !m->err && !queued(&m->out);
+}
+
+bool mux_rest(struct mux *m)
+{
+    if (!mux_is_sound(m) || !wire_rest(m->wire))
         return false;
     if (m->out.cap > OUT_KEEP)
         queue_finish(&m->out);

@@ -45,6 +45,10 @@ NODISCARD int mux_create(struct wire *wire, struct mux **ret);
 void mux_destroy(struct mux *m);
 /* The peer has ended the connection. Asks the kernel. */
 bool mux_ended(const struct mux *m);
+/* How many answers were dropped since the last call. */
+unsigned mux_take_dropped(struct mux *m);
+/* Without a ticket: it is not broken, and has written all frames. */
+bool mux_is_sound(const struct mux *m);
 /* Before it lies idle without a ticket. False: it is of no use any more. */
 NODISCARD bool mux_rest(struct mux *m);
 

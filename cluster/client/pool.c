@@ -16,7 +16,12 @@
  *
  * What a connection admits is bounded by what the node does to one that asks for too much: at most
  * MUX_CALLS_MAX calls and ANSWERS_MAX bytes of answers at once, also of those that were given up,
- * because their answers may still come. A connection with such is closed when its last call leaves.
+ * because their answers may still come.
+ *
+ * A handshake costs a node more than many requests, so silence closes no connection. One whose last
+ * call gave up is parked, and so is an unfinished dial. A call that would open a connection resumes a
+ * parked one instead: it continues the handshake, or waits for the reply to a ping. It waits no longer
+ * than for a dial, and a silent node gets nothing but that one ping.
  *
  * A node's generation steps when one of its connections breaks. All that were opened before are
  * then as good as broken, too: idle ones are closed at once, those in use take no more calls.
@@ -35,19 +40,24 @@ static const unsigned at_once[CALL_KINDS] = {
     [CALL_SMALL] = WIRES_MAX, [CALL_WAIT] = 1, [CALL_LARGE] = G_MAXUINT, [CALL_STREAM] = 1};
 
 struct conn {
+    struct wire *dialing; /* until the hellos are exchanged; then the mux has it */
     struct mux *mux;
+    const char *address; /* that was dialed */
     int fd;       /* its wire's */
     bool watched; /* atomic: see tcp_watch */
     GList all_link;
     enum call_kind kind;
     uint64_t generation;
     bool anywhere;       /* the node may follow, and answers reads all the same */
-    bool listed;         /* others may join; a call that is alone on an unlisted one closes it */
-    GList link;          /* in idle, or in busy[kind] while listed */
+    bool listed;         /* others may join */
+    GList link;          /* in idle or parked, or in busy[kind] while listed */
     pthread_t first;     /* the thread that began its present use */
     unsigned n_calls;    /* under way */
-    unsigned n_lost;     /* given up */
-    size_t answer_bytes; /* the most that may come, also for the lost */
+    unsigned n_lost;     /* given up, and not answered yet */
+    size_t answer_bytes; /* the most that may come for those under way */
+    size_t lost_bytes;   /* the same for the lost */
+    uint64_t silent_ns;  /* when it was dialed, or its last call gave up */
+    struct ticket ping;
 };
 
 int pool_find(struct client *c, uint32_t id)
@@ -65,16 +75,41 @@ static void conn_close(struct client *c, struct client_node *n, struct conn *x)
     pthread_mutex_lock(&c->lock);
     g_queue_unlink(&n->all, &x->all_link);
     pthread_mutex_unlock(&c->lock);
+    (void)mux_leave(&x->ping);
     mux_destroy(x->mux);
+    wire_close(x->dialing);
     g_free(x);
+}
+
+static void close_all(struct client *c, struct client_node *n, GQueue *conns)
+{
+    GList *l;
+
+    while ((l = g_queue_pop_head_link(conns)))
+        conn_close(c, n, l->data);
 }
 
 /* --- taking; the lock is held ----------------------------------------------------------------- */
 
+/* Late answers make room again. */
+static void count_late(struct conn *x)
+{
+    unsigned late = x->n_lost ? mux_take_dropped(x->mux) : 0;
+
+    x->n_lost -= MIN(late, x->n_lost);
+    x->lost_bytes = MIN(x->lost_bytes, (size_t)x->n_lost * FRAME_BODY_MAX);
+}
+
+/* Without calls: it admits any, in spite of the lost ones. */
+static bool has_room(const struct conn *x)
+{
+    return x->n_lost < MUX_CALLS_MAX && x->lost_bytes + FRAME_BODY_MAX <= ANSWERS_MAX;
+}
+
 static bool admits(const struct conn *x, const struct client_call *call)
 {
     return x->n_calls + x->n_lost < MUX_CALLS_MAX &&
-           x->answer_bytes + call->answer_max <= ANSWERS_MAX;
+           x->answer_bytes + x->lost_bytes + call->answer_max <= ANSWERS_MAX;
 }
 
 static struct conn *fullest(struct client_node *n, const struct client_call *call)
@@ -147,6 +182,106 @@ static struct conn *choose(struct client_node *n, const struct client_call *call
     return x;
 }
 
+/* --- parking ---------------------------------------------------------------------------------- */
+
+/* Returns a connection to be closed, or NULL. The lock is held. */
+static struct conn *park(struct client_node *n, struct conn *x)
+{
+    if (x->generation != n->generation)
+        return x;
+    g_queue_push_head_link(&n->parked, &x->link);
+    return n->parked.length > IDLE_WIRES_MAX ? g_queue_pop_tail_link(&n->parked)->data : NULL;
+}
+
+/* One that can stand in for this dial, or NULL. Closes those that are not worth waiting for. */
+static struct conn *unpark(struct client *c, struct client_node *n, const struct wire_dial *dial)
+{
+    GQueue dead = G_QUEUE_INIT;
+    struct conn *found = NULL;
+
+    pthread_mutex_lock(&c->lock);
+    for (GList *l = n->parked.head, *next; l; l = next) {
+        struct conn *x = l->data;
+        next = l->next;
+        if (ms_since(x->silent_ns) > SLOW_DEADLINE_MAX_MS || tcp_is_retrying(x->fd)) {
+            g_queue_unlink(&n->parked, l);
+            g_queue_push_tail_link(&dead, l);
+        } else if (!found && x->address == dial->address &&
+                   x->anywhere == (dial->purpose == HELLO_READ_ANYWHERE)) {
+            g_queue_unlink(&n->parked, l);
+            found = x;
+        }
+    }
+    pthread_mutex_unlock(&c->lock);
+    close_all(c, n, &dead);
+    return found;
+}
+
+/* Every node answers a LOCATE at once, to any client. Only one is under way at a time. */
+static int ping(struct client *c, struct conn *x, uint64_t deadline_ns,
+                struct client_cancel *cancel)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    int r = 0;
+
+    if (!x->ping.mux) {
+        x->ping.id = __atomic_add_fetch(&c->next_request, 1, __ATOMIC_RELAXED);
+        FRAME(&e, locate, x->ping.id, &(struct msg_locate){.shard = LOCATE_GROUP_0});
+        r = mux_send(x->mux, &x->ping, enc_view(&e), deadline_ns, cancel);
+    }
+    if (r == 0)
+        r = mux_recv(&x->ping, deadline_ns, cancel);
+    buf_unref(TAKE(x->ping.reply));
+    count_late(x);
+    return r == 0 && !has_room(x) ? -ERR_CLOSED : r;
+}
+
+/* Waits until the node's process answers on a new or parked connection. */
+static int await_node(struct client *c, struct conn *x, struct wire_dial *dial,
+                      uint64_t deadline_ns, struct client_cancel *cancel, struct errmsg *msg)
+{
+    if (x->mux) {
+        int r = ping(c, x, deadline_ns, cancel);
+        return r < 0 ? errmsg_set(msg, r, "%s", err_text(r)) : 0;
+    }
+    int r = wire_greet(x->dialing, dial, deadline_ns, cancel, msg);
+    if (r < 0)
+        return r;
+    __atomic_fetch_add(&c->stats.reconnects, 1, __ATOMIC_RELAXED);
+    return mux_create(TAKE(x->dialing), &x->mux);
+}
+
+/* The same, but notices a machine that is gone as soon as a connect would. */
+static int resume(struct client *c, struct conn *x, struct wire_dial *dial, uint64_t deadline_ns,
+                  struct client_cancel *cancel, struct errmsg *msg)
+{
+    int r;
+
+    tcp_watch(x->fd, true);
+    do {
+        uint64_t until_ns = deadline_first(deadline_ns, deadline_in(TCP_CONNECT_MS));
+        r = await_node(c, x, dial, until_ns, cancel, msg);
+        dial->broken = r == -ERR_TIMEOUT && tcp_is_retrying(x->fd);
+    } while (r == -ERR_TIMEOUT && !dial->broken && !deadline_over(deadline_ns));
+    if (x->mux || x->dialing)
+        tcp_watch(x->fd, false);
+    return r;
+}
+
+/* After a wait in vain. A proxy may acknowledge what it cannot deliver, so silence has a limit. */
+static void park_or_close(struct client *c, struct client_node *n, struct conn *x)
+{
+    unsigned limit_ms = slowness_deadline_ms(&n->slowness, ATTEMPT_MS);
+
+    pthread_mutex_lock(&c->lock);
+    if (ms_since(x->silent_ns) < limit_ms)
+        x = park(n, x);
+    else
+        slowness_timed_out(&n->slowness, limit_ms);
+    pthread_mutex_unlock(&c->lock);
+    conn_close(c, n, x);
+}
+
 /* --- opening ---------------------------------------------------------------------------------- */
 
 /* Until somebody's attempt to open one of this kind has ended; its failure is ours, too. The lock
@@ -199,52 +334,93 @@ static void try_elsewhere(struct client_node *n, const char *address)
     __atomic_store_n(&n->address, next, __ATOMIC_RELEASE);
 }
 
+static struct conn *conn_create(struct client *c, const struct client_call *call,
+                                const struct wire_dial *dial, struct wire *wire)
+{
+    struct client_node *n = &c->nodes[call->node];
+    struct conn *x = g_new(struct conn, 1);
+
+    *x = (struct conn){.dialing = wire,
+                       .address = dial->address,
+                       .fd = wire_socket(wire),
+                       .generation = call->generation,
+                       .anywhere = dial->purpose == HELLO_READ_ANYWHERE,
+                       .silent_ns = clock_mono_ns()};
+    x->link.data = x->all_link.data = x;
+    __atomic_store_n(&n->locality,
+                     !dial->via && wire_is_local(wire) ? LOCALITY_LOCAL : LOCALITY_REMOTE,
+                     __ATOMIC_RELAXED);
+    pthread_mutex_lock(&c->lock);
+    g_queue_push_tail_link(&n->all, &x->all_link);
+    pthread_mutex_unlock(&c->lock);
+    return x;
+}
+
+static bool is_silence(int err)
+{
+    return err == -ERR_TIMEOUT || err == -ERR_CANCELED;
+}
+
+static int resume_or_dial(struct client *c, struct client_call *call, struct wire_dial *dial,
+                          uint64_t deadline_ns, struct client_cancel *cancel, struct conn **ret,
+                          struct errmsg *msg)
+{
+    struct client_node *n = &c->nodes[call->node];
+    struct conn *x = unpark(c, n, dial);
+    struct errmsg why = {0};
+    int r = x ? resume(c, x, dial, deadline_ns, cancel, &why) : -ERR_CLOSED;
+
+    call->reused = r == 0;
+    if (is_silence(r)) {
+        (void)errmsg_set(msg, r, "%s", why.text);
+    } else if (r < 0) {
+        struct wire *wire;
+        conn_close(c, n, x);
+        r = wire_connect(dial, deadline_ns, cancel, &wire, msg);
+        if (r < 0)
+            return r;
+        x = conn_create(c, call, dial, wire);
+        r = await_node(c, x, dial, deadline_ns, cancel, msg);
+    }
+    if (r == 0)
+        *ret = x;
+    else if (is_silence(r) && !dial->broken)
+        park_or_close(c, n, x);
+    else
+        conn_close(c, n, x);
+    return r;
+}
+
 static int open_one(struct client *c, struct client_call *call, uint64_t deadline_ns,
                     struct client_cancel *cancel, struct errmsg *msg)
 {
     struct client_node *n = &c->nodes[call->node];
-    uint64_t generation = call->generation;
     bool anywhere = closest_asks(c, call);
     struct wire_dial dial = reroute_dial(c, n, reroute_via(&n->path));
-    struct wire *wire;
-    struct mux *mux;
+    struct conn *x = NULL;
 
     if (c->tls) /* if the new ones are wrong, those before may still do */
         (void)tls_ctx_refresh(c->tls, msg);
     dial.purpose = anywhere ? HELLO_READ_ANYWHERE : HELLO_MAIN;
     uint64_t until_ns = deadline_in(dial.via ? DETOUR_DIAL_MS : CONNECT_MS);
-    int r = wire_open(&dial, deadline_first(deadline_ns, until_ns), cancel, &wire, msg);
+    int r = resume_or_dial(c, call, &dial, deadline_first(deadline_ns, until_ns), cancel, &x, msg);
     if (r < 0 && dial.via)
         (void)errmsg_prefix(msg, r, "through n%u", dial.via);
     else if (dial.broken)
         reroute_suspect(c, n, true);
-    if (r == 0) {
-        __atomic_store_n(&n->locality,
-                         !dial.via && wire_is_local(wire) ? LOCALITY_LOCAL : LOCALITY_REMOTE,
-                         __ATOMIC_RELAXED);
-        r = mux_create(wire, &mux);
-    }
     bool own = r == -ERR_CANCELED || (r == -ERR_TIMEOUT && deadline_over(deadline_ns));
 
     pthread_mutex_lock(&c->lock);
     n->n_opening[call->kind]--;
     if (r < 0 && !own && !dial.via)
         try_elsewhere(n, dial.address);
-    if (r == 0) {
-        struct conn *x = g_new0(struct conn, 1);
-        *x = (struct conn){
-            .mux = mux, .kind = call->kind, .generation = generation, .anywhere = anywhere};
-        x->fd = wire_socket(wire);
-        x->link.data = x->all_link.data = x;
-        g_queue_push_tail_link(&n->all, &x->all_link);
-        if (generation == n->generation)
+    if (x) {
+        if (x->generation == n->generation)
             list(n, x, call->kind);
         join(call, x);
     }
     tell_waiting(n, call->kind, own ? 0 : r);
     pthread_mutex_unlock(&c->lock);
-    if (r == 0)
-        __atomic_fetch_add(&c->stats.reconnects, 1, __ATOMIC_RELAXED);
     return r;
 }
 
@@ -285,11 +461,16 @@ bool pool_ended(const struct client_call *call)
     return mux_ended(call->conn->mux);
 }
 
+bool pool_is_stalled(const struct client_call *call)
+{
+    return tcp_is_stalled(call->conn->fd);
+}
+
 void pool_check_silence(struct client *c, const struct client_call *call)
 {
     struct conn *x = call->conn;
 
-    if (!reroute_is_allowed(c))
+    if (call->once) /* it can neither take a detour, nor go to another node */
         return;
     if (!__atomic_exchange_n(&x->watched, true, __ATOMIC_RELAXED))
         tcp_watch(x->fd, true);
@@ -298,6 +479,28 @@ void pool_check_silence(struct client *c, const struct client_call *call)
 }
 
 /* --- leaving ---------------------------------------------------------------------------------- */
+
+/* Its last call has left; `silent`: without an answer. Returns a connection to be closed, or NULL. The
+ * lock is held. */
+static struct conn *put_away(struct client_node *n, struct conn *x, bool silent)
+{
+    unlist(n, x);
+    if (x->watched)
+        tcp_watch(x->fd, false);
+    x->watched = false;
+    /* Only the end of its connection tells the node that a wait was given up. */
+    if (x->generation != n->generation || !mux_is_sound(x->mux) ||
+        (x->kind == CALL_WAIT && x->n_lost))
+        return x;
+    if (silent || !has_room(x)) {
+        x->silent_ns = clock_mono_ns();
+        return park(n, x);
+    }
+    if (n->idle.length >= IDLE_WIRES_MAX || !mux_rest(x->mux))
+        return x;
+    g_queue_push_head_link(&n->idle, &x->link);
+    return NULL;
+}
 
 /* lost: its answer may still come. */
 static void leave(struct client *c, struct client_call *call, bool lost, bool closing)
@@ -309,21 +512,14 @@ static void leave(struct client *c, struct client_call *call, bool lost, bool cl
     if (closing)
         unlist(n, x);
     x->n_calls--;
-    if (lost)
+    x->answer_bytes -= call->answer_max;
+    if (lost) {
         x->n_lost++;
-    else
-        x->answer_bytes -= call->answer_max;
-    if (x->n_calls == 0) {
-        bool keep = x->listed && x->n_lost == 0 && n->idle.length < IDLE_WIRES_MAX;
-        unlist(n, x);
-        if (x->watched)
-            tcp_watch(x->fd, false);
-        x->watched = false;
-        if (keep && mux_rest(x->mux))
-            g_queue_push_head_link(&n->idle, &x->link);
-        else
-            dead = x;
+        x->lost_bytes += call->answer_max;
     }
+    count_late(x);
+    if (x->n_calls == 0)
+        dead = put_away(n, x, lost);
     pthread_mutex_unlock(&c->lock);
     conn_close(c, n, dead);
 }
@@ -339,13 +535,15 @@ void pool_quit(struct client *c, struct client_call *call, bool silent)
         leave(c, call, mux_leave(&call->ticket), silent);
 }
 
-/* Returns the idle connections, to be closed. The lock is held. */
+/* Returns the idle and parked connections, to be closed. The lock is held. */
 static GQueue next_generation(struct client_node *n)
 {
     GQueue idle = n->idle;
 
     n->generation++;
     g_queue_init(&n->idle);
+    while (n->parked.head)
+        g_queue_push_tail_link(&idle, g_queue_pop_head_link(&n->parked));
     for (unsigned kind = 0; kind < CALL_KINDS; kind++)
         while (n->busy[kind].head)
             unlist(n, n->busy[kind].head->data);
@@ -364,15 +562,13 @@ void pool_reroute(struct client *c, struct client_node *n, uint32_t via, bool br
     for (l = n->all.head; broken && l; l = l->next)
         (void)shutdown(((struct conn *)l->data)->fd, SHUT_RDWR);
     pthread_mutex_unlock(&c->lock);
-    while ((l = g_queue_pop_head_link(&dead)))
-        conn_close(c, n, l->data);
+    close_all(c, n, &dead);
 }
 
 void pool_failed(struct client *c, struct client_call *call)
 {
     struct client_node *n = &c->nodes[call->node];
     GQueue dead = G_QUEUE_INIT;
-    GList *l;
 
     if (call->conn)
         mux_break(call->conn->mux, -ERR_CLOSED);
@@ -383,17 +579,15 @@ void pool_failed(struct client *c, struct client_call *call)
     }
     pthread_mutex_unlock(&c->lock);
     pool_quit(c, call, true);
-    while ((l = g_queue_pop_head_link(&dead)))
-        conn_close(c, n, l->data);
+    close_all(c, n, &dead);
 }
 
 void pool_finish(struct client *c)
 {
-    GList *l;
-
-    for (unsigned i = 0; i < client_known(c); i++)
-        while ((l = g_queue_pop_head_link(&c->nodes[i].idle)))
-            conn_close(c, &c->nodes[i], l->data);
+    for (unsigned i = 0; i < client_known(c); i++) {
+        GQueue dead = next_generation(&c->nodes[i]);
+        close_all(c, &c->nodes[i], &dead);
+    }
 }
 
 int pool_send(struct client_call *call, uint64_t deadline_ns, struct client_cancel *cancel)

@@ -46,6 +46,7 @@ static bool keep_alive(struct client *c, uint64_t session, unsigned ms,
     uint64_t began_ns = clock_boot_ns();
 
     call_is_small(call);
+    call->urgent = true;
     FRAME(&call->frame, keepalive, call->ticket.id, &m);
     int r = call_run(c, call, deadline_in(ms), cancel);
     if (r == 0 && call_status(call) == ERR_NO_SESSION)

@@ -25,6 +25,8 @@ struct wire {
     struct tls_conn *tls;       /* NULL over a Unix socket */
     struct wire_levels *levels; /* borrowed */
     pthread_mutex_t io; /* guards tls: one thread reads, another may write. Held for one call */
+    bool needs_handshake;
+    size_t hello_sent; /* bytes */
 
     /* The reading half's. */
     uint8_t *in; /* received, [in_from, in_to) not yet handed out */
@@ -279,7 +281,8 @@ static int handshake(struct wire *w, struct tls_ctx *tls, uint64_t cluster, uint
     struct tls_peer peer;
     int r;
 
-    w->tls = tls_conn_create(tls, w->fd, false);
+    if (!w->tls)
+        w->tls = tls_conn_create(tls, w->fd, false);
     while ((r = tls_handshake(w->tls)) == -ERR_BUSY) {
         r = wire_poll(w, tls_want(w->tls), -1, deadline_ns, cancel);
         if (r < 0)
@@ -376,8 +379,9 @@ static int exchange_hellos(struct wire *w, const struct wire_dial *d, uint64_t d
     int r;
 
     FRAME(&e, hello, 0, &ours);
-    struct bytes frame = enc_view(&e);
+    struct bytes frame = bytes_of(e.p + w->hello_sent, e.n - w->hello_sent);
     r = wire_write_all(w, &frame, deadline_ns, cancel);
+    w->hello_sent = e.n - frame.n;
     if (r == 0)
         r = wire_receive(w, &f, deadline_ns, cancel);
     if (r < 0)
@@ -432,8 +436,8 @@ static int pass_through(struct wire *w, const struct wire_dial *d, uint64_t dead
     return r < 0 ? errmsg_set(msg, r, "%s", err_text(r)) : 0;
 }
 
-int wire_open(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *cancel,
-              struct wire **ret, struct errmsg *msg)
+int wire_connect(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *cancel,
+                 struct wire **ret, struct errmsg *msg)
 {
     struct wire *w CLEANUP(wire_close) = NULL;
     struct addr_sock to[ADDRS_MAX];
@@ -457,16 +461,40 @@ int wire_open(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *c
     }
     if (r == 0 && d->via)
         r = pass_through(w, d, deadline_ns, cancel, msg);
-    if (r == 0 && !addr.local)
-        r = handshake(w, d->tls, d->cluster, d->node, deadline_ns, cancel, msg);
-    if (r == 0 && !d->probe)
-        r = exchange_hellos(w, d, deadline_ns, cancel, msg);
     d->broken =
         !addr.local && (r == -ERR_UNREACHABLE || (r == -ERR_TIMEOUT && tcp_is_stalled(w->fd)));
     if (r < 0)
         return r;
+    w->needs_handshake = !addr.local;
     *ret = TAKE(w);
     return 0;
+}
+
+int wire_greet(struct wire *w, struct wire_dial *d, uint64_t deadline_ns,
+               struct client_cancel *cancel, struct errmsg *msg)
+{
+    int r = 0;
+
+    if (w->needs_handshake)
+        r = handshake(w, d->tls, d->cluster, d->node, deadline_ns, cancel, msg);
+    w->needs_handshake = r < 0;
+    if (r == 0 && !d->probe)
+        r = exchange_hellos(w, d, deadline_ns, cancel, msg);
+    d->broken = r == -ERR_TIMEOUT && tcp_is_stalled(w->fd);
+    return r;
+}
+
+int wire_open(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *cancel,
+              struct wire **ret, struct errmsg *msg)
+{
+    struct wire *w CLEANUP(wire_close) = NULL;
+    int r = wire_connect(d, deadline_ns, cancel, &w, msg);
+
+    if (w)
+        r = wire_greet(w, d, deadline_ns, cancel, msg);
+    if (r == 0)
+        *ret = TAKE(w);
+    return r;
 }
 
 void wire_close(struct wire *w)

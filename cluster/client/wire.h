@@ -2,7 +2,7 @@
 /*
  * wire.h - one framed connection to a node, over TLS or a Unix socket.
  *
- * Only wire_open and wire_poll wait, up to an absolute deadline (clock_mono_ns; 0: none) or a
+ * Functions wait up to an absolute deadline (clock_mono_ns; 0: none) or a
  * cancel; reads and writes do what can be done at once. Threads: one may write while another reads
  * and polls; each of the two halves belongs to one thread at a time. Errors: -ERR_CLOSED,
  * -ERR_TIMEOUT, -ERR_CANCELED, -ERR_TLS, -ERR_WRONG_CLUSTER, -ERR_UNREACHABLE, -ERR_FORMAT (another
@@ -43,6 +43,12 @@ struct wire_dial {
  * and an error of its own. */
 NODISCARD int wire_open(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *cancel,
                         struct wire **ret, struct errmsg *msg);
+/* The two halves of wire_open. The first needs only the node's kernel, the second its process. After
+ * -ERR_TIMEOUT or -ERR_CANCELED, wire_greet may be called again, and continues where it was. */
+NODISCARD int wire_connect(struct wire_dial *d, uint64_t deadline_ns, struct client_cancel *cancel,
+                           struct wire **ret, struct errmsg *msg);
+NODISCARD int wire_greet(struct wire *w, struct wire_dial *d, uint64_t deadline_ns,
+                         struct client_cancel *cancel, struct errmsg *msg);
 void wire_close(struct wire *w);
 DEFINE_CLEANUP(struct wire *, wire_close)
 

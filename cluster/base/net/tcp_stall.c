@@ -6,22 +6,38 @@
 #include <sys/socket.h>
 
 #define UNANSWERED 2
+#define PROBE_MS   1000
 #define PROBES_MAX 127 /* the most that Linux allows: the caller decides when to give up */
 
-bool tcp_is_stalled(int fd)
+static bool has_unanswered(int fd, unsigned count, unsigned silent_ms)
 {
     struct tcp_info info = {0};
     socklen_t n = sizeof(info);
-    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0)
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0 || info.tcpi_last_ack_recv < silent_ms)
         return false;
     /* Without a route nothing is sent, and so nothing retransmitted: TCP counts probes then. */
-    return info.tcpi_state == TCP_SYN_SENT || info.tcpi_retransmits >= UNANSWERED ||
-           info.tcpi_probes >= UNANSWERED;
+    return info.tcpi_state == TCP_SYN_SENT || info.tcpi_retransmits >= count ||
+           info.tcpi_probes >= count;
+}
+
+bool tcp_is_stalled(int fd)
+{
+    return has_unanswered(fd, UNANSWERED, 0);
+}
+
+bool tcp_is_retrying(int fd)
+{
+    return has_unanswered(fd, 1, 0);
+}
+
+bool tcp_has_lost_probe(int fd)
+{
+    return has_unanswered(fd, 1, PROBE_MS + TCP_CONNECT_MS);
 }
 
 void tcp_watch(int fd, bool on)
 {
-    const int second = 1, count = PROBES_MAX, value = on;
+    const int second = PROBE_MS / 1000, count = PROBES_MAX, value = on;
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &value, sizeof(value));
     if (!on)
         return;

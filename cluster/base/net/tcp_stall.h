@@ -15,5 +15,9 @@
 /* The connect has no answer yet, or two retransmissions or probes in a row were needed and none is
  * acknowledged. On a local network that takes less than a second from the first lost segment. */
 bool tcp_is_stalled(int fd);
+/* The same after one retransmission or probe: as weak a sign as a connect that takes TCP_CONNECT_MS. */
+bool tcp_is_retrying(int fd);
 /* While on, an idle connection is probed every second, so that it can stall, too. Best effort. */
 void tcp_watch(int fd, bool on);
+/* Such a probe has been unanswered for TCP_CONNECT_MS. */
+bool tcp_has_lost_probe(int fd);

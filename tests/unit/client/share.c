@@ -335,7 +335,7 @@ TEST(a_cancel_ends_the_sleep_of_each)
         T_ERR(ERR_CANCELED, end(&o[i]));
 }
 
-TEST(one_that_gives_up_leaves_the_connection_to_the_others_but_not_idle)
+TEST(one_that_gives_up_leaves_the_connection_to_the_others_and_its_late_answer_is_dropped)
 {
     struct caller o[2];
     begin_held(o, 2, (struct caller){.what = WAIT, .ms = 60000});
@@ -345,6 +345,14 @@ TEST(one_that_gives_up_leaves_the_connection_to_the_others_but_not_idle)
     T_OK(end(&o[1]));
     assert_int_equal(retries(x.client), 0);
     assert_int_equal(fake_accepted(x.fake, 1), 1);
+}
+
+TEST(a_wait_that_is_given_up_ends_with_its_connection)
+{
+    struct caller o;
+    begin_held(&o, 1, (struct caller){.what = WAIT, .ms = 60000});
+    client_cancel_fire(&o.cancel);
+    T_ERR(ERR_CANCELED, end(&o));
     T_EVENTUALLY(fake_conns(x.fake, 1) == 0);
 }
 
@@ -439,7 +447,8 @@ T_MAIN(TLS(requests_of_many_threads_share_few_connections), S(few_requests_have_
        S(nonsense_for_one_ends_the_connection_for_all_who_wait_there),
        S(a_reader_that_is_cancelled_passes_its_role_on),
        S(a_reader_whose_time_is_over_passes_its_role_on), TLS(a_cancel_ends_the_sleep_of_each),
-       S(one_that_gives_up_leaves_the_connection_to_the_others_but_not_idle),
+       S(one_that_gives_up_leaves_the_connection_to_the_others_and_its_late_answer_is_dropped),
+       S(a_wait_that_is_given_up_ends_with_its_connection),
        S(frames_for_which_the_socket_has_no_room_are_sent_when_it_has),
        S(a_thread_that_gives_up_amid_its_frame_leaves_the_rest_to_others),
        S(frames_of_many_threads_arrive_whole_though_the_socket_is_always_full),
