@@ -29,7 +29,7 @@ bool detour_stalled(const struct net_conn *conn)
     if (c->stage == STAGE_CONNECT &&
         (c->next_sock < c->n_socks || clock_mono_ms() - c->connect_ms < TCP_CONNECT_MS))
         return false;
-    return c->fd >= 0 && tcp_is_stalled(c->fd);
+    return c->fd >= 0 && (tcp_is_stalled(c->fd) || (c->watched && tcp_has_lost_probe(c->fd)));
 }
 
 struct net_conn *detour_dial(struct net *net, const char *address, struct bytes request, void *user)

@@ -68,7 +68,8 @@ struct uv_conn {
     uv_poll_t *poll;
     int events; /* polled for */
     int error;  /* DEAD: for on_close */
-    uint64_t born_ms;
+    bool watched; /* dialed, and no frame has come yet: see conn_ready */
+    uint64_t born_ms; /* by net.running_ms */
     struct queue in, out;
     size_t in_wanted;      /* length at which `in` may hold a whole frame */
     struct resolve_request *lookup; /* RESOLVE */
@@ -100,6 +101,7 @@ struct net_uv {
     unsigned n_listeners;
     GQueue young, open, dead, dirty, more; /* of struct uv_conn */
     unsigned n_accepted;                   /* accepted connections that are alive */
+    uint64_t running_ms, ticked_ms;        /* a clock that omits stalls; real time of its last step */
     bool active;
     uint8_t *scratch;
 };
@@ -115,6 +117,7 @@ void conn_attach(struct uv_conn *c, int fd);    /* fd is the connection's now; n
 void conn_detach(struct uv_conn *c);            /* closes it again */
 void conn_ready(struct uv_conn *c, bool local); /* the socket is connected: TLS, or open */
 void conn_opened(struct uv_conn *c, const struct net_peer *peer);
+void conn_unwatch(struct uv_conn *c);
 void conn_set_stage(struct uv_conn *c, enum stage stage);
 void conn_die(struct uv_conn *c, int err);
 void conn_poll(struct uv_conn *c); /* tells libuv what is waited for now */
@@ -141,6 +144,7 @@ void listener_resume(struct listener *l);
 void listener_close(struct listener *l);
 
 /* net_stream.c */
+bool stream_is_abandoned(int fd); /* the peer has closed it, whatever is still to be read */
 void stream_handshake(struct uv_conn *c);
 void stream_read(struct uv_conn *c);
 int stream_send(struct net_conn *conn, struct bytes frame);

@@ -9,6 +9,7 @@
 
 #define ACCEPTS_MAX 64 /* in one wakeup */
 #define BACKLOG     1024
+#define TLS_HANDSHAKE_RECORD 22
 
 /* --- accepting -------------------------------------------------------------------------------- */
 
@@ -40,11 +41,24 @@ static bool owner_may(int fd)
     return cred.uid == geteuid() || cred.uid == 0;
 }
 
+/* After a stall the backlog is full of these, and each would cost a key exchange and a signature.
+ * What is not TLS goes on, to be logged. */
+static bool is_abandoned_handshake(int fd)
+{
+    uint8_t type = 0;
+    return stream_is_abandoned(fd) && recv(fd, &type, 1, MSG_PEEK) == 1 &&
+           type == TLS_HANDSHAKE_RECORD;
+}
+
 static void admit(struct listener *l, int fd, const struct addr *from)
 {
     struct net_uv *n = l->net;
     if (l->local && !owner_may(fd)) {
         log_limited(LOG_WARN, "foreign uid", "drop from=\"%s\" why=\"another user\"", l->path);
+        close(fd);
+        return;
+    }
+    if (!l->local && is_abandoned_handshake(fd)) {
         close(fd);
         return;
     }

@@ -98,6 +98,12 @@ static void stream_refused(struct uv_conn *c, int err)
 
 /* --- handshake -------------------------------------------------------------------------------- */
 
+bool stream_is_abandoned(int fd)
+{
+    struct pollfd p = {.fd = fd, .events = POLLRDHUP};
+    return poll(&p, 1, 0) > 0;
+}
+
 void stream_handshake(struct uv_conn *c)
 {
     struct tls_peer who;
@@ -109,6 +115,8 @@ void stream_handshake(struct uv_conn *c)
     }
     if (err == 0)
         err = tls_peer(c->tls, &who);
+    if (err == 0 && !c->dialed && who.role == ROLE_NODE && stream_is_abandoned(c->fd))
+        err = -ERR_CLOSED; /* its hello must not replace a link */
     if (err < 0) {
         stream_refused(c, err);
         return;
@@ -149,6 +157,8 @@ static size_t take_frames(struct uv_conn *c, struct bytes in)
             break;
         }
         used += wanted;
+        if (c->watched)
+            conn_unwatch(c);
         n->active = true;
         if (n->handler)
             n->handler->on_frame(n->handler->ctx, &c->conn, frame.type, frame.id, frame.body);

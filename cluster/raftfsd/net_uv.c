@@ -8,6 +8,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/limits.h"
 #include "cluster/base/log.h"
+#include "cluster/base/net/tcp_stall.h"
 #include "cluster/base/net/tcp_window.h"
 #include "cluster/raftfsd/net_impl.h"
 
@@ -17,6 +18,8 @@
 #define KEEPALIVE_COUNT      3
 #define UNACKED_MS           10000
 #define LOCAL_SEND_BYTES     KIB(512)
+/* If more time passes between two ticks, this process was starved. */
+#define TICK_GAP_MAX_MS 400u
 
 /* --- one connection --------------------------------------------------------------------------- */
 
@@ -47,7 +50,7 @@ struct uv_conn *conn_create(struct net_uv *n, bool dialed, enum stage stage)
     c->stage = stage;
     c->dialed = dialed;
     c->fd = -1;
-    c->born_ms = clock_mono_ms();
+    c->born_ms = n->running_ms;
     c->life_link.data = c->dirty_link.data = c->more_link.data = c;
     g_queue_push_tail_link(life_queue(c), &c->life_link);
     if (!dialed)
@@ -136,7 +139,12 @@ static void set_tcp_options(int fd)
     for (size_t i = 0; i < ARRAY_LEN(options); i++)
         (void)setsockopt(fd, options[i].level, options[i].name, &options[i].value,
                          sizeof(options[i].value));
-    tcp_open_window(fd);
+}
+
+void conn_unwatch(struct uv_conn *c)
+{
+    c->watched = false;
+    set_tcp_options(c->fd);
 }
 
 /* Room for the blocks that a client reads at a time. With less, each such answer takes several turns of the
@@ -178,10 +186,15 @@ void conn_ready(struct uv_conn *c, bool local)
         return;
     }
     set_tcp_options(c->fd);
+    tcp_open_window(c->fd);
     if (c->onward) {
         forward_connected(c);
         return;
     }
+    /* A dial may wait long for a slow process, but must notice soon if its machine has gone. */
+    c->watched = c->dialed;
+    if (c->watched)
+        tcp_watch(c->fd, true);
     conn_set_stage(c, STAGE_HANDSHAKE);
     refresh_tls(c->net);
     c->tls = tls_conn_create(c->net->tls, c->fd, !c->dialed);
@@ -353,8 +366,15 @@ void net_uv_flush(struct net_uv *n)
 void net_uv_tick(struct net_uv *n)
 {
     uint64_t now = clock_mono_ms();
-    struct uv_conn *c;
-    while (n->young.head && (c = n->young.head->data)->born_ms + HANDSHAKE_TIMEOUT_MS <= now) {
+    n->running_ms += MIN(now - n->ticked_ms, TICK_GAP_MAX_MS);
+    n->ticked_ms = now;
+    for (GList *l = n->young.head, *next; l; l = next) {
+        struct uv_conn *c = l->data;
+        next = l->next;
+        if (c->watched || n->running_ms - c->born_ms <= HANDSHAKE_TIMEOUT_MS) {
+            dial_tick(c);
+            continue;
+        }
         if (c->dialed)
             log_limited(LOG_INFO, "dial time-out", "connect to=\"%s\" error=\"no answer in %d ms\"",
                         c->text, HANDSHAKE_TIMEOUT_MS);
@@ -363,10 +383,6 @@ void net_uv_tick(struct net_uv *n)
                         "drop from=\"%s\" why=\"no TLS handshake within %d ms\"", c->text,
                         HANDSHAKE_TIMEOUT_MS);
         conn_die(c, -ERR_TIMEOUT);
-    }
-    for (GList *l = n->young.head, *next; l; l = next) {
-        next = l->next;
-        dial_tick(l->data);
     }
     for (unsigned i = 0; i < n->n_listeners; i++)
         listener_resume(&n->listeners[i]);

@@ -9,6 +9,9 @@
  * bytes are read from one connection per turn. A Unix socket has mode 0600 and serves its owner
  * (and root) only; its peers have ROLE_NONE (net.h).
  *
+ * Time in which this process did not run does not count against a handshake. The handler limits the
+ * handshakes of its own dials. A connection that its dialer has already closed is dropped silently.
+ *
  * A turn of the host's loop: net_uv_deliver hands over what the sockets gave, node_round, then
  * net_uv_flush writes all frames of a connection at once. Frames also leave in net_uv_flush when
  * the host is about to block (a log sync): replication runs beside the leader's own disk write.

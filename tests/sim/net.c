@@ -17,6 +17,7 @@
 #define UNACKED   SEC(10) /* as net_uv.c */
 #define DIAL_WAIT SEC(3)  /* into the void */
 #define STALL     MS(800) /* two retransmissions */
+#define PROBE     SEC(1)  /* TCP probes a node's dial at this interval, until a frame has come */
 #define NET_CHECK MS(500)
 
 struct sim_net {
@@ -36,6 +37,7 @@ struct sim_conn {
     bool dialed, opened, closed; /* closed: on_close was called, or its owner has ended */
     bool broken;                 /* what is on its way here is lost */
     bool closing;                /* closed by its owner, on_close is to come */
+    bool watched;                /* see PROBE */
     uint64_t last_arrival, resumed_at;
     size_t queued; /* bytes on their way from here */
     GQueue held;   /* struct arrival: behind a blocked link */
@@ -142,6 +144,7 @@ static void deliver(struct sim *s, struct arrival *a)
             return;
         ASSERT(frame_parse(a->frame, &d.frame, &used) == 0 && used == a->frame.n);
         note_frame(s, c, &d.frame);
+        c->watched = false;
     }
     if (c->node && c->far == 0 && c->node->leading && host_leader(s) != c->at)
         s->counters.old_leader_asked++;
@@ -289,7 +292,8 @@ void net_node_gone(struct sim_node *sn, bool silently)
         g_queue_clear_full(&c->held, held_free);
         if (!c->other || c->other->closed)
             continue;
-        uint64_t delay = silently ? rng_below(&s->net_rng, SEC(8)) : net_delay(s);
+        uint64_t unnoticed = c->other->watched ? PROBE : SEC(8);
+        uint64_t delay = silently ? rng_below(&s->net_rng, unnoticed) : net_delay(s);
         post_kind(c->other, ARRIVE_END, silently ? -ERR_IO : -ERR_CLOSED, delay);
     }
 }
@@ -405,7 +409,7 @@ static struct net_conn *op_dial(struct net *net, const char *address, void *user
     unsigned to = node_at(address);
     struct sim_conn *c = conn_new(from->sim, from->id, to);
     const struct net_peer me = {.role = ROLE_NODE, .node = from->id, .text = "a node"};
-    c->dialed = true;
+    c->dialed = c->watched = true;
     c->conn.user = user;
     c->peer = (struct net_peer){.role = ROLE_NODE, .node = to, .text = "a node"};
     connect_to(c, &me);
@@ -595,6 +599,11 @@ static void op_close(struct net_conn *nc)
 static bool op_stalled(const struct net_conn *nc)
 {
     const struct sim_conn *c = conn_of(nc);
+    const struct sim *s = c->sim;
+    uint64_t lost_probe = (s->blocked_since[c->at][c->far] / PROBE + 1) * PROBE;
+    if (c->watched && c->other && s->blocked[c->at][c->far] &&
+        s->now >= lost_probe + MS(TCP_CONNECT_MS))
+        return true;
     return c->stalls_at && c->sim->now >= c->stalls_at &&
            (!c->other || net_is_cut(c->sim, c->at, c->far));
 }

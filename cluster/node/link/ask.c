@@ -6,6 +6,9 @@
 
 /* A leader that answers nothing for so long may have lost the request, or its leadership. */
 #define RESEND_MS 1000
+/* More likely it is slow. So it gets the request again after 1, 2 and 4 such periods, and then at this
+ * interval. A new leader or link gets it without that delay. */
+#define RESEND_PERIODS_MAX 4u
 /* The pause between two members that are asked while the leader is not known: an election is under
  * way. */
 #define SEEK_MS 60
@@ -18,6 +21,7 @@ struct ask {
     struct buf *body;
     uint64_t send_at, deadline; /* ticks */
     unsigned tries;
+    unsigned silences; /* periods of RESEND_MS since `node` first got sent_id */
     bool once; /* ask_self */
     ask_done *done;
     void *ctx;
@@ -98,6 +102,11 @@ static void send_ask(struct node *n, struct ask *a)
         unsend(s, a);
     a->node = node;
     a->tries++;
+    a->silences = a->sent_id ? a->silences + 1 : 0;
+    if (a->silences > 2 && a->silences % RESEND_PERIODS_MAX != 0) {
+        a->send_at = n->now + TICKS(RESEND_MS);
+        return;
+    }
     /* A request that is repeated to the same node keeps its id, because the answer to the first one
      * is as good. With a new id, a node that needs longer than RESEND_MS for each would never
      * answer in time. */

@@ -3,7 +3,7 @@
  * ask.h - this node asks the leader of a group, here or elsewhere: one request, one answer.
  *
  * The request is sent again until an answer comes or its time is over: after a lost link, and after
- * a second without an answer. It goes to the known leader, or to one member after the other while
+ * 1 to 4 s without an answer. It goes to the known leader, or to one member after the other while
  * no leader is known. So a leader may execute a request twice, and only requests that allow this
  * may be sent here. All commands of cluster/kv that members send each other do.
  *

@@ -8,8 +8,10 @@
 #include "cluster/node/replica/snapshot.h"
 
 /* A dial into a network that drops everything gets no answer. TCP's own time-out is so long that we
- * would not dial again until long after the network is mended. */
+ * would not dial again until long after the network is mended. A dial to a slow process gets longer. */
 #define DIAL_TIMEOUT_MS 1500
+/* A word in the field `software` of a hello between members. Older releases ignore it. */
+#define SERIAL_WORD " serial="
 
 static struct conn *conn_create(struct node *n)
 {
@@ -175,6 +177,12 @@ static void say_hello(struct conn *c, uint32_t protocol)
         .purpose = c->purpose,
         .software = levels_say(&levels, text),
     };
+    g_autofree char *numbered = NULL;
+    if (c->peer) {
+        numbered = g_strdup_printf("%s" SERIAL_WORD "%" G_GUINT64_FORMAT, text, ++n->last_token);
+        hello.software = bytes_str(numbered);
+    }
+    c->said_hello = true;
     enc_reset(&n->out);
     FRAME(&n->out, hello, 0, &hello);
     if (conn_send(c, enc_view(&n->out)) < 0)
@@ -221,6 +229,22 @@ static void conn_refuse(struct conn *c, const struct msg_hello *h, uint64_t id, 
     conn_close(c, LOG_WARN, text);
 }
 
+static uint64_t serial_of(const struct msg_hello *h)
+{
+    g_autofree char *text = g_strndup((const char *)h->software.p, h->software.n);
+    const char *word = text ? strstr(text, SERIAL_WORD) : NULL;
+    return word ? g_ascii_strtoull(word + strlen(SERIAL_WORD), NULL, 10) : 0;
+}
+
+/* The dialer has said a later hello on the present link. A node that was starved finds the hellos of
+ * several dials in any order. */
+static bool is_overtaken(const struct conn *c, const struct msg_hello *h)
+{
+    const struct peer *p = peer_find(c->node, h->node);
+    return !c->dialed && h->purpose == HELLO_MAIN && p && p->link && p->started == h->started &&
+           c->serial && c->serial < p->link->serial;
+}
+
 static void on_hello(struct conn *c, unsigned type, uint64_t id, struct bytes body)
 {
     struct node *n = c->node;
@@ -243,6 +267,11 @@ static void on_hello(struct conn *c, unsigned type, uint64_t id, struct bytes bo
         conn_refuse(c, NULL, id, -ERR_INVALID, "the first frame is not a hello");
         return;
     }
+    c->serial = serial_of(&hello);
+    if (is_overtaken(c, &hello)) {
+        conn_close(c, LOG_DEBUG, "a later dial has overtaken it");
+        return;
+    }
     int err = node_revoked(n, c->key)
                   ? errmsg_set(&msg, -ERR_REMOVED, "this certificate was revoked")
                   : peer_greet(c, &hello, &msg);
@@ -250,6 +279,8 @@ static void on_hello(struct conn *c, unsigned type, uint64_t id, struct bytes bo
         conn_refuse(c, &hello, id, err, msg.text);
     else if (!c->dialed)
         say_hello(c, HELLO_PROTOCOL);
+    else
+        slowness_replied(&c->peer->slowness, (n->now - c->opened_at) * TICK_MS);
 }
 
 static void on_frame(void *ctx, struct net_conn *nc, unsigned type, uint64_t id, struct bytes body)
@@ -314,14 +345,27 @@ void conns_finish(struct node *n)
     g_clear_pointer(&n->conns, g_hash_table_destroy);
 }
 
+static void check_deadline(struct conn *c)
+{
+    uint64_t age = c->node->now - c->opened_at;
+    bool direct_dial = c->dialed && !c->via && !c->probe;
+    unsigned ms = direct_dial ? DIAL_TIMEOUT_MS : c->dialed ? DETOUR_DIAL_MS : HANDSHAKE_TIMEOUT_MS;
+    if (age <= TICKS(ms))
+        return;
+    if (direct_dial && c->net->net->ops->stalled && !conn_is_stalled(c)) {
+        ms = slowness_deadline_ms(&c->peer->slowness, ms);
+        if (age <= TICKS(ms))
+            return;
+        slowness_timed_out(&c->peer->slowness, ms);
+    }
+    conn_close(c, LOG_INFO, "no hello in time");
+}
+
 void conns_tick(struct node *n)
 {
     for (GList *l = n->conn_list.head; l; l = l->next) {
         struct conn *c = l->data;
-        unsigned ms = !c->dialed           ? HANDSHAKE_TIMEOUT_MS
-                      : c->via || c->probe ? DETOUR_DIAL_MS
-                                           : DIAL_TIMEOUT_MS;
-        if (!c->greeted && !c->forwarded_to && !c->closing && n->now - c->opened_at > TICKS(ms))
-            conn_close(c, LOG_INFO, "no hello in time");
+        if (!c->greeted && !c->forwarded_to && !c->closing)
+            check_deadline(c);
     }
 }

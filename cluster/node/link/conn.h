@@ -29,12 +29,13 @@ struct conn {
     struct guest_rights guest; /* ROLE_GUEST; the directory is the conn's */
     unsigned level;            /* the newest feature level (base/level.h) that both ends speak */
     char text[120];            /* for messages */
-    bool dialed, greeted, closing;
+    bool dialed, said_hello, greeted, closing;
     bool self;           /* no net: frames go to asks_to_self */
     uint8_t purpose;     /* enum hello_purpose */
     bool read_anywhere;  /* a client that asks any node for its reads */
     struct peer *peer;   /* the member at the other end (dialed: as expected); NULL: a client */
     uint64_t opened_at;  /* tick */
+    uint64_t serial;     /* of a member's hello, higher in each that its process sends; 0: not told */
     unsigned n_requests; /* waiting here for an answer */
     GList *link;         /* in node.conn_list */
 

@@ -323,6 +323,9 @@ static void link_up(struct peer *p, struct conn *c)
     }
     if (p->dialing == c)
         p->dialing = NULL;
+    /* Of two dials that cross, only the lower id's goes on, and only if its hello is out. */
+    if (p->dialing && (c->dialed || p->id < n->config.id || !p->dialing->said_hello))
+        conn_close(TAKE(p->dialing), LOG_DEBUG, "there is a link by now");
     struct conn *old = p->link;
     p->link = c;
     p->failures = 0;
@@ -419,7 +422,8 @@ void peer_closed(struct conn *c)
 {
     struct peer *p = c->peer;
     struct node *n = c->node;
-    if (c->dialed && !c->greeted && !c->via)
+    bool needless = p->link && c->purpose == HELLO_MAIN;
+    if (c->dialed && !c->greeted && !c->via && !needless)
         p->by_file = !p->by_file;
     if (p->link == c) {
         p->link = NULL;
@@ -429,9 +433,9 @@ void peer_closed(struct conn *c)
     }
     if (p->dialing == c) {
         p->dialing = NULL;
-        if (!p->reported)
+        if (!p->reported && !needless)
             node_log(n, LOG_WARN, "unreachable node=%u address=%s", p->id, p->address);
-        p->reported = true;
+        p->reported = !needless;
     }
     if (c->dialed && c->purpose == HELLO_MAIN)
         dial_later(n, p);

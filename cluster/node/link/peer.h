@@ -30,6 +30,7 @@
  */
 #pragma once
 
+#include "cluster/base/net/slowness.h"
 #include "cluster/node/link/outbox.h"
 #include "cluster/node/link/reroute.h"
 
@@ -64,6 +65,7 @@ struct peer {
     /* The newest feature level that all clients of this peer speak, as it told us, and that all of
      * ours speak, as we told it; both on this link, 0: not yet (level_raise.c). */
     unsigned clients_speak, told_clients_speak;
+    struct slowness slowness; /* of our dials */
     struct peer_admission admission;
     struct peer_clock clock;
     struct peer_reroute path;

@@ -480,6 +480,24 @@ TEST(a_frame_that_comes_with_the_end_of_the_handshake_is_not_forgotten)
     down();
 }
 
+TEST(a_dial_that_a_node_has_given_up_does_not_reach_the_handler)
+{
+    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    uint8_t byte;
+    up_tls();
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    sa.sin_port = htons((uint16_t)g_ascii_strtoull(strrchr(address, ':') + 1, NULL, 10));
+    T_EVENTUALLY(connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0);
+    struct tls_conn *tls = tls_conn_create(server_tls, fd, false);
+    RUN_UNTIL(tls_handshake(tls) == 0);
+    assert_int_equal(shutdown(fd, SHUT_WR), 0);
+    RUN_UNTIL(recv(fd, &byte, 1, 0) == 0);
+    assert_int_equal(server.opened, 0);
+    tls_conn_destroy(tls);
+    close(fd);
+    down();
+}
+
 TEST(a_unix_socket_is_its_owners_and_has_no_role)
 {
     struct stat st;
@@ -654,6 +672,7 @@ T_MAIN(T(frames_arrive_whole_and_in_order_over_tls),
        T(plain_http_is_dropped_without_a_word_to_the_handler),
        T(a_certificate_of_another_authority_is_refused),
        T(a_frame_that_comes_with_the_end_of_the_handshake_is_not_forgotten),
+       T(a_dial_that_a_node_has_given_up_does_not_reach_the_handler),
        T(the_peer_is_who_its_certificate_says), T(a_unix_socket_is_its_owners_and_has_no_role),
        T(a_socket_file_without_a_listener_is_taken_over), T(a_socket_or_port_in_use_is_named),
        T(a_file_that_is_no_socket_is_left_alone), T(tcp_without_certificates_is_refused),
