@@ -8,6 +8,7 @@
  *   stuck   the same for page files, but reads wait until it is removed
  *   hung-PID  syncs of that process wait until it is removed; those on its loop are only slow, so
  *           that the node goes on answering
+ *   slow-sync  while it exists, each sync takes 10 ms longer
  *   reads   each read that waits appends a line: its process, and "loop" or "thread"
  */
 #undef _FILE_OFFSET_BITS /* both names of each call are defined here */
@@ -25,6 +26,7 @@
 #include <unistd.h>
 
 #define READ_US 10000
+#define SYNC_US 10000
 
 #pragma GCC visibility push(default)
 
@@ -108,5 +110,14 @@ int fdatasync(int fildes)
         if (gettid() == getpid())
             break;
     }
+    if (is_set("slow-sync"))
+        usleep(SYNC_US);
     return (int)syscall(SYS_fdatasync, fildes);
+}
+
+int fsync(int fd)
+{
+    if (is_set("slow-sync"))
+        usleep(SYNC_US);
+    return (int)syscall(SYS_fsync, fd);
 }
