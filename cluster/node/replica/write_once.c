@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/write_once.h"
+#include "cluster/kv/layout.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/value.h"
 #include "cluster/node/replica/table.h"
@@ -30,14 +31,35 @@ static struct large_entry *entry_of(const GList *l)
 
 /* --- logging ---------------------------------------------------------------------------------- */
 
-/* The whole pages of a write that makes or edits a body. */
-static struct wal_range range_of(const struct kv_write *w, struct bytes entry)
+/* The whole pages of `value`, which lies in `entry` and goes to `offset` of a body. */
+static struct wal_range range_of(struct bytes value, uint64_t offset, struct bytes entry)
 {
-    const size_t head = w->op == KV_WRITE ? -w->arg % PAGE_BYTES : 0;
-    if ((w->op != KV_PUT && w->op != KV_WRITE) || w->value.n < BODY_MIN)
-        return (struct wal_range){0};
-    return (struct wal_range){(uint32_t)((size_t)(w->value.p - entry.p) + head),
-                              (uint32_t)((w->value.n - head) / PAGE_BYTES)};
+    const size_t head = -offset % PAGE_BYTES;
+    return (struct wal_range){(uint32_t)((size_t)(value.p - entry.p) + head),
+                              (uint32_t)((value.n - head) / PAGE_BYTES)};
+}
+
+/* Finds the values of an entry that make or edit a body, and returns their number. */
+static unsigned find_ranges(struct bytes entry, struct arena *a, struct wal_range *ret)
+{
+    const struct bytes body = bytes_of(entry.p + 1, entry.n - 1);
+    struct msg_shard_stage piece;
+    struct msg_txn t;
+    unsigned n = 0;
+    if (entry.p[0] == KV_CMD_TXN && dec_txn(body, a, &t) == 0) {
+        for (uint32_t i = 0; i < t.n_writes; i++) {
+            const struct kv_write *w = &t.writes[i];
+            if ((w->op == KV_PUT || w->op == KV_WRITE) && w->value.n >= BODY_MIN)
+                ret[n++] = range_of(w->value, w->op == KV_WRITE ? w->arg : 0, entry);
+        }
+    } else if (entry.p[0] == KV_CMD_MOVE_STAGE && dec_shard_stage(body, a, &piece) == 0) {
+        for (uint32_t i = 0; i < piece.n_rows; i++) {
+            const struct shard_row *r = &piece.rows[i];
+            if (!r->gone && r->key.n > 0 && r->key.p[0] == TABLE_BODY && r->value.n >= BODY_MIN)
+                ret[n++] = range_of(r->value, r->at, entry);
+        }
+    }
+    return n;
 }
 
 /* NULL: it has too few pages. */
@@ -45,21 +67,16 @@ static struct large_entry *large_entry_create(struct group *g, const struct raft
 {
     const uint64_t least = g->node->config.write_once_bytes;
     const struct bytes data = buf_bytes(e->data);
-    struct msg_txn t;
     uint64_t pages = 0;
     if (least == 0 || group_is_paused(g) || data.n < least || e->type == RAFT_ENTRY_CONF ||
-        data.p[0] != KV_CMD_TXN || !kv_has_pages(g->kv) ||
-        dec_txn(bytes_of(data.p + 1, data.n - 1), &g->node->round, &t) < 0)
+        !kv_has_pages(g->kv))
         return NULL;
     g_autofree struct large_entry *large =
-        g_malloc(sizeof(*large) + t.n_writes * sizeof(struct wal_range));
+        g_malloc(sizeof(*large) + data.n / BODY_MIN * sizeof(struct wal_range));
     *large = (struct large_entry){e->index, e->term, g->node->now, .is_awaited = true};
-    for (uint32_t i = 0; i < t.n_writes; i++) {
-        const struct wal_range r = range_of(&t.writes[i], data);
-        if (r.pages > 0)
-            large->ranges[large->n_ranges++] = r;
-        pages += r.pages;
-    }
+    large->n_ranges = find_ranges(data, &g->node->round, large->ranges);
+    for (unsigned i = 0; i < large->n_ranges; i++)
+        pages += large->ranges[i].pages;
     return pages * PAGE_BYTES >= least ? TAKE(large) : NULL;
 }
 
