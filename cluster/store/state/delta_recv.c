@@ -5,6 +5,9 @@
 #include "cluster/store/state/delta.h"
 #include "cluster/store/state/file_ids.h"
 
+/* A sender may be faster than the disk. The syncs of the log wait behind at most so many bytes. */
+#define SYNC_BYTES MIB(16)
+
 #define PARTIAL_DIR "partial"
 
 struct delta_writer {
@@ -291,6 +294,8 @@ int delta_write(struct delta_writer *w, struct bytes chunk, uint32_t crc)
         crc != delta_chunk_crc(&(struct delta_chunk){w->file, w->offset, chunk.n}, chunk.p))
         return -ERR_CORRUPT;
     int err = w->fs->append(w->out, chunk);
+    if (err == 0 && w->offset % SYNC_BYTES + chunk.n >= SYNC_BYTES)
+        err = w->fs->sync(w->out);
     if (err < 0)
         return err;
     w->offset += chunk.n;
