@@ -37,7 +37,8 @@
 
 struct asks;
 struct replica_part;
-struct import;
+struct import_copy;
+struct pace;
 struct replica_drop;
 struct conn;
 struct group;
@@ -78,14 +79,6 @@ struct log_ticket {
 /* The node that is said to lead a group without a replica here (route.h); gid 0: a free place. */
 struct known_leader {
     uint32_t gid, node;
-};
-
-/* Pieces of large shards that come (import_budget.h). */
-struct budget {
-    const struct import *whose; /* turn it is; NULL: the next one that asks gets it */
-    uint64_t asked_ns;          /* when the piece under way was asked for; 0: none is */
-    uint64_t piece_ns;          /* the piece before took so long */
-    uint64_t tick, spent_ns;    /* pieces took so long in this tick */
 };
 
 /* The scrub's reads on this node (scrub/piece.h). */
@@ -164,10 +157,10 @@ struct node {
     struct prefetcher prefetcher; /* reads that missed the caches (replica/cold_read.h) */
     GQueue inputs;                /* replica/damaged_inputs.c; oldest first */
     size_t input_bytes;
-    struct budget budget;
+    struct pace *pace;                   /* replica/pace.h */
+    const struct import_copy *importing; /* the large shard whose turn it is; NULL: none */
     struct scrub_reads scrub_reads;
     struct clocks clocks;
-    uint64_t written_at; /* tick: a client's transaction was applied last; 0: none */
     uint64_t spread_ask; /* leader_spread.c: this node asks to lead spread_gid; 0: it does not */
     uint32_t spread_gid;
 
@@ -176,8 +169,7 @@ struct node {
     uint64_t last_token;
     GPtrArray *sessionless; /* read_only_mounts.c; NULL: none yet */
 
-    unsigned n_sends;    /* snapshot transfers of all groups that have begun */
-    int64_t send_budget; /* bytes of snapshots that may go now; below 0: of the next ticks, too */
+    unsigned n_sends; /* snapshot transfers of all groups that have begun */
     size_t request_bytes;
     uint64_t free_bytes;    /* on the disk when housekeeping looked, less space_taken */
     uint64_t large_reserve; /* space.c: what large stores need free, as of the same look */

@@ -40,9 +40,11 @@
 #include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/group.h"
+#include "cluster/node/replica/pace.h"
 #include "cluster/node/replica/promise.h"
 #include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/readiness.h"
+#include "cluster/node/replica/repair_throttle.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
@@ -81,7 +83,8 @@ static const struct replica_part *const parts[] = {
     &snapshot_part,      &refill_part,       &refill_offer_part, &page_repair_part,
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
     &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
-    &balancer_part,      &disk_reports_part, &shard_sizes_part,  NULL,
+    &balancer_part,      &disk_reports_part, &shard_sizes_part,  &repair_throttle_part,
+    NULL,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -108,8 +111,6 @@ static void copy_config(struct node *n, const struct node_config *from)
     c->log_keep_entries = from->log_keep_entries ? from->log_keep_entries : LOG_KEEP_ENTRIES;
     c->snapshot_chunk = from->snapshot_chunk ? from->snapshot_chunk : SNAPSHOT_CHUNK;
     c->level_max = from->level_max ? from->level_max : LEVEL_NEWEST;
-    c->snapshot_tick_bytes =
-        from->snapshot_tick_bytes ? from->snapshot_tick_bytes : SNAP_TICK_BYTES;
 }
 
 static int check_config(const struct node_config *c, struct errmsg *msg)
@@ -222,6 +223,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     conns_init(n);
     asks_init(n);
     ballast_begin(n);
+    pace_init(n);
     err = peers_init(n, msg);
     if (err == 0)
         err = make_dirs(n, msg);
@@ -260,6 +262,7 @@ void node_destroy(struct node *n)
         n->env.disk->ops->close(n->members_file);
     conns_finish(n);
     asks_finish(n);
+    pace_finish(n);
     read_only_mounts_finish(n);
     g_array_free(n->gathered, TRUE);
     g_array_free(n->submitted, TRUE);
@@ -463,7 +466,7 @@ void node_tick(struct node *n)
     if (n->removed)
         return;
     arena_reset(&n->round);
-    n->send_budget = MIN(n->send_budget, 0) + n->config.snapshot_tick_bytes;
+    pace_tick(n);
     if (!n->starting) {
         replica_drop_tick(n);
         rebuild_tick(n);

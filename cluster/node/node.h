@@ -59,7 +59,7 @@ struct node_config {
      * up to four times as many for a large state. 0: 128 MiB. */
     uint64_t log_hold_bytes;
     /* Snapshots go in chunks of so many bytes, up to so many a tick; 0: SNAPSHOT_CHUNK,
-     * SNAP_TICK_BYTES. */
+     * as many as clients leave free (replica/pace.h). */
     unsigned snapshot_chunk, snapshot_tick_bytes;
     /* An entry with so many bytes of pages is written once (replica/write_once.h); 0: none is. */
     uint64_t write_once_bytes;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/loan.h"
 #include "cluster/node/replica/move_verify.h"
+#include "cluster/node/replica/pace.h"
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/serve.h"
@@ -114,6 +115,8 @@ static const struct request_kind kinds[] = {
     {MSG_disk_report, MAY(ROLE_NODE), true, serve_disk_report},
     {MSG_capacity, ANYONE, false, serve_capacity},
     {MSG_shard_pull, MAY(ROLE_NODE), true, serve_shard_pull, read_shard_pull},
+    {MSG_shard_stream, MAY(ROLE_NODE), true, serve_shard_stream, read_shard_stream},
+    {MSG_pace, MAY(ROLE_NODE), true, serve_pace},
     {MSG_group_command, MAY(ROLE_NODE), true, serve_group_command},
     {MSG_snap_chunk, MAY(ROLE_NODE), true, serve_snap_chunk},
     {MSG_snap_ack, MAY(ROLE_NODE), true, serve_snap_ack},

@@ -12,6 +12,7 @@
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/damaged_inputs.h"
+#include "cluster/node/replica/pace.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/serve.h"
@@ -153,6 +154,7 @@ void read_txn(struct group *g, struct request *r, const struct raft_read *read)
         request_fail(r, err, 0, NULL);
         return;
     }
+    pace_count(n, PACE_READ);
     n->counters.leased_reads += r->lease_term != 0;
     if (!listen_promises(g, r, &t, &reply))
         CONN_ANSWER(n, r->token, txn_reply, r->id, &reply);
@@ -216,6 +218,7 @@ void read_snapshot(struct group *g, struct request *r, const struct raft_read *r
         request_fail(r, err, 0, NULL);
         return;
     }
+    pace_count(n, PACE_READ);
     CONN_ANSWER(n, r->token, txn_reply, r->id, &reply);
     request_destroy(r);
 }

@@ -66,6 +66,8 @@ struct peer {
      * ours speak, as we told it; both on this link, 0: not yet (level_raise.c). */
     unsigned clients_speak, told_clients_speak;
     struct slowness slowness; /* of our dials */
+    unsigned share;       /* as it told us (replica/pace.h), */
+    uint64_t share_until; /* good until this tick */
     struct peer_admission admission;
     struct peer_clock clock;
     struct peer_reroute path;

@@ -35,6 +35,8 @@ struct disk_reports;
 struct shard_sizes;
 struct coordinator;
 struct imports;
+struct exports;
+struct repair_throttle;
 struct throttle;
 struct fence;
 struct replica_move;
@@ -145,8 +147,8 @@ struct group {
     struct coordinator *coordinator;
     struct imports *imports;
     struct throttle *throttle;
-    raft_index export_seen; /* export.c: what was applied at its last look for closed shards, */
-    uint64_t export_at;     /* and when that was (tick) */
+    struct exports *exports;
+    struct repair_throttle *repair_throttle;
     struct fence *fence;
     struct replica_move *replica_move;
     struct bootstrap *bootstrap;

@@ -5,6 +5,7 @@
 #include "cluster/kv/view.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/route.h"
+#include "cluster/node/replica/pace.h"
 
 #define LOAN_TICKS (10000 / TICK_MS)
 
@@ -106,6 +107,7 @@ void loan_serve(struct group *g, struct request *r, const struct raft_read *read
 
     if (!group_read_holds(g, read, r))
         return;
+    pace_count(g->node, PACE_READ);
     loans_house(g);
     if (dec_txn(buf_bytes(r->body), &g->node->scratch, &t) == 0 && kv_may_read(g->kv, &t) == 0 &&
         kv_settle(g->kv) == 0) {

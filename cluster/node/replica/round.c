@@ -10,6 +10,7 @@
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/damaged_inputs.h"
+#include "cluster/node/replica/pace.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/store_full.h"
@@ -282,8 +283,9 @@ static uint64_t note_applied(struct group *g, const struct kv_entry *entries, si
     uint64_t payload = 0;
     for (size_t i = 0; i < n; i++) {
         payload += entries[i].data.n;
-        if (entries[i].data.n > 0 && entries[i].data.p[0] == KV_CMD_TXN)
-            g->node->written_at = g->node->now;
+        if (entries[i].data.n > 0 &&
+            (entries[i].data.p[0] == KV_CMD_TXN || entries[i].data.p[0] == KV_CMD_PREPARE))
+            pace_count(g->node, PACE_WRITE);
     }
     g->node->counters.entries_applied += n;
     return payload;

@@ -4,7 +4,7 @@
  *
  * Leader: it reads a checkpoint of the store (checkpoint.h) as one byte stream and sends it in
  * chunks over a link of its own, at most a window beyond what the follower has taken. All
- * transfers of the node together get snapshot_tick_bytes a tick, and SNAP_SENDS_MAX run at once.
+ * transfers of the node are paced together (pace.h), and SNAP_SENDS_MAX run at once.
  * Neither limit applies to an urgent transfer (transfer_policy.h).
  * The first chunk of each connection is empty: the SNAP_ACK to it names the offset from which to go
  * on. So no byte is sent twice after a broken connection.
@@ -39,7 +39,6 @@
 #define SNAP_SENDS_MAX    2   /* transfers of a node at once; further followers wait for their turn */
 #define SNAP_WINDOW       4u  /* chunks of an image: older followers take no more */
 #define SNAP_DELTA_WINDOW 32u /* chunks of a delta: 800 MB/s at a round trip of 20 ms */
-#define SNAP_TICK_BYTES   MIB(1) /* 50 MB/s, beside the appends */
 #define SNAP_IDLE_MS      20000
 
 /* At the start: goes on with a transfer that an earlier run was receiving, and removes the

@@ -7,7 +7,9 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/pace.h"
 #include "cluster/node/replica/refill.h"
+#include "cluster/node/replica/repair_throttle.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/node/replica/table.h"
@@ -374,7 +376,11 @@ static void read_piece(struct snap_send *s, uint64_t offset)
 
 static bool has_budget(const struct snap_send *s)
 {
-    return s->urgent || s->group->node->send_budget > 0;
+    struct node *n = s->group->node;
+    unsigned share = pace_share(n, &s->to, 1);
+    if (share != SHARE_NONE && repair_throttle_is_for(s->group, s->to))
+        share = SHARE_ALL; /* a pause would only slow the writers further */
+    return s->urgent || pace_allows(n, PACE_STATE, share);
 }
 
 /* Of an offer only the list may go before the follower has said what it needs. */
@@ -442,7 +448,7 @@ static void pump(struct snap_send *s)
         s->offset += data.n;
         s->last_sent = last;
         if (!s->urgent)
-            n->send_budget -= (int64_t)data.n;
+            pace_charge(n, PACE_STATE, data.n);
         n->counters.snapshot_bytes_sent += data.n;
         g_free(g_queue_pop_head(&s->pieces));
     }

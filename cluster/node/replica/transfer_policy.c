@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/transfer_policy.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/replica/pace.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/raft/quorum.h"
@@ -77,7 +78,7 @@ void transfer_return_leadership(struct group *g, raft_id to, raft_id other, uint
 {
     struct node *n = g->node;
     /* A hand-over may stop clients for an election time-out: it must save at least as much. */
-    const uint64_t cost = (uint64_t)n->config.election_ticks * n->config.snapshot_tick_bytes;
+    const uint64_t cost = (uint64_t)n->config.election_ticks * pace_tick_bytes(n);
     if (saved < cost || n->now < g->return_again)
         return;
     if (group_hands_over(g) || !can_lead(g, other) || raft_transfer(g->raft, other) < 0)

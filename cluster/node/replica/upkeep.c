@@ -2,6 +2,7 @@
 #include "cluster/node/replica/upkeep.h"
 
 #include <stdatomic.h>
+#include "cluster/node/replica/repair_throttle.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/tuning.h"
@@ -75,5 +76,5 @@ bool upkeep_write_must_wait(const struct group *g, uint64_t bytes)
 {
     const bool lags = bytes >= PAGE_BYTES && g->store && pages_collector_lags(g->store->pages);
     g->node->counters.store_waits += lags;
-    return lags || upkeep_must_wait(g);
+    return lags || upkeep_must_wait(g) || !repair_throttle_admits(g, bytes);
 }

@@ -20,5 +20,6 @@ uint64_t upkeep_flush_bytes(const struct group *g); /* of log between two flushe
  * leader answers BUSY, and a follower takes no entries. Counts each true result. */
 bool upkeep_must_wait(const struct group *g);
 /* The same for a leader that is asked to write so many bytes. File data waits earlier, for garbage
- * collection, so that other writes and the followers seldom have to. */
+ * collection, so that other writes and the followers seldom have to. Writes also wait for a repair
+ * (repair_throttle.h), which counts the bytes if the result is false. */
 bool upkeep_write_must_wait(const struct group *g, uint64_t bytes);

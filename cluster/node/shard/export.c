@@ -11,15 +11,36 @@
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/shard/write_throttle.h"
 
-/* Clients' puts wait behind a piece on the links and in the log, so a piece is no larger than a
- * client's write: a file block with its key. One piece is under way at a time, so the shard moves
- * as fast as the nodes have time for it. */
+/* SHARD_PULL names no size, and its sender expects a file block with its key. */
 #define PIECE_BYTES (KIB(64) + KIB(4))
 /* Pieces of a frozen shard are larger: nobody serves it, and its own clients wait for them. */
 #define LAST_BYTES KIB(256)
 #define KEEP_MS    200
 /* The new owner does not keep a shard closed for so long (import.c), unless it is dead. */
 #define CLOSED_MS 2000
+#define COLD_MS   1000 /* after which a pull that waits for the disk holds up no others */
+
+/* Where SHARD_STREAM goes on in a shard, in the middle of a pass. The new owner checks the cursor of
+ * each piece, so this may be lost or out of date. */
+struct stream {
+    uint64_t num;
+    struct enc next;
+    /* The pull that waits for the disk. Others would only fetch the same rows, so they are held. */
+    uint64_t cold_id;
+    uint64_t cold_until; /* tick; 0: none waits */
+};
+
+struct held_pull {
+    struct request *request;
+    struct raft_read read;
+};
+
+struct exports {
+    GHashTable *streams; /* shard -> struct stream */
+    GQueue held;         /* struct held_pull, oldest first */
+    raft_index seen;     /* what was applied at the last look for closed shards, */
+    uint64_t seen_at;    /* and when that was (tick) */
+};
 
 /* --- pieces ----------------------------------------------------------------------------------- */
 
@@ -33,10 +54,10 @@ int serve_shard_pull(struct conn *c, uint64_t id, struct bytes body)
     return g ? group_read_for(g, c, id, MSG_shard_pull, body) : 0;
 }
 
-static size_t most_bytes(const struct group *g, unsigned shard)
+static size_t most_bytes(const struct group *g, unsigned shard, size_t asked)
 {
     bool frozen = shard < g->node->config.shards && kv_shard(g->kv, shard)->state == SHARD_FROZEN;
-    return frozen ? LAST_BYTES : PIECE_BYTES;
+    return CLAMP(asked, frozen ? LAST_BYTES : SHARD_PIECE_LEAST, SHARD_PIECE_BYTES);
 }
 
 size_t piece_bytes(const struct msg_shard_piece *p)
@@ -63,34 +84,126 @@ static bool abandon_lost_values(struct group *g, unsigned shard)
     return inputs_abandon(g, bytes_of(lo, sizeof(lo)), bytes_of(hi, sizeof(hi)));
 }
 
-void read_shard_pull(struct group *g, struct request *r, const struct raft_read *read)
+/* After an error the request is taken over: it is answered, or served again later. STORE_MISS: it
+ * waits for the disk. */
+static int read_piece(struct group *g, struct request *r, const struct raft_read *read,
+                      const struct msg_shard_stream *m, struct msg_shard_piece *ret)
 {
     struct node *n = g->node;
-    struct msg_shard_pull m;
     struct msg_shard_piece piece = {0};
-    int err = dec_shard_pull(buf_bytes(r->body), &n->scratch, &m);
-    if (err == 0)
-        err = kv_try_export(g->kv, cold_read_prefetch(g), m.shard, m.num, m.cursor,
-                            most_bytes(g, m.shard), &n->scratch, &piece);
+    int err = kv_try_export(g->kv, cold_read_prefetch(g), m->shard, m->num, m->cursor,
+                            most_bytes(g, m->shard, m->bytes), &n->scratch, &piece);
     if (err == STORE_MISS) {
         cold_read_park(g, r, read);
-        return;
+        return err;
     }
     if (err == 0 && has_lost_pages(&piece) &&
         (!page_repair_is_exhausted(g) || node_level(n) < LEVEL_7))
         err = -ERR_BUSY;
-    if (err == STORE_LOST && abandon_lost_values(g, m.shard))
+    if (err == STORE_LOST && abandon_lost_values(g, m->shard))
         err = -ERR_BUSY;
     err = damage_read_failed(g, err);
     if (!group_read_holds(g, read, r))
-        return;
+        return -ERR_BUSY;
     if (err < 0) {
         request_fail(r, err, 0, NULL);
-        return;
+        return err;
     }
-    throttle_piece(g->throttle, m.shard, piece_bytes(&piece), piece.ends_pass);
-    CONN_ANSWER(n, r->token, shard_piece, r->id, &piece);
+    throttle_piece(g->throttle, m->shard, piece_bytes(&piece), piece.ends_pass);
+    *ret = piece;
+    return 0;
+}
+
+void read_shard_pull(struct group *g, struct request *r, const struct raft_read *read)
+{
+    struct msg_shard_pull pull;
+    struct msg_shard_piece piece;
+    int err = dec_shard_pull(buf_bytes(r->body), &g->node->scratch, &pull);
+    ASSERT(err == 0); /* serve_shard_pull has decoded it */
+    const struct msg_shard_stream m = {pull.gid, pull.shard, pull.num, pull.cursor, PIECE_BYTES};
+    if (read_piece(g, r, read, &m, &piece) != 0)
+        return;
+    CONN_ANSWER(g->node, r->token, shard_piece, r->id, &piece);
     request_destroy(r);
+}
+
+/* --- streams ---------------------------------------------------------------------------------- */
+
+int serve_shard_stream(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_shard_stream m;
+    if (dec_shard_stream(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    struct group *g = group_asked(c, id, m.gid);
+    return g ? group_read_for(g, c, id, MSG_shard_stream, body) : 0;
+}
+
+static void stream_destroy(void *stream)
+{
+    enc_finish(&((struct stream *)stream)->next);
+    g_free(stream);
+}
+
+static void stream_advance(struct exports *x, const struct msg_shard_stream *m,
+                           const struct msg_shard_piece *sent)
+{
+    g_hash_table_remove(x->streams, GUINT_TO_POINTER(m->shard));
+    if (sent->ends_pass)
+        return;
+    struct stream *s = g_new0(struct stream, 1);
+    s->num = m->num;
+    enc_raw(&s->next, sent->next.p, sent->next.n);
+    g_hash_table_insert(x->streams, GUINT_TO_POINTER(m->shard), s);
+}
+
+static int stream_piece(struct group *g, struct request *r, const struct raft_read *read,
+                        const struct msg_shard_stream *m)
+{
+    struct enc *out = &g->node->out;
+    struct msg_shard_piece piece;
+    int err = read_piece(g, r, read, m, &piece);
+    if (err != 0)
+        return err;
+    enc_reset(out);
+    size_t at = frame_begin(out);
+    enc_bytes(out, m->cursor);
+    enc_shard_piece(out, &piece);
+    frame_end(out, at, MSG_shard_stream_reply, r->id);
+    conn_answer(g->node, r->token, enc_view(out));
+    stream_advance(g->exports, m, &piece);
+    request_destroy(r);
+    return 0;
+}
+
+void read_shard_stream(struct group *g, struct request *r, const struct raft_read *read)
+{
+    struct node *n = g->node;
+    struct msg_shard_stream m;
+    int err = dec_shard_stream(buf_bytes(r->body), &n->scratch, &m);
+    ASSERT(err == 0); /* serve_shard_stream has decoded it */
+    struct stream *s = g_hash_table_lookup(g->exports->streams, GUINT_TO_POINTER(m.shard));
+    if (!m.follows) {
+        (void)stream_piece(g, r, read, &m);
+    } else if (!s || s->num != m.num) {
+        request_fail(r, -ERR_STALE, 0, NULL);
+    } else if (n->now < s->cold_until && r->id != s->cold_id) {
+        const struct held_pull h = {r, *read};
+        g_queue_push_tail(&g->exports->held, g_memdup2(&h, sizeof(h)));
+    } else {
+        m.cursor = enc_view(&s->next);
+        s->cold_id = r->id;
+        s->cold_until = 0;
+        if (stream_piece(g, r, read, &m) == STORE_MISS)
+            s->cold_until = n->now + TICKS(COLD_MS);
+    }
+}
+
+static void serve_held(struct group *g)
+{
+    for (guint i = g->exports->held.length; i > 0 && g->exports->held.length > 0; i--) {
+        g_autofree struct held_pull *h = g_queue_pop_head(&g->exports->held);
+        g->node->on_read(g, h->request, &h->read);
+    }
 }
 
 /* --- what stays after all --------------------------------------------------------------------- */
@@ -157,15 +270,15 @@ static void export_open_again(struct group *g, unsigned shard)
 static void open_closed(struct group *g)
 {
     struct node *n = g->node;
-    if (n->now - g->export_at < TICKS(CLOSED_MS))
+    if (n->now - g->exports->seen_at < TICKS(CLOSED_MS))
         return;
     for (unsigned shard = 0; shard < n->config.shards; shard++) {
         const struct kv_shard *s = kv_shard(g->kv, shard);
-        if (s->state == SHARD_CLOSING && s->index <= g->export_seen)
+        if (s->state == SHARD_CLOSING && s->index <= g->exports->seen)
             export_open_again(g, shard);
     }
-    g->export_seen = g->applied;
-    g->export_at = n->now;
+    g->exports->seen = g->applied;
+    g->exports->seen_at = n->now;
 }
 
 static void exports_tick(struct group *g)
@@ -186,6 +299,30 @@ bool exports_last_words(const struct group *g)
     return untold > 0;
 }
 
+static void exports_create(struct group *g)
+{
+    g->exports = g_new0(struct exports, 1);
+    g->exports->streams = g_hash_table_new_full(NULL, NULL, NULL, stream_destroy);
+}
+
+static void exports_fail(struct group *g, int err)
+{
+    for (struct held_pull *h; (h = g_queue_pop_head(&g->exports->held)) != NULL; g_free(h))
+        request_fail(h->request, err, group_hint(g), NULL);
+}
+
+static void exports_destroy(struct group *g)
+{
+    for (struct held_pull *h; (h = g_queue_pop_head(&g->exports->held)) != NULL; g_free(h))
+        request_destroy(h->request);
+    g_hash_table_destroy(g->exports->streams);
+    g_free(g->exports);
+}
+
 const struct replica_part export_part = {
+    .create = exports_create,
+    .destroy = exports_destroy,
+    .fail = exports_fail,
+    .applied = serve_held,
     .tick = exports_tick,
 };

@@ -27,3 +27,6 @@ size_t piece_bytes(const struct msg_shard_piece *p); /* of its rows */
  * answers it then. */
 NODISCARD int serve_shard_pull(struct conn *c, uint64_t id, struct bytes body);
 void read_shard_pull(struct group *g, struct request *r, const struct raft_read *read);
+/* The same for SHARD_STREAM. */
+NODISCARD int serve_shard_stream(struct conn *c, uint64_t id, struct bytes body);
+void read_shard_stream(struct group *g, struct request *r, const struct raft_read *read);

@@ -6,8 +6,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
-#include "cluster/node/replica/space.h"
-#include "cluster/node/shard/import_budget.h"
+#include "cluster/node/shard/import_copy.h"
 #include "cluster/node/shard/export.h"
 
 /* So many shards come at once: while one waits, the others use the disk, and more would not use it
@@ -21,11 +20,11 @@
  * most, even if a prepared transaction still holds up the freeze; then it is open for OPEN_MS. */
 #define CLOSED_MS 1000
 #define OPEN_MS   10000
-/* While clients write, the old owner deletes a part of the shard only so often. */
-#define DELETE_MS 100
+/* DELETEs that are in flight at once. Each deletes about 1 MiB. */
+#define DELETES_MAX 64
 /* Writers wait for the copying (write_throttle.h), so there are seldom more than ten. */
 #define PASSES_MAX 32
-/* A pass that copied so little was short: it is about one piece (export.c). */
+/* A pass that copied so little was short: it is about one file block. */
 #define SHORT_BYTES KIB(72)
 /* Once this part of the pages (of UINT16_MAX) has come, the size of the shard can be estimated. A
  * smaller part says little: the old owner's store measures it in blocks of references, and the
@@ -34,8 +33,7 @@
 
 enum step {
     STEP_BEGIN,
-    STEP_PULL,
-    STEP_STAGE,
+    STEP_PULL, /* the pages, or a pass */
     STEP_CLOSE,
     STEP_FREEZE,
     STEP_INSTALL,
@@ -43,9 +41,6 @@ enum step {
     STEP_MOVED,
     STEP_NONE, /* over; the import is forgotten once group 0's state here says so, too */
 };
-
-/* The last piece: did the pages, or a pass over what was touched meanwhile, end with it? */
-enum piece { PIECE_NONE, PIECE_ENDS_PASS, PIECE_AMID };
 
 /* One shard that comes. */
 struct import {
@@ -63,11 +58,12 @@ struct import {
     uint16_t began;     /* the part of the pages that had come before, of UINT16_MAX */
     uint64_t earlier;   /* about so many bytes had come before */
     uint64_t expected;  /* about so many there will be in all; 0: not known yet */
-    enum piece last;
     unsigned n_passes;
     uint64_t pass_bytes; /* of this pass, so far */
-    bool caught_up, frozen;
-    uint64_t time, as_of; /* of the last piece, for INSTALL */
+    bool caught_up;
+    struct import_copy copy;
+    struct pace_window deletes;
+    struct pace_step deleting;
 };
 
 struct imports {
@@ -82,11 +78,19 @@ struct imports {
     uint64_t drop_again_at; /* tick */
 };
 
+static void import_destroy(void *import)
+{
+    struct import *k = import;
+    ask_drop(k->all->group->node, k->ask);
+    import_copy_finish(&k->copy);
+    g_free(k);
+}
+
 static void imports_create(struct group *g)
 {
     struct imports *t = g_new0(struct imports, 1);
     t->group = g;
-    t->all = g_ptr_array_new_with_free_func(g_free);
+    t->all = g_ptr_array_new_with_free_func(import_destroy);
     g->imports = t;
 }
 
@@ -103,12 +107,6 @@ static void tell_taken(struct imports *t)
 static void imports_yield(struct group *g)
 {
     struct imports *t = g->imports;
-    struct node *n = g->node;
-    for (guint i = 0; i < t->all->len; i++) {
-        struct import *k = g_ptr_array_index(t->all, i);
-        ask_drop(n, k->ask);
-        budget_end(n, k);
-    }
     g_ptr_array_set_size(t->all, 0);
     tell_taken(t);
 }
@@ -170,31 +168,32 @@ static enum step import_first(const struct import *k)
     return s->num == k->num && s->state == SHARD_OWNED ? STEP_DELETE : STEP_BEGIN;
 }
 
-/* The step is an entry of the old owner. */
-static void ask_old(struct import *k, enum kv_command cmd)
+static uint64_t send_to_old(struct import *k, enum kv_command cmd)
 {
     struct group *g = k->all->group;
     CLEANUP(enc_finish) struct enc e = {0};
     const struct msg_shard_move m = {(uint16_t)k->shard, k->num, g->gid};
     enc_shard_move(&e, &m);
-    k->ask = ask_command(g->node, k->from, cmd, enc_view(&e), STEP_MS, on_import_done, k);
+    return ask_command(g->node, k->from, cmd, enc_view(&e), STEP_MS, on_import_done, k);
 }
 
-/* Asks for the piece at the cursor. If all is here already, a new leader asks for the first piece
- * again, only to learn the time for INSTALL (got_piece). */
-static void ask_piece(struct import *k)
+/* The step is an entry of the old owner. */
+static void ask_old(struct import *k, enum kv_command cmd)
 {
-    struct group *g = k->all->group;
-    const struct kv_shard *s = shard_here(k);
-    CLEANUP(enc_finish) struct enc e = {0};
-    const struct msg_shard_pull m = {
-        .gid = k->from,
-        .shard = (uint16_t)k->shard,
-        .num = k->num,
-        .cursor = s->num == k->num ? s->cursor : BYTES_NONE,
-    };
-    enc_shard_pull(&e, &m);
-    k->ask = ask_group(g->node, k->from, MSG_shard_pull, enc_view(&e), STEP_MS, on_import_done, k);
+    k->ask = send_to_old(k, cmd);
+}
+
+/* Each DELETE goes on where the one before it ended. So many can share a commit, and only the answer
+ * to the last one matters. */
+static void delete_old(struct import *k)
+{
+    struct node *n = k->all->group->node;
+    if (k->deleting.amount > 0 && !pace_is_copy_time(n, import_copy_share(&k->copy)))
+        return;
+    k->deleting = pace_step_begin(n, &k->deletes, k->deletes.size);
+    for (uint64_t i = 1; i < k->deleting.amount; i++)
+        ask_drop(n, send_to_old(k, KV_CMD_MOVE_DELETE));
+    ask_old(k, KV_CMD_MOVE_DELETE);
 }
 
 /* The step is an entry of this group. */
@@ -220,13 +219,13 @@ static void log_here(struct import *k, enum kv_command cmd, struct bytes body)
 static void log_install(struct import *k)
 {
     struct group *g = k->all->group;
-    const uint64_t as_of = MAX(k->as_of, k->all->seen_at);
+    const uint64_t as_of = MAX(k->copy.as_of, k->all->seen_at);
     if (!fence_reaches(g, as_of)) {
         k->again_at = g->node->now + 1;
         return;
     }
     CLEANUP(enc_finish) struct enc e = {0};
-    const struct msg_shard_install m = {(uint16_t)k->shard, k->num, k->time, as_of};
+    const struct msg_shard_install m = {(uint16_t)k->shard, k->num, k->copy.time, as_of};
     enc_shard_install(&e, &m);
     log_here(k, KV_CMD_MOVE_INSTALL, enc_view(&e));
 }
@@ -241,17 +240,6 @@ static void tell_moved(struct import *k)
         ask_command(k->all->group->node, 0, KV_CMD_MOVED, enc_view(&e), STEP_MS, on_import_done, k);
 }
 
-/* A frozen shard is copied at once, for nobody serves it. Any other waits while the disk here is
- * nearly full, until there is room or the move is taken back. In the middle of the pages or of a
- * pass it also waits for its turn (import_budget.h); so a small shard, which needs one piece, does not. */
-static bool may_pull(const struct import *k)
-{
-    struct node *n = k->all->group->node;
-    if (k->frozen)
-        return true;
-    return !space_refuses(n) && (k->last != PIECE_AMID || budget_may_go(n, k, k->n_passes > 0));
-}
-
 /* The planner's moves are in no hurry, so none of them leaves a shard with fewer live copies. */
 static bool awaits_replica(const struct group *g)
 {
@@ -263,17 +251,13 @@ static void import_try_again(struct import *k, int err);
 
 static void import_step(struct import *k)
 {
-    if (k->step == STEP_STAGE)
-        k->step = STEP_PULL; /* a piece that could not be logged is asked for again */
     switch (k->step) {
     case STEP_BEGIN:
         ask_old(k, KV_CMD_MOVE_BEGIN);
         break;
     case STEP_PULL:
-        if (may_pull(k))
-            ask_piece(k);
-        else
-            k->again_at = k->all->group->node->now + 1;
+        k->copy.catches_up = k->n_passes > 0;
+        import_copy_start(&k->copy);
         break;
     case STEP_CLOSE:
         if (awaits_replica(k->all->group))
@@ -288,12 +272,11 @@ static void import_step(struct import *k)
         log_install(k);
         break;
     case STEP_DELETE:
-        ask_old(k, KV_CMD_MOVE_DELETE);
+        delete_old(k);
         break;
     case STEP_MOVED:
         tell_moved(k);
         break;
-    case STEP_STAGE:
     case STEP_NONE:
         break;
     }
@@ -305,7 +288,6 @@ static void import_step(struct import *k)
 static bool has_caught_up(struct import *k, const struct msg_shard_piece *p)
 {
     bool whole = k->n_passes > 0; /* else it is the pages, or a pass whose beginning was not seen */
-    k->last = p->ends_pass ? PIECE_ENDS_PASS : PIECE_AMID;
     k->n_passes += p->ends_pass;
     k->pass_bytes += piece_bytes(p);
     if (!p->ends_pass)
@@ -319,7 +301,6 @@ static bool has_caught_up(struct import *k, const struct msg_shard_piece *p)
 static void copy_again(struct import *k)
 {
     k->caught_up = false;
-    k->last = PIECE_NONE;
     k->n_passes = 0;
     k->pass_bytes = 0;
 }
@@ -338,54 +319,29 @@ static void import_count(struct import *k, const struct msg_shard_piece *p)
     k->bytes += piece_bytes(p);
 }
 
-static void import_stage(struct import *k, const struct msg_shard_piece *p)
+static void on_piece(struct import_copy *c, const struct msg_shard_piece *p)
 {
-    const struct kv_shard *s = shard_here(k);
-    CLEANUP(enc_finish) struct enc e = {0};
-    const struct msg_shard_stage m = {
-        .shard = (uint16_t)k->shard,
-        .num = k->num,
-        .peer = k->from,
-        .seq = s->num == k->num ? s->staged : 0,
-        .next = p->next,
-        .n_rows = p->n_rows,
-        .rows = p->rows,
-    };
-    k->time = p->time;
-    k->as_of = p->as_of;
+    struct import *k = container_of(c, struct import, copy);
+    k->stuck = false;
     import_count(k, p);
     k->caught_up |= has_caught_up(k, p);
-    k->frozen |= p->frozen; /* a leader before this one froze it; or see import_open_again */
-    if (k->frozen)
+    c->is_frozen |= p->frozen; /* a leader before this one froze it; or see import_open_again */
+    if (c->is_frozen)
         k->again_at = 0;
-    k->step = STEP_STAGE;
-    enc_shard_stage(&e, &m);
-    log_here(k, KV_CMD_MOVE_STAGE, enc_view(&e));
 }
 
-/* 1: a step is under way; 0: k->step is the next one to take; or an error. */
-static int got_piece(struct import *k, unsigned type, struct bytes body)
+static void on_copied(struct import_copy *c, int err)
 {
-    struct arena a CLEANUP(arena_finish) = {0};
-    const struct kv_shard *s = shard_here(k);
-    struct msg_shard_piece p;
-    if (type != MSG_shard_piece || dec_shard_piece(body, &a, &p) < 0 || p.status != 0)
-        return -ERR_INVALID;
-    if (s->num == k->num && (s->state != SHARD_STAGING || s->cursor.n == 0)) {
-        k->time = p.time; /* all is here, so the shard was frozen before this piece was read */
-        k->as_of = p.as_of;
-        k->step = import_first(k) == STEP_DELETE ? STEP_DELETE : STEP_INSTALL;
-        return 0;
-    }
-    import_stage(k, &p);
-    return 1;
+    on_import_done(container_of(c, struct import, copy), err, 0, BYTES_NONE);
 }
 
-static enum step after_stage(struct import *k)
+static enum step after_pass(struct import *k)
 {
-    if (shard_here(k)->cursor.n == 0)
-        return STEP_INSTALL;
-    return k->caught_up && !k->frozen ? STEP_CLOSE : STEP_PULL;
+    if (import_copy_has_all(&k->copy))
+        return import_first(k) == STEP_DELETE ? STEP_DELETE : STEP_INSTALL;
+    if (k->all->group->node->now < k->again_at)
+        import_copy_end_turn(&k->copy);
+    return k->caught_up && !k->copy.is_frozen ? STEP_CLOSE : STEP_PULL;
 }
 
 static enum step import_next(struct import *k)
@@ -394,16 +350,16 @@ static enum step import_next(struct import *k)
     case STEP_BEGIN:
         return STEP_PULL;
     case STEP_FREEZE:
-        k->frozen = true;
+        k->copy.is_frozen = true;
         return STEP_PULL;
-    case STEP_STAGE:
-        return after_stage(k);
+    case STEP_PULL:
+        return after_pass(k);
     case STEP_CLOSE:
         k->held_up = false;
         k->closed_at = k->all->group->node->now;
         return STEP_FREEZE;
     case STEP_INSTALL:
-        budget_end(k->all->group->node, k);
+        import_copy_end_turn(&k->copy);
         return STEP_DELETE;
     case STEP_DELETE:
         return STEP_MOVED;
@@ -411,7 +367,6 @@ static enum step import_next(struct import *k)
         k->all->n_taken++;
         k->all->taken_num = k->num;
         return STEP_NONE;
-    case STEP_PULL:
     case STEP_NONE:
         break;
     }
@@ -440,26 +395,21 @@ static void import_open_again(struct import *k)
 }
 
 /* BUSY is no failure. At FREEZE a transaction is just ending, or cannot end while its coordinator
- * is away. At DELETE there is more to delete: that is in no hurry, and it delays clients. */
-static uint64_t pause_after(const struct import *k, int err)
-{
-    if (err != -ERR_BUSY)
-        return TICKS(AGAIN_MS);
-    return k->step == STEP_DELETE && budget_has_clients(k->all->group->node) ? TICKS(DELETE_MS) : 1;
-}
-
+ * is away. At DELETE there is more to delete. */
 static void import_try_again(struct import *k, int err)
 {
     struct node *n = k->all->group->node;
-    k->again_at = n->now + pause_after(k, err);
+    k->again_at = n->now + (err == -ERR_BUSY ? 1 : TICKS(AGAIN_MS));
+    if (err == -ERR_BUSY && k->step == STEP_DELETE)
+        pace_step_end(n, &k->deletes, &k->deleting, import_copy_share(&k->copy));
     if (err == -ERR_BUSY && k->step == STEP_CLOSE) { /* it goes on copying meanwhile */
         k->again_at = n->now + TICKS(AGAIN_MS);
         k->step = STEP_PULL;
         copy_again(k);
-        budget_end(n, k);
+        import_copy_end_turn(&k->copy);
     }
     if (err != -ERR_BUSY || k->step == STEP_FREEZE)
-        budget_end(n, k);
+        import_copy_end_turn(&k->copy);
     if (err == -ERR_BUSY && k->step == STEP_FREEZE && n->now >= k->closed_at + TICKS(CLOSED_MS))
         import_open_again(k);
     if (err == -ERR_BUSY || err == -ERR_TIMEOUT)
@@ -476,13 +426,11 @@ static void on_import_done(void *ctx, int err, unsigned type, struct bytes body)
     struct imports *t = k->all;
     k->ask = 0;
     k->stuck = err == -ERR_TIMEOUT;
-    if (err == 0 && k->step == STEP_PULL)
-        err = got_piece(k, type, body);
-    else if (err == 0)
+    if (err == 0)
         k->step = import_next(k);
     if (err < 0)
         import_try_again(k, err);
-    else if (err == 0 && (t->group->node->now >= k->again_at || k->last == PIECE_NONE))
+    else if (t->group->node->now >= k->again_at || k->n_passes == 0)
         import_step(k);
     if (k->step == STEP_NONE && controller(t))
         start_imports(t);
@@ -539,6 +487,17 @@ static void hear_of_sessions(struct imports *t)
     (void)fence_reaches(t->group, t->seen_at);
 }
 
+static struct import *import_create(struct imports *t, unsigned shard, uint64_t num, uint32_t from)
+{
+    struct import *k = g_new(struct import, 1);
+    *k = (struct import){.all = t, .shard = shard, .num = num, .from = from};
+    k->copy = (struct import_copy){t->group, {(uint16_t)shard, num, from}, on_piece, on_copied};
+    import_copy_init(&k->copy);
+    pace_window_init(&k->deletes, 1, DELETES_MAX);
+    k->step = import_first(k);
+    return k;
+}
+
 static void start_imports(struct imports *t)
 {
     const struct config *c = kv_config(controller(t));
@@ -548,9 +507,7 @@ static void start_imports(struct imports *t)
         if (!is_wanted(t, shard, c->num, &from) || is_known(t, shard) || is_stuck(t, from) ||
             is_rest(t, shard))
             continue;
-        struct import *k = g_new0(struct import, 1);
-        *k = (struct import){.all = t, .shard = shard, .num = c->num, .from = from};
-        k->step = import_first(k);
+        struct import *k = import_create(t, shard, c->num, from);
         g_ptr_array_add(t->all, k);
         hear_of_sessions(t);
         import_step(k);
@@ -565,8 +522,6 @@ static void forget_ended(struct imports *t)
         uint32_t from;
         if (is_wanted(t, k->shard, k->num, &from))
             continue;
-        ask_drop(t->group->node, k->ask);
-        budget_end(t->group->node, k);
         g_ptr_array_remove_index_fast(t->all, i - 1);
     }
 }
@@ -610,12 +565,21 @@ static void imports_tick(struct group *g)
     forget_ended(t);
     for (guint i = 0; i < t->all->len; i++) {
         struct import *k = g_ptr_array_index(t->all, i);
-        if (k->ask == 0 && g->node->now >= k->again_at)
+        if (k->copy.state != COPY_IDLE)
+            import_copy_poll(&k->copy);
+        else if (k->ask == 0 && g->node->now >= k->again_at)
             import_step(k);
     }
     start_imports(t);
     if (t->all->len == 0)
         tell_taken(t);
+}
+
+static void imports_applied(struct group *g)
+{
+    const GPtrArray *all = g->imports->all;
+    for (guint i = 0; i < all->len; i++)
+        import_copy_poll(&((struct import *)g_ptr_array_index(all, i))->copy);
 }
 
 static bool imports_keep_leader(const struct group *g)
@@ -627,6 +591,7 @@ const struct replica_part import_part = {
     .create = imports_create,
     .destroy = imports_destroy,
     .tick = imports_tick,
+    .applied = imports_applied,
     .yield = imports_yield,
     .keeps_leader = imports_keep_leader,
 };

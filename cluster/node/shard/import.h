@@ -22,17 +22,14 @@
  *   DELETE    at the old owner until nothing is left there. (The last shard of a group waits until
  *             all have heard what that group decided.) Then MOVED at group 0.
  *
- * Clients of other shards must not feel a move. So a piece is no larger than a client's write, the
- * next one is asked for when the last is applied, and a shard that needs more than one leaves
- * clients their time (import_budget.h). What was given away is deleted a part each tick, or less often
- * while clients write.
+ * import_copy.h does the copying. Both that and the deleting leave clients their time (replica/pace.h).
  *
  * What comes must leave the log its room (space.h), so on a disk that is nearly full it waits.
  *
  * A move that cannot go on tries again, for ever: group 0's configuration demands it, and no shard
  * is lost on the way. If an operator takes the move back (export.h), what was staged here is
  * dropped, also if this group was dead meanwhile. Bounded: IMPORTS_MAX shards at once per group,
- * one piece of each in memory. Moves that wait for an old owner that does not answer hold up no
+ * a window of pieces in memory. Moves that wait for an old owner that does not answer hold up no
  * others.
  */
 #pragma once

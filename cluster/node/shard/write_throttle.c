@@ -102,7 +102,7 @@ void throttle_piece(struct throttle *p, unsigned shard, size_t bytes, bool ends_
     if (ends_pass)
         end_pass(c);
     if (c->n_passes > PASSES_FREE)
-        c->credit = MIN(c->credit + (int64_t)(bytes >> c->slow), CREDIT_MAX);
+        c->credit = MIN(c->credit + (int64_t)(bytes >> c->slow), MAX(CREDIT_MAX, (int64_t)bytes));
 }
 
 static bool is_over(const struct throttle *p, const struct chase *c)

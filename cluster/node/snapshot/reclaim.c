@@ -11,7 +11,7 @@
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/damaged_inputs.h"
-#include "cluster/node/shard/import_budget.h"
+#include "cluster/node/replica/pace.h"
 
 #define REST_PER_SWEEP 2
 
@@ -160,7 +160,7 @@ static void reclaim_work(struct group *g)
     if (h->check && (switch_bodies_on(g) || drop_marks(g)))
         return;
     h->check = false;
-    if (h->sweep && (now_ns(g) >= h->resume_ns || !budget_has_clients(g->node)))
+    if (h->sweep && (now_ns(g) >= h->resume_ns || !pace_has_writers(g->node)))
         h->sweep = sweep(g);
 }
 

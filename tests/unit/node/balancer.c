@@ -90,7 +90,7 @@ static struct cluster *moving_a_replica(struct replica_step *ret)
 
 static bool block_shards(void *ctx, unsigned from, unsigned to, const struct frame *f)
 {
-    return f->type != MSG_shard_piece;
+    return f->type != MSG_shard_stream_reply;
 }
 
 /* Shards are on their way to the planner's first group, and do not get there. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shards that move between groups while they are used (import.h). */
+#include "cluster/base/level.h"
 #include "cluster/node/impl.h"
+#include "cluster/node/replica/pace.h"
 #include "cluster/node/shard/import.h"
 #include "tests/unit/node/multi.h"
 
@@ -138,6 +140,75 @@ TEST(while_a_shard_comes_it_turns_out_how_large_it_is)
     cluster_destroy(c);
 }
 
+/* --- pieces in flight ------------------------------------------------------------------------- */
+
+#define BLOCKS 256 /* of 64 KiB */
+
+struct pieces {
+    unsigned streamed, lost_one;
+};
+
+static bool watch_pieces(void *ctx, unsigned from, unsigned to, const struct frame *f)
+{
+    struct pieces *p = ctx;
+    return f->type != MSG_shard_stream_reply || f->body.n < KIB(64) || ++p->streamed != p->lost_one;
+}
+
+/* Moves a shard between two nodes, and returns how often the receiver synced its log for that. */
+static uint64_t move_blocks(unsigned level, struct pieces *p)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .level_max = level});
+    multi_make(c, 1, "1");
+    multi_make(c, 2, "2");
+    multi_change(c, CONFIG_JOIN, 0, "12");
+    EVENTUALLY(c, multi_settled(c));
+    const unsigned shard = multi_shard_of(c, 1);
+    fill(c, multi_session(c), shard, BLOCKS, KIB(64));
+    c->watch = watch_pieces;
+    c->watch_ctx = p;
+    const uint64_t before = c->nodes[1].node->counters.log_syncs;
+    multi_change(c, CONFIG_MOVE, shard, "2");
+    EVENTUALLY(c, multi_settled(c));
+    const uint64_t syncs = c->nodes[1].node->counters.log_syncs - before;
+    assert_int_equal(multi_owner(c, shard), 2);
+    is_filled(c, shard, BLOCKS, KIB(64));
+    cluster_destroy(c);
+    return syncs;
+}
+
+TEST(a_move_takes_few_pieces_and_syncs)
+{
+    struct pieces p = {0};
+    assert_in_range(move_blocks(LEVEL_NEWEST, &p), 1, BLOCKS / 6);
+    assert_in_range(p.streamed, 25, 48);
+}
+
+TEST(a_lost_piece_leaves_no_gap)
+{
+    struct pieces p = {.lost_one = 10};
+    move_blocks(LEVEL_NEWEST, &p);
+    assert_true(p.streamed > p.lost_one);
+}
+
+TEST(no_piece_is_streamed_while_a_node_may_be_too_old)
+{
+    struct pieces p = {0};
+    move_blocks(LEVEL_7, &p);
+    assert_int_equal(p.streamed, 0);
+}
+
+TEST(other_nodes_know_for_how_long_a_node_has_readers)
+{
+    struct cluster *c = multi_serving(3, 0);
+    struct test_client *k = client_at_leader(c, ROLE_CLIENT);
+    const raft_id leader = cluster_leader(c);
+    struct node *other = c->nodes[leader % 3].node;
+    EVENTUALLY(c, client_ask_get(k, "key") && pace_share(other, &leader, 1) < SHARE_ALL);
+    assert_int_equal(pace_share(other, NULL, 0), SHARE_ALL);
+    EVENTUALLY(c, pace_share(other, &leader, 1) == SHARE_ALL);
+    cluster_destroy(c);
+}
+
 /* --- beside others ---------------------------------------------------------------------------- */
 
 TEST(large_shards_come_one_after_another)
@@ -178,7 +249,7 @@ TEST(a_shard_is_served_until_next_to_nothing_is_left_to_copy)
         if (!cluster_rounds(c, 1))
             cluster_tick(c);
     }
-    assert_in_range(frozen_at, 50, pieces);
+    assert_in_range(frozen_at, 10, pieces);
     assert_in_range(pieces, frozen_at, frozen_at + 3);
     cluster_destroy(c);
 }
@@ -352,6 +423,9 @@ T_MAIN(T(the_first_group_that_joins_takes_every_shard_from_group_0),
        T(a_shard_of_many_pieces_arrives_whole),
        T(groups_that_join_and_leave_share_the_shards_evenly),
        T(while_a_shard_comes_it_turns_out_how_large_it_is), T(a_shard_goes_there_and_back_again),
+       T(a_move_takes_few_pieces_and_syncs), T(a_lost_piece_leaves_no_gap),
+       T(no_piece_is_streamed_while_a_node_may_be_too_old),
+       T(other_nodes_know_for_how_long_a_node_has_readers),
        T(large_shards_come_one_after_another),
        T(a_shard_is_served_until_next_to_nothing_is_left_to_copy),
        T(what_was_given_away_is_deleted_a_part_each_tick),

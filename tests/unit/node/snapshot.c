@@ -353,6 +353,53 @@ TEST(the_leader_knows_how_far_a_transfer_is)
     cluster_destroy(c);
 }
 
+/* It takes a tick. */
+static unsigned put_new_key(struct test_client *k, uint64_t me, unsigned seq, size_t bytes)
+{
+    static const uint8_t value[KIB(64)];
+    struct cluster *c = client_cluster(k);
+    const char *key = arena_printf(&c->arena, "new%u", seq);
+    return frame_status(c, client_wait(k, client_ask_put(k, me, seq, key, bytes_of(value, bytes))),
+                        NULL);
+}
+
+/* A state of 10 MiB goes at 24 KiB a tick, and so many bytes are written in each. Returns how many
+ * of these writes were BUSY. */
+static unsigned repair_beside_writer(size_t bytes)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = busy_at(KIB(24), &k, &me);
+    unsigned late = a_follower(c), seq = 0, refused = 0;
+    cluster_kill(c, late);
+    cluster_run(c, 2 * ELECTION_TICKS);
+    while (seq < 160)
+        assert_int_equal(put_new_key(k, me, ++seq, KIB(64)), 0);
+    cluster_start(c, late);
+    for (unsigned tick = 0; c->nodes[late - 1].node->counters.snapshots_installed == 0; tick++) {
+        assert_true(tick < PATIENCE);
+        refused += put_new_key(k, me, ++seq, bytes) == ERR_BUSY;
+        if (tick % 10 == 0)
+            assert_int_equal(put_new_key(k, me, ++seq, 100), 0);
+    }
+    EVENTUALLY(c, caught_up(c, late));
+    cluster_run(c, HOUSE_TICKS);
+    for (unsigned i = 0; i < 10; i++)
+        assert_int_equal(put_new_key(k, me, ++seq, KIB(64)), 0);
+    cluster_destroy(c);
+    return refused;
+}
+
+TEST(writers_are_slowed_until_a_repair_ends_that_does_not_gain_on_them)
+{
+    assert_in_range(repair_beside_writer(KIB(32)), 20, 120);
+}
+
+TEST(a_repair_that_gains_on_the_writers_does_not_slow_them)
+{
+    assert_int_equal(repair_beside_writer(KIB(16)), 0);
+}
+
 TEST(no_rate_limit_applies_while_the_majority_needs_the_follower)
 {
     unsigned late;
@@ -457,6 +504,8 @@ T_MAIN(T(a_follower_behind_the_log_gets_a_snapshot_and_then_the_log),
        T(a_follower_that_needs_a_snapshot_while_enough_are_sent_waits_for_its_turn),
        T(a_follower_that_dies_is_given_up_while_another_one_is_sent_its_state),
        T(the_leader_knows_how_far_a_transfer_is),
+       T(writers_are_slowed_until_a_repair_ends_that_does_not_gain_on_them),
+       T(a_repair_that_gains_on_the_writers_does_not_slow_them),
        T(no_rate_limit_applies_while_the_majority_needs_the_follower),
        T(a_transfer_outlasts_a_leadership_that_ends_for_want_of_a_majority),
        T(a_state_that_does_not_fit_is_refused_at_once),
