@@ -260,7 +260,7 @@ embedded_mount() {
 
 # A mount waits for that only briefly. Until then it has no ACLs, quotas or clones.
 await_level() {
-    raftfsctl -c "$T/$1/admin.conf" health --wait=60s >"$T/.level" 2>&1 || fail "health --wait: $(cat "$T/.level")"
+    $(ns_exec c) raftfsctl -c "$T/$1/admin.conf" health --wait=60s >"$T/.level" 2>&1 || fail "health --wait: $(cat "$T/.level")"
 }
 shards_have_arrived() { ctl status --json | jq -e '.config > 0 and .shards_moving == 0'; }
 await_shards() { wait_for 90 shards_have_arrived || fail "the groups get no shards: $(ctl status)"; }
