@@ -23,6 +23,7 @@ struct balancer {
     uint32_t subject;    /* the node or group that it waits for */
     raft_index proposed; /* its newest entry */
     uint64_t calm_since, space_due;
+    uint64_t down_since;      /* for move_batch_watch */
     uint64_t moved_at;        /* when anything was last seen to move */
     unsigned n_members, n_up; /* at the last look */
     bool started, hurried;
@@ -214,7 +215,7 @@ static enum balance_phase look(struct group *g0)
         return BALANCE_AWAITS_MOVES;
     }
     b->started = true;
-    if (move_batch_watch(g0, &s->view, &s->capacity, &batch, g0->node->now - b->calm_since)) {
+    if (move_batch_watch(g0, &s->view, &s->capacity, &batch, &b->down_since)) {
         b->batch_bytes = 0;
         balancer_disturb(g0);
     }

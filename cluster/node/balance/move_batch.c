@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/balance/move_batch.h"
 
+#include "cluster/base/level.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/member/heal.h"
@@ -64,6 +65,20 @@ uint64_t move_batch_bytes(const struct group *g0, const struct capacity *c,
     for (unsigned i = 0; i < b->n_replicas; i++)
         bytes += group_bytes(c, b->replicas[i].gid);
     return bytes;
+}
+
+unsigned move_batch_copies_due(const struct group *g0, uint32_t gid)
+{
+    const struct config *c = kv_config(g0->kv);
+    unsigned most = 0;
+    for (unsigned shard = 0; shard < c->n_shards; shard++) {
+        uint32_t from;
+        if (c->owner[shard] != gid || !kv_config_is_pending(g0->kv, shard, &from))
+            continue;
+        const struct kv_group *owner = kv_group(g0->kv, from);
+        most = MAX(most, owner ? owner->n_home : 0);
+    }
+    return MIN(most, PLACEMENT_REPLICAS);
 }
 
 static int propose_assignment(struct group *g0, struct msg_config_assign *m)
@@ -196,7 +211,8 @@ struct watch {
     const struct capacity *view;
     const struct capacity *capacity;
     struct heal_state healing;
-    uint64_t calm_ticks;
+    bool overdue;       /* a receiver of shards that is down is not waited for any longer */
+    bool receiver_down; /* one was seen */
     bool cancelled;
 };
 
@@ -228,9 +244,9 @@ static const char *replica_objection(const struct watch *w, const struct replica
     return why;
 }
 
-static const char *shard_objection(const struct watch *w, const struct node_set *home,
-                                   uint64_t bytes)
+static const char *shard_objection(struct watch *w, const struct capacity_group *g, uint64_t bytes)
 {
+    const struct node_set *home = &g->home;
     unsigned n_up = 0;
     for (unsigned i = 0; i < home->n; i++) {
         const char *why = objection(w, home->ids[i], bytes, 0);
@@ -240,7 +256,11 @@ static const char *shard_objection(const struct watch *w, const struct node_set 
     }
     if (n_up <= home->n / 2)
         return "the receiving group has no majority";
-    if (n_up < home->n && w->calm_ticks >= TICKS(MOVE_RECEIVER_WAIT_MS))
+    if (home->n < move_batch_copies_due(w->g0, g->gid))
+        return "the receiving group lacks a member";
+    w->receiver_down |= n_up < home->n;
+    /* An older leader of the group would not wait with the hand-over. */
+    if (n_up < home->n && (w->overdue || node_level(w->g0->node) < LEVEL_8))
         return "the receiver is down";
     return NULL;
 }
@@ -269,7 +289,7 @@ static bool watch_replica(struct watch *w, const struct replica_step *m)
 static void watch_receiving_group(struct watch *w, const struct capacity_group *g)
 {
     const struct load incoming = incoming_shards(w->g0, w->capacity, g);
-    const char *why = incoming.shards > 0 ? shard_objection(w, &g->home, incoming.bytes) : NULL;
+    const char *why = incoming.shards > 0 ? shard_objection(w, g, incoming.bytes) : NULL;
     if (!why)
         return;
     CLEANUP(enc_finish) struct enc e = {0};
@@ -312,9 +332,11 @@ static bool watch_config(struct watch *w, uint64_t num)
 }
 
 bool move_batch_watch(struct group *g0, const struct capacity *v, const struct capacity *c,
-                      const struct move_batch *b, uint64_t calm_ticks)
+                      const struct move_batch *b, uint64_t *down_since)
 {
-    struct watch w = {.g0 = g0, .view = v, .capacity = c, .calm_ticks = calm_ticks};
+    const uint64_t now = g0->node->now, since = *down_since ? *down_since : now;
+    struct watch w = {
+        .g0 = g0, .view = v, .capacity = c, .overdue = now - since >= TICKS(MOVE_RECEIVER_WAIT_MS)};
     struct move_batch rest = {0};
     heal_state_decode(record_applied(g0, HEAL_RECORD), &w.healing);
     if (b->config != 0 && watch_config(&w, b->config))
@@ -323,5 +345,6 @@ bool move_batch_watch(struct group *g0, const struct capacity *v, const struct c
         if (watch_replica(&w, &b->replicas[i]))
             rest.replicas[rest.n_replicas++] = b->replicas[i];
     (void)!move_batch_store(g0, &rest); /* or at the next call */
+    *down_since = w.receiver_down && !w.cancelled ? since : 0;
     return w.cancelled;
 }

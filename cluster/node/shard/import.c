@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/import.h"
 #include "cluster/node/balance/balancer.h"
+#include "cluster/node/balance/move_batch.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/ask.h"
-#include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/shard/import_copy.h"
@@ -244,7 +244,14 @@ static void tell_moved(struct import *k)
 static bool awaits_replica(const struct group *g)
 {
     const struct group *g0 = node_group(g->node, 0);
-    return peers_silent(g->node, raft_get_conf(g->raft)) > 0 && g0->kv && balancer_owns_config(g0);
+    if (!g0->kv || !balancer_owns_config(g0))
+        return false;
+    struct raft_progress_view all[RAFT_MEMBERS_MAX];
+    const unsigned n = raft_get_progress(g->raft, all, ARRAY_LEN(all));
+    unsigned copies = 1;
+    for (unsigned i = 0; i < n; i++)
+        copies += all[i].id != g->node->config.id && all[i].voter && all[i].caught_up;
+    return copies < move_batch_copies_due(g0, g->gid);
 }
 
 static void import_try_again(struct import *k, int err);

@@ -12,7 +12,7 @@
  *             here, until a pass over what was written meanwhile was short (write_throttle.h sees to it
  *             that most often one is), or until the 32nd pass.
  *   CLOSE     at the old owner: no new transactions over several groups. A move of the planner goes on
- *             copying instead while a voter of this group is down.
+ *             copying instead while a voter of this group is down or behind.
  *   FREEZE    at the old owner, once the last of these transactions has ended: from here nobody
  *             serves the shard. If one does not end, for its coordinator is dead, the shard is
  *             opened again (BEGIN) and closed later.

@@ -63,16 +63,21 @@ static struct answer move_shard(struct cluster *c, unsigned shard, uint32_t gid)
     return status_of(c, client_wait(k, CLIENT_ASK(k, config_change, &m)));
 }
 
-static bool block_replicas_of_n4(void *ctx, unsigned from, unsigned to, const struct frame *f)
+static bool has_entries_for_data_group(const struct frame *f)
 {
     CLEANUP(arena_finish) struct arena a = {0};
     struct msg_raft_batch m;
-    if (to != 4 || f->type != MSG_raft_batch || dec_raft_batch(f->body, &a, &m) < 0)
-        return true;
+    if (f->type != MSG_raft_batch || dec_raft_batch(f->body, &a, &m) < 0)
+        return false;
     for (uint32_t i = 0; i < m.n_messages; i++)
         if (m.messages[i].gid != 0 && m.messages[i].type == RAFT_APPEND)
-            return false;
-    return true;
+            return true;
+    return false;
+}
+
+static bool block_replicas_of_n4(void *ctx, unsigned from, unsigned to, const struct frame *f)
+{
+    return to != 4 || !has_entries_for_data_group(f);
 }
 
 /* A replica is on its way to n4, and does not get there. */
@@ -262,6 +267,22 @@ TEST(shards_keep_their_three_copies_while_a_receiver_is_down)
     cluster_destroy(c);
 }
 
+static bool block_replicas_of_n6(void *ctx, unsigned from, unsigned to, const struct frame *f)
+{
+    return to != 6 || !has_entries_for_data_group(f);
+}
+
+TEST(shards_are_not_handed_over_before_a_restarted_receiver_has_them)
+{
+    struct cluster *c = moving_shards_without_n6();
+    c->watch = block_replicas_of_n6;
+    cluster_start(c, 6);
+    cluster_run(c, TICKS(10000));
+    for (unsigned shard = 0; shard < TEST_SHARDS; shard++)
+        assert_int_not_equal(multi_state(c, GID_MAX, shard), SHARD_OWNED);
+    cluster_destroy(c);
+}
+
 TEST(a_shard_move_is_cancelled_if_a_receiver_stays_down)
 {
     struct cluster *c = moving_shards_without_n6();
@@ -303,6 +324,7 @@ T_MAIN(T(a_new_cluster_fits_its_first_config_to_the_disks),
        T(shards_do_not_go_to_a_group_that_has_lost_a_node),
        T(a_shard_move_outlasts_the_restart_of_a_receiver),
        T(shards_keep_their_three_copies_while_a_receiver_is_down),
+       T(shards_are_not_handed_over_before_a_restarted_receiver_has_them),
        T(a_shard_move_is_cancelled_if_a_receiver_stays_down),
        T(a_shard_move_is_cancelled_if_its_group_loses_the_majority),
        T(the_next_leader_cancels_the_moves_of_the_last))
