@@ -19,31 +19,14 @@
 #include "cluster/ctl/placement/vacate.h"
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/newcomer.h"
+#include "cluster/ctl/node_cmd.h"
 #include "cluster/ctl/removal.h"
-#include "cluster/survey/answers.h"
-#include "cluster/survey/owners.h"
 #include "cluster/survey/records.h"
 #include "cluster/setup/cluster_add.h"
 #include "cluster/setup/cluster_cert.h"
 
 #define NODE_TIMEOUT_S 60
 #define PROGRESS_MS    1000
-#define RETRY_US       200000
-#define ASK_MS         3000
-
-struct node_cmd {
-    struct ctl *ctl;
-    char *conf, *dir; /* admin.conf, absolute, and where it lies */
-    struct client *client;
-    uint64_t deadline_ns;
-    bool learner, force;
-    struct node_list added; /* all on one machine */
-    uint32_t leaving;       /* the node that is replaced, or 0 */
-    char *zone;             /* of those added; NULL: none */
-    struct leavers removed; /* by `node remove` or `node replace` */
-    enum vacate_mode vacate;
-    bool full; /* the one that was added got no vote: group 0 or its zone has enough */
-};
 
 static bool open_cmd(struct node_cmd *c)
 {
@@ -72,8 +55,7 @@ static void close_cmd(struct node_cmd *c)
 
 /* --- configurations of clients ---------------------------------------------------------------- */
 
-/* A new node may be the leader soon: a client that starts now should know it. */
-static int tell_clients(struct node_cmd *c, uint32_t node, const char *address)
+int node_tell_clients(struct node_cmd *c, uint32_t node, const char *address)
 {
     struct errmsg msg = {""};
     g_autofree char *mounts = g_strdup_printf("%s/client.conf", c->dir);
@@ -89,8 +71,7 @@ static int tell_clients(struct node_cmd *c, uint32_t node, const char *address)
 
 /* --- the leader ------------------------------------------------------------------------------- */
 
-/* homes_look, repeated if the leader goes away in the middle of it. */
-static int look(struct node_cmd *c, struct homes *now, struct errmsg *msg)
+int node_look(struct node_cmd *c, struct homes *now, struct errmsg *msg)
 {
     for (;; g_usleep(RETRY_US)) {
         int err = members_ask(c->client, c->deadline_ns, &now->members, msg);
@@ -135,10 +116,8 @@ static int node_vacate(struct node_cmd *c, const char *what)
     return err;
 }
 
-/* Asks until the change is done, or refused for good, or time is over. BUSY passes by itself, so
- * its reason is shown meanwhile. */
-static int node_change(struct node_cmd *c, unsigned op, const struct cluster_init_node *node,
-                       const char *what)
+int node_change(struct node_cmd *c, unsigned op, const struct cluster_init_node *node,
+                const char *what)
 {
     struct delay d = {0};
     for (;;) {
@@ -173,22 +152,9 @@ static int node_change(struct node_cmd *c, unsigned op, const struct cluster_ini
     }
 }
 
-/* --- settings --------------------------------------------------------------------------------- */
+/* --- zones ------------------------------------------------------------------------------------ */
 
-/* The one that is in force: that of group 0's leader, or else of any node that answers. */
-static uint64_t heal_after_s(struct node_cmd *c, uint32_t leader)
-{
-    struct answers CLEANUP(answers_finish) all = {0};
-    const struct answer *best = NULL;
-    answers_ask(c->client, ASK_MS, &all);
-    for (unsigned i = 0; i < all.n; i++)
-        if (all.all[i].error == 0 && (!best || all.all[i].node == leader))
-            best = &all.all[i];
-    return best ? status_counter(&best->reply, "heal_after_s", 0) : 0;
-}
-
-/* A running node keeps this record itself, so a failure here does no harm. zone NULL: removes it. */
-static void record_zone(struct node_cmd *c, uint32_t node, const char *zone)
+void node_record_zone(struct node_cmd *c, uint32_t node, const char *zone)
 {
     char name[ZONE_RECORD_MAX];
     struct errmsg msg;
@@ -196,8 +162,7 @@ static void record_zone(struct node_cmd *c, uint32_t node, const char *zone)
     (void)!record_put(c->client, name, zone ? bytes_str(zone) : BYTES_NONE, c->deadline_ns, &msg);
 }
 
-/* NULL: it has none. */
-static char *recorded_zone(const struct homes *h, uint32_t node)
+char *node_recorded_zone(const struct homes *h, uint32_t node)
 {
     char name[ZONE_RECORD_MAX];
     (void)zone_record_name(node, name);
@@ -208,172 +173,11 @@ static char *recorded_zone(const struct homes *h, uint32_t node)
 
 /* --- the verbs -------------------------------------------------------------------------------- */
 
-static int add_files(struct node_cmd *c, struct cluster_add *o, const struct members *m)
-{
-    struct cluster_init_node peers[NODES_MAX];
-    struct errmsg msg = {""};
-    for (uint32_t i = 0; i < m->reply.n_members; i++)
-        if (m->reply.members[i].roles & MEMBER_VOTER)
-            peers[o->n_peers++] = (struct cluster_init_node){
-                m->reply.members[i].node, members_address(m, m->reply.members[i].node)};
-    o->peers = peers;
-    o->shards = m->reply.shards;
-    o->zone = c->zone;
-    o->heal_after_s = heal_after_s(c, m->reply.leader);
-    int err = cluster_add(o, &msg);
-    if (err < 0)
-        return ctl_error("node add n%u: %s", o->node.id, msg.text[0] ? msg.text : err_text(err));
-    if (c->zone) /* known before the node gets its first replica */
-        record_zone(c, o->node.id, c->zone);
-    return tell_clients(c, o->node.id, o->node.address);
-}
-
-/* With manual placement, groups get no replica on the new node by themselves. Before any group has
- * joined, `rebalance` is refused, so it is not advised. */
-static void tell_rebalance(struct node_cmd *c)
-{
-    struct owners CLEANUP(owners_finish) o = {0};
-    struct errmsg msg;
-    if (owners_get(c->client, CONFIG_LATEST, c->deadline_ns, &o, &msg) == 0 && o.reply.n_groups > 0)
-        printf("Run raftfsctl rebalance to give %s share of the groups.\n",
-               c->added.n == 1 ? "it its" : "them their");
-    (void)fflush(stdout);
-    homes_hint(c->client, c->deadline_ns);
-}
-
-/* Has an earlier call added all nodes? Their files are never rewritten, so their zone is decided. */
-static bool were_added(const struct node_cmd *c, const struct homes *now)
-{
-    for (unsigned i = 0; i < c->added.n; i++) {
-        const uint32_t id = c->added.nodes[i].id;
-        g_autofree char *conf = g_strdup_printf("%s/n%u.conf", c->dir, id);
-        if (member_roles(&now->members.reply, id) == 0 || !g_file_test(conf, G_FILE_TEST_EXISTS))
-            return false;
-    }
-    return true;
-}
-
-/* Makes the nodes learners and writes their files. What can be refused here is refused first. */
-static int add_learners(struct node_cmd *c, const struct homes *now)
-{
-    const struct node_list *all = &c->added;
-    struct cluster_add o = {.dir = c->dir, .cluster = client_cluster(c->client)};
-    struct errmsg msg = {""};
-    int status = CTL_OK;
-    for (unsigned i = 0; i < all->n; i++) {
-        o.node = all->nodes[i];
-        if (cluster_add_check(&o, &msg) < 0)
-            return ctl_error("node add n%u: %s", o.node.id, msg.text);
-    }
-    if (were_added(c, now))
-        c->zone = c->zone ? c->zone : recorded_zone(now, all->nodes[0].id);
-    else if (newcomer_zone(now, &all->nodes[0], c->leaving, &c->zone, &msg) < 0)
-        return ctl_error("node add n%u: %s", all->nodes[0].id, msg.text);
-    if (all->nodes[0].disk)
-        o.machine_nodes = newcomer_machine_nodes(now, all, c->leaving);
-    for (unsigned i = 0; i < all->n && status == CTL_OK; i++) {
-        struct cluster_add one = o;
-        one.node = all->nodes[i];
-        status = node_change(c, MEMBER_ADD, &one.node, "add");
-        if (status == CTL_OK)
-            status = add_files(c, &one, &now->members);
-    }
-    if (status == CTL_OK && c->leaving == 0) /* `node replace` warns once the old node is gone */
-        homes_warn_of_machines(c->client);
-    return status;
-}
-
-static void tell_start(const struct node_cmd *c, const struct cluster_init_node *node)
-{
-    printf("n%u is added as a learner. ", node->id);
-    if (c->zone)
-        printf("It is in zone %s. ", c->zone);
-    if (node->disk && !machine_is_here(node->address)) {
-        g_autoptr(GString) commands = g_string_new(NULL);
-        machine_copy_commands(c->dir, node, commands);
-        printf("Copy its files:\n\n    cd %s\n%s\n", c->dir, commands->str);
-    }
-    printf("Start it where %s is:\n\n    raftfsd -c %s/n%u.conf &\n\n", node->address, c->dir,
-           node->id);
-    if (!node->disk)
-        printf("On another machine it needs, at the same paths: n%u.conf, n%u.crt, n%u.key, ca.crt "
-               "and "
-               "the directory n%u.\n",
-               node->id, node->id, node->id, node->id);
-    fflush(stdout);
-}
-
-/* Waits until the learner has caught up, and promotes it if group 0 can use its vote. */
-static int await_learner(struct node_cmd *c, const struct cluster_init_node *node)
-{
-    struct homes now CLEANUP(homes_finish) = {0};
-    struct errmsg msg = {""};
-    while (c->zone && homes_look(c->client, &now, &msg) == 0 &&
-           newcomer_crowds_zone(&now, node->id)) {
-        if (member_find(&now.members.reply, node->id)->caught_up) {
-            printf("n%u has caught up. Its zone has enough votes in group 0, so it stays a learner "
-                   "there;\n"
-                   "it gets replicas of the other groups like any node.\n",
-                   node->id);
-            c->full = true;
-            return CTL_OK;
-        }
-        if (clock_mono_ns() >= c->deadline_ns)
-            return ctl_error("node add n%u: not finished within %u s: it has not caught up; is its "
-                             "raftfsd running? Run the same command again to continue",
-                             node->id, c->ctl->timeout_s);
-        g_usleep(RETRY_US);
-    }
-    c->full = false;
-    int status = node_change(c, MEMBER_PROMOTE, node, "add");
-    if (status == CTL_OK && c->full)
-        printf("n%u has caught up. Group 0 already has the maximum of %d voters, so it stays a "
-               "learner there;\n"
-               "it gets replicas of the other groups like any node.\n",
-               node->id, VOTERS_MAX);
-    else if (status == CTL_OK)
-        printf("n%u has caught up and is a voter.\n", node->id);
-    return status;
-}
-
-/* Adds all of c->added, which begins with `first`. */
-static int node_add(struct node_cmd *c, const struct cluster_init_node *first)
-{
-    struct homes now CLEANUP(homes_finish) = {0};
-    struct errmsg msg = {""};
-    unsigned learners = 0;
-    if (look(c, &now, &msg) < 0)
-        return ctl_error("node add n%u: %s", first->id, msg.text);
-    int status = add_learners(c, &now);
-    for (unsigned i = 0; i < c->added.n && status == CTL_OK; i++) {
-        const struct cluster_init_node *node = &c->added.nodes[i];
-        bool votes = member_roles(&now.members.reply, node->id) & MEMBER_VOTER;
-        if (votes)
-            printf("n%u is a voter already.\n", node->id);
-        else
-            tell_start(c, node);
-        learners += !votes;
-    }
-    if (learners == 0 || c->learner)
-        return status;
-    printf("Waiting until %s caught up:\n", learners == 1 ? "it has" : "they have");
-    fflush(stdout);
-    for (unsigned i = 0; i < c->added.n && status == CTL_OK; i++)
-        status = await_learner(c, &c->added.nodes[i]);
-    if (status != CTL_OK || c->vacate == VACATE_FOR_SUCCESSOR)
-        return status;
-    if (homes_are_automatic(&now))
-        puts("Data starts to move in half a minute; raftfsctl balance shows the progress.");
-    else
-        tell_rebalance(c);
-    return status;
-}
-
 static int node_promote(struct node_cmd *c, const struct cluster_init_node *node)
 {
     struct homes now CLEANUP(homes_finish) = {0};
     struct errmsg msg = {""};
-    if (look(c, &now, &msg) < 0)
+    if (node_look(c, &now, &msg) < 0)
         return ctl_error("node promote n%u: %s", node->id, msg.text);
     int status = node_change(c, MEMBER_PROMOTE, node, "promote");
     if (status == CTL_OK)
@@ -388,10 +192,10 @@ static int node_remove(struct node_cmd *c, const struct cluster_init_node *node)
     struct errmsg msg = {""};
     int status = node_change(c, MEMBER_REMOVE, node, "remove");
     if (status == CTL_OK)
-        status = tell_clients(c, node->id, NULL);
+        status = node_tell_clients(c, node->id, NULL);
     if (status != CTL_OK)
         return status;
-    record_zone(c, node->id, NULL);
+    node_record_zone(c, node->id, NULL);
     if (cluster_cert_mark_removed(c->dir, node->id, &msg) < 0) /* no failure of the removal */
         (void)ctl_error("node remove n%u: `cert list` will still show it: %s", node->id, msg.text);
     printf("n%u is removed, and its id is never reused. Its raftfsd exits when it learns of this;\n"
@@ -474,7 +278,7 @@ static int replace_remove_first(struct node_cmd *c, const struct cluster_init_no
 {
     c->vacate = VACATE_FOR_SUCCESSOR;
     if (!c->zone)
-        c->zone = recorded_zone(now, old->id);
+        c->zone = node_recorded_zone(now, old->id);
     struct errmsg msg = {""};
     if (!c->zone && newcomer_zone(now, node, old->id, &c->zone, &msg) < 0)
         return ctl_error("node replace n%u: %s", old->id, msg.text);
@@ -482,7 +286,7 @@ static int replace_remove_first(struct node_cmd *c, const struct cluster_init_no
     if (status == CTL_OK)
         status = node_change(c, MEMBER_REMOVE, old, "replace");
     if (status == CTL_OK)
-        status = tell_clients(c, old->id, NULL);
+        status = node_tell_clients(c, old->id, NULL);
     if (status == CTL_OK)
         status = node_add(c, node);
     if (status == CTL_OK)
@@ -501,7 +305,7 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     c->vacate = VACATE_FORCE;
     /* If the old node is no member, an earlier call may have removed it; if it never was one, asking
      * for its removal fails, and nothing is added in its place. */
-    if (look(c, &now, &msg) < 0)
+    if (node_look(c, &now, &msg) < 0)
         status = ctl_error("node replace n%u: %s", old->id, msg.text);
     else if (member_roles(&now.members.reply, old->id) == 0 ||
              strcmp(members_address(&now.members, old->id), node->address) == 0)
@@ -534,7 +338,7 @@ static int node_address(struct node_cmd *c, const struct cluster_init_node *node
     struct errmsg msg = {""};
     int status = node_change(c, MEMBER_ADDRESS, node, "address");
     if (status == CTL_OK)
-        status = tell_clients(c, node->id, node->address);
+        status = node_tell_clients(c, node->id, node->address);
     if (status != CTL_OK)
         return status;
     int listens = cluster_conf_move(conf, node->id, node->address, &msg);
@@ -614,8 +418,8 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
         return ctl_usage("node %s: --zone is for node add and node replace", verb);
     if (c->zone && !zone_name_is_valid(bytes_str(c->zone)))
         return ctl_usage("node %s: --zone: a name has " ZONE_NAME_RULE, verb);
-    if (c->force && !is_remove && strcmp(verb, "drain") != 0)
-        return ctl_usage("node %s: --force is for node drain and node remove", verb);
+    if (c->force && !is_remove && !is_add && strcmp(verb, "drain") != 0)
+        return ctl_usage("node %s: --force is for node add, node drain and node remove", verb);
     if (is_remove && !parse_removed(c, argc - 2, argv + 2))
         return CTL_USAGE;
     if (is_add ? !parse_added(c, argv[2], &a) : !parse_id(argv[2], &a))
@@ -651,7 +455,7 @@ int cmd_node(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "add: do not wait, and leave the node a learner", NULL},
         {"zone", 0, 0, G_OPTION_ARG_STRING, &c.zone, "add, replace: the new node's zone", "NAME"},
         {"force", 0, 0, G_OPTION_ARG_NONE, &force,
-         "drain: do not wait for others to catch up; remove: let copies share a zone", NULL},
+         "drain: do not wait for others to catch up; add, remove: let copies share a host or zone", NULL},
         {NULL},
     };
     if (!ctl_parse(ctl, self, entries, &argc, &argv, 2, 1 + NODES_MAX))

@@ -55,7 +55,8 @@ int newcomer_zone(const struct homes *now, const struct cluster_init_node *node,
         return errmsg_set(
             msg, -ERR_CONFIG,
             "n%u is on the same machine, but in no zone, so the machine would get two "
-            "copies of the same data: add the line \"zone %s\" to n%u.conf and restart it first",
+            "copies of the same data: add the line \"zone %s\" to n%u.conf and restart it first "
+            "(or give --force if only the address is shared)",
             n.without_zone, name, n.without_zone);
     if (!*zone)
         *zone = g_strdup(name);

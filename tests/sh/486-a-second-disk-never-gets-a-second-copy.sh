@@ -42,3 +42,7 @@ wait_for 30 health_says 'add the line "zone 127.0.0.1" to n1.conf, n4.conf' || f
 wait_for 60 health || fail "$(ctl health)"
 ctl --timeout 60 group create --members n1,n2,n4 >said 2>&1 || fail "group create: $(cat said)"
 said "2 of its 3 copies on one machine (n1, n4)"
+
+say "another machine behind the same address"
+ctl node add "n5=127.0.0.2:$((port + 1))" --zone rack --learner --force >said 2>&1 || fail "node add: $(cat said)"
+said "It is in zone rack"
