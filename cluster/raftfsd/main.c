@@ -18,6 +18,7 @@
 #include "cluster/base/net/tls.h"
 #include "cluster/base/version.h"
 #include "cluster/node/member/quarantine.h"
+#include "cluster/node/replica/ballast.h"
 #include "cluster/raftfsd/guest_service.h"
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
@@ -286,6 +287,9 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
     d->gate = log_gate_create();
     d->host = host_create(d->tls);
     d->disk = host_disk(d->host, disk_posix_create());
+    g_autofree char *removed = ballast_make_way(d->disk, d->conf.data);
+    if (removed)
+        log_event(LOG_WARN, "disk-full: removed %s to free space", removed);
     store_rocks_set_cache(MIB(d->conf.store_cache_mib));
     d->stores = store_rocks_maker_create();
     d->stores->wake = host_wake;

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/store
 # Something else has filled the disk while nothing ran: a private store starts all the same, shows
-# what it holds, and files can be removed.
+# what it holds, and files can be removed. A full XFS has no room even for a socket.
+: "${RAFTFS_FS:=xfs}"
 . "$(dirname "$0")/lib.sh"
 need_fuse
 disk_mount small 300

@@ -1,10 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/store
-# Another program takes the last byte of a disk of 200 MiB. Removing a file gives its space back.
+# Another program takes the last byte of a disk of 210 MiB. Removing a file gives its space back.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-disk_mount small 200
+disk_mount small 210
 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"
 echo kept >mnt/kept && head -c 50000000 /dev/urandom >mnt/large && sync mnt/large || fail "write"
 node=$(pgrep -f -- "raftfsd -c $T/small/store") || fail "no node"

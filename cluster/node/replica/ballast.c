@@ -6,6 +6,7 @@
 #define DISK_PART  64 /* the slices take at most one part in so many of the disk */
 /* One housekeeping sees the space of a slice, and the next one whether that was enough. */
 #define PATIENCE_MIN 2
+#define START_BYTES  MIB(2) /* what a start writes, unless the stores are very large */
 
 /* Enough for a flush, and for what is written until then. */
 static uint64_t file_bytes(const struct node *n)
@@ -18,14 +19,14 @@ static uint64_t slice_bytes(const struct node *n)
     return MAX(file_bytes(n) / SLICES_MAX, 1);
 }
 
-static char *file_path(const struct node *n)
+static char *file_path(const char *data_dir)
 {
-    return g_strdup_printf("%s/ballast", n->config.data_dir);
+    return g_strdup_printf("%s/ballast", data_dir);
 }
 
-static char *slice_path(const struct node *n, unsigned i)
+static char *slice_path(const char *data_dir, unsigned i)
 {
-    return g_strdup_printf("%s/ballast.d/%u", n->config.data_dir, i);
+    return g_strdup_printf("%s/ballast.d/%u", data_dir, i);
 }
 
 /* 0: it is absent. */
@@ -59,7 +60,7 @@ static void give_up(struct node *n, const char *path)
 
 void ballast_house(struct node *n, uint64_t reserve)
 {
-    g_autofree char *path = file_path(n);
+    g_autofree char *path = file_path(n->config.data_dir);
     const uint64_t free = space_free(n);
     if (free < n->config.flush_log_bytes && TAKE(n->ballast.has_file))
         give_up(n, path);
@@ -73,14 +74,15 @@ static void drop_slice(struct node *n)
 {
     if (n->ballast.n_slices == 0)
         return;
-    g_autofree char *path = slice_path(n, --n->ballast.n_slices);
+    g_autofree char *path = slice_path(n->config.data_dir, --n->ballast.n_slices);
     give_up(n, path);
 }
 
 static bool take_slice(struct node *n)
 {
     struct disk *d = n->env.disk;
-    g_autofree char *path = slice_path(n, n->ballast.n_slices), *dir = g_path_get_dirname(path);
+    g_autofree char *path = slice_path(n->config.data_dir, n->ballast.n_slices),
+                    *dir = g_path_get_dirname(path);
     if (d->ops->make_dir(d, dir) < 0 || !allocate(d, path, slice_bytes(n)))
         return false;
     n->ballast.n_slices++;
@@ -115,15 +117,28 @@ void ballast_house_slices(struct node *n, bool is_starved)
 
 /* --- the start -------------------------------------------------------------------------------- */
 
+char *ballast_make_way(struct disk *d, const char *data_dir)
+{
+    uint64_t free;
+    if (d->ops->free_bytes(d, data_dir, &free) < 0 || free >= START_BYTES)
+        return NULL;
+    for (unsigned i = 0; i <= SLICES_MAX; i++) {
+        g_autofree char *path = i == 0 ? file_path(data_dir) : slice_path(data_dir, SLICES_MAX - i);
+        if (d->ops->remove(d, path) == 0)
+            return TAKE(path);
+    }
+    return NULL;
+}
+
 static bool has_slice(const struct node *n, unsigned i)
 {
-    g_autofree char *path = slice_path(n, i);
+    g_autofree char *path = slice_path(n->config.data_dir, i);
     return size_of(n->env.disk, path) > 0;
 }
 
 void ballast_begin(struct node *n)
 {
-    g_autofree char *path = file_path(n);
+    g_autofree char *path = file_path(n->config.data_dir);
     const uint64_t size = size_of(n->env.disk, path), free = space_free(n);
     while (n->ballast.n_slices < SLICES_MAX && has_slice(n, n->ballast.n_slices))
         n->ballast.n_slices++;
@@ -131,6 +146,4 @@ void ballast_begin(struct node *n)
         n->ballast.has_file = size >= file_bytes(n);
     else if (size > 0)
         give_up(n, path);
-    else if (free < slice_bytes(n))
-        drop_slice(n);
 }

@@ -13,6 +13,7 @@
 
 #include "cluster/base/defs.h"
 
+struct disk;
 struct node;
 
 struct ballast {
@@ -23,6 +24,9 @@ struct ballast {
     uint64_t free_before; /* bytes, when the last slice went */
 };
 
+/* Before a process that has locked data_dir creates any file, even a socket: on a full disk, removes
+ * the file or else one slice. Returns its path, to be freed with g_free; or NULL. */
+char *ballast_make_way(struct disk *d, const char *data_dir);
 void ballast_begin(struct node *n); /* before anything is opened */
 /* Removes or makes the file. reserve: the bytes that must stay free besides. */
 void ballast_house(struct node *n, uint64_t reserve);
