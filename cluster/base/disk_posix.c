@@ -16,6 +16,7 @@
 #include "cluster/base/direct_write.h"
 #include "cluster/base/err.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/lack.h"
 
 #define IOV_BATCH 64
 /* btrfs frees an extent only when no part of it is in use, and makes one for each allocation. */
@@ -38,7 +39,7 @@ static int fd_of(const struct disk_file *f)
     return container_of(f, const struct posix_file, file)->fd;
 }
 
-/* disk.h names the few errors that a caller can act on; all else is an I/O error. */
+/* disk.h and lack.h name the few errors that a caller can act on; all else is an I/O error. */
 static int disk_err(int no)
 {
     switch (no) {
@@ -49,10 +50,8 @@ static int disk_err(int no)
         return -ERR_NOT_FOUND;
     case EEXIST:
         return -ERR_EXISTS;
-    case ENOMEM:
-        return -ERR_NO_MEMORY;
     default:
-        return -ERR_IO;
+        return err_is_lack(err_from_errno(no)) ? err_from_errno(no) : -ERR_IO;
     }
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "cluster/base/lack.h"
 
 struct err_row {
     int code;
@@ -18,6 +19,8 @@ struct err_row {
 static const struct err_row rows[] = {
 #define ERR_ROW(code, number, text, no, retryable) {number, #code, text, no, retryable},
     ERR_TABLE(ERR_ROW)
+    ERR_ROW(ERR_NO_PERMISSION, ERR_NO_PERMISSION, "permission denied", EIO, false)
+    ERR_ROW(ERR_NO_DESCRIPTORS, ERR_NO_DESCRIPTORS, "too many open files", EIO, false)
 #undef ERR_ROW
 };
 
@@ -82,6 +85,12 @@ int err_from_errno(int no)
         return -ERR_EXISTS;
     case ENOMEM:
         return -ERR_NO_MEMORY;
+    case EACCES:
+    case EPERM:
+        return -ERR_NO_PERMISSION;
+    case EMFILE:
+    case ENFILE:
+        return -ERR_NO_DESCRIPTORS;
     case EAGAIN:
         return -ERR_BUSY;
     case EBUSY:

@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/lack.h"
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/msg.h"
@@ -24,6 +25,7 @@
 #include "cluster/raftfsd/log_gate.h"
 #include "cluster/raftfsd/systemd.h"
 #include "cluster/raftfsd/web_service.h"
+#include "cluster/store/state/dir.h"
 
 #define EXIT_USAGE 2
 /* The time for the jobs to end in order. For that they must reach a leader of the cluster. All
@@ -109,7 +111,7 @@ static uint32_t more_counters(void *ctx, struct counter *ret, uint32_t max)
 /* Nothing is put in order: the next start copes with a crash. */
 NORETURN static void on_fatal(void *ctx, int err, const char *text)
 {
-    log_event(LOG_ERROR, "fatal error=%s text=\"%s\"", err_name(err), text);
+    log_event(LOG_ERROR, "fatal error=%s text=\"%s%s\"", err_name(err), text, lack_remedy(err));
     systemd_notify("STATUS=%s", text);
     _exit(EXIT_FAILURE);
 }
@@ -214,6 +216,15 @@ static int check_identity(struct daemon *d, struct errmsg *msg)
     return err;
 }
 
+/* Recovery does without some files that it cannot read, such as old parts of the log and markers. */
+static int check_permissions(const struct daemon_conf *c, struct errmsg *msg)
+{
+    g_autofree char *log = g_build_filename(c->data, "wal", NULL);
+    g_autofree char *groups = g_build_filename(c->data, "groups", NULL);
+    int err = dir_check_readable(log, msg);
+    return err < 0 ? err : dir_check_readable(groups, msg);
+}
+
 static int daemon_load(struct daemon *d, const char *path, struct errmsg *msg)
 {
     d->conf_path = realpath(path, NULL);
@@ -222,7 +233,9 @@ static int daemon_load(struct daemon *d, const char *path, struct errmsg *msg)
     int err = daemon_conf_load(d->conf_path, &d->conf, msg);
     if (err == 0)
         err = load_tls(d, msg);
-    return err == 0 ? check_identity(d, msg) : err;
+    if (err == 0)
+        err = check_identity(d, msg);
+    return err == 0 ? check_permissions(&d->conf, msg) : err;
 }
 
 static int start_node(struct daemon *d, struct errmsg *msg)
@@ -395,7 +408,8 @@ static int daemon_run(const struct options *o)
         err = daemon_start(&d, o->parent_fd, &msg);
     }
     if (err < 0) {
-        tell(msg.text[0] ? msg.text : err_text(err));
+        errmsg_set(&msg, err, "%s%s", msg.text[0] ? msg.text : err_text(err), lack_remedy(err));
+        tell(msg.text);
     } else if (o->check) {
         printf("ok: node n%u of cluster %016" PRIx64 ", data in %s\n", d.conf.node, d.conf.cluster,
                d.conf.data);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/checkpoint.h"
+#include "cluster/base/lack.h"
 #include "cluster/base/level.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
@@ -86,9 +87,12 @@ static void checkpoint_make_work(struct store_job *j)
 static void checkpoint_failed(struct group *g, int err, const char *why)
 {
     g_autofree char *what = g_strdup_printf("a checkpoint (%s)", why);
-    if (!damage_shows(err))
+    if (damage_shows(err))
+        damage_found(g, err, what);
+    else if (err_is_lack(err))
+        node_log(g->node, LOG_WARN, "checkpoint-failed gid=%u: %s%s", g->gid, why, lack_remedy(err));
+    else
         node_fatal(g->node, err, "group %u: %s of %s", g->gid, what, g->dir);
-    damage_found(g, err, what);
 }
 
 static void checkpoint_make_done(struct store_job *j)

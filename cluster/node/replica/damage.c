@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/damage.h"
+#include "cluster/base/lack.h"
 #include "cluster/node/link/incarnations.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/replicas.h"
@@ -133,8 +134,21 @@ static bool is_final(const struct group *g, int err)
     return err == STORE_LOST && (!group_is_full(g) || damage_is_alone(g));
 }
 
+/* Descriptors and memory come back by themselves, but a permission does not. So the node leaves its
+ * clients to the other replicas, as it would by refusing to start. */
+static int meet_lack(struct group *g, int err)
+{
+    if (err == -ERR_NO_PERMISSION && !damage_is_alone(g))
+        node_fatal(g->node, err, "group %u: read a file in %s", g->gid, g->dir);
+    node_log(g->node, LOG_WARN, "read-failed gid=%u: a file in %s: %s%s", g->gid, g->dir,
+             err_text(err), lack_remedy(err));
+    return err == -ERR_NO_PERMISSION ? -ERR_IO : -ERR_BUSY;
+}
+
 int damage_read_failed(struct group *g, int err)
 {
+    if (err_is_lack(err))
+        return meet_lack(g, err);
     if (store_is_value_damage(err))
         return is_final(g, err) ? -ERR_CORRUPT : -ERR_BUSY;
     if (!damage_shows(err))

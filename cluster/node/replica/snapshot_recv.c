@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The follower's side of a snapshot transfer (snapshot.h). */
 #include "cluster/node/replica/snapshot_recv.h"
+#include "cluster/base/lack.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
@@ -156,9 +157,9 @@ void snapshot_recv_refuse(struct group *g, int err)
 {
     struct snap_recv *r = g->recv;
     node_log(g->node, LOG_WARN,
-             "snapshot-refused gid=%u from=%u index=%" G_GUINT64_FORMAT " why=\"%s\"", g->gid,
-             r->from, r->index, err_text(err));
-    ack(g, r->link, r->id, r->offset, err);
+             "snapshot-refused gid=%u from=%u index=%" G_GUINT64_FORMAT " why=\"%s%s\"", g->gid,
+             r->from, r->index, err_text(err), lack_remedy(err));
+    ack(g, r->link, r->id, r->offset, err_is_lack(err) ? -ERR_BUSY : err);
     snapshot_recv_drop(g);
 }
 
@@ -183,7 +184,7 @@ static void recv_failed(struct group *g, int err)
 {
     /* After a full disk, or a stream that was damaged on its way, the sender may repeat the
      * transfer. */
-    if (err != -ERR_NO_SPACE && err != -ERR_CORRUPT && err != -ERR_FORMAT)
+    if (err != -ERR_NO_SPACE && err != -ERR_CORRUPT && err != -ERR_FORMAT && !err_is_lack(err))
         node_fatal(g->node, err, "group %u: write the snapshot in %s", g->gid, g->recv->in->dir);
     if (err == -ERR_NO_SPACE)
         recv_refuse_for_space(g);

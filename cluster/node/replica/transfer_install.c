@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A state that has arrived takes the place of the store (snapshot.h). */
 #include "cluster/node/replica/snapshot_recv.h"
+#include "cluster/base/lack.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/value.h"
 #include "cluster/node/member/membership.h"
@@ -163,7 +164,7 @@ static bool has_large_values(struct store_files *fs, const char *dir)
         if (g_str_has_suffix(file_list_at(files, i)->name, PAGE_FILE_SUFFIX) ||
             g_str_has_suffix(file_list_at(files, i)->name, ".blob"))
             return true;
-    return false;
+    return err < 0; /* then the opening reports the error */
 }
 
 static void open_work(struct store_job *j)
@@ -208,7 +209,9 @@ static void end_refill(struct inspection *i, int err)
     struct group *g = i->group;
     const struct snap_recv *r = g->recv;
     const raft_index index = r->index;
-    if (err == -ERR_NO_SPACE) {
+    if (err_is_lack(err)) {
+        snapshot_recv_refuse(g, err);
+    } else if (err == -ERR_NO_SPACE) {
         snapshot_recv_refuse(g, err);
         refill_rejected(g);
     } else if (err < 0) {
@@ -231,7 +234,7 @@ static void inspection_end(struct inspection *i, int err)
     struct group *g = i->group;
     if (i->is_refill) {
         end_refill(i, err);
-    } else if (err == -ERR_NO_SPACE) {
+    } else if (err == -ERR_NO_SPACE || err_is_lack(err)) {
         snapshot_recv_refuse(g, err);
     } else if (err < 0) {
         if (g->recv->plan && g->recv->plan->reused > 0)

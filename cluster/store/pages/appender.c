@@ -106,7 +106,7 @@ static int drain(struct pages *p, bool sync)
     if (err == 0 && sync)
         err = sync_out(p);
     if (err < 0 && err != -ERR_STOPPED) {
-        err = err == -ERR_NO_SPACE ? err : -ERR_IO;
+        err = err == -ERR_NO_SPACE || err_is_lack(err) ? err : -ERR_IO;
         a->err = err;
     }
     pthread_mutex_unlock(&p->disk_lock);

@@ -175,7 +175,8 @@ static void read_run(struct step *s, struct moving *v, unsigned first, unsigned 
     const struct reading r = {.pages = s->pages, .arena = &s->arena};
     uint8_t *to = arena_alloc(&s->arena, (size_t)n * PAGE_BYTES);
     struct page_set bad = {0};
-    ASSERT(read_pages(&r, &v->map, first, first + n, to, &bad) == 0);
+    if (read_pages(&r, &v->map, first, first + n, to, &bad) < 0)
+        return; /* the process lacks something, so a later pass tries again */
     if (page_set_count(&bad) > 0)
         (void)damage_report_pages(s->pages, v->key, &v->map, &bad);
     for (unsigned i = 0; i < n; i++)

@@ -10,6 +10,16 @@ static const uint8_t zeros[PAGE_BYTES];
 
 /* --- patches ---------------------------------------------------------------------------------- */
 
+/* A lack of descriptors or the like makes no page bad. It fails the store instead, so that the batch
+ * is not written. */
+static void read_old_pages(const struct reading *r, const struct page_map *m, unsigned first,
+                           unsigned end, uint8_t *to, struct page_set *bad)
+{
+    int err = read_pages(r, m, first, end, to, bad);
+    if (err < 0)
+        r->pages->err = err;
+}
+
 /* Gives the page contents of its own, or finds it bad. */
 static void load_page(const struct reading *r, struct page_map *m, unsigned i)
 {
@@ -21,7 +31,7 @@ static void load_page(const struct reading *r, struct page_map *m, unsigned i)
     if (page->contents)
         memcpy(to, page->contents, PAGE_BYTES);
     else
-        ASSERT(read_pages(r, m, i, i + 1, to, &bad) == 0);
+        read_old_pages(r, m, i, i + 1, to, &bad);
     if (page_set_has(&bad, i))
         page->is_bad = true;
     else
@@ -131,7 +141,7 @@ static void copy_pages(const struct reading *r, struct page_map *m)
         for (n = 0; i + n < end && !m->pages[i + n].contents;)
             n++;
         uint8_t *to = arena_alloc(r->arena, (size_t)n * PAGE_BYTES);
-        ASSERT(read_pages(r, m, i, i + n, to, &bad) == 0);
+        read_old_pages(r, m, i, i + n, to, &bad);
         for (unsigned k = 0; k < n; k++) {
             if (page_set_has(&bad, i + k))
                 m->pages[i + k].is_bad = true;

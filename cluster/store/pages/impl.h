@@ -26,6 +26,7 @@
 #pragma once
 
 #include <pthread.h>
+#include "cluster/base/lack.h"
 #include "cluster/store/pages/map.h"
 #include "cluster/store/state/collector.h"
 
@@ -268,7 +269,8 @@ static inline bool is_map_key(struct bytes key)
 NODISCARD int read_row(const struct reading *r, struct bytes key, struct bytes *ret);
 NODISCARD int read_map(const struct reading *r, struct bytes key, struct page_map *ret);
 /* Reads and verifies the pages [first, end) of a map into `to`, and adds the others to *bad. Those
- * that are known to be bad are not read. The caller has a pin or write_lock. 0 or STORE_MISS. */
+ * that are known to be bad are not read. The caller has a pin or write_lock. 0, STORE_MISS, or an
+ * error of lack.h. */
 NODISCARD int read_pages(const struct reading *r, const struct page_map *m, unsigned first,
                          unsigned end, uint8_t *to, struct page_set *bad);
 /* As store_ops.get_part, given the value's map. The caller has a pin and not write_lock. */

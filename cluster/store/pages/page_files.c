@@ -272,7 +272,7 @@ static struct store_file *evict_reader(struct pages *p, unsigned most)
 }
 
 /* The caller counts in f->n_reading. After a failure, which may be for lack of descriptors, another
- * file is closed: the read is tried once more before its pages count as bad. */
+ * file is closed: the read is tried once more before it fails. */
 static int open_reader(struct pages *p, struct page_file *f, struct store_file **ret)
 {
     struct store_files *fs = p->config.files;

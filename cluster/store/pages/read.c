@@ -100,9 +100,10 @@ static bool is_sound(const struct page *page, const uint8_t *contents)
 }
 
 /* Alone, for the error of a run may be a neighbour's. And past the cache, which may be what failed. */
-static bool read_again(struct pages *p, const struct page *page, uint8_t *to)
+static int read_again(struct pages *p, const struct page *page, uint8_t *to)
 {
-    return file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 && is_sound(page, to);
+    int err = file_read(p, page->place, 1, to, FILE_READ_DISK);
+    return err == 0 && !is_sound(page, to) ? -ERR_CORRUPT : err;
 }
 
 static unsigned unmarked_run(const struct page_map *m, unsigned first, unsigned end)
@@ -131,7 +132,10 @@ int read_pages(const struct reading *r, const struct page_map *m, unsigned first
                 continue;
             if (r->no_wait)
                 return STORE_MISS;
-            if (!read_again(r->pages, &m->pages[i], contents))
+            const int again = read_again(r->pages, &m->pages[i], contents);
+            if (err_is_lack(again))
+                return again;
+            if (again < 0)
                 page_set_add(bad, i);
         }
     }

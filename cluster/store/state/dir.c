@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/lack.h"
 
 /* Paths of a directory's neighbours. */
 #define DIR_GONE ".gone"
@@ -185,6 +186,28 @@ int dir_files(const char *dir, GPtrArray **ret)
     }
     g_ptr_array_sort(names, by_name);
     *ret = names;
+    return 0;
+}
+
+static int check_access(const char *path, int mode)
+{
+    return faccessat(AT_FDCWD, path, mode, AT_EACCESS) < 0 ? last_error() : 0;
+}
+
+int dir_check_readable(const char *dir, struct errmsg *msg)
+{
+    g_autoptr(GPtrArray) names = NULL;
+    int err = check_access(dir, R_OK | X_OK);
+    if (err == 0)
+        err = dir_files(dir, &names);
+    if (err_is_lack(err))
+        return errmsg_set(msg, err, "list %s: %s", dir, err_text(err));
+    for (guint i = 0; names && i < names->len; i++) {
+        g_autofree char *path = g_build_filename(dir, names->pdata[i], NULL);
+        err = check_access(path, R_OK);
+        if (err_is_lack(err))
+            return errmsg_set(msg, err, "read %s: %s", path, err_text(err));
+    }
     return 0;
 }
 

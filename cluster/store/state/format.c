@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/store/state/format.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include "cluster/base/lack.h"
 #include "cluster/store/state/dir.h"
 
 #define FORMAT_FILE    "FORMAT"
@@ -49,11 +51,15 @@ static int make_format(const char *dir, struct errmsg *msg)
 
 int store_format_check(const char *dir, bool make, bool *ret_has_pages, struct errmsg *msg)
 {
-    char *path = g_strdup_printf("%s/%s", dir, FORMAT_FILE);
-    char *text = NULL;
+    g_autofree char *path = g_strdup_printf("%s/%s", dir, FORMAT_FILE);
     unsigned version = 0;
-    bool there = g_file_get_contents(path, &text, NULL, NULL);
-    bool read = there && sscanf(text, FORMAT_PATTERN, &version) == 1;
+    FILE *file = fopen(path, "re");
+    if (!file && err_is_lack(err_from_errno(errno)))
+        return errmsg_set(msg, err_from_errno(errno), "read %s: %s", path, strerror(errno));
+    const bool there = file != NULL;
+    const bool read = there && fscanf(file, FORMAT_PATTERN, &version) == 1;
+    if (file)
+        (void)fclose(file);
     int err = 0;
     if (!there && make)
         err = make_format(dir, msg);
@@ -67,7 +73,5 @@ int store_format_check(const char *dir, bool make, bool *ret_has_pages, struct e
                          path, version, FORMAT_PAGES);
     if (err == 0)
         *ret_has_pages = version == FORMAT_PAGES;
-    g_free(text);
-    g_free(path);
     return err;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/store/state/rocks.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -251,10 +252,15 @@ bool rocks_is_behind(rocksdb_t *db)
 
 static int error_code(const char *text)
 {
+    static const int lacks[] = {EACCES, EPERM, EMFILE, ENFILE, ENOMEM};
     if (strstr(text, "No space left") || strstr(text, "Disk quota"))
         return -ERR_NO_SPACE;
     if (strstr(text, "lock hold by current process") || strstr(text, "While lock file"))
         return -ERR_LOCKED;
+    /* RocksDB reports "Corruption" for a table that it cannot open, whatever the cause. */
+    for (size_t i = 0; i < ARRAY_LEN(lacks); i++)
+        if (strstr(text, strerror(lacks[i])))
+            return err_from_errno(lacks[i]);
     if (g_str_has_prefix(text, "Corruption") || strstr(text, "No such file"))
         return -ERR_CORRUPT; /* or a file that others name is missing */
     if (strstr(text, "Input/output error") && (strstr(text, "pread") || strstr(text, "While read")))

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <unistd.h>
+#include "cluster/base/lack.h"
 #include "cluster/store/state/blob_collector.h"
 #include "cluster/store/state/blob_file.h"
 #include "cluster/store/state/dir.h"
@@ -271,7 +272,8 @@ static int pass_barrier(void *arg)
 {
     struct store_barrier *b = ((struct store *)arg)->barrier;
     int err = b ? b->sync(b) : 0;
-    return err == 0 ? 0 : err == -ERR_NO_SPACE ? ENOSPC : EIO;
+    /* rocks_error finds the code again by the text of this number. */
+    return err == -ERR_NO_PERMISSION ? EACCES : err == -ERR_NO_DESCRIPTORS ? EMFILE : err_errno(err);
 }
 
 static int require_pages(struct store *s)
@@ -472,7 +474,9 @@ int store_rocks_tables_open(const char *dir, bool read_only, struct job_thread *
         err = dir_make(dir);
     if (err < 0)
         return errmsg_set(msg, err, "make %s: %s", dir, err_text(err));
-    err = store_format_check(dir, !read_only, &has_pages, msg);
+    err = dir_check_readable(dir, msg); /* most files are opened only when a read needs them */
+    if (err == 0)
+        err = store_format_check(dir, !read_only, &has_pages, msg);
     if (err == 0)
         err = open_db(dir, read_only, &r, msg);
     if (err < 0)

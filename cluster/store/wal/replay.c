@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include "cluster/base/lack.h"
 #include "cluster/base/search.h"
 #include "cluster/store/wal/side_file.h"
 
@@ -340,16 +341,19 @@ static int join_entry(struct join *j, struct replay_group *g, uint64_t index)
 }
 
 /* As in check_data, the first one is left without its data. */
-static void join_old(struct replay *r, struct join *j, struct replay_group *g)
+static int join_old(struct replay *r, struct join *j, struct replay_group *g)
 {
     for (uint64_t index = g->state.start_index; index > g->first; index--) {
         int err = join_entry(j, g, index);
         if (err == 0)
             continue;
+        if (err_is_lack(err))
+            return err;
         if (err != -ERR_NOT_FOUND) /* else the file was freed */
             replay_bad_data(r, j->text);
         drop_until(g, index);
     }
+    return 0;
 }
 
 static int join_needed(struct replay *r, struct join *j, struct replay_group *g)
@@ -372,8 +376,9 @@ int replay_join(struct replay *r, struct disk *disk, const char *dir, struct err
     struct join j = {.disk = disk, .dir = dir};
     for (guint i = 0; i < r->groups->len; i++) {
         struct replay_group *g = g_ptr_array_index(r->groups, i);
-        join_old(r, &j, g);
-        int err = join_needed(r, &j, g);
+        int err = join_old(r, &j, g);
+        if (err == 0)
+            err = join_needed(r, &j, g);
         if (err < 0)
             return errmsg_set(msg, err, "in %s, %s: %s", dir, j.text, err_text(err));
     }

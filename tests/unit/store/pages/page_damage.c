@@ -92,6 +92,24 @@ TEST(a_file_that_opens_at_the_second_try_has_no_bad_page)
     assert_values(f, f->store);
 }
 
+static int lack_descriptors(struct store_files *fs, const char *path, struct store_file **ret)
+{
+    return -ERR_NO_DESCRIPTORS;
+}
+
+TEST(a_lack_of_descriptors_fails_reads_and_edits_but_makes_no_page_bad)
+{
+    FIXTURE(f);
+    fill(f);
+    real = *f->fs;
+    f->fs->open = lack_descriptors;
+    T_ERR(ERR_NO_DESCRIPTORS, read_error(f, NULL, 0));
+    T_ERR(ERR_NO_DESCRIPTORS, try_edit(f, 0, 0, &(struct store_patch){.data = bytes_str("x")}));
+    assert_int_equal(counts(f).found, 0);
+    f->fs->open = real.open;
+    assert_healed(f);
+}
+
 TEST(a_read_that_must_not_wait_leaves_the_verdict_to_one_that_may)
 {
     FIXTURE(f);
@@ -451,7 +469,8 @@ TEST(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that
     assert_shows(f->store, NULL, 0, f->expected[0]);
 }
 
-T_MAIN(
+T_MAIN(T(a_lack_of_descriptors_fails_reads_and_edits_but_makes_no_page_bad),
+       
     T(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad),
     T(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that_is_vouched_for),
     T(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired),
