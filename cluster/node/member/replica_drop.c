@@ -165,7 +165,7 @@ void replica_drop_tick(struct node *n)
         return;
     d->dir = g_strdup(g->dir);
     d->store = group_detach_store(g);
-    damage_clean(g);
+    damage_clean_later(g);
     table_remove(n, g);
     group_destroy(g);
     d->job = (struct store_job){.work = replica_drop_work, .done = replica_drop_done};

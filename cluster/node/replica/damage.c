@@ -201,6 +201,14 @@ int damage_put_aside(const struct group *g)
     return err == -ERR_NOT_FOUND ? 0 : err;
 }
 
+void damage_log_put_aside(const struct group *g, const char *why)
+{
+    node_log(g->node, LOG_ERROR,
+             "damaged gid=%u: the state store is not readable (%s); it is put aside as %s.damaged, "
+             "and filled again from the log, or else from the other members",
+             g->gid, why, g->dir);
+}
+
 int damage_drop_store(struct group *g, struct errmsg *msg)
 {
     const struct errmsg what = *msg;
@@ -209,10 +217,7 @@ int damage_drop_store(struct group *g, struct errmsg *msg)
     int err = damage_put_aside(g);
     if (err < 0)
         return errmsg_set(msg, err, "put %s aside: %s", g->dir, err_text(err));
-    node_log(g->node, LOG_ERROR,
-             "damaged gid=%u: the state store is not readable (%s); it is put aside as %s.damaged, "
-             "and filled again from the log, or else from the other members",
-             g->gid, what.text, g->dir);
+    damage_log_put_aside(g, what.text);
     g->store_dropped = true;
     return group_open_state(g, msg);
 }

@@ -67,6 +67,7 @@ NODISCARD int damage_drop_store(struct group *g, struct errmsg *msg);
 /* (job) Renames the closed store to `<dir>.damaged`, durably. */
 NODISCARD int damage_put_aside(const struct group *g);
 char *damage_aside_dir(const struct group *g); /* that name; the caller frees it */
+void damage_log_put_aside(const struct group *g, const char *why); /* it did not open */
 /* Is there no other node that could repair the replica, as far as is known? */
 bool damage_is_alone(const struct group *g);
 

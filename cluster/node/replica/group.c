@@ -243,7 +243,7 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
     struct raft_status s;
     raft_get_status(g->raft, &s);
     if (!s.suspect && !g->store_dropped && !group_is_damaged(g))
-        damage_clean(g);
+        damage_clean_later(g);
     node_log(n, LOG_INFO,
              "open gid=%u term=%" G_GUINT64_FORMAT " applied=%" G_GUINT64_FORMAT " log_entries=%zu",
              gid, g->term, g->applied, w ? w->n_entries : 0);

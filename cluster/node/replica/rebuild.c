@@ -17,6 +17,8 @@ struct rebuild {
     struct store *store; /* the old one until the job has closed it, then the new one, or NULL */
     struct kv *kv;       /* of the new one */
     int err;             /* of the exchange */
+    bool is_alone;
+    struct errmsg unreadable; /* why the job has put the store aside; empty: it has not */
 };
 
 /* --- the log ---------------------------------------------------------------------------------- */
@@ -120,16 +122,27 @@ static int exchange(const struct rebuild *r)
     return err;
 }
 
+/* After a failure group_open tries again, and judges the error. That runs on the event loop, so a
+ * store that does not open is put aside here. */
+static void open_store(struct rebuild *r)
+{
+    const struct group *g = r->group;
+    struct errmsg msg = {""};
+    if (group_open_store(g, g->dir, &r->store, &r->kv, &msg) != -ERR_CORRUPT || r->is_alone)
+        return;
+    r->unreadable = msg;
+    r->err = damage_put_aside(g);
+}
+
 static void exchange_work(struct store_job *j)
 {
     struct rebuild *r = container_of(j, struct rebuild, job);
-    struct errmsg msg = {""};
     struct store *old = TAKE(r->store);
     if (old)
         old->ops->close(old);
     r->err = exchange(r);
-    if (r->err == 0) /* if this fails, group_open tries again, and judges the error */
-        (void)!group_open_store(r->group, r->group->dir, &r->store, &r->kv, &msg);
+    if (r->err == 0)
+        open_store(r);
 }
 
 static void exchange_done(struct store_job *j)
@@ -140,6 +153,7 @@ static void exchange_done(struct store_job *j)
 static void exchange_begin(struct rebuild *r)
 {
     struct store_maker *stores = r->group->node->env.stores;
+    r->is_alone = damage_is_alone(r->group);
     r->store = group_detach_store(r->group);
     r->step = REBUILD_EXCHANGES;
     r->job = (struct store_job){.work = exchange_work, .done = exchange_done};
@@ -159,6 +173,8 @@ static void tell(const struct rebuild *r)
     };
     node_log(g->node, r->with == REBUILD_RECEIVED ? LOG_INFO : LOG_WARN,
              "rebuild gid=%u: the replica begins anew with %s", g->gid, texts[r->with]);
+    if (r->unreadable.text[0])
+        damage_log_put_aside(g, r->unreadable.text);
 }
 
 static void replace_replica(struct rebuild *r)

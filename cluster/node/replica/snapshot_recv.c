@@ -274,7 +274,7 @@ static void piece_taken(struct group *g, const struct piece *p)
         if (group_is_halted(g))
             refill_lacks_room(g, rest - MIN(rest, g->node->free_bytes));
         else
-            damage_clean(g);
+            damage_clean_later(g);
         return;
     }
     if (r->complete)
