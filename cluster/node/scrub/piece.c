@@ -2,6 +2,7 @@
 #include "cluster/node/scrub/piece.h"
 
 #include <pthread.h>
+#include "cluster/base/lack.h"
 #include "cluster/base/proto/scrub.h"
 #include "cluster/kv/digest.h"
 #include "cluster/kv/layout.h"
@@ -188,6 +189,10 @@ static void piece_report(struct scrub_piece *p)
     struct node *n = p->node;
     struct scrub_replica *s = g->scrub_replica;
     CLEANUP(enc_finish) struct enc e = {0};
+    if (err_is_lack(-(int)p->report.status)) { /* a report would have the replica discarded */
+        (void)!damage_read_failed(g, -(int)p->report.status);
+        return;
+    }
     if (p->report.status != 0) {
         node_log(n, LOG_ERROR, "scrub-unreadable gid=%u: read the state store in %s: %s", g->gid,
                  g->dir, err_text(p->report.status));
