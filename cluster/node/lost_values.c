@@ -6,6 +6,7 @@
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/store/pages/damage.h"
+#include "cluster/store/pages/file_check.h"
 
 uint32_t lost_values_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
 {
@@ -14,6 +15,7 @@ uint32_t lost_values_counters(struct node *n, struct counter *ret, uint32_t coun
         const struct group *g = g_ptr_array_index(n->groups, i);
         if (!g->store)
             continue;
+        damaged += pages_count_short_files(g->store->pages); /* each has one value at least */
         const struct damage_counts counts = pages_count_damage(g->store->pages);
         damaged += counts.damaged - counts.lost;
         lost += counts.lost;

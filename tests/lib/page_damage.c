@@ -34,6 +34,43 @@ bool page_damage_plant(struct store_mem_disk *d, const char *dir, struct store *
     return true;
 }
 
+static void cut_file(struct store_files *fs, const char *dir, const char *path, size_t size)
+{
+    g_autofree uint8_t *head = g_malloc0(size + 1);
+    struct store_file *f;
+    (void)!fs->read(fs, path, head, size, 0);
+    ASSERT(fs->create(fs, path, &f) == 0);
+    files_mem_foreign_append(f, bytes_of(head, size));
+    fs->close(f);
+    ASSERT(fs->sync_dir(fs, dir) == 0);
+}
+
+bool page_damage_lose_file(struct store_mem_disk *d, const char *dir, struct store *s,
+                           struct page_damage damage)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct store_files *fs = store_mem_disk_files(d);
+    struct page_map m;
+    if (read_map(&(struct reading){.pages = s->pages, .arena = &a}, damage.key, &m) < 0 ||
+        damage.off >= m.size)
+        return false;
+    const struct page_place place = m.pages[damage.off / PAGE_BYTES].place;
+    const size_t at = (size_t)place.page * PAGE_BYTES;
+    g_autofree char *path = file_path(dir, place.file);
+    appender_close_file(s->pages);
+    if (appender_sync(s->pages) < 0 || at >= size_of_file(fs, dir, path))
+        return false;
+    struct page_file *f = file_find(s->pages, place.file);
+    f->is_linked = false;
+    if (damage.off % 4 > 0)
+        file_close_reader(s->pages, f);
+    if (damage.is_unreadable)
+        ASSERT(fs->remove(fs, path) == 0);
+    else
+        cut_file(fs, dir, path, at);
+    return true;
+}
+
 bool page_damage_draw(struct store *s, struct rng *rng, struct arena *a, struct page_damage *ret)
 {
     struct store_iter *it = store_names_open(s, BYTES_NONE, BYTES_NONE);

@@ -17,3 +17,8 @@ bool page_damage_plant(struct store_mem_disk *d, const char *dir, struct store *
 /* Any byte of a value that has pages, and either kind. The key is in the arena. False: no value has. */
 struct rng;
 bool page_damage_draw(struct store *s, struct rng *rng, struct arena *a, struct page_damage *ret);
+
+/* Cuts the file of that page off before the page, or with is_unreadable removes it. Its other links keep
+ * their contents, and it gets no more pages. False: the page is in no file. */
+bool page_damage_lose_file(struct store_mem_disk *d, const char *dir, struct store *s,
+                           struct page_damage damage);

@@ -190,6 +190,7 @@
     X(page_collections, "stores-whose-pages-were-collected")                                       \
     X(pages_flipped, "pages-with-a-flipped-bit")                                                   \
     X(pages_unreadable, "pages-made-unreadable")                                                   \
+    X(page_files_lost, "page-files-lost")                                                          \
     X(pages_with_one_copy, "pages-left-with-one-copy")                                             \
     X(bad_bodies_edited, "damaged-bodies-edited")                                                  \
     X(pages_repaired, "pages-repaired")                                                            \

@@ -6,6 +6,8 @@
  * The copy that is spared is on a node that goes by the page's number, so it is also spared in all
  * values that are made of this one. Nothing else takes a copy away in such a run: members stay, and
  * no store is lost.
+ *
+ * In a quarter of these runs, one node loses whole page files or their ends instead.
  */
 #include "cluster/kv/layout.h"
 #include "cluster/node/replica/group.h"
@@ -73,6 +75,24 @@ static void plant(struct sim *s, uint32_t gid, struct sim_node *first)
     s->counters.pages_with_one_copy += copies + 1 == s->n;
 }
 
+/* All other replicas have flushed what the file holds. */
+static void lose_file(struct sim *s, uint32_t gid, struct sim_node *victim)
+{
+    struct arena CLEANUP(arena_finish) a = {0};
+    const struct group *g = replica_of(victim, gid);
+    struct page_damage d;
+    if (!g || !page_damage_draw(state_real(victim, gid), &s->pages_rng, &a, &d))
+        return;
+    for (struct sim_node *sn = s->nodes; sn < s->nodes + s->n; sn++)
+        if (!replica_of(sn, gid) || (flush(sn, gid) < g->applied && sn != victim))
+            return;
+    if (!page_damage_lose_file(victim->mem, g->dir, state_real(victim, gid), d))
+        return;
+    trace_line(s, "FAULT n%u: a page file of group %u is %s", victim->id, gid,
+               d.is_unreadable ? "removed" : "cut short");
+    s->counters.page_files_lost++;
+}
+
 static void plant_run(struct sim *s, struct event *e)
 {
     struct rng *r = &s->pages_rng;
@@ -80,7 +100,10 @@ static void plant_run(struct sim *s, struct event *e)
         return;
     sim_post(s, EVENT_NEW(struct event, plant_run), sim_spread(r, s->profile.page_damage_pause));
     const uint32_t gid = (uint32_t)rng_below(r, s->profile.groups + 1);
-    plant(s, gid, &s->nodes[rng_below(r, s->n)]);
+    if (s->n >= 3 && s->options.seed % 4 == 0)
+        lose_file(s, gid, &s->nodes[s->options.seed / 4 % s->n]);
+    else
+        plant(s, gid, &s->nodes[rng_below(r, s->n)]);
 }
 
 void pages_draw(struct sim *s)

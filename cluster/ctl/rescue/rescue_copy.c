@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "cluster/store/pages/short_files.h"
+#include "cluster/store/pages/file_check.h"
 #include "cluster/store/state/dir.h"
 
 #define COPY_BYTES MIB(1)
@@ -50,23 +50,23 @@ static int copy_bytes(int from, int to, bool *holes)
     return ftruncate(to, st.st_size) < 0 ? errno : 0;
 }
 
-/* Durably. `size`, if not 0: the copy gets this size, and the original may be absent. */
-static int copy_file(struct copy *c, const char *name, uint64_t size)
+/* Durably. */
+static int copy_file(struct copy *c, const char *name)
 {
     g_autofree char *a = g_build_filename(c->from, name, NULL);
     g_autofree char *b = g_build_filename(c->to, name, NULL);
-    bool is_patched = size > 0;
-    if (size == 0 && is_final(name) && link(a, b) == 0)
+    bool is_patched = false;
+    if (is_final(name) && link(a, b) == 0)
         return 0;
     int target = open(b, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int source = target < 0 ? -1 : open(a, O_RDONLY | O_CLOEXEC);
-    int failed = source < 0 && (target < 0 || size == 0 || errno != ENOENT) ? errno : 0;
+    int failed = source < 0 ? errno : 0;
     if (source >= 0) {
         failed = copy_bytes(source, target,
                             g_str_has_suffix(name, PAGE_FILE_SUFFIX) ? &is_patched : NULL);
         close(source);
     }
-    if (!failed && ((size > 0 && ftruncate(target, (off_t)size) < 0) || fsync(target) < 0))
+    if (!failed && fsync(target) < 0)
         failed = errno;
     if (target >= 0)
         close(target);
@@ -86,27 +86,7 @@ static int copy_store(struct copy *c)
         err = dir_make(c->to);
     for (guint i = 0; err == 0 && i < names->len; i++)
         if (strcmp(names->pdata[i], "LOCK") != 0)
-            err = copy_file(c, names->pdata[i], 0);
-    return err < 0 ? err : dir_sync(c->to);
-}
-
-/* The file is replaced, since it may be a link to the original. */
-static int fill_up(void *copy, const char *path, uint64_t bytes)
-{
-    g_autofree char *name = g_path_get_basename(path);
-    if (unlink(path) < 0 && errno != ENOENT)
-        return err_from_errno(errno);
-    return copy_file(copy, name, bytes);
-}
-
-static int fill_up_short_files(struct copy *c)
-{
-    struct store *store;
-    int err = store_rocks_open_read(c->to, &store, c->msg);
-    if (err < 0)
-        return err;
-    err = pages_each_short_file(store->pages, fill_up, c);
-    store->ops->close(store);
+            err = copy_file(c, names->pdata[i]);
     return err < 0 ? err : dir_sync(c->to);
 }
 
@@ -118,11 +98,9 @@ int rescue_copy_open(const char *from, const char *to, struct store **ret, unsig
     int err = copy_store(&c);
     if (err == 0)
         err = store_rocks_open(to, ret, &why);
-    if (err == -ERR_CORRUPT && fill_up_short_files(&c) == 0)
-        err = store_rocks_open(to, ret, &why);
     if (err < 0)
         return why.text[0] ? errmsg_set(msg, err, "%s", why.text)
                            : errmsg_set(msg, err, "copy %s: %s", from, err_text(err));
-    *ret_patched = c.n_patched;
+    *ret_patched = c.n_patched + pages_count_short_files((*ret)->pages);
     return 0;
 }

@@ -9,8 +9,8 @@
 
 #include "cluster/store/state/store.h"
 
-/* Copies the store in `from`, if there is one, to `to`, and opens that. Zeros stand for what is absent or
- * unreadable of a page file, so those pages fail their checksums. *ret_patched: how many files needed that.
+/* Copies the store in `from`, if there is one, to `to`, and opens that. Zeros stand for what is unreadable
+ * of a page file, so those pages fail their checksums. *ret_patched: such files, and absent or short ones.
  * -ERR_CORRUPT, -ERR_IO ..., with text. */
 NODISCARD int rescue_copy_open(const char *from, const char *to, struct store **ret,
                                unsigned *ret_patched, struct errmsg *msg);

@@ -7,7 +7,9 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/damage.h"
+#include "cluster/node/replica/page_watch.h"
 #include "cluster/store/pages/damage.h"
+#include "cluster/store/pages/file_check.h"
 
 #define REPAIRS_MAX  16 /* at a time */
 #define ASK_AGAIN_MS 20 /* doubles */
@@ -59,6 +61,7 @@ struct page_repair {
     uint64_t lost_at, retry_began, retried_at;
     uint64_t links;               /* the sum of the members' links: it changes when one returns */
     struct damage_counts counted; /* in the node's counters */
+    struct page_watch watch;
 };
 
 /* --- members ---------------------------------------------------------------------------------- */
@@ -360,6 +363,7 @@ static void page_repair_tick(struct group *g)
         return;
     if (kv_has_pages(g->kv))
         pages_store_list(g->store->pages);
+    page_watch_tick(&all->watch, g);
     const struct damage_counts counts = count_damage(g);
     if (counts.lost == 0) {
         all->silence = (struct silence){0};
@@ -391,6 +395,8 @@ bool page_repair_is_confirmed(const struct group *g)
 bool page_repair_is_idle(const struct group *g)
 {
     const struct page_repair *all = g->page_repair;
+    if (pages_count_short_files(g->store->pages) > 0)
+        return false;
     const struct damage_counts counts = pages_count_damage(g->store->pages);
     return counts.damaged == 0 || (counts.damaged == counts.lost && !all->retries_lost &&
                                    !all->silence.is_linked && all->links == sum_of_links(g));
@@ -440,6 +446,7 @@ static void page_repair_store_closing(struct group *g)
     if (!all)
         return;
     g_ptr_array_set_size(all->repairs, 0);
+    page_watch_finish(&all->watch);
     enc_finish(&all->cursor);
     *all = (struct page_repair){.repairs = all->repairs};
 }

@@ -158,6 +158,15 @@ static int write_report(struct batch *b, struct bytes key)
     return batch_write(b) < 0 ? STORE_DAMAGED : damage_status(p, key);
 }
 
+static void suspect_file_of(struct pages *p, const struct page *page)
+{
+    pthread_mutex_lock(&p->lock);
+    struct page_file *f = file_find(p, page->place.file);
+    if (f)
+        file_suspect(p, f);
+    pthread_mutex_unlock(&p->lock);
+}
+
 int damage_report_pages(struct pages *p, struct bytes key, const struct page_map *seen,
                         const struct page_set *bad)
 {
@@ -171,8 +180,10 @@ int damage_report_pages(struct pages *p, struct bytes key, const struct page_map
     for (unsigned i = 0; i < pages_for(MIN(seen->size, d->map.size)); i++) {
         struct page *page = &d->map.pages[i];
         if (page_set_has(bad, i) && !page->is_bad &&
-            page_place_equal(page->place, seen->pages[i].place))
+            page_place_equal(page->place, seen->pages[i].place)) {
             has_changed = page->is_bad = true;
+            suspect_file_of(p, page);
+        }
     }
     return has_changed ? write_report(&b, key) : damage_status(p, key);
 }

@@ -56,6 +56,9 @@ struct page_file {
     /* It is an offered file itself, so it may take more of that file's pages. One that was there at the
      * opening may be a shorter copy, which a transfer has brought. False once it is being removed. */
     bool is_linked;
+    /* file_check.h. A short file had only `on_disk` pages when it was last listed. */
+    bool is_suspect, is_short, is_counted; /* the last: in file_check.n_short */
+    uint32_t on_disk;
     GList link;                /* in pages.in_order */
     struct store_file *reader; /* NULL: it has no descriptor */
     unsigned n_reading;
@@ -116,6 +119,16 @@ struct pace {
     uint64_t works_until; /* the debt counts before this n_collects */
 };
 
+struct file_check {
+    /* lock: */
+    GQueue suspects; /* uint64_t ids; their files may have been removed since */
+    unsigned n_short;
+    /* The job's, for the first suspect: */
+    GArray *keys; /* NULL: its check has not begun */
+    guint next;
+    struct page_place end;
+};
+
 struct pages {
     struct store store;
     struct store *tables;
@@ -142,6 +155,7 @@ struct pages {
     struct damage_counts damage; /* but for `damaged` */
     bool has_unflushed_damage;   /* the list has changed, which no entry of the log brings back */
 
+    struct file_check check;
     struct appender appender;
     struct pace pace;
     struct {         /* write_lock */
@@ -201,6 +215,9 @@ NODISCARD int files_load(struct pages *p, struct errmsg *msg);
 void files_finish(struct pages *p);
 char *file_path(const char *dir, uint64_t id);
 bool file_name_parse(const char *name, uint64_t *ret_id);
+const struct listed_file *file_in_list(const GArray *list, uint64_t id); /* NULL: it is not */
+/* A struct page_place for each file with live pages: how far it must reach on the disk. */
+GArray *files_in_use(struct pages *p);
 uint32_t files_pages_each(const struct pages *p); /* of a new file */
 
 /* With a lock that allows it: */
@@ -370,6 +387,14 @@ int damage_report_pages(struct pages *p, struct bytes key, const struct page_map
                         const struct page_set *bad);
 /* The same for a large plain row. */
 int damage_report_plain(struct pages *p, struct bytes key);
+
+/* --- file_check.c ----------------------------------------------------------------------------- */
+
+/* With `lock`: */
+void file_suspect(struct pages *p, struct page_file *f);
+void file_note_short(struct pages *p, struct page_file *f, uint32_t on_disk); /* and suspects it */
+void file_acquit(struct pages *p, struct page_file *f); /* it was checked, or is removed */
+void file_check_finish(struct pages *p);
 
 /* --- collect.c -------------------------------------------------------------------------------- */
 

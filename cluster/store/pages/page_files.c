@@ -68,6 +68,27 @@ bool file_name_parse(const char *name, uint64_t *ret_id)
     return true;
 }
 
+const struct listed_file *file_in_list(const GArray *list, uint64_t id)
+{
+    g_autofree char *path = file_path("", id);
+    guint at;
+    return file_list_find(list, path + 1, &at) ? file_list_at(list, at) : NULL;
+}
+
+GArray *files_in_use(struct pages *p)
+{
+    GArray *ends = g_array_new(FALSE, FALSE, sizeof(struct page_place));
+    pthread_mutex_lock(&p->lock);
+    for (const GList *l = p->in_order.head; l; l = l->next) {
+        const struct page_file *f = l->data;
+        const struct page_place end = {f->id, MIN(f->counts.length, f->written)};
+        if (f->counts.live > 0)
+            g_array_append_val(ends, end);
+    }
+    pthread_mutex_unlock(&p->lock);
+    return ends;
+}
+
 static struct store_tuning tuning(const struct pages *p)
 {
     const struct store_size size = {.blobs = p->tables->page_bytes};
@@ -157,6 +178,7 @@ void file_forget(struct pages *p, struct page_file *f)
 {
     pthread_mutex_lock(&p->lock);
     ASSERT(f->counts.live == 0 && !f->is_open && f->n_reading == 0 && !f->reader);
+    file_acquit(p, f);
     g_hash_table_remove(p->files, &f->id);
     g_queue_unlink(&p->in_order, &f->link);
     p->all_pages -= f->size;
@@ -211,10 +233,10 @@ int files_load(struct pages *p, struct errmsg *msg)
     while (g_hash_table_iter_next(&it, NULL, &value)) {
         struct page_file *f = value;
         f->written = UINT32_MAX;
-        if (f->counts.live == 0 || f->size >= f->counts.length || p->config.read_only)
+        if (f->counts.live == 0 || f->size >= f->counts.length)
             continue;
-        g_autofree char *path = file_path(p->config.dir, f->id);
-        return errmsg_set(msg, -ERR_CORRUPT, "%s is absent or too short", path);
+        file_note_short(p, f, f->size);
+        file_grow(p, f, f->counts.length); /* every place lies within its file's size */
     }
     return 0;
 }
@@ -271,7 +293,7 @@ static struct store_file *evict_reader(struct pages *p, unsigned most)
     return NULL;
 }
 
-/* The caller counts in f->n_reading. After a failure, which may be for lack of descriptors, another
+/* The caller counts in f->n_reading. If the process lacks descriptors, another
  * file is closed: the read is tried once more before it fails. */
 static int open_reader(struct pages *p, struct page_file *f, struct store_file **ret)
 {
@@ -281,7 +303,7 @@ static int open_reader(struct pages *p, struct page_file *f, struct store_file *
     int err = fs->open(fs, path, &opened);
     pthread_mutex_lock(&p->lock);
     if (err < 0) {
-        unused = evict_reader(p, 0);
+        unused = err == -ERR_NO_DESCRIPTORS ? evict_reader(p, 0) : NULL;
     } else if (f->reader) {
         unused = opened;
     } else {

@@ -22,8 +22,8 @@ struct pages_config {
     uint32_t file_pages;  /* for tests: the size of a page file; 0: by the store's size */
 };
 
-/* Takes `tables`, and closes it also on failure. Changes no file. -ERR_CORRUPT, with text: a page
- * file is absent or short, unless the store is only to be read. -ERR_IO. */
+/* Takes `tables`, and closes it also on failure. Changes no file. A page file that is absent or short
+ * costs only its pages (file_check.h). Errors have a text. */
 NODISCARD int pages_open(struct store *tables, const struct pages_config *config,
                          struct store **ret, struct errmsg *msg);
 

@@ -76,6 +76,17 @@ int pages_repair(struct pages *p, const struct value_copy *copy)
 
 /* --- from the old places ---------------------------------------------------------------------- */
 
+/* An operator may have put the file back, while the store's descriptor is still of the damaged one. */
+static bool read_old_place(struct pages *p, const struct page *page, uint8_t *to)
+{
+    struct store_files *fs = p->config.files;
+    if (file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 && page_checksum(to) == page->checksum)
+        return true;
+    g_autofree char *path = file_path(p->config.dir, page->place.file);
+    return fs->read(fs, path, to, PAGE_BYTES, (uint64_t)page->place.page * PAGE_BYTES) == 0 &&
+           page_checksum(to) == page->checksum;
+}
+
 /* The contents that a bad page had before its writes. `base`: empty if it is unreadable. */
 static bool read_old_page(struct pages *p, const struct page_map *m, unsigned i, struct bytes base,
                           uint8_t *to)
@@ -83,8 +94,7 @@ static bool read_old_page(struct pages *p, const struct page_map *m, unsigned i,
     const struct page *page = &m->pages[i];
     const size_t off = (size_t)i * PAGE_BYTES;
     if (page->place.file != 0)
-        return file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 &&
-               page_checksum(to) == page->checksum;
+        return read_old_place(p, page, to);
     if (!may_be_base(base.n) || base.n <= off)
         return false;
     memset(to, 0, PAGE_BYTES);

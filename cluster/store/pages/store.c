@@ -246,6 +246,13 @@ static GArray *files_since(struct pages *p, uint64_t batch)
     return ids;
 }
 
+static bool is_unreadable(struct store_files *fs, const char *path)
+{
+    uint8_t byte;
+    int err = fs->read(fs, path, &byte, 1, 0);
+    return err < 0 && !err_is_lack(err);
+}
+
 static int link_files(struct pages *p, uint64_t batch, const char *dir, struct errmsg *msg)
 {
     struct store_files *fs = p->config.files;
@@ -255,8 +262,8 @@ static int link_files(struct pages *p, uint64_t batch, const char *dir, struct e
         g_autofree char *from = file_path(p->config.dir, g_array_index(ids, uint64_t, i));
         g_autofree char *to = file_path(dir, g_array_index(ids, uint64_t, i));
         err = fs->link(fs, from, to);
-        if (err == -ERR_NOT_FOUND)
-            return errmsg_set(msg, -ERR_CORRUPT, "checkpoint %s: %s is gone", dir, from);
+        if (err < 0 && is_unreadable(fs, from))
+            err = 0; /* whoever opens the checkpoint finds these pages bad */
     }
     if (err == 0 && ids->len > 0)
         err = fs->sync_dir(fs, dir);
@@ -287,6 +294,7 @@ static void close_store(struct store *s)
     p->tables->ops->close(p->tables); /* may still pass the barrier */
     appender_finish(p);
     files_finish(p);
+    file_check_finish(p);
     damage_finish(p);
     arena_finish(&p->batch_arena);
     arena_finish(&p->offers.arena);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sender's side of delta.h. */
+#include "cluster/base/lack.h"
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/delta.h"
 #include "cluster/store/state/file_ids.h"
@@ -162,14 +163,18 @@ uint32_t delta_chunk_crc(const struct delta_chunk *c, const void *p)
 }
 
 /* Each page has a checksum, so the receiver finds those that were unreadable, and repairs them. */
-static void read_around_damage(struct store_files *fs, const char *path,
+static int read_around_damage(struct store_files *fs, const char *path,
                                const struct delta_chunk *c, uint8_t *p)
 {
     for (size_t at = 0, n; at < c->n; at += n) {
         n = MIN(c->n - at, PAGE_BYTES - (c->offset + at) % PAGE_BYTES);
-        if (fs->read(fs, path, p + at, n, c->offset + at) < 0)
+        int err = fs->read(fs, path, p + at, n, c->offset + at);
+        if (err_is_lack(err))
+            return err;
+        if (err < 0)
             memset(p + at, 0, n);
     }
+    return 0;
 }
 
 int delta_read(const struct delta_offer *o, const struct delta_chunk *c, void *p, uint32_t *ret_crc)
@@ -180,9 +185,9 @@ int delta_read(const struct delta_offer *o, const struct delta_chunk *c, void *p
         g_autofree char *path =
             g_build_filename(o->dir, file_list_at(o->files, c->file)->name, NULL);
         int err = o->fs->read(o->fs, path, p, c->n, c->offset);
-        if (err == -ERR_IO && is_page_file(path))
-            read_around_damage(o->fs, path, c, p);
-        else if (err < 0)
+        if ((err == -ERR_IO || err == -ERR_CORRUPT) && is_page_file(path))
+            err = read_around_damage(o->fs, path, c, p);
+        if (err < 0)
             return err;
     }
     *ret_crc = delta_chunk_crc(c, p);

@@ -12,6 +12,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "cluster/store/pages/pages.h"
 #include "cluster/store/state/dir.h"
 
 #define PREFETCH_BYTES MIB(4)
@@ -39,7 +40,10 @@ static int list_entries(DIR *d, GArray *list)
         if (fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0) {
             if (errno == ENOENT)
                 continue; /* an open store removes files at any time */
-            return err_from_errno(errno);
+            const int err = err_from_errno(errno);
+            if (err != -ERR_IO || !g_str_has_suffix(e->d_name, PAGE_FILE_SUFFIX))
+                return err;
+            st = (struct stat){.st_mode = S_IFREG}; /* a damaged inode costs only its pages */
         }
         if (!S_ISREG(st.st_mode))
             continue;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Bad pages and damaged plain values, in memory: what they cost, and how they are repaired. */
+#include "cluster/store/pages/file_check.h"
 #include "tests/unit/store/pages/fixture.h"
 
 #define BAD 3 /* the page of value 0 that the tests damage */
@@ -166,6 +167,70 @@ TEST(a_small_value_that_is_unreadable_is_damage_to_the_store)
     set_plain_readable(f, 0, false);
     T_ERR(ERR_CORRUPT, read_error(f, NULL, 0));
     set_plain_readable(f, 0, true);
+}
+
+/* --- whole files ------------------------------------------------------------------------------ */
+
+static void check_files(struct fixture *f)
+{
+    while (pages_check_is_due(f->store->pages))
+        T_OK(pages_check_step(f->store->pages, NULL));
+    assert_int_equal(pages_count_short_files(f->store->pages), 0);
+}
+
+TEST(a_file_that_is_absent_at_the_opening_costs_only_its_pages)
+{
+    FIXTURE(f);
+    fill(f);
+    T_OK(f->fs->remove(f->fs, locate(f, 0, 0).path));
+    reopen(f);
+    assert_int_equal(pages_count_short_files(f->store->pages), 1);
+    check_files(f);
+    assert_int_equal(counts(f).found, FILE_PAGES);
+    for (unsigned i = 0; i < FILE_BLOCKS; i++)
+        repair(f, i, f->expected[i], 0);
+    collect(f);
+    assert_healed(f);
+}
+
+TEST(a_file_that_is_put_back_gives_its_pages_again)
+{
+    FIXTURE(f);
+    fill(f);
+    const char *newest = locate(f, FILE_BLOCKS, 0).path, *away = t_path(f->dir, "away");
+    T_OK(f->fs->rename(f->fs, newest, away));
+    reopen(f);
+    check_files(f);
+    write_blocks(f, 100, 1); /* must not take the file's id */
+    T_OK(try_flush(f));
+    collect(f);
+    T_OK(f->fs->rename(f->fs, away, newest));
+    for (unsigned i = 0; i < FILE_BLOCKS; i++)
+        reread(f, FILE_BLOCKS + i);
+    assert_healed(f);
+}
+
+TEST(a_file_that_is_removed_while_it_has_a_descriptor_loses_nothing)
+{
+    FIXTURE(f);
+    write_blocks(f, 0, 1);
+    T_OK(try_flush(f));
+    T_OK(read_error(f, NULL, 0));
+    T_OK(f->fs->remove(f->fs, locate(f, 0, 0).path));
+    T_OK(pages_find_short_files(f->store->pages));
+    check_files(f);
+    T_OK(try_flush(f));
+    reopen(f);
+    assert_healed(f);
+}
+
+TEST(one_bad_page_has_the_rest_of_its_file_checked)
+{
+    FIXTURE(f);
+    fill_with_bad_page(f);
+    set_readable(f, locate(f, 1, 0), false);
+    check_files(f);
+    assert_int_equal(counts(f).found, 2);
 }
 
 /* --- writing to what is damaged --------------------------------------------------------------- */
@@ -469,7 +534,11 @@ TEST(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that
     assert_shows(f->store, NULL, 0, f->expected[0]);
 }
 
-T_MAIN(T(a_lack_of_descriptors_fails_reads_and_edits_but_makes_no_page_bad),
+T_MAIN(T(a_file_that_is_absent_at_the_opening_costs_only_its_pages),
+       T(a_file_that_is_put_back_gives_its_pages_again),
+       T(a_file_that_is_removed_while_it_has_a_descriptor_loses_nothing),
+       T(one_bad_page_has_the_rest_of_its_file_checked),
+       T(a_lack_of_descriptors_fails_reads_and_edits_but_makes_no_page_bad),
        
     T(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad),
     T(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that_is_vouched_for),

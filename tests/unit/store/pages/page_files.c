@@ -188,15 +188,6 @@ TEST(files_that_a_crash_leaves_unused_are_removed_by_collection_and_not_by_the_o
     assert_int_equal(count_files(f), 0);
 }
 
-TEST(a_store_that_lacks_a_file_does_not_open)
-{
-    FIXTURE(f);
-    fill_files(f, 2);
-    T_OK(f->fs->remove(f->fs, locate(f, 0, 0).path));
-    close_store(f);
-    T_ERR(ERR_CORRUPT, try_open(f, NULL));
-}
-
 /* --- removing files --------------------------------------------------------------------------- */
 
 TEST(an_emptied_file_stays_until_that_is_flushed)
@@ -616,7 +607,7 @@ T_MAIN(T(a_write_of_one_page_reads_nothing_and_writes_that_page),
        T(a_batch_that_survives_without_a_flush_has_its_pages),
        T(a_failed_sync_fails_every_later_flush),
        T(files_that_a_crash_leaves_unused_are_removed_by_collection_and_not_by_the_opening),
-       T(a_store_that_lacks_a_file_does_not_open), T(an_emptied_file_stays_until_that_is_flushed),
+       T(an_emptied_file_stays_until_that_is_flushed),
        T(emptied_files_go_although_the_owner_never_flushes),
        T(a_file_that_a_map_needs_stays_although_its_count_is_0),
        T(a_view_keeps_its_files_and_no_newer_ones), T(an_iterator_keeps_its_files),

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/store/pages/file_check.h"
 #include "cluster/store/state/image.h"
 #include "tests/unit/store/pages/fixture.h"
 
@@ -146,7 +147,7 @@ TEST(the_image_of_format_2_still_opens_and_goes_on)
 
 /* --- files that are absent or short ----------------------------------------------------------- */
 
-TEST(a_store_with_a_short_file_is_refused_by_name_but_can_be_read)
+TEST(a_short_file_costs_only_the_pages_that_it_lacks)
 {
     ROCKS(f, false);
     struct errmsg msg = {""};
@@ -155,8 +156,11 @@ TEST(a_store_with_a_short_file_is_refused_by_name_but_can_be_read)
     const char *path = locate(f, 1, 0).path;
     close_store(f);
     T_OK(truncate(path, 2 * BLOCK - 1));
-    T_ERR(ERR_CORRUPT, try_open(f, &msg));
+    T_OK(try_open(f, &msg));
+    T_OK(pages_check_step(f->store->pages, &msg));
     T_CONTAINS(msg.text, path);
+    assert_int_equal(pages_count_damage(f->store->pages).found, 1);
+    close_store(f);
     f->store = open_to_read(f->dir);
     assert_shows(f->store, NULL, 0, f->expected[0]);
     assert_int_equal(page_error(f, 1, BLOCK_PAGES - 1), STORE_LOST);
@@ -518,7 +522,7 @@ int main(int argc, char **argv)
         T(a_store_and_its_checkpoints_have_format_1_until_the_first_page_file),
         T(the_store_of_a_release_opens_with_the_same_rows_and_format),
         T(the_image_of_format_2_still_opens_and_goes_on),
-        T(a_store_with_a_short_file_is_refused_by_name_but_can_be_read),
+        T(a_short_file_costs_only_the_pages_that_it_lacks),
         T(a_store_that_is_opened_to_read_changes_no_file),
         T(a_damaged_blob_costs_its_value_and_no_other),
         T(a_damaged_blob_that_only_a_view_has_is_lost_and_no_damage_to_the_store),
