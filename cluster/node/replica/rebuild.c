@@ -17,7 +17,7 @@ struct rebuild {
     struct store *store; /* the old one until the job has closed it, then the new one, or NULL */
     struct kv *kv;       /* of the new one */
     int err;             /* of the exchange */
-    bool is_alone;
+    bool is_alone, verifies;
     struct errmsg unreadable; /* why the job has put the store aside; empty: it has not */
 };
 
@@ -72,6 +72,11 @@ void rebuild_begin(struct group *g, enum rebuild_with with, raft_index index)
     }
     rebuild_log_again(g);
     node_log_ticket(g->node, g, 0);
+}
+
+void rebuild_verify_afterwards(struct group *g)
+{
+    g->rebuild->verifies = true;
 }
 
 /* What recovery would find. The entries are borrowed from the core; the caller frees the array. */
@@ -207,6 +212,8 @@ static void replace_replica(struct rebuild *r)
     if (err < 0)
         node_fatal(n, err, "group %u: begin anew: %s", w.gid, msg.text);
     refill_inherit(g, old);
+    if (r->verifies)
+        refill_verify_own(g);
     if (r->with == REBUILD_RECEIVED) {
         n->counters.repairs++;
         node_log(n, LOG_INFO, "repaired gid=%u: has a sound state as of entry %" G_GUINT64_FORMAT,

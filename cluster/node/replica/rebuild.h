@@ -34,6 +34,8 @@ void rebuild_halt(struct group *g);
 /* Halts the replica if need be. `index`: of the received state, which must reach the start of the
  * log in memory; else 0. */
 void rebuild_begin(struct group *g, enum rebuild_with with, raft_index index);
+/* After rebuild_begin: not all of the received store was read, so the new replica does that while it serves. */
+void rebuild_verify_afterwards(struct group *g);
 void rebuild_tick(struct node *n);
 /* When the replica is destroyed. */
 void rebuild_finish(struct group *g);

@@ -13,7 +13,7 @@
  *   member as its sender                     -> sends its state (snapshot.h), and goes on offering
  *   verifies all of it, and begins anew
  *
- * So a store is replaced only by one that was read to the end. If the offers cease, the replica
+ * So a store is replaced only by one whose new files were read. If the offers cease, the replica
  * begins anew with its old store. If the state fails to verify, its sender verifies its own store.
  *
  * The asks also tell who is damaged. Such a replica campaigns late, and a leader hands over to a

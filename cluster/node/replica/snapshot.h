@@ -25,8 +25,8 @@
  * image: if the sender still does). A crash after the rename leaves a store ahead of the log, which is a legal
  * state (group.h).
  *
- * A damaged replica takes a state only from the member that it has chosen (refill.h). It reuses no
- * file of its store, verifies what has arrived, and is rebuilt with it (rebuild.h).
+ * A damaged replica takes a state only from the member that it has chosen (refill.h). It reuses only
+ * the pages of its store (README.md), verifies what has arrived, and is rebuilt with it (rebuild.h).
  *
  * All of this but the sending waits for the disk, so jobs do it (store.h), one after another. If a
  * transfer ends while a job of it is under way, it lets go of what the job works on, and the end of

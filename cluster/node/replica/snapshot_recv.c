@@ -11,6 +11,7 @@
 #include "cluster/node/replica/transfer_cleanup.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/store/pages/damage.h"
 
 struct piece {
     struct store_job job;
@@ -254,6 +255,19 @@ static void take_plan(struct snap_recv *r, const struct delta_plan *plan)
              g->gid, r->from, plan->size, plan->reused);
 }
 
+/* On a new link any sender asks again which files are needed, and where to go on. */
+void snapshot_recv_continue(struct group *g, const struct delta_plan *plan)
+{
+    struct snap_recv *r = g->recv;
+    struct conn *c = conn_find(g->node, r->link);
+    take_plan(r, plan);
+    r->offset = r->received = plan->list_size;
+    r->plan_sent = r->asked = r->last_received = r->complete = r->installing = false;
+    r->heard_at = g->node->now;
+    if (c)
+        conn_close(c, LOG_DEBUG, "the transfer needs further files");
+}
+
 static void piece_taken(struct group *g, const struct piece *p)
 {
     struct snap_recv *r = g->recv;
@@ -310,6 +324,54 @@ static void take_piece(struct snap_recv *r, struct bytes data, uint32_t crc, boo
     r->in->stores->submit(r->in->stores, &p->job);
 }
 
+/* --- keeping the own page files --------------------------------------------------------------- */
+
+struct page_search {
+    struct store_job job;
+    struct incoming *in;
+    char *dir, *aside_dir;
+};
+
+static bool has_page_files(struct store_files *fs, const char *dir)
+{
+    g_autoptr(GArray) files = NULL;
+    int err = fs->list(fs, dir, &files);
+    for (guint i = 0; err == 0 && i < files->len; i++)
+        if (g_str_has_suffix(file_list_at(files, i)->name, PAGE_FILE_SUFFIX))
+            return true;
+    return false;
+}
+
+static void page_search_work(struct store_job *j)
+{
+    const struct page_search *s = container_of(j, struct page_search, job);
+    struct store_files *fs = s->in->stores->files;
+    s->in->defers_pages = has_page_files(fs, s->dir) || has_page_files(fs, s->aside_dir);
+    if (s->in->defers_pages)
+        delta_writer_defer_pages(s->in->delta);
+}
+
+static void page_search_done(struct store_job *j)
+{
+    struct page_search *s = container_of(j, struct page_search, job);
+    incoming_unref(s->in);
+    g_free(s->dir);
+    g_free(s->aside_dir);
+    g_free(s);
+}
+
+/* A store that is damaged by the number of its bad pages has no files that are worth keeping. */
+static void consider_own_pages(struct group *g, struct incoming *in)
+{
+    if (g->store && pages_count_damage(g->store->pages).damaged >= DAMAGED_VALUES_MAX / 2)
+        return;
+    struct page_search *s = g_new(struct page_search, 1);
+    *s = (struct page_search){{.work = page_search_work, .done = page_search_done},
+                              in, g_strdup(g->dir), damage_aside_dir(g)};
+    in->users++;
+    in->stores->submit(in->stores, &s->job);
+}
+
 /* --- chunks ----------------------------------------------------------------------------------- */
 
 #define TAG_VERSION 1
@@ -363,6 +425,8 @@ static struct snap_recv *recv_create(struct group *g, const struct snap_recv *fr
         put_tag(&in->tag, r);
     if (r->is_delta && group_is_damaged(g))
         delta_writer_distrust_store(in->delta);
+    if (r->is_delta && group_is_halted(g))
+        consider_own_pages(g, in);
     return r;
 }
 

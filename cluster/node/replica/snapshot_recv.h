@@ -17,6 +17,7 @@ struct incoming {
     struct store_image *image;  /* of the jobs; NULL before the first and after the last piece */
     struct delta_writer *delta; /* of the jobs, instead of tag and image */
     int err;                    /* the first error of a job */
+    bool defers_pages;          /* set by a job before the first piece (delta_writer_defer_pages) */
 };
 
 struct snap_recv {
@@ -54,6 +55,8 @@ bool snapshot_recv_resume(struct group *g);
 /* Called in a job (store.h): removes what an earlier run was receiving. */
 void snapshot_recv_clean(struct store_maker *stores, const char *group_dir);
 void snapshot_recv_tick(struct group *g);
+/* All of the first plan has arrived, and the transfer goes on with this one (delta_ask_deferred). */
+void snapshot_recv_continue(struct group *g, const struct delta_plan *plan);
 /* These end the transfer, and tell the sender. `keep`: the directory is still needed. */
 void snapshot_recv_refuse(struct group *g, int err);
 void snapshot_recv_accept(struct group *g, bool keep);

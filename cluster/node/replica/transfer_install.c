@@ -2,8 +2,8 @@
 /* A state that has arrived takes the place of the store (snapshot.h). */
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/base/lack.h"
+#include "cluster/kv/lost/same_values.h"
 #include "cluster/kv/snapshot/marks.h"
-#include "cluster/kv/value.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/node/replica/compact.h"
@@ -13,7 +13,7 @@
 #include "cluster/node/replica/table.h"
 #include "cluster/node/replica/transfer_cleanup.h"
 #include "cluster/node/replica/verify.h"
-#include "cluster/store/pages/damage.h"
+#include "cluster/store/pages/arrival.h"
 
 /* A copy of the sender's damage must not wait in `partial/` for the next transfer. */
 static void refuse_damaged(struct group *g, const char *why)
@@ -135,25 +135,29 @@ static void install_begin(struct group *g)
 
 /* The received store is opened by a job, verified, and closed by a job. A damaged replica verifies all
  * of it. Any replica reads the pages and blobs that have arrived, for they may be bad at the sender, and the own
- * store, which is about to go, may have the only sound copy. */
+ * store, which is about to go, may have the only sound copy.
+ *
+ * If the page files were deferred, the store adopts the local ones first, and stays open while those
+ * arrive that it still needs. */
 struct inspection {
-    struct store_job open, read_pages, close;
+    struct store_job open, adopt, read_pages, close;
     struct node *node;
     struct group *group; /* NULL: the transfer has ended */
     uint32_t gid;
     char *dir;
-    char *own_dir, *aside_dir;
+    char *own_dir, *aside_dir, *partial_dir;
     struct store *store; /* NULL: it is not open */
     uint64_t index, term;
     int err;
     struct errmsg msg;
     bool is_refill, may_reject;
     struct verify *verify;
-    bool is_reading_pages;
-    struct pages *own;         /* for that job; may be NULL */
-    bool has_pages;            /* says the state; else a member may be too old to repair a value */
-    bool is_paged[SHARDS_MAX]; /* is_same_in_own */
-    _Atomic bool cancel;
+    struct store_job *reading; /* `adopt` or `read_pages`, while it is under way; else NULL */
+    struct arrival arrival;
+    struct same_values same;
+    bool has_pages;             /* says the state; else a member may be too old to repair a value */
+    struct delta_writer *delta; /* if it has deferred the page files; else NULL */
+    uint64_t adopted;           /* bytes */
 };
 
 static bool has_large_values(struct store_files *fs, const char *dir)
@@ -184,6 +188,8 @@ static void open_work(struct store_job *j)
     i->has_pages = kv_has_pages(kv);
     if (i->has_pages)
         pages_store_list(i->store->pages);
+    for (unsigned shard = 0; shard < i->node->config.shards; shard++)
+        i->same.is_served[shard] = shard_served(kv_shard(kv, shard));
     kv_close(kv);
 }
 
@@ -201,6 +207,8 @@ static void close_done(struct store_job *j)
     g_free(i->dir);
     g_free(i->own_dir);
     g_free(i->aside_dir);
+    g_free(i->partial_dir);
+    same_values_finish(&i->same);
     g_free(i);
 }
 
@@ -209,6 +217,7 @@ static void end_refill(struct inspection *i, int err)
     struct group *g = i->group;
     const struct snap_recv *r = g->recv;
     const raft_index index = r->index;
+    const uint64_t adopted = i->adopted;
     if (err_is_lack(err)) {
         snapshot_recv_refuse(g, err);
     } else if (err == -ERR_NO_SPACE) {
@@ -221,11 +230,13 @@ static void end_refill(struct inspection *i, int err)
         node_log(g->node, LOG_INFO,
                  "snapshot-verified gid=%u from=%u index=%" G_GUINT64_FORMAT
                  " bytes=%" G_GUINT64_FORMAT " reused=%" G_GUINT64_FORMAT,
-                 g->gid, r->from, index, r->offset, r->plan ? r->plan->reused : 0);
+                 g->gid, r->from, index, r->offset, adopted + (r->plan ? r->plan->reused : 0));
         g->node->counters.snapshots_installed++;
         raft_learn_commit(g->raft, r->term, index, r->index_term); /* logged before the exchange */
         snapshot_recv_accept(g, true);
         rebuild_begin(g, REBUILD_RECEIVED, index);
+        if (adopted > 0)
+            rebuild_verify_afterwards(g);
     }
 }
 
@@ -248,84 +259,110 @@ static void inspection_end(struct inspection *i, int err)
     }
 }
 
-/* Once a shard has bodies and pages, a write turns a plain body or a large inline value into pages. So
- * one that a later state still has is unchanged. */
-static bool is_same_in_own(const void *arg, struct bytes key, size_t size)
-{
-    const struct inspection *i = arg;
-    return key.n >= 3 && layout_shard(key) < SHARDS_MAX && i->is_paged[layout_shard(key)] &&
-           (key.p[2] == TABLE_BODY || (key.p[2] == TABLE_DATA && size >= VALUE_HEAD + BODY_MIN));
-}
-
-static void find_paged_shards(struct inspection *i)
+static void find_own_store(struct inspection *i)
 {
     struct group *g = i->group;
-    if (!i->own || g->applied > i->index || !kv_has_pages(g->kv) || PARTS_ANY(g, distrusts) ||
+    i->arrival.store = i->store->pages;
+    i->arrival.old = g->store ? g->store->pages : NULL;
+    i->same.store = i->store;
+    i->same.earlier = g->store;
+    if (!g->store || g->applied > i->index || !kv_has_pages(g->kv) || PARTS_ANY(g, distrusts) ||
         kv_settle(g->kv) < 0)
         return;
-    for (unsigned shard = 0; shard < i->node->config.shards; shard++)
-        i->is_paged[shard] = kv_stores_bodies(g->kv, shard);
+    for (unsigned shard = 0; shard < i->node->config.shards; shard++) {
+        i->same.is_paged[shard] = kv_stores_bodies(g->kv, shard);
+        i->same.is_served[shard] &= shard_served(kv_shard(g->kv, shard));
+    }
+}
+
+static void start_reading(struct inspection *i, struct store_job *job)
+{
+    i->reading = job;
+    i->arrival.cancel = false;
+    i->node->env.stores->submit_read(i->node->env.stores, job, false);
+}
+
+static void stop_reading(struct inspection *i)
+{
+    i->arrival.cancel = true;
+    if (i->reading)
+        i->node->env.stores->forget_read(i->node->env.stores, TAKE(i->reading));
 }
 
 static void read_pages_work(struct store_job *j)
 {
     struct inspection *i = container_of(j, struct inspection, read_pages);
-    i->err = pages_verify(i->store->pages, i->own, &i->cancel);
-    if (i->err == 0 && (i->is_refill || !i->own)) /* else its maps have told */
-        i->err = pages_salvage(i->store->pages, i->own_dir, &i->cancel);
-    if (i->err == 0)
-        i->err = pages_salvage(i->store->pages, i->aside_dir, &i->cancel);
-    if (i->err == 0 && i->own)
-        i->err = pages_take_plain_values(i->store->pages, i->own, is_same_in_own, i);
-    /* Nothing vouches for the own copies of the others. But the sender can ask for them. */
-    if (i->err == 0 && i->may_reject && i->own && pages_lack_plain_value(i->store->pages, i->own))
+    i->err = pages_verify(&i->arrival);
+    /* Nothing vouches for the own copy of such a value. But the sender can ask for it. */
+    if (i->err == 0 && i->may_reject && pages_lack_plain_value(&i->arrival))
         i->err = errmsg_set(&i->msg, -ERR_CORRUPT, "it lacks a value that this store can read");
 }
 
 static void read_pages_done(struct store_job *j)
 {
     struct inspection *i = container_of(j, struct inspection, read_pages);
-    i->is_reading_pages = false;
+    i->reading = NULL;
     if (!i->node->ending)
         inspection_end(i, i->err);
 }
 
 static void read_pages(struct inspection *i)
 {
-    struct store_maker *stores = i->node->env.stores;
-    i->own = i->group->store ? i->group->store->pages : NULL;
-    find_paged_shards(i);
-    i->is_reading_pages = true;
-    stores->submit_read(stores, &i->read_pages, false);
+    find_own_store(i);
+    start_reading(i, &i->read_pages);
 }
 
-static void stop_reading_pages(struct inspection *i)
+static void adopt_work(struct store_job *j)
 {
-    struct store_maker *stores = i->node->env.stores;
-    i->cancel = true;
-    if (TAKE(i->is_reading_pages))
-        stores->forget_read(stores, &i->read_pages);
+    struct inspection *i = container_of(j, struct inspection, adopt);
+    g_autoptr(GArray) missing = NULL;
+    i->err = pages_adopt(&i->arrival, &i->adopted, &missing);
+    if (i->err == 0)
+        i->err = delta_ask_deferred(i->delta, missing);
+}
+
+static void adopt_done(struct store_job *j)
+{
+    struct inspection *i = container_of(j, struct inspection, adopt);
+    i->reading = NULL;
+    if (i->node->ending)
+        return;
+    if (i->err < 0) {
+        inspection_end(i, i->err);
+        return;
+    }
+    const struct delta_plan *rest = delta_writer_plan(i->delta);
+    i->node->counters.snapshot_bytes_reused += i->adopted;
+    node_log(i->node, LOG_INFO, "pages-kept gid=%u bytes=%" G_GUINT64_FORMAT, i->gid, i->adopted);
+    if (rest->size > rest->list_size)
+        snapshot_recv_continue(i->group, rest);
+    else
+        read_pages(i);
 }
 
 /* The job begins anew, without the own store. */
 void transfer_install_store_closing(struct group *g)
 {
     struct inspection *i = g->recv ? g->recv->inspection : NULL;
-    if (!i || !i->is_reading_pages || !i->own)
+    if (!i || !i->reading || !i->arrival.old)
         return;
-    stop_reading_pages(i);
-    i->cancel = false;
-    i->own = NULL;
-    i->is_reading_pages = true;
-    i->node->env.stores->submit_read(i->node->env.stores, &i->read_pages, false);
+    ASSERT(i->reading == &i->read_pages); /* a halted replica ends its transfer first */
+    stop_reading(i);
+    i->arrival.old = NULL;
+    start_reading(i, &i->read_pages);
 }
 
 static void on_verified(void *arg, int err)
 {
-    if (err < 0)
+    struct inspection *i = arg;
+    if (err < 0) {
         inspection_end(arg, err);
-    else
-        read_pages(arg);
+    } else if (i->delta) {
+        find_own_store(i);
+        start_reading(i, &i->adopt);
+    } else {
+        read_pages(i);
+    }
 }
 
 static void open_done(struct store_job *j)
@@ -338,6 +375,8 @@ static void open_done(struct store_job *j)
         i->err = errmsg_set(&i->msg, -ERR_CORRUPT, "it holds the state of another entry");
     if (i->err < 0 || !(i->is_refill || i->has_pages))
         inspection_end(i, i->err);
+    else if (i->delta)
+        i->verify = verify_tables_create(i->node, i->store, on_verified, i);
     else if (i->is_refill)
         i->verify = verify_create(i->node, i->store, on_verified, i);
     else
@@ -350,6 +389,7 @@ static void inspection_begin(struct group *g)
     struct inspection *i = r->inspection = g_new(struct inspection, 1);
     *i = (struct inspection){
         .open = {.work = open_work, .done = open_done},
+        .adopt = {.work = adopt_work, .done = adopt_done},
         .read_pages = {.work = read_pages_work, .done = read_pages_done},
         .is_refill = group_is_halted(g),
         .may_reject = group_is_halted(g) && !refill_has_rejected(g),
@@ -360,7 +400,12 @@ static void inspection_begin(struct group *g)
         .dir = snapshot_recv_dir(g->dir),
         .own_dir = g_strdup(g->dir),
         .aside_dir = damage_aside_dir(g),
+        .partial_dir = delta_partial_dir(g->dir),
+        .same.cancel = &i->arrival.cancel,
+        .delta = r->in->defers_pages ? r->in->delta : NULL,
     };
+    i->arrival = (struct arrival){.dirs = {i->own_dir, i->aside_dir, i->partial_dir},
+                                  .is_same = same_values_has, .arg = &i->same};
     r->installing = true;
     r->in->stores->submit(r->in->stores, &i->open);
 }
@@ -372,7 +417,7 @@ void transfer_install_stop(struct snap_recv *r)
         return;
     i->group = NULL;
     verify_destroy(TAKE(i->verify));
-    stop_reading_pages(i);
+    stop_reading(i);
     if (i->node->ending)
         close_done(&i->close);
     else
@@ -385,8 +430,12 @@ void transfer_install_if_possible(struct group *g)
 {
     if (!g->recv || !g->recv->complete || g->recv->installing)
         return;
-    if (group_is_halted(g) || !g->recv->is_inspected)
+    if (g->recv->inspection) { /* it has waited for the deferred files */
+        g->recv->installing = true;
+        read_pages(g->recv->inspection);
+    } else if (group_is_halted(g) || !g->recv->is_inspected) {
         inspection_begin(g);
-    else if (!g->flushing && !checkpoint_busy(g))
+    } else if (!g->flushing && !checkpoint_busy(g)) {
         install_begin(g);
+    }
 }

@@ -16,7 +16,8 @@ struct verify {
     /* The job's, while a step is under way. */
     bool tables_left;
     struct buf *next_table;
-    struct digest *rows; /* reads as the scrub does; its hash is not used */
+    struct digest *rows; /* reads as the scrub does; its hash is not used. NULL: only keys are listed */
+    struct enc next_key;
     int result;          /* 1: all was read; 0: not yet; or an error */
 };
 
@@ -35,10 +36,25 @@ static int step_tables(struct verify *v)
     return 0;
 }
 
+static int step_keys(struct verify *v)
+{
+    struct store_iter *it = store_names_open(v->store, enc_view(&v->next_key), BYTES_NONE);
+    struct bytes key, value;
+    unsigned n = 0;
+    for (; n < STEP_ROWS && v->store->ops->iter_next(it, &key, &value); n++) {
+        enc_reset(&v->next_key);
+        enc_raw(&v->next_key, key.p, key.n);
+        enc_u8(&v->next_key, 0);
+    }
+    int err = v->store->ops->iter_close(it);
+    return err < 0 ? err : n < STEP_ROWS;
+}
+
 static void step_work(struct store_job *j)
 {
     struct verify *v = container_of(j, struct verify, job);
     v->result = v->tables_left ? step_tables(v)
+ : !v->rows ? step_keys(v)
                                : digest_step(v->rows, v->store, v->view, STEP_ROWS, STEP_BYTES);
 }
 
@@ -62,7 +78,7 @@ static void step_done(struct store_job *j)
         v->done(v->arg, MIN(v->result, 0));
 }
 
-struct verify *verify_create(struct node *n, struct store *store, verify_done_fn *done, void *arg)
+static struct verify *start(struct node *n, struct store *store, struct digest *rows, verify_done_fn *done, void *arg)
 {
     struct verify *v = g_new(struct verify, 1);
     *v = (struct verify){
@@ -72,11 +88,22 @@ struct verify *verify_create(struct node *n, struct store *store, verify_done_fn
         .done = done,
         .arg = arg,
         .tables_left = store->ops->verify_tables != NULL,
-        .rows = digest_create(BYTES_NONE, BYTES_NONE, DIGEST_BOUNDS, 0, NULL, 0),
+        .rows = rows,
     };
-    digest_skip_damaged(v->rows); /* those are repaired one by one (page_repair.h) */
     step_begin(v);
     return v;
+}
+
+struct verify *verify_create(struct node *n, struct store *store, verify_done_fn *done, void *arg)
+{
+    struct digest *rows = digest_create(BYTES_NONE, BYTES_NONE, DIGEST_BOUNDS, 0, NULL, 0);
+    digest_skip_damaged(rows); /* those are repaired one by one (page_repair.h) */
+    return start(n, store, rows, done, arg);
+}
+
+struct verify *verify_tables_create(struct node *n, struct store *store, verify_done_fn *done, void *arg)
+{
+    return start(n, store, NULL, done, arg);
 }
 
 void verify_destroy(struct verify *v)
@@ -88,6 +115,8 @@ void verify_destroy(struct verify *v)
         v->store->ops->view_close(v->store, v->view);
     }
     buf_unref(v->next_table);
-    digest_destroy(v->rows);
+    if (v->rows)
+        digest_destroy(v->rows);
+    enc_finish(&v->next_key);
     g_free(v);
 }

@@ -57,20 +57,3 @@ struct value_copy {
 /* (job) Repairs what it can with the copy. The bytes that were written to a page since it went bad
  * stay. -ERR_INVALID: `bytes` does not fit `pages`. */
 NODISCARD int pages_repair(struct pages *p, const struct value_copy *copy);
-
-/* (job) For a store that has arrived from another node, and is not in use yet: reads all its pages
- * and blobs. Of files that it shares with `old`, it reads only the pages that `old` does not have in the
- * same place or knows to be bad, and the blobs that `old` has repaired. Bad pages are taken from `old`
- * where that has the same contents; other damage is listed. Then it is flushed. `old` may be NULL.
- * -ERR_CANCELED: `cancel` was set. */
-NODISCARD int pages_verify(struct pages *p, struct pages *old, const _Atomic bool *cancel);
-/* (job) After that: searches the page files in `dir` for the pages that are still bad, by their checksums,
- * and flushes. For an old store whose tables cannot tell. `dir` may be absent, and may be read whole. */
-NODISCARD int pages_salvage(struct pages *p, const char *dir, const _Atomic bool *cancel);
-/* (job) After that: takes damaged plain values from `old`, and flushes. They have no checksums, so
- * `is_same` must vouch that plain values of this key and size are equal in both stores. */
-typedef bool same_value_fn(const void *arg, struct bytes key, size_t size);
-NODISCARD int pages_take_plain_values(struct pages *p, struct pages *old, same_value_fn *is_same,
-                                      const void *arg);
-/* (job) Does `p` list a plain value as damaged, under whose key `old` has a readable one? */
-bool pages_lack_plain_value(struct pages *p, struct pages *old);

@@ -59,6 +59,7 @@ struct page_file {
     /* file_check.h. A short file had only `on_disk` pages when it was last listed. */
     bool is_suspect, is_short, is_counted; /* the last: in file_check.n_short */
     uint32_t on_disk;
+    bool is_adopted; /* by pages_adopt, since the opening */
     GList link;                /* in pages.in_order */
     struct store_file *reader; /* NULL: it has no descriptor */
     unsigned n_reading;
@@ -387,6 +388,25 @@ int damage_report_pages(struct pages *p, struct bytes key, const struct page_map
                         const struct page_set *bad);
 /* The same for a large plain row. */
 int damage_report_plain(struct pages *p, struct bytes key);
+
+/* --- repair.c, salvage.c ---------------------------------------------------------------------- */
+
+/* Fills `copy`, which has a key, with the bad pages that can be read again. `bases`: the store that the
+ * map's base is read from. */
+NODISCARD int reread_pages(const struct reading *r, struct pages *bases, struct value_copy *copy);
+
+struct arrival;
+/* Repairs the values on the list from all local copies (arrival.h). */
+NODISCARD int salvage(struct arrival *a);
+/* Calls `each` with the readable ones among the first n pages of any file, until it gives an error. */
+typedef int scan_fn(void *arg, uint32_t page, const uint8_t *contents);
+NODISCARD int scan_file(const struct arrival *a, const char *path, uint32_t n, scan_fn *each,
+                        void *arg);
+/* What the result of a read of local files means to the search: only a lack ends it. */
+static inline int only_lack(int err)
+{
+    return err_is_lack(err) ? err : 0;
+}
 
 /* --- file_check.c ----------------------------------------------------------------------------- */
 

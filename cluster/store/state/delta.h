@@ -70,6 +70,7 @@ struct delta_writer;
 struct delta_plan {
     struct bytes needed; /* the bitmap */
     uint64_t size;       /* of the stream */
+    uint64_t list_size;  /* the part of that before the files */
     uint64_t reused;     /* bytes of the files that are not needed */
     /* The other node of whose files most is here, and their bytes; 0: none. */
     uint32_t other;
@@ -82,6 +83,11 @@ struct delta_writer *delta_writer_create(struct store_files *fs, const char *sto
                                          const char *new_dir, uint32_t sender);
 /* Before the first chunk: the present store is damaged, so only files in `partial/` are reused. */
 void delta_writer_distrust_store(struct delta_writer *w);
+/* Before the list is whole: asks for no page file, since this node may have the pages in files of its own. */
+void delta_writer_defer_pages(struct delta_writer *w);
+/* (job) Once, after delta_finish: makes a new plan for those deferred files that `wanted` names. Its
+ * stream goes on behind the list, and ends with another delta_finish. The new store may be open. */
+NODISCARD int delta_ask_deferred(struct delta_writer *w, const GArray *wanted);
 void delta_writer_destroy(struct delta_writer *w); /* leaves all files; NULL is fine */
 /* (job) The next chunk. -ERR_CORRUPT, -ERR_NO_SPACE, -ERR_IO: then the writer is of no more use. */
 NODISCARD int delta_write(struct delta_writer *w, struct bytes chunk, uint32_t crc);
@@ -89,6 +95,7 @@ const struct delta_plan *delta_writer_plan(const struct delta_writer *w); /* (jo
 /* (job) Makes new_dir a durable store with a catalog. -ERR_CORRUPT: the stream has not ended. */
 NODISCARD int delta_finish(struct delta_writer *w);
 
+char *delta_partial_dir(const char *store_dir); /* the caller frees it */
 /* (job) Is there a `partial/`? */
 bool delta_has_partial(struct store_files *fs, const char *store_dir);
 /* (job) Removes the files in `partial/` but those that came from node `keep`; 0: all of it. */

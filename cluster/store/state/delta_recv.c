@@ -2,6 +2,7 @@
 /* The receiver's side of delta.h. */
 #include <inttypes.h>
 #include <stdio.h>
+#include "cluster/store/pages/pages.h"
 #include "cluster/store/state/delta.h"
 #include "cluster/store/state/file_ids.h"
 
@@ -14,12 +15,15 @@ struct delta_writer {
     struct store_files *fs;
     char *store_dir, *partial_dir, *new_dir;
     uint32_t sender;
-    bool distrusts_store;
+    bool distrusts_store, defers_pages;
 
     struct enc list; /* as far as it has arrived */
     GArray *files;   /* struct listed_file; NULL until the list is whole */
     uint8_t *needed;
     struct delta_plan plan;
+    uint8_t *deferred;             /* a bitmap like `needed` */
+    uint8_t *first_needed;         /* of `plan`, once `needed` is that of second_plan; else NULL */
+    struct delta_plan second_plan; /* for deferred files */
 
     guint file;             /* that is being written; files->len: the stream has ended */
     uint64_t offset;        /* in it */
@@ -32,6 +36,11 @@ struct share {
     uint64_t bytes;
 };
 
+char *delta_partial_dir(const char *store_dir)
+{
+    return g_build_filename(store_dir, PARTIAL_DIR, NULL);
+}
+
 struct delta_writer *delta_writer_create(struct store_files *fs, const char *store_dir,
                                          const char *new_dir, uint32_t sender)
 {
@@ -39,7 +48,7 @@ struct delta_writer *delta_writer_create(struct store_files *fs, const char *sto
     *w = (struct delta_writer){
         .fs = fs,
         .store_dir = g_strdup(store_dir),
-        .partial_dir = g_build_filename(store_dir, PARTIAL_DIR, NULL),
+        .partial_dir = delta_partial_dir(store_dir),
         .new_dir = g_strdup(new_dir),
         .sender = sender,
     };
@@ -49,6 +58,11 @@ struct delta_writer *delta_writer_create(struct store_files *fs, const char *sto
 void delta_writer_distrust_store(struct delta_writer *w)
 {
     w->distrusts_store = true;
+}
+
+void delta_writer_defer_pages(struct delta_writer *w)
+{
+    w->defers_pages = true;
 }
 
 void delta_writer_destroy(struct delta_writer *w)
@@ -61,6 +75,8 @@ void delta_writer_destroy(struct delta_writer *w)
         g_array_unref(w->files);
     enc_finish(&w->list);
     g_free(w->needed);
+    g_free(w->deferred);
+    g_free(w->first_needed);
     g_free(w->store_dir);
     g_free(w->partial_dir);
     g_free(w->new_dir);
@@ -101,14 +117,14 @@ static int remove_in(struct store_files *fs, const char *dir, const char *name)
 
 bool delta_has_partial(struct store_files *fs, const char *store_dir)
 {
-    g_autofree char *dir = g_build_filename(store_dir, PARTIAL_DIR, NULL);
+    g_autofree char *dir = delta_partial_dir(store_dir);
     g_autoptr(GArray) entries = NULL;
     return fs->list(fs, dir, &entries) == 0;
 }
 
 int delta_discard(struct store_files *fs, const char *store_dir, uint32_t keep)
 {
-    g_autofree char *dir = g_build_filename(store_dir, PARTIAL_DIR, NULL);
+    g_autofree char *dir = delta_partial_dir(store_dir);
     g_autoptr(GArray) entries = NULL;
     if (keep == 0)
         return fs->remove_dir(fs, dir);
@@ -121,9 +137,20 @@ int delta_discard(struct store_files *fs, const char *store_dir, uint32_t keep)
 
 /* --- the plan --------------------------------------------------------------------------------- */
 
+static bool has_bit(const uint8_t *bitmap, guint i)
+{
+    return bitmap[i / 8] >> (i % 8) & 1;
+}
+
+static void move_bit(uint8_t *from, uint8_t *to, guint i)
+{
+    from[i / 8] &= (uint8_t)~(1u << (i % 8));
+    to[i / 8] |= (uint8_t)(1u << (i % 8));
+}
+
 static bool is_needed(const struct delta_writer *w, guint i)
 {
-    return w->needed[i / 8] >> (i % 8) & 1;
+    return has_bit(w->needed, i);
 }
 
 static bool is_same_file(const struct listed_file *a, const struct listed_file *b)
@@ -207,13 +234,26 @@ static int reuse_from_partial(struct delta_writer *w, GArray *shares)
     return err;
 }
 
+static void defer_page_files(struct delta_writer *w)
+{
+    for (guint i = 0; i < w->files->len; i++) {
+        const struct listed_file *f = file_list_at(w->files, i);
+        if (!is_needed(w, i) || !g_str_has_suffix(f->name, PAGE_FILE_SUFFIX))
+            continue;
+        move_bit(w->needed, w->deferred, i);
+        w->plan.size -= f->size;
+    }
+}
+
 static int make_plan(struct delta_writer *w)
 {
     g_autoptr(GArray) shares = g_array_new(FALSE, FALSE, sizeof(struct share));
     const size_t bitmap_bytes = (w->files->len + 7) / 8;
     w->needed = g_malloc(bitmap_bytes + 1);
+    w->deferred = g_malloc0(bitmap_bytes + 1);
     memset(w->needed, 0xff, bitmap_bytes);
     w->plan = (struct delta_plan){.needed = bytes_of(w->needed, bitmap_bytes), .size = w->list.n};
+    w->plan.list_size = w->list.n;
     for (guint i = 0; i < w->files->len; i++)
         w->plan.size += file_list_at(w->files, i)->size;
     enc_finish(&w->list);
@@ -227,12 +267,15 @@ static int make_plan(struct delta_writer *w)
         return err;
     if (!w->distrusts_store)
         reuse_from_store(w, shares);
-    return reuse_from_partial(w, shares);
+    err = reuse_from_partial(w, shares);
+    if (w->defers_pages)
+        defer_page_files(w);
+    return err;
 }
 
 const struct delta_plan *delta_writer_plan(const struct delta_writer *w)
 {
-    return w->files ? &w->plan : NULL;
+    return w->first_needed ? &w->second_plan : w->files ? &w->plan : NULL;
 }
 
 /* --- the stream ------------------------------------------------------------------------------- */
@@ -302,23 +345,56 @@ int delta_write(struct delta_writer *w, struct bytes chunk, uint32_t crc)
     return advance(w);
 }
 
+int delta_ask_deferred(struct delta_writer *w, const GArray *wanted)
+{
+    struct delta_plan *plan = &w->second_plan;
+    ASSERT(w->files && w->file == w->files->len && !w->first_needed);
+    w->first_needed = w->needed;
+    w->needed = g_malloc0(w->plan.needed.n + 1);
+    *plan = w->plan;
+    plan->needed.p = w->needed;
+    plan->size = plan->list_size;
+    plan->reused = 0;
+    for (guint i = 0, at; i < wanted->len; i++) {
+        if (!file_list_find(w->files, file_list_at(wanted, i)->name, &at) || !has_bit(w->deferred, at))
+            continue;
+        move_bit(w->deferred, w->needed, at);
+        plan->size += file_list_at(w->files, at)->size;
+    }
+    w->file = 0;
+    return advance(w);
+}
+
+/* After the first stream the new store was opened, and may have replaced any of its tables. */
+static bool is_expected(const struct delta_writer *w, guint i)
+{
+    return w->first_needed ? is_needed(w, i) : !has_bit(w->deferred, i);
+}
+
 int delta_finish(struct delta_writer *w)
 {
     g_autoptr(GArray) written = NULL;
+    guint n_expected = 0;
     if (!w->files || w->file < w->files->len)
         return -ERR_CORRUPT;
     int err = w->fs->list(w->fs, w->new_dir, &written);
     if (err < 0)
         return err;
-    if (written->len != w->files->len)
-        return -ERR_CORRUPT;
-    for (guint i = 0; i < written->len; i++) {
-        struct listed_file *f = file_list_at(written, i);
+    for (guint i = 0, at; i < w->files->len; i++) {
         const struct listed_file *listed = file_list_at(w->files, i);
-        if (strcmp(f->name, listed->name) != 0 || f->size != listed->size)
+        if (!is_expected(w, i))
+            continue;
+        if (!file_list_find(written, listed->name, &at) || file_list_at(written, at)->size != listed->size)
             return -ERR_CORRUPT;
-        f->id = listed->id;
-        f->source = w->sender;
+        file_list_at(written, at)->id = listed->id;
+        file_list_at(written, at)->source = w->sender;
+        n_expected++;
+    }
+    if (w->first_needed) {
+        g_autoptr(GArray) catalog = file_ids_load(w->fs, w->new_dir);
+        file_ids_assign(catalog, written);
+    } else if (written->len != n_expected) {
+        return -ERR_CORRUPT;
     }
     return file_ids_save(w->fs, w->new_dir, written); /* syncs the directory */
 }

@@ -3,6 +3,7 @@
 #include "cluster/base/level.h"
 #include "cluster/node/member/leader_spread.h"
 #include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/delta.h"
@@ -166,7 +167,7 @@ TEST(a_leader_is_not_moved_for_balance_while_it_sends)
     cluster_destroy(s.c);
 }
 
-TEST(no_file_of_a_damaged_store_is_reused)
+TEST(a_damaged_store_keeps_its_pages_and_no_other_file)
 {
     struct scene s = one_is_behind(3, LEVEL_NEWEST);
     cluster_start(s.c, s.late);
@@ -175,7 +176,25 @@ TEST(no_file_of_a_damaged_store_is_reused)
     t_write_file(t_path(s.c->nodes[s.late - 1].dir, "groups/0.unreadable"), "", 0);
     cluster_start(s.c, s.late);
     EVENTUALLY(s.c, cluster_logged(s.c, s.late, "repaired gid=0"));
-    assert_true(received(&s) > STATE);
+    assert_true(received(&s) < STATE / 8);
+    assert_true(cluster_logged(s.c, s.late, arena_printf(&s.c->arena, "pages-kept gid=0 bytes=%u", (unsigned)STATE)));
+    cluster_destroy(s.c);
+}
+
+TEST(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks)
+{
+    struct scene s = one_is_behind(3, LEVEL_NEWEST);
+    cluster_start(s.c, s.late);
+    EVENTUALLY(s.c, caught_up(&s));
+    s.late = s.late % 3 + 1; /* this one was built from the log */
+    cluster_kill(s.c, s.late);
+    write_bytes(&s, STATE / 8);
+    t_write_file(t_path(s.c->nodes[s.late - 1].dir, "groups/0.unreadable"), "", 0);
+    cluster_start(s.c, s.late);
+    EVENTUALLY(s.c, cluster_logged(s.c, s.late, "repaired gid=0") &&
+                        refill_is_verified(node_group(node_at(&s, s.late), 0)));
+    assert_in_range(received(&s), STATE / 8, STATE / 3);
+    assert_false(cluster_logged(s.c, s.leader, "snapshot-failed"));
     cluster_destroy(s.c);
 }
 
@@ -240,12 +259,13 @@ TEST(below_level_6_the_whole_image_is_sent_and_resumed)
     cluster_destroy(s.c);
 }
 
-T_MAIN(T(a_transfer_converges_while_clients_write_at_half_its_rate),
+T_MAIN(T(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks),
+       T(a_transfer_converges_while_clients_write_at_half_its_rate),
        T(a_follower_that_restarts_is_not_sent_again_what_it_has),
        T(a_follower_keeps_what_it_has_after_its_leader_has_given_up),
        T(a_leader_that_restarts_gets_the_leadership_back_and_goes_on),
        T(a_new_leader_sends_its_own_files_if_the_former_one_stays_away),
-       T(a_leader_is_not_moved_for_balance_while_it_sends), T(no_file_of_a_damaged_store_is_reused),
+       T(a_leader_is_not_moved_for_balance_while_it_sends), T(a_damaged_store_keeps_its_pages_and_no_other_file),
        T(a_replica_that_is_condemned_takes_no_snapshot),
        T(files_that_were_received_go_when_the_log_reaches_the_replica_again),
        T(files_that_were_received_go_when_the_disk_fills_up),

@@ -427,6 +427,29 @@ TEST(a_transfer_keeps_the_last_copy_from_the_store_that_it_replaces)
     }
 }
 
+/* The write covers the flipped bit, and n3 has lost the page as it was before. So only the version of the
+ * key can confirm its copy. */
+TEST(a_transfer_keeps_the_last_copy_of_a_page_that_was_written_to_since_it_went_bad)
+{
+    static const uint8_t filler[KIB(8)];
+    struct scene s = setup(3, "123", PAGED);
+    struct kv_write w = {KV_WRITE, s.key, .value = {filler, 100}};
+    flip_all_but(&s, 3);
+    s.c->watch = loses_copies;
+    assert_int_equal(run(&s, (struct msg_txn){.n_writes = 1, .writes = &w}), 0);
+    flush(&s);
+    flip(&s, 3);
+    memset(s.value, 0, w.value.n);
+    cluster_kill(s.c, 3);
+    for (unsigned i = 0; i < 3; i++)
+        put(&s, SHARD, "filler", bytes_of(filler, sizeof(filler)));
+    flush(&s);
+    cluster_start(s.c, 3);
+    EVENTUALLY(s.c, cluster_logged(s.c, 3, "snapshot-installed gid=1"));
+    s.c->watch = NULL;
+    teardown(&s, "123");
+}
+
 /* --- checks ----------------------------------------------------------------------------------- */
 
 static struct msg_check_ask start_check(struct scene *s)
@@ -552,7 +575,8 @@ TEST(the_only_replica_serves_without_compactions_while_they_meet_damage)
     cluster_destroy(s.c);
 }
 
-T_MAIN(T(followers_fetch_an_inline_value_that_the_leader_has_patched_since),
+T_MAIN(T(a_transfer_keeps_the_last_copy_of_a_page_that_was_written_to_since_it_went_bad),
+       T(followers_fetch_an_inline_value_that_the_leader_has_patched_since),
        T(followers_fetch_a_page_that_the_leader_has_compared_and_replaced_since),
        T(followers_fetch_a_page_of_which_an_entry_reads_a_part),
        T(both_sides_of_a_transaction_across_groups_wait_for_a_repair),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Bad pages and damaged plain values, in memory: what they cost, and how they are repaired. */
+#include "cluster/store/pages/arrival.h"
 #include "cluster/store/pages/file_check.h"
 #include "tests/unit/store/pages/fixture.h"
 
@@ -462,7 +463,6 @@ TEST(a_store_that_has_arrived_takes_bad_pages_from_the_old_one_and_lists_the_res
 {
     FIXTURE(f);
     FIXTURE(old);
-    _Atomic bool cancel = false;
     fill(old);
     write_at(old, 1, BAD * PAGE_BYTES, 1);
     close_store(f);
@@ -471,20 +471,18 @@ TEST(a_store_that_has_arrived_takes_bad_pages_from_the_old_one_and_lists_the_res
     fill(f); /* draws the same bytes */
     flip(f, 0, BAD);
     flip(f, 1, BAD);
-    T_OK(pages_verify(f->store->pages, old->store->pages, &cancel));
+    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages}));
     reopen(f);
     assert_int_equal(counts(f).damaged, 1);
     assert_shows(f->store, NULL, 0, f->expected[0]);
     assert_int_equal(page_error(f, 1, BAD), STORE_DAMAGED);
-    cancel = true;
-    T_ERR(ERR_CANCELED, pages_verify(f->store->pages, NULL, &cancel));
+    T_ERR(ERR_CANCELED, pages_verify(&(struct arrival){f->store->pages, .cancel = true}));
 }
 
 /* The checkpoint stands for a sender's state: its maps still name the bad place. */
 TEST(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired)
 {
     FIXTURE(f);
-    const _Atomic bool cancel = false;
     struct errmsg msg = {""};
     struct store *arrived;
     fill(f);
@@ -493,7 +491,7 @@ TEST(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired)
     assert_int_equal(read_error(f, NULL, 0), STORE_DAMAGED);
     repair(f, 0, f->expected[0], 0);
     T_OK(store_mem_open(f->disk, "/incoming", &arrived));
-    T_OK(pages_verify(arrived->pages, f->store->pages, &cancel));
+    T_OK(pages_verify(&(struct arrival){arrived->pages, f->store->pages}));
     assert_shows(arrived, NULL, 0, f->expected[0]);
     arrived->ops->close(arrived);
 }
@@ -501,7 +499,6 @@ TEST(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired)
 TEST(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad)
 {
     FIXTURE(f);
-    const _Atomic bool cancel = false;
     struct errmsg msg = {""};
     struct store *arrived;
     fill(f);
@@ -509,12 +506,12 @@ TEST(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad)
     flip(f, 0, BAD);
     assert_int_equal(read_error(f, NULL, 0), STORE_DAMAGED);
     T_OK(store_mem_open(f->disk, "/incoming", &arrived));
-    T_OK(pages_verify(arrived->pages, f->store->pages, &cancel));
+    T_OK(pages_verify(&(struct arrival){arrived->pages, f->store->pages}));
     assert_int_equal(pages_count_damage(arrived->pages).damaged, 1);
     arrived->ops->close(arrived);
 }
 
-static bool vouch(const void *answer, struct bytes key, size_t size)
+static int vouch(void *answer, struct bytes key, size_t size)
 {
     return *(const bool *)answer;
 }
@@ -527,14 +524,128 @@ TEST(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that
     put_value(f, 0, BLOCK); /* draws the same bytes */
     set_plain_readable(f, 0, false);
     write_at(f, 0, 10, 10);
-    T_OK(pages_take_plain_values(f->store->pages, old->store->pages, vouch, &(bool){false}));
+    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages, .is_same = vouch, .arg = &(bool){false}}));
     assert_int_equal(page_error(f, 0, BAD), STORE_DAMAGED);
-    T_OK(pages_take_plain_values(f->store->pages, old->store->pages, vouch, &(bool){true}));
+    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages, .is_same = vouch, .arg = &(bool){true}}));
     assert_int_equal(counts(f).damaged, 0);
     assert_shows(f->store, NULL, 0, f->expected[0]);
 }
 
-T_MAIN(T(a_file_that_is_absent_at_the_opening_costs_only_its_pages),
+/* Opens a checkpoint that lacks all its page files. */
+static struct store *open_bare_checkpoint(struct fixture *f)
+{
+    struct store *s;
+    T_OK(f->store->ops->checkpoint(f->store, "/incoming", NULL));
+    g_autoptr(GArray) files = page_files(f, "/incoming");
+    for (guint i = 0; i < files->len; i++)
+        T_OK(f->fs->remove(f->fs, t_path("/incoming", file_list_at(files, i)->name)));
+    T_OK(store_mem_open(f->disk, "/incoming", &s));
+    return s;
+}
+
+TEST(a_checkpoint_goes_without_an_absent_file_and_its_receiver_lists_the_pages)
+{
+    FIXTURE(f);
+    struct store *arrived;
+    fill(f);
+    T_OK(f->fs->remove(f->fs, locate(f, 0, 0).path));
+    T_OK(f->store->ops->checkpoint(f->store, "/incoming", NULL));
+    T_OK(store_mem_open(f->disk, "/incoming", &arrived));
+    T_OK(pages_verify(&(struct arrival){arrived->pages}));
+    assert_int_equal(pages_count_damage(arrived->pages).found, FILE_PAGES);
+    arrived->ops->close(arrived);
+}
+
+TEST(a_store_that_has_arrived_finds_a_page_in_the_old_ones_garbage)
+{
+    FIXTURE(f);
+    fill(f);
+    struct store *arrived = open_bare_checkpoint(f);
+    const struct bytes before = keep(f, 0);
+    write_at(f, 0, 10, 16);
+    T_OK(pages_verify(&(struct arrival){arrived->pages, f->store->pages, {f->dir}}));
+    assert_shows(arrived, NULL, 0, before);
+    arrived->ops->close(arrived);
+}
+
+TEST(a_bad_page_takes_an_old_copy_that_has_only_some_of_its_writes)
+{
+    FIXTURE(f);
+    FIXTURE(old);
+    struct store_patch first = {.off = BAD * PAGE_BYTES + 2000, .data = bytes_str("first")};
+    fill(old);
+    fill_with_bad_page(f); /* draws the same bytes */
+    T_OK(try_edit(old, 0, 0, &first));
+    T_OK(try_edit(f, 0, 0, &first));
+    write_at(f, 0, first.off + 2, 10);
+    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages}));
+    assert_healed(f);
+}
+
+static int fail_on_read(struct store_file *file, void *p, size_t n, uint64_t offset,
+                        enum file_read how)
+{
+    fail_msg("a page was read");
+    return -ERR_IO;
+}
+
+/* Returns how many files the store still needs. */
+static unsigned adopt(struct fixture *f, struct store *arrived, struct pages *old)
+{
+    g_autoptr(GArray) missing = NULL;
+    uint64_t bytes;
+    T_OK(pages_adopt(&(struct arrival){arrived->pages, old, {f->dir}}, &bytes, &missing));
+    assert_audit(arrived);
+    return missing->len;
+}
+
+TEST(pages_that_the_old_maps_name_are_adopted_without_a_read)
+{
+    FIXTURE(f);
+    fill(f);
+    struct store *arrived = open_bare_checkpoint(f);
+    real = *f->fs;
+    f->fs->read_at = fail_on_read;
+    assert_int_equal(adopt(f, arrived, f->store->pages), 0);
+    T_OK(pages_verify(&(struct arrival){arrived->pages, f->store->pages}));
+    f->fs->read_at = real.read_at;
+    arrived->ops->close(arrived);
+    T_OK(store_mem_open(f->disk, "/incoming", &arrived));
+    assert_values(f, arrived);
+    arrived->ops->close(arrived);
+}
+
+TEST(without_old_maps_equal_pages_are_adopted_in_different_places)
+{
+    FIXTURE(f);
+    fill(f);
+    copy_value(f, 100, 0);
+    struct store *arrived = open_bare_checkpoint(f);
+    assert_int_equal(adopt(f, arrived, NULL), 0);
+    assert_values(f, arrived);
+    g_autoptr(GArray) files = page_files(f, "/incoming");
+    assert_int_equal(files->len, count_files(f));
+    arrived->ops->close(arrived);
+}
+
+TEST(a_page_that_is_known_to_be_bad_is_not_adopted)
+{
+    FIXTURE(f);
+    fill(f);
+    struct store *arrived = open_bare_checkpoint(f);
+    flip(f, 0, BAD);
+    assert_int_equal(read_error(f, NULL, 0), STORE_DAMAGED);
+    assert_int_equal(adopt(f, arrived, f->store->pages), 1);
+    arrived->ops->close(arrived);
+}
+
+T_MAIN(T(a_checkpoint_goes_without_an_absent_file_and_its_receiver_lists_the_pages),
+       T(a_store_that_has_arrived_finds_a_page_in_the_old_ones_garbage),
+       T(a_bad_page_takes_an_old_copy_that_has_only_some_of_its_writes),
+       T(pages_that_the_old_maps_name_are_adopted_without_a_read),
+       T(without_old_maps_equal_pages_are_adopted_in_different_places),
+       T(a_page_that_is_known_to_be_bad_is_not_adopted),
+       T(a_file_that_is_absent_at_the_opening_costs_only_its_pages),
        T(a_file_that_is_put_back_gives_its_pages_again),
        T(a_file_that_is_removed_while_it_has_a_descriptor_loses_nothing),
        T(one_bad_page_has_the_rest_of_its_file_checked),

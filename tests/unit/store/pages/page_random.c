@@ -6,6 +6,7 @@
  * Each page of the model has a mark, which all states share that have this page. Damage sets the
  * mark, and a page that is made of a marked one is marked, too.
  */
+#include "cluster/store/pages/arrival.h"
 #include "tests/unit/store/pages/fixture.h"
 
 #define EDITABLE  12
@@ -301,18 +302,17 @@ static void step_view(struct world *w)
 
 static void remove_checkpoint(struct world *w, struct held *h)
 {
-    const _Atomic bool cancel = false;
     struct store *s;
     if (!h->checkpoint)
         return;
     T_OK(store_mem_open(w->f->disk, h->checkpoint, &s));
-    const bool is_verified = below(w, 2) && check_write(w, pages_verify(s->pages, NULL, &cancel));
+    const bool is_verified = below(w, 2) && check_write(w, pages_verify(&(struct arrival){s->pages, NULL}));
     const uint64_t found = pages_count_damage(s->pages).found;
     for (unsigned k = 0; k < EDITABLE; k++)
         if (!h->state.values[k].is_plain)
             check_get(s, NULL, &h->state, k, WHOLE_VALUE, false);
     assert_true(!is_verified || pages_count_damage(s->pages).found == found);
-    check_write(w, pages_verify(s->pages, w->f->store->pages, &cancel));
+    check_write(w, pages_verify(&(struct arrival){s->pages, w->f->store->pages}));
     check_all(s, NULL, &h->state);
     assert_audit(s);
     s->ops->close(s);

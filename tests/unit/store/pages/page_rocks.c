@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/store/pages/arrival.h"
 #include "cluster/store/pages/file_check.h"
 #include "cluster/store/state/image.h"
 #include "tests/unit/store/pages/fixture.h"
@@ -237,7 +238,7 @@ TEST(a_damaged_blob_that_only_a_view_has_is_lost_and_no_damage_to_the_store)
     f->store->ops->view_close(f->store, view);
 }
 
-static bool vouch(const void *arg, struct bytes key, size_t size)
+static int vouch(void *arg, struct bytes key, size_t size)
 {
     return true;
 }
@@ -246,7 +247,6 @@ static bool vouch(const void *arg, struct bytes key, size_t size)
 TEST(a_store_that_reuses_a_blob_file_keeps_a_value_that_the_old_one_has_repaired)
 {
     ROCKS(f, false);
-    const _Atomic bool cancel = false;
     struct errmsg msg = {""};
     const char *dir = arena_printf(&f->arena, "%s.recv", f->dir);
     put_value(f, 0, BLOCK);
@@ -261,8 +261,7 @@ TEST(a_store_that_reuses_a_blob_file_keeps_a_value_that_the_old_one_has_repaired
     T_OK(pages_repair(f->store->pages, &copy));
     assert_shows(f->store, NULL, 0, f->expected[0]);
     CLEANUP(fixture_destroy) struct fixture *arrived = fixture_create_rocks(dir, false);
-    T_OK(pages_verify(arrived->store->pages, f->store->pages, &cancel));
-    T_OK(pages_take_plain_values(arrived->store->pages, f->store->pages, vouch, NULL));
+    T_OK(pages_verify(&(struct arrival){arrived->store->pages, f->store->pages, .is_same = vouch, .arg = NULL}));
     assert_shows(arrived->store, NULL, 0, f->expected[0]);
 }
 
