@@ -491,6 +491,8 @@ static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chu
     raft_get_status(g->raft, &s);
     if (m->term < m->index_term || m->index == 0)
         return -ERR_INVALID;
+    if (g->phase == PHASE_DROPPING)
+        return -ERR_BUSY;
     if (g->recv && g->recv->installing)
         return g->recv->id == m->id ? 0 : -ERR_BUSY;
     if (group_is_full(g) || !space_for_flush(g->node))

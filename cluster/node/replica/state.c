@@ -12,8 +12,8 @@ static const unsigned next_phases[] = {
     [PHASE_REOPENING] = TO(PHASE_RUNNING) | TO(PHASE_AWAITS_SPACE) | TO(PHASE_HALTED),
     [PHASE_INSTALLING] = TO(PHASE_RUNNING) | TO(PHASE_HALTED),
     [PHASE_HALTED] = TO(PHASE_DROPPING),
-    /* Until the replica is removed, a peer may still send it a state, and its store may fail. */
-    [PHASE_DROPPING] = TO(PHASE_AWAITS_SPACE) | TO(PHASE_INSTALLING) | TO(PHASE_HALTED),
+    /* Until the replica is removed, its store may still fail. */
+    [PHASE_DROPPING] = TO(PHASE_AWAITS_SPACE) | TO(PHASE_HALTED),
 };
 
 static const unsigned next_conditions[] = {

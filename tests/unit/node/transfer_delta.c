@@ -213,6 +213,17 @@ TEST(a_replica_that_is_condemned_takes_no_snapshot)
     cluster_destroy(s.c);
 }
 
+TEST(a_replica_that_is_being_dropped_takes_no_snapshot)
+{
+    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    struct group *g = node_group(node_at(&s, s.late), 0);
+    snapshot_recv_drop(g);
+    replica_enter(g, PHASE_DROPPING);
+    EVENTUALLY(s.c, cluster_logged(s.c, s.leader, err_text(ERR_BUSY)));
+    assert_null(g->recv);
+    cluster_destroy(s.c);
+}
+
 TEST(files_that_were_received_go_when_the_log_reaches_the_replica_again)
 {
     struct scene s = one_is_behind(5, LEVEL_NEWEST);
@@ -259,7 +270,8 @@ TEST(below_level_6_the_whole_image_is_sent_and_resumed)
     cluster_destroy(s.c);
 }
 
-T_MAIN(T(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks),
+T_MAIN(T(a_replica_that_is_being_dropped_takes_no_snapshot),
+       T(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks),
        T(a_transfer_converges_while_clients_write_at_half_its_rate),
        T(a_follower_that_restarts_is_not_sent_again_what_it_has),
        T(a_follower_keeps_what_it_has_after_its_leader_has_given_up),
