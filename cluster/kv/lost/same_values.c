@@ -47,7 +47,8 @@ static int search_shard(struct same_values *s, unsigned shard)
     int err = 0;
     same_values_finish(s);
     s->shard = shard;
-    s->bodies = g_hash_table_new_full(g_bytes_hash, g_bytes_equal, (GDestroyNotify)g_bytes_unref, NULL);
+    s->bodies =
+        g_hash_table_new_full(g_bytes_hash, g_bytes_equal, (GDestroyNotify)g_bytes_unref, NULL);
     layout_shard_bounds(&a, shard, TABLE_DATA, &lo);
     layout_shard_bounds(&a, shard, TABLE_HISTORY + 1, &hi);
     struct store_iter *it = ops->iter_open(s->store, NULL, lo, hi);

@@ -405,7 +405,8 @@ static void inspection_begin(struct group *g)
         .delta = r->in->defers_pages ? r->in->delta : NULL,
     };
     i->arrival = (struct arrival){.dirs = {i->own_dir, i->aside_dir, i->partial_dir},
-                                  .is_same = same_values_has, .arg = &i->same};
+                                  .is_same = same_values_has,
+                                  .arg = &i->same};
     r->installing = true;
     r->in->stores->submit(r->in->stores, &i->open);
 }

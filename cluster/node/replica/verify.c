@@ -16,9 +16,10 @@ struct verify {
     /* The job's, while a step is under way. */
     bool tables_left;
     struct buf *next_table;
-    struct digest *rows; /* reads as the scrub does; its hash is not used. NULL: only keys are listed */
+    struct digest
+        *rows; /* reads as the scrub does; its hash is not used. NULL: only keys are listed */
     struct enc next_key;
-    int result;          /* 1: all was read; 0: not yet; or an error */
+    int result; /* 1: all was read; 0: not yet; or an error */
 };
 
 static int step_tables(struct verify *v)
@@ -54,7 +55,7 @@ static void step_work(struct store_job *j)
 {
     struct verify *v = container_of(j, struct verify, job);
     v->result = v->tables_left ? step_tables(v)
- : !v->rows ? step_keys(v)
+                : !v->rows     ? step_keys(v)
                                : digest_step(v->rows, v->store, v->view, STEP_ROWS, STEP_BYTES);
 }
 
@@ -78,7 +79,8 @@ static void step_done(struct store_job *j)
         v->done(v->arg, MIN(v->result, 0));
 }
 
-static struct verify *start(struct node *n, struct store *store, struct digest *rows, verify_done_fn *done, void *arg)
+static struct verify *start(struct node *n, struct store *store, struct digest *rows,
+                            verify_done_fn *done, void *arg)
 {
     struct verify *v = g_new(struct verify, 1);
     *v = (struct verify){
@@ -101,7 +103,8 @@ struct verify *verify_create(struct node *n, struct store *store, verify_done_fn
     return start(n, store, rows, done, arg);
 }
 
-struct verify *verify_tables_create(struct node *n, struct store *store, verify_done_fn *done, void *arg)
+struct verify *verify_tables_create(struct node *n, struct store *store, verify_done_fn *done,
+                                    void *arg)
 {
     return start(n, store, NULL, done, arg);
 }

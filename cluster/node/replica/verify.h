@@ -17,7 +17,8 @@ typedef void verify_done_fn(void *arg, int err);
 
 struct verify *verify_create(struct node *n, struct store *store, verify_done_fn *done, void *arg);
 /* The same without pages and blobs, for a store that nobody writes. */
-struct verify *verify_tables_create(struct node *n, struct store *store, verify_done_fn *done, void *arg);
+struct verify *verify_tables_create(struct node *n, struct store *store, verify_done_fn *done,
+                                    void *arg);
 /* Waits for a step that is under way; `done` is not called. It must come before the store is closed.
  * NULL is fine. */
 void verify_destroy(struct verify *v);

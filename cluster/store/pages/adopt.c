@@ -10,7 +10,7 @@
 #include "cluster/store/pages/arrival.h"
 #include "cluster/store/pages/impl.h"
 
-#define INDEX_PAGES  (1u << 24) /* of one pass: 64 GiB of pages in 256 MiB of memory */
+#define INDEX_PAGES (1u << 24) /* of one pass: 64 GiB of pages in 256 MiB of memory */
 
 struct local_file {
     char *path;
@@ -18,7 +18,8 @@ struct local_file {
     uint64_t new_id; /* 0: it is not linked yet */
     uint32_t size;
     uint32_t untaken; /* live pages, at most; 0: the file is of no more use */
-    uint8_t *taken;   /* a bit for each page, since a place belongs to one map; NULL while none is set */
+    uint8_t
+        *taken; /* a bit for each page, since a place belongs to one map; NULL while none is set */
 };
 
 struct indexed_page {
@@ -158,8 +159,10 @@ static void adopt_by_map(struct adoption *ad, struct draft *d, struct arena *a)
     for (unsigned i = 0; i < pages_for(MIN(old.size, d->map.size)); i++) {
         const struct page *own = &old.pages[i];
         struct page *page = &d->map.pages[i];
-        if (is_homeless(ad->arrival->store, page) && !own->is_bad && own->checksum == page->checksum)
-            take_place(ad, g_hash_table_lookup(ad->of_old, &own->place.file), own->place.page, page);
+        if (is_homeless(ad->arrival->store, page) && !own->is_bad &&
+            own->checksum == page->checksum)
+            take_place(ad, g_hash_table_lookup(ad->of_old, &own->place.file), own->place.page,
+                       page);
     }
 }
 
@@ -282,7 +285,8 @@ static int adopt_all(struct adoption *ad)
         err = run_pass(ad);
     while (err == 0 && ad->scanned < ad->files->len && misses_any(a->store)) {
         g_array_set_size(ad->index, 0);
-        for (; err == 0 && ad->scanned < ad->files->len && ad->index->len < INDEX_PAGES; ad->scanned++)
+        for (; err == 0 && ad->scanned < ad->files->len && ad->index->len < INDEX_PAGES;
+             ad->scanned++)
             err = index_file(ad, ad->files->pdata[ad->scanned]);
         g_array_sort(ad->index, by_checksum); /* stable, so runs of equal pages stay runs */
         if (err == 0 && ad->index->len > 0)

@@ -59,7 +59,7 @@ struct page_file {
     /* file_check.h. A short file had only `on_disk` pages when it was last listed. */
     bool is_suspect, is_short, is_counted; /* the last: in file_check.n_short */
     uint32_t on_disk;
-    bool is_adopted; /* by pages_adopt, since the opening */
+    bool is_adopted;           /* by pages_adopt, since the opening */
     GList link;                /* in pages.in_order */
     struct store_file *reader; /* NULL: it has no descriptor */
     unsigned n_reading;

@@ -80,7 +80,8 @@ int pages_repair(struct pages *p, const struct value_copy *copy)
 static bool read_old_place(struct pages *p, const struct page *page, uint8_t *to)
 {
     struct store_files *fs = p->config.files;
-    if (file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 && page_checksum(to) == page->checksum)
+    if (file_read(p, page->place, 1, to, FILE_READ_DISK) == 0 &&
+        page_checksum(to) == page->checksum)
         return true;
     g_autofree char *path = file_path(p->config.dir, page->place.file);
     return fs->read(fs, path, to, PAGE_BYTES, (uint64_t)page->place.page * PAGE_BYTES) == 0 &&

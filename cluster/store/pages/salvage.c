@@ -175,7 +175,8 @@ static void search_maps(struct search *s)
     s->has_seen_live = true;
     while (goes_on(s) &&
            pages_find_damage(s->arrival->store, arena_key_after(s->arena, v.key), s->arena, &v)) {
-        if (page_set_count(&v.pages) == 0 || (s->prefix.n > 0 && bytes_has_prefix(v.key, s->prefix)))
+        if (page_set_count(&v.pages) == 0 ||
+            (s->prefix.n > 0 && bytes_has_prefix(v.key, s->prefix)))
             continue;
         s->prefix = bytes_of(v.key.p, KIN_PREFIX);
         if (own_rows(s->arrival->old, s->prefix, search_row, s) < 0)
@@ -211,7 +212,8 @@ static bool is_searched(const struct search *s, const char *dir, const struct li
 {
     struct pages *old = s->arrival->old;
     uint64_t id;
-    if (!s->has_seen_live || strcmp(dir, old->config.dir) != 0 || !file_name_parse(listed->name, &id))
+    if (!s->has_seen_live || strcmp(dir, old->config.dir) != 0 ||
+        !file_name_parse(listed->name, &id))
         return false;
     pthread_mutex_lock(&old->lock);
     const struct page_file *f = file_find(old, id);

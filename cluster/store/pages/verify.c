@@ -106,7 +106,8 @@ static int verify_page_files(struct arrival *a, const GArray *files, const GArra
         const uint64_t id = g_array_index(used, struct page_place, i).file;
         const struct listed_file *f = file_in_list(files, id);
         if (!file_find(a->store, id)->is_adopted)
-            err = verify_file(a->store, f && is_shared(old_files, f) ? a->old : NULL, id, &a->cancel);
+            err =
+                verify_file(a->store, f && is_shared(old_files, f) ? a->old : NULL, id, &a->cancel);
     }
     return err;
 }
@@ -147,7 +148,8 @@ bool pages_lack_plain_value(const struct arrival *arrival)
 {
     CLEANUP(arena_finish) struct arena keys = {0};
     struct damaged_value v = {0};
-    while (arrival->old && pages_find_damage(arrival->store, arena_key_after(&keys, v.key), &keys, &v)) {
+    while (arrival->old &&
+           pages_find_damage(arrival->store, arena_key_after(&keys, v.key), &keys, &v)) {
         CLEANUP(arena_finish) struct arena a = {0};
         const struct reading r = {.pages = arrival->old, .arena = &a};
         struct bytes unused;

@@ -356,7 +356,8 @@ int delta_ask_deferred(struct delta_writer *w, const GArray *wanted)
     plan->size = plan->list_size;
     plan->reused = 0;
     for (guint i = 0, at; i < wanted->len; i++) {
-        if (!file_list_find(w->files, file_list_at(wanted, i)->name, &at) || !has_bit(w->deferred, at))
+        if (!file_list_find(w->files, file_list_at(wanted, i)->name, &at) ||
+            !has_bit(w->deferred, at))
             continue;
         move_bit(w->deferred, w->needed, at);
         plan->size += file_list_at(w->files, at)->size;
@@ -384,7 +385,8 @@ int delta_finish(struct delta_writer *w)
         const struct listed_file *listed = file_list_at(w->files, i);
         if (!is_expected(w, i))
             continue;
-        if (!file_list_find(written, listed->name, &at) || file_list_at(written, at)->size != listed->size)
+        if (!file_list_find(written, listed->name, &at) ||
+            file_list_at(written, at)->size != listed->size)
             return -ERR_CORRUPT;
         file_list_at(written, at)->id = listed->id;
         file_list_at(written, at)->source = w->sender;

@@ -163,8 +163,8 @@ uint32_t delta_chunk_crc(const struct delta_chunk *c, const void *p)
 }
 
 /* Each page has a checksum, so the receiver finds those that were unreadable, and repairs them. */
-static int read_around_damage(struct store_files *fs, const char *path,
-                               const struct delta_chunk *c, uint8_t *p)
+static int read_around_damage(struct store_files *fs, const char *path, const struct delta_chunk *c,
+                              uint8_t *p)
 {
     for (size_t at = 0, n; at < c->n; at += n) {
         n = MIN(c->n - at, PAGE_BYTES - (c->offset + at) % PAGE_BYTES);

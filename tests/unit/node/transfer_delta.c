@@ -177,7 +177,8 @@ TEST(a_damaged_store_keeps_its_pages_and_no_other_file)
     cluster_start(s.c, s.late);
     EVENTUALLY(s.c, cluster_logged(s.c, s.late, "repaired gid=0"));
     assert_true(received(&s) < STATE / 8);
-    assert_true(cluster_logged(s.c, s.late, arena_printf(&s.c->arena, "pages-kept gid=0 bytes=%u", (unsigned)STATE)));
+    assert_true(cluster_logged(
+        s.c, s.late, arena_printf(&s.c->arena, "pages-kept gid=0 bytes=%u", (unsigned)STATE)));
     cluster_destroy(s.c);
 }
 
@@ -277,7 +278,8 @@ T_MAIN(T(a_replica_that_is_being_dropped_takes_no_snapshot),
        T(a_follower_keeps_what_it_has_after_its_leader_has_given_up),
        T(a_leader_that_restarts_gets_the_leadership_back_and_goes_on),
        T(a_new_leader_sends_its_own_files_if_the_former_one_stays_away),
-       T(a_leader_is_not_moved_for_balance_while_it_sends), T(a_damaged_store_keeps_its_pages_and_no_other_file),
+       T(a_leader_is_not_moved_for_balance_while_it_sends),
+       T(a_damaged_store_keeps_its_pages_and_no_other_file),
        T(a_replica_that_is_condemned_takes_no_snapshot),
        T(files_that_were_received_go_when_the_log_reaches_the_replica_again),
        T(files_that_were_received_go_when_the_disk_fills_up),

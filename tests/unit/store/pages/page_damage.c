@@ -524,9 +524,11 @@ TEST(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that
     put_value(f, 0, BLOCK); /* draws the same bytes */
     set_plain_readable(f, 0, false);
     write_at(f, 0, 10, 10);
-    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages, .is_same = vouch, .arg = &(bool){false}}));
+    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages, .is_same = vouch,
+                                        .arg = &(bool){false}}));
     assert_int_equal(page_error(f, 0, BAD), STORE_DAMAGED);
-    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages, .is_same = vouch, .arg = &(bool){true}}));
+    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages, .is_same = vouch,
+                                        .arg = &(bool){true}}));
     assert_int_equal(counts(f).damaged, 0);
     assert_shows(f->store, NULL, 0, f->expected[0]);
 }
@@ -639,18 +641,19 @@ TEST(a_page_that_is_known_to_be_bad_is_not_adopted)
     arrived->ops->close(arrived);
 }
 
-T_MAIN(T(a_checkpoint_goes_without_an_absent_file_and_its_receiver_lists_the_pages),
-       T(a_store_that_has_arrived_finds_a_page_in_the_old_ones_garbage),
-       T(a_bad_page_takes_an_old_copy_that_has_only_some_of_its_writes),
-       T(pages_that_the_old_maps_name_are_adopted_without_a_read),
-       T(without_old_maps_equal_pages_are_adopted_in_different_places),
-       T(a_page_that_is_known_to_be_bad_is_not_adopted),
-       T(a_file_that_is_absent_at_the_opening_costs_only_its_pages),
-       T(a_file_that_is_put_back_gives_its_pages_again),
-       T(a_file_that_is_removed_while_it_has_a_descriptor_loses_nothing),
-       T(one_bad_page_has_the_rest_of_its_file_checked),
-       T(a_lack_of_descriptors_fails_reads_and_edits_but_makes_no_page_bad),
-       
+T_MAIN(
+    T(a_checkpoint_goes_without_an_absent_file_and_its_receiver_lists_the_pages),
+    T(a_store_that_has_arrived_finds_a_page_in_the_old_ones_garbage),
+    T(a_bad_page_takes_an_old_copy_that_has_only_some_of_its_writes),
+    T(pages_that_the_old_maps_name_are_adopted_without_a_read),
+    T(without_old_maps_equal_pages_are_adopted_in_different_places),
+    T(a_page_that_is_known_to_be_bad_is_not_adopted),
+    T(a_file_that_is_absent_at_the_opening_costs_only_its_pages),
+    T(a_file_that_is_put_back_gives_its_pages_again),
+    T(a_file_that_is_removed_while_it_has_a_descriptor_loses_nothing),
+    T(one_bad_page_has_the_rest_of_its_file_checked),
+    T(a_lack_of_descriptors_fails_reads_and_edits_but_makes_no_page_bad),
+
     T(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad),
     T(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that_is_vouched_for),
     T(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired),

@@ -306,7 +306,8 @@ static void remove_checkpoint(struct world *w, struct held *h)
     if (!h->checkpoint)
         return;
     T_OK(store_mem_open(w->f->disk, h->checkpoint, &s));
-    const bool is_verified = below(w, 2) && check_write(w, pages_verify(&(struct arrival){s->pages, NULL}));
+    const bool is_verified =
+        below(w, 2) && check_write(w, pages_verify(&(struct arrival){s->pages, NULL}));
     const uint64_t found = pages_count_damage(s->pages).found;
     for (unsigned k = 0; k < EDITABLE; k++)
         if (!h->state.values[k].is_plain)

@@ -261,7 +261,8 @@ TEST(a_store_that_reuses_a_blob_file_keeps_a_value_that_the_old_one_has_repaired
     T_OK(pages_repair(f->store->pages, &copy));
     assert_shows(f->store, NULL, 0, f->expected[0]);
     CLEANUP(fixture_destroy) struct fixture *arrived = fixture_create_rocks(dir, false);
-    T_OK(pages_verify(&(struct arrival){arrived->store->pages, f->store->pages, .is_same = vouch, .arg = NULL}));
+    T_OK(pages_verify(
+        &(struct arrival){arrived->store->pages, f->store->pages, .is_same = vouch, .arg = NULL}));
     assert_shows(arrived->store, NULL, 0, f->expected[0]);
 }
 
