@@ -23,7 +23,7 @@ expect_refusal() { # REMEDY COMMAND...
     same $? 1 "the exit status"
     grep -q "$remedy" said && ! grep -E 'damaged|input/output|backup' said || fail "$(cat said)"
 }
-for file in $store $store/FORMAT "$store"/MANIFEST-* "$store"/*.sst "$store"/*.pages cluster/n1/wal/*; do
+for file in cluster/n1/wal/* $store $store/FORMAT "$store"/MANIFEST-* "$store"/*.sst "$store"/*.pages; do
     chmod u-r "$file" || fail "chmod"
     # shellcheck disable=SC2086
     expect_refusal 'permission denied.*chown' $unprivileged
