@@ -6,6 +6,8 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/damaged_inputs.h"
 
+#define WHOLE_VALUE_PAGES 8
+
 /* One that has been deleted or truncated here soon is at the asker, too. */
 static bool is_lacking(int err)
 {
@@ -21,6 +23,10 @@ static int read_pages(struct group *g, const struct msg_page_ask *m, struct byte
     struct page_set *have = arena_zalloc(a, sizeof(*have));
     uint8_t *to = arena_zalloc(a, (size_t)page_set_count(wanted) * PAGE_BYTES);
     int result = 0;
+    /* Many pages are read at once. Only if one of the value's is bad are they read one by one. */
+    if (input.n == 0 && page_set_count(wanted) >= WHOLE_VALUE_PAGES &&
+        kv_try_row(g->kv, cold_read_prefetch(g), m->key, NULL, a, &input) == STORE_MISS)
+        return STORE_MISS;
     for (unsigned i = 0; i < VALUE_PAGES_MAX; i++) {
         const struct store_part part = {i * PAGE_BYTES, PAGE_BYTES};
         struct bytes page = store_part_of(input, part);

@@ -13,6 +13,9 @@
 
 #define REPAIRS_MAX  16 /* at a time */
 #define ASK_AGAIN_MS 20 /* doubles */
+/* With a backlog, one member is asked first, and has this long. Asking all would have each of them send
+ * everything, and the slowest would fall ever further behind. */
+#define ASK_FIRST_MS 1000
 /* Lost values are tried again after the first time, which doubles up to the second. */
 #define RETRY_MS     5000
 #define RETRY_MAX_MS 300000
@@ -36,6 +39,7 @@ struct repair {
     uint64_t ticket;
     raft_index index;       /* applied when it began */
     uint64_t began, ask_at; /* ticks */
+    raft_id first;          /* the only member that was asked so far; else RAFT_NONE */
     GArray *answered;       /* raft_id */
     GQueue copies;          /* struct copy, not used yet */
 
@@ -53,6 +57,7 @@ struct page_repair {
     GPtrArray *repairs;
     struct enc cursor; /* the pass goes on at this key */
     bool is_passing;
+    raft_id source;    /* the member that has last been the quickest with a copy; or RAFT_NONE */
     bool retries_lost; /* in this pass */
     /* About any lost value; about those that were asked for since this pass began. */
     struct silence silence, pass_silence;
@@ -88,12 +93,22 @@ static bool has_answered(const struct repair *r, raft_id id)
     return false;
 }
 
+static raft_id first_to_ask(const struct group *g)
+{
+    const struct page_repair *all = g->page_repair;
+    const struct peer *p = peer_find(g->node, all->source);
+    return all->counted.damaged - all->counted.lost > REPAIRS_MAX && p && p->link ? p->id
+                                                                                  : RAFT_NONE;
+}
+
 static struct silence ask_members(struct repair *r)
 {
     struct node *n = r->group->node;
     const struct msg_page_ask m = {r->group->gid, r->ticket, r->index, r->value.key,
                                    bytes_of(&r->value.pages, sizeof(r->value.pages))};
-    const bool is_due = n->now >= r->ask_at;
+    const bool is_due = n->now >= r->ask_at || has_answered(r, r->first);
+    if (is_due)
+        r->first = r->ask_at == 0 ? first_to_ask(r->group) : RAFT_NONE;
     struct silence s = {0};
     raft_id ids[RAFT_MEMBERS_MAX];
     for (unsigned i = 0, count = other_members(r->group, ids); i < count; i++) {
@@ -107,12 +122,13 @@ static struct silence ask_members(struct repair *r)
         } else if (p) {
             s.is_awaited |=
                 n->now - (p->link ? r->began : MIN(p->missed_at, r->began)) < TICKS(PAGE_WAIT_MS);
-            if (p->link && is_due)
+            if (p->link && is_due && (r->first == RAFT_NONE || r->first == p->id))
                 CONN_ANSWER(n, p->link->token, page_ask, 0, &m);
         }
     }
     if (is_due)
-        r->ask_at = n->now + MAX(TICKS(ASK_AGAIN_MS), n->now - r->began);
+        r->ask_at = n->now + MAX(TICKS(r->first == RAFT_NONE ? ASK_AGAIN_MS : ASK_FIRST_MS),
+                                 n->now - r->began);
     return s;
 }
 
@@ -420,6 +436,8 @@ int serve_page_copy(struct conn *c, uint64_t id, struct bytes body)
         struct repair *r = g->page_repair->repairs->pdata[i];
         if (r->ticket != m.ticket || m.index < r->index || has_answered(r, c->peer->id))
             continue;
+        if (r->answered->len == 0)
+            g->page_repair->source = m.bytes.n > 0 ? c->peer->id : RAFT_NONE;
         g_array_append_val(r->answered, c->peer->id);
         struct copy *copy = g_new(struct copy, 1);
         *copy = (struct copy){m.index, *(const struct page_set *)m.pages.p,
