@@ -365,6 +365,7 @@ static void consider_own_pages(struct group *g, struct incoming *in)
 {
     if (g->store && pages_count_damage(g->store->pages).damaged >= DAMAGED_VALUES_MAX / 2)
         return;
+    wal_end_side_file(g->node->wal, g->gid); /* or the new store would link it under two names */
     struct page_search *s = g_new(struct page_search, 1);
     *s = (struct page_search){{.work = page_search_work, .done = page_search_done},
                               in, g_strdup(g->dir), damage_aside_dir(g)};

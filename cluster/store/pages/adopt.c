@@ -110,14 +110,18 @@ static bool is_free(const struct local_file *f, uint32_t page)
 }
 
 /* With write_lock. What cannot be linked comes from the sender. */
+static bool ensure_linked(struct pages *p, struct local_file *f)
+{
+    if (f->untaken > 0 && f->new_id == 0 && link_file(p, f) < 0)
+        f->untaken = 0;
+    return f->untaken > 0;
+}
+
+/* With write_lock. */
 static void take_place(struct adoption *ad, struct local_file *f, uint32_t at, struct page *page)
 {
-    if (!f || !is_free(f, at))
+    if (!f || !is_free(f, at) || !ensure_linked(ad->arrival->store, f))
         return;
-    if (f->new_id == 0 && link_file(ad->arrival->store, f) < 0) {
-        f->untaken = 0;
-        return;
-    }
     if (!f->taken)
         f->taken = g_malloc0(f->size / 8 + 1);
     f->taken[at / 8] |= (uint8_t)(1u << (at % 8));
@@ -254,13 +258,18 @@ static int index_page(void *adoption, uint32_t page, const uint8_t *contents)
     return 0;
 }
 
-/* Zeros at the end of a file of the log may be room that the log is yet to write to. */
-static int index_file(struct adoption *ad, const struct local_file *f)
+/* The link comes first: without it the old store could punch a dead page that is in the index. Zeros at
+ * the end of a file of the log may be room that the log is yet to write to. */
+static int index_file(struct adoption *ad, struct local_file *f)
 {
+    struct pages *p = ad->arrival->store;
     static const uint8_t zeros[PAGE_BYTES];
     const uint64_t of_zeros = page_checksum(zeros);
     const guint first = ad->index->len;
-    int err = f->untaken > 0 ? scan_file(ad->arrival, f->path, f->size, index_page, ad) : 0;
+    pthread_mutex_lock(&p->write_lock);
+    const bool is_usable = ensure_linked(p, f);
+    pthread_mutex_unlock(&p->write_lock);
+    int err = is_usable ? scan_file(ad->arrival, f->path, f->size, index_page, ad) : 0;
     guint end = ad->index->len;
     while (f->id & FOREIGN_FILE_BIT && end > first &&
            g_array_index(ad->index, struct indexed_page, end - 1).checksum == of_zeros)

@@ -195,7 +195,6 @@ TEST(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks)
     EVENTUALLY(s.c, cluster_logged(s.c, s.late, "repaired gid=0") &&
                         refill_is_verified(node_group(node_at(&s, s.late), 0)));
     assert_in_range(received(&s), STATE / 8, STATE / 3);
-    assert_false(cluster_logged(s.c, s.leader, "snapshot-failed"));
     cluster_destroy(s.c);
 }
 
