@@ -476,9 +476,10 @@ TEST(a_damaged_store_makes_room_for_the_state_that_replaces_it)
     struct cluster *c = busy(&k, &me);
     unsigned late = a_follower(c);
     spoilt = &c->nodes[late - 1];
-    write_many(c, k, me, 250);
+    write_many(c, k, me, 20);
     cluster_run(c, HOUSE_TICKS);
     cluster_kill(c, late);
+    write_many(c, k, client_open_session(k), 250); /* pages that it has would need no room */
     T_OK(spoilt->stores->replace(spoilt->stores, t_path(spoilt->dir, "groups/0"),
                                  t_path(spoilt->dir, "groups/0.damaged")));
     cluster_cut_off(c, late, true);
