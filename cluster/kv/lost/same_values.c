@@ -78,5 +78,6 @@ int same_values_has(void *same_values, struct bytes key, size_t size)
 
 void same_values_finish(struct same_values *s)
 {
-    g_clear_pointer(&s->bodies, g_hash_table_unref);
+    if (s->bodies)
+        g_hash_table_unref(TAKE(s->bodies));
 }

@@ -262,6 +262,7 @@ static void inspection_end(struct inspection *i, int err)
 static void find_own_store(struct inspection *i)
 {
     struct group *g = i->group;
+    ASSERT(i->store);
     i->arrival.store = i->store->pages;
     i->arrival.old = g->store ? g->store->pages : NULL;
     i->same.store = i->store;

@@ -62,7 +62,8 @@ bool pages_check_is_due(struct pages *p)
 void file_check_finish(struct pages *p)
 {
     g_queue_clear_full(&p->check.suspects, g_free);
-    g_clear_pointer(&p->check.keys, g_array_unref);
+    if (p->check.keys)
+        g_array_unref(p->check.keys);
 }
 
 /* --- listing ---------------------------------------------------------------------------------- */
@@ -172,7 +173,7 @@ static int begin_file(struct pages *p, struct errmsg *note)
 static void end_file(struct pages *p)
 {
     struct file_check *c = &p->check;
-    g_clear_pointer(&c->keys, g_array_unref);
+    g_array_unref(TAKE(c->keys));
     pthread_mutex_lock(&p->lock);
     g_free(g_queue_pop_head(&c->suspects));
     struct page_file *f = file_find(p, c->end.file);

@@ -191,7 +191,7 @@ int scan_file(const struct arrival *a, const char *path, uint32_t n, scan_fn *ea
     int err = fs->open(fs, path, &f);
     if (err < 0)
         return only_lack(err);
-    g_autofree uint8_t *run = g_malloc((size_t)SCAN_PAGES * PAGE_BYTES);
+    uint8_t *run = g_malloc((size_t)SCAN_PAGES * PAGE_BYTES);
     bool has_run = false;
     for (uint32_t i = 0; err == 0 && i < n; i++) {
         const uint64_t at = (uint64_t)i * PAGE_BYTES;
@@ -203,6 +203,7 @@ int scan_file(const struct arrival *a, const char *path, uint32_t n, scan_fn *ea
         err = has_run ? 0 : fs->read_at(f, page, PAGE_BYTES, at, FILE_READ_ANY);
         err = a->cancel ? -ERR_CANCELED : err < 0 ? only_lack(err) : each(arg, i, page);
     }
+    g_free(run);
     fs->close(f);
     return err;
 }
