@@ -241,6 +241,7 @@ bool pool_is_stalled(const struct client_call *call); /* its connection, see tcp
 /* Of any node: new connections go through `via` (0: directly), and the present ones take no more calls.
  * With `broken` their calls fail at once. */
 void pool_reroute(struct client *c, struct client_node *n, uint32_t via, bool broken);
+void pool_expire(struct client *c); /* closes connections that have been parked for too long */
 void pool_finish(struct client *c);
 int pool_find(struct client *c, uint32_t id); /* index or -1 */
 

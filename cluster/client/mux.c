@@ -407,16 +407,14 @@ int mux_recv(struct ticket *t, uint64_t deadline_ns, struct client_cancel *cance
 
 int mux_create(struct wire *wire, struct mux **ret)
 {
+    int kick = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (kick < 0)
+        return err_from_errno(errno);
     struct mux *m = g_new0(struct mux, 1);
 
     m->wire = wire;
+    m->kick = kick;
     pthread_mutex_init(&m->lock, NULL);
-    m->kick = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (m->kick < 0) {
-        int r = err_from_errno(errno);
-        mux_destroy(m);
-        return r;
-    }
     *ret = m;
     return 0;
 }
@@ -427,8 +425,7 @@ void mux_destroy(struct mux *m)
         return;
     ASSERT(!m->first);
     wire_close(m->wire);
-    if (m->kick >= 0)
-        (void)close(m->kick);
+    (void)close(m->kick);
     queue_finish(&m->out);
     queue_finish(&m->spare);
     pthread_mutex_destroy(&m->lock);

@@ -40,7 +40,7 @@ struct ticket {
     uint32_t events;  /* such a word, for a thread without a cancel */
 };
 
-/* Takes the wire, also on failure. -ERR_... when out of descriptors. */
+/* Takes the wire, unless it fails. -ERR_... when out of descriptors. */
 NODISCARD int mux_create(struct wire *wire, struct mux **ret);
 void mux_destroy(struct mux *m);
 /* The peer has ended the connection. Asks the kernel. */

@@ -193,27 +193,53 @@ static struct conn *park(struct client_node *n, struct conn *x)
     return n->parked.length > IDLE_WIRES_MAX ? g_queue_pop_tail_link(&n->parked)->data : NULL;
 }
 
-/* One that can stand in for this dial, or NULL. Closes those that are not worth waiting for. */
-static struct conn *unpark(struct client *c, struct client_node *n, const struct wire_dial *dial)
+/* Closes the parked connections that are not worth waiting for. */
+static void expire_parked(struct client *c, struct client_node *n)
 {
     GQueue dead = G_QUEUE_INIT;
-    struct conn *found = NULL;
 
     pthread_mutex_lock(&c->lock);
     for (GList *l = n->parked.head, *next; l; l = next) {
-        struct conn *x = l->data;
+        const struct conn *x = l->data;
         next = l->next;
         if (ms_since(x->silent_ns) > SLOW_DEADLINE_MAX_MS || tcp_is_retrying(x->fd)) {
             g_queue_unlink(&n->parked, l);
             g_queue_push_tail_link(&dead, l);
-        } else if (!found && x->address == dial->address &&
-                   x->anywhere == (dial->purpose == HELLO_READ_ANYWHERE)) {
-            g_queue_unlink(&n->parked, l);
-            found = x;
         }
     }
     pthread_mutex_unlock(&c->lock);
     close_all(c, n, &dead);
+}
+
+void pool_expire(struct client *c)
+{
+    for (unsigned i = 0; i < client_known(c); i++)
+        expire_parked(c, &c->nodes[i]);
+}
+
+/* Late answers of another kind may be megabytes, behind which a keepalive must not wait. */
+static bool suits(const struct conn *x, enum call_kind kind)
+{
+    return x->kind == kind || x->n_lost == 0;
+}
+
+/* One that can stand in for this dial, or NULL. */
+static struct conn *unpark(struct client *c, struct client_node *n, const struct wire_dial *dial,
+                           enum call_kind kind)
+{
+    struct conn *found = NULL;
+
+    expire_parked(c, n);
+    pthread_mutex_lock(&c->lock);
+    for (GList *l = n->parked.head; l && !found; l = l->next) {
+        struct conn *x = l->data;
+        if (x->address == dial->address && suits(x, kind) &&
+            x->anywhere == (dial->purpose == HELLO_READ_ANYWHERE))
+            found = x;
+    }
+    if (found)
+        g_queue_unlink(&n->parked, &found->link);
+    pthread_mutex_unlock(&c->lock);
     return found;
 }
 
@@ -248,7 +274,10 @@ static int await_node(struct client *c, struct conn *x, struct wire_dial *dial,
     if (r < 0)
         return r;
     __atomic_fetch_add(&c->stats.reconnects, 1, __ATOMIC_RELAXED);
-    return mux_create(TAKE(x->dialing), &x->mux);
+    r = mux_create(x->dialing, &x->mux);
+    if (r == 0)
+        x->dialing = NULL;
+    return r;
 }
 
 /* The same, but notices a machine that is gone as soon as a connect would. */
@@ -263,8 +292,7 @@ static int resume(struct client *c, struct conn *x, struct wire_dial *dial, uint
         r = await_node(c, x, dial, until_ns, cancel, msg);
         dial->broken = r == -ERR_TIMEOUT && tcp_is_retrying(x->fd);
     } while (r == -ERR_TIMEOUT && !dial->broken && !deadline_over(deadline_ns));
-    if (x->mux || x->dialing)
-        tcp_watch(x->fd, false);
+    tcp_watch(x->fd, false);
     return r;
 }
 
@@ -366,7 +394,7 @@ static int resume_or_dial(struct client *c, struct client_call *call, struct wir
                           struct errmsg *msg)
 {
     struct client_node *n = &c->nodes[call->node];
-    struct conn *x = unpark(c, n, dial);
+    struct conn *x = unpark(c, n, dial, call->kind);
     struct errmsg why = {0};
     int r = x ? resume(c, x, dial, deadline_ns, cancel, &why) : -ERR_CLOSED;
 

@@ -100,6 +100,7 @@ static void *keeper_main(void *arg)
             due = deadline_in(heard ? SESSION_KEEPALIVE_MS : BACKOFF_MAX_MS);
             if (heard && session)
                 release_quiet(c);
+            pool_expire(c);
         }
         pthread_mutex_lock(&c->lock);
     }

@@ -75,11 +75,23 @@ TEST(late_replies_reach_no_other_call_and_use_up_no_connection)
     for (unsigned i = 0; i < 2 * MUX_CALLS_MAX; i++) {
         struct client_call *call = brief_call();
         call->attempt_ms = ATTEMPT_MS;
+        call->kind = CALL_SMALL;
         call_send(x.client, call, 0, NULL);
         call_destroy(call);
         T_OK(get_key(x.client, 0, NULL));
     }
     assert_int_equal(fake_accepted(x.fake, 1), 1);
+}
+
+TEST(a_small_call_does_not_wait_behind_the_late_reply_to_a_large_one)
+{
+    connect_to(fake_create(1));
+    struct client_call *call = brief_call();
+    call->attempt_ms = ATTEMPT_MS;
+    call_send(x.client, call, 0, NULL);
+    call_destroy(call);
+    T_OK(get_key(x.client, 0, NULL));
+    assert_int_equal(fake_accepted(x.fake, 1), 2);
 }
 
 TEST(a_write_that_is_repeated_on_its_connection_is_executed_once)
@@ -131,6 +143,7 @@ T_MAIN(S(a_handshake_that_times_out_is_continued_by_the_next_call),
        S(a_silent_connection_gets_one_ping_and_no_more_requests),
        S(a_parked_connection_of_a_restarted_node_is_replaced),
        S(late_replies_reach_no_other_call_and_use_up_no_connection),
+       S(a_small_call_does_not_wait_behind_the_late_reply_to_a_large_one),
        S(a_write_that_is_repeated_on_its_connection_is_executed_once),
        S(each_attempt_waits_twice_as_long_as_the_one_before),
        S(quick_replies_shorten_the_deadline_again),
