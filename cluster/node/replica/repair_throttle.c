@@ -3,6 +3,7 @@
 #include "cluster/node/replica/readiness.h"
 
 #define LOSING_SECONDS 5  /* after which writers are slowed */
+#define CALM_SECONDS   10 /* without a refused write, after which they are no longer slowed */
 #define DOWN_SECONDS   30 /* end a repair; a member is also silent while it installs a state */
 #define RATE_LEAST     KIB(512) /* a second: half of the lowest snapshot-rate */
 #define SMALL_BYTES    KIB(16)
@@ -10,7 +11,8 @@
 struct repair_throttle {
     struct member_readiness member; /* a second ago; node 0: there is no repair */
     uint64_t applied;               /* group.bytes_applied at that time */
-    unsigned losing, down;          /* seconds */
+    unsigned losing, calm, down;    /* seconds */
+    bool advances;                  /* in the last second */
     int64_t tick_bytes;             /* that may be logged; 0: no limit */
     /* Bytes. Small writes do not wait behind large ones, but may take only half of the credit. */
     int64_t credit, small_credit;
@@ -49,8 +51,11 @@ static void judge_second(struct group *g, uint64_t received, uint64_t logged)
 {
     struct repair_throttle *t = g->repair_throttle;
     t->tick_bytes = 0;
-    if (received < RATE_LEAST) /* slower writers would not help */
+    t->advances = received >= RATE_LEAST;
+    if (!t->advances) /* slower writers would not help */
         return;
+    if (t->losing == LOSING_SECONDS && ++t->calm > CALM_SECONDS)
+        t->losing = t->calm = 0;
     if (t->losing == LOSING_SECONDS)
         t->tick_bytes = (int64_t)(MAX(received / 2, RATE_LEAST) / HOUSE_TICKS);
     else if (logged < received - received / 4)
@@ -94,6 +99,11 @@ static void repair_throttle_tick(struct group *g)
     t->credit = MIN(t->credit + t->tick_bytes, most);
 }
 
+bool repair_throttle_sees_progress(const struct group *g)
+{
+    return g->repair_throttle->advances;
+}
+
 bool repair_throttle_is_for(const struct group *g, raft_id id)
 {
     return g->repair_throttle->member.node == id && g->repair_throttle->losing == LOSING_SECONDS;
@@ -104,8 +114,10 @@ bool repair_throttle_admits(const struct group *g, uint64_t bytes)
     struct repair_throttle *t = g->repair_throttle;
     if (t->tick_bytes == 0)
         return true;
-    if ((bytes < SMALL_BYTES ? t->small_credit : t->credit) <= 0)
+    if ((bytes < SMALL_BYTES ? t->small_credit : t->credit) <= 0) {
+        t->calm = 0;
         return false;
+    }
     if (bytes < SMALL_BYTES)
         t->small_credit -= (int64_t)bytes;
     t->credit -= (int64_t)bytes;

@@ -5,7 +5,8 @@
  * A repair lasts from the start of a member's state transfer until that member is ready (readiness.h).
  * Each second the leader compares what the member has received with what the group has logged. After
  * some seconds without a gain, the group may log only half of what the member receives. Further writes
- * are BUSY, large ones first. Nobody waits for a member that receives nothing, or that only lags.
+ * are BUSY, large ones first, until the writers have stayed below that for a while. Nobody waits for a
+ * member that receives nothing, or that only lags.
  */
 #pragma once
 
@@ -13,6 +14,8 @@
 
 extern const struct replica_part repair_throttle_part;
 
+/* Is a member being repaired, and has it received data in the last second? */
+bool repair_throttle_sees_progress(const struct group *g);
 /* Are writers slowed for this member? */
 bool repair_throttle_is_for(const struct group *g, raft_id id);
 /* May the leader log a write of so many bytes now? If so, they are counted. */

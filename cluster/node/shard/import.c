@@ -16,6 +16,8 @@
 #define IMPORTS_TOLD 16 /* what GROUP_STATUS has room for */
 #define STEP_MS      5000
 #define AGAIN_MS     500
+/* After so long without a pull, the old owner no longer slows the shard's writers (write_throttle.h). */
+#define CLOSE_AGAIN_MS 700
 /* Transactions over several groups wait while a shard is closed. So it is closed for so long at
  * most, even if a prepared transaction still holds up the freeze; then it is open for OPEN_MS. */
 #define CLOSED_MS 1000
@@ -410,7 +412,7 @@ static void import_try_again(struct import *k, int err)
     if (err == -ERR_BUSY && k->step == STEP_DELETE)
         pace_step_end(n, &k->deletes, &k->deleting, import_copy_share(&k->copy));
     if (err == -ERR_BUSY && k->step == STEP_CLOSE) { /* it goes on copying meanwhile */
-        k->again_at = n->now + TICKS(AGAIN_MS);
+        k->again_at = n->now + TICKS(CLOSE_AGAIN_MS);
         k->step = STEP_PULL;
         copy_again(k);
         import_copy_end_turn(&k->copy);

@@ -2,8 +2,10 @@
 #include "cluster/node/shard/import_copy.h"
 #include "cluster/base/level.h"
 #include "cluster/node/link/ask.h"
+#include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/route.h"
+#include "cluster/node/replica/repair_throttle.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/upkeep.h"
 
@@ -128,6 +130,14 @@ static int stage(struct piece *p, const struct msg_shard_piece *got)
     return 0;
 }
 
+/* A voter that has fallen behind would stay so at the majority's speed. But a shard that is about to be
+ * handed over must outrun its writers. */
+static bool waits_for(const struct import_copy *c, const struct raft_progress_view *member)
+{
+    return member->caught_up || (member->voter && !c->catches_up && !c->is_frozen &&
+                                 peer_silent_ms(c->group->node, member) < FOLLOWER_MS);
+}
+
 static bool is_replicated(const struct piece *p)
 {
     const struct group *g = p->copy->group;
@@ -136,7 +146,7 @@ static bool is_replicated(const struct piece *p)
         return false;
     const unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
     for (unsigned i = 0; i < count; i++)
-        if (view[i].caught_up && view[i].match < p->index)
+        if (view[i].match < p->index && waits_for(p->copy, &view[i]))
             return g->node->now >= p->logged_at + TICKS(FOLLOWER_MS);
     return true;
 }
@@ -251,6 +261,10 @@ static bool admit(struct import_copy *c, uint64_t bytes)
         return false;
     if (!c->is_amid)
         return true;
+    if (!c->catches_up && repair_throttle_sees_progress(c->group)) { /* the repair comes first */
+        import_copy_end_turn(c);
+        return false;
+    }
     if (n->importing && n->importing != c)
         return false;
     n->importing = c;

@@ -2,8 +2,8 @@
 /*
  * import_copy.h - copies the pages of an incoming shard, or one pass over it (kv/shard/export.h).
  *
- * Several pieces are pulled, and several are committed, at once. A piece is in flight until all members
- * that keep up have it, so the window (replica/pace.h) fits the slowest link and disk among them. Below
+ * Several pieces are pulled, and several are committed, at once. A piece is in flight until all voters
+ * that answer have it, so the window (replica/pace.h) fits the slowest link and disk among them. Below
  * LEVEL_8 only one small piece is pulled at a time.
  *
  * The state machine checks only the number of a STAGE. So two rules here ensure that no row is left out:
