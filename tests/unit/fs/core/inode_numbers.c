@@ -95,8 +95,72 @@ TEST(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone)
     pair_end(&p);
 }
 
+static void make_files(const struct pair *p, unsigned from, unsigned to)
+{
+    for (unsigned i = from; i < to; i++)
+        make_file(p->a.v, p->ino, numbered(i));
+}
+
+static unsigned reads_to_find(const struct pair *p, unsigned files)
+{
+    const unsigned before = fake_reads(p->a.client);
+    for (unsigned i = 0; i < files; i++)
+        assert_true(find(p->a.v, p->ino, numbered(i)));
+    return fake_reads(p->a.client) - before;
+}
+
+TEST(an_adjoining_range_costs_one_take_and_no_read)
+{
+    struct pair p = writeback_pair();
+    leave_one_delegated_number(&p.a); /* the second mount's numbers follow the first range */
+    make_files(&p, 0, 10);
+    (void)reads_to_find(&p, 10);
+    const struct writeback_stats before = stats_of(&p.a);
+    leave_one_delegated_number(&p.a);
+    make_files(&p, 10, 30);
+    assert_int_equal(reads_to_find(&p, 30), 0);
+    assert_int_equal(stats_of(&p.a).returns, before.returns);
+    assert_in_range(stats_of(&p.a).takes - before.takes, 1, 2); /* and perhaps the current shard */
+    assert_string_equal(text_of(p.b.v, save_in(p.a.v, p.ino, "new", "contents")), "contents");
+    pair_end(&p);
+}
+
+/* The first mount has created many files, and then some in a range that does not adjoin. */
+#define MANY 1100
+static struct pair beyond_a_gap(void)
+{
+    struct pair p = writeback_pair();
+    make_files(&p, 0, MANY - 20);
+    leave_one_delegated_number(&p.a);
+    make_files(&p, MANY - 20, MANY);
+    return p;
+}
+
+TEST(a_busy_delegation_keeps_its_cache_beyond_another_mounts_numbers)
+{
+    struct pair p = beyond_a_gap();
+    assert_int_equal(reads_to_find(&p, MANY), 0);
+    assert_int_equal(stats_of(&p.a).returns, 0);
+    assert_in_range(stats_of(&p.a).takes, 2, 10);
+    assert_string_equal(text_of(p.b.v, save_in(p.a.v, p.ino, "new", "contents")), "contents");
+    pair_end(&p);
+}
+
+TEST(a_delegation_never_covers_another_mounts_numbers)
+{
+    struct pair p = beyond_a_gap();
+    struct volume_attr a;
+    const fs_ino theirs = ino_make(ino_shard(p.ino), 0, 0) | p.b.v->core->inos.next;
+    T_ERRNO(ESTALE, volume_getattr(p.b.v, theirs, &a));
+    assert_int_equal(stats_of(&p.a).recalls, 0);
+    pair_end(&p);
+}
+
 T_MAIN(T(the_files_of_several_mounts_differ_in_32_bits_across_their_ranges),
        T(threads_that_run_out_together_take_one_range),
        T(write_back_goes_on_logging_in_a_new_range),
        T(files_of_a_new_range_need_no_take_of_their_own),
-       T(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone))
+       T(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone),
+       T(an_adjoining_range_costs_one_take_and_no_read),
+       T(a_busy_delegation_keeps_its_cache_beyond_another_mounts_numbers),
+       T(a_delegation_never_covers_another_mounts_numbers))
