@@ -6,7 +6,7 @@
 #include "cluster/base/level.h"
 #include "cluster/base/log.h"
 
-/* A new range ends the delegations, so the first one is large enough for most work. */
+/* A new range costs each busy delegation a request, so the first one is large enough for most work. */
 #define FIRST_RANGE_MOUNTS 8
 
 int route_start(struct volume *v)

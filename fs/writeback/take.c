@@ -95,6 +95,9 @@ static void build(struct writeback *wb, const struct write_delegation *d, struct
         const struct ino_range *inos = &wb->placement.inos;
         take->first = ino_make(d->shard, 0, 0) | MIN(inos->next, inos->end - 1);
         take->end = ino_make(d->shard, 0, 0) | inos->end;
+    } else if (placement_can_extend(wb, d)) {
+        take->first = d->end;
+        take->end = ino_make(d->shard, 0, 0) | wb->placement.inos.end;
     }
     const struct delegation_claim claim = {bytes_str(TAGS), ids, take->inodes->len, take->first,
                                            take->end};
@@ -124,8 +127,8 @@ static void granted(struct writeback *wb, struct write_delegation *d, const stru
         d->promise = take->t.promise;
         d->since = take->since;
         d->first = take->first;
-        d->end = take->end;
     }
+    d->end = MAX(d->end, take->end);
     writeback_learn_time(wb, take->t.reply.time);
     if (d->state == DELEGATION_CLOSING)
         return;

@@ -95,7 +95,7 @@ void writeback_settle(struct writeback *wb);
 NODISCARD int writeback_new_ino(struct writeback *wb, const struct writeback_caller *caller,
                                 fs_ino parent, bool near, fs_ino *ret);
 struct ino_range writeback_get_inos(struct writeback *wb);
-/* Replaces the range, and closes the delegations, which cover only the old one. */
+/* Replaces the range, which is used up, by a higher one. */
 void writeback_set_inos(struct writeback *wb, struct ino_range inos);
 
 /* Waits until all that was logged so far is durable. */

@@ -141,6 +141,7 @@ struct writeback {
 
     struct {
         struct ino_range inos;
+        fs_ino run_start;     /* the mount's ranges from this number on have no gap between them */
         unsigned shard, next; /* UINT_MAX: none is chosen */
         unsigned placed;      /* inodes in `shard` */
         struct rng rng;
@@ -281,3 +282,6 @@ void take_ahead(struct writeback *wb, uint64_t session, const struct footprint *
 
 /* --- placement.c --- */
 void placement_init(struct writeback *wb);
+/* Locked. Whether d's range ends before the mount's, with only this mount's numbers in between. No inode of d's shard
+ * has one of them. */
+bool placement_can_extend(const struct writeback *wb, const struct write_delegation *d);
