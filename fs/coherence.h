@@ -40,7 +40,7 @@ void volume_revalidate(struct volume *v, const fs_ino *inos, size_t n, volume_re
 /* A promise of the groups that hold a file's blocks to notify this mount before another one changes them.
  * It leaves out the first two blocks, which change only together with the data version. */
 struct block_lease;
-/* Sends one request for each 16 MiB, and waits for the groups' leases, which may also make an earlier
+/* Sends a few requests to each group, and waits for the groups' leases, which may also make an earlier
  * block_lease of the file valid again. NULL: not all were granted soon. */
 struct block_lease *block_lease_create(struct volume *v, fs_ino ino, uint64_t size);
 void block_lease_destroy(struct block_lease *lease); /* accepts NULL */

@@ -14,18 +14,44 @@ struct block_lease {
     GArray *promises; /* struct promise; those of one group may repeat */
 };
 
-/* Asks about one block of each range, all at once. A group promises all blocks that the shard has. */
-static int ask(struct volume *v, struct block_lease *lease, const struct block_range *ranges,
-               unsigned n)
+/* The shards that are still to be asked. */
+struct shard_queue {
+    bool wanted[SHARDS_MAX];
+    unsigned left;
+    bool alone; /* each gets a request of its own */
+};
+
+/* Moves shards of one group from q into t. The client counts those that it has not located as group 0, which is
+ * wrong unless shard 0 is there, too. A read of any block, even a missing one, gets a promise for all blocks that the
+ * file has in that shard. */
+static void fill_request(struct volume *v, fs_ino content_id, struct shard_queue *q, struct txn *t)
+{
+    uint16_t first = 0;
+    while (!q->wanted[first])
+        first++;
+    const unsigned group = client_group(v->client, first);
+    const bool alone = q->alone || (group == 0 && client_group(v->client, 0) != 0);
+    const unsigned end = alone ? first + 1U : v->shards;
+    for (unsigned shard = first; shard < end && t->m.n_reads < TXN_READS_MAX; shard++) {
+        if (!q->wanted[shard] ||
+            (shard > first && client_group(v->client, (uint16_t)shard) != group))
+            continue;
+        txn_block_size(t, KEY(key_block(shard, content_id, BLOCKS_WITH_INODE)));
+        q->wanted[shard] = false;
+        q->left--;
+    }
+    t->keep = t->leased = true;
+}
+
+/* One round of parallel requests. */
+static int ask(struct volume *v, struct block_lease *lease, struct shard_queue *q)
 {
     struct txn t[TXNS_IN_FLIGHT] = {0};
     uint64_t session = volume_session(v);
     unsigned started = 0;
     int rc = 0;
-    while (started < n && rc == 0) {
-        const struct block_range *r = &ranges[started];
-        txn_block_size(&t[started], KEY(key_block(r->shard, lease->content.id, (uint32_t)r->from)));
-        t[started].keep = t[started].leased = true;
+    while (started < TXNS_IN_FLIGHT && q->left > 0 && rc == 0) {
+        fill_request(v, lease->content.id, q, &t[started]);
         rc = volume_start(v, &t[started], session);
         started += rc == 0;
     }
@@ -34,7 +60,7 @@ static int ask(struct volume *v, struct block_lease *lease, const struct block_r
         rc = rc ? rc : got;
         g_array_append_val(lease->promises, t[i].promise);
     }
-    for (unsigned i = 0; i < n; i++)
+    for (unsigned i = 0; i < TXNS_IN_FLIGHT; i++)
         txn_finish(&t[i]);
     return rc;
 }
@@ -59,16 +85,26 @@ static bool wait_for_leases(struct volume *v, const struct block_lease *lease)
     return block_lease_is_valid(v, lease);
 }
 
+/* A request for several shards times out if one of them has moved, and the client learns of that only from a
+ * request for that shard alone. So the attempt after a failure asks each by itself. */
 static int ask_all(struct volume *v, struct block_lease *lease, uint64_t size)
 {
-    GArray *ranges =
+    g_autoptr(GArray) ranges =
         data_ranges(v, lease->content, BLOCKS_WITH_INODE, (size + FS_BLOCK - 1) / FS_BLOCK);
+    struct shard_queue q = {0};
     int rc = 0;
+    for (unsigned i = 0; i < ranges->len; i++) {
+        const unsigned shard = g_array_index(ranges, struct block_range, i).shard;
+        q.left += !q.wanted[shard];
+        q.wanted[shard] = true;
+    }
+    q.alone = q.left <= TXNS_IN_FLIGHT ||
+              __atomic_exchange_n(&v->data->lease_alone, false, __ATOMIC_RELAXED);
     lease->ask = cache_ask_data(v->cache, lease->content.id);
-    for (unsigned i = 0; i < ranges->len && rc == 0; i += TXNS_IN_FLIGHT)
-        rc = ask(v, lease, &g_array_index(ranges, struct block_range, i),
-                 MIN(ranges->len - i, TXNS_IN_FLIGHT));
-    g_array_free(ranges, TRUE);
+    while (q.left > 0 && rc == 0)
+        rc = ask(v, lease, &q);
+    if (rc && !q.alone)
+        __atomic_store_n(&v->data->lease_alone, true, __ATOMIC_RELAXED);
     return rc;
 }
 

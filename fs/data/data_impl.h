@@ -30,6 +30,7 @@ struct data_state {
     GHashTable *inherited; /* handle -> struct volume_file, until file_inherit; or NULL */
     struct content_cache *content_cache;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
+    bool lease_alone;             /* atomic: the next large block lease asks each shard by itself */
 
     GQueue dirty;         /* volume.lock: vnodes, each with a reference, by dirty_since */
     uint64_t dirty_bytes; /* atomic: of all buffers */

@@ -85,8 +85,6 @@ bool dentry_cache_moved(struct kcache *k, fs_ino dir, const char *name, fs_ino i
 
 /* --- page_cache.c ------------------------------------------------------------------------------- */
 
-#define KEEP_CACHE_MAX MIB(1024) /* each open drops the pages of a larger file */
-
 /* Part of a file handle; the fields are private. Zeroed: not open. */
 struct page_handle {
     struct kcache *kcache;

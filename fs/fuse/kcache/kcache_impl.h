@@ -43,6 +43,8 @@ struct cached_name {
 /* The pages that the next open may keep (page_cache.c). */
 struct cached_pages {
     bool known;
+    uint8_t unused_leases;     /* block leases in a row, granted or not, that have served no open */
+    uint32_t lease_asked_s;    /* when the last of those was asked for */
     uint64_t version;          /* the pages hold this data version, if the file still has it */
     uint64_t drop_serial;      /* of the open that drops older pages; 0: they are gone */
     struct block_lease *lease; /* of a large file */

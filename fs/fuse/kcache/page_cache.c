@@ -28,6 +28,14 @@
  */
 #include "fs/fuse/kcache/kcache_impl.h"
 
+#include "cluster/base/clock.h"
+
+/* The lease of a larger file covers many shards, and a writer waits for a recall in each. So if its leases keep
+ * failing or being recalled, as those of a busy disk image do, opens ask for one only after a pause. */
+#define CHEAP_LEASE_MAX   MIB(1024)
+#define UNUSED_LEASES_MAX 3
+#define LEASE_PAUSE_S     10
+
 /* --- open and close --------------------------------------------------------------------------- */
 
 void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_handle *ret)
@@ -94,6 +102,8 @@ bool page_cache_must_bypass(const struct page_handle *h)
 static void set_pages(struct inode_entry *e, struct cached_pages pages)
 {
     block_lease_destroy(e->pages.lease);
+    pages.unused_leases = e->pages.unused_leases;
+    pages.lease_asked_s = e->pages.lease_asked_s;
     e->pages = pages;
 }
 
@@ -113,6 +123,19 @@ static bool is_current(struct volume *v, const struct cached_pages *p, const str
            (a->size <= FS_INODE_STRIPE || block_lease_is_valid(v, p->lease));
 }
 
+/* Whether to ask for a block lease. If so, it counts as unused until an open finds it valid. */
+static bool admit_lease(struct cached_pages *p, uint64_t size)
+{
+    const uint32_t now_s = (uint32_t)(clock_mono_ns() / UINT64_C(1000000000));
+
+    if (p->unused_leases < UNUSED_LEASES_MAX)
+        p->unused_leases++;
+    else if (size > CHEAP_LEASE_MAX && now_s - p->lease_asked_s < LEASE_PAUSE_S)
+        return false;
+    p->lease_asked_s = now_s;
+    return true;
+}
+
 bool page_cache_may_keep(struct page_handle *h)
 {
     struct kcache *k = h->kcache;
@@ -122,17 +145,19 @@ bool page_cache_may_keep(struct page_handle *h)
     bool valid;
     struct bucket *b = bucket_lock_valid(k, e->ino, &valid, &now);
 
-    valid = valid && now.attr.size <= KEEP_CACHE_MAX;
     bool current = valid && is_current(k->volume, &e->pages, &now.attr);
     if (valid && !current && now.attr.size > FS_INODE_STRIPE) {
         uint64_t version = now.attr.data_version;
+        bool asks = admit_lease(&e->pages, now.attr.size);
         bucket_unlock(b);
-        lease = block_lease_create(k->volume, e->ino, now.attr.size);
+        lease = asks ? block_lease_create(k->volume, e->ino, now.attr.size) : NULL;
         b = bucket_lock_valid(k, e->ino, &valid, &now);
         valid = valid && lease && now.attr.data_version == version;
         /* If the old lease had only expired, it is valid again. */
         current = valid && is_current(k->volume, &e->pages, &now.attr);
     }
+    if (current)
+        e->pages.unused_leases = 0;
     if (valid && !current)
         set_pages(e, (struct cached_pages){.known = true,
                                            .version = now.attr.data_version,

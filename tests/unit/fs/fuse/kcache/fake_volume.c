@@ -131,7 +131,7 @@ struct block_lease {
 
 struct block_lease *block_lease_create(struct volume *v UNUSED, fs_ino ino UNUSED, uint64_t size)
 {
-    assert_in_range(size, FS_INODE_STRIPE + 1, KEEP_CACHE_MAX);
+    assert_in_range(size, FS_INODE_STRIPE + 1, FS_FILE_MAX);
     if (!fake.grants_block_leases)
         return NULL;
     fake.block_leases++;

@@ -113,8 +113,34 @@ TEST(pages_of_a_large_file_are_kept_while_no_block_changes)
     fake.valid.attr.data_version++;
     assert_false(kept(k));
     assert_true(kept(k));
-    fake.valid.attr.size = KEEP_CACHE_MAX + 1;
+    fake_end(k);
+}
+
+TEST(pages_of_a_huge_file_are_kept_between_its_changes)
+{
+    struct kcache *k = begin();
+    fake.valid.attr.size = FS_FILE_MAX;
+    fake.grants_block_leases = true;
+    for (unsigned i = 0; i < 5; i++, fake.blocks_version++) {
+        assert_false(kept(k));
+        assert_true(kept(k));
+    }
+    fake_end(k);
+}
+
+TEST(after_three_recalled_leases_a_huge_file_gets_none_for_ten_seconds)
+{
+    struct kcache *k = begin();
+    fake.valid.attr.size = FS_FILE_MAX;
+    fake.grants_block_leases = true;
+    fake.valid.until_ns = UINT64_MAX;
+    for (unsigned i = 0; i < 3; i++, fake.blocks_version++)
+        assert_false(kept(k));
     assert_false(kept(k));
+    assert_false(kept(k));
+    fake.now_ns += 10000 * MS;
+    assert_false(kept(k));
+    assert_true(kept(k));
     fake_end(k);
 }
 
@@ -123,4 +149,6 @@ T_MAIN(T(pages_are_kept_as_long_as_the_data_has_the_same_version),
        T(a_change_by_this_mount_makes_the_next_open_drop_the_pages),
        T(a_recall_that_leaves_the_data_version_leaves_the_pages),
        T(an_open_does_not_rely_on_another_whose_reply_is_in_flight),
-       T(pages_of_a_large_file_are_kept_while_no_block_changes))
+       T(pages_of_a_large_file_are_kept_while_no_block_changes),
+       T(pages_of_a_huge_file_are_kept_between_its_changes),
+       T(after_three_recalled_leases_a_huge_file_gets_none_for_ten_seconds))
