@@ -37,6 +37,7 @@ struct daemon {
     const char *mount_point; /* borrowed */
     bool idmap;              /* the option: see request_identify */
     unsigned max_read;       /* the option */
+    unsigned readahead_kib;  /* the option */
     uint64_t upgrades, crashes; /* restarts of the serving process so far */
     struct saved *saved;
     struct slots *slots;

@@ -42,6 +42,7 @@ static void usage(void)
         "  -o snapdir=NAME    name of the hidden directory of snapshots; empty: none [.snap]\n"
         "  -o idmap           allow ID-mapped bind mounts, for containers (Linux 6.12) [off]\n"
         "  -o trust_root      root has all capabilities if /proc does not show its process [off]\n"
+        "  -o readahead=KIB   how far the kernel reads ahead; over 128 only for root [8192]\n"
         "  -o busy_poll=no    never poll; saves processor time, but each call takes longer [yes]\n"
         "  -o max_crashes=N   end the mount after N quick crashes of its serving process [5]\n"
         "  -o OPTION,...      mount options such as ro, noexec, allow_other and auto_unmount;\n"

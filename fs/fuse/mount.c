@@ -184,10 +184,7 @@ int mount_remount(const char *path, unsigned long flags, struct errmsg *msg)
     return r;
 }
 
-/* The kernel's 128 KiB suit a local disk. This covers a round trip of 10 ms at 800 MB/s. */
-#define READ_AHEAD_KIB "8192"
-
-void mount_read_ahead(const char *at)
+bool mount_read_ahead(const char *at, unsigned kib)
 {
     char path[64];
     struct statx st;
@@ -195,13 +192,14 @@ void mount_read_ahead(const char *at)
     /* This asks us nothing, for we do not answer yet. If the mount is gone already it tells of a
      * disk, maybe, but none has a major number of 0. */
     if (statx(AT_FDCWD, at, AT_STATX_DONT_SYNC, 0, &st) < 0 || st.stx_dev_major)
-        return;
+        return false;
     (void)snprintf(path, sizeof(path), "/sys/class/bdi/0:%u/read_ahead_kb", st.stx_dev_minor);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
-        return;
-    (void)!write(fd, READ_AHEAD_KIB, strlen(READ_AHEAD_KIB));
+        return false;
+    bool written = dprintf(fd, "%u", kib) > 0;
     (void)close(fd);
+    return written;
 }
 
 /* The caller waits for us. When it is given up, so are we: nothing is mounted that nobody waits for

@@ -21,9 +21,10 @@ NODISCARD int mount_set_flags(const char *at, unsigned long flags, struct errmsg
 /* `mount -o remount`: the same to a raftfs that another process serves. */
 NODISCARD int mount_remount(const char *path, unsigned long flags, struct errmsg *msg);
 
-/* Lets the kernel read further ahead of programs on a mount of ours that has been greeted. Only
- * root may, and not in every container: without it reads are smaller. */
-void mount_read_ahead(const char *at);
+/* Sets how far the kernel reads ahead on a mount of ours that has been greeted. Only root may, and
+ * not in every container. False: the value of the greeting stays, which is at most this: */
+#define KERNEL_READAHEAD_KIB 128
+bool mount_read_ahead(const char *at, unsigned kib);
 
 /*
  * Going to the background: the parent waits until the child says how it went, prints the error if

@@ -34,7 +34,7 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
      * the umask, unless there is a default ACL. */
     conn->want |= conn->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK);
     conn->max_write = (unsigned)MAX_IO;
-    conn->max_readahead = (unsigned)MAX_IO;
+    conn->max_readahead = (unsigned)MIN(MAX_IO, KIB(d->readahead_kib));
     /* Read-ahead and RELEASE: what waits for a group that is out of reach keeps its place. */
     conn->max_background = WORKERS_MAX - WAITING_MAX;
     conn->congestion_threshold = READ_AHEADS_MAX;

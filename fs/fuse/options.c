@@ -12,6 +12,10 @@
 #define MS_NOSYMFOLLOW 256
 #endif
 
+/* The kernel's 128 KiB suit a local disk. This covers a round trip of 10 ms at 800 MB/s. */
+#define READAHEAD_KIB     8192
+#define READAHEAD_MAX_KIB 65536
+
 #define OPTION(text, member) {text, offsetof(struct options, member), 1}
 static const struct fuse_opt ours[] = {OPTION("data=%s", data),
                                        OPTION("conf=%s", conf),
@@ -126,6 +130,18 @@ static int take_max_read(struct parse *p, const char *arg)
     return 0;
 }
 
+static int take_readahead(struct parse *p, const char *arg)
+{
+    guint64 kib;
+    if (!g_ascii_string_to_unsigned(strchr(arg, '=') + 1, 10, 0, READAHEAD_MAX_KIB, &kib, NULL))
+        return errmsg_set(p->msg, -ERR_CONFIG,
+                          "%s: expected a number of KiB from 0 to %d, such as 128", arg,
+                          READAHEAD_MAX_KIB);
+    p->o.readahead_kib = (unsigned)kib;
+    p->o.has_readahead = true;
+    return 0;
+}
+
 /* libfuse asks about what is not in `ours`: 1 leaves it in the arguments, 0 takes it out. */
 static int take(void *data, const char *arg, int key, struct fuse_args *out UNUSED)
 {
@@ -133,6 +149,10 @@ static int take(void *data, const char *arg, int key, struct fuse_args *out UNUS
 
     if (key == FUSE_OPT_KEY_NONOPT || g_str_has_prefix(arg, "max_read=")) {
         p->r = key == FUSE_OPT_KEY_NONOPT ? take_name(p, arg) : take_max_read(p, arg);
+        return p->r < 0 ? -1 : 0;
+    }
+    if (g_str_has_prefix(arg, "readahead=")) {
+        p->r = take_readahead(p, arg);
         return p->r < 0 ? -1 : 0;
     }
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
@@ -211,6 +231,7 @@ static int check(struct options *o, struct errmsg *msg)
 int options_parse(struct fuse_args *args, struct options *o, struct errmsg *msg)
 {
     struct parse p = {.o = {.flags = MS_NOSUID | MS_NODEV, /* as libfuse has it */
+                            .readahead_kib = READAHEAD_KIB,
                             .max_crashes = 5},
                       .msg = msg};
     const int given = args->argc - 1;

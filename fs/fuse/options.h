@@ -23,6 +23,8 @@ struct options {
     char *fsname;  /* what the mount table calls the source */
     char *type;    /* as mount(8) tells it: not needed */
     unsigned replicas, max_read, max_crashes;
+    unsigned readahead_kib;
+    bool has_readahead;  /* false: that is the default */
     unsigned long flags; /* MS_* of mount(2) */
     int foreground, debug, help, version, restart;
     bool one_user; /* a node checks permissions, for one user */

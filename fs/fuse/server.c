@@ -346,6 +346,7 @@ static int configure(struct server *s, struct errmsg *msg)
     s->daemon = (struct daemon){.mount_point = told->mount_point,
                                 .idmap = s->options.idmap,
                                 .max_read = s->options.max_read,
+                                .readahead_kib = s->options.readahead_kib,
                                 .upgrades = told->upgrades,
                                 .crashes = told->crashes};
     s->daemon.cache = cache_create(VOLUME_CACHE);

@@ -91,8 +91,8 @@ static int greet(struct server *s, struct errmsg *msg)
 {
     if (s->takes_over)
         return 0;
-    return relay_greet(s->daemon.session, options_kernel_checks(&s->options), &s->record->features,
-                       msg);
+    return relay_greet(s->daemon.session, options_kernel_checks(&s->options),
+                       s->options.readahead_kib, &s->record->features, msg);
 }
 
 static int prepare(struct server *s, struct errmsg *msg)

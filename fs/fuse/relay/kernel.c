@@ -208,7 +208,8 @@ bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answ
     return writev(device, parts, 2) >= 0;
 }
 
-static int answer_init(int device, const struct fuse_in_header *h, bool checks, uint64_t *ret_flags)
+static int answer_init(int device, const struct fuse_in_header *h, bool checks,
+                       unsigned readahead_kib, uint64_t *ret_flags)
 {
     const struct fuse_init_in *in = (const void *)(h + 1);
     uint64_t offered = in->flags;
@@ -222,7 +223,7 @@ static int answer_init(int device, const struct fuse_in_header *h, bool checks, 
     uint64_t taken = offered & (WANTED | FUSE_INIT_EXT | (checks ? FUSE_POSIX_ACL : 0));
     a.out = (struct fuse_init_out){.major = FUSE_KERNEL_VERSION,
                                    .minor = MIN(in->minor, FUSE_KERNEL_MINOR_VERSION),
-                                   .max_readahead = MIN(in->max_readahead, KERNEL_WRITE_MAX),
+                                   .max_readahead = MIN(in->max_readahead, readahead_kib * 1024),
                                    .flags = (uint32_t)taken,
                                    .flags2 = (uint32_t)(taken >> 32),
                                    .max_background = BACKGROUND,
@@ -237,7 +238,7 @@ static int answer_init(int device, const struct fuse_in_header *h, bool checks, 
 }
 
 int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool checks,
-                 uint64_t *ret_flags)
+                 unsigned readahead_kib, uint64_t *ret_flags)
 {
     const struct fuse_init_in *in = (const void *)(h + 1);
 
@@ -245,5 +246,5 @@ int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool chec
         return EPROTO;
     if (in->major != FUSE_KERNEL_VERSION || in->minor < MINOR_MIN)
         return EPROTONOSUPPORT;
-    return answer_init(device, h, checks, ret_flags);
+    return answer_init(device, h, checks, readahead_kib, ret_flags);
 }

@@ -17,7 +17,7 @@
 /* Answers the first request, n bytes. 0 or an errno: EPROTONOSUPPORT for a kernel before Linux 5.4.
  * checks: as for relay_greet. */
 NODISCARD int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool checks,
-                           uint64_t *ret_flags);
+                           unsigned readahead_kib, uint64_t *ret_flags);
 /* Writes a node's answer to request h; false: the kernel does not take it. direct: a file that it opens is read
  * and written past the page cache. A guest is not notified of stale pages, and size and time may not show it. */
 bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct);

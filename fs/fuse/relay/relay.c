@@ -89,8 +89,8 @@ struct worker {
     struct relay_ask ask;
 };
 
-int relay_greet(struct fuse_session *session, bool checks, uint64_t *ret_features,
-                struct errmsg *msg)
+int relay_greet(struct fuse_session *session, bool checks, unsigned readahead_kib,
+                uint64_t *ret_features, struct errmsg *msg)
 {
     struct fuse_in_header *h = g_malloc(KERNEL_REQUEST_MAX);
     const int device = fuse_session_fd(session);
@@ -99,7 +99,8 @@ int relay_greet(struct fuse_session *session, bool checks, uint64_t *ret_feature
     do
         n = read(device, h, KERNEL_REQUEST_MAX);
     while (n < 0 && errno == EINTR && !fuse_session_exited(session));
-    int error = n < 0 ? errno : kernel_greet(device, h, (size_t)n, checks, ret_features);
+    int error =
+        n < 0 ? errno : kernel_greet(device, h, (size_t)n, checks, readahead_kib, ret_features);
     g_free(h);
     return error ? errmsg_set(msg, -ERR_IO, "FUSE handshake with the kernel: %s", strerror(error))
                  : 0;

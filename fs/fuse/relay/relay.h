@@ -36,8 +36,8 @@ NODISCARD int relay_find(struct relay *r, unsigned ms, struct errmsg *msg);
 NODISCARD int relay_probe(void *r, unsigned ms, struct errmsg *msg);
 /* Once it is mounted: answers the kernel's first request, without which there is no mount.
  * checks: the kernel checks permissions, so it must follow ACLs too. */
-NODISCARD int relay_greet(struct fuse_session *session, bool checks, uint64_t *ret_features,
-                          struct errmsg *msg);
+NODISCARD int relay_greet(struct fuse_session *session, bool checks, unsigned readahead_kib,
+                          uint64_t *ret_features, struct errmsg *msg);
 /* features: from relay_greet, in this process or an earlier one. Both pointers are borrowed. */
 void relay_attach(struct relay *r, struct fuse_session *session, struct slots *slots,
                   uint64_t features);

@@ -139,8 +139,11 @@ int holdings_announce(struct holdings *h, struct errmsg *msg)
 {
     const char *at = h->told.mount_point;
     const int log_fd = h->told.fds[IPC_LOG];
+    const unsigned kib = h->options->readahead_kib;
 
-    mount_read_ahead(at);
+    if (!mount_read_ahead(at, kib) && h->options->has_readahead && kib > KERNEL_READAHEAD_KIB)
+        log_event(LOG_WARN, "readahead=%u is cut to %d: more needs root and a writable /sys", kib,
+                  KERNEL_READAHEAD_KIB);
     const off_t lock = umount_helper_register(at, h->told.fds[IPC_DEVICE], h->options->writeback);
     int r = h->options->flags & NOT_OF_LIBFUSE ? mount_set_flags(at, h->options->flags, msg) : 0;
     if (r < 0)

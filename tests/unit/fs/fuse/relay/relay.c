@@ -344,7 +344,7 @@ static struct fuse_init_out greet(void)
 
     (void)tell(FUSE_INIT, &in, sizeof(in));
     uint64_t features;
-    T_OK(relay_greet(NULL, true, &features, NULL));
+    T_OK(relay_greet(NULL, true, 128, &features, NULL));
     slots = slots_create(NULL, device);
     relay_attach(relay, NULL, slots, features);
     assert_int_equal(read(kernel, &a, sizeof(a)), sizeof(a));
