@@ -18,8 +18,10 @@ int volume_getattr(struct volume *v, fs_ino ino, struct volume_attr *ret)
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
     struct inode n;
     int rc = vn ? getattr_settled(vn, &n) : inode_get(v, ino, NULL, &n);
-    if (rc == 0)
+    if (rc == 0) {
         inode_show(v, &n, ret);
+        keep_lease_of(v, ino);
+    }
     return removed_dir_getattr(v, ino, rc, ret);
 }
 

@@ -137,7 +137,10 @@ int volume_lookup(struct volume *v, fs_ino dir, const char *name, struct volume_
     for (unsigned tries = 0; rc == 0 && tries < LOOKUP_TRIES; tries++) {
         struct inode n;
         rc = name_get(v, dir, name, &n);
+        if (rc == 0 || rc == -ENOENT)
+            keep_lease_of(v, dir);
         if (rc == 0) {
+            keep_lease_of(v, n.ino);
             struct vnode *busy CLEANUP(vnode_put) = vnode_find(v, n.ino);
             if (busy) /* what is buffered here is part of its size and times */
                 rc = volume_getattr(v, n.ino, ret);

@@ -12,6 +12,14 @@
 #define LINK_MAX_NLINK      UINT32_C(0x7fffffff)
 #define XATTR_VALUE_MAX     KIB(64)
 
+/* A program has asked about this inode. An answer from the cache sends no request, so without this the client would
+ * take the mount for idle, and give up its lease. */
+static inline void keep_lease_of(struct volume *v, fs_ino ino)
+{
+    if (!v->read_only)
+        client_keep_lease(v->client, (uint16_t)ino_shard(ino));
+}
+
 /* --- name.c --- */
 NODISCARD int volume_check_name(const char *name);
 struct key name_key(struct volume *v, fs_ino dir, const char *name);

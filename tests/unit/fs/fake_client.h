@@ -102,6 +102,8 @@ unsigned fake_reads(const struct client *c);
 unsigned fake_writes(const struct client *c);
 /* The longest chain of these in which each was started after the answer to the one before. */
 unsigned fake_rounds(const struct client *c);
+/* The shards for which that thread has called client_keep_lease since the last call: a bit for each. */
+unsigned fake_take_kept_leases(struct client *c);
 /* Writes of all others, such as the volume's own; and reads of theirs that begin with a key of this tag. */
 unsigned fake_written_behind(struct client *c);
 unsigned fake_read_behind(struct client *c, char tag);

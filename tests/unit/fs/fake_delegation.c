@@ -123,8 +123,17 @@ unsigned fake_delegations(struct fake_cluster *k, bool dirty)
     return n;
 }
 
-void client_keep_lease(struct client *c UNUSED, uint16_t shard UNUSED)
+void client_keep_lease(struct client *c, uint16_t shard)
 {
+    if (pthread_equal(pthread_self(), c->maker))
+        c->kept_leases |= 1U << shard;
+}
+
+unsigned fake_take_kept_leases(struct client *c)
+{
+    unsigned shards = c->kept_leases;
+    c->kept_leases = 0;
+    return shards;
 }
 
 int client_report_held_up(struct client *c, const struct msg_held_up *m, unsigned deadline_ms,

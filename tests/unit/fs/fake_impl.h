@@ -79,6 +79,7 @@ struct client {
     unsigned local_shards;
     pthread_t maker; /* only what it asks is counted: the volume's own threads ask too */
     unsigned reads, writes, rounds;
+    unsigned kept_leases;
     unsigned written_behind; /* by all other threads */
     unsigned read_behind[256];
     unsigned hook_in;

@@ -489,6 +489,22 @@ TEST(two_moves_never_make_a_loop)
     pair_end(&w);
 }
 
+TEST(answers_from_the_cache_keep_the_leases_of_their_groups)
+{
+    struct pair w = pair_begin();
+    const fs_ino dir = make_dir(w.a.v, FS_ROOT, "d");
+    const unsigned of_root = 1U << ino_shard(FS_ROOT), of_dir = 1U << ino_shard(dir);
+    (void)find(w.b.v, FS_ROOT, "d");
+    (void)fake_take_kept_leases(w.b.client);
+    (void)find(w.b.v, FS_ROOT, "d");
+    assert_int_equal(fake_take_kept_leases(w.b.client), of_root | of_dir);
+    (void)find(w.b.v, FS_ROOT, "missing");
+    assert_int_equal(fake_take_kept_leases(w.b.client), of_root);
+    (void)attr_of(w.b.v, dir);
+    assert_int_equal(fake_take_kept_leases(w.b.client), of_dir);
+    pair_end(&w);
+}
+
 T_MAIN(T(a_new_volume_has_an_empty_root), T(a_file_made_here_is_found_there),
        T(a_create_costs_one_request_once_its_directory_is_known),
        T(files_lie_with_their_directory_until_it_has_4096_entries),
@@ -506,4 +522,5 @@ T_MAIN(T(a_new_volume_has_an_empty_root), T(a_file_made_here_is_found_there),
        T(a_file_that_two_mounts_rename_alike_is_moved_by_one_of_them),
        T(a_whiteout_takes_the_old_name_in_the_same_moment),
        T(an_exchange_swaps_a_file_and_a_directory), T(a_directory_does_not_move_into_itself),
-       T(no_directory_moves_into_a_removed_one), T(two_moves_never_make_a_loop))
+       T(no_directory_moves_into_a_removed_one), T(two_moves_never_make_a_loop),
+       T(answers_from_the_cache_keep_the_leases_of_their_groups))
