@@ -213,13 +213,27 @@ bool volume_get_writeback(struct volume *v, struct writeback_stats *ret); /* fal
 
 /* --- ino.c --- */
 /* An inode number that was never used, for a transaction that also changes `parent`. It lies in that one's
- * shard if `shard` says so. Any other is a preference. NO_SHARD: a hashed one. For a directory, BESIDE_PARENT
+ * shard if `shard` says so. Any other is a preference. NO_SHARD: by affinity_shard. For a directory, BESIDE_PARENT
  * prefers the parent's and ANY_SHARD a hashed one; both prefer a shard that is led from this machine. */
 #define NO_SHARD      UINT_MAX
 #define BESIDE_PARENT (UINT_MAX - 1)
 #define ANY_SHARD     (UINT_MAX - 2)
 NODISCARD int volume_new_ino(struct volume *v, fs_ino parent, unsigned shard, fs_ino *ret);
 void volume_dir_removed(struct volume *v, fs_ino ino); /* another may take its place */
+
+/* --- affinity.c: preferences only; nothing here sends a request or takes volume.lock --- */
+/* In one group, as far as the client knows; the answer may change at any time. */
+static inline bool shards_are_together(struct volume *v, unsigned a, unsigned b)
+{
+    return client_group(v->client, (uint16_t)a) == client_group(v->client, (uint16_t)b);
+}
+
+/* Counts bytes of file data that are about to be written to a shard. */
+void affinity_note_write(struct volume *v, unsigned shard, uint64_t bytes);
+/* The shard for a new inode that belongs with `dir`: `hashed`, or one of dir's group, chosen evenly by `seed`. */
+unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed);
+/* inode.place for a content id that has no blocks yet. 0, the default place, below LEVEL_6. */
+uint64_t affinity_place(struct volume *v, fs_ino content_id);
 
 /* --- inode.c --- */
 /* The inode as the cluster has it now, from the cache if it is valid there. -ESTALE: there is none.

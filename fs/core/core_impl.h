@@ -28,6 +28,8 @@ struct core_state {
     struct ino_range inos; /* volume.lock: for new inodes, except those that write-back numbers */
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
     uint64_t dirs, shard_dirs[SHARDS_MAX];
+    /* The file data written here: in all, and by client_group. */
+    _Atomic uint64_t written_bytes, group_bytes[GROUPS_MAX + 1];
 
     struct disks *disks;    /* volume.lock: NULL until the first use, then constant */
     struct space space;     /* volume.lock */

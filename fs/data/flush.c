@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * From the buffer to the cluster. One transaction sets size and times, and takes along the data that
- * lies in the inode's shard, so a small file costs one request; so do a few bytes anywhere. More
- * blocks elsewhere are written before it, and `hi` is raised before them.
+ * lies in the inode's shard, so a small file costs one request; so do a few bytes anywhere, and the
+ * first MiB if it lies in the inode's group. More blocks elsewhere are written before it, and `hi`
+ * is raised before them.
  *
  * The transaction compares the size, so that it is known which bytes it makes visible, and when it
  * raises the size the data version, too (truncate.c says why). When it loses a race, all is done
@@ -19,6 +20,8 @@
 
 #define ONE_TXN_BYTES   KIB(128)
 #define ONE_TXN_STRIPES 4
+#define HEAD_BYTES      MIB(1)
+#define HEAD_EXTENTS    32
 #define SETTLE_WAIT_MS  1000
 
 uint64_t hi_step(uint64_t end)
@@ -57,7 +60,7 @@ static void compare_size(struct txn *t, const struct inode *n)
 
 /* Few bytes in few shards: blocks, size and times are one transaction wherever they lie, so that a
  * database's page in a large file costs one round. */
-static bool fits_one(const struct buffer *b)
+static bool is_small(const struct buffer *b)
 {
     uint64_t bytes = 0, last = UINT64_MAX;
     unsigned stripes = 0;
@@ -68,6 +71,14 @@ static bool fits_one(const struct buffer *b)
         bytes += buffer_at(b, i)->len;
     }
     return bytes <= ONE_TXN_BYTES && stripes <= ONE_TXN_STRIPES;
+}
+
+/* Whether one transaction flushes b. The answer may change from one call to the next. */
+static bool fits_one(struct volume *v, const struct inode *n, const struct buffer *b)
+{
+    unsigned shard = schema_block_shard(inode_content(n), BLOCKS_WITH_INODE, v->shards);
+    return is_small(b) || (buffer_end(b) <= HEAD_BYTES && buffer_count(b) <= HEAD_EXTENTS &&
+                           shards_are_together(v, shard, ino_shard(n->ino)));
 }
 
 /* How far `hi` is to reach after b. A long file that grows by full buffers gets it for the next one,
@@ -209,14 +220,14 @@ static int write_blocks(struct vnode *vn, struct inode *n, struct block_count *y
     return rc;
 }
 
-/* b is vn->flushing. */
-static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b)
+/* b is vn->flushing. one: in one transaction. */
+static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b, bool one)
 {
     struct block_count y;
     uint64_t end = buffer_end(b);
     int rc = clean_tail(vn->v, n, end, b);
     block_count_begin(&y, vn->v, n);
-    if (rc == 0 && fits_one(b))
+    if (rc == 0 && one)
         return finish_flush(vn, n, b, UINT64_MAX, &y);
     if (rc == 0 && end > FS_INODE_STRIPE) {
         rc = raise_hi(vn, n, end);
@@ -231,12 +242,13 @@ static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b)
 /* What is known of the file may be old: another mount may have cut it since. If a mount grows it
  * again to the old size while blocks are written here, it takes them for garbage and removes them,
  * and the last transaction would not notice. So the size is asked for, unless one transaction does
- * all or compares the data version. */
-static int first_state(struct vnode *vn, const struct buffer *b, struct inode *ret)
+ * all or compares the data version. *one: the first attempt has to be one transaction. */
+static int first_state(struct vnode *vn, const struct buffer *b, struct inode *ret, bool *one)
 {
     uint64_t end = buffer_end(b);
     int rc = vnode_known(vn, ret);
-    if (rc || end > ret->size || end <= FS_INODE_STRIPE || fits_one(b))
+    *one = rc == 0 && fits_one(vn->v, ret, b);
+    if (rc || end > ret->size || end <= FS_INODE_STRIPE || *one)
         return rc;
     return vnode_refresh(vn, ret);
 }
@@ -256,10 +268,11 @@ static int look_again(struct vnode *vn, const struct buffer *b, unsigned tries, 
 static int flush_buffer(struct vnode *vn, const struct buffer *b)
 {
     struct inode n;
-    int rc = first_state(vn, b, &n);
+    bool one;
+    int rc = first_state(vn, b, &n, &one);
     uint64_t version_before = rc ? 0 : n.data_version, began_ns = clock_mono_ns();
     for (unsigned tries = 0; rc == 0; tries++) {
-        rc = flush_once(vn, &n, b);
+        rc = flush_once(vn, &n, b, tries == 0 ? one : fits_one(vn->v, &n, b));
         if (rc == -ENOSPC && volume_space_expected(vn->v, began_ns))
             rc = 1;
         if (rc <= 0)

@@ -183,10 +183,12 @@ int rollback_prepare(struct vnode *vn, const struct inode *n, struct txn *t,
     txn_put_inode(t, &row);
     txn_renew(t, KEY(key_orphan(row.ino)), BYTES_NONE);
     txn_set64(t, KEY(key_inode(n->ino)), INODE_CONTENT_ID, row.ino);
-    if (n->place) /* it stays with the blocks */
-        txn_set64(t, KEY(key_inode(n->ino)), INODE_PLACE, 0);
+    const uint64_t place = affinity_place(v, row.ino); /* the old one stays with the blocks */
+    if (place != n->place)
+        txn_set64(t, KEY(key_inode(n->ino)), INODE_PLACE, place);
     *ret = (struct saved_contents){.holder = vnode_get(v, row.ino),
                                    .row = row,
+                                   .new_place = place,
                                    .session = volume_session(v),
                                    .since_ns = clock_mono_ns()};
     return 0;

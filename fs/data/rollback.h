@@ -57,6 +57,7 @@ struct saved_contents {
     struct vnode *holder; /* a reference, so that it is not reclaimed; NULL: nothing is saved */
     struct inode row;     /* of the holder, as it was stored */
     uint64_t session;     /* other mounts may reclaim the holder once this has ended */
+    uint64_t new_place; /* that rollback_prepare gave the file, along with row.ino as content id */
     uint64_t since_ns;
     uint64_t reserved; /* bytes at the beginning whose space is known to be reusable */
 };

@@ -204,7 +204,7 @@ static int setattr_once(struct vnode *vn, struct inode *n, const struct setattr 
         rc = take_result(&t, counted, s, n);
     if (rc == 0 && saved.holder) {
         n->content_id = saved.row.ino;
-        n->place = 0;
+        n->place = saved.new_place;
     }
     return rc;
 }

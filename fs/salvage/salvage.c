@@ -298,7 +298,7 @@ static void on_dentry(void *ctx, struct bytes key, struct bytes value)
 
 /* --- blocks and attributes without an inode --------------------------------------------------- */
 
-/* The place of a clone is lost with its inode, so its blocks move to the default one. False: the key is
+/* The place of a file is lost with its inode, so its blocks move to the default one. False: the key is
  * another program's. */
 static bool move_to_default_place(struct salvage *s, struct bytes key, fs_ino content_id,
                                   uint32_t block)

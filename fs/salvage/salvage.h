@@ -17,7 +17,7 @@
  * belong to the user of this process. Afterwards every inode and block is reachable by a path or
  * about to be reclaimed, so `rm -r` leaves nothing.
  *
- * It reads all inodes, names and keys, but no data except that of clones without an inode. It needs 24
+ * It reads all inodes, names and keys, but no data except that of files without an inode. It needs 24
  * bytes of memory for each file and about 300 for each directory. Run it once: a second run would not
  * report what the first has repaired.
  */

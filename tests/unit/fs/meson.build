@@ -44,7 +44,7 @@ foreach path : [
   'data/clone', 'data/outage', 'data/overwrite', 'data/rewrite', 'data/rollback', 'data/rounds',
   'data/lost_writes', 'data/streaming', 'data/write_errors',
   'quota/quota_limits', 'quota/quota_usage', 'quota/quota_xattrs', 'quota/quota_users',
-  'core/inode_numbers', 'core/read_only', 'core/sessions', 'core/space', 'core/write_through',
+  'core/affinity', 'core/inode_numbers', 'core/read_only', 'core/sessions', 'core/space', 'core/write_through',
   'writeback/evaluate', 'writeback/writeback_delegations', 'writeback/writeback_log',
   'writeback/writeback_held_up', 'writeback/writeback_resume', 'writeback/writeback_snapshots',
   'cache/cache',

@@ -168,6 +168,13 @@ struct volume_attr attr_of(struct volume *v, fs_ino ino)
     return a;
 }
 
+struct content content_of(struct volume *v, fs_ino ino)
+{
+    struct inode n;
+    T_OK(inode_get(v, ino, NULL, &n));
+    return inode_content(&n);
+}
+
 struct volume_file *open_file(struct volume *v, fs_ino ino, int flags)
 {
     struct volume_file *f;

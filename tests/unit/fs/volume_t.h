@@ -66,6 +66,7 @@ fs_ino make_file(struct volume *v, fs_ino dir, const char *name);
 fs_ino make_dir(struct volume *v, fs_ino dir, const char *name);
 fs_ino find(struct volume *v, fs_ino dir, const char *name); /* 0: not there */
 struct volume_attr attr_of(struct volume *v, fs_ino ino);
+struct content content_of(struct volume *v, fs_ino ino);
 struct volume_file *open_file(struct volume *v, fs_ino ino, int flags);
 struct volume_file *create_file(struct volume *v, const char *name, int flags);
 void put(struct volume_file *f, const char *text, uint64_t off); /* as root */

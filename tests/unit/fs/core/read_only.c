@@ -136,9 +136,10 @@ TEST(a_file_that_is_removed_while_it_is_open_here_is_gone)
 static void remove_and_free(void *arg)
 {
     struct pair *w = arg;
+    const struct content content = content_of(w->a.v, w->ino);
     T_OK(volume_unlink(w->a.v, FS_ROOT, "f", &root));
     const uint64_t last = LARGE / FS_BLOCK;
-    const unsigned shard = schema_block_shard(content_default(w->ino), last - 1, w->a.v->shards);
+    const unsigned shard = schema_block_shard(content, last - 1, w->a.v->shards);
     T_OK(delete_range(w->a.v, KEY(key_block(shard, w->ino, BLOCKS_WITH_INODE)),
                       KEY(key_block(shard, w->ino, (uint32_t)last)), NULL));
 }

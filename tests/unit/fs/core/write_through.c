@@ -136,7 +136,7 @@ TEST(changes_in_prefetched_directories_are_seen)
     pair_end(&w);
 }
 
-/* Files of a large directory lie in many shards, which several groups have. */
+/* Files of a large directory lie in many shards. */
 TEST(the_first_list_of_a_large_directory_asks_for_many_files_at_once)
 {
     struct pair w = begin();

@@ -22,7 +22,7 @@ TEST(a_changed_block_ends_the_lease_before_the_version_goes_up)
     struct txn t CLEANUP(txn_finish) = {0};
     uint64_t block = 2 * BLOCKS_PER_STRIPE;
     txn_put(&t,
-            KEY(key_block(schema_block_shard(content_default(w.ino), block, w.a.v->shards), w.ino,
+            KEY(key_block(schema_block_shard(content_of(w.a.v, w.ino), block, w.a.v->shards), w.ino,
                           (uint32_t)block)),
             bytes_of("text", 4));
     T_OK(volume_run(w.a.v, &t));

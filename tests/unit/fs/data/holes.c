@@ -187,7 +187,7 @@ static struct pair with_lost_inline_block(unsigned block)
     put_many(w.f, 'd', MIB(20), 0);
     T_OK(volume_flush(w.f));
     T_OK(volume_sync(w.a.v));
-    key = schema_block_key(content_default(w.ino), block, FAKE_SHARDS);
+    key = schema_block_key(content_of(w.a.v, w.ino), block, FAKE_SHARDS);
     fake_lose_inline(w.k, key_view(&key));
     return w;
 }

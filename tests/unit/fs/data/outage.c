@@ -122,7 +122,7 @@ static uint64_t stripe_in(struct mount *m, fs_ino ino, unsigned group, uint64_t 
 {
     do
         off = (off / FS_STRIPE + 1) * FS_STRIPE;
-    while (client_group(m->client, (uint16_t)schema_block_shard(content_default(ino),
+    while (client_group(m->client, (uint16_t)schema_block_shard(content_of(m->v, ino),
                                                                 off / FS_BLOCK, FAKE_SHARDS)) !=
            group);
     return off;

@@ -335,13 +335,13 @@ TEST(what_is_written_while_the_contents_are_exchanged_is_not_lost)
 {
     struct pair w = with_old_contents();
     struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
-    put_many(f, 'w', KIB(300), KIB(200));
+    put_many(f, 'w', KIB(300), KIB(1200));
     fake_before_write(w.b.client, 2, exchange_meanwhile, &w); /* the one after the blocks */
     T_OK(volume_flush(f));
     volume_file_close(f);
-    assert_int_equal(byte_at(w.a.v, w.ino, KIB(200)), 'w');
-    assert_int_equal(byte_at(w.a.v, w.ino, KIB(499)), 'w');
-    assert_int_equal(byte_at(w.a.v, w.ino, KIB(500)), 'n');
+    assert_int_equal(byte_at(w.a.v, w.ino, KIB(1200)), 'w');
+    assert_int_equal(byte_at(w.a.v, w.ino, KIB(1499)), 'w');
+    assert_int_equal(byte_at(w.a.v, w.ino, KIB(1500)), 'n');
     pair_end(&w);
 }
 
@@ -427,11 +427,11 @@ TEST(what_comes_after_the_holder_was_reclaimed_leaves_nothing_behind)
 {
     struct pair w = with_old_contents();
     struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
-    put_many(f, 'w', KIB(300), KIB(200));
+    put_many(f, 'w', KIB(300), KIB(1200));
     fake_before_write(w.b.client, 1, save_meanwhile, &w); /* that of the blocks */
     T_OK(volume_flush(f));
     volume_file_close(f);
-    assert_int_equal(byte_at(w.a.v, w.ino, KIB(300)), 'w');
+    assert_int_equal(byte_at(w.a.v, w.ino, KIB(1300)), 'w');
     expect_nothing_left(&w, MIB(8) / FS_BLOCK);
     pair_end(&w);
 }

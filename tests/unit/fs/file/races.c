@@ -60,14 +60,14 @@ TEST(a_size_that_came_back_is_not_the_same_data)
     T_OK(volume_flush(f));
     char *data = g_malloc(KIB(200));
     memset(data, 'e', KIB(200));
-    assert_int_equal(volume_write(f, data, KIB(200), KIB(300), &root), KIB(200));
+    assert_int_equal(volume_write(f, data, KIB(200), KIB(1300), &root), KIB(200));
     g_free(data);
     /* hi, one request of blocks, and */
     fake_before_write(w.a.client, 3, grow_and_cut_in_between, &r); /* the one that sets the size */
     T_OK(volume_flush(f));
-    assert_int_equal(attr_of(w.b.v, r.ino).size, KIB(500));
+    assert_int_equal(attr_of(w.b.v, r.ino).size, KIB(1500));
     assert_int_equal(byte_at(w.b.v, r.ino, KIB(200)), 0);
-    assert_int_equal(byte_at(w.b.v, r.ino, KIB(300)), 'e');
+    assert_int_equal(byte_at(w.b.v, r.ino, KIB(1300)), 'e');
     volume_file_close(f);
     pair_end(&w);
 }
@@ -86,18 +86,18 @@ TEST(a_write_into_a_file_that_was_cut_outlives_its_growth)
 {
     struct pair w = pair_begin();
     struct volume_file *f = create_file(w.a.v, "f", O_RDWR);
-    struct race r = {&w.b, volume_file_ino(f), MIB(1)};
+    struct race r = {&w.b, volume_file_ino(f), MIB(2)};
     char *data = g_malloc(KIB(300));
     memset(data, 'd', KIB(300));
-    put(f, "end", MIB(1) - 3);
+    put(f, "end", MIB(2) - 3);
     T_OK(volume_flush(f));
     resize(w.b.v, r.ino, 0);
-    assert_int_equal(volume_write(f, data, KIB(300), KIB(300), &root), KIB(300));
+    assert_int_equal(volume_write(f, data, KIB(300), KIB(1300), &root), KIB(300));
     fake_before_write(w.a.client, 2, cut_in_between, &r); /* one request of blocks was before it */
     T_OK(volume_flush(f));
-    assert_int_equal(byte_at(w.b.v, r.ino, KIB(300)), 'd');
-    assert_int_equal(byte_at(w.b.v, r.ino, KIB(600) - 1), 'd');
-    assert_int_equal(attr_of(w.b.v, r.ino).size, MIB(1));
+    assert_int_equal(byte_at(w.b.v, r.ino, KIB(1300)), 'd');
+    assert_int_equal(byte_at(w.b.v, r.ino, KIB(1600) - 1), 'd');
+    assert_int_equal(attr_of(w.b.v, r.ino).size, MIB(2));
     volume_file_close(f);
     g_free(data);
     pair_end(&w);

@@ -88,7 +88,7 @@ TEST(a_large_result_is_cloned_to_another_quota_and_counts_there)
     const struct inode part = row_at(&g, "/jobs/large/out/part-00000");
     const struct inode copy = row_at(&g, "/ann/res/part-00000");
     assert_int_not_equal(copy.ino, part.ino);
-    assert_int_equal(copy.place, inode_content(&part).place); /* only a clone has one */
+    assert_int_equal(copy.place, inode_content(&part).place); /* as only a clone has */
     assert_int_equal(used_by(&g, "/ann").bytes, quota_bytes(part.size));
     rig_end(&g);
 }
