@@ -9,6 +9,7 @@
 #include "mr/service/coord/snapshot_queue.h"
 #include "mr/service/compressed_split.h"
 #include "mr/preview.h"
+#include "mr/source.h"
 #include "mr/stage.h"
 
 #include <errno.h>
@@ -47,13 +48,17 @@ size_t plan_put_task(struct txn *t, struct coord *c, struct coord_job *j,
 }
 
 /* Finds the nodes where the task's input lies. If no node tells, the task may run anywhere. */
-static void find_near(struct coord *c, const struct split_record *s, uint32_t n,
+static void find_near(struct coord *c, uint64_t snapshot, const struct split_record *s, uint32_t n,
                       struct task_record *t)
 {
     struct volume_holders h = {0};
     int no = 0;
-    for (uint32_t i = 0; i < n && no == 0; i++)
-        no = volume_add_holders(c->door->volume, s[i].ino, s[i].start, s[i].end, &h);
+    for (uint32_t i = 0; i < n && no == 0; i++) {
+        struct source from CLEANUP(source_close) = {0};
+        no = source_open(c->door->volume, s[i].snapshot ? s[i].snapshot : snapshot, &from);
+        if (no == 0)
+            no = volume_add_holders(from.v, s[i].ino, s[i].start, s[i].end, &h);
+    }
     if (no == 0)
         assign_near(t, &h);
 }
@@ -72,7 +77,8 @@ static const char *describe(struct coord *c, const struct split_record *s, uint3
 
 /* shared: as in struct plan. */
 static size_t put_splits(struct txn *t, struct coord *c, struct coord_job *j, struct task_record *r,
-                         const struct split_record *s, uint32_t n, uint32_t shared)
+                         const struct split_record *s, uint32_t n, uint32_t shared,
+                         uint64_t snapshot)
 {
     const struct split_record *own = shared ? s + shared : s;
     struct enc e = {0};
@@ -80,7 +86,7 @@ static size_t put_splits(struct txn *t, struct coord *c, struct coord_job *j, st
     r->input_bytes = 0;
     for (uint32_t i = 0; i < n; i++)
         r->input_bytes += s[i].end - s[i].start;
-    find_near(c, own, n - shared, r);
+    find_near(c, snapshot, own, n - shared, r);
     enc_splits(&e, s, n);
     txn_put(t, key_splits(&c->arena, c->state.shards, j->name, j->rec.epoch, r->index),
             arena_copy(&c->arena, enc_view(&e)));
@@ -90,18 +96,18 @@ static size_t put_splits(struct txn *t, struct coord *c, struct coord_job *j, st
 }
 
 size_t plan_put_map(struct txn *t, struct coord *c, struct coord_job *j, struct task_record *r,
-                    const struct split_record *s, uint32_t n)
+                    const struct split_record *s, uint32_t n, uint64_t snapshot)
 {
-    return put_splits(t, c, j, r, s, n, 0);
+    return put_splits(t, c, j, r, s, n, 0, snapshot);
 }
 
 static size_t put_map(struct txn *t, struct coord *c, struct coord_job *j, const struct plan *p,
-                      guint i)
+                      guint i, uint64_t snapshot)
 {
     const struct plan_task *pt = &g_array_index(p->tasks, struct plan_task, i);
     struct task_record r = {.kind = TASK_MAP, .index = i};
     return put_splits(t, c, j, &r, &g_array_index(p->splits, struct split_record, pt->first), pt->n,
-                      p->shared);
+                      p->shared, snapshot);
 }
 
 /* A request of an earlier try may have timed out and still take effect, among the records of this
@@ -155,7 +161,7 @@ static int put_side(struct coord *c, struct coord_job *j, const struct split_rec
 
 /* Writes all records of the run, in steps. They count only once the job's record says so. */
 static int write_records(struct coord *c, struct coord_job *j, const struct plan *p,
-                         const struct split_record *side, unsigned reduces)
+                         const struct split_record *side, unsigned reduces, uint64_t snapshot)
 {
     int rc = plan_begin_records(c, j);
     for (const char *table = "ts"; *table && rc == 0; table++)
@@ -169,7 +175,8 @@ static int write_records(struct coord *c, struct coord_job *j, const struct plan
         txn_version(&t, key_job(&c->arena, c->state.shards, j->name), j->version);
         for (int k = 0; i < n && k < RECORDS_PER_TXN && bytes < BYTES_PER_TXN; k++, i++) {
             struct task_record r = {.kind = TASK_REDUCE, .index = i - p->tasks->len};
-            bytes += i < p->tasks->len ? put_map(&t, c, j, p, i) : plan_put_task(&t, c, j, &r);
+            bytes += i < p->tasks->len ? put_map(&t, c, j, p, i, snapshot)
+                                       : plan_put_task(&t, c, j, &r);
         }
         rc = txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
     }
@@ -226,7 +233,7 @@ static int start_job(struct coord *c, struct coord_job *j, const struct plan *p,
     bool check = j->spec->check;
     if (j->spec->stage > 1) /* its files may take much room; if they stay now, they go at the end */
         (void)!job_clean_stage(&c->state, c->door->volume, j->name, &j->rec, j->spec->stage - 2);
-    int rc = write_records(c, j, p, found->side, reduces);
+    int rc = write_records(c, j, p, found->side, reduces, found->snapshot.number);
     if (rc == 0 && inputs.n)
         rc = incremental_store(c, j, &(struct incremental){.inputs = inputs}, false);
     if (rc < 0)

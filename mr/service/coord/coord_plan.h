@@ -13,8 +13,8 @@
 /* Makes a new version of the job's record, so that what an earlier try has asked for fails from now on. */
 NODISCARD int plan_begin_records(struct coord *c, struct coord_job *j);
 /* Add a record to the transaction, and return its size. A map task's comes with its splits, and tells
- * what they are and where they lie. */
+ * what they are and where they lie. snapshot: the one that was taken to find them, or 0. */
 size_t plan_put_task(struct txn *t, struct coord *c, struct coord_job *j,
                      const struct task_record *r);
 size_t plan_put_map(struct txn *t, struct coord *c, struct coord_job *j, struct task_record *r,
-                    const struct split_record *s, uint32_t n);
+                    const struct split_record *s, uint32_t n, uint64_t snapshot);

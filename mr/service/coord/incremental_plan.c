@@ -271,7 +271,7 @@ static int change_map(struct update *u, struct batch *b, uint32_t t)
     struct task_record r = {.kind = TASK_MAP, .index = t};
     if (t < u->n_maps)
         r = is_retained(u, t) ? u->maps[t].rec : restarted(&u->maps[t].rec);
-    return added(u, b, plan_put_map(&b->txn, u->c, u->j, &r, s, n));
+    return added(u, b, plan_put_map(&b->txn, u->c, u->j, &r, s, n, u->found->snapshot.number));
 }
 
 static int change_reduce(struct update *u, struct batch *b, uint32_t t)
