@@ -10,7 +10,8 @@ for i in 1 2 3; do printf 'snapshot-rate 1\nlog-share 0\n' >>"cluster/n$i.conf";
 nodes_start 3
 await_shards
 cluster_mount kv || fail "mount"
-same "$(fill_with_files kv/d 192)" 192 "MiB written" # many files, so that no group is small enough to arrive at once
+# Many directories, so that no group is small enough to arrive at once.
+for i in $(seq 96); do same "$(fill_with_files "kv/$i" 2)" 2 "MiB written"; done
 unmount kv || fail "unmount"
 
 address=127.0.0.1:$(free_port)
