@@ -56,7 +56,7 @@ rebuild() {
     wait_for 600 health || fail "the cluster is not well"
 }
 
-# The file `times` has the end of each small file.
+# The file `file_times` has the end of each small file.
 write_small_files() {
     exec python3 -uc '
 import itertools, os, time
@@ -65,9 +65,9 @@ for i in itertools.count():
         os.mkdir(f"mnt/{i // 1000}")
     with open(f"mnt/{i // 1000}/{i}", "wb") as f:
         f.write(os.urandom(4096))
-    print(time.time())' >times
+    print(time.time())' >file_times
 }
-has_written_since() { tail -n 1 times | awk -v t="$1" -v more="${2:-0}" '{ last = $1 } END { exit last <= t + more }'; }
+has_written_since() { tail -n 1 file_times | awk -v t="$1" -v more="${2:-0}" '{ last = $1 } END { exit last <= t + more }'; }
 report() {
     awk -v what="$1" -v mib=$mib -v w="$write_seconds" -v began="$began" -v ended="$ended" -v alone="$alone_seconds" '
         NR == 1 { first = $1 }
@@ -81,11 +81,11 @@ report() {
             if (before)
                 printf "; it keeps %.2f of %.0f files/s, longest wait %.2f s", during / s / (before / alone), before / alone, longest
             print ""
-        }' times
+        }' file_times
 }
 
 alone_seconds=3
-: >times
+: >file_times
 for what in rebuild move; do
     $what
     report "$what, idle"
@@ -93,7 +93,7 @@ done
 write_small_files &
 writer=$!
 kill_at_end $writer
-wait_for 60 [ -s times ] && wait_for 60 has_written_since "$(now)" $alone_seconds || fail "the writer does not start"
+wait_for 60 [ -s file_times ] && wait_for 60 has_written_since "$(now)" $alone_seconds || fail "the writer does not start"
 for what in rebuild move; do
     $what
     wait_for 60 has_written_since "$ended" || fail "the writer has stopped"

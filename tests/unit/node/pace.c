@@ -95,7 +95,7 @@ TEST(a_configured_rate_is_kept)
 static uint64_t fill_window(struct pace_window *w, uint64_t round_trip_ms, uint64_t unit_ms)
 {
     const struct node n = {.env.mono_ns = read_clock};
-    struct pace_step steps[2000];
+    struct pace_step steps[2000] = {0};
     uint64_t longest = 0;
     for (size_t done = 0, sent = 0; done < 1000; done++) {
         while (sent - done < w->size)
