@@ -468,11 +468,16 @@ static bool flush_is_due(const struct pages *p, const struct survey *s, bool has
 /* Does what needs no room. Returns whether the survey had to leave some of that out. */
 static bool free_in_place(struct pages *p, const struct survey *s)
 {
+    struct store_files *fs = p->config.files;
     for (unsigned i = 0; i < s->n_removable && !collector_is_stopped(p->collector); i++)
         remove_file(p, s->removable[i]);
     for (unsigned i = 0; i < s->n_punchable && !collector_is_stopped(p->collector); i++)
         if (!is_shared(p, s->punchable[i]))
             punch_file(p, s->punchable[i]);
+    /* A starved collector waits for space that its owner has freed. */
+    if ((s->n_removable + s->n_punchable > 0 || p->pass.is_starved) &&
+        p->pass.seen_collect < p->pass.punches_until && fs->show_freed)
+        fs->show_freed(fs, p->config.dir);
     return s->n_removable == REMOVALS_MAX || s->n_punchable == PUNCHES_MAX;
 }
 

@@ -41,6 +41,8 @@ struct store_files {
     int (*punch)(struct store_files *fs, const char *path, uint64_t offset, uint64_t n);
     /* A hole frees only the extents that it covers entirely, as on btrfs. */
     bool (*frees_whole_extents)(struct store_files *fs, const char *dir);
+    /* btrfs counts freed space only at its next commit, up to 30 s later. Begins that. May be NULL. */
+    void (*show_freed)(struct store_files *fs, const char *dir);
 
     int (*rename)(struct store_files *fs, const char *from, const char *to);
     /* A hard link; a synced copy on a file system that has none. */

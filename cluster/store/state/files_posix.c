@@ -4,8 +4,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/btrfs.h>
 #include <linux/magic.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -211,6 +213,15 @@ static bool posix_frees_whole_extents(struct store_files *fs UNUSED, const char 
     return statfs(dir, &st) == 0 && (uint32_t)st.f_type == BTRFS_SUPER_MAGIC;
 }
 
+static void posix_show_freed(struct store_files *fs, const char *dir)
+{
+    int fd = posix_frees_whole_extents(fs, dir) ? open(dir, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0)
+        return;
+    (void)ioctl(fd, BTRFS_IOC_START_SYNC, NULL);
+    close(fd);
+}
+
 /* --- names ------------------------------------------------------------------------------------ */
 
 static int posix_rename(struct store_files *fs UNUSED, const char *from, const char *to)
@@ -281,6 +292,7 @@ struct store_files *store_files_posix(void)
         .close = posix_close,
         .punch = posix_punch,
         .frees_whole_extents = posix_frees_whole_extents,
+        .show_freed = posix_show_freed,
         .rename = posix_rename,
         .link = posix_link,
         .hard_link = posix_hard_link,
