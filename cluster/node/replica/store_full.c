@@ -5,6 +5,7 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/space.h"
+#include "cluster/store/pages/pages.h"
 
 static void note_full(struct group *g)
 {
@@ -144,6 +145,9 @@ static void reopen_done(struct store_job *j)
 void store_full_house(struct group *g)
 {
     struct store_maker *stores = g->node->env.stores;
+    /* The collector's own flush may have failed, and it frees nothing until the store is reopened. */
+    if (g->phase == PHASE_RUNNING && g->store && pages_error(g->store->pages) == -ERR_NO_SPACE)
+        note_full(g);
     if (!group_is_full(g) || g->phase == PHASE_REOPENING || !space_for_opening(g->node) ||
         checkpoint_busy(g) || (g->flushing && !g->flush_done))
         return;

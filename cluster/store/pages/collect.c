@@ -295,12 +295,15 @@ static bool may_empty(const struct pages *p, const struct page_file *f, bool is_
     return f->stuck_live != f->counts.live || p->n_collects >= f->stuck_until;
 }
 
-/* With `lock`. Punching reads all maps of the file, so a busy store waits until that gains enough. */
+/* With `lock`. Punching reads all maps of the file, and no transfer can reuse the file afterwards. So it
+ * must gain enough, unless the store is calm and there is no room to copy a file. */
 static void survey_holes(const struct pages *p, struct page_file *f, struct survey *s)
 {
     const uint32_t gain = file_garbage(f) - MIN(f->punched, file_garbage(f));
+    const bool takes_any =
+        p->pass.is_calm && collector_room_given() < (uint64_t)files_pages_each(p) * PAGE_BYTES;
     if (p->n_collects >= p->pass.punches_until || p->pass.cannot_punch || gain == 0 ||
-        (!p->pass.is_calm && gain < f->size / COLLECT_VICTIM_PART_URGENT))
+        (!takes_any && gain < f->size / COLLECT_VICTIM_PART_URGENT))
         return;
     if (f->last_batch > p->durable_batch)
         s->unpunched += gain;
@@ -321,12 +324,13 @@ static void survey_file(const struct pages *p, struct page_file *f, struct surve
         }
         return;
     }
+    if (p->n_collects >= f->shared_until)
+        survey_holes(p, f, s);
     /* Copying a file that something else keeps would only take more space. */
     if (p->n_collects < f->shared_until || has_long_pin(p, f)) {
         s->held += file_garbage(f);
         return;
     }
-    survey_holes(p, f, s);
     s->all += f->size;
     s->garbage += file_garbage(f);
     const bool is_small = !f->is_open && f->size < s->small_below;
@@ -471,9 +475,12 @@ static bool free_in_place(struct pages *p, const struct survey *s)
     struct store_files *fs = p->config.files;
     for (unsigned i = 0; i < s->n_removable && !collector_is_stopped(p->collector); i++)
         remove_file(p, s->removable[i]);
-    for (unsigned i = 0; i < s->n_punchable && !collector_is_stopped(p->collector); i++)
+    for (unsigned i = 0; i < s->n_punchable && !collector_is_stopped(p->collector); i++) {
         if (!is_shared(p, s->punchable[i]))
             punch_file(p, s->punchable[i]);
+        else if (p->pass.n_shared % SHARED_MANY == 0)
+            return true; /* all files have been checked, so the next survey knows better */
+    }
     /* A starved collector waits for space that its owner has freed. */
     if ((s->n_removable + s->n_punchable > 0 || p->pass.is_starved) &&
         p->pass.seen_collect < p->pass.punches_until && fs->show_freed)

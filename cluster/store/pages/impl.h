@@ -363,8 +363,6 @@ NODISCARD int batch_change_map(struct batch *b, struct bytes key, struct draft *
 void batch_set_damage(struct batch *b, struct bytes key, const struct page_set *bad);
 /* Once. On an error no map and no count has changed. */
 NODISCARD int batch_write(struct batch *b);
-/* The store's first error of a write or flush, or 0. */
-int pages_error(struct pages *p);
 
 /* --- edit.c ----------------------------------------------------------------------------------- */
 

@@ -212,6 +212,7 @@ static void note_file(struct pages *p, const struct listed_file *listed)
         f = file_add(p, id);
     file_grow(p, f, (uint32_t)MIN(listed->size / PAGE_BYTES, UINT32_MAX));
     file_set_holes(p, f, (uint32_t)MIN(listed->holes / PAGE_BYTES, file_garbage(f)));
+    f->punched = f->holes;
 }
 
 int files_load(struct pages *p, struct errmsg *msg)

@@ -48,6 +48,8 @@ uint64_t pages_count_taken(struct pages *p); /* offered pages, since the opening
 bool pages_collector_lags(struct pages *p);
 /* The last pass could have freed space, but lacked the little room that it needs to begin. */
 bool pages_collector_is_starved(struct pages *p);
+/* The store's first error of a write or flush, also of the collector's; or 0. */
+int pages_error(struct pages *p);
 
 /* For tests. Changes pages_config.file_pages. */
 void pages_set_file_pages(struct pages *p, uint32_t n);
