@@ -61,7 +61,8 @@
  * Connections through a third node; automatic placement, and more than 64 groups. */
 #define LEVEL_7 7
 /* Group 0 tells an evicted session from one that timed out, and a mount may take over the locks of
- * the latter; a write-back mount reports the changes that it lost in a crash. */
+ * the latter; a write-back mount reports the changes that it lost in a crash. Shards are streamed, and
+ * nodes tell each other their pace; several nodes may be leaving; a node joins the zone of its host. */
 #define LEVEL_8 8
 
 #define LEVEL_OLDEST LEVEL_1
