@@ -298,6 +298,10 @@ static void step_save(struct world *w, unsigned m)
     if (rc && n->open[m]) /* a close would report it again and again */
         T_ERRNO(ENOSPC, volume_fsync(n->open[m]));
     volume_file_close(f);
+    /* An empty file has nothing to restore, so the lost write marks it until it is truncated. */
+    struct volume_attr empty = {.size = 0};
+    if (rc && n->size == 0)
+        T_OK(volume_setattr(w->m[m].v, n->ino, &root, VOLUME_SIZE, &empty, &empty));
     if (rc)
         return;
     cut_model(n, 0);
