@@ -109,6 +109,17 @@ TEST(a_group_beyond_its_share_is_not_preferred_until_the_others_catch_up)
     pair_end(&p);
 }
 
+TEST(earlier_writes_do_not_raise_the_limit_of_a_group)
+{
+    struct pair p = begin();
+    affinity_note_write(p.a.v, 0, GIB(500));
+    affinity_note_write(p.a.v, FAKE_SHARDS - 1, GIB(500));
+    assert_int_equal(count_at_home(p.a.v, 0), FILES);
+    affinity_note_write(p.a.v, 0, MIB(171));
+    assert_true(is_spread(count_at_home(p.a.v, 0)));
+    pair_end(&p);
+}
+
 TEST(no_group_is_preferred_while_a_disk_is_nearly_full)
 {
     struct pair p = begin();
@@ -159,6 +170,7 @@ T_MAIN(T(only_the_first_stripe_lies_in_the_group_of_its_inode),
        T(the_inodes_of_a_large_directory_are_spread_over_the_shards_of_its_group),
        T(the_first_mib_is_one_transaction_only_within_one_group),
        T(a_group_beyond_its_share_is_not_preferred_until_the_others_catch_up),
+       T(earlier_writes_do_not_raise_the_limit_of_a_group),
        T(no_group_is_preferred_while_a_disk_is_nearly_full), T(a_task_prefers_no_group),
        T(no_file_gets_a_place_that_an_older_mount_would_ignore),
        T(a_volume_that_has_not_seen_a_file_finds_the_nodes_of_its_stripes))
