@@ -9,16 +9,16 @@
  */
 #include "fs/core/core_impl.h"
 
+#include <stdatomic.h>
 #include "cluster/base/rng.h"
 
-/* A group is preferred until it has 1.25 times its share of the mount's bytes, and so many more. */
-#define SLACK_BYTES MIB(64)
-#define SPACE_MIN   GIB(1) /* with less left on a disk, that slack would cost much of it */
+#define SLACK_BYTES MIB(64) /* a group is preferred while its excess is less */
+#define SPACE_MIN   GIB(1)  /* with less left on a disk, that slack would cost much of it */
 #define DRAWS_MAX   (8 * GROUPS_MAX)
 
 void affinity_note_write(struct volume *v, unsigned shard, uint64_t bytes)
 {
-    v->core->group_bytes[client_group(v->client, (uint16_t)shard)] += bytes;
+    v->core->groups[client_group(v->client, (uint16_t)shard)].excess += bytes;
     v->core->written_bytes += bytes;
 }
 
@@ -37,14 +37,29 @@ static unsigned count_shards(struct volume *v, unsigned group)
     return n;
 }
 
+/* Returns the excess of a group of n shards: a leaky bucket that drains by 1.25 times the group's share of the mount's
+ * writes. An unused share is not saved up, or a mount that has written much would have no effective limit. */
+static uint64_t drain_excess(struct volume *v, struct group_load *g, unsigned n)
+{
+    uint64_t before = g->drained_at;
+    const uint64_t written = v->core->written_bytes;
+    if (!atomic_compare_exchange_strong(&g->drained_at, &before, written))
+        return g->excess;
+    const uint64_t share = (written - before) * n / v->shards;
+    uint64_t excess = g->excess, left;
+    do
+        left = excess - MIN(excess, share + share / 4);
+    while (!atomic_compare_exchange_weak(&g->excess, &excess, left));
+    return left;
+}
+
 static bool prefers_group_of(struct volume *v, unsigned shard)
 {
-    const struct core_state *core = v->core;
+    struct core_state *core = v->core;
     if (core->own_cache || volume_space_left(v) < SPACE_MIN) /* only mounts bring a cache */
         return false;
     const unsigned group = client_group(v->client, (uint16_t)shard), n = count_shards(v, group);
-    const uint64_t share = core->written_bytes / v->shards * n;
-    return n > 0 && core->group_bytes[group] < share + share / 4 + SLACK_BYTES;
+    return n > 0 && drain_excess(v, &core->groups[group], n) < SLACK_BYTES;
 }
 
 unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed)

@@ -11,6 +11,12 @@
 #define SPACE_MARGIN    MIB(64) /* twice what a mount buffers */
 #define REFRESH_WAIT_NS UINT64_C(50000000)
 
+/* The file data that this mount has written to one group (affinity.c). */
+struct group_load {
+    _Atomic uint64_t excess;     /* bytes beyond its share */
+    _Atomic uint64_t drained_at; /* core_state.written_bytes when the share was last subtracted */
+};
+
 struct core_state {
     bool own_cache;
     session_end_fn *on_session_end;
@@ -28,8 +34,8 @@ struct core_state {
     struct ino_range inos; /* volume.lock: for new inodes, except those that write-back numbers */
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
     uint64_t dirs, shard_dirs[SHARDS_MAX];
-    /* The file data written here: in all, and by client_group. */
-    _Atomic uint64_t written_bytes, group_bytes[GROUPS_MAX + 1];
+    _Atomic uint64_t written_bytes;           /* of file data */
+    struct group_load groups[GROUPS_MAX + 1]; /* by client_group */
 
     struct disks *disks;    /* volume.lock: NULL until the first use, then constant */
     struct space space;     /* volume.lock */
