@@ -18,6 +18,9 @@ struct valid_attr {
 /* False: the attributes are not cached under a lease, or writes are buffered. */
 bool volume_get_valid_attr(struct volume *v, fs_ino ino, struct valid_attr *ret);
 
+/* Whether the inode has exactly one reference (volume_ref). Takes only a leaf lock. */
+bool volume_has_one_ref(struct volume *v, fs_ino ino);
+
 /* Until when `name` in dir leads to ino, unless a CHANGE_NAME comes first; 0: it is not cached under a
  * lease. *ret_hash is always set, and identifies the name in that event. */
 uint64_t volume_name_until(struct volume *v, fs_ino dir, const char *name, fs_ino ino,

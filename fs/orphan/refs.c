@@ -14,6 +14,7 @@
 #include "fs/orphan/reclaim.h"
 
 #include "cluster/base/thread.h"
+#include "fs/coherence.h"
 
 #define FORGET_NS UINT64_C(50000000) /* an answer to a reclaimer waits so long for the kernel */
 #define LOST      UINT64_MAX
@@ -129,6 +130,15 @@ bool volume_is_referenced(struct volume *v, fs_ino ino)
     bool is = find(v, ino) != NULL;
     pthread_mutex_unlock(&v->lock);
     return is;
+}
+
+bool volume_has_one_ref(struct volume *v, fs_ino ino)
+{
+    pthread_mutex_lock(&v->lock);
+    const struct saved_ref *r = find(v, ino);
+    bool one = r && r->count == 1;
+    pthread_mutex_unlock(&v->lock);
+    return one;
 }
 
 bool ref_protects(struct volume *v, fs_ino ino, uint64_t session)

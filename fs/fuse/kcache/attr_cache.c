@@ -19,6 +19,9 @@
  * and before it sends a GETATTR, but not for the LOOKUP of a name that it has no dentry for. So one of the
  * replies that precede a timeout must be to a GETATTR. Each permission check sends one.
  *
+ * None of that applies to a LOOKUP that gives the kernel its only reference to an inode, because it then has
+ * no older attributes and no ACL. That reply gets a timeout, and so do the next ones until the first change.
+ *
  * The kernel starts the timeout when the calling process applies the reply, up to KERNEL_DELAY_NS later.
  */
 #include <errno.h>
@@ -52,7 +55,7 @@ static void notify_until_known(struct kcache *k, fs_ino ino, uint64_t granted_ns
         (void)nanosleep(&pause, NULL);
 }
 
-static void invalidate_inode(struct kcache *k, fs_ino ino)
+static void invalidate_inode(struct kcache *k, fs_ino ino, bool local)
 {
     struct bucket *b = bucket_lock_for_change(k, ino);
     struct inode_entry *e;
@@ -62,10 +65,14 @@ static void invalidate_inode(struct kcache *k, fs_ino ino)
         pthread_cond_wait(&b->changed, &b->lock);
     if (e && !e->attr.is_dir) /* a buffered write does not change the volume's stamp */
         e->attr.stamp = 0;
+    if (e)
+        e->attr.only = false;
     if (e && clock_mono_ns() < e->attr.until_ns) {
         uint64_t granted_ns = e->attr.granted_ns;
         e->attr.invalidating = true;
         bucket_unlock(b);
+        if (!local) /* else the kernel has asked for the change, so its inode is complete */
+            first_lookup_await(&k->first_lookups, ino);
         notify_until_known(k, ino, granted_ns);
         pthread_mutex_lock(&b->lock);
         if (e->attr.granted_ns == granted_ns)
@@ -79,23 +86,24 @@ static void invalidate_inode(struct kcache *k, fs_ino ino)
 static void invalidate_all(struct kcache *k)
 {
     g_autoptr(GArray) inos = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    const uint64_t now_ns = clock_mono_ns();
 
     for (struct bucket *b = k->buckets; b < k->buckets + BUCKETS; b++) {
         pthread_mutex_lock(&b->lock);
         b->changes++;
         for (const struct inode_entry *e = b->entries; e; e = e->next)
-            if (e->attr.until_ns)
+            if (now_ns < e->attr.until_ns || e->attr.invalidating)
                 g_array_append_val(inos, e->ino);
         bucket_unlock(b);
     }
     for (guint i = 0; i < inos->len; i++)
-        invalidate_inode(k, g_array_index(inos, fs_ino, i));
+        invalidate_inode(k, g_array_index(inos, fs_ino, i), false);
 }
 
-void attr_cache_invalidate(struct kcache *k, fs_ino ino)
+void attr_cache_invalidate(struct kcache *k, fs_ino ino, bool local)
 {
     if (ino)
-        invalidate_inode(k, ino);
+        invalidate_inode(k, ino, local);
     else
         invalidate_all(k);
 }
@@ -126,8 +134,14 @@ static bool restart(struct cached_attr *c, const struct valid_attr *valid, uint6
     return true;
 }
 
-/* Records a reply, and returns its timeout. */
-static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *valid, bool lookup)
+static bool is_repeated(const struct cached_attr *c)
+{
+    return c->repeats >= REPEATS && c->acl_dropped;
+}
+
+/* Records a reply, and returns its timeout. early: it need not have been repeated. */
+static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *valid, bool lookup,
+                             bool early)
 {
     uint64_t now_ns = clock_mono_ns(), boot_ns = clock_boot_ns();
 
@@ -140,7 +154,7 @@ static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *val
         c->counted_ns = now_ns;
     }
     c->acl_dropped |= c->repeats > 0 && !lookup;
-    if (c->repeats < REPEATS || !c->acl_dropped || boot_ns + KERNEL_DELAY_NS >= valid->until_ns)
+    if (!(early || is_repeated(c)) || boot_ns + KERNEL_DELAY_NS >= valid->until_ns)
         return 0;
     uint64_t timeout_ns = MIN(ATTR_TIMEOUT_NS, valid->until_ns - boot_ns - KERNEL_DELAY_NS);
     c->granted_ns = now_ns;
@@ -169,7 +183,25 @@ static void publish_timeout(struct kcache *k, uint64_t granted_ns)
         ;
 }
 
-static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool lookup)
+/* True: this reply creates the kernel's inode. The references are counted under the bucket's lock, so every other
+ * reply about the inode comes here later. */
+static bool record_first(struct kcache *k, struct inode_entry *e, const struct valid_attr *valid,
+                         uint32_t pid)
+{
+    if (!volume_has_one_ref(k->volume, e->ino))
+        return false;
+    if (!first_lookup_begin(&k->first_lookups, e->ino, pid)) {
+        e->attr.only = false;
+        return false;
+    }
+    if (restart(&e->attr, valid, clock_mono_ns()))
+        e->attr.only = e->attr.acl_dropped = true;
+    return true;
+}
+
+/* first_pid: the thread of a LOOKUP that may get a timeout if it is the first; or 0. */
+static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool lookup,
+                                   uint32_t first_pid)
 {
     struct attr_grant grant = {.ino = a->ino, .began_ns = clock_mono_ns()};
     struct valid_attr valid;
@@ -180,10 +212,18 @@ static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool
     struct inode_entry *e = is_valid ? entry_get(b, a->ino, false) : entry_find(b, a->ino);
     if (e && e->open)
         e->open->attr_requested = true;
-    if (e && is_valid && !k->disabled)
-        grant.timeout_ns = record_reply(&e->attr, &valid, lookup);
+    if (e && lookup && !first_pid) /* the kernel may have forgotten the inode since the first one */
+        e->attr.only = false;
+    if (e && is_valid && !k->disabled) {
+        const bool may_pin = grant.began_ns < e->attr.until_ns || bucket_can_pin(b);
+        grant.first = first_pid && may_pin && record_first(k, e, &valid, first_pid);
+        grant.timeout_ns = record_reply(&e->attr, &valid, lookup, e->attr.only && may_pin);
+    }
+    if (e && !grant.timeout_ns) /* this reply may carry other attributes */
+        e->attr.only = false;
     if (grant.timeout_ns) {
-        grant.settled = grant.began_ns >= e->attr.since_ns + REPEATS * KERNEL_DELAY_NS;
+        grant.settled =
+            is_repeated(&e->attr) && grant.began_ns >= e->attr.since_ns + REPEATS * KERNEL_DELAY_NS;
         *a = valid.attr;
         publish_timeout(k, e->attr.granted_ns);
     }
@@ -193,12 +233,19 @@ static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool
 
 struct attr_grant attr_cache_grant(struct kcache *k, struct volume_attr *a)
 {
-    return grant_for(k, a, false);
+    return grant_for(k, a, false, 0);
 }
 
-struct attr_grant attr_cache_grant_lookup(struct kcache *k, struct volume_attr *a)
+/* The kernel's checks for a sticky directory trust the owner that it has, without a GETATTR. They protect one user
+ * from another, so they must not depend on what /proc shows to first_lookup.c. */
+struct attr_grant attr_cache_grant_lookup(struct kcache *k, fs_ino dir, uint32_t pid,
+                                          struct volume_attr *a)
 {
-    return grant_for(k, a, true);
+    struct valid_attr parent;
+    const bool may_be_first =
+        pid && volume_get_valid_attr(k->volume, dir, &parent) && !(parent.attr.mode & S_ISVTX);
+
+    return grant_for(k, a, true, may_be_first ? pid : 0);
 }
 
 /* If raftfs was stalled, the reply may have arrived after an invalidation or the end of the lease. */
@@ -206,6 +253,8 @@ void attr_cache_sent(struct kcache *k, const struct attr_grant *grant)
 {
     uint64_t now_ns = clock_mono_ns();
 
+    if (grant->first)
+        first_lookup_sent(&k->first_lookups, grant->ino);
     if (grant->timeout_ns && now_ns > grant->began_ns + KERNEL_DELAY_NS)
         notify_until_known(k, grant->ino, now_ns);
 }

@@ -88,26 +88,38 @@ static bool kernel_relies_on(const struct inode_entry *e)
            (e->attr.until_ns && clock_mono_ns() < e->attr.until_ns);
 }
 
+bool bucket_can_pin(const struct bucket *b)
+{
+    unsigned pinned = 0;
+
+    for (const struct inode_entry *e = b->entries; e; e = e->next)
+        pinned += !e->open && kernel_relies_on(e);
+    return pinned < BUCKET_ENTRIES / 2;
+}
+
 /* Evicts the least recently used entry first. In the older half of the bucket those with pages go last,
- * so that a stat of many files does not make the kernel read all others again. */
+ * so that a stat of many files does not make the kernel read all others again. If an entry there has no pages
+ * but is pinned, a younger one without pages goes in its place. */
 bool bucket_trim(struct bucket *b, unsigned most)
 {
     for (;;) {
         struct inode_entry **victim = NULL, **without_pages = NULL;
+        bool spares_pages = false;
         unsigned n = 0;
         for (struct inode_entry **at = &b->entries; *at; at = &(*at)->next) {
             if ((*at)->open)
                 continue;
             n++;
+            spares_pages |= n > BUCKET_ENTRIES / 2 && !(*at)->pages.known;
             if (kernel_relies_on(*at))
                 continue;
             victim = at;
-            if (n > BUCKET_ENTRIES / 2 && !(*at)->pages.known)
+            if (!(*at)->pages.known)
                 without_pages = at;
         }
         if (n <= most || !victim)
             return n <= most;
-        victim = without_pages ? without_pages : victim;
+        victim = spares_pages && without_pages ? without_pages : victim;
         struct inode_entry *e = *victim;
         *victim = e->next;
         entry_destroy(e);

@@ -4,7 +4,8 @@
  *
  * Lock order: vnode.lock or kcache.names_lock, then bucket.lock, then revalidator.lock, eof_page.lock or the lock of
  * the mount's cache. Change events arrive under vnode.lock, so nothing here calls the volume under
- * bucket.lock, except to check a block lease. No lock is held while a thread sleeps or asks the cluster.
+ * bucket.lock, except to check a block lease or a reference count. first_lookups.lock is a leaf.
+ * No lock is held while a thread sleeps or asks the cluster.
  */
 #pragma once
 
@@ -25,6 +26,7 @@ struct cached_attr {
     uint64_t until_ns;   /* the kernel may use them until then */
     uint8_t repeats;
     bool acl_dropped; /* the kernel has forgotten any ACL that is older than them */
+    bool only;        /* the kernel has never had others, and they were never invalidated */
     bool is_dir;
     bool invalidating; /* a thread is notifying the kernel; bucket.changed signals the end */
 };
@@ -101,6 +103,19 @@ struct revalidator {
     unsigned invalidations; /* threads */
 };
 
+#define FIRST_LOOKUPS_MAX 64
+
+/* Replies with a timeout from which the kernel may still be creating an inode (first_lookup.c). */
+struct first_lookups {
+    pthread_mutex_t lock;
+    struct first_lookup {
+        fs_ino ino;
+        uint32_t pid;
+        bool sent;
+        uint64_t until_ns; /* from then on the slot is free */
+    } slots[FIRST_LOOKUPS_MAX];
+};
+
 struct kcache {
     struct change_bus *bus;
     struct volume *volume;
@@ -118,6 +133,7 @@ struct kcache {
     GQueue names;                   /* struct cached_name that may be in use, oldest grant first */
     uint64_t names_paused_until_ns; /* no name gets a timeout before then */
 
+    struct first_lookups first_lookups;
     struct revalidator revalidator;
     struct bucket buckets[BUCKETS];
 };
@@ -141,11 +157,22 @@ struct inode_entry *entry_get(struct bucket *b, fs_ino ino, bool for_open);
 struct open_pages *entry_find_open(struct bucket *b, fs_ino ino); /* NULL: it is not open */
 /* Evicts entries until at most `most` are left, not counting open files. False: it cannot. */
 bool bucket_trim(struct bucket *b, unsigned most);
+/* Whether so few entries are pinned by timeouts that one more will displace none with pages. */
+bool bucket_can_pin(const struct bucket *b);
 void entry_destroy(struct inode_entry *e); /* one that is in no bucket any more */
+
+/* --- first_lookup.c --- */
+
+/* Before such a reply to the thread pid. False: there are too many, so it must have no timeout. */
+bool first_lookup_begin(struct first_lookups *f, fs_ino ino, uint32_t pid);
+void first_lookup_sent(struct first_lookups *f, fs_ino ino);
+/* Waits until the kernel has applied it, if there is one; KERNEL_DELAY_NS at most. */
+void first_lookup_await(struct first_lookups *f, fs_ino ino);
 
 /* --- the subscribers --- */
 
-void attr_cache_invalidate(struct kcache *k, fs_ino ino); /* 0: all inodes */
+/* ino 0: all inodes. local: for a change by this mount. */
+void attr_cache_invalidate(struct kcache *k, fs_ino ino, bool local);
 void attr_cache_check_suspend(struct kcache *k);
 /* Waits until the kernel no longer uses the name. dir 0, hash 0: any. */
 void dentry_cache_expire(struct kcache *k, fs_ino dir, uint64_t hash);

@@ -24,6 +24,9 @@ extern struct fake {
     unsigned notified; /* successfully */
     void (*on_notify)(void);
 
+    bool one_ref;               /* of every inode */
+    uint64_t runnable_until_ns; /* every caller */
+
     bool grants_block_leases;
     uint64_t blocks_version; /* a block lease is valid while this stays the same */
     unsigned block_leases;   /* that exist */
