@@ -5,7 +5,7 @@
  */
 #include "fs/snapshot_pool.h"
 
-#include "fs/core/core.h"
+#include "fs/prefetch/prefetch.h"
 
 struct pooled_volume {
     struct volume *v;
@@ -30,6 +30,7 @@ static struct pooled_volume *add(struct volume *live, uint64_t number)
     e->v = volume_new(&(struct volume_options){.client = live->client, .read_only = true});
     e->v->snapshots = p;
     core_read_at(e->v, live, number);
+    prefetcher_serve_snapshot(e->v->prefetcher, live->prefetcher);
     e->link.data = e;
     g_hash_table_insert(p->open, &e->v->snapshot, e);
     g_queue_push_head_link(&p->by_use, &e->link);
@@ -61,13 +62,22 @@ void snapshot_pool_destroy(struct snapshot_pool *p)
 static void charge(struct snapshot_pool *p, struct pooled_volume *e)
 {
     p->bytes -= e->bytes;
-    e->bytes = cache_bytes(e->v->cache);
+    e->bytes = cache_bytes(e->v->cache) + contents_bytes(e->v) + prefetcher_bytes(e->v->prefetcher);
     p->bytes += e->bytes;
 }
 
+/* Contents go first, but keep a quarter of the room, so that a long walk can still prefetch them. */
 static void shrink(struct snapshot_pool *p, struct pooled_volume *e, size_t by)
 {
-    cache_shrink(e->v->cache, e->bytes - MIN(by, e->bytes));
+    const size_t history = prefetcher_bytes(e->v->prefetcher), metadata = cache_bytes(e->v->cache);
+    size_t room = e->bytes - MIN(by, e->bytes);
+    if (history > room / 2)
+        prefetcher_clear(e->v->prefetcher);
+    else
+        room -= history;
+    contents_shrink(e->v, room - MIN(metadata, room / 4 * 3));
+    const size_t contents = contents_bytes(e->v);
+    cache_shrink(e->v->cache, room - MIN(contents, room));
     charge(p, e);
 }
 

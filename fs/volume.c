@@ -8,11 +8,11 @@
 #include "cluster/base/proto/restoring.h"
 #include "fs/lock/lock.h"
 #include "fs/orphan/orphan.h"
+#include "fs/prefetch/prefetch.h"
 #include "fs/quota/quota.h"
 #include "fs/restored.h"
 #include "fs/session_recovery.h"
 #include "fs/snapshot_pool.h"
-#include "fs/tree/tree.h"
 #include "fs/saved/saved.h"
 
 #define PROBE_MS 10000
@@ -156,7 +156,7 @@ void volume_free(struct volume *v)
     change_unsubscribe(v->changes, vnodes_on_change, v);
     data_close_inherited(v);
     session_recovery_destroy(v->recovery);
-    tree_destroy(v->tree);
+    prefetcher_destroy(v->prefetcher);
     orphan_destroy(v->orphan);
     data_destroy(v->data);
     quota_destroy(v->quota);
@@ -170,7 +170,7 @@ struct volume *volume_new(const struct volume_options *o)
     v->data = data_create(o);
     v->quota = quota_create();
     v->orphan = orphan_create();
-    v->tree = tree_create();
+    v->prefetcher = prefetcher_create(o->cache != NULL);
     change_subscribe(v->changes, CHANGE_COMMITTED | CHANGE_LOST, vnodes_on_change, v);
     return v;
 }

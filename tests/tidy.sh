@@ -21,7 +21,7 @@ uses() { # PATTERN FILE...: lines "FILE:TEXT" with it, comments left out
 }
 
 # Data flows one way: which folder may include which. The layers of fs/ go from top to bottom.
-fs_layers="fs fs/salvage fs/file fs/tree fs/lock fs/orphan fs/data fs/quota fs/core fs/writeback fs/cache fs/change fs/acl fs/schema"
+fs_layers="fs fs/salvage fs/file fs/tree fs/prefetch fs/lock fs/orphan fs/data fs/quota fs/core fs/writeback fs/cache fs/change fs/acl fs/schema"
 layer_of() { # FILE: sets $layer to its folder, or to the parent of a folder that only groups files by topic
     layer=${1%/*}
     case $layer in

@@ -16,6 +16,7 @@
 #include "cluster/base/level.h"
 #include "cluster/base/thread.h"
 #include "cluster/client/impl.h"
+#include "cluster/client/lease.h"
 
 #define IDLE_MS    5000
 #define LISTEN_MS  5000  /* for one LISTEN, with all its attempts; then the session is looked at */
@@ -246,6 +247,11 @@ void listen_need(struct client *c, struct client_group *g)
 void client_keep_lease(struct client *c, uint16_t shard)
 {
     listen_need(c, &c->groups[client_group(c, shard)]);
+}
+
+bool client_has_lease(struct client *c, uint16_t shard)
+{
+    return listen_lease(&c->groups[client_group(c, shard)]) != 0;
 }
 
 void listen_finish(struct client *c)

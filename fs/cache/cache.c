@@ -247,7 +247,9 @@ static void put_row(struct cache *c, const struct inode *n, struct lease *l, uin
     r->u.lease = l;
     r->epoch = l ? l->epoch : 0;
     r->stamp = stamp ? stamp : ++c->stamps;
+    r->serial = ++c->stamps;
     r->n = *n;
+    r->xattrs = XATTRS_UNKNOWN;
     if (n->tail.n)
         memcpy(r->tail, n->tail.p, n->tail.n);
     r->n.tail = bytes_of(r->tail, n->tail.n);
@@ -272,6 +274,23 @@ void cache_put_inode(struct cache *c, struct cache_ask a, struct promise p, uint
     struct lease *l = leases_validate(&c->leases, what, a, p, now_ns, 0);
     /* A hint may arrive while this mount writes the inode, which can keep its stamp even so. */
     put_row(c, n, l, now_ns, l ? 0 : stamp_of_same_permissions(c, n));
+    pthread_mutex_unlock(&c->lock);
+}
+
+static struct row *find_valid_row(struct cache *c, uint64_t now_ns, fs_ino ino)
+{
+    struct row *r = g_hash_table_lookup(c->rows, &ino);
+    return r && lease_is_valid(r->u.lease, r->epoch, now_ns) ? r : NULL;
+}
+
+void cache_offer_inode(struct cache *c, struct cache_ask a, struct promise p, uint64_t now_ns,
+                       const struct inode *n)
+{
+    pthread_mutex_lock(&c->lock);
+    struct lease *l =
+        leases_validate(&c->leases, (struct subject){ROW, n->ino, 0}, a, p, now_ns, 0);
+    if (l && !find_valid_row(c, now_ns, n->ino))
+        put_row(c, n, l, now_ns, 0);
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -321,6 +340,37 @@ uint64_t cache_valid_until(struct cache *c, uint64_t now_ns, fs_ino ino, struct 
     }
     pthread_mutex_unlock(&c->lock);
     return until_ns;
+}
+
+/* --- extended attributes ---------------------------------------------------------------------- */
+
+uint64_t cache_ask_xattrs(struct cache *c, uint64_t now_ns, fs_ino ino)
+{
+    uint64_t serial = 0;
+    pthread_mutex_lock(&c->lock);
+    const struct row *r = find_valid_row(c, now_ns, ino);
+    if (r && r->xattrs == XATTRS_UNKNOWN)
+        serial = r->serial;
+    pthread_mutex_unlock(&c->lock);
+    return serial;
+}
+
+void cache_put_xattrs(struct cache *c, uint64_t serial, uint64_t now_ns, fs_ino ino, bool any)
+{
+    pthread_mutex_lock(&c->lock);
+    struct row *r = find_valid_row(c, now_ns, ino);
+    if (r && r->serial == serial)
+        r->xattrs = any ? XATTRS_SOME : XATTRS_NONE;
+    pthread_mutex_unlock(&c->lock);
+}
+
+bool cache_has_no_xattrs(struct cache *c, uint64_t now_ns, fs_ino ino)
+{
+    pthread_mutex_lock(&c->lock);
+    const struct row *r = find_valid_row(c, now_ns, ino);
+    bool none = r && r->xattrs == XATTRS_NONE;
+    pthread_mutex_unlock(&c->lock);
+    return none;
 }
 
 /* --- recalls ---------------------------------------------------------------------------------- */

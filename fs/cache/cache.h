@@ -87,6 +87,9 @@ struct cache_name {
 
 void cache_put_inode(struct cache *c, struct cache_ask ask, struct promise p, uint64_t now_ns,
                      const struct inode *n);
+/* The same, but it stores no hint, and a valid row stays as it is, with its stamp. */
+void cache_offer_inode(struct cache *c, struct cache_ask ask, struct promise p, uint64_t now_ns,
+                       const struct inode *n);
 /* The inode was deleted: drops its entries, hints included. */
 void cache_drop_inode(struct cache *c, fs_ino ino);
 void cache_put_name(struct cache *c, struct cache_ask ask, struct promise p, uint64_t now_ns,
@@ -100,6 +103,13 @@ struct cache_page {
 };
 void cache_put_page(struct cache *c, struct cache_ask ask, struct promise p, uint64_t now_ns,
                     fs_ino dir, const struct cache_page *page);
+
+/* Whether an inode has keys of extended attributes is part of its valid row, and ends with that: whoever adds
+ * one also writes the row's ctime. So the read needs no promise, but the row must be valid from the ask to the put.
+ * The ask returns a serial number for the put; 0: the row is not valid, or the answer is known. */
+uint64_t cache_ask_xattrs(struct cache *c, uint64_t now_ns, fs_ino ino);
+void cache_put_xattrs(struct cache *c, uint64_t serial, uint64_t now_ns, fs_ino ino, bool any);
+bool cache_has_no_xattrs(struct cache *c, uint64_t now_ns, fs_ino ino); /* false if unknown */
 
 /* For blocks, which are cached elsewhere: whether the promise that came with the reply still holds
  * and none of them was recalled since the ask. Writes of this mount do not count. */
@@ -139,16 +149,11 @@ uint64_t cache_name_until(struct cache *c, uint64_t now_ns, fs_ino dir, uint64_t
  * False: not all of them are valid. *ret_more: there may be others. */
 bool cache_list(struct cache *c, uint64_t now_ns, fs_ino dir, uint64_t after_hash, size_t most,
                 struct arena *a, struct cache_name **ret, size_t *ret_n, bool *ret_more);
-/* Candidates for prefetching: the inodes in these shards that the names after this hash lead to,
- * and that are not valid in the cache. */
-size_t cache_unread(struct cache *c, uint64_t now_ns, fs_ino dir, uint64_t hash,
-                    const bool shards[SHARDS_MAX], fs_ino *ret, size_t most);
-/* Candidates for prefetching: the siblings of `dir` in these shards that a tree walk will visit
- * next. None unless `dir` was just looked up and a sibling was listed before. listed: those whose
- * names are all valid; else the others. */
-size_t cache_next_dirs(struct cache *c, uint64_t now_ns, fs_ino dir, bool listed,
-                       const bool shards[SHARDS_MAX], fs_ino *ret, size_t most);
-/* Candidates for a write delegation: the existing names after this hash, hints included, without their text. */
+/* The hash up to which a directory was listed under a lease that is still valid; UINT64_MAX: to its end; 0: it
+ * was not. Single names may have been recalled since. */
+uint64_t cache_list_end(struct cache *c, uint64_t now_ns, fs_ino dir);
+/* Candidates for prefetching or a write delegation: the existing names after this hash, hints included, without
+ * their text. */
 size_t cache_known_names(struct cache *c, fs_ino dir, uint64_t after_hash, struct cache_name *ret,
                          size_t most);
 /* How many names are known of a directory whose list ends with this hash; 0: it does not. */

@@ -19,7 +19,9 @@ struct row {
     struct unit u;
     uint64_t epoch; /* 0: a hint */
     uint64_t stamp;
+    uint64_t serial; /* unique; unlike the stamp, it survives no write */
     struct inode n;
+    enum { XATTRS_UNKNOWN, XATTRS_NONE, XATTRS_SOME } xattrs;
     uint8_t tail[];
 };
 
@@ -29,7 +31,6 @@ struct name {
     uint64_t epoch;
     fs_ino ino; /* 0: not there */
     uint32_t type;
-    uint32_t read_s; /* when its inode was last prefetched; 0: never */
     char storage[];
 };
 
@@ -54,11 +55,6 @@ struct cache {
     uint64_t stamps;          /* that were given to rows */
     GHashTable *rows, *lists; /* by ino */
     GQueue lru;               /* the head was used last */
-    struct walk {             /* of a program through a tree: */
-        fs_ino parent, dir;   /* the directory whose name was looked for last, */
-        uint64_t hash;        /* of its name */
-        fs_ino through;       /* and the parent of the one that was listed last */
-    } walk;
     struct found_in {
         fs_ino ino, dir;
     } found[FOUND_SLOTS]; /* by ino_hash; the newest wins */

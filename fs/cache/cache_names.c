@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cache of directory entries, and the choice of what to prefetch. */
+/* The cache of directory entries. */
 #include "fs/cache/cache_impl.h"
 
 /* The memory of one name, with the overhead of the tree and malloc. */
@@ -163,8 +163,6 @@ void cache_put_page(struct cache *c, struct cache_ask a, struct promise p, uint6
         unit_use(c, &d->u);
         cache_evict(c);
     }
-    if (c->walk.dir == dir)
-        c->walk.through = c->walk.parent;
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -204,8 +202,6 @@ enum cached cache_name(struct cache *c, uint64_t now_ns, fs_ino dir, uint64_t ha
     enum cached how = get_name(c, now_ns, dir, hash, name, ret_ino, ret_type);
     if (how != CACHED_NOT)
         note_found(c, dir, *ret_ino);
-    if (how != CACHED_NOT && S_ISDIR(*ret_type))
-        c->walk = (struct walk){dir, *ret_ino, hash, c->walk.through};
     pthread_mutex_unlock(&c->lock);
     return how;
 }
@@ -278,40 +274,6 @@ bool cache_list(struct cache *c, uint64_t now_ns, fs_ino dir, uint64_t after_has
     return valid;
 }
 
-/* --- their inodes ----------------------------------------------------------------------------- */
-
-/* How many names are scanned, and how long before the same inode is prefetched again: if the reply
- * could not be cached, the next lookups must not repeat the request. */
-#define LOOK_AHEAD 1024
-#define REST_S     10
-
-static bool is_row_valid(const struct cache *c, fs_ino ino, uint64_t now_ns)
-{
-    const struct row *r = g_hash_table_lookup(c->rows, &ino);
-    return r && lease_is_valid(r->u.lease, r->epoch, now_ns);
-}
-
-size_t cache_unread(struct cache *c, uint64_t now_ns, fs_ino dir, uint64_t hash,
-                    const bool shards[SHARDS_MAX], fs_ino *ret, size_t most)
-{
-    size_t n = 0;
-    uint32_t now_s = (uint32_t)(now_ns / 1000000000);
-    pthread_mutex_lock(&c->lock);
-    const struct list *d = g_hash_table_lookup(c->lists, &dir);
-    GTreeNode *at = d ? first_behind(d, hash) : NULL;
-    for (unsigned i = 0; at && n < most && i < LOOK_AHEAD; i++, at = g_tree_node_next(at)) {
-        struct name *next = g_tree_node_value(at);
-        bool rests = next->read_s && now_s - next->read_s < REST_S;
-        if (!next->ino || rests || !shards[ino_shard(next->ino)] ||
-            is_row_valid(c, next->ino, now_ns))
-            continue;
-        next->read_s = now_s;
-        ret[n++] = next->ino;
-    }
-    pthread_mutex_unlock(&c->lock);
-    return n;
-}
-
 size_t cache_known_names(struct cache *c, fs_ino dir, uint64_t after_hash, struct cache_name *ret,
                          size_t most)
 {
@@ -329,30 +291,13 @@ size_t cache_known_names(struct cache *c, fs_ino dir, uint64_t after_hash, struc
     return n;
 }
 
-static bool is_list_valid(const struct cache *c, fs_ino dir, uint64_t now_ns)
+uint64_t cache_list_end(struct cache *c, uint64_t now_ns, fs_ino dir)
 {
-    const struct list *d = g_hash_table_lookup(c->lists, &dir);
-    return d && d->after == 0 && d->last == UINT64_MAX &&
-           lease_is_valid(d->u.lease, d->complete, now_ns);
-}
-
-size_t cache_next_dirs(struct cache *c, uint64_t now_ns, fs_ino dir, bool listed,
-                       const bool shards[SHARDS_MAX], fs_ino *ret, size_t most)
-{
-    size_t n = 0;
     pthread_mutex_lock(&c->lock);
-    const struct walk *w = &c->walk;
-    const struct list *d =
-        w->dir == dir && w->parent == w->through ? g_hash_table_lookup(c->lists, &w->parent) : NULL;
-    GTreeNode *at = d ? first_behind(d, w->hash) : NULL;
-    for (unsigned i = 0; at && n < most && i < LOOK_AHEAD; i++, at = g_tree_node_next(at)) {
-        const struct name *next = g_tree_node_value(at);
-        if (next->ino && S_ISDIR(next->type) && shards[ino_shard(next->ino)] &&
-            is_list_valid(c, next->ino, now_ns) == listed)
-            ret[n++] = next->ino;
-    }
+    const struct list *d = g_hash_table_lookup(c->lists, &dir);
+    uint64_t last = d && lease_is_valid(d->u.lease, d->complete, now_ns) ? d->last : 0;
     pthread_mutex_unlock(&c->lock);
-    return n;
+    return last;
 }
 
 void names_doubt_all(struct list *d)

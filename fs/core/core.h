@@ -77,7 +77,7 @@ struct volume {
     struct data_state *data;
     struct orphan_state *orphan;
     struct delegations *delegations; /* fs/lock; NULL if read-only */
-    struct tree_state *tree;
+    struct prefetcher *prefetcher;
     struct quota_state *quota;
     struct session_recovery *recovery;
     struct snapshot_pool *snapshots; /* the live volume's */
@@ -208,6 +208,7 @@ NODISCARD int volume_check_loss(struct volume *v);
 /* Ends that state, except for the handles of the files that lost changes. -EOPNOTSUPP without write-back. */
 NODISCARD int volume_resume(struct volume *v);
 bool volume_has_log(const struct volume *v);
+bool volume_has_logged(struct volume *v, fs_ino ino); /* a change of it is not durable yet */
 struct writeback_stats;
 bool volume_get_writeback(struct volume *v, struct writeback_stats *ret); /* false: it is off */
 

@@ -146,6 +146,11 @@ bool volume_has_log(const struct volume *v)
     return v->core->writeback != NULL;
 }
 
+bool volume_has_logged(struct volume *v, fs_ino ino)
+{
+    return v->core->writeback && writeback_has_logged(v->core->writeback, ino);
+}
+
 bool volume_get_writeback(struct volume *v, struct writeback_stats *ret)
 {
     if (v->core->writeback)

@@ -26,14 +26,19 @@ static void drop(struct content_cache *t, struct contents *x)
     g_free(x);
 }
 
+static void evict_to(struct content_cache *t, size_t bytes)
+{
+    while (t->bytes > bytes)
+        drop(t, g_queue_peek_tail(&t->by_use));
+}
+
 static void add(struct content_cache *t, struct contents *x)
 {
     g_hash_table_insert(t->all, &x->ino, x);
     x->used = (GList){.data = x};
     g_queue_push_head_link(&t->by_use, &x->used);
     t->bytes += sizeof(*x) + x->size;
-    while (t->bytes > t->bytes_max)
-        drop(t, g_queue_peek_tail(&t->by_use));
+    evict_to(t, t->bytes_max);
 }
 
 void content_cache_update(struct content_cache *t, fs_ino ino, uint64_t version, uint64_t size,
@@ -54,6 +59,52 @@ void content_cache_update(struct content_cache *t, fs_ino ino, uint64_t version,
         drop(t, old);
     if (x)
         add(t, x);
+    pthread_mutex_unlock(&t->lock);
+}
+
+void content_cache_offer(struct content_cache *t, fs_ino ino, uint64_t version, uint64_t size,
+                         const struct bytes *blocks)
+{
+    ASSERT(size <= CONTENT_CACHE_FILE_MAX);
+    struct contents *x = g_malloc0(sizeof(*x) + size);
+    *x = (struct contents){.ino = ino, .version = version, .size = size};
+    for (uint64_t off = 0; off < size; off += FS_BLOCK, blocks++) {
+        size_t room = MIN(FS_BLOCK, size - off);
+        if (blocks->n)
+            memcpy(x->data + off, blocks->p, MIN(blocks->n, room));
+    }
+    pthread_mutex_lock(&t->lock);
+    struct contents *old = g_hash_table_lookup(t->all, &ino);
+    if (old && old->version < version)
+        drop(t, TAKE(old));
+    if (old)
+        g_free(x);
+    else
+        add(t, x);
+    pthread_mutex_unlock(&t->lock);
+}
+
+bool content_cache_has(struct content_cache *t, fs_ino ino, uint64_t version)
+{
+    pthread_mutex_lock(&t->lock);
+    const struct contents *found = g_hash_table_lookup(t->all, &ino);
+    bool has = found && found->version == version;
+    pthread_mutex_unlock(&t->lock);
+    return has;
+}
+
+size_t content_cache_bytes(struct content_cache *t)
+{
+    pthread_mutex_lock(&t->lock);
+    size_t bytes = t->bytes;
+    pthread_mutex_unlock(&t->lock);
+    return bytes;
+}
+
+void content_cache_shrink(struct content_cache *t, size_t bytes)
+{
+    pthread_mutex_lock(&t->lock);
+    evict_to(t, bytes);
     pthread_mutex_unlock(&t->lock);
 }
 

@@ -239,6 +239,13 @@ fs_ino data_drain(struct volume *v);
 /* Reads [off, off + n), including buffered writes. A count or an errno. *near: how many bytes came from
  * the client's local node. */
 int64_t read_settled(struct vnode *vn, void *p, size_t n, uint64_t off, uint64_t *near);
+/* Whether the cache of small files lacks the contents of n, and would take them. */
+bool contents_are_wanted(struct volume *v, const struct inode *n);
+/* Caches the blocks that one transaction has read from the cluster together with n, if they are wanted. */
+void contents_offer(struct volume *v, const struct inode *n,
+                    const struct bytes blocks[BLOCKS_WITH_INODE]);
+size_t contents_bytes(struct volume *v);
+void contents_shrink(struct volume *v, size_t bytes); /* evicts down to that */
 
 /* --- write.c --- */
 /* Buffers a write, or stores it at once if it may not fit. session: the one under which the caller found no

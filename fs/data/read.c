@@ -54,9 +54,37 @@ static int check_hole(struct vnode *vn, struct view *view)
     return n.data_version != view->data_version;
 }
 
-/* What this mount has written itself, if the file is still so. */
-static bool read_own(struct vnode *vn, void *p, size_t n, uint64_t off, struct inode *ret)
+/* The blocks of a file without links may be reclaimed while its data version stays. */
+bool contents_are_wanted(struct volume *v, const struct inode *n)
 {
+    return S_ISREG(n->mode) && n->nlink > 0 && n->size > 0 && n->size <= CONTENT_CACHE_FILE_MAX &&
+           !content_cache_has(v->data->content_cache, n->ino, n->data_version) &&
+           !marks_has(volume_marks(v), n->ino);
+}
+
+void contents_offer(struct volume *v, const struct inode *n,
+                    const struct bytes blocks[BLOCKS_WITH_INODE])
+{
+    if (contents_are_wanted(v, n))
+        content_cache_offer(v->data->content_cache, n->ino, n->data_version, n->size, blocks);
+}
+
+size_t contents_bytes(struct volume *v)
+{
+    return content_cache_bytes(v->data->content_cache);
+}
+
+void contents_shrink(struct volume *v, size_t bytes)
+{
+    content_cache_shrink(v->data->content_cache, bytes);
+}
+
+/* What this mount has written or prefetched, if the file is still so. */
+static bool read_cached(struct vnode *vn, void *p, size_t n, uint64_t off, struct inode *ret)
+{
+    if (marks_has(volume_marks(vn->v), vn->ino) ||
+        __atomic_load_n(&vn->v->removed, __ATOMIC_RELAXED))
+        return false;
     return cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL, ret) == CACHED_VALID &&
            content_cache_read(vn->v->data->content_cache, vn->ino, ret->data_version, p, n, off);
 }
@@ -75,7 +103,7 @@ static int64_t read_once(struct vnode *vn, void *p, size_t n, uint64_t off, bool
     int rc = 0;
     if (!done)
         rc = inode_get(vn->v, vn->ino, NULL, &now);
-    else if (!read_own(vn, p, done, off, &now))
+    else if (!read_cached(vn, p, done, off, &now))
         rc = data_read_small(vn->v, vn->ino, view.content_id, p, done, off, &now, near);
     if (rc)
         return rc;

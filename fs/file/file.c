@@ -4,6 +4,7 @@
 
 #include "fs/acl/acl.h"
 #include "fs/orphan/orphan.h"
+#include "fs/prefetch/prefetch.h"
 #include "fs/tree/tree.h"
 
 int volume_create(struct volume *v, fs_ino dir, const char *name, const struct volume_caller *who,
@@ -182,6 +183,8 @@ int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t off)
     rc = vnode_place_appended(vn);
     if (rc)
         return rc;
+    if (off == 0 && !is_for_writing(f->flags) && !file_bypasses(f->flags))
+        prefetch_for_contents(vn->v, vn->ino);
     int64_t got = read_settled(vn, p, MIN(n, FS_FILE_MAX - off), off, &near);
     /* A short count would tell where the file ends. */
     rc = got < 0 ? 0 : vnode_check_read(vn, (size_t)got < n ? UINT64_MAX : off + n);

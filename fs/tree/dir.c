@@ -2,7 +2,7 @@
 /*
  * readdir: pages of a scan over the dentries, in the order of their hashes. When groups promise to
  * tell of changes they are kept, for most programs that list a directory look at its files next
- * (prefetch.c).
+ * (fs/prefetch).
  */
 #include "fs/tree/tree_impl.h"
 
@@ -106,15 +106,6 @@ static void keep_page(struct volume *v, fs_ino dir, struct cache_ask ask, struct
     g_free(names);
 }
 
-void list_keep(struct volume *v, fs_ino dir, struct cache_ask ask, struct promise p,
-               const struct kv_result *r)
-{
-    GArray *page = g_array_new(FALSE, FALSE, sizeof(struct entry));
-    if (!r->more && parse_page(r, page) == 0)
-        keep_page(v, dir, ask, p, 0, page, false);
-    g_array_free(page, TRUE);
-}
-
 static bool cached_page(struct volume *v, fs_ino dir, uint64_t cookie, unsigned limit, GArray *page,
                         bool *ret_more)
 {
@@ -141,9 +132,6 @@ static int get_page(struct volume *v, fs_ino dir, uint64_t cookie, unsigned limi
                     bool *ret_more)
 {
     if (cached_page(v, dir, cookie, limit, page, ret_more))
-        return 0;
-    if (cookie == 0 && is_kept_whole(v, dir, PAGE) && list_prefetch(v, dir, PAGE) &&
-        cached_page(v, dir, cookie, limit, page, ret_more))
         return 0;
     struct cache_ask ask = cache_ask_list(v->cache, dir);
     struct promise p;
@@ -347,6 +335,8 @@ int volume_readdir(struct volume *v, fs_ino dir, uint64_t cookie, bool with_attr
     GArray *page = g_array_new(FALSE, FALSE, sizeof(struct entry));
     unsigned limit = PAGE;
     int rc = 0;
+    if (cookie == 0)
+        prefetch_for_readdir(v, dir);
     for (bool more = true; more && rc == 0;) {
         rc = get_page(v, dir, cookie, limit, page, &more);
         if (rc || page->len == 0)

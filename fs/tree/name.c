@@ -116,6 +116,7 @@ int name_get(struct volume *v, fs_ino dir, const char *name, struct inode *ret)
     fs_ino ino = 0;
     uint32_t type;
     uint64_t hash = schema_name_hash(&v->name_key, name);
+    prefetch_for_name(v, dir, hash, name);
     enum cached how = cache_name(v->cache, clock_boot_ns(), dir, hash, name, &ino, &type);
     int rc = how == CACHED_VALID && !ino ? -ENOENT : 0;
     if (how == CACHED_HINT && ino) {
@@ -128,7 +129,10 @@ int name_get(struct volume *v, fs_ino dir, const char *name, struct inode *ret)
         if (rc > 0)
             rc = name_read(v, dir, name, &ino, &type);
     }
-    return rc ? rc : inode_get_prefetch(v, dir, hash, ino, ret);
+    if (rc)
+        return rc;
+    prefetch_for_inode(v, dir, hash, ino);
+    return inode_get(v, ino, NULL, ret);
 }
 
 int volume_lookup(struct volume *v, fs_ino dir, const char *name, struct volume_attr *ret)

@@ -7,10 +7,6 @@
 
 #include "fs/data/data.h"
 
-/* --- prefetch.c --- */
-struct tree_state *tree_create(void);
-void tree_destroy(struct tree_state *t);
-
 /* --- name.c --- */
 /* What a new name shall lead to. */
 struct making {

@@ -4,6 +4,7 @@
 
 #include "fs/acl/acl.h"
 #include "fs/orphan/orphan.h"
+#include "fs/prefetch/prefetch.h"
 #include "fs/quota/quota.h"
 #include "fs/tree/tree.h"
 
@@ -61,14 +62,3 @@ bool sticky_forbids(const struct inode *dir, const struct inode *victim,
  * errno. */
 NODISCARD int list_find(struct volume *v, fs_ino dir, const char *name, fs_ino *ret_ino,
                         uint32_t *ret_type);
-/* Caches the result of a scan over a whole directory, unless it is incomplete or malformed. */
-void list_keep(struct volume *v, fs_ino dir, struct cache_ask ask, struct promise p,
-               const struct kv_result *r);
-
-/* --- prefetch.c --- */
-/* inode_get for the inode behind a name of dir. It may prefetch the inodes of the following names. */
-NODISCARD int inode_get_prefetch(struct volume *v, fs_ino dir, uint64_t hash, fs_ino ino,
-                                 struct inode *ret);
-/* Caches a directory and those that a tree walk will visit next, each if it has at most `most` names.
- * False: no walk is under way, or the request failed. */
-bool list_prefetch(struct volume *v, fs_ino dir, unsigned most);

@@ -27,12 +27,14 @@ static bool is_capability(const char *name)
 }
 
 /* The inode of a file that is open here is known. The kernel asks before each write, so it gets the
- * answer without a request to the cluster. */
+ * answer without a request to the cluster. It also asks before each chown. */
 static bool has_no_capability(struct volume *v, fs_ino ino)
 {
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    struct inode n;
     if (!vn)
-        return false;
+        return cache_inode(v->cache, clock_boot_ns(), ino, NULL, &n) == CACHED_VALID &&
+               !(n.flags & INODE_CAPABILITY);
     pthread_mutex_lock(&vn->lock);
     bool none = vn->known && !(vn->last.flags & INODE_CAPABILITY);
     pthread_mutex_unlock(&vn->lock);
@@ -167,6 +169,19 @@ int volume_setxattr(struct volume *v, fs_ino ino, const char *name, const void *
     return change_xattr(v, ino, &(struct xattr_change){name, &text, flags});
 }
 
+/* False: it has some besides ACLs, or that is unknown. */
+static bool has_no_xattrs(struct volume *v, fs_ino ino)
+{
+    prefetch_for_xattrs(v, ino);
+    return cache_has_no_xattrs(v->cache, clock_boot_ns(), ino);
+}
+
+static int error_for_absent(const char *name)
+{
+    /* ls(1) then asks no other file for its label. */
+    return strcmp(name, "security.selinux") == 0 ? -EOPNOTSUPP : -ENODATA;
+}
+
 int64_t volume_getxattr(struct volume *v, fs_ino ino, const char *name, void *value, size_t n)
 {
     if (quota_is_xattr(name))
@@ -178,14 +193,17 @@ int64_t volume_getxattr(struct volume *v, fs_ino ino, const char *name, void *va
         return acl_xattr_get(v, ino, acl_kind_of(name), value, n);
     if (is_capability(name) && has_no_capability(v, ino))
         return -ENODATA;
+    if (has_no_xattrs(v, ino))
+        return error_for_absent(name);
     struct txn t CLEANUP(txn_finish) = {0};
     txn_get(&t, KEY(key_xattr(ino, name)));
+    t.leased = true;
     rc = volume_run_reads(v, &t);
     if (rc)
         return rc;
     const struct kv_result *r = &t.reply.reads[0];
-    if (r->version == 0) /* ls(1) then asks no other file for its label */
-        return strcmp(name, "security.selinux") == 0 ? -EOPNOTSUPP : -ENODATA;
+    if (r->version == 0)
+        return error_for_absent(name);
     if (n > 0 && r->value.n > n)
         return -ERANGE;
     if (n > 0 && r->value.n > 0)
@@ -201,6 +219,7 @@ static int list_names(struct volume *v, fs_ino ino, GString *ret)
     for (bool more = true; more;) {
         struct txn t CLEANUP(txn_finish) = {0};
         txn_keys(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, client_level(v->client));
+        t.leased = true;
         int rc = volume_run_reads(v, &t);
         if (rc)
             return rc;
@@ -227,7 +246,7 @@ int64_t volume_listxattr(struct volume *v, fs_ino ino, char *list, size_t n)
 {
     GString *names = g_string_new(NULL);
     int64_t rc = acl_xattr_list(v, ino, names);
-    if (rc == 0)
+    if (rc == 0 && !has_no_xattrs(v, ino))
         rc = list_names(v, ino, names);
     if (rc == 0) {
         rc = (int64_t)names->len;

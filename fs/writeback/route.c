@@ -241,6 +241,16 @@ static int route_read(struct writeback *wb, const struct writeback_caller *calle
     return rc ? rc : WRITEBACK_SEND;
 }
 
+bool writeback_has_logged(struct writeback *wb, fs_ino ino)
+{
+    const struct key key = key_inode(ino);
+    struct kv_read read = {.op = KV_GET, .key = key_view(&key)};
+    pthread_mutex_lock(&wb->lock);
+    bool logged = log_last_batch_of(wb, &(struct msg_txn){.reads = &read, .n_reads = 1}) != 0;
+    pthread_mutex_unlock(&wb->lock);
+    return logged;
+}
+
 /* --- writes ----------------------------------------------------------------------------------- */
 
 static int await_space(struct writeback *wb, const struct writeback_caller *caller)

@@ -101,6 +101,8 @@ void writeback_set_inos(struct writeback *wb, struct ino_range inos);
 /* Waits until all that was logged so far is durable. */
 NODISCARD int writeback_sync(struct writeback *wb, const struct writeback_caller *caller);
 bool writeback_is_lost(struct writeback *wb);
+/* Whether the log has a change of the inode's row, so that a read of it would wait. */
+bool writeback_has_logged(struct writeback *wb, fs_ino ino);
 /* Accepts changes again. Calls that waited for the lost log still fail. Does nothing without a loss. */
 NODISCARD int writeback_resume(struct writeback *wb, const struct writeback_caller *caller);
 

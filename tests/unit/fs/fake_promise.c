@@ -2,6 +2,7 @@
 #include "tests/unit/fs/fake_impl.h"
 
 #include "cluster/base/proto/delegation.h"
+#include "cluster/client/lease.h"
 
 #define UNIT 11 /* bytes of a key */
 
@@ -103,6 +104,11 @@ void fake_promise(struct client *c, const struct client_listener *l, bool writes
     c->holder.writes = writes;
     holder_begin(&c->holder, c->k->term);
     pthread_mutex_unlock(&c->k->lock);
+}
+
+bool client_has_lease(struct client *c, uint16_t shard UNUSED)
+{
+    return c->holder.listener != NULL;
 }
 
 void fake_elect(struct fake_cluster *k)

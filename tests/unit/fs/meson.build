@@ -38,6 +38,7 @@ foreach path : [
   'salvage/damaged_files', 'salvage/salvage',
   'file/files', 'file/pinned', 'file/races',
   'tree/names', 'tree/placement', 'tree/privilege', 'tree/snapdir',
+  'prefetch/prefetch', 'prefetch/prefetch_model',
   'lock/lock_delegation', 'lock/locks', 'lock/range',
   'orphan/reclaim', 'orphan/refs', 'orphan/unnamed',
   'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/flush_setattr', 'data/holes',

@@ -388,25 +388,34 @@ TEST(of_a_directory_with_too_many_names_those_are_known_that_were_read_last)
     cache_destroy(c);
 }
 
-TEST(inodes_are_offered_for_prefetching_once_and_only_if_not_valid)
+TEST(an_offered_inode_does_not_replace_a_valid_one)
 {
-    const fs_ino there[NAMES] = {[0] = ino_make(5, 1, 1),
-                                 [2] = ino_make(5, 1, 2),
-                                 [5] = ino_make(6, 1, 3),
-                                 [8] = ino_make(5, 1, 4),
-                                 [10] = ino_make(5, 1, 5)};
-    const bool shards[SHARDS_MAX] = {[5] = true};
-    const uint64_t hour = UINT64_C(3600000000000);
+    const fs_ino ino = ino_make(5, 1, 1);
     struct cache *c = begin();
-    fs_ino inos[NAMES];
-    cache_lease(c, ours, 2 * hour);
-    list_all(c, cache_ask_list(c, DIR), there);
-    learn(c, ours, there[8], 1);
-    assert_int_equal(cache_unread(c, hour, DIR, 16, shards, inos, NAMES), 2);
-    assert_int_equal(inos[0], there[2]);
-    assert_int_equal(inos[1], there[10]);
-    assert_int_equal(cache_unread(c, hour, DIR, 16, shards, inos, NAMES), 0);
-    assert_int_equal(cache_unread(c, hour + hour / 2, DIR, 16, shards, inos, NAMES), 2);
+    struct inode n;
+    uint64_t before, after;
+    learn(c, ours, ino, 1);
+    assert_true(cache_valid_until(c, 0, ino, &n, &before));
+    cache_offer_inode(c, cache_ask_inode(c, ino), ours, 0, &n);
+    assert_true(cache_valid_until(c, 0, ino, &n, &after));
+    assert_int_equal(after, before);
+    cache_destroy(c);
+}
+
+TEST(the_absence_of_xattrs_is_cached_only_if_the_row_stayed_valid_since_the_ask)
+{
+    const fs_ino ino = ino_make(5, 1, 1);
+    struct cache *c = begin();
+    assert_int_equal(cache_ask_xattrs(c, 0, ino), 0);
+    learn(c, ours, ino, 1);
+    const uint64_t overtaken = cache_ask_xattrs(c, 0, ino);
+    cache_recall(c, KEY(key_inode(ino)));
+    learn(c, ours, ino, 1);
+    cache_put_xattrs(c, overtaken, 0, ino, false);
+    assert_false(cache_has_no_xattrs(c, 0, ino));
+    cache_put_xattrs(c, cache_ask_xattrs(c, 0, ino), 0, ino, false);
+    assert_true(cache_has_no_xattrs(c, 0, ino));
+    assert_false(cache_has_no_xattrs(c, UNTIL, ino));
     cache_destroy(c);
 }
 
@@ -535,5 +544,6 @@ T_MAIN(T(a_promised_value_is_valid_until_the_lease_expires),
        T(recalls_do_not_make_the_cache_larger_than_it_may_be),
        T(a_list_comes_in_pages_of_whole_hashes),
        T(of_a_directory_with_too_many_names_those_are_known_that_were_read_last),
-       T(inodes_are_offered_for_prefetching_once_and_only_if_not_valid),
+       T(an_offered_inode_does_not_replace_a_valid_one),
+       T(the_absence_of_xattrs_is_cached_only_if_the_row_stayed_valid_since_the_ask),
        T(a_valid_name_is_current_whatever_is_in_flight))
