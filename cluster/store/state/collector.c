@@ -7,7 +7,8 @@
 #include "cluster/base/thread.h"
 
 #define NS_PER_S UINT64_C(1000000000)
-/* Passes that find nothing to do take at most one part in so many of a processor. */
+/* Passes that find nothing to do take at most one part in so many of a processor, unless the disk is
+ * nearly full. */
 #define IDLE_PART 100
 
 struct collector {
@@ -146,7 +147,7 @@ void collector_run(struct collector *c, uint64_t room, bool urgent, bool backgro
         return;
     }
     pthread_mutex_lock(&shared.lock);
-    if (clock_mono_ns() >= c->not_before_ns)
+    if (urgent || clock_mono_ns() >= c->not_before_ns)
         enqueue(c);
     pthread_mutex_unlock(&shared.lock);
 }
