@@ -29,17 +29,17 @@ fill() {
     grep -q "No space left" errors || fail "$(cat errors)"
     rm -f mnt/files/$n
 }
-available() { for i in 1 2 3; do mib_available disk$i; done; }
-least_gain() { available | paste - before | awk '{ print $1 - $2 }' | sort -n | head -n 1; }
+# The disks hold the same, but one may not have flushed it yet.
+least_available() { for i in 1 2 3; do mib_available disk$i; done | sort -n | head -n 1; }
 
 for round in $(seq "${ROUNDS:-10}"); do
     fill
     sleep 3 # the followers catch up, and flush
-    available >before
+    before=$(least_available)
     printf '%s\n' mnt/files/* | awk 'NR % 2' >victims
     removed=$(($(wc -l <victims) * 4)) began=$(now)
     xargs rm <victims || fail "rm"
-    while back=$(($(least_gain) * 100 / removed)) seconds=$(since "$began") && [ $back -lt 80 ] && [ "${seconds%.*}" -lt 120 ]; do
+    while back=$((($(least_available) - before) * 100 / removed)) seconds=$(since "$began") && [ $back -lt 80 ] && [ "${seconds%.*}" -lt 120 ]; do
         sleep 0.5
     done
     echo "$RAFTFS_FS, $syncs syncs, round $round: $back % of $removed MiB are back after $seconds s"
