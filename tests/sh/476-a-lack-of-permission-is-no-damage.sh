@@ -35,6 +35,13 @@ chmod u-w $store
 expect_refusal chown $unprivileged
 chmod u+w $store
 
-node_start 1
+say "files that are not the node's may be unreadable"
+for dir in cluster/n1/wal cluster/n1/groups $store; do
+    install -m 0 /dev/null "$dir/nohup.out" || fail "install"
+done
+# shellcheck disable=SC2086
+$unprivileged raftfsd -c "$T/cluster/n1.conf" >said 2>&1 &
+kill_at_end $!
+wait_for 60 grep -q 'open gid=0' said || fail "$(cat said)"
 is_there() { ctl get 7:k1 | head -c 1000000 | cmp - million; }
 wait_for 30 is_there || fail "the value is gone"

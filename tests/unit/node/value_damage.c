@@ -411,15 +411,21 @@ TEST(a_lost_page_does_not_hold_up_a_move)
     teardown(&s, "");
 }
 
-TEST(a_transfer_keeps_the_last_copy_from_the_store_that_it_replaces)
+/* So that a node that is down needs a transfer. */
+static void cut_log(struct scene *s)
 {
     static const uint8_t filler[KIB(8)];
+    for (unsigned i = 0; i < 3; i++)
+        put(s, SHARD, "filler", bytes_of(filler, sizeof(filler)));
+    flush(s);
+}
+
+TEST(a_transfer_keeps_the_last_copy_from_the_store_that_it_replaces)
+{
     for (unsigned level = INLINE; level <= PAGED; level++) {
         struct scene s = setup(3, "123", level);
         cluster_kill(s.c, 3);
-        for (unsigned i = 0; i < 3; i++)
-            put(&s, SHARD, "filler", bytes_of(filler, sizeof(filler)));
-        flush(&s);
+        cut_log(&s);
         flip_all_but(&s, 3);
         cluster_start(s.c, 3);
         EVENTUALLY(s.c, cluster_logged(s.c, 3, "snapshot-installed gid=1"));
@@ -427,13 +433,39 @@ TEST(a_transfer_keeps_the_last_copy_from_the_store_that_it_replaces)
     }
 }
 
-/* The write covers the flipped bit, and n3 has lost the page as it was before. So only the version of the
- * key can confirm its copy. */
-TEST(a_transfer_keeps_the_last_copy_of_a_page_that_was_written_to_since_it_went_bad)
+static void remove_page_files(const struct scene *s, unsigned id)
 {
-    static const uint8_t filler[KIB(8)];
+    const char *store = t_path(s->c->nodes[id - 1].dir, "groups/1"), *name;
+    g_autoptr(GDir) dir = g_dir_open(store, 0, NULL);
+    while ((name = g_dir_read_name(dir)) != NULL)
+        if (g_str_has_suffix(name, PAGE_FILE_SUFFIX))
+            T_OK(unlink(t_path(store, name)));
+}
+
+TEST(a_transfer_keeps_the_last_copy_if_its_sender_has_no_page_file_left)
+{
     struct scene s = setup(3, "123", PAGED);
-    struct kv_write w = {KV_WRITE, s.key, .value = {filler, 100}};
+    cluster_kill(s.c, 3);
+    for (unsigned id = 1; id <= 2; id++) {
+        cluster_kill(s.c, id);
+        remove_page_files(&s, id);
+        cluster_start(s.c, id);
+    }
+    cut_log(&s);
+    s.c->watch = loses_copies;
+    cluster_start(s.c, 3);
+    EVENTUALLY(s.c, cluster_logged(s.c, 3, "snapshot-installed gid=1"));
+    s.c->watch = NULL;
+    teardown(&s, "123");
+}
+
+/* Only n3 has the first page, and it is down. A write has covered the others' flipped bit, and n3 has lost
+ * the page as it was before. So no checksum can confirm its copy. */
+static struct scene with_written_bad_page(void)
+{
+    static const uint8_t zeros[100];
+    struct scene s = setup(3, "123", PAGED);
+    struct kv_write w = {KV_WRITE, s.key, .value = {zeros, sizeof(zeros)}};
     flip_all_but(&s, 3);
     s.c->watch = loses_copies;
     assert_int_equal(run(&s, (struct msg_txn){.n_writes = 1, .writes = &w}), 0);
@@ -441,13 +473,36 @@ TEST(a_transfer_keeps_the_last_copy_of_a_page_that_was_written_to_since_it_went_
     flip(&s, 3);
     memset(s.value, 0, w.value.n);
     cluster_kill(s.c, 3);
-    for (unsigned i = 0; i < 3; i++)
-        put(&s, SHARD, "filler", bytes_of(filler, sizeof(filler)));
-    flush(&s);
+    return s;
+}
+
+TEST(a_transfer_keeps_the_last_copy_of_a_page_that_was_written_to_since_it_went_bad)
+{
+    struct scene s = with_written_bad_page();
+    cut_log(&s);
     cluster_start(s.c, 3);
     EVENTUALLY(s.c, cluster_logged(s.c, 3, "snapshot-installed gid=1"));
     s.c->watch = NULL;
     teardown(&s, "123");
+}
+
+TEST(a_transfer_saves_a_copy_that_nothing_confirms_but_does_not_serve_it)
+{
+    struct scene s = with_written_bad_page();
+    struct kv_write w = {KV_WRITE, s.key, .value = {memset(s.value, 'x', 10), 10}};
+    g_autofree char *saved = NULL;
+    gsize size;
+    assert_int_equal(run(&s, (struct msg_txn){.n_writes = 1, .writes = &w}), 0);
+    cut_log(&s);
+    cluster_start(s.c, 3);
+    EVENTUALLY(s.c, cluster_logged(s.c, 3, "snapshot-installed gid=1"));
+    assert_true(cluster_logged(s.c, 3, "pages-unconfirmed gid=1 pages=1"));
+    const char *path = t_path(s.c->nodes[2].dir, "unconfirmed");
+    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+    assert_true(g_file_get_contents(t_path(path, g_dir_read_name(dir)), &saved, &size, NULL));
+    assert_true(bytes_eq(bytes_of(saved, size), bytes_of(s.value, PAGE_BYTES)));
+    assert_false(has_value(&s, 3));
+    teardown(&s, "");
 }
 
 /* --- checks ----------------------------------------------------------------------------------- */
@@ -576,6 +631,8 @@ TEST(the_only_replica_serves_without_compactions_while_they_meet_damage)
 }
 
 T_MAIN(T(a_transfer_keeps_the_last_copy_of_a_page_that_was_written_to_since_it_went_bad),
+       T(a_transfer_keeps_the_last_copy_if_its_sender_has_no_page_file_left),
+       T(a_transfer_saves_a_copy_that_nothing_confirms_but_does_not_serve_it),
        T(followers_fetch_an_inline_value_that_the_leader_has_patched_since),
        T(followers_fetch_a_page_that_the_leader_has_compared_and_replaced_since),
        T(followers_fetch_a_page_of_which_an_entry_reads_a_part),

@@ -584,6 +584,59 @@ TEST(a_bad_page_takes_an_old_copy_that_has_only_some_of_its_writes)
     assert_healed(f);
 }
 
+static void write_text(struct fixture *f, uint32_t off, const char *text)
+{
+    struct store_patch patch = {.off = BAD * PAGE_BYTES + off, .data = bytes_str(text)};
+    T_OK(try_edit(f, 0, 0, &patch));
+}
+
+static int catch_up_and_vouch(void *old, struct bytes key, size_t size)
+{
+    write_text(old, 100, "while it is good");
+    write_text(old, 200, "while it is bad");
+    return 1;
+}
+
+TEST(an_old_store_that_is_catching_up_gives_the_copy_that_was_vouched_for)
+{
+    FIXTURE(f);
+    FIXTURE(old);
+    fill(old);
+    fill(f); /* draws the same bytes */
+    write_text(f, 100, "while it is good");
+    T_OK(try_flush(f));
+    flip(f, 0, BAD);
+    write_text(f, 200, "while it is bad");
+    T_OK(pages_verify(&(struct arrival){f->store->pages, old->store->pages,
+                                        .is_same = catch_up_and_vouch, .arg = old}));
+    assert_healed(f);
+}
+
+static size_t bytes_read;
+
+static int count_read(struct store_file *file, void *p, size_t n, uint64_t offset,
+                      enum file_read how)
+{
+    bytes_read += n;
+    return real.read_at(file, p, n, offset, how);
+}
+
+TEST(a_page_that_both_stores_know_to_be_bad_causes_no_search_of_the_old_files)
+{
+    FIXTURE(f);
+    struct store *arrived;
+    fill_with_bad_page(f);
+    delete_value(f, 1); /* makes garbage */
+    T_OK(f->store->ops->checkpoint(f->store, "/incoming", NULL));
+    T_OK(store_mem_open(f->disk, "/incoming", &arrived));
+    real = *f->fs;
+    f->fs->read_at = count_read;
+    T_OK(pages_verify(&(struct arrival){arrived->pages, f->store->pages, {f->dir}}));
+    f->fs->read_at = real.read_at;
+    arrived->ops->close(arrived);
+    assert_in_range(bytes_read, 0, BLOCK);
+}
+
 static int fail_on_read(struct store_file *file, void *p, size_t n, uint64_t offset,
                         enum file_read how)
 {
@@ -645,6 +698,8 @@ T_MAIN(
     T(a_checkpoint_goes_without_an_absent_file_and_its_receiver_lists_the_pages),
     T(a_store_that_has_arrived_finds_a_page_in_the_old_ones_garbage),
     T(a_bad_page_takes_an_old_copy_that_has_only_some_of_its_writes),
+    T(an_old_store_that_is_catching_up_gives_the_copy_that_was_vouched_for),
+    T(a_page_that_both_stores_know_to_be_bad_causes_no_search_of_the_old_files),
     T(pages_that_the_old_maps_name_are_adopted_without_a_read),
     T(without_old_maps_equal_pages_are_adopted_in_different_places),
     T(a_page_that_is_known_to_be_bad_is_not_adopted),
