@@ -168,7 +168,16 @@ static bool has_large_values(struct store_files *fs, const char *dir)
         if (g_str_has_suffix(file_list_at(files, i)->name, PAGE_FILE_SUFFIX) ||
             g_str_has_suffix(file_list_at(files, i)->name, ".blob"))
             return true;
-    return err < 0; /* then the opening reports the error */
+    return err < 0 && err != -ERR_NOT_FOUND;
+}
+
+/* The local files count too, since the sender may have lost all of its own. */
+static bool involves_large_values(struct store_files *fs, const struct inspection *i)
+{
+    for (const char *const *dir = i->arrival.dirs; *dir; dir++)
+        if (has_large_values(fs, *dir))
+            return true;
+    return has_large_values(fs, i->dir);
 }
 
 static void open_work(struct store_job *j)
@@ -177,7 +186,7 @@ static void open_work(struct store_job *j)
     struct store_maker *stores = i->node->env.stores;
     struct kv *kv = NULL;
     uint64_t time;
-    if (!i->is_refill && !has_large_values(stores->files, i->dir))
+    if (!i->is_refill && !involves_large_values(stores->files, i))
         return;
     i->err = stores->open(stores, i->dir, &i->store, &i->msg);
     if (i->err == 0)
