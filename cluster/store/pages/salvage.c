@@ -30,36 +30,64 @@ static void undo_writes(struct pages *p, const struct page *page, uint8_t *copy)
         memcpy(copy, before, PAGE_BYTES);
 }
 
-static int take_pages(const struct arrival *a, const struct damaged_value *v,
-                      const struct page_map *m, struct arena *arena)
+static int read_old_copy(const struct arrival *a, struct bytes key, unsigned page, uint8_t *to)
 {
-    const struct reading old = {.pages = a->old, .arena = arena};
-    uint8_t *to = arena_zalloc(arena, (size_t)pages_for(m->size) * PAGE_BYTES);
-    struct value_copy copy = {.key = v->key, .bytes = bytes_of(to, 0)};
+    CLEANUP(arena_finish) struct arena arena = {0};
+    const struct reading old = {.pages = a->old, .arena = &arena};
+    struct bytes part;
+    int err = read_value(&old, key, (struct store_part){page * PAGE_BYTES, PAGE_BYTES}, &part);
+    if (err < 0)
+        return err;
+    memset(to, 0, PAGE_BYTES);
+    if (part.n > 0)
+        memcpy(to, part.p, part.n);
+    return 0;
+}
+
+/* A good copy of such a bad page need not have its checksum. */
+static bool lacks_checksum(const struct page *page)
+{
+    return page->place.file == 0 || page->writes;
+}
+
+/* `copy` has a key and maybe a serial. 1: the old store has a page that no checksum confirms. */
+static int repair_from_old(const struct arrival *a, struct value_copy copy,
+                           const struct page_map *m, struct arena *arena)
+{
+    uint8_t *to = arena_alloc(arena, (size_t)pages_for(m->size) * PAGE_BYTES);
     bool needs_voucher = false;
+    copy.bytes = bytes_of(to, 0);
     for (unsigned i = 0; i < pages_for(m->size); i++) {
         const struct page *page = &m->pages[i];
-        struct bytes part;
+        uint8_t *contents = to + copy.bytes.n;
         if (!page->is_bad)
             continue;
-        int err = read_value(&old, v->key, (struct store_part){i * PAGE_BYTES, PAGE_BYTES}, &part);
+        int err = read_old_copy(a, copy.key, i, contents);
         if (err_is_lack(err))
             return err;
         if (err < 0)
             continue;
-        uint8_t *contents = memcpy(to + copy.bytes.n, part.p, part.n);
         if (page->writes)
             undo_writes(a->store, page, contents);
-        needs_voucher |=
-            page->place.file == 0 || (page->writes && page_checksum(contents) != page->checksum);
+        needs_voucher |= lacks_checksum(page) && page_checksum(contents) != page->checksum;
         page_set_add(&copy.pages, i);
         copy.bytes.n += PAGE_BYTES;
     }
-    const int same = needs_voucher ? vouch(a, v->key, 0) : 0;
-    if (same < 0 || copy.bytes.n == 0)
-        return MIN(same, 0);
-    copy.serial = same ? v->serial : 0;
-    return pages_repair(a->store, &copy);
+    int err = copy.bytes.n > 0 ? pages_repair(a->store, &copy) : 0;
+    return err < 0 ? err : needs_voucher;
+}
+
+/* The old store may still be applying entries, so a voucher holds only for what is read after it. If that
+ * store gets ahead of the new one, it is not replaced. */
+static int take_pages(const struct arrival *a, const struct damaged_value *v,
+                      const struct page_map *m, struct arena *arena)
+{
+    int result = repair_from_old(a, (struct value_copy){.key = v->key}, m, arena);
+    if (result > 0)
+        result = vouch(a, v->key, 0);
+    if (result > 0)
+        result = repair_from_old(a, (struct value_copy){v->key, .serial = v->serial}, m, arena);
+    return MIN(result, 0);
 }
 
 /* `plain`: the value's own key, or the base of its map if it was written to since it went bad. */
