@@ -3,7 +3,8 @@
  * arrival.h - a store has arrived from another node, and is about to replace the local one.
  *
  * The local files may have the last good copy of a page. So the rule is: while the new store has a bad
- * page, every local file that could hold it is searched before any is deleted.
+ * page, every local file that could hold it is searched before any is deleted. If the old store lists
+ * the same page as bad, its garbage is left out.
  *
  * All of this waits for the disk. Nobody else may use the new store meanwhile, and it must not collect
  * garbage. Damage to the local files only limits what is found, but an error of lack.h is returned.

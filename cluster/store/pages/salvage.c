@@ -132,6 +132,7 @@ struct search {
     const struct arrival *arrival;
     struct arena *arena;
     GHashTable *wanted; /* &checksum -> struct wanted_page */
+    GArray *bad_in_old; /* uint64_t: wanted checksums of pages that the old store lists as bad */
     struct bytes prefix;
     bool has_seen_live; /* the old store's maps have shown all live pages that could fit */
     int err;            /* ends the search, unlike an error of the old store */
@@ -172,34 +173,41 @@ static int try_page(void *search, uint32_t number, const uint8_t *contents)
     return s->err;
 }
 
+static void try_old_page(struct search *s, struct bytes key, unsigned number, const struct page *page)
+{
+    uint8_t contents[PAGE_BYTES];
+    if (page->is_bad)
+        g_array_append_val(s->bad_in_old, page->checksum);
+    int err = page->is_bad ? file_read(s->arrival->old, page->place, 1, contents, FILE_READ_DISK)
+                           : read_old_copy(s->arrival, key, number, contents);
+    if (err == 0)
+        (void)try_page(s, number, contents);
+    else if (!page->is_bad)
+        s->has_seen_live = false;
+}
+
 static int search_row(void *arg, struct bytes rest, struct bytes row)
 {
     CLEANUP(arena_finish) struct arena a = {0};
     struct search *s = arg;
-    const struct reading r = {.pages = s->arrival->old, .arena = &a};
     uint8_t key[STORE_EDITABLE_SIZE];
-    struct bytes part;
     struct page_map m;
     if (s->arrival->cancel)
         return s->err = -ERR_CANCELED;
     if (KIN_PREFIX + rest.n != sizeof(key) + 1 || page_map_decode(row, &a, &m) < 0)
         return 0;
     memcpy(mempcpy(key, s->prefix.p, KIN_PREFIX), rest.p, rest.n - 1);
-    for (unsigned i = 0; s->err == 0 && i < pages_for(m.size); i++) {
-        if (!g_hash_table_contains(s->wanted, &m.pages[i].checksum))
-            continue;
-        if (read_value(&r, bytes_of(key, sizeof(key)),
-                       (struct store_part){i * PAGE_BYTES, PAGE_BYTES}, &part) < 0)
-            s->has_seen_live = false;
-        else
-            (void)try_page(s, i, memcpy(arena_zalloc(&a, PAGE_BYTES), part.p, part.n));
-    }
+    for (unsigned i = 0; s->err == 0 && i < pages_for(m.size); i++)
+        if (g_hash_table_contains(s->wanted, &m.pages[i].checksum))
+            try_old_page(s, bytes_of(key, sizeof(key)), i, &m.pages[i]);
     return s->err;
 }
 
 static void search_maps(struct search *s)
 {
     struct damaged_value v = {0};
+    struct pin pin;
+    pin_take(s->arrival->old, &pin, false);
     s->has_seen_live = true;
     while (goes_on(s) &&
            pages_find_damage(s->arrival->store, arena_key_after(s->arena, v.key), s->arena, &v)) {
@@ -210,6 +218,7 @@ static void search_maps(struct search *s)
         if (own_rows(s->arrival->old, s->prefix, search_row, s) < 0)
             s->has_seen_live = false;
     }
+    pin_release(s->arrival->old, &pin);
 }
 
 int scan_file(const struct arrival *a, const char *path, uint32_t n, scan_fn *each, void *arg)
@@ -265,11 +274,30 @@ static void search_dir(struct search *s, const char *dir)
     }
 }
 
+/* The old store's files are not read for a page that it lists as bad. Otherwise one page that is lost
+ * everywhere would make every transfer read them, while its sender's log runs away. */
+static void search_files(struct search *s)
+{
+    const struct arrival *a = s->arrival;
+    const char *old_dir = NULL;
+    for (const char *const *dir = a->dirs; *dir && goes_on(s); dir++) {
+        if (a->old && strcmp(*dir, a->old->config.dir) == 0)
+            old_dir = *dir;
+        else
+            search_dir(s, *dir);
+    }
+    for (guint i = 0; i < s->bad_in_old->len; i++)
+        g_hash_table_remove(s->wanted, &g_array_index(s->bad_in_old, uint64_t, i));
+    if (old_dir && goes_on(s))
+        search_dir(s, old_dir);
+}
+
 int salvage(struct arrival *a)
 {
     CLEANUP(arena_finish) struct arena arena = {0};
     g_autoptr(GHashTable) wanted = g_hash_table_new(g_int64_hash, g_int64_equal);
-    struct search s = {a, &arena, wanted};
+    g_autoptr(GArray) bad_in_old = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    struct search s = {a, &arena, wanted, bad_in_old};
     struct damaged_value v = {0};
     while (s.err == 0 && pages_find_damage(a->store, arena_key_after(&arena, v.key), &arena, &v)) {
         s.err = a->cancel ? -ERR_CANCELED : a->old ? take_value(a, &v) : 0;
@@ -278,7 +306,6 @@ int salvage(struct arrival *a)
     }
     if (a->old)
         search_maps(&s);
-    for (const char *const *dir = a->dirs; *dir && goes_on(&s); dir++)
-        search_dir(&s, *dir);
+    search_files(&s);
     return s.err;
 }
