@@ -145,7 +145,7 @@ struct inspection {
     struct group *group; /* NULL: the transfer has ended */
     uint32_t gid;
     char *dir;
-    char *own_dir, *aside_dir, *partial_dir;
+    char *own_dir, *aside_dir, *partial_dir, *unconfirmed_dir;
     struct store *store; /* NULL: it is not open */
     uint64_t index, term;
     int err;
@@ -217,6 +217,7 @@ static void close_done(struct store_job *j)
     g_free(i->own_dir);
     g_free(i->aside_dir);
     g_free(i->partial_dir);
+    g_free(i->unconfirmed_dir);
     same_values_finish(&i->same);
     g_free(i);
 }
@@ -312,6 +313,11 @@ static void read_pages_done(struct store_job *j)
 {
     struct inspection *i = container_of(j, struct inspection, read_pages);
     i->reading = NULL;
+    if (i->arrival.n_unconfirmed > 0)
+        node_log(i->node, LOG_WARN,
+                 "pages-unconfirmed gid=%u pages=%u: they are bad in the received state, and this "
+                 "node's copies may be outdated; the copies are saved in %s, see raftfsd(8)",
+                 i->gid, i->arrival.n_unconfirmed, i->unconfirmed_dir);
     if (!i->node->ending)
         inspection_end(i, i->err);
 }
@@ -411,12 +417,14 @@ static void inspection_begin(struct group *g)
         .own_dir = g_strdup(g->dir),
         .aside_dir = damage_aside_dir(g),
         .partial_dir = delta_partial_dir(g->dir),
+        .unconfirmed_dir = g_build_filename(g->node->config.data_dir, "unconfirmed", NULL),
         .same.cancel = &i->arrival.cancel,
         .delta = r->in->defers_pages ? r->in->delta : NULL,
     };
     i->arrival = (struct arrival){.dirs = {i->own_dir, i->aside_dir, i->partial_dir},
                                   .is_same = same_values_has,
-                                  .arg = &i->same};
+                                  .arg = &i->same,
+                                  .unconfirmed_dir = i->unconfirmed_dir};
     r->installing = true;
     r->in->stores->submit(r->in->stores, &i->open);
 }

@@ -27,6 +27,10 @@ struct arrival {
     same_value_fn *is_same; /* for copies that no checksum can confirm; NULL: they are not used */
     void *arg;
     _Atomic bool cancel; /* any thread may set it: -ERR_CANCELED */
+    /* pages_verify saves there, and counts, the pages of `old` that it can neither confirm nor rule out.
+     * NULL: it does not. */
+    const char *unconfirmed_dir;
+    unsigned n_unconfirmed;
 };
 
 /* For a store that has arrived without its page files. Links local files into it, and points its maps to

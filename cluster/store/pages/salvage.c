@@ -292,6 +292,66 @@ static void search_files(struct search *s)
         search_dir(s, old_dir);
 }
 
+/* --- what nothing confirms -------------------------------------------------------------------- */
+
+/* The checksum in the name keeps a later transfer from replacing the file with other contents. */
+static int save_page(const struct arrival *a, struct bytes key, unsigned number,
+                     const uint8_t *contents)
+{
+    struct store_files *fs = a->store->config.files;
+    g_autoptr(GString) path = g_string_new(a->unconfirmed_dir);
+    struct store_file *f;
+    g_string_append_printf(path, "/%u-", number * PAGE_BYTES);
+    for (size_t i = 0; i < key.n; i++)
+        g_string_append_printf(path, "%02x", key.p[i]);
+    g_string_append_printf(path, "-%016" G_GINT64_MODIFIER "x", page_checksum(contents));
+    int err = fs->make_dir(fs, a->unconfirmed_dir);
+    if (err == 0)
+        err = fs->create(fs, path->str, &f);
+    if (err != 0)
+        return err;
+    err = fs->append(f, bytes_of(contents, PAGE_BYTES));
+    if (err == 0)
+        err = fs->sync(f);
+    fs->close(f);
+    return err < 0 ? err : fs->sync_dir(fs, a->unconfirmed_dir);
+}
+
+static int save_value(struct arrival *a, struct bytes key)
+{
+    CLEANUP(arena_finish) struct arena arena = {0};
+    uint8_t contents[PAGE_BYTES];
+    struct page_map m;
+    int err = read_map(&(struct reading){.pages = a->store, .arena = &arena}, key, &m);
+    for (unsigned i = 0; err == 0 && i < pages_for(m.size); i++) {
+        const struct page *page = &m.pages[i];
+        if (!page->is_bad || !lacks_checksum(page))
+            continue;
+        err = read_old_copy(a, key, i, contents);
+        if (err < 0) {
+            err = only_lack(err);
+            continue;
+        }
+        if (page->writes)
+            page_writes_apply(page->writes, contents);
+        err = save_page(a, key, i, contents);
+        a->n_unconfirmed += err == 0;
+    }
+    return err;
+}
+
+/* Such a copy is right unless the old store has missed a write from before the page went bad. No map
+ * records when that was, so only a person can decide. */
+static int save_unconfirmed(struct arrival *a, struct arena *keys)
+{
+    struct damaged_value v = {0};
+    int err = 0;
+    while (err == 0 && pages_find_damage(a->store, arena_key_after(keys, v.key), keys, &v))
+        if (page_set_count(&v.pages) > 0)
+            err = a->cancel ? -ERR_CANCELED : save_value(a, v.key);
+    return err;
+}
+
 int salvage(struct arrival *a)
 {
     CLEANUP(arena_finish) struct arena arena = {0};
@@ -307,5 +367,5 @@ int salvage(struct arrival *a)
     if (a->old)
         search_maps(&s);
     search_files(&s);
-    return s.err;
+    return s.err == 0 && a->old && a->unconfirmed_dir ? save_unconfirmed(a, &arena) : s.err;
 }
