@@ -221,8 +221,8 @@ static int check_permissions(const struct daemon_conf *c, struct errmsg *msg)
 {
     g_autofree char *log = g_build_filename(c->data, "wal", NULL);
     g_autofree char *groups = g_build_filename(c->data, "groups", NULL);
-    int err = dir_check_readable(log, msg);
-    return err < 0 ? err : dir_check_readable(groups, msg);
+    int err = dir_check_readable(log, "^catalog$|[.](seg|old|pages)$", msg);
+    return err < 0 ? err : dir_check_readable(groups, "^lost$|[.]unreadable$", msg);
 }
 
 static int daemon_load(struct daemon *d, const char *path, struct errmsg *msg)

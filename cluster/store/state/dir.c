@@ -194,7 +194,7 @@ static int check_access(const char *path, int mode)
     return faccessat(AT_FDCWD, path, mode, AT_EACCESS) < 0 ? last_error() : 0;
 }
 
-int dir_check_readable(const char *dir, struct errmsg *msg)
+int dir_check_readable(const char *dir, const char *pattern, struct errmsg *msg)
 {
     g_autoptr(GPtrArray) names = NULL;
     int err = check_access(dir, R_OK | X_OK);
@@ -205,7 +205,7 @@ int dir_check_readable(const char *dir, struct errmsg *msg)
     for (guint i = 0; names && i < names->len; i++) {
         g_autofree char *path = g_build_filename(dir, names->pdata[i], NULL);
         err = check_access(path, R_OK);
-        if (err_is_lack(err))
+        if (err_is_lack(err) && g_regex_match_simple(pattern, names->pdata[i], 0, 0))
             return errmsg_set(msg, err, "read %s: %s", path, err_text(err));
     }
     return 0;

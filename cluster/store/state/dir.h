@@ -19,8 +19,8 @@ NODISCARD int dir_replace(const char *from, const char *to);
 NODISCARD int dir_sync(const char *dir);
 /* Regular files in dir, sorted by name: char *, freed with the array. */
 NODISCARD int dir_files(const char *dir, GPtrArray **ret);
-/* Names a file in dir that this process has no permission to read. Returns only errors of lack.h:
- * whoever opens the files meets the others. */
-NODISCARD int dir_check_readable(const char *dir, struct errmsg *msg);
+/* Names a file in dir that this process has no permission to read, and whose name matches the regular
+ * expression. Returns only errors of lack.h: whoever opens the files meets the others. */
+NODISCARD int dir_check_readable(const char *dir, const char *pattern, struct errmsg *msg);
 /* A small file, written beside and renamed. */
 NODISCARD int dir_write_file(const char *dir, const char *name, struct bytes text);
