@@ -173,7 +173,8 @@ static int try_page(void *search, uint32_t number, const uint8_t *contents)
     return s->err;
 }
 
-static void try_old_page(struct search *s, struct bytes key, unsigned number, const struct page *page)
+static void try_old_page(struct search *s, struct bytes key, unsigned number,
+                         const struct page *page)
 {
     uint8_t contents[PAGE_BYTES];
     if (page->is_bad)
