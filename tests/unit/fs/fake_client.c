@@ -563,16 +563,6 @@ int txn_start(struct client *c, struct txn *t)
     return 0;
 }
 
-int txn_wait(struct client *c, struct txn *t, unsigned deadline_ms, struct client_cancel *cancel)
-{
-    ASSERT(t->call);
-    int rc = t->call->waits ? execute(c, t, deadline_ms, cancel) : t->call->rc;
-    if (t->call->round)
-        c->rounds = MAX(c->rounds, t->call->round);
-    g_free(TAKE(t->call));
-    return rc;
-}
-
 static bool is_silent(struct client *c, const struct txn *t)
 {
     struct bytes key = t->m.n_compares ? t->m.compares[0].key
@@ -585,6 +575,18 @@ static bool is_silent(struct client *c, const struct txn *t)
         silent |= bytes_has_prefix(t->m.reads[i].key, c->silent);
     pthread_mutex_unlock(&c->k->lock);
     return silent;
+}
+
+int txn_wait(struct client *c, struct txn *t, unsigned deadline_ms, struct client_cancel *cancel)
+{
+    ASSERT(t->call);
+    int rc = t->call->waits ? execute(c, t, deadline_ms, cancel) : t->call->rc;
+    if (t->speculative && deadline_ms && is_silent(c, t))
+        rc = -ERR_TIMEOUT;
+    if (t->call->round)
+        c->rounds = MAX(c->rounds, t->call->round);
+    g_free(TAKE(t->call));
+    return rc;
 }
 
 int txn_run(struct client *c, struct txn *t, unsigned deadline_ms, struct client_cancel *cancel)

@@ -68,7 +68,7 @@ void fake_fail_answer(struct client *c, unsigned n, int err);
 /* The last write that failed unexecuted is executed now: its client has seen it through. */
 void fake_finish_write(struct client *c);
 /* What c asks of keys that begin so (borrowed) gets no answer, as of a group without a quorum,
- * until this is called with others or BYTES_NONE. Of txn_run only. */
+ * until this is called with others or BYTES_NONE. Of txn_run and speculative reads only. */
 void fake_mute(struct client *c, struct bytes prefix);
 /* Until this is false, a get of any bytes of a block fails with -ERR_CORRUPT. */
 void fake_lose_blocks(struct fake_cluster *k, bool on);

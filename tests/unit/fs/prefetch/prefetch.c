@@ -218,7 +218,51 @@ TEST(prefetched_contents_do_not_hide_a_lost_write)
     pair_end(&p);
 }
 
-T_MAIN(T(du_rarely_waits_and_fetches_no_contents),
+enum { LARGE = 200 };
+
+/* b has filled the root directory, whose size a knows. */
+static struct pair large_directory(void)
+{
+    mounts_writeback = WRITEBACK_NONE;
+    struct pair p = pair_begin();
+    for (unsigned i = 0; i < LARGE; i++)
+        make_file(p.b.v, FS_ROOT, numbered(i));
+    (void)attr_of(p.a.v, FS_ROOT);
+    return p;
+}
+
+/* As when others keep changing the directory, or the leader finds this mount slow. */
+TEST(a_listing_that_cannot_be_cached_is_not_fetched_at_every_lookup)
+{
+    struct pair p = large_directory();
+    struct volume_attr a;
+    cache_forget_group(p.a.cache, 1);
+    const unsigned before = fake_reads(p.a.client);
+    for (unsigned i = 0; i < LARGE; i++)
+        T_ERRNO(ENOENT, volume_lookup(p.a.v, FS_ROOT, numbered(LARGE + i), &a));
+    assert_in_range(fake_reads(p.a.client) - before, LARGE, LARGE + LARGE / 8);
+    pair_end(&p);
+}
+
+/* As when a row is locked or a shard is moving. Each further round could wait for a second. */
+TEST(the_group_of_a_miss_rests_if_any_of_its_requests_is_late)
+{
+    struct pair p = large_directory();
+    struct cache_name names[LARGE];
+    (void)names_in(p.a.v, FS_ROOT);
+    assert_int_equal(cache_known_names(p.a.cache, FS_ROOT, 0, names, LARGE), LARGE);
+    const struct key locked = key_inode(names[LARGE - 1].ino);
+    fake_mute(p.a.client, key_view(&locked));
+    p.a.v->prefetcher->credit[ITEM_INODE] = ROUND_ITEMS;
+    prefetch_for_inode(p.a.v, FS_ROOT, names[0].hash, names[0].ino);
+    assert_true(p.a.v->prefetcher->groups[0].silent_until_ns > 0);
+    fake_mute(p.a.client, BYTES_NONE);
+    pair_end(&p);
+}
+
+T_MAIN(T(a_listing_that_cannot_be_cached_is_not_fetched_at_every_lookup),
+       T(the_group_of_a_miss_rests_if_any_of_its_requests_is_late),
+       T(du_rarely_waits_and_fetches_no_contents),
        T(a_backup_rarely_waits_with_or_without_writeback), T(a_backup_of_a_snapshot_rarely_waits),
        T(a_walk_after_an_election_is_prefetched_again),
        T(contents_and_history_count_for_the_limit_of_snapshots),

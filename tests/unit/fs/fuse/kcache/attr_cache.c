@@ -272,7 +272,45 @@ TEST(a_fast_walk_does_not_evict_the_entry_of_a_file_with_pages)
     fake_end(k);
 }
 
-T_MAIN(T(attributes_get_a_timeout_from_the_first_lookup_until_they_change),
+TEST(a_recall_does_not_wait_for_a_busy_thread_that_has_opened_the_file)
+{
+    struct kcache *k = fake_begin();
+    struct page_handle file = {0};
+    fake.runnable_until_ns = UINT64_MAX;
+    look_up(k, FILE_1, true);
+    page_cache_open(k, FILE_1, true, &file);
+    fake_recall(KEY(key_inode(FILE_1)));
+    assert_int_equal(fake.slept_ns, 0);
+    assert_int_equal(fake.notified, 1);
+    page_cache_close(&file);
+    fake_end(k);
+}
+
+TEST(a_first_lookup_that_is_applied_late_is_still_invalidated)
+{
+    struct kcache *k = fake_begin();
+    look_up(k, FILE_1, true);
+    fake.now_ns += 2 * KERNEL_DELAY_NS;
+    fake.unknown = 3;
+    fake_recall(KEY(key_inode(FILE_1)));
+    assert_int_equal(fake.notified, 1);
+    fake_end(k);
+}
+
+TEST(a_first_lookup_that_is_never_applied_delays_a_recall_by_less_than_a_lease)
+{
+    struct kcache *k = fake_begin();
+    look_up(k, FILE_1, true);
+    fake.unknown = UINT_MAX;
+    fake_recall(KEY(key_inode(FILE_1)));
+    assert_true(fake.slept_ns < LEASE);
+    fake_end(k);
+}
+
+T_MAIN(T(a_recall_does_not_wait_for_a_busy_thread_that_has_opened_the_file),
+       T(a_first_lookup_that_is_applied_late_is_still_invalidated),
+       T(a_first_lookup_that_is_never_applied_delays_a_recall_by_less_than_a_lease),
+       T(attributes_get_a_timeout_from_the_first_lookup_until_they_change),
        T(the_first_lookup_in_a_sticky_directory_gets_no_timeout),
        T(a_name_waits_for_three_replies_even_if_the_first_had_a_timeout),
        T(a_recall_waits_only_for_the_first_lookup_that_a_thread_may_still_be_applying),
