@@ -35,6 +35,11 @@ static unsigned tries_of(const struct fetch_round *r, const struct inode_history
     return r->now_ns < h->tried_ns + REST_NS ? h->items[r->kind].tries : 0;
 }
 
+static unsigned refusals_of(const struct fetch_round *r, const struct inode_history *h)
+{
+    return r->kind == ITEM_LISTING && r->now_ns < h->tried_ns + REST_NS ? h->refusals : 0;
+}
+
 static void consider(struct search *s, fs_ino ino)
 {
     struct fetch_round *r = s->round;
@@ -109,8 +114,9 @@ bool fetch_round_plan(struct fetch_round *r, const struct item *missed)
     struct inode_history *h = use_history_get(&p->history, missed->ino);
     struct item_history *own = &h->items[r->kind];
     unsigned *credit = &p->credit[r->kind];
-    if (own->in_flight || tries_of(r, h) >= TRIES_MAX || missed->surcharge > *credit ||
-        volume_has_logged(r->v, missed->ino) || !fetch_round_add(r, missed))
+    if (own->in_flight || tries_of(r, h) >= TRIES_MAX || refusals_of(r, h) >= TRIES_MAX ||
+        missed->surcharge > *credit || volume_has_logged(r->v, missed->ino) ||
+        !fetch_round_add(r, missed))
         return false;
     *credit -= missed->surcharge;
     /* If the item was used before, this is another pass, and what comes next was used about as long ago. */
@@ -126,8 +132,22 @@ bool fetch_round_plan(struct fetch_round *r, const struct item *missed)
     return own->in_flight;
 }
 
+/* A listing that cannot be cached is missed again by every lookup, and each of those resets its tries. */
+static void count_refusal(const struct fetch_round *r, const struct item *listing)
+{
+    struct inode_history *h = use_history_get(&r->v->prefetcher->history, listing->ino);
+    if (cache_list_end(r->v->cache, r->now_ns, listing->ino) > listing->page.after) {
+        h->refusals = 0;
+        return;
+    }
+    h->refusals = (uint8_t)(refusals_of(r, h) + 1);
+    h->tried_ns = r->now_ns;
+}
+
 void fetch_round_end(const struct fetch_round *r)
 {
+    if (r->kind == ITEM_LISTING)
+        count_refusal(r, &r->requests[0]->items[0]);
     for (unsigned i = 0; i < r->n_requests; i++) {
         const struct round_request *q = r->requests[i];
         for (unsigned j = 0; j < q->n; j++) {

@@ -92,7 +92,7 @@ static bool is_for_own_group(const struct fetch_round *r, const struct round_req
 static void take_reply(const struct fetch_round *r, const struct round_request *q, int rc)
 {
     struct group_rest *rest = &r->v->prefetcher->groups[q->group];
-    if (rc == -ETIMEDOUT && q == r->requests[0])
+    if (rc == -ETIMEDOUT && is_for_own_group(r, q))
         rest->silent_until_ns = clock_boot_ns() + REST_NS;
     else if (rc == -ETIMEDOUT)
         rest->slow_until_ns = clock_boot_ns() + REST_NS;
