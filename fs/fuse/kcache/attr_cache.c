@@ -45,14 +45,27 @@ static int notify(struct kcache *k, fs_ino ino)
     return r;
 }
 
+/* How long after its grant a reply may yet create the kernel's inode. While its reference is counted, the kernel
+ * has not forgotten the inode: the caller is only late, and would apply old attributes with their full timeout. */
+static uint64_t creation_limit_ns(struct kcache *k, fs_ino ino)
+{
+    pthread_rwlock_rdlock(&k->device_lock); /* the volume may be closed after kcache_detach */
+    const bool referenced = k->device >= 0 && volume_has_one_ref(k->volume, ino);
+    pthread_rwlock_unlock(&k->device_lock);
+    return KERNEL_DELAY_NS + (referenced ? ATTR_TIMEOUT_NS : 0);
+}
+
 /* A reply to LOOKUP that was granted at granted_ns may be about to create the kernel's inode. Then the
  * notification is repeated until that exists. */
 static void notify_until_known(struct kcache *k, fs_ino ino, uint64_t granted_ns)
 {
     const struct timespec pause = {.tv_nsec = RETRY_NS};
+    uint64_t limit_ns = creation_limit_ns(k, ino);
 
-    while (notify(k, ino) == -ENOENT && clock_mono_ns() < granted_ns + KERNEL_DELAY_NS)
+    while (notify(k, ino) == -ENOENT && clock_mono_ns() < granted_ns + limit_ns) {
         (void)nanosleep(&pause, NULL);
+        limit_ns = creation_limit_ns(k, ino);
+    }
 }
 
 static void invalidate_inode(struct kcache *k, fs_ino ino, bool local)
@@ -69,9 +82,11 @@ static void invalidate_inode(struct kcache *k, fs_ino ino, bool local)
         e->attr.only = false;
     if (e && clock_mono_ns() < e->attr.until_ns) {
         uint64_t granted_ns = e->attr.granted_ns;
+        /* The kernel's inode is complete if the kernel has asked for the change, or opened the file. */
+        const bool complete = local || e->open;
         e->attr.invalidating = true;
         bucket_unlock(b);
-        if (!local) /* else the kernel has asked for the change, so its inode is complete */
+        if (!complete)
             first_lookup_await(&k->first_lookups, ino);
         notify_until_known(k, ino, granted_ns);
         pthread_mutex_lock(&b->lock);
