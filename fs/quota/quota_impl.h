@@ -58,7 +58,7 @@ NODISCARD int key_after(struct bytes key, struct key *ret); /* the next possible
 /* If there is none, *ret has only the number, and QUOTA_REMOVED. */
 NODISCARD int record_read(struct volume *v, uint32_t quota, struct quota_record *ret,
                           bool *ret_exists);
-NODISCARD int records_read(struct volume *v, GArray *ret); /* appends struct quota_record */
+NODISCARD int quota_records_read(struct volume *v, GArray *ret); /* appends struct quota_record */
 /* Also asks for a walk, if its phase needs one. */
 void txn_put_record(struct txn *t, const struct quota_record *r);
 void txn_same_record(struct txn *t, const struct quota_record *r);

@@ -27,7 +27,7 @@ static int add_record(void *all, struct bytes key, struct bytes value)
     return 0;
 }
 
-int records_read(struct volume *v, GArray *ret)
+int quota_records_read(struct volume *v, GArray *ret)
 {
     struct key lo, hi;
     range_quotas(&lo, &hi);

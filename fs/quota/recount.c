@@ -137,7 +137,7 @@ static int recount(struct volume *v)
     g_autoptr(GHashTable) records = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     g_autoptr(GArray) stored = g_array_new(FALSE, FALSE, sizeof(struct quota_record));
     struct recount c = {v, usage, records};
-    int rc = records_read(v, stored);
+    int rc = quota_records_read(v, stored);
     for (guint i = 0; i < stored->len; i++) {
         const struct quota_record *r = &g_array_index(stored, struct quota_record, i);
         g_hash_table_insert(records, GUINT_TO_POINTER(r->number), g_memdup2(r, sizeof(*r)));

@@ -248,7 +248,7 @@ int quota_list(struct volume *v, const GArray *before, GArray **ret, bool *ret_p
     struct patience patience = patience_begin(QUOTA_PATIENCE_MS);
     bool partial = false;
     g_array_set_clear_func(reports, report_clear);
-    int rc = records_read(v, records);
+    int rc = quota_records_read(v, records);
     for (guint i = 0; i < records->len; i++) {
         struct quota_report r = {g_array_index(records, struct quota_record, i)};
         if (r.record.phase == QUOTA_REMOVED)

@@ -130,7 +130,7 @@ static int finish_all(struct volume *v, uint64_t version)
 {
     g_autoptr(GArray) records = g_array_new(FALSE, FALSE, sizeof(struct quota_record));
     struct txn t CLEANUP(txn_finish) = {0};
-    int rc = records_read(v, records);
+    int rc = quota_records_read(v, records);
     for (guint i = 0; i < records->len && rc == 0; i++)
         if (g_array_index(records, struct quota_record, i).phase != QUOTA_READY)
             rc = walk_quota(v, g_array_index(records, struct quota_record, i));

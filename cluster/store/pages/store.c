@@ -289,7 +289,7 @@ static void close_store(struct store *s)
     if (!s)
         return;
     struct pages *p = pages_of(s);
-    collector_destroy(p->collector);
+    store_collector_destroy(p->collector);
     appender_stop(p);
     p->tables->ops->close(p->tables); /* may still pass the barrier */
     appender_finish(p);
@@ -345,7 +345,7 @@ int pages_open(struct store *tables, const struct pages_config *config, struct s
         .next_id = 1,
         .offers.all = g_array_new(FALSE, FALSE, sizeof(struct page_offer)),
         .room = UINT64_MAX,
-        .collector = collector_create(collect_pass, p),
+        .collector = store_collector_create(collect_pass, p),
     };
     p->config.dir = g_strdup(config->dir);
     appender_init(p);

@@ -74,7 +74,7 @@ struct blob_collector *blob_collector_create(rocksdb_t *db, const char *dir, str
     struct blob_collector *b = g_new0(struct blob_collector, 1);
     b->store = store;
     b->pass = (struct pass){
-        .collector = collector_create(run_pass, b),
+        .collector = store_collector_create(run_pass, b),
         .db = db,
         .dir = g_strdup(dir),
         .usage = &store->usage,
@@ -91,7 +91,7 @@ void blob_collector_destroy(struct blob_collector *b)
         return;
     collector_stop(b->pass.collector);
     rocksdb_cancel_all_background_work(b->pass.db, false);
-    collector_destroy(b->pass.collector);
+    store_collector_destroy(b->pass.collector);
     rocks_untune(&b->tuned);
     g_hash_table_destroy(b->pass.counts);
     g_hash_table_destroy(b->pass.postponed);

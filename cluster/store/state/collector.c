@@ -161,7 +161,7 @@ void collector_wake(struct collector *c)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-struct collector *collector_create(collector_pass_fn *pass, void *arg)
+struct collector *store_collector_create(collector_pass_fn *pass, void *arg)
 {
     struct collector *c = g_new0(struct collector, 1);
     c->pass = pass;
@@ -178,7 +178,7 @@ void collector_stop(struct collector *c)
     pthread_mutex_unlock(&shared.lock);
 }
 
-void collector_destroy(struct collector *c)
+void store_collector_destroy(struct collector *c)
 {
     if (!c)
         return;

@@ -25,11 +25,11 @@ struct collector;
 /* Returns whether it got something done. Then another pass follows. */
 typedef bool collector_pass_fn(void *arg);
 
-struct collector *collector_create(collector_pass_fn *pass, void *arg);
+struct collector *store_collector_create(collector_pass_fn *pass, void *arg);
 /* Asks a pass under way to end; no other begins. Any thread. */
 void collector_stop(struct collector *c);
 /* Stops it, and waits for that pass. Any thread. NULL is fine. */
-void collector_destroy(struct collector *c);
+void store_collector_destroy(struct collector *c);
 
 /* Asks for passes until nothing more is worth doing. room: bytes of the disk that they may take.
  * urgent: the disk is nearly full, so small gains count and there are no pauses.
