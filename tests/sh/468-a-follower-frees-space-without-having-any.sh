@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/node cluster/store
-# Another program fills the disk of a follower, and also takes the ballast. Every second file is removed. The follower
-# gives their space back, and keeps the others intact.
+# Another program fills the disk of a follower, and also takes the ballast. The follower restarts. Every second file is
+# removed. The follower gives their space back, and keeps the others intact.
 : "${RAFTFS_FS:=ext4}"
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/disks.sh"
@@ -26,6 +26,12 @@ take_all() {
 }
 is_full() { take_all; [ ! -e disk3/n3/ballast ] && take_all; }
 wait_for 90 is_full || fail "the disk is not full: $(du -am disk3/n3)"
+
+node_kill 3
+take_all 2>/dev/null
+node_start 3
+answers() { ctl status --json | jq -e '.nodes[] | select(.node == 3).reachable'; }
+wait_for 30 answers || fail "n3 does not start on its full disk"
 
 for i in $(seq 1 2 $n); do rm "mnt/$i" || fail "rm"; done
 has_freed() { sync -f disk3 && [ "$(mib_available disk3)" -ge 26 ] && [ "$(du -sm disk3/n3/groups | cut -f 1)" -le 38 ]; }

@@ -147,6 +147,9 @@ rocksdb_options_t *rocks_options(void)
     rocksdb_options_set_stats_dump_period_sec(o, 0);
     rocksdb_options_set_stats_persist_period_sec(o, 0);
     rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
+    /* On ext4, an allocation that fails keeps what it got. The default of 4 MiB would so take the
+     * little space in which a store has to open on a full disk. */
+    rocksdb_options_set_manifest_preallocation_size(o, KIB(64));
     return without_closing_flush(o);
 }
 
