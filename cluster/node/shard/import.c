@@ -326,6 +326,8 @@ static void import_count(struct import *k, const struct msg_shard_piece *p)
         k->expected = k->earlier + k->bytes + k->bytes * left / come + piece_bytes(p);
     }
     k->bytes += piece_bytes(p);
+    if (k->expected > 0)
+        k->expected = MAX(k->expected, k->earlier + k->bytes);
 }
 
 static void on_piece(struct import_copy *c, const struct msg_shard_piece *p)
