@@ -66,6 +66,23 @@ static bool were_added(const struct node_cmd *c, const struct homes *now)
     return true;
 }
 
+/* The cluster tells machines apart only by the spelling of their hosts, and by their zones. */
+static void warn_of_alias(const struct node_cmd *c, const struct homes *now)
+{
+    const struct msg_members_reply *r = &now->members.reply;
+    const struct cluster_init_node *node = &c->added.nodes[0];
+    for (const struct member *m = r->members; m < r->members + r->n_members; m++) {
+        g_autofree char *zone = node_recorded_zone(now, m->node);
+        if (m->roles == 0 || m->node == c->leaving || (zone && g_strcmp0(zone, c->zone) == 0) ||
+            !machine_is_alias(node->address, members_address(&now->members, m->node)))
+            continue;
+        printf("Warning: n%u and n%u seem to be on one machine, which may then get two copies of "
+               "the same data.\nGive both the same `zone` line in their configuration files.\n",
+               node->id, m->node);
+        return;
+    }
+}
+
 /* Makes the nodes learners and writes their files. What can be refused here is refused first. */
 static int add_learners(struct node_cmd *c, const struct homes *now)
 {
@@ -91,6 +108,8 @@ static int add_learners(struct node_cmd *c, const struct homes *now)
         if (status == CTL_OK)
             status = add_files(c, &one, &now->members);
     }
+    if (status == CTL_OK)
+        warn_of_alias(c, now);
     if (status == CTL_OK && c->leaving == 0) /* `node replace` warns once the old node is gone */
         homes_warn_of_machines(c->client);
     return status;

@@ -23,6 +23,23 @@ bool machine_is_same(const char *a, const char *b)
     return g_ascii_strcasecmp(x.host, y.host) == 0;
 }
 
+bool machine_is_alias(const char *a, const char *b)
+{
+    enum { SOCKS_MAX = 8 };
+    struct addr x = tcp_address(a), y = tcp_address(b);
+    struct addr_sock xs[SOCKS_MAX], ys[SOCKS_MAX];
+    if (!x.host[0] || !y.host[0] || machine_is_same(a, b))
+        return false;
+    x.port = y.port;
+    const int n_xs = addr_resolve(&x, NULL, xs, SOCKS_MAX);
+    const int n_ys = n_xs > 0 ? addr_resolve(&y, NULL, ys, SOCKS_MAX) : 0;
+    for (int i = 0; i < n_xs; i++)
+        for (int k = 0; k < n_ys; k++)
+            if (xs[i].len == ys[k].len && memcmp(&xs[i].any, &ys[k].any, xs[i].len) == 0)
+                return true;
+    return false;
+}
+
 static bool is_own_address(const char *host)
 {
     struct ifaddrs *all;

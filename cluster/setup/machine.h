@@ -21,6 +21,8 @@ NODISCARD int machine_parse(const char *text, struct node_list *list, struct err
 
 /* These take the addresses of nodes. */
 bool machine_is_same(const char *a, const char *b);
+/* The hosts are spelled differently, but have an IP address in common. It may wait for the DNS. */
+bool machine_is_alias(const char *a, const char *b);
 /* The host is an address of this machine, or its name. Nothing is looked up. */
 bool machine_is_here(const char *address);
 

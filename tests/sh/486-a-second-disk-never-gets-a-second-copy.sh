@@ -3,7 +3,7 @@
 # Tier: ci. Folders: cluster/ctl cluster/setup cluster/survey
 # init and node add put nodes that share a host into one zone; where they cannot, they or health say so.
 . "$(dirname "$0")/lib.sh"
-port=$(free_port 2)
+port=$(free_port 3)
 second=n4=127.0.0.1:$((port + 1))
 init() { raftfsctl init "$@" --shards 6 --node "n1=127.0.0.1:$port" --node "n2=127.0.0.2:$port" >said || fail "init $*"; }
 said() { grep -q "$1" said || fail "expected \"$1\", got: $(cat said)"; }
@@ -46,3 +46,7 @@ said "2 of its 3 copies on one machine (n1, n4)"
 say "another machine behind the same address"
 ctl node add "n5=127.0.0.2:$((port + 1))" --zone rack --learner --force >said 2>&1 || fail "node add: $(cat said)"
 said "It is in zone rack"
+
+say "another name for a host"
+ctl node add "n6=localhost:$((port + 2))" --learner >said 2>&1 || fail "node add: $(cat said)"
+said "n6 and n1 seem to be on one machine"
