@@ -42,7 +42,7 @@ EOF
 wait "$pid" 2>/dev/null
 node_start_and_meet "$old"
 expect_restart
-raftfs --restart "$T/guest" >/dev/null || fail "restart the guest"
+wait_for 30 raftfs --restart "$T/guest" || fail "restart the guest" # it refuses until its failover has ended
 same "$(stat -c %s guest/f.new)" 6 "the size"
 same "$(stat -c '%s %W' guest/f.new | cut -d ' ' -f 1)" 6 "the size by statx"
 expect_fail cat guest/f.new -- "Input/output error"

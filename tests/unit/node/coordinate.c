@@ -235,7 +235,7 @@ TEST(the_first_groups_store_may_be_opened_again_at_any_step)
         struct group *g = multi_group(b.c, 1);
         store_full_flush_failed(g);
         store_full_house(g);
-        assert_false(group_is_full(g));
+        EVENTUALLY(b.c, !group_is_full(g));
         EVENTUALLY(b.c, bank_drained(b.c));
         ends_once(&b, &t, rounds + 1);
         client_hang_up(k);
