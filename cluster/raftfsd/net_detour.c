@@ -71,6 +71,10 @@ void detour_read_answer(struct uv_conn *c)
 void forward_start(struct net_conn *conn, const char *address)
 {
     struct uv_conn *c = uv_conn_of(conn);
+    if (c->loan) { /* the request was not its first frame */
+        conn_die(c, -ERR_INVALID);
+        return;
+    }
     ASSERT(c->stage == STAGE_OPEN && c->out.n == 0);
     struct uv_conn *onward = dial_tcp(conn->net, address, NULL);
     if (onward)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * net_impl.h - shared by net_uv.c (the life of a connection), net_dial.c (going out), net_listen.c
- * (coming in), net_stream.c (bytes and frames) and net_detour.c (through a third node).
+ * (coming in), net_stream.c (bytes and frames), net_detour.c (through a third node) and net_loan.c
+ * (on a link thread).
  *
  * Stages of a connection, in order:
  *
@@ -18,6 +19,9 @@
  * young, open or dead. It is freed when it has been delivered as dead, nowhere else, so a pointer
  * to it stays good through any number of callbacks.
  *
+ * An open connection may be lent to a link thread (link_thread.h). If it dies meanwhile, it keeps its
+ * socket and waits in the queue `dying` until it is back.
+ *
  * libuv's handles are allocated on their own, so nothing here has to wait for their closing.
  */
 #pragma once
@@ -25,6 +29,7 @@
 #include "cluster/base/net/addr.h"
 #include "cluster/base/buf.h"
 #include "cluster/base/log.h"
+#include "cluster/base/msg.h"
 #include "cluster/base/net/resolve.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/raftfsd/net_uv.h"
@@ -35,6 +40,10 @@
 #endif
 /* The one buffer that all connections are read into. */
 #define SCRATCH_BYTES KIB(64)
+/* From here on a copy costs more than a system call. */
+#define LARGE KIB(64)
+/* There are up to so many link threads for nodes, and as many for clients. */
+#define LINK_THREADS_MAX 4
 /* Addresses of one name that are tried in turn. */
 #define DIAL_ADDRESSES_MAX 4
 #define LISTENERS_MAX      4
@@ -79,6 +88,13 @@ struct uv_conn {
     struct buf *request;     /* for the third node, until it is sent */
     struct uv_conn *partner; /* the other half of a forwarded connection; they die together */
     bool onward;             /* the half that this node has dialed; the handler does not know it */
+    bool is_node;            /* by the peer's certificate */
+    bool wants_loan;         /* the next net_uv_deliver is to lend it */
+    struct net_loan *loan;       /* NULL: the loop does its I/O */
+    struct {
+        uint64_t since_ms, last_ms;
+        size_t bytes;
+    } large; /* its recent large frames, in both directions */
     GList life_link, dirty_link, more_link;
     char text[ADDR_TEXT_MAX + 40]; /* address, and name once known */
 };
@@ -104,6 +120,12 @@ struct net_uv {
     uint64_t running_ms, ticked_ms;        /* a clock that omits stalls; real time of its last step */
     bool active;
     uint8_t *scratch;
+
+    struct link_thread *node_threads[LINK_THREADS_MAX], *client_threads[LINK_THREADS_MAX];
+    uv_async_t *notify;   /* lets them end the loop's poll */
+    GQueue loans;         /* of struct net_loan */
+    GQueue dying;         /* of struct uv_conn */
+    bool loans_have_more; /* a READ_BUDGET ended before an inbox was empty */
 };
 
 static inline struct uv_conn *uv_conn_of(struct net_conn *c)
@@ -143,7 +165,25 @@ bool forward_may_read(const struct uv_conn *c);
 void listener_resume(struct listener *l);
 void listener_close(struct listener *l);
 
+/* net_loan.c */
+void net_loan_count_frame(struct uv_conn *c, size_t bytes); /* OPEN: one is sent or delivered */
+bool net_loan_begin(struct uv_conn *c);                     /* false: no thread can be started */
+void net_loan_send(struct net_loan *l, struct bytes frame);
+void net_loan_flush(struct net_loan *l);
+void net_loan_recall(struct net_loan *l); /* does not wait: a later net_loans_deliver ends the loan */
+void net_loans_recall_quiet(struct net_uv *n, uint64_t now_ms);
+void net_loans_deliver(struct net_uv *n);
+void net_loans_finish(struct net_uv *n); /* once all connections are dead; waits for the threads */
+
 /* net_stream.c */
+uint8_t *queue_room(struct queue *q, size_t n);
+void queue_push(struct queue *q, const void *p, size_t n);
+void queue_pop(struct queue *q, size_t n);
+void queue_finish(struct queue *q);
+void stream_refused(struct uv_conn *c, int err); /* conn_die, with a log line if the peer is at fault */
+void stream_deliver(struct uv_conn *c, const struct frame *frame);
+void stream_read_later(struct uv_conn *c); /* in net_uv_deliver, whatever the poll says */
+size_t stream_queued(const struct net_conn *conn);
 bool stream_is_abandoned(int fd); /* the peer has closed it, whatever is still to be read */
 void stream_handshake(struct uv_conn *c);
 void stream_read(struct uv_conn *c);

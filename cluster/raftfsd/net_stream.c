@@ -5,13 +5,11 @@
 #include <string.h>
 #include "cluster/base/limits.h"
 #include "cluster/base/msg.h"
-#include "cluster/raftfsd/net_impl.h"
+#include "cluster/raftfsd/link_thread.h"
 
 #define QUEUE_BYTES_MIN KIB(4)
 /* An empty buffer larger than this is given back. */
 #define QUEUE_BYTES_KEEP KIB(64)
-/* From here on a copy costs more than a system call. */
-#define LARGE KIB(64)
 /* So many reads throw away input at a goodbye: closing with unread input would reset the
  * connection, and the peer might lose our last words. */
 #define GOODBYE_READS 16
@@ -19,7 +17,7 @@
 /* --- buffers ---------------------------------------------------------------------------------- */
 
 /* Room for n more bytes behind the others. */
-static uint8_t *queue_room(struct queue *q, size_t n)
+uint8_t *queue_room(struct queue *q, size_t n)
 {
     if (q->head + q->n + n > q->cap) {
         if (q->head > 0)
@@ -34,19 +32,19 @@ static uint8_t *queue_room(struct queue *q, size_t n)
     return q->p + q->head + q->n;
 }
 
-static void queue_push(struct queue *q, const void *p, size_t n)
+void queue_push(struct queue *q, const void *p, size_t n)
 {
     memcpy(queue_room(q, n), p, n);
     q->n += n;
 }
 
-static void queue_finish(struct queue *q)
+void queue_finish(struct queue *q)
 {
     g_free(q->p);
     *q = (struct queue){0};
 }
 
-static void queue_pop(struct queue *q, size_t n)
+void queue_pop(struct queue *q, size_t n)
 {
     q->head += n;
     q->n -= n;
@@ -82,7 +80,7 @@ static void note_want(struct uv_conn *c)
     c->want_write |= c->tls && tls_want(c->tls) == POLLOUT;
 }
 
-static void stream_refused(struct uv_conn *c, int err)
+void stream_refused(struct uv_conn *c, int err)
 {
     if (err == -ERR_TLS) {
         const char *why = tls_reason(c->tls);
@@ -92,6 +90,9 @@ static void stream_refused(struct uv_conn *c, int err)
             log_limited(LOG_WARN, "certificate", "drop %s=\"%s\" why=\"%s\"", way, c->text, why);
         else
             log_limited(LOG_WARN, "handshake", "drop %s=\"%s\" why=\"%s\"", way, c->text, why);
+    } else if (err == -ERR_INVALID) {
+        log_limited(LOG_WARN, "bad frame", "drop %s=\"%s\" why=\"malformed frame\"",
+                    c->dialed ? "to" : "from", c->text);
     }
     conn_die(c, err);
 }
@@ -136,11 +137,19 @@ void stream_handshake(struct uv_conn *c)
 
 /* --- in --------------------------------------------------------------------------------------- */
 
+void stream_deliver(struct uv_conn *c, const struct frame *frame)
+{
+    struct net_uv *n = c->net;
+    net_loan_count_frame(c, FRAME_HEAD + frame->body.n);
+    n->active = true;
+    if (n->handler)
+        n->handler->on_frame(n->handler->ctx, &c->conn, frame->type, frame->id, frame->body);
+}
+
 /* Hands over the whole frames at the start of `in` and returns their length. The rest is the
  * beginning of a frame, or belongs to a connection that is not open any more. */
 static size_t take_frames(struct uv_conn *c, struct bytes in)
 {
-    struct net_uv *n = c->net;
     size_t used = 0;
     while (c->stage == STAGE_OPEN) {
         struct frame frame;
@@ -151,17 +160,13 @@ static size_t take_frames(struct uv_conn *c, struct bytes in)
             break;
         }
         if (err < 0) {
-            log_limited(LOG_WARN, "bad frame", "drop %s=\"%s\" why=\"malformed frame\"",
-                        c->dialed ? "to" : "from", c->text);
-            conn_die(c, -ERR_INVALID);
+            stream_refused(c, err);
             break;
         }
         used += wanted;
         if (c->watched)
             conn_unwatch(c);
-        n->active = true;
-        if (n->handler)
-            n->handler->on_frame(n->handler->ctx, &c->conn, frame.type, frame.id, frame.body);
+        stream_deliver(c, &frame);
     }
     return used;
 }
@@ -217,6 +222,11 @@ void stream_read(struct uv_conn *c)
         if (c->tls ? !tls_pending(c->tls) : (size_t)got < want)
             return;
     }
+    stream_read_later(c);
+}
+
+void stream_read_later(struct uv_conn *c)
+{
     if (c->stage == STAGE_OPEN && c->tls && !c->is_more) {
         c->is_more = true;
         g_queue_push_tail_link(&c->net->more, &c->more_link);
@@ -236,20 +246,30 @@ static struct bytes write_through(struct uv_conn *c, struct bytes b)
     return b;
 }
 
+size_t stream_queued(const struct net_conn *conn)
+{
+    const struct uv_conn *c = (const struct uv_conn *)conn;
+    return c->loan ? c->loan->unsent : c->out.n;
+}
+
 int stream_send(struct net_conn *conn, struct bytes frame)
 {
     struct uv_conn *c = uv_conn_of(conn);
     if (c->stage != STAGE_OPEN)
         return -ERR_CLOSED;
-    if (c->out.n + frame.n > CONN_OUT_BYTES_MAX)
+    if (stream_queued(conn) + frame.n > CONN_OUT_BYTES_MAX)
         return -ERR_BUSY;
-    if (frame.n >= LARGE && c->out.n == 0)
+    net_loan_count_frame(c, frame.n);
+    if (!c->loan && frame.n >= LARGE && c->out.n == 0)
         frame = write_through(c, frame);
     if (c->stage != STAGE_OPEN)
         return -ERR_CLOSED;
     if (frame.n == 0)
         return 0;
-    queue_push(&c->out, frame.p, frame.n);
+    if (c->loan)
+        net_loan_send(c->loan, frame);
+    else
+        queue_push(&c->out, frame.p, frame.n);
     if (!c->is_dirty && !c->want_write) {
         c->is_dirty = true;
         g_queue_push_tail_link(&c->net->dirty, &c->dirty_link);
@@ -259,6 +279,10 @@ int stream_send(struct net_conn *conn, struct bytes frame)
 
 void stream_flush(struct uv_conn *c)
 {
+    if (c->loan) {
+        net_loan_flush(c->loan);
+        return;
+    }
     c->want_write = false;
     while (c->out.n > 0) {
         int64_t put = low_write(c, c->out.p + c->out.head, c->out.n);
@@ -277,8 +301,12 @@ void stream_flush(struct uv_conn *c)
 
 void stream_goodbye(struct uv_conn *c)
 {
+    if (c->loan) {
+        c->loan->owes_goodbye = true;
+        return;
+    }
     stream_flush(c);
-    if (c->stage != STAGE_OPEN)
+    if (c->fd < 0)
         return;
     if (c->tls)
         tls_shutdown(c->tls);

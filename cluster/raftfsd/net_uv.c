@@ -10,7 +10,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/net/tcp_stall.h"
 #include "cluster/base/net/tcp_window.h"
-#include "cluster/raftfsd/net_impl.h"
+#include "cluster/raftfsd/link_thread.h"
 
 /* A peer that vanished without a word is noticed after about 10 s, even if neither side sends. */
 #define KEEPALIVE_IDLE_S     5
@@ -26,7 +26,7 @@
 static GQueue *life_queue(struct uv_conn *c)
 {
     if (c->stage == STAGE_DEAD)
-        return &c->net->dead;
+        return c->loan ? &c->net->dying : &c->net->dead;
     return c->stage >= STAGE_OPEN ? &c->net->open : &c->net->young;
 }
 
@@ -116,7 +116,7 @@ void conn_poll(struct uv_conn *c)
         events = 0;
     if (c->want_write)
         events |= UV_WRITABLE;
-    if (c->fd < 0 || events == c->events)
+    if (c->fd < 0 || c->loan || events == c->events)
         return;
     c->events = events;
     int r = uv_poll_start(c->poll, events, on_poll);
@@ -161,8 +161,12 @@ static void end_former(struct net_uv *n)
     g_autoptr(GList) all = g_list_copy(n->open.head); /* one that dies takes its partner along */
     for (GList *l = all; l; l = l->next) {
         struct uv_conn *c = l->data;
-        if (c->tls && !tls_still_holds(c->tls, n->tls))
+        if (c->loan) {
+            c->loan->unverified = true;
+            net_loan_recall(c->loan);
+        } else if (c->tls && !tls_still_holds(c->tls, n->tls)) {
             conn_die(c, -ERR_TLS);
+        }
     }
 }
 
@@ -210,6 +214,7 @@ void conn_opened(struct uv_conn *c, const struct net_peer *peer)
     }
     conn_set_stage(c, STAGE_OPEN);
     c->opened = true;
+    c->is_node = peer->role == ROLE_NODE;
     n->active = true;
     if (n->handler)
         n->handler->on_open(n->handler->ctx, &c->conn, peer, c->dialed);
@@ -228,7 +233,10 @@ static void die_alone(struct uv_conn *c, int err)
         g_queue_unlink(&n->more, &c->more_link);
     c->is_dirty = c->is_more = false;
     resolve_end(TAKE(c->lookup));
-    conn_detach(c);
+    if (c->loan)
+        net_loan_recall(c->loan);
+    else
+        conn_detach(c);
     if (!c->dialed)
         n->n_accepted--;
 }
@@ -252,11 +260,6 @@ static void conn_free(struct uv_conn *c)
 
 /* --- ops -------------------------------------------------------------------------------------- */
 
-static size_t uv_queued(const struct net_conn *conn)
-{
-    return ((const struct uv_conn *)conn)->out.n;
-}
-
 static void uv_close_conn(struct net_conn *conn)
 {
     struct uv_conn *c = uv_conn_of(conn);
@@ -268,7 +271,7 @@ static void uv_close_conn(struct net_conn *conn)
 static const struct net_ops uv_net_ops = {
     .dial = dial_start,
     .send = stream_send,
-    .queued = uv_queued,
+    .queued = stream_queued,
     .close = uv_close_conn,
     .stalled = detour_stalled,
     .dial_via = detour_dial,
@@ -284,6 +287,9 @@ struct net_uv *net_uv_create(uv_loop_t *loop, struct tls_ctx *tls)
     n->loop = loop;
     n->tls = tls;
     n->scratch = g_malloc(SCRATCH_BYTES);
+    n->notify = g_new0(uv_async_t, 1);
+    int r = uv_async_init(loop, n->notify, NULL);
+    ASSERT(r == 0); /* the loop already has the descriptor for it */
     return n;
 }
 
@@ -298,7 +304,9 @@ void net_uv_destroy(struct net_uv *n)
         uv_close_conn(&((struct uv_conn *)n->open.head->data)->conn);
     while (n->young.head)
         conn_die(n->young.head->data, -ERR_CANCELED);
+    net_loans_finish(n);
     net_uv_deliver(n);
+    uv_close((uv_handle_t *)n->notify, on_handle_closed);
     g_free(n->scratch);
     g_free(n);
 }
@@ -328,10 +336,13 @@ static void deliver_dead(struct net_uv *n)
 
 void net_uv_deliver(struct net_uv *n)
 {
+    net_loans_deliver(n);
     /* Connections that have still more to read come back in the queue, for the next turn. */
     for (guint left = n->more.length; left > 0 && n->more.head; left--) {
         struct uv_conn *c = g_queue_pop_head_link(&n->more)->data;
         c->is_more = false;
+        if (c->wants_loan && c->stage == STAGE_OPEN && net_loan_begin(c))
+            continue;
         stream_read(c);
         if (c->stage == STAGE_OPEN)
             conn_poll(c);
@@ -348,7 +359,7 @@ bool net_uv_was_active(struct net_uv *n)
 
 bool net_uv_has_work(const struct net_uv *n)
 {
-    return n->more.length > 0 || n->dead.length > 0;
+    return n->more.length > 0 || n->dead.length > 0 || n->loans_have_more;
 }
 
 void net_uv_flush(struct net_uv *n)
@@ -368,6 +379,7 @@ void net_uv_tick(struct net_uv *n)
     uint64_t now = clock_mono_ms();
     n->running_ms += MIN(now - n->ticked_ms, TICK_GAP_MAX_MS);
     n->ticked_ms = now;
+    net_loans_recall_quiet(n, now);
     for (GList *l = n->young.head, *next; l; l = next) {
         struct uv_conn *c = l->data;
         next = l->next;

@@ -16,6 +16,9 @@
  * net_uv_flush writes all frames of a connection at once. Frames also leave in net_uv_flush when
  * the host is about to block (a log sync): replication runs beside the leader's own disk write.
  *
+ * While a TLS connection carries large frames, a link thread does its I/O (link_thread.h). All calls
+ * and callbacks stay on the loop.
+ *
  * Life: create, bind, set the handler, listen, run, destroy; the loop must then run once more, to
  * let go of the handles. One thread, the loop's. It logs (log.h): it is a part of the node's loop.
  */
@@ -39,8 +42,8 @@ struct net *net_uv_net(struct net_uv *n);
 NODISCARD int net_uv_bind(struct net_uv *n, const char *address, struct errmsg *msg);
 NODISCARD int net_uv_listen(struct net_uv *n, struct errmsg *msg);
 
-/* Makes the callbacks for closed connections and for input that was left over by READ_BUDGET. Input
- * from the sockets themselves is delivered as the loop polls. */
+/* Makes the callbacks for closed connections, for frames from link threads, and for input that was
+ * left over by READ_BUDGET. Input from the sockets themselves is delivered as the loop polls. */
 void net_uv_deliver(struct net_uv *n);
 /* Was a callback called since the last time this was asked? */
 bool net_uv_was_active(struct net_uv *n);

@@ -54,6 +54,11 @@ foreach name : ['log_gate', 'net_uv']
       dependencies: [host_dep, t_dep]),
     suite: 'unit')
 endforeach
+test('host_link_thread',
+  executable('host_link_thread', 'link_thread.c',
+    include_directories: root, implicit_include_directories: false,
+    dependencies: [host_dep, t_dep]),
+  suite: ['unit', 'threads'])
 test('host_fair_pool',
   executable('host_fair_pool', 'fair_pool.c',
     include_directories: root, implicit_include_directories: false,
@@ -75,7 +80,7 @@ test('host_local_reader',
 test('host_net_uv_tiny_share',
   executable('host_net_uv_tiny_share', 'net_uv.c', host_dir / 'net_dial.c', host_dir / 'net_listen.c',
     host_dir / 'net_detour.c', host_dir / 'net_stream.c', host_dir / 'net_uv.c',
-    '../../../cluster/base/net/tls.c',
+    host_dir / 'link_thread.c', host_dir / 'net_loan.c', '../../../cluster/base/net/tls.c',
     c_args: ['-DREAD_BUDGET=3000', '-DTLS_KEY_RECORDS=7'],
     include_directories: root, implicit_include_directories: false,
     dependencies: [base_dep, libuv, t_dep]),
