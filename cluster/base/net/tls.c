@@ -18,6 +18,9 @@
 #define GROUPS  "X25519:P-256"
 
 #define READ_BUFFER KIB(64) /* some records */
+/* One send takes up to so many records. */
+#define GATHER_RECORDS   16u
+#define RECORD_BYTES_MAX (SSL3_RT_MAX_PLAIN_LENGTH + 64u)
 
 /* AES-GCM is good for 2^24.5 records under one key (RFC 8446, 5.5), and OpenSSL counts none. */
 #ifndef TLS_KEY_RECORDS
@@ -55,7 +58,11 @@ struct tls_conn {
     int broken;      /* the error that every later call repeats, or 0 */
     bool ready;
     bool eof;  /* the last read found the end of the stream */
-    bool more; /* behind the record that is being written comes another one */
+    struct {
+        uint8_t *p; /* NULL: records go straight to the socket */
+        size_t n, cap, sent;
+        size_t plain; /* the caller's bytes in them */
+    } gathered;       /* the records of a large write, until the socket has taken them all */
     struct tls_peer peer;
     const char *refused; /* why verify_peer refused it, or NULL */
     char reason[256];
@@ -63,15 +70,32 @@ struct tls_conn {
 
 /* --- context ---------------------------------------------------------------------------------- */
 
-/* Like OpenSSL's socket, but a peer that is gone is an error and not a SIGPIPE, and the records of
- * one write leave together: each by itself would wake the peer. */
-static int socket_write(BIO *b, const char *p, int n)
+static ssize_t send_some(int fd, const void *p, size_t n, int flags)
 {
-    const struct tls_conn *c = BIO_get_data(b);
     ssize_t w;
     do
-        w = send(c->fd, p, (size_t)n, MSG_NOSIGNAL | (c->more ? MSG_MORE : 0));
+        w = send(fd, p, n, MSG_NOSIGNAL | flags);
     while (w < 0 && errno == EINTR);
+    return w;
+}
+
+static ssize_t gather(struct tls_conn *c, const void *p, size_t n)
+{
+    if (c->gathered.n + n > c->gathered.cap) {
+        c->gathered.cap = c->gathered.n + n;
+        c->gathered.p = g_realloc(c->gathered.p, c->gathered.cap);
+    }
+    memcpy(c->gathered.p + c->gathered.n, p, n);
+    c->gathered.n += n;
+    return (ssize_t)n;
+}
+
+/* Like OpenSSL's socket, but a peer that is gone is an error and not a SIGPIPE. Nothing overtakes
+ * gathered records, not even an alert. */
+static int socket_write(BIO *b, const char *p, int n)
+{
+    struct tls_conn *c = BIO_get_data(b);
+    ssize_t w = c->gathered.p ? gather(c, p, (size_t)n) : send_some(c->fd, p, (size_t)n, 0);
     BIO_clear_retry_flags(b);
     if (w < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
         BIO_set_retry_write(b);
@@ -89,7 +113,7 @@ static int socket_read(BIO *b, char *p, int n)
     return (int)got;
 }
 
-/* Nothing is buffered here, so a flush succeeds; 0 declines all else, such as kernel TLS. */
+/* tls_write sends what it gathers, so a flush succeeds; 0 declines all else, such as kernel TLS. */
 static long socket_control(BIO *b, int command, long number UNUSED, void *pointer UNUSED)
 {
     const struct tls_conn *c = BIO_get_data(b);
@@ -339,6 +363,7 @@ void tls_conn_destroy(struct tls_conn *c)
     if (!c)
         return;
     SSL_free(c->ssl);
+    g_free(c->gathered.p);
     g_free(c);
 }
 
@@ -437,13 +462,9 @@ static void count_record(struct tls_conn *c)
         c->n_sent = 0;
 }
 
-int64_t tls_write(struct tls_conn *c, const void *p, size_t n)
+static int64_t write_record(struct tls_conn *c, const void *p, size_t n)
 {
-    if (c->broken)
-        return c->broken;
-    ASSERT(c->ready && n > 0);
     size_t put = 0;
-    c->more = n > SSL3_RT_MAX_PLAIN_LENGTH;
     ERR_clear_error();
     errno = 0;
     int r = SSL_write_ex(c->ssl, p, n, &put);
@@ -451,6 +472,55 @@ int64_t tls_write(struct tls_conn *c, const void *p, size_t n)
         return failure(c, r, errno);
     count_record(c);
     return (int64_t)put;
+}
+
+static int gather_records(struct tls_conn *c, const uint8_t *p, size_t n)
+{
+    c->gathered.cap = (size_t)GATHER_RECORDS * RECORD_BYTES_MAX;
+    c->gathered.p = g_malloc(c->gathered.cap);
+    c->gathered.n = c->gathered.sent = c->gathered.plain = 0;
+    for (unsigned i = 0; i < GATHER_RECORDS && c->gathered.plain < n; i++) {
+        int64_t put = write_record(c, p + c->gathered.plain, n - c->gathered.plain);
+        if (put == -ERR_BUSY) /* it cannot be for want of room */
+            return broken(c, -ERR_TLS, "the peer has left a TLS message unfinished");
+        if (put < 0)
+            return (int)put;
+        c->gathered.plain += (size_t)put;
+    }
+    return 0;
+}
+
+/* The caller's bytes count as written only once all their records have left. Until then they stay in
+ * its queue, and it polls for room. With `more`, the peer need not be woken yet. */
+static int64_t send_gathered(struct tls_conn *c, bool more)
+{
+    while (c->gathered.sent < c->gathered.n) {
+        ssize_t w = send_some(c->fd, c->gathered.p + c->gathered.sent,
+                              c->gathered.n - c->gathered.sent, more ? MSG_MORE : 0);
+        if (w < 0 && errno != EAGAIN)
+            return broken(c, -ERR_CLOSED, strerror(errno));
+        if (w < 0) {
+            c->want = POLLOUT;
+            return -ERR_BUSY;
+        }
+        c->gathered.sent += (size_t)w;
+    }
+    g_free(TAKE(c->gathered.p));
+    return (int64_t)c->gathered.plain;
+}
+
+int64_t tls_write(struct tls_conn *c, const void *p, size_t n)
+{
+    if (c->broken)
+        return c->broken;
+    ASSERT(c->ready && n > 0);
+    if (!c->gathered.p && n <= SSL3_RT_MAX_PLAIN_LENGTH)
+        return write_record(c, p, n);
+    int err = c->gathered.p ? 0 : gather_records(c, p, n);
+    if (err < 0)
+        return err;
+    ASSERT(n >= c->gathered.plain);
+    return send_gathered(c, n > c->gathered.plain);
 }
 
 short tls_want(const struct tls_conn *c)
