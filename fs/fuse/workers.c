@@ -10,6 +10,9 @@
 #include "fs/fuse/base/slots.h"
 
 #define LOOK_NS UINT64_C(1000000000) /* another thread may have handled the signal */
+/* Read-ahead comes in bursts, and each would else start its threads anew. */
+#define LINGER_MS     1000
+#define LINGERING_MAX (2 * WORKERS_IDLE)
 
 struct workers {
     struct daemon *d;
@@ -17,6 +20,7 @@ struct workers {
     pthread_mutex_t lock;
     pthread_cond_t gone; /* the last one */
     unsigned count, idle;
+    uint64_t needed_ms; /* when the last idle worker was last taken */
     int error;
 };
 
@@ -45,13 +49,16 @@ static bool serve(struct workers *w, struct fuse_in_header *h, size_t n)
         return true;
     }
     pthread_mutex_lock(&w->lock);
-    if (--w->idle == 0 && w->count < WORKERS_MAX)
+    if (--w->idle == 0)
+        w->needed_ms = clock_mono_ms();
+    if (w->idle == 0 && w->count < WORKERS_MAX)
         (void)add_worker(w); /* or the next request waits for this one */
     pthread_mutex_unlock(&w->lock);
     slot_await_unlocks();
     channel_serve(w->d, h, n);
     pthread_mutex_lock(&w->lock);
-    bool stays = w->idle < WORKERS_IDLE;
+    bool stays = w->idle < WORKERS_IDLE ||
+                 (w->idle < LINGERING_MAX && clock_mono_ms() - w->needed_ms < LINGER_MS);
     w->idle += stays;
     pthread_mutex_unlock(&w->lock);
     return stays;

@@ -3,7 +3,8 @@
  * workers.h - the threads that read the kernel's requests and serve them.
  *
  * Each serves one request from start to end. Another one starts when none is left to read, up to
- * WORKERS_MAX, and all but WORKERS_IDLE end when they have nothing to do.
+ * WORKERS_MAX. One ends after its request if WORKERS_IDLE others are idle. For a second after all were
+ * busy, up to twice as many stay.
  *
  * libfuse's own loop would do, but requests must pass channel.c first, and from 3.18.3 on libfuse has
  * no hook for that.
