@@ -88,7 +88,7 @@ struct uv_conn {
     struct buf *request;     /* for the third node, until it is sent */
     struct uv_conn *partner; /* the other half of a forwarded connection; they die together */
     bool onward;             /* the half that this node has dialed; the handler does not know it */
-    bool is_node;            /* by the peer's certificate */
+    bool carries_raft;       /* and so heartbeats; the handler closes a client that sends such a frame */
     bool wants_loan;         /* the next net_uv_deliver is to lend it */
     struct net_loan *loan;       /* NULL: the loop does its I/O */
     struct {

@@ -60,7 +60,7 @@ bool net_loan_begin(struct uv_conn *c)
     ASSERT(c->stage == STAGE_OPEN && c->tls && !c->loan);
     c->wants_loan = false;
     c->large.bytes = 0;
-    struct link_thread *t = choose_thread(c->net, c->is_node);
+    struct link_thread *t = choose_thread(c->net, c->carries_raft);
     if (!t)
         return false;
     uv_poll_stop(c->poll);

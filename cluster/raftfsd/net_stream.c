@@ -140,6 +140,7 @@ void stream_handshake(struct uv_conn *c)
 void stream_deliver(struct uv_conn *c, const struct frame *frame)
 {
     struct net_uv *n = c->net;
+    c->carries_raft |= frame->type == MSG_raft_batch;
     net_loan_count_frame(c, FRAME_HEAD + frame->body.n);
     n->active = true;
     if (n->handler)

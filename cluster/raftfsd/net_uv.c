@@ -214,7 +214,6 @@ void conn_opened(struct uv_conn *c, const struct net_peer *peer)
     }
     conn_set_stage(c, STAGE_OPEN);
     c->opened = true;
-    c->is_node = peer->role == ROLE_NODE;
     n->active = true;
     if (n->handler)
         n->handler->on_open(n->handler->ctx, &c->conn, peer, c->dialed);

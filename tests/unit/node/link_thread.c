@@ -62,7 +62,7 @@ TEST(a_quiet_connection_returns_to_the_loop)
     down();
 }
 
-TEST(nodes_and_clients_have_separate_threads)
+TEST(a_connection_that_brings_raft_messages_shares_no_thread_with_others)
 {
     up_and_lend();
     assert_ptr_equal(loan_of(&server)->thread, server.net->client_threads[0]);
@@ -190,7 +190,8 @@ TEST(a_net_can_be_destroyed_while_frames_wait)
     assert_int_equal(server.frames, 0);
 }
 
-T_MAIN(T(a_quiet_connection_returns_to_the_loop), T(nodes_and_clients_have_separate_threads),
+T_MAIN(T(a_quiet_connection_returns_to_the_loop),
+       T(a_connection_that_brings_raft_messages_shares_no_thread_with_others),
        T(frames_keep_their_order_with_a_move_after_each),
        T(frames_arrive_before_the_close_of_either_side),
        T(decrypted_frames_are_not_delivered_after_a_close),

@@ -177,7 +177,7 @@ static int send_frame(struct end *from, uint64_t id, size_t n)
         body[i] = (uint8_t)(id + i);
     size_t at = frame_begin(&e);
     enc_raw(&e, body, n);
-    frame_end(&e, at, MSG_status, id);
+    frame_end(&e, at, from == &server ? MSG_raft_batch : MSG_status, id);
     g_free(body);
     from->busy = true;
     int err = from->conn->net->ops->send(from->conn, enc_view(&e));
