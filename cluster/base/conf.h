@@ -45,6 +45,9 @@ NODISCARD int conf_check_known(const struct conf *c, const char *const known[], 
 NODISCARD int conf_number(const struct conf *c, const char *key, uint64_t lo, uint64_t hi,
                           struct errmsg *msg, uint64_t *ret);
 NODISCARD int conf_bool(const struct conf *c, const char *key, struct errmsg *msg, bool *ret);
+/* MiB, or a size with a unit. What conf_number accepts keeps its meaning: "2K" is 2048 MiB. */
+NODISCARD int conf_mib(const struct conf *c, const char *key, uint64_t lo, uint64_t hi,
+                       struct errmsg *msg, uint64_t *ret_mib);
 
 /* "file:line: " and the text; returns -ERR_CONFIG. For what a caller finds wrong in an entry. */
 int conf_error(const struct conf_entry *e, struct errmsg *msg, const char *fmt, ...)

@@ -62,8 +62,13 @@
 #define LEVEL_7 7
 /* Group 0 tells an evicted session from one that timed out, and a mount may take over the locks of
  * the latter; a write-back mount reports the changes that it lost in a crash. Shards are streamed, and
- * nodes tell each other their pace; several nodes may be leaving; a node joins the zone of its host. */
+ * nodes tell each other their pace; several nodes may be leaving; a node joins the zone of its host.
+ * Settings for the whole cluster. */
 #define LEVEL_8 8
+
+/* While group 0 has this record, its leader does not raise the level. Nodes of LEVEL_6 and LEVEL_7 store
+ * it, but ignore it. */
+#define LEVEL_HOLD_RECORD "upgrade/hold"
 
 #define LEVEL_OLDEST LEVEL_1
 #define LEVEL_NEWEST LEVEL_8

@@ -46,6 +46,7 @@ struct peer;
 struct peer_met;
 struct request;
 struct scrub_piece;
+struct settings;
 
 struct node_counters {
     uint64_t rounds, log_syncs, entries_applied, reads, proposals, refused;
@@ -141,6 +142,7 @@ struct node {
     unsigned n_peers;
     unsigned level, level_due;      /* level.c: the one in use; the one that others must speak */
     uint64_t level_due_at;          /* the entry that demands level_due */
+    uint64_t level_hold_at;         /* level_raise.c: the last hold that this leader proposed */
     bool too_old;                   /* a member says that this program is too old */
     struct peer *guests[NODES_MAX]; /* nodes that are not known as members (peer.h) */
     unsigned n_guests;
@@ -158,6 +160,7 @@ struct node {
     GQueue inputs;                /* replica/damaged_inputs.c; oldest first */
     size_t input_bytes;
     struct pace *pace;                   /* replica/pace.h */
+    struct settings *settings;           /* member/settings.h */
     const struct import_copy *importing; /* the large shard whose turn it is; NULL: none */
     struct scrub_reads scrub_reads;
     struct clocks clocks;

@@ -27,6 +27,7 @@ struct node_peer_config {
     const char *address; /* "host:port" or "unix:/path" */
 };
 
+/* Settings override some of these; read those with node_setting (member/settings.h). */
 struct node_config {
     uint64_t cluster;
     uint32_t id;
@@ -64,7 +65,7 @@ struct node_config {
     /* An entry with so many bytes of pages is written once (replica/write_once.h); 0: none is. */
     uint64_t write_once_bytes;
     /* The scrub (scrub/README.md) starts every so many seconds, 0: on request only, and reads so many
-     * bytes a second, 0: SCRUB_RATE. */
+     * bytes a second, 0: the default. */
     uint64_t scrub_period_s, scrub_rate;
     uint64_t scrub_max_age_s, backup_max_age_s; /* only reported, for health checks; 0: no limit */
     /* Reads by leader lease (raft.h): by how many ticks the clocks of two nodes may differ over an
@@ -141,6 +142,10 @@ unsigned node_level(const struct node *n);
 bool node_drained(const struct node *n);
 /* The certificate with this key (base/net/tls.h) opens nothing any more (member/revoke.h). Any thread may ask. */
 bool node_revoked(const struct node *n, uint64_t key);
+/* Who may run jobs (base/settings.h). False: the node has just started, and does not know yet. Any thread
+ * may ask. */
+struct job_policy;
+bool node_job_policy(const struct node *n, struct job_policy *ret);
 
 /* Any thread may read them. */
 struct node_times {

@@ -8,6 +8,9 @@
  * LEVEL_6 refuses. Errors come with a message. */
 NODISCARD int record_list_ask(struct client *c, uint32_t node, unsigned timeout_ms, struct arena *a,
                               struct msg_record_list_reply *ret, struct errmsg *msg);
+/* The same from group 0's leader; none below LEVEL_6. -ERR_UNREACHABLE: no leader until the deadline. */
+NODISCARD int record_list_ask_leader(struct client *c, uint64_t deadline_ns, struct arena *a,
+                                     struct msg_record_list_reply *ret, struct errmsg *msg);
 /* NULL: it is absent, or `list` is NULL. */
 const struct kv_record *record_list_find(const struct msg_record_list_reply *list,
                                          const char *name);

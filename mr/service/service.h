@@ -18,6 +18,7 @@
 #include "cluster/base/msg.h"
 
 struct client;
+struct job_policy;
 struct mr_service;
 struct local_reader;
 struct volume;
@@ -38,6 +39,8 @@ struct mr_service_options {
     int (*fetch)(void *ctx, uint32_t node, const struct msg_fetch *m, struct enc *reply);
     /* This node is drained: it shall begin no more tasks. From any thread; NULL: it never is. */
     bool (*drained)(void *ctx, uint32_t node);
+    /* Who may run jobs (base/settings.h); false: that is not known yet. From any thread; NULL: all may. */
+    bool (*policy)(void *ctx, struct job_policy *ret);
     void *ctx;
     unsigned tick_ms;  /* heartbeat; 0: 500 */
     unsigned lease_ms; /* a worker silent for so long is lost; 0: 5000 */
