@@ -63,7 +63,8 @@
 /* Group 0 tells an evicted session from one that timed out, and a mount may take over the locks of
  * the latter; a write-back mount reports the changes that it lost in a crash. Shards are streamed, and
  * nodes tell each other their pace; several nodes may be leaving; a node joins the zone of its host.
- * Settings for the whole cluster. */
+ * Settings for the whole cluster.
+ * Mounts report their load, and the names that they remove. */
 #define LEVEL_8 8
 
 /* While group 0 has this record, its leader does not raise the level. Nodes of LEVEL_6 and LEVEL_7 store

@@ -505,6 +505,28 @@ enum snapshot_op {
 #define DETOUR_LIST_FIELDS(F, L)       F(U8, unused)
 #define DETOUR_LIST_REPLY_FIELDS(F, L) F(U16, status) L(detour_report, all, CONNECTIONS_MAX)
 
+/* Who makes the load, and who removed a name (cluster/activity/README.md), from LEVEL_8 on. REPORT: of a mount to
+ * group 0's leader, answered by STATUS; now: by the clock that dates its records. TOP: the recent reports that a
+ * node has. ENTRY: in a node's ring; dropped: records that could not be stored before it. FIND and FOUND:
+ * cluster/activity/search.h. FILES_FROM: a FILES that names the calling process. */
+#define ACTIVITY_LOADS_MAX  512
+#define REMOVED_NAMES_MAX   512
+#define REMOVED_MATCHES_MAX 1000
+#define ACTIVITY_REPORT_FIELDS(F, L)                                                               \
+    F(U64, reporter) F(BYTES, name) F(U64, now) F(U32, interval_ms)                                \
+    L(activity_row, rows, ACTIVITY_ROWS_MAX) L(removed_name, removed, REMOVED_NAMES_MAX)
+#define ACTIVITY_TOP_FIELDS(F, L)   F(U8, unused)
+#define ACTIVITY_LOADS_FIELDS(F, L) F(U16, status) L(activity_load, all, ACTIVITY_LOADS_MAX)
+#define REMOVED_ENTRY_FIELDS(F, L)                                                                 \
+    ACTIVITY_ORIGIN_FIELDS(F, L) F(U64, time) F(U64, dropped)                                      \
+    L(removed_name, removed, REMOVED_NAMES_MAX)
+#define REMOVED_FIND_FIELDS(F, L)                                                                  \
+    F(BYTES, path) F(BYTES, inodes) F(U8, below) F(U64, older_s) F(U32, limit)
+#define REMOVED_FOUND_FIELDS(F, L)                                                                 \
+    F(U16, status) F(U64, keep_s) F(U64, since) F(U8, full) F(U64, dropped) F(U32, damaged)        \
+    F(U8, more) L(removed_match, all, REMOVED_MATCHES_MAX)
+#define FILES_FROM_FIELDS(F, L) FILES_FIELDS(F, L) F(U32, pid) F(BYTES, command)
+
 /*  name, type number, field list (30 and 33 were raft's before its messages shared frames) */
 #define MSG_LIST(X)                                                                                \
     X(hello, 1, HELLO_FIELDS)                                                                      \
@@ -622,6 +644,13 @@ enum snapshot_op {
     X(held_up_list, 154, HELD_UP_LIST_FIELDS)                                                      \
     X(held_up_list_reply, 155, HELD_UP_LIST_REPLY_FIELDS)                                          \
     X(loss_report, 156, LOSS_REPORT_FIELDS)                                                        \
+    X(activity_report, 220, ACTIVITY_REPORT_FIELDS)                                                \
+    X(activity_top, 221, ACTIVITY_TOP_FIELDS)                                                      \
+    X(activity_loads, 222, ACTIVITY_LOADS_FIELDS)                                                  \
+    X(removed_entry, 223, REMOVED_ENTRY_FIELDS)                                                    \
+    X(removed_find, 224, REMOVED_FIND_FIELDS)                                                      \
+    X(removed_found, 225, REMOVED_FOUND_FIELDS)                                                    \
+    X(files_from, 226, FILES_FROM_FIELDS)                                                          \
     X(detour_ask, 230, DETOUR_ASK_FIELDS)                                                          \
     X(detour_offer, 231, DETOUR_OFFER_FIELDS)                                                      \
     X(detour_open, 232, DETOUR_OPEN_FIELDS)                                                        \

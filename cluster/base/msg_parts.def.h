@@ -186,6 +186,20 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 /* Who reaches a node only through `via`: another node, or (node 0) the client with this name. */
 #define DETOUR_REPORT_FIELDS(F, L) F(U32, node) F(U32, via) F(BYTES, name)
 
+/* cluster/activity/report.h describes these. reporter: a random number of one mount's process; name: what the mount
+ * calls itself; from: its address and certificate, as the node sees them. */
+#define ACTIVITY_ROWS_MAX 33
+#define ACTIVITY_ORIGIN_FIELDS(F, L) F(U64, reporter) F(BYTES, name) F(BYTES, from) F(U8, guest)
+#define ACTIVITY_ROW_FIELDS(F, L)                                                                  \
+    F(U32, uid) F(U32, pid) F(BYTES, command) F(U64, calls) F(U64, read) F(U64, written)
+#define ACTIVITY_LOAD_FIELDS(F, L)                                                                 \
+    ACTIVITY_ORIGIN_FIELDS(F, L) F(U32, age_ms) F(U32, interval_ms)                                \
+    L(activity_row, rows, ACTIVITY_ROWS_MAX)
+#define REMOVED_NAME_FIELDS(F, L)                                                                  \
+    F(U64, time) F(U32, serial) F(U8, kind) F(U32, uid) F(U32, pid) F(BYTES, command)              \
+    F(U64, count) F(U64, dir) F(BYTES, path) F(U64, to_dir) F(BYTES, to)
+#define REMOVED_MATCH_FIELDS(F, L) ACTIVITY_ORIGIN_FIELDS(F, L) L(removed_name, what, 1)
+
 #define MSG_PARTS(X)                                                                               \
     X(kv_compare, KV_COMPARE_FIELDS)                                                               \
     X(kv_read, KV_READ_FIELDS)                                                                     \
@@ -227,6 +241,10 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(session_event, SESSION_EVENT_FIELDS)                                                         \
     X(awaited_group, AWAITED_GROUP_FIELDS)                                                         \
     X(detour_report, DETOUR_REPORT_FIELDS)                                                         \
+    X(activity_row, ACTIVITY_ROW_FIELDS)                                                           \
+    X(activity_load, ACTIVITY_LOAD_FIELDS)                                                         \
+    X(removed_name, REMOVED_NAME_FIELDS)                                                           \
+    X(removed_match, REMOVED_MATCH_FIELDS)                                                         \
     X(client_id, CLIENT_ID_FIELDS)                                                                 \
     X(recall_number, RECALL_NUMBER_FIELDS)                                                         \
     X(recalled_key, RECALLED_KEY_FIELDS)                                                           \

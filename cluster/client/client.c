@@ -490,6 +490,7 @@ int client_ask_once(struct client *c, struct client_once *o, unsigned *ret_type,
     call->attempt_ms = ONCE_MS;
     size_t begin = frame_begin(&call->frame);
     enc_raw(&call->frame, o->body.p, o->body.n);
+    enc_raw(&call->frame, o->tail.p, o->tail.n);
     frame_end(&call->frame, begin, o->type, call->ticket.id);
     int r = call_ask(c, call, (unsigned)at, deadline_in(o->timeout_ms), o->cancel, msg);
     o->sent = call->ever_sent;

@@ -279,6 +279,7 @@ struct client_once {
     uint32_t node;
     unsigned type;
     struct bytes body;
+    struct bytes tail;            /* the rest of the body, if that is in two pieces */
     bool waits;                   /* its answer may take hours, and is small */
     bool small;                   /* .. is less than 64 KiB, and so is the request */
     unsigned timeout_ms;          /* 0: none, not even for a node that hangs */

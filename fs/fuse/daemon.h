@@ -56,6 +56,7 @@ struct daemon {
     struct specs *specs;
     struct snapdir *snapdir;
     struct request_watch *watch;
+    struct reporter *reporter; /* NULL: the mount reports no activity */
     uint64_t asked;   /* atomic: requests of the kernel */
     unsigned running; /* atomic: of these, without an answer yet */
 };

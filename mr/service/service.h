@@ -17,6 +17,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/msg.h"
 
+struct activity;
 struct client;
 struct job_policy;
 struct mr_service;
@@ -27,6 +28,7 @@ struct mr_service_options {
     const char *conf; /* client.conf for this node's jobs */
     uint32_t node;
     struct local_reader *near; /* that node's replicas (base/local_read.h), borrowed; or NULL */
+    struct activity *activity; /* counts what jobs read and write, borrowed; or NULL */
     const char *data;          /* directory for spills and scratch; made if absent */
     unsigned slots;            /* attempts at once; 0: one per core */
     const char *job_user;      /* runs root's jobs; NULL: "nobody" */
