@@ -373,7 +373,7 @@ static int finish(struct client *c, struct txn *t, uint64_t deadline_ns,
 
 int txn_start(struct client *c, struct txn *t)
 {
-    return start(c, t, 0, NULL);
+    return start(c, t, deadline_in(t->start_ms), NULL);
 }
 
 int txn_wait(struct client *c, struct txn *t, unsigned deadline_ms, struct client_cancel *cancel)

@@ -151,6 +151,7 @@ struct txn {
     bool keep;                /* for a read: asks for a promise; a write always does */
     bool speculative;         /* for a read: -ERR_BUSY in place of recalling a delegation */
     bool leased;              /* for a read: it may rely on the lease, to save a round trip */
+    unsigned start_ms;        /* txn_start leaves the sending to txn_wait after so long; 0: 3 s */
     struct promise promise;   /* of all units that were read, and of all rows that were put */
     struct client_call *call; /* between start and wait */
     struct txn_parts *parts;  /* in its place, for a snapshot's read of several shards */
