@@ -231,9 +231,13 @@ static inline bool shards_are_together(struct volume *v, unsigned a, unsigned b)
 
 /* Counts bytes of file data that are about to be written to a shard. */
 void affinity_note_write(struct volume *v, unsigned shard, uint64_t bytes);
+/* The beginning of a file is about to be written. */
+void affinity_note_fill(struct volume *v);
 /* The shard for a new inode that belongs with `dir`: `hashed`, or one of dir's group, chosen evenly by `seed`. */
 unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed);
-/* inode.place for a content id that has no blocks yet. 0, the default place, below LEVEL_6. */
+/* Whether the first stripe lies in the group of the inode. */
+bool affinity_is_home(struct volume *v, struct content c);
+/* A place for which that holds. 0: that group is not preferred, or the cluster is below LEVEL_6. */
 uint64_t affinity_place(struct volume *v, fs_ino content_id);
 
 /* --- inode.c --- */

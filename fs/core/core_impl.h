@@ -35,6 +35,7 @@ struct core_state {
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
     uint64_t dirs, shard_dirs[SHARDS_MAX];
     _Atomic uint64_t written_bytes;           /* of file data */
+    _Atomic unsigned unfilled;                /* files that affinity_shard has moved, less fills */
     struct group_load groups[GROUPS_MAX + 1]; /* by client_group */
 
     struct disks *disks;    /* volume.lock: NULL until the first use, then constant */

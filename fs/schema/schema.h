@@ -137,7 +137,7 @@ struct content {
     fs_ino id;      /* in their keys; blocks 0 and 1 lie in its shard */
     uint64_t place; /* hashed for the shards of the others */
 };
-/* That of a file that is not a clone. */
+/* That of a file whose inode names no place. For any file, it finds blocks 0 and 1. */
 static inline struct content content_default(fs_ino id)
 {
     return (struct content){id, id};
