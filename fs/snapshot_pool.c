@@ -27,7 +27,8 @@ static struct pooled_volume *add(struct volume *live, uint64_t number)
 {
     struct snapshot_pool *p = live->snapshots;
     struct pooled_volume *e = g_new0(struct pooled_volume, 1);
-    e->v = volume_new(&(struct volume_options){.client = live->client, .read_only = true});
+    e->v = volume_new(
+        &(struct volume_options){.client = live->client, .read_only = true, .immutable = true});
     e->v->snapshots = p;
     core_read_at(e->v, live, number);
     prefetcher_serve_snapshot(e->v->prefetcher, live->prefetcher);

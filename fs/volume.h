@@ -108,6 +108,7 @@ struct volume_options {
     const struct volume_caller *founder;
     bool existing;             /* makes none: a new cluster stays empty, and can be restored */
     bool read_only;            /* writes nothing, ever, not even to open it */
+    bool immutable;            /* with read_only: nor does anyone else, so caches never expire */
     bool writeback;            /* changes may return before they are durable; needs `cache` */
     /* A session that times out may keep its buffers and locks (session_recovery.h). Not for a node's volumes:
      * guests and jobs rely on the end of their sessions as a fence. */

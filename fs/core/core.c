@@ -26,6 +26,9 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
     v->cache = o->cache ? o->cache : cache_create(VOLUME_CACHE);
     v->changes = cache_changes(v->cache);
     v->read_only = o->read_only;
+    v->immutable = o->immutable;
+    if (v->immutable)
+        cache_lease(v->cache, SNAPSHOT_PROMISE, UINT64_MAX);
     v->recovers = o->recovers && !o->read_only;
     v->registered = o->read_only; /* nobody asks it before a file is reclaimed */
     v->near = o->near;
@@ -89,11 +92,10 @@ void core_keep_saved_session(struct volume *v, bool on)
 
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot)
 {
-    ASSERT(v->read_only && v->core->own_cache);
+    ASSERT(v->immutable && v->core->own_cache);
     v->snapshot = snapshot;
     v->shards = live->shards;
     v->name_key = live->name_key;
-    cache_lease(v->cache, SNAPSHOT_PROMISE, UINT64_MAX);
 }
 
 struct client *volume_client(struct volume *v)

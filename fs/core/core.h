@@ -59,6 +59,7 @@ struct volume {
     struct siphash_key name_key;
     struct cache *cache;
     bool read_only;             /* it has no session and no mount number */
+    bool immutable;             /* it reads a snapshot or a backup */
     bool recovers;              /* as in volume_options */
     uint64_t snapshot;          /* at which it reads (volume_at); 0: it is the live volume */
     struct local_reader *near;  /* or NULL */

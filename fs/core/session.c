@@ -241,7 +241,7 @@ int volume_outcome(struct volume *v, int rc, uint64_t session)
 /* volume_outcome of a transaction that was sent. */
 static int txn_outcome(struct volume *v, struct txn *t, int rc, uint64_t session)
 {
-    if (v->snapshot)
+    if (v->immutable)
         t->promise = SNAPSHOT_PROMISE;
     if (rc != -ERR_NOT_FOUND || !t->snapshot)
         return volume_outcome(v, rc, session);
