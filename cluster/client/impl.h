@@ -119,6 +119,7 @@ struct client_write {
 
 struct client {
     struct client_options options;
+    const struct client_source *source; /* source.h; NULL: it is a cluster's client */
     char *name;
     uint64_t cluster;
     struct tls_ctx *tls; /* NULL: Unix sockets only */
@@ -220,6 +221,12 @@ struct client_call {
     GQueue *started_by; /* not NULL: in this list of its thread's, between start and wait */
     GList started_link;
 };
+
+/* client.c: a client that knows no node yet. */
+NODISCARD int client_create_empty(const struct client_options *o, struct client **ret);
+
+/* source.c: answers a transaction that was started. */
+NODISCARD int source_answer(struct client *c, struct txn *t);
 
 /* conf.c */
 NODISCARD int client_conf_load(struct client *c, const char *path, struct errmsg *msg);
