@@ -328,6 +328,7 @@ static void drop_disks(struct test_node *tn)
     store_maker_destroy(tn->stores);
     store_mem_disk_destroy(tn->mem);
     disk_posix_destroy(tn->disk);
+    t_rmtree(tn->dir); /* A node reserves 70 MB, and one program may make hundreds of nodes. */
     g_free(tn->dir);
 }
 
