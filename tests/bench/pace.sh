@@ -26,6 +26,29 @@ await_shards
 cluster_mount mnt || fail "mount"
 [ "$syncs" = fast ] || : >disk/slow-sync
 
+# The file `file_times` has the end of each small file.
+start_writer() { # DIR
+    : >file_times
+    python3 -uc '
+import itertools, os, sys, time
+for i in itertools.count():
+    if i % 1000 == 0:
+        os.makedirs(f"{sys.argv[1]}/{i // 1000}")
+    with open(f"{sys.argv[1]}/{i // 1000}/{i}", "wb") as f:
+        f.write(os.urandom(4096))
+    print(time.time())' "$1" >file_times &
+    writer=$!
+    kill_at_end $writer
+    wait_for 60 has_written_since "$(now)" 5 || fail "the writer does not start"
+}
+has_written_since() { tail -n 1 file_times | awk -v t="$1" -v more="${2:-0}" '{ last = $1 } END { exit last <= t + more }'; }
+
+# The writer's own speed is taken first, because the nodes still delete files for a while after a move.
+start_writer mnt/alone
+kill $writer
+wait $writer 2>/dev/null
+files_per_second=$(awk 'NR == 1 { first = $1 } END { print (NR - 1) / ($1 - first) }' file_times)
+
 head -c 32M /dev/urandom >data
 began=$(now)
 for _ in $(seq $((mib / 32))); do cat data; done >mnt/large && sync mnt/large || fail "fill"
@@ -56,44 +79,26 @@ rebuild() {
     wait_for 600 health || fail "the cluster is not well"
 }
 
-# The file `file_times` has the end of each small file.
-write_small_files() {
-    exec python3 -uc '
-import itertools, os, time
-for i in itertools.count():
-    if i % 1000 == 0:
-        os.mkdir(f"mnt/{i // 1000}")
-    with open(f"mnt/{i // 1000}/{i}", "wb") as f:
-        f.write(os.urandom(4096))
-    print(time.time())' >file_times
-}
-has_written_since() { tail -n 1 file_times | awk -v t="$1" -v more="${2:-0}" '{ last = $1 } END { exit last <= t + more }'; }
 report() {
-    awk -v what="$1" -v mib=$mib -v w="$write_seconds" -v began="$began" -v ended="$ended" -v alone="$alone_seconds" '
-        NR == 1 { first = $1 }
-        $1 > first && $1 <= first + alone { before++ }
+    awk -v what="$1" -v mib=$mib -v w="$write_seconds" -v began="$began" -v ended="$ended" -v alone="$files_per_second" '
         $1 > began && $1 <= ended { during++ }
         $1 > began && last < ended && $1 - last > longest { longest = $1 - last }
         { last = $1 }
         END {
             s = ended - began
             printf "  %-24s %5.0f MiB/s, ratio %.2f", what, mib / s, w / s
-            if (before)
-                printf "; it keeps %.2f of %.0f files/s, longest wait %.2f s", during / s / (before / alone), before / alone, longest
+            if (NR)
+                printf "; it keeps %.2f of %.0f files/s, longest wait %.2f s", during / s / alone, alone, longest
             print ""
         }' file_times
 }
 
-alone_seconds=3
 : >file_times
 for what in rebuild move; do
     $what
     report "$what, idle"
 done
-write_small_files &
-writer=$!
-kill_at_end $writer
-wait_for 60 [ -s file_times ] && wait_for 60 has_written_since "$(now)" $alone_seconds || fail "the writer does not start"
+start_writer mnt/beside
 for what in rebuild move; do
     $what
     wait_for 60 has_written_since "$ended" || fail "the writer has stopped"
