@@ -191,6 +191,21 @@ int conf_number(const struct conf *c, const char *key, uint64_t lo, uint64_t hi,
     return 0;
 }
 
+int conf_mib(const struct conf *c, const char *key, uint64_t lo, uint64_t hi, struct errmsg *msg,
+             uint64_t *ret_mib)
+{
+    const struct conf_entry *e = conf_next(c, key, NULL);
+    struct errmsg ignored;
+    uint64_t mib;
+    if (!e || conf_number(c, key, lo, hi, &ignored, ret_mib) == 0)
+        return 0;
+    if (size_parse_mib(bytes_str(e->value), hi, &mib) < 0 || mib < lo)
+        return conf_error(e, msg, "\"%s\" must be a size from %lluM to %lluM, not \"%s\"", key,
+                          (unsigned long long)lo, (unsigned long long)hi, e->value);
+    *ret_mib = mib;
+    return 0;
+}
+
 int conf_bool(const struct conf *c, const char *key, struct errmsg *msg, bool *ret)
 {
     static const char *const words[][2] = {{"no", "yes"}, {"false", "true"}, {"off", "on"}};

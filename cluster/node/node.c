@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Start and end of a node, the round over all groups, the one log write, time. */
 #include "cluster/base/level.h"
+#include "cluster/node/member/settings.h"
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/write_once.h"
@@ -84,7 +85,7 @@ static const struct replica_part *const parts[] = {
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
     &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
     &balancer_part,      &disk_reports_part, &shard_sizes_part,  &repair_throttle_part,
-    NULL,
+    &settings_part,      NULL,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -223,6 +224,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     conns_init(n);
     asks_init(n);
     ballast_begin(n);
+    settings_init(n);
     pace_init(n);
     err = peers_init(n, msg);
     if (err == 0)
@@ -263,6 +265,7 @@ void node_destroy(struct node *n)
     conns_finish(n);
     asks_finish(n);
     pace_finish(n);
+    settings_finish(n);
     read_only_mounts_finish(n);
     g_array_free(n->gathered, TRUE);
     g_array_free(n->submitted, TRUE);

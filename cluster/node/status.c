@@ -4,6 +4,7 @@
 #include "cluster/node/level_raise.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/lost_values.h"
+#include "cluster/node/member/settings.h"
 #include "cluster/node/recall.h"
 #include "cluster/node/link/detour_list.h"
 #include "cluster/node/link/forward.h"
@@ -30,7 +31,7 @@
 #include "cluster/node/wait.h"
 #include "cluster/store/wal/archive.h"
 
-#define COUNTERS (160 + NODES_MAX) /* room for all of them */
+#define COUNTERS (176 + NODES_MAX) /* room for all of them */
 
 int serve_locate(struct conn *c, uint64_t id, struct bytes body)
 {
@@ -323,7 +324,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"connections", g_queue_get_length(&n->conn_list)},
         {"bootstrap_pending", bootstrap_is_pending(first)},
         {"zone_pending", zone_is_pending(n)},
-        {"heal_after_s", n->config.heal_after_s},
+        {"heal_after_s", node_setting(n, SETTING_HEAL_AFTER)},
         {"heal_nodes_due", healing.nodes_due},
         {"heal_groups_rebuilding", healing.rebuilding},
         {"heal_groups_blocked", healing.blocked},
@@ -370,6 +371,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         count += n->env.more_counters(n->env.ctx, ret + count, max - count);
     count = lost_values_counters(n, ret, count, max);
     count = admission_counters(n, ret, count, max);
+    count = settings_counters(n, ret, count, max);
     count = reclaim_counters(n, ret, count, max);
     return fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
 }

@@ -1,14 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/records.h"
 
+#include "cluster/base/clock.h"
+#include "cluster/base/level.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/members.h"
+
+#define ASK_MS   3000
+#define RETRY_US 100000
 
 int record_list_ask(struct client *c, uint32_t node, unsigned timeout_ms, struct arena *a,
                     struct msg_record_list_reply *ret, struct errmsg *msg)
 {
     return CLIENT_QUERY(c, node, timeout_ms, record_list, &(struct msg_record_list){0},
                         record_list_reply, a, ret, msg);
+}
+
+int record_list_ask_leader(struct client *c, uint64_t deadline_ns, struct arena *a,
+                           struct msg_record_list_reply *ret, struct errmsg *msg)
+{
+    for (;; g_usleep(RETRY_US)) {
+        struct members m CLEANUP(members_finish) = {0};
+        int err = members_ask(c, deadline_ns, &m, msg);
+        if (err < 0)
+            return err;
+        if (client_level(c) < LEVEL_6) {
+            *ret = (struct msg_record_list_reply){0};
+            return 0;
+        }
+        err = record_list_ask(c, m.reply.leader, ASK_MS, a, ret, msg);
+        if (err == 0 || err == -ERR_DENIED || clock_mono_ns() >= deadline_ns)
+            return err;
+    }
 }
 
 const struct kv_record *record_list_find(const struct msg_record_list_reply *list, const char *name)
@@ -25,5 +48,9 @@ int record_put(struct client *c, const char *name, struct bytes value, uint64_t 
     struct enc e CLEANUP(enc_finish) = {0};
     const struct msg_record_set m = {.name = bytes_str(name), .expect = RECORD_ANY, .value = value};
     enc_record_set(&e, &m);
-    return members_tell(c, MSG_record_set, enc_view(&e), deadline_ns, msg);
+    for (;; g_usleep(RETRY_US)) {
+        int err = members_tell(c, MSG_record_set, enc_view(&e), deadline_ns, msg);
+        if (err != -ERR_BUSY || clock_mono_ns() >= deadline_ns)
+            return err;
+    }
 }

@@ -27,3 +27,17 @@ int size_parse(struct bytes text, uint64_t max, uint64_t *ret)
     *ret = n << shift;
     return 0;
 }
+
+int size_parse_mib(struct bytes text, uint64_t max_mib, uint64_t *ret_mib)
+{
+    if (text.n == 0 || g_ascii_isdigit(text.p[text.n - 1]))
+        return size_parse(text, max_mib, ret_mib);
+    uint64_t bytes;
+    int err = size_parse(text, MIB(max_mib), &bytes);
+    if (err < 0)
+        return err;
+    if (bytes % MIB(1) != 0)
+        return -ERR_INVALID;
+    *ret_mib = bytes / MIB(1);
+    return 0;
+}

@@ -13,6 +13,7 @@
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replica_move.h"
 #include "cluster/node/member/replicas.h"
+#include "cluster/node/member/settings.h"
 #include "cluster/node/member/zone.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/space.h"
@@ -188,7 +189,7 @@ void heal_view_cluster(const struct group *g0, struct capacity *ret)
 static int log_state(struct group *g0, struct heal_state s)
 {
     CLEANUP(enc_finish) struct enc value = {0};
-    uint32_t limit_ms = g0->node->config.heal_after_s * 1000;
+    uint32_t limit_ms = (uint32_t)node_setting(g0->node, SETTING_HEAL_AFTER) * 1000;
     uint32_t step_ms = CLAMP(limit_ms / COUNT_STEPS, 1, STEP_MAX_MS);
     for (unsigned i = 0; i < s.n_nodes; i++)
         if (s.nodes[i].down_ms < limit_ms)
@@ -282,7 +283,7 @@ static void look(struct group *g0)
         h->zoned_at = n->now;
     h->n_zoned = view->zones.n;
     const struct heal_timers timers = {
-        .heal_after_ms = n->config.heal_after_s * 1000,
+        .heal_after_ms = (uint32_t)node_setting(n, SETTING_HEAL_AFTER) * 1000,
         .has_reports = h->reports_since > 0 && n->now - h->reports_since >= TICKS(REPORTS_DUE_MS),
         .zones_changing = h->n_zoned < view->n_nodes && n->now - h->zoned_at < TICKS(ZONES_DUE_MS),
     };

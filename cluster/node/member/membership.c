@@ -9,6 +9,7 @@
 #include "cluster/node/member/level.h"
 #include "cluster/node/member/met.h"
 #include "cluster/node/member/revoke.h"
+#include "cluster/node/member/settings.h"
 
 /* --- configurations --------------------------------------------------------------------------- */
 
@@ -147,6 +148,7 @@ static int follow(struct group *g)
 {
     level_follow(g);
     revoke_follow(g);
+    settings_follow(g);
     int err = follow_records(g);
     if (err == 0)
         err = met_follow(g);

@@ -3,6 +3,7 @@
 #include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
+#include "cluster/node/member/settings.h"
 
 #define MS_NS     UINT64_C(1000000)
 #define PERIOD_NS (1000 * MS_NS)
@@ -117,7 +118,7 @@ unsigned pace_share(struct node *n, const raft_id *ids, unsigned count)
 
 static bool has_fixed_rate(const struct node *n)
 {
-    return n->config.snapshot_tick_bytes > 0;
+    return node_setting(n, SETTING_SNAPSHOT_RATE) > 0;
 }
 
 static void end_period(struct node *n)
@@ -139,7 +140,8 @@ static void end_period(struct node *n)
 
 uint64_t pace_tick_bytes(const struct node *n)
 {
-    return has_fixed_rate(n) ? n->config.snapshot_tick_bytes : PACE_TICK_BYTES;
+    const uint64_t rate = node_setting(n, SETTING_SNAPSHOT_RATE);
+    return rate > 0 ? rate * TICK_MS / 1000 : PACE_TICK_BYTES;
 }
 
 void pace_tick(struct node *n)

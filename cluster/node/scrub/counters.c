@@ -3,6 +3,7 @@
 #include "cluster/base/proto/backup_outcome.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/settings.h"
 #include "cluster/node/scrub/pass.h"
 
 /* Does the replica still exist, as far as group 0 knows? */
@@ -28,7 +29,8 @@ static bool backup_was_interrupted(struct node *n)
 
 uint32_t scrub_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
 {
-    const struct node_config *config = &n->config;
+    const uint64_t scrub_max_age_s = node_setting(n, SETTING_SCRUB_MAX_AGE);
+    const uint64_t backup_max_age_s = node_setting(n, SETTING_BACKUP_MAX_AGE);
     const struct backup_outcome last = backup_of(n, BACKUP_LAST_RECORD),
                                 good = backup_of(n, BACKUP_GOOD_RECORD);
     const uint64_t now_s = clocks_now(n) / 1000000000;
@@ -55,14 +57,14 @@ uint32_t scrub_counters(struct node *n, struct counter *ret, uint32_t count, uin
         {"scrub_damaged", damaged},
         {"scrub_repaired", repaired},
         {"scrub_unverified", unverified},
-        {"scrub_max_age", config->scrub_max_age_s},
-        {"scrub_overdue", scrub_is_overdue(&s.state, config->scrub_max_age_s, now_s)},
+        {"scrub_max_age", scrub_max_age_s},
+        {"scrub_overdue", scrub_is_overdue(&s.state, scrub_max_age_s, now_s)},
         {"backup_ended", last.ended_s},
         {"backup_good_ended", good.ended_s},
         {"backup_failed", last.failed || interrupted},
         {"backup_interrupted", interrupted},
-        {"backup_max_age", config->backup_max_age_s},
-        {"backup_overdue", backup_is_overdue(good, config->backup_max_age_s, now_s)},
+        {"backup_max_age", backup_max_age_s},
+        {"backup_overdue", backup_is_overdue(good, backup_max_age_s, now_s)},
     };
     for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
         ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};

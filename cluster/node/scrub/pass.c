@@ -2,6 +2,7 @@
 #include "cluster/node/scrub/pass.h"
 #include "cluster/base/level.h"
 #include "cluster/node/member/clocks.h"
+#include "cluster/node/member/settings.h"
 #include "cluster/node/part.h"
 
 #define LOOK_TICKS 5
@@ -94,8 +95,8 @@ static void pass_end(const struct scrub_summary *s, uint64_t now_s, struct arena
 static bool pass_is_due(const struct node *n, const struct msg_scrub_state *s, uint64_t now_s)
 {
     uint64_t from = s->pass ? s->started : s->since;
-    return n->config.scrub_period_s > 0 &&
-           (now_s >= from + n->config.scrub_period_s || from > now_s + FUTURE_S);
+    const uint64_t period_s = node_setting(n, SETTING_SCRUB_PERIOD);
+    return period_s > 0 && (now_s >= from + period_s || from > now_s + FUTURE_S);
 }
 
 /* False: the record stays as it is. */
@@ -123,8 +124,8 @@ static bool next_state(struct group *g0, const struct scrub_summary *s, struct a
         pass_end(s, now_s, a, next);
         return true;
     }
-    return requested ||
-           (s->state.since == 0 && (n->config.scrub_period_s || n->config.scrub_max_age_s));
+    return requested || (s->state.since == 0 && (node_setting(n, SETTING_SCRUB_PERIOD) ||
+                                                 node_setting(n, SETTING_SCRUB_MAX_AGE)));
 }
 
 static void pass_tick(struct group *g)

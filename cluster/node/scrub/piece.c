@@ -7,6 +7,7 @@
 #include "cluster/kv/digest.h"
 #include "cluster/kv/layout.h"
 #include "cluster/node/link/ask.h"
+#include "cluster/node/member/settings.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/rebuild.h"
@@ -49,7 +50,7 @@ struct scrub_replica {
 
 uint64_t scrub_rate(const struct node *n)
 {
-    return n->config.scrub_rate ? n->config.scrub_rate : SCRUB_RATE;
+    return node_setting(n, SETTING_SCRUB_RATE);
 }
 
 /* --- the job ---------------------------------------------------------------------------------- */

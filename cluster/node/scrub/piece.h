@@ -5,7 +5,7 @@
  *
  * Jobs (store.h) read it in steps of at most 1 MiB, or a few table files. The node has one such job
  * at a time, so other jobs wait for one step at most. Its replicas take turns and share
- * node_config.scrub_rate. A replica has one piece: the next entry replaces it. A piece that is not
+ * the setting scrub-rate. A replica has one piece: the next entry replaces it. A piece that is not
  * read within SCRUB_PIECE_MS is dropped without a report, so no view is held longer.
  *
  * An error of the store is a result here, and does not end the process.
@@ -17,7 +17,6 @@
 
 #include "cluster/node/replica/group.h"
 
-#define SCRUB_RATE     MIB(16) /* a second, by default: 10 TB in a week */
 #define SCRUB_PIECE_MS 60000
 /* A row counts as at least so many bytes against the rate: small ones cost processor time. */
 #define SCRUB_ROW_BYTES 256

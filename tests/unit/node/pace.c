@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The pace of moves (pace.h), on a node that has only a clock. */
 #include "cluster/node/replica/pace.h"
+#include "cluster/node/member/settings.h"
 #include "tests/lib/t.h"
 
 #define MS_NS      UINT64_C(1000000)
@@ -42,6 +43,7 @@ static struct second tenth_second(struct load l)
 {
     struct node n = {.env.mono_ns = read_clock, .config.snapshot_tick_bytes = l.rate};
     struct second s = {0};
+    settings_init(&n);
     pace_init(&n);
     for (; n.now < TICKS(10000); n.now++) {
         if (n.now % HOUSE_TICKS == 0)
@@ -49,6 +51,7 @@ static struct second tenth_second(struct load l)
         run_tick(&n, &l, &s);
     }
     pace_finish(&n);
+    settings_finish(&n);
     return s;
 }
 
