@@ -48,6 +48,8 @@ NODISCARD int conf_setting(const struct conf *c, enum setting key, struct errmsg
 /* --- who may run jobs ------------------------------------------------------------------------- */
 
 #define JOB_POLICY_IDS_MAX 128
+/* Of job-min-uid, which stays in each node's file. On Debian the users below it are the system's. */
+#define JOB_MIN_UID_DEFAULT 1000
 
 enum job_access { JOBS_ALL, JOBS_OFF, JOBS_LISTED };
 

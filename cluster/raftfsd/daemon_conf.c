@@ -3,10 +3,9 @@
 
 #include <string.h>
 #include "cluster/base/net/addr.h"
-#include "cluster/base/text/duration.h"
 #include "cluster/base/identity.h"
-#include "cluster/base/proto/heal_state.h"
 #include "cluster/base/proto/zones.h"
+#include "cluster/base/settings.h"
 
 static const char *const known_keys[] = {
     "scrub-period", "scrub-rate",   "scrub-max-age", "backup-max-age",
@@ -20,15 +19,10 @@ static const char *const known_keys[] = {
     "balance",      NULL,
 };
 
-/* On Debian the users below this are the system's. */
-#define JOB_MIN_UID_DEFAULT 1000
 /* Percent of the disk. On 1 TB that is a quarter of an hour of writes at 1 Gbit/s. */
 #define LOG_SHARE_DEFAULT 10
 /* Percent: more than twice the rate at which chronyd ever slews a clock (8.3 %). */
 #define CLOCK_DRIFT_DEFAULT 20
-
-#define SCRUB_PERIOD_DEFAULT_S (UINT64_C(30) * 86400)
-#define AGE_MAX_S              (UINT64_C(3650) * 86400)
 
 /* Reads a node's name like "n3" at *at, and moves *at behind it. 0: there is no such name. */
 static uint32_t take_node(const char **at)
@@ -230,7 +224,7 @@ static int parse_healing(struct daemon_conf *c, struct errmsg *msg)
     uint64_t after_s = 0;
     if (zone && !zone_name_is_valid(bytes_str(zone->value)))
         return conf_error(zone, msg, "zone: expected a name of " ZONE_NAME_RULE);
-    int err = conf_duration(c->conf, "heal-after", HEAL_AFTER_MAX_S, msg, &after_s);
+    int err = conf_setting(c->conf, SETTING_HEAL_AFTER, msg, &after_s);
     c->zone = zone ? zone->value : NULL;
     c->heal_after_s = (unsigned)after_s;
     return err;
@@ -263,13 +257,13 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
     if (err == 0)
         err = conf_number(c->conf, "log-share", 0, 90, msg, &log_share);
     if (err == 0)
-        err = conf_number(c->conf, "store-cache", 8, 1048576, msg, &c->store_cache_mib);
+        err = conf_mib(c->conf, "store-cache", 8, 1048576, msg, &c->store_cache_mib);
     if (err == 0)
         err = parse_job_slots(c, msg);
     if (err == 0)
         err = conf_number(c->conf, "job-min-uid", 1, UINT32_MAX, msg, &min_uid);
     if (err == 0)
-        err = conf_number(c->conf, "snapshot-rate", 1, 1000, msg, &rate);
+        err = conf_setting(c->conf, SETTING_SNAPSHOT_RATE, msg, &rate);
     if (err < 0)
         return err;
     c->shards = (uint16_t)shards;
@@ -280,7 +274,7 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
         return conf_error(balance, msg, "balance: expected auto or manual");
     c->log_share = (unsigned)log_share;
     c->job_min_uid = (uint32_t)min_uid;
-    c->snapshot_tick_bytes = (unsigned)(MIB(rate) * TICK_MS / 1000);
+    c->snapshot_tick_bytes = (unsigned)(rate * TICK_MS / 1000);
     c->job_user = conf_get(c->conf, "job-user");
     c->http = conf_get(c->conf, "http");
     const struct conf_entry *from = conf_next(c->conf, "read-from", NULL); /* for its tasks */
@@ -306,16 +300,13 @@ static int parse_write_once(struct daemon_conf *c, struct errmsg *msg)
 
 static int parse_scrub(struct daemon_conf *c, struct errmsg *msg)
 {
-    uint64_t rate = 0;
-    c->scrub_period_s = SCRUB_PERIOD_DEFAULT_S;
-    int err = conf_duration(c->conf, "scrub-period", AGE_MAX_S, msg, &c->scrub_period_s);
+    int err = conf_setting(c->conf, SETTING_SCRUB_PERIOD, msg, &c->scrub_period_s);
     if (err == 0)
-        err = conf_number(c->conf, "scrub-rate", 1, 10000, msg, &rate);
+        err = conf_setting(c->conf, SETTING_SCRUB_RATE, msg, &c->scrub_rate);
     if (err == 0)
-        err = conf_duration(c->conf, "scrub-max-age", AGE_MAX_S, msg, &c->scrub_max_age_s);
+        err = conf_setting(c->conf, SETTING_SCRUB_MAX_AGE, msg, &c->scrub_max_age_s);
     if (err == 0)
-        err = conf_duration(c->conf, "backup-max-age", AGE_MAX_S, msg, &c->backup_max_age_s);
-    c->scrub_rate = MIB(rate);
+        err = conf_setting(c->conf, SETTING_BACKUP_MAX_AGE, msg, &c->backup_max_age_s);
     return err;
 }
 

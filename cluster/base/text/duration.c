@@ -32,19 +32,3 @@ const char *duration_text(uint64_t s, char text[DURATION_TEXT_MAX])
     g_snprintf(text, DURATION_TEXT_MAX, "%" PRIu64 "%c", s / units[i].seconds, units[i].letter);
     return text;
 }
-
-int conf_duration(const struct conf *c, const char *key, uint64_t max_s, struct errmsg *msg,
-                  uint64_t *ret_s)
-{
-    const struct conf_entry *e = conf_next(c, key, NULL);
-    char max[DURATION_TEXT_MAX];
-    uint64_t s = 0;
-    if (!e)
-        return 0;
-    if (strcmp(e->value, "never") != 0 && (duration_parse(e->value, &s) < 0 || s == 0 || s > max_s))
-        return conf_error(e, msg,
-                          "%s: expected never, or a number with a unit (s, m, h, d) from 1s to %s",
-                          key, duration_text(max_s, max));
-    *ret_s = s;
-    return 0;
-}

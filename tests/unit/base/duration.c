@@ -4,13 +4,6 @@
 
 #include "tests/lib/t.h"
 
-static int setting(const char *text, uint64_t *ret_s, struct errmsg *msg)
-{
-    struct conf *conf CLEANUP(conf_free) = NULL;
-    T_OK(conf_parse(text, strlen(text), "n1.conf", msg, &conf));
-    return conf_duration(conf, "wait", 86400, msg, ret_s);
-}
-
 TEST(a_duration_is_read_back_as_it_was_written)
 {
     struct rng r = t_rng();
@@ -32,20 +25,4 @@ TEST(a_duration_needs_a_number_and_one_unit)
         T_ERR(ERR_INVALID, duration_parse(wrong[i], &s));
 }
 
-TEST(a_setting_is_a_duration_within_its_limit_or_never)
-{
-    struct errmsg msg;
-    uint64_t s = 7;
-    T_OK(setting("other 1\n", &s, &msg));
-    assert_int_equal(s, 7);
-    T_OK(setting("wait 2h\n", &s, &msg));
-    assert_int_equal(s, 7200);
-    T_OK(setting("wait never\n", &s, &msg));
-    assert_int_equal(s, 0);
-    T_ERR(ERR_CONFIG, setting("wait 0s\n", &s, &msg));
-    T_ERR(ERR_CONFIG, setting("wait 25h\n", &s, &msg));
-    T_CONTAINS(msg.text, "n1.conf:1: wait: expected never, or a number with a unit");
-}
-
-T_MAIN(T(a_duration_is_read_back_as_it_was_written), T(a_duration_needs_a_number_and_one_unit),
-       T(a_setting_is_a_duration_within_its_limit_or_never))
+T_MAIN(T(a_duration_is_read_back_as_it_was_written), T(a_duration_needs_a_number_and_one_unit))
