@@ -49,7 +49,7 @@ void call_aim(struct client *c, struct client_call *call)
     call->anywhere = closest >= 0;
     if (closest >= 0)
         call->node = (unsigned)closest;
-    else
+    else if (!c->source)
         call->node = leader >= 0 ? (unsigned)leader : (unsigned)(call->ticket.id % client_known(c));
 }
 
@@ -439,6 +439,8 @@ void call_send(struct client *c, struct client_call *call, uint64_t deadline_ns,
 int call_run(struct client *c, struct client_call *call, uint64_t deadline_ns,
              struct client_cancel *cancel)
 {
+    if (c->source)
+        return -ERR_UNREACHABLE;
     while (!call->reply) {
         int r = 0;
 

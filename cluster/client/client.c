@@ -4,7 +4,7 @@
 #include "cluster/base/proto/delegation.h"
 #include "cluster/client/impl.h"
 
-int client_create(const struct client_options *o, struct client **ret, struct errmsg *msg)
+int client_create_empty(const struct client_options *o, struct client **ret)
 {
     struct client *c = g_new0(struct client, 1);
     int r;
@@ -21,8 +21,21 @@ int client_create(const struct client_options *o, struct client **ret, struct er
     pthread_cond_init(&c->keeper_work, NULL);
 
     r = client_cancel_init(&c->keeper_cancel);
-    if (r == 0)
-        r = client_conf_load(c, o->conf, msg);
+    if (r < 0)
+        client_destroy(c);
+    else
+        *ret = c;
+    return r;
+}
+
+int client_create(const struct client_options *o, struct client **ret, struct errmsg *msg)
+{
+    struct client *c = NULL;
+    int r = client_create_empty(o, &c);
+
+    if (r < 0)
+        return r;
+    r = client_conf_load(c, o->conf, msg);
     if (r < 0) {
         client_destroy(c);
         return r;
@@ -252,6 +265,10 @@ static int start(struct client *c, struct txn *t, uint64_t deadline_ns,
     ASSERT(!t->call);
     ASSERT(t->m.n_compares + t->m.n_reads + t->m.n_writes > 0);
     ASSERT(!t->snapshot || !t->m.n_writes);
+    if (c->source) {
+        t->call = call_create(c, MSG_txn_reply);
+        return 0;
+    }
     if (t->snapshot && snapshot_read_start(c, t))
         return 0;
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_txn_reply);
@@ -361,6 +378,8 @@ static int finish(struct client *c, struct txn *t, uint64_t deadline_ns,
 {
     int r;
 
+    if (c->source)
+        return source_answer(c, t);
     if (t->parts)
         return snapshot_read_wait(c, t, deadline_ns, cancel);
     while ((r = finish_one(c, t, deadline_ns, cancel)) == 1) {
@@ -503,7 +522,7 @@ int client_ask_once(struct client *c, struct client_once *o, unsigned *ret_type,
 
 bool client_reads_only(const struct client *c)
 {
-    return c->tls && tls_ctx_self(c->tls)->read_only;
+    return c->source || (c->tls && tls_ctx_self(c->tls)->read_only);
 }
 
 const char *client_name(const struct client *c)
