@@ -149,6 +149,11 @@ const struct backup_head *chain_head(const struct chain *c)
     return stream_head(c->links[0].s);
 }
 
+const struct stream *chain_stream(const struct chain *c, unsigned i)
+{
+    return i < c->n ? c->links[i].s : NULL;
+}
+
 /* --- rows ------------------------------------------------------------------------------------- */
 
 /* The stream from `from` on that tells what the shard holds; c->n: none. */

@@ -24,6 +24,8 @@ NODISCARD int chain_create(struct stream **streams, unsigned n, struct chain **r
 void chain_destroy(struct chain *c);
 DEFINE_CLEANUP(struct chain *, chain_destroy)
 const struct backup_head *chain_head(const struct chain *c); /* the newest one's */
+/* Its streams, of which 0 is the newest; NULL beyond the last. */
+const struct stream *chain_stream(const struct chain *c, unsigned i);
 /* The next row, with its value or its source; it lives until the next call. 1: there is none, and all was read.
  * -ERR_CORRUPT and others with text. */
 NODISCARD int chain_next(struct chain *c, struct moment_row *ret, struct errmsg *msg);

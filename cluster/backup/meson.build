@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Streams and files of them know no cluster, for their tests.
 backup_stream_lib = static_library('backup_stream',
+  'lookup.c', 'section_search.c', 'stream_seek.c',
   'base_copies.c', 'copy_finder.c', 'copy_queue.c', 'sorter.c',
   'chain.c', 'directory.c', 'stream.c', 'stream_read.c', 'stream_write.c', 'verify.c',
   include_directories: root, implicit_include_directories: false, dependencies: [base_dep, zstd])

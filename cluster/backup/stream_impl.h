@@ -31,3 +31,16 @@ static inline bool section_is_end(char kind)
 void section_encode(const struct section *f, uint8_t ret[SECTION_HEAD]);
 bool section_decode(const uint8_t p[SECTION_HEAD], struct section *ret); /* false: damaged */
 uint32_t section_crc(uint64_t id, struct bytes stored);
+
+/* --- stream_read.c, for readers that seek --- */
+
+#define SEARCH_BYTES KIB(64) /* are read at a time while a header is looked for */
+#define SECTOR_BYTES 4096
+
+int stream_fd(const struct stream *s);
+uint64_t stream_offset(const struct stream *s); /* of the next section */
+/* The row points into the decoder's bytes, and counts only if dec_ok. */
+struct moment_row stream_row_decode(struct dec *d);
+/* Checksums find damage; this finds what no writer of ours makes. previous: the key before it, or empty. */
+bool stream_row_can_be(const struct backup_head *h, struct bytes previous,
+                       const struct moment_row *r);

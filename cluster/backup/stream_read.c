@@ -10,8 +10,6 @@
 #include "cluster/base/level.h"
 
 #define WINDOW_BYTES (SECTION_HEAD + SECTION_BYTES_MAX)
-#define SEARCH_BYTES KIB(64)
-#define SECTOR_BYTES 4096
 
 struct stream {
     char *name;
@@ -249,6 +247,16 @@ const char *stream_name(const struct stream *s)
     return s->name;
 }
 
+int stream_fd(const struct stream *s)
+{
+    return s->fd;
+}
+
+uint64_t stream_offset(const struct stream *s)
+{
+    return s->at;
+}
+
 void stream_seek_copies(struct stream *s)
 {
     s->seeks_copies = true;
@@ -261,15 +269,14 @@ const struct backup_totals *stream_totals(const struct stream *s)
 
 /* --- rows ------------------------------------------------------------------------------------- */
 
-/* Checksums find damage; this finds what no writer of ours makes. */
-static bool can_be(const struct stream *s, const struct moment_row *r)
+bool stream_row_can_be(const struct backup_head *h, struct bytes previous,
+                       const struct moment_row *r)
 {
-    const struct backup_head *h = &s->head;
     if (r->key.n < 2 || r->key.n > KEY_MAX || r->value.n > VALUE_MAX)
         return false;
     unsigned shard = get_be16(r->key.p);
-    if (shard >= h->shards || !head_has(h, shard) ||
-        bytes_cmp(bytes_of(s->last, s->last_n), r->key) >= 0 || r->version > h->counter[shard])
+    if (shard >= h->shards || !head_has(h, shard) || bytes_cmp(previous, r->key) >= 0 ||
+        r->version > h->counter[shard])
         return false;
     if (r->is_lost || r->version == 0)
         return r->is_lost;
@@ -279,22 +286,28 @@ static bool can_be(const struct stream *s, const struct moment_row *r)
            !bytes_eq(r->source, r->key);
 }
 
-static int take_row(struct stream *s, struct moment_row *ret, struct errmsg *msg)
+struct moment_row stream_row_decode(struct dec *d)
 {
-    struct moment_row r = {.key = dec_raw(&s->rows, dec_u16(&s->rows))};
-    r.version = dec_u64(&s->rows);
-    uint32_t n = dec_u32(&s->rows);
+    struct moment_row r = {.key = dec_raw(d, dec_u16(d))};
+    r.version = dec_u64(d);
+    uint32_t n = dec_u32(d);
     if (n == COPY) {
-        r.follows = dec_u8(&s->rows) != 0;
-        r.source = dec_raw(&s->rows, r.key.n);
+        r.follows = dec_u8(d) != 0;
+        r.source = dec_raw(d, r.key.n);
     } else if (n == LOST) {
         r.is_lost = true;
     } else if (n != LEFT_OUT) {
-        r.value = dec_raw(&s->rows, n);
+        r.value = dec_raw(d, n);
         if (!r.value.p)
             r.value.p = (const uint8_t *)"";
     }
-    if (!dec_ok(&s->rows) || !can_be(s, &r))
+    return r;
+}
+
+static int take_row(struct stream *s, struct moment_row *ret, struct errmsg *msg)
+{
+    const struct moment_row r = stream_row_decode(&s->rows);
+    if (!dec_ok(&s->rows) || !stream_row_can_be(&s->head, bytes_of(s->last, s->last_n), &r))
         return damaged(s, msg, "an invalid row");
     memcpy(s->last, r.key.p, r.key.n);
     s->last_n = r.key.n;

@@ -1,9 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A backup's stream, from its head to its end. */
+/* A backup's stream, from its head to its end, and by key. */
 #include <fcntl.h>
 #include <unistd.h>
-#include "cluster/backup/stream.h"
+#include "cluster/backup/lookup.h"
 #include "tests/fuzz/fuzz.h"
+
+static void scan_shards(struct backup_lookup *l)
+{
+    for (uint8_t shard = 0; shard < 2; shard++) {
+        struct arena a CLEANUP(arena_finish) = {0};
+        const uint8_t lo[] = {0, shard}, hi[] = {0, (uint8_t)(shard + 1)};
+        const struct kv_read scan = {KV_SCAN, bytes_of(lo, 2), bytes_of(hi, 2), .len = 8};
+        struct kv_result found = {0};
+        struct errmsg msg = {""};
+        ASSERT(backup_lookup_read(l, &scan, &a, &found, &msg) == 0 || msg.text[0]);
+        for (uint32_t i = 1; i < found.n_pairs; i++)
+            ASSERT(bytes_cmp(found.pairs[i - 1].key, found.pairs[i].key) < 0);
+    }
+}
+
+static void read_by_key(const char *path, struct seek_limits limits)
+{
+    struct stream *s;
+    struct chain *chain;
+    if (stream_open(path, open(path, O_RDONLY | O_CLOEXEC), &s, NULL) < 0 ||
+        chain_create(&s, 1, &chain, NULL) < 0)
+        return;
+    struct backup_lookup *l = backup_lookup_create(chain, limits);
+    scan_shards(l);
+    backup_lookup_destroy(l);
+}
 
 void fuzz_one(struct bytes in)
 {
@@ -23,6 +49,7 @@ void fuzz_one(struct bytes in)
     }
     ASSERT(rc == 1 || msg.text[0]);
     stream_close(s);
+    read_by_key(path, (struct seek_limits){.probe_bytes = in.n % 2 ? KIB(4) : 0});
     (void)unlink(path);
     g_free(path);
 }
@@ -59,5 +86,7 @@ void fuzz_seeds(void)
     h.since[1] = 1;
     seed(&h);
     h.shares[1] = true;
+    seed(&h);
+    h.base = h.since[1] = 0;
     seed(&h);
 }

@@ -20,3 +20,14 @@ test('backup_sharing',
     link_with: [fs_fixture, kv_fixture],
     dependencies: [backup_stream_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads]),
   suite: 'unit', timeout: 120)
+test('backup_lookup',
+  executable('test_backup_lookup', 'lookup.c', 'sections.c',
+    include_directories: root, implicit_include_directories: false,
+    dependencies: [backup_stream_dep, t_dep, threads]),
+  suite: 'unit', timeout: 120)
+test('backup_terabytes',
+  executable('test_backup_terabytes', 'terabytes.c', 'sections.c',
+    include_directories: root, implicit_include_directories: false,
+    link_args: ['-Wl,--wrap=pread64'],
+    dependencies: [backup_stream_dep, fs_dep, client_dep, t_dep, threads]),
+  suite: 'plain', timeout: 120)
