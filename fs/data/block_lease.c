@@ -115,7 +115,7 @@ struct block_lease *block_lease_create(struct volume *v, fs_ino ino, uint64_t si
     struct inode n;
     int rc = inode_get(v, ino, NULL, &n);
     lease->promises = g_array_new(FALSE, FALSE, sizeof(struct promise));
-    if (rc == 0) {
+    if (rc == 0 && !v->immutable) { /* blocks that never change need no promises */
         lease->content = inode_content(&n);
         rc = ask_all(v, lease, size);
     }
