@@ -17,8 +17,7 @@
 
 extern char **environ;
 
-/* Is it `dir` or below? */
-static bool covers(const char *dir, const char *path)
+bool mount_covers(const char *dir, const char *path)
 {
     size_t n = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
 
@@ -37,7 +36,7 @@ static bool is_raftfs(const char *path, bool below)
     if (!f)
         return false;
     while (getmntent_r(f, &m, line, sizeof(line)))
-        if (below ? covers(m.mnt_dir, path) : strcmp(m.mnt_dir, path) == 0)
+        if (below ? mount_covers(m.mnt_dir, path) : strcmp(m.mnt_dir, path) == 0)
             found = strcmp(m.mnt_type, "fuse.raftfs") == 0; /* a later one is on top */
     (void)endmntent(f);
     return found;
@@ -150,7 +149,7 @@ int mount_check_data_dir(const char *mount_point, const char *data, struct errms
     char *disk = existing(data);
     int r = 0;
 
-    if (covers(mount_point, data) || covers(mount_point, disk))
+    if (mount_covers(mount_point, data) || mount_covers(mount_point, disk))
         r = errmsg_set(msg, -ERR_INVALID,
                        "data directory %s is under the mount point %s: choose another with "
                        "-o data=DIR",

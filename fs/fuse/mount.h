@@ -14,6 +14,8 @@ char *mount_absolute(const char *path);
 /* Is `path` a directory that can be mounted on? A dead mount of ours (ENOTCONN) is unmounted lazily
  * first; a live one is -ERR_LOCKED. *ret: the absolute path, free with g_free. */
 NODISCARD int mount_point_prepare(const char *path, char **ret, struct errmsg *msg);
+/* Is `path` the directory `dir`, or below it? Both are absolute. */
+bool mount_covers(const char *dir, const char *path);
 /* Refuses a data directory below the mount point or on a raftfs: it would wait for itself. */
 NODISCARD int mount_check_data_dir(const char *mount_point, const char *data, struct errmsg *msg);
 /* Gives a mount these flags (MS_* of mount(2)) and no others. Only root may. */

@@ -19,6 +19,8 @@
 #define OPTION(text, member) {text, offsetof(struct options, member), 1}
 static const struct fuse_opt ours[] = {OPTION("data=%s", data),
                                        OPTION("conf=%s", conf),
+                                       OPTION("backup=%s", backup),
+                                       OPTION("at=%s", at),
                                        OPTION("http=%s", http),
                                        OPTION("log=%s", log),
                                        OPTION("replicas=%u", replicas),
@@ -198,6 +200,37 @@ static bool is_file_name(const char *name)
            strcmp(name, "..") != 0;
 }
 
+static const char *conflict_with_backup(const struct options *o)
+{
+    if (o->conf && !o->remount)
+        return "a source or conf=";
+    if (o->data || o->replicas)
+        return o->data ? "data=" : "replicas=";
+    if (o->writeback || o->http)
+        return o->http ? "http=" : "writeback";
+    return o->snapdir && *o->snapdir ? "snapdir=" : NULL;
+}
+
+/* An empty value may come from a variable that is not set, and must not mount something else. */
+static int settle_backup(struct options *o, struct errmsg *msg)
+{
+    const char *conflict = conflict_with_backup(o);
+
+    if (!o->backup)
+        return errmsg_set(msg, -ERR_CONFIG, "at= chooses a backup: give backup=DIR, too");
+    if (!*o->backup)
+        return errmsg_set(msg, -ERR_CONFIG, "backup= is empty: give a directory of backups");
+    if (o->at && !*o->at)
+        return errmsg_set(msg, -ERR_CONFIG, "at= is empty: leave it out for the newest backup");
+    if (conflict)
+        return errmsg_set(msg, -ERR_CONFIG, "backup= cannot be combined with %s", conflict);
+    /* mount(8) passes rw, suid and dev unasked. An old setuid program may have known holes. */
+    o->flags |= MS_RDONLY | MS_NOSUID | MS_NODEV;
+    if (!o->snapdir)
+        o->snapdir = g_strdup("");
+    return 0;
+}
+
 static int check(struct options *o, struct errmsg *msg)
 {
     if (!o->mount_point || !*o->mount_point) /* it may come from a variable that is not set */
@@ -216,6 +249,8 @@ static int check(struct options *o, struct errmsg *msg)
         return errmsg_set(msg, -ERR_CONFIG, "snapdir=%s: must be a file name, such as .snapshots",
                           o->snapdir);
     int r = look_at_source(o, msg);
+    if (r == 0 && (o->backup || o->at))
+        return settle_backup(o, msg);
     if (r < 0 || o->remount)
         return r;
     if (o->conf && (o->data || o->replicas))
@@ -302,6 +337,8 @@ void options_finish(struct options *o)
     free(o->mount_point);
     free(o->conf);
     free(o->data);
+    free(o->backup);
+    free(o->at);
     free(o->log);
     free(o->http);
     free(o->snapdir);

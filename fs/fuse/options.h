@@ -18,6 +18,8 @@ struct options {
     char *source, *mount_point;
     char *conf; /* of a cluster; NULL: a private store */
     char *data, *log;
+    char *backup;  /* a directory of backups, in place of both; or NULL */
+    char *at;      /* how the name of the backup begins; NULL: the newest */
     char *http;    /* where to serve figures; NULL: nowhere */
     char *snapdir; /* the name of .snap; empty: none; NULL: the default */
     char *fsname;  /* what the mount table calls the source */

@@ -46,6 +46,8 @@ static int start_client(struct server *s, struct errmsg *msg)
     struct daemon *d = &s->daemon;
     char host[64] = "localhost";
 
+    if (s->options.backup)
+        return mounted_backup_open(s, msg);
     (void)gethostname(host, sizeof(host) - 1);
     g_autofree char *name = g_strdup_printf("raftfs %s:%s", host, d->mount_point);
     g_free(s->conf);
@@ -78,7 +80,10 @@ static uint32_t certificate_of(const struct client *c)
 
 static void choose_kind(struct server *s, uint32_t certificate)
 {
-    s->kind = certificate & IPC_GUEST ? &server_of_guest : &server_of_volume;
+    if (s->options.backup)
+        s->kind = server_of_backup();
+    else
+        s->kind = certificate & IPC_GUEST ? &server_of_guest : &server_of_volume;
     s->options.one_user = certificate & IPC_ONE_USER;
 }
 
@@ -93,7 +98,7 @@ static int start_same_client(struct server *s, struct errmsg *msg)
         return errmsg_set(msg, -ERR_CONFIG,
                           "%s now names another cluster or kind of certificate; unmount and mount "
                           "again",
-                          s->conf);
+                          s->conf ? s->conf : s->told.store);
     return 0;
 }
 
@@ -216,6 +221,8 @@ static int start_first(struct server *s, struct errmsg *msg)
     struct ipc_message m = {.type = IPC_MOUNT,
                             .flags = certificate_of(s->daemon.client),
                             .cluster = client_cluster(s->daemon.client)};
+    if (s->backup)
+        g_strlcpy(m.store, mounted_backup_path(s->backup), sizeof(m.store));
     choose_kind(s, m.flags);
     r = s->kind->connect(s, msg);
     if (r == 0)
@@ -244,7 +251,7 @@ static int take_over(struct server *s, struct errmsg *msg)
     if (r == 0)
         r = start_store(s, msg);
     if (r == 0)
-        r = server_reach(s, reach_same_cluster, msg);
+        r = s->kind->contact ? server_reach(s, reach_same_cluster, msg) : start_same_client(s, msg);
     if (r == 0)
         r = s->kind->connect(s, msg);
     standby_destroy(standby);
@@ -280,7 +287,7 @@ static int check(struct server *s, struct errmsg *msg)
     if (r < 0)
         return r;
     r = s->kind->probe(s, CHECK_MS, msg);
-    return r < 0 ? errmsg_prefix(msg, r, "cannot reach the cluster") : 0;
+    return r < 0 && !s->backup ? errmsg_prefix(msg, r, "cannot reach the cluster") : r;
 }
 
 static void stop(struct server *s)
@@ -310,6 +317,7 @@ static void stop(struct server *s)
     threads_destroy(d->threads);
     lock_owners_destroy(d->lock_owners);
     client_destroy(d->client);
+    mounted_backup_close(s->backup);
     kcache_destroy(d->kcache);
     cache_destroy(d->cache);
     embedded_stop(s->embedded);

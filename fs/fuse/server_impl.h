@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* server_impl.h - what server.c shares with the two kinds of mount. For the main thread. */
+/* server_impl.h - what server.c shares with the kinds of mount. For the main thread. */
 #pragma once
 
 #include "fs/fuse/daemon.h"
@@ -16,6 +16,7 @@ struct server {
     const struct server_kind *kind;
     char *conf;
     struct embedded *embedded;
+    struct mounted_backup *backup;
     struct jobs_overlay *jobs;
     struct outage_log *outage_log;
     struct evictor *evictor;
@@ -30,7 +31,8 @@ struct server_kind {
     const struct fuse_lowlevel_ops *(*fuse_ops)(void);
     /* For IPC_CHECK: whether the cluster answers this program. */
     int (*probe)(struct server *s, unsigned ms, struct errmsg *msg);
-    int (*contact)(struct server *s, unsigned ms, struct errmsg *msg); /* whether any node does */
+    /* Whether any node does. NULL: there is no cluster to wait for. */
+    int (*contact)(struct server *s, unsigned ms, struct errmsg *msg);
     int (*connect)(struct server *s, struct errmsg *msg);
     int (*greet)(struct server *s, struct errmsg *msg);   /* answers INIT, or recalls that */
     int (*prepare)(struct server *s, struct errmsg *msg); /* after both */
@@ -38,6 +40,15 @@ struct server_kind {
     struct quiesce_ops quiesce; /* with the server as ctx */
 };
 extern const struct server_kind server_of_volume, server_of_guest;
+const struct server_kind *server_of_backup(void);
+
+/* Creates what the handlers need besides the volume and its overlays, or takes it over from the saved state. */
+NODISCARD int server_create_tables(struct server *s);
+
+/* Chooses the backup, and sets s->backup and the daemon's client. Close it in any case, after that client. */
+NODISCARD int mounted_backup_open(struct server *s, struct errmsg *msg);
+const char *mounted_backup_path(const struct mounted_backup *b);
+void mounted_backup_close(struct mounted_backup *b); /* accepts NULL */
 
 /* Calls `reach` until it gives something else than -ERR_UNREACHABLE, and says what it waits for if that takes long.
  * The first server gives up after 15 s, a later one only if its private store keeps failing. */

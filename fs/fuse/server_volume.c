@@ -127,6 +127,20 @@ static int start_metrics(struct server *s, struct errmsg *msg)
     return s->takes_over ? 0 : r;
 }
 
+int server_create_tables(struct server *s)
+{
+    struct daemon *d = &s->daemon;
+
+    d->nodes = node_ids_create(d->volume);
+    node_ids_restore(d->nodes, d->saved);
+    d->threads = threads_create();
+    d->lock_owners = lock_owners_create(d->volume, UINT_MAX);
+    lock_owners_restore(d->lock_owners, d->saved);
+    d->specs = specs_create(d->saved);
+    int r = synth_table_create(d, &d->synthetic);
+    return r < 0 ? r : request_watch_create(&d->watch);
+}
+
 static int connect_volume(struct server *s, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
@@ -145,15 +159,7 @@ static int connect_volume(struct server *s, struct errmsg *msg)
     }
     d->overlays[OVERLAY_DIFFS] = snapdir_diff_overlay(d->volume);
     d->n_overlays = OVERLAY_DIFFS;
-    d->nodes = node_ids_create(d->volume);
-    node_ids_restore(d->nodes, d->saved);
-    d->threads = threads_create();
-    d->lock_owners = lock_owners_create(d->volume, UINT_MAX);
-    lock_owners_restore(d->lock_owners, d->saved);
-    d->specs = specs_create(d->saved);
-    r = synth_table_create(d, &d->synthetic);
-    if (r == 0)
-        r = request_watch_create(&d->watch);
+    r = server_create_tables(s);
     if (r == 0)
         r = outage_log_create(probe_client, d->client, LOOK_MS, &s->outage_log);
     return r == 0 && s->options.http ? start_metrics(s, msg) : r;

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# backup.sh - raftfsctl backup and restore beside tar of the mount. Prints, asserts nothing.
+# backup.sh - raftfsctl backup, restore and a mounted backup beside tar of the mount. Prints, asserts nothing.
 #
 #   sh tests/bench/backup.sh [MIB [FILES]]      default 256 and 4000; three TLS nodes
 #
@@ -42,6 +42,9 @@ rate tar-out pack
 unmount reader || fail "umount"
 rate backup ctl backup backups
 rate verify raftfsctl backup verify backups
+mount_with old -o backup=backups || fail "mount the backup"
+rate mounted sh -c 'tar c -C old data | cat' # tar reads nothing for /dev/null
+unmount old || fail "umount"
 new_cluster
 rate restore ctl restore backups
 new_cluster
@@ -49,4 +52,5 @@ cluster_mount writer || fail "mount"
 rate tar-in unpack
 beside backup tar-out
 beside verify tar-out
+beside mounted tar-out
 beside restore tar-in

@@ -169,6 +169,8 @@ static void on_message(struct holder *h, const struct ipc_message *m)
     switch (m->type) {
     case IPC_MOUNT:
         h->held.told.cluster = m->cluster;
+        if (m->store[0] && !h->held.options->fsname)
+            h->held.options->fsname = g_strdup(m->store);
         on_mount(h, m->flags);
         break;
     case IPC_READY:

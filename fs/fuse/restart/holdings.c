@@ -19,7 +19,7 @@
 
 #define NOT_OF_LIBFUSE (MS_NODIRATIME | MS_STRICTATIME | MS_LAZYTIME | MS_NOSYMFOLLOW)
 
-/* In the background: log=FILE, else syslog for a cluster and a file beside a private store. A relative name counts
+/* In the background: log=FILE, else a file beside a private store, else syslog. A relative name counts
  * from where we were called. */
 static int open_log(struct holdings *h, struct errmsg *msg)
 {
@@ -30,7 +30,7 @@ static int open_log(struct holdings *h, struct errmsg *msg)
 
     if (o->foreground)
         return 0;
-    if (o->log || !o->conf) {
+    if (o->log || (h->told.flags & IPC_PRIVATE_STORE)) {
         fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
         if (fd < 0)
             return errmsg_set(msg, -ERR_IO, "log %s: %s", path, strerror(errno));
@@ -73,6 +73,21 @@ static int find_cluster(struct holdings *h, struct errmsg *msg)
     return r;
 }
 
+static int find_backups(struct holdings *h, struct errmsg *msg)
+{
+    const char *dir = h->options->backup;
+
+    if (!realpath(dir, h->told.store))
+        return errmsg_set(msg, -ERR_CONFIG, "backup=%s: %s", dir, strerror(errno));
+    if (!g_file_test(dir, G_FILE_TEST_IS_DIR))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "backup=%s is a file: give its directory, and its name with at=", dir);
+    if (mount_covers(h->told.mount_point, h->told.store)) /* a restart would wait for itself */
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "backup=%s is under the mount point: mount it somewhere else", dir);
+    return open_log(h, msg);
+}
+
 static int lock_private_store(struct holdings *h, struct errmsg *msg)
 {
     const struct options *o = h->options;
@@ -104,6 +119,8 @@ int holdings_init(struct holdings *h, struct options *o, struct fuse_args *args,
     h->told.fds[IPC_STATE] = memfd_create("raftfs-state", MFD_CLOEXEC);
     if (h->told.fds[IPC_STATE] < 0)
         return errmsg_set(msg, -ERR_IO, "memfd_create: %s", strerror(errno));
+    if (o->backup)
+        return find_backups(h, msg);
     return o->conf ? find_cluster(h, msg) : lock_private_store(h, msg);
 }
 
@@ -151,7 +168,9 @@ int holdings_announce(struct holdings *h, struct errmsg *msg)
     h->listener = lock < 0 ? -1 : restart_listen(lock);
     ASSERT(chdir("/") == 0);
     log_event(LOG_INFO, "mounted at=%s%s", at,
-              h->told.flags & IPC_READ_ONLY ? " read-only, because its certificate is" : "");
+              (h->told.flags & IPC_READ_ONLY) && !h->options->backup
+                  ? " read-only, because its certificate is"
+                  : "");
     if (h->ready_fd >= 0)
         background_ready(h->ready_fd, log_fd ? log_fd : -1);
     h->ready_fd = -1;

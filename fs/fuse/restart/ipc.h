@@ -24,7 +24,7 @@ enum ipc_type {
     /* From it. The holder answers `raftfs --restart` with one of the first two. */
     IPC_READY,
     IPC_FAILED, /* with the text */
-    IPC_MOUNT,  /* with the cluster, and the flags of its certificate */
+    IPC_MOUNT, /* with the cluster and its certificate's flags; or a backup's id, and its file as `store` */
     IPC_QUIESCED,
     IPC_UNMOUNT, /* it has closed the device, and will exit when all is stored */
 };

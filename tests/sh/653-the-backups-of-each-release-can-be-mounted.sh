@@ -1,0 +1,22 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/backup fs/fuse
+# Each release that has backups writes a chain, and the present program shows the same files as that release's mount.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/backup_mount.sh"
+
+for release in 1709617a 8a6a4542 5368616e; do
+    say "$release"
+    need_release $release
+    PATH=$released
+    RAFTFS_WRITEBACK='' embedded_mount m || fail "mount"
+    mkdir backups && fill_tree m || fail "write"
+    wait_for 60 raftfsctl -c store/admin.conf backup backups || fail "the full backup"
+    cp m/a/large m/clone && echo more >>m/hard && rm m/a/none || fail "change"
+    [ $release != 5368616e ] || wait_for 60 setfacl -m u:12:r m/hard || fail "setfacl"
+    back_up_store | grep -q '\.part$' || fail "an incremental backup"
+    PATH=$present
+    backup_mount old backups || fail "mount the backup"
+    same_tree m old "the files of $release"
+    unmount old && unmount m && wait_for 20 flock -n store true && rm -r store backups || fail "unmount"
+done
