@@ -1,0 +1,61 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/backup fs/fuse
+# The script of raftfsctl(8) copies the newest backup to a standby, and its guard keeps it from destroying one.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/backup_mount.sh"
+. "$top/tests/lib/recipe.sh"
+[ "$(id -u)" = 0 ] || skip "run as root, as the recipe does"
+
+recipe raftfsctl.8 second-site | sed "s|/mnt/|$T/|g; s|/backup/kv|$T/backups,log=$T/backup-mounts.log|" >mirror.sh
+mkdir old standby && mounts="$mounts $T/old"
+mirror_gives() { # STATUS WHEN
+    sh mirror.sh >mirror.log 2>&1
+    same $? "$1" "the status $2"
+    ! is_mounted "$T/old" || fail "the backup stays mounted $2"
+}
+
+embedded_mount m || fail "mount"
+await_level store
+fill_tree m && setfacl -m u:12:r m/hard && chown 12:34 m/a/none && echo kv >m/.mirror || fail "write"
+back_up_store >/dev/null
+
+say "nothing is copied while the standby is not mounted"
+mirror_gives 2 "without the standby"
+same "$(ls -A standby)" "" "the mount point"
+
+say "the standby follows the backups"
+mount_with standby -o data="$T/second" && await_level second && cp m/.mirror standby || fail "the standby"
+mirror_gives 0 "of the first run"
+same_tree m standby "after the first run"
+second=$(stat -c %Y m/hard)
+echo TEXT >m/hard && touch -d "@$second.000000001" m/hard && rm m/a/numbers m/a/sparse && mv m/a/b m/b || fail "change"
+back_up_store >/dev/null
+mirror_gives 0 "of the second run"
+same_tree m standby "after the second run"
+
+say "a file that the backup cannot give keeps its old contents"
+cp m/a/large before && head -c 6000000 /dev/urandom >m/a/large || fail "overwrite"
+file=backups/$(back_up_store)
+flip_byte "$file" 3000000
+mirror_gives 23 "with damage"
+cmp before standby/a/large || fail "the old contents are gone"
+flip_byte "$file" 3000000
+
+say "a run after the takeover keeps the work that was done there"
+rm standby/.mirror && echo work >standby/new || fail "take over"
+mirror_gives 2 "after the takeover"
+[ -e standby/new ] || fail "the new file is gone"
+
+say "the backup of a new, empty cluster does not empty the standby"
+cp m/.mirror standby && unmount m && wait_for 20 flock -n store true && rm -r store || fail "lose the first site"
+embedded_mount m || fail "mount"
+await_level store
+back_up_store >/dev/null
+mirror_gives 2 "with another cluster's backup"
+[ -e standby/hard ] || fail "the files are gone"
+
+say "nor does a backup that cannot be mounted"
+rm -r backups
+mirror_gives 1 "without backups"
+[ -e standby/hard ] && unmount m && unmount standby || fail "the files are gone"
