@@ -74,6 +74,17 @@ static const struct ctl_command commands[] = {
      "cert replace NAME              create a new key and revoke the old one, even your own\n"
      "cert rotate [--finish]         replace the CA, in steps, without downtime",
      cmd_cert},
+    {"set", "[KEY [VALUE]]", "show the settings, or change one on all nodes",
+     "A setting applies at once, and overrides the nodes' files. The VALUE default removes it.\n"
+     "set jobs all|off|USER,@GROUP...    who may run jobs, and so commands on the nodes\n"
+     "set heal-after DURATION|never      when the replicas of a node that is down are rebuilt\n"
+     "set snapshot-rate SIZE|auto        bandwidth of repairs and moves, per second\n"
+     "set scrub-period DURATION|never    how often all data is verified\n"
+     "set scrub-rate SIZE                disk bandwidth of a scrub, per second\n"
+     "set scrub-max-age DURATION|never   health is degraded if the last good scrub is older\n"
+     "set backup-max-age DURATION|never  the same for the last good backup\n"
+     "set removed-keep DURATION|0        how long removals stay on record",
+     cmd_set},
     {"group", "VERB ...", "create Raft groups, and move shards to or from them",
      "group create [--gid N] [--count N] [--members LIST]\n"
      "    Returns when the groups have leaders. By default the members are the 3 nodes with the\n"

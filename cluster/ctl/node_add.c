@@ -8,17 +8,30 @@
 #include "cluster/setup/cluster_add.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"
+#include "cluster/survey/setting_list.h"
 
-/* The one that is in force: that of group 0's leader, or else of any node that answers. */
-static uint64_t heal_after_s(struct node_cmd *c, uint32_t leader)
+/* heal-after comes from the file of group 0's leader, or else of any node that answers. job-min-uid is
+ * the highest, so that the new node admits no user whom another one refuses. */
+static void copy_members_keys(struct node_cmd *c, uint32_t leader, struct cluster_add *o)
 {
     struct answers CLEANUP(answers_finish) all = {0};
     const struct answer *best = NULL;
+    uint64_t min_uid = 0;
     answers_ask(c->client, ASK_MS, &all);
-    for (unsigned i = 0; i < all.n; i++)
-        if (all.all[i].error == 0 && (!best || all.all[i].node == leader))
-            best = &all.all[i];
-    return best ? status_counter(&best->reply, "heal_after_s", 0) : 0;
+    for (const struct answer *a = all.all; a < all.all + all.n; a++) {
+        if (a->node == o->node.id)
+            continue;
+        if (a->error == 0 && (!best || a->node == leader))
+            best = a;
+        min_uid = MAX(min_uid, status_counter(&a->reply, "job_min_uid", JOB_MIN_UID_DEFAULT));
+    }
+    if (best)
+        (void)setting_in_file(&best->reply, SETTING_HEAL_AFTER, &o->heal_after_s);
+    o->job_min_uid = min_uid == JOB_MIN_UID_DEFAULT ? 0 : (uint32_t)MIN(min_uid, UINT32_MAX);
+    g_autofree char *conf = g_strdup_printf("%s/n%u.conf", o->dir, o->node.id);
+    if (o->job_min_uid && !g_file_test(conf, G_FILE_TEST_EXISTS))
+        printf("n%u gets job-min-uid %u, the highest of the other nodes.\n", o->node.id,
+               o->job_min_uid);
 }
 
 static int add_files(struct node_cmd *c, struct cluster_add *o, const struct members *m)
@@ -32,7 +45,7 @@ static int add_files(struct node_cmd *c, struct cluster_add *o, const struct mem
     o->peers = peers;
     o->shards = m->reply.shards;
     o->zone = c->zone;
-    o->heal_after_s = heal_after_s(c, m->reply.leader);
+    copy_members_keys(c, m->reply.leader, o);
     int err = cluster_add(o, &msg);
     if (err < 0)
         return ctl_error("node add n%u: %s", o->node.id, msg.text[0] ? msg.text : err_text(err));

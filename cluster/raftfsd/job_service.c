@@ -262,6 +262,11 @@ static bool is_drained(void *ctx, uint32_t id)
     return node_drained(ctx);
 }
 
+static bool get_policy(void *ctx, struct job_policy *ret)
+{
+    return node_job_policy(ctx, ret);
+}
+
 /* raftfs-task: installed under libexec beside us, else in the build tree. */
 static char *find_task(void)
 {
@@ -320,6 +325,7 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
                                    .task_path = task,
                                    .log = on_log,
                                    .drained = is_drained,
+                                   .policy = get_policy,
                                    .ctx = node};
     int r = 0;
 

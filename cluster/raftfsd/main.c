@@ -105,7 +105,10 @@ static void certificate_ends(void *ctx, uint64_t *ret_own, uint64_t *ret_authori
 static uint32_t more_counters(void *ctx, struct counter *ret, uint32_t max)
 {
     const struct daemon *d = ctx;
-    return d->jobs ? job_service_counters(d->jobs, ret, max) : 0;
+    if (max == 0)
+        return 0;
+    ret[0] = (struct counter){bytes_str("job_min_uid"), d->conf.job_min_uid};
+    return 1 + (d->jobs ? job_service_counters(d->jobs, ret + 1, max - 1) : 0);
 }
 
 /* Nothing is put in order: the next start copes with a crash. */

@@ -158,6 +158,8 @@ static int make_conf(const struct cluster_add *o, struct errmsg *msg)
                            o->shards, o->cluster);
     files_add_machine(s, o->machine_nodes);
     files_add_healing(s, o->zone, o->heal_after_s);
+    if (o->job_min_uid)
+        g_string_append_printf(s, "job-min-uid %u\n", o->job_min_uid);
     for (unsigned i = 0; i < o->n_peers; i++)
         if (o->peers[i].id != o->node.id)
             g_string_append_printf(s, "peer n%u %s\n", o->peers[i].id, o->peers[i].address);

@@ -20,6 +20,7 @@ struct cluster_add {
     unsigned machine_nodes; /* on its machine, itself included; 0: not to be written */
     const char *zone;      /* NULL: none */
     uint64_t heal_after_s; /* 0: never */
+    uint32_t job_min_uid;  /* 0: not to be written */
 };
 
 /* Could they be made? ca.key is there, and nothing of another node is in their place. Looks only at

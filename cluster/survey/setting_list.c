@@ -4,6 +4,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/survey/records.h"
+#include "cluster/survey/status_groups.h"
 
 #define RETRY_US 100000
 /* A new cluster waits 10 s for a first member that is late. */
@@ -28,6 +29,20 @@ int setting_list_ask(struct client *c, uint64_t deadline_ns, struct arena *a,
     if (err == 0)
         *ret = setting_list_of(&records);
     return err;
+}
+
+bool setting_in_file(const struct msg_node_status_reply *node, enum setting key, uint64_t *ret)
+{
+    char name[SETTING_TEXT_MAX];
+    if (status_counter(node, "level_newest", LEVEL_1) >= LEVEL_8)
+        *ret = status_counter(node, setting_file_counter(key, name), setting_default(key));
+    else if (key == SETTING_HEAL_AFTER)
+        *ret = status_counter(node, "heal_after_s", 0);
+    else if (key == SETTING_JOBS)
+        *ret = JOBS_ALL;
+    else
+        return false;
+    return true;
 }
 
 static int need_level(struct client *c, uint64_t deadline_ns, struct errmsg *msg)

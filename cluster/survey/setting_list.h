@@ -16,6 +16,9 @@ struct setting_list setting_list_of(const struct msg_record_list_reply *records)
 NODISCARD int setting_list_ask(struct client *c, uint64_t deadline_ns, struct arena *a,
                                struct setting_list *ret, struct errmsg *msg);
 
+/* The value in a node's file, or else the default. False: an older node does not report it. */
+bool setting_in_file(const struct msg_node_status_reply *node, enum setting key, uint64_t *ret);
+
 /* Checks and stores a value; an empty one removes the setting. Needs an administrator's certificate.
  * -ERR_INVALID: a wrong value. -ERR_FORMAT: the cluster is below LEVEL_8; a new cluster gets some
  * seconds to reach it. -ERR_UNREACHABLE. */

@@ -4,6 +4,7 @@
 #include <grp.h>
 #include <pwd.h>
 #include <unistd.h>
+#include "cluster/base/settings.h"
 
 #define SYSTEM_GIDS 1000 /* below it, as Debian has it */
 
@@ -38,6 +39,35 @@ int service_identity(const struct mr_service *s, const struct job_record *j,
     }
     *ret = id;
     return 0;
+}
+
+static bool get_policy(const struct mr_service *s, struct job_policy *ret)
+{
+    *ret = (struct job_policy){.access = JOBS_ALL};
+    return !s->o.policy || s->o.policy(s->o.ctx, ret);
+}
+
+int service_admit(const struct mr_service *s, const struct job_record *j, struct errmsg *msg)
+{
+    struct job_policy p;
+    if (!get_policy(s, &p))
+        return -ERR_BUSY;
+    if (job_policy_allows(&p, j->uid, j->gid, j->groups, j->n_groups))
+        return 0;
+    if (p.access == JOBS_OFF)
+        return errmsg_set(msg, -ERR_DENIED,
+                          "jobs are turned off in this cluster (an administrator can change that "
+                          "with raftfsctl set jobs)");
+    return errmsg_set(msg, -ERR_DENIED,
+                      "uid %u may not run jobs in this cluster (an administrator can change that "
+                      "with raftfsctl set jobs)",
+                      j->uid);
+}
+
+bool service_starts_tasks(const struct mr_service *s)
+{
+    struct job_policy p;
+    return get_policy(s, &p) && p.access != JOBS_OFF;
 }
 
 uint32_t service_local_gid(const struct mr_service *s, uint32_t uid, uint32_t gid)

@@ -73,6 +73,12 @@ struct job_identity {
 };
 NODISCARD int service_identity(const struct mr_service *s, const struct job_record *j,
                                struct job_identity *ret, struct errmsg *msg);
+/* Does the setting `jobs` allow planning this job now? -ERR_DENIED with msg. -ERR_BUSY: ask again. */
+NODISCARD int service_admit(const struct mr_service *s, const struct job_record *j,
+                            struct errmsg *msg);
+/* False while jobs are off, or the setting is unknown. That fails no task: this node may just not have
+ * heard yet that they are allowed again. */
+bool service_starts_tasks(const struct mr_service *s);
 /* The group that a command of `uid` gets for the submitter's group `gid`. A group of the system,
  * such as disk or docker, is as good as root, and only the host of the mount says that the user is
  * in it. So the command gets it only if the user is in it on this node, too; else it gets the job

@@ -3,8 +3,10 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include "cluster/base/level.h"
 #include "cluster/base/placement/capacity.h"
 #include "cluster/base/search.h"
+#include "cluster/base/settings.h"
 #include "cluster/ctl/rescue/rescue_replica.h"
 #include "cluster/kv/session_events.h"
 #include "cluster/kv/snapshot/marks.h"
@@ -193,7 +195,9 @@ static int close_sessions(struct rescue_replica *g0)
 
 static bool is_about_old_cluster(struct bytes name)
 {
-    if (bytes_eq(name, bytes_str(BALANCE_MODE_RECORD)))
+    if (bytes_eq(name, bytes_str(BALANCE_MODE_RECORD)) ||
+        bytes_eq(name, bytes_str(LEVEL_HOLD_RECORD)) ||
+        bytes_has_prefix(name, bytes_str(SETTING_RECORDS)))
         return false;
     return !bytes_has_prefix(name, bytes_str(SNAPSHOT_RECORDS)) ||
            bytes_eq(name, bytes_str(SNAPSHOT_FAILURE_RECORD));

@@ -16,6 +16,7 @@
 #include "cluster/survey/health/health_redundancy.h"
 #include "cluster/survey/health/health_refused.h"
 #include "cluster/survey/health/health_scrub.h"
+#include "cluster/survey/health/health_settings.h"
 #include "cluster/survey/health/health_zones.h"
 #include "cluster/survey/older_mounts.h"
 #include "cluster/survey/health/redundancy.h"
@@ -253,6 +254,7 @@ void health_judge(const struct health_view *v, GArray *ret)
     health_backup(v, ret);
     health_delegation(v, ret);
     health_jobs(v, ret);
+    health_settings(v, ret);
     g_array_sort(ret, worst_first);
     for (guint i = 0; i < first->len; i++)
         g_array_index(first, struct finding, i).awaited = true;

@@ -26,7 +26,7 @@ static uint64_t heal_after_of(const struct health_view *v, uint32_t node)
     return r ? status_counter(r, "heal_after_s", UNKNOWN) : UNKNOWN;
 }
 
-static const char *setting_text(uint64_t s, char text[DURATION_TEXT_MAX])
+static const char *heal_after_text(uint64_t s, char text[DURATION_TEXT_MAX])
 {
     return s == 0 ? "never" : duration_text(s, text);
 }
@@ -48,7 +48,7 @@ static void judge_setting(const struct health_view *v, uint64_t after_s, GArray 
         findings_add(ret, HEALTH_WELL, "heal-after-differs", v->nodes[i].node,
                      "heal-after is %s on n%u, and %s on n%u, whose value applies while it leads "
                      "group 0; give all nodes the same",
-                     setting_text(s, other), v->nodes[i].node, setting_text(after_s, own),
+                     heal_after_text(s, other), v->nodes[i].node, heal_after_text(after_s, own),
                      v->members->leader);
         return;
     }

@@ -320,7 +320,7 @@ static int find_inputs(struct coord *c, const struct coord_job *j, const struct 
 
 int coord_plan(struct coord *c, struct coord_job *j)
 {
-    struct job_identity id;
+    struct job_identity id = {0};
     struct errmsg msg = {0};
     struct plan p = {0};
     struct incremental k = {0};
@@ -329,7 +329,9 @@ int coord_plan(struct coord *c, struct coord_job *j)
     int rc = update ? incremental_load(c, j, &k) : 0;
     if (rc < 0 || (update && !incremental_is_due(c, j, &k)))
         return rc;
-    rc = service_identity(c->s, &j->rec, &id, &msg);
+    rc = service_admit(c->s, &j->rec, &msg);
+    if (rc == 0)
+        rc = service_identity(c->s, &j->rec, &id, &msg);
     if (rc == 0 && j->spec->incremental && !update)
         rc = incremental_check(c, j, &msg);
     if (rc == 0) {

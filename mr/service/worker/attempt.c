@@ -68,6 +68,8 @@ static int attempt_load(struct attempt *a)
         rc = -ERR_CANCELED;
     if (rc < 0)
         return rc;
+    if (!service_starts_tasks(a->s))
+        return errmsg_set(&a->msg, -ERR_BUSY, "jobs are turned off");
     rc = spec_parse_stage("spec", (const char *)a->rec.spec.p, a->rec.spec.n, stage_of(a->epoch),
                           &a->spec, &a->msg);
     if (rc == 0 && !a->rec.exact_tables)
