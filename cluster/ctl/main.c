@@ -148,6 +148,11 @@ static const struct ctl_command commands[] = {
      "exist. Without --give-up the command only reports what the node has.\n"
      "See raftfsctl-rescue(8).",
      cmd_rescue},
+    {"upgrade", "[hold|finish]", "keep a way back to the old version, or end that",
+     "Without a verb, shows the feature level and what keeps it from rising.\n"
+     "upgrade hold      keep the level; best before the first node is upgraded\n"
+     "upgrade finish    let it rise, and wait for that; the default --timeout is 60",
+     cmd_upgrade},
 };
 
 /* --- main ------------------------------------------------------------------------------------- */

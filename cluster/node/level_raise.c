@@ -5,6 +5,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/level.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/records.h"
 #include "cluster/node/part.h"
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/node/session.h"
@@ -127,6 +128,11 @@ static unsigned members_speak(const struct group *g)
     return level;
 }
 
+bool level_is_held(const struct group *g0)
+{
+    return g0->applied < g0->node->level_hold_at || record_applied(g0, LEVEL_HOLD_RECORD).n > 0;
+}
+
 static void level_tick(struct group *g)
 {
     struct node *n = g->node;
@@ -137,7 +143,7 @@ static void level_tick(struct group *g)
         return;
     unsigned clients = clients_speak(n);
     tell_members(n, clients);
-    if (!g->leading || group_is_full(g))
+    if (!g->leading || group_is_full(g) || level_is_held(g))
         return;
     struct msg_level m = {MIN(clients, members_speak(g))};
     if (m.level > n->level_due)
@@ -153,6 +159,14 @@ static void level_tick(struct group *g)
     level_appended(g, enc_view(&e), s.last);
 }
 
+/* The next leader applies all earlier entries before it is `leading`. */
+static void level_yield(struct group *g)
+{
+    if (g->gid == 0)
+        g->node->level_hold_at = 0;
+}
+
 const struct replica_part level_part = {
+    .yield = level_yield,
     .tick = level_tick,
 };

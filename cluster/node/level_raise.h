@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * level_raise.h - when the feature level rises (base/level.h): the leader of group 0 logs the next
- * one when all speak it.
+ * one when all speak it, unless an administrator holds the upgrade.
  *
  * "All" means
  *   - every member, learners too: each must be linked, and heard just now. But a first member that
@@ -25,3 +25,5 @@ int serve_level(struct conn *c, uint64_t id, struct bytes body);
 int serve_older_mounts(struct conn *c, uint64_t id, struct bytes body);
 /* Connections of clients that do not speak this node's newest level. */
 unsigned level_older_clients(const struct node *n);
+/* LEVEL_HOLD_RECORD is applied, or this leader has proposed it. */
+bool level_is_held(const struct group *g0);

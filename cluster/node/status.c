@@ -176,7 +176,8 @@ static const char *status_note(struct node *n, const struct group *g, const stru
         return "the disk is nearly full: writes are refused";
     if (clocks_off_ms(n) != 0)
         return clock_note(n);
-    const char *behind = g->leading ? session_behind(g->sessions, n->config.level_max, a) : "";
+    const char *behind =
+        g->leading && !level_is_held(g) ? session_behind(g->sessions, n->config.level_max, a) : "";
     if (behind[0])
         return arena_printf(a, "an older program has a session: %s", behind);
     const char *slow = slow_mounts(n);
@@ -330,6 +331,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"heal_groups_blocked", healing.blocked},
         {"heal_paused", healing.paused},
         {"level", n->level},
+        {"level_due", n->level_due},
         {"level_newest", n->config.level_max},
         {"older_clients", level_older_clients(n)},
         {"older_sessions", behind},

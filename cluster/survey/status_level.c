@@ -37,6 +37,8 @@ void status_level_text(const struct status_level *l, GString *out)
         return;
     }
     g_string_append_printf(out, "feature level %u", l->level);
+    if (l->held)
+        g_string_append(out, " (held)");
     if (l->level < l->next) {
         g_string_append_printf(out, ", %u is to come", l->next);
         list(out, "; an older raftfsd runs on", l->older, l->n_older);
@@ -65,6 +67,7 @@ void status_level_json(const struct status_level *l, struct json *j)
 {
     json_number(j, "level", l->level);
     json_number(j, "level_next", l->next);
+    json_bool(j, "level_held", l->held);
     json_nodes(j, "level_older_nodes", l->older, l->n_older);
     json_nodes(j, "level_away_nodes", l->away, l->n_away);
     json_number(j, "level_older_mounts", l->level < l->next ? l->mounts : 0);

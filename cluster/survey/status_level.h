@@ -15,6 +15,7 @@ struct status_level {
     unsigned sessions; /* of older programs, or not heard yet */
     unsigned mounts;   /* those of them that are known to belong to mounts */
     unsigned clients;  /* connections of older programs */
+    bool held;         /* by LEVEL_HOLD_RECORD; the caller of status_level_make sets it */
 };
 
 /* Nodes that do not answer and are no members any more have to be left out by the caller. */

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/level.h"
 #include "cluster/base/proto/restoring.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/survey/places.h"
@@ -242,6 +243,7 @@ struct status_level survey_level(const struct survey *s)
         if (s->nodes[i].reply || !survey_has_left(s, s->nodes[i].node))
             members[n++] = s->nodes[i];
     status_level_make(&l, members, n);
+    l.held = record_list_find(&s->records, LEVEL_HOLD_RECORD) != NULL;
     return l;
 }
 

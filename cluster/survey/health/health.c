@@ -176,11 +176,16 @@ static void judge_node(const struct health_view *v, const struct status_node *n,
 static void judge_level(const struct status_level *l, GArray *ret)
 {
     bool older = l->n_older + l->sessions + l->clients > 0;
-    if (l->level >= l->next || (!older && l->n_away > 0))
+    if (!l->held && (l->level >= l->next || (!older && l->n_away > 0)))
         return;
     g_autoptr(GString) line = g_string_new(NULL);
     status_level_text(l, line);
     g_string_truncate(line, line->len - 1);
+    if (l->held) {
+        findings_add(ret, HEALTH_WELL, "upgrade-held", 0,
+                     "%s; when you need no way back: raftfsctl upgrade finish", line->str);
+        return;
+    }
     findings_add(ret, HEALTH_DEGRADED, "upgrade", 0, "%s: %s",
                  older ? "an upgrade is half done" : "the level is about to rise", line->str);
     /* It takes a moment, and the next command of a script may need it. */
@@ -247,7 +252,8 @@ void health_judge(const struct health_view *v, GArray *ret)
     health_snapshots(v, any_short, ret);
     health_certs(v, ret);
     judge_level(v->level, ret);
-    health_older_mounts(v, ret);
+    if (!v->level->held)
+        health_older_mounts(v, ret);
     health_judge_healing(v, ret);
     health_balance(v, ret);
     health_scrub(v, ret);

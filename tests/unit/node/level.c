@@ -284,7 +284,63 @@ TEST(the_level_rises_without_a_first_member_that_was_never_met)
     cluster_destroy(c);
 }
 
-T_MAIN(T(the_level_rises_without_a_first_member_that_was_never_met),
+/* --- holds ------------------------------------------------------------------------------------ */
+
+static uint64_t ask_hold(struct test_client *k, const char *value)
+{
+    const struct msg_record_set m = {bytes_str(LEVEL_HOLD_RECORD), RECORD_ANY, bytes_str(value)};
+    return CLIENT_ASK(k, record_set, &m);
+}
+
+static struct cluster *upgraded_and_held(void)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .level_max = LEVEL_7});
+    EVENTUALLY(c, all_at(c, LEVEL_7));
+    struct test_client *k = client_at_leader(c, ROLE_ADMIN);
+    DONE(status_of(c, client_wait(k, ask_hold(k, "yes"))));
+    c->options.level_max = 0;
+    for (unsigned id = 1; id <= 3; id++)
+        upgrade(c, id);
+    EVENTUALLY(c, cluster_leader(c) != 0);
+    cluster_run(c, 300);
+    return c;
+}
+
+TEST(a_held_level_rises_only_when_the_hold_ends)
+{
+    struct cluster *c = upgraded_and_held();
+    assert_true(all_at(c, LEVEL_7));
+    struct test_client *k = client_at_leader(c, ROLE_ADMIN);
+    DONE(status_of(c, client_wait(k, ask_hold(k, ""))));
+    EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
+    cluster_destroy(c);
+}
+
+/* A proposal that ends the hold is applied, while the next hold waits for the followers' disks. */
+TEST(a_hold_counts_before_it_is_committed)
+{
+    struct cluster *c = upgraded_and_held();
+    struct test_client *k = client_at_leader(c, ROLE_ADMIN);
+    const unsigned leader = cluster_leader(c);
+    const uint64_t end = ask_hold(k, "");
+    while (!client_has(k, end))
+        if (!cluster_rounds(c, 1) && !client_has(k, end))
+            cluster_tick(c);
+    for (unsigned id = 1; id <= 3; id++)
+        cluster_hold_syncs(c, id, id != leader);
+    const uint64_t hold = ask_hold(k, "yes");
+    (void)cluster_rounds(c, 10);
+    cluster_run(c, 5);
+    for (unsigned id = 1; id <= 3; id++)
+        cluster_hold_syncs(c, id, false);
+    DONE(status_of(c, client_wait(k, hold)));
+    cluster_run(c, 100);
+    assert_true(all_at(c, LEVEL_7));
+    cluster_destroy(c);
+}
+
+T_MAIN(T(a_hold_counts_before_it_is_committed), T(a_held_level_rises_only_when_the_hold_ends),
+       T(the_level_rises_without_a_first_member_that_was_never_met),
        T(a_new_cluster_has_the_newest_level_at_once), T(a_lone_node_has_it_too),
        T(the_level_rises_when_the_last_member_is_upgraded),
        T(a_member_that_is_away_keeps_the_level_down),

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* raftfsctl upgrade: keeps the feature level from rising, so that older programs can come back, and ends that. */
+#include <stdio.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/level.h"
+#include "cluster/ctl/commands.h"
+#include "cluster/ctl/ctl_survey.h"
+#include "cluster/survey/records.h"
+
+#define POLL_US 200000
+/* The session of an older program that was killed has to time out first. */
+#define FINISH_TIMEOUT_S 60
+
+struct upgrade {
+    struct client *client;
+    unsigned survey_ms;
+    uint64_t deadline_ns;
+    struct survey survey;
+    struct status_level level;
+};
+
+static void look(struct upgrade *u)
+{
+    survey_take(u->client, u->survey_ms, &u->survey);
+    u->level = survey_level(&u->survey);
+}
+
+/* False: the time is over. */
+static bool look_again(struct upgrade *u)
+{
+    g_usleep(POLL_US);
+    survey_finish(&u->survey);
+    look(u);
+    return clock_mono_ns() < u->deadline_ns;
+}
+
+static int store_hold(struct upgrade *u, bool held, struct errmsg *msg)
+{
+    int err = record_put(u->client, LEVEL_HOLD_RECORD, held ? bytes_str("yes") : BYTES_NONE,
+                         u->deadline_ns, msg);
+    if (err == -ERR_DENIED)
+        return errmsg_set(msg, err, "only an administrator may do that: use admin.conf");
+    if (err < 0)
+        return err;
+    for (bool has_time = true; has_time;) {
+        has_time = look_again(u);
+        if (u->survey.leader && u->level.held == held)
+            return 0;
+    }
+    return errmsg_set(msg, -ERR_TIMEOUT, "no leader confirms the change; repeat the command");
+}
+
+/* --- hold ------------------------------------------------------------------------------------- */
+
+static void warn_of_nodes_that_ignore_holds(const struct upgrade *u)
+{
+    for (unsigned i = 0; i < u->survey.n; i++) {
+        const struct status_node *n = &u->survey.nodes[i];
+        const uint64_t newest = n->reply ? status_counter(n->reply, "level_newest", LEVEL_1) : 0;
+        if (newest > u->level.level && newest < LEVEL_8)
+            (void)ctl_error("warning: the version on n%u ignores holds, and may raise the level to "
+                            "%u: upgrade it before the last older node",
+                            n->node, (unsigned)newest);
+    }
+}
+
+static int hold(struct upgrade *u, struct errmsg *msg)
+{
+    const unsigned before = u->level.level;
+    if (before < LEVEL_6)
+        return errmsg_set(msg, -ERR_FORMAT,
+                          "a cluster at feature level %u cannot store a hold: to keep a way back, "
+                          "leave one node at the old version",
+                          before);
+    int err = store_hold(u, true, msg);
+    if (err < 0)
+        return err;
+    /* A level that precedes the hold in the log may not be in use yet. */
+    const uint64_t due = status_counter(&u->survey.leader->answer->reply, "level_due", 0);
+    const unsigned now = MAX(u->level.level, (unsigned)due);
+    if (now > before)
+        return errmsg_set(msg, -ERR_FAILED,
+                          "too late: the feature level has just risen from %u to %u, and is held "
+                          "there; end that with: raftfsctl upgrade finish",
+                          before, now);
+    if (now == LEVEL_NEWEST)
+        (void)ctl_error("warning: the cluster is at this version's feature level already, so the "
+                        "hold only matters for the next upgrade");
+    warn_of_nodes_that_ignore_holds(u);
+    return 0;
+}
+
+/* --- finish ----------------------------------------------------------------------------------- */
+
+static bool has_risen(const struct upgrade *u)
+{
+    for (unsigned i = 0; i < u->survey.n; i++) {
+        const struct msg_node_status_reply *r = u->survey.nodes[i].reply;
+        if (r && status_counter(r, "level", LEVEL_1) < u->level.next)
+            return false;
+    }
+    return u->level.level > 0;
+}
+
+static int finish(struct upgrade *u, struct errmsg *msg)
+{
+    int err = u->level.level >= LEVEL_6 ? store_hold(u, false, msg) : 0;
+    if (err < 0)
+        return err;
+    for (bool has_time = true; has_time && !has_risen(u) && u->level.n_older == 0;)
+        has_time = look_again(u);
+    if (has_risen(u))
+        return 0;
+    return errmsg_set(msg, -ERR_TIMEOUT,
+                      "nothing is held now, but the level rises only once all nodes and mounts "
+                      "run the new version");
+}
+
+/* --- the command ------------------------------------------------------------------------------ */
+
+static void print_json(const struct status_level *l)
+{
+    struct json j;
+    json_init(&j);
+    json_open(&j, NULL, '{');
+    status_level_json(l, &j);
+    json_close(&j, '}');
+    printf("%s\n", j.text->str);
+    json_finish(&j);
+}
+
+static void print_text(const struct upgrade *u)
+{
+    g_autoptr(GString) line = g_string_new(NULL);
+    g_autoptr(GArray) mounts = findings_new();
+    status_level_text(&u->level, line);
+    printf("%s", line->str);
+    health_older_mounts(
+        &(struct health_view){.level = &u->level, .older_mounts = &u->survey.older_mounts}, mounts);
+    for (guint i = 0; i < mounts->len; i++)
+        printf("%s\n", g_array_index(mounts, struct finding, i).text);
+    if (u->level.held)
+        printf("Programs can go back to a version of this level until: raftfsctl upgrade finish\n");
+}
+
+int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+{
+    gboolean as_json = FALSE;
+    const GOptionEntry entries[] = {
+        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
+        {NULL},
+    };
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
+        return CTL_USAGE;
+    const bool holds = argc > 1 && g_str_equal(argv[1], "hold");
+    const bool finishes = argc > 1 && g_str_equal(argv[1], "finish");
+    if (argc > 1 && !holds && !finishes)
+        return ctl_usage("upgrade: expected hold, finish or nothing, not \"%s\"", argv[1]);
+    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, true);
+    if (!client)
+        return CTL_FAILED;
+
+    const unsigned timeout_s = finishes && !ctl->timeout_given ? FINISH_TIMEOUT_S : ctl->timeout_s;
+    struct upgrade u = {.client = client, .survey_ms = ctl_survey_ms(ctl)};
+    struct errmsg msg = {""};
+    int err = 0;
+    look(&u);
+    u.deadline_ns = clock_mono_ns() + timeout_s * UINT64_C(1000000000);
+    if (u.level.level == 0)
+        err = errmsg_set(&msg, -ERR_UNREACHABLE, "no node answers; see raftfsctl health");
+    else if (holds || finishes)
+        err = holds ? hold(&u, &msg) : finish(&u, &msg);
+    if (as_json)
+        print_json(&u.level);
+    else if (err == 0 || finishes)
+        print_text(&u);
+    survey_finish(&u.survey);
+    (void)fflush(stdout);
+    return err < 0 ? ctl_error("upgrade: %s", msg.text) : CTL_OK;
+}
