@@ -64,7 +64,7 @@ allow() { # FOLDER: sets $allowed
 {
     grep -H '^#include "' $(sources cluster fs mr | grep '\.[ch]$') | tr -d '"' >"$list"
     while IFS=': ' read -r file _ included; do
-        case $file in fs/fuse/server.c | fs/fuse/server_backup.c | fs/fuse/server_volume.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c) continue ;; esac # they wire things together
+        case $file in fs/fuse/server.c | fs/fuse/server_backup.c | fs/fuse/server_volume.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c | cluster/raftfsd/start_check.c) continue ;; esac # they wire things together
         [ "$file:$included" != cluster/ctl/cmd_restore.c:fs/salvage/salvage.h ] || continue # so does this
         [ "$file:$included" != cluster/ctl/lost_files.c:fs/salvage/damaged_files.h ] || continue
         [ "$file:$included" != mr/preview.c:mr/task/taskio.h ] || continue # it starts that program

@@ -210,11 +210,6 @@ static int open_socket(struct http *h, const struct addr_sock *s, struct errmsg 
 
 static int load_tls(struct http *h, const struct http_options *o, struct errmsg *msg)
 {
-    if (!o->ca)
-        return errmsg_set(msg, -ERR_CONFIG,
-                          "http %s: an address that other machines reach needs the certificates of "
-                          "a cluster; without them use 127.0.0.1",
-                          h->address);
     int err = tls_ctx_create(o->cert, o->key, o->ca, msg, &h->tls);
     if (err < 0)
         return errmsg_prefix(msg, err, "http %s", h->address);
@@ -237,12 +232,27 @@ static int find_address(const char *text, struct addr_sock *ret, struct errmsg *
     return n < 0 ? n : 0;
 }
 
-int http_create(const struct http_options *o, struct http **ret, struct errmsg *msg)
+int http_check(const struct http_options *o, struct addr_sock *ret, struct errmsg *msg)
 {
     struct addr_sock sock = {0};
     int err = find_address(o->address, &sock, msg);
     if (err < 0)
         return errmsg_prefix(msg, err, "http");
+    if (!auth_is_loopback(&sock) && !o->ca)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "http %s: an address that other machines reach needs the certificates of "
+                          "a cluster; without them use 127.0.0.1",
+                          o->address);
+    *ret = sock;
+    return 0;
+}
+
+int http_create(const struct http_options *o, struct http **ret, struct errmsg *msg)
+{
+    struct addr_sock sock = {0};
+    int err = http_check(o, &sock, msg);
+    if (err < 0)
+        return err;
     struct http *h = g_new0(struct http, 1);
     h->fd = -1;
     h->address = g_strdup(o->address);

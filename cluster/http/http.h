@@ -50,6 +50,9 @@ struct http_page {
 /* -ERR_CONFIG: the address is wrong, or is not loopback and there are no certificates; -ERR_IO: it
  * is in use. The strings of `o` are not needed any more. */
 NODISCARD int http_create(const struct http_options *o, struct http **ret, struct errmsg *msg);
+/* The checks of http_create, without binding. *ret: the address that it would bind. */
+struct addr_sock;
+NODISCARD int http_check(const struct http_options *o, struct addr_sock *ret, struct errmsg *msg);
 /* Before the start. Keeps a copy of *page, not of what it points to. No two have one path. */
 void http_add(struct http *h, const struct http_page *page);
 NODISCARD int http_start(struct http *h, struct errmsg *msg);

@@ -275,6 +275,20 @@ static char *find_task(void)
     return program_beside(places);
 }
 
+static int task_is_missing(struct errmsg *msg)
+{
+    return errmsg_set(msg, -ERR_NOT_FOUND,
+                      "raftfs-task is neither in libexec/raftfs nor beside raftfsd: install it");
+}
+
+int job_service_check(const struct daemon_conf *conf, struct errmsg *msg)
+{
+    g_autofree char *task = find_task();
+    const struct mr_service_options o = {.job_user = conf->job_user, .task_path = task};
+    int r = task ? mr_service_check(&o, msg) : task_is_missing(msg);
+    return r < 0 ? errmsg_prefix(msg, r, "jobs") : 0;
+}
+
 void job_service_stop(struct job_service *s)
 {
     struct fetch *f;
@@ -336,8 +350,7 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
     pthread_cond_init(&s->changed, NULL);
     g_queue_init(&s->fetches);
     if (!task)
-        r = errmsg_set(msg, -ERR_NOT_FOUND,
-                       "raftfs-task is neither in libexec/raftfs nor beside raftfsd: install it");
+        r = task_is_missing(msg);
     if (r == 0)
         r = mr_service_create(&o, &s->mr, msg);
     if (r == 0)

@@ -14,6 +14,8 @@
 struct job_service;
 struct exposition;
 
+/* What a start demands of the configuration and the installation. It changes nothing. */
+NODISCARD int job_service_check(const struct daemon_conf *conf, struct errmsg *msg);
 /* The node must exist, and must not run yet. conf_path must be absolute; the service needs it as a
  * client of the cluster. On failure msg gets one line. */
 NODISCARD int job_service_start(const struct daemon_conf *conf, const char *conf_path,

@@ -23,9 +23,9 @@
 #include "cluster/raftfsd/guest_service.h"
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
+#include "cluster/raftfsd/start_check.h"
 #include "cluster/raftfsd/systemd.h"
 #include "cluster/raftfsd/web_service.h"
-#include "cluster/store/state/dir.h"
 
 #define EXIT_USAGE 2
 /* The time for the jobs to end in order. For that they must reach a leader of the cluster. All
@@ -219,15 +219,6 @@ static int check_identity(struct daemon *d, struct errmsg *msg)
     return err;
 }
 
-/* Recovery does without some files that it cannot read, such as old parts of the log and markers. */
-static int check_permissions(const struct daemon_conf *c, struct errmsg *msg)
-{
-    g_autofree char *log = g_build_filename(c->data, "wal", NULL);
-    g_autofree char *groups = g_build_filename(c->data, "groups", NULL);
-    int err = dir_check_readable(log, "^catalog$|[.](seg|old|pages)$", msg);
-    return err < 0 ? err : dir_check_readable(groups, "^lost$|[.]unreadable$", msg);
-}
-
 static int daemon_load(struct daemon *d, const char *path, struct errmsg *msg)
 {
     d->conf_path = realpath(path, NULL);
@@ -238,7 +229,7 @@ static int daemon_load(struct daemon *d, const char *path, struct errmsg *msg)
         err = load_tls(d, msg);
     if (err == 0)
         err = check_identity(d, msg);
-    return err == 0 ? check_permissions(&d->conf, msg) : err;
+    return err == 0 ? start_check_readable(&d->conf, msg) : err;
 }
 
 static int start_node(struct daemon *d, struct errmsg *msg)
@@ -404,7 +395,12 @@ static int daemon_run(const struct options *o)
     struct daemon d = {.lock_fd = -1};
     struct errmsg msg = {""};
     int err = daemon_load(&d, o->conf, &msg);
-    if (err == 0 && !o->check) {
+    if (err == 0 && o->check) {
+        struct errmsg warning = {""};
+        err = start_check_rest(&d.conf, &warning, &msg);
+        if (warning.text[0])
+            tell(warning.text);
+    } else if (err == 0) {
         log_init("raftfsd", d.conf.log_level);
         if (systemd_logs_stderr())
             log_to(-1); /* syslog(3) leads there, too, with levels */

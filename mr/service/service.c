@@ -42,6 +42,24 @@ static int empty_data_dir(struct mr_service *s, struct errmsg *msg)
     return rc;
 }
 
+static const char *job_user_of(const struct mr_service_options *o)
+{
+    return o->job_user ? o->job_user : "nobody";
+}
+
+static int check_machine(struct mr_service *s, struct errmsg *msg)
+{
+    if (access(s->o.task_path, X_OK) < 0)
+        return errmsg_set(msg, -ERR_CONFIG, "%s: %s", s->o.task_path, strerror(errno));
+    return service_find_job_user(s, msg);
+}
+
+int mr_service_check(const struct mr_service_options *o, struct errmsg *msg)
+{
+    struct mr_service s = {.o = {.task_path = o->task_path, .job_user = job_user_of(o)}};
+    return check_machine(&s, msg);
+}
+
 int mr_service_create(const struct mr_service_options *o, struct mr_service **ret,
                       struct errmsg *msg)
 {
@@ -54,7 +72,7 @@ int mr_service_create(const struct mr_service_options *o, struct mr_service **re
     s->o = *o;
     s->o.conf = g_strdup(o->conf);
     s->o.data = g_strdup(o->data);
-    s->o.job_user = g_strdup(o->job_user ? o->job_user : "nobody");
+    s->o.job_user = g_strdup(job_user_of(o));
     s->o.task_path = g_strdup(o->task_path);
     s->o.slots = o->slots ? o->slots : (unsigned)MAX(cores, 1);
     s->o.tick_ms = o->tick_ms ? o->tick_ms : 500;
@@ -62,10 +80,8 @@ int mr_service_create(const struct mr_service_options *o, struct mr_service **re
     int rc = 0;
     if (getrandom(&s->incarnation, sizeof s->incarnation, 0) != sizeof s->incarnation)
         rc = errmsg_set(msg, -ERR_IO, "getrandom: %s", strerror(errno));
-    if (rc == 0 && access(s->o.task_path, X_OK) < 0)
-        rc = errmsg_set(msg, -ERR_CONFIG, "%s: %s", s->o.task_path, strerror(errno));
     if (rc == 0)
-        rc = service_find_job_user(s, msg);
+        rc = check_machine(s, msg);
     if (rc == 0)
         rc = empty_data_dir(s, msg);
     if (rc < 0) {

@@ -48,6 +48,8 @@ struct mr_service_options {
     unsigned lease_ms; /* a worker silent for so long is lost; 0: 5000 */
 };
 
+/* What mr_service_create demands of task_path and job_user. It changes nothing. */
+NODISCARD int mr_service_check(const struct mr_service_options *o, struct errmsg *msg);
 /* Copies the options. -ERR_CONFIG, -ERR_IO with msg. */
 NODISCARD int mr_service_create(const struct mr_service_options *o, struct mr_service **ret,
                                 struct errmsg *msg);

@@ -11,6 +11,9 @@
 #include "cluster/base/bytes.h"
 #include "cluster/base/err.h"
 
+/* The names of the files that a store must be able to read. */
+#define STORE_FILES_PATTERN "^(FORMAT|CURRENT|MANIFEST-[0-9]+)$|[.](sst|blob|pages)$"
+
 NODISCARD int dir_make(const char *dir); /* with its name; an existing one is fine */
 NODISCARD int dir_heal(const char *dir);
 NODISCARD int dir_remove(const char *dir); /* with all in it; absent is fine */

@@ -475,7 +475,7 @@ int store_rocks_tables_open(const char *dir, bool read_only, struct job_thread *
     if (err < 0)
         return errmsg_set(msg, err, "make %s: %s", dir, err_text(err));
     /* Most files are opened only when a read needs them. */
-    err = dir_check_readable(dir, "^(FORMAT|CURRENT|MANIFEST-[0-9]+)$|[.](sst|blob|pages)$", msg);
+    err = dir_check_readable(dir, STORE_FILES_PATTERN, msg);
     if (err == 0)
         err = store_format_check(dir, !read_only, &has_pages, msg);
     if (err == 0)
