@@ -9,6 +9,7 @@
 #include <string.h>
 #include "cluster/base/net/addr.h"
 #include "cluster/base/conf.h"
+#include "cluster/client/conf.h"
 #include "cluster/client/impl.h"
 
 /* "n2 127.0.0.1:7002" */
@@ -87,4 +88,17 @@ int client_conf_load(struct client *c, const char *path, struct errmsg *msg)
     if (c->n_nodes == 0)
         return errmsg_set(msg, -ERR_CONFIG, "%s: names no node (`peer n1 HOST:PORT`)", path);
     return tcp ? load_tls(c, conf, path, msg) : 0;
+}
+
+bool client_conf_warning(const char *path, struct errmsg *ret)
+{
+    static const char *const known[] = {"cluster", "peer+", "ca", "cert", "key", "read-from", NULL};
+    struct conf *conf CLEANUP(conf_free) = NULL;
+
+    /* A pipe can be read only once. */
+    if (!g_file_test(path, G_FILE_TEST_IS_REGULAR) || conf_load(path, NULL, &conf) < 0)
+        return false;
+    if (conf_get(conf, "node") && conf_get(conf, "data"))
+        return false;
+    return conf_check_known(conf, known, ret) < 0;
 }

@@ -7,6 +7,7 @@
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/text/nearest.h"
 #include "cluster/base/net.h"
+#include "cluster/client/conf.h"
 
 #define NAMES_MAX 32
 
@@ -150,6 +151,9 @@ struct client *ctl_connect(struct ctl *ctl, bool probe)
         (void)ctl_error("%s", msg.text[0] ? msg.text : err_text(err));
         return NULL;
     }
+    struct errmsg warning;
+    if (client_conf_warning(ctl->conf, &warning))
+        (void)ctl_error("warning: %s", warning.text);
     struct guest_rights rights;
     if (client_guest(c, &rights)) {
         (void)ctl_error("%s is a guest's configuration: it can only be used to mount %s", ctl->conf,

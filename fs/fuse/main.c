@@ -11,6 +11,7 @@
 #include "cluster/base/fd.h"
 #include "cluster/base/log.h"
 #include "cluster/base/version.h"
+#include "cluster/client/conf.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/libfuse_log.h"
 #include "fs/fuse/mount.h"
@@ -91,6 +92,8 @@ static int run_command(struct options *o, struct fuse_args *args, char **argv)
         return restart_command(o->mount_point);
     if (o->remount)
         return mount_remount(o->mount_point, o->flags, &msg) < 0 ? fail(&msg, 1) : 0;
+    if (o->conf && client_conf_warning(o->conf, &msg))
+        (void)fprintf(stderr, "raftfs: warning: %s\n", msg.text);
     prepare_daemon();
     return holder_main(o, args, argv);
 }
