@@ -83,11 +83,11 @@ static const struct {
 /* For mount(8) itself, for systemd, or as /proc/mounts shows what always holds here. One that ends
  * in '=' or '-' has more behind it. */
 static const char *const passed_over[] = {
-    "auto",     "noauto",  "user",   "nouser",   "users",
-    "owner",    "group",   "nofail", "_netdev",  "comment=",
-    "x-",       "X-",      "user=",  "user_id=", "group_id=",
-    "-n",       "-s",      "-v",     "subtype=", "default_permissions",
-    "uhelper=", "helper=",
+    "auto",     "noauto",  "user",   "nouser",     "users",
+    "owner",    "group",   "nofail", "_netdev",    "comment=",
+    "x-",       "X-",      "user=",  "user_id=",   "group_id=",
+    "-n",       "-s",      "-v",     "subtype=",   "default_permissions",
+    "uhelper=", "helper=", "acl",    "user_xattr",
 };
 
 static const char *const of_libfuse[] = {
@@ -134,12 +134,14 @@ static int take_max_read(struct parse *p, const char *arg)
 
 static int take_readahead(struct parse *p, const char *arg)
 {
-    guint64 kib;
-    if (!g_ascii_string_to_unsigned(strchr(arg, '=') + 1, 10, 0, READAHEAD_MAX_KIB, &kib, NULL))
+    const struct bytes text = bytes_str(strchr(arg, '=') + 1);
+    const uint64_t per_kib = text.n > 0 && g_ascii_isdigit(text.p[text.n - 1]) ? 1 : KIB(1);
+    uint64_t size;
+    if (size_parse(text, READAHEAD_MAX_KIB * per_kib, &size) < 0)
         return errmsg_set(p->msg, -ERR_CONFIG,
-                          "%s: expected a number of KiB from 0 to %d, such as 128", arg,
+                          "%s: expected a number of KiB from 0 to %d, or a size such as 2M", arg,
                           READAHEAD_MAX_KIB);
-    p->o.readahead_kib = (unsigned)kib;
+    p->o.readahead_kib = (unsigned)(size / per_kib);
     p->o.has_readahead = true;
     return 0;
 }

@@ -20,7 +20,8 @@ gives() { # KIB OPTION
 
 gives 8192 rw
 gives 2048 readahead=2048
-for value in 128K -1 65537 ''; do
+gives 1024 readahead=1M
+for value in 1G -1 65537 ''; do
     expect_fail raftfs -o "conf=$T/cluster/client.conf,readahead=$value" "$T/mnt" -- "a number of KiB"
 done
 
