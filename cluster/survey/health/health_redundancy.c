@@ -208,6 +208,7 @@ static void judge_learners(const struct health_view *v, GArray *rest)
 enum effect {
     EFFECT_NONE,
     EFFECT_TOO_FEW_UP,
+    EFFECT_TOO_FEW_WRITE,
     EFFECT_TOO_FEW_COUNT,
     EFFECT_ELECTION,
     EFFECT_UNKNOWN,
@@ -226,7 +227,10 @@ static const struct {
     const char *kind, *one, *several, *advice;
 } effects[EFFECTS] = {
     [EFFECT_TOO_FEW_UP] = {HEALTH_DOWN, "no-quorum", "does not serve: too few of its nodes are up",
-                           "do not serve: too few of their nodes are up", "; start "},
+                           "do not serve: too few of their nodes are up", ""},
+    [EFFECT_TOO_FEW_WRITE] = {HEALTH_DOWN, "no-quorum",
+                              "does not serve: too few of its nodes are up and can write",
+                              "do not serve: too few of their nodes are up and can write", ""},
     [EFFECT_TOO_FEW_COUNT] = {HEALTH_DOWN, "no-quorum",
                               "does not serve: too few of its replicas count",
                               "do not serve: too few of their replicas count", ""},
@@ -256,23 +260,39 @@ static bool misses(const struct health_view *v, const struct group_view *g, unsi
            !is_heard_by_others(v, v->nodes[i].node);
 }
 
+static bool is_full(const struct health_view *v, const struct group_view *g, unsigned i)
+{
+    const struct status_node *n = &v->nodes[i];
+    return status_replica(n, g->gid) && replica_own_state(n, g->gid) == REPLICA_DISK_FULL &&
+           votes_in(v, g, n->node);
+}
+
+/* A vote must be written to the disk before it is given. */
+static bool can_vote(unsigned state)
+{
+    return !replica_is_halted(state) && state != REPLICA_DISK_FULL && state != REPLICA_DISK_HUNG;
+}
+
 static enum effect outage_of(const struct health_view *v, const struct group_view *g)
 {
-    unsigned missing = 0, able = 0;
+    unsigned missing = 0, full = 0, able = 0;
     bool led = false;
     for (unsigned i = 0; i < v->n; i++) {
         const struct group_status *s = status_replica(&v->nodes[i], g->gid);
         const struct status_node *leader = s ? status_node(v->groups, s->leader) : NULL;
         missing += misses(v, g, i);
+        full += is_full(v, g, i);
         const unsigned state = s ? replica_own_state(&v->nodes[i], g->gid) : REPLICA_DOWN;
         able += s && (!s->suspect || s->n_voters == 2 || state == REPLICA_DAMAGED) &&
-                !replica_is_halted(state) && votes_in(v, g, v->nodes[i].node);
+                can_vote(state) && votes_in(v, g, v->nodes[i].node);
         led |= leader && !leader->reply && is_heard_by_others(v, leader->node);
     }
     if (!g->leader && led)
         return EFFECT_UNKNOWN;
     if (!g->leader && able * 2 > g->status->n_voters)
         return EFFECT_ELECTION;
+    if (full > 0)
+        return EFFECT_TOO_FEW_WRITE;
     return missing > 0 ? EFFECT_TOO_FEW_UP : EFFECT_TOO_FEW_COUNT;
 }
 
@@ -296,15 +316,22 @@ static enum effect effect_on(const struct health_view *v, const struct group_vie
     return p && p->n_home >= REPLICAS ? EFFECT_GROWING : EFFECT_FEW_REPLICAS;
 }
 
-static void append_missing(const struct health_view *v, const struct gid_list *groups, GString *out)
+/* Appends the advice with the nodes that have this fault in any of the groups, if there are some. */
+static void advise(const struct health_view *v, const struct gid_list *groups,
+                   bool (*has_fault)(const struct health_view *, const struct group_view *,
+                                     unsigned),
+                   const char *advice, GString *out)
 {
+    g_autoptr(GString) nodes = g_string_new(NULL);
     for (unsigned i = 0; i < v->n; i++) {
-        bool missed = false;
-        for (unsigned k = 0; k < groups->n && !missed; k++)
-            missed = misses(v, status_group(v->groups, groups->gids[k]), i);
-        if (missed)
-            append_node(out, v->nodes[i].node);
+        bool found = false;
+        for (unsigned k = 0; k < groups->n && !found; k++)
+            found = has_fault(v, status_group(v->groups, groups->gids[k]), i);
+        if (found)
+            append_node(nodes, v->nodes[i].node);
     }
+    if (nodes->len > 0)
+        g_string_append_printf(out, "; %s %s", advice, nodes->str);
 }
 
 static void judge_groups(const struct health_view *v, GArray *first, GArray *rest)
@@ -317,8 +344,10 @@ static void judge_groups(const struct health_view *v, GArray *first, GArray *res
             continue;
         g_autofree char *groups = gid_list_text(&hit[e]);
         g_autoptr(GString) nodes = g_string_new(NULL);
-        if (e == EFFECT_TOO_FEW_UP)
-            append_missing(v, &hit[e], nodes);
+        if (e == EFFECT_TOO_FEW_UP || e == EFFECT_TOO_FEW_WRITE) {
+            advise(v, &hit[e], misses, "start", nodes);
+            advise(v, &hit[e], is_full, "free disk space on", nodes);
+        }
         findings_add(effects[e].how == HEALTH_WELL ? rest : first, effects[e].how, effects[e].kind,
                      0, "%s %s%s%s", groups, hit[e].n == 1 ? effects[e].one : effects[e].several,
                      effects[e].advice, nodes->str);

@@ -288,6 +288,24 @@ TEST(a_group_that_has_not_joined_puts_no_file_at_risk)
     finds(&p, "not serving\ngroup 3 has no leader; an election should end this in a few seconds\n");
 }
 
+TEST(no_election_is_promised_with_one_node_down_and_another_full)
+{
+    struct play p;
+    begin(&p, 3);
+    is_down(&p, 1);
+    for (unsigned gid = 0; gid < GROUPS; gid++) {
+        p.replicas[1][gid].leader = p.replicas[2][gid].leader = 0;
+        p.own[1][gid].state = REPLICA_DISK_FULL;
+        p.own[2][gid].state = REPLICA_CONNECTING;
+    }
+    g_autoptr(GArray) findings = judge(&p);
+    g_autoptr(GString) out = g_string_new(NULL);
+    findings_text(findings, out);
+    T_CONTAINS(out->str, "groups 0-3 do not serve: too few of their nodes are up and can write; "
+                         "start n1; free disk space on n2\n");
+    assert_null(strstr(out->str, "election"));
+}
+
 TEST(a_node_that_only_this_machine_cannot_reach_is_not_to_be_replaced)
 {
     struct play p;
@@ -433,4 +451,5 @@ T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_
        T(a_node_that_lacks_the_renewed_authority_only_needs_a_copy),
        T(the_certificate_of_the_client_that_asks_is_watched),
        T(waiting_helps_while_a_replica_catches_up_and_not_while_it_is_down_or_full),
+       T(no_election_is_promised_with_one_node_down_and_another_full),
        T(two_of_five_may_go_only_if_the_other_three_count))
