@@ -11,41 +11,65 @@ _raftfsctl_commands() {
     raftfsctl --help 2>/dev/null | sed -n '/^Commands:/,/^$/s/^  \([a-z]*\) .*/\1/p'
 }
 
+# Prints the literal words among the alternatives at the start of each line, as in "[auto|manual] ...".
+_raftfs_literals() {
+    sed 's/ | /|/g; s/ .*//; s/[][]//g' | tr '|' '\n' | LC_ALL=C grep -x '[a-z][a-z-]*'
+}
+
 # They stand in the usage, "dump wal|state DIR", or begin a line below, "node add nID=...".
 _raftfsctl_verbs() { # COMMAND
     raftfsctl "$1" --help 2>/dev/null |
-        sed -n "s/^  raftfsctl $1 \[OPTION?\] \(.*\) - .*/\1/p; s/^$1 //p" | tr '|' '\n' |
-        sed -n 's/^ *\([a-z]\{3,\}\)\( .*\)\?$/\1/p' | grep -vx "$1"
+        sed -n "s/^  raftfsctl $1 \[OPTION[^]]*\] \(.*\) - .*/\1/p; s/^$1 //p" | _raftfs_literals
+}
+
+_raftfsctl_values() { # SETTING
+    raftfsctl set --help 2>/dev/null | awk -v key="$1" '$1 == "set" && $2 == key { print $3 "|default" }' | _raftfs_literals
 }
 
 _raftfsctl() {
-    local i command='' before=''
+    local i words=() all=''
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
-        -c | --conf | --timeout) ((i++)) ;;
+        -c | --conf | --timeout) [[ ${COMP_WORDS[i + 1]} == = ]] || ((i++)) ;;
+        =) ((i++)) ;; # bash splits --conf=FILE into three words
         -*) ;;
-        *) command=${COMP_WORDS[i]} before=$((COMP_CWORD - i)) && break ;;
+        *) words+=("${COMP_WORDS[i]}") ;;
         esac
     done
-    if [[ $cur == -* ]]; then
-        COMPREPLY=($(compgen -W "$(_raftfs_options raftfsctl ${command:+"$command"})" -- "$cur"))
-    elif [[ ! $command ]]; then
-        COMPREPLY=($(compgen -W "$(_raftfsctl_commands)" -- "$cur"))
-    elif [[ $before == 1 ]]; then
-        COMPREPLY=($(compgen -W "$(_raftfsctl_verbs "$command")" -- "$cur"))
+    [[ $i == "$COMP_CWORD" && ${words[0]} != *[!a-z]* ]] || return
+    case $cur:${#words[@]}:${words[0]} in
+    -*) all=$(_raftfs_options raftfsctl "${words[@]:0:1}") ;;
+    *:0: | *:1:help) all=$(_raftfsctl_commands) ;;
+    *:1:*) all=$(_raftfsctl_verbs "${words[0]}") ;;
+    *:2:set) all=$(_raftfsctl_values "${words[1]}") ;;
+    esac
+    COMPREPLY=($(compgen -W "$all" -- "$cur"))
+}
+
+# Its own, and then those of mount(8) and libfuse, which --help does not list.
+_raftfs_mount_options() {
+    raftfs --help 2>/dev/null | sed -n 's/^  -o \([^ ]*\).*/\1/p' | tr ',' '\n' | LC_ALL=C grep -o '^[a-z_]\+=\?'
+    echo acl allow_other allow_root async auto_unmount context= debug defcontext= dev dirsync exec fscontext= fsname= \
+        max_read= noatime nodev noexec nosuid nosymfollow remount ro rootcontext= rw suid sync user_xattr
+}
+
+_raftfs_mount() {
+    local i=$COMP_CWORD
+    while [[ $cur == *,* && ${COMP_WORDS[i - 1]} == [=:] ]] && ((i > 2)); do ((i -= 2)); done
+    if [[ ${COMP_WORDS[i - 1]} == -o ]]; then
+        COMPREPLY=($(compgen -P "${cur%"${cur##*,}"}" -W "$(_raftfs_mount_options)" -- "${cur##*,}"))
+        compopt -o nospace
+    elif [[ $cur == -* ]]; then
+        COMPREPLY=($(compgen -W "$(_raftfs_options raftfs)" -- "$cur"))
     fi
 }
 
 _raftfs() {
-    local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD - 1]}
+    local cur=${COMP_WORDS[COMP_CWORD]}
     COMPREPLY=()
-    case $1:$prev in
-    raftfsd:-c | raftfsd:--conf | raftfsctl:-c | raftfsctl:--conf) ;; # a file
-    raftfs:-o)
-        COMPREPLY=($(compgen -W 'allow_other allow_root auto_unmount conf= data= fsname= http= log= replicas= ro' -- "$cur"))
-        compopt -o nospace
-        ;;
-    raftfsctl:*) _raftfsctl ;;
+    case ${1##*/} in
+    raftfs) _raftfs_mount ;;
+    raftfsctl) _raftfsctl ;;
     *) [[ $cur != -* ]] || COMPREPLY=($(compgen -W "$(_raftfs_options "$1")" -- "$cur")) ;;
     esac
     [[ ${COMPREPLY[0]} != *= ]] || compopt -o nospace
