@@ -40,7 +40,7 @@ entries_of() { # COMMAND
 
 # A verb stands in the usage, "dump wal|state DIR", or begins a line below, "node add nID=...".
 verbs_of() { # COMMAND
-    raftfsctl "$1" --help | sed -n "s/^  raftfsctl $1 \[OPTION[^]]*\] \(.*\) - .*/\1/p; s/^$1 //p" | tr '|' '\n' |
+    raftfsctl "$1" --help | sed -n "s/^  raftfsctl $1 \[OPTION[^]]*\] \(.*\) - .*/\1/p; s/^$1 \([^ ]*\).*/\1/p" | tr '|' '\n' |
         sed -n 's/^ *\([a-z]\{3,\}\)\( .*\)\{0,1\}$/\1/p' | grep -vx "$1"
 }
 
