@@ -360,7 +360,7 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
     if (now.nlink == 0)
         show_linked(r, &now);
     struct attr_grant attr =
-        r->lasts ? attr_cache_grant_lookup(r->d->kcache, r->dir, r->who.pid, &now) : (struct attr_grant){0};
+        r->lasts ? attr_cache_grant_lookup(r->d->kcache, &now) : (struct attr_grant){0};
     struct dentry_grant dentry = {0};
     if (r->name && S_ISDIR(now.mode) && attr.settled)
         dentry = dentry_cache_grant(r->d->kcache, r->dir, r->name, now.ino);

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/prefetch fs/fuse
 # A new mount archives a tree with fewer requests than it has files, and the kernel keeps attributes from the first
-# lookup. Neither hides a change by another mount.
+# stat. Neither hides a change by another mount.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 command -v getfattr >/dev/null || skip "no getfattr"
@@ -26,8 +26,8 @@ is_cheap() { # COUNTER LIMIT COMMAND...
     [ $(($(counter "$which") - before)) -le "$limit" ]
 }
 
-say "du asks raftfs about once for each file"
-wait_for 60 is_cheap asked $((files * 2)) du -s b/tree || fail "the kernel asks too often"
+say "du asks raftfs about twice for each file"
+wait_for 60 is_cheap asked $((files * 5 / 2)) du -s b/tree || fail "the kernel asks too often"
 
 say "tar needs few reads"
 wait_for 60 is_cheap requests $files tar --xattrs -cf tree.tar b/tree || fail "too many reads"

@@ -19,8 +19,9 @@
  * and before it sends a GETATTR, but not for the LOOKUP of a name that it has no dentry for. So one of the
  * replies that precede a timeout must be to a GETATTR. Each permission check sends one.
  *
- * None of that applies to a LOOKUP that gives the kernel its only reference to an inode, because it then has
- * no older attributes and no ACL. That reply gets a timeout, and so do the next ones until the first change.
+ * The repeats are not needed while the kernel has had no other attributes since the LOOKUP that gave it its only
+ * reference. It then gets an early timeout from the first GETATTR on. That LOOKUP itself gets none: no invalidation
+ * reaches an inode that is yet to be created, and one during the creation leaves root as the owner.
  *
  * The kernel starts the timeout when the calling process applies the reply, up to KERNEL_DELAY_NS later.
  */
@@ -33,6 +34,9 @@
  * invalidation, and the next finds it applied. */
 #define REPEATS  2
 #define RETRY_NS 1000000
+/* An early timeout is this much shorter than the time for which it is tracked. A walk needs no more, and its
+ * process may then be far later than KERNEL_DELAY_NS. */
+#define EARLY_DIVISOR 8
 
 /* --- invalidation ----------------------------------------------------------------------------- */
 
@@ -45,14 +49,12 @@ static int notify(struct kcache *k, fs_ino ino)
     return r;
 }
 
-/* How long after its grant a reply may yet create the kernel's inode. While its reference is counted, the kernel
- * has not forgotten the inode: the caller is only late, and would apply old attributes with their full timeout. */
-static uint64_t creation_limit_ns(struct kcache *k, fs_ino ino)
+static bool is_referenced(struct kcache *k, fs_ino ino)
 {
     pthread_rwlock_rdlock(&k->device_lock); /* the volume may be closed after kcache_detach */
-    const bool referenced = k->device >= 0 && volume_has_one_ref(k->volume, ino);
+    const bool referenced = k->device >= 0 && volume_is_referenced(k->volume, ino);
     pthread_rwlock_unlock(&k->device_lock);
-    return KERNEL_DELAY_NS + (referenced ? ATTR_TIMEOUT_NS : 0);
+    return referenced;
 }
 
 /* A reply to LOOKUP that was granted at granted_ns may be about to create the kernel's inode. Then the
@@ -60,15 +62,13 @@ static uint64_t creation_limit_ns(struct kcache *k, fs_ino ino)
 static void notify_until_known(struct kcache *k, fs_ino ino, uint64_t granted_ns)
 {
     const struct timespec pause = {.tv_nsec = RETRY_NS};
-    uint64_t limit_ns = creation_limit_ns(k, ino);
 
-    while (notify(k, ino) == -ENOENT && clock_mono_ns() < granted_ns + limit_ns) {
+    while (notify(k, ino) == -ENOENT && clock_mono_ns() < granted_ns + KERNEL_DELAY_NS &&
+           is_referenced(k, ino))
         (void)nanosleep(&pause, NULL);
-        limit_ns = creation_limit_ns(k, ino);
-    }
 }
 
-static void invalidate_inode(struct kcache *k, fs_ino ino, bool local)
+static void invalidate_inode(struct kcache *k, fs_ino ino)
 {
     struct bucket *b = bucket_lock_for_change(k, ino);
     struct inode_entry *e;
@@ -82,12 +82,8 @@ static void invalidate_inode(struct kcache *k, fs_ino ino, bool local)
         e->attr.only = false;
     if (e && clock_mono_ns() < e->attr.until_ns) {
         uint64_t granted_ns = e->attr.granted_ns;
-        /* The kernel's inode is complete if the kernel has asked for the change, or opened the file. */
-        const bool complete = local || e->open;
         e->attr.invalidating = true;
         bucket_unlock(b);
-        if (!complete)
-            first_lookup_await(&k->first_lookups, ino);
         notify_until_known(k, ino, granted_ns);
         pthread_mutex_lock(&b->lock);
         if (e->attr.granted_ns == granted_ns)
@@ -112,13 +108,13 @@ static void invalidate_all(struct kcache *k)
         bucket_unlock(b);
     }
     for (guint i = 0; i < inos->len; i++)
-        invalidate_inode(k, g_array_index(inos, fs_ino, i), false);
+        invalidate_inode(k, g_array_index(inos, fs_ino, i));
 }
 
-void attr_cache_invalidate(struct kcache *k, fs_ino ino, bool local)
+void attr_cache_invalidate(struct kcache *k, fs_ino ino)
 {
     if (ino)
-        invalidate_inode(k, ino, local);
+        invalidate_inode(k, ino);
     else
         invalidate_all(k);
 }
@@ -154,13 +150,14 @@ static bool is_repeated(const struct cached_attr *c)
     return c->repeats >= REPEATS && c->acl_dropped;
 }
 
-/* Records a reply, and returns its timeout. early: it need not have been repeated. */
+/* Records a reply, and returns its timeout. may_pin: the table has room for an early one. */
 static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *valid, bool lookup,
-                             bool early)
+                             bool may_pin)
 {
     uint64_t now_ns = clock_mono_ns(), boot_ns = clock_boot_ns();
 
     if (c->stamp != valid->stamp) {
+        c->only = false;
         (void)restart(c, valid, now_ns);
         return 0;
     }
@@ -168,13 +165,14 @@ static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *val
         c->repeats++;
         c->counted_ns = now_ns;
     }
-    c->acl_dropped |= c->repeats > 0 && !lookup;
+    c->acl_dropped |= (c->repeats > 0 || c->only) && !lookup;
+    const bool early = c->only && c->acl_dropped && may_pin;
     if (!(early || is_repeated(c)) || boot_ns + KERNEL_DELAY_NS >= valid->until_ns)
         return 0;
     uint64_t timeout_ns = MIN(ATTR_TIMEOUT_NS, valid->until_ns - boot_ns - KERNEL_DELAY_NS);
     c->granted_ns = now_ns;
     c->until_ns = MAX(c->until_ns, now_ns + timeout_ns + KERNEL_DELAY_NS);
-    return timeout_ns;
+    return is_repeated(c) ? timeout_ns : timeout_ns / EARLY_DIVISOR;
 }
 
 void attr_cache_publish(struct kcache *k, _Atomic uint64_t *until_ns)
@@ -198,25 +196,7 @@ static void publish_timeout(struct kcache *k, uint64_t granted_ns)
         ;
 }
 
-/* True: this reply creates the kernel's inode. The references are counted under the bucket's lock, so every other
- * reply about the inode comes here later. */
-static bool record_first(struct kcache *k, struct inode_entry *e, const struct valid_attr *valid,
-                         uint32_t pid)
-{
-    if (!volume_has_one_ref(k->volume, e->ino))
-        return false;
-    if (!first_lookup_begin(&k->first_lookups, e->ino, pid)) {
-        e->attr.only = false;
-        return false;
-    }
-    if (restart(&e->attr, valid, clock_mono_ns()))
-        e->attr.only = e->attr.acl_dropped = true;
-    return true;
-}
-
-/* first_pid: the thread of a LOOKUP that may get a timeout if it is the first; or 0. */
-static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool lookup,
-                                   uint32_t first_pid)
+static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool lookup)
 {
     struct attr_grant grant = {.ino = a->ino, .began_ns = clock_mono_ns()};
     struct valid_attr valid;
@@ -227,15 +207,17 @@ static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool
     struct inode_entry *e = is_valid ? entry_get(b, a->ino, false) : entry_find(b, a->ino);
     if (e && e->open)
         e->open->attr_requested = true;
-    if (e && lookup && !first_pid) /* the kernel may have forgotten the inode since the first one */
-        e->attr.only = false;
     if (e && is_valid && !k->disabled) {
+        /* The references are counted under the bucket's lock, so every other reply comes here later. */
+        if (lookup && volume_has_one_ref(k->volume, e->ino))
+            e->attr.only = restart(&e->attr, &valid, clock_mono_ns());
         const bool may_pin = grant.began_ns < e->attr.until_ns || bucket_can_pin(b);
-        grant.first = first_pid && may_pin && record_first(k, e, &valid, first_pid);
-        grant.timeout_ns = record_reply(&e->attr, &valid, lookup, e->attr.only && may_pin);
-    }
-    if (e && !grant.timeout_ns) /* this reply may carry other attributes */
+        grant.timeout_ns = record_reply(&e->attr, &valid, lookup, may_pin);
+        if (e->attr.only)
+            *a = valid.attr;
+    } else if (e) {
         e->attr.only = false;
+    }
     if (grant.timeout_ns) {
         grant.settled =
             is_repeated(&e->attr) && grant.began_ns >= e->attr.since_ns + REPEATS * KERNEL_DELAY_NS;
@@ -248,19 +230,12 @@ static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool
 
 struct attr_grant attr_cache_grant(struct kcache *k, struct volume_attr *a)
 {
-    return grant_for(k, a, false, 0);
+    return grant_for(k, a, false);
 }
 
-/* The kernel's checks for a sticky directory trust the owner that it has, without a GETATTR. They protect one user
- * from another, so they must not depend on what /proc shows to first_lookup.c. */
-struct attr_grant attr_cache_grant_lookup(struct kcache *k, fs_ino dir, uint32_t pid,
-                                          struct volume_attr *a)
+struct attr_grant attr_cache_grant_lookup(struct kcache *k, struct volume_attr *a)
 {
-    struct valid_attr parent;
-    const bool may_be_first =
-        pid && volume_get_valid_attr(k->volume, dir, &parent) && !(parent.attr.mode & S_ISVTX);
-
-    return grant_for(k, a, true, may_be_first ? pid : 0);
+    return grant_for(k, a, true);
 }
 
 /* If raftfs was stalled, the reply may have arrived after an invalidation or the end of the lease. */
@@ -268,8 +243,6 @@ void attr_cache_sent(struct kcache *k, const struct attr_grant *grant)
 {
     uint64_t now_ns = clock_mono_ns();
 
-    if (grant->first)
-        first_lookup_sent(&k->first_lookups, grant->ino);
     if (grant->timeout_ns && now_ns > grant->began_ns + KERNEL_DELAY_NS)
         notify_until_known(k, grant->ino, now_ns);
 }
@@ -300,7 +273,7 @@ bool attr_cache_has(struct kcache *k, fs_ino ino)
 {
     struct bucket *b = bucket_lock(k, ino);
     const struct inode_entry *e = entry_find(b, ino);
-    bool has = e && clock_mono_ns() < e->attr.until_ns;
+    bool has = e && is_repeated(&e->attr) && clock_mono_ns() < e->attr.until_ns;
 
     bucket_unlock(b);
     return has;

@@ -13,7 +13,7 @@ static void on_change(void *ctx, const struct change *change)
     case CHANGE_INODE:
         if (change->local) /* another mount's change shows in the data version */
             page_cache_forget(k, change->ino);
-        attr_cache_invalidate(k, change->ino, change->local);
+        attr_cache_invalidate(k, change->ino);
         break;
     case CHANGE_NAME:
         dentry_cache_expire(k, change->ino, change->hash);
@@ -44,7 +44,6 @@ struct kcache *kcache_create(struct change_bus *bus)
     k->device = -1;
     pthread_rwlock_init(&k->device_lock, NULL);
     pthread_mutex_init(&k->names_lock, NULL);
-    pthread_mutex_init(&k->first_lookups.lock, NULL);
     pthread_mutex_init(&k->revalidator.lock, NULL);
     pthread_cond_init(&k->revalidator.changed, NULL);
     for (struct bucket *b = k->buckets; b < k->buckets + BUCKETS; b++) {
@@ -110,7 +109,6 @@ void kcache_destroy(struct kcache *k)
     pthread_cond_destroy(&k->revalidator.changed);
     pthread_mutex_destroy(&k->revalidator.lock);
     pthread_mutex_destroy(&k->names_lock);
-    pthread_mutex_destroy(&k->first_lookups.lock);
     pthread_rwlock_destroy(&k->device_lock);
     g_free(k);
 }

@@ -49,15 +49,13 @@ struct attr_grant {
     uint64_t began_ns;
     uint64_t timeout_ns;
     bool settled; /* there is a timeout, and the inode has been in use for a while */
-    bool first;   /* this reply creates the kernel's inode */
 };
 /* Call these right before and right after a reply to LOOKUP or GETATTR is written. No other reply may
  * carry a timeout: the kernel applies those to LINK, CREATE, MKDIR and (before Linux 6.17) SETATTR
- * even if the inode was invalidated meanwhile. With a timeout, *a is updated to the valid attributes. */
+ * even if the inode was invalidated meanwhile. *a may be updated to the valid attributes. */
 struct attr_grant attr_cache_grant(struct kcache *k, struct volume_attr *a); /* GETATTR */
-/* For a name in dir. pid: the thread that asks, or 0 if unknown. The reply's reference is counted already. */
-struct attr_grant attr_cache_grant_lookup(struct kcache *k, fs_ino dir, uint32_t pid,
-                                          struct volume_attr *a);
+/* The reply's reference is counted already. */
+struct attr_grant attr_cache_grant_lookup(struct kcache *k, struct volume_attr *a);
 void attr_cache_sent(struct kcache *k, const struct attr_grant *grant);
 /* Before the reply to a MKDIR, so that the next reply about the directory may have a timeout. */
 void attr_cache_mkdir(struct kcache *k, const struct volume_attr *dir);

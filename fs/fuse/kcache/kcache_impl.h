@@ -4,7 +4,7 @@
  *
  * Lock order: vnode.lock or kcache.names_lock, then bucket.lock, then revalidator.lock, eof_page.lock or the lock of
  * the mount's cache. Change events arrive under vnode.lock, so nothing here calls the volume under
- * bucket.lock, except to check a block lease or a reference count. first_lookups.lock is a leaf.
+ * bucket.lock, except to check a block lease or a reference count.
  * No lock is held while a thread sleeps or asks the cluster.
  */
 #pragma once
@@ -103,19 +103,6 @@ struct revalidator {
     unsigned invalidations; /* threads */
 };
 
-#define FIRST_LOOKUPS_MAX 64
-
-/* Replies with a timeout from which the kernel may still be creating an inode (first_lookup.c). */
-struct first_lookups {
-    pthread_mutex_t lock;
-    struct first_lookup {
-        fs_ino ino;
-        uint32_t pid;
-        bool sent;
-        uint64_t until_ns; /* from then on the slot is free */
-    } slots[FIRST_LOOKUPS_MAX];
-};
-
 struct kcache {
     struct change_bus *bus;
     struct volume *volume;
@@ -133,7 +120,6 @@ struct kcache {
     GQueue names;                   /* struct cached_name that may be in use, oldest grant first */
     uint64_t names_paused_until_ns; /* no name gets a timeout before then */
 
-    struct first_lookups first_lookups;
     struct revalidator revalidator;
     struct bucket buckets[BUCKETS];
 };
@@ -161,18 +147,9 @@ bool bucket_trim(struct bucket *b, unsigned most);
 bool bucket_can_pin(const struct bucket *b);
 void entry_destroy(struct inode_entry *e); /* one that is in no bucket any more */
 
-/* --- first_lookup.c --- */
-
-/* Before such a reply to the thread pid. False: there are too many, so it must have no timeout. */
-bool first_lookup_begin(struct first_lookups *f, fs_ino ino, uint32_t pid);
-void first_lookup_sent(struct first_lookups *f, fs_ino ino);
-/* Waits until the kernel has applied it, if there is one; KERNEL_DELAY_NS at most. */
-void first_lookup_await(struct first_lookups *f, fs_ino ino);
-
 /* --- the subscribers --- */
 
-/* ino 0: all inodes. local: for a change by this mount. */
-void attr_cache_invalidate(struct kcache *k, fs_ino ino, bool local);
+void attr_cache_invalidate(struct kcache *k, fs_ino ino); /* 0: all inodes */
 void attr_cache_check_suspend(struct kcache *k);
 /* Waits until the kernel no longer uses the name. dir 0, hash 0: any. */
 void dentry_cache_expire(struct kcache *k, fs_ino dir, uint64_t hash);

@@ -4,7 +4,7 @@ fuse_headers = fuse.partial_dependency(compile_args: true, includes: true)
 fake_cluster_dep = declare_dependency(link_with: [fs_fixture, kv_fixture],
   dependencies: [fs_dep, client_txn_dep, kv_dep])
 kcache_sources = []
-foreach name : ['attr_cache', 'dentry_cache', 'eof_page', 'first_lookup', 'inode_table', 'invalidate', 'kcache', 'page_cache', 'revalidator']
+foreach name : ['attr_cache', 'dentry_cache', 'eof_page', 'inode_table', 'invalidate', 'kcache', 'page_cache', 'revalidator']
   kcache_sources += '../../../../fs/fuse/kcache' / name + '.c'
 endforeach
 kcache_lib = static_library('kcache', kcache_sources,

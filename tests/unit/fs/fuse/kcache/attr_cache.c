@@ -198,10 +198,10 @@ TEST(lookups_alone_earn_no_timeout)
     assert_true(look(k, FILE_1) == 0);
     for (unsigned i = 0; i < 3; i++) {
         fake.now_ns += KERNEL_DELAY_NS;
-        assert_true(attr_cache_grant_lookup(k, FS_ROOT, 1, &a).timeout_ns == 0);
+        assert_true(attr_cache_grant_lookup(k, &a).timeout_ns == 0);
     }
     assert_true(look(k, FILE_1) > 0);
-    assert_true(attr_cache_grant_lookup(k, FS_ROOT, 1, &a).timeout_ns > 0);
+    assert_true(attr_cache_grant_lookup(k, &a).timeout_ns > 0);
     fake_end(k);
 }
 
@@ -210,52 +210,55 @@ static struct attr_grant look_up(struct kcache *k, fs_ino ino, bool first)
 {
     struct volume_attr a = {.ino = ino};
     fake.one_ref = first;
-    struct attr_grant grant = attr_cache_grant_lookup(k, FS_ROOT, 1, &a);
+    struct attr_grant grant = attr_cache_grant_lookup(k, &a);
     attr_cache_sent(k, &grant);
     return grant;
 }
 
-TEST(attributes_get_a_timeout_from_the_first_lookup_until_they_change)
+TEST(a_new_inode_gets_timeouts_from_the_first_getattr_until_it_changes)
 {
     struct kcache *k = fake_begin();
     fake.valid.attr.mode = S_IFDIR;
-    assert_true(look_up(k, FILE_1, true).timeout_ns > 0);
+    look_up(k, FILE_1, true);
+    assert_true(look(k, FILE_1) > 0);
     assert_true(look_up(k, FILE_1, false).timeout_ns > 0);
     fake_publish(CHANGE_INODE, FILE_1);
     assert_int_equal(fake.notified, 1);
-    assert_true(look_up(k, FILE_1, false).timeout_ns == 0);
+    assert_true(look(k, FILE_1) == 0);
     fake_end(k);
 }
 
-TEST(the_first_lookup_in_a_sticky_directory_gets_no_timeout)
+TEST(a_recall_does_not_wait_for_an_inode_that_the_kernel_is_creating)
 {
     struct kcache *k = fake_begin();
-    fake.valid.attr.mode = S_IFDIR | S_ISVTX;
     assert_true(look_up(k, FILE_1, true).timeout_ns == 0);
+    assert_true(look_up(k, FILE_1, false).timeout_ns == 0);
+    fake.unknown = UINT_MAX;
+    fake_recall(KEY(key_inode(FILE_1)));
+    assert_int_equal(fake.slept_ns, 0);
+    assert_true(look(k, FILE_1) == 0);
     fake_end(k);
 }
 
-TEST(a_name_waits_for_three_replies_even_if_the_first_had_a_timeout)
+TEST(a_recall_does_not_wait_for_an_inode_that_the_kernel_has_forgotten)
+{
+    struct kcache *k = fake_begin();
+    cache_in_kernel(k, FILE_1);
+    fake.unknown = UINT_MAX;
+    fake.forgotten = true;
+    fake_recall(KEY(key_inode(FILE_1)));
+    assert_int_equal(fake.slept_ns, 0);
+    fake_end(k);
+}
+
+TEST(a_name_waits_for_three_replies_even_after_an_early_timeout)
 {
     struct kcache *k = fake_begin();
     for (unsigned i = 0; i < 3; i++) {
         assert_int_equal(look_up(k, FILE_1, i == 0).settled, i == 2);
+        assert_true(look(k, FILE_1) > 0);
         fake.now_ns += 2 * KERNEL_DELAY_NS;
     }
-    fake_end(k);
-}
-
-TEST(a_recall_waits_only_for_the_first_lookup_that_a_thread_may_still_be_applying)
-{
-    struct kcache *k = fake_begin();
-    fake.runnable_until_ns = fake.now_ns + 5 * MS;
-    look_up(k, FILE_1, true);
-    look_up(k, FILE_2, true);
-    fake_recall(KEY(key_inode(FILE_1)));
-    assert_int_equal(fake.slept_ns, 0);
-    fake_recall(KEY(key_inode(FILE_2)));
-    assert_int_equal(fake.slept_ns, 5 * MS);
-    assert_int_equal(fake.notified, 2);
     fake_end(k);
 }
 
@@ -265,55 +268,31 @@ TEST(a_fast_walk_does_not_evict_the_entry_of_a_file_with_pages)
     struct bucket *b = bucket_lock(k, FILE_1);
     entry_get(b, FILE_1, false)->pages.known = true;
     bucket_unlock(b);
-    for (unsigned i = 0; i < 2 * BUCKETS * BUCKET_ENTRIES; i++)
+    for (unsigned i = 0; i < 2 * BUCKETS * BUCKET_ENTRIES; i++) {
         look_up(k, ino_make(5, 2, i), true);
+        look(k, ino_make(5, 2, i));
+    }
     assert_non_null(entry_find(bucket_lock(k, FILE_1), FILE_1));
     bucket_unlock(b);
     fake_end(k);
 }
 
-TEST(a_recall_does_not_wait_for_a_busy_thread_that_has_opened_the_file)
-{
-    struct kcache *k = fake_begin();
-    struct page_handle file = {0};
-    fake.runnable_until_ns = UINT64_MAX;
-    look_up(k, FILE_1, true);
-    page_cache_open(k, FILE_1, true, &file);
-    fake_recall(KEY(key_inode(FILE_1)));
-    assert_int_equal(fake.slept_ns, 0);
-    assert_int_equal(fake.notified, 1);
-    page_cache_close(&file);
-    fake_end(k);
-}
-
-TEST(a_first_lookup_that_is_applied_late_is_still_invalidated)
+TEST(an_early_timeout_that_is_applied_late_is_still_invalidated)
 {
     struct kcache *k = fake_begin();
     look_up(k, FILE_1, true);
-    fake.now_ns += 2 * KERNEL_DELAY_NS;
-    fake.unknown = 3;
+    const uint64_t timeout_ns = look(k, FILE_1);
+    fake.now_ns += 4 * KERNEL_DELAY_NS + timeout_ns;
     fake_recall(KEY(key_inode(FILE_1)));
     assert_int_equal(fake.notified, 1);
     fake_end(k);
 }
 
-TEST(a_first_lookup_that_is_never_applied_delays_a_recall_by_less_than_a_lease)
-{
-    struct kcache *k = fake_begin();
-    look_up(k, FILE_1, true);
-    fake.unknown = UINT_MAX;
-    fake_recall(KEY(key_inode(FILE_1)));
-    assert_true(fake.slept_ns < LEASE);
-    fake_end(k);
-}
-
-T_MAIN(T(a_recall_does_not_wait_for_a_busy_thread_that_has_opened_the_file),
-       T(a_first_lookup_that_is_applied_late_is_still_invalidated),
-       T(a_first_lookup_that_is_never_applied_delays_a_recall_by_less_than_a_lease),
-       T(attributes_get_a_timeout_from_the_first_lookup_until_they_change),
-       T(the_first_lookup_in_a_sticky_directory_gets_no_timeout),
-       T(a_name_waits_for_three_replies_even_if_the_first_had_a_timeout),
-       T(a_recall_waits_only_for_the_first_lookup_that_a_thread_may_still_be_applying),
+T_MAIN(T(a_new_inode_gets_timeouts_from_the_first_getattr_until_it_changes),
+       T(a_recall_does_not_wait_for_an_inode_that_the_kernel_is_creating),
+       T(a_recall_does_not_wait_for_an_inode_that_the_kernel_has_forgotten),
+       T(a_name_waits_for_three_replies_even_after_an_early_timeout),
+       T(an_early_timeout_that_is_applied_late_is_still_invalidated),
        T(a_fast_walk_does_not_evict_the_entry_of_a_file_with_pages),
        T(lookups_alone_earn_no_timeout),
        T(attributes_get_a_timeout_once_they_were_repeated_twice_since_the_last_change),

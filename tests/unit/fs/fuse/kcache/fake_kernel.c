@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/fs/fuse/kcache/fake_kernel.h"
-#include "fs/fuse/base/caller.h"
 
 #include <unistd.h>
 #include "fs/cache/cache.h"
@@ -44,9 +43,4 @@ void write_elsewhere(struct pair *w, fs_ino ino, const char *contents)
     put(f, contents, 0);
     T_OK(volume_flush(f));
     volume_file_close(f);
-}
-
-bool caller_is_runnable(pid_t pid UNUSED)
-{
-    return false;
 }

@@ -5,7 +5,6 @@
 #include <time.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "fs/fuse/base/caller.h"
 
 struct fake fake;
 const struct promise fake_group = {.gid = 2, .term = 7};
@@ -88,11 +87,6 @@ bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_d
     return true;
 }
 
-bool caller_is_runnable(pid_t pid UNUSED)
-{
-    return fake.now_ns < fake.runnable_until_ns;
-}
-
 /* --- the volume ------------------------------------------------------------------------------- */
 
 bool volume_get_valid_attr(struct volume *v UNUSED, fs_ino ino, struct valid_attr *ret)
@@ -105,6 +99,11 @@ bool volume_get_valid_attr(struct volume *v UNUSED, fs_ino ino, struct valid_att
     if (then)
         then();
     return ret->until_ns > 0;
+}
+
+bool volume_is_referenced(struct volume *v UNUSED, fs_ino ino UNUSED)
+{
+    return !fake.forgotten;
 }
 
 bool volume_has_one_ref(struct volume *v UNUSED, fs_ino ino UNUSED)

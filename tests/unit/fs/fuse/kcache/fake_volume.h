@@ -24,8 +24,7 @@ extern struct fake {
     unsigned notified; /* successfully */
     void (*on_notify)(void);
 
-    bool one_ref;               /* of every inode */
-    uint64_t runnable_until_ns; /* every caller */
+    bool one_ref, forgotten; /* of every inode */
 
     bool grants_block_leases;
     uint64_t blocks_version; /* a block lease is valid while this stays the same */
