@@ -15,11 +15,20 @@
 #define SLACK_BYTES MIB(64) /* a group is preferred while its excess is less */
 #define SPACE_MIN   GIB(1)  /* with less left on a disk, that slack would cost much of it */
 #define DRAWS_MAX   (8 * GROUPS_MAX)
+/* The first blocks of a file go where its inode is, however loaded that group is by then. */
+#define UNFILLED_MAX (SLACK_BYTES / FS_INODE_STRIPE)
 
 void affinity_note_write(struct volume *v, unsigned shard, uint64_t bytes)
 {
     v->core->groups[client_group(v->client, (uint16_t)shard)].excess += bytes;
     v->core->written_bytes += bytes;
+}
+
+void affinity_note_fill(struct volume *v)
+{
+    unsigned n = v->core->unfilled;
+    while (n > 0 && !atomic_compare_exchange_weak(&v->core->unfilled, &n, n - 1))
+        ;
 }
 
 /* 0 while some shards are not located, or the few known ones would get everything. The client counts those as
@@ -65,8 +74,10 @@ static bool prefers_group_of(struct volume *v, unsigned shard)
 unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed)
 {
     const unsigned home = ino_shard(dir);
-    if (shards_are_together(v, hashed, home) || !prefers_group_of(v, home))
+    if (shards_are_together(v, hashed, home) || v->core->unfilled >= UNFILLED_MAX ||
+        !prefers_group_of(v, home))
         return hashed;
+    v->core->unfilled++;
     struct rng rng;
     rng_seed(&rng, seed);
     for (unsigned i = 0; i < DRAWS_MAX; i++) {
@@ -77,7 +88,7 @@ unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t 
     return hashed;
 }
 
-static bool begins_at_home(struct volume *v, struct content c)
+bool affinity_is_home(struct volume *v, struct content c)
 {
     return shards_are_together(v, schema_block_shard(c, BLOCKS_WITH_INODE, v->shards),
                                ino_shard(c.id));
@@ -87,15 +98,14 @@ static bool begins_at_home(struct volume *v, struct content c)
 uint64_t affinity_place(struct volume *v, fs_ino content_id)
 {
     struct content c = content_default(content_id);
-    if (client_level(v->client) < LEVEL_6 || begins_at_home(v, c) ||
-        !prefers_group_of(v, ino_shard(content_id)))
+    if (client_level(v->client) < LEVEL_6 || !prefers_group_of(v, ino_shard(content_id)))
         return 0;
     struct rng rng;
     rng_seed(&rng, content_id);
     for (unsigned i = 0; i < DRAWS_MAX; i++) {
-        c.place = rng_next(&rng);
-        if (begins_at_home(v, c))
+        if (affinity_is_home(v, c))
             return c.place;
+        c.place = rng_next(&rng);
     }
     return 0;
 }

@@ -2,8 +2,8 @@
 /*
  * Clones: extends a file by a range of another one, whose blocks the two then share.
  *
- * KV_CLONE works within one shard, so the target needs the source's place. A content id never changes
- * its place. So for an empty target the blocks are cloned into a *holder*, an inode without a name, and
+ * KV_CLONE works within one shard, so the target needs the source's place. Few files can change
+ * their place. So for an empty target the blocks are cloned into a *holder*, an inode without a name, and
  * the last transaction exchanges the contents of the two. Until then the target is untouched, and after
  * a crash the holder is reclaimed like any unlinked file.
  *

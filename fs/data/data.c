@@ -205,6 +205,8 @@ bool data_put_extent(struct volume *v, struct txn *t, struct content c, const st
 {
     struct key key = schema_block_key(c, e->off / FS_BLOCK, v->shards);
     affinity_note_write(v, schema_block_shard(c, e->off / FS_BLOCK, v->shards), e->len);
+    if (e->off == 0)
+        affinity_note_fill(v);
     if (e->len < FS_BLOCK) {
         txn_write(t, key_view(&key), e->off % FS_BLOCK, bytes_of(e->data, e->len));
         return true;

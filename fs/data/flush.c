@@ -29,6 +29,32 @@ uint64_t hi_step(uint64_t end)
     return end <= FS_INODE_STRIPE ? end : (end + FS_STRIPE - 1) / FS_STRIPE * FS_STRIPE;
 }
 
+/* Whether the file has never reached beyond the blocks beside its inode: after its first change it has only grown.
+ * Whichever of its states a mount knows, that mount compares the data version before it uses the place. */
+static bool place_is_unused(const struct inode *n)
+{
+    return !n->content_id && MAX(n->size, n->hi) <= FS_INODE_STRIPE &&
+           n->data_version <= inode_appends(n) + 1;
+}
+
+/* For a flush that completes the file n. The choice is made as late as possible, when most is known about the load of
+ * the groups: in the flush that ends place_is_unused. Its first transaction stores the choice. */
+static void choose_place(struct volume *v, struct inode *n, const struct buffer *b)
+{
+    if (!n->place && place_is_unused(n) &&
+        (buffer_end(b) > FS_INODE_STRIPE || buffer_at(b, 0)->off < n->size))
+        n->place = affinity_place(v, n->ino);
+}
+
+/* True: there was a choice to store, so t must compare the data version. */
+static bool txn_store_place(struct txn *t, const struct inode *n)
+{
+    const bool chosen = n->place && place_is_unused(n);
+    if (chosen)
+        txn_set64(t, KEY(key_inode(n->ino)), INODE_PLACE, n->place);
+    return chosen;
+}
+
 int raise_hi(struct vnode *vn, struct inode *n, uint64_t end)
 {
     if (end <= n->hi)
@@ -36,6 +62,7 @@ int raise_hi(struct vnode *vn, struct inode *n, uint64_t end)
     struct txn t CLEANUP(txn_finish) = {0};
     uint64_t hi = hi_step(end);
     txn_same_data(&t, n);
+    (void)txn_store_place(&t, n);
     txn_max64(&t, KEY(key_inode(n->ino)), INODE_HI, hi);
     txn_add64(&t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
     uint64_t appends = txn_only_appends(vn->v, &t, n);
@@ -76,9 +103,8 @@ static bool is_small(const struct buffer *b)
 /* Whether one transaction flushes b. The answer may change from one call to the next. */
 static bool fits_one(struct volume *v, const struct inode *n, const struct buffer *b)
 {
-    unsigned shard = schema_block_shard(inode_content(n), BLOCKS_WITH_INODE, v->shards);
     return is_small(b) || (buffer_end(b) <= HEAD_BYTES && buffer_count(b) <= HEAD_EXTENTS &&
-                           shards_are_together(v, shard, ino_shard(n->ino)));
+                           affinity_is_home(v, inode_content(n)));
 }
 
 /* How far `hi` is to reach after b. A long file that grows by full buffers gets it for the next one,
@@ -116,7 +142,8 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
     struct bytes key = KEY(key_inode(n->ino));
     uint64_t end = buffer_end(b), reach = reach_after(vn, n, &vn->flushing);
     bool raise = end > n->size;
-    if (raise)
+    const uint64_t new_place = txn_store_place(&t, n) ? n->place : 0;
+    if (raise || new_place)
         txn_same_data(&t, n);
     else
         compare_size(&t, n);
@@ -139,6 +166,8 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
         rc = state_after(&t, end, reach, n);
     if (rc)
         return rc;
+    if (new_place)
+        n->place = new_place;
     if (appended)
         n->entries = appends;
     if (vn->along) {
@@ -265,14 +294,16 @@ static int look_again(struct vnode *vn, const struct buffer *b, unsigned tries, 
     return rc;
 }
 
-static int flush_buffer(struct vnode *vn, const struct buffer *b)
+static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
 {
     struct inode n;
     bool one;
     int rc = first_state(vn, b, &n, &one);
     uint64_t version_before = rc ? 0 : n.data_version, began_ns = clock_mono_ns();
     for (unsigned tries = 0; rc == 0; tries++) {
-        rc = flush_once(vn, &n, b, tries == 0 ? one : fits_one(vn->v, &n, b));
+        if (complete)
+            choose_place(vn->v, &n, b);
+        rc = flush_once(vn, &n, b, (tries == 0 && one) || fits_one(vn->v, &n, b));
         if (rc == -ENOSPC && volume_space_expected(vn->v, began_ns))
             rc = 1;
         if (rc <= 0)
@@ -284,6 +315,16 @@ static int flush_buffer(struct vnode *vn, const struct buffer *b)
     block_recount(vn, &n, version_before);
     vnode_learn(vn, &n);
     return 0;
+}
+
+static int flush_buffer(struct vnode *vn, const struct buffer *b)
+{
+    return store_buffer(vn, b, false);
+}
+
+static int flush_last_buffer(struct vnode *vn, const struct buffer *b)
+{
+    return store_buffer(vn, b, true);
 }
 
 /* After b was flushed: another mount may have given the file privileges meanwhile. But a chmod that
@@ -357,7 +398,8 @@ static int store_taken(struct vnode *vn, bool complete, bool urgent, uint64_t dr
     if (buffer_count(b) && b->tail) {
         rc = append_claimed(vn, b);
     } else if (buffer_count(b)) {
-        rc = rollback_flush(vn, complete, urgent, drops, flush_buffer);
+        rc = rollback_flush(vn, complete, urgent, drops,
+                            complete ? flush_last_buffer : flush_buffer);
         if (rc == 0)
             rc = drop_privilege(vn, b);
     } else if (!vn->along) {

@@ -183,7 +183,9 @@ int rollback_prepare(struct vnode *vn, const struct inode *n, struct txn *t,
     txn_put_inode(t, &row);
     txn_renew(t, KEY(key_orphan(row.ino)), BYTES_NONE);
     txn_set64(t, KEY(key_inode(n->ino)), INODE_CONTENT_ID, row.ino);
-    const uint64_t place = affinity_place(v, row.ino); /* the old one stays with the blocks */
+    /* The old place stays with the blocks. The new contents are probably much like the old. */
+    const bool at_home = n->place && affinity_is_home(v, inode_content(n));
+    const uint64_t place = at_home ? affinity_place(v, row.ino) : 0;
     if (place != n->place)
         txn_set64(t, KEY(key_inode(n->ino)), INODE_PLACE, place);
     *ret = (struct saved_contents){.holder = vnode_get(v, row.ino),

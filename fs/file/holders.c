@@ -4,6 +4,7 @@
 #include "fs/file/file.h"
 
 #define PATIENCE_MS 250
+#define SMALL_BYTES MIB(4)
 
 static void add(struct volume_holders *h, uint32_t node, uint64_t bytes)
 {
@@ -18,13 +19,13 @@ static void add(struct volume_holders *h, uint32_t node, uint64_t bytes)
 }
 
 /* Only the inode has the place of the stripes, and a hint will do. A job may have a million small files, so it is not
- * read for the first stripe alone. 0; 1: the place is unknown; or an error. */
+ * read for those. 0; 1: the place is unknown; or an error. */
 static int find_content(struct volume *v, fs_ino ino, uint64_t end, struct content *ret)
 {
     struct inode n;
     int rc = 0;
     if (cache_inode(v->cache, clock_boot_ns(), ino, NULL, &n) == CACHED_NOT) {
-        if (end <= FS_STRIPE)
+        if (end <= SMALL_BYTES)
             return 1;
         struct patience before = patience_begin(PATIENCE_MS);
         rc = inode_get(v, ino, NULL, &n);

@@ -274,8 +274,6 @@ static int make_once(struct volume *v, struct inode *parent, const char *name,
                      const struct volume_caller *who, const struct making *what, struct inode *n)
 {
     inode_plan(parent, who, what, n);
-    if (S_ISREG(n->mode))
-        n->place = affinity_place(v, n->ino);
     struct txn t CLEANUP(txn_finish) = {0};
     txn_head(&t, parent);
     txn_absent(&t, KEY(name_key(v, parent->ino, name)));
@@ -343,7 +341,6 @@ int unnamed_make(struct volume *v, fs_ino dir, const struct volume_caller *who, 
         struct txn t CLEANUP(txn_finish) = {0};
         inode_plan(&parent, who, &what, &n);
         n.nlink = 0;
-        n.place = affinity_place(v, n.ino);
         txn_head(&t, &parent);
         rc = txn_inherit_acl(v, &t, &parent, &n);
         if (rc > 0) {
