@@ -154,6 +154,8 @@ void fetch_round_end(const struct fetch_round *r)
             struct inode_history *h = use_history_find(&r->v->prefetcher->history, q->items[j].ino);
             if (h)
                 h->items[r->kind].in_flight = false;
+            if (h && !q->started)
+                h->items[r->kind].tries = 0;
         }
     }
 }

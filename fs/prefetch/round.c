@@ -128,9 +128,10 @@ static void await_replies(const struct fetch_round *r, bool own_group, uint64_t 
 /* A start blocks while the client connects, so a node that has just died costs that time only once. */
 static void start_others(const struct fetch_round *r, uint64_t session)
 {
-    const uint64_t until_ns = clock_boot_ns() + OWN_GROUP_NS / 2;
+    const uint64_t until_ns = clock_boot_ns() + OTHER_GROUPS_NS;
     for (unsigned i = 1; i < r->n_requests && clock_boot_ns() < until_ns; i++) {
         struct round_request *q = r->requests[i];
+        q->t.start_ms = OTHER_GROUPS_NS / 1000000;
         q->started = volume_start(r->v, build(r, q), session) == 0;
     }
 }
@@ -142,6 +143,7 @@ void fetch_round_run(struct fetch_round *r)
     start_others(r, session);
     const uint64_t until_ns = clock_boot_ns() + OWN_GROUP_NS;
     set_deadline(until_ns);
+    r->requests[0]->started = true;
     take_reply(r, r->requests[0], volume_run(r->v, build(r, r->requests[0])));
     await_replies(r, true, until_ns, session);
     await_replies(r, false, clock_boot_ns() + OTHER_GROUPS_NS, session);

@@ -138,7 +138,20 @@ TEST(a_slow_leader_that_is_replaced_is_left_before_the_long_deadline)
 }
 
 #define S(fn) cmocka_unit_test_teardown(fn, tear_down)
-T_MAIN(S(a_handshake_that_times_out_is_continued_by_the_next_call),
+TEST(a_start_that_gives_up_on_a_silent_node_leaves_the_request_to_the_wait)
+{
+    struct txn t CLEANUP(txn_finish) = {.start_ms = BRIEF_MS};
+    fixture_init(&x, fake_create_tls(1));
+    fake_hang(x.fake, 1, true);
+    txn_get(&t, a_key());
+    T_OK(txn_start(x.client, &t));
+    fake_hang(x.fake, 1, false);
+    T_OK(txn_wait(x.client, &t, 0, NULL));
+    assert_int_equal(fake_count(x.fake, MSG_txn), 1);
+}
+
+T_MAIN(S(a_start_that_gives_up_on_a_silent_node_leaves_the_request_to_the_wait),
+       S(a_handshake_that_times_out_is_continued_by_the_next_call),
        S(a_call_that_times_out_leaves_its_connection_open),
        S(a_silent_connection_gets_one_ping_and_no_more_requests),
        S(a_parked_connection_of_a_restarted_node_is_replaced),
