@@ -70,7 +70,13 @@ raftfs_ctl() { on $client "$build/cluster/ctl/raftfsctl" -c "$data/cluster/admin
 raftfs_servers() { # [MACHINE OF THE THIRD NODE]
     third=${1:-3}
     "$build/cluster/ctl/raftfsctl" init "$data/cluster" \
-        --node "n1=$subnet.1:7000" --node "n2=$subnet.2:7000" --node "n3=$subnet.$third:7000" && raftfs_nodes
+        --node "n1=$subnet.1:7000" --node "n2=$subnet.2:7000" --node "n3=$subnet.$third:7000" || return
+    for n in 1 2 3; do [ -z "${metrics_port:-}" ] || echo "http 127.0.0.1:$metrics_port" >>"$data/cluster/n$n.conf"; done
+    raftfs_nodes
+}
+raftfs_metric() { # NAME; its sum over nodes that were started with $metrics_port
+    for m in 1 2 "$third"; do on "$m" curl -s --noproxy '*' "http://127.0.0.1:$metrics_port/metrics"; done |
+        awk -v name="$1" '$1 == name { sum += $2 } END { print sum + 0 }'
 }
 raftfs_nodes() {
     for n in 1 2 3; do (on $((n == 3 ? third : n)) "$build/raftfsd" -c "$data/cluster/n$n.conf" >"$T/n$n.log" 2>&1 &); done
@@ -186,11 +192,12 @@ system_start() {
 }
 
 mount_has_exited() { [ "$(processes $client)" = "$client_node" ]; }
+mount_peak_kb() { # [AT LEAST]
+    for pid in $(processes $client); do cat "/proc/$pid/status"; done |
+        awk -v peak="${1:-0}" '/^Name/ { name = $2 } /^VmHWM/ && name != "raftfsd" && $2 > peak { peak = $2 } END { print peak }'
+}
 system_unmount() {
-    for pid in $(processes $client); do
-        peak_kb=$(awk -v peak="$peak_kb" '/^Name/ { name = $2 } /^VmHWM/ && name != "raftfsd" && $2 > peak { peak = $2 }
-            END { print peak }' "/proc/$pid/status")
-    done
+    peak_kb=$(mount_peak_kb "$peak_kb")
     umount "$at" && wait_for 60 mount_has_exited
 }
 

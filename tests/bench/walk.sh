@@ -13,7 +13,7 @@
 #   FLAT       5000                  empty files in one directory, for ls_l_flat
 #   RUNS       3                     each on a new cluster; the systems take turns
 #
-# For raftfs it also prints the reads from the cluster and the requests of the kernel.
+# It also prints the mount's peak memory, and for raftfs the reads from the cluster and the requests of the kernel.
 delay=${RTT_US:-1000}
 unset RTT_US # this script makes its own network
 groups=
@@ -85,11 +85,11 @@ prepare() {
 
 counter() { getfattr -n "raftfs.$1" --only-values "$at" 2>/dev/null | grep -o '[0-9]\+' | head -n 1 | grep . || echo 0; }
 
-measure() { # WALK; prints seconds, reads and requests of the kernel
+measure() { # WALK; prints seconds, reads, requests of the kernel and MB
     reads=$(counter requests) asked=$(counter asked) begin=$(now)
     (cd "$work" && walk "$1") >/dev/null || fail "$system: $1"
-    echo "$begin $(now) $(($(counter requests) - reads)) $(($(counter asked) - asked))" |
-        awk '{ printf "%.3f %d %d\n", $2 - $1, $3, $4 }'
+    echo "$begin $(now) $(($(counter requests) - reads)) $(($(counter asked) - asked)) $(mount_peak_kb)" |
+        awk '{ printf "%.3f %d %d %d\n", $2 - $1, $3, $4, $5 / 1024 }'
 }
 
 results() { echo "$T/results/$(echo "$system" | tr / _).$1"; } # WALK
@@ -115,10 +115,10 @@ done
 lan_stop
 
 echo "round trip $delay us, $files files; median of $run"
-row() { printf '%-14s %8s %8s %8s  %s\n' "$@"; }
-row walk seconds reads kernel system
+row() { printf '%-14s %8s %8s %8s %5s  %s\n' "$@"; }
+row walk seconds reads kernel MB system
 for each in $walks; do
     for system in $systems; do
-        row "$each" "$(median_of "$each" 1)" "$(median_of "$each" 2)" "$(median_of "$each" 3)" "$system"
+        row "$each" "$(median_of "$each" 1)" "$(median_of "$each" 2)" "$(median_of "$each" 3)" "$(median_of "$each" 4)" "$system"
     done
 done
