@@ -64,7 +64,7 @@ void attr_cache_mkdir(struct kcache *k, const struct volume_attr *dir);
 void attr_cache_publish(struct kcache *k, _Atomic uint64_t *until_ns);
 /* While this is on, no reply gets a timeout. */
 void attr_cache_disable(struct kcache *k, bool on);
-/* Whether the kernel may be using cached attributes of the inode now. */
+/* Whether the kernel may be using cached attributes of the inode now. An early timeout does not count. */
 bool attr_cache_has(struct kcache *k, fs_ino ino);
 
 /* --- dentry_cache.c ----------------------------------------------------------------------------- */
