@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What walks of a cold tree cost, and what they leave alone. */
+#include "cluster/base/clock.h"
 #include "fs/prefetch/prefetch_impl.h"
 #include "fs/snapshot_pool.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
@@ -245,7 +246,7 @@ TEST(a_listing_that_cannot_be_cached_is_not_fetched_at_every_lookup)
 }
 
 /* As when a row is locked or a shard is moving. Each further round could wait for a second. */
-TEST(the_group_of_a_miss_rests_if_any_of_its_requests_is_late)
+TEST(the_group_of_a_miss_rests_briefly_if_any_of_its_requests_is_late)
 {
     struct pair p = large_directory();
     struct cache_name names[LARGE];
@@ -255,13 +256,14 @@ TEST(the_group_of_a_miss_rests_if_any_of_its_requests_is_late)
     fake_mute(p.a.client, key_view(&locked));
     p.a.v->prefetcher->credit[ITEM_INODE] = ROUND_ITEMS;
     prefetch_for_inode(p.a.v, FS_ROOT, names[0].hash, names[0].ino);
-    assert_true(p.a.v->prefetcher->groups[0].silent_until_ns > 0);
+    assert_in_range(p.a.v->prefetcher->groups[0].silent_until_ns, 1,
+                    clock_boot_ns() + REST_NS / 10);
     fake_mute(p.a.client, BYTES_NONE);
     pair_end(&p);
 }
 
 T_MAIN(T(a_listing_that_cannot_be_cached_is_not_fetched_at_every_lookup),
-       T(the_group_of_a_miss_rests_if_any_of_its_requests_is_late),
+       T(the_group_of_a_miss_rests_briefly_if_any_of_its_requests_is_late),
        T(du_rarely_waits_and_fetches_no_contents),
        T(a_backup_rarely_waits_with_or_without_writeback), T(a_backup_of_a_snapshot_rarely_waits),
        T(a_walk_after_an_election_is_prefetched_again),
