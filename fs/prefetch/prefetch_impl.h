@@ -56,7 +56,8 @@ struct prefetcher {
     struct group_rest {
         _Atomic uint64_t silent_until_ns; /* no round asks the group */
         _Atomic uint64_t slow_until_ns;   /* only rounds for its own items do */
-    } groups[GROUPS_MAX + 1];             /* by client_group */
+        _Atomic uint64_t silent_ns; /* the last rest of the first kind; 0 after a good round */
+    } groups[GROUPS_MAX + 1];       /* by client_group */
 };
 
 /* --- items.c: how each kind is read and cached --- */
@@ -108,7 +109,7 @@ struct fetch_round {
     enum item_kind kind;
     uint64_t now_ns;
     unsigned n_items, bytes, n_requests;
-    bool full;
+    bool full, own_group_late;
     struct round_request *requests[ROUND_REQUESTS];
     struct group_set checked, usable;
 };

@@ -10,6 +10,8 @@
  * learns only from a request for that shard alone. */
 #define OWN_GROUP_NS    UINT64_C(1000000000)
 #define OTHER_GROUPS_NS UINT64_C(100000000)
+#define FIRST_REST_NS   UINT64_C(100000000)
+#define REST_GROWTH     4
 
 static bool may_ask(const struct fetch_round *r, unsigned group, uint16_t shard)
 {
@@ -89,11 +91,11 @@ static bool is_for_own_group(const struct fetch_round *r, const struct round_req
     return q->group == r->requests[0]->group;
 }
 
-static void take_reply(const struct fetch_round *r, const struct round_request *q, int rc)
+static void take_reply(struct fetch_round *r, const struct round_request *q, int rc)
 {
     struct group_rest *rest = &r->v->prefetcher->groups[q->group];
     if (rc == -ETIMEDOUT && is_for_own_group(r, q))
-        rest->silent_until_ns = clock_boot_ns() + REST_NS;
+        r->own_group_late = true;
     else if (rc == -ETIMEDOUT)
         rest->slow_until_ns = clock_boot_ns() + REST_NS;
     else if (rc == 0 && q == r->requests[0])
@@ -113,7 +115,7 @@ static void set_deadline(uint64_t until_ns)
     (void)volume_thread_patience((unsigned)(left_ns / 1000000) + 1);
 }
 
-static void await_replies(const struct fetch_round *r, bool own_group, uint64_t until_ns,
+static void await_replies(struct fetch_round *r, bool own_group, uint64_t until_ns,
                           uint64_t session)
 {
     for (unsigned i = 1; i < r->n_requests; i++) {
@@ -136,6 +138,20 @@ static void start_others(const struct fetch_round *r, uint64_t session)
     }
 }
 
+/* Each miss during a rest costs a round trip, so a group that has stalled only once rests briefly. */
+static void update_own_rest(const struct fetch_round *r)
+{
+    struct group_rest *rest = &r->v->prefetcher->groups[r->requests[0]->group];
+    if (!r->own_group_late) {
+        rest->silent_ns = 0;
+    } else if (r->now_ns >=
+               rest->silent_until_ns) { /* else another thread has counted this stall */
+        const uint64_t longer_ns = REST_GROWTH * rest->silent_ns;
+        rest->silent_ns = CLAMP(longer_ns, FIRST_REST_NS, REST_NS);
+        rest->silent_until_ns = clock_boot_ns() + rest->silent_ns;
+    }
+}
+
 void fetch_round_run(struct fetch_round *r)
 {
     const uint64_t session = volume_session(r->v);
@@ -148,6 +164,7 @@ void fetch_round_run(struct fetch_round *r)
     await_replies(r, true, until_ns, session);
     await_replies(r, false, clock_boot_ns() + OTHER_GROUPS_NS, session);
     patience_end(before);
+    update_own_rest(r);
 }
 
 void fetch_round_finish(struct fetch_round *r)
