@@ -1,5 +1,6 @@
 # One static library per folder, in the order of the allowed dependencies.
 subdir('base')
+subdir('activity')
 subdir('raft')
 subdir('store')
 subdir('kv')

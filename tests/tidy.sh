@@ -32,7 +32,7 @@ layer_of() { # FILE: sets $layer to its folder, or to the parent of a folder tha
 allow() { # FOLDER: sets $allowed
     case $1 in
     cluster/base) allowed="cluster/base" ;;
-    cluster/raft | cluster/store | cluster/client) allowed="cluster/base $1" ;;
+    cluster/activity | cluster/raft | cluster/store | cluster/client) allowed="cluster/base $1" ;;
     cluster/backup) allowed="cluster/base cluster/client cluster/backup" ;;
     cluster/kv) allowed="cluster/base cluster/store cluster/kv" ;;
     cluster/survey) allowed="cluster/base cluster/client cluster/survey" ;;
@@ -40,13 +40,13 @@ allow() { # FOLDER: sets $allowed
     cluster/setup | cluster/http) allowed="cluster/base $1" ;;
     cluster/node/callback) allowed="cluster/base cluster/node/callback" ;; # pure
     cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/balance cluster/node/callback cluster/node/scrub cluster/node/snapshot" ;;
-    cluster/raftfsd) allowed="cluster/base cluster/http cluster/survey cluster/web cluster/node cluster/raftfsd" ;;
+    cluster/raftfsd) allowed="cluster/base cluster/activity cluster/http cluster/survey cluster/web cluster/node cluster/raftfsd" ;;
     # raft, store and kv: the files of a stopped node (dump).
-    cluster/ctl) allowed="cluster/base cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
-    fs/guest) allowed="cluster/base cluster/client $fs_layers fs/guest" ;;
-    fs/fuse) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/setup $fs_layers fs/saved fs/fuse fs/fuse/relay fs/fuse/kcache fs/fuse/base fs/guest" ;;
+    cluster/ctl) allowed="cluster/base cluster/activity cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
+    fs/guest) allowed="cluster/base cluster/activity cluster/client $fs_layers fs/guest" ;;
+    fs/fuse) allowed="cluster/base cluster/activity cluster/client cluster/http cluster/survey cluster/setup $fs_layers fs/saved fs/fuse fs/fuse/relay fs/fuse/kcache fs/fuse/base fs/guest" ;;
     fs/fuse/relay) allowed="cluster/base cluster/client fs/acl fs/saved fs/schema fs/guest fs/fuse/relay fs/fuse/kcache fs/fuse/base" ;;
-    fs/fuse/kcache) allowed="cluster/base fs fs/change fs/saved fs/schema fs/fuse/kcache fs/fuse/base" ;;
+    fs/fuse/kcache) allowed="cluster/base cluster/activity fs fs/change fs/saved fs/schema fs/fuse/kcache fs/fuse/base" ;;
     fs/fuse/base) allowed="cluster/base fs/acl fs/saved fs/fuse/base" ;;
     fs/change) allowed="cluster/base fs/change" ;;
     fs/saved) allowed="cluster/base cluster/client fs/saved" ;;
@@ -55,7 +55,7 @@ allow() { # FOLDER: sets $allowed
     mr/spec | mr/table) allowed="cluster/base mr/base $1" ;;
     mr/task) allowed="cluster/base mr/base mr/spec mr/table $1" ;;
     mr | mr/jobs) allowed="cluster/base cluster/client fs fs/acl mr/base mr/spec mr $1" ;;
-    mr/service/*) allowed="cluster/base cluster/client fs fs/acl mr/base mr/spec mr/table mr mr/task mr/service $1" ;;
+    mr/service/*) allowed="cluster/base cluster/activity cluster/client fs fs/acl mr/base mr/spec mr/table mr mr/task mr/service $1" ;;
     mr/service | mr/local) allowed="cluster/base cluster/client fs fs/acl mr/base mr/spec mr/table mr mr/task mr/service mr/service/coord mr/service/worker $1" ;;
     *) allowed= ;;
     esac
@@ -64,9 +64,10 @@ allow() { # FOLDER: sets $allowed
 {
     grep -H '^#include "' $(sources cluster fs mr | grep '\.[ch]$') | tr -d '"' >"$list"
     while IFS=': ' read -r file _ included; do
-        case $file in fs/fuse/server.c | fs/fuse/server_backup.c | fs/fuse/server_volume.c | cluster/raftfsd/main.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c | cluster/raftfsd/start_check.c) continue ;; esac # they wire things together
+        case $file in fs/fuse/server.c | fs/fuse/server_backup.c | fs/fuse/server_volume.c | cluster/raftfsd/main.c | cluster/raftfsd/activity_service.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c | cluster/raftfsd/start_check.c) continue ;; esac # they wire things together
         [ "$file:$included" != cluster/ctl/cmd_restore.c:fs/salvage/salvage.h ] || continue # so does this
         [ "$file:$included" != cluster/ctl/lost_files.c:fs/salvage/damaged_files.h ] || continue
+        [ "$file:$included" != cluster/ctl/cmd_removed.c:fs/salvage/path_inodes.h ] || continue
         [ "$file:$included" != mr/preview.c:mr/task/taskio.h ] || continue # it starts that program
         layer_of "$file" && allow "$layer"
         layer_of "$included"

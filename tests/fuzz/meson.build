@@ -22,6 +22,8 @@ fuzz_targets = {
   'delta': [['no_crc.c'], [store_mem_dep]],
   'backup': [['no_crc.c'], [backup_stream_dep]],
   'load_samples': [['no_crc.c', '../../cluster/web/load_samples.c'], [survey_dep]],
+  'activity': [[], [activity_dep]],
+  'removed': [['no_crc.c'], [activity_dep]],
   'conf': [[], [base_dep]],
   'identity': [[], [base_dep]],
   'guest': [[], [guest_fixture_dep]],
