@@ -5,7 +5,7 @@ saved_lib = static_library('saved', 'saved/losses.c', 'saved/marks.c', 'saved/sa
 fs_lib = static_library('fs',
   'path.c', 'restored.c', 'snapshot_access.c', 'snapshot_catalog.c', 'snapshot_diff.c', 'snapshot_pool.c',
   'session_recovery.c', 'statx.c', 'volume.c',
-  'salvage/damaged_files.c', 'salvage/salvage.c', 'salvage/salvage_rows.c',
+  'salvage/damaged_files.c', 'salvage/path_inodes.c', 'salvage/salvage.c', 'salvage/salvage_rows.c',
   'file/fallocate.c', 'file/file.c', 'file/holders.c', 'file/job_read.c', 'file/seek.c',
   'tree/access.c', 'tree/acl.c', 'tree/attr.c', 'tree/dir.c', 'tree/name.c',
   'tree/remove.c', 'tree/rename.c', 'tree/snapdir.c', 'tree/xattr.c',
@@ -44,7 +44,7 @@ fs_dep = declare_dependency(
 guest_lib = static_library('guest',
   'guest/attr.c', 'guest/binding.c',
   'guest/fence.c', 'guest/file_state.c', 'guest/files.c', 'guest/guest.c', 'guest/handles.c', 'guest/handover.c', 'guest/inodes.c', 'guest/locks.c',
-  'guest/names.c', 'guest/permissions.c', 'guest/privilege.c', 'guest/request.c', 'guest/subtree.c',
+  'guest/names.c', 'guest/observe.c', 'guest/permissions.c', 'guest/privilege.c', 'guest/request.c', 'guest/subtree.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, glib, threads])
-guest_dep = declare_dependency(link_with: guest_lib, dependencies: fs_dep)
+guest_dep = declare_dependency(link_with: guest_lib, dependencies: [activity_dep, fs_dep])

@@ -103,9 +103,9 @@ mr_lib = static_library('mr',
   'service/worker/store_skipped.c', 'service/worker/worker.c',
   include_directories: root,
   implicit_include_directories: false,
-  dependencies: [mr_base_dep, isal, zstd, threads])
+  dependencies: [mr_base_dep, activity_dep, isal, zstd, threads])
 # A program that links it brings the volume and the client: the real ones, or a test's.
 mr_dep = declare_dependency(
   link_with: mr_lib,
   include_directories: root,
-  dependencies: [mr_base_dep, isal, zstd, threads])
+  dependencies: [mr_base_dep, activity_dep, isal, zstd, threads])

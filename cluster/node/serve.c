@@ -133,6 +133,10 @@ static const struct request_kind kinds[] = {
     {MSG_detour_list, ANYONE, false, serve_detour_list},
     {MSG_fetch, ANYONE},
     {MSG_files, MAY(ROLE_GUEST) | MAY(ROLE_NODE)}, /* a node forwards GUEST_SETTLE */
+    {MSG_files_from, MAY(ROLE_GUEST)},
+    {MSG_activity_report, ANYONE},
+    {MSG_activity_top, MAY(ROLE_ADMIN)},
+    {MSG_removed_find, MAY(ROLE_ADMIN)},
 };
 
 /* What this node may be too old for. */

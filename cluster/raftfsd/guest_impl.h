@@ -25,6 +25,7 @@ struct guest_request {
     struct buf *body;
     struct bytes wants;         /* in body: what the guest's kernel asks for */
     struct fuse_in_header head; /* its head; zeros: it has none */
+    struct guest_observer observer;
     unsigned lane;
     bool forwarded; /* by another node */
     bool ends_mount;
@@ -36,6 +37,7 @@ struct guest_service {
     const char *conf_path;
     struct host *host;
     struct node *node;
+    struct collector *collector;
     uint32_t id;
     struct fair_pool *pool;
     GHashTable *held; /* of struct held, by key; the loop's, as the next one */
@@ -47,7 +49,8 @@ struct guest_service {
     int refused;       /* why it is SHUT again; 0: nobody needed it any more */
     bool handing_over; /* the node ends, and its mounts may still take their files along */
     bool stopping, canceled;
-    GPtrArray *mounts; /* guest_mounts.c */
+    bool wants_callers; /* as in guest_watch_out: guests do not learn the feature level */
+    GPtrArray *mounts;  /* guest_mounts.c */
     unsigned inside[FAIR_POOL_LANES];
     pthread_t keeper;
     bool has_keeper;
@@ -79,6 +82,11 @@ NODISCARD int guest_mounts_watch(struct guest_service *s, struct guest_request *
                                  const struct net_peer *from);
 /* Answers the watches that are due; all of them, if the mounts should leave. */
 void guest_mounts_advise(struct guest_service *s);
+/* Passes the activity of each mount to the collector, if that is due. */
+void guest_mounts_report(struct guest_service *s);
+/* Adds to the activity of q's mount. Neither this nor the observer is called with the lock. */
+struct guest_observer guest_mounts_observer(struct guest_request *q, uint32_t pid,
+                                            struct bytes command);
 /* Whether any is left that would follow that advice. */
 bool guest_mounts_may_leave(const struct guest_service *s);
 void guest_mounts_drop(struct guest_service *s, uint64_t key, uint64_t number, const char *why);

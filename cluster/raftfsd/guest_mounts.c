@@ -5,7 +5,10 @@
  * A mount keeps one GUEST_WATCH parked here, which takes no thread. So it hears at once that the node stops, and
  * within a tick that it is drained.
  */
+#include "cluster/activity/activity.h"
+#include "cluster/activity/collector.h"
 #include "cluster/base/clock.h"
+#include "cluster/base/level.h"
 #include "cluster/base/log.h"
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
@@ -20,12 +23,19 @@ struct mount {
     char *text; /* what the log says of it; NULL: it has only asked whether this node works */
     struct guest_request *watch; /* parked; or NULL */
     uint64_t watched_ns;         /* when the last one came; 0: it is of an older release */
+    struct activity *activity;
+    struct collector *collector;
+    char *from;
+    char name[ACTIVITY_NAME_MAX + 1]; /* as it calls itself; "": it has not said */
 };
 
 static void mount_free(gpointer p)
 {
     struct mount *m = p;
     ASSERT(!m->watch);
+    activity_flush(m->activity, m->name);
+    activity_destroy(m->activity);
+    g_free(m->from);
     g_free(m->text);
     g_free(m);
 }
@@ -54,6 +64,12 @@ static char *describe(const struct net_peer *from)
                            r->privileged ? " privileged" : "");
 }
 
+static int collect(void *mount, const struct msg_activity_report *report)
+{
+    const struct mount *m = mount;
+    return collector_add(m->collector, report, m->from, true);
+}
+
 /* A mount that looks for a node asks several whether they work: that is no visit. */
 void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
                        const struct net_peer *from)
@@ -64,6 +80,9 @@ void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
         m = g_new0(struct mount, 1);
         m->key = q->key;
         m->number = q->mount;
+        m->activity = activity_create(collect, m);
+        m->collector = s->collector;
+        m->from = g_strdup(from->text);
         g_ptr_array_add(s->mounts, m);
     }
     if (!m)
@@ -79,6 +98,45 @@ void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
         read_only_mounts_heard(s->node, from, m->number, BYTES_NONE);
 }
 
+/* --- activity ----------------------------------------------------------------------------------- */
+
+static struct activity *activity_of(const struct guest_request *q)
+{
+    const struct mount *m = find_mount(q->s, q->key, q->mount);
+    return m ? m->activity : NULL;
+}
+
+static void count_call(void *request, const struct activity_row *add)
+{
+    const struct guest_request *q = request;
+    pthread_mutex_lock(&q->s->lock);
+    activity_count(activity_of(q), *add);
+    pthread_mutex_unlock(&q->s->lock);
+}
+
+static void record_removal(void *request, const struct removed_name *r)
+{
+    const struct guest_request *q = request;
+    pthread_mutex_lock(&q->s->lock);
+    activity_record(activity_of(q), *r);
+    pthread_mutex_unlock(&q->s->lock);
+}
+
+struct guest_observer guest_mounts_observer(struct guest_request *q, uint32_t pid,
+                                            struct bytes command)
+{
+    return (struct guest_observer){pid, command, count_call, record_removal, q};
+}
+
+void guest_mounts_report(struct guest_service *s)
+{
+    for (guint i = 0; i < s->mounts->len; i++) {
+        const struct mount *m = s->mounts->pdata[i];
+        if (activity_is_due(m->activity))
+            activity_report(m->activity, m->name);
+    }
+}
+
 /* --- watches ------------------------------------------------------------------------------------ */
 
 static enum guest_advice advice_of(const struct guest_service *s)
@@ -88,7 +146,7 @@ static enum guest_advice advice_of(const struct guest_service *s)
 
 static void answer_watch(struct guest_service *s, struct guest_request *q, bool with_evictions)
 {
-    const struct guest_watch_out out = {.advice = advice_of(s)};
+    const struct guest_watch_out out = {.advice = advice_of(s), .wants_callers = s->wants_callers};
     struct enc e CLEANUP(enc_finish) = {0};
     enc_raw(&e, &out, sizeof(out));
     if (with_evictions && s->state == OPEN)
@@ -104,12 +162,16 @@ int guest_mounts_watch(struct guest_service *s, struct guest_request *q,
     if (q->wants.n < fixed)
         return -ERR_INVALID;
     memcpy(&in, q->wants.p + sizeof(q->head), sizeof(in));
+    s->wants_callers = node_level(s->node) >= LEVEL_8;
     /* It does not bring back a mount that has left or was unmounted a moment ago. */
     struct mount *m = in.wait ? find_mount(s, q->key, q->mount) : NULL;
     if (m) {
         guest_mounts_note(s, q, from);
         read_only_mounts_heard(s->node, from, m->number,
                                bytes_of(q->wants.p + fixed, q->wants.n - fixed));
+        const size_t length = MIN(q->wants.n - fixed, ACTIVITY_NAME_MAX);
+        memcpy(m->name, q->wants.p + fixed, length);
+        m->name[length] = '\0';
         m->watched_ns = clock_mono_ns();
         if (m->watch)
             answer_watch(s, TAKE(m->watch), false);

@@ -108,7 +108,8 @@ static void carry_out(struct guest_request *q)
     size_t begin = frame_begin(&q->answer);
     enc_files_reply(&q->answer, &m); /* the answer is last: its length, and no byte of it */
     size_t at = q->answer.n;
-    guests_serve(s->guests, q->key, q->mount, &q->rights, q->wants, &q->answer);
+    guests_serve_observed(s->guests, q->key, q->mount, &q->rights, q->wants, &q->observer,
+                          &q->answer);
     if (q->head.opcode == GUEST_SETTLE && error_of(q, at) == -EREMOTE)
         set_error(q, at, guest_settle_forward(s, q));
     q->ends_mount |= q->head.opcode == GUEST_LEAVE && error_of(q, at) == 0;
@@ -183,17 +184,30 @@ static unsigned lane_of(const struct fuse_in_header *h)
     }
 }
 
-/* False: it does not decode, or a node has sent what only a guest may. */
-static bool read_request(struct guest_request *q, const struct net_peer *from, struct bytes body)
+static int decode(unsigned type, struct bytes body, struct msg_files_from *ret)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct msg_files m;
+    if (type == MSG_files_from)
+        return dec_files_from(body, &a, ret);
+    int r = dec_files(body, &a, &m);
+    if (r == 0)
+        *ret = (struct msg_files_from){.mount = m.mount, .request = m.request};
+    return r;
+}
+
+/* False: it does not decode, or a node has sent what only a guest may. */
+static bool read_request(struct guest_request *q, const struct net_peer *from, unsigned type,
+                         struct bytes body)
+{
+    struct msg_files_from m;
     q->body = buf_copy(body);
-    if (dec_files(buf_bytes(q->body), &a, &m) < 0)
+    if (decode(type, buf_bytes(q->body), &m) < 0)
         return false;
     q->key = from->key;
     q->mount = m.mount;
     q->wants = m.request;
+    q->observer = guest_mounts_observer(q, m.pid, m.command);
     if (m.request.n >= sizeof(q->head))
         memcpy(&q->head, m.request.p, sizeof(q->head));
     q->forwarded = from->role != ROLE_GUEST;
@@ -219,11 +233,11 @@ static int accept_request(struct guest_service *s, struct guest_request *q,
 bool guest_service_serve(struct guest_service *s, struct net_conn *c, const struct net_peer *from,
                          unsigned type, uint64_t id, struct bytes body)
 {
-    if (type != MSG_files)
+    if (type != MSG_files && type != MSG_files_from)
         return false;
     struct guest_request *q = g_new0(struct guest_request, 1);
     *q = (struct guest_request){.s = s, .conn_token = node_conn_token(s->node, c), .id = id};
-    int r = read_request(q, from, body) ? 0 : -ERR_INVALID;
+    int r = read_request(q, from, type, body) ? 0 : -ERR_INVALID;
     if (r == 0 && !hold(s, q->key, (int64_t)body.n))
         r = -ERR_BUSY;
     if (r == 0) {
@@ -242,13 +256,15 @@ bool guest_service_serve(struct guest_service *s, struct net_conn *c, const stru
 /* --- life --------------------------------------------------------------------------------------- */
 
 struct guest_service *guest_service_create(const struct daemon_conf *conf, const char *conf_path,
-                                           struct host *host, struct node *node)
+                                           struct host *host, struct node *node,
+                                           struct collector *collector)
 {
     struct guest_service *s = g_new0(struct guest_service, 1);
     struct fair_pool_options o = pool_options;
     s->conf_path = conf_path;
     s->host = host;
     s->node = node;
+    s->collector = collector;
     s->id = conf->node;
     s->held = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
     s->mounts = guest_mounts_create();

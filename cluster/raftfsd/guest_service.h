@@ -12,11 +12,13 @@
 #include "cluster/raftfsd/daemon_conf.h"
 #include "cluster/raftfsd/host_uv.h"
 
+struct collector;
 struct guest_service;
 
 /* conf_path: absolute; the service is a client with it. The others are borrowed. */
 struct guest_service *guest_service_create(const struct daemon_conf *conf, const char *conf_path,
-                                           struct host *host, struct node *node);
+                                           struct host *host, struct node *node,
+                                           struct collector *collector);
 /* node_env.on_other, on the loop's thread; false: the message is not for this service. */
 bool guest_service_serve(struct guest_service *s, struct net_conn *c, const struct net_peer *from,
                          unsigned type, uint64_t id, struct bytes body);

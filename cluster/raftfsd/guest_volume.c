@@ -100,6 +100,7 @@ static void keep(struct guest_service *s)
         cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + TICK_S * UINT64_C(1000000000));
         guest_mounts_drop_silent(s);
         guest_mounts_advise(s);
+        guest_mounts_report(s);
         end_revoked(s);
         pthread_mutex_unlock(&s->lock);
         guests_tick(s->guests, clock_mono_ns());

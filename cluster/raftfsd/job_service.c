@@ -324,7 +324,8 @@ static int start_threads(struct job_service *s, struct errmsg *msg)
 }
 
 int job_service_start(const struct daemon_conf *conf, const char *conf_path, struct host *host,
-                      struct node *node, struct job_service **ret, struct errmsg *msg)
+                      struct node *node, struct activity *activity, struct job_service **ret,
+                      struct errmsg *msg)
 {
     struct job_service *s = g_new0(struct job_service, 1);
     char *task = find_task();
@@ -332,6 +333,7 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
     struct mr_service_options o = {.conf = conf_path,
                                    .node = conf->node,
                                    .near = local_reader_create(host, node),
+                                   .activity = activity,
                                    .data = data,
                                    .slots = conf->job_slots,
                                    .job_user = conf->job_user,

@@ -11,6 +11,7 @@
 #include "cluster/raftfsd/daemon_conf.h"
 #include "cluster/raftfsd/host_uv.h"
 
+struct activity;
 struct job_service;
 struct exposition;
 
@@ -19,8 +20,8 @@ NODISCARD int job_service_check(const struct daemon_conf *conf, struct errmsg *m
 /* The node must exist, and must not run yet. conf_path must be absolute; the service needs it as a
  * client of the cluster. On failure msg gets one line. */
 NODISCARD int job_service_start(const struct daemon_conf *conf, const char *conf_path,
-                                struct host *host, struct node *node, struct job_service **ret,
-                                struct errmsg *msg);
+                                struct host *host, struct node *node, struct activity *activity,
+                                struct job_service **ret, struct errmsg *msg);
 /* node_env.on_lead */
 void job_service_lead(struct job_service *s, uint32_t gid, bool leading);
 /* node_env.on_other; false: the message is not for this service. */

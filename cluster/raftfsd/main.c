@@ -20,6 +20,7 @@
 #include "cluster/base/version.h"
 #include "cluster/node/member/quarantine.h"
 #include "cluster/node/replica/ballast.h"
+#include "cluster/raftfsd/activity_service.h"
 #include "cluster/raftfsd/guest_service.h"
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
@@ -57,6 +58,7 @@ struct daemon {
     struct job_service *jobs; /* NULL: it has not started, or is being stopped */
     struct job_service *jobs_stopping;
     struct guest_service *guests;
+    struct activity_service *activity;
     struct web_service *pages; /* NULL: none are wanted */
     struct metrics *metrics;
     _Atomic bool jobs_stopped;
@@ -161,6 +163,8 @@ static void on_other(void *ctx, struct net_conn *c, const struct net_peer *from,
                      uint64_t id, struct bytes body)
 {
     struct daemon *d = ctx;
+    if (activity_service_serve(d->activity, c, from, type, id, body))
+        return;
     if (guest_service_serve(d->guests, c, from, type, id, body))
         return;
     if (d->jobs && job_service_serve(d->jobs, c, type, id, body))
@@ -310,9 +314,13 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
     if (err == 0)
         err = start_node(d, msg);
     if (err == 0)
-        d->guests = guest_service_create(&d->conf, d->conf_path, d->host, d->node);
+        err = activity_service_create(&d->conf, d->host, d->node, &d->activity, msg);
     if (err == 0)
-        err = job_service_start(&d->conf, d->conf_path, d->host, d->node, &d->jobs, msg);
+        d->guests = guest_service_create(&d->conf, d->conf_path, d->host, d->node,
+                                         activity_service_collector(d->activity));
+    if (err == 0)
+        err = job_service_start(&d->conf, d->conf_path, d->host, d->node,
+                                activity_service_jobs(d->activity), &d->jobs, msg);
     if (err == 0 && d->conf.http) {
         d->metrics = metrics_create(d->host, d->node);
         err =
@@ -378,6 +386,7 @@ static void daemon_finish(struct daemon *d)
     }
     metrics_destroy(d->metrics);
     guest_service_destroy(d->guests);
+    activity_service_destroy(d->activity);
     node_destroy(d->node);
     store_maker_destroy(d->stores);
     disk_posix_destroy(d->disk);

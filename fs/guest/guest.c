@@ -222,8 +222,15 @@ static void finish_answer(struct op *r, size_t begin, int rc)
 void guests_serve(struct guests *all, uint64_t key, uint64_t mount,
                   const struct guest_rights *rights, struct bytes request, struct enc *answer)
 {
+    guests_serve_observed(all, key, mount, rights, request, NULL, answer);
+}
+
+void guests_serve_observed(struct guests *all, uint64_t key, uint64_t mount,
+                           const struct guest_rights *rights, struct bytes request,
+                           const struct guest_observer *observer, struct enc *answer)
+{
     const size_t begin = answer->n;
-    struct op r = {.rights = rights, .answer = answer};
+    struct op r = {.rights = rights, .observer = observer, .answer = answer};
     struct guest *g;
 
     if (request.n == 0) {
@@ -245,6 +252,7 @@ void guests_serve(struct guests *all, uint64_t key, uint64_t mount,
     }
     finish_answer(&r, begin, rc);
     if (r.guest) {
+        observe_call(&r, rc, answer->n - begin - sizeof(struct fuse_out_header));
         file_state_append(&r, begin);
         guest_unref(r.guest);
     }

@@ -16,6 +16,7 @@
  */
 #pragma once
 
+#include "cluster/activity/report.h"
 #include "cluster/base/codec.h"
 #include "cluster/base/net.h"
 #include "fs/guest/protocol.h"
@@ -44,6 +45,20 @@ void guests_destroy(struct guests *g);
  * the caller to forward to the node that it names. */
 void guests_serve(struct guests *g, uint64_t key, uint64_t mount, const struct guest_rights *rights,
                   struct bytes request, struct enc *answer);
+
+/* Hears what one request has done, on that request's thread. */
+struct guest_observer {
+    uint32_t pid; /* the calling process, as the mount names it; 0: it does not */
+    struct bytes command;
+    void (*count)(void *ctx, const struct activity_row *add);
+    void (*record)(void *ctx, const struct removed_name *r);
+    void *ctx;
+};
+/* guests_serve with an observer, which may be NULL. */
+void guests_serve_observed(struct guests *g, uint64_t key, uint64_t mount,
+                           const struct guest_rights *rights, struct bytes request,
+                           const struct guest_observer *observer, struct enc *answer);
+
 /* For the reply to GUEST_WATCH: appends the unlinked files that this mount's kernel should forget.
  * Never blocks. */
 void guests_take_evictions(struct guests *g, uint64_t key, uint64_t mount, struct enc *ret);

@@ -97,6 +97,7 @@ struct op {
     struct guest *guest;
     struct volume *volume;
     const struct guest_rights *rights;
+    const struct guest_observer *observer; /* or NULL */
     struct fuse_in_header head;
     union op_args in;
     const char *name, *other;   /* its strings, in order */
@@ -165,6 +166,12 @@ struct guest_file_state file_state_of(const struct op *r, fs_ino ino);
 /* After the reply, which starts at `begin` in r->answer, is complete. */
 void file_state_append(struct op *r, size_t begin);
 
+/* --- observe.c --- */
+
+void observe_call(const struct op *r, int rc, size_t answer_bytes);
+/* r->name is gone from r->ino. to_dir: the directory of r->other after a rename, else 0. */
+void observe_removal(const struct op *r, enum removed_kind kind, fs_ino to_dir);
+
 /* --- inodes.c --- */
 
 /* A name of a file. dir 0: none is known. */
@@ -184,6 +191,8 @@ NODISCARD int inode_adopt(struct op *r, fs_ino ino, const struct location *at);
 void inode_found(struct op *r, const struct volume_attr *a);
 void inode_moved(struct guest *g, fs_ino ino, const struct location *to);
 struct location inode_location(struct guest *g, fs_ino ino);
+/* Prepends the names by which the mount came from `top` to `dir`. False: not all are known, or fit. */
+bool inode_prepend_path(struct guest *g, fs_ino top, fs_ino dir, struct path_builder *b);
 bool inode_is_open(struct guest *g, fs_ino ino);
 uint64_t inode_opening(struct guest *g, fs_ino ino); /* as in guest_file_state */
 void inode_forget(struct guest *g, uint64_t nodeid, uint64_t lookups);

@@ -25,7 +25,7 @@ struct guest_inode {
     bool outside; /* a file that left the subtree: not searched again before a lookup */
     bool removed; /* it lost its last name inside */
     bool evict;   /* the kernel is to be asked to forget it */
-    fs_ino dir;   /* with `name`: a file's last known location */
+    fs_ino dir;   /* with `name`: its last known location */
     char *name;
 };
 
@@ -83,11 +83,17 @@ static struct guest_inode *find(struct guest *g, fs_ino ino)
     return k;
 }
 
+/* A directory's name serves only for paths: subtree.c finds it by its parent. k may be NULL. */
+static struct location file_location(const struct guest_inode *k)
+{
+    return k && !k->is_directory ? location_of(k->dir, k->name) : location_of(0, NULL);
+}
+
 static void set_location(struct guest_inode *k, const struct location *at)
 {
     k->outside = false;
     k->checked_ns = clock_mono_ns();
-    if (k->is_directory || !at->dir)
+    if (!at->dir)
         return;
     k->dir = at->dir;
     if (g_strcmp0(k->name, at->name) != 0) {
@@ -139,9 +145,23 @@ struct location inode_location(struct guest *g, fs_ino ino)
 {
     pthread_mutex_lock(&g->all->lock);
     const struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
-    const struct location at = location_of(k ? k->dir : 0, k ? k->name : NULL);
+    const struct location at = file_location(k);
     pthread_mutex_unlock(&g->all->lock);
     return at;
+}
+
+bool inode_prepend_path(struct guest *g, fs_ino top, fs_ino dir, struct path_builder *b)
+{
+    pthread_mutex_lock(&g->all->lock);
+    while (dir != top) {
+        struct guest_inode *k = g_hash_table_lookup(g->inodes, &dir);
+        if (!k || !k->name || !path_builder_prepend(b, k->name))
+            break;
+        k->used = g->lru_clock; /* A long `rm -r` does not look the parents up again. */
+        dir = k->dir;
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    return dir == top;
 }
 
 uint64_t inode_opening(struct guest *g, fs_ino ino)
@@ -228,7 +248,8 @@ static bool record(struct guest *g, fs_ino ino, const struct location *was,
     struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
     bool inside = a && (a->nlink > 0 || (k && was_removed_inside(k, a)));
     /* Unless a lookup or a rename has updated the location meanwhile. */
-    if (k && k->dir == was->dir && strcmp(k->name ? k->name : "", was->name) == 0) {
+    const struct location now = file_location(k);
+    if (k && now.dir == was->dir && strcmp(now.name, was->name) == 0) {
         set_location(k, is);
         k->outside = !inside && !k->is_directory;
         k->removed = inside && a->nlink == 0;
@@ -246,7 +267,7 @@ static int check(struct op *r, fs_ino ino)
     pthread_mutex_lock(&g->all->lock);
     const struct guest_inode *k = find(g, ino);
     const bool seen = k != NULL, outside = k && k->outside;
-    const struct location was = location_of(k ? k->dir : 0, k ? k->name : NULL);
+    const struct location was = file_location(k);
     pthread_mutex_unlock(&g->all->lock);
     if (!seen)
         return inode_adopt(r, ino, &was);

@@ -127,7 +127,11 @@ static int remove_name(struct op *r, int (*remove)(struct volume *v, fs_ino dir,
     if (rc == 0 && name_hidden(r->ino, r->name))
         rc = -ENOENT;
     op_take_verdict(r, CAP_FOWNER, true); /* for the sticky bit */
-    return rc ? rc : remove(r->volume, r->ino, r->name, &r->who);
+    if (rc == 0)
+        rc = remove(r->volume, r->ino, r->name, &r->who);
+    if (rc == 0)
+        observe_removal(r, r->head.opcode == FUSE_RMDIR ? REMOVED_DIRECTORY : REMOVED_FILE, 0);
+    return rc;
 }
 
 int op_unlink(struct op *r)
@@ -254,6 +258,7 @@ static int move(struct op *r, uint64_t new_dir, unsigned flags)
         rc = volume_rename(r->volume, r->ino, r->name, to, r->other, flags, &r->who);
     if (rc)
         return rc;
+    observe_removal(r, exchanged ? REMOVED_EXCHANGED : REMOVED_RENAMED, to);
     const struct location source = location_of(r->ino, r->name), target = location_of(to, r->other);
     inode_moved(r->guest, moved, &target);
     if (exchanged)

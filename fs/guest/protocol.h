@@ -187,7 +187,8 @@ struct guest_watch_in {
 };
 enum guest_advice { GUEST_STAY, GUEST_DRAINED, GUEST_STOPPING };
 struct guest_watch_out {
-    uint32_t advice, padding;
+    uint32_t advice;
+    uint32_t wants_callers; /* from now on all nodes take FILES_FROM; an older node sends 0 */
 };
 
 struct guest_leave_in {
@@ -226,6 +227,21 @@ static inline uint64_t guest_file_of(const struct fuse_in_header *h, struct byte
                             h->opcode == FUSE_GETATTR || h->opcode == STATX_OPCODE ||
                             h->opcode == FUSE_SETATTR;
     return names_file && h->nodeid != FUSE_ROOT_ID ? h->nodeid : 0;
+}
+
+/* Whether a program has made the request, and not the kernel or a guest's mount by itself. */
+static inline bool opcode_is_call(uint32_t opcode)
+{
+    return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET && opcode != FUSE_INTERRUPT &&
+           opcode != FUSE_RELEASE && opcode != FUSE_RELEASEDIR && opcode != FUSE_DESTROY &&
+           (opcode < GUEST_WATCH || opcode == GUEST_RELINK);
+}
+
+/* Such a request names root, whoever has changed the pages. in: its fixed part. */
+static inline bool writes_cached_pages(uint32_t opcode, const void *in)
+{
+    return opcode == FUSE_WRITE &&
+           (((const struct fuse_write_in *)in)->write_flags & FUSE_WRITE_CACHE);
 }
 
 /* Whether a request may change files or locks, or close a file. in: its fixed part, at any alignment. */

@@ -15,6 +15,7 @@
  * Links share their group, mode, ACL and quota with the files in `out`. A destination that gives its files
  * other ones gets a copy of the staged directory instead (publish_copy.h).
  */
+#include "cluster/activity/activity.h"
 #include "mr/work_dir.h"
 #include "mr/destination.h"
 #include "mr/service/coord/incremental.h"
@@ -259,6 +260,23 @@ static int find_destination(struct delivery *d, struct destination *ret, struct 
     return no < 0 && no != -ENOENT ? fail(d, no, msg) : 0;
 }
 
+/* For `raftfsctl removed`. Outside /jobs, a job removes nothing but an earlier result. */
+static void record_replaced(const struct delivery *d, const struct destination *p)
+{
+    g_autofree char *path = g_canonicalize_filename(d->path + strspn(d->path, "/"), "/");
+    struct path_builder b;
+    path_builder_init(&b);
+    const bool whole = path_builder_prepend(&b, path + 1);
+    if (!whole)
+        (void)path_builder_prepend(&b, p->name);
+    const struct removed_name what = {.kind = REMOVED_DIRECTORY,
+                                      .uid = d->who.uid,
+                                      .command = d->j->name,
+                                      .dir = p->dir,
+                                      .path = path_builder_end(&b, whole)};
+    activity_record(d->c->s->o.activity, what);
+}
+
 /* 0: published. 1: try again. */
 static int deliver_once(struct delivery *d, struct errmsg *msg)
 {
@@ -282,7 +300,12 @@ static int deliver_once(struct delivery *d, struct errmsg *msg)
     if (no < 0)
         return fail(d, no, msg);
     rc = d->own ? 0 : destination_check(d->v, &d->who, &p, may_replace(d), msg);
-    return rc < 0 ? rc : exchange(d, &p, msg);
+    if (rc < 0)
+        return rc;
+    rc = exchange(d, &p, msg);
+    if (rc == 0 && !d->own && p.existing.ino)
+        record_replaced(d, &p);
+    return rc;
 }
 
 /* The staged directory is removed with the run's other hidden directories (mr/work_dir.h). */

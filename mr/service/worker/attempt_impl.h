@@ -82,6 +82,8 @@ NODISCARD int attempt_headings(struct attempt *a);
 
 /* attempt_status.c */
 void attempt_touch(struct attempt *a); /* progress was made */
+/* Counts one read or write of the filesystem for `raftfsctl top`. Any thread. */
+void attempt_count_io(const struct attempt *a, uint64_t read, uint64_t written);
 /* True if the disk has space for so many more bytes. Map output stays on the node's disk until
  * the job has ended, but the job cannot end once the disk is so full that raftfsd refuses writes
  * (below 144 MiB, cluster/node/replica/space.h). */

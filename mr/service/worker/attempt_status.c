@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 #include <sys/statvfs.h>
+#include "cluster/activity/activity.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 
@@ -75,4 +76,13 @@ int attempt_failed(struct attempt *a, int rc, const char *fmt, ...)
     a->msg = why;
     a->end.state = ATTEMPT_FAILED;
     return rc;
+}
+
+void attempt_count_io(const struct attempt *a, uint64_t read, uint64_t written)
+{
+    if (!a->s) /* raftfs-run has no service. */
+        return;
+    const struct activity_row add = {
+        .uid = a->rec.uid, .command = attempt_job(a), .calls = 1, .read = read, .written = written};
+    activity_count(a->s->o.activity, add);
 }

@@ -78,6 +78,7 @@ static int copy(struct extra *x, int from, struct volume_file *to, uint64_t *ret
                 return k < 0 ? (int)k : -EIO;
             done += (ssize_t)k;
             at += (uint64_t)k;
+            attempt_count_io(x->a, 0, (uint64_t)k);
         }
         attempt_touch(x->a);
         if (attempt_stopped(x->a))

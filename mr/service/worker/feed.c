@@ -97,6 +97,7 @@ int feed_read(struct feeder *f, struct volume_file *file, const struct split_rec
         return feed_input_error(f, s, (int)-k);
     *ret_n = (size_t)k;
     f->read += (uint64_t)k;
+    attempt_count_io(f->a, (uint64_t)k, 0);
     return 0;
 }
 

@@ -31,6 +31,7 @@ static int read_private(struct feeder *f, struct volume_file *file, const struct
                           (int)s->path.n, (const char *)s->path.p);
     }
     f->read += n;
+    attempt_count_io(f->a, n, 0);
     *ret = bytes_of(file ? f->buf : f->small + at, n);
     attempt_touch(f->a);
     return 0;

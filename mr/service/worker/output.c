@@ -20,6 +20,7 @@ static void write_out(struct output *o)
         }
         at += (size_t)k;
         o->off += (uint64_t)k;
+        attempt_count_io(o->a, 0, (uint64_t)k);
     }
     o->n = 0;
 }

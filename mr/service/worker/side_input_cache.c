@@ -57,6 +57,7 @@ static int copy_bytes(struct attempt *a, struct volume_file *from, int to, uint6
     int rc = 0;
     for (uint64_t at = 0; rc == 0 && k > 0 && at < size; at += (uint64_t)k) {
         k = attempt_stopped(a) ? -EINTR : volume_read_pinned(from, buf, MIN(CHUNK, size - at), at);
+        attempt_count_io(a, (uint64_t)MAX(k, 0), 0);
         if (k < 0)
             rc = err_from_errno((int)-k);
         else if (!attempt_has_space(a, size - at))

@@ -40,7 +40,7 @@ TEST(a_node_may_send_no_request_but_settle)
     static const struct daemon_conf conf = {.node = 1};
     const size_t whole = sizeof(struct fuse_in_header);
 
-    service = guest_service_create(&conf, "", NULL, NULL);
+    service = guest_service_create(&conf, "", NULL, NULL, NULL);
     guest_service_stop(service);
     for (uint32_t opcode = 0; opcode < 2 * GUEST_WATCH; opcode++) {
         assert_int_equal(status_of(ROLE_GUEST, opcode, whole), ERR_STOPPED);

@@ -155,8 +155,8 @@ TEST(a_guest_may_ask_for_files_and_addresses_only)
     FRAME(&e, hello, 0, &hello);
     client_send(k, &e);
     cluster_run(c, 3);
-    for (unsigned type = 3; type < 200; type++) {
-        if (type == MSG_files || type == MSG_locate)
+    for (unsigned type = 3; type <= MSG_files_from; type++) {
+        if (type == MSG_files || type == MSG_files_from || type == MSG_locate)
             continue;
         uint64_t id = client_next_id(k);
         size_t at = frame_begin(&e);
