@@ -15,6 +15,7 @@
 #include "fs/data/data.h"
 #include "fs/fuse/status/status_dir.h"
 #include "fs/fuse/handles.h"
+#include "fs/fuse/reporter.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/writeback_status.h"
 #include "fs/quota/quota.h"
@@ -319,8 +320,11 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     threads_end_pair(r.d->threads, r.who.pid);
     permission_prepare_sticky(&r);
     struct unlink *u = link_race_unlink_begin(&r, parent, name);
-    if (err == 0 && !taken(&r, parent, name))
+    if (err == 0 && !taken(&r, parent, name)) {
         err = volume_unlink(r.d->volume, parent, name, &r.who);
+        if (err == 0)
+            reporter_removed(&r, REMOVED_FILE, parent, name);
+    }
     if (err == 0)
         node_ids_removed(r.d->nodes, r.node, name);
     request_error(&r, err);
@@ -338,8 +342,10 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     }
     permission_prepare_sticky(&r);
     int err = volume_rmdir(r.d->volume, parent, name, &r.who);
-    if (err == 0)
+    if (err == 0) {
+        reporter_removed(&r, REMOVED_DIRECTORY, parent, name);
         node_ids_removed(r.d->nodes, r.node, name);
+    }
     request_error(&r, err == -ENOENT && taken(&r, parent, name) ? -EPERM : err);
 }
 
@@ -361,8 +367,10 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     permission_prepare_sticky(&r);
     struct unlink *u = link_race_unlink_begin(&r, new_parent, new_name);
     err = volume_rename(r.d->volume, parent, name, new_parent, new_name, flags, &r.who);
-    if (err == 0)
+    if (err == 0) {
+        reporter_renamed(&r, parent, name, new_parent, new_name, flags & RENAME_EXCHANGE);
         spec_renamed(r.d, parent, name, new_parent, new_name, &submitter);
+    }
     if (request_end(&r)) {
         if (err == 0)
             node_ids_renamed(r.d->nodes, r.node, name, channel_nodes().new_parent, new_name,

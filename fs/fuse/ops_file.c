@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include "fs/data/data.h"
 #include "fs/fuse/handles.h"
+#include "fs/fuse/reporter.h"
 #include "fs/lock/lock.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/op_stats.h"
@@ -165,6 +166,7 @@ static void reply_read(struct request *r, const void *p, int64_t n)
         request_error(r, (int)n);
     } else if (request_end(r)) {
         op_stats_count_read((size_t)n);
+        reporter_count_bytes(r->d->reporter, (size_t)n, 0);
         (void)fuse_reply_buf(r->req, p, (size_t)n);
     }
 }
@@ -278,6 +280,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
     bool crossed =
         h->file && !fi->writepage && !is_direct(fi) && tell_written(&r, h, size, fi->flags & O_APPEND ? -1 : off);
     op_stats_count_written((size_t)n);
+    reporter_count_bytes(r.d->reporter, 0, (size_t)n);
     (void)fuse_reply_write(req, (size_t)n);
     if (crossed)
         invalidate_stale_pages(r.d->kcache, ino);

@@ -20,6 +20,7 @@
 #include "fs/fuse/libfuse_log.h"
 #include "fs/fuse/mount.h"
 #include "fs/fuse/relay/relay.h"
+#include "fs/fuse/reporter.h"
 #include "fs/fuse/restart/standby.h"
 #include "fs/fuse/server_impl.h"
 #include "fs/fuse/snapdir/snapdir.h"
@@ -305,6 +306,7 @@ static void stop(struct server *s)
     intake_destroy(d->intake);
     metrics_stop(s->metrics);
     outage_log_destroy(s->outage_log);
+    reporter_destroy(d->reporter);
     relay_destroy(s->relay);
     request_watch_destroy(d->watch);
     jobs_overlay_destroy(s->jobs);

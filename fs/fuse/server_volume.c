@@ -8,6 +8,7 @@
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/handles.h"
 #include "fs/fuse/libfuse_log.h"
+#include "fs/fuse/reporter.h"
 #include "fs/fuse/server_impl.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/metrics.h"
@@ -161,6 +162,8 @@ static int connect_volume(struct server *s, struct errmsg *msg)
     d->n_overlays = OVERLAY_DIFFS;
     r = server_create_tables(s);
     if (r == 0)
+        r = reporter_create(d, !s->embedded, &d->reporter);
+    if (r == 0)
         r = outage_log_create(probe_client, d->client, LOOK_MS, &s->outage_log);
     return r == 0 && s->options.http ? start_metrics(s, msg) : r;
 }
@@ -253,6 +256,7 @@ static void leave(void *ctx)
 {
     struct server *s = ctx;
 
+    reporter_stop(s->daemon.reporter);
     core_leave(s->daemon.volume);
     embedded_stop(s->embedded);
 }

@@ -8,6 +8,7 @@
 #include "cluster/base/clock.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/base/slots.h"
+#include "fs/fuse/reporter.h"
 
 #define LOOK_NS UINT64_C(1000000000) /* another thread may have handled the signal */
 /* Read-ahead comes in bursts, and each would else start its threads anew. */
@@ -54,6 +55,7 @@ static bool serve(struct workers *w, struct fuse_in_header *h, size_t n)
     if (w->idle == 0 && w->count < WORKERS_MAX)
         (void)add_worker(w); /* or the next request waits for this one */
     pthread_mutex_unlock(&w->lock);
+    reporter_count_call(w->d->reporter, h);
     slot_await_unlocks();
     channel_serve(w->d, h, n);
     pthread_mutex_lock(&w->lock);

@@ -64,14 +64,14 @@ static bool read_namespace(pid_t pid, struct capabilities *c)
     return true;
 }
 
-static char *read_status(pid_t pid)
+char *caller_status(pid_t pid)
 {
     (void)pthread_once(&own_once, read_own);
     return proc_is_ours ? read_proc(pid, "status") : NULL;
 }
 
-/* The ID for file access in that line. The name of the program cannot imitate one: its newlines are escaped. */
-static uint32_t parse_id(const char *status, const char *label)
+/* The name of the program cannot imitate a line: its newlines are escaped. */
+uint32_t caller_status_id(const char *status, const char *label)
 {
     const char *line = strstr(status, label);
     unsigned id;
@@ -81,14 +81,14 @@ static uint32_t parse_id(const char *status, const char *label)
 
 static bool read_capabilities(pid_t pid, uid_t uid, struct capabilities *c)
 {
-    g_autofree char *status = read_status(pid);
+    g_autofree char *status = caller_status(pid);
 
     c->nested = false;
     c->effective = UINT64_MAX;
     if (!status)
         return uid == 0 && trusts_hidden_root;
     const char *effective = strstr(status, "\nCapEff:");
-    if (!effective || uid == CALLER_NO_ID || parse_id(status, "\nUid:") != uid)
+    if (!effective || uid == CALLER_NO_ID || caller_status_id(status, "\nUid:") != uid)
         return false;
     c->effective = strtoull(effective + strlen("\nCapEff:"), NULL, 16);
     return c->effective == 0 || read_namespace(pid, c);
@@ -119,11 +119,11 @@ void caller_privilege_init(struct caller_privilege *p, pid_t pid, uid_t uid)
 
 void caller_identify(struct caller_privilege *p, struct volume_caller *who)
 {
-    g_autofree char *status = read_status((pid_t)who->pid);
+    g_autofree char *status = caller_status((pid_t)who->pid);
     const bool known = status && !strstr(status, "\nKthread:\t1");
 
-    who->uid = known ? parse_id(status, "\nUid:") : CALLER_NO_ID;
-    who->gid = known ? parse_id(status, "\nGid:") : CALLER_NO_ID;
+    who->uid = known ? caller_status_id(status, "\nUid:") : CALLER_NO_ID;
+    who->gid = known ? caller_status_id(status, "\nGid:") : CALLER_NO_ID;
     who->source = &p->source;
     caller_privilege_init(p, (pid_t)who->pid, who->uid);
 }

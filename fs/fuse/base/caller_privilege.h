@@ -23,6 +23,11 @@ struct caller_privilege {
     struct capabilities is;
 };
 
+/* The text of /proc/PID/status; g_free it. NULL: /proc hides the thread. */
+char *caller_status(pid_t pid);
+/* The ID for file access in its line "\nUid:" or "\nGid:"; or CALLER_NO_ID. */
+uint32_t caller_status_id(const char *status, const char *label);
+
 /* From now on root has all capabilities if /proc hides it. Before any other thread runs. */
 void caller_trust_hidden_root(void);
 

@@ -184,6 +184,9 @@ void node_ids_renamed(struct node_ids *n, uint64_t parent, const char *name, uin
                       const char *new_name, bool exchange);
 /* The kernel has forgotten the inode. */
 void node_ids_drop_names(struct node_ids *n, fs_ino ino);
+/* Prepends the path under which the kernel has a directory. False: not all of it is known, or fits. */
+struct path_builder;
+bool node_ids_prepend_path(struct node_ids *n, uint64_t id, struct path_builder *b);
 
 /* --- evict.c ------------------------------------------------------------------------------------ */
 

@@ -26,6 +26,7 @@
 #include "fs/fuse/kcache/kcache_impl.h"
 
 #include <pthread.h>
+#include "cluster/activity/path.h"
 #include "cluster/base/clock.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/kcache/node_names.h"
@@ -513,6 +514,19 @@ void node_ids_drop_names(struct node_ids *n, fs_ino ino)
     pthread_mutex_lock(&n->lock);
     node_names_drop(n->dentries, ino);
     pthread_mutex_unlock(&n->lock);
+}
+
+bool node_ids_prepend_path(struct node_ids *n, uint64_t id, struct path_builder *b)
+{
+    pthread_mutex_lock(&n->lock);
+    while (id != FS_ROOT) {
+        const struct node_name *e = node_names_of(n->dentries, id);
+        if (!e || !path_builder_prepend(b, e->name))
+            break;
+        id = e->parent;
+    }
+    pthread_mutex_unlock(&n->lock);
+    return id == FS_ROOT;
 }
 
 static void visit_names(struct node_ids *n, uint64_t id, node_name_fn *each, void *arg)

@@ -79,7 +79,7 @@ static int exchange_once(struct relay_nodes *n, struct client_once *o, int *ret_
     struct buf *reply;
     unsigned type;
 
-    o->type = MSG_files;
+    o->type = o->tail.n ? MSG_files_from : MSG_files;
     int r = client_ask_once(n->client, o, &type, &reply, msg);
     if (r < 0)
         return r;
@@ -504,6 +504,7 @@ int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, st
 {
     struct client_once o = {.node = node,
                             .body = bytes_of(a->body, RELAY_HEAD + a->len),
+                            .tail = a->caller,
                             .waits = a->waits,
                             .small = a->small,
                             .cancel = a->cancel};

@@ -40,15 +40,17 @@ void relay_nodes_unwatch(struct relay_nodes *n); /* fine if there is no such thr
 
 void relay_nodes_pin(struct relay_nodes *n, bool on); /* as relay_pin */
 bool relay_nodes_has_node(struct relay_nodes *n);
+bool relay_nodes_want_callers(const struct relay_nodes *n); /* relay_ask.caller may be set */
 
 /* One request of the kernel, on its thread's stack. */
 struct relay_ask {
-    uint8_t *body;   /* RELAY_HEAD bytes of headroom, then the request */
-    size_t len;      /* of the request */
-    bool again;      /* it is safe to repeat if its answer is lost */
-    bool waits;      /* for a lock, maybe for hours */
-    bool small;      /* it and its answer take less than 64 KiB */
-    uint64_t unique; /* of one that waits */
+    uint8_t *body;       /* RELAY_HEAD bytes of headroom, then the request */
+    size_t len;          /* of the request */
+    bool again;          /* it is safe to repeat if its answer is lost */
+    bool waits;          /* for a lock, maybe for hours */
+    bool small;          /* it and its answer take less than 64 KiB */
+    uint64_t unique;     /* of one that waits */
+    struct bytes caller; /* the fields that FILES_FROM adds to FILES; or none */
     struct client_cancel *cancel;
 
     /* failover.c's */

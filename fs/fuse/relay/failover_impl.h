@@ -26,8 +26,9 @@ typedef void relay_stored_fn(void *ctx, uint64_t handle);
 
 struct relay_nodes {
     struct client *client;
-    uint64_t mount; /* atomic */
-    uint64_t asked; /* atomic: requests of our own */
+    _Atomic bool want_callers; /* a node has said so in a guest_watch_out */
+    uint64_t mount;            /* atomic */
+    uint64_t asked;            /* atomic: requests of our own */
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;

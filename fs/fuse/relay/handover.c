@@ -41,12 +41,19 @@ static int watch(struct relay_nodes *n, uint32_t node, bool wait, struct client_
         size_t evictions = (q.out.n - sizeof(out)) / sizeof(uint64_t);
         memcpy(&out, q.out.p, sizeof(out));
         r = (int)MIN(out.advice, GUEST_STOPPING);
+        if (out.wants_callers)
+            n->want_callers = true;
         if (wait && evictions) /* aligned as malloc's memory is */
             n->evict(n->evict_ctx, (const uint64_t *)(const void *)(q.out.p + sizeof(out)),
                      evictions);
     }
     enc_finish(&q.out);
     return r;
+}
+
+bool relay_nodes_want_callers(const struct relay_nodes *n)
+{
+    return n->want_callers;
 }
 
 enum relay_rank relay_rank_of(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel)

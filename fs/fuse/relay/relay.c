@@ -24,6 +24,7 @@
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/caller_process.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/fuse/relay/relay.h"
 #include "fs/fuse/relay/open_files.h"
@@ -81,6 +82,7 @@ struct worker {
     GList link;
     struct client_cancel cancel;
     struct fuse_in_header *h; /* the request that it serves */
+    struct enc caller;        /* for relay_ask.caller */
     /* The relay's lock: */
     bool busy, interrupted;
     bool flushes; /* its request is a FLUSH */
@@ -180,6 +182,18 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
         queue_forget(r, entered, 1);
     pthread_mutex_unlock(&r->lock);
     return false;
+}
+
+/* The node reports who makes the load, and only this machine knows the process. */
+static void name_caller(struct worker *w)
+{
+    if (!relay_nodes_want_callers(w->relay->nodes))
+        return;
+    const struct caller_process process = caller_process(w->h->pid, w->h->opcode);
+    enc_reset(&w->caller);
+    enc_u32(&w->caller, process.pid);
+    enc_bytes(&w->caller, bytes_str(process.command));
+    w->ask.caller = enc_view(&w->caller);
 }
 
 /* Asks the node and answers the kernel. */
@@ -357,6 +371,7 @@ static void *worker_main(void *arg);
 static void worker_free(struct worker *w)
 {
     client_cancel_finish(&w->cancel);
+    enc_finish(&w->caller);
     g_free(w);
 }
 
@@ -427,6 +442,7 @@ static void serve(struct worker *w)
         kernel_refuse(w->relay->device, w->h->unique, 0);
         break;
     default:
+        name_caller(w);
         pass_on(w);
     }
 }

@@ -26,7 +26,7 @@ foreach path, t : {
     'fuse/relay/binding.c', 'fuse/relay/privilege.c', 'fuse/base/caller_privilege.c', 'acl/capability.c',
     'fuse/relay/open_files.c', 'fuse/relay/relay.c', 'fuse/kcache/node_ids.c', 'fuse/kcache/node_names.c',
     'fuse/kcache/eof_page.c', 'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', 'fuse/base/threads.c',
-    'fuse/base/slots.c', '../cluster/client/cancel.c']},
+    'fuse/base/caller_process.c', 'fuse/base/slots.c', '../cluster/client/cancel.c']},
   'kcache/attr_cache': on_fake_volume,
   'kcache/dentry_cache': on_fake_volume,
   'kcache/inode_table': on_fake_volume,
