@@ -7,7 +7,7 @@
 ctl_run_fn cmd_init;
 ctl_run_fn cmd_status, cmd_health, cmd_config;
 ctl_run_fn cmd_node, cmd_leader, cmd_cert;
-ctl_run_fn cmd_session, cmd_locks;
+ctl_run_fn cmd_session, cmd_locks, cmd_top, cmd_removed;
 ctl_run_fn cmd_group, cmd_shard, cmd_rebalance, cmd_balance;
 ctl_run_fn cmd_set, cmd_upgrade;
 ctl_run_fn cmd_get, cmd_put, cmd_del, cmd_scan;

@@ -63,6 +63,12 @@ static const struct ctl_command commands[] = {
     {"locks", "[PATH]", "show who holds and who waits for locks",
      "Shows the locks of PATH, or of all files in this machine's mount. -c is not needed.",
      cmd_locks},
+    {"top", "", "show which machines, users and processes make the load",
+     "Prints the rates of the last 5 seconds, once. Use watch(1) to repeat it.", cmd_top},
+    {"removed", "PATH", "show who removed or renamed a file or directory",
+     "PATH starts at the filesystem's root, without the mount point. Its parents are found too.\n"
+     "The exit status is 0 only if a record was found.",
+     cmd_removed},
     {"cert", "VERB ...", "list, add, renew and revoke certificates",
      "Needs ca.key in the directory of admin.conf. NAME is a file name without .crt, e.g. n1.\n"
      "cert list                      show roles and expiry dates\n"
