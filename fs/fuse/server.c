@@ -12,6 +12,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 #include <errno.h>
+#include "cluster/base/conf.h"
 #include "cluster/base/log.h"
 #include "cluster/base/net.h"
 #include "fs/cache/cache.h"
@@ -42,6 +43,22 @@ static void on_session_lost(void *ctx)
     log_event(LOG_WARN, "session lost: the mount was silent for too long, or was evicted");
 }
 
+/* Only if the conf needs it, because that directory may be on a filesystem that hangs. */
+static void enter_start_dir(const char *conf_path)
+{
+    static const char *const keys[] = {"ca", "cert", "key"};
+    struct conf *CLEANUP(conf_free) conf = NULL;
+    const char *dir = getenv(SERVER_START_DIR);
+
+    if (!dir || conf_load(conf_path, NULL, &conf) < 0)
+        return;
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        const char *path = conf_get(conf, keys[i]);
+        if (path && path[0] != '/' && chdir(dir) == 0)
+            return;
+    }
+}
+
 static int start_client(struct server *s, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
@@ -56,6 +73,8 @@ static int start_client(struct server *s, struct errmsg *msg)
                                                 : realpath(s->told.store, NULL);
     if (!s->conf)
         return errmsg_set(msg, -ERR_CONFIG, "conf=%s: %s", s->told.store, strerror(errno));
+    if (s->takes_over)
+        enter_start_dir(s->conf);
     const struct client_options o = {.conf = s->conf,
                                      .name = name,
                                      .on_session_lost = on_session_lost,

@@ -261,6 +261,14 @@ static void look_at(const struct tls_ctx *ctx, struct stamp ret[FILES])
     }
 }
 
+/* A daemon leaves its directory, and must still find renewed files. */
+static char *lasting_path(const char *path)
+{
+    g_autofree char *cwd = path[0] == '/' ? NULL : realpath(".", NULL);
+    g_autofree char *whole = cwd ? g_build_filename(cwd, path, NULL) : NULL;
+    return whole && g_file_test(whole, G_FILE_TEST_EXISTS) ? TAKE(whole) : g_strdup(path);
+}
+
 int tls_ctx_create(const char *cert, const char *key, const char *ca, struct errmsg *msg,
                    struct tls_ctx **ret)
 {
@@ -268,9 +276,9 @@ int tls_ctx_create(const char *cert, const char *key, const char *ca, struct err
     pthread_once(&once, make_socket_method);
     CLEANUP(tls_ctx_destroy) struct tls_ctx *ctx = g_new0(struct tls_ctx, 1);
     pthread_mutex_init(&ctx->lock, NULL);
-    ctx->paths[CERT] = g_strdup(cert);
-    ctx->paths[KEY] = g_strdup(key);
-    ctx->paths[CA] = g_strdup(ca);
+    ctx->paths[CERT] = lasting_path(cert);
+    ctx->paths[KEY] = lasting_path(key);
+    ctx->paths[CA] = lasting_path(ca);
     look_at(ctx, ctx->stamps); /* first: what changes meanwhile is read again */
     int r = load((const char *const *)ctx->paths, &ctx->in_use, msg);
     if (r == 0)

@@ -57,6 +57,15 @@ static char *default_data_dir(void)
     return g_build_filename(home, ".local/share/raftfs", NULL);
 }
 
+/* A server that entered a directory under the mount would wait for itself. */
+static void remember_start_dir(const char *mount_point)
+{
+    g_autofree char *cwd = getcwd(NULL, 0), *dir = g_strconcat(cwd ? cwd : "", "/", NULL);
+    g_autofree char *covered = g_strconcat(mount_point, "/", NULL);
+
+    (void)setenv(SERVER_START_DIR, g_str_has_prefix(dir, covered) ? "/" : dir, 1);
+}
+
 /* Symbolic links stay in the path, because a new configuration may come by switching one. Not so if the path leads
  * through our working directory or descriptors, which may go away. */
 static int find_cluster(struct holdings *h, struct errmsg *msg)
@@ -65,6 +74,7 @@ static int find_cluster(struct holdings *h, struct errmsg *msg)
     g_autofree char *path = g_canonicalize_filename(conf, NULL);
     int r = open_log(h, msg);
 
+    remember_start_dir(h->told.mount_point);
     if (r == 0 && !realpath(conf, h->told.store))
         return errmsg_set(msg, -ERR_CONFIG, "conf=%s: %s", conf, strerror(errno));
     if (!strstr(conf, "../") && !g_str_has_prefix(path, "/dev/") &&

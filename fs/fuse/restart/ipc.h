@@ -14,6 +14,8 @@
  * SIGINT and SIGTERM are blocked. */
 #define SERVER_NAME   "raftfs-server"
 #define SERVER_SOCKET 3
+/* This variable of its environment, if set, is the directory from which relative paths in the conf count. */
+#define SERVER_START_DIR "RAFTFS_START_DIR"
 
 enum ipc_type {
     /* To a server. */
