@@ -16,6 +16,7 @@
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/msg.h"
+#include "cluster/base/net/own_address.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/base/version.h"
 #include "cluster/node/member/quarantine.h"
@@ -284,6 +285,17 @@ static int start_node(struct daemon *d, struct errmsg *msg)
     return node_create(&config, &env, &d->node, msg);
 }
 
+/* This is no error, because a tunnel may lead to the loopback address. */
+static void warn_of_loopback(const struct daemon_conf *c)
+{
+    struct errmsg msg;
+    for (unsigned i = 0; i < c->n_peers && c->n_listen == 1; i++)
+        if (own_address_check_name(c->listen[0], c->peers[i].address, &msg) < 0) {
+            log_event(LOG_WARN, "listen: %s, and restart this node", msg.text);
+            return;
+        }
+}
+
 /* Binds before it opens the node, so that a busy port is noticed first, and listens after that, so
  * that nobody can connect before the node is there. */
 static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
@@ -307,6 +319,7 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
     d->stores->wake_arg = d->host;
     if (parent_fd >= 0)
         err = host_watch_parent(d->host, parent_fd, msg);
+    warn_of_loopback(&d->conf);
     for (unsigned i = 0; i < d->conf.n_listen && err == 0; i++)
         err = net_uv_bind(host_net(d->host), d->conf.listen[i], msg);
     if (err == 0 && d->tls) /* The directories of a private store are only copied together. */

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * own_address.h - whether the other nodes can reach this machine at an address (addr.h).
+ *
+ * A name counts as its first address, which is the one that a node binds. Both functions may wait for the
+ * DNS. Any thread.
+ */
+#pragma once
+
+#include "cluster/base/err.h"
+
+/* True for the address of an interface, and for loopback and wildcard addresses. */
+bool own_address(const char *address);
+
+/* -ERR_CONFIG, with the remedy: `listen` is a name for loopback, as Debian's installer makes the name of
+ * each machine, but `peer` is on another machine. */
+NODISCARD int own_address_check_name(const char *listen, const char *peer, struct errmsg *msg);
