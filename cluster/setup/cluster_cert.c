@@ -36,6 +36,11 @@ int cluster_cert_mark_removed(const char *dir, uint32_t node, struct errmsg *msg
     return access(cert, F_OK) == 0 ? files_replace(mark, text, msg) : 0;
 }
 
+bool cluster_cert_is_removed(const char *dir, uint32_t node)
+{
+    return files_exist("%s/n%u.crt" REMOVED, dir, node);
+}
+
 int cluster_certs(const char *dir, GArray **ret, struct errmsg *msg)
 {
     g_autoptr(GError) error = NULL;

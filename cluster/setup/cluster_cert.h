@@ -18,6 +18,7 @@ NODISCARD int cluster_certs(const char *dir, GArray **ret, struct errmsg *msg);
 /* Writes nID.crt.removed beside the node's certificate. That stays: a node that was down needs it to
  * learn of its removal. */
 NODISCARD int cluster_cert_mark_removed(const char *dir, uint32_t node, struct errmsg *msg);
+bool cluster_cert_is_removed(const char *dir, uint32_t node);
 
 /* Makes name.crt, name.key and name.conf, which is client.conf with these; admin_conf for an administrator, or
  * if there is no client.conf. is: the role, and what it may do (tls.h); its name is taken from `name`.

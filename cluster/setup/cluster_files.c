@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/text/duration.h"
 #include "cluster/base/fd.h"
@@ -53,24 +54,31 @@ int files_sync(const char *path, struct errmsg *msg)
     return ok ? 0 : errmsg_set(msg, err_from_errno(saved), "sync %s: %s", path, strerror(saved));
 }
 
-int files_write(const char *path, const GString *text, struct errmsg *msg)
+/* Mode 0 stands for 0644 less the umask. */
+static int write_new(const char *path, struct bytes content, mode_t mode, struct errmsg *msg)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode ? mode : 0644);
     if (fd < 0)
         return errmsg_set(msg, err_from_errno(errno), "write %s: %s", path, strerror(errno));
-    int err = -fd_write_all(fd, bytes_of(text->str, text->len));
+    int err = mode && fchmod(fd, mode) < 0 ? errno : -fd_write_all(fd, content);
     if (err == 0 && fsync(fd) < 0)
         err = errno;
     close(fd);
     return err == 0 ? 0 : errmsg_set(msg, err_from_errno(err), "write %s: %s", path, strerror(err));
 }
 
-int files_replace(const char *path, const GString *text, struct errmsg *msg)
+int files_write(const char *path, const GString *text, struct errmsg *msg)
 {
-    g_autofree char *beside = g_strdup_printf("%s.new", path);
+    return write_new(path, bytes_of(text->str, text->len), 0, msg);
+}
+
+static int replace_through(const char *suffix, const char *path, struct bytes content, mode_t mode,
+                           struct errmsg *msg)
+{
+    g_autofree char *beside = g_strconcat(path, suffix, NULL);
     g_autofree char *dir = g_path_get_dirname(path);
     (void)unlink(beside); /* of a run that was interrupted */
-    int err = files_write(beside, text, msg);
+    int err = write_new(beside, content, mode, msg);
     if (err == 0 && rename(beside, path) < 0)
         err = errmsg_set(msg, err_from_errno(errno), "rename %s to %s: %s", beside, path,
                          strerror(errno));
@@ -79,6 +87,49 @@ int files_replace(const char *path, const GString *text, struct errmsg *msg)
         return err;
     }
     return files_sync(dir, msg);
+}
+
+int files_replace(const char *path, const GString *text, struct errmsg *msg)
+{
+    return replace_through(".new", path, bytes_of(text->str, text->len), 0, msg);
+}
+
+int files_put(const char *path, struct bytes content, mode_t mode, struct errmsg *msg)
+{
+    return replace_through(FILES_PUT_SUFFIX, path, content, mode, msg);
+}
+
+int files_make_dir(const char *path, mode_t mode, struct errmsg *msg)
+{
+    g_autofree char *parent = g_path_get_dirname(path);
+    if (g_mkdir_with_parents(parent, 0755) < 0 || (mkdir(path, mode) < 0 && errno != EEXIST))
+        return errmsg_set(msg, err_from_errno(errno), "make directory %s: %s", path,
+                          strerror(errno));
+    return files_sync(parent, msg);
+}
+
+int files_check_writable(const char *path, struct errmsg *msg)
+{
+    g_autoptr(GString) dir = g_string_append_c(g_string_new(path), '/');
+    while (access(dir->str, W_OK | X_OK) < 0) {
+        const int no = errno;
+        const char *slash = memrchr(dir->str, '/', dir->len - 1);
+        if (no != ENOENT || !slash)
+            return errmsg_set(msg, err_from_errno(no), "cannot write in %s: %s%s", dir->str,
+                              strerror(no), no == EACCES ? "; run this as root" : "");
+        g_string_truncate(dir, (size_t)(slash - dir->str) + 1);
+    }
+    return 0;
+}
+
+bool files_exist(const char *path_format, ...)
+{
+    struct stat st;
+    va_list ap;
+    va_start(ap, path_format);
+    g_autofree char *path = g_strdup_vprintf(path_format, ap);
+    va_end(ap);
+    return lstat(path, &st) == 0;
 }
 
 bool files_only(const char *dir, const char *const *names)

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include <sys/types.h>
 #include "cluster/base/err.h"
 #include "cluster/base/rng.h"
 #include "cluster/base/net/tlsgen.h"
@@ -17,7 +18,15 @@ NODISCARD int files_sync(const char *path, struct errmsg *msg); /* a file or a d
 NODISCARD int files_write(const char *path, const GString *text, struct errmsg *msg);
 /* Replaces a file, durably: the old one is there until the new one is (rename). */
 NODISCARD int files_replace(const char *path, const GString *text, struct errmsg *msg);
+/* The same with exactly this mode, and through a temporary name that no user's file has. */
+#define FILES_PUT_SUFFIX ".raftfs-new"
+NODISCARD int files_put(const char *path, struct bytes content, mode_t mode, struct errmsg *msg);
+/* Makes the directory unless it exists, and its parents with mode 0755. */
+NODISCARD int files_make_dir(const char *path, mode_t mode, struct errmsg *msg);
+/* Could this user make that directory, or files in it? */
+NODISCARD int files_check_writable(const char *path, struct errmsg *msg);
 
+bool files_exist(const char *path_format, ...) PRINTF_LIKE(1, 2);
 /* Is there nothing in the directory but files with these names (up to NULL)? */
 bool files_only(const char *dir, const char *const *names);
 

@@ -365,6 +365,21 @@ static int make_all(struct maker *m, struct errmsg *msg)
     return files_sync(parent, msg);
 }
 
+static int make_all_marked(struct maker *m, struct errmsg *msg)
+{
+    g_autoptr(GString) empty = g_string_new(NULL);
+    const char *mark = path_of(m, INIT_UNFINISHED);
+    int err = files_write(mark, empty, msg);
+    if (err == 0)
+        err = files_sync(m->dir, msg);
+    if (err == 0)
+        err = make_all(m, msg);
+    if (err < 0)
+        return err;
+    (void)unlink(mark);
+    return files_sync(m->dir, msg);
+}
+
 unsigned cluster_init_groups(unsigned n_nodes, unsigned shards)
 {
     return n_nodes > 1 ? MIN(n_nodes, shards) : 0;
@@ -394,7 +409,7 @@ int cluster_init(const struct cluster_init *o, struct errmsg *msg)
     if (err == 0)
         err = take_nodes(&m, msg);
     if (err == 0)
-        err = make_all(&m, msg);
+        err = o->is_repeatable ? make_all_marked(&m, msg) : make_all(&m, msg);
     for (guint i = m.made->len; err < 0 && i > 0; i--)
         (void)remove(g_ptr_array_index(m.made, i - 1));
 

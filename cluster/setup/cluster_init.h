@@ -22,10 +22,13 @@
 #include "cluster/base/limits.h"
 #include "cluster/base/proto/zones.h"
 
+#define INIT_UNFINISHED "init.unfinished"
+
 struct cluster_init_node {
     uint32_t id;
     const char *address; /* where it listens and where the others find it */
     const char *disk;    /* the parent of its data directory (machine.h); NULL: DIR */
+    bool is_here;        /* a lookup has shown that it is on this machine */
 };
 
 /* Puts data into the directory of each node, before any configuration is there. */
@@ -48,6 +51,7 @@ struct cluster_init {
     unsigned shards;   /* 0: SHARDS_DEFAULT */
     unsigned groups;   /* besides group 0, which has all shards if there are none */
     bool balance_auto; /* it begins with automatic placement */
+    bool is_repeatable; /* DIR has the file INIT_UNFINISHED meanwhile, for init_repeat.h */
     const struct zones *zones;            /* NULL: no node has one */
     const struct cluster_init_fill *fill; /* NULL: the cluster begins empty */
 };

@@ -134,7 +134,7 @@ int machine_parse(const char *text, struct node_list *list, struct errmsg *msg)
 
 static bool disk_is_here(const struct cluster_init_node *node)
 {
-    return node->disk && machine_is_here(node->address);
+    return node->disk && (node->is_here || machine_is_here(node->address));
 }
 
 char *machine_data_dir(const char *dir, const struct cluster_init_node *node)

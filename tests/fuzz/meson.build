@@ -25,6 +25,7 @@ fuzz_targets = {
   'activity': [[], [activity_dep]],
   'removed': [['no_crc.c'], [activity_dep]],
   'conf': [[], [base_dep]],
+  'bundle': [[], [setup_dep]],
   'identity': [[], [base_dep]],
   'guest': [[], [guest_fixture_dep]],
 }

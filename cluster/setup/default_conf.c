@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/setup/default_conf.h"
+
+#include <unistd.h>
+#include "cluster/setup/cluster_cert.h"
+
+static char *readable_conf(const char *name)
+{
+    g_autofree char *path = g_strdup_printf(CLUSTER_DIR "/%s.conf", name);
+    return access(path, R_OK) == 0 ? TAKE(path) : NULL;
+}
+
+char *default_conf(enum role role)
+{
+    g_autoptr(GArray) all = NULL;
+    struct errmsg msg;
+    char *path = role == ROLE_GUEST ? NULL : readable_conf(role == ROLE_ADMIN ? "admin" : "client");
+    if (path || cluster_certs(CLUSTER_DIR, &all, &msg) < 0)
+        return path;
+    for (guint i = 0; i < all->len && !path; i++) {
+        const struct cluster_cert *c = &g_array_index(all, struct cluster_cert, i);
+        if (c->is.who.role == role)
+            path = readable_conf(c->name);
+    }
+    return path;
+}
