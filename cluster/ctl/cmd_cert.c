@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl cert: the certificates beside admin.conf. Only `revoke` and `replace` ask a node. */
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/join/deploy.h"
 #include "cluster/setup/cluster_cert.h"
+#include "cluster/setup/cluster_files.h"
 #include "cluster/survey/members.h"
 
 #define DAY_S 86400
@@ -136,6 +139,57 @@ static int add(const struct ctl *ctl, const char *dir, const char *name, const s
     return CTL_OK;
 }
 
+/* Has the same command made this certificate before? */
+static bool was_added(const char *dir, const char *name, const struct tls_peer *is)
+{
+    g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, name);
+    struct tls_cert cert;
+    struct errmsg msg;
+    const struct tls_peer *was = &cert.who;
+    return files_exist("%s/%s.conf", dir, name) && tls_read_cert(path, &cert, &msg) == 0 &&
+           was->role == is->role && was->read_only == is->read_only &&
+           was->privileged == is->privileged && was->one_user == is->one_user &&
+           was->uid == is->uid && was->gid == is->gid && strcmp(was->directory, is->directory) == 0;
+}
+
+/* A repeated command could not tell half of the files from those of somebody else. */
+static int add_uninterrupted(const struct ctl *ctl, const char *dir, const char *name,
+                             const struct tls_peer *is, struct errmsg *msg)
+{
+    sigset_t all, before;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &before);
+    int err = cluster_cert_add(dir, ctl->conf, name, is, msg);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return err;
+}
+
+static int add_by_ssh(const struct ctl *ctl, const char *name, const struct limits *l,
+                      const struct deploy_options *o, bool with_ca)
+{
+    struct errmsg msg;
+    struct tls_peer is;
+    if (apply_limits(l, &is) != CTL_OK)
+        return CTL_USAGE;
+    g_autofree char *dir = ctl_cluster_dir(ctl);
+    struct deploy *CLEANUP(deploy_destroy) d = dir ? deploy_create_client(o, dir, name) : NULL;
+    if (!d)
+        return CTL_FAILED;
+    const bool exists = was_added(dir, name, &is);
+    if (!exists && files_exist("%s/%s.crt", dir, name))
+        return ctl_error("cert add: %s/%s.crt exists with other permissions, or without its "
+                         "configuration: choose another name, or `cert revoke %s` first",
+                         dir, name, name);
+    if (!deploy_check(d, ctl->conf))
+        return CTL_FAILED;
+    if (!exists && add_uninterrupted(ctl, dir, name, &is, &msg) < 0)
+        return ctl_error("%s", msg.text);
+    printf("%s %s/%s.conf, %s.crt and %s.key\n", exists ? "using the existing" : "made", dir, name,
+           name, name);
+    d->with_ca = with_ca;
+    return deploy_join(d) ? CTL_OK : CTL_FAILED;
+}
+
 static int renew(const char *dir, char **names)
 {
     struct errmsg msg;
@@ -244,7 +298,8 @@ static int rotate(const char *dir, bool finish)
 
 int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
 {
-    gboolean finish = FALSE, all = FALSE;
+    gboolean finish = FALSE, all = FALSE, with_ca = FALSE;
+    CLEANUP(deploy_options_finish) struct deploy_options deploy = {0};
     CLEANUP(limits_clear) struct limits l = {0};
     const GOptionEntry entries[] = {
         {"read-only", 'r', 0, G_OPTION_ARG_NONE, &l.read_only,
@@ -256,14 +311,24 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         {"privileged", 0, 0, G_OPTION_ARG_NONE, &l.privileged,
          "add: let the guest create setuid programs, devices and file capabilities", NULL},
         {"admin", 0, 0, G_OPTION_ARG_NONE, &l.admin, "add: create an administrator", NULL},
+        {"ssh", 0, 0, G_OPTION_ARG_STRING, &deploy.ssh,
+         "add: set up this machine by ssh; without a value, the host NAME", "[USER@]HOST"},
+        {"mount", 0, 0, G_OPTION_ARG_FILENAME, &deploy.mount,
+         "add, with --ssh: mount the cluster there", "DIR"},
+        {"with-ca", 0, 0, G_OPTION_ARG_NONE, &with_ca,
+         "add, with --admin and --ssh: also send ca.key, which cannot be revoked", NULL},
         {"all", 0, 0, G_OPTION_ARG_NONE, &all, "renew: all certificates, including the CA's", NULL},
         {"finish", 0, 0, G_OPTION_ARG_NONE, &finish, "rotate: stop trusting the old CA", NULL},
         {NULL},
     };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, NODES_MAX))
+    deploy_options_prepare(argc, argv);
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, NODES_MAX) ||
+        !deploy_options_check(&deploy, "cert") || !ctl_has_conf(ctl))
         return CTL_USAGE;
-    if (!ctl->conf)
-        return ctl_usage("cert: give the cluster's admin.conf with -c");
+    if (deploy.ssh && (strcmp(argv[1], "add") != 0 || argc != 3))
+        return ctl_usage("cert: --ssh is written as in cert add NAME --ssh=[USER@]HOST");
+    if (with_ca && !(deploy.ssh && l.admin))
+        return ctl_usage("cert: --with-ca is for cert add NAME --admin --ssh=HOST");
     g_autofree char *dir = g_path_get_dirname(ctl->conf);
     g_autofree char *ca_key = g_build_filename(dir, "ca.key", NULL);
     static const char *const signing[] = {"add", "renew", "replace", "rotate", NULL};
@@ -278,6 +343,8 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
             "cert %s: %s: %s; certificates are signed with it: use the admin.conf in the "
             "directory that raftfsctl init made",
             verb, ca_key, strerror(errno));
+    if (deploy.ssh)
+        return add_by_ssh(ctl, argv[2], &l, &deploy, with_ca);
     if (all)
         return renew_all(dir);
     if (strcmp(verb, "list") == 0 && argc == 2)

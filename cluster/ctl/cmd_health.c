@@ -16,7 +16,8 @@
 
 /* --wait; a callback of GOption has no other place for it. */
 static bool wait_given;
-static uint64_t wait_s; /* 0: no limit was named */
+static uint64_t wait_s;        /* 0: no limit was named */
+static bool accepts_two_nodes; /* such a cluster never becomes well by waiting */
 
 static gboolean parse_wait(const char *name, const char *value, void *data, GError **error)
 {
@@ -61,6 +62,10 @@ static GArray *examine(const struct ctl *ctl, struct client *c)
     survey_take(c, ctl_survey_ms(ctl), &s);
     survey_judge(&s, findings);
     survey_finish(&s);
+    for (guint i = 0; accepts_two_nodes && i < findings->len; i++) {
+        struct finding *f = &g_array_index(findings, struct finding, i);
+        f->awaited &= !g_str_equal(f->kind, "few-nodes");
+    }
     return findings;
 }
 
@@ -83,18 +88,8 @@ static GArray *await_redundancy(const struct ctl *ctl, struct client *c)
     }
 }
 
-int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int report_health(struct ctl *ctl, bool as_json)
 {
-    gboolean as_json = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {"wait", 'w', G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_CALLBACK,
-         __extension__(void *) parse_wait, "Wait until redundancy is restored (default limit: 10m)",
-         "LIMIT"},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
-        return HEALTH_DOWN;
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, false);
     if (!c)
         return HEALTH_DOWN;
@@ -109,4 +104,28 @@ int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char *
     printf(as_json ? "%s\n" : "%s", j.text->str);
     json_finish(&j);
     return wait_given && !findings_awaited(findings) ? CTL_OK : (int)findings_worst(findings);
+}
+
+int cmd_health_wait(struct ctl *ctl, unsigned limit_s)
+{
+    (void)puts("Waiting until the cluster is well:");
+    (void)fflush(stdout);
+    wait_given = accepts_two_nodes = true;
+    wait_s = limit_s;
+    return report_health(ctl, false) == CTL_OK ? CTL_OK : CTL_FAILED;
+}
+
+int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+{
+    gboolean as_json = FALSE;
+    const GOptionEntry entries[] = {
+        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
+        {"wait", 'w', G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_CALLBACK,
+         __extension__(void *) parse_wait, "Wait until redundancy is restored (default limit: 10m)",
+         "LIMIT"},
+        {NULL},
+    };
+    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
+        return HEALTH_DOWN;
+    return report_health(ctl, as_json);
 }

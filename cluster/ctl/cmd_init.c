@@ -6,7 +6,9 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/join/init_ssh.h"
 #include "cluster/ctl/private_store.h"
+#include "cluster/setup/default_conf.h"
 #include "cluster/setup/machine.h"
 #include "cluster/survey/zone_list.h"
 
@@ -16,6 +18,7 @@ struct init_options {
     int shards, embedded, local;
     int port;   /* 0: not given */
     int groups; /* -1: not given */
+    struct deploy_options deploy;
 };
 
 #define PORT_DEFAULT 7001
@@ -60,6 +63,39 @@ static void print_zones(const struct zones *zones)
     (void)fputs(text->str, stdout);
 }
 
+static void print_advice(const char *dir)
+{
+    g_autofree char *ctl = strcmp(dir, CLUSTER_DIR) == 0
+                               ? g_strdup("raftfsctl")
+                               : g_strdup_printf("raftfsctl -c %s/admin.conf", dir);
+    printf("Every user of a client machine may run commands on the nodes, as jobs.\n"
+           "`%s set jobs off` forbids that; a list of uids and @gids limits it.\n"
+           "Keep %s/ca.key in a safe place: it signs new certificates. For a second administrator:\n"
+           "`%s cert add NAME --admin --with-ca --ssh=HOST`\n",
+           ctl, dir, ctl);
+}
+
+static int init_by_ssh(struct ctl *ctl, const struct init_options *in, const struct cluster_init *o,
+                       struct node_list *list)
+{
+    if (in->from)
+        return ctl_usage("init: --ssh cannot carry the data of --from: leave it out, and copy the "
+                         "files as init then says");
+    if (in->embedded)
+        return ctl_usage("init: --ssh and --embedded exclude each other");
+    int status = init_ssh(&in->deploy, o, list);
+    if (status != CTL_OK)
+        return status;
+    g_autofree char *dir = g_canonicalize_filename(o->dir, NULL);
+    g_free(ctl->conf);
+    ctl->conf = g_build_filename(o->dir, "admin.conf", NULL);
+    printf("\n");
+    print_zones(o->zones);
+    print_advice(dir);
+    printf("\n");
+    return cmd_health_wait(ctl, 0);
+}
+
 static void print_next_steps(const struct cluster_init *o)
 {
     g_autofree char *dir = realpath(o->dir, NULL);
@@ -77,8 +113,10 @@ static void print_next_steps(const struct cluster_init *o)
     printf("\nand mount it%s:\n\n    raftfs -o conf=%s/client.conf /mnt/kv\n",
            spread ? " on any of them" : "", dir);
     printf("\nCheck it with: raftfsctl -c %s/admin.conf status\n", dir);
+    if (spread && !o->fill)
+        printf("Or repeat this command with --ssh, which copies and starts everything.\n");
     if (!o->embedded)
-        printf("Keep %s/ca.key in a safe place: it signs new certificates.\n", dir);
+        print_advice(dir);
 }
 
 static int check_nodes(const struct init_options *in, bool given)
@@ -171,7 +209,8 @@ static int add_machine_zones(const struct node_list *list, struct zones *zones)
     return CTL_OK;
 }
 
-static int run_init(const struct init_options *in, struct node_list *list, const char *dir)
+static int run_init(struct ctl *ctl, const struct init_options *in, struct node_list *list,
+                    const char *dir)
 {
     struct zones zones = {0};
     struct cluster_init o = {.dir = dir, .name = in->name, .nodes = list->nodes, .zones = &zones};
@@ -196,6 +235,8 @@ static int run_init(const struct init_options *in, struct node_list *list, const
     o.groups = in->groups >= 0 ? (unsigned)in->groups
                                : cluster_init_groups(MAX(o.local, o.n_nodes), o.shards);
     o.balance_auto = in->groups < 0;
+    if (in->deploy.ssh)
+        return init_by_ssh(ctl, in, &o, list);
     struct private_store *CLEANUP(private_store_close) store = NULL;
     if (in->from && (in->groups >= 0 || in->shards != SHARDS_DEFAULT))
         return ctl_usage("init: with --from, the shards and groups are those of the store; add "
@@ -222,6 +263,10 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         {"node", 'n', 0, G_OPTION_ARG_STRING_ARRAY, &o.nodes,
          "A node and its address; with directories, a node for each disk",
          "nID=HOST:PORT[,DIR...]"},
+        {"ssh", 0, 0, G_OPTION_ARG_STRING, &o.deploy.ssh,
+         "Set up and start all machines by ssh; the value is optional", "USER@"},
+        {"mount", 0, 0, G_OPTION_ARG_FILENAME, &o.deploy.mount,
+         "With --ssh: mount the cluster there on each machine", "DIR"},
         {"nodes", 0, 0, G_OPTION_ARG_INT, &o.local,
          "Instead of --node: N nodes on 127.0.0.1, for a trial", "N"},
         {"port", 0, 0, G_OPTION_ARG_INT, &o.port,
@@ -241,8 +286,10 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     };
     struct node_list list = {0};
     int status = CTL_USAGE;
-    if (ctl_parse(ctl, self, entries, &argc, &argv, 1, 1))
-        status = run_init(&o, &list, argv[1]);
+    deploy_options_prepare(argc, argv);
+    if (ctl_parse(ctl, self, entries, &argc, &argv, 1, 1) && deploy_options_check(&o.deploy, "init"))
+        status = run_init(ctl, &o, &list, argv[1]);
+    deploy_options_finish_p(&o.deploy);
     arena_finish(&list.arena);
     g_strfreev(o.nodes);
     g_strfreev(o.zones);

@@ -30,9 +30,8 @@
 
 static bool open_cmd(struct node_cmd *c)
 {
-    if (!c->ctl->conf)
-        return ctl_error("which cluster? Give its configuration: raftfsctl -c DIR/admin.conf ..."),
-               false;
+    if (!ctl_has_conf(c->ctl))
+        return false;
     c->conf = realpath(c->ctl->conf, NULL);
     if (!c->conf)
         return ctl_error("configuration %s: no such file", c->ctl->conf), false;
@@ -50,6 +49,8 @@ static void close_cmd(struct node_cmd *c)
     free(c->conf);
     g_free(c->dir);
     g_free(c->zone);
+    deploy_destroy(c->machine);
+    deploy_options_finish_p(&c->ssh);
     arena_finish(&c->added.arena);
 }
 
@@ -172,6 +173,30 @@ char *node_recorded_zone(const struct homes *h, uint32_t node)
 }
 
 /* --- the verbs -------------------------------------------------------------------------------- */
+
+static int node_list(struct node_cmd *c)
+{
+    struct homes now CLEANUP(homes_finish) = {0};
+    struct errmsg msg = {""};
+    c->ctl->timeout_given = true; /* It changes nothing, so the usual limit will do. */
+    if (!open_cmd(c))
+        return CTL_FAILED;
+    if (node_look(c, &now, &msg) < 0)
+        return ctl_error("node list: %s", msg.text);
+    const struct msg_members_reply *r = &now.members.reply;
+    printf("%-6s %-24s %-16s %s\n", "NODE", "ADDRESS", "ROLE", "ZONE");
+    for (const struct member *m = r->members; m < r->members + r->n_members; m++) {
+        g_autofree char *zone = node_recorded_zone(&now, m->node);
+        g_autofree char *role = g_strconcat(m->roles & MEMBER_VOTER     ? "voter"
+                                            : m->roles & MEMBER_LEARNER ? "learner"
+                                                                        : "leaving",
+                                            m->roles & MEMBER_DRAINED ? ",drained" : "", NULL);
+        if (m->roles != 0)
+            printf("n%-5u %-24s %-16s %s\n", m->node, members_address(&now.members, m->node), role,
+                   zone ? zone : "-");
+    }
+    return CTL_OK;
+}
 
 static int node_promote(struct node_cmd *c, const struct cluster_init_node *node)
 {
@@ -318,6 +343,32 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     return status;
 }
 
+/* The machine is checked before the members change. old: the node to replace, or NULL. */
+static int add_by_ssh(struct node_cmd *c, const struct cluster_init_node *old)
+{
+    struct members now CLEANUP(members_finish) = {0};
+    struct errmsg msg = {""};
+    if (members_ask(c->client, c->deadline_ns, &now, &msg) < 0)
+        return ctl_error("node: %s", msg.text);
+    c->machine = deploy_create_nodes(&c->ssh, c->dir, c->added.nodes, c->added.n);
+    if (!c->machine)
+        return CTL_FAILED;
+    struct bundle *plan = c->machine->plan;
+    for (struct bundle_node *n = plan->nodes; n < plan->nodes + plan->n_nodes; n++)
+        if (member_roles(&now.reply, n->id) & MEMBER_VOTER) /* It may have been set up by hand. */
+            n->is_new = false;
+    if (!deploy_check(c->machine, c->conf))
+        return CTL_FAILED;
+    c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+    int status = old ? node_replace(c, old, c->added.nodes) : node_add(c, c->added.nodes);
+    if (status == CTL_OK && old)
+        printf("If its machine still exists, run there: systemctl disable --now raftfsd@n%u\n",
+               old->id);
+    if (status == CTL_OK && !c->learner) /* The change is done, even if another node is down. */
+        (void)cmd_health_wait(c->ctl, MIN(c->ctl->timeout_s, NODE_TIMEOUT_S));
+    return status;
+}
+
 static int node_drain(struct node_cmd *c, const struct cluster_init_node *node)
 {
     return drain_node(c->ctl, c->client, node->id, c->force);
@@ -396,7 +447,7 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
     } simple[] = {{"add", node_add},     {"promote", node_promote},
                   {"drain", node_drain}, {"resume", node_resume},   {"address", node_address}};
     static const char *const verbs[] = {"add",   "promote", "remove",  "replace",
-                                        "drain", "resume",  "address", NULL};
+                                        "drain", "resume",  "address", "list", NULL};
     struct cluster_init_node a = {0}, b = {0};
     const char *verb = argv[1];
     bool is_replace = strcmp(verb, "replace") == 0, is_add = strcmp(verb, "add") == 0;
@@ -406,7 +457,11 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
         return near ? ctl_usage("node: unknown verb \"%s\": did you mean %s?", verb, near)
                     : ctl_usage("node: unknown verb \"%s\"; see raftfsctl node --help", verb);
     }
-    if (!is_remove && argc - 2 != 1 + (is_replace || is_address))
+    if (c->ssh.ssh && !is_add && !is_replace)
+        return ctl_usage("node %s: --ssh is for node add and node replace", verb);
+    if (strcmp(verb, "list") == 0)
+        return argc == 2 ? node_list(c) : ctl_usage("node list: it takes no argument");
+    if (is_remove ? argc < 3 : argc - 2 != 1 + (is_replace || is_address))
         return ctl_usage("node %s: expected %s; see raftfsctl node --help", verb,
                          is_replace   ? "nOLD nNEW=HOST:PORT"
                          : is_address ? "nID HOST:PORT"
@@ -436,6 +491,8 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
                          a.id);
     if (!open_cmd(c))
         return CTL_FAILED;
+    if (c->ssh.ssh)
+        return add_by_ssh(c, is_replace ? &a : NULL);
     if (is_replace)
         return node_replace(c, &a, &b);
     if (is_remove)
@@ -454,15 +511,20 @@ int cmd_node(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         {"learner", 0, 0, G_OPTION_ARG_NONE, &learner,
          "add: do not wait, and leave the node a learner", NULL},
         {"zone", 0, 0, G_OPTION_ARG_STRING, &c.zone, "add, replace: the new node's zone", "NAME"},
+        {"ssh", 0, 0, G_OPTION_ARG_STRING, &c.ssh.ssh,
+         "add, replace: set up and start the node by ssh; the value is optional", "[USER@][HOST]"},
+        {"mount", 0, 0, G_OPTION_ARG_FILENAME, &c.ssh.mount,
+         "With --ssh: mount the cluster there", "DIR"},
         {"force", 0, 0, G_OPTION_ARG_NONE, &force,
          "drain: do not wait for others to catch up; add, remove: let copies share a host or zone", NULL},
         {NULL},
     };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 2, 1 + NODES_MAX))
-        return CTL_USAGE;
+    deploy_options_prepare(argc, argv);
+    bool parsed = ctl_parse(ctl, self, entries, &argc, &argv, 1, 1 + NODES_MAX) &&
+                  deploy_options_check(&c.ssh, "node");
     c.learner = learner;
     c.force = force;
-    int status = node_verb(&c, argc, argv);
+    int status = parsed ? node_verb(&c, argc, argv) : CTL_USAGE;
     close_cmd(&c);
     return status;
 }

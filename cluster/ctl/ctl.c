@@ -2,12 +2,15 @@
 /* ctl.c - what every command of raftfsctl needs: errors, options, the cluster. */
 #include "cluster/ctl/ctl.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/text/nearest.h"
 #include "cluster/base/net.h"
 #include "cluster/client/conf.h"
+#include "cluster/setup/default_conf.h"
 
 #define NAMES_MAX 32
 
@@ -90,7 +93,8 @@ bool ctl_parse_common(struct ctl *ctl, const struct ctl_command *self, GOptionCo
     g_autofree char *conf = NULL;
     g_autoptr(GError) error = NULL;
     const GOptionEntry common[] = {
-        {"conf", 'c', 0, G_OPTION_ARG_FILENAME, &conf, "admin.conf of the cluster", "FILE"},
+        {"conf", 'c', 0, G_OPTION_ARG_FILENAME, &conf,
+         "admin.conf of the cluster (default: $RAFTFS_CONF, or that in " CLUSTER_DIR ")", "FILE"},
         {"timeout", 0, 0, G_OPTION_ARG_INT, &timeout_s,
          "Give up after this time (10 for most commands)", "SECONDS"},
         {NULL},
@@ -137,14 +141,32 @@ bool ctl_parse(struct ctl *ctl, const struct ctl_command *self, const GOptionEnt
 
 /* --- the cluster ------------------------------------------------------------------------------ */
 
+bool ctl_has_conf(const struct ctl *ctl)
+{
+    if (!ctl->conf)
+        (void)ctl_error(
+            "which cluster? Give its configuration: raftfsctl -c DIR/admin.conf ... (%s)",
+            ctl->needs_explicit_conf ? "this command writes data, so it has no default"
+                                     : CLUSTER_DIR " has none that you may read");
+    return ctl->conf != NULL;
+}
+
+char *ctl_cluster_dir(const struct ctl *ctl)
+{
+    if (!ctl_has_conf(ctl))
+        return NULL;
+    g_autofree char *conf = realpath(ctl->conf, NULL);
+    if (!conf)
+        return ctl_error("configuration %s: %s", ctl->conf, strerror(errno)), NULL;
+    return g_path_get_dirname(conf);
+}
+
 struct client *ctl_connect(struct ctl *ctl, bool probe)
 {
     struct client *CLEANUP(client_destroy) c = NULL;
     struct errmsg msg = {""};
-    if (!ctl->conf) {
-        (void)ctl_error("which cluster? Give its configuration: raftfsctl -c DIR/admin.conf ...");
+    if (!ctl_has_conf(ctl))
         return NULL;
-    }
     const struct client_options o = {.conf = ctl->conf, .name = "raftfsctl"};
     int err = client_create(&o, &c, &msg);
     if (err < 0) {

@@ -13,7 +13,8 @@
 enum { CTL_OK = 0, CTL_FAILED = 1, CTL_USAGE = 2 };
 
 struct ctl {
-    char *conf; /* -c FILE, or NULL */
+    char *conf; /* -c FILE or its default; NULL: there is none */
+    bool needs_explicit_conf; /* the command has no default for -c */
     bool timeout_given;
     unsigned timeout_s; /* how long to look for a leader and to wait for an answer */
 };
@@ -42,6 +43,11 @@ bool ctl_parse(struct ctl *ctl, const struct ctl_command *self, const GOptionEnt
  * was printed. */
 bool ctl_parse_common(struct ctl *ctl, const struct ctl_command *self, GOptionContext *context,
                       const GOptionEntry *entries, int *argc, char ***argv);
+
+/* False: there is no configuration, and that was printed. */
+bool ctl_has_conf(const struct ctl *ctl);
+/* The real path of its directory; free it. NULL: the error was printed. */
+char *ctl_cluster_dir(const struct ctl *ctl);
 
 /* A client for -c; with `probe` it also finds a leader. NULL: the error was printed, return
  * CTL_FAILED. */

@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/log.h"
+#include "cluster/base/text/command_line.h"
 #include "cluster/base/text/nearest.h"
 #include "cluster/base/version.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/setup/default_conf.h"
 
 #define TIMEOUT_S_DEFAULT 10
 
@@ -24,10 +26,19 @@ static int cmd_version(struct ctl *ctl, const struct ctl_command *self, int argc
 
 /* In the order of raftfsctl(8). */
 static const struct ctl_command commands[] = {
-    {"init", "DIR", "create the files of a new cluster",
+    {"init", "DIR", "create a new cluster",
      "DIR must be empty or not exist. Give --node nID=HOST:PORT once for each node, or --nodes N\n"
-     "for a trial on this machine. --from STORE starts with the files of a private store.",
+     "for a trial on this machine. --from STORE starts with the files of a private store.\n"
+     "With --ssh it also sets up and starts all machines; run it again after an interruption.",
      cmd_init},
+    {"bundle", "NAME...", "print what a machine needs to join, for use without --ssh",
+     "NAME is a node or a certificate. The output has private keys:\n"
+     "raftfsctl bundle n2 | ssh root@10.0.0.2 raftfsctl join",
+     cmd_bundle},
+    {"join", "", "set this machine up from a bundle on standard input",
+     "Writes the missing files, and starts the bundle's nodes and mount, now and at each boot.\n"
+     "It overwrites and restarts nothing, so it can be repeated.",
+     cmd_join},
     {"status", "", "show members, leader, terms, indexes and lag",
      "Queries every node. The exit status is 0 only if each group has a leader with a quorum.",
      cmd_status},
@@ -40,7 +51,8 @@ static const struct ctl_command commands[] = {
      "Shows the latest shard configuration and the moves in progress, or configuration N.",
      cmd_config},
     {"version", "", "print the version", NULL, cmd_version},
-    {"node", "VERB ...", "add, remove, replace or drain a node",
+    {"node", "VERB ...", "list, add, remove, replace or drain nodes",
+     "node list                             show each node's address, role and zone\n"
      "node add nID=HOST:PORT [--learner]    add a node; it votes once it has caught up\n"
      "node add nID=HOST:PORT,DIR,DIR...     add a machine, with a node for each disk\n"
      "node promote nID                      make a learner that has caught up a voter\n"
@@ -75,6 +87,8 @@ static const struct ctl_command commands[] = {
      "cert add NAME [--read-only] [--subtree DIR] [--uid UID[:GID]] [--privileged]\n"
      "                               create certificate, key and configuration for a client\n"
      "cert add NAME --admin          the same for an administrator\n"
+     "cert add NAME --ssh=[USER@]HOST [--mount DIR] [--with-ca]\n"
+     "                               also set up that machine\n"
      "cert renew NAME... | --all     extend to ten years from now, with the same key\n"
      "cert revoke NAME               refuse it from now on\n"
      "cert replace NAME              create a new key and revoke the old one, even your own\n"
@@ -173,6 +187,19 @@ static char *list_commands(void)
     return g_string_free(s, FALSE);
 }
 
+/* Commands that write raw data must not reach this machine's cluster because -c was forgotten. */
+static void choose_default_conf(struct ctl *ctl, const char *command)
+{
+    const char *variable = getenv("RAFTFS_CONF");
+    ctl->needs_explicit_conf =
+        g_strv_contains((const char *const[]){"restore", "put", "del", NULL}, command);
+    if (ctl->conf || ctl->needs_explicit_conf)
+        return;
+    ctl->conf = variable && variable[0] ? g_strdup(variable) : default_conf(ROLE_ADMIN);
+    if (!ctl->conf)
+        ctl->conf = default_conf(ROLE_CLIENT);
+}
+
 static int dispatch(struct ctl *ctl, int argc, char **argv)
 {
     const char *names[ARRAY_LEN(commands) + 1] = {NULL};
@@ -212,7 +239,13 @@ int main(int argc, char **argv)
         status = CTL_OK;
     } else if (argc < 2) {
         status = ctl_usage("no command given; see raftfsctl --help");
+    } else if (strcmp(argv[1], "help") == 0 && argc > 2) {
+        status = dispatch(&ctl, 2, (char *[]){argv[2], (char *)"--help", NULL});
+    } else if (strcmp(argv[1], "help") == 0) {
+        char **words = (char *[]){argv[0], (char *)"--help", NULL};
+        (void)!command_line_parse(context, &argc, &words, NULL); /* prints the help, and exits */
     } else {
+        choose_default_conf(&ctl, argv[1]);
         status = dispatch(&ctl, argc - 1, argv + 1);
     }
     if (status == CTL_OK && fflush(stdout) != 0)

@@ -133,6 +133,10 @@ static void tell_start(const struct node_cmd *c, const struct cluster_init_node 
     printf("n%u is added as a learner. ", node->id);
     if (c->zone)
         printf("It is in zone %s. ", c->zone);
+    if (c->machine) {
+        (void)puts("Setting up its machine.");
+        return;
+    }
     if (node->disk && !machine_is_here(node->address)) {
         g_autoptr(GString) commands = g_string_new(NULL);
         machine_copy_commands(c->dir, node, commands);
@@ -197,6 +201,11 @@ int node_add(struct node_cmd *c, const struct cluster_init_node *first)
         else
             tell_start(c, node);
         learners += !votes;
+    }
+    if (status == CTL_OK && c->machine) {
+        if (!deploy_join(c->machine))
+            return CTL_FAILED;
+        c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
     }
     if (learners == 0 || c->learner)
         return status;

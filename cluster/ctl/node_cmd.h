@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster/ctl/ctl.h"
+#include "cluster/ctl/join/deploy.h"
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/placement/vacate.h"
 #include "cluster/setup/machine.h"
@@ -21,7 +22,9 @@ struct node_cmd {
     char *zone;             /* of those added; NULL: none */
     struct leavers removed; /* by `node remove` or `node replace` */
     enum vacate_mode vacate;
-    bool full; /* the one that was added got no vote: group 0 or its zone has enough */
+    struct deploy_options ssh;
+    struct deploy *machine; /* of those added, once it has passed its check; NULL without --ssh */
+    bool full;              /* the one that was added got no vote: group 0 or its zone has enough */
 };
 
 /* homes_look, repeated if the leader goes away in the middle of it. */

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/ctl/join/deploy.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include "cluster/base/net/addr.h"
+#include "cluster/base/net/own_address.h"
+#include "cluster/ctl/ctl.h"
+#include "cluster/ctl/join/join.h"
+#include "cluster/ctl/join/subprocess.h"
+#include "cluster/setup/bundle_pack.h"
+#include "cluster/setup/machine.h"
+
+enum { STATUS_NO_COMMAND = 127, STATUS_SSH_FAILED = 255 };
+
+/* --- options ---------------------------------------------------------------------------------- */
+
+void deploy_options_finish_p(struct deploy_options *o)
+{
+    g_free(o->ssh);
+    g_free(o->mount);
+}
+
+void deploy_options_prepare(int argc, char **argv)
+{
+    static char with_empty_value[] = "--ssh=";
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (strcmp(argv[i], "--ssh") == 0)
+            argv[i] = with_empty_value;
+}
+
+bool deploy_options_check(const struct deploy_options *o, const char *command)
+{
+    struct bundle *CLEANUP(bundle_destroy) trial = bundle_create("/");
+    struct errmsg msg;
+    if (o->mount && !o->ssh)
+        return ctl_usage("%s: --mount needs --ssh; without ssh, give it to `bundle`", command),
+               false;
+    if (o->mount && bundle_set_mount(trial, o->mount, "client", &msg) < 0)
+        return ctl_usage("%s: %s", command, msg.text), false;
+    return true;
+}
+
+bool deploy_options_name_host(const struct deploy_options *o)
+{
+    return o->ssh[0] && !g_str_has_suffix(o->ssh, "@");
+}
+
+/* --- plans ------------------------------------------------------------------------------------ */
+
+static struct deploy *create(const struct deploy_options *o, const char *dir, const char *host,
+                             const char *holder)
+{
+    struct deploy *d = g_new0(struct deploy, 1);
+    struct errmsg msg;
+    d->plan = bundle_create(dir);
+    d->holder = holder;
+    d->destination = g_strconcat(o->ssh, deploy_options_name_host(o) ? "" : host, NULL);
+    if (o->mount && bundle_set_mount(d->plan, o->mount, holder, &msg) < 0) {
+        deploy_destroy(d);
+        return ctl_error("%s", msg.text), NULL;
+    }
+    return d;
+}
+
+struct deploy *deploy_create_client(const struct deploy_options *o, const char *dir,
+                                    const char *holder)
+{
+    return create(o, dir, holder, holder);
+}
+
+struct deploy *deploy_create_nodes(const struct deploy_options *o, const char *dir,
+                                   struct cluster_init_node *nodes, unsigned n)
+{
+    const char *first = nodes[0].address;
+    struct addr a;
+    if (addr_parse(first, NULL, &a) < 0 || a.local || a.port == 0)
+        return ctl_error("node n%u: %s: expected HOST:PORT, e.g. 10.0.0.1:7001", nodes[0].id,
+                         first),
+               NULL;
+    struct deploy *d = create(o, dir, a.host, "client");
+    ASSERT(d);
+    struct bundle *plan = d->plan;
+    const bool is_own = own_address(first);
+    d->is_here = is_own && !deploy_options_name_host(o);
+    for (struct cluster_init_node *node = nodes; node < nodes + n; node++) {
+        if (!machine_is_same(node->address, first))
+            continue;
+        g_autofree char *data = g_strdup_printf("%s/n%u", node->disk ? node->disk : dir, node->id);
+        node->is_here = is_own;
+        plan->nodes[plan->n_nodes++] =
+            (struct bundle_node){.id = node->id,
+                                 .listen = arena_strdup(&plan->arena, node->address),
+                                 .data = arena_strdup(&plan->arena, data),
+                                 .is_new = !bundle_has_joined(dir, node->id)};
+    }
+    return d;
+}
+
+void deploy_destroy(struct deploy *d)
+{
+    if (!d)
+        return;
+    bundle_destroy(d->plan);
+    g_free(d->destination);
+    g_free(d);
+}
+
+/* --- running join ----------------------------------------------------------------------------- */
+
+/* A shell on the other machine reads the command, so it has no names or paths. */
+static int run_ssh(const char *destination, const struct bundle *b, enum join_mode mode,
+                   GString *report, struct errmsg *msg)
+{
+    const char *program = getenv("RAFTFS_SSH");
+    const bool needs_sudo = strchr(destination, '@') && !g_str_has_prefix(destination, "root@");
+    g_auto(GStrv) words = NULL;
+    if (!g_shell_parse_argv(program && program[0] ? program : "ssh", NULL, &words, NULL))
+        return errmsg_set(msg, -ERR_CONFIG, "RAFTFS_SSH: expected a command such as `ssh -p 2222`");
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+    g_strv_builder_addv(builder, (const char **)words);
+    g_strv_builder_add_many(builder, "-T", "--", destination, NULL);
+    if (needs_sudo)
+        g_strv_builder_add_many(builder, "sudo", "-n", NULL);
+    g_strv_builder_add_many(builder, "raftfsctl", "join", mode == JOIN_CHECK ? "--check" : NULL,
+                            NULL);
+    g_auto(GStrv) argv = g_strv_builder_end(builder);
+    g_autofree char *text = bundle_encode(b);
+
+    const int status = subprocess_run((const char *const *)argv, text, report, msg);
+    if (status == STATUS_SSH_FAILED)
+        return errmsg_set(msg, -ERR_UNREACHABLE, "ssh cannot reach it, or cannot log in");
+    if (status == STATUS_NO_COMMAND || status == CTL_USAGE)
+        return errmsg_set(msg, -ERR_NOT_FOUND,
+                          "it has no `raftfsctl join`: install this version of raftfs there, and "
+                          "log in as root, or by --ssh=USER@ as a user who may sudo");
+    if (status > 0)
+        return errmsg_set(msg, -ERR_CONFIG, "it %s; see above",
+                          mode == JOIN_CHECK ? "cannot join" : "has not finished joining");
+    if (status == 0 && !strstr(report->str, mode == JOIN_CHECK ? JOIN_READY : JOIN_JOINED))
+        return errmsg_set(msg, -ERR_CONFIG, "ssh has not run raftfsctl there: try --ssh=USER@");
+    return status;
+}
+
+static int run_join(const struct deploy *d, const struct bundle *b, enum join_mode mode,
+                    struct errmsg *msg)
+{
+    g_autoptr(GString) report = g_string_new(NULL);
+    const int err = d->is_here ? join_machine(b, mode, report, msg)
+                               : run_ssh(d->destination, b, mode, report, msg);
+    for (char *p = report->str; *p; p++)
+        if (g_ascii_iscntrl(*p) && *p != '\n')
+            *p = '?';
+    for (char *rest = report->str; rest && rest[0];)
+        printf("%s: %s\n", d->destination, strsep(&rest, "\n"));
+    (void)fflush(stdout);
+    return err;
+}
+
+bool deploy_check(struct deploy *d, const char *conf)
+{
+    struct errmsg msg;
+    int err = conf ? bundle_pack_cluster(d->plan, conf, &msg) : 0;
+    if (err == 0)
+        err = run_join(d, d->plan, JOIN_CHECK, &msg);
+    if (err < 0)
+        (void)ctl_error("%s: %s", d->destination, msg.text);
+    d->state = err == 0                  ? DEPLOY_READY
+               : err == -ERR_UNREACHABLE ? DEPLOY_UNREACHABLE
+                                         : DEPLOY_REFUSED;
+    return err == 0;
+}
+
+static int pack(const struct deploy *d, struct bundle *b, struct errmsg *msg)
+{
+    const struct bundle *plan = d->plan;
+    int err = plan->n_nodes == 0 ? bundle_pack(b, d->holder, msg) : 0;
+    b->mount = plan->mount;
+    b->mount_conf = plan->mount_conf;
+    for (const struct bundle_node *n = plan->nodes; n < plan->nodes + plan->n_nodes && err == 0;
+         n++) {
+        g_autofree char *name = g_strdup_printf("n%u", n->id);
+        if (d->is_here) /* Its data directory is in place, and may be in use. */
+            err = bundle_note_joined(b->dir, n->id, msg);
+        if (err == 0)
+            err = bundle_pack(b, name, msg);
+    }
+    return err == 0 && d->with_ca ? bundle_pack_ca(b, msg) : err;
+}
+
+bool deploy_join(struct deploy *d)
+{
+    struct bundle *CLEANUP(bundle_destroy) b = bundle_create(d->plan->dir);
+    struct errmsg msg;
+    ASSERT(d->state == DEPLOY_READY);
+    int err = pack(d, b, &msg);
+    if (err == 0)
+        err = run_join(d, b, JOIN_START, &msg);
+    for (unsigned i = 0; i < b->n_nodes && err == 0; i++)
+        err = bundle_note_joined(b->dir, b->nodes[i].id, &msg);
+    if (err < 0)
+        (void)ctl_error("%s: %s; then run the same command again", d->destination, msg.text);
+    return err == 0;
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/ctl/join/fstab.h"
+
+#include <libmount/libmount.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include "cluster/setup/cluster_files.h"
+
+#define FSTAB     "/etc/fstab"
+#define TYPE      "fuse.raftfs"
+#define AUTOMOUNT "x-systemd.automount"
+#define OPTIONS   "_netdev,nofail," AUTOMOUNT
+
+DEFINE_CLEANUP(struct libmnt_table *, mnt_unref_table)
+
+static struct libmnt_fs *find(struct libmnt_table *table, const char *mount_point)
+{
+    return table ? mnt_table_find_target(table, mount_point, MNT_ITER_BACKWARD) : NULL;
+}
+
+static bool is_raftfs(struct libmnt_fs *fs)
+{
+    return fs && g_strcmp0(mnt_fs_get_fstype(fs), TYPE) == 0;
+}
+
+static int check_unused(const char *mount_point, struct errmsg *msg)
+{
+    /* systemd names its units after the resolved path, which may also have another line. */
+    g_autofree char *path = g_strdup(mount_point);
+    for (char *slash; (slash = strrchr(path, '/')); *slash = '\0')
+        if (g_file_test(path, G_FILE_TEST_IS_SYMLINK))
+            return errmsg_set(msg, -ERR_CONFIG, "%s is a symbolic link: give --mount the real path",
+                              path);
+    int err = files_check_writable("/etc", msg);
+    if (err == 0)
+        err = files_check_writable(mount_point, msg);
+    if (err == 0 && files_exist("%s", mount_point) &&
+        !files_only(mount_point, (const char *const[]){NULL}))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "%s has files, which a mount would hide: choose an empty directory",
+                          mount_point);
+    return err;
+}
+
+int fstab_check(const char *conf, const char *mount_point, struct fstab_state *ret,
+                struct errmsg *msg)
+{
+    struct libmnt_table *CLEANUP(mnt_unref_table) lines = mnt_new_table_from_file(FSTAB);
+    struct libmnt_table *CLEANUP(mnt_unref_table) mounts =
+        mnt_new_table_from_file("/proc/self/mountinfo");
+    struct libmnt_fs *line = find(lines, mount_point), *mount = find(mounts, mount_point);
+    if (line && !(is_raftfs(line) && mnt_fs_streq_srcpath(line, conf)))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          FSTAB " has another line for %s: remove it, or choose another directory",
+                          mount_point);
+    if (mount && !line)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "%s is mounted already: unmount it, or choose another directory",
+                          mount_point);
+    int err = mount ? 0 : check_unused(mount_point, msg);
+    if (err == 0)
+        *ret = (struct fstab_state){
+            .has_line = line != NULL,
+            .automounts = !line || mnt_fs_get_option(line, AUTOMOUNT, NULL, NULL) == 0,
+            .is_mounted = is_raftfs(mount)};
+    return err;
+}
+
+int fstab_add(const char *conf, const char *mount_point, struct errmsg *msg)
+{
+    g_autofree char *real = realpath(FSTAB, NULL), *old = NULL;
+    g_autofree char *source = mnt_mangle(conf), *target = mnt_mangle(mount_point);
+    g_autoptr(GError) error = NULL;
+    struct stat st;
+    gsize n = 0;
+    if (!g_file_get_contents(FSTAB, &old, &n, &error) && error->code != G_FILE_ERROR_NOENT)
+        return errmsg_set(msg, -ERR_IO, "%s", error->message);
+    g_autoptr(GString) text = g_string_new_len(old, (gssize)n);
+    if (n > 0 && old[n - 1] != '\n')
+        g_string_append_c(text, '\n');
+    g_string_append_printf(text, "%s %s " TYPE " " OPTIONS " 0 0\n", source, target);
+    const mode_t mode = stat(FSTAB, &st) == 0 ? st.st_mode & 0777 : 0644;
+    int err = files_make_dir(mount_point, 0755, msg);
+    return err < 0 ? err
+                   : files_put(real ? real : FSTAB, bytes_of(text->str, text->len), mode, msg);
+}

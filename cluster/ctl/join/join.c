@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/ctl/join/join.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include "cluster/base/fd.h"
+#include "cluster/ctl/join/fstab.h"
+#include "cluster/ctl/join/subprocess.h"
+#include "cluster/setup/bundle_unpack.h"
+#include "cluster/setup/cluster_files.h"
+
+/* --- systemd ---------------------------------------------------------------------------------- */
+
+static bool has_systemd(void)
+{
+    return files_exist("/run/systemd/system");
+}
+
+/* `unit` may be NULL. */
+static int systemctl(const char *verb, const char *unit, struct errmsg *msg)
+{
+    int status =
+        subprocess_run((const char *[]){"systemctl", "-q", verb, unit, NULL}, "", NULL, msg);
+    if (status > 0 && unit)
+        return errmsg_set(msg, -ERR_IO, "cannot %s %s: see `journalctl -u '%s'` on %s", verb, unit,
+                          unit, g_get_host_name());
+    return status > 0 ? errmsg_set(msg, -ERR_IO, "systemctl %s has failed", verb) : status;
+}
+
+/* Is the unit installed, and is this its DIR, which a drop-in may have changed? */
+static bool unit_uses(const char *unit, const char *dir)
+{
+    const char *argv[] = {"systemctl", "show", "--property=Environment", "--value", unit, NULL};
+    g_autoptr(GString) output = g_string_new(NULL);
+    g_auto(GStrv) variables = NULL;
+    if (subprocess_run(argv, "", output, NULL) != 0 ||
+        !g_shell_parse_argv(output->str, NULL, &variables, NULL))
+        return false;
+    const char *value = g_environ_getenv(variables, "DIR");
+    g_autofree char *used = value ? realpath(value, NULL) : NULL, *ours = realpath(dir, NULL);
+    return used && g_strcmp0(used, ours) == 0;
+}
+
+/* The unit's name is that of systemd-escape --path. */
+static int start_path_unit(const char *path, const char *suffix, struct errmsg *msg)
+{
+    g_autoptr(GString) unit = g_string_new(NULL);
+    for (const char *p = path + 1; *p; p++)
+        if (g_ascii_isalnum(*p) || strchr(unit->len > 0 ? "/:_." : ":_", *p))
+            g_string_append_c(unit, *p == '/' ? '-' : *p);
+        else
+            g_string_append_printf(unit, "\\x%02x", (unsigned char)*p);
+    return systemctl("start", g_string_append(unit, suffix)->str, msg);
+}
+
+static int start_node(const struct bundle *b, uint32_t id, GString *report, struct errmsg *msg)
+{
+    g_autofree char *unit = g_strdup_printf("raftfsd@n%u", id);
+    if (!has_systemd() || !unit_uses(unit, b->dir)) {
+        g_autofree char *dir = g_shell_quote(b->dir);
+        g_string_append_printf(report,
+                               "systemd has no unit for %s here, so start n%u yourself:\n"
+                               "    setsid raftfsd -c %s/n%u.conf 2>>%s/n%u.log &\n",
+                               b->dir, id, dir, id, dir, id);
+        return 0;
+    }
+    int err = systemctl("enable", unit, msg);
+    if (err == 0)
+        err = systemctl("start", unit, msg);
+    if (err == 0)
+        g_string_append_printf(report, "%s runs, and starts at boot\n", unit);
+    return err;
+}
+
+/* A client mounts at once, which shows that it reaches the cluster. A node's cluster may still lack a
+ * majority. */
+static int start_mount(const struct bundle *b, const struct fstab_state *state, GString *report,
+                       struct errmsg *msg)
+{
+    const bool at_once = b->n_nodes == 0;
+    int err = 0;
+    if (!state->is_mounted) {
+        if (!has_systemd() || !state->automounts) {
+            g_autofree char *path = g_shell_quote(b->mount);
+            g_string_append_printf(report, "when the cluster runs, mount it yourself: mount %s\n",
+                                   path);
+            return 0;
+        }
+        err = systemctl("daemon-reload", NULL, msg);
+        if (err == 0)
+            err = start_path_unit(b->mount, ".automount", msg);
+        if (err == 0 && at_once)
+            err = start_path_unit(b->mount, ".mount", msg);
+    }
+    if (err == 0)
+        g_string_append_printf(report, "%s is mounted%s\n", b->mount,
+                               at_once || state->is_mounted ? "" : " at its first use");
+    return err;
+}
+
+/* --- the steps -------------------------------------------------------------------------------- */
+
+static bool overlap(const char *a, const char *b)
+{
+    g_autofree char *x = g_strconcat(a, "/", NULL), *y = g_strconcat(b, "/", NULL);
+    return g_str_has_prefix(x, y) || g_str_has_prefix(y, x);
+}
+
+static int check_mount_point(const struct bundle *b, struct errmsg *msg)
+{
+    for (unsigned i = 0; i <= b->n_nodes; i++) {
+        const char *dir = i < b->n_nodes ? b->nodes[i].data : b->dir;
+        if (overlap(b->mount, dir))
+            return errmsg_set(msg, -ERR_CONFIG,
+                              "the mount point %s overlaps %s: choose another, such as /mnt/kv",
+                              b->mount, dir);
+    }
+    return 0;
+}
+
+static int run_steps(const struct bundle *b, enum join_mode mode, GString *report,
+                     struct errmsg *msg)
+{
+    g_autofree char *conf = g_build_filename(b->dir, b->mount_conf, NULL);
+    struct fstab_state state = {0};
+    int err = bundle_check(b, msg);
+    if (err == 0 && b->mount)
+        err = check_mount_point(b, msg);
+    if (err == 0 && b->mount)
+        err = fstab_check(conf, b->mount, &state, msg);
+    if (err < 0 || mode == JOIN_CHECK)
+        return err;
+    if (b->mount && !bundle_find(b, b->mount_conf) && !files_exist("%s", conf))
+        return errmsg_set(msg, -ERR_NOT_FOUND,
+                          "there is no %s: leave --mount out, and give it to `cert add NAME --ssh`",
+                          conf);
+    err = bundle_unpack(b, report, msg);
+    if (err == 0 && b->mount && !state.has_line) {
+        err = fstab_add(conf, b->mount, msg);
+        if (err == 0)
+            g_string_append_printf(report, "added %s to /etc/fstab\n", b->mount);
+    }
+    if (mode == JOIN_NO_START)
+        return err;
+    for (unsigned i = 0; i < b->n_nodes && err == 0; i++)
+        err = start_node(b, b->nodes[i].id, report, msg);
+    return err == 0 && b->mount ? start_mount(b, &state, report, msg) : err;
+}
+
+/* A join goes on when its ssh is interrupted, and may meet its repetition. Only root can create the lock;
+ * other users change neither fstab nor units. */
+int join_machine(const struct bundle *b, enum join_mode mode, GString *report, struct errmsg *msg)
+{
+    int lock =
+        mode == JOIN_CHECK ? -1 : open("/run/raftfs-join.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    while (lock >= 0 && flock(lock, LOCK_EX) < 0 && errno == EINTR)
+        ;
+    int err = run_steps(b, mode, report, msg);
+    close_fd(&lock);
+    if (err == 0)
+        g_string_append(report, mode == JOIN_CHECK ? JOIN_READY : JOIN_JOINED);
+    return err;
+}

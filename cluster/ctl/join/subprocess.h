@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* subprocess.h - runs a program from PATH, without a shell, and waits for it. */
+#pragma once
+
+#include "cluster/base/err.h"
+
+/* The program reads `input`, and shares our standard error. Its standard output is appended to `output`
+ * unless that is NULL. Returns its exit status, 128 plus the signal that killed it, or -ERR_IO. */
+NODISCARD int subprocess_run(const char *const *argv, const char *input, GString *output,
+                             struct errmsg *msg);
