@@ -3,8 +3,9 @@
 # boot.sh [PACKAGE.deb] [NUMBER...] - boots Debian's own kernel and systemd under qemu, with the package installed.
 #
 # The system is of this machine's release, has no network, and has the fstab lines of the installed raftfs(1).
-# lib/booted.sh checks the units and these lines over a reboot. Then the tests that depend most on the kernel run
-# there, on the installed programs. With NUMBERs only these shell tests run: `sh tests/boot.sh 303 340`.
+# lib/booted.sh checks the units, these lines, and what --ssh sets up, over a reboot. Then the tests that depend most on
+# the kernel run there, on the installed programs. With NUMBERs only these shell tests run:
+# `sh tests/boot.sh 303 340`.
 #
 # Without a PACKAGE it is made first (cluster/debian/build.sh). Needs root; takes some minutes, and longer without KVM.
 # KEEP=1 keeps the disk and the console's log after a failure. Exits 77 where it cannot be tried.
@@ -52,7 +53,7 @@ build_into "$build/gcc"
 
 echo "== a new Debian with $(basename "$deb")"
 sh "$top/tests/lib/debian.sh" "$root" "$deb" \
-    linux-image-cloud-amd64,systemd-sysv,udev,kmod,iproute2,procps,jq,attr,acl,sqlite3,python3,libcap2-bin,libcmocka0 || exit
+    linux-image-cloud-amd64,systemd-sysv,udev,kmod,iproute2,procps,jq,attr,acl,sqlite3,python3,libcap2-bin,libcmocka0,openssh-server || exit
 
 # The tests, and what they take for a build directory.
 bin=$root/opt/build/gcc
@@ -82,8 +83,12 @@ TTYPath=/dev/ttyS1
 WantedBy=default.target
 END
 sh "$top/tests/lib/enter.sh" -n "$root" sh -ec '
-    raftfsctl init /srv/raftfs --nodes 3
-    systemctl enable raftfsd@n1 raftfsd@n2 raftfsd@n3 booted.service
+    systemctl enable booted.service
+    install -d -m 700 /root/.ssh
+    ssh-keygen -q -t ed25519 -N "" -f /root/.ssh/id_ed25519
+    cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
+    ssh-keygen -A
+    echo "127.0.0.1 $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/root/.ssh/known_hosts
     useradd --create-home ann
     install -d /mnt/kv
     install -d -o ann -g ann /home/ann/kv' >"$T/log" 2>&1 || fail "setting up: $(cat "$T/log")"

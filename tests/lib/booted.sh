@@ -15,6 +15,23 @@ await_leaders() {
     timeout 300 sh -c 'until raftfsctl -c /srv/raftfs/admin.conf scan >/dev/null 2>&1; do :; done' || fail "no leaders"
 }
 
+# The second mount point needs escapes, in fstab and in the names of its units.
+client_mount='/mnt/web-1 files'
+set_up() {
+    say "init --ssh starts the nodes and an automount, and can be repeated"
+    systemctl start ssh || fail "sshd"
+    for ssh in --ssh=root@127.0.0.1 --ssh; do
+        raftfsctl init /srv/raftfs --nodes 3 $ssh --mount /mnt/joined >/tmp/init.log 2>&1 || fail "$(cat /tmp/init.log)"
+    done
+    [ "$(grep ' /mnt/joined ' /etc/fstab | sed s/joined/kv/)" = "$(grep ' /mnt/kv ' /etc/fstab)" ] ||
+        fail "the line is not that of raftfs(1): $(cat /etc/fstab)"
+    timeout 60 ls /mnt/joined/jobs >/dev/null && umount /mnt/joined || fail "the first use"
+
+    say "cert add --ssh mounts at once"
+    raftfsctl cert add web1 --ssh=127.0.0.1 --mount "$client_mount" || fail "cert add"
+    mounted '/mnt/web-1.040files' && umount "$client_mount" || fail "the client's mount"
+}
+
 automount() {
     say "the nodes run, and the cluster is mounted at its first use"
     for unit in raftfsd@n1 raftfsd@n2 raftfsd@n3 mnt-kv.automount; do
@@ -53,6 +70,9 @@ after_reboot() {
     say "the files are there after the reboot"
     await_leaders
     [ "$(timeout 60 cat /mnt/kv/kept)" = shared ] || fail "the cluster's file"
+    for dir in /mnt/joined "$client_mount"; do
+        [ "$(timeout 60 cat "$dir/kept")" = shared ] && umount "$dir" || fail "the file in $dir"
+    done
     as_ann mount /home/ann/kv && [ "$(as_ann cat /home/ann/kv/kept)" = private ] || fail "the private file"
     as_ann umount /home/ann/kv || fail "umount"
 }
@@ -79,6 +99,7 @@ say "Linux $(uname -r), $(systemctl --version | head -n 1), on $(systemd-detect-
 if [ $# -gt 0 ]; then
     shell_tests "$@"
 elif [ ! -e /var/tmp/rebooted ]; then
+    set_up
     automount
     private_store
     exec touch /var/tmp/rebooted

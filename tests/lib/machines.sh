@@ -49,6 +49,7 @@ boot() { # K
     mount -t tmpfs -o "mode=755,size=${RAFTFS_DISK:-50%}" tmpfs "$root"
     cd "$root"
     mkdir -p usr etc dev/shm proc sys run/work run/machines run/old mnt srv/raftfs root home/ann tmp var/tmp var/lib var/log
+    mkdir -p run/systemd/system # tells programs that systemctl works
     chmod 1777 tmp var/tmp dev/shm
     chmod 700 root srv/raftfs
     chown 1000:1000 home/ann

@@ -3,7 +3,7 @@
 # unpacked into BUILD/NAME instead. Sourced by run.sh, which sets $build.
 #
 #   unpack_programs   promtool and DuckDB (sh/592), which it adds to PATH; smbd (sh/241); PostgreSQL (sh/395, sh/705);
-#                     Redis (sh/705)
+#                     Redis (sh/705); sshd and sudo (ssh_machines.sh)
 
 # shellcheck shell=sh disable=SC2154 # run.sh sets it
 
@@ -38,6 +38,10 @@ unpack_programs() {
     # The server is a link to a program of redis-tools, whose installation brings the libraries.
     command -v redis-server >/dev/null || unpack redis redis-server redis-tools ||
         echo "Redis cannot be had: real programs are not tested under faults"
+
+    wtmpdb=libwtmpdb0
+    ! grep -qx VERSION_CODENAME=bookworm /etc/os-release || wtmpdb=
+    unpack sshd openssh-server libwrap0 sudo $wtmpdb || echo "sshd cannot be had: --ssh is not tested"
 
     PATH=$PATH:$build/duckdb/bin
     command -v duckdb >/dev/null ||
