@@ -9,6 +9,8 @@ command -v rsync >/dev/null || skip "no rsync"
 backup_mount() { # DIR BACKUPS[,OPTION...]
     mkdir -p "$1" && mounts="$mounts $T/$1" && raftfs -o "log=$T/backup-mounts.log,backup=$2" "$1"
 }
+# Mounts a new private store on `m`, and makes `store` a link to it. The previous one need not have stopped yet.
+new_store_mount() { ln -sfn "store-$1" store && mount_with m -o data="$T/store-$1"; } # NAME
 # Backs up the private store into the directory `backups`, and prints the name of the file.
 back_up_store() { # [OPTION...]
     raftfsctl -c store/admin.conf backup "$@" backups >/dev/null || fail "backup" >&2

@@ -9,7 +9,7 @@ for release in 1709617a 8a6a4542 5368616e; do
     say "$release"
     need_release $release
     PATH=$released
-    RAFTFS_WRITEBACK='' embedded_mount m || fail "mount"
+    RAFTFS_WRITEBACK='' new_store_mount $release || fail "mount"
     mkdir backups && fill_tree m || fail "write"
     wait_for 60 raftfsctl -c store/admin.conf backup backups || fail "the full backup"
     cp m/a/large m/clone && echo more >>m/hard && rm m/a/none || fail "change"
@@ -18,5 +18,5 @@ for release in 1709617a 8a6a4542 5368616e; do
     PATH=$present
     backup_mount old backups || fail "mount the backup"
     same_tree m old "the files of $release"
-    unmount old && unmount m && wait_for 20 flock -n store true && rm -r store backups || fail "unmount"
+    unmount old && unmount m && rm -r backups || fail "unmount"
 done

@@ -15,7 +15,7 @@ mirror_gives() { # STATUS WHEN
     ! is_mounted "$T/old" || fail "the backup stays mounted $2"
 }
 
-embedded_mount m || fail "mount"
+new_store_mount first || fail "mount"
 await_level store
 fill_tree m && setfacl -m u:12:r m/hard && chown 12:34 m/a/none && echo kv >m/.mirror || fail "write"
 back_up_store >/dev/null
@@ -48,8 +48,8 @@ mirror_gives 2 "after the takeover"
 [ -e standby/new ] || fail "the new file is gone"
 
 say "the backup of a new, empty cluster does not empty the standby"
-cp m/.mirror standby && unmount m && wait_for 20 flock -n store true && rm -r store || fail "lose the first site"
-embedded_mount m || fail "mount"
+cp m/.mirror standby && unmount m || fail "lose the first site"
+new_store_mount empty || fail "mount"
 await_level store
 back_up_store >/dev/null
 mirror_gives 2 "with another cluster's backup"
