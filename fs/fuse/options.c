@@ -170,8 +170,9 @@ static int take(void *data, const char *arg, int key, struct fuse_args *out UNUS
         p->o.shared |= g_str_has_prefix(arg, "allow_");
         return 1;
     }
-    p->r = errmsg_set(p->msg, -ERR_CONFIG,
-                      "there is no option %s; see `raftfs --help` or raftfs(1)", arg);
+    const bool is_of_nfs = g_str_has_prefix(arg, "subdir") || g_str_has_suffix(arg, "_squash");
+    p->r = errmsg_set(p->msg, -ERR_CONFIG, "there is no option %s; see %s", arg,
+                      is_of_nfs ? "COMING FROM NFS in raftfs(7)" : "`raftfs --help` or raftfs(1)");
     return -1;
 }
 
