@@ -274,7 +274,7 @@ void backup_dir_abort(struct backup_dir *s)
     (void)unlinkat(s->fd, UNFINISHED, 0);
 }
 
-static char *name_of(const struct backup_head *h)
+char *backup_dir_name(const struct backup_head *h)
 {
     time_t t = (time_t)(h->time_ns / 1000000000);
     struct tm tm;
@@ -288,7 +288,7 @@ static char *name_of(const struct backup_head *h)
 int backup_dir_end(struct backup_dir *s, int fd, const struct backup_head *h, char **ret_name,
                    struct errmsg *msg)
 {
-    g_autofree char *name = name_of(h);
+    g_autofree char *name = backup_dir_name(h);
     if (fsync(fd) < 0)
         return fail(s, UNFINISHED, msg);
     if (faccessat(s->fd, name, F_OK, 0) == 0)

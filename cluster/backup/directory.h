@@ -57,6 +57,7 @@ bool backup_dir_is_base(const struct backup_dir *s, const struct backup_file *f)
 NODISCARD int backup_dir_chain(const struct backup_dir *s, const struct backup_file *f,
                                struct chain **ret, struct errmsg *msg);
 
+char *backup_dir_name(const struct backup_head *h); /* that a new backup gets; g_free it */
 /* With the lock held: begin creates an empty file; end makes it durable under its final name. */
 NODISCARD int backup_dir_begin(struct backup_dir *s, int *ret_fd, struct errmsg *msg);
 NODISCARD int backup_dir_end(struct backup_dir *s, int fd, const struct backup_head *h,

@@ -220,9 +220,9 @@ static int nobody_has_it(const struct moment *m, unsigned shard, struct errmsg *
             msg, -ERR_NO_SPACE,
             "the nodes' disks became nearly full, so they dropped the state that was being backed "
             "up: stop the writers or free some space, and run the backup again");
-    return errmsg_set(
-        msg, -ERR_NOT_FOUND,
-        "all nodes that held the state being backed up have restarted: run the backup again");
+    return errmsg_set(msg, -ERR_NOT_FOUND,
+                      "all nodes that held the state being backed up have restarted, or their "
+                      "replicas have moved");
 }
 
 /* After a read at this node: may a later one have rows? */

@@ -501,6 +501,8 @@ int restore_run(struct client *c, struct chain *chain, const struct restore_opti
         .c = c, .chain = chain, .o = o, .p = ret, .backup = h->id, .pace = {.rate = o->rate}};
     r->copies = copy_queue_create(chain);
     err = take_cluster(r, msg);
+    if (err == 0 && o->prepare)
+        err = o->prepare(o->ctx, msg);
     if (err == 0)
         err = fill(r, msg);
     if (err == 0 && o->repair && has_gaps(r))

@@ -26,6 +26,8 @@ struct restore_options {
     uint64_t rate;       /* bytes a second that are written at most; 0: no limit */
     /* Called now and then, at least once a second while something gets on. */
     void (*tell)(void *ctx, const struct restore_progress *p);
+    /* Called when the cluster has been accepted and marked, before any key is restored; or NULL. */
+    int (*prepare)(void *ctx, struct errmsg *msg);
     /* Called if the chain has gaps (chain_skip_damage), when all else is written and before the cluster may be
      * used. It writes under `session`. If it does not get to its end, the next restore starts over. */
     int (*repair)(void *ctx, uint64_t session, struct errmsg *msg);

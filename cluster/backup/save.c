@@ -52,14 +52,22 @@ static void cursor_pass(struct cursor *c, struct bytes key)
     enc_raw(&c->after, key.p, key.n);
 }
 
+static bool is_from_move_or_restart(int err)
+{
+    return err == -ERR_NOT_FOUND || err == -ERR_UNREACHABLE || err == -ERR_TIMEOUT ||
+           err == -ERR_CLOSED || err == -ERR_STOPPED || err == -ERR_BUSY;
+}
+
 static int read_page(struct save *s, struct cursor *c, uint64_t since, struct errmsg *msg)
 {
     arena_reset(&c->page);
-    if (s->moment)
-        return moment_read(s->moment, c->shard, since, enc_view(&c->after), &c->page, &c->rows,
-                           &c->n, &c->end, msg);
-    return snapshot_source_read(s->client, s->o->snapshot, c->shard, since, enc_view(&c->after),
-                                &c->page, &c->rows, &c->n, &c->end, msg);
+    if (!s->moment)
+        return snapshot_source_read(s->client, s->o->snapshot, c->shard, since, enc_view(&c->after),
+                                    &c->page, &c->rows, &c->n, &c->end, msg);
+    int err = moment_read(s->moment, c->shard, since, enc_view(&c->after), &c->page, &c->rows,
+                          &c->n, &c->end, msg);
+    s->p->needs_snapshot = is_from_move_or_restart(err);
+    return err;
 }
 
 /* --- the head --------------------------------------------------------------------------------- */
@@ -87,6 +95,7 @@ static int open_source(struct save *s, struct backup_head *h, struct errmsg *msg
         return snapshot_source_counters(s->client, snapshot, h->counter, msg);
     }
     int err = moment_take(s->client, NULL, &s->moment, msg);
+    s->p->needs_snapshot = err == -ERR_MOVING;
     if (err < 0)
         return err;
     h->level = client_level(s->client);
@@ -233,17 +242,21 @@ int save_run(struct client *c, int fd, const struct save_options *o, struct back
              struct save_progress *ret, struct errmsg *msg)
 {
     struct save s = {.client = c, .o = o, .p = ret, .pace = {.rate = o->rate}};
+    *ret = (struct save_progress){0};
     int err = make_head(&s, ret_head, msg);
     if (err < 0) {
         moment_release(s.moment);
         return err;
     }
-    *ret = (struct save_progress){.shards = ret_head->shards};
+    for (unsigned i = 0; i < ret_head->shards; i++)
+        ret->shards += head_has(ret_head, i);
     s.base_copies = ret_head->base ? base_copies_create(o->base, o->base_paths) : NULL;
     s.out = writer_create(fd, ret_head);
-    for (; ret->shard < ret->shards && err == 0; ret->shard += err == 0)
-        if (head_has(ret_head, ret->shard))
-            err = save_shard(&s, ret_head, ret->shard, msg);
+    for (unsigned i = 0; i < ret_head->shards && err == 0; i++)
+        if (head_has(ret_head, i)) {
+            err = save_shard(&s, ret_head, i, msg);
+            ret->shard++;
+        }
     if (err == 0 && (err = writer_end(s.out)) < 0)
         (void)errmsg_set(msg, err, "write the backup: %s", err_text(err));
     ret->stream_bytes = writer_bytes(s.out);

@@ -7,9 +7,10 @@
 #include "cluster/client/client.h"
 
 struct save_progress {
-    unsigned shard, shards; /* how far it is */
+    unsigned shard, shards; /* how many are done, of those that have to be read */
     struct backup_totals totals;
     uint64_t stream_bytes;
+    bool needs_snapshot; /* after an error: moves or restarts have cost it its moment */
 };
 
 struct save_options {
@@ -24,6 +25,6 @@ struct save_options {
 
 /* The stream goes to fd and is not synced. It is a full one if the base is of another cluster, or if
  * the cluster is behind it: then what it counts on is not there. A value that the cluster has lost is no error:
- * it becomes a gap, and counts in the totals. Errors have text. */
+ * it becomes a gap, and counts in the totals. Errors have text. *ret is set in any case. */
 NODISCARD int save_run(struct client *c, int fd, const struct save_options *o,
                        struct backup_head *ret_head, struct save_progress *ret, struct errmsg *msg);

@@ -2,6 +2,7 @@
 #include "cluster/backup/verify.h"
 
 #include <fcntl.h>
+#include "cluster/backup/verified.h"
 
 /* A backup and those that it builds on, the newest first. */
 struct lineage {
@@ -86,6 +87,8 @@ const struct backup_file *verify_backup(const struct backup_dir *s, struct backu
             g_strdup_printf("%s/%s builds on a backup that is missing", s->dir, oldest->name);
     for (unsigned i = 0; i < l.n && !faulty; i++)
         faulty = l.files[i]->damage ? l.files[i] : NULL;
+    if (faulty)
+        verified_forget(s->dir);
     if (ret)
         *ret = totals;
     return faulty;

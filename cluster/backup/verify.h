@@ -15,7 +15,7 @@ struct verify_totals {
 };
 
 /* Checks f and all that it builds on. Returns the newest of these files that has a fault (see its
- * `damage`), or NULL: f can be restored. ret may be NULL. */
+ * `damage`), or NULL: f can be restored. A fault also calls verified_forget. ret may be NULL. */
 const struct backup_file *verify_backup(const struct backup_dir *s, struct backup_file *f,
                                         struct verify_totals *ret);
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'sorter', 'stream']
+foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'settings_file', 'sorter', 'stream', 'verified']
   test('backup_' + name,
     executable('test_backup_' + name, name + '.c', 'made.c',
       include_directories: root, implicit_include_directories: false,
