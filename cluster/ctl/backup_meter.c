@@ -8,6 +8,7 @@
 #include "cluster/base/text/size.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/ctl/placement/progress.h"
+#include "cluster/survey/health/age.h"
 
 #define SHOW_NS UINT64_C(200000000)
 
@@ -24,10 +25,26 @@ void backup_speed(const struct backup_meter *m, uint64_t bytes, GString *out)
                            size_text((uint64_t)((double)bytes / MAX(s, 0.001)), speed));
 }
 
+/* Large files are striped over all shards, so these are about equally large. The present one counts as half done. */
+static void append_time_left(const struct backup_meter *m, unsigned shard, unsigned shards,
+                             uint64_t now_ns, GString *out)
+{
+    char text[AGE_TEXT_MAX];
+    if (m->first_ns == 0 || shard <= m->first_shard || shard >= shards)
+        return;
+    const double shard_s = (double)(now_ns - m->first_ns) / 1e9 / (shard - m->first_shard + 0.5);
+    const uint64_t left_s = (uint64_t)(shard_s * (shards - shard - 0.5)) + 1;
+    g_string_append_printf(out, ", %s left", age_text(left_s, text));
+}
+
 void backup_meter_show(struct backup_meter *m, unsigned shard, unsigned shards, uint64_t bytes,
                        const char *note)
 {
     uint64_t now = clock_mono_ns();
+    if (bytes > 0 && m->first_ns == 0) {
+        m->first_ns = now;
+        m->first_shard = shard;
+    }
     if (!m->shown || now - m->told_ns < SHOW_NS)
         return;
     g_autoptr(GString) s = g_string_new(NULL);
@@ -38,6 +55,7 @@ void backup_meter_show(struct backup_meter *m, unsigned shard, unsigned shards, 
         g_string_append(s, note);
     else
         backup_speed(m, bytes, s);
+    append_time_left(m, shard, shards, now, s);
     fprintf(stderr, "\r%s\033[K", s->str);
     m->told_ns = now;
 }

@@ -10,6 +10,9 @@
 struct backup_meter {
     bool shown;
     uint64_t began_ns, told_ns;
+    /* When the first bytes were seen. A restore that resumes passes the shards before faster. */
+    uint64_t first_ns;
+    unsigned first_shard;
 };
 
 void backup_meter_begin(struct backup_meter *m);

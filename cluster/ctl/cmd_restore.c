@@ -5,9 +5,12 @@
 #include <unistd.h>
 #include "cluster/backup/restore.h"
 #include "cluster/backup/directory.h"
+#include "cluster/backup/verified.h"
+#include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/backup_meter.h"
 #include "cluster/ctl/backup_record.h"
+#include "cluster/ctl/backup_settings.h"
 #include "cluster/ctl/commands.h"
 #include "fs/salvage/salvage.h"
 
@@ -24,6 +27,9 @@ struct restore_cmd {
     struct chain *chain;
     unsigned timeout_ms;
     struct backup_meter meter;
+    const char *dir; /* NULL: standard input */
+    struct saved_settings settings;
+    bool lacks_settings;
     bool incomplete;
 };
 
@@ -35,6 +41,36 @@ static void tell(void *ctx, const struct restore_progress *p)
                                : NULL);
 }
 
+/* --- settings ---------------------------------------------------------------------------------- */
+
+/* A damaged file may have said `jobs off`, so it is not passed over unasked. */
+static int load_settings(struct restore_cmd *c, const struct given *g, const char *name,
+                         struct arena *a)
+{
+    const struct backup_head *h = chain_head(c->chain);
+    struct errmsg msg = {""};
+    int err =
+        c->dir ? settings_file_read(c->dir, name, h->id, a, &c->settings, &msg) : -ERR_NOT_FOUND;
+    c->lacks_settings = err < 0 && h->level >= LEVEL_6;
+    if (err == 0 || err == -ERR_NOT_FOUND)
+        return CTL_OK;
+    (void)ctl_error("restore: %s; %s", msg.text,
+                    g->skip_damaged ? "skipping it"
+                                    : "--skip-damaged restores the files without the settings");
+    return g->skip_damaged ? CTL_OK : CTL_FAILED;
+}
+
+static int prepare(void *ctx, struct errmsg *msg)
+{
+    const struct restore_cmd *c = ctx;
+    backup_meter_end(&c->meter);
+    if (c->lacks_settings)
+        (void)ctl_error(
+            "restore: this backup comes without the snapshot schedule and the settings, "
+            "such as who may run jobs: see raftfsctl snapshot schedule and raftfsctl set");
+    return backup_settings_apply(c->client, c->settings, BEFORE_DATA, c->timeout_ms, msg);
+}
+
 /* --- damage ----------------------------------------------------------------------------------- */
 
 static void on_damage(void *ctx, unsigned stream UNUSED, const char *text)
@@ -42,6 +78,8 @@ static void on_damage(void *ctx, unsigned stream UNUSED, const char *text)
     const struct restore_cmd *c = ctx;
     backup_meter_end(&c->meter);
     (void)ctl_error("restore: %s; skipping the damage", text);
+    if (c->dir)
+        verified_forget(c->dir);
 }
 
 /* One line whatever the path has, and UTF-8 stays readable. */
@@ -150,6 +188,7 @@ static int restore(struct ctl *ctl, const struct given *g, const char *from)
     struct chain *CLEANUP(chain_destroy) chain = NULL;
     g_autofree char *name = NULL;
     struct errmsg msg = {""};
+    struct arena a CLEANUP(arena_finish) = {0};
     struct restore_progress p;
     int status = open_chain(from, g, &chain, &name);
     struct client *CLEANUP(client_destroy) c = status == CTL_OK ? ctl_connect(ctl, true) : NULL;
@@ -158,22 +197,30 @@ static int restore(struct ctl *ctl, const struct given *g, const char *from)
     struct restore_cmd cmd = {
         .client = c,
         .chain = chain,
+        .dir = strcmp(from, "-") == 0 ? NULL : from,
         .timeout_ms = 1000 * (ctl->timeout_given ? ctl->timeout_s : TIMEOUT_S),
     };
     const struct restore_options o = {
         .timeout_ms = cmd.timeout_ms,
         .rate = g->bytes_s,
         .tell = tell,
+        .prepare = prepare,
         .repair = repair,
         .ctx = &cmd,
     };
+    if (load_settings(&cmd, g, name, &a) != CTL_OK)
+        return CTL_FAILED;
     if (g->skip_damaged)
         chain_skip_damage(chain, on_damage, &cmd);
     backup_meter_begin(&cmd.meter);
     int err = restore_run(c, chain, &o, &p, &msg);
     backup_meter_end(&cmd.meter);
+    if (cmd.dir && (err == -ERR_CORRUPT || err == -ERR_IO))
+        verified_forget(cmd.dir);
     if (err < 0)
         return explain(err, &msg, g, from);
+    if (backup_settings_apply(c, cmd.settings, AFTER_DATA, cmd.timeout_ms, &msg) < 0)
+        status = ctl_error("restore: %s; run raftfsctl with what was not applied", msg.text);
     backup_record_clear(c);
     g_autoptr(GString) s = g_string_new(NULL);
     backup_speed(&cmd.meter, p.bytes, s);
@@ -181,7 +228,7 @@ static int restore(struct ctl *ctl, const struct given *g, const char *from)
         return ctl_error("restored %s, except for what is listed: %s; the cluster can be mounted",
                          name, s->str);
     printf("restored %s: %s; the cluster can be mounted\n", name, s->str);
-    return CTL_OK;
+    return status;
 }
 
 int cmd_restore(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)

@@ -142,6 +142,7 @@ static const struct ctl_command commands[] = {
     {"backup", "DIR|-", "back up all files as of one point in time",
      "The first backup in DIR is full. Later ones are incremental, and verify the backups that\n"
      "they build on. DIR is created if necessary. - is standard output.\n"
+     "backup status                 show how the last backup ended, and whether one is overdue\n"
      "backup list DIR               list the backups, and what each builds on\n"
      "backup verify DIR|FILE|-      read everything and verify the checksums\n"
      "backup prune --keep N DIR     verify the newest N and what they build on; delete the rest",

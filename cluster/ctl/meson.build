@@ -12,6 +12,7 @@ ctl_dump_dep = declare_dependency(link_with: ctl_dump_lib, include_directories: 
   dependencies: [survey_dep, kv_dep, raft_dep, store_dep, base_dep])
 
 raftfsctl = executable('raftfsctl',
+  'backup_settings.c', 'backup_snapshot.c', 'backup_take.c',
   'backup_meter.c', 'backup_record.c', 'cmd_backup.c', 'cmd_cert.c', 'cmd_check.c', 'cmd_health.c',
   'cmd_init.c', 'cmd_key.c', 'cmd_leader.c', 'cmd_locks.c', 'cmd_node.c', 'cmd_restore.c', 'cmd_scrub.c',
   'cmd_session.c', 'cmd_snapshot.c', 'cmd_status.c', 'ctl.c', 'ctl_survey.c', 'drain.c', 'lost_files.c',

@@ -1,0 +1,418 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/ctl/backup_take.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include "cluster/backup/save.h"
+#include "cluster/backup/snapshot_source.h"
+#include "cluster/backup/verified.h"
+#include "cluster/backup/verify.h"
+#include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
+#include "cluster/base/text/json.h"
+#include "cluster/base/text/key_text.h"
+#include "cluster/ctl/backup_meter.h"
+#include "cluster/ctl/backup_record.h"
+#include "cluster/ctl/backup_settings.h"
+#include "cluster/ctl/backup_snapshot.h"
+#include "cluster/ctl/lost_files.h"
+#include "cluster/ctl/mounts.h"
+
+#define NAMING_MS   600000 /* for the paths of lost data */
+#define SETTINGS_MS 30000
+
+static int fail(const struct errmsg *msg)
+{
+    return ctl_error("backup: %s", msg->text);
+}
+
+const struct backup_file *backup_verify_first(const struct backup_dir *s, struct backup_file *f)
+{
+    if (!f->checked && isatty(STDERR_FILENO))
+        fprintf(stderr, "verifying %s%s\n", f->name, f->head.base ? " and what it builds on" : "");
+    return verify_backup(s, f, NULL);
+}
+
+/* --- writing the stream ------------------------------------------------------------------------ */
+
+/* What came of an attempt. */
+struct outcome {
+    bool made;         /* a backup that can be restored was added */
+    struct errmsg why; /* not empty: the command fails, for this reason */
+};
+
+/* While it runs. */
+struct saving {
+    struct backup_meter meter;
+    uint64_t snapshot; /* the one that the user has named; or 0 */
+    struct lost_files *lost;
+};
+
+static void tell(void *ctx, const struct save_progress *p)
+{
+    struct saving *s = ctx;
+    backup_meter_show(&s->meter, p->shard, p->shards, p->totals.bytes, NULL);
+}
+
+static void on_lost(void *ctx, struct bytes key)
+{
+    const struct saving *s = ctx;
+    lost_files_add(s->lost, key, s->snapshot);
+}
+
+static void saving_finish_p(struct saving *s)
+{
+    lost_files_destroy(s->lost);
+}
+
+/* Sets the callbacks of `o`. */
+static int saving_run(struct saving *s, struct client *c, int fd, struct save_options o,
+                      struct backup_head *ret_head, struct save_progress *ret, struct errmsg *msg)
+{
+    lost_files_destroy(s->lost);
+    s->lost = lost_files_create();
+    o.tell = tell;
+    o.on_lost = on_lost;
+    o.ctx = s;
+    backup_meter_begin(&s->meter);
+    int err = save_run(c, fd, &o, ret_head, ret, msg);
+    backup_meter_end(&s->meter);
+    return err;
+}
+
+/* The stream is written. The reason is recorded in the cluster and shown on the status page, so it has no path. */
+static void judge_saved(struct client *c, const struct saving *s, uint64_t n_lost,
+                        struct outcome *out)
+{
+    g_autoptr(GArray) files = findings_new();
+    *out = (struct outcome){.made = n_lost == 0};
+    if (n_lost == 0)
+        return;
+    lost_files_judge(s->lost, c, clock_mono_ms() + NAMING_MS, files);
+    for (guint i = 0; i < files->len; i++)
+        (void)ctl_error("backup: %s", g_array_index(files, struct finding, i).text);
+    (void)errmsg_set(&out->why, -ERR_CORRUPT,
+                     "it has everything but %" G_GUINT64_FORMAT " block%s that the cluster has "
+                     "lost, and only restore --skip-damaged uses it; see raftfsctl health",
+                     n_lost, n_lost == 1 ? "" : "s");
+}
+
+static void print_made(const struct backup_args *g, const char *name, const char *base,
+                       const struct save_progress *p, const struct backup_meter *m)
+{
+    char size[SIZE_TEXT];
+    if (!g->json) {
+        g_autoptr(GString) s = g_string_new(NULL);
+        backup_speed(m, p->totals.bytes, s);
+        printf("%s: %s%s%s, %s; the file has %s\n", name, base ? "what changed since " : "all",
+               base ? base : "", p->totals.lost ? ", with gaps" : "", s->str,
+               size_text(p->stream_bytes, size));
+        return;
+    }
+    struct json j;
+    json_init(&j);
+    json_open(&j, NULL, '{');
+    json_string(&j, "name", name);
+    if (base)
+        json_string(&j, "since", base);
+    else
+        json_null(&j, "since");
+    json_number(&j, "keys", p->totals.rows);
+    json_number(&j, "values", p->totals.values);
+    json_number(&j, "bytes", p->totals.bytes);
+    json_number(&j, "gaps", p->totals.lost);
+    json_number(&j, "file_bytes", p->stream_bytes);
+    json_close(&j, '}');
+    puts(j.text->str);
+    json_finish(&j);
+}
+
+/* --- into a directory -------------------------------------------------------------------------- */
+
+/* The newest backup of this cluster that is not later than the snapshot (may be NULL), and has no gaps unless
+ * `any`. */
+static struct backup_file *find_previous(const struct backup_dir *s, uint64_t cluster,
+                                         const struct snapshot_info *snapshot, bool any)
+{
+    for (guint i = s->files->len; i-- > 0;) {
+        struct backup_file *f = s->files->pdata[i];
+        if (f->head.cluster == cluster && (any || !f->has_gaps) &&
+            (!snapshot || f->head.time_ns <= snapshot->time))
+            return f;
+    }
+    return NULL;
+}
+
+/* The previous one, f, unless that is the end of a long chain, or cannot be restored; `fault` then says
+ * why. */
+static const struct backup_file *choose_base(const struct backup_dir *s,
+                                             const struct backup_args *g, struct backup_file *f,
+                                             struct errmsg *fault)
+{
+    const uint64_t now_s = clock_wall_ns() / 1000000000;
+    struct errmsg msg = {""};
+    if (!f || backup_dir_depth(s, f) == CHAIN_MAX)
+        return NULL;
+    if (backup_dir_depth(s, f) > 0 &&
+        (g->trust_base || verified_recently(s, f, g->verify_every_s, now_s)))
+        return f;
+    const struct backup_file *faulty = backup_verify_first(s, f);
+    if (faulty)
+        (void)errmsg_set(fault, -ERR_CORRUPT, "%s", faulty->damage);
+    else if (g->verify_every_s && verified_note(s, f, now_s, &msg) < 0)
+        (void)ctl_error("backup: %s; the next backup will verify everything again", msg.text);
+    return faulty ? NULL : f;
+}
+
+/* Adds the paths of f (may be NULL) and of what it builds on, and then NULL. */
+static const char *const *list_chain(const struct backup_dir *s, const struct backup_file *f,
+                                     GPtrArray *paths)
+{
+    for (; f && paths->len < CHAIN_MAX; f = backup_dir_base(s, f))
+        g_ptr_array_add(paths, g_build_filename(s->dir, f->name, NULL));
+    g_ptr_array_add(paths, NULL);
+    return (const char *const *)paths->pdata;
+}
+
+/* The second and last attempt, for the reason in msg. It replaces *fd. */
+static int save_again(struct saving *saving, struct client *c, struct backup_dir *s, int *fd,
+                      struct save_options o, struct backup_head *ret_head,
+                      struct save_progress *ret, struct errmsg *msg)
+{
+    struct backup_snapshot *CLEANUP(backup_snapshot_destroy) own = NULL;
+    (void)ctl_error("backup: %s; starting again, from a snapshot", msg->text);
+    close_fd(fd);
+    int err = backup_dir_begin(s, fd, msg);
+    if (err == 0)
+        err = client_probe(c, SNAPSHOT_SOURCE_WAIT_S * 1000, msg);
+    if (err < 0)
+        return err;
+    backup_record_begin(c); /* the session may have ended meanwhile */
+    if (backup_snapshot_create(c, &own, msg) < 0)
+        (void)ctl_error("backup: cannot take a snapshot: %s; trying without one", msg->text);
+    o.snapshot = own ? backup_snapshot_info(own) : NULL;
+    err = saving_run(saving, c, *fd, o, ret_head, ret, msg);
+    if (err == -ERR_NOT_FOUND && own && backup_snapshot_full_node(own))
+        return errmsg_set(msg, -ERR_NO_SPACE,
+                          "the disk of n%u became nearly full, so the backup gave up its snapshot: "
+                          "stop the writers or free some space, and run it again",
+                          backup_snapshot_full_node(own));
+    return err;
+}
+
+static int save_settings(struct client *c, const struct backup_dir *s, const struct backup_head *h,
+                         struct errmsg *msg)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct saved_settings settings;
+    int err = backup_settings_fetch(c, SETTINGS_MS, &a, &settings, msg);
+    return err < 0 ? err : settings_file_write(s, h, settings, msg);
+}
+
+/* The files are worth keeping even without the settings. */
+static void judge_without_settings(const struct errmsg *cause, struct outcome *out)
+{
+    if (out->why.text[0])
+        (void)fail(cause);
+    else
+        (void)errmsg_set(&out->why, -ERR_IO,
+                         "it has all files, but not the settings and the snapshot schedule: %s",
+                         cause->text);
+}
+
+static void save_to_dir(struct client *c, const struct backup_args *g,
+                        const struct snapshot_info *snapshot, const char *dir, struct outcome *out)
+{
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
+    g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
+    struct errmsg fault = {""}, no_settings = {""};
+    struct saving CLEANUP(saving_finish) saving = {.snapshot = snapshot ? snapshot->number : 0};
+    struct save_progress p;
+    g_autofree char *name = NULL;
+    int fd = -1;
+    if (backup_dir_make(dir, &out->why) < 0 || backup_dir_open(dir, bad, &s, &out->why) < 0 ||
+        backup_dir_lock(s, &out->why) < 0)
+        return;
+    struct backup_file *previous = find_previous(s, client_cluster(c), snapshot, true);
+    if (snapshot && previous && previous->head.time_ns == snapshot->time) {
+        (void)errmsg_set(&out->why, -ERR_EXISTS,
+                         "%s/%s is already a backup of snapshot \"%s\"; to repeat it, delete that "
+                         "file or use another directory",
+                         dir, previous->name, snapshot->name);
+        return;
+    }
+    if (backup_dir_begin(s, &fd, &out->why) < 0)
+        return;
+    for (guint i = 0; i < bad->len; i++)
+        (void)ctl_error("backup: %s; nothing builds on it", (char *)bad->pdata[i]);
+    previous = find_previous(s, client_cluster(c), snapshot, false);
+    const struct backup_file *base = g->full ? NULL : choose_base(s, g, previous, &fault);
+    g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
+    g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
+    const struct save_options o = {.snapshot = snapshot,
+                                   .base = base ? &base->head : NULL,
+                                   .base_paths = list_chain(s, base, paths),
+                                   .rate = g->bytes_s};
+    int err = saving_run(&saving, c, fd, o, head, &p, &out->why);
+    if (err < 0 && p.needs_snapshot)
+        err = save_again(&saving, c, s, &fd, o, head, &p, &out->why);
+    const bool has_settings = err == 0 && save_settings(c, s, head, &no_settings) == 0;
+    if (err == 0)
+        err = backup_dir_end(s, fd, head, &name, &out->why);
+    close_fd(&fd);
+    if (err < 0) {
+        backup_dir_abort(s);
+        if (fault.text[0])
+            (void)fail(&fault);
+        return;
+    }
+    print_made(g, name, base && head->base ? base->name : NULL, &p, &saving.meter);
+    judge_saved(c, &saving, p.totals.lost, out);
+    if (fault.text[0] && !out->made)
+        (void)fail(&fault);
+    else if (fault.text[0])
+        (void)errmsg_set(&out->why, -ERR_CORRUPT,
+                         "%s; a full backup was made instead of one that builds on it. Check that "
+                         "disk; raftfsctl backup verify names all damaged files",
+                         fault.text);
+    if (!has_settings)
+        judge_without_settings(&no_settings, out);
+}
+
+/* --- to standard output ------------------------------------------------------------------------ */
+
+/* Reads the file of --since, and what it builds on as far as that lies beside it. */
+static int verify_since(const char *path, struct stream *base, struct errmsg *msg)
+{
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
+    g_autofree char *dir = g_path_get_dirname(path);
+    const struct backup_file since = {.head = *stream_head(base)};
+    int err = verify_stream(base, msg);
+    if (err < 0)
+        verified_forget(dir);
+    if (err < 0 || !since.head.base || backup_dir_open(dir, NULL, &s, NULL) < 0)
+        return err;
+    struct backup_file *below = backup_dir_base(s, &since);
+    const struct backup_file *faulty =
+        below && backup_dir_depth(s, below) > 0 ? backup_verify_first(s, below) : NULL;
+    return faulty ? errmsg_set(msg, -ERR_CORRUPT, "%s", faulty->damage) : 0;
+}
+
+static int open_since(const struct backup_args *g, struct stream **ret, struct errmsg *msg)
+{
+    struct stream *CLEANUP(stream_close) base = NULL;
+    int fd = open(g->since, O_RDONLY | O_CLOEXEC);
+    int err = stream_open(g->since, fd, &base, msg);
+    if (err < 0)
+        return err;
+    const enum stream_ending ending = stream_ending_of(fd);
+    if (ending == STREAM_CUT)
+        err = errmsg_set(msg, -ERR_CORRUPT, "%s is truncated", g->since);
+    else if (ending == STREAM_WITH_GAPS)
+        err = stream_gap_error(base, msg);
+    else if (!g->trust_base)
+        err = verify_since(g->since, base, msg);
+    if (err < 0)
+        return errmsg_set(msg, err,
+                          "%s, so nothing can build on it: name an earlier backup, or leave out "
+                          "--since for a full one",
+                          msg->text);
+    *ret = TAKE(base);
+    return 0;
+}
+
+/* The same for the file of --since, and what lies beside it. */
+static const char *const *list_since(const char *path, const struct stream *base, GPtrArray *paths)
+{
+    struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
+    g_autofree char *dir = g_path_get_dirname(path);
+    const struct backup_file since = {.head = *stream_head(base)};
+    bool has_more = since.head.base && backup_dir_open(dir, NULL, &s, NULL) == 0;
+    g_ptr_array_add(paths, g_strdup(path));
+    return list_chain(s, has_more ? backup_dir_base(s, &since) : NULL, paths);
+}
+
+static void save_to_stdout(struct client *c, const struct backup_args *g,
+                           const struct snapshot_info *snapshot, struct outcome *out)
+{
+    struct stream *CLEANUP(stream_close) base = NULL;
+    g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
+    struct saving CLEANUP(saving_finish) saving = {.snapshot = snapshot ? snapshot->number : 0};
+    struct save_progress p;
+    if (g->since && open_since(g, &base, &out->why) < 0)
+        return;
+    g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
+    const struct save_options o = {.snapshot = snapshot,
+                                   .base = base ? stream_head(base) : NULL,
+                                   .base_paths = base ? list_since(g->since, base, paths) : NULL,
+                                   .rate = g->bytes_s};
+    if (saving_run(&saving, c, STDOUT_FILENO, o, head, &p, &out->why) == 0)
+        judge_saved(c, &saving, p.totals.lost, out);
+    else if (p.needs_snapshot)
+        (void)errmsg_set(&out->why, -ERR_NOT_FOUND,
+                         "%s; run the backup again, best with --snapshot", out->why.text);
+}
+
+/* --- the command ------------------------------------------------------------------------------- */
+
+/* dir NULL: standard output. Such a backup is still of use against a wrong rm, or to be copied away. */
+static const char *warn_of_own_mount(struct client *c, const char *dir)
+{
+    static const char warning[] = "it lies in a mount of this very cluster, and is lost with it; "
+                                  "copy it to another filesystem";
+    struct stat st;
+    if ((dir ? stat(dir, &st) : fstat(STDOUT_FILENO, &st)) < 0 ||
+        !mounts_is_in_cluster(&st, client_cluster(c)))
+        return "";
+    (void)ctl_error("backup: warning: %s", warning);
+    return warning;
+}
+
+/* HOST:/DIR, HOST:~, USER@HOST: and URLs. Other colons are common in names with a time. */
+static bool looks_remote(const char *to)
+{
+    const char *end = strchrnul(to, '/'), *at = strchrnul(to, '@');
+    for (const char *p = to; p < end; p++)
+        if (*p == ':' && (p > at || p[1] == '/' || p[1] == '~'))
+            return true;
+    return false;
+}
+
+int backup_take(struct ctl *ctl, const struct backup_args *g, const char *to)
+{
+    bool pipe = strcmp(to, "-") == 0;
+    if (pipe && isatty(STDOUT_FILENO))
+        return ctl_usage("backup -: standard output is a terminal: send it to a file or a pipe");
+    if (pipe && g->json)
+        return ctl_usage("backup -: --json needs a directory");
+    if (!pipe && g->since)
+        return ctl_usage(
+            "--since is only for backup -; a backup in a directory builds on the newest one there");
+    if (g->verify_every_s && (pipe || g->trust_base))
+        return ctl_usage("backup: --verify-every %s",
+                         pipe ? "needs a directory" : "contradicts --trust-base: give one of them");
+    if (looks_remote(to) && !g_file_test(to, G_FILE_TEST_IS_DIR))
+        return ctl_usage("backup %s: the directory must be on this machine; run the backup on the "
+                         "other one (raftfsctl(8), \"Backups on another machine\"), or begin a "
+                         "local name with ./",
+                         to);
+    if (g->keep) /* no error, for it was none in earlier releases */
+        (void)ctl_error("backup: --keep is for backup prune: run backup prune afterwards");
+    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
+    if (!c)
+        return CTL_FAILED;
+    struct outcome out = {0};
+    struct snapshot_info found;
+    const struct snapshot_info *snapshot = g->snapshot ? &found : NULL;
+    backup_record_begin(c);
+    bool ready = !g->snapshot || snapshot_source_find(c, g->snapshot, &found, &out.why) == 0;
+    if (ready && pipe)
+        save_to_stdout(c, g, snapshot, &out);
+    else if (ready)
+        save_to_dir(c, g, snapshot, to, &out);
+    const char *warning = out.made ? warn_of_own_mount(c, pipe ? NULL : to) : "";
+    backup_record_end(c, out.made, out.why.text[0] ? out.why.text : warning);
+    return out.made && !out.why.text[0] ? CTL_OK : fail(&out.why);
+}
