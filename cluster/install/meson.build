@@ -7,6 +7,9 @@ paths = configuration_data({
 })
 configure_file(input: 'raftfsd@.service.in', output: 'raftfsd@.service', configuration: paths,
   install: true, install_dir: prefix / 'lib/systemd/system')
+configure_file(input: 'raftfs-backup@.service.in', output: 'raftfs-backup@.service', configuration: paths,
+  install: true, install_dir: prefix / 'lib/systemd/system')
+install_data('raftfs-backup@.timer', install_dir: prefix / 'lib/systemd/system')
 configure_file(input: 'raftfs.tmpfiles.in', output: 'raftfs.conf', configuration: paths,
   install: true, install_dir: prefix / 'lib/tmpfiles.d')
 install_data('raftfs.sysusers', rename: 'raftfs.conf', install_dir: prefix / 'lib/sysusers.d')

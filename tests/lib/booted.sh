@@ -3,6 +3,7 @@
 # booted.sh [NUMBER...] - what boot.sh runs in its virtual machine, at each boot. Status 0 reboots it.
 set -u
 here=$(dirname "$0")
+. "$here/booted_backup.sh"
 say() { echo "-- $*"; }
 fail() {
     echo "FAILED: $*"
@@ -102,9 +103,11 @@ elif [ ! -e /var/tmp/rebooted ]; then
     set_up
     automount
     private_store
+    backup_timer_set_up
     exec touch /var/tmp/rebooted
 else
     after_reboot
+    backup_timer_after_reboot
     say "control groups of tasks"
     RAFTFS_TASK=/opt/build/gcc/mr/raftfs-task /opt/build/gcc/tests/unit/mr/test_mr_cgroup >/tmp/cgroup.log 2>&1 &&
         ! grep -q 'skipped: no control groups' /tmp/cgroup.log || fail "$(grep -v ' RUN \| OK ' /tmp/cgroup.log)"

@@ -17,8 +17,8 @@ PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 same "$(readlink system/sbin/umount.fuse.raftfs)" /usr/local/bin/raftfs "the helper of umount"
 
 say "systemd takes what is meant for it"
-systemd-analyze verify --man=no --recursive-errors=no raftfsd@n1.service >verified 2>&1 && [ ! -s verified ] ||
-    fail "the unit: $(cat verified)"
+systemd-analyze verify --man=no --recursive-errors=no raftfsd@n1.service raftfs-backup@kv.service raftfs-backup@kv.timer \
+    >verified 2>&1 && [ ! -s verified ] || fail "the units: $(cat verified)"
 mkdir system/etc
 systemd-sysusers --root="$T/system" raftfs.conf || fail "sysusers.d"
 grep -q '^raftfs:' system/etc/passwd || fail "no user raftfs"
