@@ -89,13 +89,14 @@ int settings_file_write(const struct backup_dir *s, const struct backup_head *h,
 
 static int load(const char *path, struct arena *a, struct contents *ret, struct errmsg *msg)
 {
-    g_autofree uint8_t *data = g_malloc(BYTES_MAX);
+    uint8_t *data = g_malloc(BYTES_MAX);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     const int64_t n = fd < 0 ? -1 : fd_read_all_at(fd, data, BYTES_MAX, 0);
     int err = n < 0 ? fail(path, msg) : 0;
     close_fd(&fd);
     if (n >= 0 && !decode(arena_copy(a, bytes_of(data, (size_t)n)), a, ret))
         err = errmsg_set(msg, -ERR_CORRUPT, "%s is damaged", path);
+    g_free(data);
     return err;
 }
 

@@ -33,7 +33,7 @@ static bool is_carried(const struct kv_record *r)
 int backup_settings_fetch(struct client *c, unsigned timeout_ms, struct arena *a,
                           struct saved_settings *ret, struct errmsg *msg)
 {
-    g_autofree struct snapshot_catalog *unused = g_new(struct snapshot_catalog, 1);
+    struct snapshot_catalog *unused = arena_array(a, 1, sizeof(*unused));
     struct msg_record_list_reply all = {0};
     int err = client_level(c) < LEVEL_6 ? 0 : snapshots_list(c, timeout_ms, NULL, unused, msg);
     if (err == 0)

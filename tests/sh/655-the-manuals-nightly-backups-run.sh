@@ -61,8 +61,8 @@ run_unit || fail "the unit"
 same "$(count) $(echo kv/*.settings | wc -w)" "1 1" "backups and their settings"
 
 say "the crontab works with cron's PATH"
-recipe raftfsctl.8 backup-crontab | localize | sed 's/^[0-9* ]*//' >crontab
-env -i PATH=/usr/bin:/bin sh -e crontab || fail "the crontab"
+recipe raftfsctl.8 backup-crontab | localize | sed 's/^[0-9* ]*//' >lines
+env -i PATH=/usr/bin:/bin sh -e lines || fail "the crontab"
 same "$(count)" 2 "backups"
 
 say "another machine fetches backups with its own key"
