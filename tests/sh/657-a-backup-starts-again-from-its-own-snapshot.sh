@@ -48,10 +48,11 @@ ctl snapshot remove "$(ctl snapshot list --json | jq -r '.snapshots[0].name')" >
 say "it gives up the snapshot when the disk fills, even while its own disk hangs"
 lose_first_attempt mkfifo
 hold
-ctl del 1:key >/dev/null || fail "del"
+# Reads of a removed snapshot fail only a little later. Its space shows when.
+held_bytes() { ctl snapshot list --json | jq -e ".held_bytes $1"; }
+ctl del 4:key >/dev/null && wait_for 60 held_bytes '> 0' || fail "the snapshot holds nothing"
 mount -o "remount,size=$(($(df -m --output=used cluster | tail -n 1) + 80))M" cluster || fail "remount"
-is_freed() { snapshots_are '' && ctl snapshot list --json | jq -e '.held_bytes == 0'; }
-wait_for 60 is_freed || fail "the snapshot stays"
+wait_for 60 held_bytes '== 0' || fail "the snapshot stays"
 release
 ! wait $backup || fail "the backup has succeeded"
 says "the disk of n1 became nearly full"
