@@ -157,6 +157,31 @@ TEST(a_file_that_is_absent_at_the_opening_costs_only_its_pages)
     assert_healed(f);
 }
 
+/* 0.4.0 opens no store that uses a short file. */
+TEST(a_short_file_is_no_longer_used_after_its_repair)
+{
+    FIXTURE(f);
+    fill(f);
+    const char *path = locate(f, 0, 0).path;
+    const size_t size = FILE_BYTES - PAGE_BYTES;
+    uint8_t *head = arena_alloc(&f->arena, size);
+    T_OK(f->fs->read(f->fs, path, head, size, 0));
+    struct store_file *file;
+    T_OK(f->fs->create(f->fs, path, &file));
+    T_OK(f->fs->append(file, bytes_of(head, size)));
+    T_OK(f->fs->sync(file));
+    f->fs->close(file);
+    T_OK(f->fs->sync_dir(f->fs, f->dir));
+    reopen(f);
+    check_files(f);
+    assert_int_equal(counts(f).found, 1);
+    repair(f, FILE_BLOCKS - 1, f->expected[FILE_BLOCKS - 1], 0);
+    collect(f);
+    reopen(f);
+    assert_int_equal(pages_count_short_files(f->store->pages), 0);
+    assert_healed(f);
+}
+
 TEST(a_file_that_is_put_back_gives_its_pages_again)
 {
     FIXTURE(f);
@@ -430,6 +455,7 @@ T_MAIN(T(a_flipped_bit_costs_its_page_and_no_other),
        T(an_iterator_names_a_damaged_value_and_goes_on_behind_it),
        T(a_small_value_that_is_unreadable_is_damage_to_the_store),
        T(a_file_that_is_absent_at_the_opening_costs_only_its_pages),
+       T(a_short_file_is_no_longer_used_after_its_repair),
        T(a_file_that_is_put_back_gives_its_pages_again),
        T(a_file_that_is_removed_while_it_has_a_descriptor_loses_nothing),
        T(one_bad_page_has_the_rest_of_its_file_checked),
