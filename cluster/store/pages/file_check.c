@@ -125,8 +125,8 @@ static int rewrite(struct pages *p, struct bytes key, const struct page_map *see
     return batch_write(&b);
 }
 
-/* `end`: the file, and where it ends on the disk. A page beyond that may still be readable through an
- * open descriptor, and is then copied to another file. */
+/* `end`: the file, and where it ends on the disk. All that is still readable of a short file, perhaps
+ * only through an open descriptor, is copied to another one: 0.4.0 opens no store that uses such a file. */
 static int check_value(struct pages *p, struct page_place end, struct bytes key)
 {
     CLEANUP(arena_finish) struct arena a = {0};
@@ -142,7 +142,7 @@ static int check_value(struct pages *p, struct page_place end, struct bytes key)
         uint8_t *to = arena_alloc(&a, (size_t)n * PAGE_BYTES);
         err = read_pages(&r, &m, i, i + n, to, &bad);
         for (unsigned k = 0; k < n; k++) {
-            if (page_set_has(&bad, i + k) || m.pages[i + k].place.page < end.page)
+            if (page_set_has(&bad, i + k) || end.page == UINT32_MAX)
                 continue;
             m.pages[i + k].contents = to + (size_t)k * PAGE_BYTES;
             has_copies = true;
@@ -179,6 +179,7 @@ static void end_file(struct pages *p)
     struct page_file *f = file_find(p, c->end.file);
     if (f)
         file_acquit(p, f);
+    p->has_unflushed_damage |= c->end.page != UINT32_MAX; /* so that the copies last */
     pthread_mutex_unlock(&p->lock);
 }
 
