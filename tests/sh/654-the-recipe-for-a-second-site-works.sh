@@ -10,7 +10,7 @@
 recipe raftfsctl.8 second-site | sed "s|/mnt/|$T/|g; s|/backup/kv|$T/backups,log=$T/backup-mounts.log|" >mirror.sh
 mkdir old standby && mounts="$mounts $T/old"
 mirror_gives() { # STATUS WHEN
-    sh mirror.sh >mirror.log 2>&1
+    setsid -w sh mirror.sh >mirror.log 2>&1
     same $? "$1" "the status $2"
     ! is_mounted "$T/old" || fail "the backup stays mounted $2"
 }
@@ -33,6 +33,10 @@ echo TEXT >m/hard && touch -d "@$second.000000001" m/hard && rm m/a/numbers m/a/
 back_up_store >/dev/null
 mirror_gives 0 "of the second run"
 same_tree m standby "after the second run"
+
+say "a run that is stopped leaves no mount that would fail all later ones"
+mkdir stopping && printf '#!/bin/sh\nkill -TERM 0\n' >stopping/rsync && chmod +x stopping/rsync || fail "write"
+(PATH=$T/stopping:$PATH && mirror_gives 1 "after a signal") || exit
 
 say "a file that the backup cannot give keeps its old contents"
 cp m/a/large before && head -c 6000000 /dev/urandom >m/a/large || fail "overwrite"
