@@ -152,7 +152,8 @@ int list_find(struct volume *v, fs_ino dir, const char *name, fs_ino *ret_ino, u
     struct promise p;
     bool more = false;
     int rc = read_page(v, dir, 0, 2 * PAGE, page, &more, &p);
-    if ((rc == 0 && more) || rc == -EIO) /* damage may have hit only other names */
+    /* Damage in a backup may have hit only other names. */
+    if ((rc == 0 && more) || (rc == -EIO && v->immutable))
         rc = 1;
     if (rc == 0) {
         keep_page(v, dir, ask, p, 0, page, false);
