@@ -12,7 +12,7 @@
 #include "cluster/backup/chain.h"
 #include "cluster/backup/stream_seek.h"
 
-/* With a volume's own caches and the kernel's readahead, a mount stays under 300 MB. */
+/* Of 300 MB for a mount, this leaves room for the volume's own caches and the kernel's readahead. */
 #define BACKUP_LOOKUP_LIMITS ((struct seek_limits){.row_bytes = MIB(96), .probe_bytes = MIB(16)})
 
 struct backup_lookup;
