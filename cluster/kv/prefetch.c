@@ -9,6 +9,9 @@ struct fetch {
     struct prefetcher *by;
     struct store *store;
     struct fetch_range range; /* of a key: `lo`, and no rows */
+    bool bulk;                /* it reads only what is cached */
+    bool follows;             /* it runs in the job of an earlier fetch from the same source */
+    struct fetch *next;       /* in the same job */
 
     _Atomic bool canceled;
 
@@ -34,8 +37,8 @@ static void read_key(struct fetch *f)
     const struct fetch_range *r = &f->range;
     struct bytes value = BYTES_NONE;
 
-    f->err = store_read(f->store, r->view, r->lo, r->has_part ? &r->part : NULL, false, &f->memory,
-                        &value);
+    f->err = store_read(f->store, r->view, r->lo, r->has_part ? &r->part : NULL, f->bulk,
+                        &f->memory, &value);
     if (f->err < 0 && f->err != -ERR_NOT_FOUND && !store_is_value_damage(f->err))
         return;
     if (atomic_fetch_add(&f->by->bytes_kept, value.n) + value.n > PREFETCH_BYTES_MAX) {
@@ -73,10 +76,9 @@ static void read_range(struct fetch *f)
 
 static void fetch_work(struct store_job *j)
 {
-    struct fetch *f = container_of(j, struct fetch, job);
-
-    if (!f->canceled)
-        (f->range.rows == 0 ? read_key : read_range)(f);
+    for (struct fetch *f = container_of(j, struct fetch, job); f; f = f->next)
+        if (!f->canceled)
+            (f->range.rows == 0 ? read_key : read_range)(f);
 }
 
 /* --- the life of a fetch ---------------------------------------------------------------------- */
@@ -95,7 +97,7 @@ static struct prefetch *fetch_end(struct fetch *f)
 {
     struct prefetch *p = f->owner;
 
-    if (f->state == FETCH_RUNNING)
+    if (f->state == FETCH_RUNNING && !f->follows)
         f->by->n_running--;
     f->state = FETCH_FINISHED;
     if (!p)
@@ -105,8 +107,12 @@ static struct prefetch *fetch_end(struct fetch *f)
 
 static void fetch_done(struct store_job *j)
 {
-    struct prefetch *p = fetch_end(container_of(j, struct fetch, job));
+    struct prefetch *p = NULL;
 
+    for (struct fetch *f = container_of(j, struct fetch, job), *next; f; f = next) {
+        next = f->next;
+        p = fetch_end(f);
+    }
     if (p)
         p->ready(p);
 }
@@ -118,7 +124,8 @@ static struct bytes copy_to(uint8_t *to, struct bytes b)
     return bytes_of(to, b.n);
 }
 
-static void collect(struct prefetch *p, struct fetch_source *from, const struct fetch_range *range)
+static struct fetch *collect(struct prefetch *p, struct fetch_source *from,
+                             const struct fetch_range *range)
 {
     struct fetch *f = g_malloc0(sizeof(*f) + range->lo.n + range->hi.n);
 
@@ -136,6 +143,7 @@ static void collect(struct prefetch *p, struct fetch_source *from, const struct 
         p->fetches = g_ptr_array_new();
     g_ptr_array_add(p->fetches, f);
     p->n_pending++;
+    return f;
 }
 
 /* --- a prefetch ------------------------------------------------------------------------------- */
@@ -163,7 +171,7 @@ int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_vie
 {
     const struct fetch_range range = {
         .view = view, .lo = key, .has_part = part, .part = part ? *part : (struct store_part){0}};
-    const struct fetch *f = find(p, from, &range);
+    struct fetch *f = find(p, from, &range);
     struct store *s = from->store;
 
     if (f && f->state != FETCH_FINISHED) {
@@ -172,8 +180,15 @@ int prefetch_get(struct prefetch *p, struct fetch_source *from, struct store_vie
     }
     if (f && f->has_result && !f->stale) {
         if (f->err == 0)
-            *ret = arena_copy(a, f->value);
+            *ret = f->bulk ? f->value : arena_copy(a, f->value);
         return f->err;
+    }
+    if (f && f->bulk) { /* it has not filled the caches, so it permits no read that waits */
+        g_ptr_array_remove(p->fetches, f);
+        fetch_destroy(TAKE(f));
+    } else if (p->bulk && no_wait && !f && !view && s->ops->try_get && store_is_editable(key)) {
+        collect(p, from, &range)->bulk = true;
+        return STORE_MISS;
     }
     int err = store_read(s, view, key, part, no_wait && !f && s->ops->try_get, a, ret);
     if (err == STORE_MISS)
@@ -198,17 +213,38 @@ int prefetch_range(struct prefetch *p, struct fetch_source *from, const struct f
     return err;
 }
 
+static void join_bulk_fetches(struct prefetch *p)
+{
+    struct fetch *last = NULL;
+
+    for (guint i = 0; i < p->fetches->len; i++) {
+        struct fetch *f = g_ptr_array_index(p->fetches, i);
+
+        if (f->state != FETCH_COLLECTED || !f->bulk)
+            continue;
+        if (last && last->from == f->from) {
+            last->next = f;
+            f->follows = true;
+        }
+        last = f;
+    }
+}
+
 void prefetch_start(struct prefetch *p, bool urgent)
 {
     ASSERT(p->n_pending > 0);
+    join_bulk_fetches(p);
     for (guint i = 0; i < p->fetches->len; i++) {
         struct fetch *f = g_ptr_array_index(p->fetches, i);
 
         if (f->state != FETCH_COLLECTED)
             continue;
         f->state = FETCH_RUNNING;
+        if (f->follows)
+            continue;
+        p->by->n_started += !f->bulk;
+        p->by->n_bulk_started += f->bulk;
         p->by->n_running++;
-        p->by->n_started++;
         p->by->stores->submit_read(p->by->stores, &f->job, urgent);
     }
 }
@@ -279,7 +315,7 @@ void fetch_source_close(struct fetch_source *from)
         struct fetch *f = l->data;
 
         f->from = NULL;
-        if (f->state == FETCH_RUNNING)
+        if (f->state == FETCH_RUNNING && !f->follows)
             f->by->stores->forget_read(f->by->stores, &f->job);
         if (f->state != FETCH_FINISHED)
             (void)fetch_end(f);

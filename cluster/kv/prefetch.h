@@ -12,6 +12,11 @@
  * was written, an error, no memory to spare) permits a read that waits, so each attempt gets
  * further, and an error is met on the owner's thread as it would have been without the fetch.
  *
+ * A bulk read leaves even its cached bodies to a reader thread, because copying and verifying them
+ * would occupy the owner. That is one job, which never waits for the disk. Its values are lent instead
+ * of copied, until the next attempt or prefetch_clear. A body that it missed, or that was written
+ * meanwhile, counts as never fetched: the next attempt tries the caches, and fetches in parallel.
+ *
  * All functions are for the owner's thread.
  */
 #pragma once
@@ -23,8 +28,8 @@
 /* What all replicas of a node share. Zero but for `stores` at first. */
 struct prefetcher {
     struct store_maker *stores;
-    unsigned n_running; /* fetches that were started and have not ended */
-    uint64_t n_started;
+    unsigned n_running;                 /* jobs that were started and have not ended */
+    uint64_t n_started, n_bulk_started; /* jobs for misses; for bulk reads */
     _Atomic size_t bytes_kept;
 };
 
@@ -34,6 +39,7 @@ struct prefetch {
     void (*ready)(struct prefetch *p); /* none is pending any more; from the maker's poll */
     GPtrArray *fetches;
     unsigned n_pending; /* collected or running */
+    bool bulk;          /* the next attempt is the first of a bulk read */
 };
 
 /* Starts what was collected. `urgent`: before those that are not. */

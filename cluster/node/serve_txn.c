@@ -138,7 +138,7 @@ void read_txn(struct group *g, struct request *r, const struct raft_read *read)
         return;
     }
     if (err == 0)
-        err = kv_try_read(g->kv, cold_read_prefetch(g), &t, &n->scratch, &reply);
+        err = kv_try_read(g->kv, cold_read_prefetch_for(g, r, &t), &t, &n->scratch, &reply);
     if (err == STORE_MISS) {
         cold_read_park(g, r, read);
         return;
@@ -202,7 +202,8 @@ void read_snapshot(struct group *g, struct request *r, const struct raft_read *r
     if (err == 0)
         err = dec_txn(m.txn, &n->scratch, &t);
     if (err == 0)
-        err = kv_read_at(g->kv, cold_read_prefetch(g), m.snapshot, &t, &n->scratch, &reply);
+        err = kv_read_at(g->kv, cold_read_prefetch_for(g, r, &t), m.snapshot, &t, &n->scratch,
+                         &reply);
     if (err == STORE_MISS) {
         cold_read_park(g, r, read);
         return;

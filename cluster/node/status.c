@@ -297,6 +297,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"follower_reads", c->follower_reads},
         {"cold_reads", n->prefetcher.n_started},
         {"cold_reads_pending", n->prefetcher.n_running},
+        {"bulk_reads", n->prefetcher.n_bulk_started},
         {"apply_backlogs", c->apply_backlogs},
         {"refused", c->refused},
         {"client_requests", c->client_requests},

@@ -78,6 +78,8 @@ static const struct {
      "Reads of keys and ranges that missed the cache and went to reader threads."},
     {"cold_reads_pending", "raftfs_store_cold_reads", GAUGE,
      "Reads in progress in reader threads."},
+    {"bulk_reads", "raftfs_store_bulk_reads_total", COUNTER,
+     "Large reads whose cached data was copied and verified by a reader thread."},
     {"proposals", "raftfs_proposals_total", COUNTER, "Writes that this node proposed as leader."},
     {"entries_applied", "raftfs_entries_applied_total", COUNTER, "Log entries applied."},
     {"apply_backlogs", "raftfs_apply_backlogs_total", COUNTER,

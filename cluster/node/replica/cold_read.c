@@ -5,6 +5,11 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
 
+#define BULK_BYTES KIB(256)
+/* Half of the reader threads. With more of them busy, a cached read might queue behind a slow disk,
+ * or a small read behind large ones. */
+#define BULK_JOBS_MAX 16
+
 struct cold_read {
     struct group *group;
     struct prefetch prefetch;
@@ -69,7 +74,21 @@ struct prefetch *cold_read_prefetch(struct group *g)
         w->prefetch = (struct prefetch){.by = &g->node->prefetcher, .ready = serve_again};
         w->link.data = w;
     }
+    all->serving->prefetch.bulk = false;
     return &all->serving->prefetch;
+}
+
+struct prefetch *cold_read_prefetch_for(struct group *g, struct request *r, const struct msg_txn *t)
+{
+    struct prefetch *p = cold_read_prefetch(g);
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < t->n_reads; i++)
+        if (t->reads[i].op == KV_GET)
+            bytes += MIN(t->reads[i].len, VALUE_MAX);
+    /* A read that has waited for a lock, a read point or the disk must not lose its turn again. */
+    p->bulk = bytes >= BULK_BYTES && !r->tried && p->by->n_running < BULK_JOBS_MAX;
+    r->tried = true;
+    return p;
 }
 
 /* `r` may be NULL: there was no room for it. False: it is not parked. */

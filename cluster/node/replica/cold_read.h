@@ -24,6 +24,10 @@ extern const struct replica_part cold_read_part;
 
 /* Of the request that is being served. */
 struct prefetch *cold_read_prefetch(struct group *g);
+/* The same for `r`, whose reads are `t`. If they are large, its first attempt is a bulk read
+ * (prefetch.h). The reply is valid until the handler returns. */
+struct prefetch *cold_read_prefetch_for(struct group *g, struct request *r,
+                                        const struct msg_txn *t);
 /* Takes over a request whose read point is there; node.on_read gets it again, or it is BUSY. */
 void cold_read_park(struct group *g, struct request *r, const struct raft_read *read);
 /* The same for a frame that has just come; its handler gets it again. 0 or -ERR_BUSY. */

@@ -9,6 +9,7 @@
 #include "tests/lib/t.h"
 
 #define THREADS 4
+#define BODY    1000000 /* keys from this number on are those of bodies */
 
 /* The memory store is not made for threads. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -28,7 +29,7 @@ static struct rig {
     unsigned owner_gets; /* that may wait */
     bool stuck;          /* gets wait after they have read */
     int fails;           /* gets give this */
-    _Atomic unsigned thread_gets;
+    _Atomic unsigned thread_gets, thread_tries;
 } rig;
 
 static int locked_get(struct store *s, struct store_view *view, struct bytes key, struct arena *a,
@@ -39,6 +40,19 @@ static int locked_get(struct store *s, struct store_view *view, struct bytes key
     int err = rig.fails ? rig.fails : rig.real->get(s, view, key, a, ret);
     rig.owner_gets += owner;
     rig.thread_gets += !owner;
+    while (rig.stuck && !owner)
+        pthread_cond_wait(&changed, &lock);
+    pthread_mutex_unlock(&lock);
+    return err;
+}
+
+static int locked_try_get(struct store *s, struct store_view *view, struct bytes key,
+                          struct arena *a, struct bytes *ret)
+{
+    bool owner = pthread_equal(pthread_self(), rig.owner);
+    pthread_mutex_lock(&lock);
+    int err = rig.real->try_get(s, view, key, a, ret);
+    rig.thread_tries += !owner;
     while (rig.stuck && !owner)
         pthread_cond_wait(&changed, &lock);
     pthread_mutex_unlock(&lock);
@@ -80,6 +94,7 @@ static void rig_init(unsigned threads)
     rig.real = rig.store->ops;
     rig.ops = *rig.real;
     rig.ops.get = locked_get;
+    rig.ops.try_get = locked_try_get;
     rig.store->ops = &rig.ops;
     rig.maker = (struct store_maker){.submit_read = submit_read, .forget_read = forget_read};
     rig.pool = job_thread_create_pool(threads, no_wake, NULL);
@@ -101,6 +116,8 @@ static void rig_finish(void)
 
 static struct bytes key_of(unsigned i)
 {
+    if (i >= BODY)
+        return bytes_str(arena_printf(&rig.arena, "sh%c%012u", STORE_EDITABLE_TAG, i));
     return bytes_str(arena_printf(&rig.arena, "key %u", i));
 }
 
@@ -267,9 +284,89 @@ TEST(a_store_can_be_closed_while_its_rows_are_fetched)
     }
 }
 
+/* Of three bodies. The job is stuck after it has tried the first. */
+static void start_bulk_read(struct prefetch *p, bool cached)
+{
+    store_mem_disk_set_misses(rig.disk, cached ? NULL : always, NULL);
+    for (unsigned i = BODY; i < BODY + 3; i++)
+        write_row(i, bytes_str("old"));
+    set_stuck(true);
+    p->bulk = true;
+    start(p, BODY, BODY + 3, false);
+    p->bulk = false;
+    T_EVENTUALLY(rig.thread_tries == 1);
+}
+
+/* Afterwards nothing is cached. */
+static void finish_fetches(const struct prefetch *p)
+{
+    set_stuck(false);
+    T_EVENTUALLY(is_ready(p));
+    store_mem_disk_set_misses(rig.disk, always, NULL);
+}
+
+TEST(a_cached_bulk_read_is_one_job_and_no_cold_read)
+{
+    rig_init(THREADS);
+    struct prefetch p = new_prefetch();
+    start_bulk_read(&p, true);
+    finish_fetches(&p);
+    for (unsigned i = BODY; i < BODY + 3; i++)
+        check_value(&p, i, "old");
+    assert_int_equal(rig.prefetcher.n_bulk_started, 1);
+    assert_int_equal(rig.prefetcher.n_started + rig.owner_gets, 0);
+    prefetch_clear(&p);
+    rig_finish();
+}
+
+TEST(a_body_that_is_written_during_a_bulk_read_is_fetched_again)
+{
+    rig_init(THREADS);
+    struct prefetch p = new_prefetch();
+    start_bulk_read(&p, true);
+    write_row(BODY, bytes_str("new"));
+    finish_fetches(&p);
+    start(&p, BODY, BODY + 1, false);
+    finish_fetches(&p);
+    check_value(&p, BODY, "new");
+    assert_int_equal(rig.owner_gets, 0);
+    prefetch_clear(&p);
+    rig_finish();
+}
+
+TEST(the_bodies_that_a_bulk_read_misses_are_fetched_at_the_same_time)
+{
+    rig_init(THREADS);
+    struct prefetch p = new_prefetch();
+    start_bulk_read(&p, false);
+    finish_fetches(&p);
+    set_stuck(true);
+    start(&p, BODY, BODY + 3, false);
+    T_EVENTUALLY(rig.thread_gets == 3);
+    finish_fetches(&p);
+    check_value(&p, BODY + 2, "old");
+    prefetch_clear(&p);
+    rig_finish();
+}
+
+TEST(a_store_can_be_closed_during_a_bulk_read_that_was_let_go)
+{
+    rig_init(THREADS);
+    struct prefetch p = new_prefetch();
+    start_bulk_read(&p, true);
+    prefetch_clear(&p);
+    set_stuck(false);
+    rig_finish();
+    assert_int_equal(rig.thread_tries, 1);
+}
+
 T_MAIN(T(keys_are_fetched_at_the_same_time_and_not_read_again),
        T(a_value_that_was_overwritten_while_it_was_fetched_is_not_used),
        T(the_error_of_a_fetch_is_met_by_the_owner),
        T(fetches_that_are_let_go_hold_nobody_up_and_are_not_begun),
        T(urgent_fetches_pass_those_that_wait), T(the_values_that_are_kept_are_bounded),
-       T(a_store_can_be_closed_while_its_rows_are_fetched))
+       T(a_store_can_be_closed_while_its_rows_are_fetched),
+       T(a_cached_bulk_read_is_one_job_and_no_cold_read),
+       T(a_body_that_is_written_during_a_bulk_read_is_fetched_again),
+       T(the_bodies_that_a_bulk_read_misses_are_fetched_at_the_same_time),
+       T(a_store_can_be_closed_during_a_bulk_read_that_was_let_go))
