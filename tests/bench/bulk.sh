@@ -6,12 +6,14 @@
 #   variable    default                meaning
 #   RTT_US      200                    round trip between any two machines, in microseconds
 #   SYSTEMS     raftfs moosefs ceph    see fs_systems.sh
+#   CEPH_SECURE 0                      1: Ceph encrypts its traffic, as raftfs does
 #   FILE_MB     512                    size of the file
 #   SECS        5                      length of each workload of 4 KiB; 0 leaves them out
 #   RUNS        3                      each on a new cluster; the systems take turns
 #   FORMAT      text                   of the table; also: mdoc
 #
-# The kernel's caches are dropped before each workload. What the daemons cache themselves stays.
+# The kernel's caches are dropped before each workload. What the daemons cache themselves stays. Then memory for three
+# copies of the file is touched, because a virtual machine pays extra for the first use of pages that have long been free.
 delay=${RTT_US:-200}
 unset RTT_US # this script makes its own network
 groups=
@@ -30,6 +32,7 @@ measure() { # ROWS FIO_OPTION...
     rows=$1
     shift
     sync && echo 3 >/proc/sys/vm/drop_caches && fio --version >/dev/null || fail "cannot drop the caches"
+    dd if=/dev/zero of=/dev/null bs=$((3 * ${FILE_MB:-512}))M count=1 iflag=fullblock status=none || fail "cannot warm the memory"
     cpu=$(cpu_ms) written=$(written_kib)
     fio --name=bulk --filename="$at/file" --size="${FILE_MB:-512}m" --fallocate=none --group_reporting \
         --output-format=json "$@" >fio.json || fail "$system: fio $*"
@@ -56,7 +59,8 @@ measure_system() {
 
 table() {
     printf Workload
-    for system in $systems; do printf '\t%s' "$system"; done | sed 's/\tceph/\tCephFS/; s/\tmoosefs/\tMooseFS/'
+    if [ "${CEPH_SECURE:-0}" = 0 ]; then ceph=CephFS; else ceph='CephFS, encrypted'; fi
+    for system in $systems; do printf '\t%s' "$system"; done | sed "s/\tceph/\t$ceph/; s/\tmoosefs/\tMooseFS/"
     awk -F '\t' '!seen[$2]++ { print $2 }' results | while read -r row; do
         printf '\n%s' "$row"
         for system in $systems; do

@@ -16,7 +16,8 @@
 #   moosefs      one master and three chunk servers, with three copies
 #
 # Debian's packages: ceph-mon ceph-osd ceph-mds ceph-fuse; moosefs-master moosefs-chunkserver moosefs-client.
-# Only their programs are used, not their services or configuration.
+# Only their programs are used, not their services or configuration. With CEPH_SECURE=1, Ceph encrypts its traffic as
+# raftfs does. MooseFS cannot.
 #
 #   lan_start RTT_US | lan_stop
 #   system_is_installed SYSTEM
@@ -101,6 +102,19 @@ private_mount() { on $client "$build/fs/fuse/raftfs" -o "data=$data/store" "$at"
 
 ceph_ctl() { on $client timeout 60 ceph -c "$data/ceph.conf" "$@"; }
 ceph_is_active() { ceph_ctl mds stat | grep -q up:active; }
+ceph_security() { # prints lines for ceph.conf
+    if [ "${CEPH_SECURE:-0}" = 0 ]; then
+        printf 'auth_%s_required = none\n' cluster service client
+        return
+    fi
+    echo "keyring = $data/keyring"
+    printf 'ms_%s_mode = secure\n' cluster service client mon_cluster mon_service mon_client
+    ceph-authtool --create-keyring "$data/keyring" >&2 || return
+    for entity in mon. client.admin mds.a osd.0 osd.1 osd.2; do
+        ceph-authtool "$data/keyring" --gen-key -n "$entity" \
+            --cap mon 'allow *' --cap osd 'allow *' --cap mds 'allow *' --cap mgr 'allow *' >&2 || return
+    done
+}
 ceph_servers() {
     conf=$data/ceph.conf
     fsid=$(cat /proc/sys/kernel/random/uuid)
@@ -109,9 +123,6 @@ ceph_servers() {
 [global]
 fsid = $fsid
 mon_host = v2:$subnet.1:3300
-auth_cluster_required = none
-auth_service_required = none
-auth_client_required = none
 run_dir = $data
 log_file = $data/\$name.log
 mon_cluster_log_file = $data/cluster.log
@@ -125,7 +136,7 @@ osd_crush_chooseleaf_type = 0
 osd_pool_default_size = 3
 osd_pool_default_pg_autoscale_mode = off
 END
-    monmaptool --create --fsid "$fsid" --addv a "[v2:$subnet.1:3300]" "$data/monmap" &&
+    ceph_security >>"$conf" && monmaptool --create --fsid "$fsid" --addv a "[v2:$subnet.1:3300]" "$data/monmap" &&
         on 1 ceph-mon -c "$conf" -i a --mkfs --monmap "$data/monmap" && on 1 ceph-mon -c "$conf" -i a || return
     for m in 1 2 3; do
         uuid=$(cat /proc/sys/kernel/random/uuid)
