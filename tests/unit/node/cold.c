@@ -248,6 +248,30 @@ TEST(a_read_is_not_answered_by_a_lease_that_ended_while_it_waited)
     cluster_destroy(r.c);
 }
 
+TEST(a_large_read_goes_to_a_reader_thread_once_though_it_needs_a_new_read_point)
+{
+    struct rig r = rig_open((struct cluster_options){.lease = true});
+    g_autofree char *large = g_strnfill(KIB(64), 'x');
+    EVENTUALLY(r.c, node_level(r.c->nodes[r.leader - 1].node) == LEVEL_NEWEST);
+    cluster_run(r.c, LONG);
+    put(&r, 0, large);
+    struct kv_read gets[4];
+    for (unsigned i = 0; i < ARRAY_LEN(gets); i++)
+        gets[i] = (struct kv_read){KV_GET, .key = test_key(r.c, name_of(&r, i)), .len = KIB(64)};
+    const struct msg_txn t = {.n_reads = ARRAY_LEN(gets), .reads = gets};
+    stick(r.c, r.leader);
+    store_mem_disk_set_misses(r.c->nodes[r.leader - 1].mem, NULL, NULL);
+    uint64_t id = CLIENT_ASK(r.k, txn, &t);
+    EVENTUALLY(r.c, waiting(r.leader) == 1);
+    r.c->nodes[r.leader - 1].slept += LONG;
+    release(r.leader);
+    struct msg_txn_reply reply;
+    assert_int_equal(frame_status(r.c, client_wait(r.k, id), &reply), 0);
+    assert_true(bytes_eq(reply.reads[0].value, bytes_str(large)));
+    assert_int_equal(cluster_counter(r.c, r.leader, "bulk_reads"), 1);
+    cluster_destroy(r.c);
+}
+
 TEST(a_leader_that_steps_down_refuses_the_reads_that_wait)
 {
     struct rig r = rig_open((struct cluster_options){0});
@@ -402,6 +426,7 @@ T_MAIN(T(reads_wait_for_the_disk_together_while_heartbeats_go_on),
        T(a_mount_is_promised_the_value_that_was_written_while_its_read_waited),
        T(a_mounts_lease_does_not_cover_a_write_that_came_while_its_read_waited),
        T(a_read_is_not_answered_by_a_lease_that_ended_while_it_waited),
+       T(a_large_read_goes_to_a_reader_thread_once_though_it_needs_a_new_read_point),
        T(a_leader_that_steps_down_refuses_the_reads_that_wait),
        T(a_read_is_busy_when_too_many_wait_for_the_disk),
        T(a_read_that_waits_goes_with_its_connection),
