@@ -113,8 +113,8 @@ static void submit(struct job_thread *w, struct store_job *j, bool urgent)
         g_queue_push_tail(&w->waiting, j);
     if (w->n_threads < MIN(w->waiting.length + w->now.length, w->threads_max))
         make_thread(w);
-    pthread_cond_signal(&w->changed);
     pthread_mutex_unlock(&w->lock);
+    pthread_cond_signal(&w->changed); /* only now, or the thread would wake up to wait for the lock */
 }
 
 void job_thread_submit(struct job_thread *w, struct store_job *j)
