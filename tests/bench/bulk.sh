@@ -12,8 +12,9 @@
 #   RUNS        3                      each on a new cluster; the systems take turns
 #   FORMAT      text                   of the table; also: mdoc
 #
-# The kernel's caches are dropped before each workload. What the daemons cache themselves stays. Then memory for three
-# copies of the file is touched, because a virtual machine pays extra for the first use of pages that have long been free.
+# The kernel's caches are dropped before each workload. What the daemons cache themselves stays, so ceph-fuse answers a part
+# of the random reads from its own memory. For "warm servers", the mount is new instead, and the servers keep all caches.
+# Then memory for three copies of the file is touched, because a virtual machine pays extra for pages that were long free.
 delay=${RTT_US:-200}
 unset RTT_US # this script makes its own network
 groups=
@@ -31,7 +32,10 @@ written_kib() { sed -n 's/^pgpgout //p' /proc/vmstat; }
 measure() { # ROWS FIO_OPTION...
     rows=$1
     shift
-    sync && echo 3 >/proc/sys/vm/drop_caches && fio --version >/dev/null || fail "cannot drop the caches"
+    case $rows in
+    *'warm servers'*) system_remount ;;
+    *) sync && echo 3 >/proc/sys/vm/drop_caches && fio --version >/dev/null ;;
+    esac || fail "cannot drop the caches"
     dd if=/dev/zero of=/dev/null bs=$((3 * ${FILE_MB:-512}))M count=1 iflag=fullblock status=none || fail "cannot warm the memory"
     cpu=$(cpu_ms) written=$(written_kib)
     fio --name=bulk --filename="$at/file" --size="${FILE_MB:-512}m" --fallocate=none --group_reporting \
@@ -51,6 +55,8 @@ measure_system() {
     measure '{"Sequential read, MiB/s": (.bw / 1024)}' --rw=read --bs=1m
     measure_pages '{"Random reads per second": .iops}' --rw=randread
     measure_pages '{"Random reads, 16 readers": .iops}' --rw=randread --numjobs=16
+    [ "${SECS:-5}" = 0 ] || { system_remount && cat "$at/file" >/dev/null; } || fail "$system: cannot read the file"
+    measure_pages '{"Random reads, warm servers": .iops}' --rw=randread
     measure_pages '{"Random writes per second": .iops, "Their disk bytes per byte": .disk}' --rw=randwrite --end_fsync=1
     measure_pages '{"Synced writes per second": .iops}' --rw=write --fdatasync=1
     measure_pages '{"Synced random writes, 16 writers": .iops}' --rw=randwrite --fdatasync=1 --numjobs=16
