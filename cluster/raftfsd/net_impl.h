@@ -94,6 +94,7 @@ struct uv_conn {
     struct {
         uint64_t since_ms, last_ms;
         size_t bytes;
+        uint64_t n_small_since; /* frames after the last large one */
     } large; /* its recent large frames, in both directions */
     GList life_link, dirty_link, more_link;
     char text[ADDR_TEXT_MAX + 40]; /* address, and name once known */

@@ -5,15 +5,19 @@
 #include "cluster/raftfsd/link_thread.h"
 
 /* A connection is lent after BUSY_BYTES of large frames within BUSY_MS. It is recalled at the first
- * tick after QUIET_MS without any. */
-#define BUSY_BYTES MIB(1)
-#define BUSY_MS    1000
-#define QUIET_MS   100
+ * tick after QUIET_MS without any, if it has had QUIET_FRAMES small ones since: those are faster on the
+ * loop. Otherwise it stays for IDLE_MS, because the stripes of a file use their links in turn. */
+#define BUSY_BYTES   MIB(1)
+#define BUSY_MS      1000
+#define QUIET_MS     100
+#define QUIET_FRAMES 64
+#define IDLE_MS      1000
 
 /* --- lending ---------------------------------------------------------------------------------- */
 
 void net_loan_count_frame(struct uv_conn *c, size_t bytes)
 {
+    c->large.n_small_since = bytes < LARGE ? c->large.n_small_since + 1 : 0;
     if (bytes < LARGE || !c->tls)
         return;
     c->large.last_ms = clock_mono_ms();
@@ -116,7 +120,8 @@ void net_loans_recall_quiet(struct net_uv *n, uint64_t now_ms)
 {
     for (GList *at = n->loans.head; at; at = at->next) {
         struct net_loan *l = at->data;
-        if (now_ms - l->conn->large.last_ms >= QUIET_MS && l->unsent < LARGE)
+        uint64_t stay_ms = l->conn->large.n_small_since >= QUIET_FRAMES ? QUIET_MS : IDLE_MS;
+        if (now_ms - l->conn->large.last_ms >= stay_ms && l->unsent < LARGE)
             net_loan_recall(l);
     }
 }

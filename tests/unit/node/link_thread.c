@@ -62,6 +62,23 @@ TEST(a_quiet_connection_returns_to_the_loop)
     down();
 }
 
+static bool is_recalled_after(uint64_t pause_ms)
+{
+    net_loans_recall_quiet(server.net, uv_conn_of(server.conn)->large.last_ms + pause_ms);
+    return loan_of(&server)->recalled;
+}
+
+TEST(a_short_pause_ends_a_loan_only_if_it_has_many_small_frames)
+{
+    up_and_lend();
+    RUN_UNTIL(stream_queued(server.conn) == 0);
+    assert_false(is_recalled_after(500));
+    let_frames_wait(100);
+    RUN_UNTIL(server.frames == 100);
+    assert_true(is_recalled_after(500));
+    down();
+}
+
 TEST(a_connection_that_brings_raft_messages_shares_no_thread_with_others)
 {
     up_and_lend();
@@ -191,6 +208,7 @@ TEST(a_net_can_be_destroyed_while_frames_wait)
 }
 
 T_MAIN(T(a_quiet_connection_returns_to_the_loop),
+       T(a_short_pause_ends_a_loan_only_if_it_has_many_small_frames),
        T(a_connection_that_brings_raft_messages_shares_no_thread_with_others),
        T(frames_keep_their_order_with_a_move_after_each),
        T(frames_arrive_before_the_close_of_either_side),
