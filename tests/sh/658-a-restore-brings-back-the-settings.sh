@@ -17,6 +17,7 @@ head -c 500000 /dev/urandom | ctl put 9:key - || fail "put"
 { ctl set scrub-max-age 99d && ctl backup b && ctl set scrub-max-age default &&
     ctl set jobs off && ctl set heal-after 7m && ctl set scrub-period 9d &&
     ctl snapshot schedule hourly=24 daily=30 && ctl backup b && ctl backup - >piped; } >made.log || fail "set and back up"
+ctl backup later >/dev/null || fail "backup"
 
 say "a restore that is refused sets nothing"
 ctl set jobs default >/dev/null || fail "set"
@@ -28,6 +29,14 @@ new_cluster
 cp -r b bad-settings && damage bad-settings/*.part.settings 30
 expect_fail raftfsctl backup verify bad-settings -- "settings is damaged"
 expect_fail ctl restore bad-settings -- "settings is damaged"
+
+say "prune deletes nothing while the settings of a backup that stays are damaged"
+cp -r b pruned && cp later/*.full* pruned && later=$(cd later && echo *.settings) && damage "pruned/$later" 30
+expect_fail raftfsctl backup prune --keep 1 pruned -- "settings is damaged"
+same "$(raftfsctl backup list pruned | wc -l)" 3 "backups"
+rm "pruned/$later" && damage pruned/*.part.settings 30
+raftfsctl backup prune --keep 1 pruned >/dev/null || fail "prune"
+same "$(echo pruned/*Z.*)" "pruned/${later%.settings}" "what is left"
 
 say "a restore that stops halfway has set only jobs"
 cp -r b bad-data && damage bad-data/*.full 250000
