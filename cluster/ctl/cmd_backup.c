@@ -117,7 +117,8 @@ static void verify_one(const struct backup_dir *s, struct backup_file *f)
         printf("%s: whole\n", f->name);
 }
 
-static int verify_settings(const struct backup_dir *s)
+/* Checks those of the backups in `only`, or of all if that is NULL. */
+static int verify_settings(const char *verb, const struct backup_dir *s, GHashTable *only)
 {
     int status = CTL_OK;
     for (guint i = 0; i < s->files->len; i++) {
@@ -125,9 +126,11 @@ static int verify_settings(const struct backup_dir *s)
         struct arena a CLEANUP(arena_finish) = {0};
         struct saved_settings unused;
         struct errmsg msg = {""};
+        if (only && !g_hash_table_contains(only, f))
+            continue;
         int err = settings_file_read(s->dir, f->name, f->head.id, &a, &unused, &msg);
         if (err < 0 && err != -ERR_NOT_FOUND)
-            status = fail(" verify", &msg);
+            status = fail(verb, &msg);
     }
     return status;
 }
@@ -151,7 +154,7 @@ static int verify_dir(const char *dir)
             (void)ctl_error("backup verify: %s cannot be restored: it builds on %s", f->name,
                             faulty->name);
     }
-    if (verify_settings(s) != CTL_OK)
+    if (verify_settings(" verify", s, NULL) != CTL_OK)
         status = CTL_FAILED;
     return report_damage(" verify", s) == CTL_OK ? status : CTL_FAILED;
 }
@@ -221,6 +224,9 @@ static int prune(const struct backup_args *g, const char *dir)
                          "cannot be restored: take a new one with backup --full, then remove the "
                          "damaged files and those that build on them (raftfsctl backup list %s)",
                          dir);
+    if (verify_settings(" prune", s, kept) != CTL_OK)
+        return ctl_error("backup prune: nothing was removed: take a new backup, then remove these "
+                         ".settings files; their backups can be restored without them");
     /* The newest first: what is left after a crash has all that it builds on. */
     for (guint i = s->files->len; i-- > 0;) {
         const struct backup_file *f = s->files->pdata[i];
