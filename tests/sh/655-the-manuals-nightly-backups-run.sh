@@ -15,7 +15,6 @@ run_unit() {
     env -i sh -eu unit >unit.log 2>&1
 }
 systemctl() { [ "$1" != start ] || { ctl health >health-before || :; run_unit; }; }
-ssh() { shift && eval "$(echo "$*" | sed "s|$T/cluster|$T/vault|g")"; }
 follow() { # RECIPE
     lines=$(recipe raftfsctl.8 "$1" | localize)
     (set -e && eval "$lines") >recipe.log 2>&1
@@ -65,13 +64,6 @@ recipe raftfsctl.8 backup-crontab | localize | sed 's/^[0-9* ]*//' >lines
 env -i PATH=/usr/bin:/bin sh -e lines || fail "the crontab"
 same "$(count)" 2 "backups"
 
-say "another machine fetches backups with its own key"
-follow vault-key
-sed -i "s|$T/cluster|$T/vault|" vault/vault.conf && rm cluster/vault.* || fail "move the key"
-srv=$T/vault
-follow vault-timer
-same "$(count)" 3 "backups"
-
 say "a backup that is overdue fails the status"
 ctl set backup-max-age 1s >/dev/null || fail "set"
 is_overdue() { ! ctl backup status >said && grep "within backup-max-age" said; }
@@ -82,3 +74,17 @@ mkdir -p status localhost:/kv
 for target in 2026-12-30T02:00 status localhost:/kv; do
     ctl backup $target >/dev/null && ls $target/*.full >/dev/null || fail "backup $target"
 done
+
+say "another machine fetches backups with its own key"
+unshare -rm true 2>/dev/null || skip "the rest: no namespace for the other machine's files"
+mkdir vault
+cat >ssh <<END
+shift 3 # -T -- HOST
+exec unshare -rm sh -ec 'mount -n --bind "$T/vault" "$T/cluster"; exec "\$@"' sh "\$@"
+END
+export RAFTFS_SSH="sh $T/ssh"
+follow vault-key
+sed -i "s|$T/cluster|$T/vault|" vault/vault.conf && rm cluster/vault.* || fail "move the key"
+srv=$T/vault
+follow vault-timer
+same "$(count)" 3 "backups"
