@@ -57,6 +57,7 @@ TEST(one_unlink_is_exact_beside_a_million_of_another_user)
     begin();
     unlink_many(1, 1, "/tmp/a/x", 500000);
     unlink_many(2, 2, "/home/ann/thesis", 1);
+    unlink_many(2, 2, "/home/ann/notes", 1); /* A shared queue would fold these two. */
     unlink_many(1, 1, "/tmp/ab/x", 500000);
     const struct msg_activity_report m = take(false);
     assert_true(has(&m, REMOVED_FILE, "/home/ann/thesis"));
