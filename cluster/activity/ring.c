@@ -214,7 +214,7 @@ bool ring_parse_segment(struct bytes in, ring_entry_fn *each, void *ctx)
 
 struct ring_state ring_read(struct ring *r, ring_entry_fn *each, void *ctx)
 {
-    g_autofree uint8_t *contents = g_malloc(RING_SEGMENT_BYTES);
+    uint8_t *contents = g_malloc(RING_SEGMENT_BYTES);
     struct ring_state state = {.damaged = list_segments(r) < 0, .dropped = r->dropped};
 
     for (guint i = 0; i < r->segments->len; i++) {
@@ -224,6 +224,7 @@ struct ring_state ring_read(struct ring *r, ring_entry_fn *each, void *ctx)
         close_fd(&fd);
         state.damaged += n <= 0 || !ring_parse_segment(bytes_of(contents, (size_t)n), each, ctx);
     }
+    g_free(contents);
     state.full = !has_space_for(r, 2);
     return state;
 }

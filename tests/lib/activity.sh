@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=sh
 # activity.sh - for the tests of `raftfsctl top` and `removed`; after sh/lib.sh. A CONDITION is jq's, on one row or record.
 
 need_other_user() {
