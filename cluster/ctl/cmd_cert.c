@@ -180,6 +180,10 @@ static int add_by_ssh(const struct ctl *ctl, const char *name, const struct limi
         return ctl_error("cert add: %s/%s.crt exists with other permissions, or without its "
                          "configuration: choose another name, or `cert revoke %s` first",
                          dir, name, name);
+    if (!exists && files_exist("%s/%s.key", dir, name))
+        return ctl_error("cert add: %s/%s.key has no certificate: remove it if a command that was "
+                         "killed has left it, or choose another name",
+                         dir, name);
     if (!deploy_check(d, ctl->conf))
         return CTL_FAILED;
     if (!exists && add_uninterrupted(ctl, dir, name, &is, &msg) < 0)

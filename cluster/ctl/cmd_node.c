@@ -56,6 +56,32 @@ static void close_cmd(struct node_cmd *c)
 
 /* --- configurations of clients ---------------------------------------------------------------- */
 
+/* Updates the files of `cert add`. The command does not depend on them, so it goes on after an error. */
+static void tell_holders(const struct node_cmd *c, uint32_t node, const char *address)
+{
+    g_autoptr(GArray) all = NULL;
+    struct errmsg msg;
+    if (cluster_certs(c->dir, &all, &msg) < 0)
+        return;
+    for (guint i = 0; i < all->len; i++) {
+        const struct cluster_cert *cert = &g_array_index(all, struct cluster_cert, i);
+        g_autofree char *path = g_strdup_printf("%s/%s.conf", c->dir, cert->name);
+        if (cert->is.authority || cert->is.who.role == ROLE_NODE ||
+            cert->is.who.cluster != client_cluster(c->client) || g_str_equal(path, c->conf) ||
+            g_str_equal(cert->name, "client") || g_file_test(path, G_FILE_TEST_IS_SYMLINK))
+            continue;
+        if (cluster_conf_peer(path, node, address, &msg) < 0)
+            (void)ctl_error("node: %s keeps its old list of nodes: %s", path, msg.text);
+    }
+}
+
+static void advise_refresh(void)
+{
+    (void)puts("A client can only start while its configuration lists a running node. To update it on\n"
+               "another machine: raftfsctl cert add NAME --ssh=HOST, with the permissions that NAME has.\n"
+               "On the machine of a node, NAME is client.");
+}
+
 int node_tell_clients(struct node_cmd *c, uint32_t node, const char *address)
 {
     struct errmsg msg = {""};
@@ -65,6 +91,7 @@ int node_tell_clients(struct node_cmd *c, uint32_t node, const char *address)
         err = cluster_conf_peer(mounts, node, address, &msg);
     if (err < 0)
         return ctl_error("node: %s", msg.text);
+    tell_holders(c, node, address);
     client_destroy(c->client);
     c->client = ctl_connect(c->ctl, true);
     return c->client ? CTL_OK : CTL_FAILED;
@@ -250,8 +277,10 @@ static int node_remove_all(struct node_cmd *c)
         c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
         status = node_remove(c, &(struct cluster_init_node){c->removed.ids[i], ""});
     }
-    if (status == CTL_OK)
+    if (status == CTL_OK) {
+        advise_refresh();
         homes_warn_of_machines(c->client);
+    }
     return status;
 }
 
@@ -337,8 +366,10 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
         status = replace_remove_first(c, old, node, &now);
     else
         status = replace_add_first(c, old, node, &now.members);
-    if (status == CTL_OK)
+    if (status == CTL_OK) {
+        advise_refresh();
         homes_warn_of_machines(c->client);
+    }
     homes_finish(&now);
     return status;
 }
@@ -362,7 +393,8 @@ static int add_by_ssh(struct node_cmd *c, const struct cluster_init_node *old)
     c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
     int status = old ? node_replace(c, old, c->added.nodes) : node_add(c, c->added.nodes);
     if (status == CTL_OK && old)
-        printf("If its machine still exists, run there: systemctl disable --now raftfsd@n%u\n",
+        printf("If the old node's unit is still enabled, run on its machine: "
+               "systemctl disable --now raftfsd@n%u\n",
                old->id);
     if (status == CTL_OK && !c->learner) /* The change is done, even if another node is down. */
         (void)cmd_health_wait(c->ctl, MIN(c->ctl->timeout_s, NODE_TIMEOUT_S));

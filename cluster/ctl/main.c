@@ -37,7 +37,7 @@ static const struct ctl_command commands[] = {
      cmd_bundle},
     {"join", "", "set this machine up from a bundle on standard input",
      "Writes the missing files, and starts the bundle's nodes and mount, now and at each boot.\n"
-     "It overwrites and restarts nothing, so it can be repeated.",
+     "In existing files it only updates a client's list of nodes. It can be repeated.",
      cmd_join},
     {"status", "", "show members, leader, terms, indexes and lag",
      "Queries every node. The exit status is 0 only if each group has a leader with a quorum.",

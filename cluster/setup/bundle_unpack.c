@@ -11,6 +11,7 @@
 #include "cluster/base/net/addr.h"
 #include "cluster/base/net/own_address.h"
 #include "cluster/setup/bundle_pack.h"
+#include "cluster/setup/cluster_add.h"
 #include "cluster/setup/cluster_files.h"
 
 static bool differs(const struct bundle *b, const char *name)
@@ -150,6 +151,19 @@ static int unpack_identity(const struct bundle *b, const struct bundle_node *n, 
     return err < 0 ? err : files_put(path, bytes_str(n->identity), 0600, msg);
 }
 
+/* A client needs a living node in its list. A node's list must never change. */
+static int update_peers(const char *path, const char *text, GString *report, struct errmsg *msg)
+{
+    struct conf *CLEANUP(conf_free) conf = NULL;
+    if (!g_str_has_suffix(path, ".conf") || g_file_test(path, G_FILE_TEST_IS_SYMLINK) ||
+        conf_load(path, NULL, &conf) < 0 || conf_get(conf, "node"))
+        return 0;
+    const int changed = cluster_conf_copy_peers(path, text, msg);
+    if (changed > 0)
+        g_string_append_printf(report, "updated the list of nodes in %s\n", path);
+    return MIN(changed, 0);
+}
+
 int bundle_unpack(const struct bundle *b, GString *report, struct errmsg *msg)
 {
     unsigned written = 0;
@@ -159,6 +173,10 @@ int bundle_unpack(const struct bundle *b, GString *report, struct errmsg *msg)
     for (guint i = 0; i < b->files->len && err == 0; i++) {
         const struct bundle_file *f = &g_array_index(b->files, struct bundle_file, i);
         g_autofree char *path = g_build_filename(b->dir, f->name, NULL);
+        if (differs(b, f->name))
+            err = update_peers(path, f->text, report, msg);
+        if (err < 0)
+            return err;
         if (differs(b, f->name))
             g_string_append_printf(report, "kept %s, which differs from the bundle's\n", path);
         if (files_exist("%s", path))

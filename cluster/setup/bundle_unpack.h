@@ -2,7 +2,8 @@
 /*
  * bundle_unpack.h - puts the files and data directories of a bundle on this machine.
  *
- * No file is ever overwritten, and each appears whole. Data directories come before configurations, so
+ * Existing files stay as they are, except for the `peer` lines of clients.
+ * Each file appears whole. Data directories come before configurations, so
  * a node that has a configuration but no data has lost it, or its disk is not mounted; that is an error.
  */
 #pragma once

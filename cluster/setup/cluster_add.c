@@ -224,6 +224,31 @@ int cluster_conf_peer(const char *path, uint32_t node, const char *address, stru
     return err;
 }
 
+int cluster_conf_copy_peers(const char *path, const char *from, struct errmsg *msg)
+{
+    g_autofree char *text = NULL;
+    g_autoptr(GError) error = NULL;
+    if (!g_file_get_contents(path, &text, NULL, &error))
+        return errmsg_set(msg, -ERR_IO, "%s", error->message);
+    g_auto(GStrv) ours = g_strsplit(text, "\n", -1), theirs = g_strsplit(from, "\n", -1);
+    g_autoptr(GString) s = g_string_new(NULL);
+    uint64_t highest = 0;
+    for (char **line = ours, **other = theirs; *line; line++) {
+        const uint64_t peer = peer_of(*line);
+        for (; peer && *other; other++) {
+            highest = MAX(highest, peer_of(*other));
+            if (peer_of(*other))
+                g_string_append_printf(s, "%s\n", *other);
+        }
+        if (!peer || peer > highest)
+            g_string_append_printf(s, "%s%s", *line, line[1] ? "\n" : "");
+    }
+    if (strcmp(s->str, text) == 0)
+        return 0;
+    int err = files_put(path, bytes_str(s->str), 0644, msg);
+    return err < 0 ? err : 1;
+}
+
 /* The address in the node's own peer line, or NULL. */
 static const char *peer_address(const struct conf *conf, uint32_t node)
 {

@@ -33,6 +33,9 @@ NODISCARD int cluster_add(const struct cluster_add *o, struct errmsg *msg);
  * that would name no peer any more is left as it is. */
 NODISCARD int cluster_conf_peer(const char *path, uint32_t node, const char *address,
                                 struct errmsg *msg);
+/* A client's configuration gets the `peer` lines of the text `from`. That text may be old, so nodes with a
+ * higher id than all of its own stay, as do other lines. 1: the file has changed. */
+NODISCARD int cluster_conf_copy_peers(const char *path, const char *from, struct errmsg *msg);
 /* The node's own file, if it is there, gets the new address: in its peer line, and as what it listens
  * to if that was the old address. 1: that was so; 0: somebody has to look at `listen`. */
 NODISCARD int cluster_conf_move(const char *path, uint32_t node, const char *address,

@@ -80,7 +80,7 @@ after_reboot() {
 
 # None may be skipped: a kernel of Debian has all that they need, except that Debian 12 must refuse ID mappings.
 shell_tests() { # NUMBER...
-    systemctl stop mnt-kv.automount mnt-kv.mount 'raftfsd@*' || fail "stop"
+    systemctl stop 'mnt-*.automount' mnt-kv.mount 'raftfsd@*' || fail "stop"
     mkdir -p /opt/build/sh
     restarts=10 # an emulator is too slow for more
     [ "$(systemd-detect-virt)" != kvm ] || restarts=100

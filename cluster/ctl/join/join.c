@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include "cluster/base/conf.h"
 #include "cluster/base/fd.h"
 #include "cluster/ctl/join/fstab.h"
 #include "cluster/ctl/join/subprocess.h"
@@ -55,6 +56,35 @@ static int start_path_unit(const char *path, const char *suffix, struct errmsg *
     return systemctl("start", g_string_append(unit, suffix)->str, msg);
 }
 
+static char *listen_of(const char *dir, const char *file)
+{
+    g_autofree char *path = g_build_filename(dir, file, NULL);
+    struct conf *CLEANUP(conf_free) conf = NULL;
+    return conf_load(path, NULL, &conf) == 0 ? g_strdup(conf_get(conf, "listen")) : NULL;
+}
+
+/* At the next boot, a node that this running one has replaced could take the port first. */
+static int disable_predecessors(const char *dir, uint32_t id, GString *report, struct errmsg *msg)
+{
+    g_autofree char *own = g_strdup_printf("n%u.conf", id), *address = listen_of(dir, own);
+    g_autoptr(GDir) d = address ? g_dir_open(dir, 0, NULL) : NULL;
+    int err = 0;
+    for (const char *file; d && err == 0 && (file = g_dir_read_name(d));) {
+        if (!g_pattern_match_simple("n*.conf", file) || g_str_equal(file, own))
+            continue;
+        g_autofree char *other = listen_of(dir, file);
+        g_autofree char *unit =
+            g_strdup_printf("raftfsd@%.*s", (int)(strlen(file) - strlen(".conf")), file);
+        if (g_strcmp0(other, address) != 0 || systemctl("is-enabled", unit, NULL) < 0 ||
+            !unit_uses(unit, dir))
+            continue;
+        err = systemctl("disable", unit, msg);
+        if (err == 0)
+            g_string_append_printf(report, "disabled %s, which had the same address\n", unit);
+    }
+    return err;
+}
+
 static int start_node(const struct bundle *b, uint32_t id, GString *report, struct errmsg *msg)
 {
     g_autofree char *unit = g_strdup_printf("raftfsd@n%u", id);
@@ -71,7 +101,7 @@ static int start_node(const struct bundle *b, uint32_t id, GString *report, stru
         err = systemctl("start", unit, msg);
     if (err == 0)
         g_string_append_printf(report, "%s runs, and starts at boot\n", unit);
-    return err;
+    return err < 0 ? err : disable_predecessors(b->dir, id, report, msg);
 }
 
 /* A client mounts at once, which shows that it reaches the cluster. A node's cluster may still lack a
