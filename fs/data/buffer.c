@@ -137,13 +137,23 @@ uint64_t buffer_end(const struct buffer *b)
     return buffer_count(b) ? end_of(at(b, b->extents->len - 1)) : 0;
 }
 
+/* b has got the data of `from`. */
+static void inherit(struct buffer *b, struct buffer *from)
+{
+    b->plain |= from->plain;
+    b->acknowledged |= from->acknowledged;
+    b->touch |= from->touch;
+    b->indivisible |= from->indivisible;
+    for (guint i = 0; from->waiters && i < from->waiters->len; i++)
+        buffer_add_waiter(b, from->waiters->pdata[i]);
+    (void)buffer_end_waiters(from, 0);
+}
+
 void buffer_merge(struct buffer *b, struct buffer *over)
 {
     for (unsigned i = 0; i < buffer_count(over); i++)
         buffer_write(b, at(over, i)->data, at(over, i)->len, at(over, i)->off);
-    b->plain |= over->plain;
-    b->acknowledged |= over->acknowledged;
-    b->touch |= over->touch;
+    inherit(b, over);
     buffer_finish(over);
 }
 
@@ -158,9 +168,7 @@ void buffer_extend(struct buffer *b, struct buffer *next)
 {
     g_array_append_vals(b->extents, next->extents->data, next->extents->len);
     b->bytes += next->bytes;
-    b->plain |= next->plain;
-    b->acknowledged |= next->acknowledged;
-    b->touch |= next->touch;
+    inherit(b, next);
     g_array_free(next->extents, TRUE);
     *next = (struct buffer){0};
 }
@@ -177,8 +185,36 @@ uint64_t buffer_drop_first(struct buffer *b, unsigned count)
     return bytes;
 }
 
+void buffer_add_waiter(struct buffer *b, struct write_waiter *w)
+{
+    if (!b->waiters)
+        b->waiters = g_ptr_array_new();
+    g_ptr_array_add(b->waiters, w);
+    w->pending++;
+}
+
+void buffer_remove_waiter(struct buffer *b, struct write_waiter *w)
+{
+    while (b->waiters && g_ptr_array_remove_fast(b->waiters, w))
+        ;
+}
+
+bool buffer_end_waiters(struct buffer *b, int error)
+{
+    if (!b->waiters)
+        return false;
+    for (guint i = 0; i < b->waiters->len; i++) {
+        struct write_waiter *w = b->waiters->pdata[i];
+        w->pending--;
+        w->error = w->error ? w->error : error;
+    }
+    g_ptr_array_unref(TAKE(b->waiters));
+    return true;
+}
+
 void buffer_finish(struct buffer *b)
 {
+    ASSERT(!b->waiters);
     for (unsigned i = 0; i < buffer_count(b); i++)
         g_free(at(b, i)->data);
     if (b->extents)

@@ -16,6 +16,12 @@ struct extent {
     uint8_t *data;
 };
 
+/* A write that returns only when its data is stored. Ready when zeroed. */
+struct write_waiter {
+    unsigned pending; /* its entries in the lists of buffers */
+    int error;        /* of the first of those buffers that was not stored */
+};
+
 struct buffer {
     GArray *extents; /* struct extent; NULL: empty */
     uint64_t bytes;  /* memory held: what the limits count */
@@ -23,6 +29,8 @@ struct buffer {
     bool plain;      /* somebody unprivileged wrote some of it: suid and sgid go */
     bool acknowledged; /* a program was told that some of it is written */
     bool touch;      /* the file's change time is to be set */
+    bool indivisible; /* it holds a write that several transactions could tear */
+    GPtrArray *waiters; /* struct write_waiter, borrowed; they move with the data. NULL: none */
 };
 
 static inline unsigned buffer_count(const struct buffer *b)
@@ -53,6 +61,10 @@ bool buffer_continues(const struct buffer *b, const struct buffer *next);
 /* Moves the extents of such a buffer to b without copying them. The two that meet stay apart, even in one block. */
 void buffer_extend(struct buffer *b, struct buffer *next);
 uint64_t buffer_drop_first(struct buffer *b, unsigned count); /* extents; returns their memory */
+void buffer_add_waiter(struct buffer *b, struct write_waiter *w);
+void buffer_remove_waiter(struct buffer *b, struct write_waiter *w); /* it stays pending */
+/* Gives all waiters their result, as is due before buffer_finish. False: there were none. */
+bool buffer_end_waiters(struct buffer *b, int error);
 void buffer_finish(struct buffer *b); /* empty again, memory freed */
 static inline UNUSED void buffer_finish_p(struct buffer *b)
 {

@@ -250,9 +250,12 @@ void contents_shrink(struct volume *v, size_t bytes); /* evicts down to that */
 /* --- write.c --- */
 /* Buffers a write, or stores it at once if it may not fit. session: the one under which the caller found no
  * error due. plain: by an unprivileged user, so the flush clears setuid and setgid. A count, which is short if
- * an error came halfway, or an errno for file_report_error. */
+ * an error came halfway, or an errno for file_report_error. w: NULL, or for file_end_write, which must follow. */
 int64_t file_write(struct volume_file *f, uint64_t session, const void *p, size_t n, uint64_t off,
-                   bool plain);
+                   bool plain, struct write_waiter *w);
+/* With `waits`: returns when the write's own data is stored or has failed, so that concurrent writes share a flush.
+ * 0, the error of that flush, or -EINTR. */
+NODISCARD int file_end_write(struct volume_file *f, struct write_waiter *w, bool waits);
 
 /* --- quota_check.c --- */
 /* Call these around a change that may make the file `n` bytes long, or with `append` so much longer. -EDQUOT:
@@ -303,7 +306,7 @@ NODISCARD int inode_drop_privilege(struct vnode *vn, bool mode);
 /* --- flush.c --- */
 enum flush_reason {
     FLUSH_FSYNC,
-    FLUSH_CLOSE,          /* close(2) of one descriptor for writing; a synchronous write */
+    FLUSH_CLOSE,          /* close(2) of one descriptor for writing */
     FLUSH_CLOSE_READER,   /* the same of one for reading */
     FLUSH_RELEASE,        /* the last reference to an open file is gone */
     FLUSH_RELEASE_READER, /* the same of one that was open for reading */
@@ -316,6 +319,7 @@ enum flush_reason {
     FLUSH_BARRIER,      /* what follows is ordered after the data: link, rename, unlock, ... */
     /* With the flush slot held: */
     FLUSH_MODIFY,  /* before setattr, an append or a punch */
+    FLUSH_WRITE,   /* a synchronous write, or the page of a mapping */
     FLUSH_REWRITE, /* before a truncation that saves the old contents */
     FLUSH_REASONS
 };

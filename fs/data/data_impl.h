@@ -70,9 +70,13 @@ void vnode_retire_if_lost(struct vnode *vn);
 /* Takes the flush slot, in turn. -EINTR; -EIO if the file is lost. */
 NODISCARD int vnode_claim(struct vnode *vn);
 NODISCARD int vnode_claim_until(struct vnode *vn, uint64_t until_ns); /* or -ETIMEDOUT */
+/* 1: w has its result, so the slot was not taken. */
+NODISCARD int vnode_claim_for(struct vnode *vn, const struct write_waiter *w);
 void vnode_release(struct vnode *vn);
 /* With vnode.lock held, before data is buffered or the flush slot is taken: sets base_version. */
 void vnode_begin_change(struct vnode *vn);
+/* With vnode.lock held: empties one of its buffers. error: for the waiting writes; 0: it is stored. */
+void vnode_end_buffer(struct vnode *vn, struct buffer *b, int error);
 void vnode_drop_dirty(struct vnode *vn); /* with vnode.lock held */
 
 /* --- suspension.c --- */
@@ -185,6 +189,10 @@ NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
  * of it. No old contents are saved. session: the one under which the caller found no error due. */
 NODISCARD int vnode_write_through(struct vnode *vn, uint64_t session, const void *p, size_t n,
                                   uint64_t off, bool plain);
+/* Whether a write spans blocks, and may be one transaction if it is flushed alone. */
+bool write_is_indivisible(uint64_t off, size_t n);
+/* Whether b is certain to be one transaction, even with such a range added. */
+bool flush_stays_small(const struct buffer *b, uint64_t off, size_t n);
 /* `hi` of a file with data up to `end`. */
 uint64_t hi_step(uint64_t end);
 /* Before blocks are written up to `end`. It increments the data version, too: a mount that knows the file's size

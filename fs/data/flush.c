@@ -87,10 +87,10 @@ static void compare_size(struct txn *t, const struct inode *n)
 
 /* Few bytes in few shards: blocks, size and times are one transaction wherever they lie, so that a
  * database's page in a large file costs one round. */
-static bool is_small(const struct buffer *b)
+bool flush_stays_small(const struct buffer *b, uint64_t off, size_t n)
 {
-    uint64_t bytes = 0, last = UINT64_MAX;
-    unsigned stripes = 0;
+    uint64_t bytes = n, last = UINT64_MAX;
+    uint64_t stripes = n ? (off + n - 1) / FS_STRIPE - off / FS_STRIPE + 1 : 0;
     for (unsigned i = 0; i < buffer_count(b); i++) {
         uint64_t stripe = buffer_at(b, i)->off / FS_STRIPE;
         stripes += stripe != last;
@@ -103,8 +103,14 @@ static bool is_small(const struct buffer *b)
 /* Whether one transaction flushes b. The answer may change from one call to the next. */
 static bool fits_one(struct volume *v, const struct inode *n, const struct buffer *b)
 {
-    return is_small(b) || (buffer_end(b) <= HEAD_BYTES && buffer_count(b) <= HEAD_EXTENTS &&
-                           affinity_is_home(v, inode_content(n)));
+    return flush_stays_small(b, 0, 0) ||
+           (buffer_end(b) <= HEAD_BYTES && buffer_count(b) <= HEAD_EXTENTS &&
+            affinity_is_home(v, inode_content(n)));
+}
+
+bool write_is_indivisible(uint64_t off, size_t n)
+{
+    return off % FS_BLOCK + n > FS_BLOCK && (n <= ONE_TXN_BYTES || off + n <= HEAD_BYTES);
 }
 
 /* How far `hi` is to reach after b. A long file that grows by full buffers gets it for the next one,
@@ -350,12 +356,6 @@ static bool take_dirty(struct vnode *vn, uint64_t *ret_drops)
     return some;
 }
 
-static void drop(struct vnode *vn, struct buffer *b)
-{
-    __atomic_sub_fetch(vnode_bytes(vn), b->bytes, __ATOMIC_RELAXED);
-    buffer_finish(b);
-}
-
 /* The end of a flush. If it has restored the old contents, what was written since it began goes, too:
  * that belongs to the new ones. */
 static void drop_flushed(struct vnode *vn, int rc)
@@ -369,8 +369,8 @@ static void drop_flushed(struct vnode *vn, int rc)
     else if (rc)
         vnode_lose_writes(vn, rc, vnode_unstored(vn, unstored));
     if (restored)
-        drop(vn, &vn->dirty);
-    drop(vn, &vn->flushing);
+        vnode_end_buffer(vn, &vn->dirty, rc);
+    vnode_end_buffer(vn, &vn->flushing, rc);
     vn->drops++;
     vnode_trim_hold(vn);
     if (rc && !reported)
@@ -454,6 +454,7 @@ static const struct {
     [FLUSH_NO_SPACE] = {SLOT_WAIT, PARTIAL_URGENT},
     [FLUSH_BARRIER] = {SLOT_WAIT, COMPLETE},
     [FLUSH_MODIFY] = {SLOT_HELD, COMPLETE},
+    [FLUSH_WRITE] = {SLOT_HELD, COMPLETE_IF_WRITTEN},
     [FLUSH_REWRITE] = {SLOT_HELD, COMPLETE_IF_WRITTEN},
 };
 _Static_assert(ARRAY_LEN(policies) == FLUSH_REASONS, "each reason has a policy");

@@ -168,18 +168,30 @@ void vnode_begin_change(struct vnode *vn)
         vn->base_version = vn->last.data_version;
 }
 
-int vnode_claim_until(struct vnode *vn, uint64_t until_ns)
+/* With vnode.lock held. Another thread's flush may have left a rewrite revocable. */
+static bool has_result(const struct vnode *vn, const struct write_waiter *w)
+{
+    return w && !w->pending && !vn->rollback.saved.holder && vn->rollback.state != ROLLBACK_RECOVERING;
+}
+
+static int claim(struct vnode *vn, uint64_t until_ns, const struct write_waiter *w)
 {
     int rc = 0;
     bool waited = false;
     pthread_mutex_lock(&vn->lock);
     /* A thread that comes later waits, too, or one that flushes without a pause would keep all others
      * out. */
-    while (rc == 0 && (vn->claimed || vn->suspended || (vn->claimants > 0 && !waited))) {
+    while (rc == 0 && !has_result(vn, w) &&
+           (vn->claimed || vn->suspended || (vn->claimants > 0 && !waited))) {
         vn->claimants++;
         rc = clock_mono_ns() < until_ns ? vnode_wait(vn) : -ETIMEDOUT;
         vn->claimants--;
         waited = true;
+    }
+    if (has_result(vn, w)) {
+        rc = 1;
+        if (!vn->claimed) /* the next thread may be waiting for this one's turn to end */
+            pthread_cond_signal(&vn->changed);
     }
     if (rc == 0 && vn->lost)
         rc = -EIO;
@@ -190,6 +202,16 @@ int vnode_claim_until(struct vnode *vn, uint64_t until_ns)
     }
     pthread_mutex_unlock(&vn->lock);
     return rc;
+}
+
+int vnode_claim_until(struct vnode *vn, uint64_t until_ns)
+{
+    return claim(vn, until_ns, NULL);
+}
+
+int vnode_claim_for(struct vnode *vn, const struct write_waiter *w)
+{
+    return claim(vn, UINT64_MAX, w);
 }
 
 int vnode_claim(struct vnode *vn)
@@ -229,10 +251,17 @@ void vnode_learn(struct vnode *vn, const struct inode *n)
     pthread_mutex_unlock(&vn->lock);
 }
 
+void vnode_end_buffer(struct vnode *vn, struct buffer *b, int error)
+{
+    __atomic_sub_fetch(vnode_bytes(vn), b->bytes, __ATOMIC_RELAXED);
+    if (buffer_end_waiters(b, error))
+        pthread_cond_broadcast(&vn->changed);
+    buffer_finish(b);
+}
+
 void vnode_drop_dirty(struct vnode *vn)
 {
-    __atomic_sub_fetch(vnode_bytes(vn), vn->dirty.bytes, __ATOMIC_RELAXED);
-    buffer_finish(&vn->dirty);
+    vnode_end_buffer(vn, &vn->dirty, -EIO);
     vn->drops++;
     vnode_trim_hold(vn);
     vnode_save(vn);

@@ -38,11 +38,21 @@ static int make_room(struct vnode *vn, size_t n)
     return rc;
 }
 
-enum { PLACE_APPENDS = 1, TRUNCATE_AGAIN };
+enum { PLACE_APPENDS = 1, TRUNCATE_AGAIN, STORE_ALONE };
+
+/* With vnode.lock held. Whether a synchronous write and those that are waiting would together need several
+ * transactions, so that a crash could tear one that is atomic by itself. */
+static bool could_tear(const struct vnode *vn, uint64_t off, size_t n)
+{
+    const struct buffer *b = &vn->dirty;
+    return b->waiters && !vn->rollback.saved.holder &&
+           (b->indivisible || write_is_indivisible(off, n)) && !flush_stays_small(b, off, n);
+}
 
 /* plain: by somebody unprivileged. 0; one of the above, which must come first; or an error: something
  * was lost since f last looked. */
-static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t off, bool plain)
+static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t off, bool plain,
+                     struct write_waiter *w)
 {
     struct vnode *vn = f->vn;
     struct volume *v = vn->v;
@@ -55,6 +65,9 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
     }
     bool rolled_back = f->truncated && vn->rollback.state == ROLLBACK_RESTORED;
     int first = vn->dirty.tail ? PLACE_APPENDS : rolled_back ? TRUNCATE_AGAIN : 0;
+    const bool bypasses = w && file_bypasses(f->flags);
+    if (!first && bypasses && could_tear(vn, off, n))
+        first = STORE_ALONE;
     if (first) {
         pthread_mutex_unlock(&vn->lock);
         return first;
@@ -63,7 +76,10 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
     vnode_note_writer(vn);
     buffer_write(&vn->dirty, p, n, off);
     vn->dirty.plain |= plain;
-    vn->dirty.acknowledged |= !file_bypasses(f->flags);
+    vn->dirty.acknowledged |= !bypasses;
+    vn->dirty.indivisible |= bypasses && write_is_indivisible(off, n);
+    if (w)
+        buffer_add_waiter(&vn->dirty, w);
     __atomic_add_fetch(vnode_bytes(vn), vn->dirty.bytes - before, __ATOMIC_RELAXED);
     vn->written_ns = clock_wall_ns();
     vnode_save(vn);
@@ -86,13 +102,16 @@ static int truncate_again(struct volume_file *f)
     return inode_setattr(f->vn->v, f->vn->ino, s, &a);
 }
 
-static int write_part(struct volume_file *f, const void *p, size_t n, uint64_t off, bool plain)
+static int write_part(struct volume_file *f, uint64_t session, const void *p, size_t n,
+                      uint64_t off, bool plain, struct write_waiter *w)
 {
     int rc;
     do {
         rc = make_room(f->vn, n);
         if (rc == 0)
-            rc = buffer_up(f, p, n, off, plain);
+            rc = buffer_up(f, p, n, off, plain, w);
+        if (rc == STORE_ALONE)
+            return vnode_write_through(f->vn, session, p, n, off, plain);
         if (rc == PLACE_APPENDS && vnode_flush(f->vn, FLUSH_BARRIER) == -EINTR)
             rc = -EINTR; /* buffer_up reports others */
         int err = rc == TRUNCATE_AGAIN ? truncate_again(f) : 0;
@@ -103,7 +122,7 @@ static int write_part(struct volume_file *f, const void *p, size_t n, uint64_t o
 
 /* Shells ignore the result of close(2), so ENOSPC must come from the write that does not fit. */
 static int write_tight(struct volume_file *f, uint64_t session, const void *p, size_t n,
-                       uint64_t off, bool plain)
+                       uint64_t off, bool plain, struct write_waiter *w)
 {
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
@@ -111,24 +130,51 @@ static int write_tight(struct volume_file *f, uint64_t session, const void *p, s
     pthread_mutex_unlock(&vn->lock);
     if (!rewriting)
         return vnode_write_through(vn, session, p, n, off, plain);
-    int rc = write_part(f, p, n, off, plain);
+    int rc = write_part(f, session, p, n, off, plain, w);
     if (rc || rollback_has_room(vn, off + n, volume_space_left(vn->v)))
         return rc;
     return vnode_flush(vn, FLUSH_NO_SPACE);
 }
 
 int64_t file_write(struct volume_file *f, uint64_t session, const void *p, size_t n, uint64_t off,
-                   bool plain)
+                   bool plain, struct write_waiter *w)
 {
     for (size_t done = 0; done < n;) { /* a caller without a kernel may write more than a buffer */
         size_t part = MIN(n - done, MAX(f->vn->v->data->buffer_inode_max / 4, FS_BLOCK));
         const uint8_t *from = (const uint8_t *)p + done;
         int rc = data_writes_through(f->vn->v)
-                     ? write_tight(f, session, from, part, off + done, plain)
-                     : write_part(f, from, part, off + done, plain);
+                     ? write_tight(f, session, from, part, off + done, plain, w)
+                     : write_part(f, session, from, part, off + done, plain, w);
         if (rc)
             return done ? (int64_t)done : rc;
         done += part;
     }
     return (int64_t)n;
+}
+
+static int await_result(struct vnode *vn, const struct write_waiter *w)
+{
+    /* If the session has ended, this suspends the file, and the wait for that can be interrupted. */
+    if (vn->v->recovers)
+        (void)volume_live_session(vn->v);
+    int rc = vnode_claim_for(vn, w);
+    if (rc)
+        return MIN(rc, 0);
+    rc = vnode_flush(vn, FLUSH_WRITE);
+    vnode_release(vn);
+    return rc;
+}
+
+int file_end_write(struct volume_file *f, struct write_waiter *w, bool waits)
+{
+    struct vnode *vn = f->vn;
+    const int rc = waits ? await_result(vn, w) : 0;
+    pthread_mutex_lock(&vn->lock);
+    ASSERT(!waits || rc || !w->pending);
+    if (w->pending) {
+        buffer_remove_waiter(&vn->dirty, w);
+        buffer_remove_waiter(&vn->flushing, w);
+    }
+    pthread_mutex_unlock(&vn->lock);
+    return w->error ? w->error : rc;
 }

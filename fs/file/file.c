@@ -241,16 +241,18 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
     if (rc)
         return rc == -EDQUOT ? file_exceeds_quota(f) : rc;
     f->wrote = true;
-    int64_t done =
-        append ? file_append(f, session, p, n, plain) : file_write(f, session, p, n, off, plain);
+    const bool waits = !append && (!who || file_bypasses(f->flags));
+    struct write_waiter waiter = {0};
+    int64_t done = append ? file_append(f, session, p, n, plain)
+                          : file_write(f, session, p, n, off, plain, waits ? &waiter : NULL);
     vnode_grown(vn, &hold);
+    rc = waits ? file_end_write(f, &waiter, done == (int64_t)n) : 0;
     if (done < 0)
         return file_report_error(f, (int)done);
     if (append)
         marks_appended(volume_marks(vn->v), vn->ino, (uint64_t)done);
-    if (append || (size_t)done < n || (who && !file_bypasses(f->flags)))
+    if (!waits || ((size_t)done < n && rc == 0))
         return done;
-    rc = vnode_flush(vn, FLUSH_CLOSE);
     /* A synchronous write includes an fsync. A direct one, or the page of a mapping, does not. */
     rc = who && (f->flags & O_DSYNC) ? file_report_sync(f, rc) : file_report_error(f, rc);
     return rc ? rc : done;

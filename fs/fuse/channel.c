@@ -9,12 +9,16 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <unistd.h>
+#include "fs/fuse/base/linux_version.h"
 #include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/op_stats.h"
 #include "fs/statx.h"
 
+#ifndef FOPEN_PARALLEL_DIRECT_WRITES /* Linux 6.2 */
+#define FOPEN_PARALLEL_DIRECT_WRITES (1 << 6)
+#endif
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP /* Linux 6.6 */
 #define FUSE_DIRECT_IO_ALLOW_MMAP (1ULL << 36)
 #endif
@@ -43,6 +47,55 @@ void channel_set_birth(uint64_t birth_ns)
     statx_request.birth_ns = birth_ns;
 }
 
+static struct fuse_attr encode_attr(const struct stat *st)
+{
+    return (struct fuse_attr){.ino = st->st_ino,
+                              .size = (uint64_t)st->st_size,
+                              .blocks = (uint64_t)st->st_blocks,
+                              .atime = (uint64_t)st->st_atim.tv_sec,
+                              .mtime = (uint64_t)st->st_mtim.tv_sec,
+                              .ctime = (uint64_t)st->st_ctim.tv_sec,
+                              .atimensec = (uint32_t)st->st_atim.tv_nsec,
+                              .mtimensec = (uint32_t)st->st_mtim.tv_nsec,
+                              .ctimensec = (uint32_t)st->st_ctim.tv_nsec,
+                              .mode = st->st_mode,
+                              .nlink = (uint32_t)st->st_nlink,
+                              .uid = st->st_uid,
+                              .gid = st->st_gid,
+                              .rdev = (uint32_t)st->st_rdev,
+                              .blksize = (uint32_t)st->st_blksize};
+}
+
+/* Linux has parallel writes from 6.2 on, but only from 6.9 on does it keep them away from a file with dirty pages,
+ * whose write-back they cannot wait for under a shared lock. */
+static struct fuse_open_out encode_open(const struct fuse_file_info *fi)
+{
+    const bool parallel = (fi->flags & O_DIRECT) && linux_version() >= LINUX_VERSION(6, 9);
+
+    return (struct fuse_open_out){.fh = fi->fh,
+                                  .open_flags = (fi->direct_io ? FOPEN_DIRECT_IO : 0) |
+                                                (fi->keep_cache ? FOPEN_KEEP_CACHE : 0) |
+                                                (parallel ? FOPEN_PARALLEL_DIRECT_WRITES : 0)};
+}
+
+int channel_reply_open(fuse_req_t req, const struct fuse_file_info *fi)
+{
+    const struct fuse_open_out out = encode_open(fi);
+
+    return fuse_reply_buf(req, (const char *)&out, sizeof(out));
+}
+
+int channel_reply_create(fuse_req_t req, uint64_t node, const struct stat *st,
+                         const struct fuse_file_info *fi)
+{
+    const struct {
+        struct fuse_entry_out entry;
+        struct fuse_open_out open;
+    } out = {{.nodeid = node, .attr = encode_attr(st)}, encode_open(fi)};
+
+    return fuse_reply_buf(req, (const char *)&out, sizeof(out));
+}
+
 void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds)
 {
     if (!statx_request.asked) {
@@ -52,21 +105,7 @@ void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds)
     const uint64_t ns = (uint64_t)(seconds * 1e9);
     const struct fuse_attr_out out = {.attr_valid = ns / 1000000000,
                                       .attr_valid_nsec = (uint32_t)(ns % 1000000000),
-                                      .attr = {.ino = st->st_ino,
-                                               .size = (uint64_t)st->st_size,
-                                               .blocks = (uint64_t)st->st_blocks,
-                                               .atime = (uint64_t)st->st_atim.tv_sec,
-                                               .mtime = (uint64_t)st->st_mtim.tv_sec,
-                                               .ctime = (uint64_t)st->st_ctim.tv_sec,
-                                               .atimensec = (uint32_t)st->st_atim.tv_nsec,
-                                               .mtimensec = (uint32_t)st->st_mtim.tv_nsec,
-                                               .ctimensec = (uint32_t)st->st_ctim.tv_nsec,
-                                               .mode = st->st_mode,
-                                               .nlink = (uint32_t)st->st_nlink,
-                                               .uid = st->st_uid,
-                                               .gid = st->st_gid,
-                                               .rdev = (uint32_t)st->st_rdev,
-                                               .blksize = (uint32_t)st->st_blksize}};
+                                      .attr = encode_attr(st)};
     const struct statx_reply reply = statx_reply_of(&out, statx_request.birth_ns);
     (void)fuse_reply_buf(req, (const char *)&reply, sizeof(reply));
 }

@@ -251,6 +251,10 @@ enum fsetid_verdict channel_fsetid(void);
 /* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */
 void channel_set_birth(uint64_t birth_ns);
 void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds); /* that answer */
+/* fuse_reply_open and fuse_reply_create for a file of the volume. With O_DIRECT its writes may run in parallel. */
+int channel_reply_open(fuse_req_t req, const struct fuse_file_info *fi);
+int channel_reply_create(fuse_req_t req, uint64_t node, const struct stat *st,
+                         const struct fuse_file_info *fi);
 /* The node IDs that this request had before they were replaced by the numbers of their inodes (kcache.h). */
 struct channel_nodes {
     uint64_t node, new_parent /* of a RENAME */;

@@ -67,7 +67,9 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         return;
     }
     handle_publish(h, fi);
-    if (!request_end(&r) || fuse_reply_open(req, fi) == -ENOENT)
+    const bool is_live = h->file && !h->snapshot;
+    if (!request_end(&r) ||
+        (is_live ? channel_reply_open(req, fi) : fuse_reply_open(req, fi)) == -ENOENT)
         handle_unref(h); /* the caller was killed: no RELEASE will come */
 }
 

@@ -379,7 +379,7 @@ bool request_created(struct request *r, const struct volume_attr *a,
     struct fuse_entry_param created = {.ino = enter(r, a)};
 
     attr_to_stat(a, &created.attr);
-    if (request_end(r) && fuse_reply_create(r->req, &created, fi) != -ENOENT)
+    if (request_end(r) && channel_reply_create(r->req, created.ino, &created.attr, fi) != -ENOENT)
         return true;
     request_forget(r->d, created.ino, 1);
     return false;
