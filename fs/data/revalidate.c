@@ -29,7 +29,8 @@ bool volume_get_data(struct volume *v, fs_ino ino, struct volume_data *ret)
     pthread_mutex_lock(&vn->lock);
     *ret = (struct volume_data){.version = vn->last.data_version,
                                 .size = vnode_size(vn, vn->last.size),
-                                .written = vn->written_ns || vn->appended};
+                                .written = vn->written_ns || vn->appended,
+                                .marked = marks_has(volume_marks(v), ino)};
     pthread_mutex_unlock(&vn->lock);
     return true;
 }

@@ -86,6 +86,7 @@ struct request {
     fs_ino dir;       /* .. of LOOKUP: and so may the name in it (dentry_cache_grant) */
     uint64_t node;    /* by which the kernel knows the inode that it asks about (kcache.h) */
     const char *name; /* in that, of the inode in the answer; NULL: it gets none */
+    enum attr_reply reply; /* what the kernel does with the attributes in the answer */
     bool apart;       /* that is node_entry.apart */
     bool interrupted, answered, ending; /* watch lock */
 };

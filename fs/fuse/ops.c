@@ -105,6 +105,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
         return;
     }
     r.lasts = true;
+    r.reply = REPLY_UNSEEN;
     r.dir = parent;
     r.name = name;
     if (err == -ENOENT && !synth_is(parent))
@@ -162,6 +163,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         r.lasts = fi && err == 0 ? invalidate_before_read(r.d->kcache, &a) : !old;
         if (err == 0)
             invalidate_before_growth(r.d->kcache, &a);
+        r.reply = fi ? REPLY_UNSEEN : REPLY_STAT;
         request_attr(&r, err, &a);
         return;
     }
@@ -182,6 +184,15 @@ static uint64_t from_timespec(struct timespec t)
     if (t.tv_sec > most || t.tv_sec < -most)
         t = (struct timespec){.tv_sec = t.tv_sec > 0 ? most : -most};
     return (uint64_t)((int64_t)t.tv_sec * 1000000000 + t.tv_nsec);
+}
+
+static void reply_setattr(struct request *r, fs_ino ino, unsigned which, int err,
+                          const struct volume_attr *a)
+{
+    if (err && (which & VOLUME_SIZE)) /* it may take effect all the same */
+        mtime_mask_forbid(r->d->kcache, ino);
+    r->reply = REPLY_SETATTR;
+    request_attr(r, err, a);
 }
 
 static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
@@ -232,7 +243,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
         permission_prepare_setgid(&r);
     if (fi && (which & VOLUME_SIZE)) { /* ftruncate(2) */
         struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
-        request_attr(&r, volume_file_setattr(h->file, &r.who, which, &in, &out), &out);
+        reply_setattr(&r, ino, which, volume_file_setattr(h->file, &r.who, which, &in, &out), &out);
         return;
     }
     if (which & VOLUME_SIZE)
@@ -241,7 +252,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
         err = permission_check_chmod(&r, ino, in.mode);
     if (err == 0)
         err = volume_setattr(r.d->volume, ino, &r.who, which, &in, &out);
-    request_attr(&r, err, &out);
+    reply_setattr(&r, ino, which, err, &out);
 }
 
 static void op_readlink(fuse_req_t req, fuse_ino_t ino)

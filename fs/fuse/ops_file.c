@@ -34,12 +34,15 @@ static int open_file(struct request *r, struct handle *h, fuse_ino_t ino, struct
         err = h->spec.overlay->ops->opening(h->spec.overlay->ctx, h->spec.dir, h->spec.name, ino);
     if (err == 0)
         err = volume_file_open(r->d->volume, ino, fi->flags, &r->who, &h->file);
+    if (err && (fi->flags & O_TRUNC))
+        mtime_mask_forbid(r->d->kcache, ino);
     if (err)
         return err;
     page_cache_open(r->d->kcache, ino, is_readable(fi->flags), &h->pages);
     fi->direct_io = uncached(fi->flags) || page_cache_must_bypass(&h->pages);
     if (!fi->direct_io && is_readable(fi->flags))
         fi->keep_cache = page_cache_may_keep(&h->pages);
+    mtime_mask_opened(&h->pages, fi->keep_cache, fi->flags & O_TRUNC);
     return 0;
 }
 
@@ -60,6 +63,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         err = permission_check_open(&r, ino, fi->flags);
         if (err == 0)
             err = open_file(&r, h, ino, fi);
+        if (r.node != ino) /* an alias has its own pages */
+            mtime_mask_forbid(r.d->kcache, ino);
     }
     if (err < 0) {
         handle_unref(h);
@@ -99,6 +104,7 @@ static int create_new(struct request *r, mode_t mode, struct fuse_file_info *fi,
     *ret = handle_for_create(r, ret_attr->ino);
     (*ret)->file = file;
     fi->direct_io = uncached(fi->flags);
+    mtime_mask_record(r->d->kcache, ret_attr->ino, REPLY_OTHER, ret_attr); /* the open builds on it */
     page_cache_open(r->d->kcache, ret_attr->ino, is_readable(fi->flags), &(*ret)->pages);
     return 0;
 }
@@ -268,6 +274,10 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
             n = write_direct(&r, h, p, size, (uint64_t)off, fi->flags & O_APPEND);
         else
             n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
+        if (n != (int64_t)size)
+            mtime_mask_forbid(r.d->kcache, ino);
+        else /* the page of a mapping does not change the kernel's size */
+            mtime_mask_wrote(&h->pages, r.who.pid, fi->writepage ? 0 : (uint64_t)off, fi->writepage ? 0 : size);
         /* The volume reports a lost page itself. If the kernel knew, it would fail the next fsync
          * without sending it, and the mark would not learn of that report. */
         if (fi->writepage && n < 0)
@@ -360,17 +370,22 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
     struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
     struct request r;
 
-    (void)ino;
     request_begin(&r, req);
     request_identify(&r); /* for CAP_FSETID, of which this request says nothing */
+    if (mode & ~FALLOC_FL_KEEP_SIZE)
+        mtime_mask_forbid(r.d->kcache, ino);
     int err = h->file ? volume_fallocate(h->file, mode, (uint64_t)off, (uint64_t)len, &r.who)
                       : -EOPNOTSUPP;
+    if (err)
+        mtime_mask_forbid(r.d->kcache, ino);
+    else if (mode == 0)
+        mtime_mask_wrote(&h->pages, r.who.pid, (uint64_t)(off + len), 0);
     request_error(&r, err);
 }
 
 /* After EOPNOTSUPP the kernel copies the bytes itself. After ENOSYS it would never ask again. */
 static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in UNUSED, off_t off_in,
-                               struct fuse_file_info *fi_in, fuse_ino_t ino_out UNUSED,
+                               struct fuse_file_info *fi_in, fuse_ino_t ino_out,
                                off_t off_out, struct fuse_file_info *fi_out, size_t size, int flags)
 {
     struct handle *from CLEANUP(handle_unref) = handle_ref(fi_in);
@@ -379,8 +394,10 @@ static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in UNUSED, off_t o
     int64_t n = -EOPNOTSUPP;
 
     request_begin(&r, req);
-    if (from->file && to->file && !to->is_spec && off_in == off_out && !flags)
+    if (from->file && to->file && !to->is_spec && off_in == off_out && !flags) {
+        mtime_mask_forbid(r.d->kcache, ino_out);
         n = volume_clone(to->file, from->file, (uint64_t)off_in, size);
+    }
     if (n < 0)
         request_error(&r, (int)n);
     else if (request_end(&r))

@@ -170,6 +170,7 @@ void request_begin(struct request *r, fuse_req_t req)
     r->node = channel_nodes().node;
     r->name = NULL;
     r->apart = false;
+    r->reply = REPLY_OTHER;
     r->lasts = r->flushes = r->interrupted = r->answered = r->ending = false;
     r->who = (struct volume_caller){.uid = ctx->uid,
                                     .gid = ctx->gid,
@@ -344,6 +345,20 @@ static void show_linked(struct request *r, struct volume_attr *a)
     r->lasts = false;
 }
 
+/* Makes *a what the reply about this node carries. */
+static struct attr_grant prepare_attr(const struct request *r, uint64_t node, struct volume_attr *a)
+{
+    struct kcache *k = r->d->kcache;
+    struct attr_grant grant = {0};
+
+    if (r->lasts && mtime_mask_apply(k, r->reply, r->who.pid, a))
+        return grant;
+    if (r->lasts)
+        grant = r->name ? attr_cache_grant_lookup(k, a) : attr_cache_grant(k, a);
+    mtime_mask_record(k, node, r->reply, a);
+    return grant;
+}
+
 void request_entry(struct request *r, int err, const struct volume_attr *a)
 {
     struct fuse_entry_param e = {0};
@@ -359,8 +374,7 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
     struct volume_attr now = *a;
     if (now.nlink == 0)
         show_linked(r, &now);
-    struct attr_grant attr =
-        r->lasts ? attr_cache_grant_lookup(r->d->kcache, &now) : (struct attr_grant){0};
+    struct attr_grant attr = prepare_attr(r, e.ino, &now);
     struct dentry_grant dentry = {0};
     if (r->name && S_ISDIR(now.mode) && attr.settled)
         dentry = dentry_cache_grant(r->d->kcache, r->dir, r->name, now.ino);
@@ -378,6 +392,7 @@ bool request_created(struct request *r, const struct volume_attr *a,
 {
     struct fuse_entry_param created = {.ino = enter(r, a)};
 
+    mtime_mask_record(r->d->kcache, created.ino, REPLY_OTHER, a);
     attr_to_stat(a, &created.attr);
     if (request_end(r) && channel_reply_create(r->req, created.ino, &created.attr, fi) != -ENOENT)
         return true;
@@ -398,8 +413,7 @@ void request_attr(struct request *r, int err, const struct volume_attr *a)
     struct volume_attr now = *a;
     if (now.nlink == 0 && link_race_is_linking(r, now.ino))
         show_linked(r, &now);
-    struct attr_grant attr =
-        r->lasts ? attr_cache_grant(r->d->kcache, &now) : (struct attr_grant){0};
+    struct attr_grant attr = prepare_attr(r, r->node, &now);
     attr_to_stat(&now, &st);
     channel_set_birth(now.btime_ns);
     if (request_end(r))

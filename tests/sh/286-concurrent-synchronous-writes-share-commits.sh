@@ -9,10 +9,10 @@ cluster_start 1
 mount_kind second
 
 cat >program.py <<'END'
-import mmap, os, signal, sys, time
+import mmap, os, signal, sys
 from concurrent.futures import ThreadPoolExecutor
 
-kind, node, server = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+kind, node = sys.argv[1], int(sys.argv[2])
 WRITES, PAGE = 64, mmap.PAGESIZE
 fd = os.open(f"plain/{kind}", os.O_RDWR | os.O_CREAT | (0 if kind == "mapped" else os.O_DIRECT))
 os.write(fd, b"o" * 2 * WRITES * PAGE)
@@ -26,18 +26,6 @@ if kind == "mapped":
 def commits():
     return int(os.getxattr(fd, "raftfs.requests").split(b"=")[-1])
 
-def is_waiting(thread):
-    try:
-        with open(f"/proc/{server}/task/{thread}/stat") as f:
-            return f.read().rpartition(")")[2].split()[0] == "S"
-    except OSError:
-        return False
-
-def have_arrived():
-    """A new mount starts a thread for each request that waits."""
-    threads = os.listdir(f"/proc/{server}/task")
-    return len(threads) > WRITES and all(map(is_waiting, threads))
-
 before = commits()
 with ThreadPoolExecutor(WRITES) as pool:
     os.kill(node, signal.SIGSTOP)
@@ -45,10 +33,6 @@ with ThreadPoolExecutor(WRITES) as pool:
         calls = [pool.submit(os.fsync, fd)]
     else:
         calls = [pool.submit(os.pwrite, fd, b"n", offset) for offset in offsets]
-    deadline = time.monotonic() + 10
-    while not have_arrived() and time.monotonic() < deadline:
-        time.sleep(0.05)
-    os.kill(node, signal.SIGCONT)
 for call in calls:
     call.result()
 count = commits() - before
@@ -57,9 +41,16 @@ assert count <= WRITES // 2
 assert open(f"second/{kind}", "rb").read().count(b"n") == WRITES
 END
 
+# A new mount starts a thread for each request that waits.
+have_arrived() { [ "$(ps -L -o state= -p "$1" | grep -c S)" -gt 64 ]; }
 shares_commits() {
     mount_kind plain
-    python3 program.py "$1" "$(node_pid 1)" "$(server_pid "$T/plain")" || fail "the $1 file"
+    python3 program.py "$1" "$(node_pid 1)" &
+    program=$!
+    kill_at_end $program
+    wait_for 20 have_arrived "$(server_pid "$T/plain")" || fail "the writes come one at a time"
+    kill -CONT "$(node_pid 1)"
+    wait $program || fail "the $1 file"
     unmount "$T/plain" || fail "unmount"
 }
 

@@ -40,8 +40,7 @@
 
 /* --- invalidation ----------------------------------------------------------------------------- */
 
-/* -ENOENT: the kernel has no such inode. Otherwise it is invalidated, or nothing is mounted. */
-static int notify(struct kcache *k, fs_ino ino)
+int attr_cache_notify(struct kcache *k, fs_ino ino)
 {
     pthread_rwlock_rdlock(&k->device_lock);
     int r = k->device >= 0 ? notify_inval_attr(k->device, ino) : 0;
@@ -63,7 +62,7 @@ static void notify_until_known(struct kcache *k, fs_ino ino, uint64_t granted_ns
 {
     const struct timespec pause = {.tv_nsec = RETRY_NS};
 
-    while (notify(k, ino) == -ENOENT && clock_mono_ns() < granted_ns + KERNEL_DELAY_NS &&
+    while (attr_cache_notify(k, ino) == -ENOENT && clock_mono_ns() < granted_ns + KERNEL_DELAY_NS &&
            is_referenced(k, ino))
         (void)nanosleep(&pause, NULL);
 }

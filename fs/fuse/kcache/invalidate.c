@@ -41,8 +41,10 @@ static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns)
         return;
     b = bucket_lock(k, ino);
     o = entry_find_open(b, ino);
-    if (o)
+    if (o) {
         o->version = MAX(o->version, version);
+        mtime_mask_dropped(entry_find(b, ino), drop.size);
+    }
     if (o && o->stale_serial <= serial) {
         o->stale_serial = 0;
         o->rolled_back = false;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
+#include "fs/fuse/base/linux_version.h"
 #include "fs/fuse/kcache/kcache_impl.h"
 
 static void on_change(void *ctx, const struct change *change)
@@ -41,6 +42,7 @@ struct kcache *kcache_create(struct change_bus *bus)
     struct kcache *k = g_new0(struct kcache, 1);
 
     k->bus = bus;
+    k->masks_mtime = mtime_mask_is_supported(linux_version());
     k->device = -1;
     pthread_rwlock_init(&k->device_lock, NULL);
     pthread_mutex_init(&k->names_lock, NULL);

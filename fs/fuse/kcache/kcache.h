@@ -119,6 +119,28 @@ void page_cache_direct_end(struct page_handle *h, struct eof_io *io, int64_t don
  * call invalidate_stale_pages after the reply. */
 bool page_cache_wrote(struct page_handle *h, uint32_t thread, uint64_t off, uint64_t n);
 
+/* --- mtime_mask.c ------------------------------------------------------------------------------- */
+
+enum attr_reply {
+    REPLY_OTHER,
+    REPLY_UNSEEN, /* LOOKUP, or GETATTR with a handle: no program sees the attributes */
+    REPLY_STAT,   /* GETATTR or STATX without a handle */
+    REPLY_SETATTR,
+};
+/* Before a reply with *a, except for an alias. thread: the caller's, or 0 if unknown. True: the kernel will keep its
+ * old mtime and its pages. Send *a as it is now, without a timeout. */
+NODISCARD bool mtime_mask_apply(struct kcache *k, enum attr_reply kind, uint32_t thread,
+                                struct volume_attr *a);
+/* Before every other reply with attributes. node: the inode's ID in that reply. */
+void mtime_mask_record(struct kcache *k, uint64_t node, enum attr_reply kind,
+                       const struct volume_attr *a);
+/* Before the reply to the open of an existing file. */
+void mtime_mask_opened(struct page_handle *h, bool keeps_pages, bool truncates);
+/* Before the reply to a change that the pages follow, after which the kernel's size is at least off + n. */
+void mtime_mask_wrote(struct page_handle *h, uint32_t thread, uint64_t off, uint64_t n);
+/* For any other change of the contents, such as a failed one: no reply is masked until the last close. */
+void mtime_mask_forbid(struct kcache *k, fs_ino ino);
+
 /* --- invalidate.c ------------------------------------------------------------------------------- */
 
 /* Drops the pages of an open file if they are stale, as far as the volume knows. Call it before a lock

@@ -4,7 +4,7 @@
  *
  * Lock order: vnode.lock or kcache.names_lock, then bucket.lock, then revalidator.lock, eof_page.lock or the lock of
  * the mount's cache. Change events arrive under vnode.lock, so nothing here calls the volume under
- * bucket.lock, except to check a block lease or a reference count.
+ * bucket.lock, except to check a block lease or a reference count. kcache.device_lock comes after bucket.lock.
  * No lock is held while a thread sleeps or asks the cluster.
  */
 #pragma once
@@ -52,10 +52,33 @@ struct cached_pages {
     struct block_lease *lease; /* of a large file */
 };
 
+/* The last reply about a regular file that the kernel was meant to apply (mtime_mask.c). */
+struct sent_attr {
+    uint64_t mtime_ns, size;
+    uint32_t mode; /* 0: none is known */
+    uint32_t uid, gid, nlink;
+    uint32_t fetched_pages; /* since the kernel last dropped all */
+    bool confirmed;         /* the kernel has these values, unless the file is open */
+};
+
+/* Whether replies may hide a new mtime from the kernel (mtime_mask.c). */
+struct mtime_mask {
+    bool written;
+    bool forbidden;
+    bool drop_is_due;            /* the next new mtime must reach the kernel */
+    bool needs_replies;          /* the kernel may have an old mode, owner or link count */
+    unsigned direct_writes;      /* in progress */
+    uint64_t replies;            /* masked since the last write */
+    uint64_t size_min, size_max; /* the bounds of the kernel's size */
+    uint32_t extender;           /* the thread whose call last raised size_min */
+    uint64_t extended_ns;
+};
+
 /* The pages of a file while it is open (page_cache.c, invalidate.c, revalidator.c). */
 struct open_pages {
     unsigned handles;
     struct eof_page *eof;
+    struct mtime_mask mask;
     bool ever_cached;      /* false: the kernel has no page of the file */
     bool has_version;      /* false only while the first open is in progress */
     uint64_t version;      /* the pages hold this data version or a newer one */
@@ -79,6 +102,7 @@ struct inode_entry {
     fs_ino ino; /* constant */
     struct cached_attr attr;
     struct cached_pages pages;
+    struct sent_attr sent;
     struct cached_name *name; /* NULL: it never had a timeout */
     struct open_pages *open;  /* NULL: not open */
 };
@@ -107,6 +131,7 @@ struct kcache {
     struct change_bus *bus;
     struct volume *volume;
     struct fuse_session *session;
+    bool masks_mtime; /* constant */
 
     pthread_rwlock_t device_lock;
     int device; /* our own descriptor, since the session's may be closed first; or -1 */
@@ -146,6 +171,19 @@ bool bucket_trim(struct bucket *b, unsigned most);
 /* Whether so few entries are pinned by timeouts that one more will displace none with pages. */
 bool bucket_can_pin(const struct bucket *b);
 void entry_destroy(struct inode_entry *e); /* one that is in no bucket any more */
+
+/* --- attr_cache.c --- */
+
+/* -ENOENT: the kernel has no such inode. Otherwise its attributes are invalidated, or nothing is mounted. */
+int attr_cache_notify(struct kcache *k, fs_ino ino);
+
+/* --- mtime_mask.c --- */
+
+bool mtime_mask_is_supported(unsigned version); /* of Linux: LINUX_VERSION */
+/* With the bucket locked, for an open file: */
+void mtime_mask_init(struct inode_entry *e); /* at its first open */
+void mtime_mask_fetched(struct inode_entry *e, uint64_t bytes);
+void mtime_mask_dropped(struct inode_entry *e, uint64_t size); /* as in struct page_drop */
 
 /* --- the subscribers --- */
 

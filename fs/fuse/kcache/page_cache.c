@@ -47,6 +47,7 @@ void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_ha
     if (!e->open) {
         e->open = g_new0(struct open_pages, 1);
         e->open->eof = eof_page_create(ino);
+        mtime_mask_init(e);
     }
     struct open_pages *o = e->open;
     o->handles++;
@@ -58,6 +59,7 @@ void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_ha
     if (!o->has_version)
         o->version = MAX(o->version, now.version);
     o->has_version = true;
+    o->mask.forbidden |= now.marked;
     if (readable)
         revalidator_watch(&k->revalidator, e);
     bucket_unlock(b);
@@ -80,6 +82,7 @@ void page_cache_close(struct page_handle *h)
     struct bucket *b = bucket_lock(h->kcache, e->ino);
     if (--e->open->handles == 0) {
         revalidator_unwatch(&h->kcache->revalidator, e);
+        e->sent.confirmed &= !e->open->mask.written; /* a write discards replies */
         eof_page_unref(e->open->eof);
         g_free(TAKE(e->open));
         (void)bucket_trim(b, BUCKET_ENTRIES);
@@ -205,7 +208,7 @@ void page_cache_track(struct kcache *k, const struct change *change)
     }
     if (o && change->kind == CHANGE_ROLLED_BACK) {
         o->stale_serial = ++b->serial;
-        o->rolled_back = true;
+        o->rolled_back = o->mask.forbidden = true;
     }
     bucket_unlock(b);
 }
@@ -228,6 +231,7 @@ void page_cache_read_begin(struct page_handle *h, struct eof_io *io, uint32_t th
     confirm_drop(h);
     o->reader = !o->read_blocks || o->reader == thread ? thread : 0;
     o->read_blocks |= block_bits(off, n);
+    mtime_mask_fetched(h->entry, n);
     o->ever_cached = true;
     bucket_unlock(b);
     eof_page_read_begin(h->eof, io, off, n);
@@ -240,6 +244,10 @@ void page_cache_read_end(struct page_handle *h, struct eof_io *io, int64_t done)
 
 void page_cache_direct_begin(struct page_handle *h, struct eof_io *io, uint64_t off, uint64_t n)
 {
+    struct bucket *b = bucket_lock(h->kcache, h->entry->ino);
+
+    h->entry->open->mask.direct_writes++;
+    bucket_unlock(b);
     eof_page_write_begin(h->eof, io, off, n);
 }
 
@@ -249,6 +257,7 @@ void page_cache_direct_end(struct page_handle *h, struct eof_io *io, int64_t don
     struct bucket *b = bucket_lock(h->kcache, h->entry->ino);
     struct open_pages *o = h->entry->open;
 
+    o->mask.direct_writes--;
     if (!is_clean || (!appended && o->ever_cached))
         o->stale_serial = ++b->serial;
     bucket_unlock(b);

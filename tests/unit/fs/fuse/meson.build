@@ -4,7 +4,7 @@ fuse_headers = fuse.partial_dependency(compile_args: true, includes: true)
 fake_cluster_dep = declare_dependency(link_with: [fs_fixture, kv_fixture],
   dependencies: [fs_dep, client_txn_dep, kv_dep])
 kcache_sources = []
-foreach name : ['attr_cache', 'dentry_cache', 'eof_page', 'inode_table', 'invalidate', 'kcache', 'page_cache', 'revalidator']
+foreach name : ['attr_cache', 'dentry_cache', 'eof_page', 'inode_table', 'invalidate', 'kcache', 'mtime_mask', 'page_cache', 'revalidator']
   kcache_sources += '../../../../fs/fuse/kcache' / name + '.c'
 endforeach
 kcache_lib = static_library('kcache', kcache_sources,
@@ -31,6 +31,7 @@ foreach path, t : {
   'kcache/dentry_cache': on_fake_volume,
   'kcache/inode_table': on_fake_volume,
   'kcache/invalidate': on_fake_kernel,
+  'kcache/mtime_mask': on_fake_volume,
   'kcache/node_ids': {'sources': ['fuse/kcache/node_ids.c', 'fuse/kcache/node_names.c']},
   'kcache/page_cache': on_fake_volume,
   'kcache/revalidator': on_fake_kernel + {'threads': true},
