@@ -203,14 +203,12 @@ TEST(replies_before_a_masked_one_earn_no_timeout)
     end();
 }
 
-T_MAIN(T(an_untested_kernel_gets_the_true_mtime),
-       T(a_read_gets_the_old_mtime),
+T_MAIN(T(an_untested_kernel_gets_the_true_mtime), T(a_read_gets_the_old_mtime),
        T(a_stat_gets_the_true_mtime_after_an_invalidation),
        T(a_reply_that_is_newer_than_the_pages_is_not_masked),
        T(nothing_is_masked_during_or_after_a_direct_overwrite),
        T(nothing_is_masked_after_a_loss_even_if_the_pages_are_new),
-       T(nothing_is_masked_beside_an_alias),
-       T(no_reply_is_discarded_without_a_lease),
+       T(nothing_is_masked_beside_an_alias), T(no_reply_is_discarded_without_a_lease),
        T(no_reply_is_discarded_once_the_mode_has_changed),
        T(no_reply_is_discarded_if_the_owner_changed_during_the_open),
        T(no_reply_is_discarded_if_the_file_grew_during_the_open),
