@@ -24,5 +24,5 @@ for kind in $(by_tier plain 'plain writeback'); do
     expect_restart
     python3 "$top/tests/lib/page_model.py" "$T/$kind/$kind" "$T/second/$kind" "$(by_tier 15 150)" \
         "$(mount_pid "$T/$kind")" ${overlay:+"$overlay"} >steps.log || fail "the model"
-    [ -z "$overlay" ] || umount overlay || fail "umount"
+    [ -z "$overlay" ] || umount -l "$overlay" || fail "umount"
 done
