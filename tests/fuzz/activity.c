@@ -5,20 +5,19 @@
 
 void fuzz_one(struct bytes in)
 {
-    static struct collector *collector; /* It records nothing, so it needs no directory. */
     struct arena a CLEANUP(arena_finish) = {0};
     struct enc answer CLEANUP(enc_finish) = {0};
     struct msg_activity_report m;
     struct msg_activity_loads loads;
+    struct collector *collector; /* It records nothing, so it needs no directory. */
 
-    if (!collector)
-        ASSERT(collector_create("", &collector) == 0);
     if (dec_activity_report(in, &a, &m) < 0)
         return;
-    m.reporter %= 4; /* The answer stays short. */
-    if (collector_add(collector, &m, "here", false) < 0)
-        return;
+    ASSERT(collector_create("", &collector) == 0);
+    for (unsigned i = 0; i < 2; i++) /* The second load replaces the first. */
+        ASSERT((collector_add(collector, &m, "here", false) == 0) == activity_report_is_valid(&m));
     collector_top(collector, &answer);
+    collector_destroy(collector);
     ASSERT(dec_activity_loads(enc_view(&answer), &a, &loads) == 0);
 }
 

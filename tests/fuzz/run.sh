@@ -22,7 +22,7 @@ runs_of() {
     guest) echo 300 ;;
     stderr) echo 1000 ;;
     commands | backup) echo 2000 ;;
-    log | glob | table) echo 4000 ;;
+    log | glob | table | activity) echo 4000 ;;
     raft | spec | image) echo 10000 ;;
     *) echo 30000 ;;
     esac
