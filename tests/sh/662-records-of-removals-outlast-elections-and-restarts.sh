@@ -32,7 +32,9 @@ expect_record /later true
 expect_fail ctl removed /never -- "n$old did not answer"
 node_start_and_meet "$old"
 expect_record /remount true
-same "$(ctl removed /later 2>/dev/null | wc -l)" 1 "records of one removal"
+all_answer() { ctl removed --json /later >later.json && jq -e '.unanswered == []' later.json; }
+wait_for 60 all_answer || fail "not all nodes answer: $(cat later.json)"
+same "$(jq '.records | length' later.json)" 1 "records of one removal"
 
 say "removed-keep 0"
 is_erased() { [ -z "$(find cluster/n?/removed -type f)" ]; }
