@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/service_impl.h"
+#include "cluster/base/settings.h"
 #include "tests/unit/mr/rig.h"
 
 #include <errno.h>
@@ -90,6 +91,12 @@ static int fetch(void *ctx, uint32_t node, const struct msg_fetch *m, struct enc
     return rc;
 }
 
+static bool policy(void *ctx, struct job_policy *ret)
+{
+    *ret = (struct job_policy){.access = ((struct rig *)ctx)->jobs_off ? JOBS_OFF : JOBS_ALL};
+    return true;
+}
+
 static bool drained(void *ctx, uint32_t node)
 {
     return ((struct rig *)ctx)->drained[node];
@@ -124,6 +131,7 @@ void rig_restart(struct rig *r, unsigned node)
         .log = log_line,
         .fetch = fetch,
         .drained = drained,
+        .policy = policy,
         .ctx = r,
         .tick_ms = 20,
         .lease_ms = 1000,

@@ -23,6 +23,7 @@ struct rig {
     const char *data[RIG_NODES + 1];        /* their directories */
     unsigned leader;                        /* 0: none */
     _Atomic bool drained[RIG_NODES + 1];
+    _Atomic bool jobs_off;
     _Atomic unsigned refuse; /* the node whose next client is refused; 0: none */
 };
 

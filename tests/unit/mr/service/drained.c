@@ -102,7 +102,34 @@ TEST(a_task_that_failed_does_not_wait_for_a_drained_node)
     rig_end(&g);
 }
 
-T_MAIN(T(a_drained_node_gets_no_task),
+static uint32_t reported_slots(struct rig *g, uint32_t node)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct state s;
+    struct worker_record r;
+    struct bytes value;
+    uint64_t version;
+    T_OK(state_init(&s, g->client, NULL));
+    T_OK(state_get(&s, &a, key_worker(&a, node), &value, &version));
+    return dec_worker_record(value, &a, &r) < 0 ? 0 : r.slots;
+}
+
+/* The next job is planned before the workers wake. */
+TEST(a_worker_that_falls_asleep_while_jobs_are_off_leaves_its_slots_on_record)
+{
+    struct rig g;
+    begin(&g, true, true);
+    T_OK(rig_submit(&g, "x", "input: /in\nmap: cat\n"));
+    T_EVENTUALLY(strstr(rig_cat(&g, "x", "status"), "\nwaits "));
+    g.jobs_off = true;
+    g.drained[1] = false;
+    T_OK(rig_ctl(&g, "x", "kill"));
+    T_EVENTUALLY(reported_slots(&g, 1) > 0);
+    rig_end(&g);
+}
+
+T_MAIN(T(a_worker_that_falls_asleep_while_jobs_are_off_leaves_its_slots_on_record),
+       T(a_drained_node_gets_no_task),
        T(a_task_of_a_node_that_is_drained_ends_in_peace_and_its_output_is_read_there),
        T(while_all_nodes_are_drained_a_job_waits_and_says_why),
        T(a_task_that_failed_does_not_wait_for_a_drained_node))
