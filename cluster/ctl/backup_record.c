@@ -10,22 +10,11 @@
 
 #define SECOND_NS    UINT64_C(1000000000)
 #define LIMIT_S      5
-#define RETRY_US     100000
 #define REASON_BYTES 300u
 
 static uint64_t deadline(void)
 {
     return clock_mono_ns() + LIMIT_S * SECOND_NS;
-}
-
-static int put(struct client *c, const char *name, struct bytes value, uint64_t deadline_ns,
-               struct errmsg *msg)
-{
-    int err;
-    while ((err = record_put(c, name, value, deadline_ns, msg)) == -ERR_BUSY &&
-           clock_mono_ns() < deadline_ns)
-        g_usleep(RETRY_US);
-    return err;
 }
 
 /* The level may have risen since the client has heard of it, so only the answer tells. */
@@ -42,7 +31,7 @@ void backup_record_begin(struct client *c)
         return;
     enc_u64(&e, clock_wall_ns() / SECOND_NS);
     enc_u64(&e, client_session(c));
-    (void)put(c, BACKUP_BEGUN_RECORD, enc_view(&e), deadline(), &msg);
+    (void)!record_put(c, BACKUP_BEGUN_RECORD, enc_view(&e), deadline(), &msg);
 }
 
 void backup_record_end(struct client *c, bool made, const char *text)
@@ -54,11 +43,11 @@ void backup_record_end(struct client *c, bool made, const char *text)
     enc_u64(&e, clock_wall_ns() / SECOND_NS);
     enc_u8(&e, !made);
     enc_raw(&e, reason, strlen(reason));
-    int err = made ? put(c, BACKUP_GOOD_RECORD, enc_view(&e), deadline_ns, &msg) : 0;
+    int err = made ? record_put(c, BACKUP_GOOD_RECORD, enc_view(&e), deadline_ns, &msg) : 0;
     if (err == 0)
-        err = put(c, BACKUP_LAST_RECORD, enc_view(&e), deadline_ns, &msg);
+        err = record_put(c, BACKUP_LAST_RECORD, enc_view(&e), deadline_ns, &msg);
     if (err == 0)
-        err = put(c, BACKUP_BEGUN_RECORD, BYTES_NONE, deadline_ns, &msg);
+        err = record_put(c, BACKUP_BEGUN_RECORD, BYTES_NONE, deadline_ns, &msg);
     if (is_worth_reporting(c, err))
         (void)ctl_error("backup: cannot record this attempt for raftfsctl health: %s", msg.text);
 }
@@ -71,7 +60,7 @@ void backup_record_clear(struct client *c)
     struct errmsg msg = {""};
     int err = 0;
     for (size_t i = 0; i < ARRAY_LEN(names) && err == 0; i++)
-        err = put(c, names[i], BYTES_NONE, deadline_ns, &msg);
+        err = record_put(c, names[i], BYTES_NONE, deadline_ns, &msg);
     if (is_worth_reporting(c, err))
         (void)ctl_error("restore: health may report a backup from before the restore: %s",
                         msg.text);
