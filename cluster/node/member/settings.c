@@ -12,6 +12,7 @@ struct override {
 
 struct settings {
     struct override overrides[SETTINGS];
+    raft_index applied; /* by group 0, when they were read */
     _Atomic bool known;
     pthread_mutex_t lock;
     struct job_policy jobs; /* lock */
@@ -135,13 +136,14 @@ static bool has_caught_up(const struct group *g0)
 void settings_follow(struct group *g0)
 {
     struct node *n = g0->node;
+    /* A state that is being rebuilt passes through older values. */
+    if (g0->applied < n->settings->applied)
+        return;
+    n->settings->applied = g0->applied;
     for (enum setting key = 0; key < SETTINGS; key++) {
         const struct override *o = &n->settings->overrides[key];
         const struct kv_record *r =
             records_find(kv_record_table(g0->kv), bytes_str(setting_record(key)));
-        /* A state that is being rebuilt passes through older values. */
-        if (g0->applied < o->index)
-            continue;
         if (r ? !o->stored || r->index != o->index : o->stored)
             adopt(n, key, r);
     }
