@@ -159,7 +159,7 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
                            p->reduce.all, p->reduce.done, p->reduce.running, p->reduce.waiting,
                            p->reduce.failed);
     if (p->drained && j->state == JOB_RUNNING && p->map.waiting + p->reduce.waiting > 0)
-        g_string_append(s, "waits     all nodes are drained\n");
+        g_string_append(s, "waits     all nodes are drained, or jobs are off\n");
     g_string_append_printf(s, "input     %" PRIu64 "\n", j->input_bytes);
     if (j->snapshot_name.n)
         g_string_append_printf(s, "snapshot  %.*s\n", (int)j->snapshot_name.n,

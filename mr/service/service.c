@@ -119,8 +119,6 @@ void mr_service_lead(struct mr_service *s, bool leading)
 
 unsigned service_slots(const struct mr_service *s)
 {
-    if (!service_starts_tasks(s))
-        return 0;
     return s->o.drained && s->o.drained(s->o.ctx, s->o.node) ? 0 : s->o.slots;
 }
 

@@ -17,8 +17,9 @@
 static struct assign_worker *find_workers(struct coord *c, unsigned *ret_n)
 {
     struct assign_worker *w = arena_array(&c->arena, c->workers->len, sizeof *w);
+    const bool allowed = service_starts_tasks(c->s); /* a worker whose node lags may not know */
     unsigned n = 0;
-    for (guint i = 0; i < c->workers->len; i++) {
+    for (guint i = 0; allowed && i < c->workers->len; i++) {
         const struct coord_worker *from = c->workers->pdata[i];
         enum worker_life life = coord_worker_life(c, from);
         if (!from->slots) /* no task waits for a node that is drained */

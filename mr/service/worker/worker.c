@@ -30,6 +30,7 @@ struct worker {
     GPtrArray *attempts;    /* running or ended, still in the inbox */
     uint64_t beat, beat_ns; /* the last heartbeat, and when it was */
     bool awake, registered;
+    bool has_no_slots; /* in the last heartbeat */
     bool again; /* an attempt must end before it starts anew: look at the inbox once more */
     uint64_t inbox_version;
 };
@@ -155,6 +156,14 @@ static int worker_reconcile(struct worker *w, struct bytes value)
 
 /* --- heartbeats ------------------------------------------------------------------------------- */
 
+/* A job is planned by the records that the workers left before they slept. Jobs are allowed by then, so
+ * those records ignore the setting. */
+static unsigned slots_to_report(const struct worker *w)
+{
+    const unsigned slots = service_slots(w->s);
+    return w->awake && !service_starts_tasks(w->s) ? 0 : slots;
+}
+
 static int worker_beat(struct worker *w, struct state *st, bool stopped)
 {
     struct arena a CLEANUP(arena_finish) = {0};
@@ -163,7 +172,7 @@ static int worker_beat(struct worker *w, struct state *st, bool stopped)
     struct worker_record r = {
         .incarnation = w->s->incarnation,
         .beat = ++w->beat,
-        .slots = service_slots(w->s),
+        .slots = slots_to_report(w),
         .stopped = stopped,
         .running = arena_array(&a, w->attempts->len, sizeof *r.running),
     };
@@ -171,13 +180,17 @@ static int worker_beat(struct worker *w, struct state *st, bool stopped)
         if (!attempt_ended(w->attempts->pdata[i]))
             attempt_progress(w->attempts->pdata[i], &a, &r.running[r.n_running++]);
     enc_worker_record(&e, &r);
-    return state_put(st, key_worker(&a, w->s->o.node), enc_view(&e));
+    int rc = state_put(st, key_worker(&a, w->s->o.node), enc_view(&e));
+    w->has_no_slots = r.slots == 0 || (rc < 0 && w->has_no_slots);
+    return rc;
 }
 
 /* The inbox changes with each task, and many tasks are short: they need no heartbeat each. But a
  * coordinator that has just called us waits for one; then nothing runs here. */
 static bool beat_is_due(const struct worker *w)
 {
+    if (!w->awake)
+        return w->has_no_slots && slots_to_report(w) > 0;
     return !w->attempts->len || clock_mono_ns() - w->beat_ns >= w->s->o.tick_ms * UINT64_C(1000000);
 }
 
@@ -201,7 +214,7 @@ static int worker_turn(struct worker *w, struct door *d, struct state *st)
         if (w->again)
             w->inbox_version = 0;
     }
-    if (rc == 0 && w->awake && beat_is_due(w))
+    if (rc == 0 && beat_is_due(w))
         rc = worker_beat(w, st, false);
     if (rc == 0 && w->awake && !was_awake)
         rc = state_ring(st); /* a coordinator waits to see which workers are there */

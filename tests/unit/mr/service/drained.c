@@ -68,7 +68,8 @@ TEST(a_task_of_a_node_that_is_drained_ends_in_peace_and_its_output_is_read_there
     T_OK(rig_submit(&g, "x", spec));
     T_EVENTUALLY(g_file_test(t_path(dir, "runs"), G_FILE_TEST_EXISTS));
     g.drained[2] = true;
-    T_EVENTUALLY(strstr(rig_cat(&g, "x", "status"), "\nwaits     all nodes are drained\n"));
+    T_EVENTUALLY(
+        strstr(rig_cat(&g, "x", "status"), "\nwaits     all nodes are drained, or jobs are off\n"));
     g.drained[1] = false;
     t_write_file(t_path(dir, "go"), "", 0);
     assert_string_equal(rig_wait(&g, "x"), "done");
@@ -85,7 +86,8 @@ TEST(while_all_nodes_are_drained_a_job_waits_and_says_why)
     struct rig g;
     begin(&g, true, true);
     T_OK(rig_submit(&g, "x", "input: /in\nmap: cat\n"));
-    T_EVENTUALLY(strstr(rig_cat(&g, "x", "status"), "\nwaits     all nodes are drained\n"));
+    T_EVENTUALLY(
+        strstr(rig_cat(&g, "x", "status"), "\nwaits     all nodes are drained, or jobs are off\n"));
     g.drained[2] = false; /* it is resumed */
     assert_string_equal(rig_wait(&g, "x"), "done");
     assert_null(strstr(rig_cat(&g, "x", "status"), "waits"));
