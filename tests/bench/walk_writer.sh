@@ -8,7 +8,7 @@
 #   SYSTEMS    raftfs      or raftfs@DIR, see fs_systems.sh
 #   WALKS      du grep_r
 #   FILES      2000        in each of two trees, with a directory for 12 files
-#   CHANGES    300         files that the writer creates, or rewrites, in one run; directory by directory
+#   CHANGES    300         files that the writer creates, or rewrites, in one run, directory by directory; FILES at most
 #   RUNS       3
 #
 # All machines share this one's processors. So the writer's speed is also given as a share of that beside a walk of
@@ -20,6 +20,7 @@ groups=
 # shellcheck source=fs_systems.sh
 . "$top/tests/bench/fs_systems.sh"
 files=${FILES:-2000} changes=${CHANGES:-300} walks=${WALKS:-du grep_r}
+[ "$changes" -le "$files" ] || changes=$files
 metrics_port=7080
 need_fuse
 command -v curl >/dev/null || skip "no curl"
