@@ -17,7 +17,7 @@ back_up_store() { # [OPTION...]
     find backups -name '*.full' -printf '%f\n' -o -name '*.part' -printf '%f\n' | sort | tail -n 1
 }
 same_tree() { # DIR DIR WHAT
-    same "$(rsync -naHAXci --delete --modify-window=-1 --exclude=/jobs "$1/" "$2/" 2>&1)" "" "$3"
+    same "$(rsync -naHAXci --delete --modify-window=-1 --exclude=/jobs --exclude=/.mirrored "$1/" "$2/" 2>&1)" "" "$3"
 }
 # Files of all kinds.
 fill_tree() ( # DIR

@@ -27,6 +27,12 @@ backup=$!
 wait_for 20 health_says "^a backup has been running for" || fail "$(cat health)"
 same "$(result)" ok "the result"
 
+say "another one that finds its directory locked does not hide it"
+locked_backup() { flock backups/lock raftfsctl -c "$T/cluster/admin.conf" backup backups; }
+expect_fail locked_backup -- "is adding or removing"
+health_says "^a backup has been running for" || fail "$(cat health)"
+same "$(result)" ok "the result"
+
 say "it is killed, and has failed once its session has ended"
 kill -KILL $backup
 wait $backup
@@ -35,6 +41,10 @@ wait_for 20 health_says "^the last backup was interrupted.*; the last good one w
 same "$(result)" failed "the result"
 ctl backup backups >/dev/null || fail "backup"
 health_says "^the last backup succeeded .* ago$" && ! grep -q "running" health || fail "$(cat health)"
+
+say "one that is locked out while none runs, as by a prune, has failed"
+expect_fail locked_backup -- "is adding or removing"
+same "$(result)" failed "the result"
 
 say "a backup into a mount of the cluster itself gets a warning"
 ctl backup m/backups >/dev/null 2>said && grep -q "mount of this very cluster" said || fail "a directory: $(cat said)"

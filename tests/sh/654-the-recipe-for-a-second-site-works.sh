@@ -30,9 +30,19 @@ mirror_gives 0 "of the first run"
 same_tree m standby "after the first run"
 second=$(stat -c %Y m/hard)
 echo TEXT >m/hard && touch -d "@$second.000000001" m/hard && rm m/a/numbers m/a/sparse && mv m/a/b m/b || fail "change"
-back_up_store >/dev/null
+file=backups/$(back_up_store)
 mirror_gives 0 "of the second run"
 same_tree m standby "after the second run"
+
+say "the standby does not go back in time if the newest backup is truncated or gone"
+cp "$file" whole && truncate -s -100 "$file" || fail "truncate"
+mirror_gives 1 "with a truncated backup"
+grep -q "mounting .*full" mirror.log || fail "the older backup is not named"
+rm "$file"
+mirror_gives 1 "without the newest backup"
+same_tree m standby "after both"
+mv whole "$file"
+mirror_gives 0 "with the same backup again"
 
 say "a run that is stopped leaves no mount that would fail all later ones"
 mkdir stopping && printf '#!/bin/sh\nkill -TERM 0\n' >stopping/rsync && chmod +x stopping/rsync || fail "write"
@@ -43,6 +53,7 @@ cp m/a/large before && head -c 6000000 /dev/urandom >m/a/large || fail "overwrit
 file=backups/$(back_up_store)
 flip_byte "$file" 3000000
 mirror_gives 23 "with damage"
+grep -q "raftfsctl backup verify" backup-mounts.log || fail "the log has no advice"
 cmp before standby/a/large || fail "the old contents are gone"
 flip_byte "$file" 3000000
 
@@ -57,6 +68,8 @@ new_store_mount empty || fail "mount"
 await_level store
 back_up_store >/dev/null
 mirror_gives 2 "with another cluster's backup"
+grep -q "several clusters" mirror.log || fail "the mount does not warn"
+expect_fail raftfs backups old -- "-o backup=backups"
 [ -e standby/hard ] || fail "the files are gone"
 
 say "nor does a backup that cannot be mounted"

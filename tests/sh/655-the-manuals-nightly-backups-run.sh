@@ -29,6 +29,10 @@ same "$(ctl backup status)" "no backup yet" "the status"
 for target in root@localhost:/kv root@localhost:kv localhost:/kv 'localhost:~' '[::1]:/kv' ssh://localhost/kv; do
     expect_fail ctl backup "$target" -- "must be on this machine"
 done
+for typo in stauts lst verfy prunes; do
+    expect_fail ctl backup $typo -- "write ./$typo"
+done
+expect_fail ctl backup status kv -- "takes no directory"
 same "$(ls)" "" "what was created"
 cd .. || fail "cd"
 
@@ -64,14 +68,19 @@ recipe raftfsctl.8 backup-crontab | localize | sed 's/^[0-9* ]*//' >lines
 env -i PATH=/usr/bin:/bin sh -e lines || fail "the crontab"
 same "$(count)" 2 "backups"
 
+say "the crontab does not create a missing directory"
+mv kv away
+! env -i PATH=/usr/bin:/bin sh lines 2>/dev/null && [ ! -e kv ] || fail "it has run"
+mv away kv
+
 say "a backup that is overdue fails the status"
 ctl set backup-max-age 1s >/dev/null || fail "set"
 is_overdue() { ! ctl backup status >said && grep "within backup-max-age" said; }
 wait_for 20 is_overdue || fail "the status: $(cat said)"
 
 say "other colons are allowed, and so is any directory that exists"
-mkdir -p status localhost:/kv
-for target in 2026-12-30T02:00 status localhost:/kv; do
+mkdir -p status last localhost:/kv
+for target in 2026-12-30T02:00 status last ./stauts static list-1 localhost:/kv; do
     ctl backup $target >/dev/null && ls $target/*.full >/dev/null || fail "backup $target"
 done
 
