@@ -187,7 +187,8 @@ static void print_text(struct activity_view *v, const struct findings *f)
         return;
     }
     if (f->matches->len == 0)
-        (void)ctl_error("removed: no record matches. Give the path without the mount point; a "
+        (void)ctl_error("removed: no record matches. Give the path without the mount point, and "
+                        "--below for what was in a directory; a "
                         "removal takes some seconds to appear");
     if (f->more)
         (void)ctl_error("removed: there are older matches; use --limit or --older-than");

@@ -51,6 +51,7 @@ for kind in $kinds; do
     done
     expect_record "$dir/src/lib/a.c" ".kind == \"rmdir\" and .path == \"$dir/src\" and .user == \"root\""
     expect_fail ctl removed "$dir/full" -- "no record matches"
+    grep -q -e --below "$T/.err" || fail "--below is not suggested"
 done
 
 say "a guest's certificate decides its user; a job replaces a result"
