@@ -197,6 +197,30 @@ struct backup_file *backup_dir_newest(const struct backup_dir *s, const char *na
     return NULL;
 }
 
+bool backup_dir_has_several_clusters(const struct backup_dir *s)
+{
+    for (guint i = 1; i < s->files->len; i++) {
+        const struct backup_file *first = s->files->pdata[0], *f = s->files->pdata[i];
+        if (f->head.cluster != first->head.cluster)
+            return true;
+    }
+    return false;
+}
+
+bool backup_dir_has_no_keys(const struct backup_dir *s, const struct backup_file *f)
+{
+    if (backup_dir_depth(s, f) == 0)
+        return false;
+    for (; f; f = backup_dir_base(s, f)) {
+        struct stream *CLEANUP(stream_close) stream = NULL;
+        struct moment_row row;
+        struct errmsg msg = {""};
+        if (open_stream(s, f->name, &stream, &msg) < 0 || stream_next(stream, &row, &msg) != 1)
+            return false;
+    }
+    return true;
+}
+
 struct backup_file *backup_dir_base(const struct backup_dir *s, const struct backup_file *f)
 {
     for (guint i = 0; f->head.base && i < s->files->len; i++) {

@@ -45,6 +45,9 @@ void backup_dir_accept_cut(struct backup_dir *s);
 /* The newest complete backup with this name prefix (NULL: any) and of this cluster (0: any). */
 struct backup_file *backup_dir_newest(const struct backup_dir *s, const char *name,
                                       uint64_t cluster);
+bool backup_dir_has_several_clusters(const struct backup_dir *s);
+/* True if neither f nor what it builds on has a key. False if one of them cannot be read. */
+bool backup_dir_has_no_keys(const struct backup_dir *s, const struct backup_file *f);
 /* The base of an incremental backup. NULL: the base is missing, or f is a full backup. */
 struct backup_file *backup_dir_base(const struct backup_dir *s, const struct backup_file *f);
 /* The number of files that a restore of f reads; 0: one of them is missing. */

@@ -108,6 +108,11 @@ static int run_command(struct options *o, struct fuse_args *args, char **argv)
         return restart_command(o->mount_point);
     if (o->remount)
         return mount_remount(o->mount_point, o->flags, &msg) < 0 ? fail(&msg, 1) : 0;
+    if (o->conf && g_file_test(o->conf, G_FILE_TEST_IS_DIR)) {
+        (void)errmsg_set(&msg, -ERR_CONFIG, "%s is a directory: give a cluster's client.conf, or -o backup=%s to "
+                         "mount a backup", o->conf, o->conf);
+        return fail(&msg, 1);
+    }
     if (o->conf && client_conf_warning(o->conf, &msg))
         (void)fprintf(stderr, "raftfs: warning: %s\n", msg.text);
     warn_of_private_store(o);

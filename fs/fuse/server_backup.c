@@ -31,10 +31,12 @@ static void warn(const struct server *s, const char *problem, const char *conseq
         (void)fprintf(stderr, "raftfs: %s; %s\n", problem, consequence);
 }
 
-/* Otherwise an older backup would be mounted without a word. */
-static void warn_of_unusable(const struct server *s, const struct backup_dir *dir,
+/* Otherwise an older backup would be mounted without a word. Returns whether it has warned. */
+static bool warn_of_unusable(const struct server *s, const struct backup_dir *dir,
                              const struct backup_file *chosen, const GPtrArray *bad)
 {
+    bool warned = bad->len > 0;
+
     for (guint i = 0; i < bad->len; i++)
         warn(s, bad->pdata[i], "it cannot be used");
     for (guint i = dir->files->len; i-- > 0 && dir->files->pdata[i] != chosen;) {
@@ -44,7 +46,9 @@ static void warn_of_unusable(const struct server *s, const struct backup_dir *di
         g_autofree char *problem =
             g_strdup_printf("%s/%s %s", dir->dir, f->name, f->cut ? "is truncated" : "has gaps");
         warn(s, problem, "only its whole name in at= mounts it");
+        warned = true;
     }
+    return warned;
 }
 
 static const struct backup_file *find_by_name(const struct backup_dir *dir, const char *name)
@@ -78,7 +82,9 @@ static int read_backup(void *lookup, const struct kv_read *read, struct arena *a
     int r = backup_lookup_read(lookup, read, a, ret, &read_error);
 
     if (r < 0)
-        log_limited(LOG_ERROR, "backup read", "a read fails: %s", read_error.text);
+        log_limited(LOG_ERROR, "backup read",
+                    "a read fails: %s; run raftfsctl backup verify on its directory",
+                    read_error.text);
     return r;
 }
 
@@ -112,12 +118,18 @@ static int open_newest(struct server *s, const struct backup_dir *dir, const GPt
 {
     const char *at = s->options.at;
     const struct backup_file *f = backup_dir_newest(dir, at, 0);
+    const bool has_skipped = warn_of_unusable(s, dir, f, bad);
 
-    warn_of_unusable(s, dir, f, bad);
     if (!f)
         return errmsg_set(msg, -ERR_NOT_FOUND,
                           "%s has no complete backup%s%s; see raftfsctl backup list", dir->dir,
                           at ? " that begins with " : "", at ? at : "");
+    g_autofree char *choice = g_strdup_printf("mounting %s", f->name);
+    if (backup_dir_has_several_clusters(dir))
+        warn(s, "the directory has backups of several clusters (see raftfsctl backup list)",
+             choice);
+    else if (has_skipped)
+        warn(s, "a backup was skipped", choice);
     int r = open_file(s, dir, f, msg);
     if (r == 0 && backup_lookup_check_ends(s->backup->lookup, msg) < 0)
         return errmsg_set(msg, -ERR_CORRUPT, "%s; at=%s mounts what is left", msg->text, f->name);
