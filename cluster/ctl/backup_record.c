@@ -34,6 +34,15 @@ void backup_record_begin(struct client *c)
     (void)!record_put(c, BACKUP_BEGUN_RECORD, enc_view(&e), deadline(), &msg);
 }
 
+bool backup_record_has_begun(struct client *c)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct msg_record_list_reply list;
+    struct errmsg msg = {""};
+    return record_list_ask_leader(c, deadline(), &a, &list, &msg) == 0 &&
+           record_list_find(&list, BACKUP_BEGUN_RECORD) != NULL;
+}
+
 void backup_record_end(struct client *c, bool made, const char *text)
 {
     const uint64_t deadline_ns = deadline();

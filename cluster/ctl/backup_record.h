@@ -12,6 +12,8 @@
 
 /* Opens a session, by whose end the cluster notices if this process dies. */
 void backup_record_begin(struct client *c);
+/* True if an attempt is recorded as begun and not ended. False also if the cluster does not say. */
+bool backup_record_has_begun(struct client *c);
 /* made: a backup that can be restored was added. text: why not; or a warning, or "". */
 void backup_record_end(struct client *c, bool made, const char *text);
 /* After a restore: earlier backups of this cluster have none of its files. */

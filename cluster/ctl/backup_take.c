@@ -40,6 +40,7 @@ const struct backup_file *backup_verify_first(const struct backup_dir *s, struct
 /* What came of an attempt. */
 struct outcome {
     bool made;         /* a backup that can be restored was added */
+    bool locked_out;   /* another process has the directory */
     struct errmsg why; /* not empty: the command fails, for this reason */
 };
 
@@ -232,9 +233,13 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
     struct save_progress p;
     g_autofree char *name = NULL;
     int fd = -1;
-    if (backup_dir_make(dir, &out->why) < 0 || backup_dir_open(dir, bad, &s, &out->why) < 0 ||
-        backup_dir_lock(s, &out->why) < 0)
+    if (backup_dir_make(dir, &out->why) < 0 || backup_dir_open(dir, bad, &s, &out->why) < 0)
         return;
+    int err = backup_dir_lock(s, &out->why);
+    out->locked_out = err == -ERR_LOCKED;
+    if (err < 0)
+        return;
+    backup_record_begin(c);
     struct backup_file *previous = find_previous(s, client_cluster(c), snapshot, true);
     if (snapshot && previous && previous->head.time_ns == snapshot->time) {
         (void)errmsg_set(&out->why, -ERR_EXISTS,
@@ -255,7 +260,7 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
                                    .base = base ? &base->head : NULL,
                                    .base_paths = list_chain(s, base, paths),
                                    .rate = g->bytes_s};
-    int err = saving_run(&saving, c, fd, o, head, &p, &out->why);
+    err = saving_run(&saving, c, fd, o, head, &p, &out->why);
     if (err < 0 && p.needs_snapshot)
         err = save_again(&saving, c, s, &fd, o, head, &p, &out->why);
     const bool has_settings = err == 0 && save_settings(c, s, head, &no_settings) == 0;
@@ -341,6 +346,7 @@ static void save_to_stdout(struct client *c, const struct backup_args *g,
     g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
     struct saving CLEANUP(saving_finish) saving = {.snapshot = snapshot ? snapshot->number : 0};
     struct save_progress p;
+    backup_record_begin(c);
     if (g->since && open_since(g, &base, &out->why) < 0)
         return;
     g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
@@ -406,13 +412,13 @@ int backup_take(struct ctl *ctl, const struct backup_args *g, const char *to)
     struct outcome out = {0};
     struct snapshot_info found;
     const struct snapshot_info *snapshot = g->snapshot ? &found : NULL;
-    backup_record_begin(c);
     bool ready = !g->snapshot || snapshot_source_find(c, g->snapshot, &found, &out.why) == 0;
     if (ready && pipe)
         save_to_stdout(c, g, snapshot, &out);
     else if (ready)
         save_to_dir(c, g, snapshot, to, &out);
     const char *warning = out.made ? warn_of_own_mount(c, pipe ? NULL : to) : "";
-    backup_record_end(c, out.made, out.why.text[0] ? out.why.text : warning);
+    if (!out.locked_out || !backup_record_has_begun(c))
+        backup_record_end(c, out.made, out.why.text[0] ? out.why.text : warning);
     return out.made && !out.why.text[0] ? CTL_OK : fail(&out.why);
 }

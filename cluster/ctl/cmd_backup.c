@@ -12,6 +12,7 @@
 #include "cluster/base/text/duration.h"
 #include "cluster/base/text/json.h"
 #include "cluster/base/text/key_text.h"
+#include "cluster/base/text/nearest.h"
 #include "cluster/ctl/backup_meter.h"
 #include "cluster/ctl/backup_take.h"
 #include "cluster/ctl/commands.h"
@@ -73,6 +74,20 @@ static void list_json(const struct backup_dir *s)
     json_finish(&j);
 }
 
+/* This goes to standard error, because scripts expect one line for each backup. */
+static void list_clusters(const struct backup_dir *s)
+{
+    (void)fflush(stdout);
+    (void)ctl_error("backup list: %s has backups of several clusters", s->dir);
+    for (guint i = 0; i < s->files->len; i++) {
+        const struct backup_file *f = s->files->pdata[i];
+        if (f == backup_dir_newest(s, NULL, f->head.cluster))
+            (void)ctl_error("backup list: the newest of cluster %016" G_GINT64_MODIFIER "x is %s%s",
+                            f->head.cluster, f->name,
+                            backup_dir_has_no_keys(s, f) ? ", which is empty" : "");
+    }
+}
+
 static int list(const struct backup_args *g, const char *dir)
 {
     struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
@@ -87,6 +102,8 @@ static int list(const struct backup_args *g, const char *dir)
         printf("%-30s %8s  %s%s%s\n", f->name, size_text(f->bytes, size), state_of(s, f),
                base && backup_dir_depth(s, f) ? base->name : "", f->has_gaps ? ", with gaps" : "");
     }
+    if (!g->json && backup_dir_has_several_clusters(s))
+        list_clusters(s);
     return status;
 }
 
@@ -282,10 +299,30 @@ static int show_status(struct ctl *ctl, const struct backup_args *g)
 
 /* --- the command ------------------------------------------------------------------------------ */
 
+/* The verb that was probably meant, or NULL. */
+static const char *mistyped_verb(const char *word)
+{
+    static const char *const verbs[] = {"status", "list", "verify", "prune"};
+    if (strchr(word, '/') || g_file_test(word, G_FILE_TEST_IS_DIR))
+        return NULL;
+    for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
+        if (is_one_typo_from(word, verbs[i]))
+            return verbs[i];
+    return NULL;
+}
+
 static int run(struct ctl *ctl, const struct backup_args *g, int argc, char **argv)
 {
     static const char *const verbs[] = {"list", "verify", "prune", NULL};
     const char *verb = argc == 3 ? argv[1] : "", *what = argv[argc - 1];
+    const char *meant = argc == 2 ? mistyped_verb(what) : NULL;
+    if (meant)
+        return ctl_usage("backup %s: did you mean %s? For a new directory, write ./%s", what, meant,
+                         what);
+    if (strcmp(verb, "status") == 0)
+        return ctl_usage("backup status: it asks the cluster and takes no directory; try "
+                         "raftfsctl backup list %s",
+                         what);
     if (argc == 2 && g_strv_contains(verbs, what) && !g_file_test(what, G_FILE_TEST_IS_DIR))
         return ctl_usage("backup %s: the directory is missing: raftfsctl backup %s DIR", what,
                          what);

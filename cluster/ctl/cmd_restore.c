@@ -138,8 +138,29 @@ static void warn_of_unusable(const struct backup_dir *s, const struct backup_fil
     }
 }
 
+/* A timer may have saved the new, empty cluster beside its predecessor. Such backups are dropped from s. */
+static const struct backup_file *choose_backup(struct backup_dir *s, const char *at,
+                                               uint64_t target)
+{
+    struct backup_file *f = backup_dir_newest(s, at, 0);
+    if (!backup_dir_has_several_clusters(s))
+        return f;
+    while (f && f->head.cluster == target && g_strcmp0(f->name, at) != 0 &&
+           backup_dir_has_no_keys(s, f)) {
+        (void)ctl_error("restore: skipping %s, an empty backup of this very cluster", f->name);
+        g_ptr_array_remove(s->files, f);
+        f = backup_dir_newest(s, at, 0);
+    }
+    if (f)
+        (void)ctl_error("restore: %s has backups of several clusters (see raftfsctl backup list); "
+                        "using %s, of cluster %016" G_GINT64_MODIFIER "x",
+                        s->dir, f->name, f->head.cluster);
+    return f;
+}
+
 /* From a directory, or the one stream on standard input. *ret_name: which one. */
-static int open_chain(const char *from, const struct given *g, struct chain **ret, char **ret_name)
+static int open_chain(const char *from, const struct given *g, uint64_t target, struct chain **ret,
+                      char **ret_name)
 {
     struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
@@ -158,7 +179,7 @@ static int open_chain(const char *from, const struct given *g, struct chain **re
         return ctl_error("restore: %s", msg.text);
     if (g->skip_damaged)
         backup_dir_accept_cut(s);
-    const struct backup_file *f = backup_dir_newest(s, g->at, 0);
+    const struct backup_file *f = choose_backup(s, g->at, target);
     warn_of_unusable(s, f, g, bad);
     if (!f)
         return ctl_error("restore: %s has no complete backup%s%s; see raftfsctl backup list", from,
@@ -190,9 +211,9 @@ static int restore(struct ctl *ctl, const struct given *g, const char *from)
     struct errmsg msg = {""};
     struct arena a CLEANUP(arena_finish) = {0};
     struct restore_progress p;
-    int status = open_chain(from, g, &chain, &name);
-    struct client *CLEANUP(client_destroy) c = status == CTL_OK ? ctl_connect(ctl, true) : NULL;
-    if (!c)
+    int status = CTL_OK;
+    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
+    if (!c || open_chain(from, g, client_cluster(c), &chain, &name) != CTL_OK)
         return CTL_FAILED;
     struct restore_cmd cmd = {
         .client = c,

@@ -45,3 +45,8 @@ const char *nearest_name(const char *word, const char *const names[])
     }
     return found;
 }
+
+bool is_one_typo_from(const char *word, const char *name)
+{
+    return strlen(name) <= LENGTH_MAX && distance(word, strlen(word), name, strlen(name)) == 1;
+}

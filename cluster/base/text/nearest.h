@@ -7,6 +7,10 @@
  */
 #pragma once
 
+#include <stdbool.h>
+
 /* One of the names, which end with NULL; the first of several that are equally near; NULL if none
  * is near. */
 const char *nearest_name(const char *word, const char *const names[]);
+/* True if they differ by exactly one letter or swap. A beginning gets no discount here. */
+bool is_one_typo_from(const char *word, const char *name);
