@@ -316,9 +316,9 @@ static int run(struct ctl *ctl, const struct backup_args *g, int argc, char **ar
     static const char *const verbs[] = {"list", "verify", "prune", NULL};
     const char *verb = argc == 3 ? argv[1] : "", *what = argv[argc - 1];
     const char *meant = argc == 2 ? mistyped_verb(what) : NULL;
-    if (meant)
-        return ctl_usage("backup %s: did you mean %s? For a new directory, write ./%s", what, meant,
-                         what);
+    if (meant) /* A guess refuses nothing, because a script may well mean `backup last`. */
+        (void)ctl_error("backup: writing to the new directory ./%s; did you mean `backup %s`?",
+                        what, meant);
     if (strcmp(verb, "status") == 0)
         return ctl_usage("backup status: it asks the cluster and takes no directory; try "
                          "raftfsctl backup list %s",

@@ -29,9 +29,6 @@ same "$(ctl backup status)" "no backup yet" "the status"
 for target in root@localhost:/kv root@localhost:kv localhost:/kv 'localhost:~' '[::1]:/kv' ssh://localhost/kv; do
     expect_fail ctl backup "$target" -- "must be on this machine"
 done
-for typo in stauts lst verfy prunes; do
-    expect_fail ctl backup $typo -- "write ./$typo"
-done
 expect_fail ctl backup status kv -- "takes no directory"
 same "$(ls)" "" "what was created"
 cd .. || fail "cd"
@@ -83,6 +80,9 @@ mkdir -p status last localhost:/kv
 for target in 2026-12-30T02:00 status last ./stauts static list-1 localhost:/kv; do
     ctl backup $target >/dev/null && ls $target/*.full >/dev/null || fail "backup $target"
 done
+
+say "a new directory that looks like a mistyped subcommand gets a warning"
+ctl backup verfy >/dev/null 2>warning && grep -q 'did you mean .backup verify' warning || fail "$(cat warning)"
 
 say "another machine fetches backups with its own key"
 unshare -rm true 2>/dev/null || skip "the rest: no namespace for the other machine's files"
