@@ -35,3 +35,31 @@ for name, flags, off in ("overwritten", 0, 0), ("extended", 0, SIZE), ("appended
     assert times < CHANGES / 2  # On a busy machine, each lapse of the lease costs one more.
 END
 python3 program.py "$port" || fail "too many bytes, or wrong ones"
+
+say "the kernel learns of changes that take effect after their caller was killed"
+cat >killed.py <<'END'
+import os, signal, sys, time
+
+node, SIZE = int(sys.argv[1]), 1 << 16
+fd = os.open("plain/killed", os.O_RDWR | os.O_CREAT | os.O_SYNC)
+os.write(fd, b"o" * SIZE)
+reader = os.open("plain/killed", os.O_RDONLY)
+os.read(reader, SIZE)
+os.pwrite(fd, b"o", 0)
+
+os.kill(node, signal.SIGSTOP)
+child = os.fork()
+if child == 0:
+    signal.alarm(1)
+    os.pwrite(fd, b"n" * SIZE, SIZE)
+    os._exit(0)
+os.waitpid(child, 0)
+os.kill(node, signal.SIGCONT)
+os.fsync(fd)
+time.sleep(0.3)  # Until KERNEL_DELAY_NS has passed, no reply would be masked anyway.
+
+size = os.fstat(reader).st_size
+sent = os.sendfile(os.memfd_create("copy"), reader, 0, size)
+assert sent == size, f"fstat shows {size} bytes, but sendfile finds {sent}"
+END
+python3 killed.py "$(node_pid 1)" || fail "the kernel has an old size"

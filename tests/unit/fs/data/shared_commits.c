@@ -65,6 +65,32 @@ static void start_all(const struct pair *p, struct writer w[WRITERS])
     }
 }
 
+static void swap_rollback(struct vnode *vn, struct rollback *aside)
+{
+    pthread_mutex_lock(&vn->lock);
+    const struct rollback old = vn->rollback;
+    vn->rollback = *aside;
+    vn->rollback.version = vn->last.data_version;
+    *aside = old;
+    pthread_mutex_unlock(&vn->lock);
+}
+
+/* Like the timer's flush, which cannot run while the test holds the slot: the old contents stay saved. They are hidden
+ * from the flush, and the waiters from the buffer, so that no write ends meanwhile. */
+static void flush_revocably(struct vnode *vn)
+{
+    struct rollback hidden = {0};
+    pthread_mutex_lock(&vn->lock);
+    struct buffer stored = {.waiters = TAKE(vn->dirty.waiters)};
+    pthread_mutex_unlock(&vn->lock);
+    swap_rollback(vn, &hidden);
+    T_OK(vnode_flush(vn, FLUSH_WRITE));
+    swap_rollback(vn, &hidden);
+    pthread_mutex_lock(&vn->lock);
+    assert_true(buffer_end_waiters(&stored, 0));
+    pthread_mutex_unlock(&vn->lock);
+}
+
 TEST(one_commit_ends_all_its_writes_while_the_slot_stays_taken)
 {
     struct pair p = begin();
@@ -103,6 +129,27 @@ TEST(each_write_fails_whose_session_is_evicted)
     vnode_release(p.f->vn);
     for (unsigned i = 0; i < WRITERS; i++)
         assert_int_equal(result_of(&w[i]), -EIO);
+    pair_end(&p);
+}
+
+TEST(each_write_fails_that_is_stored_and_then_rolled_back)
+{
+    mounts_writeback = WRITEBACK_NONE;
+    struct pair p = emptied_large(SIZE, 'o');
+    struct writer w[WRITERS];
+    p.a.v->core->space_wait_ns = 0;
+    volume_file_set_flags(p.f, O_DIRECT);
+    T_OK(vnode_claim(p.f->vn));
+    start_all(&p, w);
+    flush_revocably(p.f->vn);
+    struct writer last = {.f = p.f, .off = SIZE, .n = 100};
+    start(&last);
+    fake_fail_write(p.a.client, 1, -ERR_NO_SPACE);
+    vnode_release(p.f->vn);
+    assert_int_equal(result_of(&last), -ENOSPC);
+    assert_true(holds(p.b.v, p.ino, SIZE, 'o'));
+    for (unsigned i = 0; i < WRITERS; i++)
+        assert_int_equal(result_of(&w[i]), -ENOSPC);
     pair_end(&p);
 }
 
@@ -156,6 +203,7 @@ TEST(an_interrupted_write_no_longer_waits_for_its_buffer)
 T_MAIN(T(one_commit_ends_all_its_writes_while_the_slot_stays_taken),
        T(each_write_of_a_failed_commit_fails_and_none_marks_the_file),
        T(each_write_fails_whose_session_is_evicted),
+       T(each_write_fails_that_is_stored_and_then_rolled_back),
        T(a_mapped_page_in_a_failed_commit_marks_the_file),
        T(a_write_across_blocks_shares_no_flush_of_several_transactions),
        T(an_interrupted_write_no_longer_waits_for_its_buffer))
