@@ -208,6 +208,31 @@ void volume_file_set_flags(struct volume_file *f, int flags)
     f->flags = (f->flags & ~settable) | (flags & settable);
 }
 
+/* A rollback also undoes writes that are stored already, and a handle reports it to only one of its concurrent writes.
+ * So each write that waits during a rewrite compares the count of errors itself. */
+struct rewrite_watch {
+    bool is_rewriting;
+    uint64_t errors;
+};
+
+static struct rewrite_watch watch_rewrite(struct vnode *vn)
+{
+    pthread_mutex_lock(&vn->lock);
+    const struct rewrite_watch w = {vn->rollback.state != ROLLBACK_NONE, vn->errors};
+    pthread_mutex_unlock(&vn->lock);
+    return w;
+}
+
+static int rewrite_error(struct vnode *vn, struct rewrite_watch w)
+{
+    if (!w.is_rewriting)
+        return 0;
+    pthread_mutex_lock(&vn->lock);
+    const int rc = vn->errors != w.errors ? vn->error : 0;
+    pthread_mutex_unlock(&vn->lock);
+    return rc;
+}
+
 static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, uint64_t off,
                                const struct volume_caller *who)
 {
@@ -243,10 +268,12 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
     f->wrote = true;
     const bool waits = !append && (!who || file_bypasses(f->flags));
     struct write_waiter waiter = {0};
+    const struct rewrite_watch rewrite = waits ? watch_rewrite(vn) : (struct rewrite_watch){0};
     int64_t done = append ? file_append(f, session, p, n, plain)
                           : file_write(f, session, p, n, off, plain, waits ? &waiter : NULL);
     vnode_grown(vn, &hold);
     rc = waits ? file_end_write(f, &waiter, done == (int64_t)n) : 0;
+    rc = rc ? rc : rewrite_error(vn, rewrite);
     if (done < 0)
         return file_report_error(f, (int)done);
     if (append)
