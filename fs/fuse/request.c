@@ -96,6 +96,7 @@ static void look_at(struct request *r)
             client_cancel_fire(r->cancel);
     } else if (now - r->fired_ns > CALLER_PATIENCE_NS) {
         r->answered = true;
+        mtime_mask_forbid(r->d->kcache, r->node); /* the request may still take effect */
         (void)fuse_reply_err(r->req, EINTR);
     }
 }
@@ -267,7 +268,9 @@ bool request_end(struct request *r)
     bool answered = r->answered;
     r->ending = true;
     pthread_mutex_unlock(&w->lock);
-    if (!answered)
+    if (answered) /* the file may have been opened since the watch answered */
+        mtime_mask_forbid(r->d->kcache, r->node);
+    else
         fuse_req_interrupt_func(r->req, NULL, NULL);
     pthread_mutex_lock(&w->lock);
     (void)g_ptr_array_remove_fast(w->running, r);

@@ -36,30 +36,29 @@ for name, flags, off in ("overwritten", 0, 0), ("extended", 0, SIZE), ("appended
 END
 python3 program.py "$port" || fail "too many bytes, or wrong ones"
 
-say "the kernel learns of changes that take effect after their caller was killed"
-cat >killed.py <<'END'
-import os, signal, sys, time
+say "the kernel learns of changes that take effect after their caller was interrupted"
+cat >interrupted.py <<'END'
+import contextlib, os, signal, sys, threading
 
 node, SIZE = int(sys.argv[1]), 1 << 16
-fd = os.open("plain/killed", os.O_RDWR | os.O_CREAT | os.O_SYNC)
+fd = os.open("plain/interrupted", os.O_RDWR | os.O_CREAT | os.O_SYNC)
 os.write(fd, b"o" * SIZE)
-reader = os.open("plain/killed", os.O_RDONLY)
+reader = os.open("plain/interrupted", os.O_RDONLY)
 os.read(reader, SIZE)
 os.pwrite(fd, b"o", 0)
 
 os.kill(node, signal.SIGSTOP)
-child = os.fork()
-if child == 0:
-    signal.alarm(1)
+signal.signal(signal.SIGTERM, signal.default_int_handler)
+with contextlib.suppress(KeyboardInterrupt):
+    timer = threading.Timer(0.5, signal.pthread_kill, (threading.get_ident(), signal.SIGTERM))
+    timer.start()
     os.pwrite(fd, b"n" * SIZE, SIZE)
-    os._exit(0)
-os.waitpid(child, 0)
+    timer.join()
 os.kill(node, signal.SIGCONT)
 os.fsync(fd)
-time.sleep(0.3)  # Until KERNEL_DELAY_NS has passed, no reply would be masked anyway.
 
 size = os.fstat(reader).st_size
 sent = os.sendfile(os.memfd_create("copy"), reader, 0, size)
 assert sent == size, f"fstat shows {size} bytes, but sendfile finds {sent}"
 END
-python3 killed.py "$(node_pid 1)" || fail "the kernel has an old size"
+python3 interrupted.py "$(node_pid 1)" || fail "the kernel has an old size"
