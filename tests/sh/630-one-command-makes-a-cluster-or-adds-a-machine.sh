@@ -31,6 +31,7 @@ for round in 1 2; do
     raftfsctl cert add web1 --ssh=ann@host4 --mount '/mnt/my files' >cert.log 2>&1 || fail "cert add, round $round"
     same "$(on 4 'cat /mnt/my*/file')" hello "the file on the client"
 done
+same "$(on 4 grep -c /mnt/my /proc/mounts)" 1 "mounts on the client"
 same "$(keys_on 4)" web1.key "the keys of a client"
 expect_fail raftfsctl cert add web1 --read-only --ssh=host4 -- "other permissions"
 
