@@ -44,6 +44,6 @@ expect_fail $init -- "belongs to another cluster"
 say "two erased machines get nothing"
 erase 2
 erase 3
-expect_fail $init -- "node replace n3"
+! $init >init.log 2>&1 && grep -q "node replace n3" init.log && ! grep "same command" init.log || fail "the advice"
 expect_fail sh -c "raftfsctl bundle n2 | ssh host2 raftfsctl join" -- "has joined before"
 same "$(on 2 ls /srv/raftfs)$(on 3 ls /srv/raftfs)" "" "their files"

@@ -6,6 +6,8 @@
 . "$top/tests/lib/ssh_machines.sh"
 on_machines 3
 raftfsctl init /srv/raftfs --ssh=ann@ $three >init.log 2>&1 || fail "init"
+grep -q '^10.0.0.1: ready' init.log || fail "a user is named for this machine"
+expect_fail raftfsctl node add n3=10.0.0.2:7002 --ssh -- "n3 is taken"
 raftfsctl -c /srv/raftfs/admin.conf put 1:k kept && raftfsctl cert add web1 --ssh=host3 >cert.log || fail "put, cert add"
 expect_fail raftfsctl cert add ops --with-ca --ssh=host2 -- "--admin"
 raftfsctl cert add ops --admin --ssh=host2 >cert.log || fail "cert add --admin"
@@ -13,6 +15,12 @@ on 2 test ! -e /srv/raftfs/ca.key || fail "ca.key was sent unasked"
 raftfsctl cert add ops --admin --with-ca --ssh=host2 >cert.log || fail "cert add --with-ca"
 same "$(on 2 'cd /srv/raftfs && echo *.key')" "ca.key client.key n2.key ops.key" "keys"
 
+say "a later certificate can be revoked after a refresh"
+raftfsctl cert add late >cert.log || fail "cert add late"
+expect_fail on 2 raftfsctl cert revoke late -- "--with-ca"
+raftfsctl cert add ops --admin --with-ca --ssh=host2 >cert.log && on 2 raftfsctl cert revoke late || fail "revoke late"
+
+on 2 cp /srv/raftfs/ops.conf /srv/raftfs/stale
 replace='raftfsctl --timeout 300 node replace n1 n4=10.0.0.1:7001 --ssh --mount /mnt/kv'
 expect_fail on 2 $replace -- "is in use"
 erase 1
@@ -27,8 +35,17 @@ same "$(on 2 raftfsctl node list | awk '$3 == "voter" { print $1 }' | sort | xar
 same "$(raftfsctl get 1:k)" kept "the key"
 await_mount 1 /mnt/kv
 
+say "check goes by the members, not by the configuration"
+agree() { on 2 raftfsctl -c /srv/raftfs/stale check >check.log 2>&1; }
+wait_for 60 agree && grep -q '^3 replicas agree' check.log || fail "check"
+
 say "certificates of the lost machine can be revoked"
 on 2 'raftfsctl cert revoke admin && raftfsctl cert revoke web1' >revoke.log 2>&1 || fail "revoke"
 is_revoked() { on 3 raftfsctl -c /srv/raftfs/web1.conf health 2>&1 | grep revoked; }
 wait_for 30 is_revoked || fail "web1 is still accepted"
 expect_fail on 2 raftfsctl cert add web1 --ssh=host3 -- "web1.key differs"
+
+say "a refused replacement removes nothing"
+erase 1
+for ssh in --ssh ''; do expect_fail on 2 raftfsctl node replace n4 n1=10.0.0.1:7001 $ssh -- "never used twice"; done
+on 2 raftfsctl --timeout 60 node list | grep '^n4 .*voter' || fail "n4 is gone"
