@@ -27,6 +27,7 @@
 
 #define NODE_TIMEOUT_S 60
 #define PROGRESS_MS    1000
+#define CONTACT_S      10 /* for the leader to reach a node that was just started */
 
 static bool open_cmd(struct node_cmd *c)
 {
@@ -148,6 +149,8 @@ int node_change(struct node_cmd *c, unsigned op, const struct cluster_init_node 
                 const char *what)
 {
     struct delay d = {0};
+    if (c->machine && op == MEMBER_PROMOTE)
+        d.shown_ns = clock_mono_ns() + CONTACT_S * UINT64_C(1000000000);
     for (;;) {
         struct errmsg msg = {""};
         int err = members_change(c->client, op, node->id, node->address, c->deadline_ns, &msg);
@@ -295,6 +298,28 @@ static int replace_add_first(struct node_cmd *c, const struct cluster_init_node 
     return status == CTL_OK && c->full && voted ? node_promote(c, node) : status;
 }
 
+/* Refuses the id of a removed node, or of a member at another address. It changes nothing. */
+static int check_new_id(struct node_cmd *c, const struct cluster_init_node *node,
+                        const struct members *m)
+{
+    const char *at = members_address(m, node->id);
+    struct errmsg msg = {""};
+    int err;
+    if (g_str_equal(at, node->address))
+        return CTL_OK;
+    if (at[0])
+        return ctl_error("node: the id n%u is taken by the member at %s: choose a new one",
+                         node->id, at);
+    /* No reply lists removed ids, but the leader says why it cannot promote a non-member. */
+    while ((err = members_change(c->client, MEMBER_PROMOTE, node->id, "", c->deadline_ns, &msg)) ==
+           -ERR_BUSY)
+        g_usleep(RETRY_US);
+    if (err == -ERR_REMOVED)
+        return ctl_error("node: n%u was removed: an id is never used twice, choose a new one",
+                         node->id);
+    return err == 0 || err == -ERR_NOT_FOUND ? CTL_OK : ctl_error("node: %s", msg.text);
+}
+
 /* What can be refused is refused before the old node is removed. */
 static int check_successor(struct node_cmd *c, const struct cluster_init_node *old,
                            const struct cluster_init_node *node, const struct members *m)
@@ -308,6 +333,8 @@ static int check_successor(struct node_cmd *c, const struct cluster_init_node *o
     if (member_roles(&m->reply, node->id) != 0)
         return ctl_error("node replace n%u: n%u is a member already; choose a new id", old->id,
                          node->id);
+    if (check_new_id(c, node, m) != CTL_OK)
+        return CTL_FAILED;
     if (cluster_add_check(&o, &msg) < 0)
         return ctl_error("node replace n%u: %s", old->id, msg.text);
     if (members_ask_node(c->client, old->id, ASK_MS, &answer, &msg) == 0)
@@ -381,6 +408,9 @@ static int add_by_ssh(struct node_cmd *c, const struct cluster_init_node *old)
     struct errmsg msg = {""};
     if (members_ask(c->client, c->deadline_ns, &now, &msg) < 0)
         return ctl_error("node: %s", msg.text);
+    for (unsigned i = 0; i < c->added.n; i++)
+        if (check_new_id(c, &c->added.nodes[i], &now) != CTL_OK)
+            return CTL_FAILED;
     c->machine = deploy_create_nodes(&c->ssh, c->dir, c->added.nodes, c->added.n);
     if (!c->machine)
         return CTL_FAILED;
