@@ -223,7 +223,10 @@ static bool read_revocable(const char *dir, const char *name, struct tls_cert *r
     struct errmsg msg;
     g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, name);
     if (tls_read_cert(path, ret, &msg) < 0)
-        (void)ctl_error("%s; `cert list` shows the names", msg.text);
+        (void)ctl_error("%s; `cert list` shows the names. If another machine issued it, copy "
+                        "%s.crt here from there or from its holder, or repeat there: raftfsctl "
+                        "cert add ADMIN --admin --with-ca --ssh=THIS_HOST",
+                        msg.text, name);
     else if (ret->authority)
         (void)ctl_error("%s is the certificate authority: replace it with `cert rotate`", path);
     else if (ret->who.role == ROLE_NODE)

@@ -7,6 +7,7 @@
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/compare.h"
 #include "cluster/ctl/compare_text.h"
+#include "cluster/survey/members.h"
 
 #define ATTEMPTS      3
 #define PAUSE_MS      100
@@ -106,6 +107,28 @@ static int check_start(const struct check *k, uint32_t gid, const uint32_t *node
 
 /* --- the command ------------------------------------------------------------------------------ */
 
+/* The members by ascending id; returns their number. The configuration file may be out of date. */
+static int ask_member_ids(const struct check *k, uint32_t ret[NODES_MAX], struct errmsg *msg)
+{
+    struct members CLEANUP(members_finish) now = {0};
+    const uint64_t limit_ns = (k->timeout_s + ASK_TIMEOUT_S) * UINT64_C(1000000000);
+    int n = 0, err = members_ask(k->client, clock_mono_ns() + limit_ns, &now, msg);
+    if (err < 0)
+        return err;
+    /* If this fails, a member with an unknown address is reported as not checked. */
+    (void)!client_learn_nodes(k->client, now.reply.leader, NULL);
+    for (uint32_t i = 0; i < now.reply.n_members && n < NODES_MAX; i++) {
+        const struct member *m = &now.reply.members[i];
+        if (m->roles == 0)
+            continue;
+        int at = n++;
+        for (; at > 0 && ret[at - 1] > m->node; at--)
+            ret[at] = ret[at - 1];
+        ret[at] = m->node;
+    }
+    return n > 0 ? n : errmsg_set(msg, -ERR_INVALID, "the leader reports no members");
+}
+
 /* The groups besides group 0, from the first node that answers. */
 static int ask_groups(const struct check *k, const uint32_t *nodes, unsigned n, struct arena *a,
                       struct msg_groups_reply *ret, struct errmsg *msg)
@@ -192,6 +215,7 @@ int cmd_check(struct ctl *ctl, const struct ctl_command *self, int argc, char **
     if (!client)
         return CTL_FAILED;
     struct check k = {client, MIN(ctl->timeout_s, ASK_TIMEOUT_S) * 1000, ctl->timeout_s, as_json};
-    unsigned n = client_nodes(client, nodes, NODES_MAX);
-    return check_all(&k, nodes, n);
+    struct errmsg msg = {""};
+    const int n = ask_member_ids(&k, nodes, &msg);
+    return n > 0 ? check_all(&k, nodes, (unsigned)n) : ctl_error("check: %s", msg.text);
 }
