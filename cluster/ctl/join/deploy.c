@@ -83,6 +83,10 @@ struct deploy *deploy_create_nodes(const struct deploy_options *o, const char *d
     struct bundle *plan = d->plan;
     const bool is_own = own_address(first);
     d->is_here = is_own && !deploy_options_name_host(o);
+    if (d->is_here) { /* Nobody logs in, so messages name no user. */
+        g_free(d->destination);
+        d->destination = g_strdup(a.host);
+    }
     for (struct cluster_init_node *node = nodes; node < nodes + n; node++) {
         if (!machine_is_same(node->address, first))
             continue;

@@ -68,13 +68,19 @@ static int create_if_ready(const struct cluster_init *o, const struct machines *
 static int join_all(const struct machines *m)
 {
     g_autoptr(GString) missing = g_string_new(NULL);
+    g_autoptr(GString) refused = g_string_new(NULL);
+    int status = CTL_OK;
     for (unsigned i = 0; i < m->n; i++)
-        if (m->all[i]->state != DEPLOY_READY || !deploy_join(m->all[i]))
+        if (m->all[i]->state == DEPLOY_REFUSED)
+            g_string_append_printf(refused, " %s", m->all[i]->destination);
+        else if (m->all[i]->state != DEPLOY_READY || !deploy_join(m->all[i]))
             g_string_append_printf(missing, " %s", m->all[i]->destination);
+    if (refused->len > 0)
+        status = ctl_error("init: cannot join:%s; follow the advice above", refused->str);
     if (missing->len > 0)
         return ctl_error("init: still to join:%s; run the same command again to continue",
                          missing->str);
-    return CTL_OK;
+    return status;
 }
 
 int init_ssh(const struct deploy_options *options, const struct cluster_init *request,
