@@ -104,6 +104,7 @@ static bool has_risen(const struct upgrade *u)
 
 static int finish(struct upgrade *u, struct errmsg *msg)
 {
+    const bool was_held = u->level.held;
     int err = u->level.level >= LEVEL_6 ? store_hold(u, false, msg) : 0;
     if (err < 0)
         return err;
@@ -112,8 +113,10 @@ static int finish(struct upgrade *u, struct errmsg *msg)
     if (has_risen(u))
         return 0;
     return errmsg_set(msg, -ERR_TIMEOUT,
-                      "nothing is held now, but the level rises only once all nodes and mounts "
-                      "run the new version");
+                      "%sthe level rises by itself once all nodes and mounts run the new version%s",
+                      was_held ? "the hold has ended, and " : "",
+                      u->level.level >= LEVEL_6 ? "; to keep a way back: raftfsctl upgrade hold"
+                                                : "");
 }
 
 /* --- the command ------------------------------------------------------------------------------ */
@@ -135,6 +138,12 @@ static void print_text(const struct upgrade *u)
     g_autoptr(GArray) mounts = findings_new();
     status_level_text(&u->level, line);
     printf("%s", line->str);
+    /* That line only compares the nodes with each other. */
+    for (unsigned i = 0; i < u->survey.n && u->level.n_older == 0; i++) {
+        const struct status_node *n = &u->survey.nodes[i];
+        if (n->reply && status_counter(n->reply, "level_newest", LEVEL_1) < LEVEL_NEWEST)
+            printf("n%u runs an older version than this raftfsctl\n", n->node);
+    }
     health_older_mounts(
         &(struct health_view){.level = &u->level, .older_mounts = &u->survey.older_mounts}, mounts);
     for (guint i = 0; i < mounts->len; i++)

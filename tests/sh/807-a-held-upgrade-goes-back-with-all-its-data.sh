@@ -98,7 +98,8 @@ say "finish names what is older, and raises the level once nothing is"
 PATH=$present
 for i in 1 2 3; do node_end $i && node_start_and_meet $i; done
 await_level cluster
-! ctl upgrade finish >said && grep "older raftfsd runs on n4" said || fail "finish beside an older node: $(cat said)"
+! ctl upgrade finish >said 2>&1 && grep "older raftfsd runs on n4" said && grep "upgrade hold" said ||
+    fail "finish beside an older node: $(cat said)"
 ctl upgrade hold || fail "upgrade hold"
 node_end 4 && node_start 4
 restart_mount "$bin"
