@@ -137,6 +137,24 @@ static void add_json(const struct report *r, struct json *j)
     json_close(j, '}');
 }
 
+static void warn_of_excluded_users(struct bytes jobs, const struct answers *nodes)
+{
+    struct job_policy policy;
+    struct errmsg why;
+    if (jobs.n == 0 || job_policy_parse(jobs, &policy, &why) < 0)
+        return;
+    for (const uint32_t *uid = policy.uids; uid < policy.uids + policy.n_uids; uid++) {
+        g_autoptr(GString) names = g_string_new(NULL);
+        for (const struct answer *n = nodes->all; n < nodes->all + nodes->n; n++)
+            if (n->error == 0 && *uid < status_counter(&n->reply, "job_min_uid", 0))
+                g_string_append_printf(names, " n%u", n->node);
+        if (*uid != 0 && names->len > 0)
+            (void)ctl_error("warning: job-min-uid still excludes uid %u on%s: lower it in each "
+                            "node's file, and restart the node",
+                            *uid, names->str);
+    }
+}
+
 /* only: NULL for all keys. */
 static void show(const struct ctl *ctl, struct client *c, const struct setting_list *list,
                  const enum setting *only, bool as_json)
@@ -151,6 +169,8 @@ static void show(const struct ctl *ctl, struct client *c, const struct setting_l
         if (only && key != *only)
             continue;
         const struct report r = report_of(key, list->values[key], &nodes, &a);
+        if (key == SETTING_JOBS)
+            warn_of_excluded_users(list->values[key], &nodes);
         if (as_json)
             add_json(&r, &j);
         else

@@ -25,6 +25,9 @@ expect_fail ctl set jobs of -- 'no user "of"'
 expect_fail raftfsctl -c cluster/client.conf set jobs off -- "administrator"
 ctl set --json | jq -e 'all(.[]; .set == null)' || fail "something is set: $(ctl set)"
 
+say "a listed user whom a node refuses is named"
+ctl set jobs 1500 2>&1 | grep "excludes uid 1500 on n2:" && ctl set jobs default || fail "no warning"
+
 say "a node that was down learns of a change"
 node_end 3
 same "$(ctl set heal-after 600s)" "heal-after 10m (overrides 30m in n1.conf, n2.conf)" "the answer"
