@@ -38,10 +38,11 @@ static bool place_is_unused(const struct inode *n)
 }
 
 /* For a flush that completes the file n. The choice is made as late as possible, when most is known about the load of
- * the groups: in the flush that ends place_is_unused. Its first transaction stores the choice. */
+ * the groups: in the flush that ends place_is_unused. Its first transaction stores the choice. A file that begins with
+ * more than one stripe would gain nothing. */
 static void choose_place(struct volume *v, struct inode *n, const struct buffer *b)
 {
-    if (!n->place && place_is_unused(n) &&
+    if (!n->place && place_is_unused(n) && buffer_end(b) <= FS_STRIPE &&
         (buffer_end(b) > FS_INODE_STRIPE || buffer_at(b, 0)->off < n->size))
         n->place = affinity_place(v, n->ino);
 }
