@@ -95,7 +95,8 @@ TEST(programs_get_the_same_as_numbers)
     json_open(&j, NULL, '{');
     status_level_json(&l, &j);
     json_close(&j, '}');
-    assert_string_equal(j.text->str, "{\"level\": 1,\"level_next\": 2,\"level_older_nodes\": [2],"
+    assert_string_equal(j.text->str, "{\"level\": 1,\"level_next\": 2,\"level_held\": false,"
+                                     "\"level_older_nodes\": [2],"
                                      "\"level_away_nodes\": [3],\"level_older_mounts\": 0}");
     json_finish(&j);
 }
