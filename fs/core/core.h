@@ -169,6 +169,10 @@ struct session_pin {
     uint64_t session;
     uint64_t writer; /* marks what it buffers, for data_settle */
     bool wrote;      /* result: a transaction may have been applied */
+    /* Or NULL. Whether the operation may go on under the next session; it may wait for the recovery.
+     * Such a pin does not override volume_thread_session. */
+    bool (*may_move)(void *ctx);
+    void *ctx;
 };
 
 /* The calling thread writes and buffers under this session, or fails with -EIO. pin is borrowed; NULL: none.
@@ -177,7 +181,8 @@ struct session_pin *volume_thread_pin(struct session_pin *pin);
 /* Whether the thread is pinned to a session that has ended. Check it under the lock of a buffer: if it is false, the
  * end of the session will drop what is added. */
 bool volume_pin_has_expired(struct volume *v);
-uint64_t volume_pin_writer(void); /* 0 without a pin */
+bool volume_pin_renew(struct volume *v); /* true: the pin has moved to a newer session */
+uint64_t volume_pin_writer(void);        /* 0 without a pin */
 /* While on, its writes do not wait for expected space. */
 void volume_thread_fail_fast(bool on);
 /* For the keeper: its requests are not counted, and it never waits for space, which it frees itself. */

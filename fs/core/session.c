@@ -90,9 +90,36 @@ uint64_t volume_pin_writer(void)
     return thread_pin ? thread_pin->writer : 0;
 }
 
+static bool pin_is_movable(void)
+{
+    return thread_pin && thread_pin->may_move;
+}
+
+/* False: the thread has a movable pin, which must stay with an earlier session. */
+static bool move_pin(uint64_t session)
+{
+    if (!pin_is_movable() || thread_pin->session == session)
+        return true;
+    struct session_pin *pin = volume_thread_pin(NULL);
+    if (pin->may_move(pin->ctx))
+        pin->session = session;
+    thread_pin = pin;
+    return pin->session == session;
+}
+
+bool volume_pin_renew(struct volume *v)
+{
+    if (!pin_is_movable())
+        return false;
+    const uint64_t before = thread_pin->session;
+    return volume_live_session(v) != before;
+}
+
 /* The session that the thread's writes are confined to, or `otherwise`. */
 static uint64_t bound_session(uint64_t otherwise)
 {
+    if (thread_session && pin_is_movable())
+        return thread_session;
     return thread_pin ? thread_pin->session : thread_session ? thread_session : otherwise;
 }
 
@@ -143,6 +170,9 @@ static int session_lost(struct volume *v, uint64_t session)
     int rc = session_lock_patiently(&v->core->session_lock);
     if (rc)
         return rc;
+    struct session_pin *pin = thread_pin;
+    if (pin_is_movable()) /* it would wait for the recovery, which needs the lock */
+        thread_pin = NULL;
     if (volume_session(v) == session) {
         if (v->core->ended != session)
             v->core->on_session_end(v, session);
@@ -158,6 +188,7 @@ static int session_lost(struct volume *v, uint64_t session)
             write_through_settle(v);
         }
     }
+    thread_pin = pin;
     pthread_mutex_unlock(&v->core->session_lock);
     return rc;
 }
@@ -169,6 +200,8 @@ uint64_t volume_live_session(struct volume *v)
         (void)!session_lost(v, session); /* then what is written under this one fails */
         session = volume_session(v);
     }
+    if (!v->snapshot)
+        (void)move_pin(session);
     return thread_pin ? thread_pin->session : session;
 }
 
@@ -204,7 +237,7 @@ int volume_need_session(struct volume *v, uint64_t *ret_session)
             *ret_session = session;
         if (same)
             return rc;
-        if (thread_pin)
+        if (thread_pin && !volume_pin_renew(v))
             return -EIO;
     }
 }
@@ -387,8 +420,11 @@ int volume_run(struct volume *v, struct txn *t)
         return -EROFS;
     for (;;) {
         uint64_t session = volume_session(v);
+        if (t->m.n_writes && !move_pin(session))
+            return -EIO;
         int rc = run_once(v, t);
-        bool again = rc == -ERR_NO_SESSION && t->undone && !bound_session(0);
+        const bool is_bound = pin_is_movable() ? thread_session : bound_session(0);
+        bool again = rc == -ERR_NO_SESSION && t->undone && !is_bound;
         rc = txn_outcome(v, t, rc, session);
         if (rc == -ENOSPC && t->undone && volume_space_expected(v, began_ns)) {
             rc = volume_backoff(UINT_MAX);

@@ -116,7 +116,7 @@ static int write_part(struct volume_file *f, uint64_t session, const void *p, si
             rc = -EINTR; /* buffer_up reports others */
         int err = rc == TRUNCATE_AGAIN ? truncate_again(f) : 0;
         rc = err ? err : rc;
-    } while (rc > 0);
+    } while (rc > 0 || (rc == -EIO && volume_pin_renew(f->vn->v)));
     return rc;
 }
 

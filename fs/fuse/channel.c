@@ -10,6 +10,7 @@
 #include <linux/fuse.h>
 #include <unistd.h>
 #include "fs/fuse/base/linux_version.h"
+#include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/snapdir/snapdir.h"
@@ -37,6 +38,8 @@ static bool long_setxattr; /* set by INIT */
 
 /* Of the request that this thread serves. */
 static _Thread_local enum fsetid_verdict fsetid;
+static _Thread_local bool may_be_fenced;
+static _Thread_local uint32_t lock_pid;
 static _Thread_local struct {
     bool asked; /* it was a STATX, and is served as a GETATTR */
     uint64_t birth_ns;
@@ -144,6 +147,16 @@ enum fsetid_verdict channel_fsetid(void)
     return fsetid;
 }
 
+bool channel_may_be_fenced(void)
+{
+    return may_be_fenced;
+}
+
+uint32_t channel_lock_pid(void)
+{
+    return lock_pid;
+}
+
 /* The flags of an INIT of `n` bytes. Before Linux 5.17 the request ends where flags2 would begin. */
 static uint64_t init_flags(const struct fuse_init_in *init, size_t n)
 {
@@ -180,6 +193,9 @@ void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n)
     statx_request.birth_ns = 0;
     if (statx_request.asked)
         h->opcode = FUSE_GETATTR;
+    may_be_fenced = lock_fence_covers(h->opcode, h + 1);
+    if (h->opcode == FUSE_SETLK || h->opcode == FUSE_SETLKW)
+        lock_pid = ((const struct fuse_lk_in *)(h + 1))->lk.pid;
     if (h->opcode == FUSE_TMPFILE)
         h->opcode = FUSE_CREATE; /* the same, with UNNAMED for a name */
     fsetid = verdict_of(h);

@@ -94,6 +94,8 @@ struct request {
 /* Every operation is `struct request r; request_begin(&r, req); ... request_xxx(&r, ...)`: exactly
  * one of the reply functions ends it. */
 void request_begin(struct request *r, fuse_req_t req);
+/* The same for one that base/lock_fence.h may cover. False: it is refused, and has ended. */
+NODISCARD bool request_begin_change(struct request *r, fuse_req_t req);
 NODISCARD bool request_waits(struct request *r, enum waiting what); /* false: too many do */
 void request_flushes(struct request *r);
 void request_groups(struct request *r); /* fills who.groups: reads /proc, so only where needed */
@@ -249,6 +251,8 @@ void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n);
  * suid and sgid, and whether a new ACL clears sgid. */
 enum fsetid_verdict { FSETID_UNTOLD, FSETID_GRANTED, FSETID_REFUSED };
 enum fsetid_verdict channel_fsetid(void);
+bool channel_may_be_fenced(void); /* lock_fence_covers that request */
+uint32_t channel_lock_pid(void);  /* the process, if it asks for a lock */
 /* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */
 void channel_set_birth(uint64_t birth_ns);
 void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds); /* that answer */

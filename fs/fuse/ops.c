@@ -221,7 +221,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     struct stat synth;
     int err = 0;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     if (synth_is(ino)) { /* `echo kill > ctl` truncates first: nothing to do */
         err = synth_getattr(&r, ino, &synth);
         if (err < 0) {
@@ -327,7 +328,8 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     struct request r;
     int err = synth_is(parent) ? -EPERM : 0; /* of a synthetic file: it goes with its directory */
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     threads_end_pair(r.d->threads, r.who.pid);
     permission_prepare_sticky(&r);
     struct unlink *u = link_race_unlink_begin(&r, parent, name);
@@ -346,7 +348,8 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct request r;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     if (snapdir_is(parent)) {
         request_error(&r, snapdir_rmdir(&r, parent, name));
         return;
@@ -366,7 +369,8 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     struct request r;
     int err;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     threads_end_pair(r.d->threads, r.who.pid);
     if (taken(&r, parent, name) || taken(&r, new_parent, new_name)) {
         request_error(&r, -EPERM);
@@ -397,7 +401,8 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
     struct request r;
     int err = -EPERM;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     threads_end_pair(r.d->threads, r.who.pid);
     r.dir = parent;
     r.name = name;

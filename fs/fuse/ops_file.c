@@ -52,7 +52,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     struct handle *h;
     int err = 0;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     h = handle_create(&r, ino);
     if (snapdir_is(ino)) {
         err = snapdir_open(&r, ino, fi, &h->snapshot, &h->file);
@@ -143,7 +144,8 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     struct request r;
     int err = 1;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     r.dir = parent;
     if (strcmp(name, UNNAMED) == 0)
         r.node = 0;
@@ -257,7 +259,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
     struct request r;
     int64_t n;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     if (h->synth) {
         request_identify(&r);
         n = synth_write(h->synth, p, size, (uint64_t)off, &r.who);
@@ -370,7 +373,8 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
     struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
     struct request r;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     request_identify(&r); /* for CAP_FSETID, of which this request says nothing */
     if (mode & ~FALLOC_FL_KEEP_SIZE)
         mtime_mask_forbid(r.d->kcache, ino);
@@ -393,7 +397,8 @@ static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in UNUSED, off_t o
     struct request r;
     int64_t n = -EOPNOTSUPP;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     if (from->file && to->file && !to->is_spec && off_in == off_out && !flags) {
         mtime_mask_forbid(r.d->kcache, ino_out);
         n = volume_clone(to->file, from->file, (uint64_t)off_in, size);

@@ -72,7 +72,7 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     int err = -ENOLCK;
 
     request_begin(&r, req);
-    lock->pid = lock->flock ? r.who.pid : lock->pid; /* libfuse tells no pid for an flock */
+    lock->pid = channel_lock_pid(); /* libfuse tells no pid for an flock */
     if (!unlock)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, h->record->number);
     /* An unlock waits for nobody, so that no signal ends it early. */

@@ -7,11 +7,14 @@
 #include <errno.h>
 #include <malloc.h>
 #include "cluster/base/periodic.h"
+#include "fs/core/core.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/status/op_stats.h"
 #include "fs/fuse/snapdir/snapdir.h"
+#include "fs/lock/lock.h"
 
 #define LOOK_MS 100
 #define IDLE_MS 1000
@@ -194,6 +197,36 @@ void request_begin(struct request *r, fuse_req_t req)
     fuse_req_interrupt_func(req, on_interrupt, NULL);
 }
 
+static int check_fence(const struct request *r)
+{
+    return lock_owners_check(r->d->lock_owners, r->who.pid, thread_is_of_process);
+}
+
+static bool passes_fence(void *request)
+{
+    return check_fence(request) == 0;
+}
+
+/* The session may have ended unnoticed, so the pin repeats the check before the change uses the next one. */
+bool request_begin_change(struct request *r, fuse_req_t req)
+{
+    static _Thread_local struct session_pin pin;
+
+    request_begin(r, req);
+    if (!channel_may_be_fenced() || synth_is(r->node) || lock_owners_is_empty(r->d->lock_owners))
+        return true;
+    const uint64_t session = volume_session(r->d->volume);
+    const int err = check_fence(r);
+    if (err) {
+        mtime_mask_forbid(r->d->kcache, r->node); /* as after any failed write */
+        request_error(r, err);
+        return false;
+    }
+    pin = (struct session_pin){.session = session, .may_move = passes_fence, .ctx = r};
+    (void)volume_thread_pin(&pin);
+    return true;
+}
+
 void request_identify(struct request *r)
 {
     if (!r->who.source)
@@ -263,6 +296,7 @@ bool request_end(struct request *r)
 {
     struct request_watch *w = r->d->watch;
 
+    (void)volume_thread_pin(NULL);
     __atomic_sub_fetch(&r->d->running, 1, __ATOMIC_RELAXED);
     pthread_mutex_lock(&w->lock);
     bool answered = r->answered;

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include "cluster/base/thread.h"
+#include "fs/data/data.h"
 #include "fs/schema/schema.h"
 #include "fs/saved/records.h"
 
@@ -28,6 +29,7 @@ struct lock_owners {
     GArray *owners;
     uint32_t releases[BUCKETS]; /* by inode: counts the owners that RELEASE has unlocked */
     bool stopped;
+    _Atomic uint64_t sound_session; /* under which no write lock was lost or in doubt */
 };
 
 static void owner_finish(void *owner)
@@ -99,13 +101,48 @@ static bool forget(struct lock_owners *o, const struct owner *who, uint64_t hand
     return false;
 }
 
+/* With the lock held. */
+static struct owner *find_saved(const struct lock_owners *o, fs_ino ino,
+                                const struct volume_lock *lock)
+{
+    struct owner *w;
+
+    for (guint i = 0; (w = owner_at(o, i)); i++)
+        if (w->record && w->ino == ino && w->id == lock->owner && w->flock == lock->flock)
+            break;
+    return w;
+}
+
+/* The record stays, so that neither a later read lock nor a kill hides a write lock. */
+static void update(struct owner *w, const struct saved_lock_owner *new)
+{
+    w->handle = w->record->handle = new->handle;
+    w->closed_ns = 0;
+    w->ends = false;
+    if (new->exclusive) {
+        w->record->pid = new->pid;
+        w->record->exclusive = true;
+    }
+}
+
 bool lock_owners_set(struct lock_owners *o, fs_ino ino, const struct volume_lock *lock,
                      uint64_t handle)
 {
-    const struct saved_lock_owner new = {
-        .ino = ino, .id = lock->owner, .handle = handle, .flock = lock->flock};
+    const struct saved_lock_owner new = {.ino = ino,
+                                         .id = lock->owner,
+                                         .handle = handle,
+                                         .flock = lock->flock,
+                                         .exclusive = lock->type == F_WRLCK,
+                                         .pid = lock->pid};
 
     pthread_mutex_lock(&o->lock);
+    struct owner *known = handle ? find_saved(o, ino, lock) : NULL;
+    if (known) {
+        update(known, &new);
+        pthread_cond_broadcast(&o->changed);
+        pthread_mutex_unlock(&o->lock);
+        return true;
+    }
     (void)forget(o, &(struct owner){.ino = ino, .id = new.id, .flock = new.flock}, 0);
     bool fits = o->owners->len < o->max;
     if (handle && fits)
@@ -188,6 +225,73 @@ static bool release_awaited(struct lock_owners *o, fs_ino ino, uint32_t seen, ui
         cond_wait_until(&o->changed, &o->lock, *until_ns);
     pthread_mutex_unlock(&o->lock);
     return ended && clock_mono_ns() < *until_ns;
+}
+
+bool lock_owners_is_empty(struct lock_owners *o)
+{
+    pthread_mutex_lock(&o->lock);
+    const bool is_empty = o->owners->len == 0;
+    pthread_mutex_unlock(&o->lock);
+    return is_empty;
+}
+
+struct writer {
+    fs_ino ino;
+    uint32_t pid, releases;
+};
+
+static GArray *list_writers(struct lock_owners *o)
+{
+    GArray *writers = g_array_new(FALSE, FALSE, sizeof(struct writer));
+    const struct owner *w;
+
+    pthread_mutex_lock(&o->lock);
+    for (guint i = 0; (w = owner_at(o, i)); i++)
+        if (w->record && w->record->exclusive)
+            g_array_append_val(writers,
+                               ((struct writer){w->ino, w->record->pid, *releases_of(o, w->ino)}));
+    pthread_mutex_unlock(&o->lock);
+    return writers;
+}
+
+/* 1: a file was released, so check again. Files are suspended or lost before the volume has its next session. */
+static int check_writers(struct lock_owners *o, uint32_t thread, lock_owners_match_fn *is_of,
+                         uint64_t *until_ns)
+{
+    const uint64_t session = volume_session(o->volume);
+    bool is_sound = true;
+
+    if (session == o->sound_session)
+        return 0;
+    g_autoptr(GArray) writers = list_writers(o);
+    for (guint i = 0; i < writers->len; i++) {
+        const struct writer *w = &g_array_index(writers, struct writer, i);
+        struct vnode *vn CLEANUP(vnode_put) = vnode_find(o->volume, w->ino);
+        if (!vn || !(vn->suspended || __atomic_load_n(&vn->lost, __ATOMIC_RELAXED)))
+            continue;
+        is_sound = false;
+        if (!is_of(thread, w->pid))
+            continue;
+        const int rc = vnode_await_recovery(vn);
+        if (rc)
+            return rc;
+        if (__atomic_load_n(&vn->lost, __ATOMIC_RELAXED))
+            return release_awaited(o, w->ino, w->releases, until_ns) ? 1 : -EIO;
+    }
+    if (is_sound)
+        o->sound_session = session;
+    return 0;
+}
+
+int lock_owners_check(struct lock_owners *o, uint32_t thread, lock_owners_match_fn *is_of)
+{
+    uint64_t until_ns = 0;
+    int rc;
+
+    do
+        rc = check_writers(o, thread, is_of, &until_ns);
+    while (rc > 0);
+    return rc;
 }
 
 int lock_owners_getlk(struct lock_owners *o, fs_ino ino, struct volume_lock *lock)

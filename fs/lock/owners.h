@@ -29,6 +29,13 @@ typedef int lock_owners_unlock_fn(void *ctx, fs_ino ino, const struct volume_loc
 void lock_owners_release(struct lock_owners *o, uint64_t handle, lock_owners_unlock_fn *unlock,
                          void *ctx);
 
+bool lock_owners_is_empty(struct lock_owners *o);
+/* -EIO: the thread's process has asked for a write lock on a file that is lost, and has not closed it. It waits
+ * while such a file is suspended (-EINTR). 0 holds for a session that the volume had before the call. */
+typedef bool lock_owners_match_fn(uint32_t thread, uint32_t process);
+NODISCARD int lock_owners_check(struct lock_owners *o, uint32_t thread,
+                                lock_owners_match_fn *is_of);
+
 /* volume_getlk and volume_setlk. close(2) returns before RELEASE arrives, so a conflicting lock may
  * belong to a closed file, and FLUSH does not say whether it was the last descriptor. So these wait
  * up to half a second while an open file with locks may be closing. */

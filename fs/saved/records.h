@@ -161,7 +161,9 @@ struct saved_lock_owner {
     uint64_t handle; /* 0 in a SAVED_LOCKER */
     uint8_t flock;
     uint8_t holds_none; /* of a SAVED_LOCKER; padding for 0.4.0 */
-    uint8_t padding[6];
+    uint8_t exclusive;  /* of a SAVED_LOCK_OWNER: `pid` has asked for a write lock; likewise */
+    uint8_t padding;
+    uint32_t pid;
 };
 
 struct saved_lock_list {
@@ -287,7 +289,9 @@ struct saved_guest_handle {
     uint8_t page_lost;                 /* of a mapping of the file, since its last fsync */
     uint8_t saw_loss;                  /* the file has lost writes since it was opened */
     uint8_t failed_write, failed_sync; /* since the last write, and without a node's reply */
-    uint8_t padding[7];
+    uint8_t exclusive;                 /* `pid` was granted a write lock through it */
+    uint8_t padding[2];
+    uint32_t pid;
 };
 
 struct saved_count {

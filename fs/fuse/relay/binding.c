@@ -286,12 +286,16 @@ static int ask_change(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
     pthread_mutex_lock(&n->lock);
     int r = is_bound(b, node) ? 0 : renew(n, node, a->cancel);
     const uint16_t epoch = b->record->epoch;
+    if (r == 0 && a->needs_epoch && a->epoch != epoch) {
+        a->epoch = epoch;
+        r = RELAY_OTHER_EPOCH;
+    }
     if (r == 0) {
         b->in_flight++;
         save(b);
     }
     pthread_mutex_unlock(&n->lock);
-    if (r < 0)
+    if (r)
         return r;
     guest_set_epoch(request, epoch); /* an older node ignores it, until it is upgraded */
     r = relay_ask_node(n, a, node, &reply, &answer);

@@ -52,6 +52,8 @@ struct relay_ask {
     uint64_t unique;     /* of one that waits */
     struct bytes caller; /* the fields that FILES_FROM adds to FILES; or none */
     struct client_cancel *cancel;
+    bool needs_epoch; /* a change is sent only under the binding with `epoch` */
+    uint16_t epoch;
 
     /* failover.c's */
     uint32_t node; /* atomic: that has it now; 0: none */
@@ -61,6 +63,8 @@ struct relay_ask {
     GList link;
 };
 #define RELAY_HEAD 12
+/* A result for needs_epoch: nothing was sent, and `epoch` is now that of the current binding. */
+#define RELAY_OTHER_EPOCH 1
 
 /* Waits for a node that works, and then for the answer, which lies in *ret (unref it) and may be
  * empty. -ERR_CANCELED; -ERR_CLOSED: the node is gone, and may have done it; else it was not done. */

@@ -6,11 +6,14 @@
  * older node sends none, the mount *probes* the handle with a FLUSH of its own.
  */
 #include <inttypes.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/relay/unsynced_impl.h"
 
 /* The numbers of polls begin here, above those of the kernel and of failover.c. */
 #define FIRST_POLL (UINT64_C(3) << 62)
+#define POLL_MS    10
 
 /* --- the writes of one handle --- */
 
@@ -227,8 +230,16 @@ static void parse_reply(struct relay_call *c)
         c->handle = get_le64(c->answer.p + c->answer.n - opened);
 }
 
+bool relay_call_pause(const struct relay_call *c)
+{
+    pthread_mutex_unlock(&c->u->lock);
+    relay_pause(c->ask->cancel, POLL_MS);
+    pthread_mutex_lock(&c->u->lock);
+    return !relay_is_cancelled(c->ask->cancel);
+}
+
 /* A node reports a loss once, so it has to hear of a reply that has not arrived. */
-int relay_call_send(struct relay_call *c)
+static int exchange(struct relay_call *c)
 {
     struct relay_unsynced *u = c->u;
     struct saved_guest_handle *h = is_sync(c) ? relay_handle_find(u, c->handle) : NULL;
@@ -276,7 +287,7 @@ int relay_call_send_own(const struct relay_call *parent, uint32_t opcode, uint64
                           .small = true,
                           .cancel = parent->ask->cancel};
     relay_call_init(own, parent->u, &a);
-    const int r = relay_call_send(own);
+    const int r = exchange(own);
     own->ask = NULL;
     return r == 0 && own->error == EINTR ? -ERR_CANCELED : r;
 }
@@ -388,6 +399,72 @@ void outcome_release(const struct relay_call *c)
     relay_handle_remove(c->u, c->handle);
 }
 
+/* --- the fence of a process that has lost a write lock --- */
+
+static gboolean fences(void *handle, void *value UNUSED, void *thread)
+{
+    const struct saved_guest_handle *h = handle;
+
+    return h->lock_lost && h->exclusive && thread_is_of_process(*(const uint32_t *)thread, h->pid);
+}
+
+static int check_fence(struct relay_call *c)
+{
+    uint64_t until_ns = 0;
+
+    while (c->u->lost_locks && g_hash_table_find(c->u->handles, fences, &c->head.pid)) {
+        until_ns = until_ns ?: clock_mono_ns() + RELEASE_WAIT_NS;
+        if (clock_mono_ns() >= until_ns)
+            return -ERR_IO;
+        if (!relay_call_pause(c))
+            return -ERR_CANCELED;
+    }
+    return 0;
+}
+
+static int probe_write_locks(const struct relay_call *c)
+{
+    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct saved_writer));
+    struct relay_unsynced *u = c->u;
+    const uint64_t began = u->locks_probed = ++u->clock;
+    GHashTableIter all;
+    void *handle;
+    int r = 0;
+
+    g_hash_table_iter_init(&all, u->handles);
+    while (g_hash_table_iter_next(&all, &handle, NULL)) {
+        const struct saved_guest_handle *h = handle;
+        if (h->exclusive && h->locked)
+            g_array_append_val(due, h->writer);
+    }
+    for (guint i = 0; i < due->len && r >= 0; i++) {
+        const struct saved_writer *w = &g_array_index(due, struct saved_writer, i);
+        r = probe(c, w->ino, w->handle, GUEST_FLUSH_NO_CLOSE);
+    }
+    if (r >= 0 && began > u->probe_outdated)
+        u->probed_epoch = c->ask->epoch;
+    return MIN(r, 0);
+}
+
+/* Whatever ends the mount's locks also ends its binding. So they need one probe for each binding. */
+int relay_call_send(struct relay_call *c)
+{
+    const uint32_t opcode = c->head.opcode == GUEST_RELINK ? FUSE_LINK : c->head.opcode;
+
+    c->ask->needs_epoch = lock_fence_covers(opcode, &c->in);
+    c->ask->epoch = c->u->probed_epoch;
+    for (;;) {
+        int r = c->ask->needs_epoch ? check_fence(c) : 0;
+        if (r == 0)
+            r = exchange(c);
+        if (r != RELAY_OTHER_EPOCH)
+            return r;
+        r = probe_write_locks(c);
+        if (r < 0)
+            return r;
+    }
+}
+
 /* --- events --- */
 
 void outcome_wrote(const struct relay_call *c)
@@ -413,6 +490,14 @@ void outcome_locked(const struct relay_call *c)
     if (!h->writer.written && !is_comparable(c, h))
         adopt_state(c, h);
     h->locked = ++c->u->clock;
+    if (c->in.lk.lk.type != F_WRLCK)
+        return;
+    h->pid = c->in.lk.lk.pid;
+    h->exclusive = true;
+    if (c->began < c->u->locks_probed) { /* the lock may be older than the binding */
+        c->u->probed_epoch = 0;
+        c->u->probe_outdated = c->u->clock;
+    }
 }
 
 void outcome_truncated(const struct relay_call *c, uint64_t size)

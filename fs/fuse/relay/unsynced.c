@@ -5,10 +5,6 @@
 #include "cluster/base/rng.h"
 #include "fs/fuse/base/slots.h"
 
-/* The kernel releases a file some time after close(2), so the next open may arrive first. */
-#define RELEASE_WAIT_NS UINT64_C(100000000)
-#define POLL_MS         10
-
 struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved)
 {
     struct relay_unsynced *u = g_new0(struct relay_unsynced, 1);
@@ -85,15 +81,6 @@ static int check_locks(const struct relay_call *c)
     return 0;
 }
 
-/* False: the request is cancelled. */
-static bool pause_briefly(const struct relay_call *c)
-{
-    pthread_mutex_unlock(&c->u->lock);
-    relay_pause(c->ask->cancel, POLL_MS);
-    pthread_mutex_lock(&c->u->lock);
-    return !relay_is_cancelled(c->ask->cancel);
-}
-
 /* Before an open: waits for errors that are about to end. */
 static int await_usable(const struct relay_call *c)
 {
@@ -110,7 +97,7 @@ static int await_usable(const struct relay_call *c)
             until_ns = MAX(due_ns, clock_mono_ns()) + (r ? MARK_GRACE_NS : RELEASE_WAIT_NS);
         if (clock_mono_ns() >= until_ns)
             return r;
-        if (!pause_briefly(c))
+        if (!relay_call_pause(c))
             return -ERR_CANCELED;
     }
 }
@@ -165,7 +152,7 @@ static int serve_getattr(struct relay_call *c)
     const uint64_t due_ns = is_for_read ? 0 : marks_due_ns(c->u->marks, c->ino);
 
     while (due_ns && clock_mono_ns() < due_ns)
-        if (!pause_briefly(c))
+        if (!relay_call_pause(c))
             return -ERR_CANCELED;
     return send_and_verify(c);
 }
@@ -350,12 +337,13 @@ static int serve_flush(struct relay_call *c)
 
 static int serve_release(struct relay_call *c)
 {
-    const struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
+    struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
 
     if (!h || !h->lock_lost) {
         outcome_release(c);
         return relay_call_send(c);
     }
+    h->exclusive = false;
     /* The node refuses the file until it has this request, so opens must wait that long. */
     const int r = relay_call_send(c);
     outcome_release(c);

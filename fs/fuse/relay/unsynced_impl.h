@@ -14,6 +14,8 @@
 #include "fs/schema/schema.h"
 
 #define RECENT_NAMES 4096
+/* The kernel releases a file some time after close(2), so the next request may arrive first. */
+#define RELEASE_WAIT_NS UINT64_C(100000000)
 
 /* What a thread's LOOKUP has found. */
 struct recent_name {
@@ -34,7 +36,10 @@ struct relay_unsynced {
     struct losses losses; /* whose next fsync fails, even if a write has reported the loss */
     uint64_t clock;  /* counts writes, rewrites, locks, and abandoned requests for their outcome */
     uint64_t polled; /* the clock at the last relay_unsynced_poll */
-    unsigned lost_locks; /* the handles with `lock_lost` */
+    unsigned lost_locks;     /* the handles with `lock_lost` */
+    uint16_t probed_epoch;   /* of the binding under which all write locks were probed; or 0 */
+    uint64_t locks_probed;   /* the clock when that last began */
+    uint64_t probe_outdated; /* the clock at the last lock that it may have missed */
     struct recent_name names[RECENT_NAMES];
 };
 
@@ -97,6 +102,7 @@ static inline void relay_call_finish_p(struct relay_call *c)
 {
     relay_call_finish(c);
 }
+bool relay_call_pause(const struct relay_call *c); /* briefly, unlocked; false: it is cancelled */
 /* Sends the request, and marks the file if the reply tells of a loss. */
 NODISCARD int relay_call_send(struct relay_call *c);
 /* The same for a request of the mount's own, on behalf of `parent`. The caller finishes *own in any case. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A session that has timed out loses nothing if nobody else came. */
 #include "fs/lock/lock_delegation.h"
+#include "fs/lock/owners.h"
 #include "tests/unit/fs/volume_t.h"
 
 /* The first mount has w.f open, and has buffered "new" over its "old". Its lock file is open, too. */
@@ -334,6 +335,57 @@ TEST(numbered_appends_over_many_sessions_are_each_there_once_or_reported)
     end();
 }
 
+static bool is_same(uint32_t thread, uint32_t process)
+{
+    return thread == process;
+}
+
+static bool passes_fence(void *owners)
+{
+    return lock_owners_check(owners, 1, is_same) == 0;
+}
+
+enum change_call { UNLINK, TRUNCATE, WRITE, CHANGE_CALLS };
+
+/* The session ends after a process with a write lock has passed the fence. */
+static int change_across_sessions(enum change_call call, bool has_rival)
+{
+    const struct volume_lock held = {.owner = 1, .type = F_WRLCK, .pid = 1};
+    struct volume_attr a = {.size = 1};
+
+    begin();
+    struct lock_owners *owners = lock_owners_create(w.a.v, 1);
+    struct session_pin pin = {
+        .session = volume_session(w.a.v), .may_move = passes_fence, .ctx = owners};
+    volume_file_close(create_file(w.a.v, "journal", O_RDWR));
+    T_OK(volume_fsync(w.f));
+    assert_true(lock_owners_set(owners, volume_file_ino(guard), &held, 1));
+    T_OK(lock(&w.a, F_WRLCK));
+    assert_true(passes_fence(owners));
+    fall_asleep();
+    if (has_rival)
+        T_OK(lock(&w.b, F_WRLCK));
+    wake_up();
+    if (call == WRITE) /* or it is buffered, and shares the fate of all buffers */
+        volume_file_close(create_file(w.a.v, "opens the next session", O_RDWR));
+    (void)volume_thread_pin(&pin);
+    const int rc = call == UNLINK     ? volume_unlink(w.a.v, FS_ROOT, "journal", &root)
+                   : call == TRUNCATE ? volume_file_setattr(w.f, &root, VOLUME_SIZE, &a, &a)
+                                      : (int)volume_write(w.f, "x", 1, 0, &root);
+    (void)volume_thread_pin(NULL);
+    lock_owners_destroy(owners);
+    end();
+    return MIN(rc, 0);
+}
+
+TEST(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock)
+{
+    for (enum change_call call = 0; call < CHANGE_CALLS; call++) {
+        T_OK(change_across_sessions(call, false));
+        T_ERRNO(EIO, change_across_sessions(call, true));
+    }
+}
+
 T_MAIN(T(buffers_and_locks_outlive_a_time_out), T(delegated_locks_come_back_as_the_mount_had_them),
        T(an_eviction_is_a_fence), T(below_level_8_a_time_out_is_a_fence),
        T(a_rival_that_takes_or_tests_a_lock_or_replaces_its_file_costs_all_buffers),
@@ -346,4 +398,5 @@ T_MAIN(T(buffers_and_locks_outlive_a_time_out), T(delegated_locks_come_back_as_t
        T(a_program_that_waits_for_a_lock_has_lost_none_and_waits_on),
        T(a_session_that_ends_during_the_recovery_is_recovered_too_unless_it_is_evicted),
        T(an_unlock_whose_answer_comes_too_late_loses_nothing),
-       T(numbered_appends_over_many_sessions_are_each_there_once_or_reported))
+       T(numbered_appends_over_many_sessions_are_each_there_once_or_reported),
+       T(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock))
