@@ -386,6 +386,38 @@ TEST(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock)
     }
 }
 
+/* The next session ends, too, and the keeper has not yet registered the one after it. */
+static bool passes_after_a_time_out(void *arg)
+{
+    bool *is_due = arg;
+
+    if (*is_due) {
+        *is_due = false;
+        time_out_and_notice("opens the third session");
+        pthread_mutex_lock(&w.a.v->lock);
+        w.a.v->registered = false;
+        pthread_mutex_unlock(&w.a.v->lock);
+    }
+    return true;
+}
+
+TEST(a_process_that_is_not_fenced_follows_a_session_that_ends_unregistered)
+{
+    bool is_due = true;
+
+    begin();
+    struct session_pin pin = {
+        .session = volume_session(w.a.v), .may_move = passes_after_a_time_out, .ctx = &is_due};
+    T_OK(volume_fsync(w.f));
+    time_out_and_notice("opens the second session");
+    (void)volume_thread_pin(&pin);
+    const int rc = volume_need_session(w.a.v, NULL);
+    (void)volume_thread_pin(NULL);
+    assert_false(is_due);
+    T_OK(rc);
+    end();
+}
+
 T_MAIN(T(buffers_and_locks_outlive_a_time_out), T(delegated_locks_come_back_as_the_mount_had_them),
        T(an_eviction_is_a_fence), T(below_level_8_a_time_out_is_a_fence),
        T(a_rival_that_takes_or_tests_a_lock_or_replaces_its_file_costs_all_buffers),
@@ -399,4 +431,5 @@ T_MAIN(T(buffers_and_locks_outlive_a_time_out), T(delegated_locks_come_back_as_t
        T(a_session_that_ends_during_the_recovery_is_recovered_too_unless_it_is_evicted),
        T(an_unlock_whose_answer_comes_too_late_loses_nothing),
        T(numbered_appends_over_many_sessions_are_each_there_once_or_reported),
-       T(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock))
+       T(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock),
+       T(a_process_that_is_not_fenced_follows_a_session_that_ends_unregistered))
