@@ -237,7 +237,8 @@ int volume_need_session(struct volume *v, uint64_t *ret_session)
             *ret_session = session;
         if (same)
             return rc;
-        if (thread_pin && !volume_pin_renew(v))
+        (void)volume_pin_renew(v); /* the registration may have moved the pin already */
+        if (thread_pin && thread_pin->session == session)
             return -EIO;
     }
 }
