@@ -65,10 +65,11 @@ recipe raftfsctl.8 backup-crontab | localize | sed 's/^[0-9* ]*//' >lines
 env -i PATH=/usr/bin:/bin sh -e lines || fail "the crontab"
 same "$(count)" 2 "backups"
 
-say "the crontab does not create a missing directory"
+say "the crontab takes a backup also if nobody has made its directory"
 mv kv away
-! env -i PATH=/usr/bin:/bin sh lines 2>/dev/null && [ ! -e kv ] || fail "it has run"
-mv away kv
+env -i PATH=/usr/bin:/bin sh -e lines || fail "the crontab"
+same "$(count)" 1 "backups"
+rm -r kv && mv away kv
 
 say "a backup that is overdue fails the status"
 ctl set backup-max-age 1s >/dev/null || fail "set"
