@@ -72,9 +72,14 @@ is_nearly_full() { # the node takes and gives up space meanwhile
 }
 wait_for 60 is_nearly_full || fail "fill the disk"
 node_end 3 && node_start 3 # or its log keeps a link to the last page file for a minute
-for i in 6 10; do rm "want/large$i" "mnt/files/large$i" || fail "rm"; done
 is_stopped_with_holes() { has_holes && node_kill 3 STOP && { has_holes || { node_kill 3 CONT && false; }; }; }
-wait_for 90 is_stopped_with_holes || fail "no holes: $(page_files disk3/n3)"
+# The node frees space of its log at times. It then has room to copy a punched file, and the holes are gone.
+for i in 6 10 8 12 4 14 7 11; do
+    wait_for 60 is_nearly_full || fail "fill the disk again"
+    rm "want/large$i" "mnt/files/large$i" || fail "rm"
+    ! wait_for 10 is_stopped_with_holes || break
+done
+has_holes || fail "no holes: $(page_files disk3/n3)"
 node_kill 3
 rm disk3/tmp.* && sync -f disk3
 write last 2048
