@@ -119,5 +119,6 @@ void fuzz_seeds(void)
     fuzz_seed_text("input: /a\nreduce: @sort -u -k1,1g -k2,2h\nout-columns: a,'b c'\n");
     fuzz_seed_text(
         "input: /a /b\nheader: yes\nreduce: @join -a 1 a,b c = d,e\nout-header: first\n");
+    fuzz_seed_text("input: /a\nfeed: files\nmap: cat in/*\n");
     fuzz_seed_text("((a*){3})+");
 }

@@ -91,7 +91,7 @@ static bool is_one_of(const char *key, const char *keys)
 static bool is_implied(const struct spec *s, const char *key)
 {
     if (strcmp(key, "split") == 0)
-        return s->pack && !s->split;
+        return s->even_splits || (s->pack && !s->split);
     if (strcmp(key, "sep") == 0)
         return s->records.kind == FORMAT_FIXED;
     return strcmp(key, "sort") == 0 && s->reduce.builtin == BUILTIN_SORT &&
