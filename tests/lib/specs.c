@@ -179,6 +179,12 @@ static bool same_consequences(struct bytes spec, struct bytes again)
     return same;
 }
 
+/* write_key cannot express such a command, because a block loses the indentation that all its lines share. */
+static bool is_all_indented(const char *command)
+{
+    return command && !g_regex_match_simple("(^|\n)[^ \t\n]", command, G_REGEX_RAW, 0);
+}
+
 char *specs_round_trip(struct bytes spec)
 {
     struct spec *parsed CLEANUP(spec_destroy) = NULL;
@@ -187,6 +193,9 @@ char *specs_round_trip(struct bytes spec)
     for (unsigned i = 0, n = 1; i < n; i++) {
         struct spec *s CLEANUP(spec_destroy) = stage_of_spec(spec, i);
         n = s->stages;
+        if (is_all_indented(s->map.text) || is_all_indented(s->reduce.text) ||
+            is_all_indented(s->combiner))
+            return NULL;
         g_string_append(out, i ? "then:\n" : "");
         write_stage(s, out);
     }
