@@ -23,5 +23,5 @@ NODISCARD int settings_file_write(const struct backup_dir *s, const struct backu
  * -ERR_CORRUPT and others: it has one that cannot be used. */
 NODISCARD int settings_file_read(const char *dir, const char *name, uint64_t id, struct arena *a,
                                  struct saved_settings *ret, struct errmsg *msg);
-/* With the lock held: removes the files whose backups are gone, whoever has deleted these. */
+/* With the lock held: removes the files whose backups are gone, for any reason. */
 NODISCARD int settings_file_prune(const char *dir, struct errmsg *msg);

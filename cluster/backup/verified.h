@@ -16,5 +16,5 @@ bool verified_recently(const struct backup_dir *s, const struct backup_file *f, 
 /* With the lock held: f and all that it builds on have passed a verification that began at began_s. */
 NODISCARD int verified_note(const struct backup_dir *s, const struct backup_file *f,
                             uint64_t began_s, struct errmsg *msg);
-/* For whoever finds damage in dir; it needs no lock. Another program's file of that name stays. */
+/* Call it after finding damage in dir; it needs no lock. Another program's file of that name stays. */
 void verified_forget(const char *dir);

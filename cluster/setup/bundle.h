@@ -28,7 +28,7 @@ struct bundle_file {
     const char *text;
 };
 
-/* Strings are in the arena, or borrowed from whoever fills the struct. Paths are absolute. */
+/* Strings are in the arena, or borrowed from the caller. Paths are absolute. */
 struct bundle {
     uint64_t cluster; /* 0: the plan of a cluster that does not exist yet */
     const char *dir;

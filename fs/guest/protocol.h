@@ -237,7 +237,7 @@ static inline bool opcode_is_call(uint32_t opcode)
            (opcode < GUEST_WATCH || opcode == GUEST_RELINK);
 }
 
-/* Such a request names root, whoever has changed the pages. in: its fixed part. */
+/* Such a request names root, not the user who changed the pages. in: its fixed part. */
 static inline bool writes_cached_pages(uint32_t opcode, const void *in)
 {
     return opcode == FUSE_WRITE &&
