@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """examples.py PAGE - prints the examples of a manual page or of README.md as a script for tests/manual.sh.
 
-An example is a literal block: .Bd -literal to .Ed in the section EXAMPLES, or a fenced block of Markdown. A line that
+An example is a literal block: .Bd -literal to .Ed in EXAMPLES or RECIPES, or a fenced block of Markdown. A line that
 begins with "$ " is a command. It continues after a backslash, through a here-document, and while the shell finds it
 incomplete. The lines after it are its output, standard error included, and are compared if there are any. All runs of
 white space are equal, and "..." matches anything.
@@ -19,7 +19,7 @@ Comments (.\\" in a manual, <!-- --> in Markdown) right before a block:
 Comments anywhere among the examples:
 
     run: COMMAND           a command that the reader does not see
-    examples: whole page   blocks outside EXAMPLES are run, too
+    examples: whole page   blocks in other sections are run, too
     examples: no cluster   the machines begin with the programs only
 """
 import re
@@ -65,7 +65,7 @@ def read_manual(lines):
             section = line[4:]
         if line.startswith('.\\" examples:'):
             yield where, "comment", line[4:]
-        elif not whole and section != "EXAMPLES":
+        elif not whole and section not in ("EXAMPLES", "RECIPES"):
             continue
         elif line.startswith('.\\" '):
             yield where, "comment", line[4:]

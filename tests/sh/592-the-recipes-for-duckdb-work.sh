@@ -33,5 +33,5 @@ alone "select city, median(amount) from 'mnt/sales/*.jsonl' group by all"
 spec raftfs-job.5 median | sed '/^input/s/csv/jsonl/; /^format/s/csv/jsonl to csv/' | job_expect json want
 "$duckdb" -csv -c "select 'city, ' || range city, range % 3 land from range(15)" >mnt/cities.csv || fail "the cities"
 alone "select land, median(amount) from 'mnt/cities.csv' join 'mnt/sales/*.csv' using (city) group by all"
-spec raftfs-job.5 joined | job_expect joined want
+spec raftfs-tables.7 joined | job_expect joined want
 unmount "$T/mnt" || fail "unmount"
