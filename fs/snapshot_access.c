@@ -99,7 +99,8 @@ int volume_ancestors_access(struct volume *snapshot, fs_ino dir, const struct vo
         dir = then.ino;
         if (rc == 0)
             rc = read_present(snapshot, dir, &now);
-        /* Who has come in below it needs none of those above. */
+        /* A caller who has entered below this closed directory needs no access to the ones above
+         * it. */
         if (rc == 0 && groups_known && !who->may_be_mapped)
             return check_still_closed(snapshot, &then, &now, who);
         if (rc == 0) /* then it is either open or still closed, so it is no reason to refuse */

@@ -35,7 +35,7 @@ static void cache_catalog(struct snapshot_pool *p, const struct snapshot_catalog
     pthread_mutex_unlock(&p->lock);
 }
 
-/* g_free *ret. */
+/* Fetches the catalog from the cluster, and caches it. The caller frees *ret with g_free. */
 static int read_catalog(struct volume *v, struct snapshot_catalog **ret)
 {
     g_autofree struct snapshot_catalog *c = g_new0(struct snapshot_catalog, 1);

@@ -93,7 +93,7 @@ static int is_untouched(struct diff *d, const fs_ino ino[SIDES])
 
 /* Each call takes the volume again, so that the limit of the caches is enforced during the walk. */
 
-/* name NULL: the directory itself. */
+/* Reads the attributes of `name` in `dir`, or of `dir` itself if `name` is NULL. */
 static int read_attr(struct diff *d, enum side side, fs_ino dir, const char *name,
                      struct volume_attr *ret)
 {
@@ -168,7 +168,7 @@ static void level_finish(void *level)
     g_array_unref(((struct level *)level)->entries);
 }
 
-/* Of two with one name, that of FROM comes first. */
+/* Sorts entries by name. If two have the same name, the entry of FROM comes first. */
 static int by_name(const void *a, const void *b)
 {
     const struct entry *x = a, *y = b;

@@ -165,7 +165,8 @@ static int write_frame(struct ring *r, struct bytes frame, uint64_t now)
         return 0;
     }
     close_fd(&r->fd);
-    if (s->bytes == 0) /* Otherwise a lasting error would fill the ring with empty segments. */
+    /* Remove an empty segment, or a lasting error would fill the ring with them. */
+    if (s->bytes == 0)
         (void)remove_segment(r, r->segments->len - 1);
     return err;
 }

@@ -16,7 +16,7 @@ struct link {
 
 struct chain {
     unsigned n, shard;
-    /* For chain_skip_damage: */
+    /* The fields below, except `links`, are used only after chain_skip_damage. */
     chain_damage_fn *on_damage;
     void *ctx;
     GArray *gaps; /* struct key_gap */
@@ -230,7 +230,7 @@ static int next_of_shard(struct chain *c, struct moment_row *ret, struct errmsg 
     return ret->value.p || ret->source.n > 0 ? 0 : find_value(c, i, &ret->value, msg);
 }
 
-/* This key comes next. */
+/* Notes the key of the next row. If rows were left out before it, records that gap. */
 static void end_gap(struct chain *c, struct bytes key)
 {
     if (c->in_gap)

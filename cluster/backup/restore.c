@@ -153,7 +153,8 @@ static int is_alive(struct restore *r, uint64_t session, bool *ret, struct errms
     return 0;
 }
 
-/* Until nothing that a restore before has sent can be executed any more. */
+/* Waits for the end of an earlier restore's session, after which none of its requests can be
+ * executed. */
 static int outlive(struct restore *r, uint64_t session, struct errmsg *msg)
 {
     uint64_t until = clock_mono_ns() + SESSION_S * UINT64_C(1000000000);
@@ -250,7 +251,8 @@ static int go_on(struct restore *r, struct note *n, struct errmsg *msg)
         r->resumed = true;
         return write_note(r, RESTORING, r->done, msg);
     }
-    /* It names no backup before all is gone: one that breaks off here must not be gone on with. */
+    /* The note names no backup until all old rows are deleted. Otherwise a restore that is
+     * interrupted here would later be resumed on top of them. */
     uint64_t backup = r->backup;
     r->backup = 0;
     err = write_note(r, RESTORING, 0, msg);

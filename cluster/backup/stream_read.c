@@ -100,7 +100,8 @@ static int peek_stored(struct stream *s, const struct section *f, struct bytes *
     return 0;
 }
 
-/* As if the section were empty. Only its header has been read, unless there was damage. */
+/* Seeks past a section. Returns false if that fails, or if more than the section's header has been
+ * read, which happens only after damage. */
 static bool skip_section(struct stream *s, const struct section *f)
 {
     if (s->end - s->begin != SECTION_HEAD || lseek(s->fd, f->stored, SEEK_CUR) < 0)

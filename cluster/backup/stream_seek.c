@@ -152,7 +152,7 @@ static void add_probe(struct seeker *s, const struct found_section *f, struct ro
     g_tree_insert(s->probes, &p->last, p);
 }
 
-/* Its tree calls this. */
+/* The tree that holds the probe calls this function when it removes the probe. */
 static void free_probe(void *probe)
 {
     struct probe *p = probe;

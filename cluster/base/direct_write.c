@@ -12,7 +12,7 @@ void direct_write_finish(struct direct_write *w)
     w->n = 0;
 }
 
-/* False: it is as it was. */
+/* Turns O_DIRECT on or off. Returns false if the flag has not changed. */
 static bool set_direct(int fd, bool on)
 {
     int was = fcntl(fd, F_GETFL), flags = on ? was | O_DIRECT : was & ~O_DIRECT;

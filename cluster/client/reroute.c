@@ -6,7 +6,7 @@
 #define TURN_MS     100
 #define REMEMBER_MS 2000 /* that a node's path is broken, or that a search was futile */
 
-/* The thread's own. */
+/* The state of the thread that looks for a detour. No other thread uses it. */
 struct finder {
     struct client *client;
     struct client_node *target;

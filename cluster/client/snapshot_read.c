@@ -34,7 +34,7 @@ static void assign(struct txn_parts *p, const struct msg_txn *m)
     }
 }
 
-/* Its keys are borrowed from the whole. */
+/* Fills `part` with its share of `t`. The keys are not copied, so `t` must outlive the part. */
 static void fill(struct txn *part, const struct txn *t, const struct txn_parts *p, unsigned at)
 {
     const struct msg_txn *m = &t->m;

@@ -6,7 +6,8 @@
 #include "cluster/base/rng.h"
 #include "cluster/client/impl.h"
 
-/* For the leader's own answer that the time is over. */
+/* The client waits this much longer than the leader, so that it gets the leader's report of a
+ * timeout. */
 #define TAKE_GRACE_MS 5000
 
 static struct client_call *leader_call(struct client *c, unsigned expect)

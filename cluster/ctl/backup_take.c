@@ -37,14 +37,14 @@ const struct backup_file *backup_verify_first(const struct backup_dir *s, struct
 
 /* --- writing the stream ------------------------------------------------------------------------ */
 
-/* What came of an attempt. */
+/* The result of one attempt to take a backup. */
 struct outcome {
     bool made;         /* a backup that can be restored was added */
     bool locked_out;   /* another process has the directory */
     struct errmsg why; /* not empty: the command fails, for this reason */
 };
 
-/* While it runs. */
+/* The state of a backup while it is being written. */
 struct saving {
     struct backup_meter meter;
     uint64_t snapshot; /* the one that the user has named; or 0 */

@@ -217,7 +217,7 @@ static int renew_all(const char *dir)
     return status;
 }
 
-/* False: it is none that can be revoked, and that was printed. */
+/* Reads the named certificate. If it cannot be read or revoked, prints why and returns false. */
 static bool read_revocable(const char *dir, const char *name, struct tls_cert *ret)
 {
     struct errmsg msg;

@@ -124,7 +124,7 @@ static int repair(void *ctx, uint64_t session, struct errmsg *msg)
 
 /* --- the backup ------------------------------------------------------------------------------- */
 
-/* Else an older backup would be restored without a word. */
+/* Names the backups that cannot be used, so that the user learns why an older one is restored. */
 static void warn_of_unusable(const struct backup_dir *s, const struct backup_file *chosen,
                              const struct given *g, const GPtrArray *bad)
 {

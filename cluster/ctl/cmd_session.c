@@ -108,14 +108,16 @@ static int end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errms
         members_get(c, MSG_session_evict, enc_view(&e), MSG_session_reply, deadline_ns, &b, msg);
     if (err == 0 && dec_session_reply(buf_bytes(b), &a, &reply) < 0)
         err = errmsg_set(msg, -ERR_INVALID, "unexpected reply from the leader");
-    /* It may have timed out, or have ended by the same request whose answer was lost. */
+    /* A missing session is no error. It may have timed out, or an earlier copy of this request may
+     * have ended it, whose answer was lost. */
     if (err == 0 && reply.status && reply.status != ERR_NO_SESSION)
         err = refusal_set(msg, reply.status, 0, BYTES_NONE);
     buf_unref(b);
     return err;
 }
 
-/* Its locks stand until every group has heard of its end; then it is on the list no more. */
+/* Waits until the session is no longer listed. Only then has every group heard of its end and
+ * released its locks. */
 static int await_end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errmsg *msg)
 {
     bool listed = true;

@@ -155,7 +155,7 @@ static void warn_of_excluded_users(struct bytes jobs, const struct answers *node
     }
 }
 
-/* only: NULL for all keys. */
+/* Prints the setting `*only`, or all settings if `only` is NULL. */
 static void show(const struct ctl *ctl, struct client *c, const struct setting_list *list,
                  const enum setting *only, bool as_json)
 {

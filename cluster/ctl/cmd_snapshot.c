@@ -26,7 +26,7 @@ struct job {
     GString *text;
 };
 
-/* False: the error was printed. */
+/* Connects and fetches the list of snapshots. On failure, prints the error and returns false. */
 static bool connect_and_list(struct job *j)
 {
     struct errmsg msg;
@@ -124,7 +124,7 @@ static int run_remove(struct job *j)
 
 /* --- schedule --------------------------------------------------------------------------------- */
 
-/* False: it is not PERIOD=COUNT. */
+/* Returns false if `word` does not have the form PERIOD=COUNT. */
 static bool parse_count(const char *word, struct snapshot_schedule *change)
 {
     g_auto(GStrv) halves = g_strsplit(word, "=", 2);
@@ -199,7 +199,7 @@ static const struct verb {
     {"schedule", " [PERIOD=N... | off]", 0, PERIODS, run_schedule},
 };
 
-/* NULL: the error was printed. */
+/* If `word` is no known verb, prints an error and returns NULL. */
 static const struct verb *find_verb(const char *word)
 {
     const char *names[ARRAY_LEN(verbs) + 1] = {NULL};

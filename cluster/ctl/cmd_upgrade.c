@@ -25,7 +25,7 @@ static void look(struct upgrade *u)
     u->level = survey_level(&u->survey);
 }
 
-/* False: the time is over. */
+/* Surveys the cluster again after a pause. Returns false once the deadline has passed. */
 static bool look_again(struct upgrade *u)
 {
     g_usleep(POLL_US);
@@ -138,7 +138,8 @@ static void print_text(const struct upgrade *u)
     g_autoptr(GArray) mounts = findings_new();
     status_level_text(&u->level, line);
     printf("%s", line->str);
-    /* That line only compares the nodes with each other. */
+    /* The line above only compares the nodes with each other, so it does not show if all of them
+     * are older than this program. */
     for (unsigned i = 0; i < u->survey.n && u->level.n_older == 0; i++) {
         const struct status_node *n = &u->survey.nodes[i];
         if (n->reply && status_counter(n->reply, "level_newest", LEVEL_1) < LEVEL_NEWEST)

@@ -18,7 +18,7 @@
 
 static void tell(const char *fmt, va_list ap) __attribute__((format(printf, 1, 0)));
 
-/* One line, whatever is quoted in it. */
+/* Prints a message. Control characters are replaced, so that quoted input cannot break the line. */
 static void tell(const char *fmt, va_list ap)
 {
     g_autofree char *text = g_strdup_vprintf(fmt, ap);

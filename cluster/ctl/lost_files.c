@@ -165,7 +165,7 @@ void lost_files_explain(const struct ctl *ctl, struct client *c, GArray *finding
     if (at == findings->len)
         return;
     struct lost_files *CLEANUP(lost_files_destroy) l = lost_files_create();
-    /* Its findings move to the others, so it frees none. */
+    /* This array has no clear function, because its elements move to `findings`. */
     g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(struct finding));
     const bool is_complete = ask_nodes(l, c, ctl_survey_ms(ctl), half_ms);
     lost_files_judge(l, c, clock_mono_ms() + half_ms, files);

@@ -58,7 +58,7 @@ static int read_log_ends(struct replica *r, struct errmsg *msg)
     return err;
 }
 
-/* By Raft's rule for votes. */
+/* Whether r's log of the group is at least as up to date as `other`, by Raft's rule for votes. */
 static bool is_up_to_date(const struct replica *r, const struct log_end *other)
 {
     for (const struct log_end *e = r->ends; e < r->ends + r->n_ends; e++)

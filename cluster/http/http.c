@@ -58,7 +58,8 @@ static void refresh(struct http *h)
         (void)read_own(h);
 }
 
-/* For each handshake. GnuTLS frees what it gets here. */
+/* GnuTLS calls this in each handshake for our certificate and key. It frees them, so they are
+ * copies. */
 static int show_own(gnutls_session_t s, const struct gnutls_cert_retr_st *info,
                     gnutls_pcert_st **ret_certs, unsigned *ret_n, gnutls_ocsp_data_st **ret_ocsp,
                     unsigned *ret_n_ocsp, gnutls_privkey_t *ret_key, unsigned *ret_flags)

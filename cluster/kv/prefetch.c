@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 
 struct fetch {
-    /* Constant while it runs. */
+    /* These fields, except `canceled`, do not change while the fetch runs. */
     struct store_job job;
     struct prefetcher *by;
     struct store *store;
@@ -15,13 +15,13 @@ struct fetch {
 
     _Atomic bool canceled;
 
-    /* The reader thread's while it runs. */
+    /* These fields belong to the reader thread while the fetch runs. */
     struct arena memory;
     bool has_result;
     int err; /* with a result: 0, -ERR_NOT_FOUND, or that the value is damaged */
     struct bytes value;
 
-    /* The owner's. */
+    /* Only the owner's thread uses these fields. */
     enum { FETCH_COLLECTED, FETCH_RUNNING, FETCH_FINISHED } state;
     bool stale;                /* the key was written since it was collected */
     struct prefetch *owner;    /* NULL: it was let go while it ran, and is freed when it ends */

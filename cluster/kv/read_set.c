@@ -5,7 +5,8 @@
 #include "cluster/kv/scan.h"
 #include "cluster/kv/snapshot/history.h"
 
-/* For read_set_verify. Otherwise errors are left to the read that counts. */
+/* Keeps the first error for read_set_verify. Other callers ignore errors, which the real read will
+ * meet. */
 static int note(struct kv *kv, int err)
 {
     if (!kv->forecast_err && err != -ERR_NOT_FOUND)
@@ -50,7 +51,8 @@ static bool is_here(const struct kv *kv, struct bytes key)
     return shard_served(kv_shard(kv, layout_shard(key)));
 }
 
-/* Its row and, once that is there, what `read` reads of its body. counter: of a mark, or HISTORY_NOW. */
+/* Prefetches the key's row and, once the row is cached, the part of its body that `read` asks for.
+ * `counter` is that of a mark, or HISTORY_NOW. */
 static void want_read(struct kv *kv, struct bytes key, uint64_t counter, const struct kv_read *read)
 {
     struct arena CLEANUP(arena_finish) a = {0};
@@ -344,7 +346,7 @@ static void want_outcome(struct kv *kv, struct arena *a, struct bytes in)
 
 /* --- sessions --------------------------------------------------------------------------------- */
 
-/* Of the clients `first` to `last`. */
+/* Prefetches the traces of the clients `first` to `last`. */
 static void want_traces(struct kv *kv, struct arena *a, uint64_t first, uint64_t last)
 {
     struct fetch_range range = {.rows = SIZE_MAX, .bytes = SIZE_MAX};

@@ -7,7 +7,7 @@ struct balance {
     uint64_t frees, copies;
 };
 
-/* Of an old value, what a write removes or replaces. */
+/* Returns how many bytes of an old value of this size the write removes or replaces. */
 static uint64_t replaced(const struct kv_write *w, uint64_t size)
 {
     switch (w->op) {

@@ -56,7 +56,8 @@ static bool displaces(struct hold_owner owner, const struct hold *h)
 int hold_begin(struct group *g, struct hold_owner owner)
 {
     raft_term term = status_of(g).term;
-    /* In another term: it lost the leadership and has it again. */
+    /* A hold of another term is stale: this replica has lost the leadership since, and won it
+     * again. */
     if (g->hold && (g->hold->term != term || displaces(owner, g->hold)))
         hold_end(g);
     if (g->hold)

@@ -64,7 +64,7 @@ static void unreadable(struct group *g, int err)
              g->dir, err_text(err));
 }
 
-/* False: its counters are not cached. */
+/* Describes the pinned view in *ret. Returns false if the view's counters are not cached yet. */
 static bool look_at(struct group *g, struct pinned_view *k, struct moment_view *ret)
 {
     int err = pinned_view_count(k, cold_read_prefetch(g));

@@ -31,7 +31,7 @@ struct holder {
     uint64_t client;
     char *name;        /* NULL: not known */
     uint64_t evict_at; /* tick: not before */
-    /* Its last HELD_UP: */
+    /* The fields below come from the holder's last HELD_UP. */
     uint64_t held_up_at; /* tick; 0: none came */
     uint32_t awaited[GROUPS_MAX + 1];
     unsigned n_awaited;
@@ -109,7 +109,7 @@ static unsigned place_of(const struct group *g, const struct kv_delegation *d)
     return LOWER_BOUND(i, g->recalls->all->len, is_before(recall_at(g, i), d));
 }
 
-/* NULL: d is not recalled. */
+/* Returns NULL if the delegation is not being recalled. */
 static struct recall *recall_of(const struct group *g, const struct kv_delegation *d)
 {
     unsigned at = place_of(g, d);
@@ -194,7 +194,8 @@ static void on_evicted(void *ctx, int err, unsigned type, struct bytes body)
 {
 }
 
-/* Its 30 s go by ticks, which leave out this node's own pauses. */
+/* Evicts a holder that ignores a recall. Its 30 s are counted in ticks, so that a pause of this
+ * node does not count against it. */
 static void evict_if_due(struct group *g, const struct recall *r)
 {
     struct node *n = g->node;
@@ -216,7 +217,7 @@ static void evict_if_due(struct group *g, const struct recall *r)
     (void)ask_command(n, 0, session_time_out_command(n), enc_view(&e), AGAIN_MS, on_evicted, NULL);
 }
 
-/* Leases go by the clock. */
+/* Advances one recall. The end of a lease is measured by the clock, not in ticks. */
 static void pursue(struct group *g, struct recall *r, const struct kv_delegation *d)
 {
     uint64_t clock = node_clock(g->node);

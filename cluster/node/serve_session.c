@@ -35,7 +35,7 @@ int serve_session_close(struct conn *c, uint64_t id, struct bytes body)
     return group_propose_for(session_group(c), c, id, KV_CMD_SESSION_CLOSE, body);
 }
 
-/* An administrator ends somebody else's. */
+/* Ends another client's session, at the request of an administrator. */
 int serve_session_evict(struct conn *c, uint64_t id, struct bytes body)
 {
     struct msg_session_evict m;

@@ -137,7 +137,7 @@ int cluster_cert_prepare(const char *dir, const char *admin_conf, const char *na
     g_autofree char *ca = path_of(dir, "ca", "crt"), *ca_key = path_of(dir, "ca", "key");
     g_autofree char *cert = path_of(dir, name, "crt" NEXT), *key = path_of(dir, name, "key" NEXT);
     g_autofree char *conf = path_of(dir, name, "conf" NEXT);
-    /* Those of an interrupted call were never given to anybody. */
+    /* Files left by an interrupted call were never given to anybody, so they can be removed. */
     (void)unlink(conf);
     (void)unlink(cert);
     (void)unlink(key);

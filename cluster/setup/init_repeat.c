@@ -20,7 +20,8 @@ static void remove_holder(const char *dir, const char *name)
         remove_in(dir, name, suffixes[i]);
 }
 
-/* It stops at a node that somebody has started by hand. */
+/* Removes what an unfinished init has made. It stops at a node that somebody has started by hand,
+ * because that node may have data. */
 static void remove_unfinished(const struct cluster_init *o)
 {
     for (unsigned i = 0; i < o->n_nodes; i++) {

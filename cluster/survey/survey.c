@@ -68,7 +68,8 @@ static void status_judge(struct survey *s, unsigned timeout_ms)
             m->node != leader && m->heard_ms <= max_ms && !m->suspect && is_voter(s, m->node);
     }
     s->quorum = s->n_up * 2 > g->n_voters;
-    /* It answers this when a quorum has confirmed that it leads. */
+    /* The leader answers only after a quorum has confirmed that it leads, so do not ask without
+     * one. */
     if (s->quorum && owners_get_node(s->client, leader, timeout_ms, &s->owners, &msg) < 0)
         owners_finish(&s->owners);
     if (s->owners.reply.n_owners > 0)
@@ -102,7 +103,7 @@ static void ask_places(struct survey *s, unsigned timeout_ms)
                                &s->records, &msg);
 }
 
-/* Only of the nodes that have something to list. */
+/* Asks for the list of delegations, but only the nodes whose counters show some, or lost ones. */
 static void ask_delegations(struct survey *s, unsigned timeout_ms)
 {
     for (unsigned i = 0; i < s->n; i++) {

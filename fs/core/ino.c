@@ -91,7 +91,7 @@ static int refill(struct volume *v)
     return rc;
 }
 
-/* 0, ROUTE_NO_INOS or an error. */
+/* Allocates an inode number. Returns 0, ROUTE_NO_INOS or a negative error. */
 static int next_ino(struct volume *v, fs_ino parent, unsigned shard, fs_ino *ret)
 {
     fs_ino ino = 0;

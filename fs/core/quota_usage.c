@@ -48,7 +48,8 @@ static void same_owner(struct txn *t, const struct inode *n)
     txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_UID, field32(t, n->uid));
 }
 
-/* Of the contents and of the extended attributes. */
+/* Makes the transaction fail if the size of the inode's contents or extended attributes has
+ * changed. */
 static void same_sizes(struct txn *t, const struct inode *n)
 {
     uint8_t *sizes = arena_alloc(&t->arena, 12);

@@ -97,7 +97,8 @@ static int64_t read_once(struct vnode *vn, void *p, size_t n, uint64_t off, bool
     look(vn, p, n, off, &view);
     if (view.buffered)
         return (int64_t)n;
-    /* It may have grown elsewhere. Or it was cut, and what lay far from the inode is not freed yet. */
+    /* The read needs the current size. Another mount may have extended the file, or may have
+     * truncated it without yet freeing the blocks that lie far from the inode. */
     struct inode now;
     size_t done = off < FS_INODE_STRIPE ? MIN(n, FS_INODE_STRIPE - off) : 0;
     int rc = 0;

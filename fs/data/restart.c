@@ -24,7 +24,8 @@ void vnode_save(const struct vnode *vn)
     r->session = vn->session;
     r->unnamed = vn->unnamed;
     r->written = vn->written_ns != 0;
-    /* Last: until the error of a failed flush is saved, this stands for it. */
+    /* This flag is saved last, because it stands for the error of a failed flush until that is
+     * saved. */
     r->buffered = buffer_count(&vn->dirty) || buffer_count(&vn->flushing);
 }
 

@@ -386,7 +386,8 @@ static bool is_reachable(struct volume *v, fs_ino content_id, struct inode n)
         int rc = inode_read(v, current, NULL, &holder);
         if (rc ? rc != -ESTALE : inode_content_id(&holder) == content_id)
             return true;
-        /* They may have been exchanged back between the two reads. */
+        /* The two inodes may have exchanged their contents back between the reads, so read the
+         * first again. */
         if (inode_read(v, n.ino, NULL, &n))
             return true;
         if (inode_content_id(&n) == current)

@@ -76,7 +76,7 @@ static int first_stored(struct search *s, uint64_t from, uint64_t to, uint64_t *
     return rc;
 }
 
-/* UINT64_MAX: there is none. */
+/* Finds the first block with data, starting at `from`. Sets *ret to UINT64_MAX if there is none. */
 static int next_data(struct search *s, uint64_t from, uint64_t *ret)
 {
     uint64_t first = UINT64_MAX;

@@ -62,7 +62,8 @@ int binding_run(struct op *r)
 
 /* --- settling --- */
 
-/* It can stay valid only for the mount that asks, whose generation fences its abandoned changes. */
+/* Invalidates a binding. It may stay valid only for the mount that asks, because that mount's
+ * generation fences its abandoned changes. */
 static void retire(const struct op *r)
 {
     const struct guest_settle_in *in = &r->in.settle;

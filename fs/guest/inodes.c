@@ -247,7 +247,7 @@ static bool record(struct guest *g, fs_ino ino, const struct location *was,
     pthread_mutex_lock(&g->all->lock);
     struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
     bool inside = a && (a->nlink > 0 || (k && was_removed_inside(k, a)));
-    /* Unless a lookup or a rename has updated the location meanwhile. */
+    /* Store the result only if no lookup or rename has updated the location meanwhile. */
     const struct location now = file_location(k);
     if (k && now.dir == was->dir && strcmp(now.name, was->name) == 0) {
         set_location(k, is);

@@ -21,7 +21,8 @@ static bool is_setid(uint32_t mode)
     return !S_ISDIR(mode) && (mode & (S_ISUID | S_ISGID));
 }
 
-/* Not the whiteout of overlayfs, which any user may make. */
+/* Character device 0:0 does not count. It is the whiteout of overlayfs, which any user may
+ * create. */
 static bool is_device(uint32_t mode, uint32_t rdev)
 {
     return S_ISBLK(mode) || (S_ISCHR(mode) && rdev != 0);

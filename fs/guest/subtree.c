@@ -63,7 +63,7 @@ static int check_permission(const struct op *r, bool seen, const struct volume_a
     return rc == 0 ? INSIDE : rc == -EACCES || is_missing(rc) ? OUTSIDE : rc;
 }
 
-/* Of a directory right below the guest's. */
+/* Returns OUTSIDE if `ino`, a directory right below the guest's root, is hidden from guests. */
 static int check_hidden(struct op *r, fs_ino ino)
 {
     struct volume_attr a;

@@ -318,7 +318,7 @@ static void *delegations_main(void *arg)
     while (!all->stopping)
         if (return_next(all))
             wait_due(all);
-    /* Otherwise other mounts would wait until this session expires. */
+    /* Return the remaining delegations, or other mounts would wait until this session expires. */
     while (return_next(all) == 0)
         ;
     pthread_mutex_unlock(&all->lock);

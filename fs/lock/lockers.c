@@ -86,7 +86,8 @@ bool unlock_begins(struct vnode *vn, const struct range *r, uint64_t *ret_mark)
     return l != NULL;
 }
 
-/* It has none left, unless another thread of its asked since it had this mark. */
+/* Forgets an owner that has no locks left. If its mark has changed, another of its threads has
+ * asked for a lock meanwhile, so the owner stays. */
 void forget_locker(struct vnode *vn, const struct range *r, uint64_t mark)
 {
     pthread_mutex_lock(&vn->lock);
@@ -112,7 +113,8 @@ void unlock_ended(struct vnode *vn, const struct range *r)
     pthread_mutex_unlock(&vn->lock);
 }
 
-/* It may have got the lock while another thread of its unlocked. */
+/* Marks the owner again after a lock request, because the lock may have been granted while another
+ * of the owner's threads unlocked. */
 int lock_ended(struct vnode *vn, const struct range *r, int rc)
 {
     pthread_mutex_lock(&vn->lock);

@@ -65,7 +65,8 @@ void lock_owners_restore(struct lock_owners *o, struct saved *saved)
     o->saved = saved;
     for (guint i = 0; i < records->len; i++) {
         add(o, records->pdata[i]);
-        /* Its file may have been closed, with the RELEASE still to come. */
+        /* Count the owner as just closed: its file may have been closed, with the RELEASE still to
+         * come. */
         g_array_index(o->owners, struct owner, i).closed_ns = clock_mono_ns();
     }
 }
@@ -213,7 +214,9 @@ static bool may_end(const struct lock_owners *o, fs_ino ino, uint64_t now)
     return false;
 }
 
-/* After a refusal. True: try again. seen: the releases before the attempt; *until_ns: 0 at first. */
+/* After a lock was refused, waits for a release that may be on its way. Returns true if the caller
+ * should try again. `seen` is the count of releases before the attempt; *until_ns is 0 at the first
+ * call. */
 static bool release_awaited(struct lock_owners *o, fs_ino ino, uint32_t seen, uint64_t *until_ns)
 {
     *until_ns = *until_ns ? *until_ns : clock_mono_ns() + RELEASE_NS;

@@ -10,7 +10,8 @@
 /* Marks of raftfs itself, as on a job's result. Only those who may remove a quota can set them. */
 #define OWN_PREFIX "trusted.raftfs."
 
-/* Those are free. So is the file capability, as a part of the inode: a write removes it without reading it. */
+/* Returns the bytes that an attribute counts against a quota. The marks of raftfs count nothing.
+ * Nor does the file capability, because a write removes it without reading its size. */
 static uint64_t size_of(struct bytes key, struct bytes value)
 {
     const struct bytes name = bytes_of(key.p + KEY_XATTR_NAME, key.n - KEY_XATTR_NAME);

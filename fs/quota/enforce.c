@@ -192,7 +192,7 @@ void accounts_refresh_wanted(struct volume *v)
 
 /* --- the check: all locked -------------------------------------------------------------------- */
 
-/* One limit, and how things stand with it. */
+/* How much of one quota limit is left, in use, and wanted. */
 struct gauge {
     bool limited;
     uint64_t left, share; /* by the last read */
@@ -275,7 +275,7 @@ static bool reclaim_is_under_way(struct volume *v, uint64_t began_ns)
     return orphans && volume_space_expected(v, began_ns);
 }
 
-/* Unlocks meanwhile. */
+/* Reads the current usage, and checks that `want` fits. Releases the quota lock meanwhile. */
 static int read_and_check(struct volume *v, struct account *a, struct quota_usage want)
 {
     static const struct group_set none;
@@ -297,7 +297,7 @@ static int read_and_check(struct volume *v, struct account *a, struct quota_usag
     }
 }
 
-/* Unlocks meanwhile. */
+/* Reserves `want` in one account. May release the quota lock meanwhile. */
 static int hold_in(struct volume *v, usage_id id, struct quota_usage want)
 {
     struct account *a = need(v, id);

@@ -17,7 +17,7 @@ static const char *const names[QUOTA_LIMITS] = {
     [LIMIT_USER_FILES] = "raftfs.quota.user-files",
 };
 
-/* QUOTA_LIMITS: it is no limit. */
+/* Returns the limit with this name, or QUOTA_LIMITS if there is none. */
 static enum quota_limit limit_of(const char *name)
 {
     enum quota_limit which = 0;

@@ -148,7 +148,7 @@ static int add_name(void *names, struct bytes key, struct bytes value)
     return 0;
 }
 
-/* NULL: it was not found. */
+/* Returns the directory's name in its parent, or NULL if no entry was found. */
 static const char *name_of(struct listing *l, const struct inode *dir)
 {
     struct key lo, hi;

@@ -26,7 +26,7 @@ struct damaged_files {
     GTree *files; /* a set of struct file */
 };
 
-/* For the files of one snapshot. */
+/* The state of a search for the damaged files of one snapshot. */
 struct search {
     struct client *client;
     uint64_t deadline_ms;
@@ -102,7 +102,7 @@ static bool read_inode(struct search *s, fs_ino ino, struct inode *ret)
     return run(s, &t) && inode_decode(ino, t.reply.reads[0].value, ret) == 0;
 }
 
-/* False: the scan may end. */
+/* Is called for each row of a scan. Returns false if it needs no more rows. */
 typedef bool row_fn(struct search *s, struct bytes key, struct bytes value);
 
 static void scan(struct search *s, struct bytes lo, struct bytes hi, row_fn *each)

@@ -18,7 +18,7 @@ struct file {
     uint32_t names : 28, type : 4; /* that were found; mode >> 12 */
 };
 
-/* What an inode lacks. */
+/* The data and extended attributes that one inode has lost. */
 struct damage {
     fs_ino ino;
     uint64_t bytes, from, to; /* so many within [from, to) */
@@ -74,7 +74,7 @@ static bool see_ino(struct salvage *s, fs_ino ino)
     return true;
 }
 
-/* After settle_counters. */
+/* Allocates an inode number. settle_counters must have run, or the number could be in use. */
 static fs_ino new_ino(struct salvage *s, unsigned shard)
 {
     if (ino_range_is_empty(&s->inos)) {
@@ -424,7 +424,8 @@ static void settle_stray(gpointer key UNUSED, gpointer value, gpointer ctx)
 
 /* --- directories ------------------------------------------------------------------------------ */
 
-/* Before lost+found adds to any count. */
+/* Reports what a directory has lost. This must run before lost+found adds to any count of
+ * entries. */
 static void judge_dir(gpointer key UNUSED, gpointer value, gpointer ctx)
 {
     struct salvage *s = ctx;

@@ -20,7 +20,7 @@ struct marks {
     _Atomic unsigned count;
 };
 
-/* After a change of the set. */
+/* Must be called after each change of m->records. */
 static void recount(struct marks *m)
 {
     m->count = g_hash_table_size(m->records);

@@ -7,7 +7,8 @@
 /* A node rewrites at most 16 MiB of values for one transaction (cluster/kv/txn.h), and may allocate twice a
  * value's length for each WRITE or TRUNCATE. */
 #define PATCHES_MAX (MIB(16) / (2 * BATCH_PATCHED_MAX))
-/* Of all that was added: replaced values stay in the arena. */
+/* This limit counts all that was ever added to a batch, because replaced values stay in the
+ * arena. */
 #define MEMORY_MAX (BATCH_BYTES_MAX + KIB(512))
 
 _Static_assert(BATCH_BYTES_MAX + KIB(64) < TXN_BYTES_MAX, "a batch fits a transaction");
@@ -28,7 +29,7 @@ struct batch_key {
     struct batch_key *next;
 };
 
-/* Those that are written or fenced. Epoch 0: no fence. */
+/* The shards that a batch writes or fences. A shard without a fence has epoch 0. */
 struct shard_set {
     struct batch_fence at[BATCH_SHARDS_MAX];
     unsigned n;
@@ -135,7 +136,8 @@ static void drop_writes(struct batch *b, struct batch_key *k)
     k->first = k->last = NULL;
 }
 
-/* These commute, if each addition follows a WRITE that makes the value long enough. */
+/* Whether the write updates a counter. Such writes commute, provided that each addition follows a
+ * WRITE that makes the value long enough. */
 static bool is_counting(const struct kv_write *w)
 {
     return (w->op == KV_ADD64 && w->arg % 8 == 0) || (w->op == KV_WRITE && w->value.n == 0);

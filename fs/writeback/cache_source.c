@@ -18,7 +18,7 @@ static fs_ino ino_of(struct bytes key)
     return get_be64(key.p + 3);
 }
 
-/* NULL: it is not the key of a directory entry. */
+/* Returns the name in the key of a directory entry, or NULL for any other key. */
 static const char *name_of(struct bytes key, char space[FS_NAME_MAX + 1], uint64_t *ret_hash)
 {
     struct bytes name;
@@ -261,7 +261,7 @@ static int fetch_name(struct fetch *f, struct bytes key)
     return 0;
 }
 
-/* 0: the range is empty. */
+/* Returns 1 if the range has a key, 0 if it is empty, or a negative error. */
 static int fetch_range(struct fetch *f, struct bytes lo, struct bytes hi)
 {
     txn_keys(&f->t, lo, hi, 1, LEVEL_6);

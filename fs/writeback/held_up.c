@@ -16,7 +16,7 @@ struct standstill {
     uint32_t n_awaited;
 };
 
-/* The HELD_UP for one group. */
+/* The HELD_UP message for one group, and the thread that sends it. */
 struct report {
     struct writeback *wb;
     struct msg_held_up m; /* client 0: the group gets none */

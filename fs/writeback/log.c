@@ -397,7 +397,7 @@ static bool is_final(int err)
            err == -ERR_INVALID || err == -ERR_FORMAT;
 }
 
-/* Locked, and unlocks meanwhile. */
+/* Sends the oldest batch. The caller holds wb->lock, which is released meanwhile. */
 static void send_oldest(struct writeback *wb)
 {
     uint64_t time;

@@ -33,7 +33,7 @@ void policy_note_change(struct writeback *wb)
     wb->policy.changed_ns[0] = clock_mono_ns();
 }
 
-/* So that a single `touch` leaves no delegation behind. */
+/* Whether changes come in quick succession. A single `touch` should leave no delegation behind. */
 static bool is_burst(const struct writeback *wb)
 {
     uint64_t first_ns = wb->policy.changed_ns[1];
@@ -86,7 +86,7 @@ static int get_row(struct writeback *wb, const struct writeback_caller *caller, 
     return rc;
 }
 
-/* *ret 0: there is none. */
+/* Looks up the directory of jobs in the root. Sets *ret to 0 if there is none. */
 static int get_jobs(struct writeback *wb, const struct writeback_caller *caller, fs_ino *ret)
 {
     struct cache_name n = {.hash = schema_name_hash(&wb->o.name_key, JOBS_NAME), .name = JOBS_NAME};

@@ -11,7 +11,7 @@
 /* Why a transaction cannot be evaluated now. The later ones are dealt with first. */
 enum obstacle { NO_OBSTACLE, LOG_FULL, CONFLICT, NO_LEASE, NOT_DELEGATED, NEVER };
 
-/* Locked. For the delegations alone. */
+/* Looks only for obstacles in the delegations of the footprint. The caller holds wb->lock. */
 static enum obstacle check_delegations(struct writeback *wb, const struct footprint *f,
                                        uint64_t session, bool writes)
 {
@@ -47,7 +47,7 @@ static bool has_direct_blocks(struct writeback *wb, const struct footprint *f)
     return bulk && !row;
 }
 
-/* Locked. */
+/* Returns what keeps the change out of the log, if anything. The caller holds wb->lock. */
 static enum obstacle check(struct writeback *wb, const struct writeback_change *c)
 {
     bool writes = c->t->m.n_writes > 0;
@@ -204,7 +204,8 @@ static void set_reply(struct writeback_change *c)
     c->t->near = false;
 }
 
-/* For an evaluation that writes nothing. `order` is held. */
+/* Answers a transaction that writes nothing, if its evaluation still holds. The caller holds
+ * `order`. */
 static bool answer(struct writeback *wb, struct writeback_change *c)
 {
     pthread_mutex_lock(&wb->lock);

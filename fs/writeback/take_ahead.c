@@ -13,7 +13,8 @@ struct listing {
     size_t n;
 };
 
-/* Of a large directory, the names after this hash: rm(1) goes in the order of readdir. */
+/* Lists cached names of a directory. In a large one it begins after `hash`, because rm(1) goes in
+ * the order of readdir. */
 static struct listing list(struct writeback *wb, fs_ino dir, uint64_t hash, struct arena *a)
 {
     struct listing l = {.names = arena_alloc(a, NAMES_AHEAD * sizeof(*l.names))};

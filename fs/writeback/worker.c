@@ -11,7 +11,7 @@
 /* Bounds the memory of the table, at about 60 bytes each. */
 #define DELEGATED_INODES_MAX 131072
 
-/* So that an unreachable group cannot occupy all workers. */
+/* One group gets only so many workers, so that an unreachable group cannot occupy them all. */
 #define GROUP_WORKERS_MAX 8
 
 /* The change after a CLEAN waits for a TAKE. On a slow link that should stay a small part of the pause. */
@@ -20,7 +20,8 @@
 
 enum job { JOB_NONE, JOB_TAKE, JOB_CLEAN, JOB_RETURN };
 
-/* It falls at once and rises slowly, because a request may also have waited for a recall or a leader. */
+/* The estimate falls at once but rises slowly, because a slow request may have waited for a recall
+ * or a leader rather than for the network. */
 void workers_note_round_trip(struct writeback *wb, uint64_t ns)
 {
     uint64_t old_ns = wb->workers.round_trip_ns;

@@ -6,14 +6,14 @@
 
 /* --- names ------------------------------------------------------------------------------------ */
 
-/* NULL: it has none. */
+/* Returns the rule that the name breaks, or NULL if the name is valid. */
 static const char *name_defect(struct bytes name)
 {
     if (name.n == 0)
         return "must not be empty";
     if (name.n > SNAPSHOT_NAME_MAX)
         return "may have at most " G_STRINGIFY(SNAPSHOT_NAME_MAX) " bytes";
-    /* Else "a...b" could be split in two ways. */
+    /* If a name could begin or end with a dot, the range "a...b" could be split in two ways. */
     if (name.p[0] == '.' || name.p[name.n - 1] == '.')
         return "must not begin or end with a dot";
     for (size_t i = 0; i < name.n; i++) {

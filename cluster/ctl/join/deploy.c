@@ -184,7 +184,8 @@ static int pack(const struct deploy *d, struct bundle *b, struct errmsg *msg)
     for (const struct bundle_node *n = plan->nodes; n < plan->nodes + plan->n_nodes && err == 0;
          n++) {
         g_autofree char *name = g_strdup_printf("n%u", n->id);
-        if (d->is_here) /* Its data directory is in place, and may be in use. */
+        /* A local node's data directory is already in place, and may be in use. */
+        if (d->is_here)
             err = bundle_note_joined(b->dir, n->id, msg);
         if (err == 0)
             err = bundle_pack(b, name, msg);

@@ -18,7 +18,8 @@ static int spawn_and_wait(const char *const *argv, int in, int out)
     pid_t pid;
     int status;
     (void)fflush(stdout);
-    (void)signal(SIGCHLD, SIG_DFL); /* If our caller ignores it, waitpid gets no status. */
+    /* If our parent has left SIGCHLD ignored, waitpid would get no status. */
+    (void)signal(SIGCHLD, SIG_DFL);
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);

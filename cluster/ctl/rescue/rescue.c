@@ -203,7 +203,8 @@ static bool is_about_old_cluster(struct bytes name)
            bytes_eq(name, bytes_str(SNAPSHOT_FAILURE_RECORD));
 }
 
-/* Those about the old cluster's backups, scrubs and nodes. Snapshots and settings stay. */
+/* Removes the records about the old cluster's backups, scrubs and nodes. Snapshots and settings
+ * stay. */
 static int remove_records(struct rescue_replica *g0)
 {
     const struct kv_record *all;
@@ -253,7 +254,8 @@ static int settle_members(struct rescuer *r)
 
 /* --- transactions ----------------------------------------------------------------------------- */
 
-/* As the coordinator's group has decided. */
+/* Commits a prepared transaction if its coordinator's group has decided so, and otherwise aborts
+ * it. */
 static int end_prepared(struct rescuer *r, struct rescue_replica *g, const struct txid *id)
 {
     const struct rescue_replica *coordinator = find(r, id->gid);
@@ -407,7 +409,7 @@ static bool is_complete(struct rescuer *r, uint64_t snapshot)
     return true;
 }
 
-/* 0: there is no mark. */
+/* Returns the highest snapshot number that any shard has a mark for, or 0 if there is no mark. */
 static uint64_t highest_mark(struct rescuer *r)
 {
     uint64_t highest = 0;

@@ -50,7 +50,7 @@ static int copy_bytes(int from, int to, bool *holes)
     return ftruncate(to, st.st_size) < 0 ? errno : 0;
 }
 
-/* Durably. */
+/* Links or copies one file. A copy is synced; the caller syncs the directory. */
 static int copy_file(struct copy *c, const char *name)
 {
     g_autofree char *a = g_build_filename(c->from, name, NULL);

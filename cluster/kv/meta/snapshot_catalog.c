@@ -30,7 +30,7 @@ static int put_next(struct kv *kv, const struct kv_entry *e, uint64_t next, uint
     return 0;
 }
 
-/* An empty value removes it. */
+/* Writes the record of a snapshot. An empty value removes the record. */
 static void put_snapshot(struct kv *kv, const struct kv_entry *e, uint64_t number,
                          struct bytes value)
 {

@@ -76,7 +76,8 @@ static int list_body(struct census *c, struct bytes key, struct bytes row)
     return 0;
 }
 
-/* False: its body is missing, or has another size. */
+/* Counts the value's reference to its body. Returns false if the body is missing or has another
+ * size. */
 static bool count_value(struct census *c, const struct value *v)
 {
     struct body *body = v->apart ? find_body(c, value_body_name(v).p) : NULL;

@@ -63,7 +63,7 @@ static void copy_value(struct cloning *c, struct overlay_slot *slot, struct byte
     c->keys++;
 }
 
-/* `row`: as round_names_open gives it. */
+/* Notes and counts the old row of a key. `row` has the form that round_names_open gives. */
 static void note_old(struct cloning *c, struct overlay_slot *slot, struct bytes row)
 {
     txn_note_old(slot, c->marks, row, c->cow->arena);

@@ -92,7 +92,8 @@ void history_changes_open(struct history_iter *it, struct round *r, struct bytes
     it->old = old_open(r, lo, hi, a);
 }
 
-/* Only now, for the caller may have used the last row until this call. */
+/* Steps past a used row. That cannot be done earlier, because the caller may read the row until
+ * this call. */
 static void side_step(struct history_side *s)
 {
     if (s->more && s->used)
@@ -105,7 +106,8 @@ static struct bytes after_table(struct bytes key)
     return bytes_of(key.p + 3, key.n - 3);
 }
 
-/* Of the rows that are `used`: 1 and the value at the counter; 0: there was none; -ERR_CORRUPT. */
+/* Finds the value at the iterator's counter among the `used` rows. Returns 1, or 0 if the key had
+ * no value then, or -ERR_CORRUPT. */
 static int choose(struct history_iter *it, struct value *ret)
 {
     struct old_value old;

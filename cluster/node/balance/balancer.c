@@ -17,7 +17,7 @@
 /* A smaller batch says more about the fixed costs than about the rate. */
 #define RATE_BYTES_MIN MIB(32)
 
-/* Of one leadership of group 0. Times are ticks. */
+/* The balancer's state, which lasts for one leadership of group 0. Times are ticks. */
 struct balancer {
     enum balance_phase phase;
     uint32_t subject;    /* the node or group that it waits for */
@@ -120,7 +120,8 @@ static void watch_members(struct group *g0, const struct capacity *v)
     b->n_up = n_up;
 }
 
-/* One that holds nothing is not waited for, unless it may be the successor that groups lack. */
+/* Returns a node that is down or drained and must be waited for. A node without replicas counts
+ * only if groups lack a copy, because it may be the successor that gets those. */
 static uint32_t absent_node(const struct cluster_state *s)
 {
     const struct capacity *c = &s->capacity;
@@ -153,7 +154,7 @@ static bool knows_sizes(const struct group *g0, const struct cluster_state *s)
     return !disk_reports_resizing(g0) && disk_reports_complete(g0, g0->balancer->moved_at);
 }
 
-/* While nothing moves. */
+/* Starts the next moves, if any are due. The balancer calls this only while nothing moves. */
 static enum balance_phase try_to_start(struct group *g0, struct cluster_state *s)
 {
     struct balancer *b = g0->balancer;

@@ -18,7 +18,8 @@
 #define GROW_TICKS   TICKS(2500)
 #define SHRINK_TICKS TICKS(20000)
 
-/* Of one leadership of group 0. Times are ticks; 0: never. */
+/* The reports that group 0 has received during one leadership. Times are ticks, and 0 means
+ * never. */
 struct disk_reports {
     struct reported_disk {
         struct capacity_node node;

@@ -13,7 +13,7 @@
 #define ROOM      256
 #define ROOM_LEFT 4096
 
-/* These recalls of one mount belong to a change. */
+/* The range of recalls that a change has caused for one mount. */
 struct need {
     struct listener *l;
     uint64_t first, last;
@@ -63,7 +63,7 @@ struct callbacks {
 
 /* --- tables ----------------------------------------------------------------------------------- */
 
-/* list NULL: in none. */
+/* Moves the change to the end of `list`. If that is NULL, the change is left in no list. */
 static void put(struct change *x, GQueue *list)
 {
     if (x->in)

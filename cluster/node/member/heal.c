@@ -29,7 +29,7 @@
  * errors in the estimated sizes. */
 #define SPACE_FULL 5
 
-/* Of one leadership of group 0. */
+/* The state of healing, which lasts for one leadership of group 0. */
 struct heal {
     struct heal_state state;      /* the record's, but with exact times */
     uint64_t began_at, looked_at; /* ticks */

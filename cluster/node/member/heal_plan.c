@@ -366,7 +366,8 @@ static void plan_group(struct plan *p, const struct capacity_group *g)
             note_group(p, g->gid, HEAL_REBUILDING, move->from, move->to);
         return;
     }
-    /* Not so if the swap is done, or if an administrator has changed more than the target. */
+    /* The move is no longer a swap of one node for another if it is done, or if an administrator
+     * has changed more than its target. */
     bool one_for_one = move && node_set_has(&g->voters, move->from) && to != 0 &&
                        newcomer(g, to) == 0 && g->home.n == g->voters.n;
     if (one_for_one)

@@ -16,7 +16,7 @@ static struct bytes recorded_zone(const struct group *g0, uint32_t id)
 
 static void on_zone_set(void *ctx, int err, unsigned type, struct bytes body)
 {
-    /* The next look at the record shows whether it worked. */
+    /* The answer is ignored, because the next look at the record shows whether the zone was set. */
 }
 
 static struct bytes own_zone(const struct node *n)

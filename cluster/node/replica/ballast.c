@@ -29,7 +29,7 @@ static char *slice_path(const char *data_dir, unsigned i)
     return g_strdup_printf("%s/ballast.d/%u", data_dir, i);
 }
 
-/* 0: it is absent. */
+/* Returns the size of the file, or 0 if it is absent. */
 static uint64_t size_of(struct disk *d, const char *path)
 {
     struct disk_stat st;

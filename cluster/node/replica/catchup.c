@@ -57,7 +57,7 @@ static bool is_much_longer_than_state(struct group *g, uint64_t log_bytes, uint6
     return log_bytes > g->node->config.log_hold_bytes && log_bytes / times > state_bytes(g);
 }
 
-/* For a member that has the log up to this entry. */
+/* Whether a member that has the log up to `index` would catch up much sooner by a snapshot. */
 static bool snapshot_is_shorter(struct group *g, const struct raft_status *s, raft_index index)
 {
     uint64_t bytes;
@@ -176,7 +176,8 @@ static void read_done(struct store_job *j)
         fetch_destroy(f);
     else if (f->err < 0)
         report_failure(f, f->read.span.seq, f->err);
-    /* Its own replica takes the entries, and others may have waited for their turn. */
+    /* Wake the replica that asked for the entries, and those whose fetches have waited for their
+     * turn. */
     for (const GList *l = n->fetches.head; l && !n->ending; l = l->next) {
         const struct fetch *each = l->data;
         if (each->group && each->state != FETCH_READS)

@@ -38,7 +38,7 @@ static struct request *unpark(struct cold_read *w)
     return TAKE(w->request);
 }
 
-/* Returns its request. */
+/* Destroys the cold read, and returns the request that was parked in it. */
 static struct request *give_up(struct cold_read *w)
 {
     struct request *r = unpark(w);

@@ -89,7 +89,7 @@ void loans_recall(struct group *g)
     }
 }
 
-/* However the request has ended. */
+/* Runs when the request ends, for whatever reason. The borrower gets NULL if no loan was opened. */
 static void tell_borrower(void *own)
 {
     struct loan *l = own;

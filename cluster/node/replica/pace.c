@@ -20,7 +20,7 @@
 /* With fewer requests in a period, a node counts as idle. */
 static const uint64_t requests_min[PACE_REQUESTS] = {[PACE_READ] = 8, [PACE_WRITE] = 2};
 
-/* Requests of one kind. */
+/* Counts the clients' requests of one kind: reads or writes. */
 struct requests {
     uint64_t all; /* in this period */
     /* Before SHARE_LEAST, and after DRAINED. Each earlier period counts half as much as the next. */

@@ -8,7 +8,8 @@
 
 #define WHOLE_VALUE_PAGES 8
 
-/* One that has been deleted or truncated here soon is at the asker, too. */
+/* A value that was deleted or truncated here counts as lacking: the asker will soon apply that
+ * change, too. */
 static bool is_lacking(int err)
 {
     return store_is_value_damage(err) || err == -ERR_NOT_FOUND;

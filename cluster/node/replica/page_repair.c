@@ -29,7 +29,7 @@ struct copy {
     bool is_ahead;     /* of the store: only checksums can tell whether it fits */
 };
 
-/* Of one value. */
+/* The repair of one damaged value. */
 struct repair {
     struct store_job job;
     struct group *group;
@@ -254,7 +254,8 @@ static struct copy *take_copy(struct repair *r)
     return NULL;
 }
 
-/* False: it is over. If more pages have gone bad meanwhile, the next pass finds the value again. */
+/* Returns false when the repair is over. If more pages have gone bad meanwhile, the next pass finds
+ * the value again. */
 static bool repair_advance(struct repair *r)
 {
     CLEANUP(arena_finish) struct arena a = {0};

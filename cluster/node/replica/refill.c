@@ -110,7 +110,8 @@ raft_id refill_sound_heir(const struct group *g)
     return heir;
 }
 
-/* One that needs a state transfer would wait in vain. */
+/* Whether another voter could take over. A voter that needs a state transfer does not count,
+ * because it would wait for that in vain. */
 bool refill_expects_heir(const struct group *g)
 {
     struct raft_progress_view view[RAFT_MEMBERS_MAX];
@@ -360,7 +361,8 @@ static void look_for_a_way(struct group *g)
     }
 }
 
-/* Its vote and its log may be what the others need to get a leader, and a sound member. */
+/* Reopens the replica after a delay. The other members may need its vote and its log to elect a
+ * leader, and so to get a sound member. */
 static void reopen_if_due(struct group *g)
 {
     struct refill *r = g->refill;

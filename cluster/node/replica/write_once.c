@@ -62,7 +62,8 @@ static unsigned find_ranges(struct bytes entry, struct arena *a, struct wal_rang
     return n;
 }
 
-/* NULL: it has too few pages. */
+/* Returns NULL if the entry is not to be written once, for example because it has too few whole
+ * pages. */
 static struct large_entry *large_entry_create(struct group *g, const struct raft_entry *e)
 {
     const uint64_t least = g->node->config.write_once_bytes;

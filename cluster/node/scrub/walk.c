@@ -234,7 +234,7 @@ static bool is_due(const struct scrub *s, const struct scrub_summary *all, unsig
            !scrub_is_done(all->done, unit);
 }
 
-/* False: none is left. */
+/* Chooses the unit to scrub, preferring the one in progress. Returns false if none is due. */
 static bool choose_unit(struct scrub *s, const struct scrub_summary *all)
 {
     struct scrub_progress *p = &s->progress;

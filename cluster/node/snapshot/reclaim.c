@@ -188,7 +188,7 @@ static void on_applied(void *ctx, int err, unsigned type, struct bytes body)
 
 /* --- first marks ------------------------------------------------------------------------------ */
 
-/* Now, or by the end of the log. */
+/* Whether a shard of the group has no marks now, or may have none once the log is applied. */
 static bool may_lack_marks(const struct group *g)
 {
     unsigned n = 1;

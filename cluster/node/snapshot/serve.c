@@ -42,7 +42,7 @@ static uint64_t now_ms(const struct group *g)
     return g->node->env.mono_ns(g->node->env.ctx) / 1000000;
 }
 
-/* With the catalog as it is now. */
+/* Returns the leader's state, which is created on first use, with a fresh copy of the catalog. */
 static struct snapshot_server *leader_of(struct group *g)
 {
     if (!g->snapshots) {
@@ -187,7 +187,7 @@ static void leases_update(struct snapshot_server *l)
     }
 }
 
-/* False: it has run out, so its removal may be in the log. */
+/* Returns false if the lease has run out. The snapshot's removal may then be in the log already. */
 static bool lease_renew(struct snapshot_server *l, uint64_t number)
 {
     uint64_t now = l->group->node->now;
@@ -234,7 +234,8 @@ static void server_house(struct group *g)
     if (g->gid != 0 || !g->leading || !group_is_leader(g) || node_level(g->node) < LEVEL_6)
         return;
     struct snapshot_server *l = leader_of(g);
-    /* Not REMOVE: the attempt's COMPLETE may be in the log. */
+    /* Skip the number of an abandoned attempt. REMOVE would be wrong: the attempt's COMPLETE may
+     * still be in the log, and that snapshot must stay. */
     if (l->catalog.taking && !l->current)
         log_change(g, SNAPSHOT_OP_SKIP, l->catalog.next, NULL);
     leases_expire(l);

@@ -109,7 +109,8 @@ static bool is_free(const struct local_file *f, uint32_t page)
     return f->untaken > 0 && page < f->size && !(f->taken && f->taken[page / 8] >> (page % 8) & 1);
 }
 
-/* With write_lock. What cannot be linked comes from the sender. */
+/* Links the file into the new store. If that fails, its pages come from the sender instead. The
+ * caller holds write_lock. */
 static bool ensure_linked(struct pages *p, struct local_file *f)
 {
     if (f->untaken > 0 && f->new_id == 0 && link_file(p, f) < 0)
@@ -117,7 +118,8 @@ static bool ensure_linked(struct pages *p, struct local_file *f)
     return f->untaken > 0;
 }
 
-/* With write_lock. */
+/* Gives `page` the place `at` in a local file, if that place is free. The caller holds
+ * write_lock. */
 static void take_place(struct adoption *ad, struct local_file *f, uint32_t at, struct page *page)
 {
     if (!f || !is_free(f, at) || !ensure_linked(ad->arrival->store, f))

@@ -183,7 +183,8 @@ static struct page_file *begin_file(struct pages *p)
     return f;
 }
 
-/* With `lock`. */
+/* Starts a chunk in the open page file, or in a new one if that is full. The caller holds
+ * p->lock. */
 static void begin_chunk(struct pages *p)
 {
     struct appender *a = &p->appender;

@@ -96,7 +96,7 @@ bool file_garbage_is_free(const struct pages *p, const struct page_file *f)
     return f->last_batch <= p->durable_batch && !file_is_pinned(p, f);
 }
 
-/* With `lock`. */
+/* Whether nothing needs the file any more. The caller holds p->lock. */
 static bool may_remove(const struct pages *p, const struct page_file *f)
 {
     return f->counts.live == 0 && !f->is_open && !f->is_kept && file_garbage_is_free(p, f);
@@ -231,7 +231,8 @@ static int write_step(struct step *s)
     return err < 0 || s->n_pages == 0 ? err : batch_write(&b);
 }
 
-/* False: it has stopped early, so as to copy no more than `budget` bytes. */
+/* Moves the victim's live pages to other files. Returns false if it stops early to stay within
+ * `budget` bytes. */
 static bool empty_file(struct pages *p, struct page_file *victim, uint64_t garbage, uint64_t budget)
 {
     const uint64_t spare_room = 2 * (uint64_t)files_pages_each(p) * PAGE_BYTES;
@@ -276,7 +277,7 @@ struct survey {
     struct page_file *most_garbage, *smallest; /* of those that may be emptied; or NULL */
 };
 
-/* With `lock`. */
+/* Whether a pin that may need the file has outlasted many collections. The caller holds p->lock. */
 static bool has_long_pin(const struct pages *p, const struct page_file *f)
 {
     for (const GList *l = p->pins.head; l; l = l->next) {
@@ -287,7 +288,8 @@ static bool has_long_pin(const struct pages *p, const struct page_file *f)
     return false;
 }
 
-/* With `lock`. The open file waits while it is written to: most of its garbage may be to come. */
+/* The open file is not emptied while it is written to, because most of its garbage may be still to
+ * come. The caller holds p->lock. */
 static bool may_empty(const struct pages *p, const struct page_file *f, bool is_urgent)
 {
     if (f->is_open && !(appender_is_at(p, f) && (is_urgent || p->pass.is_calm)))
@@ -378,7 +380,8 @@ static uint64_t least_gain(const struct survey *s)
     return CLAMP(s->small_below, 1, COLLECT_GARBAGE_MIN / PAGE_BYTES);
 }
 
-/* With `lock`. NULL: none is worth it. */
+/* Returns the file to empty next, or NULL if none is worth the copying. The caller holds
+ * p->lock. */
 static struct page_file *choose_victim(struct pages *p, const struct survey *s, bool is_urgent)
 {
     const struct page_file *f = s->most_garbage;
@@ -394,7 +397,7 @@ static struct page_file *choose_victim(struct pages *p, const struct survey *s, 
 
 /* --- a pass ----------------------------------------------------------------------------------- */
 
-/* With `lock`. */
+/* Returns the disk space that the next flush needs. The caller holds p->lock. */
 static uint64_t room_for_flush(const struct pages *p)
 {
     return p->appender.unwritten * PAGE_BYTES + p->unflushed_bytes + FLUSH_EXTRA_BYTES;

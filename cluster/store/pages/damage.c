@@ -7,7 +7,8 @@ struct listed {
     uint8_t key[];
 };
 
-/* Of the process: a copy may arrive after its store was opened again or replaced. */
+/* Serial numbers are unique in the whole process, because a copy of a page may arrive after its
+ * store was reopened or replaced. */
 static _Atomic uint64_t last_serial;
 
 static int by_key(const void *a, const void *b, void *unused)
@@ -154,7 +155,8 @@ static int write_report(struct batch *b, struct bytes key)
         return -ERR_CORRUPT;
     if (p->config.read_only)
         return STORE_LOST;
-    /* Not lost if that fails: no other replica was asked, and a shard move would leave the page behind. */
+    /* If the report cannot be written, the page counts as damaged, not as lost. No other replica
+     * was asked for it yet, and a shard move would leave a lost page behind. */
     return batch_write(b) < 0 ? STORE_DAMAGED : damage_status(p, key);
 }
 

@@ -36,7 +36,8 @@ void file_acquit(struct pages *p, struct page_file *f)
     f->is_suspect = f->is_counted = false;
 }
 
-/* With `lock`. A full list would count as damage to the whole store. */
+/* The check pauses while many values are lost, because a full list of them would count as damage to
+ * the whole store. The caller holds p->lock. */
 static bool is_stalled(const struct pages *p)
 {
     return p->damage.lost >= DAMAGED_VALUES_MAX / 2;

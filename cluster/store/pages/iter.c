@@ -97,7 +97,7 @@ static bool next_row(struct store_iter *it, struct bytes *ret_key, struct bytes 
 
 /* --- values ----------------------------------------------------------------------------------- */
 
-/* These give 0 and the value; -ERR_NOT_FOUND for a row that is to be passed over; or an error. */
+/* The show functions return 0 and the value, -ERR_NOT_FOUND for a row to skip, or another error. */
 static int show_map(struct store_iter *it, struct bytes row, struct bytes *ret)
 {
     struct page_map m;

@@ -99,7 +99,8 @@ static bool is_sound(const struct page *page, const uint8_t *contents)
     return page_checksum(contents) == page->checksum;
 }
 
-/* Alone, for the error of a run may be a neighbour's. And past the cache, which may be what failed. */
+/* Rereads one page by itself, because the error of a longer read may come from a neighbouring page.
+ * The read bypasses the page cache, whose copy may be the bad one. */
 static int read_again(struct pages *p, const struct page *page, uint8_t *to)
 {
     int err = file_read(p, page->place, 1, to, FILE_READ_DISK);

@@ -85,7 +85,7 @@ int blob_file_keys(int fd, blob_key_fn *each, void *arg)
     return err;
 }
 
-/* As RocksDB stores a CRC32C. */
+/* Converts a CRC32C to the form in which RocksDB stores it. */
 static uint32_t masked(uint32_t crc)
 {
     return (crc >> 15 | crc << 17) + 0xa282ead8u;

@@ -124,7 +124,7 @@ static void start_thread(void)
     shared.started = true;
 }
 
-/* With the lock. */
+/* Queues the collector, unless it is queued or running. The caller holds shared.lock. */
 static void enqueue(struct collector *c)
 {
     if (!shared.started)

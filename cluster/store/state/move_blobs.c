@@ -104,7 +104,8 @@ static int look_at_key(void *arg, struct bytes name, uint64_t offset)
         return 0;
     if (s->replaced > s->snapshot)
         return -ERR_BUSY; /* a snapshot may need the old value, so the file would stay */
-    /* It would fail the compaction, and with it the store. The file waits for the value's repair. */
+    /* A damaged value would fail the compaction, and with it the store. So the file is not moved
+     * until the value is repaired. */
     if (s->live && !blob_file_is_sound_at(s->fd, offset))
         return -ERR_CORRUPT;
     const struct key k = {arena_copy(&m->memory, name), s->live};

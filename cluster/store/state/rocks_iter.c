@@ -45,7 +45,7 @@ static void seek(struct store_iter *it, struct bytes lo)
         rocksdb_iter_seek_to_first(it->it);
 }
 
-/* Stands nowhere. */
+/* Creates an iterator that has no position yet. */
 static struct store_iter *make(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, struct bytes hi)
 {
     struct store_iter *it = g_new0(struct store_iter, 1);

@@ -8,7 +8,7 @@
 /* In a healthy cluster a node hears within a heartbeat that all members have a segment. So it leaves
  * so many closed segments as they are before it takes the trouble to archive one. */
 #define CLOSED_PATIENCE 2
-/* That of 10 TB is a seventh as long. */
+/* A larger table of contents is ignored. An archive of 10 TB needs only a seventh of this size. */
 #define TOC_BYTES_MAX GIB(1)
 
 struct archive {
@@ -299,7 +299,7 @@ void archive_note_entry(struct archive *a, const struct wal_state *before, const
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-/* Of a segment that the index knows. */
+/* Returns the side files of a segment, which the index must know. */
 static const GArray *sides_of(const struct archive *a, uint64_t seq)
 {
     const GQueue *in = seq < first_in_use(a)->seq ? &a->segments : &a->pool->closed;
@@ -351,7 +351,8 @@ int archive_read_begin(struct archive *a, uint32_t gid, const struct log_span *s
     return 0;
 }
 
-/* Its place in a->reading; the array's length: it is not being read. */
+/* Returns the segment's index in a->reading, or the array's length if the segment is not being
+ * read. */
 static guint find_read(const struct archive *a, uint64_t seq)
 {
     guint i = 0;
@@ -402,7 +403,7 @@ static bool side_is_needed(const struct archive *a, const struct side_file *f)
     return f->last >= needed && from && from->seq <= f->seq;
 }
 
-/* Takes f. */
+/* Removes a side file, at once or in the background, and frees f. */
 static void remove_side(struct archive *a, struct side_file *f, bool at_once)
 {
     log_index_raise_floor(&a->index, f->gid, f->last);

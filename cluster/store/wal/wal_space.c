@@ -74,7 +74,8 @@ int wal_make_ready(struct wal *w, uint64_t bytes)
     return err;
 }
 
-/* Of the group's entries that are in a segment, the records in `rest` leave those up to here. */
+/* Returns the index up to which the records in `rest` leave the group's written entries in
+ * place. */
 static uint64_t left_by(struct bytes rest, uint32_t gid)
 {
     uint64_t left = UINT64_MAX;
@@ -154,7 +155,8 @@ int wal_roll(struct wal *w, uint64_t bytes)
         err = is_hopeless(w) ? -ERR_NO_SPACE : wal_make_ready(w, bytes);
     if (err == 0)
         err = segment_pool_roll(&w->pool, bytes);
-    /* Of what was queued since this submit began not a byte would be in it: the next one may. */
+    /* The spare segment would get none of the records that were queued since this submit began. So
+     * if there are any, leave it to the next submit. */
     if (err != -ERR_NO_SPACE || w->queue.n > 0 || !spare_helps(w))
         return err;
     err = segment_pool_use_spare(&w->pool);

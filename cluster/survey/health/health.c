@@ -188,7 +188,8 @@ static void judge_level(const struct status_level *l, GArray *ret)
     }
     findings_add(ret, HEALTH_DEGRADED, "upgrade", 0, "%s: %s",
                  older ? "an upgrade is half done" : "the level is about to rise", line->str);
-    /* It takes a moment, and the next command of a script may need it. */
+    /* The level rises in a moment. Wait for that, because a script's next command may need the new
+     * level. */
     g_array_index(ret, struct finding, ret->len - 1).awaited = !older;
 }
 
@@ -232,7 +233,7 @@ void health_judge(const struct health_view *v, GArray *ret)
 {
     if (judge_revoked(v, ret) || health_refused_majority(v, ret))
         return;
-    /* Its findings move to `ret`, so it frees none. */
+    /* This array has no clear function, because its elements move to `ret`. */
     g_autoptr(GArray) first = g_array_new(FALSE, FALSE, sizeof(struct finding));
     health_detours(v, first, ret);
     health_redundancy(v, first, ret);

@@ -8,7 +8,7 @@
 
 #define REASON_MAX 300
 
-/* One line of valid UTF-8, whatever the record holds. */
+/* Returns the reason as one line of valid UTF-8, whatever bytes the record holds. */
 static char *printable(struct bytes reason)
 {
     if (reason.n == 0)

@@ -54,7 +54,7 @@ static void judge_setting(const struct health_view *v, uint64_t after_s, GArray 
     }
 }
 
-/* Of the members that are not drained. */
+/* Counts the members that answer, or those that do not. Drained members are left out. */
 static unsigned count_members(const struct health_view *v, bool answering)
 {
     unsigned n = 0;

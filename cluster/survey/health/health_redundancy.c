@@ -60,7 +60,8 @@ static bool is_needed(const struct health_view *v, uint32_t node)
     return v->groups->all->len == 0;
 }
 
-/* Of a node that does not answer us: the way from here is at fault, not the node. */
+/* Whether a leader hears a node that does not answer us. If so, the network path from here is at
+ * fault, not the node. */
 static bool is_heard_by_others(const struct health_view *v, uint32_t node)
 {
     for (guint i = 0; i < v->groups->all->len; i++) {

@@ -146,7 +146,8 @@ unsigned redundancy_members(const struct status_groups *g, const struct group_vi
 
 /* --- majorities ------------------------------------------------------------------------------- */
 
-/* Those with a bit in `set` are a majority; in a joint configuration, of both halves. */
+/* Whether the members with a bit in `set` are a majority. A joint configuration needs one in each
+ * half. */
 static bool is_majority(const struct replica_view *all, unsigned n, uint64_t set)
 {
     static const unsigned halves[] = {MEMBER_VOTER, MEMBER_LEAVING};
