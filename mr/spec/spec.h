@@ -60,6 +60,9 @@ enum join_side { JOIN_LEFT, JOIN_RIGHT };
 /* Which parts of the result begin with a header row. */
 enum out_header { OUT_HEADER_NONE, OUT_HEADER_ALL, OUT_HEADER_FIRST };
 
+/* What the map command runs once for: an item. */
+enum each { EACH_NONE, EACH_FILE, EACH_LINE };
+
 struct spec_command {
     char *text;           /* as written; NULL: the key was not given (reduce: a map-only job) */
     enum builtin builtin; /* BUILTIN_NONE: text is for /bin/sh -c, or: */
@@ -125,6 +128,7 @@ struct spec {
     GPtrArray *files; /* of struct spec_file, names differ; those of `files` first */
     unsigned files_line;
     struct spec_command map, reduce;
+    enum each each; /* with EACH_FILE, `split` and `pack` are 0 */
     /* Of the reduce. Their columns are added to `select`, which may make the map BUILTIN_SELECT. */
     struct spec_aggregate *aggregates;
     unsigned n_aggregates;
@@ -209,6 +213,8 @@ DEFINE_CLEANUP(struct spec *, spec_destroy)
 char **spec_path_components(const char *path);
 /* Whether this input pattern selects a file with that path, by the rules of mr/glob.h. */
 bool spec_input_matches(const char *input, const char *file);
+/* The path of an input file below the fixed part of its pattern, without `.` and `..`; g_free. */
+char *spec_item_name(const struct spec *s, const char *path);
 
 /* Of struct spec_file. */
 GPtrArray *spec_files_create(void);

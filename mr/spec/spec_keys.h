@@ -41,6 +41,8 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("repeat", LEVEL_7, spec_set_repeat)                                                        \
     /* spec_feed.c: how commands get their input */                                                \
     KEY("feed", LEVEL_7, spec_set_feed)                                                            \
+    /* spec_each.c: one command for each item */                                                   \
+    KEY("each", LEVEL_8, spec_set_each)                                                            \
     /* spec_order.c: in which order */                                                             \
     KEY("sort", LEVEL_1, spec_set_sort)                                                            \
     KEY("partition", LEVEL_1, spec_set_partition)                                                  \

@@ -37,5 +37,9 @@ int spec_fail(struct parser *p, const char *key, const char *fmt, ...) PRINTF_LI
 /* The same with a reason, which it frees. Returns 0 if that is NULL. */
 int spec_fail_with(struct parser *p, const char *key, char *why);
 
+/* spec_each.c. The first is called before the formats are completed, the second after the order. */
+NODISCARD int spec_check_each(struct parser *p);
+NODISCARD int spec_check_each_order(struct parser *p);
+
 /* Completes and checks p->spec, once all `lines` of the text have been read. */
 NODISCARD int spec_check_stage(struct parser *p, unsigned lines);

@@ -82,7 +82,9 @@ void spec_print(const struct spec *s, GString *out)
         g_string_append(out, "feed       files\n");
     if (s->repeat)
         g_string_append_printf(out, "repeat     %u\n", s->repeat);
-    if (s->even_splits)
+    if (s->each)
+        print_block(out, "each", s->each == EACH_FILE ? "file" : "line");
+    else if (s->even_splits)
         g_string_append(out, "split      by slots\n");
     else if (s->pack)
         g_string_append_printf(out, "split      %" PRIu64 "%s\n", s->pack,
@@ -120,6 +122,8 @@ void spec_print(const struct spec *s, GString *out)
         print_chain(s, out);
     if (!s->backup)
         g_string_append(out, "backup     off\n");
+    else if (s->each)
+        g_string_append(out, "backup     auto\n");
     if (s->priority && spec_is_last_stage(s))
         g_string_append_printf(out, "priority   %d\n", s->priority);
     if (s->cpu_s)

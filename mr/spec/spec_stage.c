@@ -103,6 +103,8 @@ int spec_check_stage(struct parser *p, unsigned lines)
         s->map.text = g_strdup("@identity");
         s->map.builtin = BUILTIN_IDENTITY;
     }
+    if ((rc = spec_check_each(p)) < 0)
+        return rc;
     if (s->map.number && line_of(p, "split") && s->split) {
         p->line = line_of(p, "map");
         return spec_fail(p, "map", "@grep -n needs whole files to count lines (remove split)");
@@ -152,7 +154,8 @@ int spec_check_stage(struct parser *p, unsigned lines)
     char *why = spec_check_order(s, &key);
     if (!why)
         why = spec_check_feed(s, line_of(p, "split"), &key);
-    if (why)
-        p->line = line_of(p, key);
+    if (!why)
+        return spec_check_each_order(p);
+    p->line = line_of(p, key);
     return spec_fail_with(p, key, why);
 }
