@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/ctl
-# The loop of raftfsctl(8) restarts all nodes while a client writes. And whenever health says "well",
+# The loop of raftfs-upgrade(7) restarts all nodes while a client writes. And whenever health says "well",
 # any node may be killed.
 . "$(dirname "$0")/lib.sh"
 need_fuse
@@ -21,7 +21,7 @@ write_until_stop &
 writer=$!
 
 say "the loop of the manual"
-sed -n '/^\$ ctl="raftfsctl/,/done$/p' "$top/man/raftfsctl.8" | sed 's/^\$ //; s|/srv/raftfs|cluster|' >loop.sh
+sed -n '/^\$ ctl="raftfsctl/,/done$/p' "$top/man/raftfs-upgrade.7" | sed 's/^\$ //; s|/srv/raftfs|cluster|' >loop.sh
 same "$(wc -l <loop.sh)" 3 "lines of the loop"
 ssh() { node_end "${1#n}" && node_start "${1#n}" && echo "$1" >>restarted; }
 # shellcheck disable=SC1091

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: default. Folders: cluster/base
 # Each program prints the version of meson.build, its commit and its feature levels, and the table of versions in
-# raftfsctl(8) has them. The commit is known in a checkout and in a tarball. package.sh checks the Debian package.
+# raftfs-upgrade(7) has them. The commit is known in a checkout and in a tarball. package.sh checks the Debian package.
 . "$(dirname "$0")/lib.sh"
 need_git
 PATH=$bin/mr/local:$bin/mr:$PATH
@@ -20,7 +20,7 @@ same "$(raftfsctl version)" "raftfsctl $version" "raftfsctl version"
 same "$(raftfs --version | sed 's/ (libfuse [0-9.a-z-]*)$//')" "raftfs $version" "raftfs --version"
 
 say "the manual's table has this version with its level"
-grep -q "^\.It $number Ta $(level NEWEST) Ta " "$top/man/raftfsctl.8" || fail "no row in UPGRADES of raftfsctl(8)"
+grep -q "^\.It $number Ta $(level NEWEST) Ta " "$top/man/raftfs-upgrade.7" || fail "no row in VERSIONS of raftfs-upgrade(7)"
 
 commit_of() { sh "$1/cluster/base/commit.sh"; }
 say "a checkout names its commit, and says if files differ from it"
