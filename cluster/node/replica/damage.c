@@ -91,7 +91,7 @@ static int damage_refuse(const struct group *g, const char *what, struct errmsg 
 {
     return errmsg_set(msg, -ERR_CORRUPT,
                       "replica of group %u in %s is damaged: %s; it is the only replica, so it "
-                      "cannot be repaired: restore it from a backup",
+                      "cannot be repaired: restore a backup into a new cluster",
                       g->gid, g->node->config.data_dir, what);
 }
 

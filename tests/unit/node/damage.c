@@ -251,7 +251,7 @@ TEST(a_lone_replica_refuses_damage_and_touches_nothing)
         T_ERR(ERR_CORRUPT, cluster_try_start(c, 1, &msg));
         T_CONTAINS(msg.text, "replica of group 0 in ");
         T_CONTAINS(msg.text, "is damaged");
-        T_CONTAINS(msg.text, "restore it from a backup");
+        T_CONTAINS(msg.text, "restore a backup into a new cluster");
         T_ERR(ERR_CORRUPT, cluster_try_start(c, 1, &msg));
         t_shell("cd %s && { ! test -s sums || md5sum --quiet -c sums; }", dir);
         assert_false(g_file_test(t_path(dir, "groups/0.damaged"), G_FILE_TEST_EXISTS));
