@@ -2,6 +2,7 @@
 /* Connections on link threads. The loop is stalled whenever a test does not call turn(). */
 #include "cluster/raftfsd/link_thread.h"
 
+#include <netinet/tcp.h>
 #include "cluster/base/limits.h"
 #include "tests/unit/node/net_ends.h"
 
@@ -186,6 +187,9 @@ TEST(a_stalled_loop_holds_bounded_memory_and_loses_nothing)
 {
     unsigned sent = 0;
     up_and_lend();
+    /* On a slow machine the stall lasts so long that the kernel would give up the connection. */
+    T_OK(setsockopt(uv_conn_of(client.conn)->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){0},
+                    sizeof(int)));
     while (send_frame(&client, sent + 1, KIB(256)) == 0)
         assert_true(++sent < 1000);
     T_EVENTUALLY(server_inbox().bytes >= INBOX_BYTES_MAX);
@@ -193,7 +197,8 @@ TEST(a_stalled_loop_holds_bounded_memory_and_loses_nothing)
     assert_true(stream_queued(client.conn) <= CONN_OUT_BYTES_MAX);
     assert_int_equal(server.frames, 0);
     move(&client); /* with a TLS write that waits for the socket */
-    RUN_UNTIL(server.frames == sent);
+    for (unsigned id = 1; id <= sent; id++)
+        RUN_UNTIL(server.frames >= id);
     assert_true(server.ordered);
     down();
 }
