@@ -6,8 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 #include "fs/acl/acl.h"
+#include "mr/base/hash.h"
 
-#define LIST_MAX MIB(32)
+#define LIST_CHUNK KIB(256)
+#define NAMES_MAX  (3 * EXTRA_MAX) /* of files and directories */
 
 /* True if the path is at fault, and not the cluster. */
 static bool is_path_error(int no)
@@ -68,83 +70,89 @@ int destination_find(struct volume *v, const struct volume_caller *who, const ch
 }
 
 struct scan {
-    GHashTable *extra; /* paths of the extra files and their parents */
-    const char *below; /* the directory being scanned: "" or "a/b/" */
-    GArray *dirs;      /* of struct found_dir: still to be scanned */
-    char *other;       /* a path that is not part of the result; or NULL */
+    struct volume *v;
+    GArray *extra; /* sorted 64-bit hashes of the paths of the extra files and their parents */
+    GString *path; /* of the entry being checked */
+    unsigned depth;
+    bool foreign; /* `path` is not part of the result */
+    int error;
 };
 
-struct found_dir {
-    char *path; /* with a slash at its end */
-    fs_ino ino;
-};
-
-static void free_found(void *dir)
+static int compare_hashes(const void *a, const void *b)
 {
-    g_free(((struct found_dir *)dir)->path);
+    const uint64_t *x = a, *y = b;
+    return (*x > *y) - (*x < *y);
 }
 
 static bool check_entry(void *arg, const char *name, fs_ino ino, uint32_t type,
                         uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
 {
     struct scan *l = arg;
-    char *path = g_strconcat(l->below, name, NULL);
-    bool part = !*l->below && S_ISREG(type) && g_str_has_prefix(name, "part-");
-    if (!part && !g_hash_table_contains(l->extra, path)) {
-        l->other = path;
-        return false;
+    const size_t parent = l->path->len;
+    if (!l->depth && S_ISREG(type) && g_str_has_prefix(name, "part-"))
+        return true;
+    g_string_append(l->path, name);
+    const uint64_t hash = mr_hash((const uint8_t *)l->path->str, l->path->len);
+    l->foreign =
+        l->depth > EXTRA_DEPTH_MAX || !g_array_binary_search(l->extra, &hash, compare_hashes, NULL);
+    if (!l->foreign && S_ISDIR(type)) {
+        g_string_append_c(l->path, '/');
+        l->depth++;
+        int no = volume_readdir(l->v, ino, 0, false, check_entry, l);
+        l->error = no < 0 ? no : l->error;
+        l->depth--;
     }
-    if (S_ISDIR(type)) {
-        const struct found_dir d = {g_strconcat(path, "/", NULL), ino};
-        g_array_append_val(l->dirs, d);
-    }
-    g_free(path);
-    return true;
+    if (!l->foreign)
+        g_string_truncate(l->path, parent);
+    return !l->foreign && !l->error;
 }
 
-/* Scans the tree for an entry that is not part of the result. */
-static int scan(struct volume *v, fs_ino top, struct scan *l)
+/* Adds the path, and those of its parents that the previous one does not have. */
+static void add_path(GArray *to, const char *path, const char *previous)
 {
-    l->dirs = g_array_new(FALSE, FALSE, sizeof(struct found_dir));
-    g_array_set_clear_func(l->dirs, free_found);
-    l->below = "";
-    int no = volume_readdir(v, top, 0, false, check_entry, l);
-    for (guint i = 0; i < l->dirs->len && no == 0 && !l->other; i++) {
-        const struct found_dir d = g_array_index(l->dirs, struct found_dir, i);
-        l->below = d.path;
-        no = volume_readdir(v, d.ino, 0, false, check_entry, l);
+    const size_t n = strlen(path);
+    for (size_t i = 1; i <= n; i++) {
+        if (i < n && (path[i] != '/' || strncmp(path, previous, i + 1) == 0))
+            continue;
+        const uint64_t hash = mr_hash((const uint8_t *)path, i);
+        g_array_append_val(to, hash);
     }
-    g_array_unref(l->dirs);
-    return no;
 }
 
-static void add_path(GHashTable *to, const char *path)
+/* Returns the bytes of the paths that it has added. It stops at one that is incomplete or invalid. */
+static size_t add_paths(GArray *to, const char *text, size_t n)
 {
-    for (const char *p = path; (p = strchr(p, '/')); p++)
-        g_hash_table_add(to, g_strndup(path, (gsize)(p - path)));
-    g_hash_table_add(to, g_strdup(path));
+    const char *previous = "";
+    size_t at = 0;
+    while (at < n && text[at] && memchr(text + at, '\0', MIN(n - at, PATH_MAX))) {
+        add_path(to, text + at, previous);
+        previous = text + at;
+        at += strlen(previous) + 1;
+    }
+    return at;
 }
 
 /* Adds the paths in EXTRA_LIST, if that file exists. */
-static int read_extra(struct volume *v, const struct volume_caller *who, fs_ino dir, GHashTable *to)
+static int read_extra(struct volume *v, const struct volume_caller *who, fs_ino dir, GArray *to)
 {
     struct volume_attr list;
     struct volume_file *f = NULL;
     int no = volume_lookup(v, dir, EXTRA_LIST, &list);
-    if (no == -ENOENT || (no == 0 && (!S_ISREG(list.mode) || list.size > LIST_MAX)))
+    if (no == -ENOENT || (no == 0 && !S_ISREG(list.mode)))
         return 0;
     if (no == 0)
         no = volume_file_open(v, list.ino, O_RDONLY, who, &f);
     if (no < 0)
         return no;
-    char *text = g_malloc(list.size + 1);
-    int64_t n = volume_read(f, text, list.size, 0);
+    g_autofree char *text = g_malloc(LIST_CHUNK);
+    int64_t n = 0;
+    add_path(to, EXTRA_LIST, "");
+    for (uint64_t at = 0, used = 1; used && at < list.size && to->len < NAMES_MAX; at += used) {
+        n = volume_read(f, text, LIST_CHUNK, at);
+        used = add_paths(to, text, (size_t)MAX(n, 0));
+    }
     volume_file_close(f);
-    text[MAX(n, 0)] = '\0';
-    g_hash_table_add(to, g_strdup(EXTRA_LIST));
-    for (char *p = text; p < text + n; p += strlen(p) + 1)
-        add_path(to, p);
-    g_free(text);
+    g_array_sort(to, compare_hashes);
     return (int)MIN(n, 0);
 }
 
@@ -163,18 +171,22 @@ int destination_check(struct volume *v, const struct volume_caller *who,
     int rc = 0, no = volume_access(v, &p->existing, who, R_OK | W_OK | X_OK);
     if (no == -EACCES || (p->sticky && p->existing.uid != who->uid))
         return errmsg_set(msg, -ERR_CONFIG, "output: %s belongs to another user", p->path);
-    struct scan l = {.extra = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL)};
+    if (no == 0 && p->is_result)
+        return 0;
+    g_autoptr(GArray) extra = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    g_autoptr(GString) path = g_string_new(NULL);
+    struct scan l = {v, extra, path};
     if (no == 0)
-        no = read_extra(v, who, p->existing.ino, l.extra);
+        no = read_extra(v, who, p->existing.ino, extra);
     if (no == 0)
-        no = scan(v, p->existing.ino, &l);
+        no = volume_readdir(v, p->existing.ino, 0, false, check_entry, &l);
+    if (no == 0)
+        no = l.error;
     if (no < 0)
         rc = errmsg_set(msg, err_from_errno(-no), "output: %s: %s", p->path, strerror(-no));
-    else if (l.other)
+    else if (l.foreign)
         rc = errmsg_set(msg, -ERR_CONFIG,
                         "output: %s is not the result of a job: it contains %s (move it away)",
-                        p->path, l.other);
-    g_hash_table_unref(l.extra);
-    g_free(l.other);
+                        p->path, path->str);
     return rc;
 }

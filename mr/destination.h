@@ -11,6 +11,11 @@
 
 /* Lists the extra output files of a result, as NUL-terminated paths. Absent if it has none. */
 #define EXTRA_LIST ".extra-files"
+/* Its name while it is rewritten. destination_check takes that for a part. */
+#define EXTRA_NEW_LIST  "part-" EXTRA_LIST
+#define EXTRA_DEPTH_MAX 40 /* directories above an extra file */
+/* Of a task and of a job, from feature level 8 on. destination_check needs 8 bytes of memory for each. */
+#define EXTRA_MAX 10000000
 
 struct destination {
     const char *path;
@@ -18,6 +23,7 @@ struct destination {
     const char *name;            /* its name in `dir` */
     struct volume_attr existing; /* what has this name now; ino 0: nothing */
     bool sticky;                 /* only its owner may rename it */
+    bool is_result;              /* the caller knows that `existing` holds nothing but a result */
 };
 
 /* Resolves `path`. The strings in *ret point into `path` and the arena. -ERR_CONFIG: `who`

@@ -350,7 +350,7 @@ static void attempt_forget_task(struct attempt *a)
     g_clear_pointer(&a->out_name, g_free);
     a->bytes_in = a->bytes_total = a->records_in = a->records_out = 0;
     a->has_side = a->has_extra_dir = false;
-    a->n_extra = 0;
+    a->n_extra = a->n_extra_rows = 0;
     a->bounds = (struct bounds){0};
     a->headings = a->map_header = BYTES_NONE;
     a->msg.text[0] = '\0';

@@ -37,6 +37,7 @@ struct attempt {
     bool has_side;      /* files were put there, or commands name $MR_OUT: they need its path */
     bool has_extra_dir; /* there is an $MR_OUT */
     guint n_extra;      /* files of it in the work directory */
+    guint n_extra_rows; /* that list them */
     bool sampling;      /* it runs to see what keys there are; for range_bounds.c */
     struct bounds bounds;
     bool finds_headings; /* that is what it samples for; headings.c */
@@ -131,6 +132,9 @@ void attempt_hint(struct attempt *a);
 NODISCARD int attempt_extra_dir(struct attempt *a);
 /* Once the command has succeeded: stores what is there. */
 NODISCARD int attempt_extra(struct attempt *a);
+/* Stores the files below `name` in the scratch directory as part of $MR_OUT, and removes that tree. The task may
+ * still be running. */
+NODISCARD int attempt_extra_from(struct attempt *a, const char *name);
 void attempt_remove_extra(struct attempt *a);
 
 /* store_skipped.c. Stores a->skipped; must precede the report that the attempt has won. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The files that commands have left in $MR_OUT. Once the task's processes have ended, each is stored in
- * the work directory of the job, and a record lists their names. publish_extra.c brings those of the
- * winners to the result.
+ * The files that commands have left in $MR_OUT. They are stored in the work directory of the job, a batch at a
+ * time and in parallel, so that they share syncs of the log. A row lists the names of each batch, from which the
+ * coordinator builds the result (coord/result_files.h).
  */
 #include "mr/service/worker/attempt_impl.h"
 
@@ -13,19 +13,28 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/clock.h"
 #include "mr/destination.h"
+#include "mr/parallel.h"
 #include "mr/task/taskio.h"
 
 #define CHUNK      MIB(1)
-#define DEPTH_MAX  20
-#define PATH_BYTES 1000 /* with LISTED_MAX within one value */
-#define LISTED_MAX 500  /* files in a record */
+#define PATH_BYTES 4000 /* with BATCH within one value */
+#define BATCH      64   /* files that are open at a time */
+#define REMOVE_MS  2000
 
 struct extra {
     struct attempt *a;
-    GArray *files; /* of struct split_record */
     uint64_t bytes;
-    uint8_t *buf;
+    unsigned n;
+    struct pending_file {
+        int fd;
+        char *path;
+        bool executable;
+        uint64_t size;
+        fs_ino ino;
+        int error;
+    } batch[BATCH];
 };
 
 /* --- the directory ---------------------------------------------------------------------------- */
@@ -66,49 +75,93 @@ static char *stored_name(const struct attempt *a, guint i)
 }
 
 /* 0 or a negative errno. */
-static int copy(struct extra *x, int from, struct volume_file *to, uint64_t *ret_size)
+static int copy(struct attempt *a, const struct pending_file *from, struct volume_file *to)
 {
-    const struct volume_caller *who = &x->a->who.owner;
-    uint64_t at = 0;
-    ssize_t n;
-    while ((n = read(from, x->buf, CHUNK)) > 0) {
-        for (ssize_t done = 0; done < n;) {
-            int64_t k = volume_write(to, x->buf + done, (size_t)(n - done), at, who);
-            if (k <= 0)
-                return k < 0 ? (int)k : -EIO;
-            done += (ssize_t)k;
-            at += (uint64_t)k;
-            attempt_count_io(x->a, 0, (uint64_t)k);
-        }
-        attempt_touch(x->a);
-        if (attempt_stopped(x->a))
+    g_autofree uint8_t *buf = g_malloc(MIN(from->size, CHUNK));
+    for (uint64_t at = 0; at < from->size;) {
+        ssize_t n = pread(from->fd, buf, MIN(from->size - at, CHUNK), (off_t)at);
+        if (n <= 0)
+            return n < 0 ? -errno : -ENODATA;
+        int64_t k = volume_write(to, buf, (size_t)n, at, &a->who.owner);
+        if (k <= 0)
+            return k < 0 ? (int)k : -EIO;
+        at += (uint64_t)k;
+        attempt_count_io(a, 0, (uint64_t)k);
+        attempt_touch(a);
+        if (attempt_stopped(a))
             return -EINTR;
     }
-    *ret_size = at;
-    return n < 0 ? -errno : volume_flush(to);
+    return volume_flush(to);
+}
+
+/* As with the other output, others may read it. */
+static int store_file(void *extra, size_t i)
+{
+    struct extra *x = extra;
+    struct attempt *a = x->a;
+    struct pending_file *f = &x->batch[i];
+    struct volume_attr attr;
+    struct volume_file *to;
+    g_autofree char *name = stored_name(a, a->n_extra + (guint)i);
+    f->error = volume_create(a->door->volume, a->rec.work_dir, name, &a->who.owner,
+                             f->executable ? 0755 : 0644, O_WRONLY, &to, &attr);
+    if (f->error < 0)
+        return f->error;
+    f->ino = attr.ino;
+    f->error = copy(a, f, to);
+    volume_file_close(to);
+    attempt_touch(a);
+    return f->error;
+}
+
+static int list_batch(const struct extra *x)
+{
+    struct attempt *a = x->a;
+    struct arena arena CLEANUP(arena_finish) = {0};
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct split_record files[BATCH];
+    for (unsigned i = 0; i < x->n; i++) {
+        const struct pending_file *f = &x->batch[i];
+        files[i] = (struct split_record){bytes_str(f->path), f->ino, .size = f->size};
+    }
+    enc_splits(&e, files, x->n);
+    attempt_count(a, bytes_str(EXTRA_COUNTER), x->n, false);
+    struct bytes key = key_extra(&arena, a->state.shards, attempt_job(a), a->epoch, a->kind,
+                                 a->task, a->number, a->n_extra_rows++);
+    return state_put_once(&a->state, attempt_job(a), &a->rec, key, enc_view(&e));
+}
+
+static void drop_batch(struct extra *x)
+{
+    for (unsigned i = 0; i < x->n; i++) {
+        close(x->batch[i].fd);
+        g_free(x->batch[i].path);
+    }
+    x->n = 0;
+}
+
+static int store_batch(struct extra *x)
+{
+    struct attempt *a = x->a;
+    int no = parallel_each(x->n, store_file, x);
+    a->n_extra += x->n;
+    int rc = no < 0 ? -ERR_CANCELED : list_batch(x);
+    for (unsigned i = 0; i < x->n && no < 0 && !attempt_stopped(a); i++)
+        if (x->batch[i].error == no)
+            rc = attempt_failed(a, -ERR_FAILED, "storing MR_OUT/%s: %s", x->batch[i].path,
+                                strerror(-no));
+    drop_batch(x);
+    return rc;
 }
 
 static int store(struct extra *x, int fd, const struct stat *st, const char *path)
 {
-    struct attempt *a = x->a;
-    struct volume_attr attr;
-    struct volume_file *to;
-    struct split_record s = {.path = arena_copy(&a->arena, bytes_str(path))};
-    char *name = stored_name(a, x->files->len);
-    /* As with the other output, others may read it. */
-    int no = volume_create(a->door->volume, a->rec.work_dir, name, &a->who.owner,
-                           st->st_mode & 0111 ? 0755 : 0644, O_WRONLY, &to, &attr);
-    g_free(name);
-    if (no == 0) {
-        a->n_extra++;
-        s.ino = attr.ino;
-        no = copy(x, fd, to, &s.size);
-        volume_file_close(to);
-        g_array_append_val(x->files, s);
-    }
-    if (no < 0 && !attempt_stopped(a))
-        return attempt_failed(a, -ERR_FAILED, "storing MR_OUT/%s: %s", path, strerror(-no));
-    return no < 0 ? -ERR_CANCELED : 0;
+    int own = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    if (own < 0)
+        return attempt_failed(x->a, -ERR_FAILED, "storing MR_OUT/%s: %s", path, strerror(errno));
+    x->batch[x->n++] = (struct pending_file){own, g_strdup(path), (st->st_mode & 0111) != 0,
+                                             (uint64_t)st->st_size};
+    return x->n == BATCH ? store_batch(x) : 0;
 }
 
 /* --- looking ---------------------------------------------------------------------------------- */
@@ -118,6 +171,14 @@ static int refuse(struct extra *x, const char *path, const char *why)
     return attempt_failed(x->a, -ERR_FAILED, "MR_OUT/%s %s", path, why);
 }
 
+/* Items do not choose their names, so they may have those of parts that do not exist. */
+static bool is_reserved(const struct attempt *a, const char *path)
+{
+    g_autofree char *top = g_strndup(path, strcspn(path, "/"));
+    return strcmp(top, EXTRA_LIST) == 0 || strcmp(top, EXTRA_NEW_LIST) == 0 ||
+           (!a->spec->each && g_str_has_prefix(top, "part-"));
+}
+
 static int take_file(struct extra *x, int fd, const struct stat *st, const char *path)
 {
     const struct attempt *a = x->a;
@@ -125,15 +186,17 @@ static int take_file(struct extra *x, int fd, const struct stat *st, const char 
     if (st->st_uid != (a->who.change ? a->who.reads.uid : a->s->own_uid) &&
         !(st->st_mode & S_IROTH))
         return refuse(x, path, "belongs to another user");
-    if (g_str_has_prefix(path, "part-") || strcmp(path, EXTRA_LIST) == 0)
+    if (is_reserved(a, path))
         return refuse(x, path, "has a name that is reserved for the job's own output");
     if (strlen(path) > PATH_BYTES)
         return refuse(x, path, "has too long a name");
-    if (x->files->len == EXTRA_FILES_MAX)
-        return attempt_failed(x->a, -ERR_TOO_BIG, "there are more than %d files in MR_OUT",
-                              EXTRA_FILES_MAX);
+    const unsigned level = MAX(client_level(a->door->client), a->spec->level);
+    const unsigned limit = level >= LEVEL_8 ? EXTRA_MAX : EXTRA_FILES_MAX;
+    if (a->n_extra + x->n >= limit)
+        return attempt_failed(x->a, -ERR_TOO_BIG, "there are more than %u files in MR_OUT", limit);
     x->bytes += (uint64_t)st->st_size;
-    if (x->bytes > a->spec->disk)
+    /* raftfs-task applies the limit to each item. */
+    if (x->bytes > a->spec->disk && !(a->spec->each && a->kind == TASK_MAP))
         return attempt_failed(x->a, -ERR_TOO_BIG,
                               "the files in MR_OUT exceed %" PRIu64
                               " MiB together (the disk limit is reached)",
@@ -166,7 +229,7 @@ static int take_dir(struct extra *x, int fd, const char *path, unsigned depth)
     int own = fcntl(fd, F_DUPFD_CLOEXEC, 0), rc = 0;
     DIR *d = own >= 0 ? fdopendir(own) : NULL;
     struct dirent *e;
-    if (!d || depth > DEPTH_MAX) {
+    if (!d || depth > EXTRA_DEPTH_MAX) {
         rc = refuse(x, path, d ? "is nested too deeply" : strerror(errno));
         if (own >= 0 && !d)
             close(own);
@@ -185,53 +248,47 @@ static int take_dir(struct extra *x, int fd, const char *path, unsigned depth)
     return rc;
 }
 
-/* --- telling ---------------------------------------------------------------------------------- */
+/* --- the attempt ------------------------------------------------------------------------------ */
 
-static int list(struct extra *x)
+int attempt_extra_from(struct attempt *a, const char *name)
 {
-    struct attempt *a = x->a;
-    int rc = 0;
-    for (guint i = 0; i < x->files->len && rc == 0; i += LISTED_MAX) {
-        struct enc e CLEANUP(enc_finish) = {0};
-        struct bytes key = key_extra(&a->arena, a->state.shards, attempt_job(a), a->epoch, a->kind,
-                                     a->task, a->number, i / LISTED_MAX);
-        enc_splits(&e, &g_array_index(x->files, struct split_record, i),
-                   MIN(LISTED_MAX, x->files->len - i));
-        rc = state_put_once(&a->state, attempt_job(a), &a->rec, key, enc_view(&e));
-    }
-    if (x->files->len)
-        attempt_count(a, bytes_str(EXTRA_COUNTER), x->files->len, false);
+    g_autofree char *dir = g_strdup_printf("%s/%s", a->scratch, name);
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT) /* the command may have removed it */
+        return 0;
+    if (fd < 0)
+        return attempt_failed(a, -ERR_FAILED, "MR_OUT cannot be read: %s", strerror(errno));
+    struct extra x = {.a = a};
+    int rc = a->sampling ? 0 : take_dir(&x, fd, "", 0);
+    if (rc == 0 && x.n)
+        rc = store_batch(&x);
+    drop_batch(&x);
+    close(fd);
+    remove_tree(dir);
     return rc;
 }
 
 int attempt_extra(struct attempt *a)
 {
-    if (!a->has_extra_dir || a->sampling)
-        return 0;
-    char *dir = g_strdup_printf("%s/%s", a->scratch, TASK_OUT_DIR);
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    int rc = 0;
-    if (fd < 0 && errno != ENOENT) /* the command may have removed it */
-        rc = attempt_failed(a, -ERR_FAILED, "MR_OUT cannot be read: %s", strerror(errno));
-    if (fd >= 0) {
-        struct extra x = {.a = a, .buf = g_malloc(CHUNK)};
-        x.files = g_array_new(FALSE, TRUE, sizeof(struct split_record));
-        rc = take_dir(&x, fd, "", 0);
-        if (rc == 0)
-            rc = list(&x);
-        g_array_unref(x.files);
-        g_free(x.buf);
-        close(fd);
-    }
-    g_free(dir);
-    return rc;
+    return a->has_extra_dir && !a->sampling ? attempt_extra_from(a, TASK_OUT_DIR) : 0;
 }
 
+struct removal {
+    const struct attempt *a;
+    uint64_t until_ms;
+};
+
+static int remove_file(void *removal, size_t i)
+{
+    const struct removal *r = removal;
+    g_autofree char *name = stored_name(r->a, (guint)i);
+    (void)!volume_unlink(r->a->door->volume, r->a->rec.work_dir, name, &r->a->who.owner);
+    return r->a->s->stopping && clock_mono_ms() > r->until_ms ? -ETIMEDOUT : 0;
+}
+
+/* A node that is stopping leaves the rest to the coordinator. */
 void attempt_remove_extra(struct attempt *a)
 {
-    for (guint i = 0; i < a->n_extra; i++) {
-        char *name = stored_name(a, i);
-        (void)!volume_unlink(a->door->volume, a->rec.work_dir, name, &a->who.owner);
-        g_free(name);
-    }
+    (void)!parallel_each(a->n_extra, remove_file,
+                         &(struct removal){a, clock_mono_ms() + REMOVE_MS});
 }
