@@ -21,6 +21,7 @@ gives() { # KIB OPTION
 gives 8192 rw
 gives 2048 readahead=2048
 gives 1024 readahead=1M
+gives 0 readahead=3 # Linux counts whole pages.
 for value in 1G -1 65537 ''; do
     expect_fail raftfs -o "conf=$T/cluster/client.conf,readahead=$value" "$T/mnt" -- "a number of KiB"
 done
