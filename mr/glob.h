@@ -27,6 +27,7 @@ struct glob_file {
     bool compressed; /* by its contents, whatever its name says */
     bool container;  /* not text, so it stays whole (mr/base/container.h) */
     uint64_t snapshot; /* as in mr/source.h */
+    const struct line_group *groups; /* up to `size` (mr/service/line_index.h); or NULL */
 };
 
 /* What the patterns come across and leave out on purpose. */

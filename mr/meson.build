@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # No cluster, and no files but raftfs-task's own and control groups.
 mr_base_lib = static_library('mr_base',
+  'base/remove_tree.c', 'base/walk_files.c',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
   'base/lookalike.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
   'base/iso_time.c', 'spec/spec_null.c', 'spec/spec_stage.c',
@@ -55,6 +56,7 @@ mr_task_dep = declare_dependency(
 
 native_include = include_directories('include')
 raftfs_task = executable('raftfs-task',
+  'task/io/item_file.c', 'task/io/spool.c', 'task/process/items.c', 'task/process/item_output.c', 'task/process/run_dir.c',
   'task/io/in_files.c', 'task/process/file_command.c',
   'task/process/printed_header.c', 'task/process/piped_header.c', 'task/process/copied_rows.c',
   'task/io/map_table.c', 'task/task_check.c',
@@ -78,7 +80,7 @@ mr_lib = static_library('mr',
   'jobs/earlier_runs.c', 'jobs/jobs.c', 'jobs/jobs_dirs.c', 'jobs/jobs_file.c', 'jobs/overview.c',
   'jobs/prune.c', 'jobs/submit.c', 'jobs/submit_check.c', 'jobs/submit_write.c', 'jobs/text.c',
   'service/compressed_split.c', 'service/identity.c', 'service/log.c', 'service/map_output.c',
-  'service/remove_tree.c', 'service/incremental_status.c', 'service/retained_output.c',
+  'service/line_index.c', 'service/coord/plan_items.c', 'service/incremental_status.c', 'service/retained_output.c',
   'service/service.c', 'service/session.c', 'service/skipped.c',
   'service/first_files.c', 'service/coord/plan_join.c', 'service/worker/headings.c',
   'service/task_state.c', 'service/header_row.c', 'service/worker/store_header.c',

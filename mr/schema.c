@@ -193,6 +193,10 @@ static void task(struct walk *w, void *record)
     count(w, &t->n_near, NEAR_MAX, 4);
     for (uint32_t i = 0; i < t->n_near; i++)
         u32(w, &t->near[i]);
+    if (w->e ? !t->items : !w->d.n)
+        return;
+    u64(w, &t->items);
+    w->d.bad |= !t->items;
 }
 
 struct splits {

@@ -160,6 +160,7 @@ struct task_record {
     struct counter *counters;
     uint32_t n_near; /* map: nodes that held most of its input when the job began; a hint */
     uint32_t near[NEAR_MAX];
+    uint64_t items; /* of `each`, as planned; level 8, and stored only if it is not 0 */
 };
 
 struct split_record { /* a piece of a file, pinned */
@@ -167,6 +168,7 @@ struct split_record { /* a piece of a file, pinned */
     uint64_t ino, data_version, size, start, end;
     /* As in mr/source.h. These follow a list of splits, and only if one is not 0 (level 6). */
     uint64_t snapshot;
+    uint64_t items; /* in a plan of `each`; not stored */
 };
 
 static inline bool split_same_file(const struct split_record *a, const struct split_record *b)
@@ -184,7 +186,7 @@ struct running_record { /* an attempt, named */
     uint64_t epoch;
     enum task_kind kind;
     uint32_t task, attempt;
-    uint64_t bytes_in, bytes_total; /* in heartbeats; 0 in inboxes */
+    uint64_t bytes_in, bytes_total; /* in heartbeats; a map of `each` has finished items first */
     struct bytes status;            /* the last reporter:status: text */
 };
 

@@ -33,3 +33,17 @@ void escape_lines(GString *s, struct bytes text)
 {
     append(s, text, true);
 }
+
+void escape_field(GString *s, struct bytes text)
+{
+    size_t from = 0;
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] != '\t' && text.p[i] != '\\')
+            continue;
+        escape_line(s, bytes_of(text.p + from, i - from));
+        g_string_append_printf(s, "\\x%02x", text.p[i]);
+        from = i + 1;
+    }
+    if (from < text.n)
+        escape_line(s, bytes_of(text.p + from, text.n - from));
+}

@@ -12,3 +12,5 @@
 
 void escape_line(GString *s, struct bytes text);  /* of the control characters, only TAB is kept */
 void escape_lines(GString *s, struct bytes text); /* newlines are kept, too */
+/* TAB and backslash are escaped, too, so `printf %b` of bash undoes it. This is not idempotent. */
+void escape_field(GString *s, struct bytes text);

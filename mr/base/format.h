@@ -79,3 +79,9 @@ void row_append_field(const struct format *f, bool escape, struct bytes field, G
 size_t row_unescape_field(struct bytes field, uint8_t *to);
 /* The fields between f->sep, without quotes and the blanks around them. Slow; g_strfreev. */
 char **row_fields(const struct format *f, struct bytes row);
+
+static inline bool format_has_utf16_mark(struct bytes head)
+{
+    return bytes_has_prefix(head, bytes_str("\377\376")) ||
+           bytes_has_prefix(head, bytes_str("\376\377"));
+}

@@ -93,6 +93,8 @@ static const char readme[] =
     "result)\n"
     "                several aggregates, by column name or number: @min 2 @avg amount @count\n"
     "    combine     pre-aggregate map output: auto, none or a command (auto)\n"
+    "    each        file or line: run the map once for each; it is in $1, and $2 is the file's\n"
+    "                path in the result: map: gzip <\"$1\" >\"$2.gz\"\n"
     "    feed        files: a command runs once for each task, on in/*.csv or the like (pipe)\n"
     "    then        a line `then:` starts another stage, which reads the output of this one\n"
     "    repeat      how often a later stage runs, each time on its own output (1)\n"

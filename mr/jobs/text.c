@@ -52,6 +52,16 @@ static uint64_t bytes_in(const struct running_record *r, size_t n, const struct 
     return 0;
 }
 
+/* The plan does not know the lines of a compressed file, but the attempt counts them. */
+static void add_items(struct phase_progress *p, const struct task_record *t, uint64_t done)
+{
+    for (uint32_t i = 0; i < t->n_attempts; i++)
+        if (t->attempts[i].number == t->winner)
+            done = t->attempts[i].records_in;
+    p->items_done += done;
+    p->items += t->winner ? done : done > t->items ? done + 1 : t->items;
+}
+
 struct phase_progress text_progress_of(const struct state_task *t, uint32_t n,
                                        const struct running_record *running, size_t n_running)
 {
@@ -60,12 +70,14 @@ struct phase_progress text_progress_of(const struct state_task *t, uint32_t n,
         const struct task_record *r = &t[i].rec;
         p.failed += r->failures;
         p.bytes += r->input_bytes;
+        if (r->items)
+            add_items(&p, r, runs(r) ? bytes_in(running, n_running, r) : 0);
         if (r->winner) {
             p.done++;
             p.bytes_done += r->input_bytes;
         } else if (runs(r)) {
             p.running++;
-            p.bytes_done += MIN(bytes_in(running, n_running, r), r->input_bytes);
+            p.bytes_done += r->items ? 0 : MIN(bytes_in(running, n_running, r), r->input_bytes);
         }
     }
     p.waiting = p.all - p.done - p.running;
@@ -158,6 +170,9 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
     g_string_append_printf(s, "reduces   %u done %u running %u waiting %u failed %u\n",
                            p->reduce.all, p->reduce.done, p->reduce.running, p->reduce.waiting,
                            p->reduce.failed);
+    if (p->map.items)
+        g_string_append_printf(s, "items     %" PRIu64 " done %" PRIu64 "\n", p->map.items,
+                               p->map.items_done);
     if (p->drained && j->state == JOB_RUNNING && p->map.waiting + p->reduce.waiting > 0)
         g_string_append(s, "waits     all nodes are drained, or jobs are off\n");
     g_string_append_printf(s, "input     %" PRIu64 "\n", j->input_bytes);
@@ -186,6 +201,22 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
     g_string_append_printf(s, "run       %" PRIu64 "\n", run_of(j->epoch));
 }
 
+static void progress_of_items(GString *s, const struct job_record *j, const struct job_progress *p,
+                              uint64_t now_ns)
+{
+    const uint64_t done = p->map.items_done, all = p->map.items;
+    g_string_append_printf(s, "items %" PRIu64 "/%" PRIu64 " %" PRIu64 "%%", done, all,
+                           100 * done / all);
+    if (p->reduce.all)
+        g_string_append_printf(s, "  reduce %u/%u %u%%", p->reduce.done, p->reduce.all,
+                               100 * p->reduce.done / p->reduce.all);
+    if (!j->ended_ns && now_ns > j->started_ns && done && done < all && !stage_of(j->epoch))
+        g_string_append_printf(s, "  eta %.0fs",
+                               (double)(now_ns - j->started_ns) / 1e9 * (double)(all - done) /
+                                   (double)done);
+    g_string_append_c(s, '\n');
+}
+
 void text_progress(GString *s, const struct job_record *j, const struct job_progress *p,
                    uint64_t now_ns)
 {
@@ -195,6 +226,10 @@ void text_progress(GString *s, const struct job_record *j, const struct job_prog
     g_string_append_printf(s, "%s  ", text_state(j));
     if (p->stages > 1)
         g_string_append_printf(s, "stage %u/%u  ", stage_of(j->epoch) + 1, p->stages);
+    if (p->map.items) {
+        progress_of_items(s, j, p, now_ns);
+        return;
+    }
     g_string_append_printf(s, "map %u/%u %u%%  reduce %u/%u %u%%  ", p->map.done, p->map.all, m,
                            p->reduce.done, p->reduce.all, r);
     size_text(s, done);

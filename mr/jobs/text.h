@@ -11,6 +11,7 @@ struct job_progress {
     struct phase_progress {
         uint32_t all, done, running, waiting, failed; /* failed: attempts */
         uint64_t bytes, bytes_done;
+        uint64_t items, items_done; /* of `each`; skipped ones are done */
     } map, reduce;
     bool drained;    /* all nodes are, so no task begins */
     bool notes_reduces; /* text_notes_reduces of the present stage */

@@ -16,6 +16,11 @@ const char *local_volume_path(const struct volume *v, fs_ino ino);
  * the current directory; or the only mount there is. g_free. NULL with msg. */
 char *local_find_mount(const char *file, struct errmsg *msg);
 
+/* out_files.c. Moves the files below `from` to `out`, and removes `from`. names: the set of those moved
+ * so far, which owns its keys. One that is in it is an error; other files in `out` are replaced. */
+NODISCARD int local_move_files(const char *from, const char *out, GHashTable *names,
+                               struct errmsg *msg);
+
 struct local_job {
     const char *name;
     const char *task_path; /* the program raftfs-task */

@@ -53,6 +53,8 @@ struct run {
     unsigned headers_due;      /* for parts that have ended before there was one */
     int part;                  /* where the task writes, if not straight to standard output; -1 */
     uint64_t skipped;          /* records, of this stage */
+    GHashTable *moved;         /* for local_move_files */
+    bool move_failed;
     struct errmsg *msg;
 };
 
@@ -150,12 +152,20 @@ static int put_side(struct run *r, const char *dir, const struct split_record *s
     return ok ? 0 : errmsg_set(r->msg, -ERR_IO, "files: %s cannot be copied", from);
 }
 
+/* Then tasks rename files into TASK_OUT_DIR, so that cannot be a link to another filesystem. */
+static bool moves_files(const struct spec *s)
+{
+    return s->each || s->skip_bad;
+}
+
 static int make_dir(struct run *r, const char *dir)
 {
     char *out = g_build_filename(dir, TASK_OUT_DIR, NULL);
     const GPtrArray *files = r->spec->files;
     int rc = 0;
-    if (mkdir(dir, 0700) < 0 || (spec_has_out_dir(r->spec) && symlink(r->j->out, out) < 0))
+    if (mkdir(dir, 0700) < 0 ||
+        (spec_has_out_dir(r->spec) &&
+         (moves_files(r->spec) ? mkdir(out, 0700) : symlink(r->j->out, out)) < 0))
         rc = io_error(r, dir);
     for (guint i = 0; i < files->len && rc == 0; i++)
         if (r->side[i].ino)
@@ -239,10 +249,22 @@ static int start(struct run *r, const struct task *t, const char *dir, int in, i
     return no < 0 ? errmsg_set(r->msg, -ERR_IO, "starting raftfs-task: %s", strerror(-no)) : 0;
 }
 
+static int move_files(struct run *r, const struct task *t, const char *name)
+{
+    g_autofree char *from = g_build_filename(r->dir, t->name, name, NULL);
+    return local_move_files(from, r->j->out, r->moved, r->msg);
+}
+
 static int take_frame(struct run *r, const struct task *t, enum task_frame type, struct bytes b,
                       int rc)
 {
     struct bytes skipped = bytes_str(TASK_SKIPPED_COUNTER);
+    if (type == TASK_BATCH && !r->move_failed && move_files(r, t, TASK_BATCH_DIR) < 0) {
+        r->move_failed = true;
+        kill(task_pid, SIGTERM);
+    }
+    if (r->move_failed)
+        return -ERR_FAILED;
     if (type == TASK_DONE && r->skipped > r->spec->skip_bad)
         return errmsg_set(r->msg, -ERR_FAILED, "more than %u records are bad (skip-bad)",
                           r->spec->skip_bad);
@@ -381,6 +403,8 @@ static int run_task(struct run *r, struct task *t)
         close(in[1]);
     close(status[0]);
     rc = end_output(r, t, rc);
+    if (rc == 0 && moves_files(r->spec))
+        rc = move_files(r, t, TASK_OUT_DIR);
     remove_tree(dir);
     g_free(dir);
     return rc < 0 && (stopped || nobody_reads()) ? -ERR_CANCELED : rc;
@@ -518,8 +542,9 @@ static int run_stage(struct run *r)
     plan_keep_members_together(s, r->files);
     if (rc == 0) {
         const struct glob_file *files = (const void *)r->files->data;
-        rc = s->even_splits ? plan_even_maps(s, files, r->files->len, 1, &p)
-                            : plan_maps(files, r->files->len, s->split, s->pack, &p);
+        rc = s->each          ? plan_items(s, files, r->files->len, 1, &p)
+             : s->even_splits ? plan_even_maps(s, files, r->files->len, 1, &p)
+                              : plan_maps(files, r->files->len, s->split, s->pack, &p);
         if (rc < 0)
             errmsg_set(r->msg, rc, "split: more than %d tasks", PLAN_MAPS_MAX);
     }
@@ -560,6 +585,7 @@ int local_run(const struct local_job *j, struct errmsg *msg)
     r.runs = g_array_new(FALSE, FALSE, sizeof(struct fetched_run));
     r.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
     r.made = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
+    r.moved = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     r.dir = g_dir_make_tmp("raftfs-run-XXXXXX", NULL);
     struct cleaner cleaner;
     bool cleans = r.dir && cleaner_begin(&cleaner, r.dir);
@@ -581,6 +607,7 @@ int local_run(const struct local_job *j, struct errmsg *msg)
     g_array_unref(r.runs);
     g_array_unref(r.files);
     g_array_unref(r.made);
+    g_hash_table_unref(r.moved);
     g_free(r.dir);
     return rc;
 }

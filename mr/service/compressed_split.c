@@ -66,7 +66,7 @@ void compressed_split_probe(struct volume *v, const struct volume_caller *who, u
 /* An empty file is not compressed text, but what is left where compressing it went wrong. */
 int compressed_split_check(const struct spec *s, const GArray *files, struct errmsg *msg)
 {
-    bool twice = spec_runs(&s->map) && pipeline_decompresses(s->map.text);
+    bool twice = spec_runs(&s->map) && !s->each && pipeline_decompresses(s->map.text);
     for (guint i = 0; i < files->len; i++) {
         const struct glob_file *f = &g_array_index(files, struct glob_file, i);
         if (!input_compression(s, bytes_str(f->path)))

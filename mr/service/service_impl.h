@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include "fs/volume.h"
+#include "mr/base/remove_tree.h"
 #include "mr/service/service.h"
 #include "mr/state.h"
 
@@ -98,6 +99,3 @@ char *spill_path(const struct mr_service *s, struct bytes job, uint64_t epoch, u
 NODISCARD int map_output_fetch(struct mr_service *s, struct door *door, uint32_t node,
                                const struct msg_fetch *m, unsigned timeout_ms, struct arena *arena,
                                struct enc *own, struct buf **hold, struct msg_fetch_reply *ret);
-/* remove_tree.c. Removes a tree that others may change meanwhile, though not the directory that
- * holds it. In a user's directory, directories of other users stay. */
-void remove_tree(const char *path);

@@ -129,6 +129,7 @@ struct spec {
     unsigned files_line;
     struct spec_command map, reduce;
     enum each each; /* with EACH_FILE, `split` and `pack` are 0 */
+    bool names_item; /* the text of the map refers to its arguments, or to MR_INPUT */
     /* Of the reduce. Their columns are added to `select`, which may make the map BUILTIN_SELECT. */
     struct spec_aggregate *aggregates;
     unsigned n_aggregates;
@@ -236,11 +237,11 @@ static inline bool spec_is_last_stage(const struct spec *s)
     return s->stage == s->stages - 1;
 }
 
-/* Its commands have $MR_OUT, for files of the result. With `skip-bad` they may run again and again in one
- * attempt, and what the failed runs have left there would be published. */
+/* Its commands have $MR_OUT, for files of the result. With `skip-bad` each run gets an empty one, so the
+ * splits of a task could not append to the same file. */
 static inline bool spec_has_out_dir(const struct spec *s)
 {
-    return spec_is_last_stage(s) && !s->skip_bad;
+    return spec_is_last_stage(s) && (!s->skip_bad || s->each || !s->pack);
 }
 
 /* Is it a command for the shell? */
@@ -359,7 +360,7 @@ static inline enum compression input_compression(const struct spec *s, struct by
 static inline bool input_is_detected(const struct spec *s)
 {
     return !s->stage && s->format.kind != FORMAT_FIXED && !input_is_verbatim(s) &&
-           !(spec_runs(&s->map) && pipeline_decompresses(s->map.text));
+           !(spec_runs(&s->map) && !s->each && pipeline_decompresses(s->map.text));
 }
 
 /* True if they decide whether it is a container (mr/base/container.h). */

@@ -42,6 +42,12 @@ static int check_input_keys(struct parser *p)
     return 0;
 }
 
+/* The author of a script expects $1 and $2 there. */
+static bool is_path_of_program(const char *command)
+{
+    return strchr(command, '/') && !strpbrk(command, " \t\n$`|&;<>()=");
+}
+
 int spec_check_each(struct parser *p)
 {
     struct spec *s = p->spec;
@@ -53,6 +59,11 @@ int spec_check_each(struct parser *p)
         return refuse(p, "each", "a later stage gets lines, not files (write each: line)");
     if (s->each == EACH_FILE)
         s->split = s->pack = 0;
+    if (is_path_of_program(s->map.text)) {
+        g_autofree char *program = s->map.text;
+        s->map.text = g_strconcat(program, " \"$@\"", NULL);
+    }
+    s->names_item = g_regex_match_simple("\\$\\{?#?[1@*]|MR_INPUT", s->map.text, G_REGEX_RAW, 0);
     /* Items differ in their duration, so a late task is no sign of a slow node. */
     if (!line_of(p, "backup"))
         s->backup = false;

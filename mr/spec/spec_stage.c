@@ -21,14 +21,14 @@ static int check_out(struct parser *p, const char *key, const char *command)
 {
     if (!command || !strstr(command, "MR_OUT"))
         return 0;
-    spec_needs(p->spec, LEVEL_5);
+    spec_needs(p->spec, p->spec->skip_bad ? LEVEL_8 : LEVEL_5);
     if (spec_has_out_dir(p->spec))
         return 0;
     if (spec_is_last_stage(p->spec)) {
         p->line = line_of(p, "skip-bad");
         return spec_fail(p, "skip-bad",
-                         "cannot be used with MR_OUT, because it runs the command several times "
-                         "(remove one of the two)");
+                         "can be used with MR_OUT only if the command gets one file or line "
+                         "(write each: file, each: line or split: file)");
     }
     p->line = line_of(p, key);
     return spec_fail(p, key, "only the last stage has MR_OUT");

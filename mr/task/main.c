@@ -141,7 +141,7 @@ static void watch_pipeline(const struct spec *s, char **command)
 {
     g_autofree char *text = *command, *quoted = g_shell_quote(text);
     *command =
-        s->pipefail ? g_strdup_printf("exec bash -o pipefail -c %s", quoted) : pipeline_guard(text);
+        s->pipefail ? g_strdup_printf("exec bash -o pipefail -c %s bash \"$@\"", quoted) : pipeline_guard(text);
 }
 
 static void prepare_commands(struct spec *s)
@@ -238,7 +238,7 @@ static int task_run(struct task *t, const struct arguments *a)
         t->budget = MIN(t->budget ? t->budget : default_budget(t->spec), t->spec->memory / 3);
     if (rc == 0 && a->check)
         return task_check(t);
-    if (rc == 0)
+    if (rc == 0 && !(a->map && t->spec->each)) /* There the limits are for each item. */
         limit_task(t->spec);
     if (rc == 0 && a->headings)
         return task_find_headings(t);

@@ -10,6 +10,7 @@
 #include "mr/task/io/map_table.h"
 #include "mr/task/process/command.h"
 #include "mr/task/process/file_command.h"
+#include "mr/task/process/items.h"
 #include "mr/task/process/native.h"
 #include "mr/task/process/piped_header.h"
 #include "mr/task/process/skip.h"
@@ -40,6 +41,7 @@ struct map {
     struct format_scan scan; /* of the present file */
     uint64_t bytes_in;
     struct in_files files; /* with `feed: files` */
+    struct items *items; /* with `each`; or NULL */
     bool header_sent;
 };
 
@@ -273,6 +275,22 @@ static int take_output(void *ctx, struct bytes b)
     return collect_lines(m, whole);
 }
 
+static void begin_output(void *map, const char *path)
+{
+    struct map *m = map;
+    if (m->out.sort_key_builder)
+        sort_key_begin_file(m->out.sort_key_builder, path);
+}
+
+static int end_output(void *map)
+{
+    struct map *m = map;
+    struct bytes whole;
+    if (lines_end(&m->from, &whole) < 0 && !m->t->sample)
+        return not_whole(m, "the output of the command", &m->t->spec->records);
+    return whole.n ? collect_lines(m, whole) : 0;
+}
+
 static int map_run_command(struct map *m, const char *path, uint64_t off, uint64_t length)
 {
     const struct spec *s = m->t->spec;
@@ -295,13 +313,7 @@ static int map_run_command(struct map *m, const char *path, uint64_t off, uint64
         rc = task_judge(m->t, s->map.text, path, status);
     if (rc == 0)
         rc = check_fixed_input(m, path);
-    if (rc == 0 && m->out.collector) {
-        struct bytes whole;
-        rc = lines_end(&m->from, &whole) < 0 && !m->t->sample
-                 ? not_whole(m, "the output of the command", &m->t->spec->records)
-                 : collect_lines(m, whole);
-    }
-    return rc;
+    return rc < 0 ? rc : end_output(m);
 }
 
 /* --- feed: files ------------------------------------------------------------------------------ */
@@ -355,8 +367,7 @@ static int send_builtin_header(struct map *m)
 
 static int map_run_segment(struct map *m, const char *path, uint64_t off, uint64_t length)
 {
-    if (m->out.sort_key_builder)
-        sort_key_begin_file(m->out.sort_key_builder, path);
+    begin_output(m, path);
     m->scan = (struct format_scan){0};
     input_begin(&m->input, path, off);
     const struct spec *s = m->t->spec;
@@ -364,6 +375,7 @@ static int map_run_segment(struct map *m, const char *path, uint64_t off, uint64
     bool header_only = s->table.by_position && off && !length;
     int rc = header_only           ? map_read_table(m, off)
              : !spec_runs(&s->map) ? map_run_builtin(m, path, off)
+             : m->items ? items_take_segment(m->items)
              : s->feeds_files      ? map_add_file(m, path, off)
                                    : map_run_command(m, path, off, length);
     if (rc == 0 && s->map.builtin && spec_passes_header(s))
@@ -413,6 +425,8 @@ static int map_run_segments(struct map *m)
             return 0;
         if (type == TASK_COMPRESSION)
             rc = input_take_compression(&m->input, n);
+        else if (type == TASK_ATTRIBUTES && m->items)
+            rc = items_take_attributes(m->items, n);
         else if (type == TASK_BOUND)
             rc = take_bound(m, n);
         else if (type == TASK_SEGMENT)
@@ -493,6 +507,9 @@ int task_map(struct task *t)
     }
     if (t->spec->table.syntax)
         map_table_init(&m.table, &m.input, &m.out, feed_table_text, &m);
+    const struct item_sink sink = {begin_output, t->partitions ? take_output : NULL, end_output, &m};
+    if (t->spec->each)
+        m.items = items_create(&m.input, &sink, &m.bytes_in);
     int rc = map_builtin_init(&m.builtin, &t->spec->map, &m.out, &t->msg);
     t->fatal = rc < 0;
     m.builtin.format = t->format;
@@ -500,6 +517,8 @@ int task_map(struct task *t)
         rc = load_functions(&m);
     if (rc == 0)
         rc = map_run_segments(&m);
+    if (rc == 0 && m.items)
+        rc = items_end(m.items);
     if (rc == 0 && m.files.n)
         rc = map_run_on_files(&m);
     if (rc == 0 && m.native)
@@ -510,6 +529,7 @@ int task_map(struct task *t)
         rc = map_complete(&m);
     /* A bad value. A command may write another one next time. */
     t->fatal |= rc == -ERR_CONFIG && t->spec->map.builtin;
+    items_destroy(m.items);
     native_destroy(m.native);
     native_destroy(m.combining);
     map_builtin_finish(&m.builtin);

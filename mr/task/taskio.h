@@ -28,6 +28,13 @@ enum { TASK_IN = 0, TASK_OUT = 1, TASK_ERR = 2, TASK_STATUS = 3, TASK_FILE = 4 }
 
 /* In the task's directory, if it is there: $MR_OUT for commands. */
 #define TASK_OUT_DIR ".mr-out"
+/* With `each`, the task renames that to this from time to time, and sends TASK_BATCH. The worker stores
+ * the files, and removes the directory. */
+#define TASK_BATCH_DIR ".mr-batch"
+/* Tells a map of `each` that its present item has timed out. Other processes ignore it. */
+#define TASK_TIMEOUT_SIGNAL SIGURG
+#define TASK_WRITTEN_TWICE \
+    "is written for two items (keep their suffixes, or write one pattern for their common directory)"
 
 enum task_frame {
     /* worker -> task */
@@ -35,6 +42,7 @@ enum task_frame {
     TASK_HEADINGS = 'n',    /* follows it if the job needs them (headings.h) */
     TASK_BOUND = 'b',       /* the key that the next partition begins with */
     TASK_COMPRESSION = 'c', /* u8: that of the next segment, whatever the name of its file */
+    TASK_ATTRIBUTES = 'a', /* u64 mtime in ns, u32 mode: of the next file of `each: file` */
     TASK_SEGMENT = 'f',     /* u64 offset, u64 length, path: a piece of a file begins */
     /* The first bytes of the file, as stored. It comes first in a segment that is part of a table. */
     TASK_HEAD = 'h',
@@ -54,6 +62,7 @@ enum task_frame {
     TASK_COUNTER = 'c',  /* u64 value, name */
     TASK_SKIPPED = 'b',  /* a piece of the text about records that are left out */
     TASK_COLUMNS = 'q',  /* a piece of the encoded column map of its input (column_map.h) */
+    TASK_BATCH = 'a', /* see TASK_BATCH_DIR */
     TASK_DONE = 'k',     /* u64 digest of the map output */
     TASK_MISSING = 'm',  /* a path that the failed command names and this machine lacks */
     /* i32 exit code of the command (-1: none), i32 signal (0: none), u8 fatal, text */
@@ -66,6 +75,7 @@ enum task_frame {
 #define TASK_EMPTY_COUNTER   "raftfs\tskipped-empty-values"
 #define TASK_SKIPPED_COUNTER "raftfs\tskipped-records"
 
+#define TASK_ATTRIBUTES_BYTES 12
 #define TASK_SEGMENT_HEAD 16       /* before the path */
 #define TASK_HEADINGS_MAX KIB(256) /* with --headings, a map writes them to fd 4 instead */
 #define TASK_FRAME_HEAD   5

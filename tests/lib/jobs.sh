@@ -16,3 +16,11 @@ job_expect() { # NAME SORTED-FILE
     # shellcheck disable=SC2154 # of sh/lib.sh
     "$bin/mr/local/raftfs-run" -m mnt "$1.job" | sort | cmp - "$2" || fail "$1 in raftfs-run"
 }
+# The spec on standard input must fail with this text, in the cluster and in raftfs-run.
+job_fails_with() { # NAME TEXT
+    cat >"$1.job"
+    cp "$1.job" mnt/jobs/ || fail "$1: $(cat mnt/jobs/last-error)"
+    timeout 100 cat "mnt/jobs/$1/wait" | grep -q ^failed || fail "$1 has not failed"
+    grep -qF -- "$2" "mnt/jobs/$1/error" || fail "$1: $(cat "mnt/jobs/$1/error")"
+    expect_fail "$bin/mr/local/raftfs-run" -m mnt "$1.job" -- "$2"
+}

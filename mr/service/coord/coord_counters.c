@@ -34,8 +34,9 @@ static void set_counters(struct coord *c, struct coord_job *j, const GArray *all
 bool coord_count_listing(struct coord *c, struct coord_job *j, const uint64_t skipped[GLOB_SKIPS])
 {
     g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(struct counter));
+    const bool misses_empty = spec_runs(&j->spec->map) && !j->spec->each;
     for (unsigned i = 0; i < GLOB_SKIPS; i++)
-        if (skipped[i] && (i != GLOB_SKIP_EMPTY || spec_runs(&j->spec->map)))
+        if (skipped[i] && (i != GLOB_SKIP_EMPTY || misses_empty))
             g_array_append_vals(all, &(struct counter){bytes_str(listing_names[i]), skipped[i]}, 1);
     for (uint32_t i = 0; i < j->rec.n_counters; i++)
         if (!is_of_listing(&j->rec.counters[i]))

@@ -68,6 +68,8 @@ static const char *describe(struct coord *c, const struct split_record *s, uint3
 {
     if (!n)
         return "nothing";
+    if (n == 1 && !s->size)
+        return arena_printf(&c->arena, "%.*s", (int)s->path.n, (const char *)s->path.p);
     if (n > 1)
         return arena_printf(&c->arena, "%.*s and %u more files", (int)s->path.n,
                             (const char *)s->path.p, n - 1);
@@ -83,10 +85,14 @@ static size_t put_splits(struct txn *t, struct coord *c, struct coord_job *j, st
     const struct split_record *own = shared ? s + shared : s;
     struct enc e = {0};
     r->input = bytes_str(describe(c, own, n - shared));
-    r->input_bytes = 0;
-    for (uint32_t i = 0; i < n; i++)
+    r->input_bytes = r->items = 0;
+    for (uint32_t i = 0; i < n; i++) {
         r->input_bytes += s[i].end - s[i].start;
-    find_near(c, snapshot, own, n - shared, r);
+        r->items += j->spec->each ? MAX(s[i].items, 1) : 0;
+    }
+    /* Many files are spread over all nodes, and to locate each may take a request. */
+    if (!j->spec->each || (j->spec->each == EACH_FILE && n == 1))
+        find_near(c, snapshot, own, n - shared, r);
     enc_splits(&e, s, n);
     txn_put(t, key_splits(&c->arena, c->state.shards, j->name, j->rec.epoch, r->index),
             arena_copy(&c->arena, enc_view(&e)));
@@ -264,6 +270,8 @@ static int cut_inputs(const struct coord *c, const struct spec *s, GArray *files
     for (guint i = 0; i < files->len; i++)
         bytes += f[i].size;
     coord_live(c, &slots);
+    if (s->each)
+        return plan_items(s, f, files->len, slots, ret);
     plan_sizes(s, bytes, slots, &split, &pack);
     plan_keep_members_together(s, files);
     if (plan_join_in_maps(s, f, files->len, slots, ret))

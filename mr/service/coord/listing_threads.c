@@ -9,6 +9,7 @@
 #include "mr/service/compressed_split.h"
 #include "mr/service/coord/plan.h"
 #include "mr/service/coord/stage_input.h"
+#include "mr/service/line_index.h"
 #include "mr/side_inputs.h"
 #include "mr/stage.h"
 
@@ -25,6 +26,8 @@ struct search {
     struct volume_caller who;
     GPtrArray *patterns, *side; /* the spec's, which nobody changes */
     uint64_t split;
+    bool by_lines;                /* `each: line` */
+    char mark;                    /* that ends them */
     bool detect;                  /* compression, by the contents */
     bool update;                  /* of an incremental job */
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
@@ -134,9 +137,12 @@ static void *search_main(void *arg)
                                         &x->result.msg);
     if (x->before_snapshot.n)
         recall_missed(x);
-    if (x->result.rc == 0 && x->split)
-        compressed_split_probe(stage_of(x->epoch) ? x->door->volume : x->base.v, &x->who,
-                               x->split / COMPRESSION_RATIO, x->detect, x->result.files);
+    struct volume *of_input = stage_of(x->epoch) ? x->door->volume : x->base.v;
+    if (x->result.rc == 0 && x->by_lines)
+        line_index_build(of_input, &x->who, x->mark, x->result.files, &x->arena);
+    else if (x->result.rc == 0 && x->split)
+        compressed_split_probe(of_input, &x->who, x->split / COMPRESSION_RATIO, x->detect,
+                               x->result.files);
     volume_thread_cancel(NULL);
     pthread_mutex_lock(&x->lock);
     x->ended = true;
@@ -190,6 +196,8 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->patterns = g_ptr_array_ref(j->spec->inputs);
     x->side = g_ptr_array_ref(j->spec->files);
     x->split = j->spec->format.kind == FORMAT_FIXED ? 0 : j->spec->split;
+    x->by_lines = j->spec->each == EACH_LINE;
+    x->mark = format_mark(&j->spec->format);
     x->update = incremental_has_result(j);
     x->detect = input_is_detected(j->spec);
     x->result.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));

@@ -55,6 +55,9 @@ NODISCARD int plan_stable_maps(const struct glob_file *files, size_t n, uint64_t
  * start. A task may have the end of one file and the beginning of another. */
 NODISCARD int plan_even_maps(const struct spec *s, const struct glob_file *files, size_t n,
                              unsigned slots, struct plan *ret);
+/* plan_items.c. For `each`. With EACH_FILE an empty file gets a split, too. */
+NODISCARD int plan_items(const struct spec *s, const struct glob_file *files, size_t n,
+                         unsigned slots, struct plan *ret);
 /* plan_join.c. Plans a join of columns in the maps. False: it needs a shuffle, or is no such join. */
 bool plan_join_in_maps(const struct spec *s, const struct glob_file *files, size_t n,
                        unsigned slots, struct plan *ret);

@@ -60,6 +60,11 @@ static inline struct bytes attempt_job(const struct attempt *a)
     return bytes_str(a->job);
 }
 
+static inline bool attempt_runs_items(const struct attempt *a)
+{
+    return a->kind == TASK_MAP && a->spec->each;
+}
+
 static inline bool attempt_ranks(const struct attempt *a)
 {
     return a->kind == TASK_REDUCE && a->task == job_partitions(a->spec, &a->rec);
@@ -177,6 +182,7 @@ struct feeder {
     bool container;               /* it is not text (mr/base/container.h) */
     bool in_segment;              /* the task gets something of it */
     struct volume *volume;        /* that has it */
+    struct volume_attr attr;
     bool detects;                 /* input_is_examined */
     pthread_t thread;
     struct client_cancel cancel; /* of its reads */
@@ -220,6 +226,7 @@ struct output {
     uint8_t *p;
     size_t n;
     uint64_t off, lines;
+    bool has_data;
     struct format_scan scan; /* where it is among them */
     int error;               /* negative errno, sticky; -EFBIG: it exceeds `disk` */
 };

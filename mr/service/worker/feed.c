@@ -59,8 +59,10 @@ static int check_input(struct feeder *f, const struct split_record *s)
                           "input changed: %.*s is not what it was when the job began",
                           (int)s->path.n, (const char *)s->path.p);
     }
-    if (rc == 0)
+    if (rc == 0) {
+        f->attr = attr;
         rc = volume_access(f->volume, &attr, &f->a->who.reads, R_OK);
+    }
     return rc < 0 ? feed_input_error(f, s, -rc) : 0;
 }
 
@@ -68,7 +70,8 @@ int feed_data(struct feeder *f, const uint8_t *p, size_t n)
 {
     uint8_t piece[8];
     uint32_t off;
-    f->a->bytes_in += n;
+    if (!f->a->spec->each) /* process.c counts items instead. */
+        f->a->bytes_in += n;
     if (!n)
         return 0;
     if (!f->shm || !input_shm_commit(f->shm, p, &off))
@@ -202,13 +205,22 @@ static bool goes_on(const struct feeder *f, uint32_t i)
            !f->container && split_same_file(&f->splits[i], &f->splits[i - 1]);
 }
 
+static int feed_attributes(struct feeder *f)
+{
+    uint8_t p[TASK_ATTRIBUTES_BYTES];
+    put_le64(p, f->attr.mtime_ns);
+    put_le32(p + 8, f->attr.mode);
+    return feed_frame(f, TASK_ATTRIBUTES, p, sizeof p);
+}
+
 static int feed_segment_head(struct feeder *f, const struct split_record *s)
 {
     struct enc head CLEANUP(enc_finish) = {0};
     enc_u64(&head, s->start);
     enc_u64(&head, s->end - s->start);
     enc_raw(&head, s->path.p, s->path.n);
-    return feed_frame(f, TASK_SEGMENT, head.p, head.n);
+    int rc = f->a->spec->each == EACH_FILE ? feed_attributes(f) : 0;
+    return rc ? rc : feed_frame(f, TASK_SEGMENT, head.p, head.n);
 }
 
 /* Reads a small file whole into f->small, with one request in place of four. False: the split is something
@@ -222,6 +234,7 @@ static bool read_small(struct feeder *f, const struct split_record *s)
         !attempt_has_pinned(f->a, s, &attr) ||
         volume_access(f->volume, &attr, &f->a->who.reads, R_OK) < 0)
         return false;
+    f->attr = attr;
     f->read_near += near ? s->size : 0;
     return true;
 }

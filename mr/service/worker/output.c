@@ -10,7 +10,8 @@
 
 static void write_out(struct output *o)
 {
-    if (o->a->spec->own_disk && o->off + o->n > o->a->spec->disk && !o->error)
+    bool limited = o->a->spec->own_disk && !attempt_runs_items(o->a); /* Each item has its own limit. */
+    if (limited && o->off + o->n > o->a->spec->disk && !o->error)
         o->error = -EFBIG;
     for (size_t at = 0; at < o->n && !o->error;) {
         int64_t k = volume_write(o->file, o->p + at, o->n - at, o->off, &o->a->who.owner);
@@ -63,6 +64,7 @@ void output_add(struct output *o, const uint8_t *p, size_t n)
     if (!output_is_counted_by_task(o->a))
         (void)format_scan(&o->a->spec->records, &o->scan, p, n);
     o->lines = o->scan.records;
+    o->has_data |= n > 0;
     if (o->compressor)
         compressor_write(o->compressor, p, n);
     else
@@ -75,6 +77,8 @@ int output_close(struct output *o)
         return 0;
     if (o->compressor)
         compressor_close(TAKE(o->compressor));
+    if (o->a->spec->each && !o->has_data) /* An empty part is left out, so it needs no frame. */
+        o->n = 0;
     write_out(o);
     if (!o->error)
         o->error = volume_fsync(o->file);

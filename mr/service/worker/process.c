@@ -34,6 +34,8 @@ struct process {
     bool exited, timed_out, no_room;
     bool has_shm;       /* and IN is a socket */
     uint64_t killed_ms; /* when it was asked to end; 0 */
+    uint64_t item_timeout_ms; /* when an item has last timed out; 0 */
+    int batch_error; /* with a->msg */
     int wait_status;
     bool told_done, told_failed; /* DONE or FAILED came */
     GByteArray *frames;          /* unfinished frame of fd 3 */
@@ -128,7 +130,8 @@ static int spawn_task(struct process *p, const int *theirs)
 
 static bool uses_shm(struct attempt *a)
 {
-    bool reads_alone = a->spec->map.builtin || spec_gets_files(a->spec, &a->spec->map);
+    bool reads_alone = a->spec->map.builtin || spec_gets_files(a->spec, &a->spec->map) ||
+                       a->spec->each == EACH_FILE;
     if (a->kind != TASK_MAP || !reads_alone || a->spec->reduce.library)
         return false;
     if (!a->shm)
@@ -201,6 +204,11 @@ static void take_frame(struct process *p, enum task_frame type, struct bytes b)
         attempt_touch(a); /* this frame is sent because data moved, whatever it counts */
         a->records_in = get_le64(b.p);
         a->records_out = get_le64(b.p + 8);
+        if (attempt_runs_items(a))
+            a->bytes_in = a->records_in;
+    } else if (type == TASK_BATCH && a->has_extra_dir && !p->batch_error) {
+        p->batch_error = attempt_extra_from(a, TASK_BATCH_DIR);
+        attempt_touch(a);
     } else if (type == TASK_COUNTER && b.n > 8) {
         attempt_count(a, bytes_of(b.p + 8, b.n - 8), get_le64(b.p), false);
     } else if (type == TASK_DONE && b.n == 8) {
@@ -214,7 +222,7 @@ static void take_frame(struct process *p, enum task_frame type, struct bytes b)
         enc_raw(&p->header, b.p, b.n);
     } else if (type == TASK_COLUMNS && p->columns.n + b.n <= COLUMN_MAP_BYTES) {
         enc_raw(&p->columns, b.p, b.n);
-    } else if (type == TASK_FAILED) {
+    } else if (type == TASK_FAILED && !p->batch_error) {
         take_failure(p, b);
     }
 }
@@ -285,11 +293,23 @@ static void process_ask_to_end(struct process *p)
     }
 }
 
+/* Lets the task end only its present item. False if it has not reacted to that. */
+static bool time_out_item(struct process *p)
+{
+    if (p->item_timeout_ms <= p->a->progress_ms) {
+        p->item_timeout_ms = clock_mono_ms();
+        kill(-p->pid, TASK_TIMEOUT_SIGNAL);
+    }
+    return clock_mono_ms() - p->item_timeout_ms < GRACE_MS;
+}
+
 static void check_stuck(struct process *p)
 {
     struct attempt *a = p->a;
     uint64_t idle = clock_mono_ms() - a->progress_ms;
     if (p->killed_ms || idle < a->spec->timeout_ms)
+        return;
+    if (attempt_runs_items(a) && time_out_item(p))
         return;
     p->timed_out = true;
     process_ask_to_end(p);
@@ -325,7 +345,7 @@ static void process_wait(struct process *p)
         for (int i = OUT; i <= STATUS; i++)
             if (p->fd[i] >= 0 && f[i - OUT].revents)
                 process_drain(p, i);
-        if (p->a->canceled || p->out.error)
+        if (p->a->canceled || p->out.error || p->batch_error)
             process_ask_to_end(p);
         else
             check_stuck(p);
@@ -356,6 +376,8 @@ static void hint_memory(struct process *p)
 static int process_judge(struct process *p, const struct feeder *f)
 {
     struct attempt *a = p->a;
+    if (p->batch_error)
+        return p->batch_error;
     if (p->timed_out)
         return attempt_failed(a, -ERR_FAILED, "no progress for %llu s (timeout)",
                               (unsigned long long)(a->spec->timeout_ms / 1000));

@@ -31,7 +31,7 @@
 
 struct running {
     pid_t pid;
-    int in, out, pid_fd; /* -1: closed or none */
+    int in, out, err, pid_fd; /* -1: closed or none */
     struct bytes pending;
     int in_file; /* replaces the pipe `in`; borrowed; -1: none */
     bool input_ended, traced;
@@ -62,7 +62,7 @@ void command_limit(const struct command_limits *l)
 
 /* Runs in the child after vfork: it has our memory, and changes nothing there. */
 static NORETURN void become_command(const char *text, char **env, const struct plain_command *plain,
-                                    const struct command_limits *l, int in, int out, int gate)
+                                    const struct command_limits *l, char *const args[2], const int fds[3], int gate)
 {
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -70,14 +70,14 @@ static NORETURN void become_command(const char *text, char **env, const struct p
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    dup2(in, 0);
-    if (out >= 0)
-        dup2(out, 1);
+    for (int i = 0; i < 3; i++)
+        if (fds[i] >= 0)
+            dup2(fds[i], i);
     if (gate >= 0)
         dup2(gate, GATE_FD);
     syscall(SYS_close_range, GATE_FD + (gate >= 0), ~0u, 0u);
     command_limit(l);
-    char *argv[] = {(char *)"sh", (char *)"-c", (char *)(uintptr_t)text, NULL};
+    char *argv[] = {(char *)"sh", (char *)"-c", (char *)(uintptr_t)text, args[0] ? (char *)"sh" : NULL, args[0], args[1], NULL};
     if (plain->path && gate < 0)
         execve(plain->path, plain->argv, plain->env); /* if it cannot be run, the shell says why */
     execve("/bin/sh", argv, env);
@@ -85,14 +85,16 @@ static NORETURN void become_command(const char *text, char **env, const struct p
 }
 
 static int command_start(struct running *r, const char *text, char **env,
-                         const struct command_limits *l, bool own_out, struct errmsg *msg)
+                         const struct command_limits *l, const struct command_io *io, struct errmsg *msg)
 {
-    int in[2] = {-1, -1}, out[2] = {-1, -1}, gate[2] = {-1, -1};
+    const bool own_out = io->take != NULL;
+    int in[2] = {-1, -1}, out[2] = {-1, -1}, err[2] = {-1, -1}, gate[2] = {-1, -1};
     struct plain_command plain;
     plain_command_init(&plain, text, env);
     g_autofree char *gated =
         r->traced ? g_strconcat(GATE, plain.path ? "exec " : "", text, NULL) : NULL;
     if (pipe2(in, O_CLOEXEC) < 0 || (own_out && pipe2(out, O_CLOEXEC) < 0) ||
+        (io->take_errors && pipe2(err, O_CLOEXEC) < 0) ||
         (r->traced && pipe2(gate, O_CLOEXEC) < 0))
         goto fail;
     (void)fcntl(in[1], F_SETPIPE_SZ, PIPE_BYTES);
@@ -101,6 +103,9 @@ static int command_start(struct running *r, const char *text, char **env,
         (void)fcntl(out[0], F_SETPIPE_SZ, PIPE_BYTES);
         (void)fcntl(out[0], F_SETFL, O_NONBLOCK);
     }
+    if (io->take_errors)
+        (void)fcntl(err[0], F_SETFL, O_NONBLOCK);
+    const int fds[] = {r->in_file < 0 ? in[0] : r->in_file, out[1], err[1]};
     /* A fork would copy the page tables, and then each page that we touch. */
     /* NOLINTNEXTLINE(clang-analyzer-security.insecureAPI.vfork): posix_spawn sets no limits */
     pid_t pid = vfork();
@@ -108,8 +113,7 @@ static int command_start(struct running *r, const char *text, char **env,
         goto fail;
     if (pid == 0)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork): Linux allows calls that change nothing of ours */
-        become_command(gated ? gated : text, env, &plain, l, r->in_file < 0 ? in[0] : r->in_file,
-                       out[1], gate[0]);
+        become_command(gated ? gated : text, env, &plain, l, io->args, fds, gate[0]);
     r->tracer = (struct overrun_tracer){l, pid, gate[1]};
     int no = r->traced ? overrun_tracer_start(&r->tracer) : 0;
     if (no) {
@@ -124,6 +128,8 @@ static int command_start(struct running *r, const char *text, char **env,
     setpgid(r->pid, r->pid);
     close(in[0]);
     close_fd(&out[1]);
+    close_fd(&err[1]);
+    r->err = err[0];
     r->in = in[1];
     r->out = out[0];
     r->pid_fd = (int)syscall(SYS_pidfd_open, r->pid, 0);
@@ -135,6 +141,8 @@ fail:
     close_fd(&in[1]);
     close_fd(&gate[0]);
     close_fd(&gate[1]);
+    close_fd(&err[0]);
+    close_fd(&err[1]);
     close_fd(&out[0]);
     close_fd(&out[1]);
     return -ERR_IO;
@@ -153,29 +161,30 @@ static void command_feed(struct running *r)
     }
 }
 
-/* Reads at most one buffer. Returns the number of bytes, 0 if there is nothing now or no more at
- * all, or an error of `take`. */
-static int command_drain(struct running *r, const struct command_io *io)
+/* Reads at most one buffer from r->out or r->err. Returns the number of bytes, 0 if there is nothing
+ * now or no more at all, or an error of `take`. */
+static int command_drain(struct running *r, int *fd, const struct command_io *io)
 {
-    ASSERT(io->take);
-    ssize_t k = read(r->out, r->buf, READ_BYTES);
+    int (*take)(void *, struct bytes) = fd == &r->out ? io->take : io->take_errors;
+    ASSERT(take);
+    ssize_t k = read(*fd, r->buf, READ_BYTES);
     if (k > 0) {
-        int rc = io->take(io->ctx, bytes_of(r->buf, (size_t)k));
+        int rc = take(io->ctx, bytes_of(r->buf, (size_t)k));
         return rc < 0 ? rc : (int)k;
     }
     if (k == 0 || (errno != EAGAIN && errno != EINTR))
-        close_fd(&r->out);
+        close_fd(fd);
     return 0;
 }
 
 /* Reads what is there now, and no more: processes that the command has left may write for ever. */
-static int command_drain_all(struct running *r, const struct command_io *io)
+static int command_drain_all(struct running *r, int *fd, const struct command_io *io)
 {
     int left = 0, k;
-    if (ioctl(r->out, FIONREAD, &left) < 0)
+    if (ioctl(*fd, FIONREAD, &left) < 0)
         return -ERR_IO;
     do {
-        k = command_drain(r, io);
+        k = command_drain(r, fd, io);
         left -= k;
     } while (k > 0 && left > 0);
     return MIN(k, 0);
@@ -218,8 +227,8 @@ static int command_pump(struct running *r, const struct command_io *io,
         int rc = command_refill(r, io);
         if (rc < 0)
             return rc;
-        struct pollfd p[3] = {{r->in, POLLOUT, 0}, {r->out, POLLIN, 0}, {r->pid_fd, POLLIN, 0}};
-        if (poll(p, 3, REAP_MS) < 0 && errno != EINTR)
+        struct pollfd p[4] = {{r->in, POLLOUT, 0}, {r->out, POLLIN, 0}, {r->pid_fd, POLLIN, 0}, {r->err, POLLIN, 0}};
+        if (poll(p, 4, REAP_MS) < 0 && errno != EINTR)
             return err_from_errno(errno);
         if (!r->traced)
             reap_orphans(r);
@@ -229,15 +238,19 @@ static int command_pump(struct running *r, const struct command_io *io,
         }
         bool ended = p[2].revents || r->too_large;
         if (r->out >= 0 && (p[1].revents || ended)) {
-            rc = ended || r->in < 0 ? command_drain_all(r, io) : command_drain(r, io);
+            rc = ended || r->in < 0 ? command_drain_all(r, &r->out, io) : command_drain(r, &r->out, io);
             if (rc < 0)
                 return rc;
         }
+        if (r->err >= 0 && (p[3].revents || ended) && (rc = command_drain_all(r, &r->err, io)) < 0)
+            return rc;
         if (ended) {
             close_fd(&r->in);
             r->pending = BYTES_NONE;
             break;
         }
+        if (io->check && (rc = io->check(io->ctx)) < 0)
+            return rc;
         if (r->in >= 0 && p[0].revents)
             command_feed(r);
     }
@@ -257,14 +270,16 @@ int command_run_from(int in, const char *text, char **env, const struct command_
                      const struct command_io *io, int *ret_status, struct errmsg *msg)
 {
     struct running r = {
-        .pid = -1, .in = -1, .out = -1, .pid_fd = -1, .in_file = in, .input_ended = in >= 0};
+        .pid = -1, .in = -1, .out = -1, .err = -1, .pid_fd = -1, .in_file = in, .input_ended = in >= 0};
     r.began = time(NULL);
     r.traced = overrun_needs_tracer(limits);
-    int rc = command_start(&r, text, env, limits, io->take != NULL, msg);
+    int rc = command_start(&r, text, env, limits, io, msg);
     if (rc < 0)
         return rc;
     r.buf = io->take ? g_malloc(READ_BYTES) : NULL;
-    rc = command_pump(&r, io, limits);
+    rc = io->on_start ? io->on_start(io->ctx) : 0;
+    if (rc == 0)
+        rc = command_pump(&r, io, limits);
     /* The command's first process has ended, or is not wanted any more. That goes for its other
      * processes, too. */
     kill(-r.pid, SIGKILL);
@@ -274,6 +289,7 @@ int command_run_from(int in, const char *text, char **env, const struct command_
     reaper_kill_children(END_TRIES); /* ends those that have left the process group */
     close_fd(&r.in);
     close_fd(&r.out);
+    close_fd(&r.err);
     close_fd(&r.pid_fd);
     g_free(r.buf);
     if ((limits->disk && overrun_remove_files(limits, r.began)) || r.too_large)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "mr/task/process/command.h"
 #include "mr/task/process/printed_header.h"
+#include "mr/task/process/skip.h"
 
 #define ORIGINS_MAX KIB(120) /* Linux takes no variable of more than 128 KiB */
 
@@ -123,8 +124,7 @@ static int check_copied(const struct printed *p, bool is_map)
     return copied ? printed_header_refuse_copied(p->t, rows.first) : 0;
 }
 
-/* An empty file, whose access time shows whether the command has tried to read it. */
-static int create_stdin(struct errmsg *msg)
+int file_command_create_stdin(struct errmsg *msg)
 {
     int fd = memfd_create("empty", MFD_CLOEXEC);
     if (fd < 0)
@@ -133,10 +133,15 @@ static int create_stdin(struct errmsg *msg)
     return fd;
 }
 
-static int check_stdin(const struct in_files *files, int fd)
+bool file_command_has_read_stdin(int fd)
 {
     struct stat st;
-    if (fstat(fd, &st) < 0 || !st.st_atime || in_files_were_read(files))
+    return fstat(fd, &st) == 0 && st.st_atime;
+}
+
+static int check_stdin(const struct in_files *files, int fd)
+{
+    if (!file_command_has_read_stdin(fd) || in_files_were_read(files))
         return 0;
     files->t->fatal = true;
     return errmsg_set(&files->t->msg, -ERR_CONFIG,
@@ -150,7 +155,7 @@ int file_command_run(const struct in_files *files, bool is_map, struct map_out *
     const struct spec *s = t->spec;
     if (!files->n)
         return 0;
-    int in = create_stdin(&t->msg);
+    int in = file_command_create_stdin(&t->msg);
     if (in < 0)
         return in;
     g_autofree char *origins = is_map && files->origins->len <= ORIGINS_MAX
@@ -163,7 +168,9 @@ int file_command_run(const struct in_files *files, bool is_map, struct map_out *
     const struct command_io io = {NULL, has_records ? take_output : NULL, &p};
     int status;
     t->first = PLACE_UNKNOWN;
-    int rc = command_run_from(in, files->command, env, &limits, &io, &status, &t->msg);
+    bool skips = is_map && s->skip_bad && !t->sample && input_is_verbatim(s);
+    int rc = skips ? skip_run_on_file(files, in, env, &io, &status)
+                   : command_run_from(in, files->command, env, &limits, &io, &status, &t->msg);
     if (check_stdin(files, in) < 0) /* the cause of any other failure */
         rc = -ERR_CONFIG;
     close(in);

@@ -16,3 +16,7 @@ NODISCARD int file_command_run(const struct in_files *files, bool is_map, struct
 
 /* Tells the worker the header row of this task's output, which has no line end. At most once. */
 NODISCARD int file_command_send_header(struct task *t, struct bytes row);
+
+/* Returns the descriptor of an empty file, whose access time shows whether a command has tried to read it. */
+NODISCARD int file_command_create_stdin(struct errmsg *msg);
+bool file_command_has_read_stdin(int fd);

@@ -5,9 +5,14 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "mr/base/escape.h"
+#include "mr/base/remove_tree.h"
+#include "mr/task/io/spool.h"
+#include "mr/task/process/run_dir.h"
 #include "mr/task/process/scratch.h"
 
 #define PIECE_BYTES   KIB(64)
@@ -34,11 +39,9 @@ static void append_record(GString *s, const struct record *r, char sep)
     }
 }
 
-int skip_records(struct task *t, const struct record *r, unsigned n, uint64_t at, const char *why)
+static int report(struct task *t, const struct record *r, unsigned n, const char *place,
+                  const char *why)
 {
-    if (t->sample)
-        return 0;
-    char *place = place_of(t, at);
     GString *s = g_string_new(NULL);
     g_string_append_printf(s, "%s\t%s\t", place, why);
     append_record(s, r, t->spec->sep);
@@ -51,12 +54,29 @@ int skip_records(struct task *t, const struct record *r, unsigned n, uint64_t at
     if (t->skipped_at->len < NAMED_BYTES)
         g_string_append_printf(t->skipped_at, "%s%s", t->skipped ? ", " : "", place);
     t->skipped += n;
-    g_free(place);
     if (t->skipped <= t->spec->skip_bad)
         return 0;
     t->fatal = true;
     return errmsg_set(&t->msg, -ERR_FAILED, "more than %u bad records, at %s (%s)",
                       t->spec->skip_bad, t->skipped_at->str, why);
+}
+
+int skip_records(struct task *t, const struct record *r, unsigned n, uint64_t at, const char *why)
+{
+    if (t->sample)
+        return 0;
+    g_autofree char *place = place_of(t, at);
+    return report(t, r, n, place, why);
+}
+
+int skip_item(struct task *t, const char *path, uint64_t offset, const char *why,
+              struct bytes detail)
+{
+    g_autoptr(GString) place = g_string_new(NULL);
+    escape_field(place, bytes_str(path));
+    if (offset != PLACE_UNKNOWN)
+        g_string_append_printf(place, ":%" PRIu64, offset);
+    return report(t, &(struct record){.key = detail}, 1, place->str, why);
 }
 
 int skip_record(struct task *t, const struct record *r, uint64_t at, const char *why)
@@ -75,11 +95,15 @@ struct skipping {
     const char *text;
     char **env;
     const struct command_limits *limits;
-    int in, out, err; /* its input; what it wrote when it last had all of that */
-    int null;
-    uint64_t size, written; /* of in, out */
-    GArray *bad;            /* of struct piece, in order: records to leave out */
-    bool no_record;         /* it fails without any, too */
+    int in; /* its input */
+    uint64_t size;
+    struct spool out, err; /* what it wrote when it last had all of that */
+    struct run_dir dir;
+    bool has_files;   /* there is an $MR_OUT */
+    const char *file; /* where it finds its input; NULL: in a pipe */
+    int empty;        /* its standard input in that case */
+    GArray *bad;      /* of struct piece, in order: records to leave out */
+    bool no_record;   /* it fails without any, too */
     /* Of one run: */
     uint64_t at, end;
     guint next_bad;
@@ -129,26 +153,55 @@ static int take_output(void *ctx, struct bytes b)
 {
     struct skipping *s = ctx;
     task_progress(s->t, false);
-    return s->whole ? append(s, s->out, &s->written, b) : 0;
+    return s->whole ? spool_add(&s->out, b, &s->t->msg) : 0;
+}
+
+static int take_errors(void *ctx, struct bytes b)
+{
+    struct skipping *s = ctx;
+    task_progress(s->t, false);
+    bool kept = s->whole && spool_size(&s->err) + b.n <= s->limits->disk;
+    return kept ? spool_add(&s->err, b, &s->t->msg) : 0;
+}
+
+static int write_to(void *fd, struct bytes b)
+{
+    return fd_write_all(*(int *)fd, b) < 0 ? -ERR_IO : 0;
+}
+
+/* An earlier run may have changed or removed the file. */
+static int restore_file(struct skipping *s)
+{
+    run_dir_sweep(&s->dir);
+    remove_tree(SPEC_IN_DIR);
+    int fd =
+        mkdir(SPEC_IN_DIR, 0700) < 0 ? -1 : open(s->file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return file_error(s);
+    int rc = spool_replay_file(s->in, s->size, write_to, &fd, &s->t->msg) < 0 ? file_error(s) : 0;
+    (void)futimens(fd,
+                   (struct timespec[]){{0}, {.tv_nsec = UTIME_OMIT}}); /* for in_files_were_read */
+    close(fd);
+    return rc;
 }
 
 /* Runs the command with what is good from `from` to `to`. 1: that went well; 0: it failed. */
 static int run(struct skipping *s, uint64_t from, uint64_t to)
 {
-    struct command_io io = {next_input, take_output, s};
+    struct command_io io = {next_input, take_output, s, .take_errors = take_errors};
     s->at = from;
     s->end = to;
     s->next_bad = 0;
-    s->written = 0;
-    if (s->whole &&
-        (ftruncate(s->out, 0) < 0 || ftruncate(s->err, 0) < 0 || lseek(s->err, 0, 0) < 0))
-        return file_error(s);
-    int own = fcntl(TASK_ERR, F_DUPFD_CLOEXEC, TASK_FILE + 1);
-    if (own < 0 || dup2(s->whole ? s->err : s->null, TASK_ERR) < 0)
-        return file_error(s);
-    int rc = command_run(s->text, s->env, s->limits, &io, &s->status, &s->t->msg);
-    dup2(own, TASK_ERR);
-    close(own);
+    if (s->whole) {
+        spool_finish(&s->out);
+        spool_finish(&s->err);
+    }
+    int rc = s->has_files ? run_dir_reset(&s->dir) : 0;
+    if (rc == 0 && s->file)
+        rc = restore_file(s);
+    if (rc == 0)
+        rc = command_run_from(s->file ? s->empty : -1, s->text, s->env, s->limits, &io, &s->status,
+                              &s->t->msg);
     if (rc < 0)
         return rc;
     return WIFEXITED(s->status) && spec_exit_ok(s->t->spec, WEXITSTATUS(s->status));
@@ -296,23 +349,66 @@ static int run_whole(struct skipping *s)
     }
 }
 
-static int pass_on(struct skipping *s, int fd, uint64_t size,
-                   int (*take)(void *ctx, struct bytes b), void *ctx)
+static int success_status(const struct spec *spec)
 {
-    int rc = 0;
-    for (uint64_t at = 0; at < size && rc == 0;) {
-        ssize_t k = pread(fd, s->buf, PIECE_BYTES, (off_t)at);
-        if (k <= 0)
-            return file_error(s);
-        at += (uint64_t)k;
-        rc = take(ctx, bytes_of(s->buf, (size_t)k));
+    int code = 0;
+    while (code < UINT8_MAX && !spec_exit_ok(spec, code))
+        code++;
+    return W_EXITCODE(code, 0);
+}
+
+/* Programs for images or archives fail on empty input, too, so here that does not excuse the file. */
+static int run_file(struct skipping *s)
+{
+    s->whole = true;
+    for (int i = 0; i <= ALONE; i++) {
+        int rc = run(s, 0, s->size);
+        if (rc != 0 || s->status == W_EXITCODE(126, 0) || s->status == W_EXITCODE(127, 0))
+            return MIN(rc, 0);
     }
+    int rc = leave_out(s, 0, s->size);
+    spool_finish(&s->out);
+    if (rc == 0) /* Its counters must not count. */
+        spool_finish(&s->err);
+    s->status = success_status(s->t->spec);
     return rc;
 }
 
-static int write_to(void *fd, struct bytes b)
+static int keep_files(struct skipping *s)
 {
-    return fd_write_all(*(int *)fd, b) < 0 ? -ERR_IO : 0;
+    bool succeeded = WIFEXITED(s->status) && spec_exit_ok(s->t->spec, WEXITSTATUS(s->status));
+    bool left_out = s->t->one_record && s->bad->len;
+    if (!s->has_files || !succeeded || left_out)
+        return 0;
+    int rc = run_dir_check(&s->dir);
+    return rc < 0 ? rc : run_dir_keep(&s->dir);
+}
+
+static int run_stored(struct skipping *s, char **env, const struct command_io *io, int *ret_status)
+{
+    struct task *t = s->t;
+    int out = TASK_OUT, err = TASK_ERR;
+    s->bad = g_array_new(FALSE, FALSE, sizeof(struct piece));
+    s->buf = g_malloc(PIECE_BYTES);
+    run_dir_init(&s->dir, t);
+    s->env = run_dir_environment(&s->dir, g_strdupv(env));
+    s->has_files = g_environ_getenv(env, "MR_OUT") != NULL;
+    int rc = t->one_record && input_is_verbatim(t->spec) ? run_file(s) : run_whole(s);
+    (void)!spool_replay(&s->err, write_to, &err, &t->msg); /* also if it failed: that tells why */
+    if (rc == 0)
+        rc = spool_replay(&s->out, io->take ? io->take : write_to, io->take ? io->ctx : &out,
+                          &t->msg);
+    if (rc == 0)
+        rc = keep_files(s);
+    if (rc == 0)
+        *ret_status = s->status;
+    spool_finish(&s->out);
+    spool_finish(&s->err);
+    run_dir_finish(&s->dir);
+    g_strfreev(s->env);
+    g_array_unref(s->bad);
+    g_free(s->buf);
+    return rc;
 }
 
 static int store_input(struct skipping *s, const struct command_io *io)
@@ -324,48 +420,35 @@ static int store_input(struct skipping *s, const struct command_io *io)
     return rc;
 }
 
-static int skipping_begin(struct skipping *s)
-{
-    s->bad = g_array_new(FALSE, FALSE, sizeof(struct piece));
-    s->buf = g_malloc(PIECE_BYTES);
-    s->in = scratch_open(&s->t->msg);
-    s->out = s->in < 0 ? s->in : scratch_open(&s->t->msg);
-    s->err = s->out < 0 ? s->out : scratch_open(&s->t->msg);
-    s->null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    if (s->err >= 0 && s->null < 0)
-        return file_error(s);
-    return MIN(s->err, 0);
-}
-
-static void skipping_end(struct skipping *s)
-{
-    const int fds[] = {s->in, s->out, s->err, s->null};
-    for (unsigned i = 0; i < ARRAY_LEN(fds); i++)
-        if (fds[i] >= 0)
-            close(fds[i]);
-    g_array_unref(s->bad);
-    g_free(s->buf);
-}
-
 int skip_run_command(struct task *t, const char *text, char **env,
                      const struct command_limits *limits, const struct command_io *io,
                      int *ret_status)
 {
-    struct skipping s = {.t = t, .text = text, .env = env, .limits = limits};
-    int out = TASK_OUT, err = TASK_ERR;
-    int rc = skipping_begin(&s);
+    struct skipping s = {.t = t, .text = text, .limits = limits, .in = scratch_open(&t->msg)};
+    int rc = s.in < 0 ? s.in : store_input(&s, io);
     if (rc == 0)
-        rc = store_input(&s, io);
-    if (rc == 0)
-        rc = run_whole(&s);
-    off_t said = s.err >= 0 ? lseek(s.err, 0, SEEK_END) : 0;
-    if (said > 0) /* also if it failed: that tells why */
-        (void)!pass_on(&s, s.err, (uint64_t)said, write_to, &err);
-    if (rc == 0)
-        rc = pass_on(&s, s.out, s.written, io->take ? io->take : write_to,
-                     io->take ? io->ctx : &out);
-    skipping_end(&s);
-    if (rc == 0)
-        *ret_status = s.status;
+        rc = run_stored(&s, env, io, ret_status);
+    close_fd(&s.in);
+    return rc;
+}
+
+int skip_run_on_file(const struct in_files *files, int empty, char **env,
+                     const struct command_io *io, int *ret_status)
+{
+    struct task *t = files->t;
+    const struct command_limits limits = command_limits_of(t->spec);
+    g_autoptr(GDir) dir = g_dir_open(SPEC_IN_DIR, 0, NULL);
+    g_autofree char *file = g_build_filename(SPEC_IN_DIR, dir ? g_dir_read_name(dir) : NULL, NULL);
+    struct skipping s = {.t = t,
+                         .text = files->command,
+                         .limits = &limits,
+                         .in = open(file, O_RDONLY | O_CLOEXEC),
+                         .size = files->bytes,
+                         .file = file,
+                         .empty = empty};
+    t->place = files->origins->str;
+    t->first = 0;
+    int rc = s.in < 0 ? file_error(&s) : run_stored(&s, env, io, ret_status);
+    close_fd(&s.in);
     return rc;
 }

@@ -20,6 +20,7 @@ foreach name : ['quotes', 'table_reader']
     suite: 'unit', timeout: 120)
 endforeach
 test('mr-results', executable('test_mr_results', 'spec/results.c', dependencies: [mr_dep, t_dep]), suite: 'unit', timeout: 120)
+test('mr-plan_items', executable('test_mr_plan_items', 'service/coord/plan_items.c', dependencies: [mr_dep, t_dep]), suite: 'unit', timeout: 120)
 test('mr-plan', executable('test_mr_plan', 'spec/plan.c', dependencies: [specs_dep, t_dep]), suite: 'unit', timeout: 120)
 
 # What jobs call: good functions, none, and those of a later release.

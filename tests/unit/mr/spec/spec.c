@@ -33,8 +33,8 @@ TEST(some_bad_records_may_be_left_out)
 TEST(no_record_is_left_out_where_commands_leave_files_in_the_result)
 {
     bad("input: /a\nskip-bad: 1\nmap: tee -a $MR_OUT/$MR_TASK\n",
-        "wc.job:2: skip-bad: cannot be used with MR_OUT, because it runs the command several times "
-        "(remove one of the two)");
+        "wc.job:2: skip-bad: can be used with MR_OUT only if the command gets one file or line "
+        "(write each: file, each: line or split: file)");
 }
 
 TEST(what_people_write_out_of_habit_is_accepted_or_named)

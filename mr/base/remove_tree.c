@@ -3,11 +3,13 @@
  * Removes what tasks have left on the node's disk: by descriptors, never through a link or into
  * another file system, with bounded memory however deep it is.
  */
-#include "mr/service/service_impl.h"
+#include "mr/base/remove_tree.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glib.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>

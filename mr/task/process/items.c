@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/process/items.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include "cluster/base/fd.h"
+#include "mr/base/escape.h"
+#include "mr/task/io/item_file.h"
+#include "mr/task/process/file_command.h"
+#include "mr/task/process/item_output.h"
+#include "mr/task/process/run_dir.h"
+#include "mr/task/process/skip.h"
+
+#define ARGUMENT_MAX (KIB(128) - 1) /* of Linux */
+#define SHOWN_MAX    200            /* bytes of a line in a message */
+#define UTF8_BOM     "\357\273\277"
+
+struct items {
+    struct task *t;
+    struct input *in;
+    struct item_sink sink;
+    uint64_t *bytes_in;
+    struct run_dir dir;
+    struct item_output output;
+    struct item_file file, next;
+    bool fetch_due; /* the input is at the segment of `next` */
+    int empty;      /* the standard input of commands; -1 before the first run */
+    sigset_t timeout;
+};
+
+struct item {
+    const char *path;       /* of the input file */
+    struct item_file *file; /* NULL: it is a line */
+    struct bytes line;
+    uint64_t offset; /* of the line; or PLACE_UNKNOWN */
+};
+
+struct items *items_create(struct input *in, const struct item_sink *sink, uint64_t *bytes_in)
+{
+    struct items *x = g_new(struct items, 1);
+    *x = (struct items){.t = in->t, .in = in, .sink = *sink, .output.t = in->t, .empty = -1};
+    x->bytes_in = bytes_in;
+    run_dir_init(&x->dir, x->t);
+    sigemptyset(&x->timeout);
+    sigaddset(&x->timeout, TASK_TIMEOUT_SIGNAL);
+    sigprocmask(SIG_BLOCK, &x->timeout, NULL);
+    return x;
+}
+
+void items_destroy(struct items *x)
+{
+    if (!x)
+        return;
+    run_dir_finish(&x->dir);
+    item_output_finish(&x->output);
+    item_file_finish(&x->file);
+    item_file_finish(&x->next);
+    close_fd(&x->empty);
+    g_free(x);
+}
+
+/* --- one run: -ERR_FAILED is the item's failure, and any other error the task's ---------------- */
+
+static int fetch_next(struct items *x)
+{
+    if (!x->fetch_due)
+        return 0;
+    x->fetch_due = false;
+    int rc = item_file_fetch(&x->next, x->in);
+    *x->bytes_in += x->next.size;
+    return rc;
+}
+
+static bool take_timeout(const struct items *x)
+{
+    return sigtimedwait(&x->timeout, NULL, &(struct timespec){0}) > 0;
+}
+
+static int on_start(void *items)
+{
+    struct items *x = items;
+    int rc = fetch_next(x);
+    task_progress(x->t, true);
+    (void)take_timeout(x); /* Waiting for input is not the fault of this item. */
+    return rc;
+}
+
+static int check_timeout(void *items)
+{
+    struct items *x = items;
+    if (!take_timeout(x))
+        return 0;
+    return errmsg_set(&x->t->msg, -ERR_FAILED, "no progress for %" PRIu64 " s (timeout)",
+                      x->t->spec->timeout_ms / 1000);
+}
+
+static int take_output(void *items, struct bytes b)
+{
+    return item_output_add(&((struct items *)items)->output, b);
+}
+
+static int take_errors(void *items, struct bytes b)
+{
+    return item_output_add_errors(&((struct items *)items)->output, b);
+}
+
+/* Fills in $1 and $2, which the caller frees in any case. */
+static int prepare_file(struct items *x, const struct item *item, char **args)
+{
+    g_autofree char *name = spec_item_name(x->t->spec, item->path);
+    args[0] = g_build_filename(x->dir.base, RUN_DIR_IN, name, NULL);
+    args[1] = g_build_filename(x->dir.base, RUN_DIR_OUT, name, NULL);
+    for (char **arg = args; *arg; arg++) {
+        g_autofree char *parent = g_path_get_dirname(*arg);
+        if (g_mkdir_with_parents(parent, 0700) < 0)
+            return errmsg_set(&x->t->msg, -ERR_IO, "creating a local directory: %s, for %s",
+                              strerror(errno), item->path);
+    }
+    return item_file_place(item->file, x->t, args[0]);
+}
+
+static int judge(struct items *x, int status)
+{
+    struct task *t = x->t;
+    if (!t->spec->names_item && file_command_has_read_stdin(x->empty)) {
+        t->fatal = true;
+        return errmsg_set(&t->msg, -ERR_CONFIG,
+                          "the command reads standard input, which is empty with each (give it "
+                          "\"$1\"; if it needs no item, add </dev/null)");
+    }
+    int rc = task_judge(t, t->spec->map.text, NULL, status);
+    if (t->fatal) /* A missing program is the fault of the node or the spec. */
+        return -ERR_NOT_FOUND;
+    return rc < 0 ? rc : run_dir_check(&x->dir);
+}
+
+static int run_command(struct items *x, const struct item *item, char *const *args)
+{
+    struct task *t = x->t;
+    g_autofree char *input = g_strconcat("MR_INPUT=", item->path, NULL);
+    g_auto(GStrv) env = run_dir_environment(&x->dir, task_env(t, (char *[]){input, NULL}));
+    const struct command_limits limits = command_limits_of(t->spec);
+    const struct command_io io = {.take = take_output,
+                                  .ctx = x,
+                                  .args = {args[0], args[1]},
+                                  .take_errors = take_errors,
+                                  .on_start = on_start,
+                                  .check = check_timeout};
+    int status;
+    int rc = command_run_from(x->empty, t->spec->map.text, env, &limits, &io, &status, &t->msg);
+    int ended = item_output_end(&x->output);
+    if (ended < 0)
+        return ended;
+    return rc < 0 ? rc : judge(x, status);
+}
+
+static int run_once(struct items *x, const struct item *item)
+{
+    g_auto(GStrv) args = g_new0(char *, 3);
+    if (x->empty < 0 && (x->empty = file_command_create_stdin(&x->t->msg)) < 0)
+        return x->empty;
+    item_output_finish(&x->output);
+    run_dir_sweep(&x->dir);
+    int rc = run_dir_reset(&x->dir);
+    if (!item->file)
+        args[0] = g_strndup((const char *)item->line.p, item->line.n);
+    else if (rc == 0)
+        rc = prepare_file(x, item, args);
+    return rc < 0 ? rc : run_command(x, item, args);
+}
+
+/* --- one item --------------------------------------------------------------------------------- */
+
+static int check_item(struct task *t, const struct item *item)
+{
+    if (item->file && item->file->size > t->spec->disk)
+        return errmsg_set(&t->msg, -ERR_FAILED, "the input exceeds %" PRIu64 " MiB%s",
+                          t->spec->disk >> 20, task_limit(SIGXFSZ));
+    if (item->line.n > ARGUMENT_MAX)
+        return errmsg_set(&t->msg, -ERR_FAILED, "an argument must be shorter than 128 KiB");
+    if (item->line.n && memchr(item->line.p, '\0', item->line.n))
+        return errmsg_set(&t->msg, -ERR_FAILED, "an argument cannot contain NUL");
+    return 0;
+}
+
+/* The task's msg, and which item it is about; g_free. */
+static char *describe_failure(const struct task *t, const struct item *item)
+{
+    GString *s = g_string_new(t->msg.text);
+    g_string_append(s, item->file ? " at " : " at the line \"");
+    escape_line(s, bytes_of(item->line.p, MIN(item->line.n, SHOWN_MAX)));
+    g_string_append(s, item->file ? "" : "\" of ");
+    escape_line(s, bytes_str(item->path));
+    return g_string_free(s, FALSE);
+}
+
+static void forget_failure(struct task *t)
+{
+    t->exit_code = -1;
+    t->signal = 0;
+}
+
+/* hopeless: it has had all its tries. */
+static int give_up(struct items *x, const struct item *item, bool hopeless)
+{
+    struct task *t = x->t;
+    g_autofree char *text = describe_failure(t, item);
+    if (!t->spec->skip_bad) {
+        t->fatal = hopeless;
+        return errmsg_set(&t->msg, -ERR_FAILED, "%s", text);
+    }
+    (void)fprintf(stderr, "raftfs-task: %s\n", text); /* This shows whose messages precede it. */
+    g_autoptr(GString) why = g_string_new(NULL), message = g_string_new(NULL);
+    escape_field(why, bytes_str(t->msg.text));
+    if (item->file)
+        escape_line(message, enc_view(&x->output.last_message));
+    else if (t->format.kind != FORMAT_LINE)
+        escape_field(message, item->line);
+    else
+        g_string_append_len(message, (const char *)item->line.p, (gssize)item->line.n);
+    return skip_item(t, item->path, item->offset, why->str, bytes_of(message->str, message->len));
+}
+
+static int keep(struct items *x, const struct item *item)
+{
+    x->sink.begin(x->sink.ctx, item->path);
+    int rc = run_dir_keep(&x->dir);
+    if (rc == 0)
+        rc = item_output_keep(&x->output, x->sink.take, x->sink.ctx);
+    if (rc == 0)
+        rc = x->sink.end(x->sink.ctx);
+    return rc < 0 ? rc : run_dir_send_batch(&x->dir);
+}
+
+static int try_item(struct items *x, const struct item *item)
+{
+    if (check_item(x->t, item) < 0)
+        return give_up(x, item, true);
+    for (unsigned runs = 1;; runs++) {
+        int rc = run_once(x, item);
+        if (rc != -ERR_FAILED)
+            return rc < 0 ? rc : keep(x, item);
+        bool hopeless = runs == x->t->spec->tries;
+        if (hopeless || (item->file && !item_file_is_intact(item->file)))
+            return give_up(x, item, hopeless);
+        forget_failure(x->t);
+    }
+}
+
+static int run_item(struct items *x, const struct item *item)
+{
+    const char *place = x->t->place;
+    x->t->place = item->path; /* for printed records that a built-in reduce skips */
+    int rc = try_item(x, item);
+    x->t->place = place;
+    item_output_finish(&x->output);
+    if (rc < 0)
+        return rc;
+    forget_failure(x->t);
+    x->t->records_in++;
+    return 0;
+}
+
+/* --- files ------------------------------------------------------------------------------------ */
+
+int items_take_attributes(struct items *x, size_t n)
+{
+    uint8_t p[TASK_ATTRIBUTES_BYTES];
+    if (n != sizeof p)
+        return errmsg_set(&x->t->msg, -ERR_INVALID, "attributes of %zu bytes", n);
+    int rc = task_read_body(x->t, p, n);
+    if (rc == 0)
+        x->next = (struct item_file){.mtime_ns = get_le64(p), .mode = get_le32(p + 8)};
+    return rc;
+}
+
+int items_end(struct items *x)
+{
+    const struct item item = {.path = x->file.path, .file = &x->file, .offset = PLACE_UNKNOWN};
+    int rc = item.path ? run_item(x, &item) : 0;
+    item_file_finish(&x->file);
+    return rc;
+}
+
+static int take_file(struct items *x)
+{
+    x->fetch_due = true;
+    int rc = items_end(x);
+    if (rc == 0)
+        rc = fetch_next(x);
+    x->file = x->next;
+    x->next = (struct item_file){0};
+    return rc;
+}
+
+/* --- lines ------------------------------------------------------------------------------------ */
+
+static int not_lines(struct items *x, const char *what)
+{
+    x->t->fatal = true;
+    return errmsg_set(&x->t->msg, -ERR_FORMAT,
+                      "%s is %s (each: line needs plain text, such as UTF-8)", x->in->path, what);
+}
+
+/* at: where it begins in the text of the segment. */
+static int run_line(struct items *x, struct bytes line, uint64_t at)
+{
+    const uint64_t offset = x->t->first == PLACE_UNKNOWN ? PLACE_UNKNOWN : x->t->first + at;
+    if (offset == 0 && format_has_utf16_mark(line))
+        return not_lines(x, "UTF-16");
+    if (offset == 0 && bytes_has_prefix(line, bytes_str(UTF8_BOM)))
+        line = bytes_of(line.p + strlen(UTF8_BOM), line.n - strlen(UTF8_BOM));
+    line.n -= x->t->format.kind == FORMAT_LINE && line.n && line.p[line.n - 1] == '\r';
+    return run_item(x, &(struct item){.path = x->in->path, .line = line, .offset = offset});
+}
+
+/* The input ends its last line (input.h). */
+static int take_lines(struct items *x)
+{
+    struct line_buffer lines __attribute__((cleanup(lines_finish))) = {.format = x->t->format};
+    struct bytes b, whole;
+    uint64_t at = 0;
+    int rc;
+    while ((rc = input_next(x->in, &b)) > 0) {
+        if (x->in->container)
+            return not_lines(x, x->in->container->name);
+        *x->bytes_in += b.n;
+        memcpy(lines_reserve(&lines, b.n), b.p, b.n);
+        if (lines_commit(&lines, b.n, &whole) < 0)
+            return not_lines(x, "without line ends");
+        for (size_t i = 0, n; i < whole.n; i += n + 1) {
+            n = format_first(&lines.format, whole.p + i, whole.n - i);
+            if ((rc = run_line(x, bytes_of(whole.p + i, n), at + i)) < 0)
+                return rc;
+        }
+        at += whole.n;
+    }
+    return rc;
+}
+
+int items_take_segment(struct items *x)
+{
+    return x->t->spec->each == EACH_FILE ? take_file(x) : take_lines(x);
+}

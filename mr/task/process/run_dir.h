@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * run_dir.h - a private $MR_OUT for one run of a command, whose failure the task may survive.
+ *
+ *   run_dir_reset, run the command, and if it has succeeded: run_dir_check, run_dir_keep
+ *
+ * Paths are relative to the task's directory. Errors set the task's msg.
+ */
+#pragma once
+
+#include "mr/task/task.h"
+
+#define RUN_DIR    ".mr-item"
+#define RUN_DIR_IN RUN_DIR "/in"
+/* If a name has no suffix, ${2%.*} cuts the path at this dot, and run_dir_check finds the file. */
+#define RUN_DIR_OUT RUN_DIR "/out.d"
+
+struct run_dir {
+    struct task *t;
+    char *base;            /* how commands reach the task's directory */
+    GHashTable *permanent; /* the names in it that no run has made */
+    uint64_t files, bytes; /* in TASK_OUT_DIR */
+};
+
+void run_dir_init(struct run_dir *d, struct task *t);
+void run_dir_finish(struct run_dir *d);
+/* Takes over an environment, and returns it with the private MR_OUT, if it has that variable. */
+char **run_dir_environment(const struct run_dir *d, char **env);
+/* Removes the temporary files of earlier runs. */
+void run_dir_sweep(const struct run_dir *d);
+/* Leaves nothing in RUN_DIR but an empty RUN_DIR_OUT. */
+NODISCARD int run_dir_reset(const struct run_dir *d);
+/* -ERR_FAILED: the files of this run cannot be published. */
+NODISCARD int run_dir_check(const struct run_dir *d);
+/* Moves them to TASK_OUT_DIR. */
+NODISCARD int run_dir_keep(struct run_dir *d);
+/* If enough files are kept, gives them to the worker, once that has stored the previous batch. */
+NODISCARD int run_dir_send_batch(struct run_dir *d);
