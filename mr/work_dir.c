@@ -4,11 +4,13 @@
 #include <errno.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "mr/destination.h"
 #include "mr/own_snapshot.h"
 #include "mr/parallel.h"
 #include "mr/stage.h"
 
 #define DEPTH_MAX 50
+#define BATCH     1024
 
 static bool take_entry(void *arg, const char *name, fs_ino ino UNUSED, uint32_t type,
                        uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
@@ -32,62 +34,87 @@ GArray *dir_entries(struct volume *v, fs_ino dir)
 }
 
 struct removal {
-    struct volume *volume;
+    const struct file_removal *how;
     fs_ino dir;
-    const GArray *entries;
-    const struct volume_caller *who;
-    uint64_t until_ns;
+    unsigned levels;  /* of subdirectories that are removed, too */
+    GPtrArray *names; /* the next batch */
+    int error;
 };
 
 static int remove_file(void *removal, size_t i)
 {
     const struct removal *r = removal;
-    const struct dir_entry *e = &g_array_index(r->entries, struct dir_entry, i);
-    if (clock_mono_ns() >= r->until_ns)
+    if (clock_mono_ns() >= r->how->until_ns)
         return -ETIMEDOUT;
-    if (!S_ISDIR(e->type))
-        (void)!volume_unlink(r->volume, r->dir, e->name, r->who);
-    return 0;
+    int no = volume_unlink(r->how->volume, r->dir, r->names->pdata[i], r->how->who);
+    return no == -ENOENT || no == -ESTALE || no == -EPERM || no == -EISDIR ? 0 : no;
 }
 
-static void remove_below(struct volume *v, fs_ino parent, const char *name,
-                         const struct volume_caller *who, uint64_t until_ns, int depth)
+static void remove_batch(struct removal *r)
 {
+    r->error = parallel_each(r->names->len, remove_file, r);
+    g_ptr_array_set_size(r->names, 0);
+}
+
+static int remove_below(const struct file_removal *how, fs_ino parent, const char *name,
+                        unsigned levels);
+
+static bool remove_entry(void *removal, const char *name, fs_ino ino UNUSED, uint32_t type,
+                         uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
+{
+    struct removal *r = removal;
+    if (S_ISDIR(type))
+        r->error = r->levels ? remove_below(r->how, r->dir, name, r->levels - 1) : 0;
+    else if (!r->how->selects || r->how->selects(r->how->ctx, name))
+        g_ptr_array_add(r->names, g_strdup(name));
+    if (r->names->len == BATCH)
+        remove_batch(r);
+    return r->error == 0;
+}
+
+static int remove_entries(const struct file_removal *how, fs_ino dir, unsigned levels)
+{
+    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
+    struct removal r = {how, dir, levels, names};
+    int no = volume_readdir(how->volume, dir, 0, false, remove_entry, &r);
+    if (no == 0 && r.error == 0)
+        remove_batch(&r);
+    return no < 0 ? no : r.error;
+}
+
+int remove_files(const struct file_removal *r, fs_ino dir)
+{
+    return remove_entries(r, dir, 0);
+}
+
+static bool is_no_list(const void *ctx UNUSED, const char *name)
+{
+    return strcmp(name, EXTRA_LIST) != 0;
+}
+
+/* The list goes last, so that what an interruption leaves of a result is still known as one. */
+static int remove_below(const struct file_removal *how, fs_ino parent, const char *name,
+                        unsigned levels)
+{
+    struct volume *v = how->volume;
     struct volume_attr dir;
-    if (volume_lookup(v, parent, name, &dir) < 0 || depth == DEPTH_MAX ||
-        volume_access(v, &dir, who, R_OK | W_OK | X_OK) < 0)
-        return;
-    GArray *all = dir_entries(v, dir.ino);
-    (void)!parallel_each(all->len, remove_file, &(struct removal){v, dir.ino, all, who, until_ns});
-    for (guint i = 0; i < all->len && clock_mono_ns() < until_ns; i++) {
-        const struct dir_entry *e = &g_array_index(all, struct dir_entry, i);
-        if (S_ISDIR(e->type))
-            remove_below(v, dir.ino, e->name, who, until_ns, depth + 1);
-    }
-    g_array_unref(all);
-    (void)!volume_rmdir(v, parent, name, who);
+    int no = clock_mono_ns() < how->until_ns ? volume_lookup(v, parent, name, &dir) : -ETIMEDOUT;
+    if (no == 0)
+        no = volume_access(v, &dir, how->who, R_OK | W_OK | X_OK);
+    if (no == 0)
+        no = remove_entries(how, dir.ino, levels);
+    if (no < 0)
+        return no == -ENOENT || no == -EACCES ? 0 : no;
+    (void)!volume_unlink(v, dir.ino, EXTRA_LIST, how->who);
+    (void)!volume_rmdir(v, parent, name, how->who);
+    return 0;
 }
 
 void remove_dir_as(struct volume *v, fs_ino parent, const char *name,
                    const struct volume_caller *who, uint64_t until_ns)
 {
-    remove_below(v, parent, name, who, until_ns, 0);
-}
-
-struct listing {
-    GPtrArray *files;
-    bool has_dirs;
-};
-
-static bool take_name(void *arg, const char *name, fs_ino ino UNUSED, uint32_t type,
-                      uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
-{
-    struct listing *l = arg;
-    if (S_ISDIR(type))
-        l->has_dirs = true;
-    else
-        g_ptr_array_add(l->files, g_strdup(name));
-    return true;
+    const struct file_removal how = {v, who, until_ns, is_no_list};
+    (void)remove_below(&how, parent, name, DEPTH_MAX - 1);
 }
 
 /* A hidden directory of the run, in which we made only files. Its owner can move anything into it,
@@ -100,14 +127,8 @@ static int remove_hidden(struct volume *v, const struct job_record *j, const cha
     int no = volume_lookup(v, j->dir, name, &attr);
     if (no < 0 || !S_ISDIR(attr.mode) || attr.uid != j->uid)
         return no == -ENOENT ? 0 : MIN(no, 0);
-    struct listing l = {.files = g_ptr_array_new_with_free_func(g_free)};
-    no = volume_readdir(v, attr.ino, 0, false, take_name, &l);
-    for (guint i = 0; i < l.files->len && no == 0; i++) {
-        no = volume_unlink(v, attr.ino, l.files->pdata[i], &who);
-        no = no == -ENOENT ? 0 : no;
-    }
-    g_ptr_array_unref(l.files);
-    if (no == 0 && !l.has_dirs)
+    no = remove_files(&(struct file_removal){v, &who, UINT64_MAX}, attr.ino);
+    if (no == 0 && attr.nlink <= 2) /* it has no subdirectories */
         no = volume_rmdir(v, j->dir, name, &who);
     return no == -ENOENT ? 0 : no;
 }

@@ -25,6 +25,17 @@ struct dir_entry {
 };
 /* The entries of a directory (struct dir_entry), as far as it can be read. */
 GArray *dir_entries(struct volume *v, fs_ino dir);
+
+struct file_removal {
+    struct volume *volume;
+    const struct volume_caller *who;
+    uint64_t until_ns; /* of clock_mono_ns; then -ETIMEDOUT */
+    bool (*selects)(const void *ctx, const char *name); /* NULL: all */
+    const void *ctx;
+};
+/* Unlinks the selected entries of `dir` that are no directories, in parallel and in bounded memory. Those that the
+ * sticky bit protects stay. 0 or a negative errno. */
+NODISCARD int remove_files(const struct file_removal *r, fs_ino dir);
 /* Removes a tree with the permissions of `who`, for it may hold directories of other users.
  * Gives up at until_ns (clock_mono_ns). */
 void remove_dir_as(struct volume *v, fs_ino parent, const char *name,

@@ -11,11 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "mr/service/coord/coord_impl.h"
+#include "mr/service/coord/background.h"
 #include "mr/service/coord/listing_threads.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/removed_jobs.h"
 #include "mr/service/coord/snapshot_queue.h"
+#include "mr/service/coord/spares.h"
 
 #define IDLE_MS   15000
 #define RETRY_MS  300
@@ -137,6 +138,7 @@ static int coord_turn(struct coord *c)
     g_array_set_size(c->jobs, 0);
     g_array_set_size(c->attempts, 0);
     g_array_set_size(c->claims, 0);
+    background_turn(c);
     int rc = take_number(c);
     if (rc == 0) {
         key_registry_range(&c->arena, 'l', &lo, &hi);
@@ -223,6 +225,7 @@ static void begin_again(struct coord *c)
     service_log(c->s, LOG_INFO, "coordinator deposed number=%llu", (unsigned long long)c->number);
     pause_ms(c, YIELD_MS);
     g_ptr_array_set_size(c->workers, 0);
+    g_hash_table_remove_all(c->spares);
     c->number = 0;
     c->deposed = c->active = c->idle = false;
 }
@@ -236,6 +239,7 @@ static void *coord_main(void *arg)
         if (rc == 0) {
             rc = coord_lead(c);
             g_ptr_array_set_size(c->searches, 0);
+            g_ptr_array_set_size(c->background, 0);
             door_failed(c->door, rc);
             door_leave(TAKE(c->door));
         }
@@ -262,6 +266,8 @@ struct coord *coord_create(struct mr_service *s)
     c->jobs = g_array_new(FALSE, TRUE, sizeof(struct running_record));
     c->attempts = g_array_new(FALSE, TRUE, sizeof(struct coord_attempt));
     c->searches = g_ptr_array_new_with_free_func(search_end);
+    c->background = g_ptr_array_new_with_free_func(background_end);
+    c->spares = spares_table();
     c->renewals = job_snapshot_renewals();
     c->snapshot_queue = snapshot_queue_create();
     c->claims = g_array_new(FALSE, TRUE, sizeof(struct coord_claim));
@@ -304,6 +310,8 @@ void coord_destroy(struct coord *c)
     g_array_unref(c->renewals);
     snapshot_queue_destroy(c->snapshot_queue);
     g_ptr_array_unref(c->searches);
+    g_ptr_array_unref(c->background);
+    g_hash_table_unref(c->spares);
     g_hash_table_unref(c->served);
     arena_finish(&c->arena);
     g_free(c);

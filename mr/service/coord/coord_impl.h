@@ -48,6 +48,8 @@ struct coord {
     uint64_t clock;
     GPtrArray *searches; /* of struct search; for listing_threads.h */
     GArray *renewals;    /* recent ones; for job_snapshot.h */
+    GPtrArray *background; /* for background.h */
+    GHashTable *spares; /* for spares.h */
     struct snapshot_queue *snapshot_queue;
     struct {
         fs_ino next; /* the job directory at which it goes on */
@@ -89,14 +91,6 @@ NODISCARD int coord_write_inboxes(struct coord *c);
 NODISCARD int coord_leave_job(struct coord *c, struct bytes name);
 void coord_free_worker(void *worker); /* of c->workers */
 
-/* A file that a task has left in $MR_OUT; path: below that. */
-struct extra_file {
-    char *path;
-    fs_ino ino;
-    enum task_kind kind;
-    uint32_t task;
-};
-
 /* A job in a turn. */
 struct coord_job {
     struct bytes name;
@@ -104,8 +98,9 @@ struct coord_job {
     uint64_t version;
     struct spec *spec; /* NULL: not parsed */
     struct state_task *maps, *reduces;
-    struct extra_file *extra; /* of the winners; once it is being published */
-    size_t n_extra;
+    uint64_t listed; /* as for coord_step */
+    struct spares *spares; /* borrowed (spares.h); or NULL */
+    const char *defect; /* why its files cannot be published, after -EBADMSG */
 };
 
 /* A running job, until the end of the turn. */
@@ -149,20 +144,16 @@ NODISCARD int coord_plan(struct coord *c, struct coord_job *j);
 
 /* publish.c: committing -> done. */
 NODISCARD int coord_publish(struct coord *c, struct coord_job *j);
-#define PART_NAME_MAX 24
-/* part-00007, or part-00007.gz, as `out-format` says. */
-void coord_part_name(const struct coord_job *j, uint32_t i, char name[PART_NAME_MAX]);
-/* Links all outputs of the winners into a directory, as far as they are not there. 0 or an errno. */
-NODISCARD int coord_link_parts(struct coord *c, const struct coord_job *j, fs_ino dir,
-                               const struct volume_caller *who);
-/* 1: this directory has the parts of this run in it; 0: it has not, or is none; or an errno. */
-NODISCARD int coord_has_parts(struct coord *c, const struct coord_job *j,
-                              const struct volume_attr *dir);
-/* publish_extra.c. Finds j->extra. -ERR_CONFIG with msg: they cannot be in one directory. */
-NODISCARD int coord_find_extra(struct coord *c, struct coord_job *j, struct errmsg *msg);
-/* Links them into a directory, as far as they are not there. 0 or an errno. */
-NODISCARD int coord_link_extra(struct coord *c, const struct coord_job *j, fs_ino dir,
-                               const struct volume_caller *who);
+/* True if the result has no part for this task, although the task has made a file. */
+static inline bool coord_omits_part(const struct coord_job *j, const struct task_record *t)
+{
+    return j->spec->each && t->out_bytes == 0;
+}
+/* The submitter, with the umask. It borrows the groups. */
+struct volume_caller coord_submitter(const struct job_record *j);
+/* 1: publishing the job, or cleaning up after it, involves so many files that a turn must not wait for it. Else 0
+ * or an error. */
+NODISCARD int coord_has_many_files(struct coord *c, const struct coord_job *j);
 /* publish_skipped.c. The number of records that the winning attempts have skipped. */
 uint64_t coord_skipped(const struct coord_job *j);
 /* Writes /jobs/NAME/skipped, if there are any. Idempotent. 0 or a negative errno. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/after.h"
 #include "mr/work_dir.h"
+#include "mr/service/coord/background.h"
+#include "mr/service/coord/spares.h"
 #include "mr/service/coord/speculate.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
@@ -129,6 +131,7 @@ static int job_end_stage(struct coord *c, struct coord_job *j)
 {
     coord_count_tasks(c, j);
     if (spec_is_last_stage(j->spec)) {
+        spares_begin(c, j);
         j->rec.state = JOB_COMMITTING;
         return coord_store(c, j);
     }
@@ -257,8 +260,12 @@ static int job_with_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
         return rc;
     job_stay(c, j);
     if (j->rec.state == JOB_COMMITTING) {
-        *ret_again = true;
-        return coord_publish(c, j);
+        j->spares = spares_find(c, j);
+        rc = coord_has_many_files(c, j);
+        if (rc > 0)
+            background_start(c, j, coord_publish);
+        *ret_again = rc == 0;
+        return rc ? MIN(rc, 0) : coord_publish(c, j);
     }
     return job_run_tasks(c, j, ret_again);
 }
@@ -316,16 +323,35 @@ static int job_unlist(struct coord *c, struct bytes name, uint64_t listed)
     return state_delete_version(&c->state, key_active(&c->arena, name), listed);
 }
 
+static int job_clean_up(struct coord *c, struct coord_job *j)
+{
+    const struct volume_caller who = coord_submitter(&j->rec);
+    struct volume *v = c->door->volume;
+    char unfinished[HIDDEN_NAME_MAX];
+    hidden_dir_name(unfinished, "out", j->rec.epoch);
+    coord_untag_destination(c, j);
+    incremental_remove_result(v, j->rec.dir, unfinished, &who);
+    int rc = job_clean(&c->state, v, j->name, &j->rec);
+    if (rc < 0)
+        return rc;
+    result_dir_sweep(&(struct result_place){v, &who, .job_dir = j->rec.dir}, true);
+    return job_unlist(c, j->name, j->listed);
+}
+
 static int job_step(struct coord *c, struct coord_job *j, uint64_t listed, bool *ret_again)
 {
     struct errmsg msg;
     if (j->rec.state == JOB_SUBMITTED)
         return 0;
     if (job_ended(j->rec.state)) {
-        coord_untag_destination(c, j);
-        int rc = job_clean(&c->state, c->door->volume, j->name, &j->rec);
+        spares_forget(c, j->name);
+        int rc = coord_has_many_files(c, j);
+        if (rc > 0)
+            background_start(c, j, job_clean_up);
         if (rc == 0)
-            return job_unlist(c, j->name, listed);
+            rc = job_clean_up(c, j);
+        if (rc >= 0 || rc == -ERR_NO_SESSION || rc == -ERR_CANCELED)
+            return MIN(rc, 0);
         service_log(c->s, LOG_WARN, "cannot clean up name=%.*s reason=\"%s\"", (int)j->name.n,
                     (const char *)j->name.p, err_text(rc));
         return 0; /* the job stays listed, and its attempts end */
@@ -354,16 +380,23 @@ static int job_step(struct coord *c, struct coord_job *j, uint64_t listed, bool 
 
 int coord_step(struct coord *c, struct bytes name, uint64_t listed, bool *ret_again)
 {
-    struct coord_job j = {.name = name};
-    int rc = state_job(&c->state, &c->arena, name, &j.rec, &j.version);
-    if (rc == -ERR_NOT_FOUND)
+    struct coord_job j = {.name = name, .listed = listed};
+    int rc = background_poll(c, name, &j.rec.epoch);
+    if (rc > 0 && j.rec.epoch)
+        job_stay(c, &j);
+    if (rc)
+        return MIN(rc, 0);
+    rc = state_job(&c->state, &c->arena, name, &j.rec, &j.version);
+    if (rc == -ERR_NOT_FOUND) {
+        spares_forget(c, name);
         return job_unlist(c, name, listed);
+    }
     bool ended = rc == 0 && job_ended(j.rec.state);
     if (rc == 0)
         rc = job_step(c, &j, listed, ret_again);
     if (rc == 0 && j.spec && incremental_has_result(&j) && !job_ended(j.rec.state))
         rc = incremental_note_age(c, &j);
-    else if (rc == 0)
+    else if (rc == 0 && j.rec.state != JOB_COMMITTING)
         service_forget_result(c->s, name);
     if (rc == 0 && !ended && job_ended(j.rec.state))
         *ret_again = true; /* clean up at once */

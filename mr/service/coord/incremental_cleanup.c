@@ -7,8 +7,11 @@
 #include "mr/work_dir.h"
 #include "mr/destination.h"
 #include "mr/service/coord/incremental.h"
+#include "mr/service/coord/spares.h"
 
 #include <stdio.h>
+
+#define LISTS_PER_SCAN 1000
 
 struct cleanup {
     struct volume *v;
@@ -26,18 +29,12 @@ static uint32_t winner_of(const struct cleanup *t, char kind, uint32_t task)
 }
 
 /* r-00003.2 */
-static void remove_outputs(struct cleanup *t)
+static bool is_superseded(const void *cleanup, const char *name)
 {
-    GArray *names = dir_entries(t->v, t->j->rec.work_dir);
-    for (guint i = 0; i < names->len; i++) {
-        const char *name = g_array_index(names, struct dir_entry, i).name;
-        uint32_t task, attempt;
-        char kind;
-        if (sscanf(name, "%c-%u.%u", &kind, &task, &attempt) == 3 &&
-            attempt < winner_of(t, kind, task))
-            (void)!volume_unlink(t->v, t->j->rec.work_dir, name, &t->who);
-    }
-    g_array_unref(names);
+    uint32_t task, attempt;
+    char kind;
+    return sscanf(name, "%c-%u.%u", &kind, &task, &attempt) == 3 &&
+           attempt < winner_of(cleanup, kind, task);
 }
 
 /* tasks/r-00003/2/stderr */
@@ -66,7 +63,7 @@ static void remove_logs(struct cleanup *t)
         const char *name = g_array_index(names, struct dir_entry, i).name;
         uint32_t task;
         char kind;
-        if (sscanf(name, "%c-%u", &kind, &task) == 2 &&
+        if (sscanf(name, "%c-%u", &kind, &task) == 2 && winner_of(t, kind, task) > 1 &&
             volume_lookup(t->v, all.ino, name, &dir) == 0)
             remove_task_logs(t, dir.ino, winner_of(t, kind, task));
     }
@@ -78,24 +75,47 @@ static void remove_extra_lists(struct coord *c, const struct cleanup *t, enum ta
 {
     const struct coord_job *j = t->j;
     struct bytes lo, hi;
-    struct state_pair *lists;
-    size_t n = 0;
     key_extra_range(&c->arena, c->state.shards, j->name, j->rec.epoch, kind, &lo, &hi);
-    int rc = state_scan(&c->state, &c->arena, lo, hi, &lists, &n);
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        uint32_t task, attempt;
-        key_extra_of(lists[i].key, &task, &attempt);
-        if (attempt < winner_of(t, (char)kind, task))
-            rc = state_delete(&c->state, lists[i].key);
+    for (;;) {
+        struct txn scan CLEANUP(txn_finish) = {0};
+        txn_scan(&scan, lo, hi, LISTS_PER_SCAN, true);
+        if (txn_run(c->state.client, &scan, c->state.patience_ms, c->state.cancel) < 0)
+            return;
+        const struct kv_result *page = &scan.reply.reads[0];
+        for (uint32_t i = 0; i < page->n_pairs; i++) {
+            uint32_t task, attempt;
+            key_extra_of(page->pairs[i].key, &task, &attempt);
+            if (attempt < winner_of(t, (char)kind, task) && !spares_hold(j, kind, task, attempt) &&
+                state_delete(&c->state, page->pairs[i].key) < 0)
+                return;
+        }
+        if (!page->more || !page->n_pairs)
+            return;
+        lo = arena_key_after(&c->arena, page->pairs[page->n_pairs - 1].key);
     }
 }
 
+static uint64_t count_superseded(const struct state_task *t, uint32_t n)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < n; i++)
+        sum += t[i].rec.winner - 1;
+    return sum;
+}
+
+/* An update that has only added tasks leaves nothing to remove, so it lists no directory. */
 void incremental_cleanup(struct coord *c, const struct coord_job *j)
 {
     struct cleanup t = {.v = c->door->volume, .j = j};
     t.who = (struct volume_caller){
         .uid = j->rec.uid, .gid = j->rec.gid, .capable = job_is_privileged(&j->rec)};
-    remove_outputs(&t);
+    const uint64_t superseded =
+        count_superseded(j->maps, j->rec.maps) + count_superseded(j->reduces, j->rec.reduces);
+    if (j->spares && j->spares->cleaned_attempts == superseded)
+        return;
+    const struct file_removal r = {t.v, &t.who, UINT64_MAX, is_superseded, &t};
+    if (remove_files(&r, j->rec.work_dir) == 0 && j->spares)
+        j->spares->cleaned_attempts = superseded;
     remove_logs(&t);
     remove_extra_lists(c, &t, TASK_MAP);
     remove_extra_lists(c, &t, TASK_REDUCE);

@@ -362,15 +362,15 @@ static int begin_update(struct update *u, struct incremental *k, uint64_t began)
     return incremental_store(u->c, j, k, true);
 }
 
-/* A job that began with little input gets more partitions when it has much. All tasks then run again.
- * Records that an earlier coordinator wrote for that count, too. */
+/* A job that began with little input gets more partitions when it has much. All tasks then run again,
+ * which is too costly for items. Records that an earlier coordinator wrote for that count, too. */
 static uint32_t count_reduces(const struct update *u, uint64_t bytes)
 {
     const struct coord_job *j = u->j;
     unsigned level = client_level(u->c->state.client);
     bool began_small = !plan_update_reduces(j->spec, j->rec.input_bytes, level);
     return MAX((uint32_t)u->n_reduces,
-               began_small ? plan_update_reduces(j->spec, bytes, level) : 0);
+               began_small && !j->spec->each ? plan_update_reduces(j->spec, bytes, level) : 0);
 }
 
 /* Loads the records, and decides what each task is to map. */

@@ -127,6 +127,8 @@ static int restart_modified(struct coord *c, struct coord_job *j)
     uint32_t n = j->rec.reduces ? j->rec.reduces : j->rec.maps;
     for (uint32_t i = 0; i < n; i++) {
         struct volume_attr now;
+        if (coord_omits_part(j, &t[i].rec))
+            continue;
         int no = volume_getattr(c->door->volume, t[i].rec.out_ino, &now);
         if (no < 0 && no != -ENOENT && no != -ESTALE)
             return err_from_errno(-no);

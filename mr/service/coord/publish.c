@@ -4,71 +4,74 @@
  * of the job's directory, which is then renamed to `out`: one transaction makes all outputs
  * visible. Every step may be repeated, by this coordinator or the next.
  */
-#include "mr/parallel.h"
 #include "mr/work_dir.h"
 #include "mr/service/coord/incremental.h"
+#include "mr/service/coord/spares.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
-#include "fs/link.h"
 
-void coord_part_name(const struct coord_job *j, uint32_t i, char name[PART_NAME_MAX])
+#define FEW_FILES      200
+#define FEW_LIST_BYTES KIB(4)
+
+struct volume_caller coord_submitter(const struct job_record *j)
 {
-    g_snprintf(name, PART_NAME_MAX, "part-%05u%s", i, compression_suffix(j->spec->out_compression));
+    return (struct volume_caller){
+        .uid = j->uid,
+        .gid = j->gid,
+        .umask = job_umask(j),
+        .groups = j->groups,
+        .n_groups = j->n_groups,
+        .capable = job_is_privileged(j),
+    };
 }
 
-/* The tasks whose outputs are the parts. */
-static const struct state_task *parts_of(const struct coord_job *j, uint32_t *ret_n)
+/* --- the amount of work ----------------------------------------------------------------------- */
+
+/* 1, 0 or a negative errno. */
+static int is_large(struct volume *v, const struct volume_attr *dir)
 {
-    uint32_t first = job_has_ranking(j->spec, &j->rec) ? job_partitions(j->spec, &j->rec) : 0;
-    *ret_n = j->rec.reduces ? j->rec.reduces - first : j->rec.maps;
-    return j->rec.reduces ? j->reduces + first : j->maps;
+    struct volume_attr list;
+    if (!S_ISDIR(dir->mode) || dir->entries > FEW_FILES)
+        return S_ISDIR(dir->mode);
+    int no = volume_lookup(v, dir->ino, EXTRA_LIST, &list);
+    return no == 0 ? list.size > FEW_LIST_BYTES : no == -ENOENT ? 0 : no;
 }
 
-struct linking {
-    struct volume *volume;
-    const struct coord_job *job;
-    const struct state_task *parts;
-    fs_ino dir;
-    const struct volume_caller *who;
+struct sizing {
+    struct volume *v;
+    int large; /* as of is_large */
 };
 
-static int link_part(void *linking, size_t i)
+static bool size_entry(void *sizing, const char *name, fs_ino ino, uint32_t type,
+                       uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
 {
-    const struct linking *l = linking;
-    struct volume_attr attr;
-    char name[PART_NAME_MAX];
-    coord_part_name(l->job, (uint32_t)i, name);
-    fs_ino part = l->parts[i].rec.out_ino;
-    int no = volume_link_within_quota(l->volume, part, l->dir, name, l->who, &attr);
-    return no == -EEXIST ? 0 : no;
+    struct sizing *s = sizing;
+    struct volume_attr dir;
+    if (!S_ISDIR(type) || strcmp(name, "tasks") == 0)
+        return true;
+    int no = volume_getattr(s->v, ino, &dir);
+    s->large = no == 0 ? is_large(s->v, &dir) : no == -ESTALE ? 0 : no;
+    return s->large == 0;
 }
 
-int coord_link_parts(struct coord *c, const struct coord_job *j, fs_ino dir,
-                     const struct volume_caller *who)
+/* The work directory has the new files. Earlier results count too, because they are checked and removed. */
+int coord_has_many_files(struct coord *c, const struct coord_job *j)
 {
-    uint32_t n;
-    struct linking l = {c->door->volume, j, parts_of(j, &n), dir, who};
-    int no = parallel_each(n, link_part, &l);
-    return no < 0 ? no : coord_link_extra(c, j, dir, who);
+    const struct volume_caller who = coord_submitter(&j->rec);
+    struct sizing s = {c->door->volume};
+    struct destination to;
+    int no = volume_readdir(s.v, j->rec.dir, 0, false, size_entry, &s);
+    if (no == 0)
+        no = s.large;
+    if (no == 0 && j->spec && j->spec->output &&
+        destination_find(s.v, &who, j->spec->output, &c->arena, &to, NULL) == 0)
+        no = is_large(s.v, &to.existing);
+    return no < 0 ? err_from_errno(-no) : no;
 }
 
-int coord_has_parts(struct coord *c, const struct coord_job *j, const struct volume_attr *dir)
-{
-    uint32_t n;
-    const struct state_task *first = parts_of(j, &n);
-    bool empty = !n;
-    struct volume_attr part;
-    char name[PART_NAME_MAX];
-    if (!dir->ino || !S_ISDIR(dir->mode))
-        return 0;
-    coord_part_name(j, 0, name);
-    int no = volume_lookup(c->door->volume, dir->ino, name, &part);
-    if (no == -ENOENT)
-        return empty;
-    return no < 0 ? no : !empty && part.ino == first->rec.out_ino;
-}
+/* --- publishing ------------------------------------------------------------------------------- */
 
 /* 0: `out` is there. -ENOENT: it is not. -EAGAIN: a user had made something of this name. It has
  * another one now, and the next turn of the coordinator finds the way free. */
@@ -78,7 +81,7 @@ static int find_out(struct coord *c, struct coord_job *j, const struct volume_ca
     struct volume_attr attr;
     int no = volume_lookup(v, j->rec.dir, "out", &attr);
     if (no == 0)
-        no = coord_has_parts(c, j, &attr);
+        no = result_is_in(c, j, &attr);
     if (no != 0)
         return MIN(no, 0);
     const char *other = arena_printf(&c->arena, "out.%08x", g_random_int());
@@ -100,16 +103,23 @@ static int make_visible(struct coord *c, struct coord_job *j)
         .capable = true,
     };
     char hidden[HIDDEN_NAME_MAX];
+    struct result_tree *tree CLEANUP(result_tree_destroy) = NULL;
+    struct volume_attr attr;
     fs_ino dir;
     int no = find_out(c, j, &who);
     if (no != -ENOENT)
         return no;
     hidden_dir_name(hidden, "out", j->rec.epoch);
+    const bool first_try = j->spares && volume_lookup(v, j->rec.dir, hidden, &attr) == -ENOENT;
     no = ensure_dir(v, j->rec.dir, hidden, &who, &dir);
-    if (no == 0)
-        no = coord_link_parts(c, j, dir, &who);
+    if (no == 0) {
+        tree = result_tree_create(dir, false);
+        no = result_tree_fill(tree, c, j, &who, 0);
+    }
     if (no == 0)
         no = volume_rename(v, j->rec.dir, hidden, j->rec.dir, "out", RENAME_NOREPLACE, &who);
+    if (no == 0 && first_try)
+        spares_published(j, TARGET_OUT, &tree);
     /* The rename of a coordinator before us may come late, and take the directory from under us. */
     return no == -ENOENT || no == -EEXIST ? find_out(c, j, &who) : no;
 }
@@ -122,15 +132,25 @@ static int fail_delivery(struct coord *c, struct coord_job *j, const char *why)
     return incremental_has_result(j) ? incremental_published(c, j, text) : coord_fail(c, j, text);
 }
 
+static int check_count(const struct coord *c, const struct coord_job *j, struct errmsg *msg)
+{
+    g_autofree struct result_files *files = result_files_of(j);
+    const unsigned level = MAX(client_level(c->state.client), j->spec->level);
+    const unsigned limit = level >= LEVEL_8 ? EXTRA_MAX : EXTRA_JOB_MAX;
+    if (files->extra <= limit)
+        return 0;
+    return errmsg_set(msg, -ERR_CONFIG,
+                      "the tasks have written %llu files to MR_OUT, at most %u are allowed",
+                      (unsigned long long)files->extra, limit);
+}
+
 int coord_publish(struct coord *c, struct coord_job *j)
 {
     struct errmsg msg = {0};
     bool update = incremental_has_result(j);
-    int rc = coord_find_extra(c, j, &msg);
-    if (rc == -ERR_CONFIG)
-        return incremental_fail(c, j, msg.text);
+    int rc = check_count(c, j, &msg);
     if (rc < 0)
-        return rc;
+        return incremental_fail(c, j, msg.text);
     int no = coord_publish_skipped(c, j);
     if (no == 0 && !update)
         no = make_visible(c, j);
@@ -138,6 +158,8 @@ int coord_publish(struct coord *c, struct coord_job *j)
         return coord_fail(c, j,
                           "publishing the outputs: the job's directory or its files were "
                           "removed while it ran");
+    if (no == -EBADMSG)
+        return incremental_fail(c, j, j->defect);
     if (no == -EDQUOT)
         return incremental_fail(c, j, "publishing the outputs: Disk quota exceeded");
     rc = no < 0 ? err_from_errno(-no) : update ? incremental_replace_out(c, j, &msg) : 0;

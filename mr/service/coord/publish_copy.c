@@ -6,12 +6,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
-#include "mr/parallel.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/work_dir.h"
 
 #define COPY_BYTES MIB(4)
-#define DEPTH_MAX  64
 
 static char *prefix_of(const struct result_copy *c)
 {
@@ -76,7 +74,9 @@ static bool add_leftover(void *arg, const char *name, fs_ino ino UNUSED, uint32_
 static int retire(const struct result_copy *c, const char *name, const struct volume_attr *dir)
 {
     const struct result_place *at = &c->at;
-    const struct destination old = {name, at->to->dir, name, *dir};
+    const struct destination old = {name, at->to->dir, name, *dir,
+                                    .is_result =
+                                        at->to->is_result && dir->ino == at->to->existing.ino};
     if (destination_check(at->v, at->who, &old, true, NULL) < 0)
         return 0;
     int no = dir->entries ? result_dir_put_aside(at, old.dir, name) : -EEXIST;
@@ -118,8 +118,8 @@ int result_copy_clean(const struct result_copy *c)
 /* --- copying ---------------------------------------------------------------------------------- */
 
 /* Large files are cloned, so they take no space and do not hold up the coordinator. */
-static int copy_bytes(const struct result_copy *c, struct volume_file *from, struct volume_file *to,
-                      uint64_t size)
+static int copy_bytes(const struct volume_caller *who, struct volume_file *from,
+                      struct volume_file *to, uint64_t size)
 {
     uint64_t off = 0;
     int64_t n = 1;
@@ -130,109 +130,61 @@ static int copy_bytes(const struct result_copy *c, struct volume_file *from, str
     for (; off < size && n > 0; off += (uint64_t)MAX(n, 0)) {
         n = volume_read(from, buffer, MIN(size - off, COPY_BYTES), off);
         if (n > 0)
-            n = volume_write(to, buffer, (size_t)n, off, c->at.who);
+            n = volume_write(to, buffer, (size_t)n, off, who);
     }
     return n > 0 ? volume_flush(to) : n < 0 ? (int)n : -ESTALE;
 }
 
-/* One directory of the result. */
-struct level {
-    const struct result_copy *c;
-    const struct volume_caller *creator;
-    fs_ino from, to;
-    fs_ino last;             /* the same directory in the job's last result; 0: none */
-    GPtrArray *files, *dirs; /* names */
-};
-
 /* A copy has the modification time of its source, by which the next update recognizes it. */
-static bool link_unchanged(const struct level *l, const struct volume_attr *a, const char *name)
+static bool is_copy_of(const struct volume_attr *copy, const struct volume_attr *a, uint32_t uid)
 {
-    struct volume *v = l->c->at.v;
-    struct volume_attr old;
-    return l->last && volume_lookup(v, l->last, name, &old) == 0 && S_ISREG(old.mode) &&
-           old.ino != a->ino && old.uid == l->creator->uid && old.size == a->size &&
-           old.mtime_ns == a->mtime_ns &&
-           volume_link(v, old.ino, l->to, name, l->creator, &old) == 0;
+    return S_ISREG(copy->mode) && copy->ino != a->ino && copy->uid == uid &&
+           copy->size == a->size && copy->mtime_ns == a->mtime_ns;
 }
 
-static int copy_file(void *level, size_t i)
+int result_copy_file(struct volume *v, const struct volume_caller *who, fs_ino file, fs_ino dir,
+                     const char *name, fs_ino last)
 {
-    const struct level *l = level;
-    const char *name = l->files->pdata[i];
-    struct volume *v = l->c->at.v;
     struct volume_file *from = NULL, *to = NULL;
     struct volume_attr a, made;
-    int no = volume_lookup(v, l->from, name, &a);
+    int no = volume_getattr(v, file, &a);
     if (no == 0)
-        no = S_ISREG(a.mode) ? volume_access(v, &a, l->creator, R_OK) : -ESTALE;
-    if (no < 0 || link_unchanged(l, &a, name))
+        no = S_ISREG(a.mode) ? volume_access(v, &a, who, R_OK) : -ESTALE;
+    if (no < 0)
         return no;
-    no = volume_file_open(v, a.ino, O_RDONLY, l->creator, &from);
+    if (last && volume_lookup(v, last, name, &made) == 0 && is_copy_of(&made, &a, who->uid)) {
+        no = volume_link(v, made.ino, dir, name, who, &made);
+        if (no == 0 || no == -ETIMEDOUT || no == -EINTR || no == -EIO) /* it may still happen */
+            return no;
+    }
+    no = volume_file_open(v, file, O_RDONLY, who, &from);
     if (no == 0)
-        no = volume_create(v, l->to, name, l->creator, a.mode & S_IXUSR ? 0777 : 0666, O_WRONLY,
-                           &to, &made);
+        no = volume_create(v, dir, name, who, a.mode & S_IXUSR ? 0777 : 0666, O_WRONLY, &to, &made);
     if (no == 0)
-        no = copy_bytes(l->c, from, to, a.size);
+        no = copy_bytes(who, from, to, a.size);
     if (no == 0)
-        no = volume_file_setattr(to, l->creator, VOLUME_MTIME, &a, &made);
+        no = volume_file_setattr(to, who, VOLUME_MTIME, &a, &made);
     volume_file_close(to);
     volume_file_close(from);
     return no;
 }
 
-static bool add_name(void *level, const char *name, fs_ino ino UNUSED, uint32_t type,
-                     uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
+void result_copy_name(struct result_copy *c)
 {
-    const struct level *l = level;
-    g_ptr_array_add(S_ISDIR(type) ? l->dirs : l->files, g_strdup(name));
-    return true;
+    draw_name(c, c->name);
 }
 
-/* A result has only directories and regular files. */
-static int copy_level(struct level l, unsigned depth)
-{
-    struct volume *v = l.c->at.v;
-    g_autoptr(GPtrArray) files = l.files = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GPtrArray) dirs = l.dirs = g_ptr_array_new_with_free_func(g_free);
-    struct volume_attr from, to, last;
-    int no = depth < DEPTH_MAX ? volume_getattr(v, l.from, &from) : -EINVAL;
-    if (no == 0)
-        no = volume_access(v, &from, l.creator, R_OK | X_OK);
-    if (no == 0)
-        no = volume_readdir(v, l.from, 0, false, add_name, &l);
-    if (no == 0)
-        no = parallel_each(files->len, copy_file, &l);
-    for (guint i = 0; i < dirs->len && no == 0; i++) {
-        const char *name = dirs->pdata[i];
-        bool had = l.last && volume_lookup(v, l.last, name, &last) == 0 && S_ISDIR(last.mode) &&
-                   volume_access(v, &last, l.creator, X_OK) == 0;
-        no = volume_lookup(v, l.from, name, &from);
-        if (no == 0)
-            no = volume_mkdir(v, l.to, name, l.creator, 0777, &to);
-        if (no == 0)
-            no = copy_level((struct level){l.c, l.creator, from.ino, to.ino, had ? last.ino : 0},
-                            depth + 1);
-    }
-    return no;
-}
-
-int result_copy_make(struct result_copy *c, fs_ino from)
+int result_copy_begin(struct result_copy *c, fs_ino spare)
 {
     const struct result_place *at = &c->at;
     g_autofree char *tag = tag_of(c);
-    struct volume_caller creator;
-    struct volume_attr made;
-    draw_name(c, c->name);
-    int no = result_dir_creator(at, &creator);
-    if (no == 0)
-        no = result_dir_make(at, at->to->dir, c->name, &made);
+    struct volume_attr made = {.ino = spare};
+    int no = spare ? 0 : result_dir_make(at, at->to->dir, c->name, &made);
     if (no == 0)
         no = volume_setxattr(at->v, made.ino, RESULT_TAG_XATTR, tag, strlen(tag), 0, at->who);
-    if (no < 0)
-        return no;
-    c->made = made.ino;
-    return copy_level(
-        (struct level){c, &creator, from, made.ino, at->update ? at->to->existing.ino : 0}, 0);
+    if (no == 0)
+        c->made = made.ino;
+    return no;
 }
 
 /* An earlier coordinator's copy may have arrived until result_copy_clean. */

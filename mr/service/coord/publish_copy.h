@@ -14,7 +14,7 @@
 struct result_copy {
     struct result_place at;
     const char *delivery; /* the same in each try of one delivery, and in no other of the job */
-    char name[FS_NAME_MAX + 1]; /* the hidden one, after result_copy_make */
+    char name[FS_NAME_MAX + 1]; /* the hidden one, after result_copy_name */
     fs_ino made;                /* its inode; 0: none yet */
 };
 
@@ -25,7 +25,13 @@ void result_copy_untag(const struct result_place *at);
 /* Takes away the job's hidden directories beside the destination: unfinished copies, and results that a copy has
  * replaced. A rename of one that an earlier coordinator has requested fails from then on. */
 NODISCARD int result_copy_clean(const struct result_copy *c);
-/* Copies the tree, with the submitter's permissions. An update links the files that have not changed. */
-NODISCARD int result_copy_make(struct result_copy *c, fs_ino from);
+/* Chooses a new hidden name. */
+void result_copy_name(struct result_copy *c);
+/* Makes the directory of that name, unless `spare` has been given it, and tags it. */
+NODISCARD int result_copy_begin(struct result_copy *c, fs_ino spare);
+/* Copies a file to `name` in `dir`, with the permissions of `who`. If the directory `last` (0: none) has an
+ * unchanged copy under that name, that is linked instead. Any thread. */
+NODISCARD int result_copy_file(struct volume *v, const struct volume_caller *who, fs_ino file,
+                               fs_ino dir, const char *name, fs_ino last);
 /* Renames it to the destination, or exchanges the two. -EEXIST, -ENOENT: the destination has changed. */
 NODISCARD int result_copy_publish(const struct result_copy *c);

@@ -13,13 +13,14 @@
  * successor will find the directory.
  *
  * Links share their group, mode, ACL and quota with the files in `out`. A destination that gives its files
- * other ones gets a copy of the staged directory instead (publish_copy.h).
+ * other ones gets copies instead (publish_copy.h).
  */
 #include "cluster/activity/activity.h"
 #include "mr/work_dir.h"
 #include "mr/destination.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/publish_copy.h"
+#include "mr/service/coord/spares.h"
 #include "mr/stage.h"
 
 #include <errno.h>
@@ -39,8 +40,21 @@ struct delivery {
     char begin[STAGED_MAX];    /* the prefix of staging names */
     char name[STAGED_MAX];     /* the staging name of this try */
     struct volume_attr staged; /* ino 0: there is none yet */
-    fs_ino made;               /* in an update: the inode encoded in the staging name */
+    fs_ino made;               /* the inode encoded in the staging name, if names_inode */
+    struct result_tree *tree;  /* the directory that this try alone has filled; or NULL */
 };
+
+static enum result_target target_of(const struct delivery *d)
+{
+    return d->own ? TARGET_OUT : TARGET_OUTPUT;
+}
+
+/* Two results of an incremental job may share nearly all files, and one of items may have no part to know it by.
+ * So their staging names encode the directory's inode: if another inode is found there, the exchange has happened. */
+static bool names_inode(const struct delivery *d)
+{
+    return incremental_has_result(d->j) || d->j->spec->each;
+}
 
 static bool find_staged(void *arg, const char *name, fs_ino ino UNUSED, uint32_t type UNUSED,
                         uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
@@ -52,12 +66,10 @@ static bool find_staged(void *arg, const char *name, fs_ino ino UNUSED, uint32_t
     return false;
 }
 
-/* Two results of an incremental job may share nearly all files. So the staging name encodes the
- * directory's inode: if another inode is found under it, the exchange has happened. */
 static void name_staged(struct delivery *d)
 {
     unsigned try = g_random_int();
-    if (incremental_has_result(d->j))
+    if (names_inode(d))
         g_snprintf(d->name, sizeof d->name, "%s%llx-%08x", d->begin, (unsigned long long)d->made,
                    try);
     else
@@ -95,9 +107,9 @@ static bool find_any(void *arg, const char *name UNUSED, fs_ino ino UNUSED, uint
 static int was_exchanged(struct delivery *d)
 {
     bool any = false;
-    if (incremental_has_result(d->j))
+    if (names_inode(d))
         return d->staged.ino && d->made && d->staged.ino != d->made;
-    int no = coord_has_parts(d->c, d->j, &d->staged);
+    int no = result_is_in(d->c, d->j, &d->staged);
     if (no == 0 && d->staged.ino)
         no = volume_readdir(d->v, d->staged.ino, 0, false, find_any, &any);
     return no < 0 ? no : any;
@@ -108,7 +120,7 @@ static int note_made(struct delivery *d)
 {
     char before[STAGED_MAX];
     fs_ino dir = d->j->rec.dir;
-    if (!incremental_has_result(d->j) || d->made == d->staged.ino)
+    if (!names_inode(d) || d->made == d->staged.ino)
         return 0;
     memcpy(before, d->name, sizeof before);
     d->made = d->staged.ino;
@@ -121,26 +133,51 @@ static struct result_place place_of(const struct delivery *d, const struct desti
     return (struct result_place){d->v, &d->who, p, d->j->rec.dir, incremental_has_result(d->j)};
 }
 
-/* moves: the directory itself will be published. Else it is only the source of a copy. */
-static int stage(struct delivery *d, const struct destination *p, bool moves)
+/* Brings the spare up to date, if there is one. It gets the staging name only when it is complete, because a later
+ * try adds to a staged directory but removes nothing from it. */
+static bool stage_spare(struct delivery *d, const struct result_place *place,
+                        const struct volume_caller *maker)
+{
+    const fs_ino dir = place->job_dir;
+    g_autofree char *scratch = result_dir_scratch_name();
+    d->tree = spares_take(d->c, d->j, target_of(d), place, false, dir, scratch);
+    if (d->tree && result_tree_fill(d->tree, d->c, d->j, maker, 0) == 0) {
+        d->made = d->tree->top;
+        name_staged(d);
+        if (volume_rename(d->v, dir, scratch, dir, d->name, RENAME_NOREPLACE, &d->who) == 0) {
+            d->staged.ino = d->made;
+            return true;
+        }
+        d->made = 0;
+        name_staged(d);
+    }
+    result_tree_destroy(TAKE(d->tree));
+    result_dir_sweep(place, false);
+    return false;
+}
+
+static int stage(struct delivery *d, const struct destination *p)
 {
     const struct result_place place = place_of(d, p);
+    const bool first_try = !d->staged.ino;
     struct volume_caller maker = d->who;
     maker.umask = JOB_USUAL_UMASK;
+    if (first_try && place.update && stage_spare(d, &place, &maker))
+        return 0;
     int no = 0;
-    if (d->staged.ino) /* the user can move the directory of another to this name */
-        no = moves && d->staged.uid == d->who.uid ? result_dir_set_up(&place, d->staged.ino) : 0;
-    else if (moves)
+    if (first_try)
         no = result_dir_make(&place, place.job_dir, d->name, &d->staged);
-    else
-        no = volume_mkdir(d->v, place.job_dir, d->name, &maker, 0755, &d->staged);
+    else if (d->staged.uid == d->who.uid) /* the user can move another's directory to this name */
+        no = result_dir_set_up(&place, d->staged.ino);
     if (no == 0)
         no = note_made(d);
-    if (no == 0)
-        no = coord_link_parts(d->c, d->j, d->staged.ino, &maker);
-    if (no == 0)
-        no = coord_has_parts(d->c, d->j, &d->staged);
-    return no == 0 ? -ESTALE : MIN(no, 0); /* its contents were modified */
+    if (no < 0)
+        return no;
+    d->tree = result_tree_create(d->staged.ino, false);
+    no = result_tree_fill(d->tree, d->c, d->j, &maker, 0);
+    if (!first_try)
+        result_tree_destroy(TAKE(d->tree));
+    return no;
 }
 
 static int check_owner(struct delivery *d)
@@ -155,9 +192,10 @@ static int check_owner(struct delivery *d)
 static int put_aside(struct delivery *d)
 {
     fs_ino dir = d->j->rec.dir;
-    const struct result_place place = place_of(d, NULL);
+    struct result_place place = place_of(d, NULL);
     if (!d->staged.ino)
         return 0;
+    place.spare = spares_other(d->c, d->j, target_of(d));
     int no = result_dir_put_aside(&place, dir, d->name);
     no = no == -EXDEV ? -EEXIST : no;
     if (no == -EEXIST && incremental_has_result(d->j))
@@ -167,6 +205,8 @@ static int put_aside(struct delivery *d)
 
 static int fail(struct delivery *d, int no, struct errmsg *msg)
 {
+    if (no == -EBADMSG)
+        return errmsg_set(msg, -ERR_CONFIG, "%s", d->j->defect);
     if (no == -ENOENT || no == -ESTALE || no == -ENOTDIR)
         return errmsg_set(msg, -ERR_CONFIG,
                           "output: the job's directory or its files were changed while it ran");
@@ -178,6 +218,7 @@ static int fail(struct delivery *d, int no, struct errmsg *msg)
 /* Called once the result has been published. */
 static int finish(struct delivery *d, struct errmsg *msg)
 {
+    spares_published(d->j, target_of(d), &d->tree);
     int no = put_aside(d);
     return no < 0 ? fail(d, no, msg) : 0;
 }
@@ -188,13 +229,38 @@ static struct result_copy copy_to(const struct delivery *d, const struct destina
 }
 
 /* Called once a copy has been published. */
-static int finish_copy(struct delivery *d, const struct result_copy *copy, struct errmsg *msg)
+static int finish_copy(struct delivery *d, struct result_copy *copy, struct errmsg *msg)
 {
+    spares_published(d->j, TARGET_OUTPUT, &d->tree);
+    copy->at.spare = spares_other(d->c, d->j, TARGET_OUTPUT);
     int no = result_copy_clean(copy);
     if (no < 0)
         return fail(d, no, msg);
     incremental_remove_result(d->v, d->j->rec.dir, d->name, &d->who);
     return 0;
+}
+
+/* -EEXIST: the spare was of no use, and the next try does without. */
+static int make_copy(struct delivery *d, struct result_copy *copy)
+{
+    const struct result_place *at = &copy->at;
+    struct volume_caller creator;
+    int no = result_dir_creator(at, &creator);
+    if (no < 0)
+        return no;
+    result_copy_name(copy);
+    result_tree_destroy(d->tree);
+    d->tree = spares_take(d->c, d->j, TARGET_OUTPUT, at, true, at->to->dir, copy->name);
+    const fs_ino last = at->update ? at->to->existing.ino : 0;
+    if (d->tree) { /* it is tagged last, because a tagged copy is removed with all that is in it */
+        no = result_tree_fill(d->tree, d->c, d->j, &creator, last);
+        return no < 0 ? -EEXIST : result_copy_begin(copy, d->tree->top);
+    }
+    no = result_copy_begin(copy, 0);
+    if (no < 0)
+        return no;
+    d->tree = result_tree_create(copy->made, true);
+    return result_tree_fill(d->tree, d->c, d->j, &creator, last);
 }
 
 /* The same results as exchange. */
@@ -203,11 +269,11 @@ static int exchange_copy(struct delivery *d, const struct destination *p, struct
     struct result_copy copy = copy_to(d, p);
     int no = result_copy_clean(&copy);
     if (no == 0)
-        no = result_copy_make(&copy, d->staged.ino);
+        no = make_copy(d, &copy);
     int rc = check_owner(d);
     if (rc < 0) { /* the job's other hidden directories may be a successor's */
         if (copy.name[0])
-            remove_dir_as(d->v, p->dir, copy.name, &d->who, UINT64_MAX);
+            incremental_remove_result(d->v, p->dir, copy.name, &d->who);
         return rc;
     }
     if (no == 0)
@@ -230,7 +296,7 @@ static int exchange(struct delivery *d, const struct destination *p, struct errm
     unsigned flags = p->existing.ino ? RENAME_EXCHANGE : RENAME_NOREPLACE;
     const struct result_place place = place_of(d, p);
     int moves = d->own ? 1 : result_dir_may_link(&place);
-    int no = moves < 0 ? moves : stage(d, p, moves);
+    int no = moves > 0 ? stage(d, p) : moves;
     int rc = no < 0 ? fail(d, no, msg) : check_owner(d);
     if (rc < 0)
         return rc;
@@ -289,16 +355,17 @@ static int deliver_once(struct delivery *d, struct errmsg *msg)
     int rc = find_destination(d, &p, msg);
     if (rc < 0)
         return rc;
-    no = incremental_has_result(d->j) ? 0 : coord_has_parts(d->c, d->j, &p.existing);
+    no = incremental_has_result(d->j) ? 0 : result_is_in(d->c, d->j, &p.existing);
     if (no > 0)
         return finish(d, msg);
-    const struct result_copy copy = copy_to(d, &p);
+    struct result_copy copy = copy_to(d, &p);
     if (no == 0 && !d->own)
         no = result_copy_is_published(&copy);
     if (no > 0)
         return finish_copy(d, &copy, msg);
     if (no < 0)
         return fail(d, no, msg);
+    p.is_result = !d->own && spares_is_published(d->c, d->j, TARGET_OUTPUT, p.existing.ino);
     rc = d->own ? 0 : destination_check(d->v, &d->who, &p, may_replace(d), msg);
     if (rc < 0)
         return rc;
@@ -314,22 +381,10 @@ static void give_up(struct delivery *d)
     char hidden[HIDDEN_NAME_MAX];
     fs_ino dir = d->j->rec.dir;
     hidden_dir_name(hidden, "out", d->j->rec.epoch);
-    if (incremental_has_result(d->j))
+    if (names_inode(d))
         incremental_remove_result(d->v, dir, d->name, &d->who);
-    else if (coord_has_parts(d->c, d->j, &d->staged) > 0)
+    else if (result_is_in(d->c, d->j, &d->staged) > 0)
         (void)!volume_rename(d->v, dir, d->name, dir, hidden, RENAME_NOREPLACE, &d->who);
-}
-
-static struct volume_caller submitter_of(const struct job_record *j)
-{
-    return (struct volume_caller){
-        .uid = j->uid,
-        .gid = j->gid,
-        .umask = job_umask(j),
-        .groups = j->groups,
-        .n_groups = j->n_groups,
-        .capable = job_is_privileged(j),
-    };
 }
 
 /* Each result of an incremental job has a staging prefix of its own. */
@@ -339,15 +394,17 @@ static int deliver(struct delivery *d, struct errmsg *msg)
     char hidden[HIDDEN_NAME_MAX];
     int rc = 1;
     d->v = d->c->door->volume;
-    d->who = submitter_of(j);
+    d->who = coord_submitter(j);
     hidden_dir_name(hidden, d->own ? "renewed" : "output", j->epoch);
     if (incremental_has_result(d->j))
         g_snprintf(d->begin, sizeof d->begin, "%s-%llx-", hidden,
                    (unsigned long long)j->started_ns);
     else
         g_snprintf(d->begin, sizeof d->begin, "%s-", hidden);
-    for (int i = 0; i < TRIES_MAX && rc > 0; i++)
+    for (int i = 0; i < TRIES_MAX && rc > 0; i++) {
         rc = deliver_once(d, msg);
+        result_tree_destroy(TAKE(d->tree));
+    }
     if (rc == -ERR_CONFIG)
         give_up(d);
     return rc > 0 ? -ERR_BUSY : rc;
@@ -362,7 +419,7 @@ int coord_publish_destination(struct coord *c, struct coord_job *j, struct errms
 void coord_untag_destination(struct coord *c, const struct coord_job *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
-    const struct volume_caller who = submitter_of(&j->rec);
+    const struct volume_caller who = coord_submitter(&j->rec);
     struct volume *v = c->door->volume;
     struct destination p;
     if (spec_parse_stage("spec", (const char *)j->rec.spec.p, j->rec.spec.n, stage_of(j->rec.epoch),

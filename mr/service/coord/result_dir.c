@@ -6,9 +6,12 @@
 #include <stdio.h>
 #include "mr/job_acl.h"
 #include "mr/service/coord/incremental.h"
+#include "mr/work_dir.h"
 
 #define REPLACED  "replaced"
 #define HOLDER    ".replaced" /* holds REPLACED where only the job's user may reach it */
+#define SPARE     ".spare"
+#define SCRATCH   ".scratch-"
 #define DEPTH_MAX 2048
 
 /* It only gives the new directory what the old one has. */
@@ -77,6 +80,33 @@ int result_dir_set_up(const struct result_place *p, fs_ino dir)
         return take_over(p->v, &p->to->existing, dir);
     int no = has_xattr(p->v, dir, ACL_XATTR_DEFAULT);
     return no ? MIN(no, 0) : copy_xattr(p->v, p->job_dir, dir, ACL_XATTR_ACCESS);
+}
+
+/* True if `b` has each extended attribute of `a`, with the same value. */
+static bool has_xattrs_of(struct volume *v, fs_ino a, fs_ino b)
+{
+    g_autofree char *names = g_malloc(XATTR_LIST_MAX);
+    g_autofree char *x = g_malloc(XATTR_SIZE_MAX), *y = g_malloc(XATTR_SIZE_MAX);
+    int64_t n = volume_listxattr(v, a, names, XATTR_LIST_MAX);
+    for (const char *name = names; name - names < n; name += strlen(name) + 1) {
+        if (strcmp(name, RESULT_TAG_XATTR) == 0)
+            continue;
+        int64_t size = volume_getxattr(v, a, name, x, XATTR_SIZE_MAX);
+        if (size < 0 || volume_getxattr(v, b, name, y, XATTR_SIZE_MAX) != size ||
+            memcmp(x, y, (size_t)size) != 0)
+            return false;
+    }
+    return n >= 0;
+}
+
+bool result_dir_has_settings(const struct result_place *p, fs_ino dir)
+{
+    const struct volume_attr *old = &p->to->existing;
+    struct volume_attr a;
+    return old->ino && volume_getattr(p->v, dir, &a) == 0 && a.mode == old->mode &&
+           a.uid == old->uid && a.gid == old->gid && has_quota(p->v, dir) == 0 &&
+           has_quota(p->v, old->ino) == 0 && has_xattrs_of(p->v, dir, old->ino) &&
+           has_xattrs_of(p->v, old->ino, dir);
 }
 
 /* Those whom an ACL lets into the job's directory were meant to read the result. */
@@ -154,14 +184,82 @@ int result_dir_may_link(const struct result_place *p)
 
 /* --- the earlier result ----------------------------------------------------------------------- */
 
-/* An incremental job retains only the latest one. */
-static void remove_replaced(const struct result_place *p)
+char *result_dir_scratch_name(void)
+{
+    return g_strdup_printf(SCRATCH "%08x%08x", g_random_int(), g_random_int());
+}
+
+/* True if the directory `dir` had the first name, and has the second one now. */
+static bool move_dir(const struct result_place *p, fs_ino dir, fs_ino from_parent, const char *from,
+                     fs_ino to_parent, const char *to)
 {
     struct volume_attr a;
-    if (volume_lookup(p->v, p->job_dir, REPLACED, &a) == 0 && S_ISLNK(a.mode))
+    return volume_lookup(p->v, from_parent, from, &a) == 0 && a.ino == dir &&
+           volume_rename(p->v, from_parent, from, to_parent, to, RENAME_NOREPLACE, p->who) == 0 &&
+           volume_lookup(p->v, to_parent, to, &a) == 0 && a.ino == dir;
+}
+
+/* Removes a directory that holds nothing but a result. It is renamed first: if this coordinator is deposed, its
+ * successor must not publish the directory again while it is being emptied. */
+static void discard(const struct result_place *p, fs_ino parent, const char *name)
+{
+    g_autofree char *scratch = result_dir_scratch_name();
+    struct destination old = {.path = name, .dir = parent, .name = name};
+    if (volume_lookup(p->v, parent, name, &old.existing) == 0 &&
+        destination_check(p->v, p->who, &old, true, NULL) == 0 &&
+        move_dir(p, old.existing.ino, parent, name, parent, scratch))
+        remove_dir_as(p->v, parent, scratch, p->who, UINT64_MAX);
+}
+
+/* 0: there is none. */
+static fs_ino find_holder(const struct result_place *p)
+{
+    struct volume_attr a;
+    bool found = volume_lookup(p->v, p->job_dir, HOLDER, &a) == 0 && S_ISDIR(a.mode);
+    return found && a.uid == p->who->uid ? a.ino : 0;
+}
+
+static void sweep_in(const struct result_place *p, fs_ino parent, bool ended)
+{
+    g_autoptr(GArray) all = dir_entries(p->v, parent);
+    for (guint i = 0; i < all->len; i++) {
+        const char *name = g_array_index(all, struct dir_entry, i).name;
+        if (g_str_has_prefix(name, SCRATCH) || (ended && strcmp(name, SPARE) == 0))
+            discard(p, parent, name);
+    }
+}
+
+void result_dir_sweep(const struct result_place *p, bool ended)
+{
+    const fs_ino holder = find_holder(p);
+    sweep_in(p, p->job_dir, ended);
+    if (holder)
+        sweep_in(p, holder, ended);
+}
+
+bool result_dir_take_back(const struct result_place *p, fs_ino dir, fs_ino parent, const char *name)
+{
+    if (move_dir(p, dir, p->job_dir, SPARE, parent, name) ||
+        move_dir(p, dir, p->job_dir, REPLACED, parent, name))
+        return true;
+    const fs_ino holder = find_holder(p);
+    return holder && move_dir(p, dir, holder, REPLACED, parent, name);
+}
+
+/* An incremental job shows only the latest result that it has replaced. */
+static void remove_replaced(const struct result_place *p)
+{
+    struct volume_attr a, hidden;
+    if (volume_lookup(p->v, p->job_dir, REPLACED, &a) < 0)
+        return;
+    if (S_ISLNK(a.mode)) {
         (void)!volume_unlink(p->v, p->job_dir, REPLACED, p->who);
-    else
-        incremental_remove_result(p->v, p->job_dir, REPLACED, p->who);
+        return;
+    }
+    if (volume_lookup(p->v, p->job_dir, SPARE, &hidden) == 0 && hidden.ino != p->spare)
+        discard(p, p->job_dir, SPARE);
+    if (a.ino != p->spare || !move_dir(p, a.ino, p->job_dir, REPLACED, p->job_dir, SPARE))
+        discard(p, p->job_dir, REPLACED);
 }
 
 static int open_holder(const struct result_place *p, struct volume_attr *ret)
@@ -182,7 +280,7 @@ static int take_from_destination(const struct result_place *p, fs_ino parent, co
     if (no < 0)
         return no;
     if (p->update)
-        incremental_remove_result(p->v, holder.ino, REPLACED, p->who);
+        discard(p, holder.ino, REPLACED);
     no = volume_rename(p->v, parent, name, holder.ino, REPLACED, RENAME_NOREPLACE, p->who);
     if (no == 0 && p->update)
         remove_replaced(p);

@@ -18,7 +18,8 @@ struct result_place {
     const struct volume_caller *who; /* the submitter, with the umask */
     const struct destination *to;
     fs_ino job_dir;
-    bool update; /* it replaces the last result of the same incremental job */
+    bool update;  /* it replaces the last result of the same incremental job */
+    fs_ino spare; /* a result that is hidden, not removed, when another becomes `replaced`; or 0 */
 };
 
 /* Makes the directory `name` in `parent`, which is the destination's parent or passes nothing on either. It gets
@@ -42,3 +43,14 @@ void result_dir_drop_quota(struct volume *v, fs_ino dir);
 /* Renames an earlier result to `replaced` in the job's directory, where nobody gains access to it.
  * -EXDEV: it counts for another quota. -EEXIST: that name is taken. */
 NODISCARD int result_dir_put_aside(const struct result_place *p, fs_ino parent, const char *name);
+/* Renames the directory `dir`, which was put aside, to `name` in `parent`. False if it is not there now. */
+bool result_dir_take_back(const struct result_place *p, fs_ino dir, fs_ino parent,
+                          const char *name);
+/* True if `dir` has all the settings of the directory at the destination, and neither has a quota. */
+bool result_dir_has_settings(const struct result_place *p, fs_ino dir);
+
+/* A new name in the job's directory for a result that is being changed or removed. g_free it. */
+char *result_dir_scratch_name(void);
+/* Removes the results that were left under such names, and with `ended` the hidden spare. Those that hold a
+ * user's files stay. */
+void result_dir_sweep(const struct result_place *p, bool ended);

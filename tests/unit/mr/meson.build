@@ -43,7 +43,7 @@ foreach path : [
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',
     'service/coord/destination', 'service/coord/incremental', 'service/coord/incremental_plan',
     'service/coord/quotas', 'service/coord/snapshots', 'service/coord/stages',
-    'service/coord/removed_jobs', 'service/blank_lines',
+    'service/coord/removed_jobs', 'service/coord/spares', 'service/blank_lines',
     'service/coord/result_dir', 'service/coord/snapshot_queue', 'service/coord/update_cost',
     'service/worker/compressed', 'service/worker/extra_files', 'service/worker/growing_input',
     'service/worker/hand_over', 'service/worker/limits', 'service/worker/process',
