@@ -1,14 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# manual.sh PAGE - runs the examples of a manual page or of README.md, and shows each command with its output.
+# manual.sh PAGE [SECTION] - runs the examples of a manual page or of README.md, and shows each command with its output.
 #
 # lib/examples.py says how examples are written and marked. They run as root on the first of some throwaway machines
 # (lib/machines.sh), with the programs of $RAFTFS_BIN (default build/gcc). Unless the page says "examples: no cluster",
 # nodes n1 to n3 run on machines 1 to 3 with their files in /srv/raftfs, and machine 1 has them mounted on /mnt/kv.
 # Exit status: 0 if all passed, 77 without root or namespaces, otherwise 1.
 set -u
-[ $# -eq 1 ] || {
-    echo "usage: manual.sh PAGE" >&2
+[ $# -eq 1 ] || [ $# -eq 2 ] || {
+    echo "usage: manual.sh PAGE [SECTION]" >&2
     exit 2
 }
 top=$(cd "$(dirname "$0")/.." && pwd)
@@ -17,7 +17,13 @@ work=$(mktemp -d "${TMPDIR:-/tmp}/raftfs-manual.XXXXXX") || exit 1
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 
-python3 "$top/tests/lib/examples.py" "$1" >"$work/examples" || exit 1
+if [ $# -eq 1 ] && grep -qxF '.\" examples: each section' "$1"; then
+    awk '/^\.Sh / { name = substr($0, 5) } /^\.Bd / { print name }' "$1" | uniq |
+        while read -r section; do sh "$0" "$1" "$section" </dev/null || exit; done
+    exit
+fi
+
+python3 "$top/tests/lib/examples.py" "$@" >"$work/examples" || exit 1
 grep -q '^example ' "$work/examples" || {
     echo "$1 has no examples to run"
     exit 0

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""examples.py PAGE - prints the examples of a manual page or of README.md as a script for tests/manual.sh.
+"""examples.py PAGE [SECTION] - prints the examples of a manual page or of README.md as a script for tests/manual.sh.
 
 An example is a literal block: .Bd -literal to .Ed in EXAMPLES or RECIPES, or a fenced block of Markdown. A line that
 begins with "$ " is a command. It continues after a backslash, through a here-document, and while the shell finds it
@@ -21,6 +21,9 @@ Comments anywhere among the examples:
     run: COMMAND           a command that the reader does not see
     examples: whole page   blocks in other sections are run, too
     examples: no cluster   the machines begin with the programs only
+    examples: each section manual.sh runs each section on new machines
+
+With SECTION, only the examples of DESCRIPTION and of that section are printed.
 """
 import re
 import shlex
@@ -161,9 +164,23 @@ def steps_of_block(where, block, marks):
         yield step(*commands[-1], marks)
 
 
-def steps_of_page(path):
+def lines_of_sections(lines, names):
+    """Yields the lines of these sections of a manual, and those before its first section."""
+    is_wanted = True
+    for where, line in lines:
+        if line.startswith(".Sh "):
+            is_wanted = line[4:] in names
+        if is_wanted:
+            yield where, line
+
+
+def steps_of_page(path, section=None):
     with open(path, encoding="utf-8") as page:
         lines = [(f"{path}:{number}", line.rstrip("\n")) for number, line in enumerate(page, 1)]
+    if section:
+        if not any(line == f".Sh {section}" for _, line in lines):
+            refuse(path, f"there is no section {section}")
+        lines = list(lines_of_sections(lines, ("DESCRIPTION", section)))
     steps, marks, cluster = [], {}, True
     for where, kind, value in (read_markdown if path.endswith(".md") else read_manual)(lines):
         if kind == "block":
@@ -184,7 +201,7 @@ def steps_of_page(path):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
+    if len(sys.argv) not in (2, 3):
         sys.exit(__doc__)
-    for line in steps_of_page(sys.argv[1]):
+    for line in steps_of_page(*sys.argv[1:]):
         print(line)

@@ -38,6 +38,11 @@ install_programs() { # PREFIX
     install -D -m 644 -t "$1/local/include/raftfs" "$lib/../../mr/include/raftfs/mapreduce.h"
     install -D -m 644 -t "$1/local/lib/pkgconfig" "$build/meson-private/raftfs.pc"
     install -D -m 644 -t "$1/local/share/raftfs" "$lib/../../cluster/install/alerts.yml"
+    # Where PostgreSQL is not installed, unpack.sh has put it here. It is too large to copy for every test.
+    unpacked=$build/../postgresql/usr
+    if [ -d "$unpacked" ] && grep -qs /usr/lib/postgresql "$work/examples"; then
+        cp -r "$unpacked/lib" "$unpacked/share" "$1"
+    fi
     mkdir "$1/sbin"
     ln -s ../local/bin/raftfs "$1/sbin/umount.fuse.raftfs"
 }
