@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/fuse fs/quota man
-# The tutorial's recipes for Podman: as root, without root, and with an ID mapping. A container writes while the
+# The manual's recipes for Podman: as root, without root, and with an ID mapping. A container writes while the
 # serving process is upgraded and killed, and keeps to the quota of its volume.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
@@ -43,7 +43,7 @@ dd if=/dev/zero of=big bs=1M count=11 conv=fsync 2>&1 | grep -q 'quota exceeded'
 SH
 # The host's /usr stands in for the image.
 commands() { # RECIPE
-    recipe raftfs-tutorial.7 "$1" | sed "s/^\\$ //; s/\\b1000\\b/$user/g; s/10G/10M/; s|src=[^,]*\(.*\),idmap|src=$T/mapped\1|
+    recipe raftfs-tasks.7 "$1" | sed "s/^\\$ //; s/\\b1000\\b/$user/g; s/10G/10M/; s|src=[^,]*\(.*\),idmap|src=$T/mapped\1|
         s|debian touch /data/hello|$cgroup -v /usr:/usr:ro -v $T/test:/test --rootfs $T/image sh /test/app|"
 }
 # runc can do this itself only from version 1.2 on.

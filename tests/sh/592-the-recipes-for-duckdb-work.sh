@@ -25,8 +25,8 @@ alone() { "$duckdb" -csv -noheader -c "$1" | sort | grep . >want || fail "$1"; }
 spec() { recipe "$@" | sed "s|duckdb|$duckdb|"; }
 
 alone "select city, sum(amount), count(*) from 'mnt/sales/*.parquet' group by all"
-spec raftfs-tutorial.7 parquet | job_expect parquet want
-{ spec raftfs-tutorial.7 parquet && echo 'split: 4K'; } | job_expect split want
+spec raftfs-tasks.7 parquet | job_expect parquet want
+{ spec raftfs-tasks.7 parquet && echo 'split: 4K'; } | job_expect split want
 alone "select city, median(amount) from 'mnt/sales/*.csv' group by all"
 spec raftfs-job.5 median | job_expect median want
 alone "select city, median(amount) from 'mnt/sales/*.jsonl' group by all"

@@ -1,10 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: man
-# The examples of each manual page work, and print what it shows. The tutorial has a test of its own.
+# The examples of each manual page work, and print what it shows. The tutorial and the tasks have their own tests.
 . "$(dirname "$0")/lib.sh"
 export RAFTFS_BIN="$bin"
-pages=$(find "$top/man" -name '*.[1-8]' ! -name raftfs-tutorial.7 -printf '%f\n' | sort -r)
+pages=$(find "$top/man" -name '*.[1-8]' ! -name raftfs-tutorial.7 ! -name raftfs-tasks.7 -printf '%f\n' | sort -r)
 [ -n "$pages" ] || fail "no pages"
 # Three at a time, for they mostly wait for elections.
 # shellcheck disable=SC2016 # the inner shell expands it

@@ -34,6 +34,7 @@ same "$(ls)" "" "what was created"
 cd .. || fail "cd"
 
 say "health asks for the first backup, and the unit takes it"
+same "$(recipe raftfs-tasks.7 backup-timer | cut -c 3-)" "$(recipe raftfsctl.8 backup-timer)" "the recipe in raftfs-tasks(7)"
 follow backup-timer
 grep -q "no backup has succeeded" health-before || fail "health before: $(cat health-before)"
 ctl backup status >said && grep -q "^the last backup succeeded" said || fail "the status: $(cat said)"
