@@ -407,12 +407,17 @@ static int apply(struct update *u, struct incremental *k, uint64_t began, bool r
     return begin ? begin_update(u, k, began) : incremental_store(u->c, u->j, k, recounted);
 }
 
+static bool is_outdated(const struct coord_job *j, const struct incremental *k, struct bytes inputs)
+{
+    return !bytes_eq(k->inputs, inputs) ||
+           (j->rec.error.n && !is_in_future(clock_wall_ns(), k->retry_ns, PAUSE_MAX_NS));
+}
+
 bool incremental_needs_update(struct coord *c, const struct coord_job *j,
                               const struct incremental *k, const struct plan *fresh,
                               const struct search_result *found)
 {
-    return !bytes_eq(k->inputs, incremental_digest(c, j, fresh, found)) ||
-           (j->rec.error.n && !is_in_future(clock_wall_ns(), k->retry_ns, PAUSE_MAX_NS));
+    return is_outdated(j, k, incremental_digest(c, j, fresh, found));
 }
 
 int incremental_update(struct coord *c, struct coord_job *j, struct incremental *k,
@@ -422,17 +427,17 @@ int incremental_update(struct coord *c, struct coord_job *j, struct incremental 
     struct update u = {.c = c, .j = j, .found = found, .nothing = encode_splits(c, NULL, 0)};
     struct bytes side = encode_splits(c, found->side, j->spec->files->len);
     uint64_t now = clock_wall_ns(), began = k->began_ns;
+    struct bytes inputs = incremental_digest(c, j, fresh, found);
     bool failed = j->rec.error.n;
     bool recounted = coord_count_listing(c, j, found->skipped);
     end_list(k, j->spec, now);
     /* With `snapshot: yes`, a live listing comes here only if it has needed no update. */
-    if (j->spec->snapshot != found->in_snapshot ||
-        !incremental_needs_update(c, j, k, fresh, found)) {
+    if (j->spec->snapshot != found->in_snapshot || !is_outdated(j, k, inputs)) {
         k->verified_ns = failed ? 0 : began;
         incremental_wait(c, k->next_ns);
         return incremental_store(c, j, k, recounted);
     }
-    k->inputs = incremental_digest(c, j, fresh, found);
+    k->inputs = inputs;
     int rc = check_side(&u, side, msg);
     if (rc == 0)
         rc = prepare(&u, k, who, fresh, found->files);

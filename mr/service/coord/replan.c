@@ -5,12 +5,15 @@
 #define SPARE_UPDATES 8       /* or the new tasks of so many updates like this one */
 #define CUT_MIN       KIB(64) /* a smaller split is cheaper to read again than to cut */
 #define CUTS_MAX      256     /* of one plan: each reads the end of a file */
+#define MERGE_TASKS   1024    /* of items: so many are examined for merging, at least */
+#define MERGE_BELOW   32      /* splits */
 
 /* A file of the listing. */
 struct input {
     const struct glob_file *file;
     bool named;                 /* an old split has its path */
     bool shared;                /* the listing has its inode under another path, too */
+    bool retained;              /* a retained task has a split of it */
     uint64_t planned;           /* its size in the newest old split */
     uint64_t covered;           /* the retained tasks have the bytes before this offset */
     uint64_t asked, record_end; /* the last question to replan.record_end, and the answer */
@@ -43,7 +46,8 @@ static const struct plan_task *task_at(const struct plan *p, uint32_t i)
 /* True if the output of a map task may depend on the names of its files. */
 static bool names_matter(const struct spec *s)
 {
-    return s->map.library || s->map.number || s->skip_bad || s->reduce.builtin == BUILTIN_JOIN ||
+    return s->each || s->map.library || s->map.number || s->skip_bad ||
+           s->reduce.builtin == BUILTIN_JOIN ||
            (spec_runs(&s->map) && !pipeline_only_filters(s->map.text));
 }
 
@@ -139,7 +143,10 @@ static bool is_current(const struct planner *p, struct input *in, const struct s
     bool same = s->data_version == f->data_version && s->size == f->size;
     bool prefix = f->appended_since <= s->data_version && s->data_version < f->data_version &&
                   s->size <= f->size;
-    if (!(same || prefix) || (!cuts_anywhere(p, in) && fresh_twin(p, in, s) == REPLAN_NONE))
+    if (p->r->spec->each == EACH_FILE)
+        return same && !in->retained;
+    bool fits = p->r->spec->each || cuts_anywhere(p, in) || fresh_twin(p, in, s) != REPLAN_NONE;
+    if (!(same || prefix) || !fits)
         return false;
     if (s->size == f->size)
         return true;
@@ -201,6 +208,7 @@ static void retain(struct planner *p, uint32_t t)
         struct input *in = input_of(p, &s);
         s.path = bytes_str(in->file->path);
         in->covered = s.end;
+        in->retained = true;
         g_array_append_val(p->out.splits, s);
     }
     end_task(&p->out, first, t + 1);
@@ -217,6 +225,9 @@ static void add_task(struct planner *p, const struct plan_task *fresh, unsigned 
     for (uint32_t i = fresh->first; i < fresh->first + fresh->n; i++) {
         struct split_record s = *split_at(p->fresh, i);
         struct input *of = input_named(p, &s);
+        if (s.items && s.start < of->covered &&
+            of->covered < s.end) /* an estimate, for `progress` */
+            s.items = (uint32_t)MAX(s.items * (s.end - of->covered) / (s.end - s.start), 1);
         s.start = MAX(s.start, of->covered);
         if (s.start >= s.end)
             continue;
@@ -236,17 +247,30 @@ static void add_task(struct planner *p, const struct plan_task *fresh, unsigned 
     end_task(&p->out, first, 0);
 }
 
-static void build(struct planner *p, bool fragments)
+static void begin_plan(struct planner *p)
 {
-    unsigned cuts = 0;
     plan_finish(&p->out);
     p->out = (struct plan){.splits = g_array_new(FALSE, FALSE, sizeof(struct split_record)),
                            .tasks = g_array_new(FALSE, FALSE, sizeof(struct plan_task)),
                            .bytes = p->fresh->bytes,
                            .text = p->fresh->text};
     p->retained = p->fragments = 0;
-    for (size_t i = 0; i < p->r->n_files; i++)
+    for (size_t i = 0; i < p->r->n_files; i++) {
         p->inputs[i].covered = 0;
+        p->inputs[i].retained = false;
+    }
+}
+
+static void add_uncovered(struct planner *p)
+{
+    unsigned cuts = 0;
+    for (uint32_t t = 0; t < p->fresh->tasks->len; t++)
+        add_task(p, task_at(p->fresh, t), &cuts);
+}
+
+static void build(struct planner *p, bool fragments)
+{
+    begin_plan(p);
     for (uint32_t t = 0; t < p->r->n_old; t++) {
         if (!can_retain(p, &p->r->old[t]))
             continue;
@@ -255,8 +279,69 @@ static void build(struct planner *p, bool fragments)
         if (fragments || !fragment)
             retain(p, t);
     }
-    for (uint32_t t = 0; t < p->fresh->tasks->len; t++)
-        add_task(p, task_at(p->fresh, t), &cuts);
+    add_uncovered(p);
+}
+
+static void replan_splits(struct planner *p)
+{
+    build(p, true);
+    uint32_t tasks = p->out.tasks->len,
+             spare = SPARE_TASKS + SPARE_UPDATES * (tasks - p->retained) + p->fresh->tasks->len / 8;
+    if ((p->fragments > spare && tasks > p->fresh->tasks->len + spare) || tasks > PLAN_MAPS_MAX)
+        build(p, false);
+}
+
+/* --- items ------------------------------------------------------------------------------------ */
+
+static void append_tasks(struct plan *to, const struct plan *from)
+{
+    for (uint32_t t = 0; t < from->tasks->len; t++) {
+        const uint32_t first = to->splits->len;
+        g_array_append_vals(to->splits, split_at(from, task_at(from, t)->first),
+                            task_at(from, t)->n);
+        end_task(to, first, 0);
+    }
+}
+
+/* They are planned by themselves, so that a few new files still use all slots. */
+static int add_new_files(struct planner *p)
+{
+    g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
+    struct plan more;
+    for (size_t i = 0; i < p->r->n_files; i++)
+        if (!p->inputs[i].retained)
+            g_array_append_vals(files, p->inputs[i].file, 1);
+    int rc =
+        plan_items(p->r->spec, (const struct glob_file *)(void *)files->data, files->len, 0, &more);
+    if (rc < 0)
+        return rc;
+    append_tasks(&p->out, &more);
+    plan_finish(&more);
+    return 0;
+}
+
+/* Gives up the small tasks among the last `merged`. False: the plan has too many tasks. */
+static bool build_items(struct planner *p, uint32_t merged)
+{
+    const struct replan *r = p->r;
+    begin_plan(p);
+    for (uint32_t t = 0; t < r->n_old; t++)
+        if ((t + merged < r->n_old || r->old[t].n >= MERGE_BELOW) && can_retain(p, &r->old[t]))
+            retain(p, t);
+    if (r->spec->each == EACH_LINE)
+        add_uncovered(p);
+    else if (add_new_files(p) < 0)
+        return false;
+    return p->out.tasks->len <= PLAN_MAPS_MAX;
+}
+
+static void replan_items(struct planner *p)
+{
+    for (uint32_t merged = 0; merged < 2 * p->r->n_old; merged = MAX(2 * merged, MERGE_TASKS))
+        if (build_items(p, merged))
+            return;
+    begin_plan(p);
+    append_tasks(&p->out, p->fresh);
 }
 
 void replan(const struct replan *r, const struct plan *fresh, struct plan *ret)
@@ -272,11 +357,10 @@ void replan(const struct replan *r, const struct plan *fresh, struct plan *ret)
     };
     index_files(&p);
     index_old_splits(&p);
-    build(&p, true);
-    uint32_t tasks = p.out.tasks->len,
-             spare = SPARE_TASKS + SPARE_UPDATES * (tasks - p.retained) + fresh->tasks->len / 8;
-    if ((p.fragments > spare && tasks > fresh->tasks->len + spare) || tasks > PLAN_MAPS_MAX)
-        build(&p, false);
+    if (r->spec->each)
+        replan_items(&p);
+    else
+        replan_splits(&p);
     *ret = p.out;
     g_free(p.inputs);
     g_free(p.task_of);

@@ -13,6 +13,9 @@
  *   where they begin. Only built-in maps get other cuts.
  *
  * Each update adds tasks. When there are too many, it goes back to those of the fresh plan.
+ *
+ * The items of `each` are independent, and costly. So any cut between them is right, and their tasks are merged
+ * only when a job could not have more.
  */
 #pragma once
 

@@ -58,6 +58,40 @@ TEST(a_task_that_has_not_ended_keeps_no_input)
     expect_match("-", "a", "0");
 }
 
+/* --- items ------------------------------------------------------------------------------------ */
+
+/* The items that run when one file is added to a job whose n files have come one by one. */
+static uint32_t items_to_run(uint32_t n)
+{
+    const struct spec spec = {.each = EACH_FILE, .incremental = true};
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct glob_file *files = arena_array(&a, n + 1, sizeof *files);
+    struct split_record *splits = arena_array(&a, n + 1, sizeof *splits);
+    struct replan_task *old = arena_array(&a, n + 1, sizeof *old);
+    struct plan fresh, p;
+    for (uint32_t i = 0; i <= n; i++) {
+        files[i] = (struct glob_file){.path = arena_printf(&a, "/%u", i), .ino = i + 1};
+        splits[i] = (struct split_record){bytes_str(files[i].path), files[i].ino};
+        old[i] = (struct replan_task){&splits[i], 1};
+    }
+    T_OK(plan_items(&spec, files, n + 1, 0, &fresh));
+    replan(&(struct replan){&spec, files, n + 1, old, n, true}, &fresh, &p);
+    assert_int_equal(p.splits->len, n + 1);
+    assert_true(p.tasks->len <= PLAN_MAPS_MAX);
+    uint32_t items = n + 1;
+    for (guint i = 0; i < p.tasks->len; i++)
+        items -= g_array_index(p.tasks, struct plan_task, i).retained != 0;
+    plan_finish(&fresh);
+    plan_finish(&p);
+    return items;
+}
+
+TEST(tasks_of_items_are_merged_only_at_the_limit_and_only_a_few)
+{
+    assert_int_equal(items_to_run(PLAN_MAPS_MAX - 1), 1);
+    assert_in_range(items_to_run(PLAN_MAPS_MAX), 2, PLAN_MAPS_MAX / 20);
+}
+
 /* --- packs ------------------------------------------------------------------------------------ */
 
 #define FILES 2000
@@ -149,7 +183,8 @@ TEST(a_pattern_reads_the_files_that_it_would_match)
     expect_reads("/**/part-*", "/.a/part-00000", false);
 }
 
-T_MAIN(T(the_splits_of_a_file_stay_in_ascending_tasks),
+T_MAIN(T(tasks_of_items_are_merged_only_at_the_limit_and_only_a_few),
+       T(the_splits_of_a_file_stay_in_ascending_tasks),
        T(an_input_that_was_mapped_stays_with_its_task),
        T(a_changed_input_goes_to_the_task_whose_own_is_gone), T(a_new_input_gets_a_new_task),
        T(a_task_that_has_not_ended_keeps_no_input),

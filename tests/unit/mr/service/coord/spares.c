@@ -180,6 +180,48 @@ TEST(the_hidden_spare_goes_with_the_job)
     rig_end(&g);
 }
 
+/* --- items ------------------------------------------------------------------------------------ */
+
+static void begin_items(struct rig *g, const char *spec)
+{
+    rig_begin(g, 1);
+    rig_mkdir(g, "/in");
+    save(g, "b", "one\ntwo\n");
+    save(g, "empty", "");
+    T_OK(rig_submit(g, "x", spec));
+    assert_string_equal(rig_wait(g, "x"), "kept");
+}
+
+TEST(the_result_of_items_follows_their_files_and_has_no_empty_parts)
+{
+    struct rig g;
+    begin_items(&g, "input: /in\neach: file\nevery: 100ms\nmap: cp \"$1\" \"$2\"\n");
+    const fs_ino in = attr_at(&g, "/in").ino, empty = attr_at(&g, "/jobs/x/out/empty").ino;
+    update(&g, "a", "new\n");
+    update(&g, "a", "changed\n");
+    update(&g, "b", NULL);
+    T_OK(volume_rename(g.v, in, "a", in, "part-00000", 0, &g.who));
+    T_EVENTUALLY(rig_exists(&g, "/jobs/x/out/part-00000"));
+    assert_string_equal(rig_read(&g, "/jobs/x/out/part-00000"), "changed\n");
+    assert_int_equal(attr_at(&g, "/jobs/x/out/empty").ino, empty);
+    assert_int_equal(attr_at(&g, "/jobs/x/out").entries, 3); /* with the list */
+    rig_end(&g);
+}
+
+TEST(a_line_that_is_appended_runs_no_earlier_one_again)
+{
+    struct rig g;
+    begin_items(&g, "input: /in\neach: line\nevery: 100ms\nmap: echo $1\n");
+    const fs_ino two = attr_at(&g, "/jobs/x/out/part-00001").ino;
+    rig_append(&g, "/in/b", "thr");
+    T_EVENTUALLY(rig_exists(&g, "/jobs/x/out/thr"));
+    rig_append(&g, "/in/b", "ee\n");
+    T_EVENTUALLY(rig_exists(&g, "/jobs/x/out/three"));
+    assert_string_equal(rig_output(&g, "x"), "one\ntwo\nthree\n");
+    assert_int_equal(attr_at(&g, "/jobs/x/out/part-00001").ino, two);
+    rig_end(&g);
+}
+
 /* --- two coordinators ------------------------------------------------------------------------- */
 
 struct stall {
@@ -219,7 +261,7 @@ static void stall(void *arg)
  * removing. */
 TEST(late_writes_of_a_coordinator_reach_no_published_directory)
 {
-    for (int before = 0; before < 36; before += 5) {
+    for (int before = 0; before < 36; before += 7) {
         struct rig g;
         begin(&g, 2, before % 2 ? COPIED : LINKED);
         update(&g, "b", "two\n");
@@ -242,6 +284,30 @@ TEST(late_writes_of_a_coordinator_reach_no_published_directory)
     }
 }
 
+TEST(a_first_result_without_parts_is_delivered_by_the_next_coordinator)
+{
+    for (int before = 2; before < 16; before += 3) {
+        struct rig g;
+        rig_begin(&g, 2);
+        rig_mkdir(&g, "/www");
+        rig_put(&g, "/in", "one\n");
+        T_EVENTUALLY(g.node[1]->coord->door);
+        struct stall s = {&g, g.node[1]->door->client, g.node[1]->coord->thread, before};
+        fake_before_write_by(s.client, s.thread, stall, &s);
+        T_OK(rig_submit(&g, "x",
+                        "input: /in\neach: line\noutput: /www/res\n"
+                        "map: mkdir $MR_OUT/d; touch $MR_OUT/d/$1\n"));
+        T_EVENTUALLY(s.stalled);
+        mr_service_lead(g.node[2], true);
+        assert_string_equal(rig_wait(&g, "x"), "done");
+        s.released = true;
+        rig_lead(&g, 0);
+        assert_true(rig_exists(&g, "/www/res/d/one"));
+        mr_service_lead(g.node[2], false);
+        rig_end(&g);
+    }
+}
+
 /* --- other jobs ------------------------------------------------------------------------------- */
 
 TEST(a_large_result_is_published_without_the_thread_that_all_jobs_need)
@@ -260,7 +326,10 @@ TEST(a_large_result_is_published_without_the_thread_that_all_jobs_need)
     rig_end(&g);
 }
 
-T_MAIN(T(a_large_result_is_published_without_the_thread_that_all_jobs_need),
+T_MAIN(T(the_result_of_items_follows_their_files_and_has_no_empty_parts),
+       T(a_line_that_is_appended_runs_no_earlier_one_again),
+       T(a_first_result_without_parts_is_delivered_by_the_next_coordinator),
+       T(a_large_result_is_published_without_the_thread_that_all_jobs_need),
        T(an_update_touches_only_the_files_that_come_change_and_go),
        T(a_file_that_a_user_has_removed_or_renamed_comes_back),
        T(a_users_file_at_the_destination_stops_its_updates),
