@@ -30,6 +30,8 @@ printf '2\n3\n' >want
 printf 'input: /nul\neach: line\nformat: nul to line\nmap: echo ${#1}\n' | job_expect nul want
 printf '\377\376a\0\n\0b\0\n\0' >mnt/wide
 printf 'input: /wide\neach: line\nskip-bad: 9\nmap: echo "$1"\n' | job_fails_with wide 'needs plain text'
+printf 'a\rb\r' >mnt/mac
+printf 'input: /mac\neach: line\nmap: echo "$1"\n' | job_fails_with mac 'CR alone'
 
 say "between other stages, with a reduce, and with more output than is held in memory"
 printf 'n\n100000\n0\n20\n' >mnt/table

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/process/items.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -112,13 +111,8 @@ static int prepare_file(struct items *x, const struct item *item, char **args)
     g_autofree char *name = spec_item_name(x->t->spec, item->path);
     args[0] = g_build_filename(x->dir.base, RUN_DIR_IN, name, NULL);
     args[1] = g_build_filename(x->dir.base, RUN_DIR_OUT, name, NULL);
-    for (char **arg = args; *arg; arg++) {
-        g_autofree char *parent = g_path_get_dirname(*arg);
-        if (g_mkdir_with_parents(parent, 0700) < 0)
-            return errmsg_set(&x->t->msg, -ERR_IO, "creating a local directory: %s, for %s",
-                              strerror(errno), item->path);
-    }
-    return item_file_place(item->file, x->t, args[0]);
+    int rc = run_dir_reset(&x->dir, name);
+    return rc < 0 ? rc : item_file_place(item->file, x->t, args[0]);
 }
 
 static int judge(struct items *x, int status)
@@ -163,11 +157,9 @@ static int run_once(struct items *x, const struct item *item)
         return x->empty;
     item_output_finish(&x->output);
     run_dir_sweep(&x->dir);
-    int rc = run_dir_reset(&x->dir);
     if (!item->file)
         args[0] = g_strndup((const char *)item->line.p, item->line.n);
-    else if (rc == 0)
-        rc = prepare_file(x, item, args);
+    int rc = item->file ? prepare_file(x, item, args) : run_dir_reset(&x->dir, "");
     return rc < 0 ? rc : run_command(x, item, args);
 }
 
@@ -301,7 +293,8 @@ static int not_lines(struct items *x, const char *what)
 {
     x->t->fatal = true;
     return errmsg_set(&x->t->msg, -ERR_FORMAT,
-                      "%s is %s (each: line needs plain text, such as UTF-8)", x->in->path, what);
+                      "%s is %s (each: line needs plain text, such as UTF-8 with LF)", x->in->path,
+                      what);
 }
 
 /* at: where it begins in the text of the segment. */
@@ -312,7 +305,10 @@ static int run_line(struct items *x, struct bytes line, uint64_t at)
         return not_lines(x, "UTF-16");
     if (offset == 0 && bytes_has_prefix(line, bytes_str(UTF8_BOM)))
         line = bytes_of(line.p + strlen(UTF8_BOM), line.n - strlen(UTF8_BOM));
-    line.n -= x->t->format.kind == FORMAT_LINE && line.n && line.p[line.n - 1] == '\r';
+    bool has_cr = x->t->format.kind == FORMAT_LINE && line.n && line.p[line.n - 1] == '\r';
+    line.n -= has_cr;
+    if (offset == 0 && has_cr && memchr(line.p, '\r', line.n))
+        return not_lines(x, "text whose lines end with CR alone");
     return run_item(x, &(struct item){.path = x->in->path, .line = line, .offset = offset});
 }
 

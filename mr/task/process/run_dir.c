@@ -49,10 +49,46 @@ void run_dir_sweep(const struct run_dir *d)
             remove_tree(name);
 }
 
-int run_dir_reset(const struct run_dir *d)
+/* Makes `path` a directory with at most the paths `kept` in it. It is reused, because creating and
+ * removing directories takes as long as a short command. */
+static int empty_dir(const struct run_dir *d, const char *path, const char *const *kept)
 {
-    remove_tree(RUN_DIR);
-    return mkdir(RUN_DIR, 0700) < 0 || mkdir(RUN_DIR_OUT, 0700) < 0 ? io_error(d, RUN_DIR) : 0;
+    struct stat st;
+    bool usable = lstat(path, &st) == 0 && S_ISDIR(st.st_mode) && (st.st_mode & 0777) == 0700;
+    g_autoptr(GDir) dir = usable ? g_dir_open(path, 0, NULL) : NULL;
+    if (!dir) {
+        remove_tree(path);
+        return mkdir(path, 0700) < 0 ? io_error(d, path) : 0;
+    }
+    for (const char *name; (name = g_dir_read_name(dir));) {
+        g_autofree char *entry = g_build_filename(path, name, NULL);
+        if (g_strv_contains(kept, entry) || unlink(entry) == 0)
+            continue;
+        remove_tree(entry);
+        if (rmdir(entry) < 0 && errno != ENOENT)
+            return io_error(d, entry);
+    }
+    return 0;
+}
+
+static int empty_parents(const struct run_dir *d, const char *top, const char *name)
+{
+    g_autofree char *path = g_strdup(top);
+    int rc = 0;
+    for (const char *slash; rc == 0 && (slash = strchr(name, '/')); name = slash + 1) {
+        g_autofree char *parent = path;
+        path = g_strdup_printf("%s/%.*s", parent, (int)(slash - name), name);
+        rc = empty_dir(d, parent, (const char *[]){path, NULL});
+    }
+    return rc < 0 ? rc : empty_dir(d, path, (const char *[]){NULL});
+}
+
+int run_dir_reset(const struct run_dir *d, const char *name)
+{
+    int rc = empty_dir(d, RUN_DIR, (const char *[]){RUN_DIR_IN, RUN_DIR_OUT, NULL});
+    if (rc == 0)
+        rc = empty_parents(d, RUN_DIR_IN, name);
+    return rc < 0 ? rc : empty_parents(d, RUN_DIR_OUT, name);
 }
 
 struct check {

@@ -28,8 +28,9 @@ void run_dir_finish(struct run_dir *d);
 char **run_dir_environment(const struct run_dir *d, char **env);
 /* Removes the temporary files of earlier runs. */
 void run_dir_sweep(const struct run_dir *d);
-/* Leaves nothing in RUN_DIR but an empty RUN_DIR_OUT. */
-NODISCARD int run_dir_reset(const struct run_dir *d);
+/* Leaves nothing in RUN_DIR but RUN_DIR_IN and RUN_DIR_OUT, and in both the directories for a file
+ * with this relative path, which may be empty. */
+NODISCARD int run_dir_reset(const struct run_dir *d, const char *name);
 /* -ERR_FAILED: the files of this run cannot be published. */
 NODISCARD int run_dir_check(const struct run_dir *d);
 /* Moves them to TASK_OUT_DIR. */

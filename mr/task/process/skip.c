@@ -196,7 +196,7 @@ static int run(struct skipping *s, uint64_t from, uint64_t to)
         spool_finish(&s->out);
         spool_finish(&s->err);
     }
-    int rc = s->has_files ? run_dir_reset(&s->dir) : 0;
+    int rc = s->has_files ? run_dir_reset(&s->dir, "") : 0;
     if (rc == 0 && s->file)
         rc = restore_file(s);
     if (rc == 0)
