@@ -3,7 +3,7 @@
 mr_base_lib = static_library('mr_base',
   'base/remove_tree.c', 'base/walk_files.c',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
-  'base/lookalike.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
+  'base/lookalike.c', 'base/remarks.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
   'base/iso_time.c', 'spec/spec_null.c', 'spec/spec_stage.c',
   'table/quote_state.c', 'table/text_form.c', 'base/columns.c', 'base/where.c', 'spec/spec_table.c',
   'base/order.c', 'base/pattern.c', 'base/pipeline.c', 'base/spill.c',

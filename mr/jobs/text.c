@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 #include "mr/base/escape.h"
+#include "mr/base/remarks.h"
 #include "mr/stage.h"
 
 static void time_line(GString *s, const char *key, uint64_t ns)
@@ -149,6 +150,24 @@ static void text_headers(GString *s, const struct job_record *j)
     }
 }
 
+/* warning   stage 2: TEXT */
+static void text_remarks(GString *s, const struct job_record *j)
+{
+    for (uint32_t i = 0; i < j->n_counters; i++) {
+        g_autofree char *name =
+            g_strndup((const char *)j->counters[i].name.p, j->counters[i].name.n);
+        size_t stage = name ? strspn(name, "0123456789-") : 0;
+        struct remark x;
+        if (!name || !remark_parse(bytes_str(name + stage), &x) || x.kind == REMARK_CLEARED)
+            continue;
+        g_string_append(s, x.kind == REMARK_NOTE ? "note      " : "warning   ");
+        if (stage)
+            g_string_append_printf(s, "stage %.*s: ", (int)stage - 1, name);
+        escape_line(s, x.text);
+        g_string_append_c(s, '\n');
+    }
+}
+
 bool text_notes_reduces(const struct spec *spec)
 {
     return spec_runs(&spec->reduce) && !spec->reduces;
@@ -181,6 +200,7 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
                                (const char *)j->snapshot_name.p);
     text_skipped(s, j);
     text_headers(s, j);
+    text_remarks(s, j);
     if (p->notes_reduces && j->reduces > 1)
         g_string_append(s, "note      " REDUCES_NOTE);
     uint64_t repeated = counter_of(j, "raftfs\trepeated-files");

@@ -17,6 +17,8 @@
 #include <unistd.h>
 #include "cluster/base/fd.h"
 #include "mr/base/column_map.h"
+#include "mr/base/escape.h"
+#include "mr/base/remarks.h"
 #include "mr/glob.h"
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/compressed_split.h"
@@ -50,6 +52,7 @@ struct run {
     struct bytes map_header;
     struct enc own_columns;    /* that the present task has reported */
     struct column_map columns; /* of the earlier tasks of this stage */
+    struct remarks remarks;    /* the same */
     unsigned headers_due;      /* for parts that have ended before there was one */
     int part;                  /* where the task writes, if not straight to standard output; -1 */
     uint64_t skipped;          /* records, of this stage */
@@ -255,6 +258,19 @@ static int move_files(struct run *r, const struct task *t, const char *name)
     return local_move_files(from, r->j->out, r->moved, r->msg);
 }
 
+static void take_remark(struct run *r, struct bytes counter)
+{
+    struct remark x;
+    if (!remarks_merge(&r->remarks, counter) || !remark_parse(counter, &x) ||
+        x.kind != REMARK_WARNING)
+        return;
+    g_autoptr(GString) line = g_string_new(NULL);
+    if (r->spec->stage)
+        g_string_printf(line, "stage %u: ", r->spec->stage + 1);
+    escape_line(line, x.text);
+    (void)fprintf(stderr, "raftfs-run: warning: %s\n", line->str);
+}
+
 static int take_frame(struct run *r, const struct task *t, enum task_frame type, struct bytes b,
                       int rc)
 {
@@ -272,6 +288,8 @@ static int take_frame(struct run *r, const struct task *t, enum task_frame type,
         return 0;
     if (type == TASK_COUNTER && b.n > 8 && bytes_eq(bytes_of(b.p + 8, b.n - 8), skipped))
         r->skipped += get_le64(b.p);
+    if (type == TASK_COUNTER && b.n > 8)
+        take_remark(r, bytes_of(b.p + 8, b.n - 8));
     if (type == TASK_HEADER)
         enc_raw(&r->header, b.p, b.n);
     if (type == TASK_COLUMNS)
@@ -479,6 +497,9 @@ static int run_tasks(struct run *r, const struct plan *p)
     int rc = spec_needs_headings(r->spec) ? find_headings(r, p) : 0;
     for (guint i = 0; i < p->tasks->len && rc == 0; i++)
         rc = run_map(r, p, i);
+    const char *doubt = remarks_find_doubt(&r->remarks);
+    if (rc == 0 && doubt)
+        rc = errmsg_set(r->msg, -ERR_CONFIG, "%s", doubt);
     r->map_header = r->first_header;
     r->first_header = BYTES_NONE;
     return rc == 0 && r->sections >= 0 ? run_task(r, &reduce) : rc;
@@ -555,6 +576,7 @@ static int run_stage(struct run *r)
     r->sections_end = r->skipped = 0;
     r->first_header = BYTES_NONE;
     column_map_finish(&r->columns);
+    remarks_finish(&r->remarks);
     g_array_set_size(r->runs, 0);
     return rc;
 }

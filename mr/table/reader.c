@@ -43,6 +43,13 @@ int table_fail(const struct table_reader *r, struct errmsg *msg, int code, const
     return errmsg_set(msg, code, "%s:%" PRIu64 ": %s", r->path, r->line, text);
 }
 
+void table_warn(const struct table_reader *r, const char *topic, const char *text)
+{
+    struct errmsg placed;
+    table_fail(r, &placed, 0, "%s", text);
+    remarks_add(r->sink.remarks, REMARK_WARNING, topic, "%s", placed.text);
+}
+
 int table_too_long(const struct table_reader *r, struct errmsg *msg)
 {
     return table_fail(r, msg, -ERR_FORMAT, "a line is longer than %d MiB (%s)",

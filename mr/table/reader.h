@@ -18,6 +18,7 @@
 #pragma once
 
 #include "cluster/base/err.h"
+#include "mr/base/remarks.h"
 #include "mr/base/table_options.h"
 
 /* The header, or else the first record, must end within so many bytes of text. */
@@ -46,6 +47,7 @@ struct table_sink {
      * why. 0 skips it. With this function, `rows` gets one row at a time. */
     int (*bad)(void *ctx, struct bytes record, uint64_t offset, struct errmsg *msg);
     void *ctx;
+    struct remarks *remarks; /* optional */
 };
 
 /* Of all files so far. */

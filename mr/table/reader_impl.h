@@ -102,6 +102,8 @@ struct table_reader {
 /* reader.c. Sets msg to the place of line r->line and the text. */
 int table_fail(const struct table_reader *r, struct errmsg *msg, int code, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
+/* The same for a warning. */
+void table_warn(const struct table_reader *r, const char *topic, const char *text);
 int table_too_long(const struct table_reader *r, struct errmsg *msg);
 /* Escaped and shortened for a message; g_free. */
 char *table_excerpt(struct bytes text);

@@ -90,18 +90,18 @@ void task_progress(struct task *t, bool force)
 
 void task_counter(const char *name, uint64_t value)
 {
-    uint8_t p[120];
-    size_t n = strlen(name);
-    ASSERT(n <= 100);
-    put_le64(p, value);
-    memcpy(p + 8, name, n);
-    task_send(TASK_COUNTER, bytes_of(p, 8 + n));
+    struct enc e CLEANUP(enc_finish) = {0};
+    enc_u64(&e, value);
+    enc_raw(&e, name, strlen(name));
+    task_send(TASK_COUNTER, enc_view(&e));
 }
 
 void task_report(struct task *t, int rc)
 {
     if (rc == 0) {
         uint8_t d[8];
+        for (unsigned i = 0; i < t->remarks.n; i++)
+            task_counter(t->remarks.counters[i], 1);
         task_progress(t, true);
         put_le64(d, t->digest);
         task_send(TASK_DONE, bytes_of(d, sizeof d));

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "mr/base/remarks.h"
 #include "mr/task/sort/collect.h"
 #include "mr/task/builtin/headings.h"
 #include "mr/task/io/lines.h"
@@ -18,6 +19,7 @@
 struct task {
     struct spec *spec;
     struct headings headings;
+    struct remarks remarks; /* task_report sends them */
     struct enc map_header; /* in a reduce: the frame TASK_HEADER */
     bool has_first_row;    /* a piped command has printed one (piped_header.h) */
     uint32_t partitions; /* 0: map-only */

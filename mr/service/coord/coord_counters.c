@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The counters in a job's record: what the listing has skipped, and the sums over the winners. */
 #include "mr/service/coord/incremental.h"
+#include "mr/base/escape.h"
+#include "mr/base/remarks.h"
 #include "mr/stage.h"
 
 #define OWN_MIN 30 /* counters of the group raftfs that each stage may have in any case */
@@ -73,6 +75,27 @@ static void add_counter(struct sums *s, struct counter x, bool own)
         add_counter(s, (struct counter){bytes_str(DROPPED_COUNTER), 1}, true);
 }
 
+static void merge_remarks(struct remarks *all, const struct state_task *tasks, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++)
+        for (uint32_t k = 0; k < tasks[i].rec.n_counters; k++)
+            (void)remarks_merge(all, tasks[i].rec.counters[k].name);
+}
+
+const char *coord_find_doubt(struct coord *c, const struct coord_job *j)
+{
+    struct remarks all CLEANUP(remarks_finish) = {0};
+    /* Nodes below level 7 clear no doubts, so in their runs these are only warnings. */
+    if (j->rec.exact_tables)
+        merge_remarks(&all, j->maps, j->rec.maps);
+    const char *doubt = remarks_find_doubt(&all);
+    if (!doubt)
+        return NULL;
+    g_autoptr(GString) shown = g_string_new(NULL);
+    escape_line(shown, bytes_str(doubt));
+    return arena_strdup(&c->arena, shown->str);
+}
+
 /* Ours come first, so that those of users do not displace them. */
 static void add_tasks(struct sums *s, const struct coord_job *j, bool own)
 {
@@ -80,7 +103,8 @@ static void add_tasks(struct sums *s, const struct coord_job *j, bool own)
         const struct task_record *t =
             i < j->rec.maps ? &j->maps[i].rec : &j->reduces[i - j->rec.maps].rec;
         for (uint32_t k = 0; k < t->n_counters; k++)
-            if (bytes_has_prefix(t->counters[k].name, bytes_str("raftfs\t")) == own)
+            if (bytes_has_prefix(t->counters[k].name, bytes_str("raftfs\t")) == own &&
+                !remark_parse(t->counters[k].name, &(struct remark){0}))
                 add_counter(s, t->counters[k], own);
     }
 }
@@ -95,6 +119,12 @@ void coord_count_tasks(struct coord *c, struct coord_job *j)
             g_array_append_val(all, j->rec.counters[i]);
     struct sums s = {stage, COUNTERS_MAX - MIN(all->len, COUNTERS_MAX)};
     add_tasks(&s, j, true);
+    struct remarks remarks CLEANUP(remarks_finish) = {0};
+    merge_remarks(&remarks, j->maps, j->rec.maps);
+    merge_remarks(&remarks, j->reduces, j->rec.reduces);
+    for (unsigned i = 0; i < remarks.n; i++)
+        if (remarks_stands(&remarks, i))
+            add_counter(&s, (struct counter){bytes_str(remarks.counters[i]), 1}, true);
     add_tasks(&s, j, false);
     stage_mark(mark, j->rec.epoch);
     for (guint i = 0; i < stage->len; i++) {

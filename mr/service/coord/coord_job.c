@@ -231,6 +231,9 @@ static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
     const struct state_task *bad = job_hopeless(c, j);
     if (bad)
         return incremental_fail_task(c, j, bad);
+    const char *doubt = all_done(j->maps, j->rec.maps) ? coord_find_doubt(c, j) : NULL;
+    if (doubt)
+        return incremental_has_result(j) ? incremental_fail(c, j, doubt) : coord_fail(c, j, doubt);
     int rc = is_done(j) && incremental_has_result(j) ? incremental_reuse_reduces(c, j) : 0;
     if (rc == 0 && is_done(j) && spec_is_last_stage(j->spec) &&
         spec_part_has_printed_header(j->spec, true))

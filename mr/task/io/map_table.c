@@ -150,7 +150,7 @@ void map_table_init(struct map_table *t, struct input *input, struct map_out *ou
 {
     const struct task *task = input->t;
     bool skips = task->spec->skip_bad || task->sample;
-    const struct table_sink sink = {take_rows, take_text, skips ? take_bad : NULL, t};
+    const struct table_sink sink = {take_rows, take_text, skips ? take_bad : NULL, t, &input->t->remarks};
     *t = (struct map_table){.input = input, .map = map, .ctx = ctx};
     row_output_init(&t->rows, task->spec, &task->headings, out);
     t->reader = table_reader_create(&task->spec->table, &sink);

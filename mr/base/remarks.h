@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * remarks.h - what a task that succeeds has to tell the user about the job. Pure.
+ *
+ * A remark travels as the name of a counter, `raftfs TAB KIND-TOPIC TEXT`, so nodes of any release store it.
+ * A stage keeps only the first remark of each kind and topic. Texts may quote input, and are not escaped.
+ */
+#pragma once
+
+#include <glib.h>
+#include "cluster/base/bytes.h"
+#include "cluster/base/err.h"
+
+enum remark_kind {
+    REMARK_NOTE,    /* shown in `status` */
+    REMARK_WARNING, /* the result may not be what was meant; raftfs-run prints it, too */
+    REMARK_DOUBT,   /* fails the stage after its maps, unless the same topic is also: */
+    REMARK_CLEARED, /* some task has seen data that fits the spec */
+};
+
+/* Points into the name of a counter. */
+struct remark {
+    enum remark_kind kind;
+    struct bytes topic, text;
+};
+
+/* False: the counter is no remark. */
+bool remark_parse(struct bytes counter, struct remark *ret);
+
+/* {0} is empty. */
+struct remarks {
+    char **counters;
+    unsigned n;
+};
+
+void remarks_finish(struct remarks *r);
+static inline UNUSED void remarks_finish_p(struct remarks *r)
+{
+    remarks_finish(r);
+}
+
+/* The topic has no blank. A long text is cut off. Does nothing if r is NULL. */
+void remarks_add(struct remarks *r, enum remark_kind kind, const char *topic, const char *fmt, ...)
+    PRINTF_LIKE(4, 5);
+/* Adds a remark of the kind REMARK_CLEARED. */
+void remarks_clear_doubt(struct remarks *r, const char *topic);
+/* Copies a counter. False: it is no remark, its topic is taken, or there are too many. */
+bool remarks_merge(struct remarks *r, struct bytes counter);
+/* False if remark i is a cleared doubt, or clears one. */
+bool remarks_stands(const struct remarks *r, unsigned i);
+/* The text of a doubt that stands, borrowed; or NULL. */
+const char *remarks_find_doubt(const struct remarks *r);
