@@ -243,23 +243,3 @@ void selection_finish(struct selection *s)
     g_free(s->columns);
     *s = (struct selection){0};
 }
-
-bool field_set_is_empty(const struct field_set *s)
-{
-    return memcmp(s, &(struct field_set){0}, sizeof *s) == 0;
-}
-
-struct field_set field_set_complement(struct field_set s)
-{
-    for (size_t i = 0; i < ARRAY_LEN(s.words); i++)
-        s.words[i] = ~s.words[i];
-    return s;
-}
-
-void field_set_add(struct field_set *s, uint64_t begin, uint64_t end)
-{
-    for (uint64_t i = begin, n; i < MIN(end, COLUMNS_MAX); i += n) {
-        n = MIN(end - i, 64 - i % 64);
-        s->words[i / 64] |= UINT64_MAX >> (64 - n) << i % 64;
-    }
-}

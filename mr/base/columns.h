@@ -18,21 +18,6 @@
 
 #define COLUMNS_MAX 4096 /* of a header, and of a row */
 
-/* Fields from 0 to COLUMNS_MAX - 1. {0} is empty. */
-struct field_set {
-    uint64_t words[COLUMNS_MAX / 64];
-};
-
-static inline bool field_set_has(const struct field_set *s, unsigned field)
-{
-    return field < COLUMNS_MAX && s->words[field / 64] >> field % 64 & 1;
-}
-
-bool field_set_is_empty(const struct field_set *s);
-struct field_set field_set_complement(struct field_set s);
-/* Adds [begin, end), as far as the set reaches. */
-void field_set_add(struct field_set *s, uint64_t begin, uint64_t end);
-
 /* One step of a JSON path. */
 struct path_step {
     char *member;   /* NULL: an element of an array */

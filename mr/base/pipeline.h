@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "mr/base/columns.h"
+#include <stdbool.h>
 
 /* sh reports only the status of a pipeline's last command. Returns an equivalent script that exits
  * with 126 or 127 if an earlier command does, because it is missing or not executable, and with 137 if
@@ -17,10 +17,6 @@ char *pipeline_guard(const char *text);
 /* True if the text runs only standard filters, such as awk and cut, and does not use the
  * environment. Then its output depends on its input alone, and not on the name of the file. */
 bool pipeline_only_filters(const char *text);
-
-/* The fields between `sep` that such filters take by number from every line, with a plain cut or awk as the
- * first command. Empty if they are not known. */
-struct field_set pipeline_fields(const char *text, char sep);
 
 /* True if the first command, such as zcat, needs compressed input. */
 bool pipeline_decompresses(const char *text);

@@ -48,13 +48,13 @@ struct table_options {
     bool check_quotes; /* lines must not look as if they were CSV */
     bool check_header; /* nor the header, as if the previous stage had printed none */
     bool same_columns; /* the map cannot tell the columns, so all headers must agree */
+    bool one_order;    /* a command gets whole records, so their fields follow the first file */
     char *encoding;    /* a name for iconv(3), or "bytes" for any; NULL: UTF-8 */
     char point;        /* the decimal point: '.' or ',' */
     bool own_point;    /* the spec names it */
     char **nulls;      /* the spellings of an empty field; NULL: none */
     /* The last column, from 1, at which a key of `sort` or `partition` begins; 0: not checked. */
     unsigned sort_column;
-    struct field_set filter_fields; /* the pipeline_fields of the map; they count as numbered */
     struct where where;
 };
 

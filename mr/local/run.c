@@ -469,25 +469,34 @@ static int run_map(struct run *r, const struct plan *p, guint i)
     return rc;
 }
 
-static int find_headings(struct run *r, const struct plan *p)
+static int read_headings(struct run *r, const struct first_files *files)
 {
-    struct first_files files = {0};
-    first_files_add(&files, r->spec, (struct split_record *)(void *)p->splits->data,
-                    p->splits->len);
     struct task t = {.kind = TASK_MAP,
-                     .splits = files.splits,
-                     .n_splits = files.n,
+                     .splits = files->splits,
+                     .n_splits = files->n,
                      .finds_headings = true,
                      .file = scratch_file(r)};
     if (t.file < 0)
         return io_error(r, r->dir);
-    uint8_t *buf = arena_zalloc(&r->arena, TASK_HEADINGS_MAX);
+    g_autofree uint8_t *buf = g_malloc(TASK_HEADINGS_MAX);
     int rc = run_task(r, &t);
     ssize_t n = pread(t.file, buf, TASK_HEADINGS_MAX, 0);
     if (rc == 0 && n < 0)
         rc = io_error(r, r->dir);
-    r->headings = bytes_of(buf, (size_t)MAX(n, 0));
+    r->headings = arena_copy(&r->arena, bytes_of(buf, (size_t)MAX(n, 0)));
     close(t.file);
+    return rc;
+}
+
+static int find_headings(struct run *r, const struct plan *p)
+{
+    struct first_files files = {0};
+    int rc;
+    r->headings = BYTES_NONE;
+    do {
+        first_files_add(&files, r->spec, (const void *)p->splits->data, p->splits->len);
+        rc = read_headings(r, &files);
+    } while (rc == 0 && first_files_next_round(&files, r->spec, r->headings));
     return rc;
 }
 

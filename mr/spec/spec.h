@@ -285,6 +285,11 @@ static inline enum join_side spec_side(const struct spec *s, const char *path)
 {
     return spec_joins_columns(s) ? join_side(s, path) : JOIN_LEFT;
 }
+/* The files of each side of any join have their own headers. */
+static inline enum join_side spec_header_side(const struct spec *s, const char *path)
+{
+    return s->reduce.builtin == BUILTIN_JOIN ? join_side(s, path) : JOIN_LEFT;
+}
 static inline const struct selection *spec_side_selection(const struct spec *s, enum join_side side)
 {
     return side == JOIN_LEFT ? &s->select : &s->join_columns[side];

@@ -155,8 +155,7 @@ bool spec_needs_headings(const struct spec *s)
 {
     bool join = spec_joins_columns(s);
     bool named = spec_prints_header(s) ? s->select.n : s->out_header && !s->out_columns.n;
-    return (named && !spec_aggregates_printed(s)) ||
-
+    return (named && !spec_aggregates_printed(s)) || s->table.one_order ||
            (join && s->table.header && (s->table.where.n || s->table.by_position)) ||
            ((join || s->table.header) && spec_selects_rest(s));
 }

@@ -191,27 +191,14 @@ static unsigned last_numbered_column(const struct spec *s)
     return last;
 }
 
-/* Those whose order certainly matters to the result of a piped map. */
-static struct field_set find_filter_fields(const struct spec *s)
-{
-    const struct field_set none = {0};
-    if (!s->table.header || !spec_runs(&s->map) || s->feeds_files || s->blanks ||
-        (s->reduce.text && (!s->reduce.builtin || s->reduce.builtin == BUILTIN_JOIN)) ||
-        g_regex_match_simple("\\| *(wc|tr|grep -c)\\b", s->map.text, G_REGEX_RAW, 0))
-        return none;
-    if (strcmp(s->map.text, "cat") == 0 && !s->reduce.text && s->stages == 1)
-        return field_set_complement(none);
-    return pipeline_fields(s->map.text, s->table.sep);
-}
-
 /* What the reader cleans up, and what it suspects. named: format is tsv or jsonl. */
 static void complete_cleaning(struct spec *s, bool named)
 {
     struct table_options *t = &s->table;
     t->selects = s->select.n;
-    t->filter_fields = find_filter_fields(s);
-    t->by_position =
-        t->header && (last_numbered_column(s) || !field_set_is_empty(&t->filter_fields));
+    t->by_position = t->header && last_numbered_column(s);
+    t->one_order = t->header && !s->select.n &&
+                   (spec_runs(&s->map) || (t->same_columns && spec_runs(&s->reduce)));
     t->blank_rows =
         t->syntax == TABLE_CSV || (t->syntax == TABLE_LINES && (named || t->header || s->stage));
     t->first_only = last_numbered_column(s) <= 1 && spec_last_sort_field(s) <= 1 &&

@@ -13,6 +13,7 @@ static bool selects_rest(const struct table_reader *r)
 
 void table_expect_headings(struct table_reader *r, char *const *headings)
 {
+    r->expected = headings;
     r->side_width = headings ? g_strv_length((char **)(uintptr_t)headings) : 0;
 }
 
@@ -32,7 +33,7 @@ static bool is_numbered(const struct table_reader *r, unsigned field)
     for (unsigned i = 0; i < n; i++)
         if (r->bindings[i].field == field && column_is_numbered(r->bindings[i].column))
             return true;
-    return field_set_has(&r->options->filter_fields, field);
+    return false;
 }
 
 /* Sets ret[i] if the header has the name of field i more than once, and one of these is numbered. Another
@@ -60,7 +61,7 @@ static void find_ambiguous(const struct table_reader *r, bool *ret)
 
 int positions_check(struct table_reader *r, struct errmsg *msg)
 {
-    bool ambiguous[COLUMNS_MAX] = {0}, numbered = !field_set_is_empty(&r->options->filter_fields);
+    bool ambiguous[COLUMNS_MAX] = {0}, numbered = false;
     int rc = 0;
     for (unsigned i = 0; i < r->n_bindings && !numbered; i++)
         numbered = is_numbered(r, r->bindings[i].field);

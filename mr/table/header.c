@@ -152,16 +152,18 @@ static int read_names(struct table_reader *r, const struct raw_record *first, st
 
 static int check_same_names(struct table_reader *r, struct errmsg *msg)
 {
-    g_autofree char *names = g_strjoinv("\n", r->names);
     if (!r->first_names) {
-        r->first_names = TAKE(names);
+        r->first_names = g_strdupv(r->names);
         r->first_path = g_strdup(r->path);
-    } else if (g_ascii_strcasecmp(names, r->first_names) != 0) {
-        return table_fail(r, msg, -ERR_NOT_FOUND,
-                          "the columns differ from those of %s (name them with @select)",
-                          r->first_path);
     }
-    return 0;
+    g_autofree unsigned *from = column_order_find(r, r->first_names);
+    bool same = from != NULL;
+    for (unsigned i = 0; same && !r->options->one_order && i < r->width; i++)
+        same = g_ascii_strcasecmp(r->names[i], r->first_names[i]) == 0;
+    if (same)
+        return 0;
+    return table_fail(r, msg, -ERR_NOT_FOUND,
+                      "the columns differ from those of %s (name them with @select)", r->first_path);
 }
 
 /* How many columns have the name, exactly or else in another case; *ret is one of them. */
@@ -400,6 +402,8 @@ int header_bind(struct table_reader *r, const struct raw_record *first, struct e
     r->bindings = (struct binding *)(void *)g_array_free(all, FALSE);
     if (rc == 0 && r->options->by_position)
         rc = positions_check(r, msg);
+    if (rc == 0 && r->options->one_order && r->expected)
+        column_order_bind(r);
     r->bound = rc == 0;
     r->splitter.wanted = r->repeat_fields || (r->options->keyed && r->options->syntax == TABLE_CSV);
     if (r->options->syntax == TABLE_JSON)
@@ -415,6 +419,7 @@ int header_bind(struct table_reader *r, const struct raw_record *first, struct e
 
 void header_forget(struct table_reader *r)
 {
+    column_order_finish(&r->order);
     g_free(TAKE(r->header));
     g_strfreev(TAKE(r->names));
     g_strfreev(TAKE(r->headings));

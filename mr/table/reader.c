@@ -205,7 +205,7 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
     r->titles = r->stats.titles;
     r->blank = (struct blank_lines){.are_rows = r->options->keeps_blank};
     r->allow_missing = r->has_header = false;
-    r->side_width = 0;
+    table_expect_headings(r, NULL);
 }
 
 void table_begin_where(struct table_reader *r, const struct where *where)
@@ -372,7 +372,7 @@ void table_reader_destroy(struct table_reader *r)
     g_free(r->buffer);
     g_free(r->scratch);
     column_map_finish(&r->columns);
-    g_free(r->first_names);
+    g_strfreev(r->first_names);
     g_free(r->first_path);
     g_free(r);
 }

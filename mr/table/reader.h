@@ -57,6 +57,7 @@ struct table_stats {
     uint64_t blank;    /* lines */
     uint64_t titles;   /* other records above a header */
     uint64_t comments; /* lines */
+    uint64_t reordered; /* headers, for the option `one_order` */
 };
 
 struct table_reader;
@@ -73,7 +74,8 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
  * header lacks. */
 void table_begin_where(struct table_reader *r, const struct where *where);
 void table_allow_missing_where(struct table_reader *r);
-/* Also for a join: the table_headings of the side's first file, or NULL. */
+/* Also for a join: the table_headings of the side's first file, or NULL; borrowed. With the option
+ * `one_order` its table_names: if this file has the same, its header and records get that order. */
 void table_expect_headings(struct table_reader *r, char *const *headings);
 /* And the side of this file. A column that is selected by number must not move within a side. */
 void table_begin_side(struct table_reader *r, unsigned side);

@@ -31,11 +31,18 @@ struct blank_lines {
     bool wrong;              /* one has refuted it, so there must be no blank line */
 };
 
+/* How the fields of the present file are reordered. */
+struct column_order {
+    unsigned *from;      /* field i of a new record is field from[i]; NULL: records stay as they are */
+    struct bytes *spans; /* the fields of one record, with their quotes */
+    struct enc record;   /* the new one */
+};
+
 struct table_reader {
     const struct table_options *options;
     struct table_sink sink;
     struct table_stats stats;
-    char *first_names, *first_path; /* of the first header, for options->same_columns */
+    char **first_names, *first_path; /* of the first header, for options->same_columns */
     struct column_map columns;      /* for options->by_position */
 
     /* The present file. */
@@ -43,7 +50,8 @@ struct table_reader {
     const struct selection *selection;
     const struct where *where;
     uint8_t side;        /* of table_begin_side */
-    unsigned side_width; /* the number of table_expect_headings; 0: not known */
+    char *const *expected; /* of table_expect_headings */
+    unsigned side_width; /* their number; 0: not known */
     bool allow_missing;  /* conditions on columns that the header lacks are ignored */
     uint64_t origin;     /* where in the file the text begins; TABLE_NO_OFFSET: unknown */
     uint64_t skip;       /* bytes still to come that are not below the header */
@@ -83,6 +91,8 @@ struct table_reader {
     unsigned n_conditions, n_bindings, row_keys;
 
     struct blank_lines blank;
+    struct column_order order;
+    bool warned_width; /* about a record of any file */
 
     /* json_paths.c */
     struct json_parser *json;
@@ -142,6 +152,15 @@ NODISCARD int blank_lines_end(const struct table_reader *r, struct errmsg *msg);
 
 /* column_positions.c. -ERR_NOT_FOUND: the header shows that a numbered column has moved. */
 NODISCARD int positions_check(struct table_reader *r, struct errmsg *msg);
+
+/* column_order.c. The index in the header of each of these names; g_free. NULL: it has others. */
+unsigned *column_order_find(const struct table_reader *r, char *const *names);
+/* Sets r->order by the header, or warns that it has other names than expected. */
+void column_order_bind(struct table_reader *r);
+/* Makes r->order.record of a standard record in the buffer, which a newline follows. Overwrites
+ * r->splitter.fields. */
+struct bytes column_order_apply(struct table_reader *r, struct bytes record);
+void column_order_finish(struct column_order *o);
 
 /* advice.c. What to write in the spec, or NULL if the text does not have that fault: another separator
  * (g_free), a comment, or quotes of another dialect. */

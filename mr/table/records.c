@@ -88,6 +88,23 @@ static int add_quoted_blank(struct table_reader *r, struct errmsg *msg)
     return rc < 0 ? rc : r->sink.text(r->sink.ctx, &text, msg);
 }
 
+/* The new record replaces the old one, unless empty fields have made it longer. */
+static int add_reordered(struct table_reader *r, uint8_t *p, size_t n, struct errmsg *msg)
+{
+    const struct bytes moved = column_order_apply(r, bytes_of(p, n));
+    if (moved.n <= n) {
+        if (moved.n)
+            memcpy(p, moved.p, moved.n);
+        p[moved.n] = '\n';
+        r->run.n += moved.n + 1;
+        return 0;
+    }
+    memset(enc_room(&r->order.record, 1 + DELIMITERS_BLOCK), '\n', 1 + DELIMITERS_BLOCK);
+    const struct table_text text = {r->order.record.p, moved.n + 1, TABLE_NO_OFFSET, r->line};
+    int rc = flush(r, msg);
+    return rc < 0 ? rc : r->sink.text(r->sink.ctx, &text, msg);
+}
+
 static int add_text(struct table_reader *r, struct bytes text, struct errmsg *msg)
 {
     uint8_t *p = r->buffer + (text.p - r->buffer);
@@ -98,6 +115,8 @@ static int add_text(struct table_reader *r, struct bytes text, struct errmsg *ms
     if (rc == 0 && !text.n && r->options->quotes_blank)
         return add_quoted_blank(r, msg);
     p[text.n] = '\n'; /* in place of a CR */
+    if (r->order.from && rc == 0)
+        return add_reordered(r, p, text.n, msg);
     r->run.n += text.n + 1;
     return rc;
 }
@@ -496,6 +515,18 @@ static bool is_excluded_comment(struct table_reader *r, const struct raw_record 
     return false;
 }
 
+/* Gives the header the form of the records that are passed on. */
+static void rewrite_header(struct table_reader *r, struct bytes text)
+{
+    text.n = standardize(r, text);
+    if (r->order.from) {
+        r->buffer[text.p + text.n - r->buffer] = '\n';
+        text = column_order_apply(r, text);
+    }
+    g_free(r->header);
+    r->header = g_strndup((const char *)text.p, text.n);
+}
+
 static int take_first(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
 {
     if (is_excluded_comment(r, record)) {
@@ -506,10 +537,8 @@ static int take_first(struct table_reader *r, const struct raw_record *record, s
     }
     int rc = header_bind(r, record, msg);
     r->verbatim = is_verbatim(r);
-    if (rc == 0 && r->header) {
-        g_free(r->header);
-        r->header = g_strndup((const char *)record->text.p, standardize(r, record->text));
-    }
+    if (rc == 0 && r->header)
+        rewrite_header(r, record->text);
     return rc < 0 || r->options->header || r->head_only ? rc : take_record(r, record, msg);
 }
 

@@ -29,6 +29,9 @@ static bool read_part(const struct spec *s, struct bytes file, size_t from, size
     struct table_reader *r CLEANUP(table_reader_destroy) = table_reader_create(&s->table, &sink);
     struct errmsg msg;
     table_begin(r, "/t", s->select.n ? &s->select : NULL);
+    static char *const first[] = {(char *)"a", (char *)"b", (char *)"c", NULL};
+    if (s->table.one_order)
+        table_expect_headings(r, first);
     if (!from && to < file.n && table_examine_head(r, file, &msg) < 0)
         return false;
     return (!from || table_resume(r, file, from, &msg) == 0) &&
@@ -92,6 +95,8 @@ void fuzz_seeds(void)
     SEED("format: csv\ncomment: //\nescape: backslash\ntrim: yes\nskip-lines: 1\nmap: cat\n\0"
          "title\n\n//,\"\na , \"b\\\"\n//\\\\\"\n\"c\", \"\"\"\"\n\"d\",e\n\"f\",g\n");
     SEED("format: tsv\nwhere: 1 !~ ^#\nmap: cat\n\0\n\n\n#\na\n");
+    SEED("format: csv\nheader: yes\nmap: cat\n\0c, a, \"b\"\n1, \"x,\ny\", 3\r\n4\n5,6,7,8\n,,\n");
+    SEED("sep: ,\nheader: yes\nmap: cat\n\0b,c,a\n1,\"x,y\",3\n4\n5,\"6,7,8\n");
     SEED("sep: BLANKS\nmap: @select 2,1:2-\n\0 a  b\tc\nd e\nf g h\n");
     SEED("format: jsonl\nwhere: .n != 0\nmap: @select .u.id,.t[1] .u,.x?\n\0"
          "{\"u\":{\"id\":\"\\u00e4\\n\"},\"t\":[1,[true,null]],\"n\":-1.5e3}\n{\"n\":1}\n{}\n");

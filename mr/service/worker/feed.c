@@ -276,7 +276,7 @@ static int feed_container(struct feeder *f, struct volume_file *file, const stru
     whole.start = 0;
     whole.end = s->size;
     int rc = feed_segment_head(f, &whole);
-    return rc ? rc : feed_bytes(f, file, s, 0, s->size);
+    return rc ? rc : feed_bytes(f, file, s, 0, f->a->finds_headings ? s->end : s->size);
 }
 
 static int feed_file(struct feeder *f, struct volume_file *file, uint32_t i)
@@ -328,7 +328,7 @@ static int feed_all(struct feeder *f)
 {
     struct bytes spec = f->a->rec.spec;
     int rc = feed_frame(f, TASK_SPEC, spec.p, spec.n);
-    if (rc == 0 && spec_needs_headings(f->a->spec) && !f->a->finds_headings)
+    if (rc == 0 && spec_needs_headings(f->a->spec))
         rc = feed_frame(f, TASK_HEADINGS, f->a->headings.p, f->a->headings.n);
     if (rc == 0 && f->runs && spec_passes_header(f->a->spec))
         rc = feed_frame(f, TASK_HEADER, f->a->map_header.p, f->a->map_header.n);

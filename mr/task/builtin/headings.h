@@ -4,7 +4,8 @@
  *
  * They come from the first file of the input, or of each side of a join. A task with --headings reads
  * them, and the worker stores them and sends them to every other task (spec_needs_headings). They
- * fix the order of the columns of `*`, and give the header row of the result. Encoding, for each side:
+ * fix the order of the columns of `*` and of commands, and give the header row of the result. The task that
+ * reads them gets those that are known so far, and keeps them. Encoding, for each side:
  *
  *     u64 conditions, u32 number of names, each name with its u32 length
  */

@@ -31,11 +31,32 @@ static uint64_t find_conditions(const struct where *w, char *const *names)
     return found;
 }
 
+/* For `one_order`. A single empty name stands for names that the head cannot show, and ends the search. */
+static int probe_order(struct probe *p, const char *path, char ***ret)
+{
+    const struct bytes head = enc_view(&p->head);
+    const bool incremental = p->t->spec->incremental;
+    /* An incremental job may meet a header that is still being written. */
+    if (!p->input.container && !memchr(head.p, '\n', head.n) && !memchr(head.p, '\r', head.n))
+        return 0;
+    table_begin(p->reader, path, NULL);
+    table_begin_side(p->reader, spec_header_side(p->t->spec, path));
+    int rc = p->input.container ? 0 : table_resume(p->reader, head, 0, &p->t->msg);
+    if (p->input.container || (rc < 0 && head.n == TABLE_HEAD_BYTES && !incremental)) {
+        *ret = g_strdupv((char *[]){(char *)"", NULL});
+        return 0;
+    }
+    p->t->fatal = rc < 0;
+    if (rc == 0)
+        *ret = g_strdupv((char **)(uintptr_t)table_names(p->reader));
+    return rc;
+}
+
 static int probe_file(void *probe, const char *path, uint64_t size UNUSED)
 {
     struct probe *p = probe;
     const struct spec *s = p->t->spec;
-    enum join_side side = spec_side(s, path);
+    enum join_side side = spec_header_side(s, path);
     char ***names = &p->t->headings.names[side];
     struct bytes b;
     int rc = 0;
@@ -48,6 +69,8 @@ static int probe_file(void *probe, const char *path, uint64_t size UNUSED)
     input_end(&p->input);
     if (rc < 0 || *names || !p->head.n)
         return rc;
+    if (s->table.one_order)
+        return probe_order(p, path, names);
     table_begin(p->reader, path, spec_side_selection(s, side));
     table_begin_side(p->reader, side);
     table_allow_missing_where(p->reader);
@@ -65,14 +88,16 @@ int task_find_headings(struct task *t)
     struct enc e CLEANUP(enc_finish) = {0};
     t->format = t->spec->format;
     p.reader = table_reader_create(&t->spec->table, &sink);
-    int rc = input_each_file(&p.input, probe_file, &p);
+    int rc = task_read_headings(t);
+    if (rc == 0)
+        rc = input_each_file(&p.input, probe_file, &p);
     table_reader_destroy(p.reader);
     input_finish(&p.input);
     enc_finish(&p.head);
     /* A condition that neither side has a column for stays on both, and fails there. */
     t->headings.foreign[JOIN_LEFT] = p.has[JOIN_RIGHT] & ~p.has[JOIN_LEFT];
     t->headings.foreign[JOIN_RIGHT] = p.has[JOIN_LEFT] & ~p.has[JOIN_RIGHT];
-    g_autofree char *why = rc == 0 ? spec_check_join_where(t->spec, p.has) : NULL;
+    g_autofree char *why = rc == 0 && !t->spec->table.one_order ? spec_check_join_where(t->spec, p.has) : NULL;
     t->fatal |= why != NULL;
     if (why)
         rc = errmsg_set(&t->msg, -ERR_CONFIG, "where: %s", why);

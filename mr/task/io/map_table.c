@@ -97,7 +97,7 @@ int map_table_step(struct map_table *t)
 void map_table_begin_file(struct table_reader *r, const struct spec *s, const char *path)
 {
     table_begin(r, path, s->select.n ? spec_side_selection(s, spec_side(s, path)) : NULL);
-    table_begin_side(r, s->reduce.builtin == BUILTIN_JOIN ? join_side(s, path) : JOIN_LEFT);
+    table_begin_side(r, spec_header_side(s, path));
 }
 
 int map_table_begin(struct map_table *t, uint64_t offset)
@@ -106,8 +106,8 @@ int map_table_begin(struct map_table *t, uint64_t offset)
     map_table_begin_file(t->reader, s, t->input->path);
     row_output_begin_file(&t->rows, t->input->path);
     table_begin_where(t->reader, &t->rows.where);
-    if (spec_joins_columns(s))
-        table_expect_headings(t->reader, t->rows.headings->names[t->rows.side]);
+    if (spec_joins_columns(s) || s->table.one_order)
+        table_expect_headings(t->reader, t->rows.headings->names[spec_header_side(s, t->input->path)]);
     g_byte_array_set_size(t->text, 0);
     t->ended = t->text_taken = false;
     t->first = t->next = 0;
@@ -168,9 +168,20 @@ void map_table_finish(struct map_table *t)
     *t = (struct map_table){0};
 }
 
+/* A command of a join needs the name of the file in any case, to tell the sides apart. */
+static bool may_go_by_file_name(const struct spec *s)
+{
+    return s->reduce.builtin != BUILTIN_JOIN && strstr(s->map.text, "MR_INPUT") &&
+           !strstr(s->map.text, "MR_HEADER");
+}
+
 void map_table_count(const struct map_table *t)
 {
     struct table_stats stats = table_stats(t->reader);
+    if (stats.reordered && may_go_by_file_name(t->input->t->spec))
+        remarks_add(&t->input->t->remarks, REMARK_WARNING, "order",
+                    "all files reach the command in the column order of the first (if it chooses "
+                    "columns by MR_INPUT, replace header by skip-lines)");
     if (stats.blank)
         task_counter("raftfs\tskipped-blank-lines", stats.blank);
     if (stats.titles)
