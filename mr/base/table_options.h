@@ -46,7 +46,8 @@ struct table_options {
     bool check_sep;    /* CSV with the default separator must not look as if it had semicolons */
     bool check_width;  /* nor may a single column, as if it had any other separator */
     bool check_quotes; /* lines must not look as if they were CSV */
-    bool check_header; /* nor the header, as if the previous stage had printed none */
+    bool header_dropped; /* an earlier stage has read a header, and no key passes it on */
+    bool check_header; /* and the previous stage has not checked the row that replaces it */
     bool same_columns; /* the map cannot tell the columns, so all headers must agree */
     bool one_order;    /* a command gets whole records, so their fields follow the first file */
     char *encoding;    /* a name for iconv(3), or "bytes" for any; NULL: UTF-8 */

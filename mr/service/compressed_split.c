@@ -63,10 +63,23 @@ void compressed_split_probe(struct volume *v, const struct volume_caller *who, u
     g_free(buf);
 }
 
+/* The decompressor at the start of the map may be meant for a side input. */
+static bool decompresses_input(const struct spec *s)
+{
+    const char *text = s->map.text;
+    const size_t first = strcspn(text, "|;&\n");
+    for (guint i = 0; i < s->files->len; i++) {
+        const struct spec_file *f = s->files->pdata[i];
+        if (compression_of(bytes_str(f->name)) && g_strstr_len(text, (gssize)first, f->name))
+            return false;
+    }
+    return spec_runs(&s->map) && pipeline_decompresses(text);
+}
+
 /* An empty file is not compressed text, but what is left where compressing it went wrong. */
 int compressed_split_check(const struct spec *s, const GArray *files, struct errmsg *msg)
 {
-    bool twice = spec_runs(&s->map) && !s->each && pipeline_decompresses(s->map.text);
+    bool twice = !s->each && decompresses_input(s);
     for (guint i = 0; i < files->len; i++) {
         const struct glob_file *f = &g_array_index(files, struct glob_file, i);
         if (!input_compression(s, bytes_str(f->path)))

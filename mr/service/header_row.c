@@ -10,13 +10,7 @@ static struct bytes without_end(struct bytes row)
     return bytes_of(row.p, row.n - (row.n > 0));
 }
 
-static bool has_name(char **names, const char *name)
-{
-    return name && g_strv_contains((const char *const *)names, name);
-}
-
-/* Names are compared as a table's reader does: without quotes, and in any case. The parts of a piped
- * command need not form one table, so it is enough that one has the first name of the other. */
+/* Names are compared as a table's reader does: without quotes, and in any case. */
 static bool agree(const struct spec *s, struct bytes first, struct bytes own)
 {
     g_auto(GStrv) a = row_fields(&s->records, without_end(first));
@@ -24,9 +18,7 @@ static bool agree(const struct spec *s, struct bytes first, struct bytes own)
     unsigned same = 0;
     while (a[same] && b[same] && g_ascii_strcasecmp(a[same], b[same]) == 0)
         same++;
-    if (s->feeds_files)
-        return !a[same] && !b[same];
-    return same > 0 || has_name(a, b[0]) || has_name(b, a[0]);
+    return !a[same] && !b[same];
 }
 
 static char *excerpt_of(struct bytes row)
@@ -45,8 +37,6 @@ char *header_row_counter(enum task_kind kind, struct bytes row)
 int header_row_check(const struct spec *s, enum task_kind kind, struct bytes first,
                      struct bytes own, struct errmsg *msg)
 {
-    if (kind == TASK_MAP && spec_maps_report_names(s))
-        return 0;
     bool is_result = spec_is_last_stage(s) && (kind == TASK_REDUCE || !s->reduce.text);
     if ((is_result && spec_part_has_printed_header(s, false)) || agree(s, first, own))
         return 0;

@@ -6,8 +6,6 @@
  * Reduce commands get that of the maps. A part of the result whose task had no header, because it ran no
  * command, gets that of its phase. If none is stored yet, the task sets a counter, and the coordinator
  * runs it again when the others are done.
- *
- * A piped script reports its first row, too, if that may be no header (mr/task/process/piped_header.h).
  */
 #pragma once
 

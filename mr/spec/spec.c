@@ -378,10 +378,14 @@ int spec_parse_next(const char *file, const char *text, size_t n, const struct s
         if (p.spec->format.kind == before->records.kind) /* or else spec_parse reports that */
             p.spec->rows_in = spec_rows_written(before);
         p.spec->after_rows = spec_writes_only_rows(before);
-        p.spec->table.check_header = spec_may_drop_header(before);
+        p.spec->table.header_dropped =
+            !before->out_header && (before->table.header || before->table.header_dropped);
     }
     if (rc == 0)
         rc = spec_check_stage(&p, (unsigned)lines);
+    if (rc == 0 && before)
+        p.spec->table.check_header =
+            p.spec->table.header_dropped && !spec_owes_header(before, p.spec);
     g_hash_table_unref(p.seen);
     if (rc < 0)
         spec_destroy(p.spec);

@@ -145,7 +145,7 @@ struct spec {
     bool header_unsaid;  /* the map may be an engine that prints one, and the key is missing */
     bool after_rows;     /* the previous stage is known to write no header */
     bool owes_header;    /* the next stage takes the first row of a piped script for one */
-    bool map_reads_text; /* the map is made of standard filters that work on lines */
+    bool map_reads_text; /* the map is made of standard filters that work on lines; only for a warning */
     bool auto_reduces;   /* `reduces: auto` is written */
     bool even_splits;  /* their size is chosen at planning, from about `pack` up */
     struct format format;  /* of what the map gets */
@@ -312,17 +312,10 @@ static inline bool spec_gets_files(const struct spec *s, const struct spec_comma
 bool spec_names_in_dir(const char *command);
 /* The bytes of input to plan for such a command, at most. */
 uint64_t spec_files_budget(const struct spec *s);
-/* Does the stage take the header from its input, and end in a command that shows no sign of printing one? */
-bool spec_may_drop_header(const struct spec *s);
-/* Do piped maps report names, only for the check of the reduce (mr/task/process/piped_header.h)? */
-static inline bool spec_maps_report_names(const struct spec *s)
-{
-    return s->owes_header && spec_runs(&s->map) && s->reduce.text;
-}
 /* Do reduce tasks get the header row of the map output (mr/service/header_row.h)? */
 static inline bool spec_passes_header(const struct spec *s)
 {
-    return (s->command_header && s->reduce.text) || spec_maps_report_names(s);
+    return s->command_header && s->reduce.text;
 }
 /* Does a command print the header row of what the stage makes? */
 static inline bool spec_prints_header(const struct spec *s)

@@ -46,7 +46,7 @@ static bool map_reads_text(const struct spec *s)
     static const char by_bytes[] = "^(\\s*(cat|(wc|head|tail) +-c)[^|;&\\n]*+[|;&\\n]*+)+$";
     if (!spec_runs(&s->map) || !pipeline_only_filters(s->map.text))
         return false;
-    if (!s->feeds_files || !g_regex_match_simple(by_bytes, s->map.text, G_REGEX_RAW, 0))
+    if (!g_regex_match_simple(by_bytes, s->map.text, G_REGEX_RAW, 0))
         return true;
     return !strstr(s->map.text, " -c") && (s->reduce.text || s->table.syntax);
 }
@@ -56,12 +56,6 @@ static bool chooses_key(const struct spec *s)
 {
     bool whole_rows = s->map.builtin == BUILTIN_IDENTITY || s->map.builtin == BUILTIN_GREP;
     return !whole_rows || s->partition_text;
-}
-
-/* It would succeed without output. */
-static bool reads_only_stdin(const struct spec_command *c)
-{
-    return spec_runs(c) && pipeline_only_filters(c->text) && !spec_names_in_dir(c->text);
 }
 
 static bool map_has_header(const struct spec *s)
@@ -111,9 +105,6 @@ static char *check_commands(const struct spec *s, const char **ret_key)
     if (s->combiner)
         return g_strdup(
             "cannot be a command with feed: files (remove it, or aggregate in the map)");
-    *ret_key = reads_only_stdin(&s->map) ? "map" : "reduce";
-    if (reads_only_stdin(&s->map) || reads_only_stdin(&s->reduce))
-        return g_strdup("with feed: files, standard input is empty (remove feed)");
     return NULL;
 }
 
@@ -139,9 +130,9 @@ const char *spec_container_remedy(const struct spec *s, const struct container *
     if (c->is_table && s->header_unsaid)
         return "so the key header must say what the command prints: write header: yes for a header "
                "row, as from DuckDB; or else header: no";
-    if (spec_gets_files(s, &s->map) && !s->map_reads_text && (c->is_table || !s->pack))
+    if (spec_gets_files(s, &s->map) && (c->is_table || !s->pack))
         return s->table.where.n ? "remove where, and filter in the command" : NULL;
-    if (spec_runs(&s->map) && !s->feeds_files && !s->map_reads_text && !s->table.header &&
+    if (spec_runs(&s->map) && !s->feeds_files && !s->table.header &&
         !s->table.where.n && !s->table.encoding)
         return NULL;
     if (c->is_table)

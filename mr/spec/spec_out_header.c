@@ -48,33 +48,11 @@ char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret
                     "city,total)");
 }
 
-/* Does it have the word, print a constant, treat a first line differently, or copy another file? */
-static bool seems_to_print_header(const struct spec_command *c)
-{
-    static const char signs[] =
-        "(?i:header)|\\becho\\b|print[f\\s(\\\\]+[\"'][\"\\\\#]*[^\\s%\"']|"
-        "(BEGIN|END)\\s*{[^{}]*print|NR *(== *1|< *2)|![\\w ]+(\\+\\+)? *[{)]|"
-        "\\bsed\\b.*\\b1 *[ics{]|\\bcat +[\\w./]|\\bjq\\b.*\"";
-    return spec_runs(c) && g_regex_match_simple(signs, c->text, G_REGEX_RAW, 0);
-}
-
-bool spec_may_drop_header(const struct spec *s)
-{
-    const struct spec_command *last = s->reduce.text ? &s->reduce : &s->map;
-    return s->table.header && !s->out_header && !last->builtin && !seems_to_print_header(&s->map) &&
-           !seems_to_print_header(&s->reduce);
-}
-
 const char *spec_header_remedy(const struct spec *s)
 {
     if (s->feeds_files)
         return "only if the command prints no header, begin it with an echo of the names";
     return "the next stage reads a header: name the columns with out-columns, and print only rows";
-}
-
-static bool only_filters(const struct spec_command *c)
-{
-    return !c->text || c->builtin || (spec_runs(c) && pipeline_only_filters(c->text));
 }
 
 static bool gets_only_rows(const struct spec *s)
@@ -84,8 +62,7 @@ static bool gets_only_rows(const struct spec *s)
 
 bool spec_writes_only_rows(const struct spec *s)
 {
-    bool passes = only_filters(&s->map) && !seems_to_print_header(&s->map) &&
-                  only_filters(&s->reduce) && !seems_to_print_header(&s->reduce);
+    bool passes = s->map.builtin && (!s->reduce.text || s->reduce.builtin);
     return !s->out_header && (spec_prints_header(s) || (gets_only_rows(s) && passes));
 }
 
@@ -127,16 +104,6 @@ char *spec_check_header_passed(const struct spec *before, const struct spec *s)
         return g_strdup_printf("stage %u would take data for a header (give the previous one "
                                "out-header: yes)",
                                s->stage + 1);
-    /* Specs of earlier releases rely on such commands, so of the others the reader checks the output. */
-    bool refused = before->repeat ? !before->out_header && !strstr(last->text, "MR_HEADER")
-                                  : spec_may_drop_header(before) && only_filters(&before->map) &&
-                                        only_filters(&before->reduce);
-    if (s->table.header && refused)
-        return g_strdup_printf(
-            "stage %u would take data for a header, because a piped command gets "
-            "none to pass on (name the columns with out-columns in stage %u, "
-            "and print only rows)",
-            s->stage + 1, s->stage);
     return NULL;
 }
 

@@ -29,7 +29,7 @@ static int unknown_name(const struct table_reader *r, const struct raw_record *f
         hint = g_strdup("it is not UTF-8: write for example encoding: windows-1252");
     if (!hint && r->options->syntax == TABLE_LINES && strchr(r->header, '"'))
         hint = g_strdup("it has quotes: write format: csv, and its sep");
-    if (!hint && r->options->check_header && !near)
+    if (!hint && r->options->header_dropped && !near)
         hint = g_strdup("if this is a row, give the previous stage out-columns");
     if (!hint && near) {
         g_autofree char *name = table_excerpt(bytes_str(near));
@@ -364,7 +364,7 @@ static int check_title(const struct table_reader *r, const GArray *bindings, str
     if (r->by_name || !o->header || (o->comment && o->header > 1))
         return 0;
     if (o->check_header && r->first_is_data)
-        return table_fail(r, msg, -ERR_NOT_FOUND,
+        table_warn(r, "header",
                           "this line seems to be a row, not a header (name the columns with "
                           "out-columns in the previous stage, and print only rows there)");
     if (r->below_comment && !r->first_advice &&

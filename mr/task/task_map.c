@@ -229,6 +229,10 @@ static bool reads_table(const struct map *m)
 static int begin_command_input(struct map *m, uint64_t off)
 {
     int rc = input_examine(&m->input);
+    if (m->input.container && m->t->spec->map_reads_text)
+        remarks_add(&m->t->remarks, REMARK_WARNING, "container",
+                    "%s is %s, not text, but the command seems to read lines", m->input.path,
+                    m->input.container->name);
     m->t->one_record = input_is_verbatim(m->t->spec) || m->input.container;
     return rc == 0 && reads_table(m) ? map_table_begin(&m->table, off) : rc;
 }

@@ -23,8 +23,7 @@ int attempt_load_header(struct attempt *a, enum task_kind kind, struct bytes *re
 static void count_header(struct attempt *a, struct bytes row)
 {
     g_autofree char *name = header_row_counter(a->kind, row);
-    if (a->kind == TASK_MAP ? spec_runs(&a->spec->map) && !spec_maps_report_names(a->spec)
-                            : spec_runs(&a->spec->reduce))
+    if (spec_runs(a->kind == TASK_MAP ? &a->spec->map : &a->spec->reduce))
         attempt_count(a, bytes_str(name), 1, false);
 }
 

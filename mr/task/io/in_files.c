@@ -46,7 +46,7 @@ const char *in_files_reduce_suffix(const struct spec *s)
 }
 
 /* A command that selects its files by other suffixes would miss this one without an error. */
-static int check_suffix(struct in_files *f, const struct in_file *file)
+static void note_suffix(struct in_files *f, const struct in_file *file)
 {
     static const char any[] = SPEC_IN_DIR "/*";
     g_autofree char *wanted = NULL;
@@ -60,15 +60,12 @@ static int check_suffix(struct in_files *f, const struct in_file *file)
         wanted = g_strndup(at, n);
         if (*at != '.' || n == 1 || (at[n] && strchr("*?[{$", at[n])) ||
             g_str_has_suffix(file->suffix, wanted))
-            return 0;
+            return;
     }
-    if (!wanted)
-        return 0;
-    f->t->fatal = true;
-    return errmsg_set(&f->t->msg, -ERR_CONFIG,
-                      "the command reads %s%s, but the data of %s is in %s%s (correct the command, "
-                      "format or input)",
-                      any, wanted, file->origin, any, file->suffix);
+    if (!wanted || f->missed)
+        return;
+    f->missed = g_strdup_printf("the command names %s%s, but the data of %s is in %s%s", any, wanted,
+                                file->origin, any, file->suffix);
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -85,6 +82,7 @@ void in_files_init(struct in_files *f, struct task *t, const char *command)
 void in_files_finish(struct in_files *f)
 {
     g_string_free(TAKE(f->origins), TRUE);
+    g_free(TAKE(f->missed));
     g_ptr_array_unref(TAKE(f->tables));
     g_ptr_array_unref(TAKE(f->headers));
 }
@@ -133,8 +131,9 @@ int in_files_add(struct in_files *f, const struct in_file *file,
 {
     struct bytes b;
     int rc = next(ctx, &b);
-    if (rc <= 0 || (rc = check_suffix(f, file)) < 0)
+    if (rc <= 0)
         return rc;
+    note_suffix(f, file);
     int fd = create(f, file);
     if (fd < 0)
         return fd;
@@ -150,11 +149,11 @@ int in_files_add(struct in_files *f, const struct in_file *file,
     return rc;
 }
 
-bool in_files_were_read(const struct in_files *f)
+enum files_read in_files_were_read(const struct in_files *f)
 {
     struct statvfs fs;
     if (statvfs(".", &fs) < 0 || (fs.f_flag & ST_NOATIME))
-        return spec_names_in_dir(f->command);
+        return FILES_READ_UNKNOWN;
     g_autoptr(GDir) dir = g_dir_open(SPEC_IN_DIR, 0, NULL);
     unsigned unread = 0;
     for (const char *name; dir && (name = g_dir_read_name(dir));) {
@@ -162,5 +161,5 @@ bool in_files_were_read(const struct in_files *f)
         struct stat st;
         unread += lstat(path, &st) == 0 && !st.st_atime;
     }
-    return unread < f->n;
+    return !unread ? FILES_READ_ALL : unread < f->n ? FILES_READ_SOME : FILES_READ_NONE;
 }

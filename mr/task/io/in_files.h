@@ -21,6 +21,7 @@ struct in_files {
     GString *origins;   /* of the files, one on each line */
     GPtrArray *headers; /* of char *: their distinct header rows, without line ends */
     GPtrArray *tables;  /* of char *: the paths of those that have one */
+    char *missed; /* says that the command seems to select other suffixes; or NULL */
 };
 
 struct in_file {
@@ -35,8 +36,9 @@ void in_files_finish(struct in_files *f);
 NODISCARD int in_files_add(struct in_files *f, const struct in_file *file,
                            int (*next)(void *ctx, struct bytes *ret), void *ctx);
 
-/* Has the command read any of them? A guess from its text where access times are not recorded. */
-bool in_files_were_read(const struct in_files *f);
+/* Unknown where access times are not recorded. */
+enum files_read { FILES_READ_UNKNOWN, FILES_READ_NONE, FILES_READ_SOME, FILES_READ_ALL };
+enum files_read in_files_were_read(const struct in_files *f);
 
 /* The suffix for the text of an input file; g_free. */
 char *in_files_map_suffix(const struct spec *s, const char *path);

@@ -141,12 +141,30 @@ bool file_command_has_read_stdin(int fd)
 
 static int check_stdin(const struct in_files *files, int fd)
 {
-    if (!file_command_has_read_stdin(fd) || in_files_were_read(files))
+    static const char why[] = "the command reads standard input, which is empty with feed: files "
+                              "(remove feed, or read the files in in/; if it does, add </dev/null)";
+    if (!file_command_has_read_stdin(fd))
+        return 0;
+    const enum files_read read = in_files_were_read(files);
+    if (read == FILES_READ_UNKNOWN && !spec_names_in_dir(files->command))
+        remarks_add(&files->t->remarks, REMARK_WARNING, "stdin", "%s", why);
+    if (read != FILES_READ_NONE)
         return 0;
     files->t->fatal = true;
-    return errmsg_set(&files->t->msg, -ERR_CONFIG,
-                      "the command reads standard input, which is empty with feed: files "
-                      "(remove feed, or read the files in in/; if it does, add </dev/null)");
+    return errmsg_set(&files->t->msg, -ERR_CONFIG, "%s", why);
+}
+
+/* rc: how the command has ended. */
+static void report_missed(const struct in_files *files, int rc)
+{
+    struct task *t = files->t;
+    if (!files->missed || in_files_were_read(files) == FILES_READ_ALL)
+        return;
+    const struct errmsg failure = t->msg;
+    if (rc < 0)
+        errmsg_set(&t->msg, rc, "%s; %s", failure.text, files->missed);
+    else
+        remarks_add(&t->remarks, REMARK_WARNING, "suffix", "%s", files->missed);
 }
 
 int file_command_run(const struct in_files *files, bool is_map, struct map_out *out)
@@ -177,6 +195,7 @@ int file_command_run(const struct in_files *files, bool is_map, struct map_out *
     if (rc == 0)
         rc = task_judge(t, files->command, is_map && files->n == 1 ? files->origins->str : NULL,
                         status);
+    report_missed(files, rc);
     if (rc == 0)
         rc = take_rest(&p);
     if (rc == 0 && s->command_header && !t->sample)

@@ -4,12 +4,13 @@
 #include <string.h>
 #include <sys/wait.h>
 #include "cluster/base/fd.h"
-#include "mr/task/process/file_command.h"
+#include "mr/task/builtin/aggregate.h"
 #include "mr/task/process/printed_header.h"
 #include "mr/task/process/skip.h"
 
 #define INPUT_BYTES  MIB(4)
 #define OUTPUT_BYTES KIB(64)
+#define SCRIPT_BYTES KIB(256) /* of each side input are searched for names */
 
 struct tap {
     struct task *t;
@@ -75,20 +76,44 @@ static bool begins_with_data(const struct tap *tap, const struct first_rows *row
                       take_row(&tap->t->format, input, &at)));
 }
 
-/* Of a map before a reduce: its own header, or that of its input if it evidently prints none. */
-static int report_names(const struct tap *tap, const struct first_rows *rows, bool named,
-                        const char *header)
+/* All text from which the commands may have the names that they print. */
+static void add_sources(const struct spec *s, struct enc *to)
 {
-    const struct bytes input = enc_view(&tap->input);
-    if (!named && is_copied(tap, rows, input))
-        return header && spec_may_drop_header(tap->t->spec) && begins_with_data(tap, rows)
-                   ? file_command_send_header(tap->t, bytes_str(header))
-                   : 0;
-    named = named || is_copied(tap, &(struct first_rows){rows->format, rows->second}, input);
-    return named ? file_command_send_header(tap->t, rows->first) : 0;
+    g_autoptr(GString) text = g_string_new(s->map.text);
+    g_string_append_printf(text, "\n%s\n", s->reduce.text ? s->reduce.text : "");
+    for (guint i = 0; i < s->env->len; i++)
+        g_string_append_printf(text, "%s\n", (const char *)s->env->pdata[i]);
+    enc_raw(to, text->str, text->len);
+    for (guint i = 0; i < s->files->len; i++) {
+        const struct spec_file *f = s->files->pdata[i];
+        g_autoptr(GMappedFile) file = g_mapped_file_new(f->name, FALSE, NULL);
+        if (file)
+            keep_start(to, to->n + SCRIPT_BYTES,
+                       bytes_of(g_mapped_file_get_contents(file), g_mapped_file_get_length(file)));
+    }
 }
 
-static int check_first_row(const struct tap *tap, const char *command, const char *header)
+static bool is_spelled_out(const struct spec *s, char **fields)
+{
+    struct enc sources CLEANUP(enc_finish) = {0};
+    add_sources(s, &sources);
+    for (; *fields; fields++)
+        if (!memmem(sources.p, sources.n, *fields, strlen(*fields)))
+            return false;
+    return true;
+}
+
+static bool has_known_name(const struct task *t, const char *header, struct bytes row)
+{
+    g_autoptr(GPtrArray) headers = g_ptr_array_new();
+    if (header)
+        g_ptr_array_add(headers, (gpointer)(uintptr_t)header);
+    for (char **name = t->headings.names[JOIN_LEFT]; !header && name && *name; name++)
+        g_ptr_array_add(headers, *name);
+    return printed_header_has_name(t->spec, headers, row);
+}
+
+static int check_first_row(const struct tap *tap, const char *header)
 {
     struct task *t = tap->t;
     const struct spec *s = t->spec;
@@ -97,24 +122,25 @@ static int check_first_row(const struct tap *tap, const char *command, const cha
     rows.first = take_row(&rows.format, enc_view(&tap->output), &at);
     rows.second = take_row(&rows.format, enc_view(&tap->output), &at);
     t->has_first_row = rows.first.n > 0;
-    if (!rows.first.n)
+    if (!rows.first.n || has_known_name(t, header, rows.first))
         return 0;
-    g_autoptr(GPtrArray) headers = g_ptr_array_new_with_free_func(g_free);
-    if (header)
-        g_ptr_array_add(headers, g_strdup(header));
-    if (t->map_header.n)
-        g_ptr_array_add(headers, g_strndup((const char *)t->map_header.p, t->map_header.n - 1));
-    bool named =
-        printed_header_has_name(s, headers, rows.first) ||
-        (!spec_may_drop_header(s) && memmem(command, strlen(command), rows.first.p, rows.first.n));
-    if (tap->is_map && s->reduce.text)
-        return report_names(tap, &rows, named, header);
-    if (named)
-        return 0;
-    if ((tap->is_map || s->map.builtin || t->map_header.n) && begins_with_data(tap, &rows))
+    g_auto(GStrv) fields = row_fields(&rows.format, rows.first);
+    unsigned numbers = 0;
+    for (char **field = fields; *field; field++)
+        numbers += printed_header_is_number(*field);
+    /* The input of a reduce may have a header that a map command has printed. */
+    const bool copied = (tap->is_map || s->map.builtin) && begins_with_data(tap, &rows);
+    const bool spelled = is_spelled_out(s, fields);
+    if (copied && numbers && !spelled && !s->table.legacy)
         return printed_header_refuse_copied(t, rows.first);
-    /* A command that seems to print a header may print another one in each task. */
-    return spec_may_drop_header(s) ? file_command_send_header(t, rows.first) : 0;
+    if (spelled && !copied && numbers < g_strv_length(fields))
+        return 0;
+    g_autofree char *shown = excerpt(rows.first);
+    remarks_add(&t->remarks, REMARK_WARNING, "printed-header",
+                "the next stage takes \"%s\" for a header (if it is a row, it is lost: name the "
+                "columns with out-columns, and print only rows)",
+                shown);
+    return 0;
 }
 
 static int run(struct task *t, const char *command, char **env, const struct command_io *io,
@@ -130,14 +156,14 @@ int piped_header_run(struct task *t, const struct spec_command *c, const char *h
                      const struct command_io *io, int *ret_status)
 {
     const struct spec *s = t->spec;
-    if (!s->owes_header || s->table.legacy || t->sample || t->has_first_row)
+    if (!s->owes_header || (c == &s->map && s->reduce.text) || t->sample || t->has_first_row)
         return run(t, c->text, env, io, ret_status);
     struct tap tap = {.t = t, .io = io, .is_map = c == &s->map};
     const struct command_io tapped = {pass_input, pass_output, &tap};
     int status;
     int rc = run(t, c->text, env, &tapped, &status);
     if (rc == 0 && WIFEXITED(status) && spec_exit_ok(s, WEXITSTATUS(status)))
-        rc = check_first_row(&tap, c->text, header);
+        rc = check_first_row(&tap, header);
     if (rc == 0)
         *ret_status = status;
     enc_finish(&tap.input);

@@ -2,11 +2,9 @@
 /*
  * piped_header.h - checks the first row of a piped command, if the next stage takes it for a header.
  *
- * Unless it has a known name, it must not be copied from the start of the command's input, and it goes to
- * the worker, which compares it with those of other tasks. The output itself is passed on unchanged.
- *
- * The input of a reduce may have a header that a map command has printed. So the reduce is checked only if a
- * map has reported the names to expect.
+ * A row with a known name is a header. Any other fails the task if it is copied from the start of the
+ * command's input and has a number or a date. Otherwise it gets a warning, unless the commands or their side
+ * inputs spell it out. The output itself is passed on unchanged.
  */
 #pragma once
 

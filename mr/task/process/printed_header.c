@@ -122,10 +122,15 @@ static bool has_other_separator(const struct in_files *f, char **fields)
     return !strchr(input, *other) || strchr(input, f->t->spec->table.sep);
 }
 
+bool printed_header_is_number(const char *field)
+{
+    return matches(NUMBER_OR_TIME, field);
+}
+
 static bool has_number(const struct in_files *f, char **fields)
 {
     for (; *fields; fields++)
-        if (matches(NUMBER_OR_TIME, g_strstrip(*fields)) &&
+        if (printed_header_is_number(g_strstrip(*fields)) &&
             !is_known_name(f->t->spec, f->headers, *fields))
             return true;
     return false;

@@ -8,6 +8,8 @@
 #include "mr/task/io/in_files.h"
 #include "mr/task/process/copied_rows.h"
 
+/* Is the field a number, a date or a time? */
+bool printed_header_is_number(const char *field);
 /* Does the row have a name of the spec, or of the input's `headers` (of char *)? */
 bool printed_header_has_name(const struct spec *s, const GPtrArray *headers, struct bytes row);
 /* One that has none must not be copied from the n texts that the command got. */
