@@ -220,7 +220,7 @@ static char *check_ordered_text(struct condition *c, bool quoted)
         bytes_str(c->constant));
     c->has_offset = iso_time_read(bytes_str(c->constant), &c->time) &&
                     match_prefix(".*:.*[-+ZzU]", bytes_str(c->constant));
-    gunichar invisible = lookalike_find_invisible(c->constant);
+    gunichar invisible = quoted ? 0 : lookalike_find_invisible(c->constant);
     if (invisible)
         return g_strdup_printf("\"%s\" has the invisible character U+%04X (type it again)",
                                c->constant, invisible);
@@ -272,6 +272,7 @@ static void condition_finish(struct condition *c)
     }
     column_finish(&c->column);
     g_free(c->constant);
+    g_free(c->typo);
 }
 
 /* An odd constant may be meant. Only a field that has the ordinary form shows that it is not. */
@@ -312,10 +313,12 @@ static char *take_condition(const char **at, struct condition *c)
     if (has_curly_quote(*at))
         return g_strdup_printf("%s: only straight quotes enclose a value (write \" or ')", *at);
     why = take_constant(at, c);
-    if (!why && !quoted)
-        why = check_unquoted(op->text, c->constant, adjacent);
     if (why)
         return why;
+    c->quoted = quoted;
+    c->typo = quoted ? NULL : check_unquoted(op->text, c->constant, adjacent);
+    if (c->typo && c->less != c->greater)
+        return TAKE(c->typo);
     if (strchr(op->text, '~'))
         return compile(c);
     if (c->numeric)
@@ -336,8 +339,8 @@ static bool add_second_operator(struct condition *c)
     struct condition like = {0};
     g_autofree char *text = g_strconcat(negates ? "1 =" : "1 ", c->constant + negates, NULL);
     g_autofree char *why = take_condition(&(const char *){text}, &like);
-    c->has_operator = !why;
-    if (why)
+    c->has_operator = !why && !like.typo;
+    if (!c->has_operator)
         condition_finish(&like);
     else
         c->lookalike = g_memdup2(&like, sizeof like);
@@ -349,11 +352,12 @@ char *where_parse(const char *text, struct where *ret)
     ret->text = g_strdup(text);
     for (const char *at = text; ret->n < WHERE_MAX; at += strlen("and")) {
         ret->conditions = g_renew(struct condition, ret->conditions, ret->n + 1);
-        ret->conditions[ret->n] = (struct condition){0};
+        struct condition *c = &ret->conditions[ret->n];
+        *c = (struct condition){.index = (uint8_t)ret->n++};
         at = skip_blanks(at);
-        char *why = take_condition(&at, &ret->conditions[ret->n++]);
-        if (!why && !add_second_operator(&ret->conditions[ret->n - 1]))
-            add_lookalike(&ret->conditions[ret->n - 1]);
+        char *why = take_condition(&at, c);
+        if (!why && !c->quoted && !add_second_operator(c))
+            add_lookalike(c);
         at = skip_comments(at);
         if (why || !*at)
             return why;
@@ -431,6 +435,11 @@ static bool is_lookalike(const struct condition *like, struct bytes field)
     return utf8 == (like->utf8_pattern != NULL) && match(like, field) == 0;
 }
 
+bool condition_matches(const struct condition *c, struct bytes field)
+{
+    return c->pattern ? match(c, field) == 0 : bytes_eq(field, bytes_str(c->constant));
+}
+
 int condition_holds(const struct condition *c, struct bytes field, char point)
 {
     struct iso_time time;
@@ -449,9 +458,7 @@ int condition_holds(const struct condition *c, struct bytes field, char point)
     } else {
         return field.n ? -ERR_INVALID : 0;
     }
-    if (c->lookalike && order &&
-        (c->has_operator ? condition_holds(c->lookalike, field, point) == 1
-                         : is_lookalike(c->lookalike, field)))
+    if (c->lookalike && order && !c->has_operator && is_lookalike(c->lookalike, field))
         return -ERR_FORMAT;
     return order < 0 ? c->less : order > 0 ? c->greater : c->equal;
 }

@@ -32,6 +32,9 @@ struct condition {
     unsigned date_bytes; /* it begins with a date or time of this length, and is for < or > */
     bool has_offset;     /* that has an offset from UTC, so fields are compared with `time` */
     bool two_words;      /* it is a date and a time without quotes */
+    bool quoted;           /* it means exactly its bytes */
+    uint8_t index;         /* in the spec */
+    char *typo;            /* what is wrong with it, unless some field matches it; or NULL */
     bool has_operator;   /* it begins with one, and `lookalike` is the condition with that */
     struct iso_time time;
     struct number number;  /* points into `constant` */
@@ -56,6 +59,9 @@ void where_finish(struct where *w);
  * satisfies no such comparison. point: the field's decimal point. -ERR_NO_MEMORY: of the pattern.
  * -ERR_FORMAT: the field looks like the constant, but has other bytes. */
 int condition_holds(const struct condition *c, struct bytes field, char point);
+
+/* For = != ~ and !~: is the field the constant, or does it match it? */
+bool condition_matches(const struct condition *c, struct bytes field);
 
 /* -12, +0.5, .5 or 1e6, perhaps between blanks. */
 bool number_parse(struct bytes text, char point, struct number *ret);

@@ -156,6 +156,7 @@ struct spec {
     struct selection select;    /* of @select */
     bool after_select;          /* an earlier stage has @select */
     struct stage_rows rows_in;  /* of the previous stage */
+    bool omits_sep;             /* so each of these rows is a single field here */
     unsigned sort_fields;       /* that its lines need for `sort` and `partition`; 0: not checked */
     struct order sort;          /* of what reduces get */
     /* Partitions are ranges in the order of `parts`, which are the first keys of `sort`; or else by the

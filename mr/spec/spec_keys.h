@@ -113,8 +113,8 @@ void spec_print_null(const struct spec *s, GString *out);
 
 /* spec_rows.c. Of a stage that is complete. */
 struct stage_rows spec_rows_written(const struct spec *s);
-/* For spec_check_table: completes what depends on `rows_in`. An error is about `sep`. */
-char *spec_check_rows(struct spec *s, bool own_sep);
+/* For spec_check_table: completes what depends on `rows_in`. */
+void spec_complete_rows(struct spec *s, bool own_sep);
 /* The last field, from 1, at which a key of `sort` or `partition` begins; 0: -t makes other fields. */
 unsigned spec_last_sort_field(const struct spec *s);
 

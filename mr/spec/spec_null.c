@@ -3,7 +3,6 @@
 #include "mr/spec/spec_keys.h"
 
 #include <string.h>
-#include "mr/base/lookalike.h"
 
 #define BLANKS " \t\n"
 #define USUAL  "(?:#?n/?a|nan|null|none|nil|\\\\N|-)"
@@ -62,11 +61,6 @@ char *spec_set_null(struct spec *s, const char *value)
         add_words(s, all, value);
     g_ptr_array_add(all, NULL);
     s->table.nulls = (char **)g_ptr_array_free(all, FALSE);
-    for (char **word = s->table.nulls; *word; word++) {
-        gunichar invisible = lookalike_find_invisible(*word);
-        if (invisible && strlen(*word) > (size_t)g_unichar_to_utf8(invisible, NULL))
-            return g_strdup_printf("has the invisible character U+%04X (type it again)", invisible);
-    }
     return *value ? NULL : g_strdup("needs the words that mean an empty field (for example NULL)");
 }
 

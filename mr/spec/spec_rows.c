@@ -61,7 +61,7 @@ static bool needs_fields(const struct spec *s)
     return sorted > 1 || (by_key && s->rows_in.has_values);
 }
 
-char *spec_check_rows(struct spec *s, bool own_sep)
+void spec_complete_rows(struct spec *s, bool own_sep)
 {
     const struct stage_rows *in = &s->rows_in;
     struct table_options *t = &s->table;
@@ -71,9 +71,6 @@ char *spec_check_rows(struct spec *s, bool own_sep)
     t->escaped = in->escaped && same && (t->syntax != TABLE_JSON || !in->several);
     if (s->stage && passes_lines(s) && (in->sep || !own_sep) && s->format.kind != FORMAT_FIXED)
         s->sort_fields = spec_last_sort_field(s);
-    if (csv || own_sep || s->blanks || !in->several || in->sep == s->sep || !needs_fields(s))
-        return NULL;
-    return g_strdup_printf("stage %u reads fields between TABs, but the previous one writes \"%c\" "
-                           "between them (set sep in each stage)",
-                           s->stage + 1, in->sep);
+    s->omits_sep =
+        !csv && !own_sep && !s->blanks && in->several && in->sep != s->sep && needs_fields(s);
 }

@@ -274,11 +274,9 @@ char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
     *ret_key = "null";
     if (t->nulls && !columns)
         return g_strdup("applies only to @select, @join and where (select the columns)");
-    *ret_key = "sep";
-    char *why = spec_check_rows(s, own_sep);
+    spec_complete_rows(s, own_sep);
     complete_cleaning(s, named);
-    if (!why)
-        why = check_dialect(s, ret_key);
+    char *why = check_dialect(s, ret_key);
     return why ? why : check_columns(s, ret_key);
 }
 

@@ -367,8 +367,12 @@ static int check_title(const struct table_reader *r, const GArray *bindings, str
         table_warn(r, "header",
                           "this line seems to be a row, not a header (name the columns with "
                           "out-columns in the previous stage, and print only rows there)");
-    if (r->below_comment && !r->first_advice &&
-        (r->first_is_data || (o->comment && r->width > 1 && r->title_width == r->width)))
+    if (r->below_comment && !r->first_advice && !o->comment && r->first_is_data)
+        table_warn(r, "header",
+                   "this line below the comments seems to be a row, not a header (if it is one, it "
+                   "is lost: set comment and remove header)");
+    if (r->below_comment && o->comment &&
+        (r->first_is_data || (r->width > 1 && r->title_width == r->width)))
         return table_fail(r, msg, -ERR_NOT_FOUND,
                           "this line below the comments seems to be a row, not a header (set "
                           "comment and remove header; if it has the names, select a column by its "
@@ -378,6 +382,22 @@ static int check_title(const struct table_reader *r, const GArray *bindings, str
     return table_fail(r, msg, -ERR_NOT_FOUND,
                       "the lines above the header look like rows, so this file may have no title "
                       "(correct header, or select a column by its name)");
+}
+
+/* Between blanks, the last column may be empty or have several words, as in the output of ps. But the
+ * names are shifted if they follow a comment mark, or if each row begins with a label, as in R. */
+static bool may_be_ragged(const struct table_reader *r)
+{
+    if (r->options->syntax != TABLE_BLANKS || !r->by_name || r->first_advice || r->sink.bad ||
+        r->splitter.wanted >= r->width)
+        return false;
+    struct splitter s = r->splitter;
+    struct raw_record next;
+    s.wanted = 0;
+    for (unsigned i = 0; i < LOOK_LINES && splitter_next(&s, &next); i++)
+        if (next.fields && next.fields != r->width + 1 && next.fields + 1 != r->width)
+            return true;
+    return false;
 }
 
 int header_bind(struct table_reader *r, const struct raw_record *first, struct errmsg *msg)
@@ -412,6 +432,7 @@ int header_bind(struct table_reader *r, const struct raw_record *first, struct e
         r->splitter.wanted = MAX(r->splitter.wanted, r->bindings[i].field + 1);
     r->splitter.counts |=
         r->options->strict && r->n_bindings && (r->options->syntax != TABLE_BLANKS || r->by_name);
+    r->ragged = may_be_ragged(r);
     if (r->options->header)
         r->blank.are_rows = r->options->blank_rows && r->width == 1 && r->splitter.wanted <= 1;
     return rc;

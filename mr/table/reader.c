@@ -7,6 +7,7 @@
 #include <string.h>
 #include "cluster/base/poison.h"
 #include "mr/base/escape.h"
+#include "mr/base/lookalike.h"
 #include "mr/base/record.h"
 
 #define SLICE_BYTES   KIB(128) /* copied at a time, so that it is parsed from the cache */
@@ -347,12 +348,27 @@ int table_end(struct table_reader *r, struct errmsg *msg)
 
 /* --- the reader ------------------------------------------------------------------------------- */
 
+static void warn_of_invisible_nulls(const struct table_reader *r)
+{
+    for (char *const *word = r->options->nulls; word && *word; word++) {
+        gunichar invisible = lookalike_find_invisible(*word);
+        if (invisible && strlen(*word) > (size_t)g_unichar_to_utf8(invisible, NULL))
+            remarks_add(r->sink.remarks, REMARK_WARNING, "null",
+                        "null: a word has the invisible character U+%04X", invisible);
+    }
+}
+
 struct table_reader *table_reader_create(const struct table_options *options,
                                          const struct table_sink *sink)
 {
     struct table_reader *r = g_new0(struct table_reader, 1);
     r->options = options;
     r->sink = *sink;
+    for (unsigned i = 0; i < options->where.n; i++) {
+        const struct condition *c = &options->where.conditions[i];
+        r->unmatched |= (uint64_t)(c->typo || c->has_operator) << i;
+    }
+    warn_of_invisible_nulls(r);
     r->pending = g_byte_array_new();
     r->nodes = g_ptr_array_new_with_free_func(g_free);
     r->splitter.syntax = options->syntax;

@@ -44,6 +44,8 @@ struct table_reader {
     struct table_stats stats;
     char **first_names, *first_path; /* of the first header, for options->same_columns */
     struct column_map columns;      /* for options->by_position */
+    /* Bit i: condition i may have a typing error, and no field has matched it; that was reported. */
+    uint64_t unmatched, doubted;
 
     /* The present file. */
     const char *path;
@@ -80,6 +82,7 @@ struct table_reader {
     uint64_t first_line;      /* where that is */
     bool first_is_data;       /* it does not look like names */
     bool by_name;             /* a column was found by its name */
+    bool ragged;              /* a record of another width gets only a warning */
     char *header;
     char **names, **headings;
     unsigned width; /* fields of the header or first record */

@@ -282,9 +282,16 @@ static void leave_out(struct table_reader *r, const struct raw_record *record)
         r->title_width = record->fields;
 }
 
-static int wrong_width(const struct table_reader *r, const struct raw_record *record,
-                       struct errmsg *msg)
+static int wrong_width(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
 {
+    if (r->ragged && record->fields >= r->splitter.wanted && !advise_comment(r, record->text)) {
+        if (!r->warned_width)
+            table_warn(r, "width",
+                       "the line has another number of fields than the header, so a name is right "
+                       "only if the columns up to it are filled, and have no blanks");
+        r->warned_width = true;
+        return 0;
+    }
     g_autofree char *shown = table_excerpt(record->text);
     g_autofree char *hint = advise_width(r, record);
     if (!r->splitter.counts || record->fields == r->width)
@@ -396,19 +403,13 @@ static int only_looks_equal(const struct binding *b, struct bytes field, struct 
 {
     const char *constant = b->condition->constant;
     g_autofree char *shown = table_excerpt(field), *bytes = g_strescape(constant, NULL);
-    if (b->condition->has_operator)
-        return errmsg_set(
-            msg, -ERR_NOT_FOUND,
-            "where: %s is \"%s\", so %s seems to begin with a second operator (remove "
-            "one of the two; if that text is meant, put it in quotes)",
-            b->column->text, shown, constant);
     return errmsg_set(
         msg, -ERR_NOT_FOUND, "where: %s is \"%s\", which only looks like \"%s\" (%s)",
         b->column->text, shown, bytes,
         !g_utf8_validate(constant, -1, NULL) ? "save the specification as UTF-8"
         : !g_utf8_validate_len((const char *)field.p, field.n, NULL)
             ? "write for example encoding: windows-1252"
-            : "type the value again; if it is meant, use ~ with the odd character in []");
+            : "type the value again; if it is meant, put it in quotes");
 }
 
 static int not_comparable(const struct table_reader *r, const struct binding *b, struct bytes field,
@@ -431,9 +432,46 @@ static int not_comparable(const struct table_reader *r, const struct binding *b,
                       number_remedy(field, r->options->point, may_be_header(r)));
 }
 
+static void report_typo(struct table_reader *r, const struct condition *c, bool matched)
+{
+    g_autofree char *topic = g_strdup_printf("where-%u", c->index + 1u);
+    if (matched)
+        remarks_clear_doubt(r->sink.remarks, topic);
+    else if (c->typo)
+        remarks_add(r->sink.remarks, REMARK_DOUBT, topic, "where: %s", c->typo);
+    else
+        remarks_add(r->sink.remarks, REMARK_DOUBT, topic,
+                    "where: %s seems to begin with a second operator (remove one of the two; if "
+                    "that text is meant, put it in quotes)",
+                    c->constant);
+}
+
+/* `income=>50K` is no typing error if any record of the job has that value, even one that is left out. */
+static __attribute__((noinline)) void check_typos(struct table_reader *r)
+{
+    for (const struct binding *b = r->bindings; b < r->bindings + r->n_conditions; b++) {
+        const struct condition *c = b->condition;
+        const uint64_t bit = UINT64_C(1) << c->index;
+        struct bytes field;
+        struct errmsg ignored;
+        if (!(r->unmatched & bit) || get_value(r, b, &field, &ignored) < 0)
+            continue;
+        if (condition_matches(c, field)) {
+            r->unmatched &= ~bit;
+            report_typo(r, c, true);
+        } else if (!(r->doubted & bit) &&
+                   (c->typo || condition_holds(c->lookalike, field, r->options->point) == 1)) {
+            r->doubted |= bit;
+            report_typo(r, c, false);
+        }
+    }
+}
+
 /* 1 or 0, or an error. */
 static int passes(struct table_reader *r, struct errmsg *msg)
 {
+    if (r->unmatched)
+        check_typos(r);
     for (unsigned i = 0; i < r->n_conditions; i++) {
         const struct binding *b = &r->bindings[i];
         const struct condition *c = b->condition;

@@ -255,10 +255,23 @@ static int check_paths(struct check *c)
     return 0;
 }
 
+/* The rest of the input may clear a doubt. */
+static void show_remarks(const struct remarks *all, GString *out)
+{
+    for (unsigned i = 0; i < all->n; i++) {
+        struct remark x;
+        if (!remarks_stands(all, i) || !remark_parse(bytes_str(all->counters[i]), &x))
+            continue;
+        g_string_append(out, "warning    ");
+        escape_line(out, x.text);
+        g_string_append_c(out, '\n');
+    }
+}
+
 int task_check(struct task *t)
 {
     struct check c = {.t = t, .input = {.t = t}};
-    const struct table_sink sink = {show_rows, show_text, t->spec->skip_bad ? count_bad : NULL, &c};
+    const struct table_sink sink = {show_rows, show_text, t->spec->skip_bad ? count_bad : NULL, &c, &t->remarks};
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_S, CPU_S});
     t->sample = true; /* compressed data is cut off */
     t->format = t->spec->format;
@@ -270,6 +283,8 @@ int task_check(struct task *t)
     int rc = input_each_file(&c.input, check_file, &c);
     if (rc == 0 && t->spec->table.syntax == TABLE_JSON && !c.broken && c.paths->len)
         rc = check_paths(&c);
+    show_remarks(&t->remarks, c.out);
+    remarks_finish(&t->remarks);
     t->fatal = rc == -ERR_NOT_FOUND;
     fwrite(c.out->str, 1, c.out->len, stdout);
     fflush(stdout);

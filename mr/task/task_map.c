@@ -477,6 +477,20 @@ static int map_complete(struct map *m)
     return 0;
 }
 
+/* A stage may work on whole lines, but it may also have forgotten `sep`. rc: how the map has ended. */
+static void report_omitted_sep(struct task *t, int rc)
+{
+    g_autofree char *text =
+        g_strdup_printf("the previous stage writes \"%c\" between fields, but this one reads whole "
+                        "lines (for fields, set sep in each stage)",
+                        t->spec->rows_in.sep);
+    const struct errmsg failure = t->msg;
+    if (rc < 0)
+        errmsg_set(&t->msg, rc, "%s; %s", failure.text, text);
+    else
+        remarks_add(&t->remarks, t->skipped ? REMARK_WARNING : REMARK_NOTE, "sep", "%s", text);
+}
+
 static void on_merge(void *task)
 {
     task_progress(task, false);
@@ -528,9 +542,11 @@ int task_map(struct task *t)
     if (rc == 0 && m.native)
         rc = native_end(m.native);
     if (rc == 0 && !t->sample)
-        rc = sort_fields_check(&m.sort_key_builder.fields, t->spec, &t->msg);
+        rc = sort_fields_check(&m.sort_key_builder.fields, t->spec, &t->remarks, &t->msg);
     if (rc == 0)
         rc = map_complete(&m);
+    if (t->spec->omits_sep)
+        report_omitted_sep(t, rc);
     /* A bad value. A command may write another one next time. */
     t->fatal |= rc == -ERR_CONFIG && t->spec->map.builtin;
     items_destroy(m.items);

@@ -4,10 +4,12 @@
  * leave them unsorted. Pure.
  *
  * A task sees only some lines. Those of built-ins are all alike. Those of a command need not be, so they
- * count as wrong only if each has another separator, and none has the stage's.
+ * count as wrong only if each has another separator, and no task sees the stage's. A missing field
+ * that would only break ties gets a warning.
  */
 #pragma once
 
+#include "mr/base/remarks.h"
 #include "mr/spec/spec.h"
 
 /* {0} has seen no line. */
@@ -20,4 +22,4 @@ struct sort_fields {
 void sort_fields_add(struct sort_fields *f, struct bytes line, char sep);
 /* After the last line. -ERR_CONFIG with msg. */
 NODISCARD int sort_fields_check(const struct sort_fields *f, const struct spec *s,
-                                struct errmsg *msg);
+                                struct remarks *remarks, struct errmsg *msg);
