@@ -21,11 +21,13 @@ says() { # TEXT LINE...
 say "a later stage names a field that its lines do not have"
 printf 'a;5\nb;100\na;1\n' >mnt/lines
 sums=$(printf 'input: /lines\nsep: ;\nreduce: @sum\nthen:')
-for reads in 'reduce: @sort -k2,2nr' 'map: @select 1' 'reduce: @count'; do
+for reads in 'reduce: @sort -k2,2nr' 'map: @select 2' 'reduce: @sum'; do
     says 'set sep in each stage' "$sums" "$reads"
 done
 same "$(run "$sums" 'sep: ;' 'reduce: @sort -k2,2nr')" 'b;100 a;6 ' "with sep"
 same "$(run "$sums" 'reduce: @sort -r')" 'b;100 a;6 ' "whole lines"
+same "$(run "$sums" 'reduce: @count')" 'a;6=1 b;100=1 ' "counted lines"
+grep -q '^note .*stage 2: .*set sep' mnt/jobs/j/status || fail "no note: $(cat mnt/jobs/j/status)"
 says 'no field 3' "$sums" 'sep: ;' 'reduce: @sort -k3,3n'
 says 'write sep: SPACE' 'input: /lines' "map: tr ';' ' '" then: 'reduce: @sort -k2,2n'
 same "$(run 'input: /lines' "map: tr ';' ' '" then: 'sep: SPACE' 'reduce: @sort -k2,2n')" 'a 1 a 5 b 100 ' "after a command"

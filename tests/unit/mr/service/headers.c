@@ -30,6 +30,13 @@ static const char *output_of(const char *spec)
     return rig_output(&g, "x");
 }
 
+static const char *warning_of(const char *spec)
+{
+    output_of(spec);
+    const char *warning = strstr(rig_cat(&g, "x", "status"), "\nwarning ");
+    return warning ? warning : "";
+}
+
 static const char *error_of(const char *spec)
 {
     if (rig_submit(&g, "x", spec) == -EINVAL)
@@ -38,19 +45,19 @@ static const char *error_of(const char *spec)
     return rig_cat(&g, "x", "error");
 }
 
-TEST(a_record_that_a_piped_script_passes_on_is_not_taken_for_a_header)
+TEST(a_record_with_a_number_that_a_piped_script_passes_on_is_not_taken_for_a_header)
 {
-    begin("city,land\nBonn,DE\nNice,FR\n", "", "");
+    begin("city,n\nBonn,1\nNice,2\n", "", "");
     T_CONTAINS(error_of(FILES "map: tac\n" NEXT), "out-columns");
-    T_CONTAINS(error_of(FILES "reduce: tac\n" NEXT), "out-columns");
-    assert_string_equal(output_of(FILES "map: tac\nout-columns: a,b\n" NEXT), "Nice,FR\nBonn,DE\n");
+    T_CONTAINS(error_of(FILES "reduce: tac # no header\n" NEXT), "out-columns");
+    assert_string_equal(output_of(FILES "map: tac\nout-columns: a,b\n" NEXT), "Nice,2\nBonn,1\n");
     rig_end(&g);
 }
 
 TEST(piped_scripts_that_begin_with_different_rows_print_no_header)
 {
     begin("city\nBonn\n", "city\nNice\n", "");
-    T_CONTAINS(error_of(FILES "map: tac | tr a-z A-Z\n" NEXT), "out-columns");
+    T_CONTAINS(warning_of(FILES "map: tac | tr a-z A-Z\n" NEXT), "out-columns");
     rig_end(&g);
 }
 
@@ -146,36 +153,83 @@ TEST(a_name_that_a_header_has_twice_can_move)
     rig_end(&g);
 }
 
-TEST(a_column_that_a_standard_filter_uses_must_not_move)
+TEST(a_command_gets_all_files_in_the_order_that_their_header_names)
 {
-    begin("a,b,c\n1,10,x\n", "b,a,c\n20,2,y\n", "");
-    T_CONTAINS(error_of(FILES "map: cut -d, -f1\n"), "here, but column");
-    T_CONTAINS(error_of(FILES "map: awk -F, '{ print $2 }'\n"), "here, but column");
-    T_CONTAINS(error_of(FILES "map: cat\n"), "here, but column");
-    assert_string_equal(output_of(FILES "map: cut -d, -f3-\n"), "x\ny\n");
-    assert_string_equal(output_of(FILES "map: awk -F, '{ print $3 }'\n"), "x\ny\n");
-    T_CONTAINS(output_of(FILES "map: cut -d, -f1 | wc -l\n"), "1\n1\n");
+    begin("a,b\n1,10\n", "\"B\",a\r\n\"2\"\",\n0\",2\r\n", "b, a\n30, 3");
+    assert_string_equal(output_of(FILES "map: echo \"$MR_HEADER\"; cat\n"),
+                        "a,b\n1,10\na,\"B\"\n2,\"2\"\",\n0\"\na, b\n3, 30\n");
+    assert_string_equal(output_of(FILES "where: a = 3\nfeed: files\nmap: echo h; cat in/*\n"), "a,b\n3,30\n");
+    assert_string_equal(output_of(FILES "where: a = 3\nfeed: files\nreduce: echo h; cat in/*\n"), "a,b\n3,30\n");
+    assert_string_equal(warning_of(FILES "map: cat\n"), "");
     rig_end(&g);
 }
 
-TEST(a_standard_filter_is_checked_up_to_the_last_column)
+TEST(a_reordered_row_of_another_width_keeps_its_values_under_their_names)
+{
+    begin("a,b,c\n", "c,a,b\n3\n3,1\n3,1,2,4\n# end\n", "");
+    T_CONTAINS(warning_of(FILES "map: cat\n"), "/t/b:2: the record has another number of fields");
+    assert_string_equal(rig_output(&g, "x"), ",,3\n1,,3\n1,2,3,4\n# end\n");
+    rig_end(&g);
+}
+
+TEST(other_names_reach_a_command_as_they_are_with_one_warning)
+{
+    begin("a,b\n1,10\n", "b,x\n20,2\n", "b,a,y\n30,3,0\n");
+    const char *warning = warning_of(FILES "map: cat\n");
+    T_CONTAINS(warning, "/t/b:1: the columns differ");
+    assert_null(strstr(warning, "/t/c"));
+    assert_string_equal(rig_output(&g, "x"), "1,10\n20,2\n30,3,0\n");
+    rig_end(&g);
+}
+
+TEST(the_order_is_found_behind_many_blank_files)
+{
+    begin("a,b\n1,10\n", "b,a\n20,2\n", "");
+    for (char path[] = "/t/0"; path[3] <= '8'; path[3]++)
+        rig_put(&g, path, "\n");
+    assert_string_equal(output_of(FILES "map: cat\n"), "1,10\n2,20\n");
+    rig_end(&g);
+}
+
+TEST(each_side_of_a_join_has_its_own_order)
+{
+    begin("a,b\n1,10\n", "b,a\n1,x\n", "a,b\ny,1\n");
+    assert_string_equal(output_of("input: /t/a /t/[bc]\n" CSV "map: cat\nreduce: @join\n"), "1,10,x\n1,10,y\n");
+    rig_end(&g);
+}
+
+TEST(an_incremental_job_keeps_its_order_when_another_file_comes_first)
+{
+    begin("", "a,b\n1,10\n", "");
+    T_OK(rig_submit(&g, "x", FILES "every: 100ms\nmap: cat\nreduce: @sort\n"));
+    assert_string_equal(rig_wait(&g, "x"), "kept");
+    rig_append(&g, "/t/a", "b,a\n20,2\n");
+    T_EVENTUALLY(g_strcmp0(rig_output(&g, "x"), "1,10\n2,20\n") == 0);
+    rig_end(&g);
+}
+
+TEST(an_odd_constant_fails_the_job_unless_some_task_finds_it)
+{
+    begin("k,n\n6,1\n", "k,n\n>5,2\n", "");
+    assert_string_equal(warning_of(FILES "where: n = 1 and k=>5\nmap: cat\n"), "");
+    T_CONTAINS(error_of(FILES "where: k=>4\nmap: cat\n"), "is not one of");
+    rig_end(&g);
+}
+
+TEST(rows_are_reordered_up_to_the_last_column)
 {
     g_autofree char *empty = g_strnfill(COLUMNS_MAX - 2, ',');
     g_autofree char *a = g_strdup_printf("k%sa,b\nx%s1,10\n", empty, empty);
     g_autofree char *b = g_strdup_printf("k%sb,a\ny%s20,2\n", empty, empty);
     begin(a, b, "");
-#define LAST G_STRINGIFY(COLUMNS_MAX)
-    T_CONTAINS(error_of(FILES "map: cat\n"), "here, but column");
-    T_CONTAINS(error_of(FILES "map: cut -d, -f2-\n"), "here, but column");
-    T_CONTAINS(error_of(FILES "map: awk -F, '{ print $" LAST " }'\n"), "here, but column");
-    assert_string_equal(output_of(FILES "map: cut -d, -f1,100\n"), "x,\ny,\n");
+    assert_string_equal(output_of(FILES "map: cut -d, -f" G_STRINGIFY(COLUMNS_MAX) "\n"), "10\n20\n");
     rig_end(&g);
 }
 
 TEST(a_word_within_a_name_is_no_name)
 {
     begin("city,member (Y/N)\nBonn,Y\nNice,Y\n", "", "");
-    T_CONTAINS(error_of(FILES "map: tac\n" NEXT), "looks like data");
+    T_CONTAINS(warning_of(FILES "map: tac\n" NEXT), "out-columns");
     T_CONTAINS(error_of(FILES "feed: files\nmap: tail -qn +2 in/*\n"), "looks like data");
     rig_end(&g);
 }
@@ -183,19 +237,18 @@ TEST(a_word_within_a_name_is_no_name)
 TEST(copied_rows_are_found_in_any_kind_of_stage)
 {
     begin("city,land\nBonn,DE\nNice,FR\n", "", "");
-    T_CONTAINS(error_of(FILES "map: while read l; do echo $l; done\n" NEXT), "looks like data");
-    T_CONTAINS(error_of(FILES "map: env cut -d, -f2\nskip-bad: 1\n" NEXT), "looks like data");
-    T_CONTAINS(error_of(FILES "reduce: tac\nskip-bad: 1\n" NEXT), "looks like data");
-    T_CONTAINS(error_of(FILES "map: @select city\nthen:\nformat: csv\nmap: grep .\n" NEXT),
-               "looks like data");
+    T_CONTAINS(warning_of(FILES "map: while read l; do echo $l; done\n" NEXT), "out-columns");
+    T_CONTAINS(warning_of(FILES "map: env cut -d, -f2\nskip-bad: 1\n" NEXT), "out-columns");
+    T_CONTAINS(warning_of(FILES "reduce: tac\nskip-bad: 1\n" NEXT), "out-columns");
+    T_CONTAINS(warning_of(FILES "map: @select city\nthen:\nformat: csv\nmap: grep .\n" NEXT), "out-columns");
     rig_end(&g);
 }
 
 TEST(a_reduce_command_must_begin_with_a_header_whatever_the_map_prints)
 {
     begin("city,land\nBonn,DE\nNice,FR\n", "", "");
-    T_CONTAINS(error_of(FILES "map: tac\nreduce: tac\n" NEXT), "looks like data");
-    T_CONTAINS(error_of(FILES "map: echo x,y; cat\nreduce: cat\n" NEXT), "looks like data");
+    T_CONTAINS(warning_of(FILES "map: tac\nreduce: tac\n" NEXT), "out-columns");
+    T_CONTAINS(warning_of(FILES "map: echo x,y; cat\nreduce: cat\n" NEXT), "out-columns");
     assert_string_equal(output_of(FILES "map: echo A,B; cat\nreduce: uniq\n" NEXT),
                         "Bonn,DE\nNice,FR\n");
     assert_string_equal(output_of(FILES "map: tac\nreduce: echo x,y; cat\n" NEXT),
@@ -219,7 +272,7 @@ TEST(parts_may_order_new_names_differently)
     begin("a,b\n1,10\n", "b,a\n20,2\n", "");
     rig_put(&g, "/s", "echo $MR_HEADER | tr ab xy; cat");
     assert_string_equal(output_of(RUNS "map: @select x\n"), "1\n2\n");
-    assert_string_equal(output_of(RUNS "map: env cat\n"), "1,10\n20,2\n");
+    assert_string_equal(output_of(RUNS "map: env cat\n"), "1,10\n2,20\n");
     rig_end(&g);
 }
 
@@ -240,15 +293,15 @@ TEST(a_stage_is_told_to_set_format_before_sep)
     rig_end(&g);
 }
 
-T_MAIN(T(a_record_that_a_piped_script_passes_on_is_not_taken_for_a_header),
+T_MAIN(T(a_record_with_a_number_that_a_piped_script_passes_on_is_not_taken_for_a_header),
        T(piped_scripts_that_begin_with_different_rows_print_no_header),
        T(a_piped_script_may_print_the_header_of_each_file_or_a_title),
        T(a_numbered_column_must_not_move_between_any_two_files),
        T(a_moved_column_is_found_after_a_megabyte_of_other_names),
        T(more_names_than_can_be_compared_fail_the_job),
        T(each_side_of_a_join_has_its_own_positions), T(a_name_that_a_header_has_twice_can_move),
-       T(a_column_that_a_standard_filter_uses_must_not_move), T(a_word_within_a_name_is_no_name),
-       T(a_standard_filter_is_checked_up_to_the_last_column),
+       T(a_command_gets_all_files_in_the_order_that_their_header_names), T(a_reordered_row_of_another_width_keeps_its_values_under_their_names), T(other_names_reach_a_command_as_they_are_with_one_warning), T(the_order_is_found_behind_many_blank_files), T(each_side_of_a_join_has_its_own_order), T(an_incremental_job_keeps_its_order_when_another_file_comes_first), T(an_odd_constant_fails_the_job_unless_some_task_finds_it), T(a_word_within_a_name_is_no_name),
+       T(rows_are_reordered_up_to_the_last_column),
        T(copied_rows_are_found_in_any_kind_of_stage),
        T(a_reduce_command_must_begin_with_a_header_whatever_the_map_prints),
        T(a_stage_without_header_may_pass_one_on), T(parts_may_order_new_names_differently),

@@ -36,7 +36,7 @@ static int put_bad(void *out, struct bytes record UNUSED, uint64_t offset,
     return 0;
 }
 
-/* What the map gets of the file from `from` on, or the error. */
+/* What the map gets of the file from `from` on, and the remarks that stand; or the error. */
 static char *read_from(const char *keys, struct bytes file, size_t from)
 {
     g_autofree char *text = g_strconcat("input: /t\n", keys, NULL);
@@ -45,7 +45,8 @@ static char *read_from(const char *keys, struct bytes file, size_t from)
     if (spec_parse("x.job", text, strlen(text), &s, &msg) < 0)
         return g_strdup(msg.text);
     g_autoptr(GString) out = g_string_new(NULL);
-    const struct table_sink sink = {put_rows, put_text, s->skip_bad ? put_bad : NULL, out};
+    struct remarks remarks CLEANUP(remarks_finish) = {0};
+    const struct table_sink sink = {put_rows, put_text, s->skip_bad ? put_bad : NULL, out, &remarks};
     struct table_reader *r CLEANUP(table_reader_destroy) = table_reader_create(&s->table, &sink);
     table_begin(r, "/t", s->select.n ? &s->select : NULL);
     int rc =
@@ -54,6 +55,8 @@ static char *read_from(const char *keys, struct bytes file, size_t from)
         rc = table_feed(r, bytes_of(file.p + from, file.n - from), &msg);
     if (rc == 0)
         rc = table_end(r, &msg);
+    for (unsigned i = 0; i < remarks.n; i++)
+        g_string_append(out, remarks_stands(&remarks, i) ? remarks.counters[i] : "");
     return g_strdup(rc < 0 ? msg.text : out->str);
 }
 
@@ -404,7 +407,7 @@ TEST(no_advice_makes_a_row_the_header)
 {
     const char *log = "#Version: 1\n#Fields: uri bytes\n/a\t10\n", *titled = "Sales\n/a\t10\n";
     fails("header: 2\nmap: @select 2\n", log, "/t:2:", "comment: # and remove header");
-    fails("header: 3\nmap: @select 2\n", log, "/t:3:", "seems to be a row");
+    fails("header: 3\nmap: @select 2\n", log, "warning-header /t:3:", "seems to be a row");
     fails("header: yes\ncomment: #\nmap: cat\n", log, "/t:3:", "seems to be a row");
     fails("header: 2\ncomment: #\nmap: cat\n", log, "/t:2:", "is a comment");
     gives("comment: #\nmap: @select 2\n", log, "10;");
@@ -465,13 +468,13 @@ TEST(a_lone_surrogate_becomes_the_replacement_character)
 TEST(a_constant_that_only_looks_like_the_field_is_an_error)
 {
     const char *file = "city,amount\nNew York,1\nZürich,2\n";
-    fails(CITIES "where: city !=\u00a0Rome\n", "", "x.job:5:", "U+00A0");
-    fails(CITIES "where: city ~ Rome\u200b\n", "", "x.job:5:", "U+200B");
+    fails(CITIES "where: city !=\u00a0Rome\n", file, "doubt", "U+00A0");
+    fails(CITIES "where: city ~ Rome\u200b\n", file, "doubt", "U+200B");
     fails(CITIES "where: city = Z\xfcrich\n", "", "x.job:5:", "as UTF-8");
-    fails(CITIES "where: city = 'New\u00a0York'\n", file, "/t:2:", "type the value again");
+    fails(CITIES "where: city = New\u00a0York\n", file, "/t:2:", "type the value again");
     fails(CITIES "where: city !~ ^Zu\u0308\n", file, "/t:3:", "type the value again");
     fails("map: cat\nwhere: 1 = Zürich\n", "Z\xfcrich\n", "/t:1:", "encoding: windows-1252");
-    gives("map: cat\nwhere: 1 = 'a\u00a0z'\n", "a\u00a0z\nb\n", "a\u00a0z\n");
+    gives("map: cat\nwhere: 1 = 'a\u00a0z'\n", "a\u00a0z\na z\n", "a\u00a0z\n");
     gives("map: cat\nwhere: 1 ~ a[\u00a0]z\n", "a\u00a0z\na z\n", "a\u00a0z\n");
 }
 
@@ -480,9 +483,9 @@ TEST(a_mistyped_operator_is_no_part_of_the_constant)
     static const char *const typos[] = {"=>5", "=< 5", "===a", "!==a", "=!a", "~=a", "= =a"};
     for (unsigned i = 0; i < ARRAY_LEN(typos); i++) {
         g_autofree char *keys = g_strconcat("map: cat\nwhere: 1 ", typos[i], NULL);
-        fails(keys, "", "x.job:3:", "is not one of");
+        fails(keys, "7\n", "doubt", "is not one of");
     }
-    fails("map: cat\nwhere: 1=a&&2=b\n", "", "x.job:3:", "only \"and\"");
+    fails("map: cat\nwhere: 1=a&&2=b\n", "a\tb\n", "doubt", "only \"and\"");
     gives("map: cat\nwhere: 1 = >50K and 1!=<none>\n", ">50K\n", ">50K\n");
 }
 
@@ -522,8 +525,8 @@ TEST(null_takes_lists_and_texts_with_blanks)
 
 TEST(a_second_operator_is_an_error_if_a_field_meets_it)
 {
-    fails("map: cat\nwhere: 1 = >2\n", "1\n3\n", "/t:2:", "second operator");
-    fails("map: cat\nwhere: 1 = ~Bonn\n", "Bonn\n", "/t:1:", "second operator");
+    fails("map: cat\nwhere: 1 = >2\n", "1\n3\n", "doubt", "second operator");
+    fails("map: cat\nwhere: 1 = ~Bonn\n", "Bonn\n", "doubt", "second operator");
     gives("map: cat\nwhere: 1 = >2\n", "1\n2\n>2\n", ">2\n");
     gives("map: cat\nwhere: 1 = '>2'\n", "3\n>2\n", ">2\n");
 }

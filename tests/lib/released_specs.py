@@ -1,0 +1,223 @@
+# SPDX-License-Identifier: Apache-2.0
+"""released_specs.py SEED COUNT THIRD FOURTH PRESENT - runs the same jobs on mounts of 8a6a4542, 0.4.0 and this tree.
+
+It runs all written cases, and COUNT generated ones. The present program must give what a case expects. A release may
+give something else only for a reason of this file, which the case names. Prints each such difference.
+"""
+import collections
+import concurrent.futures
+import csv
+import gzip
+import io
+import pathlib
+import random
+import sys
+import tarfile
+
+FAILS = 'an error'
+ANY = 'the same as both releases'
+
+# The release failed, or was wrong.
+GUESSED = 'refused for the text of a command'
+SUSPECTED = 'refused for a suspicion that the data does not confirm'
+MIXED = 'mixed or refused files whose columns differ in order'
+NEW_KEY = 'had no such key'
+WRONG = 'gave a wrong result'
+# The release could be right.
+WARNS = 'refused a mistake that cannot be told from a right job, and now gets a warning'
+ONE_ORDER = "gave a command each file's own order, for which there is skip-lines"
+AMBIGUOUS = 'chose one of two readings that the data allows; the error says how to ask for it'
+LIMITS = 'did not apply the key disk to built-ins'
+
+# In `spec`, " / " ends a line and % is the directory of the files. `says` is in the error, or in a warning.
+Case = collections.namedtuple('Case', 'files spec want third fourth says', defaults=(None, None, None))
+
+CSV = 'format: csv / header: yes'
+NEXT = f'then: / {CSV}'
+SALES = {'a': 'city,amount\nRome,1\nOslo,2\nRome,3\n', '.names': 'city,amount\n'}
+SWAPPED = {'a': 'id,price\n1,10\n', 'b': 'price,id\n20,2\n'}
+SEMICOLONS = {'a': 'Rome;ann;1\nRome;ann;2\nOslo;bob;3\n'}
+PAIRS = 'sep: ; / map: @select 1 2 / then:'
+
+
+def archive():
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode='w') as tar:
+        member = tarfile.TarInfo('log')
+        member.size = 6
+        tar.addfile(member, io.BytesIO(b'ERROR\n'))
+    return {'a': packed.getvalue()}
+
+
+def where(condition, rows, want, *rest, **named):
+    return Case({'a': 'k\n' + rows}, f'{CSV} / where: {condition} / map: @select k', want, *rest, **named)
+
+
+WRITTEN = [
+    Case({'a': 'to be or not to be\n'}, 'map: @words / reduce: @top 2', 'be\t2\nto\t2\n'),
+    Case({'a': gzip.compress(b'x\n')}, 'map: zcat', 'x\n'),
+    Case({'a.gz': gzip.compress(b'x\n')}, 'map: zcat | wc -l', FAILS),
+    Case({'a.gz': gzip.compress(b'x\n')}, 'files: %/a.gz / map: zcat a.gz; cat', 'x\nx\n', GUESSED, GUESSED),
+    Case({'a': 'x\n', '.s': '#!/bin/sh\ntr x y\n'}, 'map: %/.s', 'y\n'),
+    Case({'a': 'x\n'}, 'map: cat # no MR_OUT / then: / map: cat', 'x\n', GUESSED, GUESSED),
+    Case({'a': 'x\n'}, 'feed: files / map: cat i?/*', 'x\n', NEW_KEY, GUESSED),
+    Case({'a': '{"k":1}\n'}, 'format: jsonl / feed: files / map: @select .k / reduce: cat in/*', '1\n', NEW_KEY),
+    Case(archive(), 'map: grep -ac ERROR', '1\n', None, GUESSED, 'not text'),
+    Case(archive(), 'map: @grep ^ERROR', FAILS, WRONG),
+    # Headers between stages.
+    Case(SALES, f'{CSV} / files: %/.names / reduce: cat ".names" - / {NEXT} / reduce: @count', 'Oslo,1\nRome,2\n',
+         None, GUESSED),
+    Case(SALES, f'{CSV} / map: cat / {NEXT} / reduce: @count', FAILS, WRONG, says='out-columns'),
+    Case(SALES, f'{CSV} / map: tr a-z A-Z / {NEXT} / map: cat', 'OSLO,2\nROME,3\n', None, WARNS, 'out-columns'),
+    Case({'a': 'x,y\nk,v\na,1\n'}, f'{CSV} / map: cat / {NEXT} / map: @select v', '1\n', None, GUESSED),
+    Case({'a': '# GDP\nland,2025\nDE,4\n'}, 'format: csv / header: 2 / map: @select 2', '4\n', None, SUSPECTED, 'a row'),
+    # The order of columns.
+    Case(SWAPPED, f'{CSV} / map: awk \'BEGIN {{ FS = "," }} {{ print $1 }}\'', '1\n2\n', MIXED, MIXED),
+    Case(SWAPPED, f'{CSV} / reduce: cat', '1,10\n2,20\n', MIXED, MIXED),
+    Case(SWAPPED, f'{CSV} / map: case $MR_INPUT in */a) cut -d, -f1;; *) cut -d, -f2;; esac', '1\n20\n',
+         ONE_ORDER, ONE_ORDER, 'skip-lines'),
+    Case(SWAPPED, f'input: %/a %/b / {CSV} / map: cat / reduce: @join -v 2', '20,2\n'),
+    Case({**SWAPPED, 'b': 'tax,id,price\n0,2,20\n'}, f'{CSV} / map: cut -d, -f1', '1\n0\n', None, WARNS, 'columns differ'),
+    Case(SWAPPED, f'{CSV} / map: @select 1', FAILS, AMBIGUOUS),
+    # Later stages without sep.
+    Case(SEMICOLONS, f'{PAIRS} / reduce: @top 1', 'Rome;ann\t2\n', None, SUSPECTED),
+    Case(SEMICOLONS, f'{PAIRS} / where: 1 = "Oslo;bob" / map: @select 1', 'Oslo;bob\n', None, SUSPECTED),
+    Case(SEMICOLONS, f'{PAIRS} / reduce: @sort -u -k1,1', 'Oslo;bob\nRome;ann\n', None, SUSPECTED),
+    Case(SEMICOLONS, f'{PAIRS} / reduce: @sort -k2,2r', FAILS, WRONG, says='set sep'),
+    Case(SEMICOLONS, f'{PAIRS} / reduce: @distinct', FAILS, says='set sep'),
+    Case(SEMICOLONS, f'{PAIRS} / sep: ; / reduce: @sort -u -k1,1 -k3,3', 'Oslo;bob\nRome;ann\n', None, SUSPECTED, 'no field'),
+    Case({'a': 'x\t1\n', 'b': 'no data\n'}, 'split: file / map: cat / then: / split: file / reduce: @sort -k2,2',
+         'no data\nx\t1\n', None, SUSPECTED),
+    # Constants.
+    where('k = "a\u00a0b"', 'a b\na\u00a0b\n', 'a\u00a0b\n', None, SUSPECTED),
+    where('k != "1\u20132"', '1-2\n', '1-2\n', None, SUSPECTED),
+    where('k >= "a\u00a0b"', 'a\nb\n', 'b\n', None, SUSPECTED),
+    where('k = a\u00a0b', 'c\na\u00a0b\n', 'a\u00a0b\n', None, SUSPECTED),
+    where('k = 1\u20132', '1-2\n1\u20132\n', FAILS, AMBIGUOUS, says='in quotes'),
+    where('k=>50K', '<=50K\n>50K\n', '>50K\n', None, SUSPECTED),
+    where('k = >2', '3\n>2\n', '>2\n', None, SUSPECTED),
+    where('k ~ a&&b', 'a\na&&b\n', 'a&&b\n', None, SUSPECTED),
+    where('k=>5', '4\n6\n', FAILS, WRONG, says='is not one of'),
+    Case({'a': 'k\tn\u00a0a\n'}, 'null: n\u00a0a / map: @select 1 2', 'k\t\n', None, SUSPECTED, 'U+00A0'),
+    # Tables.
+    Case({'a': 'USER PID CMD\nann 1 sh\nbob 2 ls -l\n'}, 'sep: BLANKS / header: yes / map: @select PID', '1\n2\n',
+         None, SUSPECTED, 'number of fields'),
+    Case({'a': 'x y\n1 4 10\n'}, 'sep: BLANKS / header: yes / map: @select x', FAILS, AMBIGUOUS),
+    Case({'a': '1, "a"\n'}, 'format: csv / map: @select 2', FAILS, AMBIGUOUS, says='trim: no'),
+    Case({'a': 'k\t1\n', 'b': 'k\t2\n'}, 'input: %/* %/b / reduce: @join', FAILS, WRONG),
+    Case({'a.gz': gzip.compress((b'x' * 999 + b'\n') * 1500)}, 'disk: 1M / tries: 1 / map: @identity', FAILS, LIMITS),
+]
+
+
+def table(rows, sep=',', **dialect):
+    text = io.StringIO()
+    csv.writer(text, delimiter=sep, **{'lineterminator': '\n', **dialect}).writerows(rows)
+    return text.getvalue()
+
+
+def sales(rng, cities=('Rome', 'Oslo', 'New York', 'Köln')):
+    return [(rng.choice(cities), rng.choice(['ann', 'bob']), rng.randrange(1, 99)) for _ in range(rng.choice([3, 9, 120]))]
+
+
+def shuffled_columns(rng):
+    """A command prints the amounts. If it finds them by the header, the releases were right, too."""
+    sep, keys = rng.choice([(',', 'format: csv'), (';', 'format: csv / sep: ;'), ('|', 'sep: |')])
+    by_header = (f'python3 -Sc \'import csv, os, sys; names, = csv.reader([os.environ["MR_HEADER"]], delimiter="{sep}"); '
+                 f'[print(r["amount"]) for r in csv.DictReader(sys.stdin, names, delimiter="{sep}")]\'')
+    command, third, fourth = rng.choice([
+        (f"cut -d'{sep}' -f3", MIXED, MIXED),
+        (f"awk -v 'FS={sep}' '{{ print $NF }}'", MIXED, MIXED),
+        (f"while IFS='{sep}' read a b c; do echo $c; done", MIXED, MIXED),
+        (f"echo n; awk -F'{sep}' 'FNR == 1 {{ for (i = 1; $i != \"amount\"; i++); next }} {{ print $i }}' in/* / feed: files",
+         NEW_KEY, None),
+        (by_header, None, None),
+        (by_header, None, None)])
+    files, want, order = {}, '', [0, 1, 2]
+    for name in 'abc':
+        rows = sales(rng, [f'a{sep}b', 'a "b"', '', 'a\nb' if 'csv' in keys else 'c']) if command == by_header else sales(rng)
+        want += ''.join(f'{row[2]}\n' for row in rows)
+        files[name] = table([[row[i] for i in order] for row in [('city', 'user', 'amount'), *rows]], sep,
+                            lineterminator=rng.choice(['\n', '\r\n']))
+        rng.shuffle(order)
+    return Case(files, f'{keys} / header: yes / split: {rng.choice(["1K", "1M", "file"])} / map: {command}', want, third, fourth)
+
+
+def printed_header(rng):
+    """A command prints a header for the next stage."""
+    rows, names = sales(rng), rng.choice(['city,user,amount', 'town,who,total', 'town,2025,2026'])
+    command = rng.choice([
+        'cat .names -', "cat '.names' -", 'cat -- .names -', 'head -n 1 .names; cat', 'cat <.names; sort', 'awk 1 .names -',
+        'sed "" .names -', 'grep -h . .names -', 'sh .s', f'echo {names}; cat', f"sed '1i{names}'",
+        f"awk -v h={names} 'FNR <= 1 {{ print h }} 1'", f'echo "$H"; cat / env: H={names}'])
+    reads = rng.choice([f'@select {names[:4]}', '@select 1', 'cut -d, -f1', '@identity'])
+    files = {'a': table([('city', 'user', 'amount'), *rows]), '.names': names + '\n', '.s': 'cat .names -'}
+    spec = f'{CSV} / files: %/.names %/.s / {rng.choice(["map", "reduce"])}: {command} / {NEXT} / map: {reads} / reduce: @count'
+    return Case(files, spec, table(sorted(collections.Counter(row[0] for row in rows).items())), None, GUESSED)
+
+
+def ordinary(rng):
+    """Any combination of everyday keys, on files that are alike."""
+    sep, keys = rng.choice([('\t', 'format: line'), ('\t', 'format: tsv'), (',', 'format: csv'), (';', 'sep: ;')])
+    header = rng.choice([[], [('city', 'user', 'amount')]])
+    lines = [keys, f'header: {"yes" if header else "no"}', rng.choice(['', '', 'where: 3 > 9', 'where: 1 != "New York"']),
+             'map: ' + rng.choice(['@select 1 3', '@select 2 3', f"cut -d'{sep}' -f1,3", f"awk -F'{sep}' '{{ print $2 FS $3 }}'"]),
+             'reduce: ' + rng.choice(['none', '@count', '@sum', '@max', '@avg', '@distinct', '@uniq', '@top 2', '@sort -k2,2n', 'uniq'])]
+    later = rng.choice([None, 'reduce: @count', 'reduce: @uniq', 'reduce: @sort -r', 'map: wc -l', 'map: @grep o', 'map: @select 1'])
+    whole_lines = later and sep == ';' and rng.random() < 0.5
+    if later:
+        lines += ['then:', '' if whole_lines else keys, later]
+    files = {name: table(header + sales(rng), sep) for name in 'ab'}
+    return Case(files, ' / '.join(lines), ANY, None, SUSPECTED if whole_lines else None)
+
+
+def run(mount, name, case):
+    """Returns the result or FAILS, and the warnings or the error."""
+    (mount / name).mkdir()
+    for file, data in case.files.items():
+        (mount / name / file).write_bytes(data.encode() if isinstance(data, str) else data)
+        (mount / name / file).chmod(0o755)
+    spec = case.spec if case.spec.startswith('input') else 'input: % / ' + case.spec
+    job = mount / 'jobs' / name
+    try:
+        job.with_suffix('.job').write_bytes((spec.replace(' / ', '\n').replace('%', '/' + name) + '\n').encode())
+    except OSError:
+        return FAILS, (mount / 'jobs/last-error').read_text('utf-8')
+    if not (job / 'wait').read_text().startswith('done'):
+        return FAILS, (job / 'error').read_text('utf-8')
+    warnings = [line for line in (job / 'status').read_text('utf-8').splitlines() if line.startswith('warning')]
+    return b''.join(part.read_bytes() for part in sorted(job.glob('out/part-*'))).decode(), '\n'.join(warnings)
+
+
+def compare(case, outcomes, allowed):
+    """Yields what is wrong."""
+    *releases, (got, said) = outcomes
+    if got == FAILS if case.want == ANY else got != case.want:
+        yield f'expected {case.want[:200]!r}, got {got[:200]!r} {said}'
+    if case.says not in said if case.says else said and got != FAILS:
+        yield f'expected the message {case.says!r}, got {said!r}'
+    for release, reason, (theirs, why) in zip(['8a6a4542', '0.4.0'], [case.third, case.fourth], releases):
+        only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS)
+        if theirs != got and reason and (theirs == FAILS or not only_refusal):
+            allowed[f'{release} {reason}'].append(case.spec)
+        elif theirs != got:
+            yield f'{release} gives {theirs[:200]!r} {why}, not {got[:200]!r}'
+        elif reason and case in WRITTEN:
+            yield f'{release} does not differ, so remove the reason'
+
+
+def main():
+    seed, count, *mounts = sys.argv[1:]
+    rng = random.Random(seed)
+    kinds = [shuffled_columns, printed_header, ordinary, ordinary]
+    cases = WRITTEN + [kinds[i % len(kinds)](rng) for i in range(int(count))]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        outcomes = pool.map(lambda m: [run(pathlib.Path(m), f'j{i}', case) for i, case in enumerate(cases)], mounts)
+    allowed = collections.defaultdict(list)
+    faults = [f'{case.spec}\n    {fault}' for case, *all in zip(cases, *outcomes) for fault in compare(case, all, allowed)]
+    for reason, specs in sorted(allowed.items()):
+        print(f'{reason}:', *specs, sep='\n    ')
+    print(f'{len(cases)} specs, {len(faults)} faults', *faults, sep='\n')
+    return bool(faults)
+
+
+sys.exit(main())

@@ -1,0 +1,14 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/spec mr/table mr/task
+# Jobs give the same on 8a6a4542, on 0.4.0 and now, except where lib/released_specs.py gives a reason.
+. "$(dirname "$0")/lib.sh"
+need_fuse
+for release in 8a6a4542 5368616e; do
+    need_release $release
+    PATH=$released
+    mount_with "$T/$release" -o data="$T/$release.store" || fail "mount $release"
+    PATH=$present
+done
+embedded_mount "$T/mnt" || fail "mount"
+python3 "$top/tests/lib/released_specs.py" "$RAFTFS_SEED" "$(by_tier 16 500)" 8a6a4542 5368616e mnt || fail "the specs above"

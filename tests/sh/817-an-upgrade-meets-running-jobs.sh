@@ -1,0 +1,49 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/spec mr/service
+# Jobs that a release has accepted end with its result after an upgrade, and an incremental job keeps its column order.
+. "$(dirname "$0")/lib.sh"
+need_fuse
+submit() { # NAME LINE...
+    name=$1
+    shift
+    printf '%s\n' "$@" >"$name.job"
+    cp "$name.job" mnt/jobs/ || fail "$name: $(cat mnt/jobs/last-error)"
+}
+shows() { [ "$(sort "mnt/jobs/$1"/out/part-* | tr '\t\n' '= ')" = "$2" ]; } # NAME ROWS
+gives() {
+    wait_for 120 shows "$@" || fail "$1 of $release: $(cat "mnt/jobs/$1/error" "mnt/jobs/$1"/out/part-*)"
+    grep -q '^map' "mnt/jobs/$1/plan" || fail "the plan of $1"
+}
+has_ended() { ! mount_pid "$T/mnt"; }
+stop() {
+    unmount "$T/mnt" && wait_for 120 has_ended || fail "unmount"
+}
+csv=$(printf 'format: csv\nheader: yes')
+
+for release in 8a6a4542 5368616e; do
+    say "from $release"
+    need_release $release
+    PATH=$released
+    mount_with "$T/mnt" -o data="$T/$release" || fail "mount"
+    PATH=$present
+    mkdir mnt/in || fail "mkdir"
+    printf 'id,price\n1,10\n' >mnt/in/b
+    printf 'Rome;>5\nRome;>5\nOslo;1\n' >mnt/lines
+    submit kept 'input: /in' "$csv" 'split: file' 'every: 1s' 'map: cut -d, -f1'
+    gives kept '1 '
+    held="map: until [ -e $T/$release.go ]; do sleep 0.2; done;"
+    submit header 'input: /in/b' "$csv" "$held echo \$MR_HEADER; cat" then: "$csv" 'map: cut -d, -f2'
+    [ $release != 8a6a4542 ] ||
+        submit lines 'input: /lines' "$held cat" then: 'sep: ;' 'where: 2=>5' 'map: @select 1 2' then: 'reduce: @top 1'
+    wait_for 120 grep -q '^state *running' mnt/jobs/header/status || fail "the job does not start"
+    stop
+
+    touch $release.go
+    mount_with "$T/mnt" -o data="$T/$release" || fail "mount after the upgrade"
+    gives header '10 '
+    [ $release != 8a6a4542 ] || gives lines 'Rome;>5=2 '
+    printf 'price,id\n20,2\n' >mnt/new && mv mnt/new mnt/in/a || fail "a new file"
+    gives kept '1 2 '
+    stop
+done
