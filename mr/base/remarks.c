@@ -73,8 +73,8 @@ void remarks_add(struct remarks *r, enum remark_kind kind, const char *topic, co
     va_start(ap, fmt);
     g_autofree char *text = g_strdup_vprintf(fmt, ap);
     va_end(ap);
-    g_autofree char *counter =
-        g_strdup_printf("%s%s %.*s", prefixes[kind], topic, TEXT_MAX, g_strdelimit(text, "\t", ' '));
+    g_autofree char *counter = g_strdup_printf("%s%s %.*s", prefixes[kind], topic, TEXT_MAX,
+                                               g_strdelimit(text, "\t", ' '));
     (void)remarks_merge(r, bytes_str(counter));
 }
 

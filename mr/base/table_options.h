@@ -43,17 +43,17 @@ struct table_options {
     /* Records must be UTF-8 and well-formed, and have as many fields as the first. CSV is not
      * checked in specs that earlier releases accepted, nor are lines without a header. */
     bool strict;
-    bool check_sep;    /* CSV with the default separator must not look as if it had semicolons */
-    bool check_width;  /* nor may a single column, as if it had any other separator */
-    bool check_quotes; /* lines must not look as if they were CSV */
+    bool check_sep;      /* CSV with the default separator must not look as if it had semicolons */
+    bool check_width;    /* nor may a single column, as if it had any other separator */
+    bool check_quotes;   /* lines must not look as if they were CSV */
     bool header_dropped; /* an earlier stage has read a header, and no key passes it on */
-    bool check_header; /* and the previous stage has not checked the row that replaces it */
-    bool same_columns; /* the map cannot tell the columns, so all headers must agree */
-    bool one_order;    /* a command gets whole records, so their fields follow the first file */
-    char *encoding;    /* a name for iconv(3), or "bytes" for any; NULL: UTF-8 */
-    char point;        /* the decimal point: '.' or ',' */
-    bool own_point;    /* the spec names it */
-    char **nulls;      /* the spellings of an empty field; NULL: none */
+    bool check_header;   /* and the previous stage has not checked the row that replaces it */
+    bool same_columns;   /* the map cannot tell the columns, so all headers must agree */
+    bool one_order;      /* a command gets whole records, so their fields follow the first file */
+    char *encoding;      /* a name for iconv(3), or "bytes" for any; NULL: UTF-8 */
+    char point;          /* the decimal point: '.' or ',' */
+    bool own_point;      /* the spec names it */
+    char **nulls;        /* the spellings of an empty field; NULL: none */
     /* The last column, from 1, at which a key of `sort` or `partition` begins; 0: not checked. */
     unsigned sort_column;
     struct where where;

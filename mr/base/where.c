@@ -361,7 +361,10 @@ char *where_parse(const char *text, struct where *ret)
         at = skip_comments(at);
         if (why || !*at)
             return why;
-        if (g_ascii_strncasecmp(at, "and", 3) != 0 || (at[3] && !strchr(BLANKS, at[3])))
+        bool goes_on = g_ascii_strncasecmp(at, "and", 3) == 0 && (!at[3] || strchr(BLANKS, at[3]));
+        if (!goes_on && c->typo)
+            return TAKE(c->typo);
+        if (!goes_on)
             return g_strdup_printf("\"%s\": only \"and\" can follow a condition (put a value with "
                                    "blanks in quotes; for alternatives write ~ '^(a|b)$')",
                                    at);

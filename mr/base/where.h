@@ -32,9 +32,9 @@ struct condition {
     unsigned date_bytes; /* it begins with a date or time of this length, and is for < or > */
     bool has_offset;     /* that has an offset from UTC, so fields are compared with `time` */
     bool two_words;      /* it is a date and a time without quotes */
-    bool quoted;           /* it means exactly its bytes */
-    uint8_t index;         /* in the spec */
-    char *typo;            /* what is wrong with it, unless some field matches it; or NULL */
+    bool quoted;         /* it means exactly its bytes */
+    uint8_t index;       /* in the spec */
+    char *typo;          /* what is wrong with it, unless some field matches it; or NULL */
     bool has_operator;   /* it begins with one, and `lookalike` is the condition with that */
     struct iso_time time;
     struct number number;  /* points into `constant` */

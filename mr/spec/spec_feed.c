@@ -132,8 +132,8 @@ const char *spec_container_remedy(const struct spec *s, const struct container *
                "row, as from DuckDB; or else header: no";
     if (spec_gets_files(s, &s->map) && (c->is_table || !s->pack))
         return s->table.where.n ? "remove where, and filter in the command" : NULL;
-    if (spec_runs(&s->map) && !s->feeds_files && !s->table.header &&
-        !s->table.where.n && !s->table.encoding)
+    if (spec_runs(&s->map) && !s->feeds_files && !s->table.header && !s->table.where.n &&
+        !s->table.encoding)
         return NULL;
     if (c->is_table)
         return "exclude it, or use feed: files and a map command that reads this format";

@@ -26,7 +26,8 @@ static int check_out(struct parser *p, const char *key, const char *command)
         return 0;
     /* Without the variable, "$MR_OUT/a" would be a path in the node's root directory. But a comment, a
      * longer name and ${MR_OUT:-.} do no harm. */
-    if (!g_regex_match_simple("(?<!\\S)#.*(*SKIP)(*F)|\\bMR_OUT\\b(?!:?[-+])", command, G_REGEX_RAW, 0)) {
+    if (!g_regex_match_simple("(?<!\\S)#.*(*SKIP)(*F)|\\bMR_OUT\\b(?!:?[-+])", command, G_REGEX_RAW,
+                              0)) {
         spec_needs(p->spec, LEVEL_8);
         return 0;
     }

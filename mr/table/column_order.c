@@ -78,8 +78,11 @@ void column_order_finish(struct column_order *o)
 /* Returns the number of fields, or 0 if the record does not have this syntax. */
 static unsigned split(const struct table_reader *r, enum table_syntax syntax, struct bytes record)
 {
-    struct splitter s = {syntax, {r->options->sep, .spaces = r->form.dialect.spaces},
-                         .fields = r->splitter.fields, .wanted = r->width, .counts = true};
+    struct splitter s = {syntax,
+                         {r->options->sep, .spaces = r->form.dialect.spaces},
+                         .fields = r->splitter.fields,
+                         .wanted = r->width,
+                         .counts = true};
     struct raw_record raw;
     splitter_start(&s, record.p, record.n);
     (void)splitter_next(&s, &raw); /* It splits the record, but does not take the final newline. */

@@ -163,7 +163,8 @@ static int check_same_names(struct table_reader *r, struct errmsg *msg)
     if (same)
         return 0;
     return table_fail(r, msg, -ERR_NOT_FOUND,
-                      "the columns differ from those of %s (name them with @select)", r->first_path);
+                      "the columns differ from those of %s (name them with @select)",
+                      r->first_path);
 }
 
 /* How many columns have the name, exactly or else in another case; *ret is one of them. */
@@ -365,8 +366,8 @@ static int check_title(const struct table_reader *r, const GArray *bindings, str
         return 0;
     if (o->check_header && r->first_is_data)
         table_warn(r, "header",
-                          "this line seems to be a row, not a header (name the columns with "
-                          "out-columns in the previous stage, and print only rows there)");
+                   "this line seems to be a row, not a header (name the columns with "
+                   "out-columns in the previous stage, and print only rows there)");
     if (r->below_comment && !r->first_advice && !o->comment && r->first_is_data)
         table_warn(r, "header",
                    "this line below the comments seems to be a row, not a header (if it is one, it "

@@ -52,11 +52,11 @@ struct table_sink {
 
 /* Of all files so far. */
 struct table_stats {
-    uint64_t records;  /* without headers and blank lines */
-    uint64_t filtered; /* of these, left out by `where` */
-    uint64_t blank;    /* lines */
-    uint64_t titles;   /* other records above a header */
-    uint64_t comments; /* lines */
+    uint64_t records;   /* without headers and blank lines */
+    uint64_t filtered;  /* of these, left out by `where` */
+    uint64_t blank;     /* lines */
+    uint64_t titles;    /* other records above a header */
+    uint64_t comments;  /* lines */
     uint64_t reordered; /* headers, for the option `one_order` */
 };
 

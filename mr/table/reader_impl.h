@@ -33,7 +33,7 @@ struct blank_lines {
 
 /* How the fields of the present file are reordered. */
 struct column_order {
-    unsigned *from;      /* field i of a new record is field from[i]; NULL: records stay as they are */
+    unsigned *from; /* field i of a new record is field from[i]; NULL: records stay as they are */
     struct bytes *spans; /* the fields of one record, with their quotes */
     struct enc record;   /* the new one */
 };
@@ -43,7 +43,7 @@ struct table_reader {
     struct table_sink sink;
     struct table_stats stats;
     char **first_names, *first_path; /* of the first header, for options->same_columns */
-    struct column_map columns;      /* for options->by_position */
+    struct column_map columns;       /* for options->by_position */
     /* Bit i: condition i may have a typing error, and no field has matched it; that was reported. */
     uint64_t unmatched, doubted;
 
@@ -51,15 +51,15 @@ struct table_reader {
     const char *path;
     const struct selection *selection;
     const struct where *where;
-    uint8_t side;        /* of table_begin_side */
+    uint8_t side;          /* of table_begin_side */
     char *const *expected; /* of table_expect_headings */
-    unsigned side_width; /* their number; 0: not known */
-    bool allow_missing;  /* conditions on columns that the header lacks are ignored */
-    uint64_t origin;     /* where in the file the text begins; TABLE_NO_OFFSET: unknown */
-    uint64_t skip;       /* bytes still to come that are not below the header */
-    uint64_t offset;     /* of buffer[0], from the origin */
-    uint64_t line;       /* of the next record, from the origin */
-    uint64_t titles;     /* stats.titles of the files before it */
+    unsigned side_width;   /* their number; 0: not known */
+    bool allow_missing;    /* conditions on columns that the header lacks are ignored */
+    uint64_t origin;       /* where in the file the text begins; TABLE_NO_OFFSET: unknown */
+    uint64_t skip;         /* bytes still to come that are not below the header */
+    uint64_t offset;       /* of buffer[0], from the origin */
+    uint64_t line;         /* of the next record, from the origin */
+    uint64_t titles;       /* stats.titles of the files before it */
 
     /* reader.c: from bytes to text. */
     GByteArray *pending; /* the file's head until `started`, then an incomplete character */

@@ -403,13 +403,12 @@ static int only_looks_equal(const struct binding *b, struct bytes field, struct 
 {
     const char *constant = b->condition->constant;
     g_autofree char *shown = table_excerpt(field), *bytes = g_strescape(constant, NULL);
-    return errmsg_set(
-        msg, -ERR_NOT_FOUND, "where: %s is \"%s\", which only looks like \"%s\" (%s)",
-        b->column->text, shown, bytes,
-        !g_utf8_validate(constant, -1, NULL) ? "save the specification as UTF-8"
-        : !g_utf8_validate_len((const char *)field.p, field.n, NULL)
-            ? "write for example encoding: windows-1252"
-            : "type the value again; if it is meant, put it in quotes");
+    return errmsg_set(msg, -ERR_NOT_FOUND, "where: %s is \"%s\", which only looks like \"%s\" (%s)",
+                      b->column->text, shown, bytes,
+                      !g_utf8_validate(constant, -1, NULL) ? "save the specification as UTF-8"
+                      : !g_utf8_validate_len((const char *)field.p, field.n, NULL)
+                          ? "write for example encoding: windows-1252"
+                          : "type the value again; if it is meant, put it in quotes");
 }
 
 static int not_comparable(const struct table_reader *r, const struct binding *b, struct bytes field,

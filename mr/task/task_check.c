@@ -271,7 +271,8 @@ static void show_remarks(const struct remarks *all, GString *out)
 int task_check(struct task *t)
 {
     struct check c = {.t = t, .input = {.t = t}};
-    const struct table_sink sink = {show_rows, show_text, t->spec->skip_bad ? count_bad : NULL, &c, &t->remarks};
+    const struct table_sink sink = {show_rows, show_text, t->spec->skip_bad ? count_bad : NULL, &c,
+                                    &t->remarks};
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_S, CPU_S});
     t->sample = true; /* compressed data is cut off */
     t->format = t->spec->format;

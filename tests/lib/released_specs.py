@@ -55,10 +55,10 @@ def where(condition, rows, want, *rest, **named):
 
 WRITTEN = [
     Case({'a': 'to be or not to be\n'}, 'map: @words / reduce: @top 2', 'be\t2\nto\t2\n'),
-    Case({'a': gzip.compress(b'x\n')}, 'map: zcat', 'x\n'),
+    Case({'a': gzip.compress(b'x\n')}, 'map: zcat | sort', 'x\n'),
     Case({'a.gz': gzip.compress(b'x\n')}, 'map: zcat | wc -l', FAILS),
     Case({'a.gz': gzip.compress(b'x\n')}, 'files: %/a.gz / map: zcat a.gz; cat', 'x\nx\n', GUESSED, GUESSED),
-    Case({'a': 'x\n', '.s': '#!/bin/sh\ntr x y\n'}, 'map: %/.s', 'y\n'),
+    Case({'a': 'x\n', 's': '#!/bin/sh\ntr x y\n'}, 'input: %/a / map: %/s', 'y\n'),
     Case({'a': 'x\n'}, 'map: cat # no MR_OUT / then: / map: cat', 'x\n', GUESSED, GUESSED),
     Case({'a': 'x\n'}, 'feed: files / map: cat i?/*', 'x\n', NEW_KEY, GUESSED),
     Case({'a': '{"k":1}\n'}, 'format: jsonl / feed: files / map: @select .k / reduce: cat in/*', '1\n', NEW_KEY),
@@ -76,7 +76,7 @@ WRITTEN = [
     Case(SWAPPED, f'{CSV} / reduce: cat', '1,10\n2,20\n', MIXED, MIXED),
     Case(SWAPPED, f'{CSV} / map: case $MR_INPUT in */a) cut -d, -f1;; *) cut -d, -f2;; esac', '1\n20\n',
          ONE_ORDER, ONE_ORDER, 'skip-lines'),
-    Case(SWAPPED, f'input: %/a %/b / {CSV} / map: cat / reduce: @join -v 2', '20,2\n'),
+    Case(SWAPPED, 'input: %/a %/b / sep: , / header: yes / map: cat / reduce: @join -v 2', '20,2\n'),
     Case({**SWAPPED, 'b': 'tax,id,price\n0,2,20\n'}, f'{CSV} / map: cut -d, -f1', '1\n0\n', None, WARNS, 'columns differ'),
     Case(SWAPPED, f'{CSV} / map: @select 1', FAILS, AMBIGUOUS),
     # Later stages without sep.

@@ -96,7 +96,8 @@ static int find(struct attempt *a, unsigned *ret_sides)
 
 int attempt_headings(struct attempt *a)
 {
-    const bool one_order = a->spec->table.one_order, joins = a->spec->reduce.builtin == BUILTIN_JOIN;
+    const bool one_order = a->spec->table.one_order,
+               joins = a->spec->reduce.builtin == BUILTIN_JOIN;
     unsigned sides = 0;
     int rc = load(a, false);
     /* A side whose rows a command has already got must keep its order. */

@@ -97,7 +97,8 @@ int task_find_headings(struct task *t)
     /* A condition that neither side has a column for stays on both, and fails there. */
     t->headings.foreign[JOIN_LEFT] = p.has[JOIN_RIGHT] & ~p.has[JOIN_LEFT];
     t->headings.foreign[JOIN_RIGHT] = p.has[JOIN_LEFT] & ~p.has[JOIN_RIGHT];
-    g_autofree char *why = rc == 0 && !t->spec->table.one_order ? spec_check_join_where(t->spec, p.has) : NULL;
+    g_autofree char *why =
+        rc == 0 && !t->spec->table.one_order ? spec_check_join_where(t->spec, p.has) : NULL;
     t->fatal |= why != NULL;
     if (why)
         rc = errmsg_set(&t->msg, -ERR_CONFIG, "where: %s", why);

@@ -64,8 +64,8 @@ static void note_suffix(struct in_files *f, const struct in_file *file)
     }
     if (!wanted || f->missed)
         return;
-    f->missed = g_strdup_printf("the command names %s%s, but the data of %s is in %s%s", any, wanted,
-                                file->origin, any, file->suffix);
+    f->missed = g_strdup_printf("the command names %s%s, but the data of %s is in %s%s", any,
+                                wanted, file->origin, any, file->suffix);
 }
 
 /* --- files ------------------------------------------------------------------------------------ */

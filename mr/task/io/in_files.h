@@ -21,7 +21,7 @@ struct in_files {
     GString *origins;   /* of the files, one on each line */
     GPtrArray *headers; /* of char *: their distinct header rows, without line ends */
     GPtrArray *tables;  /* of char *: the paths of those that have one */
-    char *missed; /* says that the command seems to select other suffixes; or NULL */
+    char *missed;       /* says that the command seems to select other suffixes; or NULL */
 };
 
 struct in_file {

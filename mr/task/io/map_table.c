@@ -107,7 +107,8 @@ int map_table_begin(struct map_table *t, uint64_t offset)
     row_output_begin_file(&t->rows, t->input->path);
     table_begin_where(t->reader, &t->rows.where);
     if (spec_joins_columns(s) || s->table.one_order)
-        table_expect_headings(t->reader, t->rows.headings->names[spec_header_side(s, t->input->path)]);
+        table_expect_headings(t->reader,
+                              t->rows.headings->names[spec_header_side(s, t->input->path)]);
     g_byte_array_set_size(t->text, 0);
     t->ended = t->text_taken = false;
     t->first = t->next = 0;
@@ -150,7 +151,8 @@ void map_table_init(struct map_table *t, struct input *input, struct map_out *ou
 {
     const struct task *task = input->t;
     bool skips = task->spec->skip_bad || task->sample;
-    const struct table_sink sink = {take_rows, take_text, skips ? take_bad : NULL, t, &input->t->remarks};
+    const struct table_sink sink = {take_rows, take_text, skips ? take_bad : NULL, t,
+                                    &input->t->remarks};
     *t = (struct map_table){.input = input, .map = map, .ctx = ctx};
     row_output_init(&t->rows, task->spec, &task->headings, out);
     t->reader = table_reader_create(&task->spec->table, &sink);

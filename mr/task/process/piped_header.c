@@ -93,12 +93,22 @@ static void add_sources(const struct spec *s, struct enc *to)
     }
 }
 
+/* A letter may stand before a name, as in `sed 1icity` and "\tamount". */
+static bool ends_word(struct bytes text, struct bytes name)
+{
+    const uint8_t *end = text.p + text.n;
+    for (const uint8_t *p = text.p; (p = memmem(p, (size_t)(end - p), name.p, name.n)); p++)
+        if (p + name.n == end || !g_ascii_isalnum(p[name.n]))
+            return true;
+    return false;
+}
+
 static bool is_spelled_out(const struct spec *s, char **fields)
 {
     struct enc sources CLEANUP(enc_finish) = {0};
     add_sources(s, &sources);
     for (; *fields; fields++)
-        if (!memmem(sources.p, sources.n, *fields, strlen(*fields)))
+        if (!ends_word(enc_view(&sources), bytes_str(*fields)))
             return false;
     return true;
 }

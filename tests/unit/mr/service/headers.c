@@ -158,8 +158,10 @@ TEST(a_command_gets_all_files_in_the_order_that_their_header_names)
     begin("a,b\n1,10\n", "\"B\",a\r\n\"2\"\",\n0\",2\r\n", "b, a\n30, 3");
     assert_string_equal(output_of(FILES "map: echo \"$MR_HEADER\"; cat\n"),
                         "a,b\n1,10\na,\"B\"\n2,\"2\"\",\n0\"\na, b\n3, 30\n");
-    assert_string_equal(output_of(FILES "where: a = 3\nfeed: files\nmap: echo h; cat in/*\n"), "a,b\n3,30\n");
-    assert_string_equal(output_of(FILES "where: a = 3\nfeed: files\nreduce: echo h; cat in/*\n"), "a,b\n3,30\n");
+    assert_string_equal(output_of(FILES "where: a = 3\nfeed: files\nmap: echo h; cat in/*\n"),
+                        "a,b\n3,30\n");
+    assert_string_equal(output_of(FILES "where: a = 3\nfeed: files\nreduce: echo h; cat in/*\n"),
+                        "a,b\n3,30\n");
     assert_string_equal(warning_of(FILES "map: cat\n"), "");
     rig_end(&g);
 }
@@ -194,7 +196,9 @@ TEST(the_order_is_found_behind_many_blank_files)
 TEST(each_side_of_a_join_has_its_own_order)
 {
     begin("a,b\n1,10\n", "b,a\n1,x\n", "a,b\ny,1\n");
-    assert_string_equal(output_of("input: /t/a /t/[bc]\n" CSV "map: cat\nreduce: @join\n"), "1,10,x\n1,10,y\n");
+    assert_string_equal(
+        output_of("input: /t/a /t/[bc]\nsep: ,\nheader: yes\nmap: cat\nreduce: @join\n"),
+        "1,10,x\n1,10,y\n");
     rig_end(&g);
 }
 
@@ -222,7 +226,8 @@ TEST(rows_are_reordered_up_to_the_last_column)
     g_autofree char *a = g_strdup_printf("k%sa,b\nx%s1,10\n", empty, empty);
     g_autofree char *b = g_strdup_printf("k%sb,a\ny%s20,2\n", empty, empty);
     begin(a, b, "");
-    assert_string_equal(output_of(FILES "map: cut -d, -f" G_STRINGIFY(COLUMNS_MAX) "\n"), "10\n20\n");
+    assert_string_equal(output_of(FILES "map: cut -d, -f" G_STRINGIFY(COLUMNS_MAX) "\n"),
+                        "10\n20\n");
     rig_end(&g);
 }
 
@@ -240,7 +245,8 @@ TEST(copied_rows_are_found_in_any_kind_of_stage)
     T_CONTAINS(warning_of(FILES "map: while read l; do echo $l; done\n" NEXT), "out-columns");
     T_CONTAINS(warning_of(FILES "map: env cut -d, -f2\nskip-bad: 1\n" NEXT), "out-columns");
     T_CONTAINS(warning_of(FILES "reduce: tac\nskip-bad: 1\n" NEXT), "out-columns");
-    T_CONTAINS(warning_of(FILES "map: @select city\nthen:\nformat: csv\nmap: grep .\n" NEXT), "out-columns");
+    T_CONTAINS(warning_of(FILES "map: @select city\nthen:\nformat: csv\nmap: grep .\n" NEXT),
+               "out-columns");
     rig_end(&g);
 }
 
@@ -300,8 +306,13 @@ T_MAIN(T(a_record_with_a_number_that_a_piped_script_passes_on_is_not_taken_for_a
        T(a_moved_column_is_found_after_a_megabyte_of_other_names),
        T(more_names_than_can_be_compared_fail_the_job),
        T(each_side_of_a_join_has_its_own_positions), T(a_name_that_a_header_has_twice_can_move),
-       T(a_command_gets_all_files_in_the_order_that_their_header_names), T(a_reordered_row_of_another_width_keeps_its_values_under_their_names), T(other_names_reach_a_command_as_they_are_with_one_warning), T(the_order_is_found_behind_many_blank_files), T(each_side_of_a_join_has_its_own_order), T(an_incremental_job_keeps_its_order_when_another_file_comes_first), T(an_odd_constant_fails_the_job_unless_some_task_finds_it), T(a_word_within_a_name_is_no_name),
-       T(rows_are_reordered_up_to_the_last_column),
+       T(a_command_gets_all_files_in_the_order_that_their_header_names),
+       T(a_reordered_row_of_another_width_keeps_its_values_under_their_names),
+       T(other_names_reach_a_command_as_they_are_with_one_warning),
+       T(the_order_is_found_behind_many_blank_files), T(each_side_of_a_join_has_its_own_order),
+       T(an_incremental_job_keeps_its_order_when_another_file_comes_first),
+       T(an_odd_constant_fails_the_job_unless_some_task_finds_it),
+       T(a_word_within_a_name_is_no_name), T(rows_are_reordered_up_to_the_last_column),
        T(copied_rows_are_found_in_any_kind_of_stage),
        T(a_reduce_command_must_begin_with_a_header_whatever_the_map_prints),
        T(a_stage_without_header_may_pass_one_on), T(parts_may_order_new_names_differently),

@@ -46,7 +46,8 @@ static char *read_from(const char *keys, struct bytes file, size_t from)
         return g_strdup(msg.text);
     g_autoptr(GString) out = g_string_new(NULL);
     struct remarks remarks CLEANUP(remarks_finish) = {0};
-    const struct table_sink sink = {put_rows, put_text, s->skip_bad ? put_bad : NULL, out, &remarks};
+    const struct table_sink sink = {put_rows, put_text, s->skip_bad ? put_bad : NULL, out,
+                                    &remarks};
     struct table_reader *r CLEANUP(table_reader_destroy) = table_reader_create(&s->table, &sink);
     table_begin(r, "/t", s->select.n ? &s->select : NULL);
     int rc =
@@ -483,7 +484,7 @@ TEST(a_mistyped_operator_is_no_part_of_the_constant)
     static const char *const typos[] = {"=>5", "=< 5", "===a", "!==a", "=!a", "~=a", "= =a"};
     for (unsigned i = 0; i < ARRAY_LEN(typos); i++) {
         g_autofree char *keys = g_strconcat("map: cat\nwhere: 1 ", typos[i], NULL);
-        fails(keys, "7\n", "doubt", "is not one of");
+        fails(keys, "7\n", "where: ", "is not one of");
     }
     fails("map: cat\nwhere: 1=a&&2=b\n", "a\tb\n", "doubt", "only \"and\"");
     gives("map: cat\nwhere: 1 = >50K and 1!=<none>\n", ">50K\n", ">50K\n");
