@@ -6,9 +6,10 @@
 
 #define CREDIT_MAX        (2 * ROUND_ITEMS)
 #define MISS_CREDIT       1
-#define INODE_MISS_CREDIT 16 /* inodes are small */
+#define SMALL_MISS_CREDIT 16 /* for inodes and extended attributes */
 #define HIT_CREDIT        3
 #define FIRST_LISTINGS    16 /* in the first round of a new volume */
+#define WALK_LISTINGS     32 /* in a round that hits on inodes have paid for */
 
 struct prefetcher *prefetcher_create(bool for_mount)
 {
@@ -18,7 +19,7 @@ struct prefetcher *prefetcher_create(bool for_mount)
     pthread_mutex_init(&p->lock, NULL);
     use_history_init(&p->history);
     p->credit[ITEM_LISTING] = 2 * FIRST_LISTINGS;
-    p->credit[ITEM_INODE] = 2 * TXN_READS_MAX - INODE_MISS_CREDIT; /* one full request */
+    p->credit[ITEM_INODE] = 2 * TXN_READS_MAX - SMALL_MISS_CREDIT; /* one full request */
     return p;
 }
 
@@ -67,6 +68,14 @@ static void earn(struct prefetcher *p, enum item_kind kind, unsigned credit)
     p->credit[kind] = MIN(p->credit[kind] + credit, CREDIT_MAX);
 }
 
+/* A round finds only the inodes that cached listings name, so those must not fall behind. */
+static void earn_for_hit(struct prefetcher *p, enum item_kind kind)
+{
+    earn(p, kind, HIT_CREDIT);
+    if (kind == ITEM_INODE && p->credit[ITEM_LISTING] < 2 * WALK_LISTINGS)
+        earn(p, ITEM_LISTING, 1);
+}
+
 static void record_name(struct use_history *history, struct inode_history *h, const struct use *use)
 {
     if (h->dir != use->dir) {
@@ -103,9 +112,10 @@ static void announce(struct volume *v, struct use use)
     if (use.dir)
         record_name(&p->history, h, &use);
     if (missed)
-        earn(p, use.kind, use.kind == ITEM_INODE ? INODE_MISS_CREDIT : MISS_CREDIT);
+        earn(p, use.kind,
+             use.kind == ITEM_INODE || use.kind == ITEM_XATTRS ? SMALL_MISS_CREDIT : MISS_CREDIT);
     else if (h->items[use.kind].tries)
-        earn(p, use.kind, HIT_CREDIT);
+        earn_for_hit(p, use.kind);
     const bool planned = missed && fetch_round_plan(&r, &item);
     record_use(&p->history, h, &use);
     pthread_mutex_unlock(&p->lock);
