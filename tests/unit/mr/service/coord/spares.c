@@ -214,9 +214,9 @@ TEST(a_line_that_is_appended_runs_no_earlier_one_again)
     begin_items(&g, "input: /in\neach: line\nevery: 100ms\nmap: echo $1\n");
     const fs_ino two = attr_at(&g, "/jobs/x/out/part-00001").ino;
     rig_append(&g, "/in/b", "thr");
-    T_EVENTUALLY(rig_exists(&g, "/jobs/x/out/thr"));
+    T_EVENTUALLY(strstr(rig_output(&g, "x"), "thr"));
     rig_append(&g, "/in/b", "ee\n");
-    T_EVENTUALLY(rig_exists(&g, "/jobs/x/out/three"));
+    T_EVENTUALLY(strstr(rig_output(&g, "x"), "three"));
     assert_string_equal(rig_output(&g, "x"), "one\ntwo\nthree\n");
     assert_int_equal(attr_at(&g, "/jobs/x/out/part-00001").ino, two);
     rig_end(&g);
