@@ -26,7 +26,7 @@ struct arguments {
     char *spec_file, **groups, *directory, *cgroup;
     gint partitions, stage, legacy_tables, shm;
     gint64 uid, gid, budget;
-    gboolean raw, side_files, sample, local, headings, candidates, rank;
+    gboolean raw, side_files, user_code, sample, local, headings, candidates, rank;
     bool map, start, check;
 };
 
@@ -45,6 +45,8 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"spec", 0, 0, G_OPTION_ARG_FILENAME, &a->spec_file, "read the spec from a file", "FILE"},
         {"side-files", 0, 0, G_OPTION_ARG_NONE, &a->side_files,
          "side inputs are in the scratch directory", NULL},
+        {"user-code", 0, 0, G_OPTION_ARG_NONE, &a->user_code, "it runs commands or functions",
+         NULL},
         {"sample", 0, 0, G_OPTION_ARG_NONE, &a->sample, "only sample the keys", NULL},
         {"headings", 0, 0, G_OPTION_ARG_NONE, &a->headings, "only read the names of the columns",
          NULL},
@@ -83,7 +85,8 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
     return 0;
 }
 
-static int enter_sandbox(struct task *t, const struct arguments *a)
+/* Its groups live as long as the process. */
+static struct sandbox sandbox_of(const struct arguments *a)
 {
     struct sandbox s = {.change_identity = a->uid >= 0, .uid = (uid_t)a->uid, .gid = (gid_t)a->gid};
     char *all = a->groups ? g_strjoinv(",", a->groups) : g_strdup("");
@@ -95,14 +98,28 @@ static int enter_sandbox(struct task *t, const struct arguments *a)
             groups[s.n_groups++] = (gid_t)strtoul(*w, NULL, 10);
     g_strfreev(words);
     s.groups = groups;
-    if (a->directory && a->side_files && s.change_identity)
-        scratch_open_way(a->directory, &s);
+    return s;
+}
+
+/* Returns what scratch_open_way does. Built-ins use only relative paths, and save the namespace. */
+static int open_directory(struct arguments *a, const struct sandbox *s)
+{
+    bool needs_path = a->directory && (a->user_code || a->side_files);
+    char *real = needs_path ? realpath(a->directory, NULL) : NULL;
+    if (!real)
+        return -1;
+    g_free(a->directory);
+    a->directory = real;
+    return s->change_identity ? scratch_open_way(real, s) : -1;
+}
+
+static int enter_sandbox(struct task *t, const struct arguments *a, const struct sandbox *s)
+{
     int rc = 0;
     if (a->directory && chdir(a->directory) < 0)
         rc = errmsg_set(&t->msg, -ERR_IO, "scratch directory: %s", strerror(errno));
     if (rc == 0)
-        rc = sandbox_enter(&s, &t->msg);
-    g_free(groups);
+        rc = sandbox_enter(s, &t->msg);
     if (rc < 0)
         return rc;
     /* A path that the job's user cannot walk is no use in TMPDIR. */
@@ -227,11 +244,11 @@ static size_t default_budget(const struct spec *s)
     return s->map.builtin == BUILTIN_SELECT && !s->reduce.library ? BUDGET_ROWS : BUDGET_DEFAULT;
 }
 
-static int task_run(struct task *t, const struct arguments *a)
+static int task_run(struct task *t, const struct arguments *a, const struct sandbox *s)
 {
     int rc = a->shm ? map_shm(t, a->shm) : 0;
     if (rc == 0)
-        rc = enter_sandbox(t, a);
+        rc = enter_sandbox(t, a, s);
     if (rc == 0)
         rc = read_spec(t, a);
     if (rc == 0) /* the rest is for hash tables, input and the merging of runs */
@@ -263,7 +280,8 @@ int main(int argc, char **argv)
         return 2;
     if (a.start && (!fork_server_run(&argc, &argv) || parse_arguments(argc, argv, &a) < 0))
         return 0;
-    int no = reaper_start(a.cgroup);
+    const struct sandbox sandbox = sandbox_of(&a);
+    int no = reaper_start(a.cgroup, open_directory(&a, &sandbox));
     signal(SIGPIPE, SIG_IGN);
     struct task t = {
         .partitions = (uint32_t)a.partitions,
@@ -277,7 +295,7 @@ int main(int argc, char **argv)
         .out = TASK_OUT,
         .exit_code = -1,
     };
-    int rc = no < 0 ? errmsg_set(&t.msg, -ERR_FAILED, "fork: %s", strerror(-no)) : task_run(&t, &a);
+    int rc = no < 0 ? errmsg_set(&t.msg, -ERR_FAILED, "fork: %s", strerror(-no)) : task_run(&t, &a, &sandbox);
     task_report(&t, rc);
     if (rc < 0 && t.raw)
         fprintf(stderr, "raftfs-task: %s\n", t.msg.text);

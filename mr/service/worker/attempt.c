@@ -81,9 +81,21 @@ static int attempt_load(struct attempt *a)
     return 0;
 }
 
+/* Programs such as Python's multiprocessing create sockets in TMPDIR, and the path of a socket has at
+ * most 107 bytes. So a long name is replaced by a digest. */
+static char *short_job_name(const char *name)
+{
+    const size_t length = 16;
+    if (strlen(name) < length)
+        return g_strdup(name);
+    g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, name, -1);
+    return g_strndup(digest, length);
+}
+
 static int attempt_make_scratch(struct attempt *a)
 {
-    a->scratch = g_strdup_printf("%s/tmp/%s.%llu.%s.%u%s", a->s->o.data, a->job,
+    g_autofree char *job = short_job_name(a->job);
+    a->scratch = g_strdup_printf("%s/tmp/%s.%llu.%s.%u%s", a->s->o.data, job,
                                  (unsigned long long)a->epoch, a->name, a->number,
                                  a->sampling ? ".sample" : "");
     int no = mkdir(a->scratch, 0700) < 0 ? errno : 0;

@@ -34,7 +34,7 @@ struct attempt {
     struct job_identity who;
     struct spec *spec;
     char *scratch;
-    bool has_side;      /* files were put there, or commands name $MR_OUT: they need its path */
+    bool has_side;      /* side inputs were put there */
     bool has_extra_dir; /* there is an $MR_OUT */
     guint n_extra;      /* files of it in the work directory */
     guint n_extra_rows; /* that list them */

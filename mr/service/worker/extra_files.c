@@ -47,11 +47,6 @@ static bool runs_command(const struct attempt *a)
     return s->map.builtin == BUILTIN_NONE || s->combiner;
 }
 
-static bool names_it(const char *command)
-{
-    return command && strstr(command, "MR_OUT");
-}
-
 int attempt_extra_dir(struct attempt *a)
 {
     int no = 0;
@@ -62,7 +57,6 @@ int attempt_extra_dir(struct attempt *a)
         (a->who.change && chown(dir, a->who.reads.uid, a->who.reads.gid) < 0))
         no = errno;
     a->has_extra_dir = !no;
-    a->has_side |= names_it(a->spec->map.text) || names_it(a->spec->reduce.text);
     g_free(dir);
     return no ? attempt_failed(a, -ERR_IO, "directory for MR_OUT: %s", strerror(no)) : 0;
 }

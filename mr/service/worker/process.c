@@ -74,6 +74,14 @@ static bool output_stays(const struct attempt *a)
            client_nodes(a->door->client, nodes, 2) == 1;
 }
 
+static bool runs_user_code(const struct attempt *a)
+{
+    const struct spec *s = a->spec;
+    if (a->kind == TASK_REDUCE)
+        return s->reduce.builtin == BUILTIN_NONE;
+    return s->map.builtin == BUILTIN_NONE || s->combiner || s->reduce.library;
+}
+
 static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
 {
     GPtrArray *v = g_ptr_array_new();
@@ -100,7 +108,9 @@ static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
         g_ptr_array_add(v, g_strdup("--local"));
     if (cgroup)
         g_ptr_array_add(v, g_strdup_printf("--cgroup=%s", cgroup));
-    if (a->has_side || a->spec->feeds_files) /* engines make the paths of their files absolute */
+    if (runs_user_code(a))
+        g_ptr_array_add(v, g_strdup("--user-code"));
+    if (a->has_side)
         g_ptr_array_add(v, g_strdup("--side-files"));
     if (a->who.change) {
         g_ptr_array_add(v, g_strdup_printf("--uid=%u", a->who.reads.uid));

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -10,10 +11,13 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/signalfd.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/fd.h"
 #include "mr/base/cgroup.h"
+#include "mr/task/process/scratch.h"
 
 /* The parent of a process is the second field after its name's last ')' in /proc/PID/stat. */
 static pid_t parent_of(const char *pid)
@@ -71,8 +75,18 @@ void reaper_kill_children(unsigned tries)
     }
 }
 
+/* Follows unmounts until one of the signals is pending. */
+static void watch_mounts(int mounts, const sigset_t *signals)
+{
+    struct pollfd p[2] = {{signalfd(-1, signals, SFD_CLOEXEC), POLLIN, 0}, {mounts, POLLPRI, 0}};
+    while (p[0].fd >= 0 && !p[0].revents && poll(p, 2, -1) > 0)
+        if (p[1].revents)
+            scratch_follow_unmounts(mounts);
+    close_fd(&p[0].fd);
+}
+
 /* true: the child has ended, with *ret_status; false: we were asked to end. */
-static bool wait_for_child(pid_t child, const sigset_t *signals, int *ret_status)
+static bool wait_for_child(pid_t child, const sigset_t *signals, int mounts, int *ret_status)
 {
     for (;;) {
         pid_t pid;
@@ -83,6 +97,8 @@ static bool wait_for_child(pid_t child, const sigset_t *signals, int *ret_status
                 return true;
             }
         }
+        if (mounts >= 0)
+            watch_mounts(mounts, signals);
         if (sigwaitinfo(signals, NULL) == SIGTERM)
             return false;
     }
@@ -101,7 +117,7 @@ static void end_as(int status)
     _exit(WEXITSTATUS(status));
 }
 
-int reaper_start(const char *cgroup)
+int reaper_start(const char *cgroup, int mounts)
 {
     sigset_t signals, was;
     int status = 143 << 8;
@@ -116,10 +132,13 @@ int reaper_start(const char *cgroup)
         int no = child < 0 ? -errno : 0;
         prctl(PR_SET_CHILD_SUBREAPER, 1); /* the child is not one by inheritance */
         sigprocmask(SIG_SETMASK, &was, NULL);
+        close_fd(&mounts);
         return no;
     }
-    syscall(SYS_close_range, 0u, ~0u, 0u); /* the task's pipes end with the task */
-    (void)wait_for_child(child, &signals, &status);
+    if (mounts >= 0)
+        mounts = dup2(mounts, 0);
+    syscall(SYS_close_range, mounts < 0 ? 0u : 1u, ~0u, 0u); /* the task's pipes end with the task */
+    (void)wait_for_child(child, &signals, mounts, &status);
     cgroup_kill(cgroup); /* a process that forks without pause is faster than we are */
     reaper_kill_children(0);
     end_as(status);

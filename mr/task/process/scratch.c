@@ -13,6 +13,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/fd.h"
 
 int scratch_open(struct errmsg *msg)
 {
@@ -48,9 +49,9 @@ static size_t find_closed(const char *dir, const struct sandbox *user)
     return n;
 }
 
-/* Unmounts our copies of raftfs mounts that do not follow their originals (proc(5): they have no
- * master), as in containers: a raftfs lives as long as a copy of its mount. */
-static void leave_raftfs(void)
+/* Unmounts the raftfs mounts that lie below the directory `below`, or whose device the mountinfo text
+ * `original` lacks. Either may be NULL. */
+static void leave_raftfs(const char *below, const char *original)
 {
     char *text = NULL;
     if (!g_file_get_contents("/proc/self/mountinfo", &text, NULL, NULL))
@@ -62,7 +63,8 @@ static void leave_raftfs(void)
             continue;
         *type = '\0';
         char **fields = g_strsplit(*l, " ", -1), *at = g_strcompress(fields[4]);
-        if (!strstr(*l, " master:"))
+        g_autofree char *device = g_strdup_printf(" %s /", fields[2]);
+        if ((below && g_str_has_prefix(at, below)) || (original && !strstr(original, device)))
             (void)umount2(at, MNT_DETACH | UMOUNT_NOFOLLOW);
         g_free(at);
         g_strfreev(fields);
@@ -71,19 +73,33 @@ static void leave_raftfs(void)
     g_free(text);
 }
 
-void scratch_open_way(const char *dir, const struct sandbox *user)
+void scratch_follow_unmounts(int original)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+    char buf[4096];
+    ssize_t k;
+    while ((k = pread(original, buf, sizeof buf, (off_t)text->len)) > 0)
+        g_string_append_len(text, buf, k);
+    if (k == 0)
+        leave_raftfs(NULL, text->str);
+}
+
+int scratch_open_way(const char *dir, const struct sandbox *user)
 {
     size_t closed = find_closed(dir, user);
-    if (!closed || unshare(CLONE_NEWNS) < 0)
-        return;
+    int original = closed ? open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC) : -1;
+    if (original < 0 || unshare(CLONE_NEWNS) < 0) {
+        close_fd(&original);
+        return -1;
+    }
     int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC); /* opened before its path is covered */
-    char *cover = g_strndup(dir, closed), *from = g_strdup_printf("/proc/self/fd/%d", fd);
+    char *cover = g_strndup(dir, closed + 1), *from = g_strdup_printf("/proc/self/fd/%d", fd);
     umask(066); /* the sandbox sets its own */
     /* An unmount outside also takes effect here. What we mount or unmount takes effect only
      * here. */
     bool own = mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0;
-    if (own)
-        leave_raftfs();
+    if (own) /* Mounts under the cover could not be unmounted later. */
+        leave_raftfs(cover, NULL);
     if (fd >= 0 && own &&
         mount("raftfs-task", cover, "tmpfs", MS_NOSUID | MS_NODEV, "mode=711,size=64k") == 0 &&
         (g_mkdir_with_parents(dir, 0711) < 0 || mount(from, dir, NULL, MS_BIND, NULL) < 0))
@@ -92,4 +108,5 @@ void scratch_open_way(const char *dir, const struct sandbox *user)
         close(fd);
     g_free(cover);
     g_free(from);
+    return original;
 }
