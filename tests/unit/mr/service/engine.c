@@ -373,6 +373,18 @@ TEST(an_attempt_without_progress_is_killed_and_run_again)
     rig_end(&g);
 }
 
+TEST(writing_an_output_file_is_progress)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "one\n");
+    run(&g, "quiet",
+        "input: /in\ntimeout: 2s\n"
+        "map: for i in $(seq 16); do echo; sleep 0.2; done >$MR_OUT/film; cat\n");
+    assert_string_equal(rig_output(&g, "quiet"), "one\n");
+    rig_end(&g);
+}
+
 TEST(an_input_that_changes_fails_the_job)
 {
     struct rig g;
@@ -615,7 +627,7 @@ T_MAIN(T(built_in_word_count_equals_a_count_in_memory),
        T(a_task_that_says_nothing_writes_no_log),
        T(a_command_that_does_not_exist_fails_the_job_without_using_up_its_tries),
        T(an_attempt_without_progress_is_killed_and_run_again),
-       T(an_input_that_changes_fails_the_job), T(kill_is_in_effect_when_the_write_returns),
+       T(writing_an_output_file_is_progress), T(an_input_that_changes_fails_the_job), T(kill_is_in_effect_when_the_write_returns),
        T(map_outputs_lost_with_their_node_are_made_again),
        T(outputs_of_two_executions_of_a_random_map_are_never_mixed),
        T(a_node_that_restarts_begins_with_nothing),
