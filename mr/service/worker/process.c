@@ -17,11 +17,13 @@
 #include "mr/base/cgroup.h"
 #include "mr/base/column_map.h"
 #include "mr/service/skipped.h"
+#include "mr/service/worker/tree_stamp.h"
 #include "mr/task/taskio.h"
 
 #define PIPE_BYTES (1 << 20)
 #define READ_BYTES KIB(256)
 #define GRACE_MS   10000 /* for the task's reaper, which needs some milliseconds (reaper.h) */
+#define SCANS      8     /* of a silent task's directory within its timeout */
 
 enum { IN, OUT, ERR, STATUS, N_PIPES };
 
@@ -36,6 +38,7 @@ struct process {
     uint64_t killed_ms; /* when it was asked to end; 0 */
     uint64_t item_timeout_ms; /* when an item has last timed out; 0 */
     int batch_error; /* with a->msg */
+    uint64_t stamp, stamp_ms; /* the last tree_stamp of its directory, and when it was taken */
     int wait_status;
     bool told_done, told_failed; /* DONE or FAILED came */
     GByteArray *frames;          /* unfinished frame of fd 3 */
@@ -313,11 +316,22 @@ static bool time_out_item(struct process *p)
     return clock_mono_ms() - p->item_timeout_ms < GRACE_MS;
 }
 
+/* A task that is silent on its pipes may still be writing files. */
 static void check_stuck(struct process *p)
 {
     struct attempt *a = p->a;
-    uint64_t idle = clock_mono_ms() - a->progress_ms;
-    if (p->killed_ms || idle < a->spec->timeout_ms)
+    uint64_t progress_ms = a->progress_ms; /* Read first, because the feeder advances it. */
+    uint64_t now = clock_mono_ms();
+    bool overdue = now - progress_ms >= a->spec->timeout_ms;
+    bool scan_due = now - MAX(progress_ms, p->stamp_ms) >= a->spec->timeout_ms / SCANS;
+    if (p->killed_ms || !(overdue || scan_due))
+        return;
+    uint64_t before = p->stamp;
+    p->stamp = tree_stamp(a->scratch);
+    p->stamp_ms = clock_mono_ms();
+    if (p->stamp != before)
+        attempt_touch(a);
+    if (p->stamp != before || !overdue)
         return;
     if (attempt_runs_items(a) && time_out_item(p))
         return;
