@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # No cluster, and no files but raftfs-task's own and control groups.
 mr_base_lib = static_library('mr_base',
-  'base/remove_tree.c', 'base/walk_files.c',
+  'base/binary.c', 'base/remove_tree.c', 'base/walk_files.c',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
   'base/lookalike.c', 'base/remarks.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
   'base/iso_time.c', 'spec/spec_null.c', 'spec/spec_stage.c',
@@ -79,7 +79,7 @@ mr_lib = static_library('mr',
   'job_acl.c', 'location.c', 'parallel.c', 'preview.c',
   'jobs/earlier_runs.c', 'jobs/jobs.c', 'jobs/jobs_dirs.c', 'jobs/jobs_file.c', 'jobs/overview.c',
   'jobs/prune.c', 'jobs/submit.c', 'jobs/submit_check.c', 'jobs/submit_write.c', 'jobs/text.c',
-  'service/compressed_split.c', 'service/identity.c', 'service/log.c', 'service/map_output.c',
+  'service/binary_file.c', 'service/compressed_split.c', 'service/identity.c', 'service/log.c', 'service/map_output.c',
   'service/line_index.c', 'service/coord/plan_items.c', 'service/incremental_status.c', 'service/retained_output.c',
   'service/service.c', 'service/session.c', 'service/skipped.c',
   'service/first_files.c', 'service/coord/plan_join.c', 'service/worker/headings.c',

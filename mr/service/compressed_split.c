@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include "mr/base/container.h"
+#include "mr/service/binary_file.h"
 
 int compressed_split_next(struct volume_file *f, enum compression p, uint64_t at, uint64_t end,
                           uint8_t *buf, uint64_t *ret)
@@ -32,14 +33,16 @@ static bool has_members(struct volume_file *file, enum compression p, uint64_t s
     return compressed_split_next(file, p, second, look, buf, &found) == 0 && found < look;
 }
 
-/* Errors only cost speed: the worker looks again, and reads the file correctly however it is cut. */
-static void probe(struct volume *v, const struct volume_caller *who, bool detect,
+/* Errors only cost speed: a file that may be binary stays whole, and the worker reads any other
+ * correctly however it is cut. */
+static void probe(struct volume *v, const struct volume_caller *who, bool detect, bool binary,
                   struct glob_file *f, uint8_t *buf)
 {
     enum compression p = compression_of(bytes_str(f->path));
     struct source from CLEANUP(source_close) = {0};
     struct volume_file *file;
-    if ((!p && !detect) || source_open(v, f->snapshot, &from) < 0 ||
+    f->container = binary && !p;
+    if ((!p && !detect && !binary) || source_open(v, f->snapshot, &from) < 0 ||
         volume_file_open(from.v, f->ino, O_RDONLY, who, &file) < 0)
         return;
     int64_t k = detect ? volume_read_pinned(file, buf, CONTAINER_HEAD, 0) : 0;
@@ -47,18 +50,20 @@ static void probe(struct volume *v, const struct volume_caller *who, bool detect
     enum compression found = compression_detect(head);
     f->compressed = found || p;
     f->container = !f->compressed && container_detect(bytes_str(f->path), head);
+    if (binary && !f->compressed && !f->container && binary_file_detect(file, f->size, &f->container) < 0)
+        f->container = true;
     f->members = f->compressed && has_members(file, found ? found : p, f->size, buf);
     volume_file_close(file);
 }
 
 void compressed_split_probe(struct volume *v, const struct volume_caller *who, uint64_t size,
-                            bool detect, GArray *files)
+                            bool detect, bool binary, GArray *files)
 {
     uint8_t *buf = g_malloc(COMPRESSED_SPLIT_BUFFER);
     for (guint i = 0; i < files->len; i++) {
         struct glob_file *f = &g_array_index(files, struct glob_file, i);
         if (f->size > size)
-            probe(v, who, detect, f, buf);
+            probe(v, who, detect, binary, f, buf);
     }
     g_free(buf);
 }

@@ -16,8 +16,9 @@
 NODISCARD int compressed_split_next(struct volume_file *f, enum compression p, uint64_t at,
                                     uint64_t end, uint8_t *buf, uint64_t *ret);
 /* Sets `members` for the compressed files of more than `size` bytes that can be split. With
- * `detect` it also sets `compressed` and `container` for files of that size. */
+ * `detect` it also sets `compressed` and `container` for files of that size. With `binary`, any
+ * binary file counts as a container. */
 void compressed_split_probe(struct volume *v, const struct volume_caller *who, uint64_t size,
-                            bool detect, GArray *files);
+                            bool detect, bool binary, GArray *files);
 /* -ERR_CONFIG: a file that is compressed, by its name, is empty or would be decompressed twice. */
 NODISCARD int compressed_split_check(const struct spec *s, const GArray *files, struct errmsg *msg);

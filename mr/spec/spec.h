@@ -145,7 +145,7 @@ struct spec {
     bool header_unsaid;  /* the map may be an engine that prints one, and the key is missing */
     bool after_rows;     /* the previous stage is known to write no header */
     bool owes_header;    /* the next stage takes the first row of a piped script for one */
-    bool map_reads_text; /* the map is made of standard filters that work on lines; only for a warning */
+    bool map_reads_text; /* the map is made of standard filters that work on lines; no reason to refuse it */
     bool auto_reduces;   /* `reduces: auto` is written */
     bool even_splits;  /* their size is chosen at planning, from about `pack` up */
     struct format format;  /* of what the map gets */
@@ -343,6 +343,12 @@ const char *spec_container_remedy(const struct spec *s, const struct container *
 static inline bool input_is_verbatim(const struct spec *s)
 {
     return s->pack == 0 && spec_runs(&s->map) && !s->table.syntax;
+}
+/* Otherwise only binary files reach it so (mr/base/binary.h), unless keys say that the input is text. */
+static inline bool input_may_be_binary(const struct spec *s)
+{
+    return s->format.kind == FORMAT_LINE && spec_runs(&s->map) && !s->table.syntax &&
+           !s->each && !input_is_verbatim(s);
 }
 /* Selected fields may contain what separates fields and records of the result (row_append_field). */
 static inline bool spec_escapes_fields(const struct spec *s)

@@ -51,6 +51,7 @@ enum task_frame {
     TASK_REST = 'l',
     TASK_AT = 'o',    /* u64: where in the file the next data begins; for `skip-bad` and tables */
     TASK_PIECE = 'p', /* u32 offset in the shared memory, u32 length: the same as DATA */
+    TASK_BINARY = 'y', /* after the data: that was a binary file, not lines (mr/base/binary.h) */
     TASK_SEGMENT_END = 'e',
     TASK_RUN = 'r', /* u64 offset, u64 bytes: a section in fd 4 */
     TASK_END = 'z',

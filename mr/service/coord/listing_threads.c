@@ -29,6 +29,7 @@ struct search {
     bool by_lines;                /* `each: line` */
     char mark;                    /* that ends them */
     bool detect;                  /* compression, by the contents */
+    bool binary;                  /* input_may_be_binary */
     bool update;                  /* of an incremental job */
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
     bool incomplete;              /* it may have missed inputs */
@@ -141,7 +142,7 @@ static void *search_main(void *arg)
     if (x->result.rc == 0 && x->by_lines)
         line_index_build(of_input, &x->who, x->mark, x->result.files, &x->arena);
     else if (x->result.rc == 0 && x->split)
-        compressed_split_probe(of_input, &x->who, x->split / COMPRESSION_RATIO, x->detect,
+        compressed_split_probe(of_input, &x->who, x->split / COMPRESSION_RATIO, x->detect, x->binary,
                                x->result.files);
     volume_thread_cancel(NULL);
     pthread_mutex_lock(&x->lock);
@@ -199,6 +200,7 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->by_lines = j->spec->each == EACH_LINE;
     x->mark = format_mark(&j->spec->format);
     x->update = incremental_has_result(j);
+    x->binary = input_may_be_binary(j->spec);
     x->detect = input_is_detected(j->spec);
     x->result.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
     x->result.began_ns = live ? live->result.began_ns : clock_wall_ns();

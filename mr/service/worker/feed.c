@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "mr/service/binary_file.h"
 #include "mr/service/compressed_split.h"
 #include "mr/service/worker/split.h"
 
@@ -111,6 +112,32 @@ int feed_place(struct feeder *f, uint64_t at)
     return feed_frame(f, TASK_AT, p, sizeof p);
 }
 
+static int is_binary(struct feeder *f, struct volume_file *file, const struct split_record *s, bool *ret)
+{
+    if (file) {
+        int no = binary_file_detect(file, s->size, ret);
+        return no < 0 ? feed_input_error(f, s, -no) : 0;
+    }
+    struct binary_sample sample = {0};
+    binary_sample_add(&sample, bytes_of(f->small, s->size));
+    *ret = binary_detect(&sample);
+    return 0;
+}
+
+/* Completes the last line of text. A file is examined only if the answer matters, so logs cost no
+ * further reads. */
+static int end_lines(struct feeder *f, struct volume_file *file, const struct split_record *s,
+                     const struct line_split *l)
+{
+    const struct spec *spec = f->a->spec;
+    bool open = split_needs_newline(l) && !spec->table.syntax, binary = false;
+    bool whole = !s->start && s->end == s->size;
+    int rc = whole && input_may_be_binary(spec) && (open || spec->skip_bad) ? is_binary(f, file, s, &binary) : 0;
+    if (binary)
+        return feed_frame(f, TASK_BINARY, NULL, 0);
+    return rc == 0 && open ? feed_data(f, (const uint8_t *)&l->mark, 1) : rc;
+}
+
 int feed_lines(struct feeder *f, struct volume_file *file, const struct split_record *s)
 {
     struct line_split l;
@@ -134,9 +161,7 @@ int feed_lines(struct feeder *f, struct volume_file *file, const struct split_re
         if (rc == 0)
             rc = feed_data(f, p + from, to - from);
     }
-    if (rc == 0 && split_needs_newline(&l) && !f->a->spec->table.syntax)
-        rc = feed_data(f, (const uint8_t *)&l.mark, 1);
-    return rc;
+    return rc ? rc : end_lines(f, file, s, &l);
 }
 
 int feed_bytes(struct feeder *f, struct volume_file *file, const struct split_record *s,

@@ -78,6 +78,10 @@ static int next_sent(struct input *in, input_reserve *reserve, void *ctx, struct
         rc = read_file_head(in, &type, &n);
     if (rc == 0 && type == TASK_AT && n == 8)
         rc = read_place(in, &type, &n);
+    if (rc == 0 && type == TASK_BINARY && n == 0) {
+        in->t->one_record = true;
+        rc = task_read_head(in->t, &type, &n);
+    }
     if (rc < 0)
         return rc;
     if (type == TASK_SEGMENT_END && n == 0) {
@@ -209,11 +213,34 @@ static int not_text(struct input *in, const char *remedy)
                       in->container->name, remedy);
 }
 
+/* Judges what was decompressed, once that is all of the file or of its first split. The plan cannot keep
+ * such a file whole, because nodes do not decompress. Standard filters work on any lines. */
+static int check_binary(struct input *in)
+{
+    g_autofree struct binary_sample *sample = TAKE(in->sample);
+    if (!sample || !binary_detect(sample))
+        return 0;
+    if (!in->marked) {
+        in->t->one_record = true;
+        in->open_line = false;
+    }
+    if (!in->marked || in->t->spec->map_reads_text)
+        return 0;
+    in->t->fatal = true;
+    return errmsg_set(&in->t->msg, -ERR_FORMAT,
+                      "%s is not text, but was split between its compressed members (write split: 1T)",
+                      in->path);
+}
+
 static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
 {
     size_t n = 0;
     while (!n) {
         int rc = in->complete ? 0 : decompress(in, p, &n);
+        if (rc > 0 && in->sample)
+            binary_sample_add(in->sample, bytes_of(p, n));
+        if (rc == 0 && !in->container)
+            rc = check_binary(in);
         if (rc < 0)
             return rc;
         if (in->container && in->marked)
@@ -283,6 +310,8 @@ void input_begin(struct input *in, const char *path, uint64_t offset)
     in->compression = s.compression;
     if (s.compression)
         in->decompressor = decompressor_create(&s);
+    if (s.compression && !offset && input_may_be_binary(in->t->spec))
+        in->sample = g_new0(struct binary_sample, 1);
 }
 
 int input_examine(struct input *in)
@@ -361,6 +390,7 @@ int input_next(struct input *in, struct bytes *ret)
 void input_end(struct input *in)
 {
     decompressor_destroy(TAKE(in->decompressor));
+    g_free(TAKE(in->sample));
     enc_finish(&in->file_head);
     in->file_head = (struct enc){0};
 }

@@ -11,9 +11,12 @@
  * A compressed file is cut between members, which end anywhere in a line. There a split owns the lines
  * that begin after its first newline, up to the one that begins where its text ends. So it can tell
  * without a look at what comes before it.
+ *
+ * A binary file is not lines, and is passed on unchanged. At its end, the task's `one_record` is set.
  */
 #pragma once
 
+#include "mr/base/binary.h"
 #include "mr/task/task.h"
 #include "mr/task/io/decompress.h"
 
@@ -39,6 +42,7 @@ struct input {
     bool marked, rest;  /* the worker has sent all that is ours; we have read that */
     bool complete, cut; /* the last line is; the file goes on after what is sent */
     bool open_line;     /* the last byte so far was no newline */
+    struct binary_sample *sample; /* of the bytes so far; NULL: they are text in any case */
 };
 
 /* Gives memory for n bytes. */

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The folders are those of mr/. The test DIR/NAME.c is mr-NAME, and its program test_mr_NAME.
 foreach path : [
-    'base/literals', 'base/order',
+    'base/binary', 'base/literals', 'base/order',
     'spec/spec',
     'task/process/command', 'task/builtin/decimal', 'task/io/decompress', 'task/error_messages', 'task/process/reaper',
     'task/process/overrun', 'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',

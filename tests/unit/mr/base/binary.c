@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which files count as binary. */
+#include "mr/base/binary.h"
+#include "tests/lib/t.h"
+
+#include <glib.h>
+#include <string.h>
+
+#define IS_BINARY(literal) is_binary(literal, sizeof(literal) - 1)
+
+static bool is_binary(const void *p, size_t n)
+{
+    struct binary_sample s = {0};
+    binary_sample_add(&s, bytes_of(p, n));
+    return binary_detect(&s);
+}
+
+TEST(text_in_any_encoding_is_text)
+{
+    assert_false(IS_BINARY(""));
+    assert_false(IS_BINARY("x"));
+    assert_false(IS_BINARY("K\xf6ln\r\nM\xfcnchen\x1a"));
+    assert_false(IS_BINARY("\x1b[1mbold\x1b[m\x0f\b\a"));
+    assert_false(IS_BINARY("K\xf6ln\1x\2y\3z\nBonn\1x"));
+    assert_false(IS_BINARY("\xff\xfe\x14\4\x30\4 \0x\0"));
+    assert_false(IS_BINARY("\0x\0\n\4\x14\0\n"));
+}
+
+TEST(a_damaged_log_is_text)
+{
+    assert_false(IS_BINARY("K\xf6ln\0x"));
+    assert_false(IS_BINARY("\0\0\0\0\0\0\0\0one\ntwo"));
+    assert_false(IS_BINARY("one\ntwo\0\0\0\0\0\0\0\0"));
+    assert_false(IS_BINARY("1\n\x16\3\1\0\xa5\1\0\0\xa1\3\3\n2\n"));
+    assert_false(IS_BINARY("the first line\n\x16\3\1\0\xa5\nthe last line"));
+}
+
+TEST(even_tiny_images_and_arrays_are_binary)
+{
+    assert_true(IS_BINARY("\xff\xd8\xff\xe0\0\x10JFIF\0\nand a long comment in it\xff\xd9"));
+    assert_true(IS_BINARY("\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\1"));
+    assert_true(IS_BINARY("%PDF-1.4\n%%EOF"));
+    assert_true(IS_BINARY("\xff\xfe\1\0\2\0"));
+    assert_true(IS_BINARY("\0\0\x80?\0\0\x80?\0\0\x80?"));
+    assert_true(IS_BINARY("\0\0\0\0"));
+}
+
+TEST(utf16_with_a_complete_last_line_needs_no_newline)
+{
+    assert_true(IS_BINARY("\xff\xfex\0\r\0\n\0"));
+}
+
+TEST(a_sample_of_a_stream_has_its_two_ends_however_it_arrives)
+{
+    static uint8_t data[10 * BINARY_WINDOW];
+    for (size_t i = 0; i < sizeof data; i++)
+        data[i] = (uint8_t)(i % 251);
+    for (size_t piece = 7; piece < 2 * sizeof data; piece *= 3) {
+        struct binary_sample s = {0};
+        for (size_t at = 0; at < sizeof data; at += piece)
+            binary_sample_add(&s, bytes_of(data + at, MIN(piece, sizeof data - at)));
+        assert_memory_equal(s.bytes, data, BINARY_WINDOW);
+        assert_memory_equal(s.bytes + BINARY_WINDOW, data + 8 * BINARY_WINDOW, 2 * BINARY_WINDOW);
+    }
+}
+
+T_MAIN(T(text_in_any_encoding_is_text), T(a_damaged_log_is_text),
+       T(even_tiny_images_and_arrays_are_binary), T(utf16_with_a_complete_last_line_needs_no_newline),
+       T(a_sample_of_a_stream_has_its_two_ends_however_it_arrives))
