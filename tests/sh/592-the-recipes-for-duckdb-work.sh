@@ -34,4 +34,18 @@ spec raftfs-job.5 median | sed '/^input/s/csv/jsonl/; /^format/s/csv/jsonl to cs
 "$duckdb" -csv -c "select 'city, ' || range city, range % 3 land from range(15)" >mnt/cities.csv || fail "the cities"
 alone "select land, median(amount) from 'mnt/cities.csv' join 'mnt/sales/*.csv' using (city) group by all"
 spec raftfs-tables.7 joined | job_expect joined want
+
+say "the rows from which DuckDB would guess have whole prices, keys like numbers, and no quotes"
+rm mnt/sales/*
+{ echo city,amount && yes 1.10,500 | head -n 30000 && printf '%s\n' 1.2,1.49 1.20,0.40 '"z, z",2.5'; } >mnt/sales/a.csv
+printf '%s\n' 1.10,500.0 1.2,1.49 1.20,0.4 '"z, z",2.5' | sort >want
+spec raftfs-job.5 median | job_expect guessed want
+printf '%s\n' city,land 1.10,1.10 1.2,1.2 1.20,1.20 '"z, z","z, z"' >mnt/cities.csv
+spec raftfs-tables.7 joined | job_expect guessed-joined want
+
+say "only the second Parquet file has cents"
+"$duckdb" -c "copy (select 'a' city, 5 amount) to 'mnt/sales/1.parquet';
+    copy (select 'a' city, 1.25::double amount) to 'mnt/sales/2.parquet'" || fail "the input"
+echo a,6.25,2 >want
+spec raftfs-tasks.7 parquet | job_expect types want
 unmount "$T/mnt" || fail "unmount"
