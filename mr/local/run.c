@@ -568,7 +568,8 @@ static int run_stage(struct run *r)
     if (rc == 0 && s->reduce.text && (r->sections = scratch_file(r)) < 0)
         rc = io_error(r, r->dir);
     if (rc == 0 && s->split && (input_is_detected(s) || input_may_be_binary(s)))
-        compressed_split_probe(r->j->v, &r->who, s->split, input_is_detected(s), input_may_be_binary(s), r->files);
+        compressed_split_probe(r->j->v, &r->who, s->split, input_is_detected(s),
+                               input_may_be_binary(s), r->files);
     plan_keep_members_together(s, r->files);
     if (rc == 0) {
         const struct glob_file *files = (const void *)r->files->data;

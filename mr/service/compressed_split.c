@@ -50,7 +50,8 @@ static void probe(struct volume *v, const struct volume_caller *who, bool detect
     enum compression found = compression_detect(head);
     f->compressed = found || p;
     f->container = !f->compressed && container_detect(bytes_str(f->path), head);
-    if (binary && !f->compressed && !f->container && binary_file_detect(file, f->size, &f->container) < 0)
+    if (binary && !f->compressed && !f->container &&
+        binary_file_detect(file, f->size, &f->container) < 0)
         f->container = true;
     f->members = f->compressed && has_members(file, found ? found : p, f->size, buf);
     volume_file_close(file);

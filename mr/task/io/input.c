@@ -227,9 +227,9 @@ static int check_binary(struct input *in)
     if (!in->marked || in->t->spec->map_reads_text)
         return 0;
     in->t->fatal = true;
-    return errmsg_set(&in->t->msg, -ERR_FORMAT,
-                      "%s is not text, but was split between its compressed members (write split: 1T)",
-                      in->path);
+    return errmsg_set(
+        &in->t->msg, -ERR_FORMAT,
+        "%s is not text, but was split between its compressed members (write split: 1T)", in->path);
 }
 
 static int next_text(struct input *in, uint8_t *p, size_t *ret_n)

@@ -38,10 +38,10 @@ struct input {
     enum compression compression;
     struct decompressor *decompressor;
     uint8_t *packed;
-    bool skipping;      /* the newline that ends somebody else's line is still to come */
-    bool marked, rest;  /* the worker has sent all that is ours; we have read that */
-    bool complete, cut; /* the last line is; the file goes on after what is sent */
-    bool open_line;     /* the last byte so far was no newline */
+    bool skipping;                /* the newline that ends somebody else's line is still to come */
+    bool marked, rest;            /* the worker has sent all that is ours; we have read that */
+    bool complete, cut;           /* the last line is; the file goes on after what is sent */
+    bool open_line;               /* the last byte so far was no newline */
     struct binary_sample *sample; /* of the bytes so far; NULL: they are text in any case */
 };
 

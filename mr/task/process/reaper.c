@@ -137,7 +137,8 @@ int reaper_start(const char *cgroup, int mounts)
     }
     if (mounts >= 0)
         mounts = dup2(mounts, 0);
-    syscall(SYS_close_range, mounts < 0 ? 0u : 1u, ~0u, 0u); /* the task's pipes end with the task */
+    syscall(SYS_close_range, mounts < 0 ? 0u : 1u, ~0u,
+            0u); /* the task's pipes end with the task */
     (void)wait_for_child(child, &signals, mounts, &status);
     cgroup_kill(cgroup); /* a process that forks without pause is faster than we are */
     reaper_kill_children(0);

@@ -65,5 +65,6 @@ TEST(a_sample_of_a_stream_has_its_two_ends_however_it_arrives)
 }
 
 T_MAIN(T(text_in_any_encoding_is_text), T(a_damaged_log_is_text),
-       T(even_tiny_images_and_arrays_are_binary), T(utf16_with_a_complete_last_line_needs_no_newline),
+       T(even_tiny_images_and_arrays_are_binary),
+       T(utf16_with_a_complete_last_line_needs_no_newline),
        T(a_sample_of_a_stream_has_its_two_ends_however_it_arrives))
