@@ -78,7 +78,7 @@ static bool has_binary_lines(struct bytes b, bool whole_file)
     if (b.p[b.n - 1] == '\n') /* What begins and ends like a log is one, however damaged. */
         return mostly && !(first.clean && (last.clean || whole_file));
     bool nuls_without_lines = first.n == b.n && b.n - weight > 1;
-    return mostly || first.binary || nuls_without_lines;
+    return mostly || first.binary || (last.binary && !first.clean) || nuls_without_lines;
 }
 
 /* --- files ------------------------------------------------------------------------------------ */

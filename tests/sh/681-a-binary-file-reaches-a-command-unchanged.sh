@@ -7,7 +7,7 @@
 need_fuse
 embedded_mount "$T/mnt" || fail "mount"
 noise() { seq "$1" | gzip -n | tail -c +11; }
-spec() { printf '%s\n' 'tries: 1' 'split: 64K' "$@"; }
+spec() { printf '%s\n' 'tries: 1' 'split: 16K' "$@"; }
 mkdir mnt/in mnt/packed mnt/logs
 noise 100 >mnt/in/small1
 noise 200 >mnt/in/small2
@@ -25,7 +25,7 @@ spec 'input: /in' 'map: cksum' | job_expect piped sums
 spec 'input: /in' 'feed: files' "map: cksum in/* | cut -d ' ' -f 1,2" | job_expect files sums
 spec 'input: /packed' 'map: cksum' | job_expect packed sums
 cksum <mnt/in/large >want
-spec 'input: /in/large' 'map: cat' 'then:' 'split: 64K' 'map: cksum' | job_expect staged want
+spec 'input: /in/large' 'map: cat' 'then:' 'split: 16K' 'map: cksum' | job_expect staged want
 
 say "skip-bad leaves out such a file as one record"
 spec 'input: /in/ends* /packed/ends*' 'skip-bad: 2' 'map: cmp -s - /dev/null' | job_expect skipping /dev/null
@@ -42,7 +42,7 @@ bzip2 <mnt/in/large >member && cat member member >mnt/members.bz2
 spec 'input: /members.bz2' 'map: cksum' >members.job
 expect_fail "$bin/mr/local/raftfs-run" -m mnt members.job -- 'write split: 1T'
 bzcat mnt/members.bz2 | cksum >want
-sed s/64K/1T/ members.job | job_expect remedy want
+sed s/16K/1T/ members.job | job_expect remedy want
 
 say "logs are split, and get their last newline"
 { printf 'a\0b caf\351\n' && seq 30000 && printf end; } >mnt/logs/stray

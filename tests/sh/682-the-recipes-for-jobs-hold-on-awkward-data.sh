@@ -9,7 +9,7 @@ export LC_ALL=C
 example() { sed -n "/^\\$ cat >jobs\/$1.job/,/^EOF/p" "$top/man/raftfs-job.5" | sed '1d; $d; s/\\e/\\/g'; }
 run() {
     cat >spec
-    { grep -q ^split: spec || echo 'split: 64K'; cat spec; } >x.job
+    { grep -Eq '^split:|@grep -n' spec || echo 'split: 64K'; cat spec; } >x.job
     "$bin/mr/local/raftfs-run" -m "$T" x.job
 }
 gives() { run >got && sort -o want want && sort got | diff want - || fail "$1"; }
