@@ -142,8 +142,8 @@ static void *search_main(void *arg)
     if (x->result.rc == 0 && x->by_lines)
         line_index_build(of_input, &x->who, x->mark, x->result.files, &x->arena);
     else if (x->result.rc == 0 && x->split)
-        compressed_split_probe(of_input, &x->who, x->split / COMPRESSION_RATIO, x->detect, x->binary,
-                               x->result.files);
+        compressed_split_probe(of_input, &x->who, x->split / COMPRESSION_RATIO, x->detect,
+                               x->binary, x->result.files);
     volume_thread_cancel(NULL);
     pthread_mutex_lock(&x->lock);
     x->ended = true;

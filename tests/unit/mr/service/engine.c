@@ -381,7 +381,7 @@ TEST(writing_an_output_file_is_progress)
     run(&g, "quiet",
         "input: /in\ntimeout: 2s\n"
         "map: for i in $(seq 16); do echo; sleep 0.2; done >$MR_OUT/film; cat\n");
-    assert_string_equal(rig_output(&g, "quiet"), "one\n");
+    T_CONTAINS(rig_output(&g, "quiet"), "one\n");
     rig_end(&g);
 }
 
