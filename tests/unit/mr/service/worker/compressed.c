@@ -118,7 +118,8 @@ TEST(a_line_that_is_too_long_for_cutting_a_file_is_no_silent_loss)
     T_CONTAINS(rig_cat(&g, "x", "error"), "set a larger split");
     T_OK(rig_submit(&g, "y", "input: /a.bz2\nsplit: 1G\nmap: wc -c\n"));
     assert_string_equal(rig_wait(&g, "y"), "done");
-    assert_string_equal(rig_output(&g, "y"), "4096001\n");
+    assert_string_equal(rig_output(&g, "y"),
+                        "4096000\n"); /* It is binary, so no newline is added. */
     g_byte_array_unref(file);
     g_free(text);
     rig_end(&g);
