@@ -9,3 +9,15 @@
  * on, whatever the limit. So this never gives -EXDEV or -EDQUOT. */
 NODISCARD int volume_link_within_quota(struct volume *v, fs_ino ino, fs_ino dir, const char *name,
                                        const struct volume_caller *who, struct volume_attr *ret);
+
+struct new_link {
+    const char *name;
+    fs_ino ino;
+};
+#define LINK_BATCH_MAX ((TXN_COMPARES_MAX - 2) / 3)
+
+/* Makes up to LINK_BATCH_MAX links to regular files in one transaction. Transactions across groups lock the directory,
+ * so single links would wait for each other. 0: all are made. 1: none is, because one needs more care or a name is
+ * taken; make them one by one. Or a negative errno. */
+NODISCARD int volume_link_batch(struct volume *v, fs_ino dir, const struct new_link *links,
+                                size_t n);

@@ -493,3 +493,46 @@ int volume_link_within_quota(struct volume *v, fs_ino ino, fs_ino dir, const cha
 {
     return add_link(v, ino, dir, name, true, ret);
 }
+
+/* Adds links[i] to the transaction, with three compares. Results as of volume_link_batch. */
+static int txn_add_link(struct volume *v, struct txn *t, const struct inode *parent,
+                        const struct new_link *links, size_t i)
+{
+    const struct new_link *l = &links[i];
+    struct inode n;
+    for (size_t k = 0; k < i; k++)
+        if (links[k].ino == l->ino || strcmp(links[k].name, l->name) == 0)
+            return 1;
+    int rc = volume_check_name(l->name);
+    if (rc == 0)
+        rc = inode_prepare_name(v, l->ino, false);
+    if (rc == 0)
+        rc = inode_get(v, l->ino, NULL, &n);
+    if (rc)
+        return rc;
+    if (!S_ISREG(n.mode) || n.nlink == 0 || n.nlink >= LINK_MAX_NLINK || n.quota != parent->quota)
+        return 1;
+    struct bytes key = KEY(key_inode(n.ino));
+    txn_absent(t, KEY(name_key(v, parent->ino, l->name)));
+    txn_same_nlink(t, &n);
+    txn_same_quota(t, &n);
+    txn_add64(t, key, INODE_NLINK, 1);
+    txn_time64(t, key, INODE_CTIME);
+    put_dentry(v, t, parent->ino, l->name, &n);
+    return 0;
+}
+
+int volume_link_batch(struct volume *v, fs_ino dir, const struct new_link *links, size_t n)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    struct inode parent;
+    ASSERT(n > 0 && n <= LINK_BATCH_MAX);
+    int rc = inode_get_dir(v, dir, true, &parent);
+    if (rc)
+        return rc;
+    txn_head(&t, &parent);
+    txn_same_quota(&t, &parent);
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = txn_add_link(v, &t, &parent, links, i);
+    return rc ? rc : volume_run(v, &t);
+}

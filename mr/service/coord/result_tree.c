@@ -50,6 +50,8 @@ struct fill {
     const struct result_file *files;
     struct parent {
         fs_ino ino, last; /* the file's directory, in the tree and in fill.last */
+        size_t
+            run; /* files from this one on that are linked together; 0: it belongs to an earlier run */
     } *parents;
     const struct result_file *_Atomic blocked; /* a file whose name was taken */
 };
@@ -177,6 +179,11 @@ static int run_batch(struct fill *f, const struct result_file *files, size_t n,
     for (size_t i = 1; i < n; i++)
         if (!f->parents[i].ino)
             f->parents[i] = f->parents[i - 1];
+    for (size_t i = 0, first = 0; i < n; i++) {
+        if (f->parents[i].ino != f->parents[first].ino || i - first == LINK_BATCH_MAX)
+            first = i;
+        f->parents[first].run++;
+    }
     if (no == 0)
         no = parallel_each(n, each, f);
     g_free(TAKE(f->parents));
@@ -205,9 +212,26 @@ static int add_file(void *fill, size_t i)
     return no;
 }
 
+static int link_run(void *fill, size_t first)
+{
+    struct fill *f = fill;
+    const size_t n = f->parents[first].run;
+    struct new_link links[LINK_BATCH_MAX];
+    for (size_t i = 0; i < n; i++)
+        links[i] = (struct new_link){base_name(f->files[first + i].path), f->files[first + i].ino};
+    int no = n > 1 ? volume_link_batch(f->v, f->parents[first].ino, links, n) : 1;
+    if (no <= 0)
+        return no;
+    no = 0;
+    for (size_t i = 0; i < n && no == 0; i++)
+        no = add_file(f, first + i);
+    return no;
+}
+
 static int add_files(void *fill, const struct result_file *files, size_t n)
 {
-    return run_batch(fill, files, n, add_file);
+    struct fill *f = fill;
+    return run_batch(f, files, n, f->tree->copies ? add_file : link_run);
 }
 
 static int remove_file(void *fill, size_t i)
