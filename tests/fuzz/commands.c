@@ -9,6 +9,7 @@
 #include "cluster/kv/value.h"
 #include "cluster/store/pages/pages.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/pages_audit.h"
 #include "tests/lib/store_mem.h"
 
 #define SHARDS 16

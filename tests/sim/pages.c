@@ -14,6 +14,7 @@
 #include "cluster/store/pages/damage.h"
 #include "cluster/store/pages/pages.h"
 #include "tests/lib/page_damage.h"
+#include "tests/lib/pages_audit.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/hash.h"
 #include "tests/sim/sim.h"

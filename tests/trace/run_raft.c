@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/err.h"
-#include "cluster/raft/print.h"
+#include "tests/lib/raft_print.h"
 #include "tests/unit/raft/group.h"
 
 struct trace {

@@ -53,6 +53,3 @@ int pages_error(struct pages *p);
 
 /* For tests. Changes pages_config.file_pages. */
 void pages_set_file_pages(struct pages *p, uint32_t n);
-/* For tests. Recomputes the counts and lists of all page files from the maps. -ERR_CORRUPT, with
- * text: they differ from the stored ones. */
-NODISCARD int pages_audit(struct pages *p, struct errmsg *msg);

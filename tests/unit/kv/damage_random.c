@@ -7,6 +7,7 @@
  */
 #include "cluster/store/pages/damage.h"
 #include "tests/lib/page_damage.h"
+#include "tests/lib/pages_audit.h"
 #include "tests/unit/kv/paged.h"
 #include "tests/unit/kv/snapshot/marks_play.h"
 

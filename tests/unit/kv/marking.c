@@ -3,6 +3,7 @@
 
 #include "cluster/kv/layout.h"
 #include "cluster/store/pages/damage.h"
+#include "tests/lib/pages_audit.h"
 
 void kvt_bodies(struct kvt *f)
 {

@@ -4,6 +4,7 @@
 #include "cluster/kv/shard/export.h"
 #include "cluster/store/pages/damage.h"
 #include "tests/lib/page_damage.h"
+#include "tests/lib/pages_audit.h"
 #include "tests/unit/kv/mv.h"
 #include "tests/unit/kv/paged.h"
 

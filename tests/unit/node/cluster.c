@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
+#include "tests/lib/pages_audit.h"
 #include "tests/unit/node/cluster.h"
 #include "cluster/base/level.h"
 #include "cluster/base/log.h"

@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/err.h"
-#include "cluster/raft/print.h"
+#include "tests/lib/raft_print.h"
 #include "tests/unit/raft/group.h"
 
 #define CHECK(g, cond, ...)                                                                        \

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 raft_group_lib = static_library('raft_group', 'group.c', 'group_check.c', 'group_fetch.c',
-  implicit_include_directories: false, dependencies: raft_dep)
-raft_group_dep = declare_dependency(link_with: raft_group_lib, dependencies: raft_dep)
+  implicit_include_directories: false, dependencies: raft_print_dep)
+raft_group_dep = declare_dependency(link_with: raft_group_lib, dependencies: raft_print_dep)
 
 foreach name, more : {'beat': ['lone.c'], 'lease': ['lone.c'], 'log': [], 'progress': [], 'quorum': [], 'random': [],
                       'step': ['lone.c'], 'thrift': ['lone.c']}

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One core alone: what it refuses, and single messages whose cases a whole group rarely meets. */
 #include "tests/lib/t.h"
-#include "cluster/raft/print.h"
+#include "tests/lib/raft_print.h"
 #include "tests/unit/raft/lone.h"
 
 static void fails(struct raft *r, struct raft_msg m, int err)

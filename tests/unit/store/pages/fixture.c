@@ -2,6 +2,7 @@
 #include "tests/unit/store/pages/fixture.h"
 
 #include "cluster/store/state/store_rocks.h"
+#include "tests/lib/pages_audit.h"
 
 #define TIMER_COLLECTS 20
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Page files in memory: what edits cost, what a crash leaves, and when a file is removed. */
+#include "tests/lib/pages_audit.h"
 #include "tests/unit/store/pages/fixture.h"
 
 /* --- watching the file system ----------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include "cluster/store/pages/arrival.h"
 #include "cluster/store/pages/file_check.h"
 #include "cluster/store/state/image.h"
+#include "tests/lib/pages_audit.h"
 #include "tests/unit/store/pages/fixture.h"
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): it declares f */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* audit.c - recomputes from the maps what the page store has counted and listed. */
+#include "tests/lib/pages_audit.h"
+
 #include <inttypes.h>
 #include "cluster/store/pages/impl.h"
 
