@@ -55,6 +55,18 @@ TEST(what_a_crash_left_half_written_is_in_nobodys_way)
     T_OK_MSG(identity_read(dir, &id, &msg), &msg);
 }
 
+TEST(an_identity_is_not_overwritten_through_a_link_that_a_crash_left)
+{
+    struct errmsg msg;
+    struct identity other = mine, id;
+    const char *dir = write_mine();
+    t_shell("cd %s && ln identity identity.new", dir);
+    other.cluster++;
+    T_ERR(ERR_EXISTS, identity_write(dir, &other, &msg));
+    T_OK_MSG(identity_read(dir, &id, &msg), &msg);
+    assert_int_equal(id.cluster, mine.cluster);
+}
+
 TEST(an_absent_identity_asks_for_the_disk)
 {
     struct errmsg msg;
@@ -286,7 +298,8 @@ T_MAIN(T(the_first_start_draws_an_incarnation_that_older_programs_read_too),
        T(a_used_directory_starts_even_if_its_identity_cannot_be_corrected),
        T(a_damaged_incarnation_does_not_count),
        T(an_identity_is_read_back_as_written), T(an_identity_is_never_replaced),
-       T(what_a_crash_left_half_written_is_in_nobodys_way), T(an_absent_identity_asks_for_the_disk),
+       T(what_a_crash_left_half_written_is_in_nobodys_way),
+       T(an_identity_is_not_overwritten_through_a_link_that_a_crash_left), T(an_absent_identity_asks_for_the_disk),
        T(a_text_that_is_not_exactly_an_identity_is_damaged), T(a_newer_format_is_told_from_damage),
        T(the_images_of_all_formats_are_read), T(an_identity_is_written_as_the_image_says),
        T(a_part_of_a_cluster_is_no_cluster), T(a_node_that_came_later_does_not_begin_a_cluster),
