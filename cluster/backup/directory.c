@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 
 #define UNFINISHED "unfinished"
 #define LOCK       "lock"
@@ -94,12 +95,8 @@ static int make_dirs(const char *dir, mode_t mode, struct errmsg *msg)
     if (mkdir(dir, mode) < 0 && errno != EEXIST)
         return errmsg_set(msg, err_from_errno(errno), "make directory %s: %s", dir,
                           strerror(errno));
-    int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd >= 0 && fsync(fd) < 0)
-        err = errmsg_set(msg, err_from_errno(errno), "sync %s: %s", parent, strerror(errno));
-    if (fd >= 0)
-        close(fd);
-    return err;
+    /* A user may be allowed to write to the parent but not to read it, and then cannot sync it. */
+    return access(parent, R_OK) == 0 ? durable_sync_dir(parent, msg) : 0;
 }
 
 int backup_dir_make(const char *dir, struct errmsg *msg)

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
+#include "cluster/base/durable.h"
 #include "cluster/base/fd.h"
 
 #define MAGIC     "raftfsST"
@@ -78,13 +79,7 @@ int settings_file_write(const struct backup_dir *s, const struct backup_head *h,
     if (has_namesake(path))
         return errmsg_set(msg, -ERR_EXISTS, "%s belongs to another backup", path);
     encode(&e, h->id, settings);
-    int err = 0, fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0 || fd_write_all(fd, enc_view(&e)) < 0 || fsync(fd) < 0) {
-        err = fail(path, msg);
-        (void)unlink(path);
-    }
-    close_fd(&fd);
-    return err;
+    return durable_recreate(path, enc_view(&e), 0600, NULL) < 0 ? fail(path, msg) : 0;
 }
 
 static int load(const char *path, struct arena *a, struct contents *ret, struct errmsg *msg)

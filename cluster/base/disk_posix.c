@@ -14,6 +14,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/base/direct_write.h"
+#include "cluster/base/durable.h"
 #include "cluster/base/err.h"
 #include "cluster/base/fd.h"
 #include "cluster/base/lack.h"
@@ -242,16 +243,7 @@ static int posix_make_dir(struct disk *d, const char *path)
 
 static int posix_sync_dir(struct disk *d, const char *path)
 {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return disk_err(errno);
-    int r;
-    do
-        r = fsync(fd);
-    while (r < 0 && errno == EINTR);
-    int err = r < 0 ? disk_err(errno) : 0;
-    close(fd);
-    return err;
+    return durable_sync_dir(path, NULL) < 0 ? disk_err(errno) : 0;
 }
 
 static void posix_overwrites(struct disk *d, const char *path)

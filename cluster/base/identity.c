@@ -10,31 +10,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
+#include "cluster/base/durable.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/search.h"
 
 #define IDENTITY_BYTES_MAX 256
-
-static int sync_dir(const char *dir)
-{
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return -1;
-    int r = fsync(fd);
-    int saved = errno;
-    close(fd);
-    errno = saved;
-    return r;
-}
-
-/* The text is short: a write that takes only a part of it is an error like any other. */
-static int write_synced(int fd, const char *text, size_t n)
-{
-    ssize_t w = write(fd, text, n);
-    if (w >= 0 && (size_t)w != n)
-        errno = ENOSPC;
-    return w == (ssize_t)n && fsync(fd) == 0 ? 0 : -1;
-}
 
 static GString *text_of(const struct identity *id)
 {
@@ -58,27 +38,18 @@ int identity_write(const char *dir, const struct identity *id, struct errmsg *ms
     g_autoptr(GString) text = text_of(id);
 
     ASSERT(id->n_voters > 0);
-    int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return errmsg_set(msg, err_from_errno(errno), "write %s: %s", fresh, strerror(errno));
-    int r = write_synced(fd, text->str, text->len);
-    int saved = errno;
-    close(fd);
-    errno = saved;
+    int err = durable_recreate(fresh, bytes_str(text->str), 0600, msg);
+    if (err < 0)
+        return err;
     /* link, not rename: it never replaces an identity that is there. */
-    if (r == 0)
-        r = link(fresh, path);
-    saved = errno;
+    int no = link(fresh, path) < 0 ? errno : 0;
     (void)unlink(fresh);
-    errno = saved;
-    if (r == 0)
-        r = sync_dir(dir);
-    if (r < 0 && errno == EEXIST)
+    if (no == EEXIST)
         return errmsg_set(msg, -ERR_EXISTS, "%s exists: the directory already belongs to a node",
                           path);
-    if (r < 0)
-        return errmsg_set(msg, err_from_errno(errno), "write %s: %s", path, strerror(errno));
-    return 0;
+    if (no != 0)
+        return errmsg_set(msg, err_from_errno(no), "write %s: %s", path, strerror(no));
+    return durable_sync_dir(dir, msg);
 }
 
 static bool take_word(const char **at, const char *word)
@@ -222,15 +193,7 @@ int identity_read(const char *dir, struct identity *ret, struct errmsg *msg)
 static int replace_file(const char *dir, const char *name, const char *text, struct errmsg *msg)
 {
     g_autofree char *path = g_strdup_printf("%s/%s", dir, name);
-    g_autofree char *fresh = g_strdup_printf("%s.new", path);
-    (void)unlink(fresh); /* An interrupted identity_write leaves it as a link to `path`. */
-    int fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool ok = fd >= 0 && write_synced(fd, text, strlen(text)) == 0 && rename(fresh, path) == 0 &&
-              sync_dir(dir) == 0;
-    int saved = errno;
-    if (fd >= 0)
-        close(fd);
-    return ok ? 0 : errmsg_set(msg, err_from_errno(saved), "write %s: %s", path, strerror(saved));
+    return durable_replace(path, ".new", bytes_str(text), 0600, msg);
 }
 
 static bool is_absent(const char *dir, const char *name)

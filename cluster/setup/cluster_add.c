@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 #include "cluster/base/net/addr.h"
 #include "cluster/base/conf.h"
 #include "cluster/base/identity.h"
@@ -129,7 +130,7 @@ static int make_data(const struct cluster_add *o, struct errmsg *msg)
     };
     g_autofree char *parent = g_path_get_dirname(dir);
     int err = identity_write(dir, &id, msg);
-    return err < 0 ? err : files_sync(parent, msg);
+    return err < 0 ? err : durable_sync_dir(parent, msg);
 }
 
 /* If only one of the two files is there, it is left from an interrupted call and useless. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 #include "cluster/setup/cluster_files.h"
 
 #define NEXT    ".next"
@@ -110,7 +111,7 @@ int cluster_cert_add(const char *dir, const char *admin_conf, const char *name,
         return err;
     err = write_conf(dir, like_admin ? admin_conf : client_conf, name, "", msg);
     if (err == 0)
-        err = files_sync(dir, msg);
+        err = durable_sync_dir(dir, msg);
     if (err < 0) {
         (void)unlink(cert);
         (void)unlink(key);
@@ -163,7 +164,7 @@ int cluster_cert_commit(const char *dir, const char *name, struct errmsg *msg)
             return errmsg_set(msg, err_from_errno(errno), "rename %s: %s", next, strerror(errno));
     }
     (void)unlink(conf);
-    return files_sync(dir, msg);
+    return durable_sync_dir(dir, msg);
 }
 
 int cluster_cert_rotate(const char *dir, struct errmsg *msg)
@@ -204,5 +205,5 @@ int cluster_cert_retire(const char *dir, const char *name, struct errmsg *msg)
         if (rename(from, to) < 0 && errno != ENOENT)
             return errmsg_set(msg, err_from_errno(errno), "rename %s: %s", from, strerror(errno));
     }
-    return files_sync(dir, msg);
+    return durable_sync_dir(dir, msg);
 }

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 #include "cluster/base/text/duration.h"
-#include "cluster/base/fd.h"
 #include "cluster/base/text/key_text.h"
 
 /* A configuration has no quoting: what it cannot say is refused here. */
@@ -44,59 +44,19 @@ void files_add_machine(GString *conf, unsigned machine_nodes)
         g_string_append_printf(conf, "machine-nodes %u\n", machine_nodes);
 }
 
-int files_sync(const char *path, struct errmsg *msg)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    bool ok = fd >= 0 && fsync(fd) == 0;
-    int saved = errno;
-    if (fd >= 0)
-        close(fd);
-    return ok ? 0 : errmsg_set(msg, err_from_errno(saved), "sync %s: %s", path, strerror(saved));
-}
-
-/* Mode 0 stands for 0644 less the umask. */
-static int write_new(const char *path, struct bytes content, mode_t mode, struct errmsg *msg)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode ? mode : 0644);
-    if (fd < 0)
-        return errmsg_set(msg, err_from_errno(errno), "write %s: %s", path, strerror(errno));
-    int err = mode && fchmod(fd, mode) < 0 ? errno : -fd_write_all(fd, content);
-    if (err == 0 && fsync(fd) < 0)
-        err = errno;
-    close(fd);
-    return err == 0 ? 0 : errmsg_set(msg, err_from_errno(err), "write %s: %s", path, strerror(err));
-}
-
 int files_write(const char *path, const GString *text, struct errmsg *msg)
 {
-    return write_new(path, bytes_of(text->str, text->len), 0, msg);
-}
-
-static int replace_through(const char *suffix, const char *path, struct bytes content, mode_t mode,
-                           struct errmsg *msg)
-{
-    g_autofree char *beside = g_strconcat(path, suffix, NULL);
-    g_autofree char *dir = g_path_get_dirname(path);
-    (void)unlink(beside); /* of a run that was interrupted */
-    int err = write_new(beside, content, mode, msg);
-    if (err == 0 && rename(beside, path) < 0)
-        err = errmsg_set(msg, err_from_errno(errno), "rename %s to %s: %s", beside, path,
-                         strerror(errno));
-    if (err < 0) {
-        (void)unlink(beside);
-        return err;
-    }
-    return files_sync(dir, msg);
+    return durable_create(path, bytes_of(text->str, text->len), 0644, msg);
 }
 
 int files_replace(const char *path, const GString *text, struct errmsg *msg)
 {
-    return replace_through(".new", path, bytes_of(text->str, text->len), 0, msg);
+    return durable_replace(path, ".new", bytes_of(text->str, text->len), 0644, msg);
 }
 
 int files_put(const char *path, struct bytes content, mode_t mode, struct errmsg *msg)
 {
-    return replace_through(FILES_PUT_SUFFIX, path, content, mode, msg);
+    return durable_replace(path, FILES_PUT_SUFFIX, content, mode | DURABLE_NO_UMASK, msg);
 }
 
 int files_make_dir(const char *path, mode_t mode, struct errmsg *msg)
@@ -105,7 +65,7 @@ int files_make_dir(const char *path, mode_t mode, struct errmsg *msg)
     if (g_mkdir_with_parents(parent, 0755) < 0 || (mkdir(path, mode) < 0 && errno != EEXIST))
         return errmsg_set(msg, err_from_errno(errno), "make directory %s: %s", path,
                           strerror(errno));
-    return files_sync(parent, msg);
+    return durable_sync_dir(parent, msg);
 }
 
 int files_check_writable(const char *path, struct errmsg *msg)

@@ -13,7 +13,6 @@
 /* A configuration has no quoting: what it cannot say is refused. -ERR_CONFIG. */
 NODISCARD int files_check_text(const char *what, const char *text, size_t max, struct errmsg *msg);
 
-NODISCARD int files_sync(const char *path, struct errmsg *msg); /* a file or a directory */
 /* Makes a new file with mode 0644; does not sync the directory. -ERR_EXISTS. */
 NODISCARD int files_write(const char *path, const GString *text, struct errmsg *msg);
 /* Replaces a file, durably: the old one is there until the new one is (rename). */

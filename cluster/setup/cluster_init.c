@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 #include "cluster/base/net/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/proto/heal_state.h"
@@ -242,7 +243,7 @@ static int make_data_dirs(struct maker *m, struct errmsg *msg)
         g_autofree char *parent = g_path_get_dirname(dir);
         int err = identity_write(dir, &id, msg);
         if (err == 0 && m->nodes[i].disk)
-            err = files_sync(parent, msg);
+            err = durable_sync_dir(parent, msg);
         if (err < 0)
             return err;
     }
@@ -362,7 +363,7 @@ static int make_all(struct maker *m, struct errmsg *msg)
     if (err < 0)
         return err;
     g_autofree char *parent = g_path_get_dirname(m->dir);
-    return files_sync(parent, msg);
+    return durable_sync_dir(parent, msg);
 }
 
 static int make_all_marked(struct maker *m, struct errmsg *msg)
@@ -371,13 +372,13 @@ static int make_all_marked(struct maker *m, struct errmsg *msg)
     const char *mark = path_of(m, INIT_UNFINISHED);
     int err = files_write(mark, empty, msg);
     if (err == 0)
-        err = files_sync(m->dir, msg);
+        err = durable_sync_dir(m->dir, msg);
     if (err == 0)
         err = make_all(m, msg);
     if (err < 0)
         return err;
     (void)unlink(mark);
-    return files_sync(m->dir, msg);
+    return durable_sync_dir(m->dir, msg);
 }
 
 unsigned cluster_init_groups(unsigned n_nodes, unsigned shards)

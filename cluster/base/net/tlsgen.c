@@ -2,7 +2,6 @@
 #include "cluster/base/net/tlsgen.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,7 +10,7 @@
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
-#include "cluster/base/fd.h"
+#include "cluster/base/durable.h"
 #include "cluster/base/net/tls_pem.h"
 
 #define VALID_DAYS   3650
@@ -22,32 +21,11 @@ DEFINE_CLEANUP(BIO *, BIO_free_all)
 
 /* --- files ------------------------------------------------------------------------------------ */
 
-static int write_new_file(const char *path, mode_t mode, BIO *text, struct errmsg *msg)
+static struct bytes bytes_in(BIO *text)
 {
     char *p;
     long n = BIO_get_mem_data(text, &p);
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
-    if (fd < 0)
-        return errmsg_set(msg, err_from_errno(errno), "create %s: %s", path, strerror(errno));
-    int r = fd_write_all(fd, bytes_of(p, (size_t)n)) < 0 ? -1 : fsync(fd);
-    int no = errno;
-    close(fd);
-    if (r == 0)
-        return 0;
-    unlink(path);
-    return errmsg_set(msg, err_from_errno(no), "write %s: %s", path, strerror(no));
-}
-
-static int sync_parent(const char *path, struct errmsg *msg)
-{
-    char *dir = g_path_get_dirname(path);
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int r = fd < 0 ? -1 : fsync(fd);
-    int err = r < 0 ? errmsg_set(msg, -ERR_IO, "sync directory %s: %s", dir, strerror(errno)) : 0;
-    if (fd >= 0)
-        close(fd);
-    g_free(dir);
-    return err;
+    return bytes_of(p, (size_t)n);
 }
 
 /* The text is wiped when it is freed. */
@@ -82,17 +60,17 @@ static int write_pair(const char *cert_path, X509 *cert, const char *key_path, E
     if (r == 0)
         r = encode_certs(&cert, 1, msg, &cert_text);
     if (r == 0)
-        r = write_new_file(key_path, 0600, key_text, msg);
+        r = durable_create(key_path, bytes_in(key_text), 0600, msg);
     if (r < 0)
         return r;
-    r = write_new_file(cert_path, 0644, cert_text, msg);
+    r = durable_create(cert_path, bytes_in(cert_text), 0644, msg);
     if (r < 0) {
         unlink(key_path);
         return r;
     }
-    r = sync_parent(key_path, msg);
+    r = durable_sync_parent(key_path, msg);
     if (r == 0)
-        r = sync_parent(cert_path, msg);
+        r = durable_sync_parent(cert_path, msg);
     if (r < 0) {
         unlink(key_path);
         unlink(cert_path);
@@ -100,22 +78,11 @@ static int write_pair(const char *cert_path, X509 *cert, const char *key_path, E
     return r;
 }
 
-/* In one step, and durable. */
-static int replace_file(const char *path, mode_t mode, BIO *text, struct errmsg *msg)
-{
-    g_autofree char *new = g_strdup_printf("%s.new", path);
-    (void)unlink(new); /* of a call that was interrupted */
-    int r = write_new_file(new, mode, text, msg);
-    if (r == 0 && rename(new, path) < 0)
-        r = errmsg_set(msg, err_from_errno(errno), "replace %s: %s", path, strerror(errno));
-    return r < 0 ? r : sync_parent(path, msg);
-}
-
 static int replace_certs(const char *path, X509 *const *certs, unsigned n, struct errmsg *msg)
 {
     CLEANUP(BIO_free_all) BIO *text = NULL;
     int r = encode_certs(certs, n, msg, &text);
-    return r < 0 ? r : replace_file(path, 0644, text, msg);
+    return r < 0 ? r : durable_replace(path, ".new", bytes_in(text), 0644, msg);
 }
 
 /* --- certificates ----------------------------------------------------------------------------- */
@@ -349,7 +316,7 @@ int tls_replace_ca(const char *ca_cert, const char *ca_key, struct errmsg *msg)
         r = encode_key(key, msg, &key_text);
     if (r == 0)
         r = replace_certs(ca_cert, (X509 *[]){cert, old.cert}, 2, msg);
-    return r < 0 ? r : replace_file(ca_key, 0600, key_text, msg);
+    return r < 0 ? r : durable_replace(ca_key, ".new", bytes_in(key_text), 0600, msg);
 }
 
 int tls_is_signed(const char *ca_cert, const char *ca_key, const char *path, bool *ret,

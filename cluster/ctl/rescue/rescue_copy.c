@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 #include "cluster/store/pages/file_check.h"
 #include "cluster/store/state/dir.h"
 
@@ -87,7 +88,7 @@ static int copy_store(struct copy *c)
     for (guint i = 0; err == 0 && i < names->len; i++)
         if (strcmp(names->pdata[i], "LOCK") != 0)
             err = copy_file(c, names->pdata[i]);
-    return err < 0 ? err : dir_sync(c->to);
+    return err < 0 ? err : durable_sync_dir(c->to, NULL);
 }
 
 int rescue_copy_open(const char *from, const char *to, struct store **ret, unsigned *ret_patched,

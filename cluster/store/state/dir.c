@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 #include "cluster/base/lack.h"
 
 /* Paths of a directory's neighbours. */
@@ -25,29 +26,11 @@ static bool exists(const char *path)
     return lstat(path, &st) == 0;
 }
 
-int dir_sync(const char *dir)
-{
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return last_error();
-    int err = fsync(fd) < 0 ? last_error() : 0;
-    close(fd);
-    return err;
-}
-
-static int sync_parent(const char *path)
-{
-    char *parent = g_path_get_dirname(path);
-    int err = dir_sync(parent);
-    g_free(parent);
-    return err;
-}
-
 int dir_make(const char *dir)
 {
     if (mkdir(dir, 0700) < 0 && errno != EEXIST)
         return last_error();
-    return sync_parent(dir);
+    return durable_sync_parent(dir, NULL);
 }
 
 /* --- removing --------------------------------------------------------------------------------- */
@@ -74,7 +57,7 @@ static int remove_by_rename(const char *dir, const char *gone)
     if (exists(dir)) {
         if (rename(dir, gone) < 0)
             return last_error();
-        err = sync_parent(dir);
+        err = durable_sync_parent(dir, NULL);
     }
     return err < 0 ? err : remove_tree(gone);
 }
@@ -89,7 +72,7 @@ int dir_remove(const char *dir)
         if (err == 0)
             err = remove_by_rename(dir, gone);
         if (err == 0)
-            err = sync_parent(dir);
+            err = durable_sync_parent(dir, NULL);
     }
     g_free(gone);
     g_free(old);
@@ -109,7 +92,7 @@ int dir_heal(const char *dir)
         else if (rename(old, dir) < 0)
             err = last_error();
         if (err == 0)
-            err = sync_parent(dir);
+            err = durable_sync_parent(dir, NULL);
     }
     g_free(old);
     g_free(gone);
@@ -125,15 +108,15 @@ static int replace_in_steps(const char *from, const char *to)
     if (err == 0 && rename(to, old) < 0)
         err = last_error();
     if (err == 0)
-        err = sync_parent(to);
+        err = durable_sync_parent(to, NULL);
     if (err == 0 && rename(from, to) < 0)
         err = last_error();
     if (err == 0)
-        err = sync_parent(to);
+        err = durable_sync_parent(to, NULL);
     if (err == 0 && rename(old, from) < 0)
         err = last_error();
     if (err == 0)
-        err = sync_parent(from);
+        err = durable_sync_parent(from, NULL);
     g_free(old);
     return err;
 }
@@ -153,8 +136,8 @@ int dir_replace(const char *from, const char *to)
             return last_error();
         return replace_in_steps(from, to);
     }
-    err = sync_parent(to);
-    return err < 0 ? err : sync_parent(from);
+    err = durable_sync_parent(to, NULL);
+    return err < 0 ? err : durable_sync_parent(from, NULL);
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -211,31 +194,8 @@ int dir_check_readable(const char *dir, const char *pattern, struct errmsg *msg)
     return 0;
 }
 
-static int write_synced(const char *path, struct bytes text)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return last_error();
-    ssize_t n = write(fd, text.p, text.n);
-    int err = 0;
-    if (n < 0 || fsync(fd) < 0)
-        err = last_error();
-    else if ((size_t)n != text.n)
-        err = -ERR_NO_SPACE;
-    close(fd);
-    return err;
-}
-
 int dir_write_file(const char *dir, const char *name, struct bytes text)
 {
-    char *path = g_strdup_printf("%s/%s", dir, name);
-    char *beside = g_strdup_printf("%s/%s.new", dir, name);
-    int err = write_synced(beside, text);
-    if (err == 0 && rename(beside, path) < 0)
-        err = last_error();
-    if (err == 0)
-        err = dir_sync(dir);
-    g_free(path);
-    g_free(beside);
-    return err;
+    g_autofree char *path = g_strdup_printf("%s/%s", dir, name);
+    return durable_replace(path, ".new", text, 0600, NULL);
 }

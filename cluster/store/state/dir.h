@@ -19,7 +19,6 @@ NODISCARD int dir_heal(const char *dir);
 NODISCARD int dir_remove(const char *dir); /* with all in it; absent is fine */
 /* `from` gets the name `to`; what had it, if anything, gets the name `from`. */
 NODISCARD int dir_replace(const char *from, const char *to);
-NODISCARD int dir_sync(const char *dir);
 /* Regular files in dir, sorted by name: char *, freed with the array. */
 NODISCARD int dir_files(const char *dir, GPtrArray **ret);
 /* Names a file in dir that this process has no permission to read, and whose name matches the regular

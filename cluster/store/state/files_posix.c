@@ -13,6 +13,7 @@
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+#include "cluster/base/durable.h"
 #include "cluster/base/fd.h"
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/dir.h"
@@ -86,7 +87,7 @@ static int posix_remove_dir(struct store_files *fs UNUSED, const char *dir)
 
 static int posix_sync_dir(struct store_files *fs UNUSED, const char *dir)
 {
-    return dir_sync(dir);
+    return durable_sync_dir(dir, NULL);
 }
 
 /* --- contents --------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/codec.h"
+#include "cluster/base/durable.h"
 #include "cluster/base/fd.h"
 #include "cluster/store/state/dir.h"
 
@@ -448,7 +449,7 @@ int image_finish(struct store_image *i)
     if (err == 0)
         err = remove_own_files(i->dir);
     if (err == 0)
-        err = dir_sync(i->dir);
+        err = durable_sync_dir(i->dir, NULL);
     if (err == 0)
         err = dir_make(i->dir); /* is there; makes its name durable */
     if (err < 0) {
