@@ -18,47 +18,16 @@
  * MUX_CALLS_MAX calls and ANSWERS_MAX bytes of answers at once, also of those that were given up,
  * because their answers may still come.
  *
- * A handshake costs a node more than many requests, so silence closes no connection. One whose last
- * call gave up is parked, and so is an unfinished dial. A call that would open a connection resumes a
- * parked one instead: it continues the handshake, or waits for the reply to a ping. It waits no longer
- * than for a dial, and a silent node gets nothing but that one ping.
- *
  * A node's generation steps when one of its connections breaks. All that were opened before are
  * then as good as broken, too: idle ones are closed at once, those in use take no more calls.
  */
 #include <sys/socket.h>
 #include "cluster/base/net/tcp_stall.h"
-#include "cluster/client/impl.h"
-
-/* The node cuts off a client for which 32 MiB lie queued (CONN_OUT_BYTES_MAX). */
-#define ANSWERS_MAX MIB(24)
-
-_Static_assert(ANSWERS_MAX + FRAME_BODY_MAX < CONN_OUT_BYTES_MAX, "the node can queue all answers");
+#include "cluster/client/pool_conn.h"
 
 /* So many connections of a kind are opened before calls share them. */
 static const unsigned at_once[CALL_KINDS] = {
     [CALL_SMALL] = WIRES_MAX, [CALL_WAIT] = 1, [CALL_LARGE] = G_MAXUINT, [CALL_STREAM] = 1};
-
-struct conn {
-    struct wire *dialing; /* until the hellos are exchanged; then the mux has it */
-    struct mux *mux;
-    const char *address; /* that was dialed */
-    int fd;       /* its wire's */
-    bool watched; /* atomic: see tcp_watch */
-    GList all_link;
-    enum call_kind kind;
-    uint64_t generation;
-    bool anywhere;       /* the node may follow, and answers reads all the same */
-    bool listed;         /* others may join */
-    GList link;          /* in idle or parked, or in busy[kind] while listed */
-    pthread_t first;     /* the thread that began its present use */
-    unsigned n_calls;    /* under way */
-    unsigned n_lost;     /* given up, and not answered yet */
-    size_t answer_bytes; /* the most that may come for those under way */
-    size_t lost_bytes;   /* the same for the lost */
-    uint64_t silent_ns;  /* when it was dialed, or its last call gave up */
-    struct ticket ping;
-};
 
 int pool_find(struct client *c, uint32_t id)
 {
@@ -68,43 +37,7 @@ int pool_find(struct client *c, uint32_t id)
     return -1;
 }
 
-static void conn_close(struct client *c, struct client_node *n, struct conn *x)
-{
-    if (!x)
-        return;
-    pthread_mutex_lock(&c->lock);
-    g_queue_unlink(&n->all, &x->all_link);
-    pthread_mutex_unlock(&c->lock);
-    (void)mux_leave(&x->ping);
-    mux_destroy(x->mux);
-    wire_close(x->dialing);
-    g_free(x);
-}
-
-static void close_all(struct client *c, struct client_node *n, GQueue *conns)
-{
-    GList *l;
-
-    while ((l = g_queue_pop_head_link(conns)))
-        conn_close(c, n, l->data);
-}
-
 /* --- taking; the lock is held ----------------------------------------------------------------- */
-
-/* Late answers make room again. */
-static void count_late(struct conn *x)
-{
-    unsigned late = x->n_lost ? mux_take_dropped(x->mux) : 0;
-
-    x->n_lost -= MIN(late, x->n_lost);
-    x->lost_bytes = MIN(x->lost_bytes, (size_t)x->n_lost * FRAME_BODY_MAX);
-}
-
-/* Without calls: it admits any, in spite of the lost ones. */
-static bool has_room(const struct conn *x)
-{
-    return x->n_lost < MUX_CALLS_MAX && x->lost_bytes + FRAME_BODY_MAX <= ANSWERS_MAX;
-}
 
 static bool admits(const struct conn *x, const struct client_call *call)
 {
@@ -182,134 +115,6 @@ static struct conn *choose(struct client_node *n, const struct client_call *call
     return x;
 }
 
-/* --- parking ---------------------------------------------------------------------------------- */
-
-/* Returns a connection to be closed, or NULL. The lock is held. */
-static struct conn *park(struct client_node *n, struct conn *x)
-{
-    if (x->generation != n->generation)
-        return x;
-    g_queue_push_head_link(&n->parked, &x->link);
-    return n->parked.length > IDLE_WIRES_MAX ? g_queue_pop_tail_link(&n->parked)->data : NULL;
-}
-
-/* Closes the parked connections that are not worth waiting for. */
-static void expire_parked(struct client *c, struct client_node *n)
-{
-    GQueue dead = G_QUEUE_INIT;
-
-    pthread_mutex_lock(&c->lock);
-    for (GList *l = n->parked.head, *next; l; l = next) {
-        const struct conn *x = l->data;
-        next = l->next;
-        if (ms_since(x->silent_ns) > SLOW_DEADLINE_MAX_MS || tcp_is_retrying(x->fd)) {
-            g_queue_unlink(&n->parked, l);
-            g_queue_push_tail_link(&dead, l);
-        }
-    }
-    pthread_mutex_unlock(&c->lock);
-    close_all(c, n, &dead);
-}
-
-void pool_expire(struct client *c)
-{
-    for (unsigned i = 0; i < client_known(c); i++)
-        expire_parked(c, &c->nodes[i]);
-}
-
-/* Late answers of another kind may be megabytes, behind which a keepalive must not wait. */
-static bool suits(const struct conn *x, enum call_kind kind)
-{
-    return x->kind == kind || x->n_lost == 0;
-}
-
-/* One that can stand in for this dial, or NULL. */
-static struct conn *unpark(struct client *c, struct client_node *n, const struct wire_dial *dial,
-                           enum call_kind kind)
-{
-    struct conn *found = NULL;
-
-    expire_parked(c, n);
-    pthread_mutex_lock(&c->lock);
-    for (GList *l = n->parked.head; l && !found; l = l->next) {
-        struct conn *x = l->data;
-        if (x->address == dial->address && suits(x, kind) &&
-            x->anywhere == (dial->purpose == HELLO_READ_ANYWHERE))
-            found = x;
-    }
-    if (found)
-        g_queue_unlink(&n->parked, &found->link);
-    pthread_mutex_unlock(&c->lock);
-    return found;
-}
-
-/* Every node answers a LOCATE at once, to any client. Only one is under way at a time. */
-static int ping(struct client *c, struct conn *x, uint64_t deadline_ns,
-                struct client_cancel *cancel)
-{
-    struct enc e CLEANUP(enc_finish) = {0};
-    int r = 0;
-
-    if (!x->ping.mux) {
-        x->ping.id = __atomic_add_fetch(&c->next_request, 1, __ATOMIC_RELAXED);
-        FRAME(&e, locate, x->ping.id, &(struct msg_locate){.shard = LOCATE_GROUP_0});
-        r = mux_send(x->mux, &x->ping, enc_view(&e), deadline_ns, cancel);
-    }
-    if (r == 0)
-        r = mux_recv(&x->ping, deadline_ns, cancel);
-    buf_unref(TAKE(x->ping.reply));
-    count_late(x);
-    return r == 0 && !has_room(x) ? -ERR_CLOSED : r;
-}
-
-/* Waits until the node's process answers on a new or parked connection. */
-static int await_node(struct client *c, struct conn *x, struct wire_dial *dial,
-                      uint64_t deadline_ns, struct client_cancel *cancel, struct errmsg *msg)
-{
-    if (x->mux) {
-        int r = ping(c, x, deadline_ns, cancel);
-        return r < 0 ? errmsg_set(msg, r, "%s", err_text(r)) : 0;
-    }
-    int r = wire_greet(x->dialing, dial, deadline_ns, cancel, msg);
-    if (r < 0)
-        return r;
-    __atomic_fetch_add(&c->stats.reconnects, 1, __ATOMIC_RELAXED);
-    r = mux_create(x->dialing, &x->mux);
-    if (r == 0)
-        x->dialing = NULL;
-    return r;
-}
-
-/* The same, but notices a machine that is gone as soon as a connect would. */
-static int resume(struct client *c, struct conn *x, struct wire_dial *dial, uint64_t deadline_ns,
-                  struct client_cancel *cancel, struct errmsg *msg)
-{
-    int r;
-
-    tcp_watch(x->fd, true);
-    do {
-        uint64_t until_ns = deadline_first(deadline_ns, deadline_in(TCP_CONNECT_MS));
-        r = await_node(c, x, dial, until_ns, cancel, msg);
-        dial->broken = r == -ERR_TIMEOUT && tcp_is_retrying(x->fd);
-    } while (r == -ERR_TIMEOUT && !dial->broken && !deadline_over(deadline_ns));
-    tcp_watch(x->fd, false);
-    return r;
-}
-
-/* After a wait in vain. A proxy may acknowledge what it cannot deliver, so silence has a limit. */
-static void park_or_close(struct client *c, struct client_node *n, struct conn *x)
-{
-    unsigned limit_ms = slowness_deadline_ms(&n->slowness, ATTEMPT_MS);
-
-    pthread_mutex_lock(&c->lock);
-    if (ms_since(x->silent_ns) < limit_ms)
-        x = park(n, x);
-    else
-        slowness_timed_out(&n->slowness, limit_ms);
-    pthread_mutex_unlock(&c->lock);
-    conn_close(c, n, x);
-}
-
 /* --- opening ---------------------------------------------------------------------------------- */
 
 /* Until somebody's attempt to open one of this kind has ended; its failure is ours, too. The lock
@@ -362,63 +167,6 @@ static void try_elsewhere(struct client_node *n, const char *address)
     __atomic_store_n(&n->address, next, __ATOMIC_RELEASE);
 }
 
-static struct conn *conn_create(struct client *c, const struct client_call *call,
-                                const struct wire_dial *dial, struct wire *wire)
-{
-    struct client_node *n = &c->nodes[call->node];
-    struct conn *x = g_new(struct conn, 1);
-
-    *x = (struct conn){.dialing = wire,
-                       .address = dial->address,
-                       .fd = wire_socket(wire),
-                       .generation = call->generation,
-                       .anywhere = dial->purpose == HELLO_READ_ANYWHERE,
-                       .silent_ns = clock_mono_ns()};
-    x->link.data = x->all_link.data = x;
-    __atomic_store_n(&n->locality,
-                     !dial->via && wire_is_local(wire) ? LOCALITY_LOCAL : LOCALITY_REMOTE,
-                     __ATOMIC_RELAXED);
-    pthread_mutex_lock(&c->lock);
-    g_queue_push_tail_link(&n->all, &x->all_link);
-    pthread_mutex_unlock(&c->lock);
-    return x;
-}
-
-static bool is_silence(int err)
-{
-    return err == -ERR_TIMEOUT || err == -ERR_CANCELED;
-}
-
-static int resume_or_dial(struct client *c, struct client_call *call, struct wire_dial *dial,
-                          uint64_t deadline_ns, struct client_cancel *cancel, struct conn **ret,
-                          struct errmsg *msg)
-{
-    struct client_node *n = &c->nodes[call->node];
-    struct conn *x = unpark(c, n, dial, call->kind);
-    struct errmsg why = {0};
-    int r = x ? resume(c, x, dial, deadline_ns, cancel, &why) : -ERR_CLOSED;
-
-    call->reused = r == 0;
-    if (is_silence(r)) {
-        (void)errmsg_set(msg, r, "%s", why.text);
-    } else if (r < 0) {
-        struct wire *wire;
-        conn_close(c, n, x);
-        r = wire_connect(dial, deadline_ns, cancel, &wire, msg);
-        if (r < 0)
-            return r;
-        x = conn_create(c, call, dial, wire);
-        r = await_node(c, x, dial, deadline_ns, cancel, msg);
-    }
-    if (r == 0)
-        *ret = x;
-    else if (is_silence(r) && !dial->broken)
-        park_or_close(c, n, x);
-    else
-        conn_close(c, n, x);
-    return r;
-}
-
 static int open_one(struct client *c, struct client_call *call, uint64_t deadline_ns,
                     struct client_cancel *cancel, struct errmsg *msg)
 {
@@ -431,7 +179,7 @@ static int open_one(struct client *c, struct client_call *call, uint64_t deadlin
         (void)tls_ctx_refresh(c->tls, msg);
     dial.purpose = anywhere ? HELLO_READ_ANYWHERE : HELLO_MAIN;
     uint64_t until_ns = deadline_in(dial.via ? DETOUR_DIAL_MS : CONNECT_MS);
-    int r = resume_or_dial(c, call, &dial, deadline_first(deadline_ns, until_ns), cancel, &x, msg);
+    int r = pool_conn_open(c, call, &dial, deadline_first(deadline_ns, until_ns), cancel, &x, msg);
     if (r < 0 && dial.via)
         (void)errmsg_prefix(msg, r, "through n%u", dial.via);
     else if (dial.broken)
@@ -520,9 +268,9 @@ static struct conn *put_away(struct client_node *n, struct conn *x, bool silent)
     if (x->generation != n->generation || !mux_is_sound(x->mux) ||
         (x->kind == CALL_WAIT && x->n_lost))
         return x;
-    if (silent || !has_room(x)) {
+    if (silent || !pool_conn_has_room(x)) {
         x->silent_ns = clock_mono_ns();
-        return park(n, x);
+        return pool_conn_park(n, x);
     }
     if (n->idle.length >= IDLE_WIRES_MAX || !mux_rest(x->mux))
         return x;
@@ -545,11 +293,11 @@ static void leave(struct client *c, struct client_call *call, bool lost, bool cl
         x->n_lost++;
         x->lost_bytes += call->answer_max;
     }
-    count_late(x);
+    pool_conn_count_late(x);
     if (x->n_calls == 0)
         dead = put_away(n, x, lost);
     pthread_mutex_unlock(&c->lock);
-    conn_close(c, n, dead);
+    pool_conn_close(c, n, dead);
 }
 
 void pool_give(struct client *c, struct client_call *call)
@@ -590,7 +338,7 @@ void pool_reroute(struct client *c, struct client_node *n, uint32_t via, bool br
     for (l = n->all.head; broken && l; l = l->next)
         (void)shutdown(((struct conn *)l->data)->fd, SHUT_RDWR);
     pthread_mutex_unlock(&c->lock);
-    close_all(c, n, &dead);
+    pool_conn_close_all(c, n, &dead);
 }
 
 void pool_failed(struct client *c, struct client_call *call)
@@ -607,14 +355,14 @@ void pool_failed(struct client *c, struct client_call *call)
     }
     pthread_mutex_unlock(&c->lock);
     pool_quit(c, call, true);
-    close_all(c, n, &dead);
+    pool_conn_close_all(c, n, &dead);
 }
 
 void pool_finish(struct client *c)
 {
     for (unsigned i = 0; i < client_known(c); i++) {
         GQueue dead = next_generation(&c->nodes[i]);
-        close_all(c, &c->nodes[i], &dead);
+        pool_conn_close_all(c, &c->nodes[i], &dead);
     }
 }
 
