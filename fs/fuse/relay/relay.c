@@ -14,82 +14,27 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
 #include "cluster/base/net.h"
-#include "cluster/base/periodic.h"
 #include "cluster/base/thread.h"
-#include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/caller.h"
-#include "fs/fuse/base/caller_process.h"
 #include "fs/fuse/kcache/kcache.h"
-#include "fs/fuse/relay/relay.h"
-#include "fs/fuse/relay/open_files.h"
 #include "fs/fuse/relay/kernel.h"
-#include "fs/fuse/relay/names.h"
-#include "fs/fuse/relay/privilege.h"
-#include "fs/fuse/relay/unsynced.h"
-#include "fs/fuse/relay/failover.h"
-#include "fs/fuse/base/slots.h"
+#include "fs/fuse/relay/relay_impl.h"
 #include "fs/saved/resume.h"
 
-#define READERS     2
-#define RESTING     8       /* further threads end */
-#define KICK        SIGUSR1 /* ends a read(2) */
-#define LOOK_MS     250
-#define IDLE_MS     1000
-#define POLL_MS     2000
-#define TOLD_MAX    4 /* so often the node is asked to end a request */
-#define FORGETS_MAX 512
+#define READERS  2
+#define RESTING  8       /* further threads end */
+#define KICK     SIGUSR1 /* ends a read(2) */
+#define LOOK_MS  250
+#define IDLE_MS  1000
+#define POLL_MS  2000
+#define TOLD_MAX 4 /* so often the node is asked to end a request */
 
 _Static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
-
-struct relay {
-    struct client *client;
-    struct relay_nodes *nodes;
-    struct relay_unsynced *unsynced;
-    struct relay_files *files; /* while it runs, both */
-    struct relay_names *names;
-    struct periodic poller; /* a thread of its own, because a flush may take long */
-    struct client_cancel poll_cancel;
-    struct fuse_session *session;
-    int device;
-    struct saved *saved;
-    struct slots *slots;
-    uint64_t features; /* the flags of the reply to INIT */
-    bool debug;
-    int over;       /* eventfd: the kernel has unmounted */
-    sigset_t usual; /* the main thread's, while it waits */
-
-    pthread_mutex_t lock;   /* guards what follows */
-    pthread_cond_t wanted;  /* a reader is; or all shall end */
-    pthread_cond_t changed; /* for the watch, and for the end */
-    GQueue threads;         /* struct worker */
-    unsigned readers, resting;
-    struct heap_trim trim;
-    bool ending;
-    GArray *forgets; /* struct fuse_forget_one, which wait for company */
-    pthread_t watch;
-    bool watching;
-};
-
-struct worker {
-    struct relay *relay;
-    pthread_t thread;
-    GList link;
-    struct client_cancel cancel;
-    struct fuse_in_header *h; /* the request that it serves */
-    struct enc caller;        /* for relay_ask.caller */
-    /* The relay's lock: */
-    bool busy, interrupted;
-    bool flushes; /* its request is a FLUSH */
-    unsigned told;
-    uint64_t began_ns;
-    struct relay_ask ask;
-};
 
 int relay_greet(struct fuse_session *session, bool checks, unsigned readahead_kib,
                 uint64_t *ret_features, struct errmsg *msg)
@@ -128,179 +73,7 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
     }
 }
 
-/* --- answers --- */
-
-static int errno_of(int r)
-{
-    return r == -ERR_TLS || r == -ERR_DENIED ? EACCES : err_errno(r);
-}
-
-/* The node has lost an open file, or may not serve it any more. Some calls on a descriptor name only the inode. */
-static bool is_lost_file(struct relay *r, const struct fuse_in_header *h, struct bytes answer)
-{
-    return kernel_error_of(answer) == ESTALE && h->opcode != FUSE_OPEN &&
-           relay_files_is_open(r->files, h->nodeid);
-}
-
-/* The lock is held. */
-static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
-{
-    const struct fuse_forget_one f = {relay_names_forget(r->names, id, lookups), lookups};
-
-    g_array_append_val(r->forgets, f);
-}
-
-static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct relay_original *was,
-                        struct bytes answer)
-{
-    union {
-        struct fuse_out_header h;
-        uint8_t bytes[RELAY_NAMES_ANSWER_MAX];
-    } copy;
-    uint64_t entered = 0;
-
-    if (!kernel_answer_fits(h, answer) || is_lost_file(r, h, answer))
-        return false;
-    if (kernel_gets_acl(h) && kernel_error_of(answer) == EOPNOTSUPP) {
-        kernel_refuse(r->device, h->unique,
-                      ENODATA); /* an older node; the kernel would deny access */
-        return true;
-    }
-    const uint64_t opened = kernel_opened_by(h, answer);
-    if (opened)
-        relay_files_opened(r->files, opened, kernel_opens_to_read(h));
-    if (answer.n <= sizeof(copy)) {
-        answer.p = memcpy(&copy, answer.p, answer.n);
-        entered = relay_names_answer(r->names, h, was, &copy.h);
-    }
-    if (kernel_answer(r->device, h, answer, r->features & FUSE_DIRECT_IO_ALLOW_MMAP))
-        return true;
-    if (opened)
-        relay_files_closed(r->files, opened);
-    pthread_mutex_lock(&r->lock);
-    if (entered)
-        queue_forget(r, entered, 1);
-    pthread_mutex_unlock(&r->lock);
-    return false;
-}
-
-/* The node reports who makes the load, and only this machine knows the process. */
-static void name_caller(struct worker *w)
-{
-    if (!relay_nodes_want_callers(w->relay->nodes))
-        return;
-    const struct caller_process process = caller_process(w->h->pid, w->h->opcode);
-    enc_reset(&w->caller);
-    enc_u32(&w->caller, process.pid);
-    enc_bytes(&w->caller, bytes_str(process.command));
-    w->ask.caller = enc_view(&w->caller);
-}
-
-/* Asks the node and answers the kernel. */
-static void pass_on(struct worker *w)
-{
-    struct relay *r = w->relay;
-    struct buf *reply = NULL;
-    struct bytes answer = BYTES_NONE;
-    struct relay_io io;
-    const struct fuse_read_in *read = (const void *)(w->h + 1);
-    const struct relay_original was = relay_names_request(r->names, w->h);
-
-    if (w->h->opcode == FUSE_RELEASE && !slot_is_repeated()) /* too high a count does no harm */
-        relay_files_closed(r->files, w->h->nodeid);
-    struct read_order *order =
-        kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
-    relay_files_io_begin(r->files, &io, w->h);
-    kernel_encode(w->h);
-    int err = relay_unsynced_ask(r->unsynced, &w->ask, &reply, &answer);
-    relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
-
-    if (r->debug)
-        (void)fprintf(stderr, "opcode %u of inode %llu: %s, %zu bytes\n", w->h->opcode,
-                      (unsigned long long)w->h->nodeid, err ? err_text(err) : "answered", answer.n);
-    if (order && answer.n == sizeof(struct fuse_out_header) &&
-        relay_files_is_behind_end(r->files, w->h->nodeid, read->offset, &w->cancel))
-        read_order_yield(TAKE(order), w->began_ns);
-    if (err < 0)
-        kernel_refuse(r->device, w->h->unique, errno_of(err));
-    else if (!pass_answer(r, w->h, &was, answer))
-        kernel_refuse(r->device, w->h->unique, EIO);
-    if (order)
-        read_order_end(order, err == 0 && answer.n < sizeof(struct fuse_out_header) + read->size);
-    buf_unref(reply);
-}
-
-/* --- FORGET --- */
-
-/* Many in one message: no program waits for it. */
-static void tell_forgets(struct relay *r, const GArray *forgets)
-{
-    struct fuse_batch_forget_in in = {.count = forgets->len};
-    size_t n = forgets->len * sizeof(struct fuse_forget_one);
-    struct enc e CLEANUP(enc_finish) = {0};
-
-    enc_raw(&e, &in, sizeof(in));
-    enc_raw(&e, forgets->data, n);
-    relay_nodes_tell(r->nodes, 0, FUSE_BATCH_FORGET, enc_view(&e));
-}
-
-static GArray *forgets_new(void)
-{
-    return g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
-}
-
-/* Those that have waited. The lock is held, but not meanwhile. */
-static void send_forgets(struct relay *r)
-{
-    GArray *all = r->forgets;
-
-    if (all->len == 0)
-        return;
-    r->forgets = forgets_new();
-    pthread_mutex_unlock(&r->lock);
-    tell_forgets(r, all);
-    g_array_free(all, TRUE);
-    pthread_mutex_lock(&r->lock);
-}
-
-static void take_forgets(struct worker *w)
-{
-    struct relay *r = w->relay;
-    const struct fuse_batch_forget_in *in = (const void *)(w->h + 1);
-    const struct fuse_forget_in *one = (const void *)(w->h + 1);
-
-    pthread_mutex_lock(&r->lock);
-    if (w->h->opcode == FUSE_BATCH_FORGET) {
-        const struct fuse_forget_one *each = (const void *)(in + 1);
-        for (uint32_t i = 0; i < in->count; i++)
-            queue_forget(r, each[i].nodeid, each[i].nlookup);
-    } else {
-        queue_forget(r, w->h->nodeid, one->nlookup);
-    }
-    if (r->forgets->len >= FORGETS_MAX)
-        send_forgets(r);
-    pthread_mutex_unlock(&r->lock);
-}
-
-/* --- INTERRUPT --- */
-
-static void take_interrupt(struct worker *w)
-{
-    struct relay *r = w->relay;
-    uint64_t unique = ((const struct fuse_interrupt_in *)(const void *)(w->h + 1))->unique;
-    bool found = false;
-
-    pthread_mutex_lock(&r->lock);
-    for (GList *l = r->threads.head; l; l = l->next) {
-        struct worker *other = l->data;
-        if (other != w && other->busy && other->h->unique == unique)
-            found = other->interrupted = true;
-    }
-    pthread_cond_broadcast(&r->changed);
-    pthread_mutex_unlock(&r->lock);
-    if (!found) /* its thread has just read it: the kernel says it again, unless it was answered */
-        kernel_refuse(r->device, w->h->unique, EAGAIN);
-}
+/* --- aborting requests --- */
 
 struct due {
     uint32_t node;
@@ -357,7 +130,7 @@ static void *watch_main(void *arg)
         g_array_free(due, TRUE);
         relay_unsynced_expire(r->unsynced);
         pthread_mutex_lock(&r->lock);
-        send_forgets(r);
+        relay_send_forgets(r);
         cond_wait_until(&r->changed, &r->lock, clock_deadline(soon ? LOOK_MS : IDLE_MS));
     }
     pthread_mutex_unlock(&r->lock);
@@ -410,43 +183,6 @@ static void replace_reader(struct relay *r)
         (void)add_worker(r); /* else the next that is done reads */
 }
 
-/* Returns an errno, or 0. */
-static int run_command(struct worker *w)
-{
-    const size_t at = sizeof(*w->h) + FUSE_COMPAT_SETXATTR_IN_SIZE + sizeof(WRITEBACK_XATTR);
-
-    if (!bytes_eq(bytes_of((const uint8_t *)w->h + at, w->h->len - at),
-                  bytes_str(WRITEBACK_RESUME)))
-        return EINVAL;
-    const int err = relay_unsynced_resume(w->relay->unsynced, &w->ask);
-    return err ? errno_of(err) : 0;
-}
-
-static void serve(struct worker *w)
-{
-    int error = relay_apply_privilege(w->h);
-
-    if (error || relay_is_command(w->h)) {
-        kernel_refuse(w->relay->device, w->h->unique, error ? error : run_command(w));
-        return;
-    }
-    switch (w->h->opcode) {
-    case FUSE_INTERRUPT:
-        take_interrupt(w);
-        break;
-    case FUSE_FORGET:
-    case FUSE_BATCH_FORGET:
-        take_forgets(w);
-        break;
-    case FUSE_DESTROY: /* the end of relay_nodes says it */
-        kernel_refuse(w->relay->device, w->h->unique, 0);
-        break;
-    default:
-        name_caller(w);
-        pass_on(w);
-    }
-}
-
 /* The lock is held, but not while it is served. */
 static void take_request(struct worker *w)
 {
@@ -471,7 +207,7 @@ static void take_request(struct worker *w)
         replace_reader(r);
     pthread_mutex_unlock(&r->lock);
     slot_await_unlocks();
-    serve(w);
+    relay_serve(w);
     pthread_mutex_lock(&r->lock);
     w->busy = false;
 }
@@ -538,7 +274,7 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->nodes = relay_nodes_create(client, saved);
     r->unsynced = relay_unsynced_create(r->nodes, saved);
     r->debug = debug;
-    r->forgets = forgets_new();
+    r->forgets = g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
     g_queue_init(&r->threads);
     pthread_mutex_init(&r->lock, NULL);
     pthread_cond_init(&r->wanted, NULL);
@@ -662,7 +398,7 @@ void relay_pin(struct relay *r, bool on)
 bool relay_drain(struct relay *r)
 {
     pthread_mutex_lock(&r->lock);
-    send_forgets(r);
+    relay_send_forgets(r);
     bool ending = r->ending;
     pthread_mutex_unlock(&r->lock);
     return !ending && relay_nodes_has_node(r->nodes);

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* relay_impl.h - what the relay's threads (relay.c) share with the serving of requests (requests.c). */
+#pragma once
+
+#include <linux/fuse.h>
+#include <pthread.h>
+#include <signal.h>
+#include "cluster/base/periodic.h"
+#include "fs/fuse/base/heap_trim.h"
+#include "fs/fuse/base/slots.h"
+#include "fs/fuse/relay/failover.h"
+#include "fs/fuse/relay/names.h"
+#include "fs/fuse/relay/open_files.h"
+#include "fs/fuse/relay/relay.h"
+#include "fs/fuse/relay/unsynced.h"
+
+struct relay {
+    struct client *client;
+    struct relay_nodes *nodes;
+    struct relay_unsynced *unsynced;
+    struct relay_files *files; /* while it runs, both */
+    struct relay_names *names;
+    struct periodic poller; /* a thread of its own, because a flush may take long */
+    struct client_cancel poll_cancel;
+    struct fuse_session *session;
+    int device;
+    struct saved *saved;
+    struct slots *slots;
+    uint64_t features; /* the flags of the reply to INIT */
+    bool debug;
+    int over;       /* eventfd: the kernel has unmounted */
+    sigset_t usual; /* the main thread's, while it waits */
+
+    pthread_mutex_t lock;   /* guards what follows */
+    pthread_cond_t wanted;  /* a reader is; or all shall end */
+    pthread_cond_t changed; /* for the watch, and for the end */
+    GQueue threads;         /* struct worker */
+    unsigned readers, resting;
+    struct heap_trim trim;
+    bool ending;
+    GArray *forgets; /* struct fuse_forget_one, which wait for company */
+    pthread_t watch;
+    bool watching;
+};
+
+struct worker {
+    struct relay *relay;
+    pthread_t thread;
+    GList link;
+    struct client_cancel cancel;
+    struct fuse_in_header *h; /* the request that it serves */
+    struct enc caller;        /* for relay_ask.caller */
+    /* The relay's lock: */
+    bool busy, interrupted;
+    bool flushes; /* its request is a FLUSH */
+    unsigned told;
+    uint64_t began_ns;
+    struct relay_ask ask;
+};
+
+/* Serves the request w->h, and answers the kernel if that expects it. The caller does not hold the lock. */
+void relay_serve(struct worker *w);
+/* Sends the queued FORGETs to the node. The caller holds the lock, which is released meanwhile. */
+void relay_send_forgets(struct relay *r);

@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* requests.c - serves one request of the kernel: passes it to a node, and the answer back. */
+#include <errno.h>
+#include <stdio.h>
+#include "fs/fuse/base/caller_process.h"
+#include "fs/fuse/relay/kernel.h"
+#include "fs/fuse/relay/privilege.h"
+#include "fs/fuse/relay/relay_impl.h"
+#include "fs/saved/resume.h"
+
+#define FORGETS_MAX 512
+
+/* --- answers --- */
+
+static int errno_of(int r)
+{
+    return r == -ERR_TLS || r == -ERR_DENIED ? EACCES : err_errno(r);
+}
+
+/* The node has lost an open file, or may not serve it any more. Some calls on a descriptor name only the inode. */
+static bool is_lost_file(struct relay *r, const struct fuse_in_header *h, struct bytes answer)
+{
+    return kernel_error_of(answer) == ESTALE && h->opcode != FUSE_OPEN &&
+           relay_files_is_open(r->files, h->nodeid);
+}
+
+/* The lock is held. */
+static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
+{
+    const struct fuse_forget_one f = {relay_names_forget(r->names, id, lookups), lookups};
+
+    g_array_append_val(r->forgets, f);
+}
+
+static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct relay_original *was,
+                        struct bytes answer)
+{
+    union {
+        struct fuse_out_header h;
+        uint8_t bytes[RELAY_NAMES_ANSWER_MAX];
+    } copy;
+    uint64_t entered = 0;
+
+    if (!kernel_answer_fits(h, answer) || is_lost_file(r, h, answer))
+        return false;
+    if (kernel_gets_acl(h) && kernel_error_of(answer) == EOPNOTSUPP) {
+        kernel_refuse(r->device, h->unique,
+                      ENODATA); /* an older node; the kernel would deny access */
+        return true;
+    }
+    const uint64_t opened = kernel_opened_by(h, answer);
+    if (opened)
+        relay_files_opened(r->files, opened, kernel_opens_to_read(h));
+    if (answer.n <= sizeof(copy)) {
+        answer.p = memcpy(&copy, answer.p, answer.n);
+        entered = relay_names_answer(r->names, h, was, &copy.h);
+    }
+    if (kernel_answer(r->device, h, answer, r->features & FUSE_DIRECT_IO_ALLOW_MMAP))
+        return true;
+    if (opened)
+        relay_files_closed(r->files, opened);
+    pthread_mutex_lock(&r->lock);
+    if (entered)
+        queue_forget(r, entered, 1);
+    pthread_mutex_unlock(&r->lock);
+    return false;
+}
+
+/* The node reports who makes the load, and only this machine knows the process. */
+static void name_caller(struct worker *w)
+{
+    if (!relay_nodes_want_callers(w->relay->nodes))
+        return;
+    const struct caller_process process = caller_process(w->h->pid, w->h->opcode);
+    enc_reset(&w->caller);
+    enc_u32(&w->caller, process.pid);
+    enc_bytes(&w->caller, bytes_str(process.command));
+    w->ask.caller = enc_view(&w->caller);
+}
+
+/* Asks the node and answers the kernel. */
+static void pass_on(struct worker *w)
+{
+    struct relay *r = w->relay;
+    struct buf *reply = NULL;
+    struct bytes answer = BYTES_NONE;
+    struct relay_io io;
+    const struct fuse_read_in *read = (const void *)(w->h + 1);
+    const struct relay_original was = relay_names_request(r->names, w->h);
+
+    if (w->h->opcode == FUSE_RELEASE && !slot_is_repeated()) /* too high a count does no harm */
+        relay_files_closed(r->files, w->h->nodeid);
+    struct read_order *order =
+        kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
+    relay_files_io_begin(r->files, &io, w->h);
+    kernel_encode(w->h);
+    int err = relay_unsynced_ask(r->unsynced, &w->ask, &reply, &answer);
+    relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
+
+    if (r->debug)
+        (void)fprintf(stderr, "opcode %u of inode %llu: %s, %zu bytes\n", w->h->opcode,
+                      (unsigned long long)w->h->nodeid, err ? err_text(err) : "answered", answer.n);
+    if (order && answer.n == sizeof(struct fuse_out_header) &&
+        relay_files_is_behind_end(r->files, w->h->nodeid, read->offset, &w->cancel))
+        read_order_yield(TAKE(order), w->began_ns);
+    if (err < 0)
+        kernel_refuse(r->device, w->h->unique, errno_of(err));
+    else if (!pass_answer(r, w->h, &was, answer))
+        kernel_refuse(r->device, w->h->unique, EIO);
+    if (order)
+        read_order_end(order, err == 0 && answer.n < sizeof(struct fuse_out_header) + read->size);
+    buf_unref(reply);
+}
+
+/* --- FORGET --- */
+
+/* Many in one message: no program waits for it. */
+static void tell_forgets(struct relay *r, const GArray *forgets)
+{
+    struct fuse_batch_forget_in in = {.count = forgets->len};
+    size_t n = forgets->len * sizeof(struct fuse_forget_one);
+    struct enc e CLEANUP(enc_finish) = {0};
+
+    enc_raw(&e, &in, sizeof(in));
+    enc_raw(&e, forgets->data, n);
+    relay_nodes_tell(r->nodes, 0, FUSE_BATCH_FORGET, enc_view(&e));
+}
+
+void relay_send_forgets(struct relay *r)
+{
+    GArray *all = r->forgets;
+
+    if (all->len == 0)
+        return;
+    r->forgets = g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
+    pthread_mutex_unlock(&r->lock);
+    tell_forgets(r, all);
+    g_array_free(all, TRUE);
+    pthread_mutex_lock(&r->lock);
+}
+
+static void take_forgets(struct worker *w)
+{
+    struct relay *r = w->relay;
+    const struct fuse_batch_forget_in *in = (const void *)(w->h + 1);
+    const struct fuse_forget_in *one = (const void *)(w->h + 1);
+
+    pthread_mutex_lock(&r->lock);
+    if (w->h->opcode == FUSE_BATCH_FORGET) {
+        const struct fuse_forget_one *each = (const void *)(in + 1);
+        for (uint32_t i = 0; i < in->count; i++)
+            queue_forget(r, each[i].nodeid, each[i].nlookup);
+    } else {
+        queue_forget(r, w->h->nodeid, one->nlookup);
+    }
+    if (r->forgets->len >= FORGETS_MAX)
+        relay_send_forgets(r);
+    pthread_mutex_unlock(&r->lock);
+}
+
+/* --- INTERRUPT --- */
+
+static void take_interrupt(struct worker *w)
+{
+    struct relay *r = w->relay;
+    uint64_t unique = ((const struct fuse_interrupt_in *)(const void *)(w->h + 1))->unique;
+    bool found = false;
+
+    pthread_mutex_lock(&r->lock);
+    for (GList *l = r->threads.head; l; l = l->next) {
+        struct worker *other = l->data;
+        if (other != w && other->busy && other->h->unique == unique)
+            found = other->interrupted = true;
+    }
+    pthread_cond_broadcast(&r->changed);
+    pthread_mutex_unlock(&r->lock);
+    if (!found) /* its thread has just read it: the kernel says it again, unless it was answered */
+        kernel_refuse(r->device, w->h->unique, EAGAIN);
+}
+
+/* --- any request --- */
+
+/* Returns an errno, or 0. */
+static int run_command(struct worker *w)
+{
+    const size_t at = sizeof(*w->h) + FUSE_COMPAT_SETXATTR_IN_SIZE + sizeof(WRITEBACK_XATTR);
+
+    if (!bytes_eq(bytes_of((const uint8_t *)w->h + at, w->h->len - at),
+                  bytes_str(WRITEBACK_RESUME)))
+        return EINVAL;
+    const int err = relay_unsynced_resume(w->relay->unsynced, &w->ask);
+    return err ? errno_of(err) : 0;
+}
+
+void relay_serve(struct worker *w)
+{
+    int error = relay_apply_privilege(w->h);
+
+    if (error || relay_is_command(w->h)) {
+        kernel_refuse(w->relay->device, w->h->unique, error ? error : run_command(w));
+        return;
+    }
+    switch (w->h->opcode) {
+    case FUSE_INTERRUPT:
+        take_interrupt(w);
+        break;
+    case FUSE_FORGET:
+    case FUSE_BATCH_FORGET:
+        take_forgets(w);
+        break;
+    case FUSE_DESTROY: /* the end of relay_nodes says it */
+        kernel_refuse(w->relay->device, w->h->unique, 0);
+        break;
+    default:
+        name_caller(w);
+        pass_on(w);
+    }
+}
