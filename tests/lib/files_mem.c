@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/files_mem.h"
 
-#define SECTOR_BYTES 4096
-
 struct files_mem {
     struct store_files fs;
     GHashTable *dirs; /* char *path -> GHashTable: char *name -> struct store_file */
@@ -12,33 +10,9 @@ struct files_mem {
     void *misses_arg;
 };
 
-/* An inode, counted by its names and its writer. */
-struct store_file {
-    struct files_mem *mem;
-    struct enc data;
-    size_t synced;
-    uint64_t holes;
-    uint64_t mtime_ns;
-    bool has_durable_name;
-    GArray *unreadable; /* uint64_t numbers of sectors; or NULL */
-};
-
 static struct files_mem *mem_of(struct store_files *fs)
 {
     return container_of(fs, struct files_mem, fs);
-}
-
-static void inode_clear(gpointer p)
-{
-    struct store_file *inode = p;
-    enc_finish(&inode->data);
-    if (inode->unreadable)
-        g_array_unref(inode->unreadable);
-}
-
-static void inode_unref(gpointer p)
-{
-    g_rc_box_release_full(p, inode_clear);
 }
 
 /* --- directories ------------------------------------------------------------------------------ */
@@ -67,8 +41,9 @@ static int mem_list(struct store_files *fs, const char *dir, GArray **ret)
 static int mem_make_dir(struct store_files *fs, const char *dir)
 {
     if (!g_hash_table_contains(mem_of(fs)->dirs, dir))
-        g_hash_table_insert(mem_of(fs)->dirs, g_strdup(dir),
-                            g_hash_table_new_full(g_str_hash, g_str_equal, g_free, inode_unref));
+        g_hash_table_insert(
+            mem_of(fs)->dirs, g_strdup(dir),
+            g_hash_table_new_full(g_str_hash, g_str_equal, g_free, inode_mem_unref));
     return 0;
 }
 
@@ -155,7 +130,7 @@ static GHashTable *parent_of(struct store_files *fs, const char *path)
     return g_hash_table_lookup(mem_of(fs)->dirs, dir);
 }
 
-static struct store_file *find(struct store_files *fs, const char *path)
+struct store_file *files_mem_find(struct store_files *fs, const char *path)
 {
     GHashTable *names = parent_of(fs, path);
     return names ? g_hash_table_lookup(names, name_of(path)) : NULL;
@@ -166,7 +141,7 @@ static int set_name(struct store_files *fs, const char *path, struct store_file 
     GHashTable *names = parent_of(fs, path);
     if (!names || !inode)
         return -ERR_NOT_FOUND;
-    g_hash_table_replace(names, g_strdup(name_of(path)), g_rc_box_acquire(inode));
+    g_hash_table_replace(names, g_strdup(name_of(path)), inode_mem_ref(inode));
     return 0;
 }
 
@@ -178,7 +153,13 @@ static int mem_remove(struct store_files *fs, const char *path)
 
 static int mem_link(struct store_files *fs, const char *from, const char *to)
 {
-    return find(fs, to) ? -ERR_EXISTS : set_name(fs, to, find(fs, from));
+    return files_mem_find(fs, to) ? -ERR_EXISTS : set_name(fs, to, files_mem_find(fs, from));
+}
+
+void files_mem_link_inode(struct store_files *fs, struct store_file *inode, const char *path)
+{
+    inode->mem = mem_of(fs);
+    ASSERT(set_name(fs, path, inode) == 0);
 }
 
 static gboolean is_that(gpointer name, gpointer inode, gpointer that)
@@ -188,7 +169,7 @@ static gboolean is_that(gpointer name, gpointer inode, gpointer that)
 
 static bool mem_has_other_links(struct store_files *fs, const char *path)
 {
-    struct store_file *inode = find(fs, path);
+    struct store_file *inode = files_mem_find(fs, path);
     GHashTableIter it;
     gpointer names;
     g_hash_table_iter_init(&it, mem_of(fs)->dirs);
@@ -200,7 +181,7 @@ static bool mem_has_other_links(struct store_files *fs, const char *path)
 
 static int mem_rename(struct store_files *fs, const char *from, const char *to)
 {
-    int err = set_name(fs, to, find(fs, from));
+    int err = set_name(fs, to, files_mem_find(fs, from));
     return err < 0 ? err : mem_remove(fs, from);
 }
 
@@ -210,21 +191,12 @@ static int mem_read_at(struct store_file *f, void *p, size_t n, uint64_t offset,
 {
     if (how == FILE_READ_CACHED && f->mem->misses && f->mem->misses(f->mem->misses_arg))
         return -ERR_BUSY;
-    if (offset + n > f->data.n)
-        return -ERR_CORRUPT;
-    for (guint i = 0; f->unreadable && i < f->unreadable->len; i++) {
-        const uint64_t at = g_array_index(f->unreadable, uint64_t, i) * SECTOR_BYTES;
-        if (at < offset + n && offset < at + SECTOR_BYTES)
-            return -ERR_IO;
-    }
-    if (n > 0)
-        memcpy(p, f->data.p + offset, n);
-    return 0;
+    return inode_mem_read(f, p, n, offset);
 }
 
 static int mem_read(struct store_files *fs, const char *path, void *p, size_t n, uint64_t offset)
 {
-    struct store_file *inode = find(fs, path);
+    struct store_file *inode = files_mem_find(fs, path);
     int err = inode ? mem_read_at(inode, p, n, offset, FILE_READ_ANY) : -ERR_NOT_FOUND;
     if (err == 0 && n > 0 && offset + n > inode->synced) {
         const size_t synced = inode->synced - MIN(inode->synced, offset);
@@ -235,16 +207,16 @@ static int mem_read(struct store_files *fs, const char *path, void *p, size_t n,
 
 static int mem_open(struct store_files *fs, const char *path, struct store_file **ret)
 {
-    struct store_file *inode = find(fs, path);
+    struct store_file *inode = files_mem_find(fs, path);
     if (!inode)
         return -ERR_NOT_FOUND;
-    *ret = g_rc_box_acquire(inode);
+    *ret = inode_mem_ref(inode);
     return 0;
 }
 
 static struct store_file *inode_create(struct store_files *fs)
 {
-    struct store_file *inode = g_rc_box_new0(struct store_file);
+    struct store_file *inode = inode_mem_create();
     inode->mem = mem_of(fs);
     inode->mtime_ns = ++inode->mem->clock;
     return inode;
@@ -265,6 +237,19 @@ static int mem_append(struct store_file *f, struct bytes data)
     return 0;
 }
 
+void files_mem_write_durably(struct store_file *inode, uint64_t offset, struct bytes data)
+{
+    if (offset + data.n > inode->data.n) {
+        const size_t more = offset + data.n - inode->data.n;
+        memset(enc_room(&inode->data, more), 0, more);
+    }
+    if (data.n > 0)
+        memcpy(inode->data.p + offset, data.p, data.n);
+    inode->synced = inode->data.n;
+    if (inode->mem)
+        inode->mtime_ns = ++inode->mem->clock;
+}
+
 static int mem_sync(struct store_file *f)
 {
     if (f->mem->full)
@@ -275,22 +260,22 @@ static int mem_sync(struct store_file *f)
 
 static void mem_close(struct store_file *f)
 {
-    inode_unref(f);
+    inode_mem_unref(f);
 }
 
 /* Durable at once, which is the worst case. A sector of zeros counts as a hole that is there already. */
 static int mem_punch(struct store_files *fs, const char *path, uint64_t offset, uint64_t n)
 {
-    static const uint8_t zeros[SECTOR_BYTES];
-    struct store_file *f = find(fs, path);
+    static const uint8_t zeros[INODE_MEM_SECTOR];
+    struct store_file *f = files_mem_find(fs, path);
     if (!f || mem_has_other_links(fs, path))
         return f ? -ERR_BUSY : -ERR_NOT_FOUND;
-    for (uint64_t at = offset; at + SECTOR_BYTES <= MIN(offset + n, f->data.n);
-         at += SECTOR_BYTES) {
-        if (memcmp(f->data.p + at, zeros, SECTOR_BYTES) == 0)
+    for (uint64_t at = offset; at + INODE_MEM_SECTOR <= MIN(offset + n, f->data.n);
+         at += INODE_MEM_SECTOR) {
+        if (memcmp(f->data.p + at, zeros, INODE_MEM_SECTOR) == 0)
             continue;
-        memset(f->data.p + at, 0, SECTOR_BYTES);
-        f->holes += SECTOR_BYTES;
+        memset(f->data.p + at, 0, INODE_MEM_SECTOR);
+        f->holes += INODE_MEM_SECTOR;
         f->mtime_ns = ++f->mem->clock;
     }
     return 0;
@@ -301,49 +286,28 @@ static bool mem_frees_whole_extents(struct store_files *fs, const char *dir)
     return false;
 }
 
-/* --- files of others --------------------------------------------------------------------------- */
-
-struct store_file *files_mem_foreign_create(struct store_files *fs)
-{
-    return inode_create(fs);
-}
-
-void files_mem_foreign_link(struct store_file *f, const char *path)
-{
-    ASSERT(set_name(&f->mem->fs, path, f) == 0);
-}
-
-void files_mem_foreign_append(struct store_file *f, struct bytes data)
-{
-    ASSERT(mem_append(f, data) == 0);
-    f->synced = f->data.n;
-}
-
-void files_mem_foreign_close(struct store_file *f)
-{
-    mem_close(f);
-}
-
 /* --- damage ----------------------------------------------------------------------------------- */
 
 void files_mem_flip(struct store_files *fs, const char *path, uint64_t offset)
 {
-    struct store_file *inode = find(fs, path);
+    struct store_file *inode = files_mem_find(fs, path);
     ASSERT(inode && offset < inode->data.n);
     inode->data.p[offset] ^= 1;
+    inode->was_damaged = true;
 }
 
 void files_mem_set_readable(struct store_files *fs, const char *path, uint64_t offset,
                             bool readable)
 {
-    struct store_file *inode = find(fs, path);
-    const uint64_t sector = offset / SECTOR_BYTES;
+    struct store_file *inode = files_mem_find(fs, path);
+    const uint64_t sector = offset / INODE_MEM_SECTOR;
     ASSERT(inode);
     if (!inode->unreadable)
         inode->unreadable = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     for (guint i = inode->unreadable->len; i-- > 0;)
         if (g_array_index(inode->unreadable, uint64_t, i) == sector)
             g_array_remove_index_fast(inode->unreadable, i);
+    inode->was_damaged |= !readable;
     if (!readable)
         g_array_append_val(inode->unreadable, sector);
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "cluster/store/state/files.h"
+#include "tests/lib/inode_mem.h"
 
 struct store_files *files_mem_create(void);
 void files_mem_destroy(struct store_files *fs);
@@ -17,12 +18,13 @@ void files_mem_exchange(struct store_files *fs, const char *a, const char *b);
 /* Asked for each FILE_READ_CACHED: true makes it fail. NULL: none does. */
 void files_mem_set_misses(struct store_files *fs, bool (*misses)(void *arg), void *arg);
 
-/* A file that somebody else writes. It has no name at first, and what is appended is durable at once,
- * also on a full disk. It may be closed after the file system is destroyed. */
-struct store_file *files_mem_foreign_create(struct store_files *fs);
-void files_mem_foreign_link(struct store_file *f, const char *path);
-void files_mem_foreign_append(struct store_file *f, struct bytes data);
-void files_mem_foreign_close(struct store_file *f);
+/* Returns the inode with this name, without a new reference, or NULL. */
+struct store_file *files_mem_find(struct store_files *fs, const char *path);
+/* Gives a name to an inode that was created elsewhere. The inode may outlive the file system, but
+ * must not be written then. */
+void files_mem_link_inode(struct store_files *fs, struct store_file *inode, const char *path);
+/* Writes and syncs, even on a full disk. A gap is filled with zeros. The inode needs no name. */
+void files_mem_write_durably(struct store_file *inode, uint64_t offset, struct bytes data);
 
 /* The files of `dir` with this suffix lose all that was not synced: contents, or their names. */
 void files_mem_crash(struct store_files *fs, const char *dir, const char *suffix);

@@ -14,7 +14,7 @@ t_dep = declare_dependency(
   include_directories: root,
   dependencies: [draw_dep, cmocka])
 store_mem_dep = declare_dependency(
-  link_with: static_library('store_mem', 'files_mem.c', 'logged_entries.c', 'page_damage.c', 'pages_audit.c', 'store_mem.c', 'store_mem_maker.c', 'tables_mem.c', 'tree.c',
+  link_with: static_library('store_mem', 'files_mem.c', 'inode_mem.c', 'logged_entries.c', 'page_damage.c', 'pages_audit.c', 'store_mem.c', 'store_mem_maker.c', 'tables_mem.c', 'tree.c',
     include_directories: root, implicit_include_directories: false, dependencies: store_dep),
   dependencies: store_dep)
 raft_print_dep = declare_dependency(

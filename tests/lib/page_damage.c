@@ -13,16 +13,35 @@ static uint64_t size_of_file(struct store_files *fs, const char *dir, const char
     return file_list_find(files, strrchr(path, '/') + 1, &at) ? file_list_at(files, at)->size : 0;
 }
 
-bool page_damage_plant(struct store_mem_disk *d, const char *dir, struct store *s,
-                       struct page_damage damage)
+static bool find_place(struct store *s, struct page_damage damage, struct page_place *ret)
 {
     struct arena CLEANUP(arena_finish) a = {0};
-    struct store_files *fs = store_mem_disk_files(d);
     struct page_map m;
     if (read_map(&(struct reading){.pages = s->pages, .arena = &a}, damage.key, &m) < 0 ||
         damage.off >= m.size)
         return false;
-    const struct page_place place = m.pages[damage.off / PAGE_BYTES].place;
+    *ret = m.pages[damage.off / PAGE_BYTES].place;
+    return true;
+}
+
+const struct store_file *page_damage_inode(struct store_mem_disk *d, const char *dir,
+                                           struct store *s, struct page_damage damage)
+{
+    struct store_files *fs = store_mem_disk_files(d);
+    struct page_place place;
+    if (!find_place(s, damage, &place))
+        return NULL;
+    g_autofree char *path = file_path(dir, place.file);
+    return files_mem_find(fs, path);
+}
+
+bool page_damage_plant(struct store_mem_disk *d, const char *dir, struct store *s,
+                       struct page_damage damage)
+{
+    struct store_files *fs = store_mem_disk_files(d);
+    struct page_place place;
+    if (!find_place(s, damage, &place))
+        return false;
     const uint64_t at = (uint64_t)place.page * PAGE_BYTES + damage.off % PAGE_BYTES;
     g_autofree char *path = file_path(dir, place.file);
     if (at >= size_of_file(fs, dir, path))
@@ -40,7 +59,7 @@ static void cut_file(struct store_files *fs, const char *dir, const char *path, 
     struct store_file *f;
     (void)!fs->read(fs, path, head, size, 0);
     ASSERT(fs->create(fs, path, &f) == 0);
-    files_mem_foreign_append(f, bytes_of(head, size));
+    files_mem_write_durably(f, 0, bytes_of(head, size));
     fs->close(f);
     ASSERT(fs->sync_dir(fs, dir) == 0);
 }
@@ -48,13 +67,10 @@ static void cut_file(struct store_files *fs, const char *dir, const char *path, 
 bool page_damage_lose_file(struct store_mem_disk *d, const char *dir, struct store *s,
                            struct page_damage damage)
 {
-    struct arena CLEANUP(arena_finish) a = {0};
     struct store_files *fs = store_mem_disk_files(d);
-    struct page_map m;
-    if (read_map(&(struct reading){.pages = s->pages, .arena = &a}, damage.key, &m) < 0 ||
-        damage.off >= m.size)
+    struct page_place place;
+    if (!find_place(s, damage, &place))
         return false;
-    const struct page_place place = m.pages[damage.off / PAGE_BYTES].place;
     const size_t at = (size_t)place.page * PAGE_BYTES;
     g_autofree char *path = file_path(dir, place.file);
     appender_close_file(s->pages);

@@ -14,6 +14,9 @@ struct page_damage {
  * its page is still in the store's buffer. */
 bool page_damage_plant(struct store_mem_disk *d, const char *dir, struct store *s,
                        struct page_damage damage);
+/* Returns the inode that page_damage_plant would damage, without a new reference, or NULL. */
+const struct store_file *page_damage_inode(struct store_mem_disk *d, const char *dir,
+                                           struct store *s, struct page_damage damage);
 /* Any byte of a value that has pages, and either kind. The key is in the arena. False: no value has. */
 struct rng;
 bool page_damage_draw(struct store *s, struct rng *rng, struct arena *a, struct page_damage *ret);

@@ -9,6 +9,7 @@
 #include "cluster/store/wal/archive_toc.h"
 #include "tests/lib/logged_entries.h"
 #include "tests/sim/disk.h"
+#include "tests/sim/side_files.h"
 
 #define LOG_DIR "/d/wal"
 
@@ -40,6 +41,9 @@ static void flip_bits(struct sim_node *sn, const char *path)
     struct rng *r = &sn->sim->disk_rng;
     uint8_t *bytes = sim_disk_durable(sn->disk, path);
     uint64_t size = sim_disk_bytes(sn->disk, path);
+    /* A store's page in this file may be the last sound copy. pages.c damages such files. */
+    if (side_files_is_linked(sn, path))
+        return;
     /* Most of a small batch is padding. */
     for (unsigned i = 0; size > 0 && i < 4; i++) {
         uint64_t at = rng_below(r, size) / WAL_BLOCK * WAL_BLOCK + rng_below(r, 300);

@@ -17,9 +17,6 @@ struct sim_file {
     struct disk_file file;
     struct inode *inode;
     bool open, reads;
-    /* Not in a start that may need the entry: that would be a damaged log, which bad pages on most
-     * nodes at once must not cause. */
-    bool sees_bad_pages;
 };
 
 static struct sim_disk *disk_of(struct disk *d)
@@ -124,12 +121,13 @@ static int op_open(struct disk *disk, const char *path, int flags, struct disk_f
         i = inode_new(false);
         name_set(d->names, path, i);
         note_change(d, NULL, path, i);
-        side_twin_create(d->node, path, i);
+        i->is_side_file = g_str_has_suffix(path, WAL_SIDE_SUFFIX);
+        if (i->is_side_file)
+            side_files_share_names(d->node);
         inode_unref(i);
     }
     struct sim_file *f = g_new0(struct sim_file, 1);
     *f = (struct sim_file){{disk}, inode_ref(i), true, .reads = flags & DISK_READ};
-    f->sees_bad_pages = i->twin && (d->node->node || g_str_has_suffix(path, WAL_ARCHIVE_SUFFIX));
     i->readers += f->reads;
     if (f->reads)
         archive_file_opened(d->node, path);
@@ -158,7 +156,7 @@ static int64_t op_read(struct disk_file *file, void *p, size_t n, uint64_t off)
         return 0;
     n = MIN(n, a->len - (size_t)off);
     memcpy(p, a->data + off, n);
-    int err = f->sees_bad_pages ? side_twin_spoil(d->node, f->inode, p, n, off) : 0;
+    int err = f->inode->is_side_file ? side_files_read_disk(d->node, f->inode, p, n, off) : 0;
     return err < 0 ? err : (int64_t)n;
 }
 
@@ -171,7 +169,7 @@ static int op_write(struct disk_file *file, const struct iovec *iov, int n, uint
     struct sim_disk *d = disk_of(file->disk);
     bool power = power_goes(d), failed = !power && fails(d);
     uint64_t end = off;
-    CHECK(d->node->sim, !i->twin || off == i->cache->len,
+    CHECK(d->node->sim, !i->is_side_file || off == i->cache->len,
           "node %u writes to a side file elsewhere than at its end", d->node->id);
     for (int k = 0; k < n; k++)
         end += iov[k].iov_len;
@@ -227,7 +225,7 @@ static int op_stat(struct disk *disk, const char *path, struct disk_stat *ret)
         return -ERR_NOT_FOUND;
     if (fails(d))
         return -ERR_IO;
-    const bool is_linked = i->twin && side_twin_is_linked(d->node, path);
+    const bool is_linked = side_files_is_linked(d->node, path);
     *ret = (struct disk_stat){.size = i->cache->len, .links = is_linked ? 2 : 1};
     return 0;
 }
@@ -253,7 +251,7 @@ static int op_rename(struct disk *disk, const char *from, const char *to)
     name_set(d->names, to, i);
     note_change(d, from, to, i);
     g_hash_table_remove(d->names, from);
-    side_twins_rename(d->node);
+    side_files_share_names(d->node);
     return 0;
 }
 
@@ -267,7 +265,7 @@ static int op_remove(struct disk *disk, const char *path)
         return err;
     g_hash_table_remove(d->names, path);
     note_change(d, path, NULL, NULL);
-    side_twins_rename(d->node);
+    side_files_share_names(d->node);
     return 0;
 }
 
@@ -599,7 +597,7 @@ void sim_disk_power_loss(struct sim_disk *d)
     g_hash_table_iter_init(&it, d->durable);
     while (g_hash_table_iter_next(&it, &path, &inode))
         name_set(d->names, path, inode);
-    side_twins_rename(d->node);
+    side_files_share_names(d->node);
     sim_disk_peace(d);
 }
 
@@ -611,14 +609,14 @@ void sim_disk_peace(struct sim_disk *d)
 uint8_t *sim_disk_durable(struct sim_disk *d, const char *path)
 {
     struct inode *i = g_hash_table_lookup(d->durable, path);
-    return i ? i->disk->data : NULL;
+    return i ? i->disk->data.p : NULL;
 }
 
 void sim_disk_lose(struct sim_disk *d, const char *path)
 {
     g_hash_table_remove(d->names, path);
     g_hash_table_remove(d->durable, path);
-    side_twins_rename(d->node);
+    side_files_share_names(d->node);
 }
 
 static void swap_in(GHashTable *names, const char *a, const char *b)
@@ -633,7 +631,7 @@ void sim_disk_swap(struct sim_disk *d, const char *a, const char *b)
 {
     swap_in(d->names, a, b);
     swap_in(d->durable, a, b);
-    side_twins_rename(d->node);
+    side_files_share_names(d->node);
 }
 
 void sim_disk_forget_cache(struct sim_disk *d)

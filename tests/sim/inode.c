@@ -17,7 +17,7 @@ struct inode *inode_new(bool dir)
     i->refs = 1;
     i->dir = dir;
     i->cache = g_byte_array_new();
-    i->disk = g_byte_array_new();
+    i->disk = inode_mem_create();
     i->writes = g_ptr_array_new_with_free_func(g_free);
     return i;
 }
@@ -33,10 +33,8 @@ void inode_unref(gpointer p)
     struct inode *i = p;
     if (!i || --i->refs > 0)
         return;
-    if (i->twin)
-        files_mem_foreign_close(i->twin);
     g_byte_array_unref(i->cache);
-    g_byte_array_unref(i->disk);
+    inode_mem_unref(i->disk);
     g_ptr_array_unref(i->writes);
     g_free(i);
 }
@@ -52,8 +50,7 @@ static void grow(GByteArray *a, uint64_t size)
 
 static void write_disk(struct inode *i, uint64_t off, const uint8_t *p, size_t n)
 {
-    grow(i->disk, off + n);
-    memcpy(i->disk->data + off, p, n);
+    files_mem_write_durably(i->disk, off, bytes_of(p, n));
 }
 
 /* What of one write that was under way reached the disk. */
@@ -76,15 +73,6 @@ static void lose_write(struct sim *s, struct inode *i, const struct dirty *w)
     }
 }
 
-static void extend_twin(struct inode *i)
-{
-    if (!i->twin || i->disk->len == i->twin_bytes)
-        return;
-    files_mem_foreign_append(i->twin,
-                             bytes_of(i->disk->data + i->twin_bytes, i->disk->len - i->twin_bytes));
-    i->twin_bytes = i->disk->len;
-}
-
 void inode_settle(struct sim *s, struct inode *i, guint n, bool durable)
 {
     for (guint k = 0; k < n; k++) {
@@ -96,7 +84,8 @@ void inode_settle(struct sim *s, struct inode *i, guint n, bool durable)
     }
     if (n > 0)
         g_ptr_array_remove_range(i->writes, 0, n);
-    extend_twin(i);
+    if (durable)
+        i->uncached = i->disk->data.n;
 }
 
 static void note_write(struct inode *i, uint64_t off, uint64_t end)
@@ -136,5 +125,6 @@ void inode_forget_cache(struct inode *i)
 {
     ASSERT(i->writes->len == 0);
     g_byte_array_set_size(i->cache, 0);
-    g_byte_array_append(i->cache, i->disk->data, i->disk->len);
+    g_byte_array_append(i->cache, i->disk->data.p, (guint)i->disk->data.n);
+    i->uncached = i->disk->data.n;
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <sys/uio.h>
+#include "tests/lib/inode_mem.h"
 #include "tests/sim/sim.h"
 
 struct inode {
@@ -13,10 +14,11 @@ struct inode {
     unsigned readers; /* files that are open for reading only */
     bool dir;
     uint64_t reserved; /* bytes that can be written also on a full disk */
-    GByteArray *cache, *disk;
-    GPtrArray *writes; /* struct dirty, in order: not durable yet */
-    struct store_file *twin; /* side_files.h; NULL: it is no side file */
-    size_t twin_bytes;
+    GByteArray *cache;
+    struct store_file *disk; /* what is durable; the stores may link it (side_files.h) */
+    GPtrArray *writes;       /* struct dirty, in order: not durable yet */
+    bool is_side_file;
+    size_t uncached; /* of a side file: so many bytes at its start are read from `disk` */
 };
 
 struct inode *inode_new(bool dir);

@@ -17,6 +17,7 @@
 #include "tests/lib/pages_audit.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/hash.h"
+#include "tests/sim/side_files.h"
 #include "tests/sim/sim.h"
 
 #define REPAIRED_WITHIN SEC(30) /* in peace */
@@ -48,6 +49,15 @@ static uint64_t flush(struct sim_node *sn, uint32_t gid)
     return err == 0 ? get_le64(row.p) : 0;
 }
 
+/* A bad page in an entry that the log needs makes the replica suspect at its next start. A group does
+ * not survive that on most of its nodes, so it is left to bad_sector.c. */
+static bool plant_copy(struct sim_node *sn, const struct group *g, struct page_damage d)
+{
+    struct store *real = state_real(sn, g->gid);
+    return !side_files_start_may_need(sn, page_damage_inode(sn->mem, g->dir, real, d)) &&
+           page_damage_plant(sn->mem, g->dir, real, d);
+}
+
 /* Only replicas that are not ahead of the spared one are hit: it may never get what they have. */
 static void plant(struct sim *s, uint32_t gid, struct sim_node *first)
 {
@@ -62,7 +72,7 @@ static void plant(struct sim *s, uint32_t gid, struct sim_node *first)
     for (struct sim_node *sn = s->nodes; safe > 0 && sn < s->nodes + s->n; sn++) {
         const struct group *g = sn != spared ? replica_of(sn, gid) : NULL;
         if (!g || (sn != first && rng_below(r, 3) == 0) || g->applied > safe ||
-            flush(sn, gid) == 0 || !page_damage_plant(sn->mem, g->dir, state_real(sn, gid), d))
+            flush(sn, gid) == 0 || !plant_copy(sn, g, d))
             continue;
         trace_line(s,
                    "FAULT n%u: page %u of body %" G_GUINT64_FORMAT "/%u in shard %u of group %u %s",
@@ -136,7 +146,7 @@ void pages_logged(struct sim_node *sn, const char *text)
         s->counters.pages_given_up++;
     }
     CHECK(s,
-          !pages_go_bad(s) ||
+          !pages_go_bad(s) || sn->damaged ||
               !(g_str_has_prefix(text, "damaged gid=") || g_str_has_prefix(text, "halted gid=") ||
                 g_str_has_prefix(text, "rebuild gid=") ||
                 g_str_has_prefix(text, "snapshot-damaged gid=")),

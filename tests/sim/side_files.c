@@ -2,6 +2,7 @@
 #include "tests/sim/side_files.h"
 #include "cluster/node/impl.h"
 #include "cluster/store/wal/format.h"
+#include "cluster/store/wal/wal_private.h"
 #include "tests/lib/files_mem.h"
 #include "tests/sim/disk.h"
 
@@ -36,15 +37,7 @@ void side_files_count(struct sim_node *sn)
     from->entries_split = from->log_waits_expired = 0;
 }
 
-void side_twin_create(struct sim_node *sn, const char *path, struct inode *i)
-{
-    if (!g_str_has_suffix(path, WAL_SIDE_SUFFIX))
-        return;
-    i->twin = files_mem_foreign_create(store_mem_disk_files(sn->mem));
-    side_twins_rename(sn);
-}
-
-void side_twins_rename(struct sim_node *sn)
+void side_files_share_names(struct sim_node *sn)
 {
     struct store_files *fs = store_mem_disk_files(sn->mem);
     GHashTableIter it;
@@ -55,25 +48,46 @@ void side_twins_rename(struct sim_node *sn)
     g_hash_table_iter_init(&it, sn->disk->names);
     while (g_hash_table_iter_next(&it, &path, &value)) {
         const struct inode *i = value;
-        if (i->twin)
-            files_mem_foreign_link(i->twin, path);
+        if (i->is_side_file)
+            files_mem_link_inode(fs, i->disk, path);
     }
 }
 
-bool side_twin_is_linked(struct sim_node *sn, const char *path)
+bool side_files_is_linked(struct sim_node *sn, const char *path)
 {
     struct store_files *fs = store_mem_disk_files(sn->mem);
     return fs->has_other_links(fs, path);
 }
 
-int side_twin_spoil(struct sim_node *sn, const struct inode *i, void *p, size_t n, uint64_t off)
+int side_files_read_disk(struct sim_node *sn, const struct inode *i, void *p, size_t n,
+                         uint64_t off)
 {
-    if (!pages_go_bad(sn->sim) || off + n > i->twin_bytes)
+    if (off >= i->uncached)
         return 0;
-    int err = store_mem_disk_files(sn->mem)->read_at(i->twin, p, n, off, FILE_READ_ANY);
-    if (err < 0 || memcmp(p, i->cache->data + off, n) != 0) {
-        sn->log_was_damaged = true;
-        sn->sim->counters.bad_pages_in_logs++;
-    }
+    const int err = inode_mem_read(i->disk, p, MIN(n, i->uncached - off), off);
+    /* A store may punch a file that the log has removed, and a power loss may undo the removal. */
+    sn->log_was_damaged |= i->disk->was_damaged || i->disk->holes > 0;
+    sn->sim->counters.bad_pages_in_logs += err < 0 || memcmp(p, i->cache->data + off, n) != 0;
     return err;
+}
+
+const struct side_file *side_files_find(struct sim_node *sn, const struct store_file *inode)
+{
+    for (const GList *l = sn->node->wal->sides.used.head; l && inode; l = l->next) {
+        const struct side_file *f = l->data;
+        g_autofree char *path = side_path(LOG_DIR, f->id, f->archived);
+        if (files_mem_find(store_mem_disk_files(sn->mem), path) == inode)
+            return f;
+    }
+    return NULL;
+}
+
+bool side_files_start_may_need(struct sim_node *sn, const struct store_file *inode)
+{
+    const struct wal *w = sn->node->wal;
+    /* Until its first batch is durable, the log may know things only from the page cache. */
+    if (w->sides.durable == 0)
+        return sn->sim->profile.write_once_bytes > 0;
+    const struct side_file *f = side_files_find(sn, inode);
+    return f && f->freed_in == 0;
 }
