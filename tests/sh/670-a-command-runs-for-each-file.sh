@@ -1,0 +1,78 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: default. Folders: mr/task mr/local
+# `each: file` gives a command each file as it is, and its place in the result. raftfs-run does the same.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/jobs.sh"
+. "$top/tests/lib/recipe.sh"
+need_fuse
+embedded_mount "$T/mnt" || fail "mount"
+await_level store
+has_files() { # JOB DIR
+    diff -r -x '.*' "$2" "mnt/jobs/$1/out" || fail "the files of $1"
+    diff -r "$2" "$1.out" || fail "the files of $1 in raftfs-run"
+}
+run_both() { job_run "$1" && "$bin/mr/local/raftfs-run" -m mnt "$1.job" || fail "$1 in raftfs-run"; }
+
+say "any name and any contents; the command may destroy its copy, and finds a clean directory"
+mkdir -p 'photos/a b/c'
+for name in -rf part-1.jpg 'a b/c/$(exit 1);"*' "$(printf 'latin\351')" "$(printf 'two\nlines')"; do
+    printf %s "$name" >"photos/$name"
+done
+: >photos/empty.gz
+seq 1000 | gzip >photos/packed.gz
+seq 600000 | tr 1 '\0' >photos/large
+touch -d @1000000000 photos/large
+cp -a photos mnt/ || fail "copy"
+run_both copy <<'JOB'
+input:    /photos/**
+each:     file
+pipefail: yes
+tries:    1
+map:      mkdir work && cd work && [ "${1##*/}" = "${MR_INPUT##*/}" ] && cat "$1" | cat >"$2" && echo spoiled >"$1"
+JOB
+has_files copy photos
+diff -r photos mnt/photos || fail "the input has changed"
+same "$(cat mnt/jobs/copy/progress)" "done  items 8/8 100%" "progress"
+! grep skipped mnt/jobs/copy/status || fail "an empty file counts as skipped"
+
+say "a script gets the arguments, and the file has its time"
+printf '#!/bin/sh\necho "$(stat -c %%Y "$1") ${2#"$MR_OUT"}"\n' >mnt/script && chmod 755 mnt/script
+echo '1000000000 /large' >want
+printf 'input: /photos/large\neach: file\nmap: /script\n' | job_expect script want
+
+say "files go to the worker in batches, and disk is the limit of one item"
+mkdir many
+seq 3 >mnt/three
+for i in 1 2 3; do truncate -s 700K "many/$i" && (cd many && seq -f "$i-%g" 40 | xargs touch); done
+gzip mnt/three # so that the items share a task
+run_both batches <<'JOB'
+input:      /three.gz
+each:       line
+disk:       1M
+out-format: gz
+map:        mkdir work && cd "$MR_OUT" && truncate -s 700K "$1" && seq -f "$1-%g" 40 | xargs touch
+JOB
+has_files batches many
+
+say "mistakes"
+mkdir mnt/one mnt/two && echo 1 >mnt/one/x && echo 2 >mnt/two/x
+printf 'input: /one /two\neach: file\nmap: cp "$1" "$2"\n' | job_fails_with twice 'MR_OUT/x '
+printf 'input: /three.gz\neach: line\nmap: echo "$1" >"$MR_OUT/x"\n' | job_fails_with in-task 'MR_OUT/x '
+printf 'input: /three.gz\neach: line\nmap: cd "$MR_OUT"; touch x $(seq -f "$1-%%g" 64)\n' | job_fails_with in-batches 'MR_OUT/x '
+printf 'input: /one\neach: file\nmap: sha256sum\n' | job_fails_with stdin 'reads standard input'
+printf 'input: /one\neach: file\nmap: cp "$1" "${2%%.*}.png"\n' | job_fails_with suffix 'no suffix to remove) at /one/x'
+printf 'input: /one\neach: file\nmap: cp "$1" "$2"\nthen:\nmap: cat\n' | job_fails_with early 'only the last stage'
+
+say "the manual's checksums, each night"
+rm mnt/photos/two*
+{ recipe raftfs-job.5 checksums && printf 'output: /sums\noverwrite: yes\n'; } >pack.job
+recipe raftfs-job.5 run-job >run-job
+night() { env -i HOME="$T" PATH=/usr/bin:/bin sh -c "$(recipe raftfs-job.5 job-crontab | cut -d ' ' -f 6-)" >mail 2>&1; }
+for files in 8 9; do
+    echo new >mnt/photos/$files
+    night && [ ! -s mail ] || fail "cron mails: $(cat mail)"
+    same "$(cd mnt && cat sums/part-* | sha256sum -c | grep -ac 'OK$')" $files "right checksums"
+done
+printf 'input: /one\neach: file\nmap: exit 3\n' >pack.job
+! night && grep -q 'exit status 3 at /one/x' mail || fail "after a failure cron mails: $(cat mail)"
