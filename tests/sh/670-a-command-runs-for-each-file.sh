@@ -19,6 +19,7 @@ mkdir -p 'photos/a b/c'
 for name in -rf part-1.jpg 'a b/c/$(exit 1);"*' "$(printf 'latin\351')" "$(printf 'two\nlines')"; do
     printf %s "$name" >"photos/$name"
 done
+for i in $(seq 32); do echo "$i" >"photos/0$i"; done # enough to share tasks
 : >photos/empty.gz
 seq 1000 | gzip >photos/packed.gz
 seq 600000 | tr 1 '\0' >photos/large
@@ -33,7 +34,7 @@ map:      mkdir work && cd work && [ "${1##*/}" = "${MR_INPUT##*/}" ] && cat "$1
 JOB
 has_files copy photos
 diff -r photos mnt/photos || fail "the input has changed"
-same "$(cat mnt/jobs/copy/progress)" "done  items 8/8 100%" "progress"
+same "$(cat mnt/jobs/copy/progress)" "done  items 40/40 100%" "progress"
 ! grep skipped mnt/jobs/copy/status || fail "an empty file counts as skipped"
 
 say "a script gets the arguments, and the file has its time"
@@ -65,7 +66,7 @@ printf 'input: /one\neach: file\nmap: cp "$1" "${2%%.*}.png"\n' | job_fails_with
 printf 'input: /one\neach: file\nmap: cp "$1" "$2"\nthen:\nmap: cat\n' | job_fails_with early 'only the last stage'
 
 say "the manual's checksums, each night"
-rm mnt/photos/two*
+rm mnt/photos/two* mnt/photos/0*
 { recipe raftfs-job.5 checksums && printf 'output: /sums\noverwrite: yes\n'; } >pack.job
 recipe raftfs-job.5 run-job >run-job
 night() { env -i HOME="$T" PATH=/usr/bin:/bin sh -c "$(recipe raftfs-job.5 job-crontab | cut -d ' ' -f 6-)" >mail 2>&1; }

@@ -9,6 +9,7 @@
 #include "mr/service/line_index.h"
 
 #define TASKS_PER_SLOT 4        /* among which the remaining work is divided */
+#define SLOTS_MIN      4        /* Nodes that have just started have not reported theirs yet. */
 #define SLOTS_MAX      256      /* More would make too many small tasks. */
 #define TASK_BYTES     MIB(256) /* bounds the work that a lost attempt wastes */
 #define FULL_TASKS_MAX 10000    /* Beyond so many, the limits of a task grow. */
@@ -97,7 +98,7 @@ int plan_items(const struct spec *s, const struct glob_file *files, size_t n, un
     }
     p.plan.bytes = p.plan.text = p.left.bytes;
     p.shares = TASKS_PER_SLOT *
-               (uint64_t)(s->incremental ? INCREMENTAL_SLOTS : CLAMP(slots, 1, SLOTS_MAX));
+               (uint64_t)(s->incremental ? INCREMENTAL_SLOTS : CLAMP(slots, SLOTS_MIN, SLOTS_MAX));
     p.mean_size = s->each == EACH_FILE && n ? p.left.bytes / n : 0;
     p.most.items =
         MAX(s->incremental ? INCREMENTAL_ITEMS : PLAN_PACK_MAX, p.left.items / FULL_TASKS_MAX);

@@ -42,6 +42,15 @@ TEST(sixty_lines_fill_six_slots_evenly)
     plan_finish(&p);
 }
 
+TEST(a_plan_made_before_any_worker_has_reported_suits_several_nodes)
+{
+    g_autofree struct glob_file *files = files_of_size(60, 1);
+    struct plan p;
+    T_OK(plan_items(&(struct spec){.each = EACH_FILE}, files, 60, 0, &p));
+    assert_true(g_array_index(p.tasks, struct plan_task, 0).n <= 60 / 12);
+    plan_finish(&p);
+}
+
 TEST(a_million_files_of_any_size_share_tasks)
 {
     const uint64_t sizes[] = {0, GIB(1)};
@@ -109,6 +118,7 @@ TEST(keys_that_contradict_each_are_refused)
 }
 
 T_MAIN(T(sixty_lines_fill_six_slots_evenly), T(a_million_files_of_any_size_share_tasks),
+       T(a_plan_made_before_any_worker_has_reported_suits_several_nodes),
        T(large_files_among_small_ones_do_not_share_a_task),
        T(an_item_is_named_below_the_fixed_part_of_its_pattern),
        T(items_and_skipped_output_files_need_level_8), T(keys_that_contradict_each_are_refused))
