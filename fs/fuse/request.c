@@ -391,7 +391,7 @@ static struct attr_grant prepare_attr(const struct request *r, uint64_t node, st
     if (r->lasts && mtime_mask_apply(k, r->reply, r->who.pid, a))
         return grant;
     if (r->lasts)
-        grant = r->name ? attr_cache_grant_lookup(k, r->dir, a) : attr_cache_grant(k, a);
+        grant = r->name ? attr_cache_grant_lookup(k, a) : attr_cache_grant(k, a);
     mtime_mask_record(k, node, r->reply, a);
     return grant;
 }

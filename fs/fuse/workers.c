@@ -97,7 +97,6 @@ static void *worker_main(void *arg)
     struct next_request next = {.slots = w->d->slots};
     bool stays = true;
 
-    attr_cache_mark_worker(true);
     while (stays && !fuse_session_exited(w->d->session)) {
         int r = intake_read(w->d->intake, read_next, &next);
         if (r == 0) {

@@ -22,6 +22,7 @@ $1" || fail "the change does not show"
 say "a new mode shows through a descriptor, which needs no lookup"
 after_a_walk "
 f = os.open('b/tree/dir/80', os.O_PATH)
+os.fstat(f)
 os.chmod('a/tree/dir/80', 0o741)
 assert os.fstat(f).st_mode & 0o777 == 0o741"
 

@@ -20,12 +20,8 @@
  * replies that precede a timeout must be to a GETATTR. Each permission check sends one.
  *
  * The repeats are not needed while the kernel has had no other attributes since the LOOKUP that gave it its only
- * reference. It then gets an early timeout from the first GETATTR on.
- *
- * A timeout in that LOOKUP itself saves the GETATTR, but cannot be revoked at once: no invalidation reaches an inode
- * that is yet to be created, and one during the creation leaves root as the owner. So a change first waits for
- * KERNEL_DELAY_NS, and then until the inode exists. That pays only during a *walk*, when the kernel gets many new
- * inodes in a short time. After such a wait nothing counts as a walk for WALK_PAUSE_NS.
+ * reference. It then gets an early timeout from the first GETATTR on. That LOOKUP itself gets none: no invalidation
+ * reaches an inode that is yet to be created, and one during the creation leaves root as the owner.
  *
  * The kernel starts the timeout when the calling process applies the reply, up to KERNEL_DELAY_NS later.
  */
@@ -42,15 +38,13 @@
  * process may then be far later than KERNEL_DELAY_NS. */
 #define EARLY_DIVISOR 8
 
-/* Each new inode adds a step to a level that drains in real time. A walk keeps it above the threshold. */
+/* During a *walk* the kernel gets many new inodes. Each adds a step to a level that drains in real time, which
+ * keeps it above the threshold. */
 #define WALK_STEP_NS      UINT64_C(5000000)
 #define WALK_THRESHOLD_NS (16 * WALK_STEP_NS)
 #define WALK_LEVEL_MAX_NS (64 * WALK_STEP_NS)
-#define WALK_TIMEOUT_NS   UINT64_C(10000000) /* for the rest of the system call */
 /* So many LOOKUPs of a directory show that paths lead through it. rm -r and mv need fewer. */
 #define WALK_LOOKUPS 8
-
-static _Thread_local bool is_worker;
 
 /* --- walks ------------------------------------------------------------------------------------ */
 
@@ -64,18 +58,7 @@ static void count_new_inode(struct kcache *k, uint64_t now_ns)
 
 static bool is_walking(const struct kcache *k, uint64_t now_ns)
 {
-    return k->walk_drained_ns > now_ns + WALK_THRESHOLD_NS && now_ns >= k->walks_paused_until_ns;
-}
-
-static void wait_for_caller(struct kcache *k)
-{
-    k->walks_paused_until_ns = clock_mono_ns() + WALK_PAUSE_NS;
-    (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_NS}, NULL);
-}
-
-void attr_cache_mark_worker(bool on)
-{
-    is_worker = on;
+    return k->walk_drained_ns > now_ns + WALK_THRESHOLD_NS;
 }
 
 /* --- invalidation ----------------------------------------------------------------------------- */
@@ -96,17 +79,18 @@ static bool is_referenced(struct kcache *k, fs_ino ino)
     return referenced;
 }
 
-/* A reply to LOOKUP may be about to create the kernel's inode. Then the
+/* A reply to LOOKUP that was granted at granted_ns may be about to create the kernel's inode. Then the
  * notification is repeated until that exists. */
-static void notify_until_known(struct kcache *k, fs_ino ino, uint64_t limit_ns)
+static void notify_until_known(struct kcache *k, fs_ino ino, uint64_t granted_ns)
 {
-    while (attr_cache_notify(k, ino) == -ENOENT && clock_mono_ns() < limit_ns &&
+    const struct timespec pause = {.tv_nsec = RETRY_NS};
+
+    while (attr_cache_notify(k, ino) == -ENOENT && clock_mono_ns() < granted_ns + KERNEL_DELAY_NS &&
            is_referenced(k, ino))
-        wait_for_caller(k);
+        (void)nanosleep(&pause, NULL);
 }
 
-/* requested: the kernel has asked for the change, so its inode is complete. */
-static void invalidate_inode(struct kcache *k, fs_ino ino, bool requested)
+static void invalidate_inode(struct kcache *k, fs_ino ino)
 {
     struct bucket *b = bucket_lock_for_change(k, ino);
     struct inode_entry *e;
@@ -119,13 +103,10 @@ static void invalidate_inode(struct kcache *k, fs_ino ino, bool requested)
     if (e)
         e->attr.only = false;
     if (e && clock_mono_ns() < e->attr.until_ns) {
-        const uint64_t granted_ns = e->attr.granted_ns, created_ns = e->attr.created_ns;
-        const uint64_t limit_ns = created_ns ? e->attr.until_ns : granted_ns + KERNEL_DELAY_NS;
+        uint64_t granted_ns = e->attr.granted_ns;
         e->attr.invalidating = true;
         bucket_unlock(b);
-        while (!requested && clock_mono_ns() < created_ns)
-            wait_for_caller(k);
-        notify_until_known(k, ino, limit_ns);
+        notify_until_known(k, ino, granted_ns);
         pthread_mutex_lock(&b->lock);
         if (e->attr.granted_ns == granted_ns)
             e->attr.until_ns = 0;
@@ -149,13 +130,13 @@ static void invalidate_all(struct kcache *k)
         bucket_unlock(b);
     }
     for (guint i = 0; i < inos->len; i++)
-        invalidate_inode(k, g_array_index(inos, fs_ino, i), false);
+        invalidate_inode(k, g_array_index(inos, fs_ino, i));
 }
 
-void attr_cache_invalidate(struct kcache *k, fs_ino ino, bool local)
+void attr_cache_invalidate(struct kcache *k, fs_ino ino)
 {
     if (ino)
-        invalidate_inode(k, ino, local && is_worker);
+        invalidate_inode(k, ino);
     else
         invalidate_all(k);
 }
@@ -191,15 +172,9 @@ static bool is_repeated(const struct cached_attr *c)
     return c->repeats >= REPEATS && c->acl_dropped;
 }
 
-enum reply_to {
-    TO_GETATTR,
-    TO_LOOKUP,
-    TO_WALK_LOOKUP, /* which may have a timeout even if it creates the kernel's inode */
-};
-
 /* Records a reply, and returns its timeout. may_pin: the table has room for an early one. */
-static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *valid,
-                             enum reply_to to, bool may_pin)
+static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *valid, bool lookup,
+                             bool may_pin)
 {
     uint64_t now_ns = clock_mono_ns(), boot_ns = clock_boot_ns();
 
@@ -212,21 +187,13 @@ static uint64_t record_reply(struct cached_attr *c, const struct valid_attr *val
         c->repeats++;
         c->counted_ns = now_ns;
     }
-    c->acl_dropped |= (c->repeats > 0 || c->only) && to == TO_GETATTR;
-    /* The inode that a walk has created needs no GETATTR, since it has never had an older ACL. */
-    c->acl_dropped |= c->only && c->created_ns && now_ns >= c->created_ns;
-    const bool may_create =
-        to == TO_WALK_LOOKUP && !c->acl_dropped && now_ns < c->since_ns + KERNEL_DELAY_NS;
-    const bool early = c->only && (c->acl_dropped || may_create) && may_pin;
+    c->acl_dropped |= (c->repeats > 0 || c->only) && !lookup;
+    const bool early = c->only && c->acl_dropped && may_pin;
     if (!(early || is_repeated(c)) || boot_ns + KERNEL_DELAY_NS >= valid->until_ns)
         return 0;
     uint64_t timeout_ns = MIN(ATTR_TIMEOUT_NS, valid->until_ns - boot_ns - KERNEL_DELAY_NS);
     c->granted_ns = now_ns;
     c->until_ns = MAX(c->until_ns, now_ns + timeout_ns + KERNEL_DELAY_NS);
-    if (may_create) {
-        c->created_ns = now_ns + KERNEL_DELAY_NS;
-        return MIN(timeout_ns, WALK_TIMEOUT_NS);
-    }
     return is_repeated(c) ? timeout_ns : timeout_ns / EARLY_DIVISOR;
 }
 
@@ -269,10 +236,9 @@ static bool is_settled(const struct kcache *k, const struct cached_attr *c, uint
            (c->only && c->lookups == WALK_LOOKUPS && is_walking(k, now_ns));
 }
 
-static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, enum reply_to to)
+static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, bool lookup)
 {
-    const uint64_t began_ns = clock_mono_ns();
-    struct attr_grant grant = {.ino = a->ino, .due_ns = began_ns + KERNEL_DELAY_NS};
+    struct attr_grant grant = {.ino = a->ino, .began_ns = clock_mono_ns()};
     struct valid_attr valid;
     bool is_valid;
 
@@ -282,19 +248,17 @@ static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, enum
     if (e && e->open)
         e->open->attr_requested = true;
     if (e && is_valid && !k->disabled) {
-        if (to != TO_GETATTR)
+        if (lookup)
             record_lookup(k, e, &valid);
-        const bool may_pin = began_ns < e->attr.until_ns || bucket_can_pin(b);
-        grant.timeout_ns = record_reply(&e->attr, &valid, to, may_pin);
+        const bool may_pin = grant.began_ns < e->attr.until_ns || bucket_can_pin(b);
+        grant.timeout_ns = record_reply(&e->attr, &valid, lookup, may_pin);
         if (e->attr.only)
             *a = valid.attr;
     } else if (e) {
         e->attr.only = false;
     }
     if (grant.timeout_ns) {
-        grant.settled = is_settled(k, &e->attr, began_ns);
-        if (!e->attr.acl_dropped) /* it may create the inode, and an invalidation waits for that */
-            grant.due_ns = MAX(grant.due_ns, e->attr.until_ns - KERNEL_DELAY_NS);
+        grant.settled = is_settled(k, &e->attr, grant.began_ns);
         *a = valid.attr;
         publish_timeout(k, e->attr.granted_ns);
     }
@@ -304,19 +268,12 @@ static struct attr_grant grant_for(struct kcache *k, struct volume_attr *a, enum
 
 struct attr_grant attr_cache_grant(struct kcache *k, struct volume_attr *a)
 {
-    return grant_for(k, a, TO_GETATTR);
+    return grant_for(k, a, false);
 }
 
-/* Directories change too often to make their writers wait. And the kernel's checks in a sticky directory trust the
- * owner without a GETATTR. They protect one user from another, so they must hold however late a process is. */
-struct attr_grant attr_cache_grant_lookup(struct kcache *k, fs_ino dir, struct volume_attr *a)
+struct attr_grant attr_cache_grant_lookup(struct kcache *k, struct volume_attr *a)
 {
-    struct valid_attr parent;
-    const bool walks = !S_ISDIR(a->mode) && is_walking(k, clock_mono_ns()) &&
-                       volume_get_valid_attr(k->volume, dir, &parent) &&
-                       !(parent.attr.mode & S_ISVTX);
-
-    return grant_for(k, a, walks ? TO_WALK_LOOKUP : TO_LOOKUP);
+    return grant_for(k, a, true);
 }
 
 /* If raftfs was stalled, the reply may have arrived after an invalidation or the end of the lease. */
@@ -324,8 +281,8 @@ void attr_cache_sent(struct kcache *k, const struct attr_grant *grant)
 {
     uint64_t now_ns = clock_mono_ns();
 
-    if (grant->timeout_ns && now_ns > grant->due_ns)
-        notify_until_known(k, grant->ino, now_ns + KERNEL_DELAY_NS);
+    if (grant->timeout_ns && now_ns > grant->began_ns + KERNEL_DELAY_NS)
+        notify_until_known(k, grant->ino, now_ns);
 }
 
 /* Every change sets a new ctime. */

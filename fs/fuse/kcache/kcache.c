@@ -14,7 +14,7 @@ static void on_change(void *ctx, const struct change *change)
     case CHANGE_INODE:
         if (change->local) /* another mount's change shows in the data version */
             page_cache_forget(k, change->ino);
-        attr_cache_invalidate(k, change->ino, change->local);
+        attr_cache_invalidate(k, change->ino);
         break;
     case CHANGE_NAME:
         dentry_cache_expire(k, change->ino, change->hash);

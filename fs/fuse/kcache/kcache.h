@@ -42,12 +42,11 @@ void kcache_destroy(struct kcache *k);
 /* --- attr_cache.c ------------------------------------------------------------------------------- */
 
 #define ATTR_TIMEOUT_NS UINT64_C(700000000)
-#define WALK_PAUSE_NS   UINT64_C(10000000000) /* after a change had to wait for a new inode */
 
 /* Permission for the kernel to cache the attributes in one reply. Zeroed: none. */
 struct attr_grant {
     fs_ino ino;
-    uint64_t due_ns; /* a reply that is written later may have missed its invalidation */
+    uint64_t began_ns;
     uint64_t timeout_ns;
     bool settled; /* there is a timeout, and the inode is in long or heavy use */
 };
@@ -55,11 +54,9 @@ struct attr_grant {
  * carry a timeout: the kernel applies those to LINK, CREATE, MKDIR and (before Linux 6.17) SETATTR
  * even if the inode was invalidated meanwhile. *a may be updated to the valid attributes. */
 struct attr_grant attr_cache_grant(struct kcache *k, struct volume_attr *a); /* GETATTR */
-/* For a name in dir. The reply's reference is counted already. */
-struct attr_grant attr_cache_grant_lookup(struct kcache *k, fs_ino dir, struct volume_attr *a);
+/* The reply's reference is counted already. */
+struct attr_grant attr_cache_grant_lookup(struct kcache *k, struct volume_attr *a);
 void attr_cache_sent(struct kcache *k, const struct attr_grant *grant);
-/* While this is on, the calling thread changes inodes only as requests of the kernel tell it to. */
-void attr_cache_mark_worker(bool on);
 /* Before the reply to a MKDIR, so that the next reply about the directory may have a timeout. */
 void attr_cache_mkdir(struct kcache *k, const struct volume_attr *dir);
 /* Before the first request. From then on no timeout of attributes or names outlasts *until_ns. A process that

@@ -24,8 +24,6 @@ struct cached_attr {
     uint64_t counted_ns; /* that one, or the last that counted in `repeats` */
     uint64_t granted_ns; /* the last reply with a timeout */
     uint64_t until_ns;   /* the kernel may use them until then */
-    uint64_t
-        created_ns; /* a walk's LOOKUP with a timeout may be creating the inode until then; or 0 */
     uint8_t repeats;
     uint8_t lookups;  /* saturates */
     bool acl_dropped; /* the kernel has forgotten any ACL that is older than them */
@@ -144,7 +142,6 @@ struct kcache {
     _Atomic uint64_t *cached_until_ns;   /* attr_cache_publish; or NULL */
     _Atomic bool disabled;               /* attr_cache_disable */
     _Atomic uint64_t walk_drained_ns;    /* when the level of new inodes reaches 0 (attr_cache.c) */
-    _Atomic uint64_t walks_paused_until_ns;
 
     pthread_mutex_t names_lock;
     GQueue names;                   /* struct cached_name that may be in use, oldest grant first */
@@ -192,7 +189,7 @@ void mtime_mask_dropped(struct inode_entry *e, uint64_t size); /* as in struct p
 
 /* --- the subscribers --- */
 
-void attr_cache_invalidate(struct kcache *k, fs_ino ino, bool local); /* ino 0: all inodes */
+void attr_cache_invalidate(struct kcache *k, fs_ino ino); /* 0: all inodes */
 void attr_cache_check_suspend(struct kcache *k);
 /* Waits until the kernel no longer uses the name. dir 0, hash 0: any. */
 void dentry_cache_expire(struct kcache *k, fs_ino dir, uint64_t hash);

@@ -198,10 +198,10 @@ TEST(lookups_alone_earn_no_timeout)
     assert_true(look(k, FILE_1) == 0);
     for (unsigned i = 0; i < 3; i++) {
         fake.now_ns += KERNEL_DELAY_NS;
-        assert_true(attr_cache_grant_lookup(k, FS_ROOT, &a).timeout_ns == 0);
+        assert_true(attr_cache_grant_lookup(k, &a).timeout_ns == 0);
     }
     assert_true(look(k, FILE_1) > 0);
-    assert_true(attr_cache_grant_lookup(k, FS_ROOT, &a).timeout_ns > 0);
+    assert_true(attr_cache_grant_lookup(k, &a).timeout_ns > 0);
     fake_end(k);
 }
 
@@ -210,7 +210,7 @@ static struct attr_grant look_up(struct kcache *k, fs_ino ino, bool first)
 {
     struct volume_attr a = {.ino = ino};
     fake.one_ref = first;
-    struct attr_grant grant = attr_cache_grant_lookup(k, FS_ROOT, &a);
+    struct attr_grant grant = attr_cache_grant_lookup(k, &a);
     attr_cache_sent(k, &grant);
     return grant;
 }
@@ -288,121 +288,29 @@ TEST(an_early_timeout_that_is_applied_late_is_still_invalidated)
     fake_end(k);
 }
 
-/* --- walks --- */
-
-static void walk(struct kcache *k, uint64_t step_ns)
+static void look_up_new_inodes(struct kcache *k, uint64_t step_ns)
 {
-    static unsigned serial;
     for (unsigned i = 0; i < 32; i++) {
         fake.now_ns += step_ns;
         fake.valid.until_ns = fake.now_ns + LEASE;
-        look_up(k, ino_make(5, 3, serial++), true);
+        look_up(k, ino_make(5, 3, i), true);
     }
 }
 
-/* The walk has just looked up FILE_1. */
-static struct kcache *begin_walk(void)
+/* A reply that is written after the lease has ended could not be revoked. */
+TEST(even_a_walk_gets_no_timeout_from_the_lookup_that_creates_an_inode)
 {
     struct kcache *k = fake_begin();
-    walk(k, 0);
-    assert_true(look_up(k, FILE_1, true).timeout_ns > 0);
-    return k;
-}
-
-TEST(occasional_new_inodes_are_no_walk)
-{
-    struct kcache *k = fake_begin();
-    walk(k, 10 * MS);
+    look_up_new_inodes(k, 0);
     assert_true(look_up(k, FILE_1, true).timeout_ns == 0);
-    fake_end(k);
-}
-
-TEST(a_walk_gets_no_timeout_for_an_inode_that_the_kernel_had_before)
-{
-    struct kcache *k = begin_walk();
-    assert_true(look_up(k, FILE_2, false).timeout_ns == 0);
-    assert_true(look_up(k, FILE_2, false).timeout_ns == 0);
-    fake_end(k);
-}
-
-TEST(a_walk_gets_no_timeout_from_a_lookup_in_a_sticky_directory)
-{
-    struct kcache *k = begin_walk();
-    fake.valid.attr.mode = S_ISVTX;
-    assert_true(look_up(k, FILE_2, true).timeout_ns == 0);
-    fake_end(k);
-}
-
-TEST(a_second_walk_needs_no_getattr_either)
-{
-    struct kcache *k = begin_walk();
-    fake.now_ns += 3 * KERNEL_DELAY_NS;
-    assert_true(look_up(k, FILE_1, false).timeout_ns > 0);
-    fake_end(k);
-}
-
-static void check_that_the_inode_is_complete(void)
-{
-    assert_int_equal(fake.slept_ns, KERNEL_DELAY_NS);
-}
-
-TEST(a_recall_lets_a_walk_create_the_inode_first)
-{
-    struct kcache *k = begin_walk();
-    fake.on_notify = check_that_the_inode_is_complete;
-    fake_recall(KEY(key_inode(FILE_1)));
-    assert_int_equal(fake.notified, 1);
-    fake_end(k);
-}
-
-TEST(a_local_change_waits_for_a_walk_unless_the_kernel_has_asked_for_it)
-{
-    for (unsigned asked = 0; asked < 2; asked++) {
-        struct kcache *k = begin_walk();
-        attr_cache_mark_worker(asked);
-        fake_publish(CHANGE_INODE, FILE_1);
-        attr_cache_mark_worker(false);
-        assert_int_equal(fake.slept_ns, asked ? 0 : KERNEL_DELAY_NS);
-        assert_int_equal(fake.notified, 1);
-        fake_end(k);
-    }
-}
-
-TEST(a_recall_waits_for_a_walk_that_is_late)
-{
-    struct kcache *k = begin_walk();
-    fake.now_ns += 4 * KERNEL_DELAY_NS;
-    fake.unknown = 100;
-    fake_recall(KEY(key_inode(FILE_1)));
-    assert_int_equal(fake.notified, 1);
-    fake_end(k);
-}
-
-TEST(a_walk_that_never_continues_delays_a_recall_by_less_than_a_lease)
-{
-    struct kcache *k = begin_walk();
-    fake.unknown = UINT_MAX;
-    fake_recall(KEY(key_inode(FILE_1)));
-    assert_true(fake.slept_ns < LEASE);
-    fake_end(k);
-}
-
-TEST(walks_delay_a_change_only_once_in_ten_seconds)
-{
-    struct kcache *k = begin_walk();
-    fake_recall(KEY(key_inode(FILE_1)));
-    fake.now_ns += WALK_PAUSE_NS - 10 * MS;
-    walk(k, 0);
-    assert_true(look_up(k, FILE_2, true).timeout_ns == 0);
-    walk(k, MS);
-    assert_true(look_up(k, FILE_2, true).timeout_ns > 0);
     fake_end(k);
 }
 
 TEST(the_eighth_lookup_settles_a_name_only_during_a_walk)
 {
     for (unsigned walks = 0; walks < 2; walks++) {
-        struct kcache *k = walks ? begin_walk() : fake_begin();
+        struct kcache *k = fake_begin();
+        look_up_new_inodes(k, walks ? 0 : 10 * MS);
         for (unsigned i = 1; i <= 8; i++) {
             assert_int_equal(look_up(k, FILE_2, i == 1).settled, walks && i == 8);
             look(k, FILE_2);
@@ -411,14 +319,7 @@ TEST(the_eighth_lookup_settles_a_name_only_during_a_walk)
     }
 }
 
-T_MAIN(T(occasional_new_inodes_are_no_walk),
-       T(a_walk_gets_no_timeout_for_an_inode_that_the_kernel_had_before),
-       T(a_walk_gets_no_timeout_from_a_lookup_in_a_sticky_directory),
-       T(a_second_walk_needs_no_getattr_either), T(a_recall_lets_a_walk_create_the_inode_first),
-       T(a_local_change_waits_for_a_walk_unless_the_kernel_has_asked_for_it),
-       T(a_recall_waits_for_a_walk_that_is_late),
-       T(a_walk_that_never_continues_delays_a_recall_by_less_than_a_lease),
-       T(walks_delay_a_change_only_once_in_ten_seconds),
+T_MAIN(T(even_a_walk_gets_no_timeout_from_the_lookup_that_creates_an_inode),
        T(the_eighth_lookup_settles_a_name_only_during_a_walk),
        T(a_new_inode_gets_timeouts_from_the_first_getattr_until_it_changes),
        T(a_recall_does_not_wait_for_an_inode_that_the_kernel_is_creating),
