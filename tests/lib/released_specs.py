@@ -27,6 +27,7 @@ WRONG = 'gave a wrong result'
 WARNS = 'refused a mistake that cannot be told from a right job, and now gets a warning'
 ONE_ORDER = "gave a command each file's own order, for which there is skip-lines"
 AMBIGUOUS = 'chose one of two readings that the data allows; the error says how to ask for it'
+BLANK_ROWS = 'skipped the blank lines of a single column, which are rows since 0.4.0'
 LIMITS = 'did not apply the key disk to built-ins'
 
 # In `spec`, " / " ends a line and % is the directory of the files. `says` is in the error, or in a warning.
@@ -99,7 +100,13 @@ WRITTEN = [
     where('k ~ a&&b', 'a\na&&b\n', 'a&&b\n', None, SUSPECTED),
     where('k=>5', '4\n6\n', FAILS, WRONG, says='is not one of'),
     Case({'a': 'k\tn\u00a0a\n'}, 'null: n\u00a0a / map: @select 1 2', 'k\t\n', None, SUSPECTED, 'U+00A0'),
+    where('k=>50K', 'a\n', FAILS, AMBIGUOUS, says='in quotes'),
+    where('k > "2026-09-01 12:00+02"', '2026-09-01 11:00Z\n', '2026-09-01 11:00Z\n', WRONG),
     # Tables.
+    Case({'a': 'k\na\n\n'}, f'{CSV} / map: @select - / reduce: @count', '2\n', BLANK_ROWS),
+    Case({'a': 'k, n\n"a", "b"\n'}, f'{CSV} / map: @select n', 'b\n', WRONG),
+    Case({'a': 'not set\n'}, 'null: "not set" / map: @select 1', FAILS, WRONG),
+    Case({'a': '"a \\"b\\"",1\n'}, 'format: csv / reduce: @count', FAILS, WRONG, says='backslash'),
     Case({'a': 'USER PID CMD\nann 1 sh\nbob 2 ls -l\n'}, 'sep: BLANKS / header: yes / map: @select PID', '1\n2\n',
          None, SUSPECTED, 'number of fields'),
     Case({'a': 'x y\n1 4 10\n'}, 'sep: BLANKS / header: yes / map: @select x', FAILS, AMBIGUOUS),

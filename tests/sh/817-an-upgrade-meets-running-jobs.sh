@@ -3,6 +3,7 @@
 # Tier: ci. Folders: mr/spec mr/service
 # Jobs that a release has accepted end with its result after an upgrade, and an incremental job keeps its column order.
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/jobs.sh"
 need_fuse
 submit() { # NAME LINE...
     name=$1
@@ -27,6 +28,7 @@ for release in 8a6a4542 5368616e; do
     PATH=$released
     mount_with "$T/mnt" -o data="$T/$release" || fail "mount"
     PATH=$present
+    await_key mnt 'header: yes'
     mkdir mnt/in || fail "mkdir"
     printf 'id,price\n1,10\n' >mnt/in/b
     printf 'Rome;>5\nRome;>5\nOslo;1\n' >mnt/lines
