@@ -41,6 +41,7 @@ static int is_large(struct volume *v, const struct volume_attr *dir)
 
 struct sizing {
     struct volume *v;
+    unsigned entries;
     int large; /* as of is_large */
 };
 
@@ -49,8 +50,9 @@ static bool size_entry(void *sizing, const char *name, fs_ino ino, uint32_t type
 {
     struct sizing *s = sizing;
     struct volume_attr dir;
-    if (!S_ISDIR(type) || strcmp(name, "tasks") == 0)
-        return true;
+    s->large = ++s->entries > FEW_FILES;
+    if (s->large || !S_ISDIR(type) || strcmp(name, "tasks") == 0)
+        return !s->large;
     int no = volume_getattr(s->v, ino, &dir);
     s->large = no == 0 ? is_large(s->v, &dir) : no == -ESTALE ? 0 : no;
     return s->large == 0;
