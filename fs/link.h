@@ -14,7 +14,8 @@ struct new_link {
     const char *name;
     fs_ino ino;
 };
-#define LINK_BATCH_MAX ((TXN_COMPARES_MAX - 2) / 3)
+/* A transaction writes to at most 16 shards: that of the directory, and one for each file. */
+#define LINK_BATCH_MAX 15
 
 /* Makes up to LINK_BATCH_MAX links to regular files in one transaction. Transactions across groups lock the directory,
  * so single links would wait for each other. 0: all are made. 1: none is, because one needs more care or a name is

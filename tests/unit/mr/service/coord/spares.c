@@ -4,6 +4,8 @@
 #include "tests/unit/mr/rig.h"
 
 #include <string.h>
+#include "cluster/kv/txn.h"
+#include "fs/link.h"
 #include "mr/destination.h"
 #include "mr/work_dir.h"
 
@@ -13,6 +15,9 @@
     "map: cd $MR_OUT; while read -r f; do case $f in */*) mkdir -p ${f%/*};; esac;"                \
     " echo $MR_INPUT >$f; done\n"
 #define BULK 40
+
+_Static_assert(LINK_BATCH_MAX < VERSIONS_MAX && 2 + 3 * LINK_BATCH_MAX <= TXN_COMPARES_MAX,
+               "a batch of links fits one transaction, wherever its files are");
 
 enum place { LINKED, COPIED, CLOSED, PLACES };
 static const char *const results[] = {"/jobs/x/out", "/www/res"};
