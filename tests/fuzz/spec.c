@@ -120,5 +120,8 @@ void fuzz_seeds(void)
     fuzz_seed_text(
         "input: /a /b\nheader: yes\nreduce: @join -a 1 a,b c = d,e\nout-header: first\n");
     fuzz_seed_text("input: /a\nfeed: files\nmap: cat in/*\n");
+    fuzz_seed_text("input: /a/**\neach: file\nskip-bad: 1\nmap: /s\nreduce: @sort\nmode: keep\n");
+    fuzz_seed_text(
+        "input: /a\nmap: cat\nthen:\neach: line\nbackup: auto\nmap: echo $1 >$MR_OUT/a\n");
     fuzz_seed_text("((a*){3})+");
 }
