@@ -37,10 +37,13 @@ cksum <mnt/in/large >want
 wait_for 100 job_gives kept want || fail "the update"
 echo kill >mnt/jobs/kept/ctl
 
-say "a file that was split between its compressed members is refused, with a remedy that works"
+say "a file that was split between its compressed members gets a warning, with a remedy that works"
 bzip2 <mnt/in/large >member && cat member member >mnt/members.bz2
-spec 'input: /members.bz2' 'map: cksum' >members.job
-expect_fail "$bin/mr/local/raftfs-run" -m mnt members.job -- 'write split: 1T'
+for command in 'wc -l' 'head -c 1' cksum; do
+    spec 'input: /members.bz2' "map: $command" >members.job
+    "$bin/mr/local/raftfs-run" -m mnt members.job >got 2>said && grep -q 'warning: .*write split: 1T' said ||
+        fail "$command: $(cat said)"
+done
 bzcat mnt/members.bz2 | cksum >want
 sed s/16K/1T/ members.job | job_expect remedy want
 

@@ -214,22 +214,19 @@ static int not_text(struct input *in, const char *remedy)
 }
 
 /* Judges what was decompressed, once that is all of the file or of its first split. The plan cannot keep
- * such a file whole, because nodes do not decompress. Standard filters work on any lines. */
-static int check_binary(struct input *in)
+ * such a file whole, because nodes do not decompress. Its pieces may be right for the command. */
+static void check_binary(struct input *in)
 {
     g_autofree struct binary_sample *sample = TAKE(in->sample);
     if (!sample || !binary_detect(sample))
-        return 0;
-    if (!in->marked) {
-        in->t->one_record = true;
-        in->open_line = false;
+        return;
+    if (in->marked) {
+        remarks_add(&in->t->remarks, REMARK_WARNING, "binary",
+                    "%s is not text, but the command got it in pieces (write split: 1T)", in->path);
+        return;
     }
-    if (!in->marked || in->t->spec->map_reads_text)
-        return 0;
-    in->t->fatal = true;
-    return errmsg_set(
-        &in->t->msg, -ERR_FORMAT,
-        "%s is not text, but was split between its compressed members (write split: 1T)", in->path);
+    in->t->one_record = true;
+    in->open_line = false;
 }
 
 static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
@@ -240,7 +237,7 @@ static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
         if (rc > 0 && in->sample)
             binary_sample_add(in->sample, bytes_of(p, n));
         if (rc == 0 && !in->container)
-            rc = check_binary(in);
+            check_binary(in);
         if (rc < 0)
             return rc;
         if (in->container && in->marked)
