@@ -139,14 +139,16 @@ def shuffled_columns(rng):
          NEW_KEY, None),
         (by_header, None, None),
         (by_header, None, None)])
-    files, want, order = {}, '', [0, 1, 2]
+    files, want, order, reordered = {}, '', [0, 1, 2], False
     for name in 'abc':
         rows = sales(rng, [f'a{sep}b', 'a "b"', '', 'a\nb' if 'csv' in keys else 'c']) if command == by_header else sales(rng)
         want += ''.join(f'{row[2]}\n' for row in rows)
         files[name] = table([[row[i] for i in order] for row in [('city', 'user', 'amount'), *rows]], sep,
                             lineterminator=rng.choice(['\n', '\r\n']))
+        reordered |= order != sorted(order)
         rng.shuffle(order)
-    return Case(files, f'{keys} / header: yes / split: {rng.choice(["1K", "1M", "file"])} / map: {command}', want, third, fourth)
+    return Case(files, f'{keys} / header: yes / split: {rng.choice(["1K", "1M", "file"])} / map: {command}', want, third, fourth,
+                'column order' if reordered and command.startswith('while') else None)
 
 
 def printed_header(rng):

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/io/map_table.h"
 
+#include "mr/base/pipeline.h"
 #include "mr/task/process/skip.h"
 
 /* --- what the reader finds -------------------------------------------------------------------- */
@@ -170,11 +171,13 @@ void map_table_finish(struct map_table *t)
     *t = (struct map_table){0};
 }
 
-/* A command of a join needs the name of the file in any case, to tell the sides apart. */
+/* Any script may read MR_INPUT. But engines that get files find the columns by their headers. */
 static bool may_go_by_file_name(const struct spec *s)
 {
-    return s->reduce.builtin != BUILTIN_JOIN && strstr(s->map.text, "MR_INPUT") &&
-           !strstr(s->map.text, "MR_HEADER");
+    const char *text = s->map.text;
+    if (!spec_runs(&s->map) || strstr(text, "MR_HEADER") || pipeline_only_filters(text))
+        return false;
+    return !s->feeds_files || s->files->len || strstr(text, "MR_INPUT");
 }
 
 void map_table_count(const struct map_table *t)
