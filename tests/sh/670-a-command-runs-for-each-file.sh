@@ -56,7 +56,20 @@ map:        mkdir work && cd "$MR_OUT" && truncate -s 700K "$1" && seq -f "$1-%g
 JOB
 has_files batches many
 
+say "a command that searches its directory finds side inputs, and nothing of other items"
+mkdir mnt/numbers && cp photos/0* mnt/numbers/ && echo side >mnt/side || fail "copy"
+{ seq 32 && yes side | head -n 32; } | sort >want
+job_expect search want <<'JOB'
+input: /numbers
+each:  file
+files: /side
+map:   cp "$1" "$2" && cp "$1" "$TMPDIR/0" && grep -rh '' . && find . "$HOME" -name '0*' -delete
+JOB
+diff -r -x '.*' -x 'part-*' mnt/numbers mnt/jobs/search/out || fail "the files of search"
+
 say "mistakes"
+printf 'input: /side\neach: file\nmap: echo "${2%%%%.*}.png"\n' | job_run cut
+grep -q '^warning.*one percent sign' mnt/jobs/cut/status || fail "$(cat mnt/jobs/cut/status)"
 mkdir mnt/one mnt/two && echo 1 >mnt/one/x && echo 2 >mnt/two/x
 printf 'input: /one /two\neach: file\nmap: cp "$1" "$2"\n' | job_fails_with twice 'MR_OUT/x '
 printf 'input: /three.gz\neach: line\nmap: echo "$1" >"$MR_OUT/x"\n' | job_fails_with in-task 'MR_OUT/x '

@@ -29,6 +29,21 @@ unpack files 'split: file\nfeed: files' 'in/*'
 unpack each 'each: file' '<"$1"'
 same "$(tr '\t' '|' <mnt/jobs/each/skipped)" '/in/b\x09ad|exit status 1|gzip: stdin: unexpected end of file' "skipped"
 
+say "without output files, split: file blames no file for what fails in a whole attempt"
+for feed in pipe files; do
+    job_run "node-$feed" <<JOB
+input:    /in/a
+split:    file
+feed:     $feed
+skip-bad: 1
+map:      [ "\$MR_ATTEMPT" -gt 1 ] && echo good
+JOB
+    same "$(cat "mnt/jobs/node-$feed"/out/part-*)" good "the result with feed: $feed"
+done
+printf '#!/bin/sh\ngzip -dc >"$MR_OUT/${MR_INPUT##*/}"\n' >mnt/unpack && chmod 755 mnt/unpack
+printf 'input: /in\nsplit: file\nskip-bad: 1\nmap: /unpack\n' | job_run script
+same "$(files_of mnt/jobs/script/out)" "./a ./c" "the files of a script"
+
 say "another run gets the file again, but never one that has been changed"
 seq 1000 | sort >want
 job_expect again want <<'JOB'
