@@ -62,7 +62,7 @@ void command_limit(const struct command_limits *l)
 
 /* Runs in the child after vfork: it has our memory, and changes nothing there. */
 static NORETURN void become_command(const char *text, char **env, const struct plain_command *plain,
-                                    const struct command_limits *l, char *const args[2], const int fds[3], int gate)
+                                    const struct command_limits *l, const struct command_io *io, const int fds[3], int gate)
 {
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -77,6 +77,9 @@ static NORETURN void become_command(const char *text, char **env, const struct p
         dup2(gate, GATE_FD);
     syscall(SYS_close_range, GATE_FD + (gate >= 0), ~0u, 0u);
     command_limit(l);
+    if (io->dir && chdir(io->dir) < 0)
+        _exit(126);
+    char *const *args = io->args;
     char *argv[] = {(char *)"sh", (char *)"-c", (char *)(uintptr_t)text, args[0] ? (char *)"sh" : NULL, args[0], args[1], NULL};
     if (plain->path && gate < 0)
         execve(plain->path, plain->argv, plain->env); /* if it cannot be run, the shell says why */
@@ -89,8 +92,9 @@ static int command_start(struct running *r, const char *text, char **env,
 {
     const bool own_out = io->take != NULL;
     int in[2] = {-1, -1}, out[2] = {-1, -1}, err[2] = {-1, -1}, gate[2] = {-1, -1};
-    struct plain_command plain;
-    plain_command_init(&plain, text, env);
+    struct plain_command plain = {0};
+    if (!io->dir) /* It would take PATH and PWD relative to our directory. */
+        plain_command_init(&plain, text, env);
     g_autofree char *gated =
         r->traced ? g_strconcat(GATE, plain.path ? "exec " : "", text, NULL) : NULL;
     if (pipe2(in, O_CLOEXEC) < 0 || (own_out && pipe2(out, O_CLOEXEC) < 0) ||
@@ -113,7 +117,7 @@ static int command_start(struct running *r, const char *text, char **env,
         goto fail;
     if (pid == 0)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork): Linux allows calls that change nothing of ours */
-        become_command(gated ? gated : text, env, &plain, l, io->args, fds, gate[0]);
+        become_command(gated ? gated : text, env, &plain, l, io, fds, gate[0]);
     r->tracer = (struct overrun_tracer){l, pid, gate[1]};
     int no = r->traced ? overrun_tracer_start(&r->tracer) : 0;
     if (no) {

@@ -20,6 +20,7 @@ struct command_io {
     void *ctx;
     /* The rest is optional. An error of a function ends the command. */
     char *args[2]; /* $1 and $2 */
+    const char *dir; /* its working directory */
     int (*take_errors)(void *ctx, struct bytes b); /* like `take`, which it needs, for stderr */
     int (*on_start)(void *ctx); /* work to do while the command runs; nothing is drained meanwhile */
     int (*check)(void *ctx);    /* called several times a second */

@@ -42,6 +42,9 @@ struct items *items_create(struct input *in, const struct item_sink *sink, uint6
     *x = (struct items){.t = in->t, .in = in, .sink = *sink, .output.t = in->t, .empty = -1};
     x->bytes_in = bytes_in;
     run_dir_init(&x->dir, x->t);
+    if (x->t->spec->each == EACH_FILE && strstr(x->t->spec->map.text, "${2%%."))
+        remarks_add(&x->t->remarks, REMARK_WARNING, "cut", "%s",
+                    "${2%%.*} is outside the result, whose directory has dots (write one percent sign)");
     sigemptyset(&x->timeout);
     sigaddset(&x->timeout, TASK_TIMEOUT_SIGNAL);
     sigprocmask(SIG_BLOCK, &x->timeout, NULL);
@@ -111,8 +114,9 @@ static int prepare_file(struct items *x, const struct item *item, char **args)
     g_autofree char *name = spec_item_name(x->t->spec, item->path);
     args[0] = g_build_filename(x->dir.base, RUN_DIR_IN, name, NULL);
     args[1] = g_build_filename(x->dir.base, RUN_DIR_OUT, name, NULL);
+    g_autofree char *copy = g_build_filename(RUN_DIR_IN, name, NULL);
     int rc = run_dir_reset(&x->dir, name);
-    return rc < 0 ? rc : item_file_place(item->file, x->t, args[0]);
+    return rc < 0 ? rc : item_file_place(item->file, x->t, copy);
 }
 
 static int judge(struct items *x, int status)
@@ -139,6 +143,7 @@ static int run_command(struct items *x, const struct item *item, char *const *ar
     const struct command_io io = {.take = take_output,
                                   .ctx = x,
                                   .args = {args[0], args[1]},
+                                  .dir = RUN_DIR_WORK,
                                   .take_errors = take_errors,
                                   .on_start = on_start,
                                   .check = check_timeout};
@@ -156,10 +161,13 @@ static int run_once(struct items *x, const struct item *item)
     if (x->empty < 0 && (x->empty = file_command_create_stdin(&x->t->msg)) < 0)
         return x->empty;
     item_output_finish(&x->output);
+    int rc = run_dir_isolate(&x->dir);
+    if (rc < 0)
+        return rc;
     run_dir_sweep(&x->dir);
     if (!item->file)
         args[0] = g_strndup((const char *)item->line.p, item->line.n);
-    int rc = item->file ? prepare_file(x, item, args) : run_dir_reset(&x->dir, "");
+    rc = item->file ? prepare_file(x, item, args) : run_dir_reset(&x->dir, "");
     return rc < 0 ? rc : run_command(x, item, args);
 }
 

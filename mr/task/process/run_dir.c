@@ -35,18 +35,53 @@ void run_dir_finish(struct run_dir *d)
     g_free(TAKE(d->base));
 }
 
+static int move_side_inputs(const struct run_dir *d)
+{
+    g_autoptr(GList) names = g_hash_table_get_keys(d->permanent);
+    for (const GList *l = names; l; l = l->next) {
+        const char *name = l->data;
+        g_autofree char *to = g_build_filename(RUN_DIR_WORK, name, NULL);
+        if (!g_str_has_prefix(name, ".mr-") && (rename(name, to) < 0 || symlink(to, name) < 0))
+            return io_error(d, name);
+    }
+    return 0;
+}
+
+int run_dir_isolate(struct run_dir *d)
+{
+    (void)unlink(RUN_DIR_WORK); /* A command may have removed or replaced the directory. */
+    if (mkdir(RUN_DIR_WORK, 0700) < 0 && errno != EEXIST)
+        return io_error(d, RUN_DIR_WORK);
+    if (d->isolated)
+        return 0;
+    d->isolated = true;
+    if (!g_path_is_absolute(d->base)) {
+        g_free(d->base);
+        d->base = g_strdup("..");
+    }
+    return move_side_inputs(d);
+}
+
 char **run_dir_environment(const struct run_dir *d, char **env)
 {
+    if (d->isolated) { /* The spec's own values come later in `env`, so the shell takes those. */
+        g_autofree char *work = g_build_filename(d->base, RUN_DIR_WORK, NULL);
+        env = g_environ_setenv(env, "HOME", work, TRUE);
+        env = g_environ_setenv(env, "TMPDIR", work, TRUE);
+    }
     g_autofree char *out = g_build_filename(d->base, RUN_DIR_OUT, NULL);
     return g_environ_getenv(env, "MR_OUT") ? g_environ_setenv(env, "MR_OUT", out, TRUE) : env;
 }
 
 void run_dir_sweep(const struct run_dir *d)
 {
-    g_autoptr(GDir) dir = g_dir_open(".", 0, NULL);
-    for (const char *name; dir && (name = g_dir_read_name(dir));)
+    const char *work = d->isolated ? RUN_DIR_WORK : ".";
+    g_autoptr(GDir) dir = g_dir_open(work, 0, NULL);
+    for (const char *name; dir && (name = g_dir_read_name(dir));) {
+        g_autofree char *path = g_build_filename(work, name, NULL);
         if (!g_str_has_prefix(name, ".mr-") && !g_hash_table_contains(d->permanent, name))
-            remove_tree(name);
+            remove_tree(path);
+    }
 }
 
 /* Makes `path` a directory with at most the paths `kept` in it. It is reused, because creating and

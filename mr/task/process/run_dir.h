@@ -15,7 +15,10 @@
 /* If a name has no suffix, ${2%.*} cuts the path at this dot, and run_dir_check finds the file. */
 #define RUN_DIR_OUT RUN_DIR "/out.d"
 
+#define RUN_DIR_WORK ".mr-cwd"
+
 struct run_dir {
+    bool isolated; /* commands run in RUN_DIR_WORK */
     struct task *t;
     char *base;            /* how commands reach the task's directory */
     GHashTable *permanent; /* the names in it that no run has made */
@@ -24,7 +27,10 @@ struct run_dir {
 
 void run_dir_init(struct run_dir *d, struct task *t);
 void run_dir_finish(struct run_dir *d);
-/* Takes over an environment, and returns it with the private MR_OUT, if it has that variable. */
+/* Prepares RUN_DIR_WORK for the next run, so that a command that searches or cleans its directory meets
+ * no files of other items. Side inputs move there, and leave symbolic links for a combiner. */
+NODISCARD int run_dir_isolate(struct run_dir *d);
+/* Takes over an environment, and returns it with the private directories of a run. */
 char **run_dir_environment(const struct run_dir *d, char **env);
 /* Removes the temporary files of earlier runs. */
 void run_dir_sweep(const struct run_dir *d);
