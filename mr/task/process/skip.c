@@ -331,24 +331,6 @@ static int search_input(struct skipping *s)
 
 /* --- the command ------------------------------------------------------------------------------ */
 
-/* Runs it with all its input, and without more and more bad records until that goes well or no record is to
- * blame. */
-static int run_whole(struct skipping *s)
-{
-    for (;;) {
-        guint n = s->bad->len;
-        s->whole = true;
-        int rc = run(s, 0, s->size), status = s->status;
-        s->whole = false;
-        if (rc != 0 || (WIFEXITED(status) && WEXITSTATUS(status) >= 126))
-            return MIN(rc, 0);
-        rc = search_input(s);
-        s->status = status;
-        if (rc < 0 || s->bad->len == n)
-            return rc;
-    }
-}
-
 static int success_status(const struct spec *spec)
 {
     int code = 0;
@@ -357,11 +339,19 @@ static int success_status(const struct spec *spec)
     return W_EXITCODE(code, 0);
 }
 
-/* Programs for images or archives fail on empty input, too, so here that does not excuse the file. */
-static int run_file(struct skipping *s)
+/* True if the command, which has just run, turns a whole file into output files. */
+static bool converts_file(const struct skipping *s)
 {
-    s->whole = true;
-    for (int i = 0; i <= ALONE; i++) {
+    if (!s->has_files || !s->t->one_record || !input_is_verbatim(s->t->spec))
+        return false;
+    g_autoptr(GDir) out = g_dir_open(RUN_DIR_OUT, 0, NULL);
+    return strstr(s->text, "MR_OUT") || (out && g_dir_read_name(out));
+}
+
+/* Programs for images or archives fail on empty input, too, so here that does not excuse the file. */
+static int judge_file(struct skipping *s)
+{
+    for (int i = 0; i < ALONE; i++) {
         int rc = run(s, 0, s->size);
         if (rc != 0 || s->status == W_EXITCODE(126, 0) || s->status == W_EXITCODE(127, 0))
             return MIN(rc, 0);
@@ -372,6 +362,26 @@ static int run_file(struct skipping *s)
         spool_finish(&s->err);
     s->status = success_status(s->t->spec);
     return rc;
+}
+
+/* Runs it with all its input, and without more and more bad records until that goes well or no record is to
+ * blame. */
+static int run_whole(struct skipping *s)
+{
+    for (;;) {
+        guint n = s->bad->len;
+        s->whole = true;
+        int rc = run(s, 0, s->size), status = s->status;
+        if (rc == 0 && converts_file(s))
+            return judge_file(s);
+        s->whole = false;
+        if (rc != 0 || s->file || (WIFEXITED(status) && WEXITSTATUS(status) >= 126))
+            return MIN(rc, 0);
+        rc = search_input(s);
+        s->status = status;
+        if (rc < 0 || s->bad->len == n)
+            return rc;
+    }
 }
 
 static int keep_files(struct skipping *s)
@@ -393,7 +403,7 @@ static int run_stored(struct skipping *s, char **env, const struct command_io *i
     run_dir_init(&s->dir, t);
     s->env = run_dir_environment(&s->dir, g_strdupv(env));
     s->has_files = g_environ_getenv(env, "MR_OUT") != NULL;
-    int rc = t->one_record && input_is_verbatim(t->spec) ? run_file(s) : run_whole(s);
+    int rc = run_whole(s);
     (void)!spool_replay(&s->err, write_to, &err, &t->msg); /* also if it failed: that tells why */
     if (rc == 0)
         rc = spool_replay(&s->out, io->take ? io->take : write_to, io->take ? io->ctx : &out,
