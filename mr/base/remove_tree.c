@@ -93,3 +93,11 @@ void remove_tree(const char *path)
     if (lstat(path, &st) == 0)
         remove_at(AT_FDCWD, path, st.st_dev, st.st_uid, DEPTH_MAX, NULL);
 }
+
+void remove_tree_in(const char *dir, const char *name)
+{
+    g_autofree char *path = g_build_filename(dir, name, NULL);
+    struct stat st;
+    if (lstat(dir, &st) == 0)
+        remove_at(AT_FDCWD, path, st.st_dev, st.st_uid, DEPTH_MAX, NULL);
+}

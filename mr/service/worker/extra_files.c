@@ -258,7 +258,7 @@ int attempt_extra_from(struct attempt *a, const char *name)
         rc = store_batch(&x);
     drop_batch(&x);
     close(fd);
-    remove_tree(dir);
+    remove_tree_in(a->scratch, name);
     return rc;
 }
 

@@ -58,6 +58,7 @@ TEST(directories_of_others_in_a_scratch_directory_stay)
     t_shell("mkdir -p %s/mine/theirs %s/mine/more && cd %s/mine && touch file more/file "
             "theirs/file && chown -R 1000 %s && chown 1001 theirs",
             scratch, scratch, scratch, scratch);
+    remove_tree_in(t_path(scratch, "mine"), "theirs");
     remove_tree(tmp);
     t_shell("cd %s/mine && test -e theirs/file && test $(ls | wc -l) = 1", scratch);
 }
