@@ -26,6 +26,8 @@ spec() { printf '%s\n' 'input: /in' 'tries: 1' "$@"; }
 
 say "commands of each phase and stage"
 spec "map: $use" 'skip-bad: 1' | job_expect map want
+await_level store
+spec 'each: file' 'files: /in' "map: $use \"\$1\"" 'combine: test -s in && cat' 'reduce: cat' | job_expect items want
 spec "combine: $use" "reduce: $use" 'then:' "map: $use" | job_expect others want
 
 say "a long name of the job leaves room in the path for that of a socket"

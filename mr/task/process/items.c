@@ -43,8 +43,9 @@ struct items *items_create(struct input *in, const struct item_sink *sink, uint6
     x->bytes_in = bytes_in;
     run_dir_init(&x->dir, x->t);
     if (x->t->spec->each == EACH_FILE && strstr(x->t->spec->map.text, "${2%%."))
-        remarks_add(&x->t->remarks, REMARK_WARNING, "cut", "%s",
-                    "${2%%.*} is outside the result, whose directory has dots (write one percent sign)");
+        remarks_add(
+            &x->t->remarks, REMARK_WARNING, "cut", "%s",
+            "${2%%.*} is outside the result, whose directory has dots (write one percent sign)");
     sigemptyset(&x->timeout);
     sigaddset(&x->timeout, TASK_TIMEOUT_SIGNAL);
     sigprocmask(SIG_BLOCK, &x->timeout, NULL);
@@ -157,7 +158,6 @@ static int run_command(struct items *x, const struct item *item, char *const *ar
 
 static int run_once(struct items *x, const struct item *item)
 {
-    g_auto(GStrv) args = g_new0(char *, 3);
     if (x->empty < 0 && (x->empty = file_command_create_stdin(&x->t->msg)) < 0)
         return x->empty;
     item_output_finish(&x->output);
@@ -165,6 +165,7 @@ static int run_once(struct items *x, const struct item *item)
     if (rc < 0)
         return rc;
     run_dir_sweep(&x->dir);
+    g_auto(GStrv) args = g_new0(char *, 3);
     if (!item->file)
         args[0] = g_strndup((const char *)item->line.p, item->line.n);
     rc = item->file ? prepare_file(x, item, args) : run_dir_reset(&x->dir, "");
