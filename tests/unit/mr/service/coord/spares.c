@@ -11,9 +11,9 @@
 
 /* Each line of an input file names an output file, which gets the input's path. */
 #define SPEC                                                                                       \
-    "input: /in\nsplit: file\nevery: 100ms\noutput: /www/res\n"                                    \
-    "map: cd $MR_OUT; while read -r f; do case $f in */*) mkdir -p ${f%/*};; esac;"                \
-    " echo $MR_INPUT >$f; done\n"
+    "input: /in\nevery: 100ms\noutput: /www/res\n"                                                 \
+    "map: cat $1 | while read -r f; do case $f in */*) mkdir -p $MR_OUT/${f%/*};; esac;"           \
+    " echo $MR_INPUT >$MR_OUT/$f; done\n"
 #define BULK 40
 
 _Static_assert(LINK_BATCH_MAX < VERSIONS_MAX && 2 + 3 * LINK_BATCH_MAX <= TXN_COMPARES_MAX,
@@ -51,8 +51,7 @@ static void update(struct rig *g, const char *name, const char *lines)
     T_EVENTUALLY(is_kept(g) && rig_counter(g, "x", "updates") > before);
 }
 
-/* Afterwards both results have a spare. */
-static void begin(struct rig *g, unsigned nodes, enum place place)
+static void begin_with(struct rig *g, unsigned nodes, enum place place, const char *spec)
 {
     struct volume_attr closed = {.mode = 0700};
     g_autoptr(GString) bulk = g_string_new(NULL);
@@ -65,9 +64,15 @@ static void begin(struct rig *g, unsigned nodes, enum place place)
         T_OK(volume_setattr(g->v, attr_at(g, "/www").ino, &g->who, VOLUME_MODE, &closed, &closed));
     g->who.umask = place == LINKED ? 022 : 002;
     save(g, "bulk", bulk->str);
-    T_OK(rig_submit(g, "x", SPEC));
+    T_OK(rig_submit(g, "x", spec));
     assert_string_equal(rig_wait(g, "x"), "kept");
     update(g, "a", "d/e/one\n");
+}
+
+/* Afterwards both results have a spare. */
+static void begin(struct rig *g, unsigned nodes, enum place place)
+{
+    begin_with(g, nodes, place, place == LINKED ? SPEC "split: file\n" : SPEC "each: file\n");
 }
 
 static void describe(struct rig *g, const char *top, const char *below, GString *to)
@@ -159,6 +164,30 @@ TEST(a_spare_brings_no_earlier_permissions_back)
     T_OK(volume_setattr(g.v, attr_at(&g, "/www/res").ino, &g.who, VOLUME_MODE, &a, &a));
     update(&g, "b", "two\n");
     assert_int_equal(attr_at(&g, "/www/res").mode, S_IFDIR | 0700);
+    rig_end(&g);
+}
+
+TEST(new_files_get_the_group_that_the_destination_has_been_given)
+{
+    struct rig g;
+    const struct volume_caller root = {.capable = true};
+    struct volume_attr a = {.mode = 02775, .gid = 4242};
+    begin(&g, 1, COPIED);
+    T_OK(volume_setattr(g.v, attr_at(&g, "/www/res").ino, &root, VOLUME_MODE | VOLUME_GID, &a, &a));
+    update(&g, "b", "d/two\n");
+    assert_int_equal(attr_at(&g, "/www/res/d/two").gid, 4242);
+    update(&g, "b", "d/three\n");
+    assert_int_equal(attr_at(&g, "/www/res/d/three").gid, 4242);
+    rig_end(&g);
+}
+
+TEST(an_edited_copy_is_repaired_unless_the_job_has_items)
+{
+    struct rig g;
+    begin_with(&g, 1, COPIED, SPEC "split: file\n");
+    rig_append(&g, "/www/res/bulk0", "mine\n");
+    update(&g, "b", "two\n");
+    assert_string_equal(rig_read(&g, "/www/res/bulk0"), "/in/bulk\n");
     rig_end(&g);
 }
 
@@ -339,6 +368,8 @@ T_MAIN(T(the_result_of_items_follows_their_files_and_has_no_empty_parts),
        T(a_file_that_a_user_has_removed_or_renamed_comes_back),
        T(a_users_file_at_the_destination_stops_its_updates),
        T(a_spare_brings_no_earlier_permissions_back),
+       T(new_files_get_the_group_that_the_destination_has_been_given),
+       T(an_edited_copy_is_repaired_unless_the_job_has_items),
        T(a_new_file_with_the_name_of_an_old_one_fails_the_update),
        T(the_hidden_spare_goes_with_the_job),
        T(late_writes_of_a_coordinator_reach_no_published_directory))
