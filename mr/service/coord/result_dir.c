@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <linux/limits.h>
 #include <stdio.h>
+#include "mr/base/hash.h"
 #include "mr/job_acl.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/work_dir.h"
@@ -82,31 +83,28 @@ int result_dir_set_up(const struct result_place *p, fs_ino dir)
     return no ? MIN(no, 0) : copy_xattr(p->v, p->job_dir, dir, ACL_XATTR_ACCESS);
 }
 
-/* True if `b` has each extended attribute of `a`, with the same value. */
-static bool has_xattrs_of(struct volume *v, fs_ino a, fs_ino b)
+/* It is a sum, because the order of the extended attributes means nothing. */
+uint64_t result_dir_settings(struct volume *v, fs_ino dir)
 {
+    struct volume_attr a;
+    if (!dir || volume_getattr(v, dir, &a) < 0 || has_quota(v, dir) != 0)
+        return 0;
+    const uint32_t access[] = {a.mode, a.uid, a.gid};
+    uint64_t sum = mr_hash((const uint8_t *)access, sizeof access);
     g_autofree char *names = g_malloc(XATTR_LIST_MAX);
-    g_autofree char *x = g_malloc(XATTR_SIZE_MAX), *y = g_malloc(XATTR_SIZE_MAX);
-    int64_t n = volume_listxattr(v, a, names, XATTR_LIST_MAX);
+    g_autofree char *pair = g_malloc(XATTR_LIST_MAX + XATTR_SIZE_MAX);
+    const int64_t n = volume_listxattr(v, dir, names, XATTR_LIST_MAX);
     for (const char *name = names; name - names < n; name += strlen(name) + 1) {
         if (strcmp(name, RESULT_TAG_XATTR) == 0)
             continue;
-        int64_t size = volume_getxattr(v, a, name, x, XATTR_SIZE_MAX);
-        if (size < 0 || volume_getxattr(v, b, name, y, XATTR_SIZE_MAX) != size ||
-            memcmp(x, y, (size_t)size) != 0)
-            return false;
+        const size_t at = g_strlcpy(pair, name, XATTR_LIST_MAX) + 1;
+        const int64_t size = volume_getxattr(v, dir, name, pair + at, XATTR_SIZE_MAX);
+        if (size < 0)
+            return 0;
+        sum += mr_hash((const uint8_t *)pair, at + (size_t)size);
     }
-    return n >= 0;
-}
-
-bool result_dir_has_settings(const struct result_place *p, fs_ino dir)
-{
-    const struct volume_attr *old = &p->to->existing;
-    struct volume_attr a;
-    return old->ino && volume_getattr(p->v, dir, &a) == 0 && a.mode == old->mode &&
-           a.uid == old->uid && a.gid == old->gid && has_quota(p->v, dir) == 0 &&
-           has_quota(p->v, old->ino) == 0 && has_xattrs_of(p->v, dir, old->ino) &&
-           has_xattrs_of(p->v, old->ino, dir);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): g_autofree frees it */
+    return n < 0 ? 0 : sum;
 }
 
 /* Those whom an ACL lets into the job's directory were meant to read the result. */

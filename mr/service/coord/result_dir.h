@@ -46,8 +46,8 @@ NODISCARD int result_dir_put_aside(const struct result_place *p, fs_ino parent, 
 /* Renames the directory `dir`, which was put aside, to `name` in `parent`. False if it is not there now. */
 bool result_dir_take_back(const struct result_place *p, fs_ino dir, fs_ino parent,
                           const char *name);
-/* True if `dir` has all the settings of the directory at the destination, and neither has a quota. */
-bool result_dir_has_settings(const struct result_place *p, fs_ino dir);
+/* A hash of the directory's owner, mode, ACLs and extended attributes. 0: it has a quota, or cannot be read. */
+uint64_t result_dir_settings(struct volume *v, fs_ino dir);
 
 /* A new name in the job's directory for a result that is being changed or removed. g_free it. */
 char *result_dir_scratch_name(void);

@@ -370,6 +370,13 @@ bool result_tree_is_intact(const struct result_tree *t, struct coord *c, struct 
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
+/* Only a new tree repairs the copies that a user has edited. A job of items does without that, because its updates
+ * must not cost more with each file. */
+static bool is_worth_reusing(const struct result_tree *t, const struct coord_job *j)
+{
+    return j->spares && t->files->extra >= SEAL_MIN && (!t->copies || j->spec->each);
+}
+
 int result_tree_fill(struct result_tree *t, struct coord *c, struct coord_job *j,
                      const struct volume_caller *who, fs_ino last)
 {
@@ -377,6 +384,9 @@ int result_tree_fill(struct result_tree *t, struct coord *c, struct coord_job *j
     t->files = result_files_of(j);
     const struct result_difference gone = {c, j, old, t->files}, added = {c, j, t->files, old};
     struct fill f = {t, {c, j, t->files}, c->door->volume, who, last, PTHREAD_MUTEX_INITIALIZER};
+    const bool reusable = is_worth_reusing(t, j);
+    if (reusable && !old)
+        t->settings = result_dir_settings(f.v, t->top);
     remember_dir(&f, "", t->top);
     int no = result_each_part(&gone, remove_parts, &f);
     if (no == 0)
@@ -390,7 +400,6 @@ int result_tree_fill(struct result_tree *t, struct coord *c, struct coord_job *j
     pthread_mutex_destroy(&f.lock);
     if (no < 0)
         return no;
-    const bool reusable = j->spares && t->files->extra >= SEAL_MIN;
     const bool exact = (reusable || old) && !f.forgot_dirs && inspect_dirs(t, f.v) == 0;
     t->sealed = reusable && exact;
     return old && !exact ? -ESTALE : 0;

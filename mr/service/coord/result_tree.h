@@ -15,6 +15,7 @@ struct result_tree {
     bool copies;                /* its files are copies (publish_copy.h), not hard links */
     struct result_files *files; /* NULL: it is not filled yet */
     bool sealed;                /* result_tree_is_intact can tell whether it was changed */
+    uint64_t settings;          /* result_dir_settings of the top before it was filled; or 0 */
     /* Private: */
     GHashTable *dirs;
     uint64_t list_bytes;

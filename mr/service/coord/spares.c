@@ -57,13 +57,20 @@ bool spares_is_published(struct coord *c, struct coord_job *j, enum result_targe
     return t && t->top == dir && result_tree_is_intact(t, c, j);
 }
 
+/* Subdirectories pass on the group and the ACL that the top had when they were made, whatever it has now. */
+static bool has_settings(const struct result_tree *t, const struct result_place *p)
+{
+    return t->settings && t->settings == result_dir_settings(p->v, t->top) &&
+           t->settings == result_dir_settings(p->v, p->to->existing.ino);
+}
+
 struct result_tree *spares_take(struct coord *c, struct coord_job *j, enum result_target target,
                                 const struct result_place *p, bool copies, fs_ino parent,
                                 const char *name)
 {
     struct result_tree *t = j->spares ? TAKE(j->spares->replaced[target]) : NULL;
-    if (t && t->copies == copies && result_dir_has_settings(p, t->top) &&
-        result_tree_is_intact(t, c, j) && result_dir_take_back(p, t->top, parent, name))
+    if (t && t->copies == copies && has_settings(t, p) && result_tree_is_intact(t, c, j) &&
+        result_dir_take_back(p, t->top, parent, name))
         return t;
     result_tree_destroy(t);
     return NULL;
