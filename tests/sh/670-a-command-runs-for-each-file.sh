@@ -77,13 +77,36 @@ printf 'input: /three.gz\neach: line\nmap: cd "$MR_OUT"; touch x $(seq -f "$1-%%
 printf 'input: /one\neach: file\nmap: sha256sum\n' | job_fails_with stdin 'reads standard input'
 printf 'input: /one\neach: file\nmap: cp "$1" "${2%%.*}.png"\n' | job_fails_with suffix 'no suffix to remove) at /one/x'
 printf 'input: /one\neach: file\nmap: cp "$1" "$2"\nthen:\nmap: cat\n' | job_fails_with early 'only the last stage'
+expect_fail "$bin/mr/local/raftfs-run" -m mnt -o missing/out copy.job -- 'with -o'
+
+say "a warning needs all items to be skipped or without output, not only those of one task"
+warns() { # NAME COMMAND WARNING
+    printf 'input: /one /two\neach: file\nskip-bad: 5\nmap: %s\n' "$2" | job_run "$1"
+    "$bin/mr/local/raftfs-run" -m mnt "$1.job" >/dev/null 2>messages || fail "$(cat messages)"
+    same "$(sed -n 's/^warning *\(.*\) (.*/\1/p' "mnt/jobs/$1/status")" "$3" "the warning of $1"
+    same "$(sed -n 's/^raftfs-run: warning: \(.*\) (.*/\1/p' messages)" "$3" "that of $1 in raftfs-run"
+}
+warns all-bad 'gzip --bogus "$1"' 'every item failed and was skipped'
+grep -q bogus mnt/jobs/all-bad/tasks/*/*/stderr || fail "the whole message is missing"
+warns in-place 'gzip "$1"' 'no item has any output'
+warns one-bad 'grep 2 "$1"' ''
+warns one-file 'grep -q 1 "$1" || touch "$2"' ''
+
+say "the error of an update that cannot be delivered ends with a newline"
+printf 'input: /two\neach: file\nmap: cp "$1" "$2"\noutput: /copies\nevery: 100ms\n' | job_run kept
+same "$(tr '\0' '|' <mnt/copies/.extra-files)" 'x|' "the list of files"
+touch mnt/copies/mine mnt/two/y
+wait_for 120 grep -q 'complete result' mnt/jobs/kept/error || fail "$(cat mnt/jobs/kept/status)"
+same "$(tr '\n' '|' <mnt/jobs/kept/error | tail -c 2)" '.|' "the end of the error"
+echo kill >mnt/jobs/kept/ctl
 
 say "the manual's checksums, each night"
-rm mnt/photos/two* mnt/photos/0*
+rm mnt/photos/0*
+echo a >'mnt/photos/back\slash'
 { recipe raftfs-job.5 checksums && printf 'output: /sums\noverwrite: yes\n'; } >pack.job
 recipe raftfs-job.5 run-job >run-job
 night() { env -i HOME="$T" PATH=/usr/bin:/bin sh -c "$(recipe raftfs-job.5 job-crontab | cut -d ' ' -f 6-)" >mail 2>&1; }
-for files in 8 9; do
+for files in 10 11; do
     echo new >mnt/photos/$files
     night && [ ! -s mail ] || fail "cron mails: $(cat mail)"
     same "$(cd mnt && cat sums/part-* | sha256sum -c | grep -ac 'OK$')" $files "right checksums"
