@@ -2,6 +2,7 @@
 #include "mr/base/remarks.h"
 
 #include <string.h>
+#include "mr/base/stage_warnings.h"
 
 #define REMARKS_MAX 200 /* more than tasks can make, but a command may report any counter */
 #define TEXT_MAX    400
@@ -86,7 +87,7 @@ void remarks_clear_doubt(struct remarks *r, const char *topic)
 bool remarks_stands(const struct remarks *r, unsigned i)
 {
     const struct remark x = remark_at(r, i);
-    return x.kind < REMARK_DOUBT || !has(r, REMARK_CLEARED, x.topic);
+    return (x.kind < REMARK_DOUBT && !is_stage_warning(&x)) || !has(r, REMARK_CLEARED, x.topic);
 }
 
 const char *remarks_find_doubt(const struct remarks *r)

@@ -18,7 +18,7 @@
 #include "cluster/base/fd.h"
 #include "mr/base/column_map.h"
 #include "mr/base/escape.h"
-#include "mr/base/remarks.h"
+#include "mr/base/stage_warnings.h"
 #include "mr/glob.h"
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/compressed_split.h"
@@ -258,17 +258,30 @@ static int move_files(struct run *r, const struct task *t, const char *name)
     return local_move_files(from, r->j->out, r->moved, r->msg);
 }
 
-static void take_remark(struct run *r, struct bytes counter)
+static void print_warning(const struct run *r, struct bytes text)
 {
-    struct remark x;
-    if (!remarks_merge(&r->remarks, counter) || !remark_parse(counter, &x) ||
-        x.kind != REMARK_WARNING)
-        return;
     g_autoptr(GString) line = g_string_new(NULL);
     if (r->spec->stage)
         g_string_printf(line, "stage %u: ", r->spec->stage + 1);
-    escape_line(line, x.text);
+    escape_line(line, text);
     (void)fprintf(stderr, "raftfs-run: warning: %s\n", line->str);
+}
+
+static void take_remark(struct run *r, struct bytes counter)
+{
+    struct remark x;
+    if (remarks_merge(&r->remarks, counter) && remark_parse(counter, &x) &&
+        x.kind == REMARK_WARNING && !is_stage_warning(&x))
+        print_warning(r, x.text);
+}
+
+static void print_stage_warnings(const struct run *r)
+{
+    struct remark x;
+    for (unsigned i = 0; i < r->remarks.n; i++)
+        if (remark_parse(bytes_str(r->remarks.counters[i]), &x) && is_stage_warning(&x) &&
+            remarks_stands(&r->remarks, i))
+            print_warning(r, x.text);
 }
 
 static int take_frame(struct run *r, const struct task *t, enum task_frame type, struct bytes b,
@@ -506,6 +519,8 @@ static int run_tasks(struct run *r, const struct plan *p)
     int rc = spec_needs_headings(r->spec) ? find_headings(r, p) : 0;
     for (guint i = 0; i < p->tasks->len && rc == 0; i++)
         rc = run_map(r, p, i);
+    if (rc == 0)
+        print_stage_warnings(r);
     const char *doubt = remarks_find_doubt(&r->remarks);
     if (rc == 0 && doubt)
         rc = errmsg_set(r->msg, -ERR_CONFIG, "%s", doubt);
@@ -621,8 +636,11 @@ int local_run(const struct local_job *j, struct errmsg *msg)
     r.dir = g_dir_make_tmp("raftfs-run-XXXXXX", NULL);
     struct cleaner cleaner;
     bool cleans = r.dir && cleaner_begin(&cleaner, r.dir);
-    if (!cleans || (mkdir(j->out, 0777) < 0 && errno != EEXIST))
-        rc = io_error(&r, cleans ? j->out : "a temporary directory");
+    if (!cleans)
+        rc = io_error(&r, "a temporary directory");
+    else if (mkdir(j->out, 0777) < 0 && errno != EEXIST)
+        rc = errmsg_set(msg, -ERR_IO, "%s: %s (choose another directory for output files with -o)",
+                        j->out, strerror(errno));
     r.fork_server = fork_server_create();
     fork_server_launch(r.fork_server, j->task_path);
     if (rc == 0)

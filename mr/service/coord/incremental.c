@@ -215,7 +215,7 @@ int incremental_published(struct coord *c, struct coord_job *j, const char *erro
     count_update(c, j, &k);
     j->rec.state = JOB_QUEUED;
     j->rec.ended_ns = now;
-    j->rec.error = error ? bytes_str(error) : BYTES_NONE;
+    j->rec.error = error ? bytes_str(arena_printf(&c->arena, "%s\n", error)) : BYTES_NONE;
     rc = incremental_store(c, j, &k, true);
     if (rc == 0)
         service_log(c->s, LOG_INFO, "job up to date name=%.*s results=%llu", (int)j->name.n,

@@ -6,6 +6,7 @@
 #include <string.h>
 #include "cluster/base/fd.h"
 #include "mr/base/escape.h"
+#include "mr/base/stage_warnings.h"
 #include "mr/task/io/item_file.h"
 #include "mr/task/process/file_command.h"
 #include "mr/task/process/item_output.h"
@@ -213,6 +214,8 @@ static int give_up(struct items *x, const struct item *item, bool hopeless)
         return errmsg_set(&t->msg, -ERR_FAILED, "%s", text);
     }
     (void)fprintf(stderr, "raftfs-task: %s\n", text); /* This shows whose messages precede it. */
+    remarks_add(&t->remarks, REMARK_WARNING, TOPIC_ALL_SKIPPED, "%s",
+                "every item failed and was skipped (see the stderr of the tasks)");
     g_autoptr(GString) why = g_string_new(NULL), message = g_string_new(NULL);
     escape_field(why, bytes_str(t->msg.text));
     if (item->file)
@@ -224,10 +227,25 @@ static int give_up(struct items *x, const struct item *item, bool hopeless)
     return skip_item(t, item->path, item->offset, why->str, bytes_of(message->str, message->len));
 }
 
+static void report_success(struct items *x, bool wrote_files)
+{
+    struct remarks *remarks = &x->t->remarks;
+    if (x->t->spec->skip_bad)
+        remarks_clear_doubt(remarks, TOPIC_ALL_SKIPPED);
+    if (wrote_files || spool_size(&x->output.printed) || spool_size(&x->output.counters))
+        remarks_clear_doubt(remarks, TOPIC_ALL_SILENT);
+    else
+        remarks_add(remarks, REMARK_WARNING, TOPIC_ALL_SILENT,
+                    "no item has any output (print it, or write it to %s; other files are removed)",
+                    x->t->spec->each == EACH_FILE ? "\"$2\"" : "$MR_OUT");
+}
+
 static int keep(struct items *x, const struct item *item)
 {
     x->sink.begin(x->sink.ctx, item->path);
+    const uint64_t earlier_files = x->dir.files;
     int rc = run_dir_keep(&x->dir);
+    report_success(x, x->dir.files > earlier_files);
     if (rc == 0)
         rc = item_output_keep(&x->output, x->sink.take, x->sink.ctx);
     if (rc == 0)
