@@ -5,6 +5,7 @@
 # lib/examples.py says how examples are written and marked. They run as root on the first of some throwaway machines
 # (lib/machines.sh), with the programs of $RAFTFS_BIN (default build/gcc). Unless the page says "examples: no cluster",
 # nodes n1 to n3 run on machines 1 to 3 with their files in /srv/raftfs, and machine 1 has them mounted on /mnt/kv.
+# If the page says "examples: each section", each gets new machines, and $SECTIONS may select some by a sed address.
 # Exit status: 0 if all passed, 77 without root or namespaces, otherwise 1.
 set -u
 [ $# -eq 1 ] || [ $# -eq 2 ] || {
@@ -18,7 +19,7 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 
 if [ $# -eq 1 ] && grep -qxF '.\" examples: each section' "$1"; then
-    awk '/^\.Sh / { name = substr($0, 5) } /^\.Bd / { print name }' "$1" | uniq |
+    awk '/^\.Sh / { name = substr($0, 5) } /^\.Bd / { print name }' "$1" | uniq | sed -n "${SECTIONS:-}p" |
         while read -r section; do sh "$0" "$1" "$section" </dev/null || exit; done
     exit
 fi
