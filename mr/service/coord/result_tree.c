@@ -10,7 +10,7 @@
 #include "mr/service/coord/publish_copy.h"
 
 #define DIRS_MAX 100000 /* in memory; a tree with more is not sealed */
-#define SEAL_MIN 32     /* extra files; a smaller result is cheap to build anew */
+#define SEAL_MIN 32     /* extra files; a smaller result is cheap to build again */
 
 /* A value of result_tree.dirs, whose keys are paths; the top has "". */
 struct tree_dir {
