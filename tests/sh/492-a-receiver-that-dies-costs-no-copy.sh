@@ -3,15 +3,15 @@
 # Tier: ci. Folders: cluster/ctl
 # A new node dies while the planner moves a replica to it, and is replaced. The node that was to give it up keeps it.
 . "$(dirname "$0")/lib.sh"
-. "$top/tests/lib/disks.sh"
 need_fuse
 raftfsctl init cluster --nodes 3 --shards 12 --port "$(free_port 3)" >init.log || fail "init"
 for i in 1 2 3; do printf 'snapshot-rate 1\nlog-share 0\n' >>"cluster/n$i.conf"; done
 nodes_start 3
 await_shards
 cluster_mount kv || fail "mount"
-# Many directories, so that no group is small enough to arrive at once.
-for i in $(seq 96); do same "$(fill_with_files "kv/$i" 2)" 2 "MiB written"; done
+# Many directories, so that no group is small enough to arrive at once. Write-back spreads only those in the root.
+head -c 2M /dev/urandom >sample
+for i in $(seq 96); do mkdir "kv/$i" && dd if=sample of="kv/$i/file" bs=1M conv=fsync status=none || fail "write"; done
 unmount kv || fail "unmount"
 
 address=127.0.0.1:$(free_port)

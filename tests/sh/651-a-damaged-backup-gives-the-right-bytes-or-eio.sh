@@ -43,6 +43,7 @@ pad() { for i in 1 2; do head -c 1048576 /dev/zero | raftfsctl -c store/admin.co
 pad
 full=$(back_up_store)
 head -c 1200000 /dev/urandom >m/d/2/f && rm m/d/3/f && cp m/d/1/f m/d/4/clone && cp -a m/d right || fail "change"
+sync m/d || fail "sync"
 pad
 part=$(back_up_store)
 unmount m || fail "unmount"
