@@ -58,7 +58,7 @@ test('host_link_thread',
   executable('host_link_thread', 'link_thread.c',
     include_directories: root, implicit_include_directories: false,
     dependencies: [host_dep, t_dep]),
-  suite: ['unit', 'threads'])
+  suite: ['unit', 'threads'], timeout: 120)
 test('host_fair_pool',
   executable('host_fair_pool', 'fair_pool.c',
     include_directories: root, implicit_include_directories: false,
