@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # run.sh - plants known bugs, one at a time, in a copy of the tree, and demands that the tests find
-# each. Only tests/run.sh --long runs it: all of it takes half an hour. With ccache installed a part is quick.
+# each. Only tests/run.sh --long runs it: all of it takes about an hour. With ccache installed a part is quick.
 #
 #   sh tests/mutate/run.sh            all of tests/mutate/bugs; prints a table of them and the tests that found them
 #   sh tests/mutate/run.sh 20-29 40   only the 20th to 29th record, and the 40th
@@ -81,26 +81,30 @@ fi
 T=$(mktemp -d "${TMPDIR:-/tmp}/raftfs-mutate.XXXXXX")
 trap 'rm -rf "$T"' EXIT
 trap 'exit 130' INT TERM
-export CCACHE_NOHASHDIR=1 # $T has another name each time
+export CCACHE_DEPEND=1 CCACHE_NOHASHDIR=1 # $T has another name each time
 (cd "$top" && git ls-files -co --exclude-standard -z | xargs -0 tar cf - 2>/dev/null) | tar xf - -C "$T" || exit 1
 cd "$T" || exit 1
-meson setup build >setup.log 2>&1 || {
+# Each bug is compiled and linked, which full debug information and the default linker make several times as slow.
+! command -v mold >/dev/null || export CC_LD=mold CXX_LD=mold
+meson setup build -Ddebug=false -Doptimization=1 >setup.log 2>&1 || {
     tail -n 20 setup.log
     exit 1
 }
-# Lines "NAME PROGRAM...": a test and all that it runs.
+# Lines "NAME PROGRAM...": a test and all that it runs. "sh:" stands for any shell test.
 python3 - >tests.list <<'PY' || exit 1
 import json, os
 def info(what): return json.load(open("build/meson-info/intro-%s.json" % what))
 programs = {t["id"]: os.path.relpath(t["filename"][0], "build") for t in info("targets")}
 for test in info("tests"):
     print(test["name"], *(programs[id] for id in test["depends"]))
+linked = (programs[t["id"]] for t in info("targets") if t["build_by_default"] and t["type"] != "static library")
+print("sh:", *(program for program in linked if "/test_" not in program))
 PY
 
 build_for() { # TEST
     case $1 in
     sim:* | groups:* | keepers:* | cold:* | healing:* | archive:* | tables:* | writeback:* | snapshots:* | seed:*) target=tests/sim/sim ;;
-    sh:*) target=all ;;
+    sh:*) target=$(sed -n 's/^sh: //p' tests.list) ;;
     *) target=$(sed -n "s|^${1%/*} ||p" tests.list) ;;
     esac
     [ -n "$target" ] || {
