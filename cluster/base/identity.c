@@ -153,7 +153,10 @@ static int read_identity_file(const char *dir, struct identity *ret, struct errm
                           "raftfsd, or use another data directory",
                           path, version, IDENTITY_VERSION);
     if (err < 0)
-        return errmsg_set(msg, err, "%s is damaged: restore it from a backup, or replace this node",
+        return errmsg_set(msg, err,
+                          "%s is damaged: put back a copy of this file alone, or replace this node "
+                          "with \"raftfsctl node replace\"; if it is the only node, restore a "
+                          "backup into a new cluster",
                           path);
     return 0;
 }

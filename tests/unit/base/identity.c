@@ -121,6 +121,17 @@ TEST(a_text_that_is_not_exactly_an_identity_is_damaged)
         T_ERR(ERR_CORRUPT, read_text(GOOD, n));
 }
 
+/* A backup has no identity, and an old copy of the whole directory can lose writes. */
+TEST(a_damaged_identity_asks_for_that_file_alone)
+{
+    struct errmsg msg;
+    struct identity id;
+    const char *dir = t_tmpdir();
+    t_write_file(t_path(dir, "identity"), "x", 1);
+    T_ERR(ERR_CORRUPT, identity_read(dir, &id, &msg));
+    T_CONTAINS(msg.text, "a copy of this file alone");
+}
+
 TEST(a_newer_format_is_told_from_damage)
 {
     struct errmsg msg;
@@ -296,7 +307,7 @@ T_MAIN(T(the_first_start_draws_an_incarnation_that_older_programs_read_too),
        T(a_first_start_that_was_interrupted_at_any_step_draws_again),
        T(an_identity_that_is_copied_again_is_overruled_and_corrected),
        T(a_used_directory_starts_even_if_its_identity_cannot_be_corrected),
-       T(a_damaged_incarnation_does_not_count),
+       T(a_damaged_incarnation_does_not_count), T(a_damaged_identity_asks_for_that_file_alone),
        T(an_identity_is_read_back_as_written), T(an_identity_is_never_replaced),
        T(what_a_crash_left_half_written_is_in_nobodys_way),
        T(an_identity_is_not_overwritten_through_a_link_that_a_crash_left), T(an_absent_identity_asks_for_the_disk),
