@@ -4,6 +4,7 @@
  *
  *   conf.c          reads the conf
  *   pool.c          which connection a call goes on
+ *   pool_conn.c     dials, parks and closes one connection (pool_conn.h)
  *   reroute.c       detours to nodes that cannot be reached directly (reroute.h)
  *   mux.c           calls on one connection (mux.h)
  *   wire.c          one connection's bytes (wire.h)
@@ -69,7 +70,7 @@ enum call_kind {
 #define WINDOW_RESERVED 12
 #define STREAM_BYTES    KIB(256) /* the least that such a read asks for */
 
-struct conn; /* pool.c */
+struct conn; /* pool_conn.h */
 struct client_node {
     uint32_t id;
     const char *address;            /* atomic; interned, as others may read the one before still */
