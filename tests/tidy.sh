@@ -105,7 +105,7 @@ allow() { # FOLDER: sets $allowed
         # coordinator and worker with their own code, so that it gives the same result.
         mr/spec/*:mr/spec/* | mr/service/coord/*:mr/service/coord/* | mr/service/worker/*:mr/service/worker/*) ;;
         mr/*:mr/spec/spec.h | mr/service/service.c:mr/service/coord/coord.h | mr/service/service.c:mr/service/worker/worker.h) ;;
-        mr/local/run.c:mr/service/coord/plan.h | mr/local/run.c:mr/service/worker/attempt_impl.h) ;;
+        mr/local/run.c:mr/service/coord/plan.h | mr/local/run_impl.h:mr/service/worker/attempt_impl.h) ;;
         mr/*:mr/spec/* | mr/*:mr/service/*/*) complain "$file may not include $included: it is private to its folder" ;;
         # raftfs-task is a program of its own: others see what they say to it.
         mr/task/*:mr/task/* | mr/*:mr/task/taskio.h) ;;

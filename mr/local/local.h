@@ -32,5 +32,5 @@ struct local_job {
 /* run.c. Result to standard output, what commands say to standard error. 0, or a negative error with
  * msg; -ERR_CANCELED: nobody reads the result any more, or a signal came. */
 NODISCARD int local_run(const struct local_job *j, struct errmsg *msg);
-/* For handlers of signals. */
+/* run_task.c. For handlers of signals. */
 void local_stop(void);
