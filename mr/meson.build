@@ -23,7 +23,8 @@ mr_base_dep = declare_dependency(
 simdjson = dependency('simdjson')
 mr_table_lib = static_library('mr_table',
   'table/advice.c', 'table/blank_lines.c', 'table/column_order.c', 'table/column_positions.c',
-  'table/fields.c', 'table/header.c', 'table/json_paths.c', 'table/reader.c', 'table/records.c', 'table/json.cc',
+  'table/fields.c', 'table/header.c', 'table/json_paths.c', 'table/reader.c', 'table/record_errors.c',
+  'table/records.c', 'table/json.cc',
   override_options: cpp_options,
   # Assertions of simdjson and of libstdc++, which newer meson turns on, would run for each token.
   cpp_args: ['-DSIMDJSON_THREADS_ENABLED=1', '-DNDEBUG', '-U_GLIBCXX_ASSERTIONS'],

@@ -126,6 +126,17 @@ NODISCARD int records_read(struct table_reader *r, size_t *ret_used, struct errm
 /* A field of the last record, unescaped. */
 struct bytes records_field(struct table_reader *r, unsigned i);
 
+/* record_errors.c. Puts the place before the reason in msg, and returns rc. */
+int record_fail(const struct table_reader *r, int rc, struct errmsg *msg);
+/* The next three give only the reason. -ERR_FORMAT: the record is bad. -ERR_NOT_FOUND: the fault concerns
+ * the following records, too. 0: the record can be used. */
+NODISCARD int record_wrong_width(struct table_reader *r, const struct raw_record *record, struct errmsg *msg);
+NODISCARD int record_check_quotes(const struct table_reader *r, const struct raw_record *record, struct errmsg *msg);
+/* rc: the error of condition_holds. */
+NODISCARD int record_not_comparable(const struct table_reader *r, const struct binding *b, struct bytes field, int rc, struct errmsg *msg);
+/* Reports that the condition may have a typing error, or withdraws that if a field has matched it. */
+void record_report_typo(struct table_reader *r, const struct condition *c, bool matched);
+
 /* header.c. Finds the columns by the header or first record, which has been split completely. */
 NODISCARD int header_bind(struct table_reader *r, const struct raw_record *first,
                           struct errmsg *msg);

@@ -8,7 +8,6 @@
 #include "mr/base/record.h"
 
 #define EACH_BYTE(c) (UINT64_C(0x0101010101010101) * (c))
-#define REMEDY       "or set skip-bad"
 
 static const uint8_t nothing[ROW_PADDING];
 
@@ -17,24 +16,6 @@ static const uint8_t nothing[ROW_PADDING];
 static uint64_t offset_of(const struct table_reader *r, const uint8_t *p)
 {
     return r->converter ? TABLE_NO_OFFSET : r->offset + (uint64_t)(p - r->buffer);
-}
-
-/* Could the present record be a header that the spec does not mention? */
-static bool may_be_header(const struct table_reader *r)
-{
-    const struct table_options *o = r->options;
-    return !o->header && !o->exact && o->syntax != TABLE_JSON && !r->origin &&
-           r->line == r->first_line && !r->first_is_data;
-}
-
-/* Puts the place before the reason in msg. */
-static int fail_here(const struct table_reader *r, int rc, struct errmsg *msg)
-{
-    const struct errmsg why = *msg;
-    return table_fail(r, msg, rc, "%s%s", why.text,
-                      rc == -ERR_CONFIG && may_be_header(r)
-                          ? "; if this line has the names of the columns, write header: yes"
-                          : "");
 }
 
 static int put_rows(struct table_reader *r, unsigned from, unsigned n, struct errmsg *msg)
@@ -55,7 +36,7 @@ static int flush_rows(struct table_reader *r, struct errmsg *msg)
     for (unsigned i = 0; i < n; i++) {
         if (put_rows(r, i, 1, msg) == -ERR_CONFIG) {
             r->line = r->row_lines[i];
-            return fail_here(r, rc, msg);
+            return record_fail(r, rc, msg);
         }
     }
     return rc;
@@ -130,7 +111,7 @@ static int reject(struct table_reader *r, struct bytes text, struct errmsg *msg)
         return rc;
     *msg = why;
     rc = r->sink.bad ? r->sink.bad(r->sink.ctx, text, offset_of(r, text.p), msg) : -ERR_FORMAT;
-    return rc < 0 ? fail_here(r, rc, msg) : 0;
+    return rc < 0 ? record_fail(r, rc, msg) : 0;
 }
 
 /* --- fields ----------------------------------------------------------------------------------- */
@@ -169,7 +150,7 @@ static int check_text(const struct table_reader *r, const struct binding *b, str
                       struct errmsg *msg)
 {
     if (memchr(field.p, '\0', field.n))
-        return errmsg_set(msg, -ERR_FORMAT, "column %s contains a NUL (remove it, " REMEDY ")",
+        return errmsg_set(msg, -ERR_FORMAT, "column %s contains a NUL (remove it, or set skip-bad)",
                           b->column->text);
     if (!r->options->strict || r->options->encoding || b->node ||
         g_utf8_validate_len((const char *)field.p, field.n, NULL))
@@ -282,25 +263,6 @@ static void leave_out(struct table_reader *r, const struct raw_record *record)
         r->title_width = record->fields;
 }
 
-static int wrong_width(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
-{
-    if (r->ragged && record->fields >= r->splitter.wanted && !advise_comment(r, record->text)) {
-        if (!r->warned_width)
-            table_warn(r, "width",
-                       "the line has another number of fields than the header, so a name is right "
-                       "only if the columns up to it are filled, and have no blanks");
-        r->warned_width = true;
-        return 0;
-    }
-    g_autofree char *shown = table_excerpt(record->text);
-    g_autofree char *hint = advise_width(r, record);
-    if (!r->splitter.counts || record->fields == r->width)
-        return errmsg_set(msg, -ERR_FORMAT, "there is no column %u, only %u (%s): %s",
-                          r->splitter.wanted, record->fields, hint, shown);
-    return errmsg_set(msg, -ERR_FORMAT, "%u fields, but the %s has %u (%s): %s", record->fields,
-                      r->header ? "header" : "first record", r->width, hint, shown);
-}
-
 static bool has_width(const struct table_reader *r, const struct raw_record *record)
 {
     return record->fields >= r->splitter.wanted &&
@@ -331,55 +293,11 @@ static bool is_excluded(struct table_reader *r, const struct raw_record *record)
     return false;
 }
 
-static bool is_used(const struct table_reader *r, unsigned field)
-{
-    for (unsigned i = 0; i < r->n_bindings; i++)
-        if (r->bindings[i].field == field)
-            return true;
-    return r->options->keyed;
-}
-
-/* Would quotes after a space end up in a value, or fail to protect a separator? */
-static bool has_spaced_quote(const struct table_reader *r, const struct raw_record *record)
-{
-    for (unsigned i = 0; i < MIN(record->fields, r->splitter.wanted); i++) {
-        const struct field *f = &r->splitter.fields[i];
-        struct bytes b = field_trim(bytes_of(f->p, f->n));
-        if (!f->quoted && b.n > 1 && *b.p == '"' &&
-            (b.p[b.n - 1] == '"' ? is_used(r, i) : !memchr(b.p + 1, '"', b.n - 1)))
-            return true;
-    }
-    return false;
-}
-
-static int check_quotes(const struct table_reader *r, const struct raw_record *record,
-                        struct errmsg *msg)
-{
-    const struct table_options *o = r->options;
-    const struct field *key = r->splitter.fields;
-    bool cut_key = o->keyed && key->quoted && key->n && key->p[key->n - 1] == '\\';
-    bool stray = record->runaway || (record->stray && (o->strict || cut_key));
-    if (!stray &&
-        (o->trim != TRIM_BY_HEADER || r->form.dialect.spaces || !has_spaced_quote(r, record)))
-        return 0;
-    g_autofree char *shown = table_excerpt(record->text);
-    const char *advice = advise_quotes(r, record->text);
-    if (stray)
-        return errmsg_set(msg, -ERR_FORMAT, "text follows a closing quote (%s): %s",
-                          advice ? advice
-                                 : "add the missing quote, or write a quote within quotes as \"\"",
-                          shown);
-    return errmsg_set(msg, -ERR_NOT_FOUND,
-                      "a space stands before a quoted field (write trim: yes; or if both belong "
-                      "to the value, trim: no): %s",
-                      shown);
-}
-
 /* 1: `where` excludes it. -ERR_NOT_FOUND: the fault concerns the following records, too. */
 static int check_record(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
 {
     const struct bytes text = record->text;
-    int rc = record->stray || record->bare_quote ? check_quotes(r, record, msg) : 0;
+    int rc = record->stray || record->bare_quote ? record_check_quotes(r, record, msg) : 0;
     if (rc < 0)
         return rc;
     bool marked = *text.p == 0xef && r->options->strict && !r->options->exact &&
@@ -395,54 +313,7 @@ static int check_record(struct table_reader *r, const struct raw_record *record,
                           "separately in input)");
     if (r->options->syntax == TABLE_JSON)
         return r->n_bindings ? json_paths_read(r, text, msg) : 0;
-    return has_width(r, record) ? 0 : is_excluded(r, record) ? 1 : wrong_width(r, record, msg);
-}
-
-/* No record is bad here, so skip-bad does not apply. */
-static int only_looks_equal(const struct binding *b, struct bytes field, struct errmsg *msg)
-{
-    const char *constant = b->condition->constant;
-    g_autofree char *shown = table_excerpt(field), *bytes = g_strescape(constant, NULL);
-    return errmsg_set(msg, -ERR_NOT_FOUND, "where: %s is \"%s\", which only looks like \"%s\" (%s)",
-                      b->column->text, shown, bytes,
-                      !g_utf8_validate(constant, -1, NULL) ? "save the specification as UTF-8"
-                      : !g_utf8_validate_len((const char *)field.p, field.n, NULL)
-                          ? "write for example encoding: windows-1252"
-                          : "type the value again; if it is meant, put it in quotes");
-}
-
-static int not_comparable(const struct table_reader *r, const struct binding *b, struct bytes field,
-                          int rc, struct errmsg *msg)
-{
-    if (rc == -ERR_FORMAT)
-        return only_looks_equal(b, field, msg);
-    g_autofree char *shown = table_excerpt(field);
-    if (rc != -ERR_INVALID)
-        return errmsg_set(msg, -ERR_FORMAT, "where: the pattern takes too much memory");
-    if (b->condition->date_bytes)
-        return errmsg_set(msg, -ERR_FORMAT,
-                          "where: %s is \"%s\", which is not a date or time like %s (for other "
-                          "forms use a pattern or a command, " REMEDY ")",
-                          b->column->text, shown, b->condition->constant);
-    return errmsg_set(msg, -ERR_FORMAT,
-                      "where: %s is \"%s\", which is not a number (%s; to compare text, put the "
-                      "constant in quotes)",
-                      b->column->text, shown,
-                      number_remedy(field, r->options->point, may_be_header(r)));
-}
-
-static void report_typo(struct table_reader *r, const struct condition *c, bool matched)
-{
-    g_autofree char *topic = g_strdup_printf("where-%u", c->index + 1u);
-    if (matched)
-        remarks_clear_doubt(r->sink.remarks, topic);
-    else if (c->typo)
-        remarks_add(r->sink.remarks, REMARK_DOUBT, topic, "where: %s", c->typo);
-    else
-        remarks_add(r->sink.remarks, REMARK_DOUBT, topic,
-                    "where: %s seems to begin with a second operator (remove one of the two; if "
-                    "that text is meant, put it in quotes)",
-                    c->constant);
+    return has_width(r, record) ? 0 : is_excluded(r, record) ? 1 : record_wrong_width(r, record, msg);
 }
 
 /* `income=>50K` is no typing error if any record of the job has that value, even one that is left out. */
@@ -457,11 +328,11 @@ static __attribute__((noinline)) void check_typos(struct table_reader *r)
             continue;
         if (condition_matches(c, field)) {
             r->unmatched &= ~bit;
-            report_typo(r, c, true);
+            record_report_typo(r, c, true);
         } else if (!(r->doubted & bit) &&
                    (c->typo || condition_holds(c->lookalike, field, r->options->point) == 1)) {
             r->doubted |= bit;
-            report_typo(r, c, false);
+            record_report_typo(r, c, false);
         }
     }
 }
@@ -483,7 +354,7 @@ static int passes(struct table_reader *r, struct errmsg *msg)
         else
             rc = condition_holds(c, field, r->options->point);
         if (rc <= 0)
-            return rc ? not_comparable(r, b, field, rc, msg) : 0;
+            return rc ? record_not_comparable(r, b, field, rc, msg) : 0;
     }
     return 1;
 }
@@ -529,7 +400,7 @@ static inline int take_record(struct table_reader *r, const struct raw_record *r
     if (rc >= 0)
         rc = rc ? 0 : passes(r, msg);
     if (rc < 0)
-        return rc == -ERR_NOT_FOUND ? fail_here(r, rc, msg) : reject(r, record->text, msg);
+        return rc == -ERR_NOT_FOUND ? record_fail(r, rc, msg) : reject(r, record->text, msg);
     r->stats.filtered += rc == 0;
     if (rc == 0)
         return 0;
