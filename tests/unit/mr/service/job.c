@@ -363,6 +363,28 @@ TEST(status_has_stable_names_and_progress_is_one_line)
     g_string_free(s, TRUE);
 }
 
+TEST(the_progress_of_a_kept_job_says_why_it_has_no_tasks)
+{
+    struct job_record j = {.state = JOB_QUEUED, .ended_ns = 1};
+    g_autoptr(GString) s = g_string_new(NULL);
+    text_progress(s, &j, &(struct job_progress){0}, 2);
+    assert_string_equal(s->str, "kept  map 0/0 0%  reduce 0/0 0%  0/0  (between updates)\n");
+}
+
+TEST(the_time_of_a_killed_job_includes_all_its_updates)
+{
+    struct counter updates = {bytes_str("raftfs\tupdates"), 3};
+    struct job_record j = {.state = JOB_KILLED,
+                           .submitted_ns = 1000000000,
+                           .started_ns = 59000000000,
+                           .ended_ns = 61000000000,
+                           .counters = &updates,
+                           .n_counters = 1};
+    g_autoptr(GString) s = g_string_new(NULL);
+    text_end(s, bytes_str("wc"), &j);
+    assert_string_equal(s->str, "killed after 60.0 s\n");
+}
+
 TEST(the_error_of_a_forged_reduce_of_a_job_that_has_none_can_be_told)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
@@ -392,4 +414,6 @@ T_MAIN(T(one_attempt_runs_and_one_wins), T(an_attempt_that_was_given_up_cannot_w
        T(a_plan_of_too_many_tasks_is_given_up_before_it_fills_the_memory),
        T(reduces_follow_the_input_and_the_slots),
        T(status_has_stable_names_and_progress_is_one_line),
+       T(the_progress_of_a_kept_job_says_why_it_has_no_tasks),
+       T(the_time_of_a_killed_job_includes_all_its_updates),
        T(the_error_of_a_forged_reduce_of_a_job_that_has_none_can_be_told))
