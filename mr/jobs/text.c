@@ -85,10 +85,15 @@ struct phase_progress text_progress_of(const struct state_task *t, uint32_t n,
     return p;
 }
 
+static bool is_between_updates(const struct job_record *j)
+{
+    return j->state == JOB_QUEUED && j->ended_ns;
+}
+
 /* Between two stages nobody needs to know that the job is planned once more. */
 const char *text_state(const struct job_record *j)
 {
-    if (j->state == JOB_QUEUED && j->ended_ns) /* its result is kept up to date */
+    if (is_between_updates(j))
         return "kept";
     bool between = j->state == JOB_QUEUED && job_has_begun(j);
     return job_state_name(between ? JOB_RUNNING : j->state);
@@ -264,6 +269,8 @@ void text_progress(GString *s, const struct job_record *j, const struct job_prog
         if (j->state == JOB_RUNNING && p->map.done < p->map.all)
             g_string_append_printf(s, "  eta %.0fs", (double)(all - done) / rate);
     }
+    if (is_between_updates(j))
+        g_string_append(s, "  (between updates)");
     g_string_append_c(s, '\n');
 }
 
@@ -271,8 +278,11 @@ void text_end(GString *s, struct bytes name, const struct job_record *j)
 {
     bool kept = !job_ended(j->state);
     g_string_append_printf(s, "%s", kept ? "kept" : job_state_name(j->state));
-    if (!kept && j->started_ns && j->ended_ns > j->started_ns)
-        g_string_append_printf(s, " after %.1f s", (double)(j->ended_ns - j->started_ns) / 1e9);
+    /* Each update of a result sets started_ns anew, and the first result adds this counter. */
+    bool was_kept = counters_get(j->counters, j->n_counters, "raftfs\tupdates", UINT64_MAX) != UINT64_MAX;
+    uint64_t since_ns = was_kept ? j->submitted_ns : j->started_ns;
+    if (!kept && since_ns && j->ended_ns > since_ns)
+        g_string_append_printf(s, " after %.1f s", (double)(j->ended_ns - since_ns) / 1e9);
     if (j->state == JOB_FAILED)
         g_string_append_printf(s, " (see /jobs/%.*s/error)", (int)name.n, (const char *)name.p);
     if (kept && j->error.n)
