@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Two mounts that change one file at the same moment. */
 #include <linux/falloc.h>
+#include "fs/data/data_impl.h"
 #include "tests/unit/fs/volume_t.h"
 
 /* What mount m does to a file right before a certain write of the other one. */
@@ -251,6 +252,63 @@ TEST(a_file_that_is_written_anew_reads_no_zeros_far_behind_either)
     pair_end(&w);
 }
 
+struct rewrites {
+    struct pair w;
+    fs_ino ino;
+    unsigned reads;
+};
+enum { OVERTAKEN_READS = 3 * (READ_TRIES + 3) };
+
+/* Each try reads the size, the block, and the size again. */
+static void rewrite_during_each_try(void *arg)
+{
+    struct rewrites *r = arg;
+    if (r->reads % 3 == 0)
+        resize(r->w.a.v, r->ino, 0);
+    if (r->reads % 3 == 1)
+        fill(&r->w.a, r->ino, 'n');
+    if (++r->reads < OVERTAKEN_READS)
+        fake_after_read(r->w.b.client, rewrite_during_each_try, r);
+}
+
+TEST(a_file_that_is_written_anew_without_a_pause_reads_no_zeros)
+{
+    struct rewrites r = {pair_unpromised()};
+    char c = 'x';
+    r.ino = make_file(r.w.a.v, FS_ROOT, "f");
+    fill(&r.w.a, r.ino, 'o');
+    struct volume_file *f = open_file(r.w.b.v, r.ino, O_RDONLY);
+    fake_after_read(r.w.b.client, rewrite_during_each_try, &r);
+    assert_int_equal(volume_read(f, &c, 1, KIB(200)), 1);
+    assert_int_equal(c, 'n');
+    volume_file_close(f);
+    pair_end(&r.w);
+}
+
+static void write_after_each_read(void *arg)
+{
+    struct rewrites *r = arg;
+    fill(&r->w.a, r->ino, 'n');
+    if (++r->reads < OVERTAKEN_READS)
+        fake_after_read(r->w.b.client, write_after_each_read, r);
+}
+
+TEST(a_hole_can_be_read_while_another_mount_writes_without_a_pause)
+{
+    struct rewrites r = {pair_unpromised()};
+    char c = 'x';
+    r.ino = make_file(r.w.a.v, FS_ROOT, "f");
+    resize(r.w.a.v, r.ino, KIB(600));
+    struct volume_file *f = open_file(r.w.b.v, r.ino, O_RDONLY);
+    fake_after_read(r.w.b.client, write_after_each_read, &r);
+    assert_int_equal(volume_read(f, &c, 1, KIB(500)), 1);
+    fake_after_read(r.w.b.client, NULL, NULL);
+    assert_int_equal(c, 0);
+    assert_true(r.reads < OVERTAKEN_READS);
+    volume_file_close(f);
+    pair_end(&r.w);
+}
+
 /* As `cp new f` does, between a question for the size and the read. */
 TEST(a_file_that_is_written_anew_reads_no_zeros)
 {
@@ -279,4 +337,6 @@ T_MAIN(T(a_flush_that_races_with_a_truncate_shows_no_old_bytes),
        T(an_allocation_that_races_with_a_write_cuts_nothing), T(a_punch_that_was_begun_ends),
        T(appends_of_two_mounts_lose_nothing), T(a_read_gives_no_more_than_there_was_when_it_read),
        T(a_file_that_is_written_anew_reads_no_zeros),
+       T(a_file_that_is_written_anew_without_a_pause_reads_no_zeros),
+       T(a_hole_can_be_read_while_another_mount_writes_without_a_pause),
        T(a_file_that_is_written_anew_reads_no_zeros_far_behind_either))
