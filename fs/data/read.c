@@ -6,7 +6,7 @@
 
 struct view { /* of a file, as one read begins */
     uint64_t drops;
-    uint64_t size, data_version; /* in the cluster, as last heard */
+    uint64_t size; /* in the cluster, as last heard */
     fs_ino content_id;           /* where its blocks lay by then */
     bool buffered;               /* all of the range is in the newest buffer */
 };
@@ -16,7 +16,6 @@ static void look(struct vnode *vn, void *p, size_t n, uint64_t off, struct view 
     pthread_mutex_lock(&vn->lock);
     ret->drops = vn->drops;
     ret->size = vn->known ? vn->last.size : 0;
-    ret->data_version = vn->last.data_version;
     ret->content_id = vnode_content(vn).id;
     ret->buffered =
         !buffer_empty(&vn->dirty) && !vn->dirty.tail && buffer_covers(&vn->dirty, off, n);
@@ -42,16 +41,25 @@ static int64_t overlay(struct vnode *vn, const struct view *view, uint8_t *p, si
     return valid ? (int64_t)n : -EAGAIN;
 }
 
-/* Some of the data was not there: a hole, or the file was cut after its size was read. 1: it has
- * changed, so that nobody knows; or an errno. */
-static int check_hole(struct vnode *vn, struct view *view)
+/* A truncation to a size above 0 leaves no trace once the file has grown back. */
+static bool shows_truncation(const struct inode *before, const struct inode *after)
+{
+    return after->data_version > before->data_version &&
+           (after->size < before->size || after->emptied != before->emptied ||
+            inode_content_id(after) != inode_content_id(before));
+}
+
+/* Some of the data was not there: a hole, or the file was cut after `before` was read. -EAGAIN: it has
+ * changed, so that nobody knows. The last try ignores mere writes, because others may never pause. */
+static int check_hole(struct vnode *vn, const struct inode *before, bool last, struct view *view)
 {
     struct inode n;
     int rc = vnode_newest(vn, &n);
     if (rc)
         return rc;
     view->size = MIN(view->size, n.size);
-    return n.data_version != view->data_version;
+    bool changed = last ? shows_truncation(before, &n) : n.data_version != before->data_version;
+    return changed ? -EAGAIN : 0;
 }
 
 /* The blocks of a file without links may be reclaimed while its data version stays. */
@@ -89,7 +97,7 @@ static bool read_cached(struct vnode *vn, void *p, size_t n, uint64_t off, struc
            content_cache_read(vn->v->data->content_cache, vn->ino, ret->data_version, p, n, off);
 }
 
-/* One try: a count, or -EAGAIN if the file changed meanwhile; the last one takes what it gets. */
+/* One try: a count, or -EAGAIN if the file changed meanwhile. */
 static int64_t read_once(struct vnode *vn, void *p, size_t n, uint64_t off, bool last,
                          uint64_t *near)
 {
@@ -110,15 +118,12 @@ static int64_t read_once(struct vnode *vn, void *p, size_t n, uint64_t off, bool
         return rc;
     vnode_learn(vn, &now);
     view.size = now.size; /* not a newer one: the data was read with this */
-    view.data_version = now.data_version;
     size_t stored = view.size > off ? MIN(n, view.size - off) : 0;
     if (done < stored)
         rc = data_read(vn->v, inode_content(&now), (uint8_t *)p + done, stored - done, off + done,
                        near);
     if (rc > 0)
-        rc = check_hole(vn, &view);
-    if (rc > 0)
-        rc = last ? 0 : -EAGAIN; /* others write without a pause */
+        rc = check_hole(vn, &now, last, &view);
     return rc ? rc : overlay(vn, &view, p, n, off);
 }
 
@@ -135,7 +140,7 @@ int64_t read_settled(struct vnode *vn, void *p, size_t n, uint64_t off, uint64_t
     int rc = vnode_claim(vn);
     if (rc)
         return rc;
-    while (got == -EAGAIN) { /* now only the end of a session drops what is buffered */
+    while (got == -EAGAIN) { /* now only after a truncation, or the end of a session */
         *near = 0;
         got = read_once(vn, p, n, off, true, near);
     }
