@@ -6,9 +6,9 @@
 
 struct view { /* of a file, as one read begins */
     uint64_t drops;
-    uint64_t size; /* in the cluster, as last heard */
-    fs_ino content_id;           /* where its blocks lay by then */
-    bool buffered;               /* all of the range is in the newest buffer */
+    uint64_t size;     /* in the cluster, as last heard */
+    fs_ino content_id; /* where its blocks lay by then */
+    bool buffered;     /* all of the range is in the newest buffer */
 };
 
 static void look(struct vnode *vn, void *p, size_t n, uint64_t off, struct view *ret)

@@ -130,10 +130,13 @@ struct bytes records_field(struct table_reader *r, unsigned i);
 int record_fail(const struct table_reader *r, int rc, struct errmsg *msg);
 /* The next three give only the reason. -ERR_FORMAT: the record is bad. -ERR_NOT_FOUND: the fault concerns
  * the following records, too. 0: the record can be used. */
-NODISCARD int record_wrong_width(struct table_reader *r, const struct raw_record *record, struct errmsg *msg);
-NODISCARD int record_check_quotes(const struct table_reader *r, const struct raw_record *record, struct errmsg *msg);
+NODISCARD int record_wrong_width(struct table_reader *r, const struct raw_record *record,
+                                 struct errmsg *msg);
+NODISCARD int record_check_quotes(const struct table_reader *r, const struct raw_record *record,
+                                  struct errmsg *msg);
 /* rc: the error of condition_holds. */
-NODISCARD int record_not_comparable(const struct table_reader *r, const struct binding *b, struct bytes field, int rc, struct errmsg *msg);
+NODISCARD int record_not_comparable(const struct table_reader *r, const struct binding *b,
+                                    struct bytes field, int rc, struct errmsg *msg);
 /* Reports that the condition may have a typing error, or withdraws that if a field has matched it. */
 void record_report_typo(struct table_reader *r, const struct condition *c, bool matched);
 

@@ -313,7 +313,9 @@ static int check_record(struct table_reader *r, const struct raw_record *record,
                           "separately in input)");
     if (r->options->syntax == TABLE_JSON)
         return r->n_bindings ? json_paths_read(r, text, msg) : 0;
-    return has_width(r, record) ? 0 : is_excluded(r, record) ? 1 : record_wrong_width(r, record, msg);
+    return has_width(r, record)     ? 0
+           : is_excluded(r, record) ? 1
+                                    : record_wrong_width(r, record, msg);
 }
 
 /* `income=>50K` is no typing error if any record of the job has that value, even one that is left out. */
