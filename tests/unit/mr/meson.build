@@ -51,9 +51,11 @@ foreach path : [
     'service/worker/sort_partition', 'service/worker/split',
   ]
   name = path.split('/')[-1]
-  test('mr-' + name,
-    executable('test_mr_' + name, path + '.c', link_with: [mr_rig, fs_fixture, kv_fixture], dependencies: service_deps),
-    env: {'RAFTFS_TASK': raftfs_task.full_path(), 'RAFTFS_LIBRARIES': meson.current_build_dir()},
-    depends: [raftfs_task, libraries],
-    suite: 'unit', timeout: 300)
+  exe = executable('test_mr_' + name, path + '.c', link_with: [mr_rig, fs_fixture, kv_fixture], dependencies: service_deps)
+  rig_env = {'RAFTFS_TASK': raftfs_task.full_path(), 'RAFTFS_LIBRARIES': meson.current_build_dir()}
+  test('mr-' + name, exe, env: rig_env, depends: [raftfs_task, libraries], suite: 'unit', timeout: 300)
+  if name == 'spares'
+    test('mr-spares-background', exe, args: ['a_large_result*'], env: rig_env, depends: raftfs_task,
+      suite: 'threads', timeout: 300)
+  endif
 endforeach

@@ -349,7 +349,6 @@ TEST(a_large_result_is_published_without_the_thread_that_all_jobs_need)
     struct rig g;
     rig_begin(&g, 1);
     rig_put(&g, "/in", "x\n");
-    T_EVENTUALLY(g.node[1]->coord->door);
     struct stall s = {&g, g.node[1]->door->client, g.node[1]->coord->thread};
     fake_before_write_by(s.client, s.thread, stall, &s);
     T_OK(rig_submit(&g, "x", "input: /in\nmap: cd $MR_OUT; seq 300 | xargs touch\n"));
