@@ -266,7 +266,7 @@ void text_progress(GString *s, const struct job_record *j, const struct job_prog
         g_string_append(s, "  ");
         size_text(s, (uint64_t)rate);
         g_string_append(s, "/s");
-        if (j->state == JOB_RUNNING && p->map.done < p->map.all)
+        if (j->state == JOB_RUNNING && p->map.done < p->map.all && done < all)
             g_string_append_printf(s, "  eta %.0fs", (double)(all - done) / rate);
     }
     if (is_between_updates(j))

@@ -385,6 +385,16 @@ TEST(the_time_of_a_killed_job_includes_all_its_updates)
     assert_string_equal(s->str, "killed after 60.0 s\n");
 }
 
+TEST(maps_that_run_on_after_reading_all_input_have_no_estimate)
+{
+    const struct job_record j = {.state = JOB_RUNNING, .started_ns = 1000000000};
+    const struct job_progress p = {
+        .map = {.all = 1, .running = 1, .bytes = 4096, .bytes_done = 4096}};
+    g_autoptr(GString) s = g_string_new(NULL);
+    text_progress(s, &j, &p, 3000000000);
+    assert_true(g_str_has_suffix(s->str, "4.0K/4.0K  2.0K/s\n"));
+}
+
 TEST(the_error_of_a_forged_reduce_of_a_job_that_has_none_can_be_told)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
@@ -416,4 +426,5 @@ T_MAIN(T(one_attempt_runs_and_one_wins), T(an_attempt_that_was_given_up_cannot_w
        T(status_has_stable_names_and_progress_is_one_line),
        T(the_progress_of_a_kept_job_says_why_it_has_no_tasks),
        T(the_time_of_a_killed_job_includes_all_its_updates),
+       T(maps_that_run_on_after_reading_all_input_have_no_estimate),
        T(the_error_of_a_forged_reduce_of_a_job_that_has_none_can_be_told))
