@@ -255,6 +255,7 @@ TEST(a_file_that_is_written_anew_reads_no_zeros_far_behind_either)
 struct rewrites {
     struct pair w;
     fs_ino ino;
+    uint64_t truncate_to;
     unsigned reads;
 };
 enum { OVERTAKEN_READS = 3 * (READ_TRIES + 3) };
@@ -264,25 +265,35 @@ static void rewrite_during_each_try(void *arg)
 {
     struct rewrites *r = arg;
     if (r->reads % 3 == 0)
-        resize(r->w.a.v, r->ino, 0);
+        resize(r->w.a.v, r->ino, r->truncate_to);
     if (r->reads % 3 == 1)
         fill(&r->w.a, r->ino, 'n');
     if (++r->reads < OVERTAKEN_READS)
         fake_after_read(r->w.b.client, rewrite_during_each_try, r);
 }
 
-TEST(a_file_that_is_written_anew_without_a_pause_reads_no_zeros)
+static char read_during_rewrites(uint64_t truncate_to)
 {
-    struct rewrites r = {pair_unpromised()};
+    struct rewrites r = {pair_unpromised(), .truncate_to = truncate_to};
     char c = 'x';
     r.ino = make_file(r.w.a.v, FS_ROOT, "f");
     fill(&r.w.a, r.ino, 'o');
     struct volume_file *f = open_file(r.w.b.v, r.ino, O_RDONLY);
     fake_after_read(r.w.b.client, rewrite_during_each_try, &r);
     assert_int_equal(volume_read(f, &c, 1, KIB(200)), 1);
-    assert_int_equal(c, 'n');
     volume_file_close(f);
     pair_end(&r.w);
+    return c;
+}
+
+TEST(a_file_that_is_rewritten_without_a_pause_reads_no_zeros)
+{
+    assert_int_equal(read_during_rewrites(0), 'n');
+}
+
+TEST(a_file_that_shrinks_and_grows_back_without_a_pause_reads_no_zeros)
+{
+    assert_int_equal(read_during_rewrites(KIB(100)), 'n');
 }
 
 static void write_after_each_read(void *arg)
@@ -337,6 +348,7 @@ T_MAIN(T(a_flush_that_races_with_a_truncate_shows_no_old_bytes),
        T(an_allocation_that_races_with_a_write_cuts_nothing), T(a_punch_that_was_begun_ends),
        T(appends_of_two_mounts_lose_nothing), T(a_read_gives_no_more_than_there_was_when_it_read),
        T(a_file_that_is_written_anew_reads_no_zeros),
-       T(a_file_that_is_written_anew_without_a_pause_reads_no_zeros),
+       T(a_file_that_is_rewritten_without_a_pause_reads_no_zeros),
+       T(a_file_that_shrinks_and_grows_back_without_a_pause_reads_no_zeros),
        T(a_hole_can_be_read_while_another_mount_writes_without_a_pause),
        T(a_file_that_is_written_anew_reads_no_zeros_far_behind_either))
