@@ -41,12 +41,12 @@ static int64_t overlay(struct vnode *vn, const struct view *view, uint8_t *p, si
     return valid ? (int64_t)n : -EAGAIN;
 }
 
-/* A truncation to a size above 0 leaves no trace once the file has grown back. */
+/* Below LEVEL_8, a truncation to a size above 0 leaves no trace once the file has grown back. */
 static bool shows_truncation(const struct inode *before, const struct inode *after)
 {
     return after->data_version > before->data_version &&
            (after->size < before->size || after->emptied != before->emptied ||
-            inode_content_id(after) != inode_content_id(before));
+            after->shrunk != before->shrunk || inode_content_id(after) != inode_content_id(before));
 }
 
 /* Some of the data was not there: a hole, or the file was cut after `before` was read. -EAGAIN: it has

@@ -129,6 +129,12 @@ void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time)
     n->ctime = s->which & VOLUME_CTIME ? s->a->ctime_ns : time;
 }
 
+/* The record shows a reader that blocks were freed, even after the file has grown back (read.c). */
+static bool records_shrinking(struct volume *v, const struct inode *old, uint64_t size)
+{
+    return size < old->size && client_level(v->client) >= LEVEL_8;
+}
+
 static void write_size(struct volume *v, struct txn *t, const struct inode *old, uint64_t size)
 {
     struct bytes key = KEY(key_inode(old->ino));
@@ -140,6 +146,8 @@ static void write_size(struct volume *v, struct txn *t, const struct inode *old,
     txn_add64(t, key, INODE_DATA_VERSION, 1);
     if (size == 0)
         txn_emptied(v, t, old);
+    if (records_shrinking(v, old, size))
+        txn_set32(t, key, INODE_SHRUNK, (uint32_t)(old->data_version + 1));
 }
 
 /* Frees the blocks beside the inode that lie behind the new end. Those elsewhere are freed later. */
@@ -159,8 +167,8 @@ static void free_near(struct txn *t, const struct inode *old, uint64_t size)
 
 /* What the transaction made of the inode: its state before, which the reply has, and our changes.
  */
-static int take_result(const struct txn *t, uint64_t counted, const struct setattr *s,
-                       struct inode *n)
+static int take_result(struct volume *v, const struct txn *t, uint64_t counted,
+                       const struct setattr *s, struct inode *n)
 {
     struct inode now;
     int rc = t->reply.n_reads == 1 ? inode_decode(n->ino, t->reply.reads[0].value, &now) : -EIO;
@@ -168,6 +176,8 @@ static int take_result(const struct txn *t, uint64_t counted, const struct setat
         return rc;
     now.tail = BYTES_NONE;
     if (s->which & VOLUME_SIZE) {
+        if (records_shrinking(v, &now, s->a->size))
+            now.shrunk = (uint32_t)(now.data_version + 1);
         now.counted = counted;
         now.size = s->a->size;
         now.data_version++;
@@ -201,7 +211,7 @@ static int setattr_once(struct vnode *vn, struct inode *n, const struct setattr 
     rc = volume_run(v, &t);
     rollback_commit(vn, &saved, rc);
     if (rc == 0)
-        rc = take_result(&t, counted, s, n);
+        rc = take_result(v, &t, counted, s, n);
     if (rc == 0 && saved.holder) {
         n->content_id = saved.row.ino;
         n->place = saved.new_place;

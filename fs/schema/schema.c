@@ -124,7 +124,7 @@ void inode_to_attr(const struct inode *n, struct volume_attr *ret)
         .uid = n->uid,
         .gid = n->gid,
         .nlink = (uint32_t)MIN(n->nlink, UINT32_MAX),
-        .rdev = n->rdev,
+        .rdev = S_ISREG(n->mode) ? 0 : n->rdev,
         .has_acl = n->flags & INODE_HAS_ACL,
         .size = size,
         .blocks = blocks_of(n, size),

@@ -87,6 +87,7 @@ enum inode_offset {
     INODE_CTIME = 64,
     INODE_BTIME = 72,
     INODE_RDEV = 80,        /* u32 */
+    INODE_SHRUNK = 80,      /* u32, LEVEL_8, files: the data version at which it last shrank */
     INODE_QUOTA = 84,       /* u32, LEVEL_6: the quota for which it counts; 0: none */
     INODE_PARENT = 88,      /* u64, directories */
     INODE_PLACE = 88,       /* u64, LEVEL_6, regular files: see struct content; 0: the content id */
@@ -113,7 +114,11 @@ struct inode {
     uint32_t uid, gid;
     uint64_t nlink, size, data_version, hi;
     uint64_t atime, mtime, ctime, btime;
-    uint32_t rdev, quota;
+    union {
+        uint32_t rdev;   /* devices */
+        uint32_t shrunk; /* regular files */
+    };
+    uint32_t quota;
     uint32_t xattrs; /* as stored: see inode_xattr_bytes */
     union {
         fs_ino parent;  /* directories */
