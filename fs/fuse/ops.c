@@ -12,13 +12,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include "fs/acl/acl.h"
-#include "fs/data/data.h"
+#include "fs/fuse/base/slots.h"
 #include "fs/fuse/status/status_dir.h"
 #include "fs/fuse/handles.h"
 #include "fs/fuse/reporter.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/writeback_status.h"
 #include "fs/quota/quota.h"
+#include "fs/tree/tree.h"
 
 static void op_init(void *userdata, struct fuse_conn_info *conn)
 {
@@ -369,25 +370,29 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     struct request r;
     int err;
 
-    if (!request_begin_change(&r, req))
+    if (slot_is_repeated()) /* it changes nothing more, so no fence applies */
+        request_begin(&r, req);
+    else if (!request_begin_change(&r, req))
         return;
     threads_end_pair(r.d->threads, r.who.pid);
     if (taken(&r, parent, name) || taken(&r, new_parent, new_name)) {
         request_error(&r, -EPERM);
         return;
     }
+    /* The names do not show whether a job was submitted, too. */
+    const bool submits = !slot_is_repeated() && spec_named(r.d, new_parent, new_name);
+    struct rename_attempt *attempt = submits ? NULL : slot_rename_attempt();
     /* While the caller surely lives: later its pid may be another's. */
-    const struct volume_caller submitter =
-        spec_named(r.d, new_parent, new_name) ? request_submitter(&r) : r.who;
+    const struct volume_caller submitter = submits ? request_submitter(&r) : r.who;
     permission_prepare_sticky(&r);
     struct unlink *u = link_race_unlink_begin(&r, new_parent, new_name);
-    err = volume_rename(r.d->volume, parent, name, new_parent, new_name, flags, &r.who);
+    err = rename_recorded(r.d->volume, parent, name, new_parent, new_name, flags, &r.who, attempt);
     if (err == 0) {
         reporter_renamed(&r, parent, name, new_parent, new_name, flags & RENAME_EXCHANGE);
         spec_renamed(r.d, parent, name, new_parent, new_name, &submitter);
     }
     if (request_end(&r)) {
-        if (err == 0)
+        if (err == 0 && (!attempt || rename_attempt_note(attempt)))
             node_ids_renamed(r.d->nodes, r.node, name, channel_nodes().new_parent, new_name,
                              flags & RENAME_EXCHANGE);
         (void)fuse_reply_err(req, -err);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
+#include "fs/tree/tree.h"
 
 #define COOKIE_FIRST 1024 /* the volume's cookies are not below it */
 
@@ -255,7 +256,8 @@ static int move(struct op *r, uint64_t new_dir, unsigned flags)
         rc = find_movable(r, to, r->other, r->ino, &exchanged);
     op_take_verdict(r, CAP_FOWNER, true); /* for the sticky bit */
     if (rc == 0)
-        rc = volume_rename(r->volume, r->ino, r->name, to, r->other, flags, &r->who);
+        rc = rename_recorded(r->volume, r->ino, r->name, to, r->other, flags, &r->who,
+                             &(struct rename_attempt){0});
     if (rc)
         return rc;
     observe_removal(r, exchanged ? REMOVED_EXCHANGED : REMOVED_RENAMED, to);

@@ -13,6 +13,7 @@ struct rename {
     const struct volume_caller *who;
     const char *from, *to;
     unsigned flags;
+    struct rename_attempt *attempt; /* or NULL */
     struct inode from_dir, to_dir;
     struct inode moved, target; /* target.ino 0: the new name is free */
     struct inode whiteout;      /* takes the old name; ino 0: nothing does */
@@ -256,6 +257,67 @@ static unsigned add_quotas(const struct rename *r, struct txn *t)
     return first;
 }
 
+/* Bypasses the cache. *ret is 0 if the name is free. */
+static int read_dentry(struct volume *v, fs_ino dir, const char *name, fs_ino *ret)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    uint32_t type;
+    txn_get(&t, KEY(name_key(v, dir, name)));
+    int rc = volume_run_reads(v, &t);
+    if (rc)
+        return rc;
+    if (t.reply.reads[0].version)
+        return dentry_decode(t.reply.reads[0].value, ret, &type) ? -EIO : 0;
+    *ret = 0;
+    return 0;
+}
+
+static bool took_effect(const struct rename *r)
+{
+    fs_ino from = 0, to = 0;
+    return read_dentry(r->v, r->from_dir.ino, r->from, &from) == 0 &&
+           read_dentry(r->v, r->to_dir.ino, r->to, &to) == 0 &&
+           rename_attempt_took_effect(r->attempt, from, to);
+}
+
+/* An ended session is listed until every group rejects its writes. In the current one, client_adopt has fenced
+ * those of a crashed process. */
+static int await_fence(struct volume *v, uint64_t session)
+{
+    int rc = 0;
+    for (unsigned tries = 1; rc == 0 && session != volume_session(v); tries++) {
+        g_autoptr(GHashTable) live = NULL;
+        if (live_sessions(v, &live) == 0 && !g_hash_table_contains(live, &session))
+            break;
+        rc = volume_timeout_ms() ? -ETIMEDOUT : volume_backoff(tries);
+    }
+    return rc;
+}
+
+/* Only a failure has to wait for the fence. It is never EINTR, after which a program would rename again. */
+static int find_outcome(const struct rename *r)
+{
+    if (took_effect(r))
+        return 0;
+    return await_fence(r->v, r->attempt->session) == 0 && took_effect(r) ? 0 : -EIO;
+}
+
+/* As volume_run. */
+static int commit(const struct rename *r, struct txn *t)
+{
+    if (!r->attempt)
+        return volume_run(r->v, t);
+    rename_attempt_begin(r->attempt, r->moved.ino, r->flags & RENAME_EXCHANGE ? r->target.ino : 0,
+                         volume_session(r->v));
+    int rc = volume_run(r->v, t);
+    if (rc > 0)
+        r->attempt->moved = 0;
+    if (rc != -EIO || t->undone || !t->m.client || t->m.client == volume_session(r->v))
+        return rc;
+    r->attempt->session = t->m.client;
+    return find_outcome(r);
+}
+
 /* 0; 1: look again; or an errno. */
 static int rename_once(struct rename *r)
 {
@@ -284,7 +346,7 @@ static int rename_once(struct rename *r)
     unsigned victim;
     build(r, &t, &victim);
     unsigned dir_quotas = add_quotas(r, &t);
-    rc = volume_run(r->v, &t);
+    rc = commit(r, &t);
     if (rc == 0) {
         if (r->target.ino && !(r->flags & RENAME_EXCHANGE))
             victim_gone(r->v, &r->target, r->attributed);
@@ -307,10 +369,24 @@ static int rename_once(struct rename *r)
 int volume_rename(struct volume *v, fs_ino from_dir, const char *from, fs_ino to_dir,
                   const char *to, unsigned flags, const struct volume_caller *who)
 {
+    return rename_recorded(v, from_dir, from, to_dir, to, flags, who, NULL);
+}
+
+int rename_recorded(struct volume *v, fs_ino from_dir, const char *from, fs_ino to_dir,
+                    const char *to, unsigned flags, const struct volume_caller *who,
+                    struct rename_attempt *attempt)
+{
     const unsigned others = RENAME_NOREPLACE | RENAME_WHITEOUT;
     if ((flags & ~(others | RENAME_EXCHANGE)) || ((flags & RENAME_EXCHANGE) && (flags & others)))
         return -EINVAL;
-    struct rename r = {.v = v, .who = who, .from = from, .to = to, .flags = flags};
+    struct rename r = {.v = v, .who = who, .from = from, .to = to, .flags = flags, .attempt = attempt};
+    if (attempt && attempt->moved) {
+        r.from_dir.ino = from_dir;
+        r.to_dir.ino = to_dir;
+        const int outcome = find_outcome(&r);
+        orphans_look(v); /* for a file that it has replaced */
+        return outcome;
+    }
     int rc = volume_check_name(from);
     if (rc == 0)
         rc = volume_check_name(to);

@@ -15,6 +15,7 @@
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/saved/records.h"
+#include "fs/saved/rename_attempt.h"
 
 #define REQUEST_MAX  (MIB(1) + KIB(8))
 #define RECORD_HEAD  offsetof(struct saved_request, header)
@@ -65,6 +66,28 @@ static struct fuse_in_header *header_of(struct saved_request *record)
 static bool is_forget(const struct fuse_in_header *h)
 {
     return h->opcode == FUSE_FORGET || h->opcode == FUSE_BATCH_FORGET;
+}
+
+static bool is_rename(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_RENAME || h->opcode == FUSE_RENAME2;
+}
+
+static size_t record_size(const struct fuse_in_header *h)
+{
+    const size_t n = RECORD_HEAD + h->len;
+
+    return is_rename(h) ? (n + 7) / 8 * 8 + sizeof(struct rename_attempt) : n;
+}
+
+/* NULL also for a rename that 0.4.0 has read, or that was inherited in its buffer. */
+static struct rename_attempt *attempt_of(struct saved_request *record)
+{
+    const size_t size = record_size(header_of(record));
+
+    if (!is_rename(header_of(record)) || saved_size(record) != size)
+        return NULL;
+    return (void *)((char *)record + size - sizeof(struct rename_attempt));
 }
 
 static bool takes_lock(const struct fuse_in_header *h)
@@ -182,8 +205,12 @@ static int read_device(struct slots *s, struct saved_request *buffer, struct slo
         (*ret)->has_buffer = true;
         return 0;
     }
-    if (r == 0)
-        *ret = slot_create(s, saved_add(s->saved, SAVED_REQUEST, buffer, RECORD_HEAD + h->len));
+    if (r == 0) {
+        struct saved_request *record = saved_prepare(s->saved, record_size(h));
+        memcpy(record, buffer, RECORD_HEAD + h->len);
+        saved_commit(record, SAVED_REQUEST);
+        *ret = slot_create(s, record);
+    }
     return_buffer(s, buffer);
     return r;
 }
@@ -222,7 +249,8 @@ struct fuse_in_header *slot_start(struct slot *slot)
     if (is_fatal)
         log_event(LOG_ERROR, "a request that keeps crashing raftfs gets EIO: opcode=%u process=%u",
                   h->opcode, h->pid);
-    if (is_fatal || (slot->repeated && !is_repeatable(h))) {
+    const struct rename_attempt *attempt = attempt_of(slot->record);
+    if (is_fatal || (slot->repeated && !is_repeatable(h) && !(attempt && attempt->moved))) {
         (void)reply(s, h->unique, EIO);
         return NULL;
     }
@@ -252,6 +280,11 @@ uint64_t slot_unique(void)
 bool slot_is_repeated(void)
 {
     return current->repeated;
+}
+
+struct rename_attempt *slot_rename_attempt(void)
+{
+    return attempt_of(current->record);
 }
 
 /* --- unlocks that are owed --- */

@@ -14,6 +14,7 @@
 
 #define SLOT_HEADROOM 16
 
+struct rename_attempt;
 struct saved;
 struct slot;
 struct slots;
@@ -40,6 +41,9 @@ void slot_end(struct slot *slot); /* on the same thread, in either case */
 /* Of the request that this thread has started: its number; whether an earlier process had started it, too. */
 uint64_t slot_unique(void);
 bool slot_is_repeated(void);
+/* Where that request, if it is a rename, records its attempt; or NULL. If an earlier process has recorded one, the
+ * caller must only find out its outcome. */
+struct rename_attempt *slot_rename_attempt(void);
 /* Around the unlock of a FLUSH. While it is on, the next process repeats the request even if it was answered
  * early; the handle may be gone by then. */
 void slot_owe_unlock(bool on);

@@ -275,6 +275,21 @@ static int renew(struct relay_nodes *n, uint32_t node, struct client_cancel *can
 
 /* --- requests --- */
 
+int relay_nodes_settle(struct relay_nodes *n, struct client_cancel *cancel)
+{
+    uint32_t node;
+    int r;
+
+    do {
+        r = relay_need_node(n, cancel, &node);
+        pthread_mutex_lock(&n->lock);
+        if (r == 0 && !is_bound(&n->binding, node))
+            r = renew(n, node, cancel);
+        pthread_mutex_unlock(&n->lock);
+    } while (r == -ERR_BUSY);
+    return r;
+}
+
 static int ask_change(struct relay_nodes *n, struct relay_ask *a, uint32_t node, struct buf **ret,
                       struct bytes *ret_answer)
 {

@@ -371,8 +371,7 @@ int relay_nodes_find(struct relay_nodes *n, unsigned ms, int *ret_error, struct 
     return r;
 }
 
-/* Waits until there is one. */
-static int need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32_t *ret)
+int relay_need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32_t *ret)
 {
     int r = 0, error;
 
@@ -542,7 +541,7 @@ int relay_nodes_ask(struct relay_nodes *n, struct relay_ask *a, struct buf **ret
     int r;
 
     do {
-        r = need_node(n, a->cancel, &node);
+        r = relay_need_node(n, a->cancel, &node);
         if (r == 0)
             r = relay_binding_ask(n, a, node, ret, ret_answer);
     } while (r == -ERR_BUSY);
@@ -573,7 +572,7 @@ int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
     int r;
 
     do {
-        r = need_node(n, cancel, &node);
+        r = relay_need_node(n, cancel, &node);
         if (r == 0)
             r = relay_query_node(n, node, opcode, in, cancel, ret);
     } while (r == -ERR_BUSY);

@@ -54,6 +54,7 @@ struct relay_ask {
     struct client_cancel *cancel;
     bool needs_epoch; /* a change is sent only under the binding with `epoch` */
     uint16_t epoch;
+    struct rename_attempt *attempt; /* as slot_rename_attempt */
 
     /* failover.c's */
     uint32_t node; /* atomic: that has it now; 0: none */
@@ -74,6 +75,8 @@ NODISCARD int relay_nodes_ask(struct relay_nodes *n, struct relay_ask *a, struct
  * the answer; its errno, which is positive; or an error as above. */
 NODISCARD int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
                                 struct client_cancel *cancel, struct enc *ret);
+/* Waits until no node that the mount has left can store a change any more. */
+NODISCARD int relay_nodes_settle(struct relay_nodes *n, struct client_cancel *cancel);
 /* Sends a request without a reply, best effort. node 0: the current one. */
 void relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in);
 /* Asks the node to abort a request. */

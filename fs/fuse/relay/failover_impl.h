@@ -94,6 +94,8 @@ NODISCARD int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_
                              struct buf **ret, struct bytes *ret_answer);
 NODISCARD int relay_query_node(struct relay_nodes *n, uint32_t node, unsigned opcode,
                                struct bytes in, struct client_cancel *cancel, struct enc *ret);
+/* Waits until the mount has a node. */
+NODISCARD int relay_need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32_t *ret);
 
 /* A positive errno, or 0. */
 static inline int relay_error_of(struct bytes answer)

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * renames.c - keeps a file that has lost writes from getting a new name, and ends its mark with its last name.
+ * It also finds out the outcome of a rename whose answer is lost.
  *
  * A RENAME or UNLINK does not say which inodes it is about. But a guest's kernel caches no names, so the same thread
  * has just looked them up.
  */
 #include <stdio.h>
 #include "fs/fuse/relay/unsynced_impl.h"
+#include "fs/saved/rename_attempt.h"
 
 static uint64_t key_of(const struct relay_call *c, uint64_t dir, const char *name)
 {
@@ -75,11 +77,18 @@ static int prepare_name(const struct relay_call *c, uint64_t ino, bool replaces)
     return r == 0 && marks_check_name(c->u->marks, ino, replaces) ? -ERR_IO : r;
 }
 
-static int prepare_rename(const struct relay_call *c, struct recent_name *ret_removed)
+static const char *old_name(const struct relay_call *c)
 {
-    const bool has_flags = c->head.opcode == FUSE_RENAME2;
-    const char *name = (const char *)relay_call_arguments(c) +
-                       (has_flags ? sizeof(struct fuse_rename2_in) : sizeof(struct fuse_rename_in));
+    return (const char *)relay_call_arguments(c) + (c->head.opcode == FUSE_RENAME2
+                                                        ? sizeof(struct fuse_rename2_in)
+                                                        : sizeof(struct fuse_rename_in));
+}
+
+static int prepare_rename(const struct relay_call *c, struct rename_attempt *attempt,
+                          struct recent_name *ret_removed)
+{
+    const bool exchange = c->head.opcode == FUSE_RENAME2 && (c->in.rename.flags & RENAME_EXCHANGE);
+    const char *name = old_name(c);
     struct recent_name source = {0}, target = {0};
     int r = resolve(c, c->head.nodeid, name, &source);
 
@@ -87,26 +96,75 @@ static int prepare_rename(const struct relay_call *c, struct recent_name *ret_re
         r = resolve(c, c->in.rename.newdir, name + strlen(name) + 1, &target);
     if (r == 0)
         r = prepare_name(c, source.ino, target.ino != 0);
-    if (r == 0 && has_flags && (c->in.rename.flags & RENAME_EXCHANGE))
-        return prepare_name(c, target.ino, true);
-    if (r == 0 && target.ino != source.ino)
+    if (r == 0 && exchange)
+        r = prepare_name(c, target.ino, true);
+    if (r || target.ino == source.ino)
+        return r;
+    rename_attempt_begin(attempt, source.ino, exchange ? target.ino : 0, 0);
+    if (!exchange)
         *ret_removed = target;
-    return r;
+    return 0;
+}
+
+/* False: the node does not tell. *ret is 0 if the name is free. */
+static bool look_up(const struct relay_call *c, uint64_t dir, const char *name, uint64_t *ret)
+{
+    struct relay_call own CLEANUP(relay_call_finish) = {0};
+    const int r = relay_call_send_own(c, FUSE_LOOKUP, dir, bytes_of(name, strlen(name) + 1), &own);
+
+    if (r < 0 || (own.error && own.error != ENOENT))
+        return false;
+    if (own.ino)
+        forget(c->u, own.ino);
+    *ret = own.ino;
+    return true;
+}
+
+static bool took_effect(const struct relay_call *c, const struct rename_attempt *attempt)
+{
+    const char *name = old_name(c);
+    uint64_t from, to;
+
+    return look_up(c, c->head.nodeid, name, &from) &&
+           look_up(c, c->in.rename.newdir, name + strlen(name) + 1, &to) &&
+           rename_attempt_took_effect(attempt, from, to);
+}
+
+/* Answers in place of the node. Only a failure has to wait until the rename can no longer be stored. */
+static int find_outcome(struct relay_call *c, const struct rename_attempt *attempt)
+{
+    const struct fuse_out_header out = {.len = sizeof(out), .unique = c->head.unique};
+
+    if (!took_effect(c, attempt)) {
+        pthread_mutex_unlock(&c->u->lock);
+        const int r = relay_nodes_settle(c->u->nodes, c->ask->cancel);
+        pthread_mutex_lock(&c->u->lock);
+        if (r < 0 || !took_effect(c, attempt))
+            return -ERR_CLOSED;
+    }
+    c->reply = buf_copy(bytes_of(&out, sizeof(out)));
+    c->answer = buf_bytes(c->reply);
+    return 0;
 }
 
 int renames_send(struct relay_call *c)
 {
     struct recent_name removed = {0};
+    struct rename_attempt unsaved = {0}, *attempt = c->ask->attempt ?: &unsaved;
     int r;
 
+    if (attempt->moved) /* by a process that has crashed */
+        return find_outcome(c, attempt);
     if (c->head.opcode == FUSE_UNLINK)
         r = resolve(c, c->head.nodeid, (const char *)relay_call_arguments(c), &removed);
     else if (c->head.opcode == FUSE_RENAME || c->head.opcode == FUSE_RENAME2)
-        r = prepare_rename(c, &removed);
+        r = prepare_rename(c, attempt, &removed);
     else
         r = prepare_name(c, c->in.link.oldnodeid, false);
     if (r == 0)
         r = relay_call_send(c);
+    if (r == -ERR_CLOSED && attempt->moved)
+        r = find_outcome(c, attempt);
     if (r == 0 && !c->error && removed.nlink == 1)
         relay_handles_unlinked(c->u, removed.ino);
     return r;

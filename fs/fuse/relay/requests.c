@@ -6,6 +6,7 @@
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/privilege.h"
 #include "fs/fuse/relay/relay_impl.h"
+#include "fs/saved/rename_attempt.h"
 #include "fs/saved/resume.h"
 
 #define FORGETS_MAX 512
@@ -51,7 +52,8 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
     const uint64_t opened = kernel_opened_by(h, answer);
     if (opened)
         relay_files_opened(r->files, opened, kernel_opens_to_read(h));
-    if (answer.n <= sizeof(copy)) {
+    struct rename_attempt *attempt = kernel_error_of(answer) ? NULL : slot_rename_attempt();
+    if (answer.n <= sizeof(copy) && (!attempt || rename_attempt_note(attempt))) {
         answer.p = memcpy(&copy, answer.p, answer.n);
         entered = relay_names_answer(r->names, h, was, &copy.h);
     }
@@ -94,6 +96,7 @@ static void pass_on(struct worker *w)
         kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
     relay_files_io_begin(r->files, &io, w->h);
     kernel_encode(w->h);
+    w->ask.attempt = slot_rename_attempt();
     int err = relay_unsynced_ask(r->unsynced, &w->ask, &reply, &answer);
     relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
 

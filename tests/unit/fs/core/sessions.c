@@ -2,6 +2,7 @@
 /* The session ends while files are open: a laptop slept, say. It is not recovered, so what was lost
  * is an error; all else goes on under the next session. */
 #include <linux/falloc.h>
+#include <stdio.h>
 #include "tests/unit/fs/volume_t.h"
 
 static int64_t append_x(struct volume_file *f)
@@ -310,7 +311,54 @@ TEST(contents_that_found_no_space_are_not_sent_under_the_next_session)
     pair_end(&w);
 }
 
-T_MAIN(T(files_that_are_open_go_on_under_the_next_session),
+static int rename_f(struct pair *w, unsigned flags, struct rename_attempt *attempt)
+{
+    return rename_recorded(w->a.v, FS_ROOT, "f", FS_ROOT, "g", flags, &root, attempt);
+}
+
+static void expire(void *client)
+{
+    fake_expire(client);
+}
+
+TEST(a_rename_succeeds_if_only_its_answer_is_lost_with_the_session)
+{
+    SKIP_WITH_WRITEBACK("the fault must hit the rename, not a batch");
+    struct pair w = pair_with_file(O_RDONLY);
+    fake_after_write_by(w.a.client, pthread_self(), expire, w.a.client);
+    fake_fail_answer(w.a.client, 1, -ERR_NO_SESSION);
+    T_OK(rename_f(&w, RENAME_NOREPLACE, &(struct rename_attempt){0}));
+    assert_string_equal(names_in(w.a.v, FS_ROOT), "g");
+    pair_end(&w);
+}
+
+TEST(an_inherited_exchange_succeeds_and_is_not_repeated)
+{
+    struct pair w = pair_with_file(O_RDONLY);
+    struct rename_attempt attempt = {0};
+    make_file(w.a.v, FS_ROOT, "g");
+    T_OK(rename_f(&w, RENAME_EXCHANGE, &attempt));
+    T_OK(rename_f(&w, RENAME_EXCHANGE, &attempt));
+    assert_int_equal(find(w.b.v, FS_ROOT, "g"), w.ino);
+    pair_end(&w);
+}
+
+TEST(an_inherited_rename_without_effect_fails_even_if_the_new_name_is_a_link)
+{
+    struct pair w = pair_with_file(O_RDONLY);
+    struct rename_attempt attempt = {.moved = w.ino, .session = volume_session(w.a.v)};
+    fake_expire(w.a.client);
+    make_dir(w.a.v, FS_ROOT, "d");
+    T_ERRNO(EIO, rename_f(&w, 0, &attempt));
+    T_OK(volume_link(w.b.v, w.ino, FS_ROOT, "g", &root, &(struct volume_attr){0}));
+    T_ERRNO(EIO, rename_f(&w, 0, &attempt));
+    pair_end(&w);
+}
+
+T_MAIN(T(a_rename_succeeds_if_only_its_answer_is_lost_with_the_session),
+       T(an_inherited_exchange_succeeds_and_is_not_repeated),
+       T(an_inherited_rename_without_effect_fails_even_if_the_new_name_is_a_link),
+       T(files_that_are_open_go_on_under_the_next_session),
        T(data_that_was_not_written_is_an_error_once_for_each_handle),
        T(a_flush_is_not_sent_again_under_the_next_session),
        T(a_program_that_held_a_lock_hears_of_its_loss_before_it_writes),

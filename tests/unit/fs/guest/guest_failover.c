@@ -235,7 +235,47 @@ TEST(a_change_succeeds_when_the_node_needs_a_new_session)
     T_COUNT(k_mkdir(&program, TOP, "d", 0755));
 }
 
-T_MAIN(MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
+/* --- a rename whose answer is lost --- */
+
+/* Node 1 has the request in its socket. `meanwhile` runs before the next message arrives. */
+static int rename_unanswered(void (*meanwhile)(void))
+{
+    const struct fuse_rename_in in = {.newdir = TOP};
+
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    T_ERRNO(ENOENT, (int)k_lookup(&program, TOP, "g"));
+    delays = true;
+    before_request = meanwhile;
+    return ASK(&program, FUSE_RENAME, TOP, &in, "f", "g");
+}
+
+static void hide(void)
+{
+    servers[1].state = HIDDEN;
+}
+
+static void execute_and_stop(void)
+{
+    resume();
+    servers[1].state = STOPPED;
+}
+
+TEST(a_rename_that_the_lost_node_has_executed_succeeds)
+{
+    T_OK(rename_unanswered(execute_and_stop));
+    assert_int_equal(k_lookup(&observer.lab, TOP, "g"), f);
+}
+
+TEST(a_rename_that_has_failed_does_not_take_effect_later)
+{
+    T_ERRNO(EIO, rename_unanswered(hide));
+    resume();
+    assert_int_equal(k_lookup(&observer.lab, TOP, "f"), f);
+}
+
+T_MAIN(MOUNTED(a_rename_that_the_lost_node_has_executed_succeeds),
+       MOUNTED(a_rename_that_has_failed_does_not_take_effect_later),
+       MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
        MOUNTED(it_also_flushes_a_buffer_that_another_guest_has_added_to),
        MOUNTED(a_node_that_lives_refuses_a_late_change),
        MOUNTED(a_node_that_has_forgotten_the_mount_refuses_a_late_change),
