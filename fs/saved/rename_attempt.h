@@ -3,6 +3,9 @@
  * rename_attempt.h - what a rename records before it is sent, so that its names can show the outcome if the answer
  * is lost. Programs take a failed rename to have changed nothing.
  *
+ * The names do not show who has renamed. Programs on several mounts claim a file by renaming it to the same free name,
+ * and only one of them may succeed. So only a rename onto an existing name is recorded.
+ *
  * It is the tail of a rename's SAVED_REQUEST, aligned to 8 bytes, so its layout is fixed. 0.4.0 ignores it.
  */
 #pragma once
@@ -10,7 +13,7 @@
 #include "fs/saved/saved.h"
 
 struct rename_attempt {
-    uint64_t moved;     /* the inode of the old name; 0: nothing was sent that can have an effect */
+    uint64_t moved;     /* the inode of the old name; 0: nothing is recorded */
     uint64_t exchanged; /* that of the new name with RENAME_EXCHANGE; else 0 */
     uint64_t session;   /* under which it was sent; 0 on a guest */
     uint8_t noted;      /* the mount's node IDs have followed the rename */
@@ -18,13 +21,14 @@ struct rename_attempt {
 };
 _Static_assert(sizeof(struct rename_attempt) == 32, "the format is fixed");
 
-static inline void rename_attempt_begin(struct rename_attempt *a, uint64_t moved,
-                                        uint64_t exchanged, uint64_t session)
+/* target: the inode of the new name, or 0. */
+static inline void rename_attempt_begin(struct rename_attempt *a, uint64_t moved, uint64_t target,
+                                        bool exchange, uint64_t session)
 {
-    a->exchanged = exchanged;
+    a->exchanged = exchange ? target : 0;
     a->session = session;
     saved_order();
-    a->moved = moved;
+    a->moved = target ? moved : 0;
     saved_order();
 }
 

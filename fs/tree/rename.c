@@ -307,12 +307,13 @@ static int commit(const struct rename *r, struct txn *t)
 {
     if (!r->attempt)
         return volume_run(r->v, t);
-    rename_attempt_begin(r->attempt, r->moved.ino, r->flags & RENAME_EXCHANGE ? r->target.ino : 0,
+    rename_attempt_begin(r->attempt, r->moved.ino, r->target.ino, r->flags & RENAME_EXCHANGE,
                          volume_session(r->v));
     int rc = volume_run(r->v, t);
     if (rc > 0)
         r->attempt->moved = 0;
-    if (rc != -EIO || t->undone || !t->m.client || t->m.client == volume_session(r->v))
+    if (rc != -EIO || !r->attempt->moved || t->undone || !t->m.client ||
+        t->m.client == volume_session(r->v))
         return rc;
     r->attempt->session = t->m.client;
     return find_outcome(r);

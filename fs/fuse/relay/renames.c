@@ -100,7 +100,7 @@ static int prepare_rename(const struct relay_call *c, struct rename_attempt *att
         r = prepare_name(c, target.ino, true);
     if (r || target.ino == source.ino)
         return r;
-    rename_attempt_begin(attempt, source.ino, exchange ? target.ino : 0, 0);
+    rename_attempt_begin(attempt, source.ino, target.ino, exchange, 0);
     if (!exchange)
         *ret_removed = target;
     return 0;

@@ -325,10 +325,21 @@ TEST(a_rename_succeeds_if_only_its_answer_is_lost_with_the_session)
 {
     SKIP_WITH_WRITEBACK("the fault must hit the rename, not a batch");
     struct pair w = pair_with_file(O_RDONLY);
+    make_file(w.a.v, FS_ROOT, "g");
     fake_after_write_by(w.a.client, pthread_self(), expire, w.a.client);
     fake_fail_answer(w.a.client, 1, -ERR_NO_SESSION);
-    T_OK(rename_f(&w, RENAME_NOREPLACE, &(struct rename_attempt){0}));
+    T_OK(rename_f(&w, 0, &(struct rename_attempt){0}));
     assert_string_equal(names_in(w.a.v, FS_ROOT), "g");
+    pair_end(&w);
+}
+
+TEST(a_rename_to_a_free_name_without_an_answer_fails_because_a_rival_may_have_won)
+{
+    SKIP_WITH_WRITEBACK("the fault must hit the rename, not a batch");
+    struct pair w = pair_with_file(O_RDONLY);
+    fake_after_write_by(w.a.client, pthread_self(), expire, w.a.client);
+    fake_fail_answer(w.a.client, 1, -ERR_NO_SESSION);
+    T_ERRNO(EIO, rename_f(&w, RENAME_NOREPLACE, &(struct rename_attempt){0}));
     pair_end(&w);
 }
 
@@ -356,6 +367,7 @@ TEST(an_inherited_rename_without_effect_fails_even_if_the_new_name_is_a_link)
 }
 
 T_MAIN(T(a_rename_succeeds_if_only_its_answer_is_lost_with_the_session),
+       T(a_rename_to_a_free_name_without_an_answer_fails_because_a_rival_may_have_won),
        T(an_inherited_exchange_succeeds_and_is_not_repeated),
        T(an_inherited_rename_without_effect_fails_even_if_the_new_name_is_a_link),
        T(files_that_are_open_go_on_under_the_next_session),

@@ -242,8 +242,9 @@ static int rename_unanswered(void (*meanwhile)(void))
 {
     const struct fuse_rename_in in = {.newdir = TOP};
 
+    T_COUNT(k_create(&observer.lab, TOP, "g", 0644, &(uint64_t){0}));
     T_COUNT(k_lookup(&program, TOP, "f"));
-    T_ERRNO(ENOENT, (int)k_lookup(&program, TOP, "g"));
+    T_COUNT(k_lookup(&program, TOP, "g"));
     delays = true;
     before_request = meanwhile;
     return ASK(&program, FUSE_RENAME, TOP, &in, "f", "g");
