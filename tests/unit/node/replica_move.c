@@ -480,7 +480,8 @@ TEST(a_replica_that_was_the_only_one_once_is_repaired_by_those_that_came)
     EVENTUALLY(c, g->flushed == g->applied);
     assert_int_equal(ask_home(c, 1, "123").status, 0);
     LIVES_AT(c, 1, "123");
-    EVENTUALLY(c, raft_conf_at(g->raft, g->flushed)->n_voters == 3);
+    /* The test must not wait for this flush, because an idle group is flushed anyway. */
+    assert_int_equal(raft_conf_at(g->raft, g->flushed)->n_voters, 3);
     cluster_kill(c, 1);
     t_shell("rm -r %s/wal", c->nodes[0].dir);
     cluster_start(c, 1);
