@@ -120,6 +120,17 @@ static void check_suspicion(struct sim_node *sn, uint32_t gid, const struct raft
           "node %u, group %u: is suspect, and was not damaged", sn->id, gid);
 }
 
+/* The other members refill a store that is behind the start of its log, whatever the cause. That
+ * repair must not hide a log that was cut too far. */
+static void check_stateless(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
+{
+    const bool had_bad_store = sn->had_rot[gid] || (sn->tables.ever >> gid & 1);
+    CHECK(sn->sim, had_bad_store || sn->damaged || sn->dropped[gid],
+          "node %u, group %u: its store is behind the start of its log, and was not damaged",
+          sn->id, gid);
+    CHECK(sn->sim, st->role == RAFT_FOLLOWER, "node %u campaigns without a state", sn->id);
+}
+
 static void check_promises(struct sim_node *sn, uint32_t gid, const struct raft_status *st);
 
 /* As after a start. */
@@ -143,7 +154,7 @@ static void check_group(struct sim_node *sn, uint32_t gid, const struct raft_sta
     bool commits = st->commit > sn->seen[gid].commit;
     check_suspicion(sn, gid, st);
     if (group_is_stateless(node_group(sn->node, gid))) { /* it does not know the members */
-        CHECK(sn->sim, st->role == RAFT_FOLLOWER, "node %u campaigns without a state", sn->id);
+        check_stateless(sn, gid, st);
         return;
     }
     if (st->suspect && gid > 0) /* it may have been opened long after the start */

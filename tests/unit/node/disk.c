@@ -390,6 +390,50 @@ static uint64_t log_start(struct cluster *c, unsigned id)
     return start;
 }
 
+static struct {
+    struct store_ops ops;
+    const struct store_ops *real;
+    store_done_fn *done;
+    void *arg;
+    int err;
+} held;
+
+/* The store is flushed, but the node hears of it only when the test calls held.done. */
+static void hold_flush(struct store *store, store_done_fn *done, void *arg)
+{
+    store->ops = held.real;
+    store->ops->flush(store, note_flushed, &held.err);
+    held.done = done;
+    held.arg = arg;
+}
+
+/* A restart would not show a wrong cut: recovery also finds entries before the log's start, as long
+ * as their segment exists. */
+TEST(the_log_keeps_entries_that_were_applied_during_a_flush)
+{
+    struct test_client *k;
+    uint64_t me, seq = 0;
+    struct cluster *c = start_flushing(1, MIB(64), &k, &me);
+    cluster_run(c, 2 * HOUSE_TICKS);
+    put_numbered(c, k, me, ++seq);
+    struct group *g = node_group(c->nodes[0].node, 0);
+    held.real = g->store->ops;
+    held.ops = *held.real;
+    held.ops.flush = hold_flush;
+    held.done = NULL;
+    g->store->ops = &held.ops;
+    group_want_flush(g);
+    EVENTUALLY(c, held.done);
+    const raft_index flushed = g->applied;
+    put_numbered(c, k, me, ++seq);
+    assert_true(g->applied > flushed);
+    held.done(held.arg, held.err);
+    cluster_run(c, 5);
+    cluster_kill(c, 1);
+    assert_int_equal(log_start(c, 1), flushed);
+    cluster_destroy(c);
+}
+
 /* As a checkpoint does that finds no room for the rest. A group that rests then has nothing to
  * flush, and would hold its part of the log for ever. */
 TEST(the_log_is_told_what_a_store_had_flushed_before_it_found_no_room)
@@ -590,6 +634,7 @@ T_MAIN(T(a_full_node_that_comes_to_lead_again_hands_over_again),
        T(a_log_that_runs_out_of_room_acknowledges_nothing_and_loses_nothing),
        T(a_log_that_runs_out_of_room_makes_some_by_itself),
        T(a_flush_without_room_stops_writes_but_not_reads_until_there_is_room),
+       T(the_log_keeps_entries_that_were_applied_during_a_flush),
        T(the_log_is_told_what_a_store_had_flushed_before_it_found_no_room),
        T(a_batch_without_room_pauses_a_lone_replica_until_there_is_room),
        T(others_lead_while_the_leaders_store_has_no_room),
