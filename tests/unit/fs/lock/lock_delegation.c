@@ -202,6 +202,14 @@ TEST(a_mount_that_knows_of_its_sessions_end_gives_out_none)
     fake_refuse_session(w.a.client, true);
     assert_true(volume_mkdir(w.a.v, FS_ROOT, "d", &root, 0755, &attr) < 0);
     assert_true(volume_setlk(w.a.v, w.ino, &l, false) < 0);
+    /* A grant is checked again afterwards, but getlk trusts any list that opens. */
+    struct vnode *vn = vnode_get(w.a.v, w.ino);
+    GArray *list;
+    const int rc = lock_delegation_open(vn, volume_session(w.a.v), &list);
+    if (rc == 0)
+        lock_delegation_close(vn);
+    vnode_put(vn);
+    assert_int_not_equal(rc, 0);
     fake_refuse_session(w.a.client, false);
     (void)volume_thread_patience(0);
     volume_thread_cancel(NULL);
