@@ -6,6 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 groups=0 # they are made here
 cluster_start 3
+await_level cluster
 json() { ctl status --json | jq -er "$1"; }
 
 say "sixteen groups are made"
@@ -38,6 +39,9 @@ node_kill 2
 expect_fail ctl --timeout 30 leader move --group 5 n9 -- "n9 is not a member" # it waits for one that knows
 led() { json 'all(.groups[]; .leader != null and .leader != 2 and .quorum) | select(.)'; }
 wait_for 30 led || fail "without a leader: $(ctl status)"
+# A restart begins a new segment, and the old one goes once the idle groups are flushed.
+raftfsctl dump wal "$T/cluster/n2" >wal || fail "dump wal"
+grep -q ': group_create gid=5 ' wal || fail "the log does not say that group 5 was made"
 
 say "n2 comes back: all its replicas catch up"
 node_start 2
@@ -60,4 +64,4 @@ say "its files tell of all its groups"
 raftfsctl dump state "$T/cluster/n1" >state || fail "dump state: $(head state)"
 for gid in 0 5 16; do grep -q "^--- group $gid ---$" state || fail "no group $gid: $(head state)"; done
 raftfsctl dump wal "$T/cluster/n1" >wal || fail "dump wal"
-grep -q ': group_create gid=5 ' wal || fail "the log does not say that group 5 was made"
+grep -q '^group 5: ' wal || fail "the log has no group 5"
