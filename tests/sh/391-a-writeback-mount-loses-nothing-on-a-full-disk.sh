@@ -52,6 +52,8 @@ say "full after $written files"
 has_logged a
 sync a || fail "sync on a full disk"
 rm "a/d/$((written - 1))" && sync a || fail "rm on a full disk"
+# If ENOSPC came at a close, that one file has lost its writes, and is marked until it is removed.
+rm -f "a/d/$written" || fail "rm of the file that found no space"
 ! grep -i lost a/.raftfs/health || fail "the mount reports a loss"
 "$python" files.py check b/d $((written - 1)) || fail "what was acknowledged"
 
