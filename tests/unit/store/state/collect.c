@@ -116,6 +116,19 @@ TEST(overwritten_values_give_their_space_back_without_further_writes)
     s->ops->close(s);
 }
 
+/* The fourth table starts a compaction by RocksDB, which leaves the collector nothing to compact. */
+TEST(garbage_counts_at_once_if_rocksdb_finds_it_during_a_pass)
+{
+    const char *dir;
+    struct store *s = with_files(&dir, 3);
+    delete_from(s, 0, 3 * PER_FILE, 8);
+    delete_from(s, 10000, 30000, 1); /* so that it takes a while */
+    T_OK(flush(s));
+    s->ops->collect(s, GIB(1));
+    assert_true(s->tables->usage.garbage >= 3 * FILE_BYTES / 8);
+    s->ops->close(s);
+}
+
 /* Small values lie in tables: 48 MiB of them here. */
 TEST(a_few_deleted_keys_cost_no_copy_of_all_small_values)
 {
@@ -389,6 +402,7 @@ TEST(closing_waits_for_no_copy)
 
 T_MAIN(T(keys_deleted_before_a_restart_give_their_space_back),
        T(overwritten_values_give_their_space_back_without_further_writes),
+       T(garbage_counts_at_once_if_rocksdb_finds_it_during_a_pass),
        T(a_few_deleted_keys_cost_no_copy_of_all_small_values),
        T(keys_that_had_to_stay_once_do_not_hold_back_later_ones),
        T(keys_that_a_view_kept_until_a_restart_give_their_space_back),
