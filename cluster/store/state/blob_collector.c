@@ -55,8 +55,7 @@ static bool run_pass(void *arg)
     tune(b);
     table_list_load(&p->tables, p->db);
     bool found = find_garbage(p);
-    if (found)
-        measure(p);
+    measure(p); /* RocksDB's own compactions may have found garbage meanwhile. */
     bool moved = !pass_stopped(p) && move_blobs(p);
     if (moved)
         measure(p);
