@@ -278,7 +278,7 @@ void text_end(GString *s, struct bytes name, const struct job_record *j)
 {
     bool kept = !job_ended(j->state);
     g_string_append_printf(s, "%s", kept ? "kept" : job_state_name(j->state));
-    /* Each update of a result sets started_ns anew, and the first result adds this counter. */
+    /* Each update of a result resets started_ns, and the first result adds this counter. */
     bool was_kept = counters_get(j->counters, j->n_counters, "raftfs\tupdates", UINT64_MAX) != UINT64_MAX;
     uint64_t since_ns = was_kept ? j->submitted_ns : j->started_ns;
     if (!kept && since_ns && j->ended_ns > since_ns)
