@@ -13,7 +13,7 @@
 #   WORKLOADS   small large                          small: tar cp git grep regrep rm sqlite
 #                                                    large: write read randread randwrite syncwrite
 #                                                    also: checkout make mkdir find truncate
-#   FILES       1000                                 files in the tree: the first ones of /usr/include
+#   FILES       1000                                 files in the tree: the first ones of /usr/include, repeated if need be
 #   FILE_MB     256                                  size of the large file
 #   RUNS        3                                    each on a new cluster; the systems take turns
 #   FORMATS     text                                 of the tables; also: markdown mdoc
@@ -48,8 +48,15 @@ git config --global gc.auto 0
 # --- inputs, made once on the local disk ---
 
 input_tree() {
-    [ -e "$T/tree.tar" ] || (cd /usr && find include -type f | LC_ALL=C sort | head -n "$files" |
-        tar --mtime=@1700000000 --owner=0 --group=0 -cf "$T/tree.tar" -T -)
+    [ -e "$T/tree.tar" ] || (
+        cd /usr && find include -type f | LC_ALL=C sort | grep . >"$T/headers" || exit
+        into=include
+        for left in $(seq "$files" "-$(wc -l <"$T/headers")" 1); do
+            head -n "$left" "$T/headers" |
+                tar --mtime=@1700000000 --owner=0 --group=0 --transform "s,^include,$into," -rf "$T/tree.tar" -T - || exit
+            into=include/again-$left
+        done
+    )
 }
 # The tree as a packed repository. Its branch "other" changes every fourth file.
 input_repository() {
