@@ -49,7 +49,7 @@ flock old/d/hard flock -n -E 7 old/d/hard true
 same $? 7 "the status of a second flock"
 if [ "$(id -u)" = 0 ]; then
     expect_fail setpriv --reuid 12 cat old/d/a/numbers -- "Permission denied"
-    mount -i -o remount,rw old || fail "remount"
+    mount -i --options-mode ignore -o remount,rw old || fail "remount"
     for change in "touch old/new" "rm old/d/hard" "chmod 0 old/d" "truncate -s 0 old/d/hard" "mv old/d old/e"; do
         expect_fail sh -c "$change" -- "Read-only file system"
     done
