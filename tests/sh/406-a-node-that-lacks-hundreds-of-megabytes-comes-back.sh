@@ -25,7 +25,7 @@ say "n$away is away while some 200 MB are written"
 node_kill "$away"
 puts=0
 while [ $puts -lt 1000 ]; do
-    kvbench "$T/cluster/client.conf" put 16 2 200000 >filled || fail "fill"
+    kvbench "$T/cluster/client.conf" put 16 2 $((200000 + puts)) >filled || fail "fill" # each size has its own keys
     same "$(cut -f 6 filled)" 0 "errors of the fill"
     puts=$((puts + $(cut -f 8 filled)))
 done
