@@ -79,7 +79,7 @@ build_into() {
         return 0
     fi
     echo "build failed: $dir" >&2
-    { grep -E -A5 'error|ERROR|FAILED' "$log" || tail -n 20 "$log"; } | head -n 60 >&2
+    { grep -E -A5 'error:|ERROR|FAILED' "$log" || tail -n 20 "$log"; } | head -n 60 >&2
     return 1
 }
 

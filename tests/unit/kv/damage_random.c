@@ -216,7 +216,7 @@ TEST(replicas_with_other_bad_pages_answer_alike_and_are_equal_after_their_repair
         assert_true(run < 10 * RUNS);
         for (unsigned i = 0; i < GROUPS; i++)
             repaired += replay(&w->c->g[i], &rng);
-        marks_destroy(w);
+        marks_world_destroy(w);
     }
     print_message("%" G_GUINT64_FORMAT " pages repaired\n", repaired);
 }

@@ -487,7 +487,7 @@ struct world *marks_play(uint64_t seed)
     return w;
 }
 
-void marks_destroy(struct world *w)
+void marks_world_destroy(struct world *w)
 {
     kvc_destroy(w->c);
     g_free(w);

@@ -59,7 +59,7 @@ struct world {
 };
 
 struct world *marks_play(uint64_t seed);
-void marks_destroy(struct world *w);
+void marks_world_destroy(struct world *w);
 /* Ends the shard's prepared parts and its move. Drops its marks, and deletes its keys. */
 void marks_empty(struct world *w, struct shard *s);
 

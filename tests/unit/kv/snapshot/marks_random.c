@@ -22,7 +22,7 @@ TEST(each_mark_shows_the_map_of_its_time_and_leaves_nothing_behind)
             assert_int_equal(rows_of(w, s, TABLE_HISTORY) + rows_of(w, s, TABLE_MARK), 0);
             assert_int_equal(rows_of(w, s, TABLE_BODY) + rows_of(w, s, TABLE_SHARED), 0);
         }
-        marks_destroy(w);
+        marks_world_destroy(w);
     }
 }
 
@@ -55,7 +55,7 @@ TEST(each_crash_point_is_consistent_and_leads_to_the_same_rows)
         for (size_t batches = 0; batches <= ram_store_batches(g->store); batches++)
             recover(g, batches);
     }
-    marks_destroy(w);
+    marks_world_destroy(w);
 }
 
 static bool often(void *rng)
@@ -138,7 +138,7 @@ TEST(a_replica_whose_reads_miss_has_the_same_rows_and_answers)
 
         for (unsigned i = 0; i < GROUPS; i++)
             replay_cold(w, &w->c->g[i]);
-        marks_destroy(w);
+        marks_world_destroy(w);
     }
 }
 
