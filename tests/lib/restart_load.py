@@ -17,7 +17,8 @@ import time
 
 import restart_workloads as workloads
 
-PATIENCE = 120
+# The long tier runs git on a guest, where a step is 2,000 round trips and takes minutes on a very busy machine.
+PATIENCE = 600 if os.environ.get("RAFTFS_TIER") == "long" else 120
 
 how, count, holder, mount, second = sys.argv[1:]
 seed = os.environ["RAFTFS_SEED"]
