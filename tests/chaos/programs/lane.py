@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A lane is one mount with its programs and its own cluster. So lanes overlap, and a failure still has one cause."""
 import collections
+import contextlib
 import os
 import random
 import re
@@ -13,6 +14,7 @@ from report import PATIENCE, eventually, require
 
 SELF_HELP_SECONDS = 3  # for which a program must have failed, in two lives at least, before it gets the remedy
 REMEDIES = 5  # after which its files count as beyond recovery
+RECOVERY_SECONDS = 5 * PATIENCE  # after which a program fails even though it does not hang
 
 
 def within(seconds, condition):
@@ -22,6 +24,17 @@ def within(seconds, condition):
             return False
         time.sleep(0.05)
     return True
+
+
+def open_files():
+    """The paths that any process has open. Reading the links sends no request to a mount, which may hang."""
+    paths = set()
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError):
+            for fd in os.listdir(f"/proc/{pid}/fd"):
+                with contextlib.suppress(OSError):
+                    paths.add(os.readlink(f"/proc/{pid}/fd/{fd}"))
+    return paths
 
 
 class Mount(cluster.Mount):
@@ -116,11 +129,25 @@ class Lane:
         within(SELF_HELP_SECONDS, lambda: not self.pending())
         if self.pending() and self.mount.has_lost_log():  # nobody can change anything, so waiting would not help
             return self.pending()
-        if not within(PATIENCE, lambda: all(s.exits >= 2 for s in self.pending())):
-            for s in self.pending():
-                if s.exits < 2:
-                    s.wrong = f"hangs for {PATIENCE} s; its last error: {s.last_error}"
+        self.await_attempts()
         return self.pending()
+
+    def await_attempts(self):
+        """Waits until each has recovered or ended twice. One that still opens or closes files is slow, and not hung."""
+        def trying():
+            return [s for s in self.pending() if s.exits < 2]
+
+        began, files, changed = time.monotonic(), {}, {}
+        while not within(PATIENCE / 50, lambda: not trying()):
+            paths, now = open_files(), time.monotonic()
+            for s in trying():
+                own = sorted(path for path in paths if path.startswith(f"{s.data}/"))
+                if own != files.get(s):
+                    files[s], changed[s] = own, now
+                if now - changed[s] > PATIENCE:
+                    s.wrong = f"hangs for {PATIENCE} s with the open files {own}; its last error: {s.last_error}"
+                elif now - began > RECOVERY_SECONDS:
+                    s.wrong = f"runs for {RECOVERY_SECONDS} s without recovering; its last error: {s.last_error}"
 
     def recover(self):
         """Each program must commit again, now that the fault is over."""
