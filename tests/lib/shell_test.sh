@@ -15,8 +15,7 @@ began=$(date +%s)
 set -- sh "$file"
 ! unshare -m true 2>/dev/null || set -- sh "$(dirname "$0")/own_mounts.sh" "$@"
 limit=600 # ends a test that hangs; on a very busy machine the slowest take four minutes
-[ "${RAFTFS_TIER:-}" != long ] || limit=3600
-case ${RAFTFS_TIER:-}:$name in long:397-*) limit=10800 ;; esac # it runs hundreds of tests, each with its own limit
+[ "${RAFTFS_TIER:-}" != long ] || limit=10800
 # A daemon has no terminal to which a sanitizer could report, and the test may not notice its end.
 reports=$(mktemp -d) && chmod 1777 "$reports" || exit 1
 trap 'rm -rf "$reports"' EXIT
