@@ -20,16 +20,20 @@ fail() {
     exit 1
 }
 
-# qemu-user ignores limits of memory and adds its own to a process's; it has no seccomp or ptrace. No task is short there,
-# and sending 32 MiB through TLS takes longer than a test waits.
+# qemu-user ignores MADV_REMOVE and limits of memory, and adds its own to a process's; it has no seccomp, ptrace or
+# subreaper. No task is short there, and sending 32 MiB through TLS takes longer than a test waits.
 not_emulated='a_command_may_reserve_more_addresses_than_it_may_use_memory
 a_function_that_goes_wrong_ends_its_attempt_and_no_more
 a_limit_that_ends_a_part_of_a_command_is_named
 a_truncated_file_counts_although_it_is_gone
 a_process_counts_in_any_process_group
 a_process_counts_although_it_blocks_the_signal
+a_script_may_handle_a_lower_limit_of_its_own
+signals_and_threads_work_under_limits
+the_default_limit_ends_a_command_before_its_file_is_truncated
 a_script_fails_if_any_of_its_processes_exceeds_a_limit
 memory_stays_bounded_under_a_heavy_load
+removed_records_give_their_memory_back
 jobs_run_in_a_container_that_forbids_clone3
 a_slot_goes_on_with_another_task_by_itself_and_each_runs_once
 over_its_bound_a_queue_refuses_frames_and_later_takes_them_again'
