@@ -288,7 +288,8 @@ static void stall(void *arg)
         return;
     }
     s->stalled = true;
-    T_EVENTUALLY(s->released);
+    while (!s->released) /* Each step that the test takes meanwhile has its own deadline. */
+        t_pause(UINT64_MAX, "released", __FILE__, __LINE__);
 }
 
 /* The second coordinator gets far enough to reuse directories itself, and brings back the name that the first is
