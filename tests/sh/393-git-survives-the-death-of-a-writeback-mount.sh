@@ -29,7 +29,8 @@ work() { # ROUND: until the mount dies
 }
 for round in $(seq "$(by_tier 2 40)"); do
     : >synced
-    work "$round" 2>work.errors &
+    # git repeats a failed readdir for ever, with a warning each time, until SIGPIPE ends it.
+    work "$round" 2>&1 | sed -u 100q >work.errors &
     worker=$!
     wait_for 60 [ -s synced ] || fail "no commit: $(cat work.errors)"
     has_logged a
