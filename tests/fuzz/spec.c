@@ -99,7 +99,8 @@ void fuzz_one(struct bytes in)
     g_byte_array_unref(key);
     char *why = specs_round_trip(in);
     if (why)
-        g_error("%s", why);
+        g_printerr("%s\n", why);
+    ASSERT(!why); /* g_error raises SIGTRAP, on which libFuzzer does not save the input. */
     render_files(in, JOB_QUEUED, 0);
     render_files(in, (enum job_state)(JOB_SUBMITTED + in.n % JOB_KILLED), spec->stages - 1);
 }
