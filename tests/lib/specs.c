@@ -58,6 +58,14 @@ static void add_path(GString *list, const char *path)
     g_string_append(list, quote);
 }
 
+/* Without quotes, a path loses the blanks at its end and what looks like a comment. */
+static void quote_scalar(GString *value)
+{
+    g_string_replace(value, "'", "''", 0);
+    g_string_prepend_c(value, '\'');
+    g_string_append_c(value, '\'');
+}
+
 /* A plan has one unit for each time, but a spec allows only six digits. */
 static void use_largest_unit(GString *time)
 {
@@ -140,6 +148,8 @@ static void write_stage(const struct spec *s, GString *out)
             g_string_assign(value, "SPACE");
         if (strcmp(key, "output") == 0 && remove_suffix(value, " (replaces an earlier one)"))
             write_key(out, "overwrite", "yes");
+        if (strcmp(key, "output") == 0)
+            quote_scalar(value);
         if (strcmp(key, "files") == 0 && files++ >= listed_files(s))
             continue;
         if (is_one_of(key, "input files"))

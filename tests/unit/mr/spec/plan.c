@@ -90,7 +90,7 @@ TEST(the_plan_of_any_combination_of_keys_describes_the_same_job)
         {"files", "/a=b 'c d'", "\"/two\n  lines\"", "/x.so"},
         {"mode", "keep", "check", "local"},
         {"timeout", "999999h"},
-        {"output", "/o\noverwrite: yes"},
+        {"output", "/o\noverwrite: yes", "/blank /", "\"/it's # no comment\""},
     };
     struct rng r = t_rng();
     unsigned accepted = 0;
