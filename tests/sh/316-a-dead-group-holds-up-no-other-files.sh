@@ -67,7 +67,7 @@ echo "text $2" >"$1/f$2" &&
     [ "$(cat "$1/f$2")" = "text $2" ]
 SH
 others() { for i in $(seq 200); do timeout 60 sh use_files "$alive" "$i" || return; done; }
-others || fail "other files are held up: $(find "$alive" | wc -l) made"
+others || fail "other files are held up, from number $i on"
 
 say "what nobody flushed is written back"
 exec 8>"$alive/open"
