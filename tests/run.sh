@@ -60,6 +60,8 @@ given_draw=${RAFTFS_DRAW:-}
 RAFTFS_DRAW=${given_draw:-5368616e63b2f0a}
 export RAFTFS_DRAW RAFTFS_TIER="$tier"
 cores=$(nproc)
+# The factor for the time limits of unit tests. A long form may do forty times the work of the short one.
+if [ "$tier" = long ]; then patience=30; else patience=3; fi
 . "$top/tests/lib/select.sh"
 . "$top/tests/lib/results.sh"
 . "$top/tests/lib/unpack.sh"
@@ -133,7 +135,7 @@ meson_tests() { # LABEL DIR SUITE...
     rm -f "$dir/meson-logs/$1.json" # of an earlier run
     # shellcheck disable=SC2086
     ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs --num-processes $((4 * cores + 1)) \
-        --logbase "$1" --timeout-multiplier "${patience:-3}" $names >"$dir.$1.log" 2>&1
+        --logbase "$1" --timeout-multiplier "$patience" $names >"$dir.$1.log" 2>&1
     status=$? failed_before=$(counted failed)
     count_meson "$label" "$dir/meson-logs/$1.json"
     [ $status -ne 0 ] || return 0
