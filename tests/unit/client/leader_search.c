@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A large write while no node takes it. */
+#include "tests/unit/client/fixture.h"
+
+#include <pthread.h>
+
+#define SHARD    3  /* of a_key */
+#define REFUSALS 12 /* a few rounds of all nodes */
+
+static struct fixture x;
+static struct client_cancel cancel;
+static pthread_t writer;
+static int result;
+
+/* n1 leads group 0, and n2 group 1, which has the shard. The client knows that. */
+static int two_groups(void **state UNUSED)
+{
+    struct fake *f = fake_create(3);
+    fake_lead_group(f, 1, 2);
+    fake_own(f, SHARD, 1);
+    fixture_init(&x, f);
+    T_OK(client_cancel_init(&cancel));
+    T_OK(put_key(x.client, 0, NULL));
+    return 0;
+}
+
+static int tear_down(void **state UNUSED)
+{
+    fixture_finish(&x);
+    client_cancel_finish(&cancel);
+    return 0;
+}
+
+static int put_large(unsigned deadline_ms)
+{
+    static const uint8_t value[KIB(32)];
+    struct txn t CLEANUP(txn_finish) = {0};
+    txn_put(&t, a_key(), bytes_of(value, sizeof(value)));
+    return txn_run(x.client, &t, deadline_ms, &cancel);
+}
+
+static void *writer_main(void *arg UNUSED)
+{
+    result = put_large(0);
+    return NULL;
+}
+
+static void start_and_await_refusals(void)
+{
+    unsigned before = fake_count(x.fake, MSG_txn);
+    assert_int_equal(pthread_create(&writer, NULL, writer_main, NULL), 0);
+    T_EVENTUALLY(fake_count(x.fake, MSG_txn) >= before + REFUSALS);
+}
+
+static int join_writer(void)
+{
+    assert_int_equal(pthread_join(writer, NULL), 0);
+    return result;
+}
+
+/* How often the large write, which is the session's second, has arrived at any node. */
+static unsigned copies(void)
+{
+    uint64_t seq = fake_seen(x.fake, MSG_txn, 0).seq + 1;
+    unsigned n = 0;
+    for (unsigned i = 0; i < fake_count(x.fake, MSG_txn); i++)
+        n += fake_seen(x.fake, MSG_txn, i).seq == seq;
+    return n;
+}
+
+TEST(a_large_write_is_sent_again_only_when_its_group_has_a_leader)
+{
+    fake_lead_group(x.fake, 1, 0);
+    start_and_await_refusals();
+    fake_lead_group(x.fake, 1, 3);
+    T_OK(join_writer());
+    assert_int_equal(copies(), 2);
+}
+
+TEST(a_large_write_is_sent_again_only_when_its_shard_has_arrived)
+{
+    fake_lead_group(x.fake, 2, 3);
+    fake_freeze(x.fake, SHARD, 2);
+    start_and_await_refusals();
+    fake_own(x.fake, SHARD, 2);
+    T_OK(join_writer());
+    assert_int_equal(copies(), 2);
+}
+
+TEST(a_large_write_follows_a_redirect_without_a_search)
+{
+    unsigned before = fake_count(x.fake, MSG_txn);
+    fake_lead_group(x.fake, 1, 1);
+    T_OK(put_large(0));
+    assert_int_equal(fake_count(x.fake, MSG_txn), before + 2);
+}
+
+TEST(a_large_write_whose_reply_was_lost_is_executed_once)
+{
+    fake_script(x.fake, 2, EXECUTE_HANG_UP, 0);
+    fake_script(x.fake, 2, HANG_UP, 0); /* the first failure is put down to an idle connection */
+    T_OK(put_large(0));
+    assert_int_equal(fake_executed(x.fake), 2);
+}
+
+TEST(a_follower_that_serves_reads_does_not_end_the_search)
+{
+    client_destroy(x.client);
+    fixture_init_any(&x, x.fake);
+    T_OK(put_key(x.client, 0, NULL));
+    fake_script(x.fake, 2, NOT_LEADER, 0);
+    T_OK(put_large(0));
+    assert_int_equal(copies(), 2);
+}
+
+/* Such a replica refuses reads, and names itself as the leader. */
+TEST(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it)
+{
+    fake_lead_group(x.fake, 1, 0);
+    fake_script(x.fake, 3, NOT_LEADER, 3);
+    fake_script(x.fake, 3, STATUS, ERR_NO_SPACE);
+    T_ERR(ERR_NO_SPACE, put_large(5000));
+}
+
+TEST(the_callers_deadline_ends_the_search)
+{
+    fake_lead_group(x.fake, 1, 0);
+    T_ERR(ERR_TIMEOUT, put_large(100));
+}
+
+TEST(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper)
+{
+    fake_lead_group(x.fake, 1, 0);
+    start_and_await_refusals();
+    client_cancel_fire(&cancel);
+    T_ERR(ERR_CANCELED, join_writer());
+    fake_lead_group(x.fake, 1, 3);
+    T_EVENTUALLY(fake_executed(x.fake) == 2);
+}
+
+#define S(fn) cmocka_unit_test_setup_teardown(fn, two_groups, tear_down)
+T_MAIN(S(a_large_write_is_sent_again_only_when_its_group_has_a_leader),
+       S(a_large_write_is_sent_again_only_when_its_shard_has_arrived),
+       S(a_large_write_follows_a_redirect_without_a_search),
+       S(a_large_write_whose_reply_was_lost_is_executed_once),
+       S(a_follower_that_serves_reads_does_not_end_the_search),
+       S(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it),
+       S(the_callers_deadline_ends_the_search),
+       S(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper))
