@@ -6,7 +6,7 @@
  * one, and when a node fails, the next node is asked, with a back-off once all were. WRONG_GROUP,
  * of a shard that moves, is asked again where the node says that it lies or goes to, after a pause,
  * for as long as it takes. The frame never changes, so whoever executes it sees the same (client,
- * seq).
+ * seq). A large write leaves the asking around to a small read (leader_search.c).
  *
  * Two failures are told apart from a node's failing. A connection that lay idle and turns out
  * closed says that the node was restarted some time ago: the same node is asked again at once on a
@@ -122,10 +122,13 @@ static int next_node(struct client *c, struct client_call *call, uint64_t deadli
 {
     leader_doubt(call->group, c->nodes[call->node].id);
     call->node = (call->node + 1) % client_known(c);
-    if (++call->tried < client_known(c))
-        return 0;
-    call->tried = 0;
-    return back_off(call, deadline_ns, cancel);
+    if (++call->tried >= client_known(c)) {
+        call->tried = 0;
+        int r = back_off(call, deadline_ns, cancel);
+        if (r < 0)
+            return r;
+    }
+    return leader_search(c, call, deadline_ns, cancel);
 }
 
 /* How long the present attempt may take, as of now. */
@@ -344,7 +347,7 @@ static int try_other_group(struct client *c, struct client_call *call, uint64_t 
     if (r < 0)
         return next_node(c, call, deadline_ns, cancel);
     call_aim(c, call);
-    return 0;
+    return leader_search(c, call, deadline_ns, cancel);
 }
 
 /* Another node is to be asked. */
@@ -382,6 +385,9 @@ static int judge(struct client *c, struct client_call *call, uint64_t deadline_n
     case ERR_NOT_LEADER:
     case ERR_STOPPED:
         leader = leader_hint(c, call);
+        /* A lone replica with a full disk serves no read, but has an answer for the write. */
+        if (call->searches && leader == c->nodes[call->node].id)
+            return 1;
         leave_closest(c, call);
         hint = leader_named(c, leader, call->node, deadline_ns, cancel);
         break;

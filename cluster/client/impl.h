@@ -11,6 +11,7 @@
  *   cancel.c        what ends a wait
  *   call.c          one request until it is answered: targets, retries, back-off
  *   leader.c        which group has a shard, which nodes lead it and have replicas, as the nodes say
+ *   leader_search.c a small read looks for the leader in place of a large write
  *   closest_node.c  which node is asked for a read, where any will do
  *   blank.c         a write that waits for long does not hold up the shard of its result
  *   snapshot_read.c         a snapshot's read of several shards
@@ -186,6 +187,7 @@ struct client_call {
     bool speculative; /* a read for which ERR_DELEGATED is final */
     bool once;        /* call_ask: it must not be executed twice, and has no name */
     bool patient;     /* call_ask: no other node will do, so it waits for the search for a detour */
+    bool searches;    /* the read of leader_search */
     bool timeout_is_answer;
     bool anywhere;  /* a read that is asked of the closest node; not any more if that fails */
     bool of_leader; /* nobody else can answer it */
@@ -305,6 +307,13 @@ void leader_learn(struct client_group *g, uint32_t id); /* 0: unknown */
 int leader_named(struct client *c, uint32_t id, unsigned node, uint64_t deadline_ns,
                  struct client_cancel *cancel);
 void leader_doubt(struct client_group *g, uint32_t id); /* unknown, if it was this one */
+
+/* leader_search.c */
+/* If the call, which is on no connection, is a large write: waits until a node serves its shard, and
+ * aims it there. The call's node is asked first. 0 also if none is found for some seconds. Errors as
+ * call_run. */
+NODISCARD int leader_search(struct client *c, struct client_call *call, uint64_t deadline_ns,
+                            struct client_cancel *cancel);
 
 /* How many nodes are known by now. */
 static inline unsigned client_known(const struct client *c)

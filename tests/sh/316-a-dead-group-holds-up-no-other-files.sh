@@ -5,6 +5,7 @@
 # read meanwhile; processes that wait can be killed; and when the group is back all is written.
 . "$(dirname "$0")/lib.sh"
 need_fuse
+command -v curl >/dev/null || skip "no curl"
 [ -z "${RAFTFS_WRITEBACK:-}" ] || skip "write-back keeps one order, so a dead group holds up all changes of a mount; see 396"
 groups=0 # they are made here
 cluster_start 4
@@ -14,7 +15,8 @@ ctl --timeout 60 group join 1 >said || fail "group join 1: $(cat said)"
 ctl --timeout 60 group join 9 >said || fail "group join 9: $(cat said)"
 owner() { ctl config --json | jq -er ".owners[$1]"; }
 [ "$(owner 0)" = 1 ] || ctl --timeout 60 shard move 0 1 >said || fail "shard move: $(cat said)" # the root's
-cluster_mount "$T/mnt" || fail "mount"
+port=$(free_port)
+cluster_mount "$T/mnt" -o "http=127.0.0.1:$port" || fail "mount"
 cluster_mount "$T/other" || fail "mount"
 alive=
 dead=
@@ -59,6 +61,13 @@ for i in $(seq 20); do
     far "$i" 9>&- &
     far="$far $!"
 done
+
+say "their retries do not carry the data"
+counter() { curl -sf "http://127.0.0.1:$port/metrics" | awk -v name="raftfs_cluster_$1_total" '$1 == name { printf "%.0f", $2 }'; }
+retried() { [ "$(counter retries)" -ge 3000 ]; }
+wait_for 120 retried || fail "only $(counter retries) retries"
+per_retry=$(($(counter sent_bytes) / $(counter retries)))
+[ $per_retry -lt 50000 ] || fail "a retry sends $per_retry bytes on average"
 
 say "other files are made, written, synced and read"
 cat >use_files <<'SH'
