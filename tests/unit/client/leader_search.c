@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A large write while no node takes it. */
+#include "cluster/client/impl.h"
 #include "tests/unit/client/fixture.h"
 
 #include <pthread.h>
@@ -7,6 +8,7 @@
 #define SHARD    3  /* of a_key */
 #define REFUSALS 12 /* a few rounds of all nodes */
 
+static const uint8_t value[KIB(32)];
 static struct fixture x;
 static struct client_cancel cancel;
 static pthread_t writer;
@@ -33,7 +35,6 @@ static int tear_down(void **state UNUSED)
 
 static int put_large(unsigned deadline_ms)
 {
-    static const uint8_t value[KIB(32)];
     struct txn t CLEANUP(txn_finish) = {0};
     txn_put(&t, a_key(), bytes_of(value, sizeof(value)));
     return txn_run(x.client, &t, deadline_ms, &cancel);
@@ -138,6 +139,67 @@ TEST(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper)
     T_EVENTUALLY(fake_executed(x.fake) == 2);
 }
 
+TEST(the_keeper_leaves_a_hung_node_at_which_the_search_was_cancelled)
+{
+    unsigned before = fake_count(x.fake, MSG_txn);
+    fake_lead_group(x.fake, 1, 0);
+    fake_script(x.fake, 3, HOLD, 0);
+    assert_int_equal(pthread_create(&writer, NULL, writer_main, NULL), 0);
+    T_EVENTUALLY(fake_count(x.fake, MSG_txn) >= before + 2); /* the write at n2, the read at n3 */
+    fake_hang(x.fake, 3, true);
+    client_cancel_fire(&cancel);
+    T_ERR(ERR_CANCELED, join_writer());
+    fake_lead_group(x.fake, 1, 1);
+    T_EVENTUALLY(fake_executed(x.fake) == 2);
+    fake_hang(x.fake, 3, false);
+}
+
+TEST(writes_that_were_started_together_follow_the_one_that_has_searched)
+{
+    struct txn t[4] = {0};
+    fake_stop(x.fake, 2);
+    client_destroy(x.client); /* the next one has no connection on which a write could go out */
+    fixture_init(&x, x.fake);
+    fake_lead_group(x.fake, 1, 3);
+    T_OK(put_key(x.client, 0, NULL));
+    leader_learn(&x.client->groups[client_group(x.client, SHARD)], 2);
+    for (size_t i = 0; i < ARRAY_LEN(t); i++) {
+        txn_put(&t[i], a_key(), bytes_of(value, sizeof(value)));
+        T_OK(txn_start(x.client, &t[i]));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(t); i++) {
+        T_OK(txn_wait(x.client, &t[i], 0, NULL));
+        txn_finish(&t[i]);
+        T_EVENTUALLY(fake_executed(x.fake) == 2 + ARRAY_LEN(t));
+    }
+}
+
+TEST(a_leader_that_is_too_busy_for_the_read_gets_the_write)
+{
+    unsigned before = fake_count(x.fake, MSG_txn);
+    fake_script(x.fake, 2, NOT_LEADER, 0);
+    fake_lead_group(x.fake, 1, 3);
+    fake_script(x.fake, 3, STATUS, ERR_BUSY);
+    T_OK(put_large(0));
+    assert_int_equal(fake_count(x.fake, MSG_txn), before + 3);
+}
+
+TEST(a_quick_read_does_not_shorten_the_attempts_at_a_node_with_slow_writes)
+{
+    struct slowness *n3 = &x.client->nodes[pool_find(x.client, 3)].slowness;
+    slowness_timed_out(n3, ATTEMPT_MS);
+    fake_script(x.fake, 2, NOT_LEADER, 0);
+    fake_lead_group(x.fake, 1, 3);
+    fake_script(x.fake, 3, ANSWER, 0);
+    fake_script(x.fake, 3, HOLD, 0);
+    assert_int_equal(pthread_create(&writer, NULL, writer_main, NULL), 0);
+    T_EVENTUALLY(copies() == 2);
+    unsigned limit_ms = slowness_deadline_ms(n3, ATTEMPT_MS);
+    fake_release(x.fake);
+    T_OK(join_writer());
+    assert_int_equal(limit_ms, 2 * ATTEMPT_MS);
+}
+
 #define S(fn) cmocka_unit_test_setup_teardown(fn, two_groups, tear_down)
 T_MAIN(S(a_large_write_is_sent_again_only_when_its_group_has_a_leader),
        S(a_large_write_is_sent_again_only_when_its_shard_has_arrived),
@@ -146,4 +208,8 @@ T_MAIN(S(a_large_write_is_sent_again_only_when_its_group_has_a_leader),
        S(a_follower_that_serves_reads_does_not_end_the_search),
        S(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it),
        S(the_callers_deadline_ends_the_search),
-       S(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper))
+       S(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper),
+       S(the_keeper_leaves_a_hung_node_at_which_the_search_was_cancelled),
+       S(writes_that_were_started_together_follow_the_one_that_has_searched),
+       S(a_leader_that_is_too_busy_for_the_read_gets_the_write),
+       S(a_quick_read_does_not_shorten_the_attempts_at_a_node_with_slow_writes))
