@@ -253,7 +253,8 @@ static int receive_frame(struct client *c, struct client_call *call, uint64_t de
     call->reply_type = type;
     call->reply = reply;
     __atomic_fetch_add(&c->stats.bytes_in, reply->len, __ATOMIC_RELAXED);
-    slowness_replied(&c->nodes[call->node].slowness, ms_since(call->sent_ns));
+    if (!call->searches) /* the node may be slow only with writes */
+        slowness_replied(&c->nodes[call->node].slowness, ms_since(call->sent_ns));
     pool_give(c, call);
     return 0;
 }
@@ -407,6 +408,8 @@ static int judge(struct client *c, struct client_call *call, uint64_t deadline_n
             return 1;
         break;
     case ERR_BUSY:
+        if (call->searches)
+            return 1;
         break;
     case 0:
     case ERR_FAILED:

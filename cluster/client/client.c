@@ -349,6 +349,7 @@ static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
     int r = 0;
 
     ASSERT(call && call->owner == c);
+    unsigned first_node = call->node;
     if (!call->frame.n)
         r = name_in_time(c, call, deadline_ns, cancel);
     if (!call->ever_sent)
@@ -356,7 +357,7 @@ static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
     if (r == 0)
         r = run_and_release(c, call, deadline_ns, cancel);
     started_remove(call);
-    if (r == 0 && call->sent_again && call->seq)
+    if (r == 0 && call->seq && (call->sent_again || call->node != first_node))
         redirect_started(c, call, deadline_ns, cancel);
     if (r < 0 && call->seq && call->ever_sent) {
         session_abandon(c, call);

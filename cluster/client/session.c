@@ -60,6 +60,10 @@ static bool keep_alive(struct client *c, uint64_t session, unsigned ms,
 static void see_through(struct client *c, struct client_call *call)
 {
     if (call_run(c, call, deadline_in(1000), &c->keeper_cancel) < 0) {
+        /* Connecting to a hung node takes the whole turn, so the call would never leave it. */
+        unsigned other;
+        if (!call->conn && leader_elsewhere(c, call, 0, &c->keeper_cancel, &other) > 0)
+            call->node = other;
         pthread_mutex_lock(&c->lock);
         g_queue_push_tail(&c->abandoned, call);
         pthread_mutex_unlock(&c->lock);
