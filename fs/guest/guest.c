@@ -192,6 +192,9 @@ static int find_inode(struct op *r)
     if ((flags & OP_HANDLE) && nodeid != FUSE_ROOT_ID && !inode_is_open(r->guest, nodeid))
         return -EIO;
     int rc = inode_find(r, nodeid, &r->ino);
+    /* The C library would take ENOENT for the end of a directory that was only renamed. */
+    if (rc == -ENOENT && nodeid == FUSE_ROOT_ID && r->head.opcode == FUSE_READDIR)
+        return -EIO;
     return rc == -ESTALE && (flags & OP_HANDLE) ? -EIO : rc;
 }
 

@@ -280,16 +280,23 @@ int op_rename2(struct op *r)
 
 /* --- lists -------------------------------------------------------------------------------------- */
 
-int op_opendir(struct op *r)
+static int may_list(struct op *r)
 {
     struct volume_attr a;
-    struct fuse_open_out out = {0};
     int rc = volume_getattr(r->volume, r->ino, &a);
 
     if (rc == 0 && !S_ISDIR(a.mode))
         rc = -ENOTDIR;
     if (rc == 0 && r->rights->one_user)
         rc = volume_access(r->volume, &a, &r->who, R_OK);
+    return rc;
+}
+
+int op_opendir(struct op *r)
+{
+    struct fuse_open_out out = {0};
+    int rc = may_list(r);
+
     if (rc == 0)
         rc = handle_add(r, r->ino, O_RDONLY, NULL, &out.fh);
     if (rc == 0)
@@ -349,7 +356,12 @@ int op_readdir(struct op *r)
     struct listing l = {.r = r, .begin = r->answer->n, .size = MIN(in->size, GUEST_IO_MAX)};
     int rc = handle_find(r, in->fh, O_RDONLY, &h);
 
-    if (rc == 0 && h->file)
+    /* The handle only stands for the check at OPENDIR, and cookies are valid on every node. So a
+     * listing goes on after a failover, which matters because git retries an error forever.
+     * The root is found by its path, so it may be another directory by now. */
+    if (rc == -EIO && r->head.nodeid != FUSE_ROOT_ID)
+        rc = may_list(r);
+    else if (rc == 0 && h->file)
         rc = -ENOTDIR;
     if (rc)
         return rc;

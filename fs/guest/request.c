@@ -25,7 +25,7 @@ static const struct op_kind kinds[KINDS] = {
     [FUSE_RENAME2] = {FIXED(rename2), "nn", false, OP_CHANGES, op_rename2},
     [FUSE_LINK] = {FIXED(link), "n", false, OP_CHANGES, op_link},
     [FUSE_OPENDIR] = {FIXED(open), "", false, 0, op_opendir},
-    [FUSE_READDIR] = {FIXED(read), "", false, OP_HANDLE, op_readdir},
+    [FUSE_READDIR] = {FIXED(read), "", false, 0, op_readdir},
     [FUSE_RELEASEDIR] = {FIXED(release), "", false, OP_NO_INODE, op_release},
     /* Every acknowledged change of a directory is durable already. */
     [FUSE_FSYNCDIR] = {FIXED(fsync), "", false, 0, op_nothing},

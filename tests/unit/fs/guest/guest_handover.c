@@ -67,7 +67,37 @@ TEST(so_does_an_open_directory)
     struct fuse_read_in in = {.size = 4096};
     T_OK(k_open(&s.n.ann, TOP, O_DIRECTORY, &in.fh));
     hand_over(&s, false);
+    T_OK(k_chmod(&s.n.ann, TOP, 0300)); /* now only the handle allows it */
     T_OK(ASK(&s.n.ann, FUSE_READDIR, TOP, &in, NULL));
+    end(&s);
+}
+
+TEST(without_its_handle_a_directory_is_listed_only_if_it_could_be_opened)
+{
+    struct scene s = begin();
+    struct kernel *k = &s.n.ann;
+    const struct fuse_read_in in = {.fh = 77, .size = 4096};
+    uint64_t readable = (uint64_t)T_COUNT(k_mkdir(k, TOP, "readable", 0700));
+    uint64_t unreadable = (uint64_t)T_COUNT(k_mkdir(k, TOP, "unreadable", 0300));
+    T_ERRNO(ENOTDIR, ASK(k, FUSE_READDIR, s.f, &in, NULL));
+    k->guests = s.next;
+    T_OK(ASK(k, FUSE_READDIR, readable, &in, NULL));
+    T_ERRNO(EACCES, ASK(k, FUSE_READDIR, unreadable, &in, NULL));
+    T_ERRNO(ESTALE, ASK(k, FUSE_READDIR, s.n.bob_ino, &in, NULL));
+    end(&s);
+}
+
+TEST(a_listing_fails_once_the_guests_directory_is_renamed_or_replaced)
+{
+    struct scene s = begin();
+    uint64_t sub = (uint64_t)T_COUNT(k_mkdir(&s.n.ann, TOP, "sub", 0700));
+    struct fuse_read_in in = {.size = 4096};
+    T_OK(k_open(&s.n.ann, TOP, O_DIRECTORY, &in.fh));
+    T_OK(volume_rename(s.n.m.v, s.n.home, "ann", s.n.home, "old", 0, &root));
+    T_ERRNO(ESTALE, ASK(&s.n.ann, FUSE_READDIR, sub, &in, NULL));
+    T_ERRNO(EIO, ASK(&s.n.ann, FUSE_READDIR, TOP, &in, NULL));
+    T_OK(volume_rename(s.n.m.v, s.n.home, "bob", s.n.home, "ann", 0, &root));
+    T_ERRNO(EIO, ASK(&s.n.ann, FUSE_READDIR, TOP, &in, NULL));
     end(&s);
 }
 
@@ -205,6 +235,8 @@ TEST(o_direct_of_arm64_and_x86_mean_the_same)
 }
 
 T_MAIN(T(an_open_file_is_flushed_and_goes_on), T(so_does_an_open_directory),
+       T(without_its_handle_a_directory_is_listed_only_if_it_could_be_opened),
+       T(a_listing_fails_once_the_guests_directory_is_renamed_or_replaced),
        T(a_file_with_a_lock_gives_eio_through_all_its_handles), T(one_that_was_unlocked_goes_on),
        T(a_file_without_a_name_gives_eio), T(the_next_node_opens_nothing_that_the_guest_may_not),
        T(a_file_whose_last_fsync_has_failed_gives_eio), T(one_that_was_synced_since_goes_on),
