@@ -123,6 +123,19 @@ TEST(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it)
     T_ERR(ERR_NO_SPACE, put_large(5000));
 }
 
+TEST(a_search_that_times_out_does_not_fail_the_write)
+{
+    fake_lead_group(x.fake, 1, 0);
+    start_and_await_refusals();
+    /* In steps, so that the limit of a wait does not depend on that of the search. */
+    while (copies() < 2) {
+        unsigned before = fake_count(x.fake, MSG_txn);
+        T_EVENTUALLY(fake_count(x.fake, MSG_txn) > before);
+    }
+    fake_lead_group(x.fake, 1, 3);
+    T_OK(join_writer());
+}
+
 TEST(the_callers_deadline_ends_the_search)
 {
     fake_lead_group(x.fake, 1, 0);
@@ -207,7 +220,7 @@ T_MAIN(S(a_large_write_is_sent_again_only_when_its_group_has_a_leader),
        S(a_large_write_whose_reply_was_lost_is_executed_once),
        S(a_follower_that_serves_reads_does_not_end_the_search),
        S(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it),
-       S(the_callers_deadline_ends_the_search),
+       S(a_search_that_times_out_does_not_fail_the_write), S(the_callers_deadline_ends_the_search),
        S(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper),
        S(the_keeper_leaves_a_hung_node_at_which_the_search_was_cancelled),
        S(writes_that_were_started_together_follow_the_one_that_has_searched),
