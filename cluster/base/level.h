@@ -66,13 +66,16 @@
  * Settings for the whole cluster.
  * Mounts report their load, and the names that they remove. */
 #define LEVEL_8 8
+/* The results of a session that has timed out are kept, and its client may ask for them. Group 0 lists
+ * the clients' certificates. */
+#define LEVEL_9 9
 
 /* While group 0 has this record, its leader does not raise the level. Nodes of LEVEL_6 and LEVEL_7 store
  * it, but ignore it. */
 #define LEVEL_HOLD_RECORD "upgrade/hold"
 
 #define LEVEL_OLDEST LEVEL_1
-#define LEVEL_NEWEST LEVEL_8
+#define LEVEL_NEWEST LEVEL_9
 #define LEVEL_MAX    9999 /* of any program */
 
 /* The field `software` of a hello: "raftfs VERSION levels=1-2"; a node adds " cluster=2". Unknown
