@@ -52,6 +52,8 @@
 #define SESSION_WINDOW 64
 /* Mounts at once; further ones are told BUSY. One SESSION_REPLY lists them all. */
 #define SESSIONS_MAX 4096
+/* Sessions that have timed out, and whose stored results stay (cluster/kv/retained.h). */
+#define RETAINED_MAX 1024
 /* Read-only mounts and guests that one node lists. */
 #define SESSIONLESS_MAX 1024
 

@@ -79,6 +79,13 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define TIMED_OUT_LIST_FIELDS(F, L)       F(U8, unused)
 #define TIMED_OUT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(session_event, all, SESSIONS_MAX)
 
+/* From LEVEL_9 on, both linearizable (cluster/kv/retained.h). RESULT_GET asks the owner of `shard` for the
+ * stored result of a write of an ended session. It is answered by that TXN_REPLY, or by a STATUS:
+ * ERR_NOT_FOUND if there is none, and another error if it cannot tell. SESSION_RETAINED asks group 0,
+ * and is answered by a STATUS: 0, or ERR_NO_SESSION if results of the session may have been dropped. */
+#define RESULT_GET_FIELDS(F, L)       F(U64, client) F(U64, seq) F(U16, shard)
+#define SESSION_RETAINED_FIELDS(F, L) F(U64, client)
+
 /* Mounts without a session (cluster/node/read_only_mounts.h). ANNOUNCE: a read-only mount, named by a random
  * number, is there or gone; answered by STATUS. LIST: those that this node knows, guests included. No
  * feature level has these: nothing is stored, and a node that does not know them answers INVALID. */
@@ -331,6 +338,8 @@ enum prepare_wait {
 #define SESSION_SILENT_FIELDS(F, L)  F(U64, client) F(U8, times)
 #define SESSION_SET_FIELDS(F, L)     F(U64, as_of) L(client_id, live, SESSIONS_MAX)
 #define SESSIONS_FENCED_FIELDS(F, L) F(U64, as_of)
+/* From LEVEL_9 on, in place of SESSION_SET while any session is retained. */
+#define SESSION_SETS_FIELDS(F, L) SESSION_SET_FIELDS(F, L) L(client_id, retained, RETAINED_MAX)
 
 /* The scrub (cluster/node/scrub/README.md), from LEVEL_6 on. PIECE is a KV_CMD_SCRUB's body: each replica
  * reads the unit (scrub.h) from the internal key `from` on, until it has read so many bytes or rows.
@@ -544,6 +553,9 @@ enum snapshot_op {
     X(session_evict, 26, SESSION_EVICT_FIELDS)                                                     \
     X(session_states, 27, SESSION_STATES_FIELDS)                                                   \
     X(session_states_reply, 28, SESSION_STATES_REPLY_FIELDS)                                       \
+    X(session_retained, 200, SESSION_RETAINED_FIELDS)                                              \
+    X(result_get, 201, RESULT_GET_FIELDS)                                                          \
+    X(session_sets, 202, SESSION_SETS_FIELDS)                                                      \
     X(session_end, 35, SESSION_END_FIELDS)                                                         \
     X(session_end_reply, 36, SESSION_END_REPLY_FIELDS)                                             \
     X(timed_out_list, 37, TIMED_OUT_LIST_FIELDS)                                                   \

@@ -392,6 +392,7 @@ static apply_fn *const of_format_2[] = {
     [KV_CMD_MOVE_KEEP] = apply_move_keep,
     [KV_CMD_MOVE_DROP] = apply_move_drop,
     [KV_CMD_SESSION_SET] = apply_session_set,
+    [KV_CMD_SESSION_SETS] = apply_session_set,
     [KV_CMD_SESSIONS_FENCED] = apply_sessions_fenced,
     [KV_CMD_HOME] = apply_home,
     [KV_CMD_HELD] = apply_held,

@@ -6,8 +6,10 @@
  * heard that every other group has logged a set without it (SESSIONS_FENCED): only then may what it
  * had locked be broken.
  */
-#include "cluster/base/search.h"
+#include "cluster/base/level.h"
 #include "cluster/kv/apply.h"
+#include "cluster/kv/retained.h"
+#include "cluster/kv/session_set.h"
 
 uint64_t kv_session_opened(const struct kv *kv, uint64_t client)
 {
@@ -68,6 +70,35 @@ static int drop_traces(struct kv *kv, uint64_t client)
     return err ? err : broken;
 }
 
+/* Of a session that has ended. */
+static int drop_unless_retained(struct kv *kv, uint64_t client)
+{
+    results_forget(&kv->results, client);
+    return kv_retains(kv, client) ? 0 : drop_traces(kv, client);
+}
+
+static int stop_retaining(struct kv *kv, uint64_t client)
+{
+    if (!kv_retains(kv, client))
+        return 0;
+    session_events_delete(&kv->retained, client, &kv->round, &kv->arena);
+    return drop_unless_retained(kv, client);
+}
+
+static int retain(struct kv *kv, const struct kv_entry *e, uint64_t client)
+{
+    const struct session_event end = {.client = client, .time = e->time_ns};
+    int err = 0;
+
+    if (kv_retains(kv, client))
+        return 0;
+    if (kv->retained.all->len == RETAINED_MAX)
+        err = stop_retaining(kv, session_events_oldest(&kv->retained));
+    if (!err)
+        session_events_put(&kv->retained, &end, &kv->round, &kv->arena);
+    return err;
+}
+
 static void set_silences(struct kv *kv, uint64_t client, unsigned times)
 {
     struct bytes key = layout_silent_key(&kv->arena, client);
@@ -85,14 +116,13 @@ static void set_silences(struct kv *kv, uint64_t client, unsigned times)
 /* From here on it is unknown in this group. */
 static int fence(struct kv *kv, uint64_t client)
 {
-    int err = drop_traces(kv, client);
+    int err = drop_unless_retained(kv, client);
 
     if (err)
         return err;
     set_silences(kv, client, 0);
     round_delete(&kv->round, layout_session_key(&kv->arena, client));
     sessions_remove(&kv->sessions, client);
-    results_forget(&kv->results, client);
     return 0;
 }
 
@@ -120,17 +150,19 @@ const struct session_events *kv_timed_out(const struct kv *kv)
 }
 
 /* SESSION_CLOSE wins in either order: it deletes the record, and only a live session gets one. */
-static void record_end(struct kv *kv, const struct kv_entry *e, uint64_t client)
+static int record_end(struct kv *kv, const struct kv_entry *e, uint64_t client)
 {
     const struct session *s = sessions_find(&kv->sessions, client);
 
     if (e->data.p[0] == KV_CMD_SESSION_CLOSE) {
         session_events_delete(&kv->timed_out, client, &kv->round, &kv->arena);
-    } else if (s) {
-        const struct session_event end = {client, bytes_of(s->name, s->name_len), e->time_ns};
-
-        session_events_put(&kv->timed_out, &end, &kv->round, &kv->arena);
+        return stop_retaining(kv, client);
     }
+    if (!s)
+        return 0;
+    const struct session_event end = {client, bytes_of(s->name, s->name_len), e->time_ns};
+    session_events_put(&kv->timed_out, &end, &kv->round, &kv->arena);
+    return kv->level >= LEVEL_9 ? retain(kv, e, client) : 0;
 }
 
 int apply_session_close(struct kv *kv, const struct kv_entry *e, struct bytes in,
@@ -140,12 +172,14 @@ int apply_session_close(struct kv *kv, const struct kv_entry *e, struct bytes in
 
     if (kv->gid != 0 || dec_session_close(in, &kv->arena, &m) < 0)
         return answer_session(kv, e, sink, ERR_INVALID, 0);
-    record_end(kv, e, m.client);
+    int err = record_end(kv, e, m.client);
+    if (err)
+        return err;
     if (!sessions_find(&kv->sessions, m.client))
         return answer_session(kv, e, sink, ERR_NO_SESSION, m.client);
     if (kv_config(kv)->num > 0)
         await_fencing(kv, e, m.client);
-    int err = fence(kv, m.client);
+    err = fence(kv, m.client);
     return err ? err : answer_session(kv, e, sink, 0, m.client);
 }
 
@@ -252,25 +286,9 @@ int apply_session_release(struct kv *kv, const struct kv_entry *e, struct bytes 
 
 /* --- other groups ----------------------------------------------------------------------------- */
 
-static bool listed(const struct msg_session_set *m, uint64_t client)
-{
-    uint32_t at = LOWER_BOUND(i, m->n_live, m->live[i].client < client);
-
-    return at < m->n_live && m->live[at].client == client;
-}
-
-static bool ascending(const struct msg_session_set *m)
-{
-    for (uint32_t i = 0; i < m->n_live; i++) {
-        if (m->live[i].client > m->as_of || (i && m->live[i - 1].client >= m->live[i].client))
-            return false;
-    }
-    return true;
-}
-
 /* A shard that came here may have brought rows of clients that were too new to be known; those that
  * have ended meanwhile go. */
-static int drop_strangers(struct kv *kv, const struct msg_session_set *m)
+static int drop_strangers(struct kv *kv, const struct msg_session_sets *m)
 {
     struct bytes lo, hi, end, key, value;
     GArray *gone = g_array_new(false, false, sizeof(uint64_t));
@@ -283,26 +301,41 @@ static int drop_strangers(struct kv *kv, const struct msg_session_set *m)
         uint64_t client = layout_trace_client(key), last;
 
         last = gone->len ? g_array_index(gone, uint64_t, gone->len - 1) : 0;
-        if (client != last && !listed(m, client))
+        if (client != last && !session_set_is_live(m, client))
             g_array_append_val(gone, client);
     }
     err = round_iter_close(it);
-    for (unsigned i = 0; !err && i < gone->len; i++) {
-        err = drop_traces(kv, g_array_index(gone, uint64_t, i));
-        results_forget(&kv->results, g_array_index(gone, uint64_t, i));
-    }
+    for (unsigned i = 0; !err && i < gone->len; i++)
+        err = drop_unless_retained(kv, g_array_index(gone, uint64_t, i));
     g_array_free(gone, true);
     return err;
 }
 
-static int take_set(struct kv *kv, const struct kv_entry *e, const struct msg_session_set *m)
+static int take_retained(struct kv *kv, const struct kv_entry *e, const struct msg_session_sets *m)
 {
-    int err = drop_strangers(kv, m);
+    int err = 0;
 
+    for (unsigned i = kv->retained.all->len; !err && i > 0; i--) {
+        uint64_t client = g_array_index(kv->retained.all, struct session_event, i - 1).client;
+
+        if (!session_set_retains(m, client))
+            err = stop_retaining(kv, client);
+    }
+    for (uint32_t i = 0; !err && i < m->n_retained; i++)
+        err = retain(kv, e, m->retained[i].client);
+    return err;
+}
+
+static int take_set(struct kv *kv, const struct kv_entry *e, const struct msg_session_sets *m)
+{
+    int err = take_retained(kv, e, m);
+
+    if (!err)
+        err = drop_strangers(kv, m);
     for (unsigned i = kv->sessions.live->len; !err && i > 0; i--) {
         uint64_t client = g_array_index(kv->sessions.live, struct session, i - 1).client;
 
-        if (!listed(m, client))
+        if (!session_set_is_live(m, client))
             err = fence(kv, client);
     }
     for (uint32_t i = 0; !err && i < m->n_live; i++) {
@@ -322,9 +355,9 @@ static int take_set(struct kv *kv, const struct kv_entry *e, const struct msg_se
 int apply_session_set(struct kv *kv, const struct kv_entry *e, struct bytes in,
                       const struct kv_sink *sink)
 {
-    struct msg_session_set m;
+    struct msg_session_sets m;
 
-    if (kv->gid == 0 || dec_session_set(in, &kv->arena, &m) < 0 || !ascending(&m))
+    if (kv->gid == 0 || session_set_decode(e->data.p[0], in, &kv->arena, &m) < 0)
         return apply_status(kv, e, sink, -ERR_INVALID);
     int err = m.as_of > kv->sessions_as_of ? take_set(kv, e, &m) : 0;
     return err ? err : apply_status(kv, e, sink, 0);

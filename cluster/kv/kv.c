@@ -391,14 +391,26 @@ bool kv_conflict(const struct kv *kv, const struct msg_txn *t, struct txid *ret_
 
 /* --- sessions of several groups --------------------------------------------------------------- */
 
-void kv_session_set(const struct kv *kv, struct arena *a, struct msg_session_set *ret)
+enum kv_command kv_session_set(const struct kv *kv, struct enc *body)
 {
-    unsigned n = kv->sessions.live->len;
+    struct arena CLEANUP(arena_finish) a = {0};
+    const GArray *live = kv->sessions.live, *retained = kv->retained.all;
+    struct msg_session_sets m = {
+        .as_of = kv->index, .n_live = live->len, .n_retained = retained->len};
 
-    *ret = (struct msg_session_set){.as_of = kv->index, .n_live = n};
-    ret->live = arena_array(a, n, sizeof(*ret->live));
-    for (unsigned i = 0; i < n; i++)
-        ret->live[i].client = g_array_index(kv->sessions.live, struct session, i).client;
+    m.live = arena_array(&a, m.n_live, sizeof(*m.live));
+    for (unsigned i = 0; i < m.n_live; i++)
+        m.live[i].client = g_array_index(live, struct session, i).client;
+    if (m.n_retained == 0) {
+        enc_session_set(
+            body, &(struct msg_session_set){.as_of = m.as_of, .n_live = m.n_live, .live = m.live});
+        return KV_CMD_SESSION_SET;
+    }
+    m.retained = arena_array(&a, m.n_retained, sizeof(*m.retained));
+    for (unsigned i = 0; i < m.n_retained; i++)
+        m.retained[i].client = g_array_index(retained, struct session_event, i).client;
+    enc_session_sets(body, &m);
+    return KV_CMD_SESSION_SETS;
 }
 
 uint64_t kv_sessions_as_of(const struct kv *kv)

@@ -95,6 +95,7 @@ enum kv_command {
     KV_CMD_ASSIGN = 49,  /* msg_config_assign; LEVEL_7; group 0 only */
     KV_CMD_SESSION_TIME_OUT = 50, /* msg_session_close; LEVEL_8; group 0 only */
     KV_CMD_LOSS_REPORT = 51,      /* msg_loss_report; LEVEL_8; group 0 only */
+    KV_CMD_SESSION_SETS = 52,     /* msg_session_sets; LEVEL_9; as SESSION_SET */
 };
 
 struct kv_entry {
@@ -318,7 +319,7 @@ bool kv_conflict(const struct kv *kv, const struct msg_txn *t, struct txid *ret_
  * group 0 logs SESSIONS_FENCED X: until then those that have ended are kept among kv_each_fencing,
  * and what decides whether a session's locks may be broken must take them for alive.
  */
-void kv_session_set(const struct kv *kv, struct arena *a, struct msg_session_set *ret);
+enum kv_command kv_session_set(const struct kv *kv, struct enc *body); /* appends to body */
 uint64_t kv_sessions_as_of(const struct kv *kv);              /* of group 0: its applied index */
 size_t kv_fencing(const struct kv *kv, uint64_t *ret_newest); /* and the newest's closing entry */
 void kv_each_fencing(const struct kv *kv, void (*each)(void *arg, uint64_t client), void *arg);

@@ -51,6 +51,7 @@
  *   TABLE_DELEGATION 0x60 shard be16, client be64  le64 epoch, u8 dirty, claim (base/proto/delegation.h)
  *   TABLE_LOSS     0x61   client be64              le64 time, name of the session (session_events.h)
  *   TABLE_TIMED_OUT 0x62  client be64              the same; of group 0
+ *   TABLE_RETAINED 0x63   client be64              the same, without a name (retained.h)
  *
  * Format 2 has the tables from TABLE_CONFIG on, but for TABLE_MET, and 'p', 's' and 't'. A store
  * becomes one of format 2 with the first such row: until then an older program can open it, from
@@ -98,6 +99,7 @@ enum kv_table {
     TABLE_DELEGATION = 0x60,
     TABLE_LOSS = 0x61,
     TABLE_TIMED_OUT = 0x62,
+    TABLE_RETAINED = 0x63,
 };
 
 #define VALUE_INLINE 0

@@ -218,6 +218,8 @@ static int load_tables(struct kv *kv, const char **ret_what)
         return err;
     *ret_what = "sessions that timed out";
     err = session_events_load(&kv->timed_out, store, a);
+    if (!err)
+        err = session_events_load(&kv->retained, store, a);
     if (err)
         return err;
     *ret_what = "write delegations";
@@ -237,6 +239,7 @@ static struct kv *kv_alloc(struct store *store, uint32_t gid, uint16_t shards)
     kv->shards = shards;
     sessions_init(&kv->sessions);
     session_events_init(&kv->timed_out, TABLE_TIMED_OUT, SESSIONS_MAX);
+    session_events_init(&kv->retained, TABLE_RETAINED, RETAINED_MAX);
     nodes_init(&kv->nodes);
     groups_init(&kv->groups);
     met_init(&kv->met);
@@ -315,6 +318,7 @@ void kv_close(struct kv *kv)
     drop_kept(kv);
     sessions_finish(&kv->sessions);
     session_events_finish(&kv->timed_out);
+    session_events_finish(&kv->retained);
     nodes_finish(&kv->nodes);
     groups_finish(&kv->groups);
     met_finish(&kv->met);

@@ -4,6 +4,8 @@
 #include "cluster/kv/apply.h"
 #include "cluster/kv/scan.h"
 #include "cluster/kv/snapshot/history.h"
+#include "cluster/kv/retained.h"
+#include "cluster/kv/session_set.h"
 
 /* Keeps the first error for read_set_verify. Other callers ignore errors, which the real read will
  * meet. */
@@ -361,8 +363,15 @@ static void want_session_close(struct kv *kv, struct arena *a, struct bytes in)
 {
     struct msg_session_close m;
 
-    if (dec_session_close(in, a, &m) == 0 && kv_has_session(kv, m.client))
+    if (dec_session_close(in, a, &m) < 0)
+        return;
+    if (kv_has_session(kv, m.client) || kv_retains(kv, m.client))
         want_traces(kv, a, m.client, m.client);
+    if (kv->retained.all->len == RETAINED_MAX) {
+        const uint64_t oldest = session_events_oldest(&kv->retained);
+
+        want_traces(kv, a, oldest, oldest);
+    }
 }
 
 /* The traces, and once they are there the results that they name. */
@@ -382,23 +391,36 @@ static void want_session_release(struct kv *kv, struct arena *a, struct bytes in
     (void)!round_iter_close(it);
 }
 
-/* Both lists of sessions ascend. */
-static void want_session_set(struct kv *kv, struct arena *a, struct bytes in)
+static void want_ended_sessions(struct kv *kv, struct arena *a, enum kv_command cmd,
+                                struct bytes in)
 {
-    struct msg_session_set m;
-    uint32_t at = 0;
+    struct msg_session_sets m;
 
-    if (dec_session_set(in, a, &m) < 0 || m.as_of <= kv->sessions_as_of)
+    if (session_set_decode(cmd, in, a, &m) < 0 || m.as_of <= kv->sessions_as_of)
         return;
     want_traces(kv, a, kv->sessions_as_of + 1, m.as_of);
     for (unsigned i = 0; i < kv->sessions.live->len; i++) {
         uint64_t client = g_array_index(kv->sessions.live, struct session, i).client;
 
-        while (at < m.n_live && m.live[at].client < client)
-            at++;
-        if (at == m.n_live || m.live[at].client != client)
+        if (!session_set_is_live(&m, client))
             want_traces(kv, a, client, client);
     }
+    for (unsigned i = 0; i < kv->retained.all->len; i++) {
+        uint64_t client = g_array_index(kv->retained.all, struct session_event, i).client;
+
+        if (!session_set_retains(&m, client))
+            want_traces(kv, a, client, client);
+    }
+}
+
+static void want_session_set(struct kv *kv, struct arena *a, struct bytes in)
+{
+    want_ended_sessions(kv, a, KV_CMD_SESSION_SET, in);
+}
+
+static void want_session_sets(struct kv *kv, struct arena *a, struct bytes in)
+{
+    want_ended_sessions(kv, a, KV_CMD_SESSION_SETS, in);
 }
 
 /* --- shards that move ------------------------------------------------------------------------- */
@@ -502,6 +524,7 @@ static void (*const wants[])(struct kv *kv, struct arena *a, struct bytes in) = 
     [KV_CMD_SESSION_TIME_OUT] = want_session_close,
     [KV_CMD_SESSION_RELEASE] = want_session_release,
     [KV_CMD_SESSION_SET] = want_session_set,
+    [KV_CMD_SESSION_SETS] = want_session_sets,
     [KV_CMD_MOVE_DELETE] = want_move_delete,
     [KV_CMD_MOVE_DROP] = want_move_delete,
     [KV_CMD_MOVE_STAGE] = want_move_stage,

@@ -36,7 +36,7 @@ static void remember(struct session_events *s, struct session_event event)
                        event);
 }
 
-static uint64_t oldest_client(const struct session_events *s)
+uint64_t session_events_oldest(const struct session_events *s)
 {
     const struct session_event *all = &g_array_index(s->all, struct session_event, 0);
     unsigned oldest = 0;
@@ -55,7 +55,7 @@ void session_events_put(struct session_events *s, const struct session_event *ev
 
     session_events_delete(s, event->client, round, a);
     if (s->all->len == s->max)
-        session_events_delete(s, oldest_client(s), round, a);
+        session_events_delete(s, session_events_oldest(s), round, a);
     put_le64(p, event->time);
     if (event->name.n > 0)
         memcpy(p + ROW_HEAD, event->name.p, event->name.n);

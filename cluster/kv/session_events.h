@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * session_events.h - a bounded table of sessions to which something has happened, with the time and the
- * session's name. It outlives the sessions. TABLE_LOSS and TABLE_TIMED_OUT are such tables.
+ * session's name. It outlives the sessions. TABLE_LOSS, TABLE_TIMED_OUT and TABLE_RETAINED are such tables.
  *
  * It is kept whole in memory. One thread. Pointers into it are borrowed until the next change.
  */
@@ -24,6 +24,8 @@ NODISCARD int session_events_load(struct session_events *s, struct store *store,
 
 /* NULL: the session has none. */
 const struct session_event *session_events_find(const struct session_events *s, uint64_t client);
+/* The session that a full table would drop next. The table is not empty. */
+uint64_t session_events_oldest(const struct session_events *s);
 
 /* Changes, with their rows. Put copies the event and replaces that of the same session; in a full table it drops
  * the oldest. Delete does nothing if there is none. */

@@ -43,6 +43,7 @@ struct kv {
 
     struct sessions sessions;
     struct session_events timed_out;
+    struct session_events retained; /* retained.h */
     struct nodes nodes;
     struct groups groups;
     struct met met;

@@ -20,6 +20,7 @@ static bool for_members(unsigned cmd)
     case KV_CMD_MOVE_FREEZE:
     case KV_CMD_MOVE_DELETE:
     case KV_CMD_SESSION_SET:
+    case KV_CMD_SESSION_SETS:
     case KV_CMD_SESSION_CLOSE: /* of a holder that does not return a delegation */
     case KV_CMD_SESSION_TIME_OUT:
     case KV_CMD_MOVED:

@@ -149,16 +149,13 @@ static void on_set_logged(void *ctx, int err, unsigned type, struct bytes body)
 static void log_set(struct fence *f, const struct kv *kv0)
 {
     struct group *g = f->group;
-    struct arena a CLEANUP(arena_finish) = {0};
     CLEANUP(enc_finish) struct enc e = {0};
-    struct msg_session_set m;
     struct request *r = ask_self(g->node, on_set_logged, f);
     if (!r)
         return;
-    kv_session_set(kv0, &a, &m);
-    enc_session_set(&e, &m);
+    const enum kv_command cmd = kv_session_set(kv0, &e);
     f->logged = r->id;
-    if (group_propose(g, KV_CMD_SESSION_SET, enc_view(&e), r) < 0)
+    if (group_propose(g, cmd, enc_view(&e), r) < 0)
         drop_logged(f); /* nobody will hear of it */
 }
 
@@ -254,14 +251,10 @@ static void on_set_told(void *ctx, int err, unsigned type, struct bytes body)
 static void fence_tell(struct told *t)
 {
     struct group *g = t->fence->group;
-    struct arena a CLEANUP(arena_finish) = {0};
     CLEANUP(enc_finish) struct enc e = {0};
-    struct msg_session_set m;
-    kv_session_set(g->kv, &a, &m);
-    enc_session_set(&e, &m);
-    t->asked = m.as_of;
-    t->ask =
-        ask_command(g->node, t->gid, KV_CMD_SESSION_SET, enc_view(&e), TELL_MS, on_set_told, t);
+    const enum kv_command cmd = kv_session_set(g->kv, &e);
+    t->asked = kv_sessions_as_of(g->kv);
+    t->ask = ask_command(g->node, t->gid, cmd, enc_view(&e), TELL_MS, on_set_told, t);
 }
 
 static void fence_house(struct group *g)

@@ -63,6 +63,8 @@ static const struct request_kind kinds[] = {
     {MSG_keepalive, ANYONE, false, serve_keepalive, read_keepalive},
     {MSG_session_list, ANYONE, false, serve_session_list, read_session_list},
     {MSG_session_end, ANYONE, false, serve_session_end, read_session_end},
+    {MSG_session_retained, ANYONE, false, serve_session_retained, read_session_retained},
+    {MSG_result_get, ANYONE, false, serve_result_get, read_result_get},
     {MSG_timed_out_list, ANYONE, false, serve_timed_out_list, read_timed_out_list},
     {MSG_loss_report, ANYONE, false, serve_loss_report},
     {MSG_session_evict, MAY(ROLE_ADMIN), false, serve_session_evict},

@@ -22,6 +22,8 @@ void serve_read(struct group *g, struct request *r, const struct raft_read *read
 /* serve_txn.c */
 int serve_txn(struct conn *c, uint64_t id, struct bytes body);
 void read_txn(struct group *g, struct request *r, const struct raft_read *read);
+int serve_result_get(struct conn *c, uint64_t id, struct bytes body);
+void read_result_get(struct group *g, struct request *r, const struct raft_read *read);
 int serve_snapshot_read(struct conn *c, uint64_t id, struct bytes body);
 void read_snapshot(struct group *g, struct request *r, const struct raft_read *read);
 int serve_wait(struct conn *c, uint64_t id, struct bytes body);
@@ -35,6 +37,8 @@ int serve_session_list(struct conn *c, uint64_t id, struct bytes body);
 void read_session_list(struct group *g, struct request *r, const struct raft_read *read);
 int serve_session_end(struct conn *c, uint64_t id, struct bytes body);
 void read_session_end(struct group *g, struct request *r, const struct raft_read *read);
+int serve_session_retained(struct conn *c, uint64_t id, struct bytes body);
+void read_session_retained(struct group *g, struct request *r, const struct raft_read *read);
 int serve_timed_out_list(struct conn *c, uint64_t id, struct bytes body);
 void read_timed_out_list(struct group *g, struct request *r, const struct raft_read *read);
 int serve_loss_report(struct conn *c, uint64_t id, struct bytes body);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What clients ask about sessions: group 0 has them. */
 #include "cluster/base/level.h"
-#include "cluster/kv/session_events.h"
+#include "cluster/kv/retained.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -170,6 +170,23 @@ void read_session_end(struct group *g, struct request *r, const struct raft_read
         return;
     CONN_ANSWER(g->node, r->token, session_end_reply, r->id, &reply);
     request_destroy(r);
+}
+
+int serve_session_retained(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_session_retained m;
+    if (dec_session_retained(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    return group_read_for(session_group(c), c, id, MSG_session_retained, body);
+}
+
+void read_session_retained(struct group *g, struct request *r, const struct raft_read *read)
+{
+    struct msg_session_retained m;
+    const bool retained = dec_session_retained(buf_bytes(r->body), &g->node->scratch, &m) == 0 &&
+                          kv_retains(g->kv, m.client);
+    if (group_read_holds(g, read, r))
+        request_fail(r, retained ? 0 : -ERR_NO_SESSION, 0, NULL);
 }
 
 int serve_timed_out_list(struct conn *c, uint64_t id, struct bytes body)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* TXN, SNAPSHOT_READ and WAIT: what clients do with keys. */
+/* TXN, RESULT_GET, SNAPSHOT_READ and WAIT: what clients do with keys. */
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
+#include "cluster/kv/retained.h"
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
@@ -70,6 +71,15 @@ static int serve_delegated(struct group *g, struct conn *c, uint64_t id, struct 
     return serve_write(g, c, id, t, body);
 }
 
+static void answer_stored(struct node *n, uint64_t token, uint64_t id, struct bytes result)
+{
+    enc_reset(&n->out);
+    size_t at = frame_begin(&n->out);
+    enc_raw(&n->out, result.p, result.n);
+    frame_end(&n->out, at, MSG_txn_reply, id);
+    conn_answer(n, token, enc_view(&n->out));
+}
+
 int serve_txn(struct conn *c, uint64_t id, struct bytes body)
 {
     struct node *n = c->node;
@@ -88,6 +98,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     int err = kv_check(g->kv, &t);
     if (err < 0)
         return err;
+    /* After any other refusal, such as NO_SPACE, the client would not ask for the result. */
+    if (t.n_writes > 0 && kv_retains(g->kv, t.client))
+        return -ERR_NO_SESSION;
     if (group_is_full(g) && t.n_writes > 0 && group_is_alone(g))
         return delegation_is_used(&t) ? -ERR_BUSY : -ERR_NO_SPACE; /* nobody else can take it */
     if (t.n_writes == 0) {
@@ -108,11 +121,7 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     if (kept == STORE_MISS)
         return cold_read_park_frame(g, c, id, MSG_txn, body);
     if (kept) {
-        enc_reset(&n->out);
-        size_t at = frame_begin(&n->out);
-        enc_raw(&n->out, known.p, known.n);
-        frame_end(&n->out, at, MSG_txn_reply, id);
-        conn_answer(n, c->token, enc_view(&n->out));
+        answer_stored(n, c->token, id, known);
         return 0;
     }
     if (clone_write(&t) && node_level(n) < LEVEL_6)
@@ -158,6 +167,40 @@ void read_txn(struct group *g, struct request *r, const struct raft_read *read)
     n->counters.leased_reads += r->lease_term != 0;
     if (!listen_promises(g, r, &t, &reply))
         CONN_ANSWER(n, r->token, txn_reply, r->id, &reply);
+    request_destroy(r);
+}
+
+int serve_result_get(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_result_get m;
+    if (dec_result_get(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    if (m.shard >= c->node->config.shards)
+        return -ERR_INVALID;
+    struct group *g = route_shard_group(c->node, m.shard);
+    return g ? group_read_for(g, c, id, MSG_result_get, body) : route_elsewhere(c, id, m.shard);
+}
+
+void read_result_get(struct group *g, struct request *r, const struct raft_read *read)
+{
+    struct node *n = g->node;
+    struct msg_result_get m;
+    struct bytes result = BYTES_NONE;
+    int err = dec_result_get(buf_bytes(r->body), &n->scratch, &m);
+    if (err == 0)
+        err = kv_try_retained_result(g->kv, cold_read_prefetch(g), &m, &n->scratch, &result);
+    if (err == STORE_MISS) {
+        cold_read_park(g, r, read);
+        return;
+    }
+    err = damage_read_failed(g, err);
+    if (!group_read_holds(g, read, r))
+        return;
+    if (err < 0) {
+        request_fail(r, err, 0, NULL);
+        return;
+    }
+    answer_stored(n, r->token, r->id, result);
     request_destroy(r);
 }
 

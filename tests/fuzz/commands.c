@@ -241,6 +241,8 @@ void fuzz_seeds(void)
     enc_reset(&e);
     enc_u8(&e, 1);
     ADD(KV_CMD_SESSION_SET, session_set, .as_of = 5, LIST(client_id, live, {1}));
+    ADD(KV_CMD_SESSION_SETS, session_sets, .as_of = 6, LIST(client_id, live, {1}),
+        LIST(client_id, retained, {2}));
     ADD(KV_CMD_MOVE_STAGE, shard_stage, .shard = 1, .num = 1, .seq = 1,
         LIST(shard_row, rows, {.key = bytes_str("ka"), .value = bytes_str("\0\1")}));
     ADD(KV_CMD_MOVE_INSTALL, shard_install, .shard = 1, .num = 1, .time = 9, .as_of = 5);

@@ -56,6 +56,8 @@ static unsigned message_of(enum kv_command command)
         return MSG_shard_stage;
     case KV_CMD_MOVE_INSTALL:
         return MSG_shard_install;
+    case KV_CMD_SESSION_SETS:
+        return MSG_session_sets;
     case KV_CMD_SESSION_SET:
         return MSG_session_set;
     case KV_CMD_SESSIONS_FENCED:

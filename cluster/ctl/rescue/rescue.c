@@ -8,7 +8,7 @@
 #include "cluster/base/search.h"
 #include "cluster/base/settings.h"
 #include "cluster/ctl/rescue/rescue_replica.h"
-#include "cluster/kv/session_events.h"
+#include "cluster/kv/retained.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/shard/rescue.h"
 #include "cluster/kv/meta/records.h"
@@ -179,14 +179,19 @@ static void collect_session(void *arg, uint64_t client, struct bytes name)
     g_array_append_val((GArray *)arg, client);
 }
 
+static void collect_ended(GArray *clients, const struct session_events *ended)
+{
+    for (guint i = 0; i < ended->all->len; i++)
+        g_array_append_val(clients, g_array_index(ended->all, struct session_event, i).client);
+}
+
 static int close_sessions(struct rescue_replica *g0)
 {
     g_autoptr(GArray) clients = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     int err = 0;
     kv_each_session(g0->kv, collect_session, clients);
-    const GArray *timed_out = kv_timed_out(g0->kv)->all;
-    for (guint i = 0; i < timed_out->len; i++)
-        g_array_append_val(clients, g_array_index(timed_out, struct session_event, i).client);
+    collect_ended(clients, kv_timed_out(g0->kv));
+    collect_ended(clients, kv_retained(g0->kv));
     for (guint i = 0; i < clients->len && err == 0; i++)
         err = RUN(g0, KV_CMD_SESSION_CLOSE, session_close,
                   .client = g_array_index(clients, uint64_t, i));

@@ -11,6 +11,7 @@
  */
 #include "cluster/kv/apply.h"
 #include "cluster/kv/lost/lost_body.h"
+#include "cluster/kv/retained.h"
 
 static void set_state(struct kv *kv, const struct kv_entry *e, unsigned shard,
                       enum shard_state state, struct bytes cursor)
@@ -265,7 +266,8 @@ static bool is_row(struct bytes key)
 /* A session that has ended, and will not be heard of again: its results are not wanted. */
 static bool has_ended(const struct kv *kv, uint64_t client)
 {
-    return client <= kv_sessions_as_of(kv) && !sessions_find(&kv->sessions, client);
+    return client <= kv_sessions_as_of(kv) && !sessions_find(&kv->sessions, client) &&
+           !kv_retains(kv, client);
 }
 
 static bool is_unwanted(const struct kv *kv, const struct shard_row *row)

@@ -164,13 +164,11 @@ void kvc_own(struct kvc *c, unsigned group, unsigned shard)
 
 void kvc_tell(struct kvc *c, unsigned group)
 {
-    struct msg_session_set m;
     struct enc e = {0};
+    const enum kv_command cmd = kv_session_set(c->g[0].kv, &e);
 
-    kv_session_set(c->g[0].kv, &c->arena, &m);
-    enc_session_set(&e, &m);
-    assert_int_equal(kvc_status(c, group, KV_CMD_SESSION_SET, &e), 0);
-    assert_int_equal(kv_sessions_as_of(c->g[group].kv), m.as_of);
+    assert_int_equal(kvc_status(c, group, cmd, &e), 0);
+    assert_int_equal(kv_sessions_as_of(c->g[group].kv), kv_sessions_as_of(c->g[0].kv));
 }
 
 void kvc_tell_sessions(struct kvc *c)

@@ -545,12 +545,10 @@ TEST(a_client_too_new_to_be_known_is_told_to_come_again)
 TEST(an_older_live_set_brings_nobody_back)
 {
     struct two t = two_create();
-    struct msg_session_set old;
     struct enc e = {0};
-    kv_session_set(t.c->g[0].kv, &t.c->arena, &old);
+    assert_int_equal(kv_session_set(t.c->g[0].kv, &e), KV_CMD_SESSION_SET);
     close_session(&t);
     kvc_tell_sessions(t.c);
-    enc_session_set(&e, &old);
     assert_int_equal(kvc_status(t.c, 1, KV_CMD_SESSION_SET, &e), 0);
     assert_false(kv_has_session(t.c->g[1].kv, t.client));
     two_destroy(&t);
