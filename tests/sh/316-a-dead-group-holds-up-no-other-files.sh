@@ -70,13 +70,14 @@ per_retry=$(($(counter sent_bytes) / $(counter retries)))
 [ $per_retry -lt 50000 ] || fail "a retry sends $per_retry bytes on average"
 
 say "other files are made, written, synced and read"
-cat >use_files <<'SH'
-echo "text $2" >"$1/f$2" &&
-    dd if=data of="$1/g$2" bs=20000 count=5 conv=fsync status=none &&
-    [ "$(cat "$1/f$2")" = "text $2" ]
+cat >others <<'SH'
+for i in $(seq 200); do
+    echo "text $i" >"$1/f$i" || exit 1
+    dd if=data of="$1/g$i" bs=20000 count=5 conv=fsync status=none || exit 1
+    [ "$(cat "$1/f$i")" = "text $i" ] || exit 1
+done
 SH
-others() { for i in $(seq 200); do timeout 60 sh use_files "$alive" "$i" || return; done; }
-others || fail "other files are held up, from number $i on"
+timeout 240 sh others "$alive" || fail "other files are held up: $(find "$alive" | wc -l) made"
 
 say "what nobody flushed is written back"
 exec 8>"$alive/open"
@@ -96,7 +97,7 @@ for pid in $writers; do
 done
 all_gone() { ! ps -o pid= -p "$(echo $writers | cut -d ' ' -f 1-80 | tr ' ' ,)" | grep -q .; }
 wait_for 20 all_gone || fail "some of them do not end"
-others || fail "other files are held up after that"
+timeout 240 sh others "$alive" || fail "other files are held up after that"
 
 say "the group comes back: all is written"
 node_start 4

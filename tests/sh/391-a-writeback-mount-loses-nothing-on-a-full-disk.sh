@@ -26,6 +26,25 @@ def take_space(mib_left):
     with open("cluster/other", "wb") as f:
         os.posix_fallocate(f.fileno(), 0, s.f_bavail * s.f_frsize - (mib_left << 20))
 
+def store(path, data):
+    """Returns False after ENOSPC. If close has reported that, it also creates the file `close-failed`."""
+    try:
+        f = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
+        try:
+            while data:
+                data = data[os.write(f, data):]
+        finally:
+            try:
+                os.close(f)
+            except OSError:
+                open("close-failed", "w").close()
+                raise
+    except OSError as e:
+        if e.errno != errno.ENOSPC:
+            raise
+        return False
+    return True
+
 if command == "check":
     for n in range(int(sys.argv[3])):
         with open(f"{directory}/{n}", "rb") as f:
@@ -37,12 +56,7 @@ for n in range(7000):
     # A node that is short of space grants no delegation, so the disk fills only once the mount has one.
     if not os.path.exists("cluster/other") and logs():
         take_space(int(sys.argv[3]))
-    try:
-        with open(f"{directory}/{n}", "wb") as f:
-            f.write(contents(n))
-    except OSError as e:
-        if e.errno != errno.ENOSPC:
-            raise
+    if not store(f"{directory}/{n}", contents(n)):
         print(n)
         sys.exit()
 sys.exit("700 MB went into as much")
@@ -53,7 +67,7 @@ has_logged a
 sync a || fail "sync on a full disk"
 rm "a/d/$((written - 1))" && sync a || fail "rm on a full disk"
 # If ENOSPC came at a close, that one file has lost its writes, and is marked until it is removed.
-rm -f "a/d/$written" || fail "rm of the file that found no space"
+[ ! -e close-failed ] || rm "a/d/$written" || fail "rm of the file that found no space"
 ! grep -i lost a/.raftfs/health || fail "the mount reports a loss"
 "$python" files.py check b/d $((written - 1)) || fail "what was acknowledged"
 
