@@ -12,10 +12,10 @@
 set -u
 . "$(dirname "$0")/lib/prepare.sh"
 if [ -z "${RAFTFS_BIN:-}" ]; then
-    RAFTFS_BIN=${RAFTFS_BUILD:-$top/build}/release # not that of the tests, which has -Werror
+    export RAFTFS_BIN="${RAFTFS_BUILD:-$top/build}/release" # not that of the tests, which has -Werror
     echo "== building"
     # shellcheck disable=SC2046 # they are several
-    install_packages $(build_packages) jq procps || exit 1 # these two find the leader, and what to clean up
+    install_packages $(build_packages) iproute2 jq procps || exit 1 # sh/lib.sh uses these three
     build_into "$RAFTFS_BIN" -Dauto_features=disabled || exit 1
 fi
 . "$top/tests/sh/lib.sh"

@@ -15,7 +15,7 @@
 #   ls           that user runs ls -lR
 #   cold warm    another user runs grep -r on a new mount, and then again; three times in each run
 delay=${RTT_US:-1000}
-unset RTT_US # this script makes its own network
+makes_links=yes
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 # shellcheck source=fs_systems.sh

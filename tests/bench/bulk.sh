@@ -16,7 +16,7 @@
 # of the random reads from its own memory. For "warm servers", the mount is new instead, and the servers keep all caches.
 # Then memory for three copies of the file is touched, because a virtual machine pays extra for pages that were long free.
 delay=${RTT_US:-200}
-unset RTT_US # this script makes its own network
+makes_links=yes
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 # shellcheck source=fs_systems.sh

@@ -8,8 +8,6 @@
 #   sh tests/bench/capacity.sh steady SECONDS  counts the moves while files are replaced on half full, unequal disks
 #
 # A disk is a tmpfs of SIZE times $UNIT MiB (default 500), plus what a node needs for log and reserve.
-[ -n "${bench_namespace:-}" ] || exec unshare --net env bench_namespace=1 sh "$0" "$@"
-ip link set lo up || exit 1
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 . "$top/tests/lib/disks.sh"

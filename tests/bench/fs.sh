@@ -23,7 +23,7 @@
 # without that, and in parentheses with it if it adds a tenth and 0.1 s. An "old" or "cold" workload starts on a new
 # mount; the servers keep their caches. Progress goes to standard error.
 delays=${RTT_US:-1000}
-unset RTT_US # this script makes its own network
+makes_links=yes
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 # shellcheck source=fs_systems.sh

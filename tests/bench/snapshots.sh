@@ -27,7 +27,7 @@
 #   WORKLOADS   tar cp git rm write read   as for fs.sh
 #   RUNS        3                          figures are medians
 delay=${RTT_US:-0}
-unset RTT_US # this script makes its own network
+makes_links=yes
 groups=
 here=$(realpath "$(dirname "$0")")
 [ -z "${IMAGES:-}" ] || IMAGES=$(realpath -m "$IMAGES")

@@ -15,7 +15,7 @@
 #
 # It also prints the mount's peak memory, and for raftfs the reads from the cluster and the requests of the kernel.
 delay=${RTT_US:-1000}
-unset RTT_US # this script makes its own network
+makes_links=yes
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 # shellcheck source=fs_systems.sh

@@ -14,7 +14,7 @@
 # All machines share this one's processors. So the writer's speed is also given as a share of that beside a walk of
 # the other tree, which takes as much processor time but causes no recall.
 delay=${RTT_US:-1000}
-unset RTT_US # this script makes its own network
+makes_links=yes
 groups=
 . "$(dirname "$0")/../lib/bench.sh"
 # shellcheck source=fs_systems.sh

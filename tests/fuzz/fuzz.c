@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "tests/lib/network.h"
 
 /* What libFuzzer calls. */
 int LLVMFuzzerInitialize(int *argc, char ***argv);
@@ -49,6 +50,7 @@ const char *fuzz_dir(void)
 /* `TARGET --seeds DIR` writes them there, and that is all. */
 int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
+    network_isolate();
     if (*argc == 3 && strcmp((*argv)[1], "--seeds") == 0) {
         seeds = (*argv)[2];
         fuzz_seeds();

@@ -34,7 +34,7 @@ fuzz_targets = {
 # sources, for tests/run.sh and tests/lint.sh, and do not compile them.
 fuzzing = get_option('c_args').contains('-fsanitize=fuzzer-no-link')
 foreach name, with : fuzz_targets
-  build_target('fuzz_' + name, name + '.c', 'fuzz.c', with[0],
+  build_target('fuzz_' + name, name + '.c', 'fuzz.c', '../lib/network.c', with[0],
     target_type: fuzzing ? 'executable' : 'static_library', build_by_default: fuzzing,
     include_directories: root, implicit_include_directories: false,
     link_args: ['-fsanitize=fuzzer'] + (name in ['spec', 'task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),

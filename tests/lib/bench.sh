@@ -4,13 +4,12 @@
 # Clusters have group 0 alone, so that numbers of different days compare; "groups=" before this line:
 # as many as raftfsctl init gives them. The programs of tests/bench are on PATH.
 #
-# RTT_US=500 runs a script in a network namespace whose loopback has that round trip. Needs root.
+# RTT_US=500 gives the loopback that round trip, unless the script sets `makes_links` and delays those. Needs root.
 #
 #   median                     of numbers, one a line
 #   now | since BEGIN          seconds, with their fraction
 
 : "${groups=0}"
-[ -z "${RTT_US:-}" ] || [ -n "${bench_namespace:-}" ] || exec unshare --net env bench_namespace=1 sh "$0" "$@"
 . "$(dirname "$0")/../sh/lib.sh"
 PATH=$bin/tests/bench:$PATH
 for program in "$top"/tests/bench/*.c; do
@@ -26,11 +25,13 @@ median() { sort -g | awk '{ v[NR] = $1 } END { if (NR) print v[int((NR + 1) / 2)
 # Not every kernel has netem. So what this namespace sends to 127.0.0.1 goes out through a tun device, and slowlan
 # returns it to the same device later.
 delay_loopback() {
+    need_own_network
     nice -n -15 slowlan slow 2 $((RTT_US / 2)) &
-    wait_for 5 ip link set slow1 mtu 65000 txqueuelen 5000 up && ip link set lo up &&
+    wait_for 5 ip link set slow1 mtu 65000 txqueuelen 5000 up &&
         sysctl -q net.ipv4.conf.slow1.route_localnet=1 net.ipv4.conf.slow1.accept_local=1 \
             net.ipv4.conf.slow1.rp_filter=0 net.ipv4.conf.all.rp_filter=0 &&
         ip route add 127.0.0.1 dev slow1 src 127.0.0.1 table 100 &&
         ip rule add pref 20 lookup local && ip rule add pref 10 iif lo to 127.0.0.1 lookup 100 && ip rule del pref 0
 }
+[ -z "${makes_links:-}" ] || unset RTT_US
 [ -z "${RTT_US:-}" ] || delay_loopback || fail "cannot delay the loopback"

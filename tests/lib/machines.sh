@@ -111,9 +111,9 @@ case $1 in
         ip link set "port$k" master switch up
     done
     # No exec: this shell stays as the first process, which has to collect orphans.
-    status=0
-    nsenter --target "$(cat "$work/machines/pids/1")" --mount --net --uts \
-        env -i -C /root HOME=/root USER=root PATH=$system_path "$@" || status=$?
+    status=0 first=$(cat "$work/machines/pids/1")
+    nsenter --target "$first" --mount --net --uts \
+        env -i -C /root HOME=/root USER=root PATH=$system_path RAFTFS_NETWORK="$(readlink "/proc/$first/ns/net")" "$@" || status=$?
     [ $status -ne 77 ] || status=1
     [ $status -eq 0 ] || for k in $numbers; do
         nsenter --target "$(cat "$work/machines/pids/$k")" --mount find /var/log -name 'raftfsd@*' \

@@ -4,7 +4,7 @@ draw_dep = declare_dependency(
   dependencies: base_dep)
 # For few files, because each clone has to compile and lint these again.
 data_dir = '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"'
-t_lib = static_library('t', 't.c', c_args: data_dir,
+t_lib = static_library('t', 'network.c', 't.c', c_args: data_dir,
   include_directories: root,
   dependencies: [draw_dep, cmocka])
 # Most unit tests take longer to optimise than to run.
@@ -24,6 +24,7 @@ specs_dep = declare_dependency(
   link_with: static_library('specs', 'specs.c', c_args: data_dir, dependencies: mr_base_dep),
   dependencies: mr_base_dep)
 # For tests/sh.
+executable('cpu_time', 'cpu_time.c')
 executable('mirror', 'mirror.c', dependencies: fuse)
 shared_module('slow_disk', 'slow_disk.c')
 # For tests/arm64.sh.

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # shell_test.sh - runs one shell test for tests/run.sh or meson, says how it went, and exits with 0, 1 or 77.
 #
-#   shell_test.sh BIN LOGS FILE    with the programs of the build directory BIN; leaves NAME.log, NAME.seconds and, with
-#                                  its exit status, NAME.status in LOGS
+#   shell_test.sh BIN LOGS FILE    with the programs of the build directory BIN; leaves NAME.log, NAME.seconds, NAME.cpu
+#                                  and, with its exit status, NAME.status in LOGS
 set -u
 bin=$1 logs=$2 file=$3
 name=$(basename "$file" .sh)
@@ -21,7 +21,9 @@ reports=$(mktemp -d) && chmod 1777 "$reports" || exit 1
 trap 'rm -rf "$reports"' EXIT
 [ -z "${ASAN_OPTIONS:-}" ] ||
     export ASAN_OPTIONS="$ASAN_OPTIONS:log_path=$reports/asan" UBSAN_OPTIONS="${UBSAN_OPTIONS:-}:log_path=$reports/ubsan"
-RAFTFS_BIN=$bin timeout -k 20 "${RAFTFS_SH_TIMEOUT:-$limit}" "$@" >"$log" 2>&1
+set -- timeout -k 20 "${RAFTFS_SH_TIMEOUT:-$limit}" "$@"
+[ ! -x "$bin/tests/lib/cpu_time" ] || set -- "$bin/tests/lib/cpu_time" "$logs/$name.cpu" "$@"
+RAFTFS_BIN=$bin "$@" >"$log" 2>&1
 status=$?
 if grep -qs 'ERROR: \|runtime error' "$reports"/*; then
     status=1

@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "tests/lib/draw.h"
+#include "tests/lib/network.h"
 
 static const char *self = "test"; /* argv[0], for the replay command */
 static const char *pattern;
@@ -74,6 +75,7 @@ int t_run(int argc, char **argv, const struct CMUnitTest *tests, size_t n)
         pattern = argv[1];
         cmocka_set_test_filter(pattern);
     }
+    network_isolate();
     owner = getpid();
     atexit(clean_up);
     const char *slash = strrchr(self, '/');

@@ -3,6 +3,7 @@
 # Tier: default. Folders: cluster/setup
 # raftfsctl cert: a further client that may only read; new certificates, and another authority, while the cluster serves.
 . "$(dirname "$0")/lib.sh"
+need_own_network
 port=$(free_port 4)
 raftfsctl init "$T/cluster" --nodes 3 --port "$port" >init.log || fail "raftfsctl init"
 http=$((port + 3))

@@ -3,6 +3,7 @@
 # Tier: ci. Folders: cluster/web
 # The status page in a real browser: what a person reads there of a node, a mount, a quota and two jobs.
 . "$(dirname "$0")/lib.sh"
+need_own_network
 need_fuse
 
 browse() { # ARGUMENT...

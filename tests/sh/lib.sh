@@ -9,6 +9,7 @@
 # and gets: a private directory $T (also the working directory), tools on PATH, and clean-up however
 # it ends: what it mounted is unmounted, what it started is killed by pid, $T is removed (kept on
 # failure when KEEP=1). Several tests may run on one machine: ports are chosen free, names are in $T.
+# Under root it also gets a network of its own, and the lines before that one run twice.
 # Exit 77 (skip REASON) = this machine lacks something.
 #
 # All random choices of a test follow from $RAFTFS_SEED. Unless it is given, it comes from RAFTFS_DRAW (tests/run.sh), or is new.
@@ -40,6 +41,7 @@
 #   is_guest DIR                    did RAFTFS_GUESTS make DIR a guest?
 #   majority_without LOG            prints two of three nodes, but not one that serves the guest with that log
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
+#   need_own_network                for a test that would use more than loopback
 #   need_release COMMIT             builds it in $release_bin; sets $released and $present, two values for PATH
 #   health                          raftfsctl health, but a slow disk does not count: a busy machine has one
 #   says_well FILE                  the same for a report in a file: it has no other finding
@@ -59,6 +61,12 @@
 #   say TEXT                        what is being shown now
 
 set -u
+# Under root the script starts again in a network that has only loopback. $RAFTFS_NETWORK names that namespace. Other users
+# would need a user namespace, in which fusermount3 loses its setuid bit.
+unset http_proxy https_proxy ftp_proxy all_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY ALL_PROXY
+has_own_network() { [ "${RAFTFS_NETWORK:-none}" = "$(readlink /proc/self/ns/net)" ]; }
+[ "$(id -u)" != 0 ] || has_own_network || exec unshare --net sh -c \
+    'ip link set lo up && RAFTFS_NETWORK=$(readlink /proc/self/ns/net) && export RAFTFS_NETWORK && exec sh "$@"' sh "$0" "$@"
 umask 022
 top=$(cd "$(dirname "$0")/../.." && pwd)
 bin=$(realpath "${RAFTFS_BIN:-$top/build/gcc}")
@@ -98,6 +106,7 @@ need_fuse() {
     [ -w /dev/fuse ] || skip "no /dev/fuse to write to"
     command -v fusermount3 >/dev/null || skip "no fusermount3"
 }
+need_own_network() { has_own_network || skip "run as root, for a network of its own"; }
 # Gives git settings of its own, whatever this user's are.
 need_git() {
     command -v git >/dev/null || skip "no git"

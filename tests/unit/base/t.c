@@ -48,6 +48,17 @@ TEST(waiting_ends_when_the_condition_holds)
     assert_int_equal(calls, 3);
 }
 
+TEST(under_root_a_test_has_its_own_network)
+{
+    if (geteuid() != 0)
+        skip();
+    g_autofree char *parents = g_strdup_printf("/proc/%d/ns/net", getppid());
+    struct stat own, outer;
+    assert_int_equal(stat("/proc/self/ns/net", &own), 0);
+    assert_int_equal(stat(parents, &outer), 0);
+    assert_int_not_equal(own.st_ino, outer.st_ino);
+}
+
 T_MAIN(T(a_tmpdir_is_private_and_empty_and_goes_with_all_in_it),
        T(a_child_that_exits_leaves_its_parents_directories), T(the_seed_is_one_for_the_run),
-       T(waiting_ends_when_the_condition_holds))
+       T(waiting_ends_when_the_condition_holds), T(under_root_a_test_has_its_own_network))
