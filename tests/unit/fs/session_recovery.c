@@ -386,6 +386,57 @@ TEST(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock)
     }
 }
 
+static void use_tmpfile_as_guard(void)
+{
+    struct volume_attr a;
+
+    volume_file_close(guard);
+    T_OK(volume_tmpfile(w.a.v, FS_ROOT, &root, 0600, O_RDWR, &guard, &a));
+}
+
+static bool is_fenced_after_a_sleep(bool has_rival)
+{
+    const struct volume_lock held = {.owner = 1, .type = F_WRLCK, .pid = 1};
+    struct lock_owners *owners = lock_owners_create(w.a.v, 1);
+
+    assert_true(lock_owners_set(owners, volume_file_ino(guard), &held, 1));
+    T_OK(lock(&w.a, F_WRLCK));
+    fall_asleep();
+    if (has_rival)
+        T_OK(lock(&w.b, F_WRLCK));
+    wake_up();
+    volume_file_close(create_file(w.a.v, "opens the next session", O_RDWR));
+    T_ERRNO(EIO, volume_file_usable(guard));
+    const bool is_fenced = !passes_fence(owners);
+    lock_owners_destroy(owners);
+    return is_fenced;
+}
+
+TEST(a_locked_file_that_never_had_a_name_is_lost_by_itself)
+{
+    begin();
+    use_tmpfile_as_guard();
+    assert_false(is_fenced_after_a_sleep(false));
+    T_OK(volume_fsync(w.f));
+    assert_string_equal(text_of(w.b.v, w.ino), "new");
+    end();
+}
+
+TEST(the_sleeper_is_fenced_if_two_mounts_lock_an_unlinked_tmpfile)
+{
+    struct volume_attr a;
+
+    begin();
+    use_tmpfile_as_guard();
+    T_OK(volume_link(w.a.v, volume_file_ino(guard), FS_ROOT, "shared", &root, &a));
+    struct volume_file *theirs = open_file(w.b.v, a.ino, O_RDWR);
+    T_OK(volume_unlink(w.b.v, FS_ROOT, "shared", &root));
+    assert_true(is_fenced_after_a_sleep(true));
+    assert_lost();
+    volume_file_close(theirs);
+    end();
+}
+
 /* The next session ends, too, and the keeper has not yet registered the one after it. */
 static bool passes_after_a_time_out(void *arg)
 {
@@ -425,6 +476,8 @@ T_MAIN(T(buffers_and_locks_outlive_a_time_out), T(delegated_locks_come_back_as_t
        T(a_lock_that_does_not_conflict_is_harmless), T(a_lock_that_was_released_is_not_missed),
        T(a_change_of_one_buffered_file_costs_all_buffers_even_after_a_stat),
        T(a_file_without_a_name_is_lost_by_itself),
+       T(a_locked_file_that_never_had_a_name_is_lost_by_itself),
+       T(the_sleeper_is_fenced_if_two_mounts_lock_an_unlinked_tmpfile),
        T(appends_that_were_never_sent_follow_those_of_another_mount),
        T(calls_that_wait_during_the_outage_succeed),
        T(a_program_that_waits_for_a_lock_has_lost_none_and_waits_on),

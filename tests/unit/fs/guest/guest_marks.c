@@ -441,6 +441,34 @@ TEST(a_lock_that_was_released_in_time_is_not_lost)
     T_OK(read_start(reopen(O_RDWR), 1));
 }
 
+static void lock_tmpfile(void)
+{
+    const struct fuse_create_in in = {.flags = O_RDWR, .mode = S_IFREG | 0600};
+
+    T_OK(ASK(&program, FUSE_TMPFILE, TOP, &in, "/"));
+    f = get_le64(answer_of(&program).p);
+    fh = get_le64(answer_of(&program).p + sizeof(struct fuse_entry_out));
+    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
+}
+
+TEST(the_lost_lock_of_a_file_that_never_had_a_name_fences_nobody)
+{
+    lock_tmpfile();
+    servers[1].state = HIDDEN;
+    T_OK(rename_to("g"));
+    T_ERRNO(EIO, read_start(fh, 1));
+}
+
+TEST(it_does_once_the_file_has_had_a_name)
+{
+    lock_tmpfile();
+    const struct fuse_link_in link = {.oldnodeid = f};
+    T_OK(ASK(&program, FUSE_LINK, TOP, &link, "shared"));
+    T_OK(ASK_OF(&program, FUSE_UNLINK, TOP, "shared"));
+    servers[1].state = HIDDEN;
+    T_ERRNO(EIO, rename_to("g"));
+}
+
 T_MAIN(
     MOUNTED(a_failover_marks_a_file_also_across_restarts),
     MOUNTED(the_first_read_after_a_failed_flush_finds_the_mark),
@@ -468,4 +496,6 @@ T_MAIN(
     MOUNTED(a_lock_stays_lost_when_the_mount_returns_to_its_node),
     MOUNTED(a_lock_that_ends_with_the_nodes_session_blocks_only_its_guest_until_the_holder_closes),
     MOUNTED(the_node_stops_the_holder_also_if_its_mount_gets_no_states),
-    MOUNTED(a_lock_that_was_released_in_time_is_not_lost))
+    MOUNTED(a_lock_that_was_released_in_time_is_not_lost),
+    MOUNTED(the_lost_lock_of_a_file_that_never_had_a_name_fences_nobody),
+    MOUNTED(it_does_once_the_file_has_had_a_name))
