@@ -123,7 +123,7 @@ static int take_over_locks(struct attempt *a, uint64_t session)
         if (rc && rc != -ENOLCK && rc != -EIO)
             return rc;
         f->keeps_locks = rc == 0;
-        if (rc && !a->failure)
+        if (rc && !a->failure && !f->vn->never_linked)
             a->failure = "another mount has taken a lock, or has removed a locked file";
     }
     return 0;

@@ -26,6 +26,9 @@ struct vnode {
     struct volume *v;
     fs_ino ino;
     bool unnamed; /* made without a name, so it may get its first link; set before others see it */
+    /* It is `unnamed`, and no link was sent, so no other mount can have taken its locks. Not saved, because an
+     * older program would not clear it. */
+    _Atomic bool never_linked;
     unsigned refs, opens; /* volume.lock */
     bool queued;          /* volume.lock: in the flushers' queue, or set aside */
     uint64_t dirty_since; /* volume.lock; 0: due at once, or not in the queue */

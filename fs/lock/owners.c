@@ -270,7 +270,8 @@ static int check_writers(struct lock_owners *o, uint32_t thread, lock_owners_mat
     for (guint i = 0; i < writers->len; i++) {
         const struct writer *w = &g_array_index(writers, struct writer, i);
         struct vnode *vn CLEANUP(vnode_put) = vnode_find(o->volume, w->ino);
-        if (!vn || !(vn->suspended || __atomic_load_n(&vn->lost, __ATOMIC_RELAXED)))
+        if (!vn || vn->never_linked ||
+            !(vn->suspended || __atomic_load_n(&vn->lost, __ATOMIC_RELAXED)))
             continue;
         is_sound = false;
         if (!is_of(thread, w->pid))

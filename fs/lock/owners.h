@@ -31,7 +31,8 @@ void lock_owners_release(struct lock_owners *o, uint64_t handle, lock_owners_unl
 
 bool lock_owners_is_empty(struct lock_owners *o);
 /* -EIO: the thread's process has asked for a write lock on a file that is lost, and has not closed it. It waits
- * while such a file is suspended (-EINTR). 0 holds for a session that the volume had before the call. */
+ * while such a file is suspended (-EINTR). 0 holds for a session that the volume had before the call.
+ * A file that never had a name does not count. */
 typedef bool lock_owners_match_fn(uint32_t thread, uint32_t process);
 NODISCARD int lock_owners_check(struct lock_owners *o, uint32_t thread,
                                 lock_owners_match_fn *is_of);

@@ -337,6 +337,7 @@ int unnamed_make(struct volume *v, fs_ino dir, const struct volume_caller *who, 
         return rc;
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, n.ino);
     vn->unnamed = true;
+    vn->never_linked = true;
     for (unsigned tries = 0; rc == 0; tries++) {
         struct txn t CLEANUP(txn_finish) = {0};
         inode_plan(&parent, who, &what, &n);
@@ -409,7 +410,10 @@ static int first_link(struct volume *v, fs_ino ino, uint64_t *ret_session)
     if (!vn || !vn->unnamed || !vnode_opens(vn))
         return -ENOENT;
     *ret_session = volume_live_session(v);
-    return vnode_hold(vn, *ret_session);
+    int rc = vnode_hold(vn, *ret_session);
+    if (rc == 0)
+        vn->never_linked = false;
+    return rc;
 }
 
 void note_crossed(struct volume *v, const struct inode *n, const struct crossing *c)

@@ -2,21 +2,20 @@
 /* handles.c - the handles that a guest's kernel holds, whether or not a node still has them. */
 #include "fs/fuse/relay/unsynced_impl.h"
 
-struct file_handles {
-    uint64_t ino;
-    GList *handles; /* struct saved_guest_handle; never empty */
-    bool unlinked;
-};
-
 static void file_destroy(void *file)
 {
     g_list_free(((struct file_handles *)file)->handles);
     g_free(file);
 }
 
+struct file_handles *relay_file_find(const struct relay_unsynced *u, uint64_t ino)
+{
+    return g_hash_table_lookup(u->files, &ino);
+}
+
 static void insert(struct relay_unsynced *u, struct saved_guest_handle *h)
 {
-    struct file_handles *file = g_hash_table_lookup(u->files, &h->writer.ino);
+    struct file_handles *file = relay_file_find(u, h->writer.ino);
 
     if (!file) {
         file = g_new0(struct file_handles, 1);
@@ -84,6 +83,8 @@ struct saved_guest_handle *relay_handle_get(const struct relay_call *c)
                                              .flags = opens ? (int32_t)c->in.open.flags : O_RDWR};
     h = saved_add(c->u->saved, SAVED_GUEST_WRITER, &fresh, sizeof(fresh));
     insert(c->u, h);
+    if (c->head.opcode == FUSE_TMPFILE)
+        relay_file_find(c->u, c->ino)->never_linked = true;
     return h;
 }
 
@@ -93,7 +94,7 @@ void relay_handle_remove(struct relay_unsynced *u, uint64_t number)
 
     if (!h)
         return;
-    struct file_handles *file = g_hash_table_lookup(u->files, &h->writer.ino);
+    struct file_handles *file = relay_file_find(u, h->writer.ino);
     if (h->rewrites)
         marks_truncation_is_final(u->marks, file->ino);
     u->lost_locks -= h->lock_lost;
@@ -108,14 +109,14 @@ void relay_handle_remove(struct relay_unsynced *u, uint64_t number)
 
 const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino)
 {
-    const struct file_handles *file = g_hash_table_lookup(u->files, &ino);
+    const struct file_handles *file = relay_file_find(u, ino);
 
     return file ? file->handles : NULL;
 }
 
 void relay_handles_unlinked(struct relay_unsynced *u, uint64_t ino)
 {
-    struct file_handles *file = g_hash_table_lookup(u->files, &ino);
+    struct file_handles *file = relay_file_find(u, ino);
 
     if (file)
         file->unlinked = true;

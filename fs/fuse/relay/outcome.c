@@ -401,18 +401,20 @@ void outcome_release(const struct relay_call *c)
 
 /* --- the fence of a process that has lost a write lock --- */
 
-static gboolean fences(void *handle, void *value UNUSED, void *thread)
+static gboolean fences(void *handle, void *value UNUSED, void *call)
 {
     const struct saved_guest_handle *h = handle;
+    const struct relay_call *c = call;
 
-    return h->lock_lost && h->exclusive && thread_is_of_process(*(const uint32_t *)thread, h->pid);
+    return h->lock_lost && h->exclusive && !relay_file_find(c->u, h->writer.ino)->never_linked &&
+           thread_is_of_process(c->head.pid, h->pid);
 }
 
 static int check_fence(struct relay_call *c)
 {
     uint64_t until_ns = 0;
 
-    while (c->u->lost_locks && g_hash_table_find(c->u->handles, fences, &c->head.pid)) {
+    while (c->u->lost_locks && g_hash_table_find(c->u->handles, fences, c)) {
         until_ns = until_ns ?: clock_mono_ns() + RELEASE_WAIT_NS;
         if (clock_mono_ns() >= until_ns)
             return -ERR_IO;

@@ -77,6 +77,16 @@ static int prepare_name(const struct relay_call *c, uint64_t ino, bool replaces)
     return r == 0 && marks_check_name(c->u->marks, ino, replaces) ? -ERR_IO : r;
 }
 
+static int prepare_link(const struct relay_call *c)
+{
+    const int r = prepare_name(c, c->in.link.oldnodeid, false);
+    struct file_handles *file = relay_file_find(c->u, c->in.link.oldnodeid);
+
+    if (r == 0 && file)
+        file->never_linked = false;
+    return r;
+}
+
 static const char *old_name(const struct relay_call *c)
 {
     return (const char *)relay_call_arguments(c) + (c->head.opcode == FUSE_RENAME2
@@ -160,7 +170,7 @@ int renames_send(struct relay_call *c)
     else if (c->head.opcode == FUSE_RENAME || c->head.opcode == FUSE_RENAME2)
         r = prepare_rename(c, attempt, &removed);
     else
-        r = prepare_name(c, c->in.link.oldnodeid, false);
+        r = prepare_link(c);
     if (r == 0)
         r = relay_call_send(c);
     if (r == -ERR_CLOSED && attempt->moved)

@@ -24,6 +24,14 @@ struct recent_name {
     uint32_t nlink;
 };
 
+/* An open file. A restart clears its flags. */
+struct file_handles {
+    uint64_t ino;
+    GList *handles; /* struct saved_guest_handle; never empty */
+    bool unlinked;
+    bool never_linked; /* made by O_TMPFILE, and no link was sent: its locks have no rival */
+};
+
 struct relay_unsynced {
     struct relay_nodes *nodes;
     struct saved *saved;
@@ -32,7 +40,7 @@ struct relay_unsynced {
 
     pthread_mutex_t lock; /* guards what follows; after relay_nodes.lock */
     GHashTable *handles;  /* a set of struct saved_guest_handle, by number */
-    GHashTable *files;    /* handles.c: the same by inode */
+    GHashTable *files;    /* a set of struct file_handles, by inode */
     struct losses losses; /* whose next fsync fails, even if a write has reported the loss */
     uint64_t clock;  /* counts writes, rewrites, locks, and abandoned requests for their outcome */
     uint64_t polled; /* the clock at the last relay_unsynced_poll */
@@ -90,6 +98,7 @@ struct saved_guest_handle *relay_handle_find(const struct relay_unsynced *u, uin
 /* The handle of the call. It adds one that is new, or that version 0.4.0 has opened. */
 struct saved_guest_handle *relay_handle_get(const struct relay_call *c);
 void relay_handle_remove(struct relay_unsynced *u, uint64_t number);
+struct file_handles *relay_file_find(const struct relay_unsynced *u, uint64_t ino); /* or NULL */
 const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino); /* borrowed */
 /* The file has lost its last name, so its mark ends with its last handle. */
 void relay_handles_unlinked(struct relay_unsynced *u, uint64_t ino);
