@@ -243,7 +243,7 @@ with_lower_tiers() { (tiers="quick default $tiers" && "$@"); }
 
 # In the order in which they are needed. The tests that need one build it again, and report why that fails.
 other_builds() {
-    for release in d97c76f 1709617a 8a6a4542 5368616e; do sh "$top/tests/lib/release.sh" "$build/gcc" $release; done
+    awk '!/^#/ { print $1 }' "$top/tests/data/releases" | xargs -n 1 sh "$top/tests/lib/release.sh" "$build/gcc"
     for variant in asan tsan fuzz; do with_lower_tiers build_$variant; done
 }
 

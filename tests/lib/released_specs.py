@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""released_specs.py SEED COUNT THIRD FOURTH PRESENT - runs the same jobs on mounts of 8a6a4542, 0.4.0 and this tree.
+"""released_specs.py SEED COUNT THIRD FOURTH FIFTH PRESENT - runs the same jobs on mounts of these releases and of this tree.
 
 It runs all written cases, and COUNT generated ones. The present program must give what a case expects. A release may
 give something else only for a reason of this file, which the case names. Prints each such difference.
@@ -15,7 +15,7 @@ import sys
 import tarfile
 
 FAILS = 'an error'
-ANY = 'the same as both releases'
+ANY = 'the same as the releases'
 
 # The release failed, or was wrong.
 GUESSED = 'refused for the text of a command'
@@ -204,7 +204,7 @@ def compare(case, outcomes, allowed):
         yield f'expected {case.want[:200]!r}, got {got[:200]!r} {said}'
     if case.says not in said if case.says else said and got != FAILS:
         yield f'expected the message {case.says!r}, got {said!r}'
-    for release, reason, (theirs, why) in zip(['8a6a4542', '0.4.0'], [case.third, case.fourth], releases):
+    for release, reason, (theirs, why) in zip(['8a6a4542', '0.4.0', '0.5.0'], [case.third, case.fourth, None], releases):
         only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS)
         if theirs != got and reason and (theirs == FAILS or not only_refusal):
             allowed[f'{release} {reason}'].append(case.spec)

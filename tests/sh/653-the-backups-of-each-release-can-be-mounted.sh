@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/backup_mount.sh"
 
-for release in 1709617a 8a6a4542 5368616e; do
+for release in 1709617a 8a6a4542 5368616e 6b41d847; do
     say "$release"
     need_release $release
     PATH=$released
@@ -13,7 +13,7 @@ for release in 1709617a 8a6a4542 5368616e; do
     mkdir backups && fill_tree m || fail "write"
     wait_for 60 raftfsctl -c store/admin.conf backup backups || fail "the full backup"
     cp m/a/large m/clone && echo more >>m/hard && rm m/a/none || fail "change"
-    [ $release != 5368616e ] || wait_for 60 setfacl -m u:12:r m/hard || fail "setfacl"
+    [ "$its_level" -lt 7 ] || wait_for 60 setfacl -m u:12:r m/hard || fail "setfacl"
     back_up_store | grep -q '\.part$' || fail "an incremental backup"
     PATH=$present
     backup_mount old backups || fail "mount the backup"

@@ -3,12 +3,7 @@
 # Tier: ci. Folders: cluster/node
 # A cluster of a release (the first, or $RELEASE) is upgraded node by node, then its mounts, while both are written to.
 release=${RELEASE:-d97c76f}
-case $release in
-d97c76f) its_level=1 refusal="speaks protocol" ;;
-1709617a) its_level=5 refusal="upgrade raftfs on this machine" ;;
-8a6a4542) its_level=6 refusal="upgrade raftfs on this machine" ;;
-*) its_level=7 refusal="upgrade raftfs on this machine" ;;
-esac
+if [ "$release" = d97c76f ]; then refusal="speaks protocol"; else refusal="upgrade raftfs on this machine"; fi
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/upgrade_jobs.sh"
 expect_damage

@@ -1,11 +1,11 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/fuse fs/saved
-# Mounts of 0.4.0 restart into the present program, and back while the cluster is at level 7. Their open files, buffered
-# writes and locks stay.
+# Mounts of 0.4.0, or of $RELEASE, restart into the present program, and back while the cluster is at their level. Their
+# open files, buffered writes and locks stay.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
-need_release 5368616e
+need_release "${RELEASE:-5368616e}"
 kinds='plain writeback guest'
 round=0
 
@@ -71,7 +71,7 @@ restart_into() { # BUILD
 }
 is_served_by() { [ "$(readlink "/proc/$(server_pid "$T/$1")/exe")" = "$(realpath "$2/fs/fuse/raftfs")" ]; }
 
-say "a node and mounts of 0.4.0"
+say "a node and mounts of the release"
 PATH=$released
 cluster_start 1
 await_level cluster
@@ -93,7 +93,7 @@ for kind in $kinds; do
 done
 
 # A guest's open files end with its only node, so they are opened anew.
-say "the same beside a present node, while one old mount keeps the cluster at level 7"
+say "the same beside a present node, while one old mount keeps the cluster at level $its_level"
 rm rival/of-*/* || fail "rm"
 node_end 1
 nodes_start 1
@@ -104,11 +104,11 @@ use_files
 restart_into "$bin"
 restart_into "$release_bin"
 restart_into "$bin"
-wait_for 20 level_is '== 7' || fail "the level rose in spite of an old mount"
+wait_for 20 level_is "== $its_level" || fail "the level rose in spite of an old mount"
 
 say "the level rises when the last mount is upgraded, and the way back is then refused"
 upgrade "$T/rival"
-wait_for 60 level_is '> 7' || fail "the level does not rise: $(ctl status)"
+wait_for 60 level_is "> $its_level" || fail "the level does not rise: $(ctl status)"
 install_from "$release_bin"
 expect_fail raftfs --restart "$T/plain" -- "upgrade raftfs"
 use_files

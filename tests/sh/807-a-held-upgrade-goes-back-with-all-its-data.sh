@@ -1,16 +1,17 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node cluster/store cluster/ctl
+# Tier: long. Folders: cluster/node cluster/store cluster/ctl
 # A cluster of 0.4.0 is held and upgraded. The present programs then store what 0.4.0 never did: an incarnation, slices of
 # ballast, page files that are punched or adopted, and moved shards. All nodes are
-# killed, and 0.4.0 must find everything intact. Then the upgrade is repeated and finished.
+# killed, and 0.4.0 must find everything intact. Then the upgrade is repeated and finished. $RELEASE names a later one.
 : "${RAFTFS_FS:=ext4}"
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/disks.sh"
 . "$top/tests/lib/restart.sh"
 expect_damage
 need_fuse
-need_release 5368616e
+release=${RELEASE:-5368616e}
+need_release "$release"
 
 level_is() { same "$(ctl status --json | jq .level)" "$1" "the level"; }
 write() { # NAME KIB
@@ -27,7 +28,7 @@ has_holes() { page_files disk3/n3 | awk '$1 - $2 * 512 > 1000000' | grep .; }
 has_table() { find "$1/groups/1" -name '*.sst' -size +16k | grep .; }
 restart_mount() { ln -sf "$1/fs/fuse/raftfs" installed/raftfs && upgrade "$T/mnt"; }
 
-say "0.4.0, and a hold"
+say "$release, and a hold"
 PATH=$released
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 >init.log || fail "raftfsctl init"
 node_disk 3 1100 # large enough for side files
@@ -39,13 +40,13 @@ PATH=$T/installed:$released
 cluster_mount mnt && mkdir mnt/files && echo a b a >mnt/words && chmod 644 mnt/words || fail "mount"
 write old 2048
 PATH=$present
-ctl upgrade hold | grep 'level 7 (held)' || fail "upgrade hold"
+ctl upgrade hold | grep "level $its_level (held)" || fail "upgrade hold"
 
 say "everything is upgraded, and the cluster stays well at its level"
 for i in 1 2 3; do node_end $i && node_start_and_meet $i; done
 wait_for 60 health && health | grep "upgrade finish" || fail "health beside an older mount: $(ctl health)"
 restart_mount "$bin"
-expect_fail ctl set jobs off -- "upgrade finish"
+[ "$its_level" -ge 8 ] || expect_fail ctl set jobs off -- "upgrade finish"
 write moved 4096
 ctl group create --gid 2 && ctl --timeout 120 group join 2 && ctl --timeout 120 group leave 2 || fail "move shards"
 for i in $(seq 16); do write "large$i" 2048 && write "small$i" $((i * 20)); done
@@ -83,9 +84,9 @@ has_holes || fail "no holes: $(page_files disk3/n3)"
 node_kill 3
 rm disk3/tmp.* && sync -f disk3
 write last 2048
-level_is 7
+level_is "$its_level"
 
-say "back to 0.4.0"
+say "back to $release"
 restart_mount "$release_bin"
 for i in 1 2 4; do node_kill $i; done
 has_holes || fail "the holes are gone"
@@ -96,8 +97,8 @@ files_are_intact
 write large1 1024
 run_job old
 same "$(cat mnt/jobs/new/out/*)" "$(cat mnt/jobs/old/out/*)" "the jobs' results"
-ctl backup verify "$T/backups" >/dev/null || fail "0.4.0 cannot read the backup"
-! grep -E 'damaged|page-(repaired|lost)|snapshot-receive' n?.log || fail "0.4.0 has not accepted all that was stored"
+ctl backup verify "$T/backups" >/dev/null || fail "$release cannot read the backup"
+! grep -E 'damaged|page-(repaired|lost)|snapshot-receive' n?.log || fail "$release has not accepted all that was stored"
 
 say "finish names what is older, and raises the level once nothing is"
 PATH=$present

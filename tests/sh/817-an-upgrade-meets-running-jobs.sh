@@ -22,7 +22,7 @@ stop() {
 }
 csv=$(printf 'format: csv\nheader: yes')
 
-for release in 8a6a4542 5368616e; do
+for release in 8a6a4542 5368616e 6b41d847; do
     say "from $release"
     need_release $release
     PATH=$released

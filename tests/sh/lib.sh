@@ -42,7 +42,7 @@
 #   majority_without LOG            prints two of three nodes, but not one that serves the guest with that log
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
 #   need_own_network                for a test that would use more than loopback
-#   need_release COMMIT             builds it in $release_bin; sets $released and $present, two values for PATH
+#   need_release COMMIT             builds it in $release_bin; sets $its_level, and $released and $present, two values for PATH
 #   health                          raftfsctl health, but a slow disk does not count: a busy machine has one
 #   says_well FILE                  the same for a report in a file: it has no other finding
 #   leader                          prints the leading node's number (waits for one)
@@ -117,7 +117,7 @@ need_git() {
 need_release() {
     git -C "$top" cat-file -e "$1^{commit}" 2>/dev/null || skip "this clone has no commit $1: it is not whole"
     sh "$top/tests/lib/release.sh" "$bin" "$1" >"$T/build.txt" 2>&1 || fail "build $1: $(tail -n 20 "$T/build.txt")"
-    release_bin=$bin/released/$1
+    release_bin=$bin/released/$1 its_level=$(sed -n "s/^$1 //p" "$top/tests/data/releases")
     present=$PATH released=$release_bin/fs/fuse:$release_bin:$release_bin/cluster/ctl:$PATH
 }
 
