@@ -61,7 +61,7 @@ static void finish(struct session_recovery *r)
         vnode_end_suspension(r->files->pdata[i]);
     g_ptr_array_set_size(r->files, 0);
     g_array_set_size(r->ended, 0);
-    core_keep_saved_session(r->v, false);
+    core_set_recovering(r->v, false);
 }
 
 static void drop_all(struct session_recovery *r, uint64_t session)
@@ -73,6 +73,7 @@ static void drop_all(struct session_recovery *r, uint64_t session)
         vnode_apply_verdict(all->pdata[i], session, BUFFERS_LOST);
         rollback_discard(all->pdata[i]);
     }
+    core_note_session_loss(r->v, session);
     finish(r);
 }
 
@@ -87,6 +88,8 @@ static void apply(struct session_recovery *r, const struct attempt *a)
                   session);
     for (guint i = 0; i < a->files->len; i++) {
         const struct file_verdict *f = &g_array_index(a->files, struct file_verdict, i);
+        if (a->failure || (f->buffers == BUFFERS_LOST && inode_has_buffers(r->v, f->vn->ino)))
+            core_note_session_loss(r->v, session);
         if (!f->keeps_locks)
             drop_locks(f->vn);
         vnode_apply_verdict(f->vn, session, a->failure ? BUFFERS_LOST : f->buffers);
@@ -106,6 +109,8 @@ static int check_sessions(struct attempt *a)
         if (end == SESSION_END_FENCED)
             a->failure = "it was evicted, or the cluster does not know how it ended";
     }
+    if (core_awaits_outcomes(a->v, last_of(a->ended)))
+        return -EAGAIN;
     /* Without the log, other contents may have reached the data versions that this mount knows. */
     int rc = volume_sync(a->v);
     if (rc == -EIO)
@@ -215,7 +220,7 @@ static void suspend_all(struct session_recovery *r, uint64_t session)
               ", which needs all groups; if that takes long, see `raftfsctl health`",
               r->files->len, session);
     g_array_append_val(r->ended, session);
-    core_keep_saved_session(r->v, true);
+    core_set_recovering(r->v, true);
     pthread_cond_signal(&r->wake);
 }
 

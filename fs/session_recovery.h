@@ -5,8 +5,9 @@
  * Without volume_options.recovers, or below LEVEL_8, they are lost at once. Otherwise the files that
  * have some are *suspended*: calls on them wait, while a thread does this under the next session:
  *
- *   1. It waits until no write of the old session can land, and asks how that has ended. After an
- *      eviction, or if the write-back log is lost, all is lost.
+ *   1. It waits until no write of the old session can land, and the threads that sent some have
+ *      taken their outcomes (core/outcome.c). It asks how the session has ended. After an eviction,
+ *      or if the write-back log is lost, all is lost.
  *   2. It takes over the locks that are still listed. A mount that disregards a dead lock removes it
  *      first, so nobody has relied on their absence.
  *   3. It checks that no other mount has changed a file with buffered writes.

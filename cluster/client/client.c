@@ -220,7 +220,7 @@ static int name_in_time(struct client *c, struct client_call *call, uint64_t dea
 }
 
 /* The lowest shard that is written keeps the result; so its group decides, as at the nodes. */
-static uint16_t shard_of_txn(const struct msg_txn *m)
+uint16_t shard_of_txn(const struct msg_txn *m)
 {
     struct bytes key = m->n_writes  ? m->writes[0].key
                        : m->n_reads ? m->reads[0].key
@@ -305,8 +305,6 @@ static int take_reply(struct client *c, struct txn *t, struct client_call *call,
     unsigned status = call_status(call);
 
     t->near = c->options.near && c->nodes[call->node].id == c->options.near;
-    if (status == ERR_NO_SESSION && call->seq)
-        session_lose(c, call->client);
     if (status == ERR_DELEGATED) /* of a speculative read */
         return -ERR_BUSY;
     if (call->reply_type != MSG_txn_reply) /* a result always comes in one */

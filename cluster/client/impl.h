@@ -227,6 +227,8 @@ struct client_call {
 
 /* client.c: a client that knows no node yet. */
 NODISCARD int client_create_empty(const struct client_options *o, struct client **ret);
+/* The shard whose group gets the transaction, and stores the result of a write. */
+uint16_t shard_of_txn(const struct msg_txn *m);
 
 /* source.c: answers a transaction that was started. */
 NODISCARD int source_answer(struct client *c, struct txn *t);

@@ -34,7 +34,7 @@ static bool next_release(struct client *c, uint64_t quiet_below, struct msg_sess
     bool found = false;
 
     pthread_mutex_lock(&c->lock);
-    for (unsigned i = 0; i < SHARDS_MAX && !found; i++) {
+    for (unsigned i = 0; i < SHARDS_MAX && !found && !c->session_lost; i++) {
         c->release_at = (c->release_at + 1) % SHARDS_MAX;
         found = c->kept[c->release_at] && c->kept[c->release_at] < quiet_below;
     }

@@ -69,8 +69,6 @@ static void see_through(struct client *c, struct client_call *call)
         pthread_mutex_unlock(&c->lock);
         return;
     }
-    if (call_status(call) == ERR_NO_SESSION)
-        session_lose(c, call->client);
     session_answered(c, call);
     call_destroy(call);
 }
@@ -389,6 +387,9 @@ void session_release_seq(struct client *c, uint64_t client, uint64_t seq)
 
 void session_answered(struct client *c, const struct client_call *call)
 {
+    /* This comes first, or another request could release a result that was never heard (outcome.h). */
+    if (call_status(call) == ERR_NO_SESSION)
+        session_lose(c, call->client);
     pthread_mutex_lock(&c->lock);
     if (call->client == c->session) {
         journal_answered(c, call);

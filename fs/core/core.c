@@ -5,6 +5,7 @@
 #include "fs/saved/records.h"
 
 #define SPACE_WAIT_NS UINT64_C(10000000000) /* longer than reclaiming and a flush take */
+#define RESEND_NS     UINT64_C(600000000000)
 
 struct volume *core_create(const struct volume_options *o, session_end_fn *on_session_end)
 {
@@ -16,6 +17,7 @@ struct volume *core_create(const struct volume_options *o, session_end_fn *on_se
     pthread_mutex_init(&core->refill_lock, NULL);
     core->in_doubt = g_ptr_array_new();
     core->space_wait_ns = SPACE_WAIT_NS;
+    core->resend_ns = RESEND_NS;
     core->space_margin = SPACE_MARGIN;
     core->room = UINT64_MAX;
     core->refresh_wait_ns = REFRESH_WAIT_NS;
@@ -78,14 +80,6 @@ void core_restore(struct volume *v)
         v->core->on_session_end(v, session->value);
     pthread_mutex_lock(&v->lock);
     v->core->saved_session = session;
-    session_save(v);
-    pthread_mutex_unlock(&v->lock);
-}
-
-void core_keep_saved_session(struct volume *v, bool on)
-{
-    pthread_mutex_lock(&v->lock);
-    v->core->keeps_saved_session = on;
     session_save(v);
     pthread_mutex_unlock(&v->lock);
 }

@@ -96,8 +96,6 @@ NODISCARD int core_join(struct volume *v, const struct volume_options *o, struct
 /* After that, when the upper layers have restored their saved state: tells them what was lost with the earlier
  * process, which is its write-back log and perhaps its session. */
 void core_restore(struct volume *v);
-/* While this is on, the saved state names the session that has ended, so a later process recovers it again. */
-void core_keep_saved_session(struct volume *v, bool on);
 /* Makes a new read-only volume, which has its own cache, read `live` at a snapshot. */
 void core_read_at(struct volume *v, const struct volume *live, uint64_t snapshot);
 
@@ -127,7 +125,12 @@ NODISCARD int live_sessions(struct volume *v, GHashTable **ret);
 /* --- session.c: transactions --- */
 /* Runs a transaction: 0, 1 (t->reply.failed is the compare) or an errno. If the session had ended, it
  * runs under the next one, unless the thread is bound to a session. A read at a snapshot, that of the
- * volume or t->snapshot, gives -ESTALE if that was removed. */
+ * volume or t->snapshot, gives -ESTALE if that was removed.
+ *
+ * If the session times out while a write is in flight, a volume that recovers asks for the outcome, unless
+ * the thread has a timeout or is the keeper. So a success may return after its session has ended. A write that
+ * has changed nothing is resent if it is unbound and outcome.c allows it. Otherwise, or if a compare then
+ * fails, the result is -EIO with t->undone set. */
 NODISCARD int volume_run(struct volume *v, struct txn *t);
 /* The same, bound to this session. */
 NODISCARD int volume_run_under(struct volume *v, struct txn *t, uint64_t session);
@@ -195,6 +198,16 @@ struct patience {
 };
 struct patience patience_begin(unsigned ms);
 void patience_end(struct patience before);
+
+/* --- outcome.c: for the recovery of sessions --- */
+/* While this is on, no write is resent. The saved state names the session that has ended, so a later process
+ * recovers it again. */
+void core_set_recovering(struct volume *v, bool on);
+/* Whether a thread has yet to take the outcome of a write of this session or an earlier one. Such a thread never
+ * waits for the recovery. */
+bool core_awaits_outcomes(struct volume *v, uint64_t session);
+/* The end of this session has cost a lock, a buffer or the log. Call it before the recovery ends. */
+void core_note_session_loss(struct volume *v, uint64_t session);
 
 /* --- write_through.c --- */
 /* The inode's attributes are about to change, or have changed in its buffer. Call it before the

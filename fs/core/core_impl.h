@@ -29,7 +29,11 @@ struct core_state {
     GPtrArray *in_doubt; /* volume.lock; struct write_through: abandoned, but may be applied */
     unsigned n_in_doubt; /* atomic: those, even while a thread has taken them out to check them */
     struct saved_number *saved_session; /* volume.lock: that of the saved locks; or NULL */
-    bool keeps_saved_session;           /* volume.lock */
+    bool recovering;                    /* volume.lock */
+    /* volume.lock: the last session whose end has cost a lock, a buffer or the log */
+    uint64_t lossy_session;
+    GQueue pending;              /* volume.lock; struct pending_write, oldest first */
+    uint64_t resend_ns;          /* an older write is not resent */
     pthread_mutex_t refill_lock; /* one thread at a time takes inode numbers; before session_lock */
     struct ino_range inos; /* volume.lock: for new inodes, except those that write-back numbers */
     /* volume.lock: the directories made here, less those removed; in all, and by shard */
@@ -61,6 +65,20 @@ struct writeback_caller session_caller(struct volume *v); /* the calling thread'
 /* For a lock that another thread may hold for as long as the cluster is unreachable. 0; -EINTR; or -ETIMEDOUT
  * for a thread with a timeout. */
 NODISCARD int session_lock_patiently(pthread_mutex_t *lock);
+
+/* --- outcome.c --- */
+/* A write whose thread asks for the outcome if the session ends. The recovery waits from begin to end. */
+struct pending_write {
+    uint64_t session; /* it is sent under this one, or a later one */
+    GList link;
+};
+void pending_write_begin(struct volume *v, struct pending_write *p);
+void pending_write_end(struct volume *v, struct pending_write *p);
+/* For a write that was first sent under session `first` at sent_ns (clock_boot_ns), and has changed nothing. Waits
+ * for the recovery. 0: it may be resent, but only under *ret_session. -EIO: it must fail. -EINTR. */
+NODISCARD int await_resend(struct volume *v, uint64_t first, uint64_t sent_ns,
+                           uint64_t *ret_session);
+int refuse_resend(const char *reason); /* logs it, and returns -EIO */
 
 /* --- route.c --- */
 NODISCARD int route_start(struct volume *v);

@@ -6,6 +6,7 @@
 #include <poll.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
+#include "cluster/client/outcome.h"
 #include "fs/saved/records.h"
 
 /* The keeper answers other mounts, so it waits no longer for the write-back log. */
@@ -159,7 +160,7 @@ static int open_session(struct volume *v)
 
 void session_save(struct volume *v)
 {
-    if (v->core->saved_session && !v->core->keeps_saved_session)
+    if (v->core->saved_session && !v->core->recovering)
         v->core->saved_session->value = v->session;
 }
 
@@ -395,37 +396,59 @@ bool volume_space_expected(struct volume *v, uint64_t began_ns)
            !thread_is_background;
 }
 
-static int run_once(struct volume *v, struct txn *t)
+static bool asks_for_outcome(const struct volume *v, const struct txn *t)
+{
+    return t->m.n_writes && v->recovers && !patience_ms() && !thread_is_background &&
+           client_level(v->client) >= LEVEL_9;
+}
+
+/* *missed: it was in flight when its session timed out, and has changed nothing. */
+static int run_once(struct volume *v, struct txn *t, bool *missed)
 {
     struct write_through w;
+    struct pending_write pending;
     int rc = route_begin(v, t, false);
     if (rc != ROUTE_SEND)
         return rc;
     count(v, t);
+    const bool asks = asks_for_outcome(v, t);
+    if (asks)
+        pending_write_begin(v, &pending);
     write_through_begin(v, t, &w);
     t->session = bound_session(0);
     rc = txn_run(v->client, t, patience_ms(), thread_cancel);
+    if (asks && rc == -ERR_NO_SESSION && !t->undone) {
+        const int outcome = txn_ask_outcome(v->client, t, thread_cancel);
+        *missed = t->undone = outcome == -ERR_NOT_FOUND;
+        rc = t->undone ? rc : outcome;
+    }
     if (rc != -ERR_FAILED && !(rc == -ERR_NO_SESSION && t->undone))
         note_sent(t);
     write_through_end(v, t, rc, &w);
     route_end(v, t, rc);
+    if (asks)
+        pending_write_end(v, &pending);
     if (rc == 0)
         hide_removed(v, t);
     return rc;
 }
 
-int volume_run(struct volume *v, struct txn *t)
+static bool thread_is_bound(void)
+{
+    return pin_is_movable() ? thread_session : bound_session(0);
+}
+
+/* Repeats what was refused at once, for lack of space or of a session. */
+static int run_until_accepted(struct volume *v, struct txn *t, bool *missed)
 {
     uint64_t began_ns = clock_mono_ns();
-    if (v->read_only && t->m.n_writes)
-        return -EROFS;
+    *missed = false;
     for (;;) {
         uint64_t session = volume_session(v);
         if (t->m.n_writes && !move_pin(session))
             return -EIO;
-        int rc = run_once(v, t);
-        const bool is_bound = pin_is_movable() ? thread_session : bound_session(0);
-        bool again = rc == -ERR_NO_SESSION && t->undone && !is_bound;
+        int rc = run_once(v, t, missed);
+        bool again = rc == -ERR_NO_SESSION && t->undone && !*missed && !thread_is_bound();
         rc = txn_outcome(v, t, rc, session);
         if (rc == -ENOSPC && t->undone && volume_space_expected(v, began_ns)) {
             rc = volume_backoff(UINT_MAX);
@@ -436,6 +459,38 @@ int volume_run(struct volume *v, struct txn *t)
         if (!again)
             return rc;
     }
+}
+
+/* A failed compare is final. The caller would look its names up again, and might remove a file that another
+ * machine has saved during the outage. */
+static int resend(struct volume *v, struct txn *t, uint64_t sent_ns)
+{
+    const uint64_t first = t->m.client;
+    uint64_t session;
+    bool missed;
+    int rc;
+    do {
+        rc = await_resend(v, first, sent_ns, &session);
+        if (rc)
+            return rc;
+        thread_session = session;
+        rc = run_until_accepted(v, t, &missed);
+        thread_session = 0;
+    } while (rc == -EIO && t->undone && volume_session(v) != session);
+    if (rc <= 0)
+        return rc;
+    t->undone = true;
+    return refuse_resend("its files are no longer as it expected");
+}
+
+int volume_run(struct volume *v, struct txn *t)
+{
+    const uint64_t sent_ns = clock_boot_ns();
+    bool missed;
+    if (v->read_only && t->m.n_writes)
+        return -EROFS;
+    const int rc = run_until_accepted(v, t, &missed);
+    return rc == -EIO && missed && !thread_is_bound() ? resend(v, t, sent_ns) : rc;
 }
 
 int volume_run_reads(struct volume *v, struct txn *t)

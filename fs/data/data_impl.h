@@ -224,7 +224,7 @@ bool flushers_crowded(const struct volume *v); /* memory is short: all dirty fil
 NODISCARD int clean_tail(struct volume *v, struct inode *n, uint64_t end,
                          const struct buffer *except);
 /* Frees the blocks beyond the end of a truncated file, as far as their groups answer soon. *n is its
- * state, before and after. */
-void free_tail(struct vnode *vn, struct inode *n);
+ * state, before and after. The result is that of clean_tail; a failure costs only space. */
+int free_tail(struct vnode *vn, struct inode *n);
 /* The same for what a flush has left after ENOSPC: no writer is to wait for that space. */
-void drop_tail(struct vnode *vn, struct inode *n);
+int drop_tail(struct vnode *vn, struct inode *n);

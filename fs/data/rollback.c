@@ -216,6 +216,8 @@ void rollback_commit(struct vnode *vn, const struct saved_contents *s, int rc)
     __atomic_add_fetch(&v->data->rollbacks, 1, __ATOMIC_RELAXED);
     quota_note_holders(v, 1);
     pthread_mutex_unlock(&vn->lock);
+    if (client_session(v->client) != s->session) /* other mounts may have reclaimed them */
+        rollback_discard(vn);
 }
 
 bool rollback_may_repeat(const struct volume_file *f, const struct inode *n)

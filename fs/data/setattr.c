@@ -267,8 +267,12 @@ static int setattr_claimed(struct vnode *vn, const struct setattr *s, struct ino
         truncate_mark(vn, n.size);
     *ret = n;
     if ((which & VOLUME_SIZE) && n.size < old.size && n.hi > FS_INODE_STRIPE &&
-        n.content_id == old.content_id)
-        free_tail(vn, &n);
+        n.content_id == old.content_id) {
+        uint64_t session = s->session;
+        do
+            rc = free_tail(vn, &n);
+        while (vnode_may_repeat(vn, rc, &session));
+    }
     if ((which & VOLUME_SIZE) && !n.counted) {
         block_recount(vn, &n, UINT64_MAX);
         vnode_learn(vn, &n); /* or the next change would count again */
@@ -336,8 +340,10 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
     if (rc == 0 && s.done) {
         rc = vnode_known(vn, &n);
     } else if (rc == 0) {
-        volume_thread_session(s.session);
-        do /* only a change of the size shows in the data version, if it has landed */
+        /* Only a change of the size shows in the data version, if it has landed. Others are resent
+         * like changes of names. */
+        volume_thread_session((s.which & VOLUME_SIZE) || !vn->v->recovers ? s.session : 0);
+        do
             rc = setattr_claimed(vn, &s, &n);
         while ((s.which & VOLUME_SIZE) && vnode_may_repeat(vn, rc, &s.session));
         volume_thread_session(0);

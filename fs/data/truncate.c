@@ -57,15 +57,24 @@ static int keep_garbage(struct volume *v, const struct inode *n, uint64_t end, u
     return 0;
 }
 
+/* Runs t, and increments the data version with it. A volume that recovers sessions waits for the answer whatever the
+ * thread's timeout, or it could later take this step for another mount's change. */
+static int run_step(struct volume *v, struct txn *t, struct inode *n)
+{
+    const unsigned patience = volume_thread_patience(v->recovers ? 0 : volume_timeout_ms());
+    txn_add64(t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
+    int rc = volume_run(v, t);
+    (void)volume_thread_patience(patience);
+    if (rc == 0)
+        n->data_version++;
+    return rc;
+}
+
 static int claim_tail(struct volume *v, struct inode *n)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_same_data(&t, n);
-    txn_add64(&t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
-    int rc = volume_run(v, &t);
-    if (rc == 0)
-        n->data_version++;
-    return rc;
+    return run_step(v, &t, n);
 }
 
 static int remove_found(struct volume *v, const struct inode *n, unsigned shard, GArray *found)
@@ -144,14 +153,11 @@ static int remove_range(struct volume *v, struct inode *n, const struct block_ra
         struct txn t CLEANUP(txn_finish) = {0};
         txn_same_data(&t, n);
         txn_delete_range(&t, key_view(&lo), key_view(&hi), DELETE_STEP);
-        txn_add64(&t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
-        rc = volume_run(v, &t);
+        rc = run_step(v, &t, n);
         if (rc == 0 && t.reply.n_deleted != 1)
             rc = -EIO;
-        if (rc == 0) {
-            n->data_version++;
+        if (rc == 0)
             count = t.reply.deleted[0].value;
-        }
     }
     g_array_free(found, TRUE);
     return rc;
@@ -202,28 +208,37 @@ int clean_tail(struct volume *v, struct inode *n, uint64_t end, const struct buf
 /* A mount that grows the file before that (or after a crash here) cleans it first, so a failure is
  * not an error. Nor is the file kept from others for long by a group that is out of reach: what is
  * left behind takes no block that was written since. */
-void drop_tail(struct vnode *vn, struct inode *n)
+int drop_tail(struct vnode *vn, struct inode *n)
 {
     struct patience before = patience_begin(OUTAGE_NS / 1000000);
-    (void)!clean_tail(vn->v, n, n->hi, NULL);
+    int rc = clean_tail(vn->v, n, n->hi, NULL);
     patience_end(before);
     vnode_learn(vn, n);
+    return rc;
 }
 
-void free_tail(struct vnode *vn, struct inode *n)
+int free_tail(struct vnode *vn, struct inode *n)
 {
-    drop_tail(vn, n);
+    int rc = drop_tail(vn, n);
     volume_freed(vn->v);
+    return rc;
 }
 
 /* --- holes ------------------------------------------------------------------------------------ */
 
+/* The read tells the vnode that the new data version is this mount's own (CHANGE_COMMITTED). */
+static void txn_step(struct txn *t, fs_ino ino)
+{
+    txn_get(t, KEY(key_inode(ino)));
+    txn_add64(t, KEY(key_inode(ino)), INODE_DATA_VERSION, 1);
+}
+
 /* Whoever keeps the first blocks knows by the data version that they are as they were. So it steps
  * with them. */
-static void step_near(struct volume *v, struct txn *t, fs_ino ino, uint64_t block)
+static void step_near(struct txn *t, fs_ino ino, uint64_t block)
 {
     if (block < BLOCKS_WITH_INODE)
-        txn_step_unread(v, t, ino);
+        txn_step(t, ino);
 }
 
 /* Zeros over a part of one block, if there is one. */
@@ -237,7 +252,7 @@ static int zero_part(struct volume *v, const struct inode *n, uint64_t off, uint
     struct txn t CLEANUP(txn_finish) = {0};
     txn_exists(&t, key_view(&key));
     txn_write(&t, key_view(&key), off % FS_BLOCK, bytes_of(zeros, len));
-    step_near(v, &t, n->ino, block);
+    step_near(&t, n->ino, block);
     int rc = volume_run(v, &t);
     return rc > 0 ? 0 : rc; /* a hole already */
 }
@@ -248,7 +263,7 @@ static int delete_near(struct volume *v, fs_ino ino, struct bytes lo, struct byt
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_delete_range(&t, lo, hi, DELETE_STEP);
-    step_near(v, &t, ino, 0);
+    step_near(&t, ino, 0);
     int rc = volume_run(v, &t);
     if (rc == 0 && t.reply.n_deleted == 1)
         *count += t.reply.deleted[0].value;
@@ -296,7 +311,7 @@ static int touch_data(struct vnode *vn, uint64_t went, struct inode *ret)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_inode(vn->ino));
-    txn_step_unread(vn->v, &t, vn->ino);
+    txn_step(&t, vn->ino);
     if (went)
         txn_add64(&t, key, INODE_COUNTED, -(int64_t)went);
     txn_touch(&t, key);

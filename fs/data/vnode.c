@@ -243,6 +243,8 @@ void vnode_learn(struct vnode *vn, const struct inode *n)
                                                            .ino = vn->ino,
                                                            .version = n->data_version,
                                                            .shrunk = n->size < vn->last.size});
+        if (!vn->known) /* the flush slot may have been taken before the first read */
+            vn->base_version = n->data_version;
         vn->last = *n;
         vn->last.hi = hi;
         vn->last.tail = BYTES_NONE;

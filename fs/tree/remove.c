@@ -77,7 +77,8 @@ static int removal(struct volume *v, struct inode *parent, const char *name,
         rc = inode_get_dir(v, parent->ino, false, parent);
         return rc ? rc : 1;
     }
-    if (rc > 0 && rmdir && t.reply.failed == first + VICTIM_EMPTY)
+    /* This is the answer even if the request was resent after an outage, and so may not look again. */
+    if (t.reply.status == ERR_FAILED && rmdir && t.reply.failed == first + VICTIM_EMPTY)
         return -ENOTEMPTY;
     if (rc > 0 && rmdir && t.reply.failed == first + VICTIM_PLAIN)
         *attributed = true;

@@ -157,8 +157,11 @@ static void lose_session(struct sim_client *k)
     s->counters.sessions_lost++;
     for (guint i = k->requests->len; i-- > 0;) {
         struct client_request *r = g_ptr_array_index(k->requests, i);
-        if (r->seq > 0 || r->kind == ASK_KEEPALIVE || r->kind == ASK_CLOSE ||
-            r->kind == ASK_RELEASE)
+        r->asks_outcome = k->asks_outcomes && r->seq > 0 && r->hist;
+        if (r->asks_outcome)
+            again(k, r);
+        else if (r->seq > 0 || r->kind == ASK_KEEPALIVE || r->kind == ASK_CLOSE ||
+                 r->kind == ASK_RELEASE)
             give_up(k, r);
     }
     k->session = 0;
@@ -196,6 +199,7 @@ static void finish_txn(struct sim_client *k, struct client_request *r, struct by
     struct sim *s = k->sim;
     heard(k, r);
     s->counters.ops++;
+    k->results_found += r->asks_outcome;
     release_note(k, r);
     if (r->seq > 0)
         k->answers[r->number % ANSWERS_KEPT] =
@@ -267,7 +271,18 @@ static void not_done(struct sim_client *k, struct client_request *r, unsigned st
         heard(k, r);
         give_up(k, r);
         return;
+    case ERR_NOT_FOUND:
+        if (!r->asks_outcome)
+            break;
+        k->not_executed++;
+        history_drop(s->history, r->hist);
+        take_out(k, r, NULL);
+        return;
     case ERR_NO_SESSION:
+        if (r->asks_outcome) { /* this group has not heard of the time-out yet */
+            again(k, r);
+            return;
+        }
         if (r->kind == ASK_CLOSE) {
             k->session = 0;
             give_up(k, r);
@@ -398,6 +413,8 @@ static void think(struct sim_client *k)
 {
     struct sim *s = k->sim;
     if (count(k, ASK_OPEN) + count(k, ASK_CLOSE) > 0)
+        return;
+    if (k->session == 0 && k->asks_outcomes && k->requests->len > 0)
         return;
     if (k->session == 0) {
         struct client_request *r = request_new(k, ASK_OPEN);
@@ -557,6 +574,13 @@ void client_sleep(struct sim_client *k, uint64_t for_how_long)
 {
     trace_line(k->sim, "client %u sleeps for %.3f s", k->id, (double)for_how_long / 1e9);
     k->asleep_until = k->sim->now + for_how_long;
+}
+
+void client_cut_off(struct sim_client *k, uint64_t for_how_long)
+{
+    for (unsigned i = 1; i <= k->sim->n; i++)
+        hang_up(k, i);
+    client_sleep(k, for_how_long);
 }
 
 void clients_init(struct sim *s)

@@ -54,6 +54,7 @@ struct client_request {
     uint32_t promised_by;
     uint64_t promised;
 
+    bool asks_outcome; /* a write whose session has timed out: it is sent as RESULT_GET */
     unsigned attempts;
     bool sent;
     unsigned sent_to;
@@ -78,6 +79,8 @@ struct sim_client {
     unsigned id;
     bool dead;
     uint64_t asleep_until;
+    bool asks_outcomes; /* after a time-out; only for runs in which no session is evicted */
+    unsigned results_found, not_executed;
     uint64_t session, heard_at; /* a lower bound of when a leader last heard it */
     struct client_link links[SIM_NODES + 1];
     unsigned target;
@@ -108,6 +111,8 @@ void client_dial(struct sim_client *k, unsigned node); /* nothing if it has a li
 void client_die(struct sim_client *k, uint64_t for_how_long);
 /* It does nothing for a while, maybe longer than its session lives, and then goes on. */
 void client_sleep(struct sim_client *k, uint64_t for_how_long);
+/* The same, and the answers to what it has sent are lost. */
+void client_cut_off(struct sim_client *k, uint64_t for_how_long);
 bool clients_idle(struct sim *s);
 void clients_say_busy(struct sim *s); /* a line for each request that is not answered */
 void clients_last_ops(struct sim *s); /* no more than a few further ones */

@@ -57,6 +57,10 @@ test('sim-last-replica',
   executable('last_replica', 'last_replica.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'sim', timeout: 120)
+test('sim-lost-answers',
+  executable('lost_answers', 'lost_answers.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
+  suite: 'sim', timeout: 120)
 test('sim-bad-sector',
   executable('bad_sector', 'bad_sector.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),

@@ -204,6 +204,11 @@ static void put_txn(const struct sim_client *k, struct client_request *r, struct
 static void put_request(const struct sim_client *k, struct client_request *r, struct arena *a,
                         struct enc *e, uint64_t id)
 {
+    if (r->asks_outcome) {
+        const struct msg_result_get m = {r->session, r->seq, (uint16_t)request_shard(r)};
+        FRAME(e, result_get, id, &m);
+        return;
+    }
     switch (r->kind) {
     case ASK_TXN:
         put_txn(k, r, a, e, id);

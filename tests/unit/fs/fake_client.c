@@ -82,7 +82,7 @@ static void open_session(struct client *c)
     T_OK(dec_session_reply(buf_bytes(body), &a, &r));
     assert_int_equal(r.status, 0);
     c->session = r.client;
-    c->seq = 0;
+    c->seq = c->unanswered = 0;
     c->lost = false;
     holder_begin(&c->holder, c->k->term);
 }
@@ -106,6 +106,11 @@ void fake_expire(struct client *c)
 
 void fake_time_out(struct client *c)
 {
+    struct enc e CLEANUP(enc_finish) = {0};
+    enc_level(&e, &(struct msg_level){client_level(c)});
+    pthread_mutex_lock(&c->k->lock);
+    buf_unref(fake_apply(c->k, KV_CMD_LEVEL, enc_view(&e)));
+    pthread_mutex_unlock(&c->k->lock);
     end_session(c, client_level(c) >= LEVEL_8 ? KV_CMD_SESSION_TIME_OUT : KV_CMD_SESSION_CLOSE);
 }
 
@@ -135,7 +140,7 @@ size_t fake_kept(struct client *c)
     return most;
 }
 
-static int write_locked(struct client *c, struct txn *t)
+int fake_write(struct client *c, struct txn *t)
 {
     if (!c->session)
         open_session(c);
@@ -144,7 +149,7 @@ static int write_locked(struct client *c, struct txn *t)
         return -ERR_NO_SESSION;
     t->m.client = c->session;
     t->m.seq = ++c->seq;
-    t->m.acked_below = c->seq;
+    t->m.acked_below = c->unanswered ? c->unanswered : c->seq;
     int rc = kv_check(c->k->kv, &t->m);
     if (rc == -ERR_TOO_BIG)
         return rc;
@@ -202,7 +207,7 @@ static void *hook_main(void *arg)
 }
 
 /* On a thread of its own: what the interrupted one set for itself (session, cancel) is not its. */
-static void run_hook(struct hook *h)
+void fake_run_hook(struct hook *h)
 {
     pthread_t thread;
     assert_int_equal(pthread_create(&thread, NULL, hook_main, h), 0);
@@ -279,7 +284,7 @@ void fake_finish_write(struct client *c)
     struct txn t CLEANUP(txn_finish) = {0};
     pthread_mutex_lock(&c->k->lock);
     T_OK(dec_txn(buf_bytes(c->failed), &t.arena, &t.m));
-    (void)!write_locked(c, &t);
+    (void)!fake_write(c, &t);
     buf_unref(TAKE(c->failed));
     pthread_mutex_unlock(&c->k->lock);
 }
@@ -357,6 +362,8 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
     ASSERT(!reads_several_groups(c, t));
     /* A replica must be able to apply an entry even if its copy of the block is damaged. */
     ASSERT(!write || !needs_block_bytes(&t->m));
+    if (write && fake_cuts_off(c, t))
+        return -ERR_NO_SESSION;
     if (write && k->shuffle)
         sched_yield();
     pthread_mutex_lock(&k->lock);
@@ -365,7 +372,7 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
         hook = c->hook;
     pthread_mutex_unlock(&k->lock);
     if (hook.run && !hook.after)
-        run_hook(&hook);
+        fake_run_hook(&hook);
     int rc;
     pthread_mutex_lock(&k->lock);
     rc = await_groups(c, &t->m, deadline_ms);
@@ -392,7 +399,7 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
         if (counts)
             c->writes++;
         abandon_written(k, &t->m);
-        rc = write_locked(c, t);
+        rc = fake_write(c, t);
         rc = fails ? c->fail_err : rc;
         t->undone &= !fails;
     } else if ((k->blocks_lost && needs_block_bytes(&t->m)) ||
@@ -423,7 +430,7 @@ static int execute(struct client *c, struct txn *t, unsigned deadline_ms,
     }
     pthread_mutex_unlock(&k->lock);
     if (hook.run && (!write || hook.after))
-        run_hook(&hook);
+        fake_run_hook(&hook);
     return rc;
 }
 

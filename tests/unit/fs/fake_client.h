@@ -59,6 +59,15 @@ size_t fake_kept(struct client *c);
 void fake_expire(struct client *c);
 /* The session of c ends by silence. Below LEVEL_8 that is a fence, too. */
 void fake_time_out(struct client *c);
+/* The network fails under a write of the thread that made c, until its session has timed out. */
+struct fake_outage {
+    unsigned at;                  /* 1: the next write; 0: none */
+    bool executed;                /* the answer is lost, not the request */
+    void (*meanwhile)(void *arg); /* or NULL; runs like a hook, after the time-out */
+};
+/* Returns whether the previous one has struck. */
+bool fake_cut_off(struct client *c, struct fake_outage outage);
+unsigned fake_ends_asked(const struct client *c); /* calls of client_session_end */
 /* c gets no new session until this is false. */
 void fake_refuse_session(struct client *c, bool on);
 /* The n-th write from now on (1: the next) fails with this code, unexecuted; 0: none. */

@@ -72,10 +72,18 @@ struct hook {
     bool after; /* the write, not before it */
 };
 
+void fake_run_hook(struct hook *h);
+int fake_write(struct client *c, struct txn *t); /* with the cluster's lock held */
+/* fake_sessions.c. True: fake_cut_off has struck this write. */
+bool fake_cuts_off(struct client *c, struct txn *t);
+
 struct client {
     struct fake_cluster *k;
     uint64_t session, seq; /* k->lock */
     bool lost;
+    uint64_t unanswered; /* k->lock: the write that fake_cut_off has struck */
+    struct fake_outage outage;
+    _Atomic unsigned ends_asked;
     unsigned local_shards;
     pthread_t maker; /* only what it asks is counted: the volume's own threads ask too */
     unsigned reads, writes, rounds;

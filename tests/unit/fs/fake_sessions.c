@@ -2,8 +2,9 @@
 /* What the fake cluster answers about sessions. */
 #include "cluster/base/level.h"
 #include "cluster/client/loss_report.h"
+#include "cluster/client/outcome.h"
 #include "cluster/client/session_end.h"
-#include "cluster/kv/session_events.h"
+#include "cluster/kv/retained.h"
 #include "tests/unit/fs/fake_impl.h"
 
 struct sessions {
@@ -36,6 +37,7 @@ int client_sessions(struct client *c, struct arena *a, struct counter **ret, siz
 
 int client_session_end(struct client *c, uint64_t session, enum session_end *ret)
 {
+    c->ends_asked++;
     if (client_level(c) < LEVEL_8) {
         *ret = SESSION_END_FENCED;
         return 0;
@@ -46,6 +48,60 @@ int client_session_end(struct client *c, uint64_t session, enum session_end *ret
     pthread_mutex_unlock(&c->k->lock);
     *ret = listed ? SESSION_END_PENDING : timed_out ? SESSION_END_TIMED_OUT : SESSION_END_FENCED;
     return 0;
+}
+
+unsigned fake_ends_asked(const struct client *c)
+{
+    return c->ends_asked;
+}
+
+bool fake_cut_off(struct client *c, struct fake_outage outage)
+{
+    const bool has_struck = c->outage.at == 0;
+    c->outage = outage;
+    return has_struck;
+}
+
+bool fake_cuts_off(struct client *c, struct txn *t)
+{
+    if (!pthread_equal(pthread_self(), c->maker) || !c->outage.at || --c->outage.at)
+        return false;
+    pthread_mutex_lock(&c->k->lock);
+    c->unanswered = c->seq + 1;
+    if (c->outage.executed) {
+        (void)fake_write(c, t);
+    } else {
+        t->m.client = c->session;
+        t->m.seq = ++c->seq;
+    }
+    pthread_mutex_unlock(&c->k->lock);
+    fake_refuse_session(c, true);
+    fake_time_out(c);
+    if (c->outage.meanwhile)
+        fake_run_hook(&(struct hook){.run = c->outage.meanwhile});
+    pthread_mutex_lock(&c->k->lock);
+    c->lost |= c->session == t->m.client;
+    pthread_mutex_unlock(&c->k->lock);
+    fake_refuse_session(c, false);
+    t->undone = false;
+    t->reply = (struct msg_txn_reply){0};
+    t->promise = (struct promise){0};
+    return true;
+}
+
+int txn_ask_outcome(struct client *c, struct txn *t, struct client_cancel *cancel UNUSED)
+{
+    struct msg_result_get m = {t->m.client, t->m.seq, FAKE_SHARDS};
+    struct bytes result;
+    for (uint32_t i = 0; i < t->m.n_writes; i++)
+        m.shard = MIN(m.shard, get_be16(t->m.writes[i].key.p));
+    pthread_mutex_lock(&c->k->lock);
+    const int rc = kv_try_retained_result(c->k->kv, NULL, &m, &t->arena, &result);
+    pthread_mutex_unlock(&c->k->lock);
+    if (rc)
+        return rc == -ERR_NOT_FOUND ? rc : -ERR_NO_SESSION;
+    T_OK(dec_txn_reply(result, &t->arena, &t->reply));
+    return t->reply.status ? -ERR_NOT_FOUND : 0;
 }
 
 int client_report_loss(struct client *c UNUSED)

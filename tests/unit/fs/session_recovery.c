@@ -305,6 +305,7 @@ static void time_out_and_recover(void *name)
 TEST(an_unlock_whose_answer_comes_too_late_loses_nothing)
 {
     begin();
+    fake_level(w.k, LEVEL_8); /* later, the recovery waits for the answer */
     T_OK(lock(&w.a, F_WRLCK));
     fake_after_write_by(w.a.client, pthread_self(), time_out_and_recover, "d");
     T_OK(lock(&w.a, F_UNLCK));
