@@ -24,7 +24,7 @@
  * To change what is sent, logged or stored:
  *
  *   1. Leave the old format unchanged. d97c76f rejects a message with a single extra byte. So a new
- *      field needs a new message number (msg.def.h), a new kind of log entry a new command
+ *      field needs a new message number (msg_types.def.h), a new kind of log entry a new command
  *      (cluster/kv/kv.h), and a new row a new table or key (cluster/kv/layout.h).
  *   2. Always read both formats. Write the new one only if the level includes it:
  *      `if (client_level(c) >= LEVEL_2)`.

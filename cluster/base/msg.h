@@ -17,7 +17,7 @@
 #include "cluster/base/codec.h"
 #include "cluster/base/err.h"
 #include "cluster/base/limits.h"
-#include "cluster/base/msg.def.h"
+#include "cluster/base/msg_types.def.h"
 
 #define MSG_TYPE_U8    uint8_t
 #define MSG_TYPE_U16   uint16_t

@@ -99,7 +99,7 @@ struct saved_guest_handle *relay_handle_find(const struct relay_unsynced *u, uin
 struct saved_guest_handle *relay_handle_get(const struct relay_call *c);
 void relay_handle_remove(struct relay_unsynced *u, uint64_t number);
 struct file_handles *relay_file_find(const struct relay_unsynced *u, uint64_t ino); /* or NULL */
-const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino); /* borrowed */
+const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino);        /* borrowed */
 /* The file has lost its last name, so its mark ends with its last handle. */
 void relay_handles_unlinked(struct relay_unsynced *u, uint64_t ino);
 
