@@ -23,9 +23,11 @@ def save(home, i):
     assert (home / "f").read_text() == f"{i}"
 
 def append(home, i):
-    with open(home / "f", "a") as f:
-        f.write("x")
-    assert (home / "f").read_text() == "x" * (i + 1)
+    log = os.open(home / "f", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_SYNC)
+    for _ in range(20):
+        os.write(log, b"x")
+    os.close(log)
+    assert (home / "f").read_text() == "x" * 20 * (i + 1)
 
 def chmod(home, i):
     home.chmod(0o700 + i % 8)
