@@ -3,8 +3,8 @@
 # boot.sh [PACKAGE.deb] [NUMBER...] - boots Debian's own kernel and systemd under qemu, with the package installed.
 #
 # The system is of this machine's release, has no network, and has the fstab lines of the installed raftfs(1).
-# lib/booted.sh checks the units, these lines, and what --ssh sets up, over a reboot. Then the tests that depend most on
-# the kernel run there, on the installed programs. With NUMBERs only these shell tests run:
+# lib/booted.sh checks the units, these lines, and what --ssh sets up, over reboots and a power cut. Then the tests that
+# depend most on the kernel run there, on the installed programs. With NUMBERs only these shell tests run:
 # `sh tests/boot.sh 303 340`.
 #
 # Without a PACKAGE it is made first (cluster/debian/build.sh). Needs root; takes some minutes, and longer without KVM.
@@ -53,7 +53,7 @@ build_into "$build/gcc"
 
 echo "== a new Debian with $(basename "$deb")"
 sh "$top/tests/lib/debian.sh" "$root" "$deb" \
-    linux-image-cloud-amd64,systemd-sysv,udev,kmod,iproute2,procps,jq,attr,acl,sqlite3,python3,libcap2-bin,libcmocka0,openssh-server || exit
+    linux-image-cloud-amd64,systemd-sysv,udev,kmod,iproute2,procps,jq,attr,acl,sqlite3,python3,libcap2-bin,libcmocka0,openssh-server,e2fsprogs,dbus,libpam-systemd || exit
 
 # The tests, and what they take for a build directory.
 bin=$root/opt/build/gcc

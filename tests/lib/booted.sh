@@ -4,6 +4,7 @@
 set -u
 here=$(dirname "$0")
 . "$here/booted_backup.sh"
+. "$here/booted_outage.sh"
 say() { echo "-- $*"; }
 fail() {
     echo "FAILED: $*"
@@ -12,6 +13,13 @@ fail() {
 }
 mounted() { grep -q " $1 fuse.raftfs " /proc/self/mounts; }
 as_ann() { runuser -u ann -- "$@"; }
+await() { # CONDITION...
+    for _ in $(seq 150); do
+        if "$@"; then return; else sleep 2; fi
+    done
+    fail "waiting for: $*"
+}
+retries_have_ended() { [ -z "$(systemctl list-units --no-legend --state=active,activating 'raftfs-mount@*')" ]; }
 await_leaders() {
     timeout 300 sh -c 'until raftfsctl -c /srv/raftfs/admin.conf scan >/dev/null 2>&1; do :; done' || fail "no leaders"
 }
@@ -26,21 +34,23 @@ set_up() {
     done
     [ "$(grep ' /mnt/joined ' /etc/fstab | sed s/joined/kv/)" = "$(grep ' /mnt/kv ' /etc/fstab)" ] ||
         fail "the line is not that of raftfs(1): $(cat /etc/fstab)"
-    timeout 60 ls /mnt/joined/jobs >/dev/null && umount /mnt/joined || fail "the first use"
+    await retries_have_ended
+    mounted /mnt/joined && umount /mnt/joined || fail "the node's mount"
 
     say "cert add --ssh mounts at once"
     raftfsctl cert add web1 --ssh=127.0.0.1 --mount "$client_mount" || fail "cert add"
+    await retries_have_ended
     mounted '/mnt/web-1.040files' && umount "$client_mount" || fail "the client's mount"
 }
 
 automount() {
-    say "the nodes run, and the cluster is mounted at its first use"
+    say "the nodes run, and the cluster is mounted again at its next use"
     for unit in raftfsd@n1 raftfsd@n2 raftfsd@n3 mnt-kv.automount; do
         systemctl -q is-active $unit || fail "$unit is not active"
     done
-    ! mounted /mnt/kv || fail "mounted before its first use"
+    mounted /mnt/kv && umount /mnt/kv || fail "the line of raftfs(1) was not retried"
     await_leaders
-    timeout 60 ls /mnt/kv/jobs >/dev/null || fail "the first use"
+    timeout 60 ls /mnt/kv/jobs >/dev/null || fail "the next use"
     sh "$here/count.sh" /mnt/kv >/tmp/count.log 2>&1 || fail "counting words: $(tail /tmp/count.log)"
 
     say "umount waits for raftfs"
@@ -80,7 +90,7 @@ after_reboot() {
 
 # None may be skipped: a kernel of Debian has all that they need, except that Debian 12 must refuse ID mappings.
 shell_tests() { # NUMBER...
-    systemctl stop 'mnt-*.automount' mnt-kv.mount 'raftfsd@*' || fail "stop"
+    systemctl stop 'raftfs-mount@*' 'mnt-*.automount' mnt-kv.mount 'raftfsd@*' || fail "stop"
     mkdir -p /opt/build/sh
     restarts=10 # an emulator is too slow for more
     [ "$(systemd-detect-virt)" != kvm ] || restarts=100
@@ -97,17 +107,31 @@ shell_tests() { # NUMBER...
 }
 
 say "Linux $(uname -r), $(systemctl --version | head -n 1), on $(systemd-detect-virt)"
+echo >>/var/tmp/boots
+boot=$(wc -l </var/tmp/boots)
 if [ $# -gt 0 ]; then
     shell_tests "$@"
-elif [ ! -e /var/tmp/rebooted ]; then
+elif [ "$boot" = 1 ]; then
     set_up
     automount
     private_store
     backup_timer_set_up
-    exec touch /var/tmp/rebooted
-else
+    exit 0
+elif [ "$boot" = 2 ]; then
     after_reboot
     backup_timer_after_reboot
+    outage_set_up
+    say "the power fails"
+    sync && echo b >/proc/sysrq-trigger
+    fail "the power is still on"
+elif [ "$boot" = 3 ]; then
+    outage_boot
+    exit 0
+elif [ "$boot" = 4 ]; then
+    outage_end
+    exit 0
+else
+    without_autofs
     say "control groups of tasks"
     RAFTFS_TASK=/opt/build/gcc/mr/raftfs-task /opt/build/gcc/tests/unit/mr/test_mr_cgroup >/tmp/cgroup.log 2>&1 &&
         ! grep -q 'skipped: no control groups' /tmp/cgroup.log || fail "$(grep -v ' RUN \| OK ' /tmp/cgroup.log)"

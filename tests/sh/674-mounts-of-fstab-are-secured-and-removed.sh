@@ -1,0 +1,45 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/ctl cluster/install cluster/raftfsd cluster/survey
+# What join and `raftfsctl fstab` do to lines, mounts and mount points, on a machine without autofs. tests/boot.sh has the
+# real systemd.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/ssh_machines.sh"
+on_machines 1
+mkdir probe && chattr +i probe && chattr -i probe || skip "tmpfs has no immutable flag"
+is_safe() { findmnt -n -o OPTIONS "$1" | grep -q nosuid,nodev; }
+is_protected() { expect_fail mkdir "$1/local" -- "not permitted"; }
+notices() { raftfsctl health --json | jq -e ".findings[] | select(.kind == \"$1\")"; }
+is_content() { ! notices mount-unsafe; }
+
+say "a mount of join allows no setuid programs or devices, and takes no writes while it is missing"
+raftfsctl init /srv/raftfs --nodes 1 --ssh --mount /mnt/kv >init.log 2>&1 || fail "init"
+await_mount 1 /mnt/kv
+is_safe /mnt/kv && mkdir /mnt/kv/part && umount /mnt/kv || fail "$(findmnt /mnt/kv)"
+is_protected /mnt/kv
+raftfsctl bundle n1 --mount /mnt/kv | raftfsctl join --no-start >join.log 2>&1 || fail "a second join"
+if [ "$(by_tier short long)" = long ]; then wait_for 120 notices mount-missing || fail "$(raftfsctl health)"; fi
+
+say "health notices the line of 0.5.0, and stays well"
+chattr -i /mnt/kv && sed -i 's/,nosuid,nodev//' /etc/fstab && mkdir -p /mnt/bound /mnt/used/file || fail "going back"
+printf '%s\n' '/mnt/kv/part /mnt/bound none bind,ro' '/mnt/kv/part /mnt/used none bind' '# mine' >>/etc/fstab
+mount -a && ! is_safe /mnt/bound || fail "mount"
+wait_for 30 notices mount-unsafe && wait_for 30 raftfsctl health || fail "$(raftfsctl health)"
+
+say "fstab update secures running mounts, and protects the empty directories below them"
+raftfsctl fstab update >update.log 2>&1 || fail "update"
+for dir in kv bound used; do is_safe /mnt/$dir || fail "$(findmnt /mnt/$dir)"; done
+expect_fail touch /mnt/bound/file -- "Read-only"
+wait_for 30 is_content || fail "$(raftfsctl health)"
+same "$(grep warning update.log | grep -o '/mnt/[a-z]*')" /mnt/used "the warnings"
+umount /mnt/used /mnt/bound /mnt/kv && rmdir /mnt/used/file || fail "the local files"
+is_protected /mnt/kv
+is_protected /mnt/bound
+mount -a && is_safe /mnt/kv && is_safe /mnt/bound || fail "the lines: $(cat /etc/fstab)"
+
+say "fstab remove keeps the lines of a busy mount, and otherwise undoes everything"
+expect_fail raftfsctl fstab remove /mnt -- "mounts no cluster"
+expect_fail env -C /mnt/kv raftfsctl fstab remove /mnt/kv -- "cannot stop"
+same "$(grep -c /mnt/kv /etc/fstab)" 3 "the lines"
+raftfsctl fstab remove /mnt/kv/ >remove.log 2>&1 && rmdir /mnt/kv /mnt/bound /mnt/used || fail "remove"
+same "$(cat /etc/fstab)" "# mine" "fstab"
