@@ -266,10 +266,21 @@ static int check(struct options *o, struct errmsg *msg)
     return 0;
 }
 
+/* mount(8) and mount.fuse3 drop every option that could mark a line of fstab and that older versions
+ * accept. But their call has a form of its own: SOURCE DIR -o rw,... and always a word on suid and dev. */
+static bool is_call_of_mount(const struct fuse_args *args)
+{
+    const char *list = args->argc == 5 && g_str_equal(args->argv[3], "-o") ? args->argv[4] : "";
+
+    return (g_str_has_prefix(list, "rw,") || g_str_has_prefix(list, "ro,")) &&
+           strstr(list, "suid") && strstr(list, "dev");
+}
+
 int options_parse(struct fuse_args *args, struct options *o, struct errmsg *msg)
 {
     struct parse p = {.o = {.flags = MS_NOSUID | MS_NODEV, /* as libfuse has it */
                             .readahead_kib = READAHEAD_KIB,
+                            .by_mount = is_call_of_mount(args),
                             .max_crashes = 5},
                       .msg = msg};
     const int given = args->argc - 1;

@@ -34,6 +34,7 @@ struct options {
     int writeback, trust_root, idmap;
     int sleeps;  /* busy_poll=no */
     int remount; /* only change the flags of what is mounted */
+    bool by_mount; /* mount(8) has called, as for a line of fstab */
     bool fake;   /* `mount -f`: do all but mount */
 };
 

@@ -12,6 +12,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 #include <errno.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/conf.h"
 #include "cluster/base/log.h"
 #include "cluster/base/net.h"
@@ -32,6 +33,7 @@
 
 #define SILENT_MS  3000 /* then it is said what is waited for */
 #define PATIENT_MS 12000
+#define FSTAB_MS   58000 /* in all; systemd gives a mount 90 s */
 #define RETRY_US   200000
 #define CHECK_MS   5000
 
@@ -136,19 +138,32 @@ static int reach_same_cluster(struct server *s, unsigned ms UNUSED, struct errms
     return -ERR_UNREACHABLE;
 }
 
+/* The time for a further try to reach the cluster, or 0. A try may take twice its time. */
+static unsigned further_try_ms(const struct server *s, uint64_t began_ms)
+{
+    if (s->takes_over)
+        return s->embedded && embedded_is_failing(s->embedded) ? 0 : PATIENT_MS;
+    if (!s->options.by_mount || s->embedded)
+        return 0;
+    const uint64_t spent_ms = clock_mono_ms() - began_ms;
+    const unsigned ms = spent_ms < FSTAB_MS ? (unsigned)(FSTAB_MS - spent_ms) / 2 : 0;
+
+    return ms >= SILENT_MS ? MIN(ms, PATIENT_MS) : 0;
+}
+
 int server_reach(struct server *s, int (*reach)(struct server *s, unsigned ms, struct errmsg *msg),
                  struct errmsg *msg)
 {
+    const uint64_t began_ms = clock_mono_ms();
     int r = reach(s, SILENT_MS, msg);
 
     if (r == -ERR_UNREACHABLE) {
         log_event(LOG_WARN, "waiting for the cluster: %s", msg->text);
         if (!s->options.foreground && !s->takes_over)
             (void)fprintf(stderr, "raftfs: waiting for the cluster: %s\n", msg->text);
-        do
-            r = reach(s, PATIENT_MS, msg);
-        while (r == -ERR_UNREACHABLE && s->takes_over &&
-               !(s->embedded && embedded_is_failing(s->embedded)));
+        for (unsigned ms = PATIENT_MS; ms > 0 && r == -ERR_UNREACHABLE;
+             ms = further_try_ms(s, began_ms))
+            r = reach(s, ms, msg);
         if (r == 0 && s->takes_over)
             log_event(LOG_INFO, "the wait for the cluster is over");
     }
