@@ -4,7 +4,7 @@
 
 #include "cluster/ctl/ctl.h"
 
-ctl_run_fn cmd_init, cmd_bundle, cmd_join;
+ctl_run_fn cmd_init, cmd_bundle, cmd_join, cmd_fstab;
 ctl_run_fn cmd_status, cmd_health, cmd_config;
 ctl_run_fn cmd_node, cmd_leader, cmd_cert;
 ctl_run_fn cmd_session, cmd_locks, cmd_top, cmd_removed;

@@ -39,6 +39,10 @@ static const struct ctl_command commands[] = {
      "Writes the missing files, and starts the bundle's nodes and mount, now and at each boot.\n"
      "In existing files it only updates a client's list of nodes. It can be repeated.",
      cmd_join},
+    {"fstab", "update|remove DIR", "secure or remove this machine's mounts in /etc/fstab",
+     "fstab update        add nosuid,nodev, protect the mount points, and start what is missing\n"
+     "fstab remove DIR    unmount it and its bind mounts, and undo their lines and protection",
+     cmd_fstab},
     {"status", "", "show members, leader, terms, indexes and lag",
      "Queries every node. The exit status is 0 only if each group has a leader with a quorum.",
      cmd_status},

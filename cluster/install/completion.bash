@@ -50,7 +50,8 @@ _raftfsctl() {
 _raftfs_mount_options() {
     raftfs --help 2>/dev/null | sed -n 's/^  -o \([^ ]*\).*/\1/p' | tr ',' '\n' | LC_ALL=C grep -o '^[a-z_]\+=\?'
     echo acl allow_other allow_root async auto_unmount context= debug defcontext= dev dirsync exec fscontext= fsname= \
-        max_read= noatime nodev noexec nosuid nosymfollow remount ro rootcontext= rw suid sync user_xattr
+        max_read= noatime nodev noexec nosuid nosymfollow remount ro rootcontext= rw suid sync user_xattr \
+        _netdev nofail x-systemd.automount
 }
 
 _raftfs_mount() {

@@ -3,12 +3,19 @@
 prefix = get_option('prefix')
 paths = configuration_data({
   'clusterdir': '/srv/raftfs',
+  'libexecdir': prefix / get_option('libexecdir'),
   'sbindir': prefix / get_option('sbindir'),
 })
 configure_file(input: 'raftfsd@.service.in', output: 'raftfsd@.service', configuration: paths,
   install: true, install_dir: prefix / 'lib/systemd/system')
 configure_file(input: 'raftfs-backup@.service.in', output: 'raftfs-backup@.service', configuration: paths,
   install: true, install_dir: prefix / 'lib/systemd/system')
+configure_file(input: 'raftfs-mount@.service.in', output: 'raftfs-mount@.service', configuration: paths,
+  install: true, install_dir: prefix / 'lib/systemd/system')
+install_data('generator.sh', rename: 'raftfs-generator', install_mode: 'rwxr-xr-x',
+  install_dir: prefix / 'lib/systemd/system-generators')
+install_data('start-mount.sh', rename: 'start-mount', install_mode: 'rwxr-xr-x',
+  install_dir: get_option('libexecdir') / 'raftfs')
 install_data('raftfs-backup@.timer', install_dir: prefix / 'lib/systemd/system')
 configure_file(input: 'raftfs.tmpfiles.in', output: 'raftfs.conf', configuration: paths,
   install: true, install_dir: prefix / 'lib/tmpfiles.d')

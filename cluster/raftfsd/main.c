@@ -25,6 +25,7 @@
 #include "cluster/raftfsd/guest_service.h"
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
+#include "cluster/raftfsd/mount_watch.h"
 #include "cluster/raftfsd/start_check.h"
 #include "cluster/raftfsd/systemd.h"
 #include "cluster/raftfsd/web_service.h"
@@ -62,6 +63,7 @@ struct daemon {
     struct activity_service *activity;
     struct web_service *pages; /* NULL: none are wanted */
     struct metrics *metrics;
+    struct mount_watch *mounts;
     _Atomic bool jobs_stopped;
     unsigned leads; /* so many groups */
     bool hand_over; /* hands over what this node leads before the end */
@@ -111,7 +113,8 @@ static uint32_t more_counters(void *ctx, struct counter *ret, uint32_t max)
     if (max == 0)
         return 0;
     ret[0] = (struct counter){bytes_str("job_min_uid"), d->conf.job_min_uid};
-    return 1 + (d->jobs ? job_service_counters(d->jobs, ret + 1, max - 1) : 0);
+    const uint32_t n = 1 + mount_watch_counters(d->mounts, ret + 1, max - 1);
+    return n + (d->jobs ? job_service_counters(d->jobs, ret + n, max - n) : 0);
 }
 
 /* Nothing is put in order: the next start copes with a crash. */
@@ -296,6 +299,20 @@ static void warn_of_loopback(const struct daemon_conf *c)
         }
 }
 
+/* After a power cut, DHCP or the DNS may come back long after this machine. The unit counts as started
+ * meanwhile, because logins wait for it. Nothing is open yet, so a signal may simply end the process. */
+static void await_addresses(const struct daemon_conf *c)
+{
+    struct errmsg why, told = {""};
+    for (; start_check_lacks_address(c, &why); g_usleep(G_USEC_PER_SEC)) {
+        if (g_str_equal(why.text, told.text))
+            continue;
+        log_event(LOG_WARN, "waiting for the network: %s", why.text);
+        systemd_notify("READY=1\nSTATUS=n%u waits for the network: %s", c->node, why.text);
+        told = why;
+    }
+}
+
 /* Binds before it opens the node, so that a busy port is noticed first, and listens after that, so
  * that nobody can connect before the node is there. */
 static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
@@ -305,6 +322,8 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
     int err = identity_lock(d->conf.data, &d->lock_fd, msg);
     if (err < 0)
         return err;
+    if (d->tls)
+        await_addresses(&d->conf);
     fd_raise_limit(); /* connections and RocksDB's tables want more than the usual 1024 */
     rng_seed_os(&d->rng);
     d->gate = log_gate_create();
@@ -339,6 +358,8 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
         err =
             web_service_start(&d->conf, d->conf_path, d->node, d->jobs, d->metrics, &d->pages, msg);
     }
+    if (err == 0 && d->tls)
+        d->mounts = mount_watch_create();
     if (err == 0)
         err = net_uv_listen(host_net(d->host), msg);
     return err;
@@ -401,6 +422,7 @@ static void daemon_finish(struct daemon *d)
     guest_service_destroy(d->guests);
     activity_service_destroy(d->activity);
     node_destroy(d->node);
+    mount_watch_destroy(d->mounts);
     store_maker_destroy(d->stores);
     disk_posix_destroy(d->disk);
     host_destroy(d->host);

@@ -159,6 +159,26 @@ static int check_addresses(const struct daemon_conf *c, struct errmsg *msg)
     return err < 0 ? err : add_endpoint(&e, "http", c->http, &s, msg);
 }
 
+static bool lacks_address(const char *key, const char *text, struct errmsg *why)
+{
+    struct addr_sock s;
+    struct addr addr;
+    if (addr_parse(text, why, &addr) < 0 || addr.local)
+        return false;
+    if (addr_resolve(&addr, why, &s, 1) < 0)
+        return true;
+    (void)errmsg_set(why, -ERR_CONFIG, "%s %s: this machine has no such address", key, text);
+    return try_host(s) == EADDRNOTAVAIL;
+}
+
+bool start_check_lacks_address(const struct daemon_conf *c, struct errmsg *why)
+{
+    for (unsigned i = 0; i < c->n_listen; i++)
+        if (lacks_address("listen", c->listen[i], why))
+            return true;
+    return c->http && lacks_address("http", c->http, why);
+}
+
 int start_check_rest(const struct daemon_conf *c, struct errmsg *warning, struct errmsg *msg)
 {
     int err = check_files(c->data, warning, msg);

@@ -6,7 +6,7 @@
 #   on K COMMAND...     runs a shell command on machine K, without ssh
 #   sshd_start K | sshd_stop K
 #   erase K             stops the nodes of machine K, and empties its /srv/raftfs
-#   await_mount K DIR   waits for the stand-in's automount
+#   await_mount K DIR   waits for the stand-in's retries
 #   $three              the options of init for nodes on machines 1 to 3
 
 # shellcheck shell=sh disable=SC2154,SC2034 # sh/lib.sh sets variables, and tests use ours

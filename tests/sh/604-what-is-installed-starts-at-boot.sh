@@ -18,7 +18,7 @@ same "$(readlink system/sbin/umount.fuse.raftfs)" /usr/local/bin/raftfs "the hel
 
 say "systemd takes what is meant for it"
 systemd-analyze verify --man=no --recursive-errors=no raftfsd@n1.service raftfs-backup@kv.service raftfs-backup@kv.timer \
-    >verified 2>&1 && [ ! -s verified ] || fail "the units: $(cat verified)"
+    raftfs-mount@mnt-kv.service >verified 2>&1 && [ ! -s verified ] || fail "the units: $(cat verified)"
 mkdir system/etc
 systemd-sysusers --root="$T/system" raftfs.conf || fail "sysusers.d"
 grep -q '^raftfs:' system/etc/passwd || fail "no user raftfs"

@@ -10,7 +10,7 @@ dir="/srv/it's \"a\" \$dir"
 export RAFTFS_CONF="$dir/admin.conf"
 raftfsctl init "$dir" $three >init.log && raftfsctl bundle n2 --mount '/mnt/a b/' >n2 || fail "bundle"
 state() { on 2 'find /srv /mnt /etc/fstab* -printf "%p %m\n" -type f -exec cksum {} + | sort'; }
-reset() { on 2 'rm -rf /srv/it* /mnt/* && printf "# mine\n/dev/x  /data/\text4 defaults 0 2" >/etc/fstab' || fail "reset"; }
+reset() { on 2 'chattr -f -i /mnt/*; rm -rf /srv/it* /mnt/* && printf "# mine\n/dev/x  /data/\text4 defaults 0 2" >/etc/fstab' || fail "reset"; }
 refuses() { # TEXT; the bundle is standard input
     before=$(state </dev/null)
     expect_fail on 2 raftfsctl join -- "$1"

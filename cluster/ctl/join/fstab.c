@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/join/fstab.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <libmount/libmount.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include "cluster/setup/cluster_files.h"
+#include "cluster/setup/mount_table.h"
 
-#define FSTAB     "/etc/fstab"
-#define TYPE      "fuse.raftfs"
 #define AUTOMOUNT "x-systemd.automount"
-#define OPTIONS   "_netdev,nofail," AUTOMOUNT
+#define OPTIONS   "_netdev,nofail," AUTOMOUNT ",nosuid,nodev"
 
 DEFINE_CLEANUP(struct libmnt_table *, mnt_unref_table)
 
@@ -20,7 +22,7 @@ static struct libmnt_fs *find(struct libmnt_table *table, const char *mount_poin
 
 static bool is_raftfs(struct libmnt_fs *fs)
 {
-    return fs && g_strcmp0(mnt_fs_get_fstype(fs), TYPE) == 0;
+    return fs && g_strcmp0(mnt_fs_get_fstype(fs), MOUNT_TYPE) == 0;
 }
 
 static int check_unused(const char *mount_point, struct errmsg *msg)
@@ -32,7 +34,7 @@ static int check_unused(const char *mount_point, struct errmsg *msg)
             return errmsg_set(msg, -ERR_CONFIG, "%s is a symbolic link: give --mount the real path",
                               path);
     int err = files_check_writable("/etc", msg);
-    if (err == 0)
+    if (err == 0 && !files_exist("%s", mount_point)) /* an earlier join has made it immutable */
         err = files_check_writable(mount_point, msg);
     if (err == 0 && files_exist("%s", mount_point) &&
         !files_only(mount_point, (const char *const[]){NULL}))
@@ -45,13 +47,14 @@ static int check_unused(const char *mount_point, struct errmsg *msg)
 int fstab_check(const char *conf, const char *mount_point, struct fstab_state *ret,
                 struct errmsg *msg)
 {
-    struct libmnt_table *CLEANUP(mnt_unref_table) lines = mnt_new_table_from_file(FSTAB);
+    struct libmnt_table *CLEANUP(mnt_unref_table) lines = mnt_new_table_from_file(MOUNT_FSTAB);
     struct libmnt_table *CLEANUP(mnt_unref_table) mounts =
         mnt_new_table_from_file("/proc/self/mountinfo");
     struct libmnt_fs *line = find(lines, mount_point), *mount = find(mounts, mount_point);
     if (line && !(is_raftfs(line) && mnt_fs_streq_srcpath(line, conf)))
         return errmsg_set(msg, -ERR_CONFIG,
-                          FSTAB " has another line for %s: remove it, or choose another directory",
+                          MOUNT_FSTAB
+                          " has another line for %s: remove it, or choose another directory",
                           mount_point);
     if (mount && !line)
         return errmsg_set(msg, -ERR_CONFIG,
@@ -68,19 +71,32 @@ int fstab_check(const char *conf, const char *mount_point, struct fstab_state *r
 
 int fstab_add(const char *conf, const char *mount_point, struct errmsg *msg)
 {
-    g_autofree char *real = realpath(FSTAB, NULL), *old = NULL;
+    g_autofree char *old = NULL;
     g_autofree char *source = mnt_mangle(conf), *target = mnt_mangle(mount_point);
     g_autoptr(GError) error = NULL;
-    struct stat st;
     gsize n = 0;
-    if (!g_file_get_contents(FSTAB, &old, &n, &error) && error->code != G_FILE_ERROR_NOENT)
+    if (!g_file_get_contents(MOUNT_FSTAB, &old, &n, &error) && error->code != G_FILE_ERROR_NOENT)
         return errmsg_set(msg, -ERR_IO, "%s", error->message);
     g_autoptr(GString) text = g_string_new_len(old, (gssize)n);
     if (n > 0 && old[n - 1] != '\n')
         g_string_append_c(text, '\n');
-    g_string_append_printf(text, "%s %s " TYPE " " OPTIONS " 0 0\n", source, target);
-    const mode_t mode = stat(FSTAB, &st) == 0 ? st.st_mode & 0777 : 0644;
+    g_string_append_printf(text, "%s %s " MOUNT_TYPE " " OPTIONS " 0 0\n", source, target);
     int err = files_make_dir(mount_point, 0755, msg);
-    return err < 0 ? err
-                   : files_put(real ? real : FSTAB, bytes_of(text->str, text->len), mode, msg);
+    return err < 0 ? err : fstab_write(bytes_of(text->str, text->len), msg);
+}
+
+int fstab_write(struct bytes text, struct errmsg *msg)
+{
+    g_autofree char *real = realpath(MOUNT_FSTAB, NULL);
+    struct stat st;
+    const mode_t mode = stat(MOUNT_FSTAB, &st) == 0 ? st.st_mode & 0777 : 0644;
+    return files_put(real ? real : MOUNT_FSTAB, text, mode, msg);
+}
+
+int fstab_lock(void)
+{
+    int lock = open("/run/raftfs-join.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    while (lock >= 0 && flock(lock, LOCK_EX) < 0 && errno == EINTR)
+        ;
+    return lock;
 }

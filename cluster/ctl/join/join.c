@@ -1,59 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/join/join.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include "cluster/base/conf.h"
 #include "cluster/base/fd.h"
+#include "cluster/ctl/join/boot_mounts.h"
 #include "cluster/ctl/join/fstab.h"
-#include "cluster/ctl/join/subprocess.h"
+#include "cluster/ctl/join/units.h"
 #include "cluster/setup/bundle_unpack.h"
 #include "cluster/setup/cluster_files.h"
 
 /* --- systemd ---------------------------------------------------------------------------------- */
 
-static bool has_systemd(void)
-{
-    return files_exist("/run/systemd/system");
-}
-
-/* `unit` may be NULL. */
-static int systemctl(const char *verb, const char *unit, struct errmsg *msg)
-{
-    int status =
-        subprocess_run((const char *[]){"systemctl", "-q", verb, unit, NULL}, "", NULL, msg);
-    if (status > 0 && unit)
-        return errmsg_set(msg, -ERR_IO, "cannot %s %s: see `journalctl -u '%s'` on %s", verb, unit,
-                          unit, g_get_host_name());
-    return status > 0 ? errmsg_set(msg, -ERR_IO, "systemctl %s has failed", verb) : status;
-}
-
 /* Is the unit installed, and is this its DIR, which a drop-in may have changed? */
 static bool unit_uses(const char *unit, const char *dir)
 {
-    const char *argv[] = {"systemctl", "show", "--property=Environment", "--value", unit, NULL};
-    g_autoptr(GString) output = g_string_new(NULL);
-    g_auto(GStrv) variables = NULL;
-    if (subprocess_run(argv, "", output, NULL) != 0 ||
-        !g_shell_parse_argv(output->str, NULL, &variables, NULL))
-        return false;
+    g_auto(GStrv) variables = units_show(unit, "Environment");
     const char *value = g_environ_getenv(variables, "DIR");
     g_autofree char *used = value ? realpath(value, NULL) : NULL, *ours = realpath(dir, NULL);
     return used && g_strcmp0(used, ours) == 0;
-}
-
-/* The unit's name is that of systemd-escape --path. */
-static int start_path_unit(const char *path, const char *suffix, struct errmsg *msg)
-{
-    g_autoptr(GString) unit = g_string_new(NULL);
-    for (const char *p = path + 1; *p; p++)
-        if (g_ascii_isalnum(*p) || strchr(unit->len > 0 ? "/:_." : ":_", *p))
-            g_string_append_c(unit, *p == '/' ? '-' : *p);
-        else
-            g_string_append_printf(unit, "\\x%02x", (unsigned char)*p);
-    return systemctl("start", g_string_append(unit, suffix)->str, msg);
 }
 
 static char *listen_of(const char *dir, const char *file)
@@ -75,10 +40,10 @@ static int disable_predecessors(const char *dir, uint32_t id, GString *report, s
         g_autofree char *other = listen_of(dir, file);
         g_autofree char *unit =
             g_strdup_printf("raftfsd@%.*s", (int)(strlen(file) - strlen(".conf")), file);
-        if (g_strcmp0(other, address) != 0 || systemctl("is-enabled", unit, NULL) < 0 ||
+        if (g_strcmp0(other, address) != 0 || units_run("is-enabled", unit, NULL) < 0 ||
             !unit_uses(unit, dir))
             continue;
-        err = systemctl("disable", unit, msg);
+        err = units_run("disable", unit, msg);
         if (err == 0)
             g_string_append_printf(report, "disabled %s, which had the same address\n", unit);
     }
@@ -88,7 +53,7 @@ static int disable_predecessors(const char *dir, uint32_t id, GString *report, s
 static int start_node(const struct bundle *b, uint32_t id, GString *report, struct errmsg *msg)
 {
     g_autofree char *unit = g_strdup_printf("raftfsd@n%u", id);
-    if (!has_systemd() || !unit_uses(unit, b->dir)) {
+    if (!unit_uses(unit, b->dir)) {
         g_autofree char *dir = g_shell_quote(b->dir);
         g_string_append_printf(report,
                                "systemd has no unit for %s here, so start n%u yourself:\n"
@@ -96,9 +61,9 @@ static int start_node(const struct bundle *b, uint32_t id, GString *report, stru
                                b->dir, id, dir, id, dir, id);
         return 0;
     }
-    int err = systemctl("enable", unit, msg);
+    int err = units_run("enable", unit, msg);
     if (err == 0)
-        err = systemctl("start", unit, msg);
+        err = units_run("start", unit, msg);
     if (err == 0)
         g_string_append_printf(report, "%s runs, and starts at boot\n", unit);
     return err < 0 ? err : disable_predecessors(b->dir, id, report, msg);
@@ -109,25 +74,15 @@ static int start_node(const struct bundle *b, uint32_t id, GString *report, stru
 static int start_mount(const struct bundle *b, const struct fstab_state *state, GString *report,
                        struct errmsg *msg)
 {
-    const bool at_once = b->n_nodes == 0;
-    int err = 0;
-    if (!state->is_mounted) {
-        if (!has_systemd() || !state->automounts) {
-            g_autofree char *path = g_shell_quote(b->mount);
-            g_string_append_printf(report, "when the cluster runs, mount it yourself: mount %s\n",
-                                   path);
-            return 0;
-        }
-        err = systemctl("daemon-reload", NULL, msg);
-        if (err == 0)
-            err = start_path_unit(b->mount, ".automount", msg);
-        if (err == 0 && at_once)
-            err = start_path_unit(b->mount, ".mount", msg);
-    }
-    if (err == 0)
-        g_string_append_printf(report, "%s is mounted%s\n", b->mount,
-                               at_once || state->is_mounted ? "" : " at its first use");
-    return err;
+    if (units_exist() && state->automounts)
+        return boot_mounts_start(b->mount, b->n_nodes == 0, report, msg);
+    g_autofree char *path = g_shell_quote(b->mount);
+    if (state->is_mounted)
+        g_string_append_printf(report, "%s is mounted\n", b->mount);
+    else
+        g_string_append_printf(report, "when the cluster runs, mount it yourself: mount %s\n",
+                               path);
+    return 0;
 }
 
 /* --- the steps -------------------------------------------------------------------------------- */
@@ -172,6 +127,8 @@ static int run_steps(const struct bundle *b, enum join_mode mode, GString *repor
         if (err == 0)
             g_string_append_printf(report, "added %s to /etc/fstab\n", b->mount);
     }
+    if (err == 0 && b->mount)
+        err = boot_mounts_secure(b->mount, report, msg);
     if (mode == JOIN_NO_START)
         return err;
     for (unsigned i = 0; i < b->n_nodes && err == 0; i++)
@@ -179,14 +136,10 @@ static int run_steps(const struct bundle *b, enum join_mode mode, GString *repor
     return err == 0 && b->mount ? start_mount(b, &state, report, msg) : err;
 }
 
-/* A join goes on when its ssh is interrupted, and may meet its repetition. Only root can create the lock;
- * other users change neither fstab nor units. */
+/* A join goes on when its ssh is interrupted, and may meet its repetition. */
 int join_machine(const struct bundle *b, enum join_mode mode, GString *report, struct errmsg *msg)
 {
-    int lock =
-        mode == JOIN_CHECK ? -1 : open("/run/raftfs-join.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    while (lock >= 0 && flock(lock, LOCK_EX) < 0 && errno == EINTR)
-        ;
+    int lock = mode == JOIN_CHECK ? -1 : fstab_lock();
     int err = run_steps(b, mode, report, msg);
     close_fd(&lock);
     if (err == 0)

@@ -12,6 +12,7 @@
 #include "cluster/survey/health/health_delegation.h"
 #include "cluster/survey/health/health_heal.h"
 #include "cluster/survey/health/health_jobs.h"
+#include "cluster/survey/health/health_mounts.h"
 #include "cluster/survey/health/health_pages.h"
 #include "cluster/survey/health/health_redundancy.h"
 #include "cluster/survey/health/health_refused.h"
@@ -262,6 +263,7 @@ void health_judge(const struct health_view *v, GArray *ret)
     health_delegation(v, ret);
     health_jobs(v, ret);
     health_settings(v, ret);
+    health_mounts(v, ret);
     g_array_sort(ret, worst_first);
     for (guint i = 0; i < first->len; i++)
         g_array_index(first, struct finding, i).awaited = true;
