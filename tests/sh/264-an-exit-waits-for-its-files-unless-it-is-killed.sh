@@ -1,0 +1,112 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse
+# Programs end with unstored files while the node hangs. A normal exit waits; in the long form until the mount lets it
+# go. A killed program does not, however many files it has. Either way the data arrives, and the locks end.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/restart.sh"
+kinds=${RAFTFS_KINDS:-plain writeback guest}
+cluster_start 1
+await_level cluster
+for kind in $kinds second; do mount_kind "$kind"; done
+cat >exits.py <<'END'
+import fcntl, os, resource, signal, sys, threading
+from pathlib import Path
+from callers import Program, Witnesses, await_all, new_file, start_calls, stopped
+
+node, is_long, mounts = int(sys.argv[1]), sys.argv[2] == "long", sys.argv[3:]
+MANY = 1100 if is_long else 40  # a mount has 1000 threads
+resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+
+
+def job(names, locks, end):
+    files = [new_file(f"../{name}") for name in names]  # a write-back mount does not log these
+    for fd in files if locks else ():
+        fcntl.lockf(fd, fcntl.LOCK_EX)
+    yield
+    for fd in files:
+        os.write(fd, b"output")
+    yield
+    end()
+
+
+def exit_in_thread():
+    for _ in range(8):
+        threading.Thread(target=signal.pause).start()
+    threading.Thread(target=os._exit, args=(0,)).start()
+    signal.pause()
+
+
+def exit_in_handler():
+    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+    signal.raise_signal(signal.SIGTERM)
+
+
+def execute():
+    os.execlp("true", "true")
+
+
+def die():
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+def jobs(name, count, locks, end):
+    for mount in mounts:
+        names = [f"{mount}-{name}.{i}" for i in range(count)]
+        p = Program(mount, name, job(names, locks, end))
+        p.mount, p.names = mount, names
+        yield p
+
+
+def is_complete(p):
+    for path in (f"{mount}/{name}" for mount in ("second", p.mount) for name in p.names):
+        if Path(path).read_text() != "output":
+            return False
+    return True
+
+
+def is_unlocked(p):
+    try:
+        for name in p.names[:40]:
+            with open(f"second/{name}", "r+") as f:
+                fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+killed = [*jobs("many", MANY, False, die), *jobs("locks", 30, True, die), *jobs("abort", 2, True, os.abort)]
+killed_in_exec = [*jobs("killed-exec", 30, False, execute)]
+executing = [*jobs("exec", 1, False, execute)]
+exiting = [*jobs("exit", 5, False, lambda: None), *jobs("thread", 1, False, exit_in_thread), *jobs("handler", 1, False, exit_in_handler)]
+witnesses = Witnesses(mounts)
+everybody = killed + killed_in_exec + executing + exiting
+for p in everybody:
+    p.go()
+    p.await_step()
+
+with stopped(node):
+    start_calls(everybody)
+    for p in killed_in_exec:
+        p.kill(signal.SIGKILL)
+    witnesses.outlast()
+    early = [p.dir for p in exiting + executing if p.has_ended()]
+    assert not early, f"these have not waited: {early}"
+    await_all("ended", Program.has_ended, killed + killed_in_exec)
+    if is_long:
+        await_all("were let go", Program.has_ended, exiting, 50)
+        assert not any(p.has_ended() for p in executing), "an exec can be killed, so it has no reason to give up"
+await_all("ended", Program.has_ended, everybody, 60)
+assert all(p.status == 0 for p in exiting + executing)
+await_all("had their files stored", is_complete, everybody, 60)
+await_all("released their locks", is_unlocked, killed, 60)
+for p in exiting if is_long else ():
+    log = Path(f"{p.mount}.log").read_text()
+    assert all(f"-inum {os.stat(f'second/{name}').st_ino})" in log for name in p.names), f"the log lacks files of {p.dir}"
+END
+# shellcheck disable=SC2086 # a list
+PYTHONPATH=$top/tests/lib python3 "$T/exits.py" "$(node_pid 1)" "$(by_tier short long)" $kinds || fail "an exit has gone wrong"
+for kind in $kinds; do
+    grep -q "no longer waits for a file" "$kind.log" || fail "$kind has logged no file"
+    unmount "$T/$kind" || fail "unmount"
+done
