@@ -19,6 +19,7 @@
  * usual time a call stays only while the node's machine answers, and it keeps asking who leads.
  */
 #include "cluster/client/impl.h"
+#include "cluster/base/progress.h"
 
 #define LAST_LOOK_MS 2 /* for a reply that has arrived while the thread did something else */
 
@@ -172,6 +173,19 @@ static int check_attempt(struct client *c, struct client_call *call)
     return -ERR_TIMEOUT;
 }
 
+/* A node is not silent while a large write is still on its way there: sent again, it would never get through a slow
+ * link. Bytes that the node gets a second time are no progress, or an exit could wait forever. */
+static void note_no_reply(struct client *c, struct client_call *call)
+{
+    pool_check_silence(c, call);
+    const uint64_t advanced_ns = call->seq && call->kind == CALL_LARGE ? pool_advanced_ns(call) : 0;
+    if (advanced_ns <= call->sent_ns)
+        return;
+    call->sent_ns = advanced_ns;
+    if (!(call->failed >> call->node & 1))
+        progress_step();
+}
+
 /* Takes a connection and sends the frame. */
 static int send_once(struct client *c, struct client_call *call, uint64_t deadline_ns,
                      struct client_cancel *cancel, struct errmsg *msg)
@@ -182,6 +196,8 @@ static int send_once(struct client *c, struct client_call *call, uint64_t deadli
         return r;
     if (call->once && call->reused && pool_ended(call))
         return -ERR_CLOSED;
+    if (call->seq)
+        progress_begin_change();
     call->sent_again = call->ever_sent;
     call->ever_sent = true;
     call->overdue = false;
@@ -189,7 +205,7 @@ static int send_once(struct client *c, struct client_call *call, uint64_t deadli
     call->hearsay_ns = call->sent_ns + call->patience_ms * UINT64_C(1000000);
     r = pool_send(call, deadline_first(deadline_ns, deadline_in(call->attempt_ms)), cancel);
     if (r == -ERR_TIMEOUT)
-        pool_check_silence(c, call);
+        note_no_reply(c, call);
     if (r == -ERR_TIMEOUT && !call->once) /* the rest can go out while it waits for the reply */
         r = check_attempt(c, call);
     if (r < 0) {
@@ -226,7 +242,7 @@ static int await_reply(struct client *c, struct client_call *call, uint64_t dead
                          cancel);
         if (r != -ERR_TIMEOUT)
             return r;
-        pool_check_silence(c, call);
+        note_no_reply(c, call);
         if (deadline_over(deadline_ns))
             return r;
     }

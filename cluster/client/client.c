@@ -2,6 +2,7 @@
 /* client.c - the contract of client.h: transactions, waits, other requests. */
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
+#include "cluster/base/progress.h"
 #include "cluster/client/impl.h"
 
 int client_create_empty(const struct client_options *o, struct client **ret)
@@ -314,6 +315,8 @@ static int take_reply(struct client *c, struct txn *t, struct client_call *call,
         (status == 0 && t->reply.n_reads != n_reads))
         return -ERR_INVALID;
     cluster_time_learn(c, call, t->reply.time);
+    if (status == 0)
+        progress_step();
     if (!t->snapshot && (t->keep || t->m.n_writes || (t->leased && !call->anywhere)))
         listen_need(c, call->group);
     if (!call->sent_again)

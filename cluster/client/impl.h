@@ -250,6 +250,8 @@ void pool_failed(struct client *c, struct client_call *call);
 /* The call's connection has been silent for a while: checks whether the network is the cause. */
 void pool_check_silence(struct client *c, const struct client_call *call);
 bool pool_is_stalled(const struct client_call *call); /* its connection, see tcp_stall.h */
+/* When repeated calls of this last saw TCP work off a backlog on that connection; or 0. */
+uint64_t pool_advanced_ns(const struct client_call *call);
 /* Of any node: new connections go through `via` (0: directly), and the present ones take no more calls.
  * With `broken` their calls fail at once. */
 void pool_reroute(struct client *c, struct client_node *n, uint32_t via, bool broken);

@@ -242,6 +242,18 @@ bool pool_is_stalled(const struct client_call *call)
     return tcp_is_stalled(call->conn->fd);
 }
 
+uint64_t pool_advanced_ns(const struct client_call *call)
+{
+    struct conn *x = call->conn;
+    const uint64_t position = tcp_backlog_position(x->fd);
+
+    if (position > x->position) {
+        x->position = position;
+        x->advanced_ns = clock_mono_ns();
+    }
+    return x->advanced_ns;
+}
+
 void pool_check_silence(struct client *c, const struct client_call *call)
 {
     struct conn *x = call->conn;

@@ -28,6 +28,7 @@ struct conn {
     size_t lost_bytes;   /* the same for the lost */
     uint64_t silent_ns;  /* when it was dialed, or its last call gave up */
     struct ticket ping;
+    _Atomic uint64_t position, advanced_ns; /* of pool_advanced_ns */
 };
 
 /* --- The caller does not hold the client's lock. --- */

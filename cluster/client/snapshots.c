@@ -4,6 +4,7 @@
 #include "cluster/base/level.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/base/rng.h"
+#include "cluster/base/progress.h"
 #include "cluster/client/impl.h"
 
 /* The client waits this much longer than the leader, so that it gets the leader's report of a
@@ -56,6 +57,7 @@ int snapshots_take(struct client *c, const char *name, enum snapshot_kind kind,
         return err;
     rng_seed_os(&rng);
     m.nonce = rng_next(&rng);
+    progress_begin_change();
     call->kind = CALL_WAIT;
     call->timeout_is_answer = true;
     call->attempt_ms = SNAPSHOT_TAKE_MS + TAKE_GRACE_MS;
@@ -91,6 +93,7 @@ int snapshots_remove(struct client *c, uint64_t number, struct client_cancel *ca
 {
     struct client_call *call CLEANUP(call_destroy) = leader_call(c, MSG_status);
 
+    progress_begin_change();
     FRAME(&call->frame, snapshot_remove, call->ticket.id, &(struct msg_snapshot_remove){number});
     return run(c, call, SNAPSHOT_TAKE_MS, cancel, msg);
 }

@@ -5,6 +5,7 @@
 
 #include "cluster/base/level.h"
 #include "cluster/base/log.h"
+#include "cluster/base/progress.h"
 
 /* A new range costs each busy delegation a request, so the first one is large enough for most work. */
 #define FIRST_RANGE_MOUNTS 8
@@ -51,6 +52,7 @@ void core_drain(struct volume *v)
 static bool log_change(struct volume *v, struct txn *t, struct writeback_change *change)
 {
     struct write_through w;
+    progress_begin_change();
     write_through_begin(v, t, &w);
     bool logged = writeback_append(v->core->writeback, change);
     if (logged)

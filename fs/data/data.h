@@ -16,6 +16,7 @@
 #include "fs/data/buffer.h"
 #include "fs/data/rollback.h"
 #include "fs/saved/marks.h"
+#include "cluster/base/progress.h"
 
 #define DIRTY_NS  UINT64_C(1000000000)
 #define OUTAGE_NS UINT64_C(3000000000) /* longer than it takes to replace a leader */
@@ -32,6 +33,8 @@ struct vnode {
     unsigned refs, opens; /* volume.lock */
     bool queued;          /* volume.lock: in the flushers' queue, or set aside */
     uint64_t dirty_since; /* volume.lock; 0: due at once, or not in the queue */
+
+    progress_counter progress; /* of its flushes */
 
     pthread_mutex_t lock;
     pthread_cond_t changed; /* the flush slot became free, or an unlock ended */
@@ -279,6 +282,8 @@ NODISCARD int vnode_place_appended(struct vnode *vn);
 /* The inode with the size and times that its buffered writes give it. */
 NODISCARD int getattr_settled(struct vnode *vn, struct inode *n);
 bool inode_has_buffers(struct volume *v, fs_ino ino);
+/* Rises while a flush of the file advances, whichever thread runs it. It takes no lock. */
+uint64_t file_flush_progress(const struct volume_file *f);
 /* Whether a kernel may cache the attributes in its row: no buffer and no loss changes what reads give. */
 bool inode_is_cacheable(struct volume *v, fs_ino ino);
 

@@ -467,6 +467,7 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
     struct client_cancel *x = volume_cancel();
     volume_thread_cancel(NULL);
     struct session_pin *pin = volume_thread_pin(NULL); /* the data may be another caller's */
+    progress_counter *outer = progress_count_in(&vn->progress);
     uint64_t session = volume_live_session(vn->v), drops;
     bool complete = contents >= COMPLETE_IF_WRITTEN;
     int rc = vnode_await_recovery(vn); /* it cannot be interrupted here */
@@ -483,6 +484,7 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
     }
     if (rc == 0 && complete && (contents == COMPLETE || !rollback_is_empty(vn)))
         rollback_discard(vn);
+    (void)progress_count_in(outer);
     (void)volume_thread_pin(pin);
     volume_thread_cancel(x);
     return rc;
@@ -581,6 +583,11 @@ int file_exceeds_quota(struct volume_file *f)
     return restored ? file_report_error(f, -EDQUOT) : -EDQUOT;
 }
 
+uint64_t file_flush_progress(const struct volume_file *f)
+{
+    return f->vn->progress;
+}
+
 int inode_flush(struct volume *v, fs_ino ino, enum flush_reason reason)
 {
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
@@ -608,6 +615,7 @@ int data_sync_all(struct volume *v)
 void vnode_note_writer(struct vnode *vn)
 {
     const uint64_t writer = volume_pin_writer();
+    progress_begin_change();
     vnode_begin_change(vn);
     vn->mixed = vnode_is_buffered(vn) && (vn->mixed || vn->writer != writer);
     vn->writer = writer;

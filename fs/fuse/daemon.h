@@ -11,9 +11,11 @@
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
 #include <pthread.h>
+#include "cluster/client/withdrawal.h"
 #include "fs/fuse/intake.h"
 #include "fs/fuse/base/caller_privilege.h"
 #include "fs/fuse/base/threads.h"
+#include "fs/fuse/base/interrupt.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/synth.h"
 #include "fs/volume.h"
@@ -63,7 +65,7 @@ struct daemon {
 
 /* --- request.c --- */
 
-/* Starts a thread that watches interrupted requests (base/caller.h has the rule). */
+/* Starts a thread that watches interrupted requests (base/interrupt.h has the rule). */
 NODISCARD int request_watch_create(struct request_watch **ret);
 void request_watch_destroy(struct request_watch *w);
 
@@ -78,10 +80,15 @@ struct request {
     struct caller_privilege privilege; /* who's source */
     gid_t *groups;                /* who's; freed with the reply */
     struct client_cancel *cancel; /* the worker thread's; NULL: cannot be ended */
+    struct withdrawal withdrawal;
     uint64_t began_ns;
     uint64_t fired_ns; /* the cancel, by the watch; 0: not yet */
     enum waiting waits;
-    bool flushes;     /* of a close: an exiting caller is not kept waiting */
+    enum request_kind kind;
+    struct {
+        struct volume_file *file; /* or NULL */
+        uint64_t progress, advanced_ns;
+    } flush;          /* watch lock */
     bool lasts;       /* attributes in the answer may have a timeout (attr_cache_grant) */
     fs_ino dir;       /* .. of LOOKUP: and so may the name in it (dentry_cache_grant) */
     uint64_t node;    /* by which the kernel knows the inode that it asks about (kcache.h) */
@@ -97,7 +104,8 @@ void request_begin(struct request *r, fuse_req_t req);
 /* The same for one that base/lock_fence.h may cover. False: it is refused, and has ended. */
 NODISCARD bool request_begin_change(struct request *r, fuse_req_t req);
 NODISCARD bool request_waits(struct request *r, enum waiting what); /* false: too many do */
-void request_flushes(struct request *r);
+/* An exiting caller waits while this file's flush advances. The file is borrowed until the reply. */
+void request_flushes(struct request *r, struct volume_file *file);
 void request_groups(struct request *r); /* fills who.groups: reads /proc, so only where needed */
 /* With -o idmap the kernel names a caller only as the owner of a new inode, and never says which mapping it came
  * through. So `who` starts without capabilities, and otherwise with CALLER_NO_ID. This makes it the calling process

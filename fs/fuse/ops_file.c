@@ -318,13 +318,16 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     int err = 0, lock_err = 0;
 
     request_begin(&r, req);
-    request_flushes(&r);
     if (!h) {
         lock_err = locks_closed(&r, ino, fi);
     } else if (h->file) {
+        const bool leaves = interrupt_is_leaving((pid_t)r.who.pid);
+        if (leaves && inode_has_buffers(r.d->volume, ino))
+            interrupt_log_file((pid_t)r.who.pid, ino);
+        request_flushes(&r, h->file);
         page_cache_flush(&h->pages);
         lock_err = locks_closed(&r, ino, fi);
-        err = volume_flush(h->file);
+        err = leaves ? -EINTR : volume_flush(h->file); /* a flush would keep this worker */
         if (err == 0 && h->is_spec && h->record->wrote)
             err = check_spec(h, ino);
     }

@@ -2,15 +2,16 @@
 /*
  * request.c - the frame around each operation: who asks, what may interrupt it, one reply.
  *
- * A thread watches all requests, and cancels those for which caller_is_let_go holds.
+ * A thread watches all requests, and ends them as interrupt_judge says.
  */
 #include <errno.h>
 #include <malloc.h>
 #include "cluster/base/periodic.h"
 #include "fs/core/core.h"
+#include "fs/data/data.h"
 #include "fs/fuse/base/heap_trim.h"
-#include "fs/fuse/base/caller.h"
 #include "fs/fuse/base/lock_fence.h"
+#include "fs/fuse/base/slots.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/status/op_stats.h"
 #include "fs/fuse/snapdir/snapdir.h"
@@ -77,27 +78,46 @@ void *request_buffer(void)
     return p;
 }
 
-/* The lock is held. */
-static void look_at(struct request *r)
+/* The lock is held, as in the next two. */
+static uint64_t stalled_ns(struct request *r, uint64_t now)
 {
-    const uint64_t now = clock_mono_ns();
+    const uint64_t progress = r->flush.file ? file_flush_progress(r->flush.file) : 0;
+
+    if (progress != r->flush.progress)
+        r->flush.advanced_ns = now;
+    r->flush.progress = progress;
+    return now - r->flush.advanced_ns;
+}
+
+static enum verdict judge(struct request *r, uint64_t now)
+{
     const struct caller_wait wait = {.pid = (pid_t)r->who.pid,
+                                     .kind = r->kind,
                                      .ns = now - r->began_ns,
+                                     .stalled_ns = stalled_ns(r, now),
                                      .unbounded = r->waits != WAITS_NOT,
-                                     .flushes = r->flushes,
                                      .interrupted = r->interrupted,
                                      .unread = r->d->watch->running->len >= WORKERS_MAX,
                                      .unmounting = fuse_session_exited(r->d->session)};
 
+    return interrupt_judge(&wait);
+}
+
+static void look_at(struct request *r)
+{
     if (r->ending || r->answered)
         return;
-    if (!r->fired_ns) {
-        if (!caller_is_let_go(&wait))
-            return;
+    const uint64_t now = clock_mono_ns();
+    const enum verdict verdict = judge(r, now);
+    if (verdict == VERDICT_WITHDRAW)
+        withdrawal_try(&r->withdrawal);
+    if (verdict == VERDICT_ABORT && !r->fired_ns) {
         r->fired_ns = now;
-        if (r->cancel)
-            client_cancel_fire(r->cancel);
-    } else if (now - r->fired_ns > CALLER_PATIENCE_NS) {
+        withdrawal_force(&r->withdrawal);
+        if (r->flush.file)
+            interrupt_log_file((pid_t)r->who.pid, volume_file_ino(r->flush.file));
+    }
+    if (verdict == VERDICT_LEAVE || (r->fired_ns && now - r->fired_ns > INTERRUPT_PATIENCE_NS)) {
         r->answered = true;
         mtime_mask_forbid(r->d->kcache, r->node); /* the request may still take effect */
         (void)fuse_reply_err(r->req, EINTR);
@@ -119,7 +139,7 @@ static unsigned look_at_all(void *watch)
     pthread_mutex_unlock(&w->lock);
     if (trims)
         (void)malloc_trim(0);
-    return interrupted ? LOOK_MS : IDLE_MS;
+    return interrupt_sweep() ? LEAVING_MS : interrupted ? LOOK_MS : IDLE_MS;
 }
 
 int request_watch_create(struct request_watch **ret)
@@ -175,7 +195,7 @@ void request_begin(struct request *r, fuse_req_t req)
     r->name = NULL;
     r->apart = false;
     r->reply = REPLY_OTHER;
-    r->lasts = r->flushes = r->interrupted = r->answered = r->ending = false;
+    r->lasts = r->interrupted = r->answered = r->ending = false;
     r->who = (struct volume_caller){.uid = ctx->uid,
                                     .gid = ctx->gid,
                                     .pid = (uint32_t)ctx->pid,
@@ -188,8 +208,9 @@ void request_begin(struct request *r, fuse_req_t req)
     r->cancel = thread_cancel();
     r->began_ns = clock_mono_ns();
     r->fired_ns = 0;
-    if (r->cancel)
-        client_cancel_reset(r->cancel);
+    r->kind = slot_kind();
+    r->flush = (__typeof__(r->flush)){.advanced_ns = r->began_ns};
+    withdrawal_init(&r->withdrawal, r->cancel);
     pthread_mutex_lock(&r->d->watch->lock);
     g_ptr_array_add(r->d->watch->running, r);
     heap_trim_note(&r->d->watch->trim, r->d->watch->running->len);
@@ -283,10 +304,10 @@ struct volume_caller request_submitter(struct request *r)
                                              capable_on_mount(&process, CAP_FOWNER)};
 }
 
-void request_flushes(struct request *r)
+void request_flushes(struct request *r, struct volume_file *file)
 {
     pthread_mutex_lock(&r->d->watch->lock);
-    r->flushes = true; /* the watch comes by within a second: no hand-over for it */
+    r->flush.file = file;
     pthread_mutex_unlock(&r->d->watch->lock);
 }
 
@@ -309,6 +330,7 @@ bool request_end(struct request *r)
     pthread_mutex_lock(&w->lock);
     (void)g_ptr_array_remove_fast(w->running, r);
     pthread_mutex_unlock(&w->lock);
+    withdrawal_finish(&r->withdrawal);
     g_free(r->groups);
     op_stats_end();
     return !answered;

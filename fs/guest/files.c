@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Open files. */
 #include <unistd.h>
+#include "fs/data/data.h"
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
 
@@ -288,6 +289,21 @@ int op_flush(struct op *r)
     if (loss && rc == 0)
         op_answer(r, &loss, sizeof(loss));
     return rc;
+}
+
+int op_progress(struct op *r)
+{
+    if (r->data.n % sizeof(uint64_t) || r->data.n > GUEST_PROGRESS_MAX * sizeof(uint64_t))
+        return -EINVAL;
+    for (size_t at = 0; at < r->data.n; at += sizeof(uint64_t)) {
+        const uint64_t number = get_le64(r->data.p + at);
+        pthread_mutex_lock(&r->guest->all->lock);
+        const struct handle *h = g_hash_table_lookup(r->guest->handles, &number);
+        const uint64_t progress = h && h->file ? file_flush_progress(h->file) : 0;
+        pthread_mutex_unlock(&r->guest->all->lock);
+        op_answer(r, &progress, sizeof(progress));
+    }
+    return 0;
 }
 
 int op_release(struct op *r)

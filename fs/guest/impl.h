@@ -293,6 +293,7 @@ int op_tmpfile(struct op *r);
 int op_read(struct op *r);
 int op_write(struct op *r);
 int op_flush(struct op *r);
+int op_progress(struct op *r);
 int op_release(struct op *r);
 /* Returns rc, the result of a call that reports lost data only once. If the request was interrupted,
  * each FLUSH repeats such an error, until an FSYNC has. */

@@ -164,6 +164,9 @@ enum guest_opcode {
     /* To any node. Succeeds once no change under a binding can take effect any more; until then
      * EAGAIN. In: guest_settle_in. The reply is empty. */
     GUEST_SETTLE,
+    /* In: at most GUEST_PROGRESS_MAX handles (uint64_t). Out: for each a number (uint64_t) that
+     * rises while a flush of its file advances. ENOSYS before version 0.6.0. */
+    GUEST_PROGRESS,
 };
 
 struct guest_bind_in {
@@ -202,6 +205,8 @@ struct guest_open_file {
     uint32_t flags;
     uint32_t name_len; /* the length of its name there, which follows */
 };
+
+#define GUEST_PROGRESS_MAX 1024
 
 #define GUEST_STAMPS_MAX 1024
 struct guest_stamp {
@@ -270,6 +275,7 @@ static inline bool guest_has_effect(uint32_t opcode, const void *in)
     case GUEST_STAMPS:
     case GUEST_BIND:
     case GUEST_SETTLE:
+    case GUEST_PROGRESS:
         return false;
     case FUSE_OPEN:
         return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) & O_TRUNC;

@@ -66,6 +66,7 @@ static const struct op_kind own_kinds[] = {
     [GUEST_RELINK - GUEST_WATCH] = {FIXED(link), "n", false, OP_CHANGES, op_relink},
     [GUEST_BIND - GUEST_WATCH] = {FIXED(bind), "", false, OP_NO_INODE, op_bind},
     [GUEST_SETTLE - GUEST_WATCH] = {FIXED(settle), "", false, OP_NO_INODE, op_settle},
+    [GUEST_PROGRESS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_progress},
 };
 
 static const struct op_kind *find_kind(uint32_t opcode)

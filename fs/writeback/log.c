@@ -440,6 +440,7 @@ static void send_oldest(struct writeback *wb)
 static void *sender_main(void *arg)
 {
     struct writeback *wb = arg;
+    (void)progress_count_in(&wb->log.progress);
     pthread_mutex_lock(&wb->lock);
     while (!wb->stopping) {
         const struct log_batch *b = oldest(wb);

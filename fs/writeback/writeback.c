@@ -42,7 +42,10 @@ int writeback_wait(struct writeback *wb, const struct writeback_caller *caller, 
         return -ERR_TIMEOUT;
     if (caller->deadline_ns)
         wake_ns = MIN(wake_ns, caller->deadline_ns);
+    const uint64_t progress = wb->log.progress;
     writeback_sleep(wb, &wb->changed, until_ns ? MIN(wake_ns, until_ns) : wake_ns);
+    if (wb->log.progress != progress)
+        progress_step();
     return 0;
 }
 

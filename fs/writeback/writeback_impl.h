@@ -12,6 +12,7 @@
 #include <pthread.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
+#include "cluster/base/progress.h"
 #include "fs/writeback/writeback.h"
 
 #define MILLISECONDS(n) ((n) * UINT64_C(1000000))
@@ -109,6 +110,7 @@ struct writeback {
         struct saved_log *record;
         struct client_cancel give_up; /* the session of the batch in flight has ended */
         pthread_t sender;
+        progress_counter progress; /* the sender's */
         pthread_cond_t wake;
     } log;
 

@@ -7,26 +7,36 @@
 . "$top/tests/lib/restart.sh"
 . "$top/tests/lib/namespaces.sh"
 command -v tc >/dev/null || skip "no tc"
-net_make 1
+groups=0 # so one node leads, and the others send it little
+net_make 3
 net_cluster_init
-nodes_start 1
+nodes_start 3
 await_level cluster
+ctl cert add guest --subtree / >/dev/null || fail "cert add"
+leads=n$(leader)
 
-mount_in() { # NAMESPACE DIR OPTION
-    mkdir "$2" && mounts="$mounts $T/$2"
-    nsenter --net="/run/netns/$net_tag.$1" raftfs -o "$3,log=$T/$2.log,conf=$T/cluster/client.conf" "$2" || fail "mount $2"
+mount_in() { # NAMESPACE DIR CERTIFICATE OPTION
+    mkdir -p "$2" && mounts="$mounts $T/$2"
+    nsenter --net="/run/netns/$net_tag.$1" raftfs -o "$4,log=$T/$2.log,conf=$T/cluster/$3.conf" "$2" || fail "mount $2"
 }
-mount_in n1 near rw
-mount_in c plain rw
-mount_in c writeback writeback
-
-job() { # DIR BYTES RATE
-    say "$1: $2 bytes at $3"
-    tc -n "$net_tag.c" qdisc replace dev eth0 root tbf rate "$3" burst 4k latency 100ms || skip "no tbf"
+job() { # DIR BYTES SLOW_NAMESPACE RATE
+    say "$1: $2 bytes at $4"
+    tc -n "$net_tag.$3" qdisc add dev eth0 root tbf rate "$4" burst 4k latency 100ms || skip "no tbf"
     python3 -c 'import os, sys; os.write(os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT), os.urandom(int(sys.argv[2])))' \
-        "$1/$1.$2" "$2" || fail "the job"
-    same "$(wc -c <"near/$1.$2")" "$2" "the output"
+        "$1/$1" "$2" || fail "the job"
+    same "$(wc -c <"near/$1")" "$2" "the output"
+    ! grep "no longer waits" "$1.log" || fail "the job was let go"
+    tc -n "$net_tag.$3" qdisc del dev eth0 root || fail "tc"
 }
-job plain 500000 96kbit
-job writeback 4000000 800kbit
-! grep "no longer waits" plain.log writeback.log || fail "a job was let go"
+mount_in "$leads" near client rw
+
+mount_in c plain client rw
+job plain 500000 c 96kbit
+
+mount_in c writeback client writeback
+job writeback 4000000 c 800kbit
+
+# A guest's flush crosses only the link between its node and the leader.
+cut_way c "$leads"
+mount_in c guest guest rw
+job guest 4000000 "$(sed -n 's/.*served by=\(n[0-9]\).*/\1/p' guest.log)" 800kbit

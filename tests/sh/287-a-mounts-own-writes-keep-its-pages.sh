@@ -38,7 +38,7 @@ python3 program.py "$port" || fail "too many bytes, or wrong ones"
 
 say "the kernel learns of changes that take effect after their caller was interrupted"
 cat >interrupted.py <<'END'
-import contextlib, os, signal, sys, threading
+import os, signal, sys
 
 node, SIZE = int(sys.argv[1]), 1 << 16
 fd = os.open("plain/interrupted", os.O_RDWR | os.O_CREAT | os.O_SYNC)
@@ -48,12 +48,12 @@ os.read(reader, SIZE)
 os.pwrite(fd, b"o", 0)
 
 os.kill(node, signal.SIGSTOP)
-signal.signal(signal.SIGTERM, signal.default_int_handler)
-with contextlib.suppress(KeyboardInterrupt):
-    timer = threading.Timer(0.5, signal.pthread_kill, (threading.get_ident(), signal.SIGTERM))
-    timer.start()
+writer = os.fork()
+if writer == 0:
+    signal.setitimer(signal.ITIMER_REAL, 0.5)
     os.pwrite(fd, b"n" * SIZE, SIZE)
-    timer.join()
+    os._exit(0)
+os.waitpid(writer, 0)
 os.kill(node, signal.SIGCONT)
 os.fsync(fd)
 

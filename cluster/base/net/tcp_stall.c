@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/base/net/tcp_stall.h"
 
+#include <linux/tcp.h> /* the tcp_info of glibc lacks the counts of bytes */
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#define SYN_SENT   2 /* the state; only glibc's header names it */
 #define UNANSWERED 2
 #define PROBE_MS   1000
 #define PROBES_MAX 127 /* the most that Linux allows: the caller decides when to give up */
@@ -16,7 +17,7 @@ static bool has_unanswered(int fd, unsigned count, unsigned silent_ms)
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0 || info.tcpi_last_ack_recv < silent_ms)
         return false;
     /* Without a route nothing is sent, and so nothing retransmitted: TCP counts probes then. */
-    return info.tcpi_state == TCP_SYN_SENT || info.tcpi_retransmits >= count ||
+    return info.tcpi_state == SYN_SENT || info.tcpi_retransmits >= count ||
            info.tcpi_probes >= count;
 }
 
@@ -33,6 +34,15 @@ bool tcp_is_retrying(int fd)
 bool tcp_has_lost_probe(int fd)
 {
     return has_unanswered(fd, 1, PROBE_MS + TCP_CONNECT_MS);
+}
+
+uint64_t tcp_backlog_position(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t n = sizeof(info);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0)
+        return 0;
+    return info.tcpi_unacked || info.tcpi_notsent_bytes ? info.tcpi_bytes_acked : 0;
 }
 
 void tcp_watch(int fd, bool on)

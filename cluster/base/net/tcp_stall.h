@@ -8,6 +8,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* A connect that takes longer has lost its SYN, which TCP repeats only after a second. */
 #define TCP_CONNECT_MS 400
@@ -17,6 +18,8 @@
 bool tcp_is_stalled(int fd);
 /* The same after one retransmission or probe: as weak a sign as a connect that takes TCP_CONNECT_MS. */
 bool tcp_is_retrying(int fd);
+/* How many bytes the peer has acknowledged, if further ones wait for that; else 0. */
+uint64_t tcp_backlog_position(int fd);
 /* While on, an idle connection is probed every second, so that it can stall, too. Best effort. */
 void tcp_watch(int fd, bool on);
 /* Such a probe has been unanswered for TCP_CONNECT_MS. */

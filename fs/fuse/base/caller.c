@@ -9,9 +9,15 @@
 #include "cluster/base/defs.h"
 #include "fs/fuse/base/caller.h"
 
-#define PF_EXITING 0x4 /* of the flags in /proc/PID/stat */
+/* Fields of /proc/PID/stat, as proc(5) numbers them. */
+enum { STAT_STATE = 3, STAT_FLAGS = 9, STAT_EXIT_CODE = 52 };
+#define PF_EXITING 0x4
 
-#define HIDDEN_NS   UINT64_C(10000000000) /* longer than it takes to replace a leader */
+#define SIGNAL_BIT(signal) (UINT64_C(1) << ((signal) - 1))
+#define HARMLESS_BY_DEFAULT                                                                        \
+    (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGCONT) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH) |       \
+     SIGNAL_BIT(SIGSTOP) | SIGNAL_BIT(SIGTSTP) | SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU))
+
 #define SLEEP_LOOKS 1000
 #define LOOK_NS     50000
 
@@ -29,27 +35,6 @@ static FILE *proc_open(pid_t pid, const char *name, bool *ret_gone)
     return f;
 }
 
-/* Does it have a pending signal that asks it to end? `hidden`: if nobody can tell. */
-static bool asked_to_end(pid_t pid, bool hidden)
-{
-    static const int ending[] = {SIGINT, SIGTERM, SIGQUIT, SIGHUP, SIGKILL, SIGPIPE, SIGABRT};
-    char line[256];
-    uint64_t pending = 0;
-    bool gone;
-    FILE *f = proc_open(pid, "status", &gone);
-
-    if (!f)
-        return gone || hidden; /* nobody waits for the answer */
-    while (fgets(line, sizeof(line), f))
-        if (strncmp(line, "SigPnd:", 7) == 0 || strncmp(line, "ShdPnd:", 7) == 0)
-            pending |= strtoull(line + 7, NULL, 16);
-    (void)fclose(f);
-    for (size_t i = 0; i < ARRAY_LEN(ending); i++)
-        if (pending & (UINT64_C(1) << (ending[i] - 1)))
-            return true;
-    return false;
-}
-
 /* The line of /proc/PID/status that begins so. False: there is none, or it cannot be read. */
 static bool status_line(pid_t pid, const char *prefix, char line[STATUS_LINE_MAX])
 {
@@ -63,47 +48,75 @@ static bool status_line(pid_t pid, const char *prefix, char line[STATUS_LINE_MAX
     return found;
 }
 
-/* A process that ends has no memory any more when its files are closed. */
-static bool has_memory(pid_t pid)
+/* All of such a file; g_free it. NULL: as for proc_open. */
+static char *proc_read(pid_t pid, const char *name, bool *ret_gone)
 {
-    char line[STATUS_LINE_MAX];
-
-    return status_line(pid, "VmSize:", line);
-}
-
-/* Field 9 of its stat, counted after the name's last ')'. While a
- * process is in execve(2), which closes files too, a reader of its stat may have to wait until that
- * is done, and so for us: only one without memory is asked. */
-static bool is_exiting(pid_t pid)
-{
-    char line[1024];
-    unsigned long flags = 0;
-    bool gone;
-
-    if (has_memory(pid))
-        return false;
-    FILE *f = proc_open(pid, "stat", &gone);
+    FILE *f = proc_open(pid, name, ret_gone);
+    char *text = NULL;
+    size_t size = 0;
 
     if (!f)
-        return gone;
-    size_t n = fread(line, 1, sizeof(line) - 1, f);
+        return NULL;
+    if (getdelim(&text, &size, '\0', f) < 0)
+        g_free(TAKE(text));
     (void)fclose(f);
-    line[n] = '\0';
-    const char *after = strrchr(line, ')');
-    if (after && sscanf(after + 1, " %*c %*d %*d %*d %*d %*d %lu", &flags) == 1)
-        return (flags & PF_EXITING) != 0;
-    return false;
+    return text;
 }
 
-bool caller_is_let_go(const struct caller_wait *w)
+static uint64_t status_mask(const char *status, const char *label)
 {
-    if (w->unbounded && w->interrupted)
-        return true;
-    if (w->ns < CALLER_PATIENCE_NS)
+    const char *line = strstr(status, label);
+
+    return line ? strtoull(line + strlen(label), NULL, 16) : 0;
+}
+
+/* A tracer may discard any signal but SIGKILL. */
+static uint64_t fatal_signals(const char *status)
+{
+    if (!strstr(status, "\nTracerPid:\t0\n"))
+        return SIGNAL_BIT(SIGKILL);
+    return ~(HARMLESS_BY_DEFAULT | status_mask(status, "\nSigCgt:"));
+}
+
+/* *ret_status: as of wait(2); 0 if we may not trace it. While a process is in execve(2), which closes files too, a
+ * reader of its stat may have to wait until that is done, and so for us. So ask only about one without memory. */
+static bool is_exiting(pid_t pid, int *ret_status)
+{
+    bool gone;
+    g_autofree char *stat = proc_read(pid, "stat", &gone);
+    const char *name_end = stat ? strrchr(stat, ')') : NULL;
+
+    if (!name_end)
         return false;
-    /* The signal of a hidden caller may be a timer's. */
-    return w->unmounting || (w->interrupted && asked_to_end(w->pid, w->ns > HIDDEN_NS)) ||
-           (w->unread && asked_to_end(w->pid, false)) || (w->flushes && is_exiting(w->pid));
+    g_auto(GStrv) fields = g_strsplit(name_end + strlen(") "), " ", 0);
+    if (g_strv_length(fields) <= STAT_EXIT_CODE - STAT_STATE ||
+        !(strtoul(fields[STAT_FLAGS - STAT_STATE], NULL, 10) & PF_EXITING))
+        return false;
+    *ret_status = (int)strtol(fields[STAT_EXIT_CODE - STAT_STATE], NULL, 10);
+    return true;
+}
+
+enum caller_state caller_state(pid_t pid)
+{
+    bool gone;
+    g_autofree char *status = proc_read(pid, "status", &gone);
+    int exit_status;
+
+    if (!status)
+        return gone ? CALLER_GONE : CALLER_HIDDEN;
+    if (strstr(status, "\nState:\tZ") || strstr(status, "\nState:\tX"))
+        return CALLER_GONE;
+    const uint64_t wanted = ~(status_mask(status, "\nSigBlk:") | status_mask(status, "\nSigIgn:"));
+    const uint64_t shared = status_mask(status, "\nShdPnd:") & wanted;
+    const uint64_t own = status_mask(status, "\nSigPnd:") & wanted;
+    if (shared & fatal_signals(status))
+        return CALLER_KILLED;
+    /* A normal exit, too, gives each other thread a SIGKILL of its own. */
+    if (!strstr(status, "\nVmSize:") && is_exiting(pid, &exit_status))
+        return WIFSIGNALED(exit_status) ? CALLER_KILLED : CALLER_EXITS;
+    if (own & fatal_signals(status))
+        return CALLER_KILLED;
+    return (own | shared) & SIGNAL_BIT(SIGINT) ? CALLER_HAS_SIGINT : CALLER_LIVES;
 }
 
 bool caller_acts_as(pid_t pid, uid_t uid)

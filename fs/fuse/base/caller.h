@@ -10,22 +10,16 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define CALLER_PATIENCE_NS UINT64_C(1000000000)
-
-/* A request without a reply yet. */
-struct caller_wait {
-    pid_t pid;
-    uint64_t ns;      /* so far */
-    bool unbounded;   /* by its nature: for a lock, or a job */
-    bool flushes;     /* for a close, which keeps no exiting process waiting */
-    bool interrupted; /* its INTERRUPT has come */
-    bool unread;      /* all threads are busy, so none would read that */
-    bool unmounting;  /* no more requests are read, not even the unlock that it needs */
+/* What becomes of it after its request. Blocked signals do not count. */
+enum caller_state {
+    CALLER_LIVES,
+    CALLER_HAS_SIGINT, /* which it or its debugger handles */
+    CALLER_KILLED,     /* a signal ends it, or will before its system call returns */
+    CALLER_EXITS,      /* normally; Linux drops all signals to it */
+    CALLER_GONE,
+    CALLER_HIDDEN,
 };
-/* Shall the request be aborted? The kernel sends INTERRUPT once, for any signal, and programs with timers (git) do
- * not expect EINTR from mkdir. So only an unbounded wait ends at once; any other after CALLER_PATIENCE_NS, and only
- * for a signal that asks the program to end. Ask again and again: a second signal is only seen in /proc. */
-bool caller_is_let_go(const struct caller_wait *w);
+enum caller_state caller_state(pid_t pid);
 /* Does /proc show it, and with this user for files? Not so while the kernel acts for another one in its thread. */
 bool caller_acts_as(pid_t pid, uid_t uid);
 /* Is it running, or waiting for a processor? Not if nobody can tell. */

@@ -13,7 +13,6 @@
 #include <unistd.h>
 #include "cluster/base/log.h"
 #include "cluster/base/thread.h"
-#include "fs/fuse/base/caller.h"
 #include "fs/saved/records.h"
 #include "fs/saved/rename_attempt.h"
 
@@ -32,6 +31,7 @@ struct slot {
     struct slots *owner;
     struct saved_request *record;
     GList link; /* in `queued` or `running` */
+    enum request_kind kind;
     bool has_buffer, repeated, interrupted;
     bool overdue; /* a FLUSH that was answered early, and still has to release locks */
     uint64_t since_ns;
@@ -156,6 +156,9 @@ static struct slot *slot_create(struct slots *s, struct saved_request *record)
 
     *slot =
         (struct slot){.owner = s, .record = record, .link.data = slot, .repeated = record->started};
+    slot->kind = interrupt_classify(h);
+    if (slot->repeated && slot->kind == REQUEST_CHANGES) /* it may have been sent */
+        slot->kind = REQUEST_COMPLETES;
     memcpy(slot->copy, h, n);
     return slot;
 }
@@ -275,6 +278,11 @@ void slot_end(struct slot *slot)
 uint64_t slot_unique(void)
 {
     return header_of(current->record)->unique;
+}
+
+enum request_kind slot_kind(void)
+{
+    return current->kind;
 }
 
 bool slot_is_repeated(void)
@@ -417,16 +425,17 @@ static int early_reply(const struct slot *slot, uint64_t waited_ns)
     const bool waits =
         h->opcode == FUSE_SETLKW && takes_lock(h) && (!slot->repeated || waited_ns > OUTAGE_NS);
     const struct caller_wait wait = {.pid = (pid_t)h->pid,
+                                     .kind = slot->kind,
                                      .ns = waited_ns,
+                                     .stalled_ns = waited_ns,
                                      .unbounded = waits,
-                                     .flushes = h->opcode == FUSE_FLUSH,
                                      .interrupted = slot->interrupted};
 
     if (is_own_thread(h->pid)) /* a file that it needs for its start lies below the mount point */
         return EDEADLK;
     if (waited_ns > OUTAGE_NS && is_unmounting(h))
         return ENOTCONN;
-    if (!caller_is_let_go(&wait))
+    if (interrupt_judge(&wait) == VERDICT_WAIT)
         return 0;
     return slot->repeated && !is_repeatable(h) ? EIO : EINTR; /* EINTR says that nothing was done */
 }

@@ -11,6 +11,7 @@
 #include <linux/fuse.h>
 #include <signal.h>
 #include "cluster/base/defs.h"
+#include "fs/fuse/base/interrupt.h"
 
 #define SLOT_HEADROOM 16
 
@@ -38,8 +39,9 @@ NODISCARD int slots_read(struct slots *s, struct slot **ret);
  * before it, until slot_end. NULL: it must not be repeated, and has got EIO. */
 struct fuse_in_header *slot_start(struct slot *slot);
 void slot_end(struct slot *slot); /* on the same thread, in either case */
-/* Of the request that this thread has started: its number; whether an earlier process had started it, too. */
+/* Of the request that this thread has started: its number and kind; whether an earlier process had started it, too. */
 uint64_t slot_unique(void);
+enum request_kind slot_kind(void);
 bool slot_is_repeated(void);
 /* Where that request, if it is a rename, records its attempt; or NULL. If an earlier process has recorded one, the
  * caller must only find out its outcome. */

@@ -3,6 +3,7 @@
 #include "cluster/base/limits.h"
 #include "cluster/base/log.h"
 #include "cluster/base/thread.h"
+#include "cluster/base/progress.h"
 #include "fs/fuse/relay/failover_impl.h"
 
 #define SILENT_MS  2000 /* for the answer of a node that was silent before: it may be busy */
@@ -187,22 +188,21 @@ static int say_briefly(struct relay_nodes *n, uint32_t node, struct relay_own *q
     return r;
 }
 
-void relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in)
+bool relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in)
 {
     struct relay_own q = {.opcode = opcode, .in = in, .ms = TELL_MS};
 
     pthread_mutex_lock(&n->lock);
     node = node ? node : n->node;
     pthread_mutex_unlock(&n->lock);
-    if (node)
-        (void)say_briefly(n, node, &q, NULL);
+    return node && say_briefly(n, node, &q, NULL) == 0;
 }
 
-void relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique)
+bool relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique)
 {
     const struct fuse_interrupt_in in = {unique};
 
-    relay_nodes_tell(n, node, FUSE_INTERRUPT, bytes_of(&in, sizeof(in)));
+    return relay_nodes_tell(n, node, FUSE_INTERRUPT, bytes_of(&in, sizeof(in)));
 }
 
 /* Does it answer what needs the cluster? One that only lives may be cut off from the others. */
@@ -511,6 +511,8 @@ int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, st
     struct bytes answer = BYTES_NONE;
     int status = 0;
 
+    if (!a->again)
+        progress_begin_change();
     if (!begin(n, a, node))
         return -ERR_BUSY;
     int r = exchange(n, &o, a->body, &status, &reply, &answer, NULL);

@@ -77,7 +77,7 @@ NODISCARD int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct b
                                 struct client_cancel *cancel, struct enc *ret);
 /* Waits until no node that the mount has left can store a change any more. */
 NODISCARD int relay_nodes_settle(struct relay_nodes *n, struct client_cancel *cancel);
-/* Sends a request without a reply, best effort. node 0: the current one. */
-void relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in);
-/* Asks the node to abort a request. */
-void relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique);
+/* Sends a request without a reply, best effort. node 0: the current one. False: it may not have arrived. */
+bool relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in);
+/* Asks the node in that way to abort a request. */
+bool relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique);

@@ -391,7 +391,13 @@ void outcome_release(const struct relay_call *c)
     struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
 
     if (h && h->writer.written) {
-        (void)probe(c, h->writer.ino, c->handle, GUEST_FLUSH_NO_CLOSE);
+        const uint64_t ino = h->writer.ino;
+        /* No program waits for a RELEASE, and after it the node could not tell the outcome. But a
+         * flush that waits would end the rewrite of another handle. */
+        const bool is_buffered = probe(c, ino, c->handle, GUEST_FLUSH_NO_CLOSE) > 0;
+        const struct saved_guest_handle *rewriter = find_rewriter(c->u, ino);
+        if (is_buffered && (!rewriter || rewriter->writer.handle == c->handle))
+            (void)probe(c, ino, c->handle, 0);
         h = relay_handle_find(c->u, c->handle);
     }
     if (h && h->writer.written && !pass_writes_on(c->u, h))

@@ -4,13 +4,9 @@
  *
  * READERS threads read while the mount is idle, so sequential requests wake no further thread. When the last
  * reader takes a request, another thread is woken or created. A thread that finds enough readers sleeps.
- *
- * Only this machine knows a program's signals, so it decides what to abort (caller_is_let_go). The node is asked
- * to do so, since only it knows whether the request was executed. If it does not reply, the program is released anyway.
  */
 #include <errno.h>
 #include <linux/fuse.h>
-#include <malloc.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -20,19 +16,16 @@
 #include <fuse_lowlevel.h>
 #include "cluster/base/net.h"
 #include "cluster/base/thread.h"
-#include "fs/fuse/base/caller.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/relay_impl.h"
 #include "fs/saved/resume.h"
 
-#define READERS  2
-#define RESTING  8       /* further threads end */
-#define KICK     SIGUSR1 /* ends a read(2) */
-#define LOOK_MS  250
-#define IDLE_MS  1000
-#define POLL_MS  2000
-#define TOLD_MAX 4 /* so often the node is asked to end a request */
+#define READERS 2
+#define RESTING 8       /* further threads end */
+#define KICK    SIGUSR1 /* ends a read(2) */
+#define KICK_MS 25
+#define POLL_MS 2000
 
 _Static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
 
@@ -71,70 +64,6 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
             relay_nodes_interrupt(r->nodes, 0, u->unique);
         relay_unsynced_inherit(r->unsynced, u);
     }
-}
-
-/* --- aborting requests --- */
-
-struct due {
-    uint32_t node;
-    uint64_t unique;
-};
-
-/* What the nodes shall end. The lock is held. */
-static GArray *look_at_all(struct relay *r, bool *ret_soon)
-{
-    GArray *due = g_array_new(FALSE, FALSE, sizeof(struct due));
-    uint64_t now = clock_mono_ns();
-
-    *ret_soon = r->ending;
-    for (GList *l = r->threads.head; l; l = l->next) {
-        struct worker *w = l->data;
-        if (!w->busy)
-            continue;
-        *ret_soon |= w->interrupted;
-        const struct caller_wait wait = {.pid = (pid_t)w->h->pid,
-                                         .ns = now - w->began_ns,
-                                         .unbounded = w->ask.waits,
-                                         .flushes = w->flushes,
-                                         .interrupted = w->interrupted || r->ending,
-                                         .unread =
-                                             r->threads.length >= RELAY_THREADS && r->readers == 0,
-                                         .unmounting = r->ending};
-        if (!caller_is_let_go(&wait))
-            continue;
-        struct due d = {__atomic_load_n(&w->ask.node, __ATOMIC_RELAXED), w->h->unique};
-        if (d.node && w->told++ < TOLD_MAX)
-            g_array_append_val(due, d);
-        else
-            client_cancel_fire(&w->cancel);
-    }
-    return due;
-}
-
-static void *watch_main(void *arg)
-{
-    struct relay *r = arg;
-    bool soon;
-
-    pthread_mutex_lock(&r->lock);
-    while (!r->ending || r->threads.length) {
-        GArray *due = look_at_all(r, &soon);
-        bool trim = heap_trim_is_due(&r->trim, r->threads.length, clock_mono_ns());
-        pthread_mutex_unlock(&r->lock);
-        if (trim)
-            (void)malloc_trim(0);
-        for (guint i = 0; i < due->len; i++) {
-            struct due d = g_array_index(due, struct due, i);
-            relay_nodes_interrupt(r->nodes, d.node, d.unique);
-        }
-        g_array_free(due, TRUE);
-        relay_unsynced_expire(r->unsynced);
-        pthread_mutex_lock(&r->lock);
-        relay_send_forgets(r);
-        cond_wait_until(&r->changed, &r->lock, clock_deadline(soon ? LOOK_MS : IDLE_MS));
-    }
-    pthread_mutex_unlock(&r->lock);
-    return NULL;
 }
 
 /* --- threads --- */
@@ -190,7 +119,7 @@ static void take_request(struct worker *w)
 
     if (w->h->opcode == FUSE_SETXATTR && (r->features & FUSE_SETXATTR_EXT))
         kernel_shorten_setxattr(w->h);
-    client_cancel_reset(&w->cancel);
+    withdrawal_init(&w->withdrawal, &w->cancel);
     w->ask = (struct relay_ask){.body = (uint8_t *)w->h - RELAY_HEAD,
                                 .len = w->h->len,
                                 .again = kernel_may_repeat(w->h),
@@ -200,7 +129,11 @@ static void take_request(struct worker *w)
                                 .cancel = &w->cancel};
     w->began_ns = clock_mono_ns();
     w->told = 0;
-    w->flushes = w->h->opcode == FUSE_FLUSH;
+    w->tell_ns = 0;
+    w->kind = slot_kind();
+    w->flush = (struct relay_flush){.nodeid = w->h->nodeid, .advanced_ns = w->began_ns};
+    if (w->kind == REQUEST_FLUSHES)
+        w->flush.handle = ((const struct fuse_flush_in *)(const void *)(w->h + 1))->fh;
     w->interrupted = false;
     w->busy = !kernel_wants_no_answer(w->h->opcode);
     if (r->readers == 0)
@@ -210,6 +143,7 @@ static void take_request(struct worker *w)
     relay_serve(w);
     pthread_mutex_lock(&r->lock);
     w->busy = false;
+    withdrawal_finish(&w->withdrawal);
 }
 
 /* Reads one. The lock is held, but not meanwhile. */
@@ -337,7 +271,7 @@ static void end_threads(struct relay *r)
             if (!w->busy)
                 (void)pthread_kill(w->thread, KICK);
         }
-        cond_wait_until(&r->changed, &r->lock, clock_deadline(LOOK_MS / 10));
+        cond_wait_until(&r->changed, &r->lock, clock_deadline(KICK_MS));
     }
     pthread_mutex_unlock(&r->lock);
     if (r->watching)
@@ -366,7 +300,7 @@ static int start_threads(struct relay *r, struct evictor *evictor)
     pthread_mutex_lock(&r->lock);
     err = add_worker(r);
     pthread_mutex_unlock(&r->lock);
-    r->watching = err == 0 && pthread_create(&r->watch, NULL, watch_main, r) == 0;
+    r->watching = err == 0 && pthread_create(&r->watch, NULL, relay_watch_main, r) == 0;
     return r->watching ? 0 : -ERR_NO_MEMORY;
 }
 

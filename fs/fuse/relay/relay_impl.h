@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_impl.h - what the relay's threads (relay.c) share with the serving of requests (requests.c). */
+/* relay_impl.h - what the relay's threads (relay.c, watch.c) share with the serving of requests (requests.c). */
 #pragma once
 
 #include <linux/fuse.h>
 #include <pthread.h>
 #include <signal.h>
 #include "cluster/base/periodic.h"
+#include "cluster/client/withdrawal.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/slots.h"
 #include "fs/fuse/relay/failover.h"
@@ -43,6 +44,11 @@ struct relay {
     bool watching;
 };
 
+struct relay_flush {
+    uint64_t nodeid, handle;
+    uint64_t progress, advanced_ns; /* what GUEST_PROGRESS has last said, and since when */
+};
+
 struct worker {
     struct relay *relay;
     pthread_t thread;
@@ -52,12 +58,17 @@ struct worker {
     struct enc caller;        /* for relay_ask.caller */
     /* The relay's lock: */
     bool busy, interrupted;
-    bool flushes; /* its request is a FLUSH */
-    unsigned told;
+    enum request_kind kind;
+    struct withdrawal withdrawal;
+    struct relay_flush flush;
+    unsigned told;    /* how often the node was asked to end the request */
+    uint64_t tell_ns; /* when it is asked again; 0: the request is not being aborted */
     uint64_t began_ns;
     struct relay_ask ask;
 };
 
+/* The thread `watch`. It returns when the relay is ending and has no worker left. */
+void *relay_watch_main(void *relay);
 /* Serves the request w->h, and answers the kernel if that expects it. The caller does not hold the lock. */
 void relay_serve(struct worker *w);
 /* Sends the queued FORGETs to the node. The caller holds the lock, which is released meanwhile. */

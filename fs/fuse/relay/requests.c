@@ -195,9 +195,21 @@ static int run_command(struct worker *w)
     return err ? errno_of(err) : 0;
 }
 
+/* The FLUSH of a thread that has been let go is needed only for its unlock. The RELEASE has the writes stored. */
+static bool skip_flush(const struct worker *w)
+{
+    struct relay_unsynced *u = w->relay->unsynced;
+
+    if (w->kind != REQUEST_FLUSHES || !interrupt_is_leaving((pid_t)w->h->pid))
+        return false;
+    if (relay_unsynced_has_writes(u, w->flush.handle))
+        interrupt_log_file((pid_t)w->h->pid, w->flush.nodeid);
+    return !relay_unsynced_may_be_locked(u, w->flush.handle);
+}
+
 void relay_serve(struct worker *w)
 {
-    int error = relay_apply_privilege(w->h);
+    int error = skip_flush(w) ? EINTR : relay_apply_privilege(w->h);
 
     if (error || relay_is_command(w->h)) {
         kernel_refuse(w->relay->device, w->h->unique, error ? error : run_command(w));

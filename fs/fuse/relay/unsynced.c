@@ -59,6 +59,26 @@ struct marks *relay_unsynced_marks(const struct relay_unsynced *u)
     return u->marks;
 }
 
+bool relay_unsynced_has_writes(struct relay_unsynced *u, uint64_t handle)
+{
+    pthread_mutex_lock(&u->lock);
+    const struct saved_guest_handle *h = relay_handle_find(u, handle);
+    const bool has = h && h->writer.written;
+    pthread_mutex_unlock(&u->lock);
+    return has;
+}
+
+bool relay_unsynced_may_be_locked(struct relay_unsynced *u, uint64_t handle)
+{
+    pthread_mutex_lock(&u->lock);
+    const struct saved_guest_handle *h = relay_handle_find(u, handle);
+    bool locked = !h || !h->request; /* version 0.4.0 has opened it */
+    for (const GList *l = h ? relay_handles_of(u, h->writer.ino) : NULL; l; l = l->next)
+        locked |= ((const struct saved_guest_handle *)l->data)->locked != 0;
+    pthread_mutex_unlock(&u->lock);
+    return locked;
+}
+
 /* --- the state of a file: from here on, static functions need the lock --- */
 
 static void expire(struct relay_unsynced *u, uint64_t ino)

@@ -24,6 +24,9 @@ void relay_unsynced_destroy(struct relay_unsynced *u);
 /* Before the first request, for each one that an earlier process has left unanswered. */
 void relay_unsynced_inherit(struct relay_unsynced *u, const struct unfinished_request *request);
 struct marks *relay_unsynced_marks(const struct relay_unsynced *u); /* borrowed */
+/* Whether writes through the handle may be unstored; whether the mount may have a lock on its file. */
+bool relay_unsynced_has_writes(struct relay_unsynced *u, uint64_t handle);
+bool relay_unsynced_may_be_locked(struct relay_unsynced *u, uint64_t handle);
 
 /* relay_nodes_ask, for each request of the kernel. -ERR_IO also if it fails because of a loss. */
 NODISCARD int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf **ret,

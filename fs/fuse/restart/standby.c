@@ -12,6 +12,8 @@
 
 #define ROUND_MS    200
 #define LAST_ROUNDS 25 /* for a start that will close the session in order */
+/* An exiting process closes one file in each round. */
+#define LEAVING_ROUND_MS 5
 
 struct standby {
     struct slots *slots;
@@ -37,7 +39,7 @@ static unsigned stand_by(void *standby)
         ipc_say(SERVER_SOCKET, IPC_UNMOUNT, "");
         _exit(1);
     }
-    return ROUND_MS;
+    return interrupt_sweep() && !s->last_rounds ? LEAVING_ROUND_MS : ROUND_MS;
 }
 
 int standby_create(struct slots *slots, struct fuse_session *session, struct standby **ret)

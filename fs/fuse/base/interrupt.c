@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/base/interrupt.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include "cluster/base/log.h"
+#include "fs/fuse/base/caller.h"
+
+#define HIDDEN_NS  UINT64_C(10000000000) /* longer than it takes to replace a leader */
+#define LEAVING_NS (LEAVING_MS * UINT64_C(1000000))
+#define CREATORS   1024 /* slots by thread ID; the latest thread wins */
+
+/* --- kinds of requests --- */
+
+/* The kernel checks the permissions of a new file within the same open(2), with a GETATTR. */
+static bool follows_create(const struct fuse_in_header *h)
+{
+    static _Atomic uint32_t creators[CREATORS];
+    _Atomic uint32_t *creator = &creators[h->pid % CREATORS];
+    const bool follows = h->pid && *creator == h->pid;
+
+    if (h->opcode == FUSE_CREATE)
+        *creator = h->pid;
+    else if (follows)
+        *creator = 0;
+    return follows;
+}
+
+enum request_kind interrupt_classify(const struct fuse_in_header *h)
+{
+    const struct fuse_open_in *open = (const void *)(h + 1);
+    const struct fuse_lk_in *lock = (const void *)(h + 1);
+    const bool has_created = follows_create(h);
+
+    switch (h->opcode) {
+    case FUSE_FLUSH:
+        return REQUEST_FLUSHES;
+    case FUSE_FSYNC:
+    case FUSE_FSYNCDIR:
+        return REQUEST_COMPLETES;
+    case FUSE_GETATTR:
+        return has_created ? REQUEST_COMPLETES : REQUEST_READS;
+    case FUSE_SETLK:
+    case FUSE_SETLKW:
+        return lock->lk.type == F_UNLCK ? REQUEST_COMPLETES : REQUEST_CHANGES;
+    case FUSE_OPEN:
+        return open->flags & O_TRUNC ? REQUEST_CHANGES : REQUEST_READS;
+    case FUSE_COPY_FILE_RANGE:
+    case FUSE_CREATE:
+    case FUSE_FALLOCATE:
+    case FUSE_LINK:
+    case FUSE_MKDIR:
+    case FUSE_MKNOD:
+    case FUSE_REMOVEXATTR:
+    case FUSE_RENAME:
+    case FUSE_RENAME2:
+    case FUSE_RMDIR:
+    case FUSE_SETATTR:
+    case FUSE_SETXATTR:
+    case FUSE_SYMLINK:
+    case FUSE_TMPFILE:
+    case FUSE_UNLINK:
+    case FUSE_WRITE:
+        return REQUEST_CHANGES;
+    default:
+        return REQUEST_READS;
+    }
+}
+
+/* --- threads that have been let go --- */
+
+static pthread_mutex_t leaving_lock = PTHREAD_MUTEX_INITIALIZER;
+static GHashTable *leaving; /* thread -> its enum caller_state then; NULL until there is one */
+
+static enum verdict let_go(pid_t pid, enum caller_state state)
+{
+    pthread_mutex_lock(&leaving_lock);
+    if (!leaving)
+        leaving = g_hash_table_new(NULL, NULL);
+    g_hash_table_insert(leaving, GINT_TO_POINTER(pid), GINT_TO_POINTER(state));
+    pthread_mutex_unlock(&leaving_lock);
+    return VERDICT_ABORT;
+}
+
+/* The state must be the same: exit(3) kills the other threads, and one of those may then close the files. */
+bool interrupt_is_leaving(pid_t pid)
+{
+    void *state = NULL;
+
+    pthread_mutex_lock(&leaving_lock);
+    const bool found =
+        leaving && g_hash_table_lookup_extended(leaving, GINT_TO_POINTER(pid), NULL, &state);
+    pthread_mutex_unlock(&leaving_lock);
+    return found && (int)caller_state(pid) == GPOINTER_TO_INT(state);
+}
+
+static gboolean is_gone(void *pid, void *state UNUSED, void *ctx UNUSED)
+{
+    return caller_state(GPOINTER_TO_INT(pid)) == CALLER_GONE;
+}
+
+bool interrupt_sweep(void)
+{
+    pthread_mutex_lock(&leaving_lock);
+    if (leaving)
+        (void)g_hash_table_foreach_remove(leaving, is_gone, NULL);
+    const bool some = leaving && g_hash_table_size(leaving) > 0;
+    pthread_mutex_unlock(&leaving_lock);
+    return some;
+}
+
+void interrupt_log_file(pid_t pid, uint64_t ino)
+{
+    log_event(LOG_WARN,
+              "process %d no longer waits for a file to be stored; raftfs keeps sending it "
+              "(find MOUNTPOINT -inum %" PRIu64 ")",
+              (int)pid, ino);
+}
+
+/* --- the rule --- */
+
+static enum verdict judge_by_state(const struct caller_wait *w)
+{
+    const enum caller_state state = caller_state(w->pid);
+
+    switch (state) {
+    case CALLER_GONE:
+        return VERDICT_ABORT;
+    case CALLER_HIDDEN: /* its signal may be a timer's, or SIGKILL */
+        return w->interrupted && w->ns > HIDDEN_NS ? VERDICT_ABORT : VERDICT_WAIT;
+    case CALLER_KILLED:
+        return let_go(w->pid, state);
+    case CALLER_EXITS:
+        return w->stalled_ns >= EXIT_STALL_NS ? let_go(w->pid, state) : VERDICT_WAIT;
+    case CALLER_HAS_SIGINT:
+        if (w->kind == REQUEST_READS)
+            return VERDICT_ABORT;
+        return w->kind == REQUEST_CHANGES ? VERDICT_WITHDRAW : VERDICT_WAIT;
+    case CALLER_LIVES:
+        break;
+    }
+    return VERDICT_WAIT;
+}
+
+enum verdict interrupt_judge(const struct caller_wait *w)
+{
+    const bool flushes = w->kind == REQUEST_FLUSHES;
+
+    if (w->unbounded && w->interrupted)
+        return VERDICT_ABORT;
+    if (flushes && w->ns >= LEAVING_NS && interrupt_is_leaving(w->pid))
+        return VERDICT_LEAVE;
+    if (w->ns < INTERRUPT_PATIENCE_NS)
+        return VERDICT_WAIT;
+    if (w->unmounting)
+        return VERDICT_ABORT;
+    return w->interrupted || w->unread || flushes ? judge_by_state(w) : VERDICT_WAIT;
+}
