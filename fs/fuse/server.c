@@ -33,7 +33,7 @@
 
 #define SILENT_MS  3000 /* then it is said what is waited for */
 #define PATIENT_MS 12000
-#define FSTAB_MS   58000 /* in all; systemd gives a mount 90 s */
+#define FSTAB_MS   57000 /* in all; systemd gives a mount 90 s */
 #define RETRY_US   200000
 #define CHECK_MS   5000
 

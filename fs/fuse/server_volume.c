@@ -87,6 +87,9 @@ static int reach_volume(struct server *s, unsigned ms, struct errmsg *msg)
     struct client *c = s->daemon.client;
     int r = client_probe(c, ms, msg);
 
+    /* At boot, services would hang on a group that is not back, and so would systemd for a bind mount. */
+    if (r == 0 && s->options.by_mount && !s->takes_over && probe_shards(s, ms, msg) == -ERR_TIMEOUT)
+        return -ERR_UNREACHABLE;
     if (r == 0)
         r = open_volume(s, ms, msg);
     if (r == -ENOSPC && s->takes_over) { /* a node that is alone cannot even log; that may pass */
