@@ -2,11 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs
 # PostgreSQL, SQLite, git, Redis, ext4 and write-then-rename run on each kind of mount while mounts crash, sessions end,
-# nodes die and space runs out. They may fail, but never answer wrongly, lose a durable commit, or stay broken.
+# nodes die and space runs out. They never answer wrongly, lose a durable commit, or stay broken, and they see an error
+# only where raftfs(7) names a loss or an error.
 # See "Real programs" in tests/README.md. The servers are the installed ones, or those that run.sh has unpacked.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 need_git
+need_own_network
 python3 -c 'import sqlite3' 2>/dev/null || skip "no python3 with sqlite3"
 unshare --pid --ipc --fork true 2>/dev/null || skip "run as root, for PID namespaces"
 
@@ -25,12 +27,21 @@ PATH=$PATH:/usr/sbin:$bin/../redis/usr/bin:$top/build/redis/usr/bin
 
 seed=$RAFTFS_SEED
 # The short form has no time for the slow faults.
-[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,quota,node,failover,remount '')}"
-: "${RAFTFS_FAULTS:=$(by_tier 15 150)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
+[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,quota,signals,shard-move,failover '')}"
+: "${RAFTFS_FAULTS:=$(by_tier 9 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
 export RAFTFS_KINDS
 say "replay: RAFTFS_SEED=$seed RAFTFS_FAULTS=$RAFTFS_FAULTS RAFTFS_MOUNTS='$RAFTFS_MOUNTS'" \
     "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' sh $0"
 say "journals: $T/*/journal.log"
+
+# Gives a lane's mount a network namespace, whose link can lose packets. The nodes are at its other end.
+make_link() { # LANE SUBNET
+    far=${T##*/}.$1
+    ip netns add "$far" && namespaces="$namespaces $far" && ln -s "/run/netns/$far" "$1/network" &&
+        ip link add "$1" type veth peer name eth0 netns "$far" &&
+        ip address add "$2.1/24" dev "$1" && ip link set "$1" up &&
+        ip -n "$far" address add "$2.2/24" dev eth0 && ip -n "$far" link set eth0 up && echo "$2.2" >"$1/address"
+}
 
 set --
 for kind in $(echo "$RAFTFS_MOUNTS" | tr , ' '); do
@@ -42,13 +53,14 @@ for kind in $(echo "$RAFTFS_MOUNTS" | tr , ' '); do
     [ ! -e "$lane" ] || lane=$kind$#
     set -- "$@" "$lane"
     mounts="$mounts $T/$lane-mount $T/$lane-other"
-    raftfsctl init "$T/$lane-cluster" --nodes 3 --groups 0 --shards 8 --port "$(free_port 3)" >/dev/null ||
+    net=10.77.$#
+    mkdir "$lane" && make_link "$lane" "$net" || fail "make the link of $lane"
+    raftfsctl init "$T/$lane-cluster" --node "n1=$net.1:7001" --node "n2=$net.1:7002" --node "n3=$net.1:7003" >/dev/null ||
         fail "raftfsctl init"
     for i in 1 2 3; do
         tmpfs_mount "$lane/disk$i" 1500m
         mv "$lane-cluster/n$i" "$lane/disk$i" && sed -i "s|^data .*|data $T/$lane/disk$i/n$i|" "$lane-cluster/n$i.conf" ||
             fail "move n$i"
-        echo "lease-reads yes" >>"$lane-cluster/n$i.conf" # a guest asks for every name
     done
 done
 unset PYTHONDONTWRITEBYTECODE # drivers start thousands of times

@@ -8,7 +8,7 @@ import socket
 import sqlite3
 import struct
 
-from program import BRANCHES, WRITERS, Busy, Error, Program, Wrong, balances, expect, run, transfer
+from program import BRANCHES, WRITERS, Busy, Error, Program, Wrong, balances, expect, overwrite, run, transfer
 
 HISTORY = 16  # commits after which the history is emptied, so that files both grow and shrink
 
@@ -102,6 +102,13 @@ class Sqlite(Bank):
             raise Error(f"integrity_check: {verdict}")
         expect(verdict, "ok", "integrity_check")
 
+    def damage(self):
+        """An index forgets how many entries it has."""
+        (offset,), = self.sql("select (rootpage - 1) * page_size from sqlite_master, pragma_page_size where name = 'by_balance'")
+        self.connection.close()
+        self.connection = None
+        overwrite(f"{self.data}/db", offset + 3, b"\0\1")
+
     def after_error(self):
         if self.connection and self.connection.in_transaction:
             self.sql("rollback")
@@ -193,6 +200,14 @@ class Postgres(Bank):
         for index in "accounts_pkey", "by_balance", "commits_pkey", "history_pkey":
             self.sql(f"select bt_index_parent_check('{index}', true)")
 
+    def damage(self):
+        (path,), = self.sql("select pg_relation_filepath('by_balance')")
+        self.stream.close()
+        self.server.terminate()
+        self.server.wait()
+        overwrite(f"{self.data}/{path}", 16000, b"damage")
+        self.start()
+
     def after_error(self):
         self.sql("rollback")
         if self.random.random() < 0.3:  # stands for the timer, whose shortest period is 30 seconds
@@ -256,6 +271,12 @@ class Redis(Program):
         self.server.kill()
         self.server.wait()
         self.start()
+
+    def damage(self):
+        self.server.terminate()
+        self.server.wait()
+        for path in glob.glob(f"{self.data}/**/*.aof", recursive=True):
+            overwrite(path, 0, b"damage\n")
 
     def after_error(self):
         self.await_server(self.connect)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""driver.py create|owner|rival PROGRAM DATA HOME SEED - one life of a program, which ends with its standard input.
+"""driver.py create|damage|owner|rival PROGRAM DATA HOME SEED - one life of a program, which ends with its standard input.
 
 It reports events on its standard output. HOME/begun and HOME/over count the faults: after each, the driver commits and
 reports `recovered`. Before that it audits after any error or restart, and now and then otherwise. It goes on after
@@ -8,6 +8,7 @@ errors, and ends after several in a row.
 import contextlib
 import os
 import random
+import signal
 import sys
 import threading
 import time
@@ -59,6 +60,20 @@ def serve(program):
             time.sleep(program.random.choice((0, 0.05, 0.3)))
 
 
+def audit_damaged(program):
+    program.start()
+    program.step()
+    program.audit()
+    program.damage()
+    try:
+        program.audit()
+        program.check()
+    except (Error, Wrong) as e:
+        tell("found", e)
+    else:
+        sys.exit(f"the audit of {program.name} finds no damage")
+
+
 def end_with_input():
     os.read(0, 1)
     os._exit(0)
@@ -69,6 +84,10 @@ def main(role, name, data, home, seed):
     if role == "create":
         program.create()
         return
+    if role == "damage":
+        audit_damaged(program)
+        return
+    signal.signal(signal.SIGHUP, lambda *_: None)
     threading.Thread(target=end_with_input, daemon=True).start()
     try:
         serve(program)

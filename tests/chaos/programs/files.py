@@ -11,7 +11,7 @@ import struct
 import subprocess
 import time
 
-from program import OWNER, Error, Program, Wrong, expect, run, sync, tell
+from program import OWNER, Error, Program, Wrong, expect, overwrite, run, sync, tell
 
 
 def version(number):
@@ -76,6 +76,9 @@ class Rename(Script):
     def commit(self, number):
         return self.save(number, syncs=self.random.random() < 0.5)
 
+    def damage(self):
+        overwrite(f"{self.directory}/file", 100, bytes(10))
+
 
 class Git(Script):
     def git(self, *arguments):
@@ -114,6 +117,10 @@ class Git(Script):
     def audit(self):
         """git calls an object that it cannot read corrupt. So damage shows as an error that never ends."""
         self.git("fsck", "--strict", "--no-dangling")
+
+    def damage(self):
+        name = self.git("rev-parse", "main:file").decode().strip()
+        overwrite(f"{self.data}/.git/objects/{name[:2]}/{name[2:]}", 10, b"damage")
 
 
 LOOP_CONFIGURE, LOOP_CTL_GET_FREE, LO_FLAGS_AUTOCLEAR = 0x4C0A, 0x4C82, 4
@@ -198,7 +205,15 @@ class Ext4(Rename):
                 expect(aligned[:size] == written[:size], True, "a direct read gives what was just written")
         return self.save(number, syncs=True)
 
-    def audit(self):
+    def unmount(self):
         root, self.root = self.root, None
-        os.close(root)
+        if root is not None:
+            os.close(root)
+
+    def audit(self):
+        self.unmount()
         self.start()
+
+    def damage(self):
+        self.unmount()
+        run("debugfs", "-w", "-R", "clri /", f"{self.data}/image")

@@ -14,14 +14,26 @@ from lane import within
 from report import eventually, require
 
 # A session takes 30 seconds to time out, so those faults are rare.
-WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 1, "timeout-rival": 1,
-           "rival": 1, "node": 3, "all-nodes": 1, "failover": 5, "full-disk": 2, "quota": 3}
+WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 2, "timeout-rival": 1,
+           "lost-answers": 4, "rival": 1, "node": 3, "all-nodes": 1, "failover": 5, "signals": 6, "shard-move": 4,
+           "full-disk": 2, "quota": 3}
+# For these faults raftfs(7) names neither a loss nor an error.
+HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move"}}
+HARMLESS["writeback"] = HARMLESS["guest"] | {"all-nodes"}
+HARMLESS["ordinary"] = HARMLESS["writeback"] | {"timeout", "lost-answers"}
 RIVALS = "sqlite-delete", "sqlite-truncate", "sqlite-persist"
 GUEST_TIMEOUT_SECONDS = 65  # after which a node has certainly given up a silent guest
 
 
 def applies(fault, mount_kind):
     return fault != ("remount" if mount_kind == "guest" else "failover")
+
+
+def tolerated(fault, mount_kind):
+    """What programs may report. A rival's locks keep them out on any filesystem, and a driver may then give up."""
+    if fault not in HARMLESS[mount_kind]:
+        return service.TROUBLES
+    return ("busy", "exit") if fault == "rival" else ()
 
 
 class Injector:
@@ -128,6 +140,10 @@ class Injector:
     def evict_rival(self):
         self.evict(RIVALS)
 
+    def await_timeout(self, sessions):
+        time.sleep(29)
+        eventually(lambda: require(not sessions & self.sessions(""), "the session does not time out"))
+
     def timeout(self, rivals=()):
         """Stops the serving process, or in most cases the node of a guest."""
         sessions = eventually(self.own_sessions)
@@ -141,14 +157,61 @@ class Injector:
         if self.mount.is_guest and not stops_node:
             time.sleep(GUEST_TIMEOUT_SECONDS)
         else:
-            time.sleep(29)
-            eventually(lambda: require(not sessions & self.sessions(""), "the session does not time out"))
+            self.await_timeout(sessions)
         with self.rivals(rivals):
             os.kill(pid, signal.SIGCONT)
             self.release()
 
     def timeout_rival(self):
         self.timeout(RIVALS)
+
+    def lost_answers(self):
+        """Requests arrive and take effect, but no packet comes back. Then the link is dead until the session has ended."""
+        sessions, link = eventually(self.own_sessions), ("dev", self.lane.name)
+        with open(f"{self.lane.home}/address") as f:
+            address = f.read().strip()
+        self.aim()
+        output_of("ip", "neighbour", "replace", address, "lladdr", "02:00:00:00:00:01", *link)
+        self.release()
+        time.sleep(3)
+        output_of("ip", "link", "set", *link, "down")  # which also removes the wrong neighbour
+        if self.mount.is_guest:
+            time.sleep(GUEST_TIMEOUT_SECONDS)
+        else:
+            self.await_timeout(sessions)
+        output_of("ip", "link", "set", *link, "up")
+
+    def signals(self):
+        """Two nodes hang, and then only one, so that its groups fail over. Meanwhile programs get a signal that they handle."""
+        nodes = self.random.sample(self.other_nodes(), 2)
+        handlers = [pid for s in self.lane.services for pid in s.hangup_handlers()]
+        self.aim()
+        for node in nodes:
+            self.cluster.nodes[node].send_signal(signal.SIGSTOP)
+        self.lane.note(f"nodes {nodes} are stopped")
+        self.release()
+        for node in nodes:
+            for _ in range(5):
+                time.sleep(0.5)
+                for pid in handlers:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGHUP)
+            self.cluster.nodes[node].send_signal(signal.SIGCONT)
+        self.cluster.await_health()
+
+    def shard_move(self):
+        """One of the three groups leaves, or joins again. So two remain for transactions to span."""
+        groups = self.cluster.query("config")["groups"]
+        absent = set(self.cluster.nodes) - set(groups)  # there are as many groups as nodes
+        verb, group = ("join", min(absent)) if absent else ("leave", self.random.choice(groups))
+        self.aim()
+        self.release()
+        self.cluster.ctl("--timeout", "200", "group", verb, str(group))
+        self.cluster.await_health()
+
+    def other_nodes(self):
+        """Those that do not serve the guest."""
+        return [node for node in self.cluster.nodes if node != self.mount.node()]
 
     def kill_nodes(self, nodes):
         sessions = self.sessions(*(f"node {node}" for node in nodes))
@@ -164,7 +227,7 @@ class Injector:
         self.end_sessions(sessions)  # their locks would last for 30 seconds
 
     def node(self):
-        self.kill_nodes([self.random.choice([node for node in self.cluster.nodes if node != self.mount.node()])])
+        self.kill_nodes([self.random.choice(self.other_nodes())])
 
     def all_nodes(self):
         self.kill_nodes(list(self.cluster.nodes))

@@ -38,10 +38,10 @@ def open_files():
 
 
 class Mount(cluster.Mount):
-    """`top` has the programs' directories."""
+    """`top` has the programs' directories. `network` is the file of a network namespace."""
 
-    def __init__(self, nodes, name, kind):
-        self.kind = kind
+    def __init__(self, nodes, name, kind, network="/proc/self/ns/net"):
+        self.kind, self.network = kind, network
         super().__init__(nodes, name)
 
     def mount(self):
@@ -50,7 +50,7 @@ class Mount(cluster.Mount):
             self.top = self.root
         options = f"conf={self.cluster.directory}/{'guest' if self.is_guest else 'client'}.conf"
         options += ",max_crashes=100000,busy_poll=no" + ",writeback" * self.has_writeback
-        self.process = cluster.start(self.name, "raftfs", "-f", "-o", options, self.point)
+        self.process = cluster.start(self.name, "nsenter", f"--net={self.network}", "raftfs", "-f", "-o", options, self.point)
         eventually(lambda: require(self.is_mounted() or self.process.poll() is not None, f"{self.name} is not mounted"))
         require(self.is_mounted(), f"cannot mount {self.name}")
 
@@ -77,6 +77,7 @@ class Lane:
         self.counts = collections.defaultdict(collections.Counter)
         self.services, self.failures = [], []
         self.number, self.fault = 0, "start"
+        self.tolerated = ()  # of the events "error", "busy" and "exit"
 
     def note(self, text):
         now = time.time()
@@ -96,7 +97,7 @@ class Lane:
         self.other = Mount(self.cluster, f"{self.name}-other", "ordinary")
         os.mkdir(self.other.top)
         self.cluster.ctl("cert", "add", "guest", "--subtree", "/tree")
-        self.mount = Mount(self.cluster, f"{self.name}-mount", self.kind)
+        self.mount = Mount(self.cluster, f"{self.name}-mount", self.kind, f"{self.home}/network")
         for program in programs:
             self.install(program, program)
         self.recover()
@@ -191,6 +192,12 @@ class Lane:
         self.note(f"remedy for {[s.directory for s in stuck]}: {' '.join(command)}: {run(*command).stderr.strip()}")
         time.sleep(1)  # the files stay unreadable for so long
         service.start(stopped)
+
+    def settle(self):
+        """A program may meet a marked file long after the fault. This ends all marks, so that later errors have a new cause."""
+        self.remedy(self.services, by_file=False)
+        self.recover()
+        self.replace_failed()
 
     def finish(self):
         """A new mount has no caches, so the last audit sees what the cluster has stored."""

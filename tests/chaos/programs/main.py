@@ -14,9 +14,9 @@ import traceback
 
 from cluster import HERE, output_of
 from driver import PROGRAMS
-from injector import WEIGHTS, Injector, applies
+from injector import HARMLESS, WEIGHTS, Injector, applies, tolerated
 from lane import Lane
-from service import DRIVER
+from service import DRIVER, TROUBLES
 
 
 def chosen(variable, known):
@@ -34,14 +34,34 @@ def draw_faults(lane, kinds):
         yield from deck
 
 
+def in_runs(lane, faults):
+    """Of each dozen the harmless ones come first, because the lane has to settle before them."""
+    while dozen := list(itertools.islice(faults, 12)):
+        yield from sorted(dozen, key=lambda fault: fault not in HARMLESS[lane.kind])
+
+
+def make_template(program, seed):
+    """Also shows on a local copy that the program's audit finds damage."""
+    template, home = f"{HERE}/templates/{program}", f"{HERE}/damaged/{program}"
+    os.makedirs(template)
+    os.makedirs(home)
+    output_of(*DRIVER, "create", program, template, f"{HERE}/templates", seed)
+    output_of("cp", "-a", template, f"{home}/data")
+    verdict = output_of(*DRIVER, "damage", program, f"{home}/data", home, seed).splitlines()[-1]
+    print(f"-- {program}, damaged on purpose: {verdict:.100}", flush=True)
+
+
 def run_lane(lane, programs, faults, must_stop):
     try:
         lane.start(programs)
         injector = Injector(lane)
-        for fault in faults:
+        for fault in in_runs(lane, faults):
             if must_stop():
                 return
             lane.replace_failed()
+            if fault in HARMLESS[lane.kind] and lane.tolerated == TROUBLES:
+                lane.settle()
+            lane.tolerated = tolerated(fault, lane.kind)
             lane.number, lane.fault, began = lane.number + 1, fault, time.monotonic()
             injector.inject(fault)
             lane.recover()
@@ -74,8 +94,7 @@ def main(seed, faults, names):
     kinds = chosen("RAFTFS_KINDS", WEIGHTS) or list(collections.Counter(WEIGHTS).elements())
     failure_limit = int(os.environ.get("RAFTFS_FAILURES", 1))
     for program in programs:
-        os.makedirs(f"templates/{program}")
-        output_of(*DRIVER, "create", program, f"{HERE}/templates/{program}", f"{HERE}/templates", seed)
+        make_template(program, seed)
     lanes = [Lane(name, seed) for name in names]
 
     def failures():

@@ -49,6 +49,12 @@ def sync(path):
         os.close(fd)
 
 
+def overwrite(path, offset, data):
+    with open(path, "r+b") as f:
+        f.seek(offset)
+        f.write(data)
+
+
 def load(path):
     try:
         return int(os.readlink(path))
@@ -106,6 +112,10 @@ class Program:
 
     def audit(self):
         """Runs the program's own consistency check."""
+
+    def damage(self):
+        """Spoils the files, so that the audit or the check after it must fail."""
+        raise NotImplementedError
 
     def after_error(self):
         """Prepares to go on."""

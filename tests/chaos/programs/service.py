@@ -5,11 +5,17 @@ import subprocess
 import sys
 import threading
 
+from cluster import run
 from program import store
 from report import PATIENCE, require
 
 # In these namespaces all children and shared memory end with the driver.
 DRIVER = "unshare", "--pid", "--ipc", "--kill-child", sys.executable, "-S", f"{os.path.dirname(__file__)}/driver.py"
+TROUBLES = "error", "busy", "exit"
+
+
+def children(pids):
+    return [int(child) for pid in pids for child in run("pgrep", "-P", str(pid)).stdout.split()]
 
 
 class Service:
@@ -33,6 +39,11 @@ class Service:
         self.thread = threading.Thread(target=self.supervise, daemon=True)
         self.thread.start()
 
+    def hangup_handlers(self):
+        """The processes that handle SIGHUP: the driver, and PostgreSQL's first one, which passes it on."""
+        driver = children([self.process.pid])
+        return driver + children(driver) if self.program == "postgres" else driver
+
     def supervise(self):
         while not self.wrong:
             with self.lock:
@@ -54,6 +65,8 @@ class Service:
     def record(self, event, text):
         self.lane.note(f"{self.directory}{' (rival)' * (self.role == 'rival')}: {event} {text}")
         self.lane.count(self.program, event if self.role == "owner" else f"rival {event}")
+        if event in TROUBLES and event not in self.lane.tolerated and not self.wrong:
+            self.wrong = f"this fault must cause no error, but: {event} {text}"
         if event == "commit":
             self.commits += 1
         elif event in ("error", "busy"):

@@ -208,7 +208,7 @@ int main(int argc, char **argv)
     r.bin = argv[1];
     r.dir = argv[2];
     r.longer = longer;
-    r.running = g_new0(struct job, r.jobs);
+    r.running = g_new0(struct job, (size_t)r.jobs);
     if (argc == 3)
         choose(&r, NULL);
     for (int i = 3; i < argc; i++)
