@@ -37,16 +37,13 @@ def meson(what):
 
 
 def source_faults():
-    plain, asan, fuzz = compiled("gcc", "-Werror"), compiled("asan", "-fsanitize=address"), compiled("fuzz", "-fsanitize=fuzzer")
-    declared = {os.path.relpath(build / "fuzz" / c["file"]) for c in json.loads((build / "fuzz/compile_commands.json").read_text())}
+    plain, asan = compiled("gcc", "-Werror"), compiled("asan", "-fsanitize=address")
     linted = set(lines(build / "gcc/linted"))
     for source in tracked("*.c", "*.cc"):
-        if source not in (fuzz if source.startswith("tests/fuzz/") else plain):
+        if source not in plain:
             yield f"{source} was not compiled"
         if not source.startswith("tests/") and source not in asan:
             yield f"{source} was not compiled with sanitizers"
-        if source.endswith(".cc") and source in declared and source not in fuzz:
-            yield f"{source} was not compiled for fuzzing"
         if source not in linted:
             yield f"{source} was not linted"
 
@@ -67,7 +64,7 @@ def expected_tests():
             yield f"asan-sh:{Path(script).stem}"
     for source in tracked("tests/fuzz/*.c"):
         if re.search(r"^\w+ fuzz_one\(", Path(source).read_text(), re.M):
-            yield f"fuzz:{Path(source).stem}"
+            yield f"asan:seeds-{Path(source).stem}"
 
 
 def test_faults(results):
@@ -87,7 +84,7 @@ def main():
     results, faults = [], []
     try:
         for tier in "default", "ci":
-            results += [tuple(line.split()[::2]) for line in lines(build / f"{tier}.results")]
+            results += [tuple(line.split()[:3:2]) for line in lines(build / f"{tier}.results")]
         faults += test_faults(results)
         faults += source_faults()
     except FileNotFoundError as e:

@@ -70,7 +70,15 @@ c_commands() {
 shell_commands() {
     git diff --name-only "$since" -- '*.sh' >"$work/changed"
     git diff -M --name-only --diff-filter=A $first_release -- '*.sh' | grep -Fxf "$work/changed" |
-        sed 's/.*/&\tcd "$top" \&\& shellcheck -x -P SCRIPTDIR -S warning -f gcc &/'
+        sed 's/.*/&\tcd "$top" \&\& shellcheck -x -P "$stubs\/sh:SCRIPTDIR" -S warning -f gcc &/'
+}
+
+# Analysing sh/lib.sh anew for each test would take nine tenths of the time. Only its variables matter to them.
+stub_library() {
+    export stubs="$work/stubs"
+    mkdir -p "$stubs/sh"
+    grep -v '^ *#' tests/sh/lib.sh | grep -oE '\b[A-Za-z_]\w*=|\$\{?[A-Za-z_]\w*' | tr -d '${=' | sort -u |
+        sed 's/.*/export &="$1"/' >"$stubs/sh/lib.sh"
 }
 
 # Puts a key before each command. The input: what all results depend on, besides their own file.
@@ -80,6 +88,7 @@ with_keys() { # COMMANDS
 }
 
 lint() {
+    stub_library
     { clang-tidy --version | grep version; cat .clang-tidy /etc/os-release; } | with_keys c_commands >"$work/jobs"
     [ -s "$work/jobs" ] || [ "$since" != $first_release ] || echo "no sources in $build/compile_commands.json"
     ! $has_history || { shellcheck --version; cat tests/sh/lib.sh tests/lib/*.sh; } | with_keys shell_commands >>"$work/jobs"

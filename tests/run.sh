@@ -4,7 +4,7 @@
 #
 #   sh tests/run.sh --quick      the fast unit tests, some seeds and a dozen shell tests: before each commit
 #   sh tests/run.sh              one build, all unit tests, the course's tests, seeds, and shell tests of each feature
-#   sh tests/run.sh --ci         what CI runs after that: sanitizers, fuzzing, lint, the package, the other shell tests
+#   sh tests/run.sh --ci         what CI runs after that: sanitizers, lint, the package, the other shell tests
 #   sh tests/run.sh --long       both in full, then planted bugs, soak, fuzzing and other platforms; run again, it leaves
 #                                out the parts that have passed on this tree
 #   sh tests/run.sh --long=PART  one of these parts
@@ -62,6 +62,8 @@ export RAFTFS_DRAW RAFTFS_TIER="$tier"
 cores=$(nproc)
 # The factor for the time limits of unit tests. A long form may do forty times the work of the short one.
 if [ "$tier" = long ]; then patience=30; else patience=3; fi
+# libFuzzer needs a build of its own. Below `long`, the fuzz targets run only their seeds, as unit tests.
+if [ "$tier" = long ]; then variants='asan tsan fuzz'; else variants='asan tsan'; fi
 . "$top/tests/lib/select.sh"
 . "$top/tests/lib/results.sh"
 . "$top/tests/lib/unpack.sh"
@@ -96,22 +98,23 @@ build_plain() { # SUITE...: the programs, and the tests of these suites
 # Lowers the priority of the subshell that calls it. $$ is not that subshell.
 yield_cpu() { renice -n "${1:-19}" -p "$(exec sh -c 'echo $PPID')" >/dev/null 2>&1 || :; }
 
-# -O2 takes half as long again to compile, and runs no faster here. Where UBSan is in a conversion, gcc warns of it
-# wrongly; clang has looked at them (lint.sh).
+# -O2 takes half as long again to compile, and runs no faster here. With sanitizers gcc gives false warnings, so
+# only the plain build and lint.sh treat them as errors.
 build_asan() {
     targets=$(needed unit trace sim)
     [ -z "$(tiers=quick && selected_shell)" ] ||
         targets="$targets $(programs | grep -v '^tests/') tests/fresh/fresh tests/chaos/keeper"
     [ -z "$targets" ] ||
-        build_into "$build/asan" -Db_sanitize=address,undefined -Db_lundef=false -Dwerror=true -Doptimization=1 \
-            -Ddebug=false '-Dc_args=-g1 -Wno-error=conversion -Wno-error=format-truncation' -Dcpp_args=-g1
+        build_into "$build/asan" -Db_sanitize=address,undefined -Db_lundef=false -Dwerror=false -Doptimization=1 \
+            -Ddebug=false -Dc_args=-g1 -Dcpp_args=-g1
 }
 
 build_tsan() {
     targets=$(needed threads)
     [ -z "$targets" ] || {
         targets="$targets tests/unit/client/test_client_txn"
-        build_into "$build/tsan" -Db_sanitize=thread -Db_lundef=false
+        build_into "$build/tsan" -Db_sanitize=thread -Db_lundef=false -Doptimization=g -Ddebug=false \
+            -Dc_args=-g1 -Dcpp_args=-g1
     }
 }
 
@@ -173,12 +176,13 @@ shell_tests() { # LABEL DIR [COMMAND...]
     idle_queue=$!
     selected_shell | grep -vE "$idle|^[7-9]" | shell_queue "$1" "$2" $((2 * cores + 1))
     selected_shell | grep '^7' | shell_queue "$1" "$2" $(((cores + 1) / 2))
-    selected_shell | grep '^[89]' | shell_queue "$1" "$2" $(((cores + 1) / 2)) &
+    selected_shell | grep '^[89]' | shell_queue "$1" "$2" "$cores" &
     last_queue=$!
     [ $# = 2 ] || (shift 2 && yield_cpu 5 && "$@") || count "$1:$3" 1
     wait "$idle_queue" "$last_queue"
     for name in $(selected_shell); do # without a status it was killed, or never begun
-        count "$1:$name" "$(cat "$build/$1/$name.status" 2>/dev/null || echo 1)" "$(cat "$build/$1/$name.seconds" 2>/dev/null)"
+        count "$1:$name" "$(cat "$build/$1/$name.status" 2>/dev/null || echo 1)" \
+            "$(cat "$build/$1/$name.seconds" 2>/dev/null)" "$(cat "$build/$1/$name.cpu" 2>/dev/null)"
     done
 }
 
@@ -243,8 +247,7 @@ with_lower_tiers() { (tiers="quick default $tiers" && "$@"); }
 
 # In the order in which they are needed. The tests that need one build it again, and report why that fails.
 other_builds() {
-    awk '!/^#/ { print $1 }' "$top/tests/data/releases" | xargs -n 1 sh "$top/tests/lib/release.sh" "$build/gcc"
-    for variant in asan tsan fuzz; do with_lower_tiers build_$variant; done
+    for variant in $variants; do with_lower_tiers build_$variant; done
 }
 
 # Their clocks are simulated, so they pass however long they wait for a processor.
@@ -287,7 +290,7 @@ tests_with_timers() { # SUITE...
     plain_tests "$@"
     flock "$build/simulations.log" cat "$build/simulations.log"
     took 'the rest of the builds and simulations'
-    for kind in asan tsan fuzz; do
+    for kind in $variants; do
         with_lower_tiers ${kind}_tests
         took $kind
     done
@@ -297,6 +300,9 @@ tests_with_timers() { # SUITE...
 ci_tier() { # SUITE..., besides the simulations
     unpack_programs
     build_plain sim trace "$@"
+    # Not in the background, where a test would wait for a build that gets no processor. The tests report a failure.
+    [ -n "$part" ] || sh "$top/tests/lib/release.sh" "$build/gcc" >"$build/releases.log" 2>&1
+    took releases
     rm -f "$build/package.status" "$build/lint.status"
     exec 7>"$build/simulations.log"
     flock 7
@@ -333,5 +339,5 @@ esac
 [ -n "$part" ] || print_times
 [ "$tier:$part" != default: ] ||
     echo "left to \`sh tests/run.sh --ci\`: $(tiers=ci && selected_shell | wc -l) shell tests," \
-        "$(selected_fuzz | wc -l) fuzz targets, more seeds, the sanitizers, lint and the package"
+        "more seeds, the sanitizers, lint and the package"
 print_counts

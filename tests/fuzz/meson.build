@@ -30,13 +30,18 @@ fuzz_targets = {
   'guest': [[], [guest_fixture_dep]],
 }
 
-# They are programs only where all code counts its branches for libFuzzer (run.sh). Other builds know their names and
-# sources, for tests/run.sh and tests/lint.sh, and do not compile them.
+# They fuzz only where all code counts its branches for libFuzzer (run.sh). Elsewhere they are tests of their seeds.
 fuzzing = get_option('c_args').contains('-fsanitize=fuzzer-no-link')
+fuzz_main = static_library('fuzzer', 'fuzz.c', 'libfuzzer.c', '../lib/network.c',
+  implicit_include_directories: false, dependencies: base_dep)
+replay_main = static_library('replay', 'fuzz.c', 'replay.c', '../lib/network.c',
+  implicit_include_directories: false, dependencies: base_dep)
 foreach name, with : fuzz_targets
-  build_target('fuzz_' + name, name + '.c', 'fuzz.c', '../lib/network.c', with[0],
-    target_type: fuzzing ? 'executable' : 'static_library', build_by_default: fuzzing,
+  exe = executable('fuzz_' + name, name + '.c', with[0],
     include_directories: root, implicit_include_directories: false,
-    link_args: ['-fsanitize=fuzzer'] + (name in ['spec', 'task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),
+    link_whole: fuzzing ? fuzz_main : replay_main,
+    link_args: (fuzzing ? ['-fsanitize=fuzzer'] : []) +
+      (name in ['spec', 'task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),
     dependencies: with[1] + [glib, threads])
+  test('seeds-' + name, exe, suite: 'unit', depends: fuzz_main, timeout: 120) # so that CI compiles that, too
 endforeach

@@ -9,7 +9,7 @@ t_lib = static_library('t', 'network.c', 't.c', c_args: data_dir,
   dependencies: [draw_dep, cmocka])
 # Most unit tests take longer to optimise than to run.
 t_dep = declare_dependency(
-  compile_args: get_option('optimization') == '2' ? ['-Og'] : [],
+  compile_args: get_option('optimization') in ['1', '2'] ? ['-Og'] : [],
   link_with: t_lib,
   include_directories: root,
   dependencies: [draw_dep, cmocka])

@@ -1,9 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# release.sh BUILD COMMIT - builds the programs of a release out of git in BUILD/released/COMMIT, unless they are there.
-# That takes a minute.
+# release.sh BUILD [COMMIT] - builds the programs of a release out of git in BUILD/released/COMMIT, unless they are there.
+# That takes a minute. Without COMMIT it builds all of data/releases, the newest first.
 set -u
 top=$(cd "$(dirname "$0")/../.." && pwd)
+if [ $# = 1 ]; then
+    awk '!/^#/ { print $1 }' "$top/tests/data/releases" | tac | xargs -n 1 sh "$0" "$1"
+    exit
+fi
 release=$2 dir=$1/released/$2
 mkdir -p "$dir.source" || exit 1
 exec 8>"$dir.lock"
@@ -14,5 +18,6 @@ git -C "$top" archive "$release" | tar -x -C "$dir.source" || exit 1
 # 1709617a cannot mount with libfuse 3.15 or later, which has no option "atime".
 [ "$release" != 1709617a ] || sed -i 's/"noatime", "atime"/"noatime", "noatime"/' "$dir.source/fs/fuse/options.c"
 export CCACHE_DEPEND=1 # as prepare.sh does
-CC="$(command -v ccache) ${CC:-cc}" meson setup "$dir" "$dir.source" -Doptimization=0 -Ddebug=false -Dwarning_level=0 &&
+CC="$(command -v ccache) ${CC:-cc}" meson setup "$dir" "$dir.source" -Doptimization=0 -Ddebug=false -Dwarning_level=0 \
+    -Dauto_features=disabled &&
     ninja -C "$dir" raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task && touch "$dir/built"

@@ -1,18 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 # results.sh - what a run of run.sh has found. Sourced by run.sh, which sets $build.
 #
-# BUILD/TIER.results has a line "RESULT SECONDS NAME" for each test. RESULT is passed, failed or skipped; or
-# skipped-case for a case of a unit test, which is not counted. inventory.py reads these files.
+# BUILD/TIER.results has a line "RESULT SECONDS NAME" for each test; a shell test adds its CPU seconds. RESULT is
+# passed, failed or skipped; or skipped-case for a case of a unit test, which is not counted.
+# inventory.py reads these files.
 #
 #   begin_results TIER             empties that file
-#   count NAME STATUS [SECONDS]    adds a test, by its exit status; also from a subshell
+#   count NAME STATUS [SECONDS [CPU]]
+#                                  adds a test, by its exit status; also from a subshell
 #   count_meson LABEL LOG          adds the tests of a JSON log of meson, and prints those that did not pass
 #   counted RESULT                 prints how many tests have it
 #   took WHAT                      names the time since the last call; also from a subshell
 #   print_times, print_counts      the latter fails if a test did, or if none passed
 
 # shellcheck shell=sh disable=SC2154 # run.sh sets it
-began=$(date +%s)
+# The time, and the CPU seconds that the whole machine has used.
+clocks() { awk -v now="$(date +%s)" '$1 == "cpu" { printf "%s %d\n", now, ($2 + $3 + $4 + $7 + $8) / 100 }' /proc/stat; }
+began=$(clocks)
 
 begin_results() {
     results=$build/$1.results
@@ -22,9 +26,9 @@ begin_results() {
 
 count() {
     case $2 in
-    0) echo "passed ${3:-0} $1" ;;
-    77) echo "skipped ${3:-0} $1" ;;
-    *) echo "failed ${3:-0} $1" ;;
+    0) echo "passed ${3:-0} $1${4:+ $4}" ;;
+    77) echo "skipped ${3:-0} $1${4:+ $4}" ;;
+    *) echo "failed ${3:-0} $1${4:+ $4}" ;;
     esac >>"$results"
 }
 
@@ -38,11 +42,12 @@ count_meson() {
 
 counted() { grep -c "^$1 " "$results"; }
 
-took() { echo "$(date +%s) $1" >>"$results.times"; }
+took() { echo "$(clocks) $1" >>"$results.times"; }
 
 print_times() {
-    awk '{ now = $1; $1 = "" } NR > 1 { all = all "," $0 " " now - before " s" } { before = now }
-        END { print "took:" substr(all, 2) "; the slowest tests, in seconds:" }' "$results.times"
+    awk '{ seconds = $1 - now; cpu = $2 - used; now = $1; used = $2; sub(/^[0-9]+ [0-9]+/, "") }
+        NR > 1 { all = all "," $0 " " seconds " s (CPU " cpu ")" }
+        END { print "took:" substr(all, 2) "; the slowest tests, with seconds and CPU seconds:" }' "$results.times"
     cut -d ' ' -f 2- "$results" | sort -rn | head -n 10
 }
 

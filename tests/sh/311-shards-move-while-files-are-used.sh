@@ -28,7 +28,7 @@ intact() { (cd mnt/tree && sha256sum -c --quiet) <sums >damage 2>&1 || fail "aft
 say "and writers that go on"
 files_writer() { # acknowledged ones are listed
     n=0
-    while [ ! -e stop ]; do
+    while keep_going stop; do
         n=$((n + 1))
         mkdir -p "mnt/w/$((n % 7))" && echo "content of $n" >"mnt/w/f$n" &&
             mv "mnt/w/f$n" "mnt/w/$((n % 7))/g$n" || return 1
@@ -36,14 +36,14 @@ files_writer() { # acknowledged ones are listed
     done
 }
 base_writer() {
-    while [ ! -e stop ]; do
+    while keep_going stop; do
         sqlite3 -cmd '.timeout 60000' mnt/base "insert into t values('x')" || return 1
         echo >>base_done
     done
 }
 git_writer() {
     n=0
-    while [ ! -e stop ]; do
+    while keep_going stop; do
         n=$((n + 1))
         echo "change $n" >"mnt/repo/file$((n % 5))" && git -C mnt/repo add . &&
             git -C mnt/repo commit -qm "change $n" || return 1

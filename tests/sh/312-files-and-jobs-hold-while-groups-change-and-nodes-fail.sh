@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node mr/service
+# Tier: long. Folders: cluster/node mr/service
 # Archives, renames, git, a database and word counts on a mount of five nodes with four groups, while
 # groups join and leave, shards move, a node dies, another is replaced and a third cut off: no error,
 # nothing lost.

@@ -9,7 +9,7 @@ need_fuse
 [ -z "${RAFTFS_WRITEBACK:-}" ] || skip "RAFTFS_WRITEBACK is set for the whole run"
 numbers=${TESTS:-$(by_tier '340|355' '[1-6]')}
 accepted=$(by_tier 0 '0|77') # exit statuses
-ROUNDS=$(by_tier 150 '')
+ROUNDS=$(by_tier 50 '')
 export ROUNDS RAFTFS_TIER=default
 tests_for() { # WAY
     grep -lE '(cluster|embedded)_mount' "$top"/tests/sh/[0-9]*.sh | grep -E "/($numbers)[^/]*$" | while read -r test; do

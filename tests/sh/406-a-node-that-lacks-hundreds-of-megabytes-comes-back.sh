@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: long. Folders: cluster/node
 # A node that was away for longer than the others keep their log gets the whole state while clients
 # write: killed in the middle it goes on where it was, and when the sender dies another one sends.
 . "$(dirname "$0")/lib.sh"

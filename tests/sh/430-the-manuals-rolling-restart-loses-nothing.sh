@@ -11,7 +11,7 @@ ctl health --wait=60 >/dev/null || fail "not well"
 
 write_until_stop() {
     n=0
-    while [ ! -e stop ]; do
+    while keep_going stop; do
         n=$((n + 1))
         dd if=data of="mnt/f$((n % 8))" bs=1M conv=fsync status=none || fail "write"
     done

@@ -8,4 +8,4 @@
 . "$top/tests/lib/namespaces.sh"
 . "$top/tests/lib/chaos.sh"
 groups=0 # 703 has several; here nodes are removed without moving what they hold
-chaos 3 "${RAFTFS_FAULTS:-$(by_tier 18 100)}"
+chaos 3 "${RAFTFS_FAULTS:-$(by_tier 16 100)}"

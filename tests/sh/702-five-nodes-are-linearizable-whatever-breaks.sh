@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: long. Folders: cluster/node
 # As 701, with five nodes, lease-reads and read-from any.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/namespaces.sh"

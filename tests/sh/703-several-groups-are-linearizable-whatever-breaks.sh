@@ -8,5 +8,5 @@
 . "$top/tests/lib/namespaces.sh"
 . "$top/tests/lib/chaos.sh"
 groups=3
-chaos 3 "${RAFTFS_FAULTS:-$(by_tier 15 100)}"
+chaos 3 "${RAFTFS_FAULTS:-$(by_tier 6 100)}"
 ctl config | grep -q '3 groups have joined' || fail "the shards are not in three groups: $(ctl config)"

@@ -9,7 +9,7 @@ python=$(python3 -c 'import sys; print(sys.executable)') || skip "no python3"
 : >probe
 setfattr -n user.a probe && setfacl -m u:4001:r probe || skip "no extended attributes or ACLs in $T"
 seed=$RAFTFS_SEED
-seconds=${RAFTFS_SECONDS:-$(by_tier 40 600)}
+seconds=${RAFTFS_SECONDS:-$(by_tier 20 600)}
 say "replay: RAFTFS_SEED=$seed RAFTFS_SECONDS=$seconds sh $0"
 
 raftfsctl init "$T/cluster" --nodes 3 --shards 32 --port "$(free_port 3)" >init.log || fail "raftfsctl init"

@@ -17,7 +17,7 @@ status_says() { ctl status | grep -q "$1"; }
 # Each line and each file was acknowledged before the next one began.
 write_into() {
     n=0
-    while [ ! -e "$T/stop-$1" ]; do
+    while keep_going "$T/stop-$1" || [ $n -lt 50 ]; do
         n=$((n + 1))
         echo "$n" >>"$1/log-$1" || fail "append to log-$1"
         echo "$n" >"$1/.new-$1" && mv "$1/.new-$1" "$1/files/$1-$((n % 50))" || fail "replace a file"

@@ -50,6 +50,8 @@
 #   tmpfs_mount DIR SIZE            a small disk of its own (root only)
 #   loop_mount DIR MIB TYPE         the same with an ext4, xfs or btrfs on a loop device, on which so much is free
 #   disk_mount DIR MIB              one of these two, as $RAFTFS_FS says; by default a tmpfs
+#   keep_going FILE                 the condition of a load's loop: true until FILE exists. Except in the long form it
+#                                   pauses, or the load would take a processor for as long as the test waits
 #   put_until_stop                  puts keys 9:k1, 9:k2 and so on until there is a file `stop`; the file
 #                                   `acknowledged` lists the numbers that were acknowledged
 #   kill_at_end PID...              kills them when the test ends, if they still run
@@ -196,7 +198,7 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# The only place where a test may let time pass. A poll can take 50 ms of processor time, so after four seconds the pause
+# How a test waits. A poll can take 50 ms of processor time, so after four seconds the pause
 # grows from 0.1 s to 0.4 s. It gives up by the number of polls: a machine on which they are slow gets more time.
 wait_for() {
     polls_max=$(($1 * 10)) polls=0
@@ -346,10 +348,14 @@ health() (
 says_well() { awk -v slow="$slow_disk_finding" 'NR == 1 { ok = $0 == "well"; next } { ok = $0 ~ slow; if (!ok) exit } END { exit !ok }' "$1"; }
 sessions_known() { ctl status --json | jq -e '.groups[0].sessions | select(. > 0)' >sessions; } # 0: no answer
 sessions() { wait_for 30 sessions_known && cat sessions; }
+keep_going() {
+    [ "${RAFTFS_TIER:-}" = long ] || sleep 0.1
+    [ ! -e "$1" ]
+}
 put_until_stop() {
     : >acknowledged
     n=0
-    while [ ! -e stop ]; do
+    while keep_going stop; do
         n=$((n + 1))
         ctl --timeout 20 put "9:k$n" "value-$n" || return 1
         echo "$n" >>acknowledged

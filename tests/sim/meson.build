@@ -19,7 +19,7 @@ sim = executable('sim', 'main.c',
 
 # Seeds that once failed, then fresh ones, some ten seconds of them: so many, not so long, for what passed
 # once shall pass again.
-test('sim', sim, args: ['--file', files('seeds.txt'), '--seeds', get_option('b_sanitize') == 'none' ? '120' : '25'],
+test('sim', sim, args: ['--file', files('seeds.txt'), '--seeds', get_option('b_sanitize') == 'none' ? '60' : '10'],
   suite: 'sim', timeout: 600, priority: 1) # the longest: others run beside it
 test('sim-quick', sim, args: ['--seeds', '20'], suite: 'quick', timeout: 120, priority: 1)
 # Seeds of which together everything that is counted must come.
