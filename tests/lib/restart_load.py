@@ -36,6 +36,14 @@ class Probe(workloads.Workload):
         longest_call.value = max(longest_call.value, time.monotonic() - begin)
 
 
+def crash_explains(error):
+    """Once a write-back log is lost, lookups show what the cluster has, so a new name may be gone."""
+    if error.errno == errno.ENOENT and os.path.basename(mount) == "writeback":
+        with open(f"{mount}/.raftfs/writeback") as f:
+            return ["state", "lost"] in (line.split()[:2] for line in f)
+    return error.errno == errno.EIO
+
+
 class Worker(processes.Process):
     def __init__(self, number, kind, here, there):
         super().__init__(name=f"{kind.__name__} {number} on {os.path.basename(here)}", daemon=True)
@@ -49,7 +57,7 @@ class Worker(processes.Process):
             try:
                 self.workload.step(self.steps.value + 1)
             except OSError as e:
-                if not (e.errno == errno.EIO and self.may_fail and crashing.value):
+                if not (self.may_fail and crashing.value and crash_explains(e)):
                     raise
                 self.errors.value += 1
                 with contextlib.suppress(OSError):
