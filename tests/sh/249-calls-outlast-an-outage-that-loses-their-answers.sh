@@ -8,7 +8,7 @@
 need_fuse
 [ -z "${RAFTFS_WRITEBACK:-}" ] || skip "the time-out loses a write-back log"
 net_make 3
-net_cluster_init
+net_cluster_init 3
 nodes_start 3
 wait_for 120 health || fail "$(ctl health)"
 net_mount a || fail "mount a"

@@ -58,6 +58,7 @@ unsigned fake_ends_asked(const struct client *c)
 bool fake_cut_off(struct client *c, struct fake_outage outage)
 {
     const bool has_struck = c->outage.at == 0;
+    fake_prepare(c, true);
     c->outage = outage;
     return has_struck;
 }
@@ -75,6 +76,7 @@ bool fake_cuts_off(struct client *c, struct txn *t)
         t->m.seq = ++c->seq;
     }
     pthread_mutex_unlock(&c->k->lock);
+    fake_on_observe(c, NULL, NULL); /* it would wait for this very write */
     fake_refuse_session(c, true);
     fake_time_out(c);
     if (c->outage.meanwhile)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Calls whose request or answer is lost until the session has timed out. */
 #include <linux/falloc.h>
+#include <sys/xattr.h>
 #include "tests/unit/fs/quota/quota_t.h"
 
 #define LARGE MIB(2)
@@ -213,6 +214,42 @@ TEST(attributes_change)
     cut_off_at_each_write(NULL, change_attributes);
 }
 
+/* Each of these learns something from a compare that fails. */
+static void guess_wrongly(void)
+{
+    const fs_ino marked = make_dir(w.b.v, far, "marked");
+    struct volume_attr a;
+
+    make_dir(w.b.v, FS_ROOT, "empty");
+    T_OK(volume_setxattr(w.b.v, marked, "user.a", "b", 1, 0, &root));
+    T_OK(volume_setattr(w.b.v, w.ino, &root, VOLUME_MODE, &(struct volume_attr){.mode = 0600}, &a));
+    T_OK(volume_setattr(w.a.v, w.ino, &root, VOLUME_MODE, &(struct volume_attr){.mode = 0400}, &a));
+    T_OK(volume_setxattr(w.a.v, marked, "user.b", "c", 1, 0, &root));
+    T_ERRNO(EEXIST, volume_setxattr(w.a.v, marked, "user.a", "c", 1, XATTR_CREATE, &root));
+    T_ERRNO(ENOTEMPTY, volume_rename(w.a.v, FS_ROOT, "empty", FS_ROOT, "d", 0, &root));
+    T_OK(volume_rmdir(w.a.v, far, "marked", &root));
+}
+
+TEST(a_resent_change_may_try_again_while_its_names_are_unchanged)
+{
+    cut_off_at_each_write(NULL, guess_wrongly);
+}
+
+static void open_nameless(void)
+{
+    struct volume_file *f;
+    struct volume_attr a;
+
+    T_OK(volume_tmpfile(w.a.v, dir, &root, 0600, O_RDWR, &f, &a));
+    T_OK(volume_file_usable(f));
+    volume_file_close(f);
+}
+
+TEST(a_new_file_without_a_name_is_usable)
+{
+    cut_off_at_each_write(NULL, open_nameless);
+}
+
 /* Often enough to get a delegation. */
 static void lock_and_unlock(void)
 {
@@ -337,6 +374,84 @@ TEST(a_change_is_not_resent_if_any_process_has_lost_a_lock)
     end();
 }
 
+TEST(nor_does_a_rename_go_on_then_after_the_late_success_of_its_flush)
+{
+    begin();
+    T_OK(lock(&w.a, w.ino, F_WRLCK));
+    lose_answer(rival_locks_the_file);
+    T_ERRNO(EIO, volume_rename(w.a.v, FS_ROOT, "bystander", FS_ROOT, "b", 0, &root));
+    assert_int_equal(find(w.b.v, FS_ROOT, "b"), 0);
+    end();
+}
+
+TEST(nor_are_the_times_set_of_a_file_whose_lock_a_rival_has)
+{
+    struct volume_attr a = {.mtime_ns = 5};
+
+    begin();
+    T_OK(lock(&w.a, w.ino, F_WRLCK));
+    fake_refuse_session(w.a.client, true);
+    fake_time_out(w.a.client);
+    rival_locks_the_file(NULL);
+    fake_refuse_session(w.a.client, false);
+    T_ERRNO(EIO, volume_file_setattr(w.f, &root, VOLUME_MTIME, &a, &a));
+    end();
+}
+
+static void rival_unlinks(void *arg UNUSED)
+{
+    T_OK(volume_unlink(w.b.v, dir, "f", &root));
+}
+
+TEST(a_source_is_not_removed_if_its_buffered_copy_is_lost)
+{
+    begin();
+    make_file(w.a.v, far, "source");
+    put(w.f, "copy", 0);
+    lose_request(rival_unlinks);
+    T_ERRNO(EIO, volume_unlink(w.a.v, far, "source", &root));
+    end();
+}
+
+static void rival_appends(void *arg UNUSED)
+{
+    struct volume_file *log = open_file(w.b.v, w.ino, O_WRONLY | O_APPEND);
+
+    put(log, " rival", 0);
+    volume_file_close(log);
+}
+
+TEST(a_shared_log_gets_each_append_once)
+{
+    for (int executed = 0; executed < 2; executed++) {
+        begin();
+        struct volume_file *log = open_file(w.a.v, w.ino, O_WRONLY | O_APPEND);
+        put(log, " 1", 0);
+        (executed ? lose_answer : lose_request)(rival_appends);
+        put(log, " 2", 0);
+        T_OK(volume_fsync(log));
+        volume_file_close(log);
+        assert_string_equal(text_of(w.b.v, w.ino), executed ? "old 1 2 rival" : "old 1 rival 2");
+        end();
+    }
+}
+
+TEST(a_write_back_mount_with_an_empty_log_learns_outcomes_too)
+{
+    mounts_recover = true;
+    mounts_writeback = WRITEBACK_FIRST;
+    for (int executed = 0; executed < 2; executed++) {
+        w = patient_pair();
+        make_file(w.a.v, FS_ROOT, "a");
+        (executed ? lose_answer : lose_request)(NULL);
+        T_OK(volume_rename(w.a.v, FS_ROOT, "a", FS_ROOT, "b", 0, &root));
+        assert_true(fake_cut_off(w.a.client, (struct fake_outage){0}));
+        assert_string_equal(names_in(w.b.v, FS_ROOT), "b");
+        pair_end(&w);
+    }
+    mounts_writeback = WRITEBACK_NONE;
+}
+
 static void rival_renames(void *arg UNUSED)
 {
     T_OK(volume_rename(w.b.v, dir, "f.new", dir, "f", 0, &root));
@@ -395,11 +510,18 @@ T_MAIN(T(an_append_happens_once), T(a_large_flush_is_completed),
        T(a_hole_is_punched), T(a_file_is_saved_in_place),
        T(a_clone_is_whole_or_leaves_the_copy_to_the_kernel),
        T(names_change_once_also_across_groups), T(attributes_change),
-       T(locks_are_taken_and_released), T(the_recovery_waits_until_a_flush_has_taken_its_outcome),
+       T(a_resent_change_may_try_again_while_its_names_are_unchanged),
+       T(a_new_file_without_a_name_is_usable), T(locks_are_taken_and_released),
+       T(the_recovery_waits_until_a_flush_has_taken_its_outcome),
        T(the_recovery_of_two_sessions_runs_nothing_twice), T(after_an_eviction_nothing_is_resent),
        T(a_time_out_just_before_level_9_appends_once),
        T(a_lock_that_was_granted_is_refused_if_a_rival_has_it_by_now),
        T(a_change_is_not_resent_if_any_process_has_lost_a_lock),
+       T(nor_does_a_rename_go_on_then_after_the_late_success_of_its_flush),
+       T(nor_are_the_times_set_of_a_file_whose_lock_a_rival_has),
+       T(a_source_is_not_removed_if_its_buffered_copy_is_lost),
+       T(a_shared_log_gets_each_append_once),
+       T(a_write_back_mount_with_an_empty_log_learns_outcomes_too),
        T(a_pending_unlink_spares_a_file_that_has_replaced_its_own),
        T(of_two_equal_renames_only_one_succeeds), T(an_old_unlink_is_not_resent),
        T(a_late_success_leaves_nothing_stale_in_the_cache))
