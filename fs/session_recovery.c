@@ -88,7 +88,7 @@ static void apply(struct session_recovery *r, const struct attempt *a)
                   session);
     for (guint i = 0; i < a->files->len; i++) {
         const struct file_verdict *f = &g_array_index(a->files, struct file_verdict, i);
-        if (a->failure || (f->buffers == BUFFERS_LOST && inode_has_buffers(r->v, f->vn->ino)))
+        if (a->failure || (f->buffers == BUFFERS_LOST && f->vn->had_buffers))
             core_note_session_loss(r->v, session);
         if (!f->keeps_locks)
             drop_locks(f->vn);

@@ -110,7 +110,8 @@ struct volume_options {
     bool read_only;            /* writes nothing, ever, not even to open it */
     bool immutable;            /* with read_only: nor does anyone else, so caches never expire */
     bool writeback;            /* changes may return before they are durable; needs `cache` */
-    /* A session that times out may keep its buffers and locks (session_recovery.h). Not for a node's volumes:
+    /* A session that times out may keep its buffers and locks (session_recovery.h), and the operations in
+     * progress learn their outcomes (core/outcome.c). Not for a node's volumes:
      * guests and jobs rely on the end of their sessions as a fence. */
     bool recovers;
     /* Files that lose writes stay readable (fs/saved/marks.h): for callers that check every flush. */

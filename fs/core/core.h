@@ -129,11 +129,14 @@ NODISCARD int live_sessions(struct volume *v, GHashTable **ret);
  *
  * If the session times out while a write is in flight, a volume that recovers asks for the outcome, unless
  * the thread has a timeout or is the keeper. So a success may return after its session has ended. A write that
- * has changed nothing is resent if it is unbound and outcome.c allows it. Otherwise, or if a compare then
- * fails, the result is -EIO with t->undone set. */
+ * has changed nothing is resent if it is unbound and outcome.c allows it. Otherwise, or if its names have
+ * changed, the result is -EIO with t->undone set. */
 NODISCARD int volume_run(struct volume *v, struct txn *t);
 /* The same, bound to this session. */
 NODISCARD int volume_run_under(struct volume *v, struct txn *t, uint64_t session);
+/* For a thread that is bound to a session. If that has ended, and the write has changed nothing, it is resent
+ * under the conditions of outcome.c. */
+NODISCARD int volume_run_or_resend(struct volume *v, struct txn *t);
 /* volume_run for a transaction without compares, whose reads the caller wants: 0 if t->reply has a result
  * for each of them, or an errno. */
 NODISCARD int volume_run_reads(struct volume *v, struct txn *t);
@@ -208,6 +211,10 @@ void core_set_recovering(struct volume *v, bool on);
 bool core_awaits_outcomes(struct volume *v, uint64_t session);
 /* The end of this session has cost a lock, a buffer or the log. Call it before the recovery ends. */
 void core_note_session_loss(struct volume *v, uint64_t session);
+/* For a change that was begun at sent_ns (clock_boot_ns) under session `first`, which has ended, and was not made.
+ * Waits for the recovery. 0: it may be sent under *ret_session. -EIO: it must fail. -EINTR. */
+NODISCARD int volume_await_resend(struct volume *v, uint64_t first, uint64_t sent_ns,
+                                  uint64_t *ret_session);
 
 /* --- write_through.c --- */
 /* The inode's attributes are about to change, or have changed in its buffer. Call it before the

@@ -74,11 +74,8 @@ struct pending_write {
 };
 void pending_write_begin(struct volume *v, struct pending_write *p);
 void pending_write_end(struct volume *v, struct pending_write *p);
-/* For a write that was first sent under session `first` at sent_ns (clock_boot_ns), and has changed nothing. Waits
- * for the recovery. 0: it may be resent, but only under *ret_session. -EIO: it must fail. -EINTR. */
-NODISCARD int await_resend(struct volume *v, uint64_t first, uint64_t sent_ns,
-                           uint64_t *ret_session);
-int refuse_resend(const char *reason); /* logs it, and returns -EIO */
+/* The result of a resent write whose compare has failed: 1 if the caller may try again, else -EIO. */
+NODISCARD int resend_failed(const struct txn *t);
 
 /* --- route.c --- */
 NODISCARD int route_start(struct volume *v);

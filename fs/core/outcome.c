@@ -68,14 +68,15 @@ static int check_recovery(struct volume *v, uint64_t first, uint64_t *ret_sessio
     return rc;
 }
 
-int refuse_resend(const char *reason)
+static int refuse_resend(const char *reason)
 {
-    log_limited(LOG_WARN, "not resent", "a change that waited through an outage is not made: %s",
+    log_limited(LOG_WARN, "not resent",
+                "a change that waited through an outage is not made, and fails with EIO: %s",
                 reason);
     return -EIO;
 }
 
-int await_resend(struct volume *v, uint64_t first, uint64_t sent_ns, uint64_t *ret_session)
+int volume_await_resend(struct volume *v, uint64_t first, uint64_t sent_ns, uint64_t *ret_session)
 {
     uint64_t session = 0;
     int rc;
@@ -91,4 +92,17 @@ int await_resend(struct volume *v, uint64_t first, uint64_t sent_ns, uint64_t *r
         return refuse_resend("it has waited too long to be safe");
     *ret_session = session;
     return 0;
+}
+
+/* The caller would look its names up again, and might remove a file that another machine has saved during the
+ * outage. Only the compares before the failed one are known to hold. */
+int resend_failed(const struct txn *t)
+{
+    struct bytes name;
+    uint64_t hash;
+
+    for (uint32_t i = t->reply.failed; i < t->m.n_compares; i++)
+        if (key_parse_dentry(t->m.compares[i].key, &hash, &name) == 0)
+            return refuse_resend("its names or their directories have changed");
+    return 1;
 }

@@ -461,26 +461,24 @@ static int run_until_accepted(struct volume *v, struct txn *t, bool *missed)
     }
 }
 
-/* A failed compare is final. The caller would look its names up again, and might remove a file that another
- * machine has saved during the outage. */
-static int resend(struct volume *v, struct txn *t, uint64_t sent_ns)
+static int resend(struct volume *v, struct txn *t, uint64_t first, uint64_t sent_ns)
 {
-    const uint64_t first = t->m.client;
+    const uint64_t before = thread_session;
     uint64_t session;
     bool missed;
     int rc;
     do {
-        rc = await_resend(v, first, sent_ns, &session);
+        rc = volume_await_resend(v, first, sent_ns, &session);
         if (rc)
             return rc;
         thread_session = session;
         rc = run_until_accepted(v, t, &missed);
-        thread_session = 0;
+        thread_session = before;
     } while (rc == -EIO && t->undone && volume_session(v) != session);
     if (rc <= 0)
         return rc;
     t->undone = true;
-    return refuse_resend("its files are no longer as it expected");
+    return resend_failed(t);
 }
 
 int volume_run(struct volume *v, struct txn *t)
@@ -490,7 +488,16 @@ int volume_run(struct volume *v, struct txn *t)
     if (v->read_only && t->m.n_writes)
         return -EROFS;
     const int rc = run_until_accepted(v, t, &missed);
-    return rc == -EIO && missed && !thread_is_bound() ? resend(v, t, sent_ns) : rc;
+    return rc == -EIO && missed && !thread_is_bound() ? resend(v, t, t->m.client, sent_ns) : rc;
+}
+
+int volume_run_or_resend(struct volume *v, struct txn *t)
+{
+    const uint64_t sent_ns = clock_boot_ns();
+    const int rc = volume_run(v, t);
+    if (rc != -EIO || !t->undone || !v->recovers || thread_session == volume_session(v))
+        return rc;
+    return resend(v, t, thread_session, sent_ns);
 }
 
 int volume_run_reads(struct volume *v, struct txn *t)

@@ -34,6 +34,7 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     block_count_write(&y, &t, n->ino);
     txn_touch(&t, key);
     int rc = volume_run(v, &t);
+    vn->append_undone = rc == -EIO && t.undone;
     if (rc)
         return rc;
     struct inode before;

@@ -65,8 +65,10 @@ struct vnode {
     const struct volume_file *rewriter; /* the open file that last truncated it to rewrite it */
     uint64_t session;       /* since which other mounts know that it is in use; 0: not open yet */
     _Atomic bool suspended; /* its session has ended, and calls wait for the recovery */
-    uint64_t
-        fenced_session; /* no change that failed under this one or an earlier one is repeated */
+    bool had_buffers;       /* when it was suspended */
+    /* No change that failed under the first of these, or earlier, is repeated. Under the second, the file has changed. */
+    uint64_t fenced_session, changed_session;
+    bool append_undone; /* flush slot: the append that has just failed has surely changed nothing */
     bool loss_reported; /* the loss of `flushing` is counted in `errors` already */
     bool lost; /* atomic: it may be reclaimed, or its logged changes are lost; -EIO for good */
     _Atomic bool lock_lost;    /* it is `lost` only because a lock is, and until its last close */

@@ -183,7 +183,12 @@ void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret
 
 int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces)
 {
+    uint64_t session = volume_session(v);
+    const bool flushes = v->recovers && inode_has_buffers(v, ino);
     int rc = inode_flush(v, ino, FLUSH_BARRIER);
+    /* The flush may have succeeded before an outage, in which a lock that guards the name was lost. */
+    if (rc == 0 && flushes && client_session(v->client) != session)
+        rc = volume_await_resend(v, session, clock_boot_ns(), &session);
     return rc ? rc : marks_check_name(volume_marks(v), ino, replaces);
 }
 

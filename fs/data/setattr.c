@@ -208,7 +208,7 @@ static int setattr_once(struct vnode *vn, struct inode *n, const struct setattr 
         free_near(&t, n, size);
     txn_setattr(&t, n, s, resize ? size : n->size);
     txn_get(&t, KEY(key_inode(n->ino)));
-    rc = volume_run(v, &t);
+    rc = resize ? volume_run(v, &t) : volume_run_or_resend(v, &t);
     rollback_commit(vn, &saved, rc);
     if (rc == 0)
         rc = take_result(v, &t, counted, s, n);
@@ -340,10 +340,8 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
     if (rc == 0 && s.done) {
         rc = vnode_known(vn, &n);
     } else if (rc == 0) {
-        /* Only a change of the size shows in the data version, if it has landed. Others are resent
-         * like changes of names. */
-        volume_thread_session((s.which & VOLUME_SIZE) || !vn->v->recovers ? s.session : 0);
-        do
+        volume_thread_session(s.session);
+        do /* only a change of the size shows in the data version, if it has landed */
             rc = setattr_claimed(vn, &s, &n);
         while ((s.which & VOLUME_SIZE) && vnode_may_repeat(vn, rc, &s.session));
         volume_thread_session(0);

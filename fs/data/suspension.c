@@ -12,6 +12,7 @@ bool vnode_suspend(struct vnode *vn, bool has_lockers)
     if (vn->suspended || !(has_lockers || vn->claimed || vnode_is_buffered(vn)))
         return false;
     vn->suspended = true;
+    vn->had_buffers = buffer_count(&vn->dirty) || buffer_count(&vn->flushing);
     return true;
 }
 
@@ -65,10 +66,12 @@ static void lose_dirty(struct vnode *vn)
 void vnode_apply_verdict(struct vnode *vn, uint64_t session, enum buffer_verdict verdict)
 {
     pthread_mutex_lock(&vn->lock);
-    if (verdict != BUFFERS_KEPT)
+    if (verdict == BUFFERS_KEPT_IF_UNSENT) {
+        vn->changed_session = session;
+    } else if (verdict != BUFFERS_KEPT) {
         vn->fenced_session = session;
-    if (verdict == BUFFERS_LOST || verdict == BUFFERS_CONFLICT)
         lose_dirty(vn);
+    }
     pthread_mutex_unlock(&vn->lock);
 }
 
@@ -106,11 +109,14 @@ int vnode_await_recovery(struct vnode *vn)
 bool vnode_may_repeat(struct vnode *vn, int rc, uint64_t *session)
 {
     const uint64_t failed = *session;
+    const bool is_harmless = vn->append_undone; /* even if the file has changed */
 
+    vn->append_undone = false;
     if (rc != -EIO || !volume_next_session(vn->v, session) || vnode_await_recovery(vn))
         return false;
     pthread_mutex_lock(&vn->lock);
-    const bool may = !vn->lost && vn->fenced_session < failed;
+    const bool may =
+        !vn->lost && vn->fenced_session < failed && (is_harmless || vn->changed_session < failed);
     pthread_mutex_unlock(&vn->lock);
     if (may)
         volume_thread_session(*session);

@@ -61,7 +61,8 @@ static int keep_garbage(struct volume *v, const struct inode *n, uint64_t end, u
  * thread's timeout, or it could later take this step for another mount's change. */
 static int run_step(struct volume *v, struct txn *t, struct inode *n)
 {
-    const unsigned patience = volume_thread_patience(v->recovers ? 0 : volume_timeout_ms());
+    const bool waits = v->recovers && client_level(v->client) >= LEVEL_9;
+    const unsigned patience = volume_thread_patience(waits ? 0 : volume_timeout_ms());
     txn_add64(t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
     int rc = volume_run(v, t);
     (void)volume_thread_patience(patience);
@@ -207,7 +208,7 @@ int clean_tail(struct volume *v, struct inode *n, uint64_t end, const struct buf
 
 /* A mount that grows the file before that (or after a crash here) cleans it first, so a failure is
  * not an error. Nor is the file kept from others for long by a group that is out of reach: what is
- * left behind takes no block that was written since. */
+ * left behind takes no block that was written since. Only one that fails during run_step is waited for. */
 int drop_tail(struct vnode *vn, struct inode *n)
 {
     struct patience before = patience_begin(OUTAGE_NS / 1000000);

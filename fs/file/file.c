@@ -29,11 +29,15 @@ int volume_tmpfile(struct volume *v, fs_ino dir, const struct volume_caller *who
                    int flags, struct volume_file **ret, struct volume_attr *ret_attr)
 {
     struct inode n;
-    struct vnode *vn;
+    struct vnode *vn = NULL;
     uint64_t session = 0;
-    int rc = volume_need_session(v, &session);
-    if (rc == 0)
-        rc = unnamed_make(v, dir, who, mode, &vn, &n);
+    int rc;
+    do { /* a file without a name does not outlive its session */
+        vnode_put(TAKE(vn));
+        rc = volume_need_session(v, &session);
+        if (rc == 0)
+            rc = unnamed_make(v, dir, who, mode, &vn, &n);
+    } while (rc == 0 && volume_next_session(v, &session));
     if (rc)
         return rc;
     vnode_held(vn, session);

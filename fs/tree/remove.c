@@ -77,8 +77,7 @@ static int removal(struct volume *v, struct inode *parent, const char *name,
         rc = inode_get_dir(v, parent->ino, false, parent);
         return rc ? rc : 1;
     }
-    /* This is the answer even if the request was resent after an outage, and so may not look again. */
-    if (t.reply.status == ERR_FAILED && rmdir && t.reply.failed == first + VICTIM_EMPTY)
+    if (rc > 0 && rmdir && t.reply.failed == first + VICTIM_EMPTY)
         return -ENOTEMPTY;
     if (rc > 0 && rmdir && t.reply.failed == first + VICTIM_PLAIN)
         *attributed = true;

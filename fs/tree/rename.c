@@ -161,14 +161,14 @@ static void build(struct rename *r, struct txn *t, unsigned *ret_victim)
     txn_head(t, &r->from_dir);
     txn_head(t, &r->to_dir);
     txn_dentry_is(v, t, r->from_dir.ino, r->from, &r->moved);
-    if (r->turn) {
-        txn_version(t, KEY(key_renames()), r->turn);
-        txn_add64(t, KEY(key_renames()), 0, 1);
-    }
     if (r->target.ino == 0)
         txn_absent(t, KEY(name_key(v, r->to_dir.ino, r->to)));
     else
         txn_dentry_is(v, t, r->to_dir.ino, r->to, &r->target);
+    if (r->turn) { /* after the names, so that a resent rename may try again */
+        txn_version(t, KEY(key_renames()), r->turn);
+        txn_add64(t, KEY(key_renames()), 0, 1);
+    }
     *ret_victim = t->m.n_compares;
     if (r->flags & RENAME_EXCHANGE) {
         put_name(r, t, &r->from_dir, r->from, &r->target);
