@@ -417,6 +417,18 @@ enum listen_want {
 /* From LEVEL_5 on: the certificate with this key (tls.h) opens nothing any more; the name is for people.
  * Also a KV_CMD_REVOKE's body. Answered by STATUS once it is committed. */
 #define CERT_REVOKE_FIELDS(F, L) F(U64, key) F(BYTES, name)
+/* The list of clients' certificates (cluster/kv/meta/certs.h), from LEVEL_9 on; to the leader of group 0.
+ * REGISTER: also a KV_CMD_CERTS's body; answered by STATUS once it is committed. LIST is linearizable, and
+ * gives a page of those with keys above `after`, ascending; a short page is the last. */
+#define CERTS_PAGE  256
+#define REVOKED_MAX 4096
+#define CERT_REGISTER_FIELDS(F, L)   L(client_cert, certs, CERTS_PAGE)
+#define CERT_LIST_FIELDS(F, L)       F(U64, after)
+#define CERT_LIST_REPLY_FIELDS(F, L)                                                               \
+    F(U16, status) L(client_cert, certs, CERTS_PAGE) L(cert_key, revoked, REVOKED_MAX)
+/* The value of a node's HELD_KEYS_RECORD (proto/client_cert.h); never sent by itself. */
+#define HELD_KEYS_FIELDS(F, L)                                                                     \
+    F(U64, used) F(U8, has_ca) F(U8, has_more) L(client_cert, certs, CERTS_PAGE)
 
 /* Records (cluster/kv/meta/records.h), from LEVEL_6 on. SET: to the leader of group 0, and a KV_CMD_RECORD's
  * body; answered by STATUS once it is committed. expect: the record's index (0: it is absent), or

@@ -171,6 +171,11 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     F(U64, mount) F(U64, since) F(BYTES, name) F(BYTES, from) F(BYTES, directory)
 /* A named value of group 0 (cluster/kv/meta/records.h). index: of the entry that last changed it. */
 #define RECORD_FIELDS(F, L) F(BYTES, name) F(U64, index) F(BYTES, value)
+/* What the certificate of a client, guest or administrator says (proto/client_cert.h). */
+#define CLIENT_CERT_FIELDS(F, L)                                                                   \
+    F(U64, key) F(U64, ends) F(U8, role) F(U8, flags) F(U32, uid) F(U32, gid) F(BYTES, name)       \
+    F(BYTES, directory)
+#define CERT_KEY_FIELDS(F, L) F(U64, key)
 /* A session's write delegations in the groups that a node leads. recalled: so many of them; waited_ms:
  * the age of the oldest recall for which a request or a move waits, 0: there is none. */
 #define DELEGATION_HOLDER_FIELDS(F, L)                                                             \
@@ -237,6 +242,8 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(session_state, SESSION_STATE_FIELDS)                                                         \
     X(mount_state, MOUNT_STATE_FIELDS)                                                             \
     X(kv_record, RECORD_FIELDS)                                                                    \
+    X(client_cert, CLIENT_CERT_FIELDS)                                                             \
+    X(cert_key, CERT_KEY_FIELDS)                                                                   \
     X(delegation_holder, DELEGATION_HOLDER_FIELDS)                                                 \
     X(session_event, SESSION_EVENT_FIELDS)                                                         \
     X(awaited_group, AWAITED_GROUP_FIELDS)                                                         \

@@ -114,6 +114,10 @@
     X(lost_list, 141, LOST_LIST_FIELDS)                                                            \
     X(lost_keys, 142, LOST_KEYS_FIELDS)                                                            \
     X(cert_revoke, 110, CERT_REVOKE_FIELDS)                                                        \
+    X(cert_register, 250, CERT_REGISTER_FIELDS)                                                    \
+    X(cert_list, 251, CERT_LIST_FIELDS)                                                            \
+    X(cert_list_reply, 252, CERT_LIST_REPLY_FIELDS)                                                \
+    X(held_keys, 253, HELD_KEYS_FIELDS)                                                            \
     X(record_set, 111, RECORD_SET_FIELDS)                                                          \
     X(record_list, 112, RECORD_LIST_FIELDS)                                                        \
     X(record_list_reply, 113, RECORD_LIST_REPLY_FIELDS)                                            \

@@ -36,6 +36,7 @@ struct net_peer {
     uint64_t key;              /* of the certificate (tls.h); 0: there is none */
     struct guest_rights guest; /* for ROLE_GUEST; borrowed for the call of on_open */
     const char *text;          /* address and name, for messages */
+    const struct client_cert *cert; /* msg.h; borrowed for the call of on_open; may be NULL */
 };
 
 struct net_conn;

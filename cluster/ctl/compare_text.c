@@ -70,6 +70,8 @@ static const char *table_name(enum kv_table table)
         return "records";
     case TABLE_REVOKED:
         return "revoked certificates";
+    case TABLE_CERT:
+        return "listed certificates";
     }
     return "another table";
 }

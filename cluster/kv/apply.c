@@ -334,6 +334,37 @@ static int apply_met(struct kv *kv, const struct kv_entry *e, struct bytes in,
     return apply_status(kv, e, sink, verdict);
 }
 
+static void unlist_cert(struct kv *kv, uint64_t key)
+{
+    if (certs_remove(&kv->certs, key))
+        round_delete(&kv->round, layout_cert_key(&kv->arena, key));
+}
+
+static int apply_certs(struct kv *kv, const struct kv_entry *e, struct bytes in,
+                       const struct kv_sink *sink)
+{
+    struct msg_cert_register m;
+    int status = 0;
+    if (kv->gid != 0 || dec_cert_register(in, &kv->arena, &m) < 0)
+        return apply_status(kv, e, sink, -ERR_INVALID);
+
+    for (uint32_t i = 0; i < m.n_certs; i++) {
+        const struct client_cert *c = &m.certs[i];
+        if (c->role == ROLE_NONE || revoked_has(&kv->revoked, c->key)) {
+            unlist_cert(kv, c->key);
+            continue;
+        }
+        const int verdict = certs_judge(&kv->certs, c);
+        if (verdict < 0)
+            status = verdict;
+        if (verdict > 0) {
+            round_put(&kv->round, layout_cert_key(&kv->arena, c->key), cert_value(&kv->arena, *c));
+            certs_set(&kv->certs, c);
+        }
+    }
+    return apply_status(kv, e, sink, status);
+}
+
 static int apply_revoke(struct kv *kv, const struct kv_entry *e, struct bytes in,
                         const struct kv_sink *sink)
 {
@@ -345,6 +376,7 @@ static int apply_revoke(struct kv *kv, const struct kv_entry *e, struct bytes in
         round_put(&kv->round, layout_revoked_key(&kv->arena, m.key),
                   revoked_value(&kv->arena, e->index, m.name));
         revoked_add(&kv->revoked, m.key, e->index);
+        unlist_cert(kv, m.key);
     }
     return apply_status(kv, e, sink, verdict);
 }
@@ -459,6 +491,8 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
         return apply_met(kv, e, body, sink);
     case KV_CMD_REVOKE:
         return apply_revoke(kv, e, body, sink);
+    case KV_CMD_CERTS:
+        return apply_certs(kv, e, body, sink);
     case KV_CMD_RECORD:
         return apply_record(kv, e, body, sink);
     case KV_CMD_SNAPSHOT:

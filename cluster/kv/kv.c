@@ -185,6 +185,11 @@ const struct kv_met *kv_met_all(const struct kv *kv, unsigned *ret_n, uint64_t *
     return (const struct kv_met *)(void *)kv->met.all->data;
 }
 
+const struct certs *kv_certs(const struct kv *kv)
+{
+    return &kv->certs;
+}
+
 const struct revoked *kv_revoked(const struct kv *kv)
 {
     return &kv->revoked;

@@ -96,6 +96,7 @@ enum kv_command {
     KV_CMD_SESSION_TIME_OUT = 50, /* msg_session_close; LEVEL_8; group 0 only */
     KV_CMD_LOSS_REPORT = 51,      /* msg_loss_report; LEVEL_8; group 0 only */
     KV_CMD_SESSION_SETS = 52,     /* msg_session_sets; LEVEL_9; as SESSION_SET */
+    KV_CMD_CERTS = 53,            /* msg_cert_register; LEVEL_9; group 0 only */
 };
 
 struct kv_entry {
@@ -237,6 +238,7 @@ NODISCARD int kv_met_check(const struct kv *kv, uint32_t id, uint64_t incarnatio
 
 /* The certificates that open nothing any more. */
 const struct revoked *kv_revoked(const struct kv *kv);
+const struct certs *kv_certs(const struct kv *kv); /* meta/certs.h */
 const struct records *kv_record_table(const struct kv *kv);
 
 /* The date of the newest change, and by how much entry times are ahead of dates (KV_CMD_CLOCK). */

@@ -196,6 +196,11 @@ struct bytes layout_session_event_key(struct arena *a, enum kv_table table, uint
     return key_be64(a, GROUP_SHARD, table, client);
 }
 
+struct bytes layout_cert_key(struct arena *a, uint64_t key)
+{
+    return key_be64(a, GROUP_SHARD, TABLE_CERT, key);
+}
+
 struct bytes layout_revoked_key(struct arena *a, uint64_t key)
 {
     return key_be64(a, GROUP_SHARD, TABLE_REVOKED, key);

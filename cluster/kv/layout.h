@@ -52,6 +52,7 @@
  *   TABLE_LOSS     0x61   client be64              le64 time, name of the session (session_events.h)
  *   TABLE_TIMED_OUT 0x62  client be64              the same; of group 0
  *   TABLE_RETAINED 0x63   client be64              the same, without a name (retained.h)
+ *   TABLE_CERT     0x64   key be64                 a msg_cert_register of one (certs.h); of group 0
  *
  * Format 2 has the tables from TABLE_CONFIG on, but for TABLE_MET, and 'p', 's' and 't'. A store
  * becomes one of format 2 with the first such row: until then an older program can open it, from
@@ -100,6 +101,7 @@ enum kv_table {
     TABLE_LOSS = 0x61,
     TABLE_TIMED_OUT = 0x62,
     TABLE_RETAINED = 0x63,
+    TABLE_CERT = 0x64,
 };
 
 #define VALUE_INLINE 0
@@ -132,6 +134,7 @@ struct bytes layout_listener_key(struct arena *a, uint64_t client);
 struct bytes layout_delegation_key(struct arena *a, unsigned shard, uint64_t client);
 struct bytes layout_session_event_key(struct arena *a, enum kv_table table, uint64_t client);
 struct bytes layout_revoked_key(struct arena *a, uint64_t key);
+struct bytes layout_cert_key(struct arena *a, uint64_t key);
 struct bytes layout_record_key(struct arena *a, struct bytes name);
 struct bytes layout_sessions_as_of_key(struct arena *a);
 struct bytes layout_time_key(struct arena *a);

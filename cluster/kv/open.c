@@ -188,6 +188,10 @@ static int load_tables(struct kv *kv, const char **ret_what)
     err = revoked_load(&kv->revoked, store, a);
     if (err)
         return err;
+    *ret_what = "listed certificates";
+    err = certs_load(&kv->certs, store, a);
+    if (err)
+        return err;
     *ret_what = "records";
     err = records_load(&kv->records, store, a);
     if (err)
@@ -244,6 +248,7 @@ static struct kv *kv_alloc(struct store *store, uint32_t gid, uint16_t shards)
     groups_init(&kv->groups);
     met_init(&kv->met);
     revoked_init(&kv->revoked);
+    certs_init(&kv->certs);
     records_init(&kv->records);
     kv->configs = g_new(struct configs, 1);
     configs_init(kv->configs, shards);
@@ -323,6 +328,7 @@ void kv_close(struct kv *kv)
     groups_finish(&kv->groups);
     met_finish(&kv->met);
     revoked_finish(&kv->revoked);
+    certs_finish(&kv->certs);
     records_finish(&kv->records);
     g_free(kv->configs);
     shards_finish(&kv->owned);

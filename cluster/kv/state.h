@@ -2,6 +2,7 @@
 /* state.h - struct kv: its life is open.c, reads kv.c, entries apply.c. Private. */
 #pragma once
 
+#include "cluster/kv/meta/certs.h"
 #include "cluster/kv/meta/groups.h"
 #include "cluster/kv/meta/configs.h"
 #include "cluster/kv/delegations.h"
@@ -48,6 +49,7 @@ struct kv {
     struct groups groups;
     struct met met;
     struct revoked revoked;
+    struct certs certs;
     struct records records;
     struct configs *configs; /* group 0's */
     struct shards owned;

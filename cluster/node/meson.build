@@ -25,6 +25,7 @@ node_lib = static_library('node',
   'balance/balancer.c', 'balance/move_batch.c', 'balance/disk_reports.c', 'balance/shard_sizes.c',
   'member/heal.c', 'member/heal_plan.c', 'member/zone.c',
   'member/member_change.c', 'member/membership.c', 'member/met.c', 'member/admission.c', 'member/quarantine.c', 'member/replica_drop.c',
+  'member/cert_list.c',
   'member/records.c', 'member/replica_move.c', 'member/replicas.c', 'member/revoke.c', 'member/settings.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, raft_dep, glib, threads])

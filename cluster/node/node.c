@@ -21,6 +21,7 @@
 #include "cluster/node/link/outbox.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/listen.h"
+#include "cluster/node/member/cert_list.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/member/heal.h"
@@ -267,6 +268,7 @@ void node_destroy(struct node *n)
     pace_finish(n);
     settings_finish(n);
     read_only_mounts_finish(n);
+    cert_list_finish(n);
     g_array_free(n->gathered, TRUE);
     g_array_free(n->submitted, TRUE);
     enc_finish(&n->out);
@@ -497,6 +499,7 @@ void node_tick(struct node *n)
     inputs_house(n);
     drain_house(n);
     zone_house(n);
+    cert_list_house(n);
     leader_spread_house(n);
     replica_drop_house(n);
     free_segments(n);

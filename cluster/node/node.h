@@ -103,6 +103,9 @@ struct node_env {
     /* Of the certificate in use and of its authority, for status: seconds since 1970; left alone if
      * there is none. May be NULL. */
     void (*certificate_ends)(void *ctx, uint64_t *ret_own, uint64_t *ret_authority);
+    /* The private keys on this machine (base/proto/client_cert.h), valid until the next call. The function and
+     * its result may be NULL. */
+    const struct msg_held_keys *(*held_keys)(void *ctx);
     /* Counters for status of those who run beside the node; at most `max`. Returns their number.
      * Names must be static. May be NULL. */
     uint32_t (*more_counters)(void *ctx, struct counter *ret, uint32_t max);

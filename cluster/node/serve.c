@@ -21,6 +21,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/lost_values.h"
+#include "cluster/node/member/cert_list.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/leader_move.h"
@@ -100,6 +101,8 @@ static const struct request_kind kinds[] = {
     {MSG_members, ANYONE, false, serve_members},
     {MSG_member_change, MAY(ROLE_ADMIN), false, serve_member_change, read_member_change},
     {MSG_cert_revoke, MAY(ROLE_ADMIN), false, serve_cert_revoke},
+    {MSG_cert_register, MAY(ROLE_ADMIN) | MAY(ROLE_NODE), false, serve_cert_register},
+    {MSG_cert_list, MAY(ROLE_ADMIN), false, serve_cert_list, read_cert_list},
     {MSG_record_set, MAY(ROLE_ADMIN) | MAY(ROLE_NODE), false, serve_record_set},
     {MSG_record_list, ANYONE, false, serve_record_list},
     {MSG_group_home, MAY(ROLE_ADMIN), false, serve_group_home, read_group_home},

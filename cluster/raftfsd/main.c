@@ -23,6 +23,7 @@
 #include "cluster/node/replica/ballast.h"
 #include "cluster/raftfsd/activity_service.h"
 #include "cluster/raftfsd/guest_service.h"
+#include "cluster/raftfsd/held_keys.h"
 #include "cluster/raftfsd/job_service.h"
 #include "cluster/raftfsd/log_gate.h"
 #include "cluster/raftfsd/mount_watch.h"
@@ -51,6 +52,7 @@ struct daemon {
     struct identity identity;
     int lock_fd;
     struct tls_ctx *tls;
+    struct held_keys keys;
     struct rng rng;
     struct log_gate *gate;
     struct host *host;
@@ -148,6 +150,12 @@ static void on_log(void *ctx, int level, const char *text)
         log_event((enum log_level)level, "%s suppressed=%" PRIu64, text, suppressed);
     else
         log_event((enum log_level)level, "%s", text);
+}
+
+static const struct msg_held_keys *held_keys(void *ctx)
+{
+    struct daemon *d = ctx;
+    return d->tls ? held_keys_look(&d->keys, d->conf_path, d->conf.cluster) : NULL;
 }
 
 static void on_lead(void *ctx, uint32_t gid, bool leading)
@@ -282,6 +290,7 @@ static int start_node(struct daemon *d, struct errmsg *msg)
         .on_other = on_other,
         .on_removed = on_removed,
         .certificate_ends = certificate_ends,
+        .held_keys = held_keys,
         .more_counters = more_counters,
         .ctx = d,
     };
@@ -428,6 +437,7 @@ static void daemon_finish(struct daemon *d)
     host_destroy(d->host);
     log_gate_destroy(d->gate);
     tls_ctx_destroy(d->tls);
+    held_keys_finish(&d->keys);
     daemon_conf_finish(&d->conf);
     if (d->lock_fd >= 0)
         close(d->lock_fd);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/limits.h"
 #include "cluster/base/msg.h"
+#include "cluster/base/proto/client_cert.h"
 #include "cluster/raftfsd/link_thread.h"
 
 #define QUEUE_BYTES_MIN KIB(4)
@@ -124,6 +125,7 @@ void stream_handshake(struct uv_conn *c)
     }
     size_t at = strlen(c->text);
     g_snprintf(c->text + at, sizeof(c->text) - at, " (%s)", who.name);
+    const struct client_cert cert = client_cert_of(&who, tls_peer_ends(c->tls));
     const struct net_peer peer = {
         .role = who.role,
         .node = who.node,
@@ -131,6 +133,7 @@ void stream_handshake(struct uv_conn *c)
         .key = who.key,
         .guest = tls_guest_rights(&who),
         .text = c->text,
+        .cert = &cert,
     };
     conn_opened(c, &peer);
 }

@@ -3,6 +3,7 @@
  * Commands of the log, into the state machine of group 0 or 1: what an entry holds is what some
  * client or node has sent. An input is a row of them, each behind its length (u16).
  */
+#include "cluster/base/net.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/base/buf.h"
 #include "cluster/kv/snapshot/marks.h"
@@ -211,6 +212,8 @@ void fuzz_seeds(void)
     enc_snapshot_record(&record, &(struct msg_snapshot_record){1, 7, 5, 1, bytes_str("monday")});
     enc_reset(&e);
     enc_u8(&e, 0);
+    ADD(KV_CMD_CERTS, cert_register,
+        LIST(client_cert, certs, {.key = 7, .role = ROLE_CLIENT, .name = bytes_str("web1")}));
     ADD(KV_CMD_RECORD, record_set, bytes_str("snapshot/schedule"), RECORD_ANY, number);
     ADD(KV_CMD_RECORD, record_set, bytes_str("snapshot/failure"), RECORD_ANY, enc_view(&record));
     ADD(KV_CMD_SNAPSHOT, snapshot_change, SNAPSHOT_OP_BEGIN, 1);

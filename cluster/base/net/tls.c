@@ -551,6 +551,11 @@ void tls_shutdown(struct tls_conn *c)
     broken(c, -ERR_CLOSED, "closed");
 }
 
+uint64_t tls_peer_ends(const struct tls_conn *c)
+{
+    return tls_cert_ends(SSL_get0_peer_certificate(c->ssl));
+}
+
 int tls_peer(const struct tls_conn *c, struct tls_peer *ret)
 {
     if (!c->ready)

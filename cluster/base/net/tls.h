@@ -95,6 +95,8 @@ void tls_shutdown(struct tls_conn *c);
 
 /* -ERR_TLS before the handshake is done. */
 NODISCARD int tls_peer(const struct tls_conn *c, struct tls_peer *ret);
+/* When its certificate expires, in seconds since 1970. tls_peer must have succeeded. */
+uint64_t tls_peer_ends(const struct tls_conn *c);
 /* Whether the peer's certificate would be taken now: after tls_ctx_refresh other authorities may count. */
 bool tls_still_holds(const struct tls_conn *c, struct tls_ctx *ctx);
 /* The same of a certificate in DER that somebody else's handshake brought; its subject is not looked at. */

@@ -91,6 +91,8 @@ static unsigned message_of(enum kv_command command)
         return MSG_snapshot_change;
     case KV_CMD_REVOKE:
         return MSG_cert_revoke;
+    case KV_CMD_CERTS:
+        return MSG_cert_register;
     case KV_CMD_CONFIG:
         return MSG_config_change;
     case KV_CMD_ASSIGN:

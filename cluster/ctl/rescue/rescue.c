@@ -8,6 +8,7 @@
 #include "cluster/base/search.h"
 #include "cluster/base/settings.h"
 #include "cluster/ctl/rescue/rescue_replica.h"
+#include "cluster/kv/meta/certs.h"
 #include "cluster/kv/retained.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/shard/rescue.h"
@@ -223,6 +224,17 @@ static int remove_records(struct rescue_replica *g0)
     return err;
 }
 
+/* The new cluster has another authority, so the listed certificates are useless. */
+static int unlist_certs(struct rescue_replica *g0)
+{
+    int err = 0;
+    while (err == 0 && kv_certs(g0->kv)->all->len > 0) {
+        struct client_cert gone = {.key = certs_page(kv_certs(g0->kv), 0).certs->key};
+        err = RUN(g0, KV_CMD_CERTS, cert_register, .n_certs = 1, .certs = &gone);
+    }
+    return err;
+}
+
 static int settle_members(struct rescuer *r)
 {
     struct rescue_replica *g0 = &r->all[0];
@@ -254,6 +266,8 @@ static int settle_members(struct rescuer *r)
     }
     if (err == 0)
         err = remove_records(g0);
+    if (err == 0)
+        err = unlist_certs(g0);
     return err < 0 ? err : close_sessions(g0);
 }
 

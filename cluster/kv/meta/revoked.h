@@ -9,9 +9,8 @@
 #pragma once
 
 #include "cluster/base/err.h"
+#include "cluster/base/msg.h"
 #include "cluster/store/state/store.h"
-
-#define REVOKED_MAX 4096
 
 struct revoked {
     GArray *keys;   /* uint64_t */

@@ -4,6 +4,7 @@
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/forward.h"
 #include "cluster/node/link/peer.h"
+#include "cluster/node/member/cert_list.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/snapshot.h"
 
@@ -201,6 +202,8 @@ static void on_open(void *ctx, struct net_conn *nc, const struct net_peer *peer,
     c->key = peer->key;
     c->guest = peer->guest;
     c->guest.directory = g_strdup(peer->guest.directory);
+    if (peer->cert)
+        cert_list_seen(n, peer->cert);
     if (!dialed)
         g_strlcpy(c->text, peer->text ? peer->text : "?", sizeof(c->text));
     if (c->probe)

@@ -534,6 +534,7 @@ static const uint16_t message_of[] = {
     [KV_CMD_DELEGATION_REVOKE] = MSG_delegation_revoke,
     [KV_CMD_SESSION_TIME_OUT] = MSG_session_close,
     [KV_CMD_LOSS_REPORT] = MSG_loss_report,
+    [KV_CMD_CERTS] = MSG_cert_register,
 };
 
 static bool is_well_formed(struct bytes entry)
