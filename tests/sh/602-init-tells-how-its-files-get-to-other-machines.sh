@@ -21,6 +21,7 @@ for i in 2 3; do
     say "n$i's machine"
     mv "127.0.0.$i" c || fail "it has nothing"
     raftfsd --check -c "$T/c/n$i.conf" | grep '^ok' || fail "its node does not start"
-    same "$(cd c && echo client.* ./*.key)" "client.conf client.crt client.key ./client.key ./n$i.key" "files"
+    same "$(cd c && echo client.* ./*.key)" "client.conf ./machine-n$i.key ./n$i.key" "files"
+    grep -q "^key .*/machine-n$i.key" c/client.conf || fail "client.conf has another key"
     mv c "machine$i"
 done

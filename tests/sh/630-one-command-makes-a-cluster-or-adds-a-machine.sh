@@ -17,7 +17,7 @@ for k in 1 2 3; do
 done
 echo hello >/mnt/kv/file || fail "write"
 same "$(on 3 cat /mnt/kv/file)" hello "the file on machine 3"
-same "$(keys_on 2)" "client.key n2.key" "the keys of a node"
+same "$(keys_on 2)" "machine-n2.key n2.key" "the keys of a node"
 
 say "-c has a default, except for commands that write"
 on 2 raftfsctl health --wait >health.log || fail "health with client.conf"

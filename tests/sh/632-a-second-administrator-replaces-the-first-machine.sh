@@ -13,12 +13,11 @@ expect_fail raftfsctl cert add ops --with-ca --ssh=host2 -- "--admin"
 raftfsctl cert add ops --admin --ssh=host2 >cert.log || fail "cert add --admin"
 on 2 test ! -e /srv/raftfs/ca.key || fail "ca.key was sent unasked"
 raftfsctl cert add ops --admin --with-ca --ssh=host2 >cert.log || fail "cert add --with-ca"
-same "$(on 2 'cd /srv/raftfs && echo *.key')" "ca.key client.key n2.key ops.key" "keys"
+same "$(on 2 'cd /srv/raftfs && echo *.key')" "ca.key client.key machine-n2.key n2.key ops.key" "keys"
 
-say "a later certificate can be revoked after a refresh"
+say "a later certificate can be revoked there"
 raftfsctl cert add late >cert.log || fail "cert add late"
-expect_fail on 2 raftfsctl cert revoke late -- "--with-ca"
-raftfsctl cert add ops --admin --with-ca --ssh=host2 >cert.log && on 2 raftfsctl cert revoke late || fail "revoke late"
+on 2 raftfsctl cert revoke late || fail "revoke late"
 
 on 2 cp /srv/raftfs/ops.conf /srv/raftfs/stale
 replace='raftfsctl --timeout 300 node replace n1 n4=10.0.0.1:7001 --ssh --mount /mnt/kv'

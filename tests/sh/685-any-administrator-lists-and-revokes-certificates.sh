@@ -1,0 +1,56 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/ctl cluster/setup
+# The cluster lists the certificates that were registered or have connected, so their files are not needed.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/directories.sh"
+raftfsctl init "$T/cluster" --nodes 1 --port "$(free_port)" >init.log || fail "init"
+add() { ctl cert add "$@" >cert.log || fail "cert add $*"; }
+ops() { at second raftfsctl -c "$T/cluster/ops.conf" "$@"; }
+is_listed() { ops cert list | grep "^$1 "; }
+
+say "cert add and cert list work offline"
+add ops --admin
+send second ops --with-ca
+add laptop
+ctl cert list | grep -q '^laptop ' || fail "cert list"
+send server n1
+start_at server 1
+await_level cluster
+
+say "an unlisted certificate is valid, and is listed once it has connected"
+! is_listed laptop || fail "laptop is listed"
+has_access cluster laptop && wait_for 10 is_listed laptop || fail "laptop"
+ops cert revoke laptop && is_locked_out cluster laptop && ! is_listed laptop || fail "revoke"
+ctl cert list | grep -q '^laptop .*(revoked)$' || fail "its issuer is not told"
+
+say "cert add registers it with its limits, and that outlives a restart"
+add guest --subtree /home/ann --uid 1000:100 --read-only
+node_kill 1
+start_at server 1
+wait_for 30 is_listed 'guest  *guest, read-only .* /home/ann as 1000:100' || fail "guest: $(ops cert list)"
+expect_fail ops cert revoke nobody -- "no valid certificate named nobody"
+expect_fail raftfsctl -c cluster/client.conf cert revoke guest -- "admin.conf"
+
+say "an outdated file does not hide the present key"
+ctl cert replace client >cert.log && ops cert revoke client && is_locked_out cluster || fail "revoke client"
+
+say "two of one name are told apart by their keys"
+add twin
+ops cert add twin 2>&1 | grep "named twin too" || fail "no warning"
+ops cert revoke "$(is_listed twin | sed -n 's/.*key \(.*\))/\1/p')" || fail "revoke by key"
+is_locked_out cluster twin && has_access second twin || fail "the wrong one was revoked"
+
+say "cert list registers what was added offline; the long form needs two pages"
+mkdir many && cp cluster/ca.* many && cp cluster/admin.conf many/online && sed '/^peer /d' cluster/admin.conf >many/offline
+count=$(by_tier 3 300)
+for i in $(seq "$count"); do raftfsctl -c many/offline cert add "many$i" >cert.log || fail "cert add"; done
+raftfsctl -c many/online cert list >list || fail "cert list"
+same "$(is_listed 'many[0-9]*' | wc -l)" "$count" "listed certificates"
+
+say "a rescued cluster lists only its own"
+node_end 1
+mv cluster first && raftfsctl rescue "$T/server/n1" "$T/cluster" >rescue.log 2>&1 || fail "rescue"
+node_start 1
+await_level cluster
+same "$(ctl cert list 2>&1 | cut -d ' ' -f 1 | xargs)" "NAME admin ca client machine-n1 n1" "certificates"
