@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raftfsctl cert: the certificates beside admin.conf. Only `revoke` and `replace` ask a node. */
+/* raftfsctl cert: the certificates of known_certs.h. Only `revoke` and `replace` need the cluster. */
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/join/deploy.h"
+#include "cluster/ctl/known_certs.h"
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
-#include "cluster/survey/members.h"
+#include "cluster/setup/machine_key.h"
 
 #define DAY_S 86400
 
@@ -35,23 +38,37 @@ static char *limits_of(const struct tls_peer *p)
                            p->privileged ? ", privileged" : "");
 }
 
-static int list(const char *dir)
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct known_cert *)a)->name, ((const struct known_cert *)b)->name);
+}
+
+static int list(const struct ctl *ctl, const char *dir)
 {
     struct errmsg msg;
-    g_autoptr(GArray) all = NULL;
+    struct arena a CLEANUP(arena_finish) = {0};
+    g_autoptr(GArray) files = NULL;
     int64_t now_s = time(NULL);
-    if (cluster_certs(dir, &all, &msg) < 0)
+    if (cluster_certs(dir, &files, &msg) < 0) /* This names a damaged file. */
         return ctl_error("%s", msg.text);
+    g_autoptr(GArray) all = known_certs_read(dir);
+    if (known_certs_try_sync(all, ctl, &msg) < 0)
+        (void)ctl_error("warning: this shows only the files in %s: %s", dir, msg.text);
+    g_array_sort(all, by_name);
     printf("%-20s %-18s %-11s %s\n", "NAME", "ROLE", "ENDS", "DAYS");
     for (guint i = 0; i < all->len; i++) {
-        const struct cluster_cert *c = &g_array_index(all, struct cluster_cert, i);
+        const struct known_cert *c = KNOWN_CERT(all, i);
+        const char *note =
+            c->is_revoked ? "  (revoked)"
+            : c->has_file ? ""
+                          : arena_printf(&a, "  (no file here; key %016" PRIx64 ")", c->is.who.key);
         time_t ends = (time_t)c->is.ends;
         struct tm tm;
         char date[16];
         (void)strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&ends, &tm));
         g_autofree char *limits = limits_of(&c->is.who);
-        printf("%-20s %-18s %-11s %ld%s\n", c->name, role_of(&c->is), date,
-               (long)((ends - now_s) / DAY_S), limits);
+        printf("%-20s %-18s %-11s %ld%s%s\n", c->name, role_of(&c->is), date,
+               (long)((ends - now_s) / DAY_S), printable_text(&a, bytes_str(limits)), note);
     }
     return CTL_OK;
 }
@@ -120,6 +137,20 @@ static int apply_limits(const struct limits *l, struct tls_peer *ret)
     return CTL_OK;
 }
 
+static void register_added(const struct ctl *ctl, const char *dir, const char *name)
+{
+    struct errmsg msg;
+    g_autoptr(GArray) all = known_certs_read(dir);
+    if (known_certs_try_sync(all, ctl, &msg) < 0)
+        printf("%s is valid, but other administrators may not see it yet: %s\n", name, msg.text);
+    for (guint i = 0; i < all->len; i++) {
+        const struct known_cert *k = KNOWN_CERT(all, i);
+        if (!k->has_file && g_str_equal(k->name, name))
+            (void)ctl_error("warning: another certificate is named %s too; `cert list` shows it",
+                            name);
+    }
+}
+
 static int add(const struct ctl *ctl, const char *dir, const char *name, const struct limits *l)
 {
     struct errmsg msg;
@@ -136,6 +167,7 @@ static int add(const struct ctl *ctl, const char *dir, const char *name, const s
         return ctl_error("%s", msg.text);
     printf("made %s/%s.conf, %s.crt and %s.key; %s needs these and ca.crt, at the same path\n", dir,
            name, name, name, l->admin ? "raftfsctl" : "a mount");
+    register_added(ctl, dir, name);
     return CTL_OK;
 }
 
@@ -190,19 +222,31 @@ static int add_by_ssh(const struct ctl *ctl, const char *name, const struct limi
         return ctl_error("%s", msg.text);
     printf("%s %s/%s.conf, %s.crt and %s.key\n", exists ? "using the existing" : "made", dir, name,
            name, name);
+    register_added(ctl, dir, name);
     d->with_ca = with_ca;
     return deploy_join(d) ? CTL_OK : CTL_FAILED;
 }
 
-static int renew(const char *dir, char **names)
+static int renew_one(const char *dir, const char *name)
 {
     struct errmsg msg;
-    for (; *names; names++) {
-        if (cluster_cert_renew(dir, *names, &msg) < 0)
-            return ctl_error("%s; `cert list` shows the certificates", msg.text);
-        printf("renewed %s/%s.crt; copy it to where it is used\n", dir, *names);
-    }
+    if (cluster_cert_renew(dir, name, &msg) < 0)
+        return ctl_error("%s; `cert list` shows the certificates", msg.text);
+    printf("renewed %s/%s.crt; copy it to where it is used\n", dir, name);
     return CTL_OK;
+}
+
+/* A node's machine key is renewed with it, because scripts that name each certificate do not know that one. */
+static int renew(const char *dir, char **names)
+{
+    int status = CTL_OK;
+    for (; *names && status == CTL_OK; names++) {
+        g_autofree char *machine = g_strconcat("machine-", *names, NULL);
+        status = renew_one(dir, *names);
+        if (status == CTL_OK && machine_key_node(machine) && files_exist("%s/%s.crt", dir, machine))
+            status = renew_one(dir, machine);
+    }
+    return status;
 }
 
 static int renew_all(const char *dir)
@@ -213,7 +257,7 @@ static int renew_all(const char *dir)
     if (cluster_certs(dir, &all, &msg) < 0)
         return ctl_error("%s", msg.text);
     for (guint i = 0; i < all->len && status == CTL_OK; i++)
-        status = renew(dir, (char *[]){g_array_index(all, struct cluster_cert, i).name, NULL});
+        status = renew_one(dir, g_array_index(all, struct cluster_cert, i).name);
     return status;
 }
 
@@ -223,10 +267,9 @@ static bool read_revocable(const char *dir, const char *name, struct tls_cert *r
     struct errmsg msg;
     g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, name);
     if (tls_read_cert(path, ret, &msg) < 0)
-        (void)ctl_error("%s; `cert list` shows the names. If another machine issued it, copy "
-                        "%s.crt here from there or from its holder, or repeat there: raftfsctl "
-                        "cert add ADMIN --admin --with-ca --ssh=THIS_HOST",
-                        msg.text, name);
+        (void)ctl_error("%s; `cert list` shows the names. If another machine issued it, use `cert "
+                        "revoke` and `cert add`",
+                        msg.text);
     else if (ret->authority)
         (void)ctl_error("%s is the certificate authority: replace it with `cert rotate`", path);
     else if (ret->who.role == ROLE_NODE)
@@ -236,30 +279,87 @@ static bool read_revocable(const char *dir, const char *name, struct tls_cert *r
     return false;
 }
 
-static int tell_revoked(struct ctl *ctl, const char *verb, const struct tls_peer *who)
+/* The certificate that `which` names or has as its key. Of several, the file here is meant, unless that was
+ * revoked before. Namesakes never stop `replace`, because a thief may have registered them.
+ * NULL: the error was printed. */
+static const struct known_cert *choose(const GArray *all, const char *which, bool replaces)
 {
-    struct errmsg msg;
-    struct enc CLEANUP(enc_finish) e = {0};
-    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
-    if (!c)
-        return CTL_FAILED;
-    const struct msg_cert_revoke m = {.key = who->key, .name = bytes_str(who->name)};
-    enc_cert_revoke(&e, &m);
-    uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
-    if (members_tell(c, MSG_cert_revoke, enc_view(&e), deadline_ns, &msg) < 0)
-        return ctl_error("cert %s %s: %s", verb, who->name, msg.text);
-    return CTL_OK;
+    const struct known_cert *file = NULL, *other = NULL;
+    g_autoptr(GString) keys = g_string_new(NULL);
+    unsigned n_others = 0;
+    for (guint i = 0; i < all->len; i++) {
+        const struct known_cert *k = KNOWN_CERT(all, i);
+        g_autofree char *key = g_strdup_printf("%016" PRIx64, k->is.who.key);
+        if (k->listed_ends && g_str_equal(key, which))
+            return k;
+        if (k->has_file && g_str_equal(k->name, which)) {
+            file = k;
+        } else if (!k->has_file && g_str_equal(k->name, which)) {
+            g_string_append_printf(keys, " %s", key);
+            other = k;
+            n_others++;
+        }
+    }
+    if (file && (!file->is_revoked || n_others == 0 || (replaces && n_others > 1))) {
+        if (n_others > 0)
+            (void)ctl_error("warning: other certificates named %s stay valid; `cert revoke KEY` "
+                            "takes their keys:%s",
+                            which, keys->str);
+        return file;
+    }
+    if (n_others > 1)
+        (void)ctl_error("several certificates are named %s; `cert revoke KEY` takes their keys:%s",
+                        which, keys->str);
+    if (n_others == 0)
+        (void)ctl_error("no valid certificate named %s is known; `cert list` shows the names. If "
+                        "it was never registered, copy %s.crt here from its issuer or holder",
+                        which, which);
+    return n_others == 1 ? other : NULL;
 }
 
-static int revoke_cert(struct ctl *ctl, const char *dir, const char *name)
+/* Returns the one of `all` that was revoked. NULL: the error was printed. */
+static const struct known_cert *tell_revoked(struct ctl *ctl, const char *verb, GArray *all,
+                                             const char *which)
 {
     struct errmsg msg;
-    struct tls_cert cert;
-    if (!read_revocable(dir, name, &cert) || tell_revoked(ctl, "revoke", &cert.who) != CTL_OK)
+    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
+    if (!c)
+        return NULL;
+    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
+    const int err = known_certs_sync(all, c, deadline_ns, &msg);
+    if (err < 0 && err != -ERR_FORMAT)
+        return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
+    const bool replaces = g_str_equal(verb, "replace");
+    /* `replace` asks with the new key, which must not be taken for the old one. */
+    const struct known_cert *own =
+        client_tls(c) ? known_certs_find(all, tls_ctx_self(client_tls(c))->key) : NULL;
+    if (own && !own->has_file && replaces)
+        g_array_remove_index(all, (guint)(own - KNOWN_CERT(all, 0)));
+    const struct known_cert *cert = choose(all, which, replaces);
+    if (!cert && err < 0)
+        (void)ctl_error("%s", msg.text);
+    if (cert && known_cert_revoke(c, &cert->is.who, deadline_ns, &msg) < 0)
+        return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
+    return cert;
+}
+
+static int revoke_cert(struct ctl *ctl, const char *dir, const char *which)
+{
+    struct errmsg msg;
+    struct tls_cert file;
+    if (files_exist("%s/%s.crt", dir, which) && !read_revocable(dir, which, &file))
         return CTL_FAILED;
-    if (cluster_cert_retire(dir, name, &msg) < 0)
+    g_autoptr(GArray) all = known_certs_read(dir);
+    const struct known_cert *cert = tell_revoked(ctl, "revoke", all, which);
+    if (!cert)
+        return CTL_FAILED;
+    if (known_cert_retire(cert, dir, &msg) < 0)
         return ctl_error("%s", msg.text);
-    printf("%s/%s.crt is revoked; its files were renamed to %s.*.revoked\n", dir, name, name);
+    if (cert->has_file)
+        printf("%s/%s.crt is revoked; its files were renamed to %s.*.revoked\n", dir, cert->name,
+               cert->name);
+    else
+        printf("%s is revoked (key %016" PRIx64 ")\n", cert->name, cert->is.who.key);
     return CTL_OK;
 }
 
@@ -276,7 +376,8 @@ static int replace(struct ctl *ctl, const char *dir, const char *name)
         return ctl_error("%s", msg.text);
     struct ctl as = *ctl;
     as.conf = old.who.role == ROLE_ADMIN ? next_conf : ctl->conf;
-    if (tell_revoked(&as, "replace", &old.who) != CTL_OK)
+    g_autoptr(GArray) all = known_certs_read(dir);
+    if (!tell_revoked(&as, "replace", all, name))
         return CTL_FAILED;
     if (cluster_cert_commit(dir, name, &msg) < 0)
         return ctl_error("%s; run the command again", msg.text);
@@ -284,6 +385,7 @@ static int replace(struct ctl *ctl, const char *dir, const char *name)
         "The old key of %s is revoked. Copy the new %s/%s.crt and %s.key to where they are used.\n"
         "If ca.key may be compromised too, run `cert rotate`.\n",
         name, dir, name, name);
+    register_added(ctl, dir, name);
     return CTL_OK;
 }
 
@@ -355,7 +457,7 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     if (all)
         return renew_all(dir);
     if (strcmp(verb, "list") == 0 && argc == 2)
-        return list(dir);
+        return list(ctl, dir);
     if (strcmp(verb, "add") == 0 && argc == 3)
         return add(ctl, dir, argv[2], &l);
     if (strcmp(verb, "renew") == 0 && argc > 2)

@@ -15,6 +15,7 @@
 #include "cluster/base/text/nearest.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/drain.h"
+#include "cluster/ctl/lockout.h"
 #include "cluster/ctl/placement/rebalance.h"
 #include "cluster/ctl/placement/vacate.h"
 #include "cluster/ctl/placement/homes.h"
@@ -275,12 +276,16 @@ static int vacate_together(struct node_cmd *c)
 static int node_remove_all(struct node_cmd *c)
 {
     c->vacate = c->force ? VACATE_FORCE : VACATE_MOVE;
+    struct lockout *CLEANUP(lockout_destroy) keys = lockout_create(c);
+    if (!keys)
+        return CTL_FAILED;
     int status = c->removed.n > 1 ? vacate_together(c) : CTL_OK;
     for (unsigned i = 0; i < c->removed.n && status == CTL_OK; i++) {
         c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
         status = node_remove(c, &(struct cluster_init_node){c->removed.ids[i], ""});
     }
     if (status == CTL_OK) {
+        status = lockout_run(keys);
         advise_refresh();
         homes_warn_of_machines(c->client);
     }
@@ -384,6 +389,9 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     c->leaving = old->id;
     c->removed = (struct leavers){1, {old->id}};
     c->vacate = VACATE_FORCE;
+    struct lockout *CLEANUP(lockout_destroy) keys = lockout_create(c);
+    if (!keys)
+        return CTL_FAILED;
     /* If the old node is no member, an earlier call may have removed it; if it never was one, asking
      * for its removal fails, and nothing is added in its place. */
     if (node_look(c, &now, &msg) < 0)
@@ -394,6 +402,7 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     else
         status = replace_add_first(c, old, node, &now.members);
     if (status == CTL_OK) {
+        status = lockout_run(keys);
         advise_refresh();
         homes_warn_of_machines(c->client);
     }

@@ -86,7 +86,7 @@ static const struct ctl_command commands[] = {
      "The exit status is 0 only if a record was found.",
      cmd_removed},
     {"cert", "VERB ...", "list, add, renew and revoke certificates",
-     "Needs ca.key in the directory of admin.conf. NAME is a file name without .crt, e.g. n1.\n"
+     "Signing needs ca.key beside admin.conf. NAME is a file name without .crt, e.g. n1.\n"
      "cert list                      show roles and expiry dates\n"
      "cert add NAME [--read-only] [--subtree DIR] [--uid UID[:GID]] [--privileged]\n"
      "                               create certificate, key and configuration for a client\n"
@@ -94,7 +94,7 @@ static const struct ctl_command commands[] = {
      "cert add NAME --ssh=[USER@]HOST [--mount DIR] [--with-ca]\n"
      "                               also set up that machine\n"
      "cert renew NAME... | --all     extend to ten years from now, with the same key\n"
-     "cert revoke NAME               refuse it from now on\n"
+     "cert revoke NAME | KEY         refuse it from now on\n"
      "cert replace NAME              create a new key and revoke the old one, even your own\n"
      "cert rotate [--finish]         replace the CA, in steps, without downtime",
      cmd_cert},

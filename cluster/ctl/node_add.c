@@ -6,6 +6,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/ctl/newcomer.h"
 #include "cluster/setup/cluster_add.h"
+#include "cluster/setup/machine_key.h"
 #include "cluster/survey/answers.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/setting_list.h"
@@ -47,6 +48,8 @@ static int add_files(struct node_cmd *c, struct cluster_add *o, const struct mem
     o->zone = c->zone;
     copy_members_keys(c, m->reply.leader, o);
     int err = cluster_add(o, &msg);
+    if (err == 0)
+        err = machine_key_make(c->dir, c->conf, o->node.id, &msg);
     if (err < 0)
         return ctl_error("node add n%u: %s", o->node.id, msg.text[0] ? msg.text : err_text(err));
     if (c->zone) /* known before the node gets its first replica */

@@ -6,6 +6,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
+#include "cluster/setup/machine_key.h"
 
 bool bundle_has_joined(const char *dir, uint32_t node)
 {
@@ -70,9 +71,60 @@ static int add_holder(struct bundle *b, const char *holder, struct errmsg *msg)
     return err < 0 ? err : add_file(b, holder, ".conf", msg);
 }
 
-static int add_client(struct bundle *b, struct errmsg *msg)
+static void add_client_conf(struct bundle *b, const char *text)
 {
-    return files_exist("%s/client.conf", b->dir) ? add_holder(b, "client", msg) : 0;
+    const struct bundle_file f = {"client.conf", arena_strdup(&b->arena, text)};
+    if (!bundle_find(b, f.name))
+        g_array_append_val(b->files, f);
+}
+
+/* The client.conf here may name this machine's own key. */
+static int add_shared_key(struct bundle *b, struct errmsg *msg)
+{
+    g_autofree char *path = g_build_filename(b->dir, "client.conf", NULL), *text = NULL;
+    int err = add_file(b, "client", ".crt", msg);
+    if (err == 0)
+        err = add_file(b, "client", ".key", msg);
+    if (err == 0)
+        err = cluster_conf_with_holder(b->dir, path, "client", &text, msg);
+    if (err == 0)
+        add_client_conf(b, text);
+    return err;
+}
+
+static bool has_holder(const struct bundle *b, const char *name)
+{
+    return files_exist("%s/%s.conf", b->dir, name) && files_exist("%s/%s.key", b->dir, name);
+}
+
+static int add_machine_key(struct bundle *b, const char *name, struct errmsg *msg)
+{
+    g_autofree char *conf = g_strconcat(name, ".conf", NULL);
+    int err = add_holder(b, name, msg);
+    if (err < 0)
+        return err;
+    g_autofree char *text = machine_key_client_conf(b->dir, bundle_find(b, conf));
+    add_client_conf(b, text);
+    return 0;
+}
+
+/* A machine needs one key for all its nodes. A node that 0.5.0 has made gets its own now, if possible. */
+static int add_mount_key(struct bundle *b, uint32_t node, struct errmsg *msg)
+{
+    g_autofree char *name = g_strdup_printf(MACHINE_KEY_NAME, node);
+    g_autofree char *shared = g_build_filename(b->dir, "client.conf", NULL);
+    if (bundle_find(b, "client.conf"))
+        return 0;
+    const bool can_issue = files_exist("%s", shared) && files_exist("%s/ca.key", b->dir) &&
+                           files_check_writable(b->dir, NULL) == 0;
+    int err = can_issue ? machine_key_make(b->dir, shared, node, msg) : 0;
+    if (err < 0)
+        return err;
+    if (has_holder(b, name))
+        return add_machine_key(b, name, msg);
+    const bool had_own =
+        files_exist("%s/%s.crt", b->dir, name) || files_exist("%s/%s.crt.revoked", b->dir, name);
+    return !had_own && has_holder(b, "client") ? add_shared_key(b, msg) : 0;
 }
 
 static int add_identity(struct bundle *b, struct bundle_node *n, struct errmsg *msg)
@@ -110,7 +162,7 @@ static int add_node(struct bundle *b, uint32_t id, const struct conf *conf, stru
     struct bundle_node *n = &b->nodes[b->n_nodes++];
     *n = (struct bundle_node){id, arena_strdup(&b->arena, listen), arena_strdup(&b->arena, data)};
     int err = add_identity(b, n, msg);
-    return err < 0 ? err : add_client(b, msg);
+    return err < 0 ? err : add_mount_key(b, id, msg);
 }
 
 /* The other machine gets the files in b->dir, so the configuration must look for them there. */
@@ -142,11 +194,15 @@ int bundle_pack(struct bundle *b, const char *holder, struct errmsg *msg)
     if (err == 0)
         err = check_path(b, conf, "ca", "ca", ".crt", msg);
     if (err == 0)
+        err = add_file(b, "ca", ".crt", msg);
+    if (err == 0 && g_str_equal(holder, "client") && machine_key_is_used(b->dir))
+        return add_shared_key(b, msg);
+    if (err == 0)
         err = check_path(b, conf, "cert", holder, ".crt", msg);
     if (err == 0)
         err = check_path(b, conf, "key", holder, ".key", msg);
-    if (err == 0)
-        err = add_file(b, "ca", ".crt", msg);
+    if (err == 0 && machine_key_node(holder))
+        return add_machine_key(b, holder, msg);
     if (err == 0 && cert.who.role == ROLE_NODE)
         err = add_node(b, cert.who.node, conf, msg);
     return err < 0 ? err : add_holder(b, holder, msg);
@@ -158,7 +214,7 @@ int bundle_pack_ca(struct bundle *b, struct errmsg *msg)
     int err = cluster_certs(b->dir, &all, msg);
     for (guint i = 0; err == 0 && i < all->len; i++)
         err = add_file(b, g_array_index(all, struct cluster_cert, i).name, ".crt", msg);
-    if (err == 0)
-        err = add_client(b, msg);
+    if (err == 0 && has_holder(b, "client"))
+        err = add_shared_key(b, msg);
     return err < 0 ? err : add_file(b, "ca", ".key", msg);
 }

@@ -13,12 +13,20 @@
 #include "cluster/setup/bundle_pack.h"
 #include "cluster/setup/cluster_add.h"
 #include "cluster/setup/cluster_files.h"
+#include "cluster/setup/machine_key.h"
 
 static bool differs(const struct bundle *b, const char *name)
 {
     g_autofree char *path = g_build_filename(b->dir, name, NULL), *text = NULL;
     return files_exist("%s", path) && (!g_file_get_contents(path, &text, NULL, NULL) ||
                                        g_strcmp0(text, bundle_find(b, name)) != 0);
+}
+
+/* `cert add client --ssh` updates a machine's list of nodes, and must not bring the shared key back to it. */
+static bool is_unwanted(const struct bundle *b, const char *name)
+{
+    return (g_str_equal(name, "client.key") || g_str_equal(name, "client.crt")) &&
+           !bundle_find(b, "ca.key") && machine_key_is_used(b->dir);
 }
 
 static int check_cluster(const struct bundle *b, struct errmsg *msg)
@@ -41,7 +49,7 @@ static int check_cluster(const struct bundle *b, struct errmsg *msg)
  * bundle's key may not fit another certificate. */
 static int check_key(const struct bundle *b, const char *name, struct errmsg *msg)
 {
-    if (!g_str_has_suffix(name, ".key"))
+    if (!g_str_has_suffix(name, ".key") || is_unwanted(b, name))
         return 0;
     g_autofree char *cert = g_strdup_printf("%.*scrt", (int)(strlen(name) - strlen("key")), name);
     const char *decisive = files_exist("%s/%s", b->dir, name) ? name : cert;
@@ -173,11 +181,13 @@ int bundle_unpack(const struct bundle *b, GString *report, struct errmsg *msg)
     for (guint i = 0; i < b->files->len && err == 0; i++) {
         const struct bundle_file *f = &g_array_index(b->files, struct bundle_file, i);
         g_autofree char *path = g_build_filename(b->dir, f->name, NULL);
+        if (is_unwanted(b, f->name))
+            continue;
         if (differs(b, f->name))
             err = update_peers(path, f->text, report, msg);
         if (err < 0)
             return err;
-        if (differs(b, f->name))
+        if (differs(b, f->name) && !g_str_equal(f->name, "client.conf")) /* each has its own */
             g_string_append_printf(report, "kept %s, which differs from the bundle's\n", path);
         if (files_exist("%s", path))
             continue;
@@ -185,6 +195,8 @@ int bundle_unpack(const struct bundle *b, GString *report, struct errmsg *msg)
             files_put(path, bytes_str(f->text), g_str_has_suffix(path, ".key") ? 0600 : 0644, msg);
         written++;
     }
+    if (err == 0)
+        err = machine_key_adopt(b, report, msg);
     for (unsigned i = 0; i < b->n_nodes && err == 0; i++)
         err = bundle_note_joined(b->dir, b->nodes[i].id, msg);
     if (err == 0 && written > 0)

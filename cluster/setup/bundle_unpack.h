@@ -2,7 +2,7 @@
 /*
  * bundle_unpack.h - puts the files and data directories of a bundle on this machine.
  *
- * Existing files stay as they are, except for the `peer` lines of clients.
+ * Existing files stay as they are, except for the `peer` lines of clients, and for machine_key_adopt.
  * Each file appears whole. Data directories come before configurations, so
  * a node that has a configuration but no data has lost it, or its disk is not mounted; that is an error.
  */

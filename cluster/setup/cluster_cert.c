@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/conf.h"
 #include "cluster/base/durable.h"
 #include "cluster/setup/cluster_files.h"
+#include "cluster/setup/machine_key.h"
 
 #define NEXT    ".next"
 #define REMOVED ".removed"
@@ -69,11 +71,10 @@ int cluster_certs(const char *dir, GArray **ret, struct errmsg *msg)
 }
 
 /* The file `from`, with other values for `cert` and `key`: whole paths, for it is used from anywhere. The
- * names of all three files end in `suffix`. */
-static int write_conf(const char *dir, const char *from, const char *name, const char *suffix,
-                      struct errmsg *msg)
+ * names of both files end in `suffix`. */
+static int conf_text(const char *dir, const char *from, const char *name, const char *suffix,
+                     char **ret, struct errmsg *msg)
 {
-    g_autofree char *to = g_strdup_printf("%s/%s.conf%s", dir, name, suffix);
     g_autofree char *whole = g_canonicalize_filename(dir, NULL);
     g_autofree char *text = NULL;
     g_autoptr(GError) error = NULL;
@@ -82,21 +83,69 @@ static int write_conf(const char *dir, const char *from, const char *name, const
     g_auto(GStrv) lines = g_strsplit(g_strchomp(text), "\n", -1);
     g_autoptr(GString) s = g_string_new(NULL);
     for (unsigned i = 0; lines[i]; i++) {
-        if (g_str_has_prefix(lines[i], "cert "))
+        if (g_regex_match_simple("^\\s*cert[\\s=]", lines[i], G_REGEX_RAW, 0))
             g_string_append_printf(s, "cert %s/%s.crt%s\n", whole, name, suffix);
-        else if (g_str_has_prefix(lines[i], "key "))
+        else if (g_regex_match_simple("^\\s*key[\\s=]", lines[i], G_REGEX_RAW, 0))
             g_string_append_printf(s, "key %s/%s.key%s\n", whole, name, suffix);
         else
             g_string_append_printf(s, "%s\n", lines[i]);
     }
-    return files_write(to, s, msg);
+    *ret = g_strdup(s->str);
+    return 0;
+}
+
+static int write_conf(const char *dir, const char *from, const char *name, const char *suffix,
+                      struct errmsg *msg)
+{
+    g_autofree char *to = g_strdup_printf("%s/%s.conf%s", dir, name, suffix), *text = NULL;
+    int err = conf_text(dir, from, name, suffix, &text, msg);
+    g_autoptr(GString) s = g_string_new(text);
+    return err < 0 ? err : files_write(to, s, msg);
+}
+
+int cluster_conf_with_holder(const char *dir, const char *from, const char *name, char **ret,
+                             struct errmsg *msg)
+{
+    return conf_text(dir, from, name, "", ret, msg);
+}
+
+char *cluster_conf_holder(const char *text)
+{
+    struct conf *CLEANUP(conf_free) conf = NULL;
+    const char *cert =
+        conf_parse(text, strlen(text), "", NULL, &conf) == 0 ? conf_get(conf, "cert") : NULL;
+    if (!cert || !g_str_has_suffix(cert, ".crt"))
+        return NULL;
+    g_autofree char *file = g_path_get_basename(cert);
+    return g_strndup(file, strlen(file) - strlen(".crt"));
+}
+
+char *cluster_conf_mounter(const char *dir)
+{
+    g_autofree char *path = g_build_filename(dir, "client.conf", NULL), *text = NULL;
+    return g_file_get_contents(path, &text, NULL, NULL) ? cluster_conf_holder(text) : NULL;
+}
+
+/* On a node's machine, client.conf does not belong to the certificate "client". */
+static bool conf_is_machines(const char *dir, const char *name)
+{
+    return g_str_equal(name, "client") && machine_key_is_used(dir);
+}
+
+int cluster_cert_add_conf(const char *dir, const char *admin_conf, const char *name, enum role role,
+                          struct errmsg *msg)
+{
+    g_autofree char *client_conf = g_build_filename(dir, "client.conf", NULL);
+    bool like_admin = role == ROLE_ADMIN || access(client_conf, F_OK) < 0; /* revoked */
+    int err = conf_is_machines(dir, name)
+                  ? 0
+                  : write_conf(dir, like_admin ? admin_conf : client_conf, name, "", msg);
+    return err < 0 ? err : durable_sync_dir(dir, msg);
 }
 
 int cluster_cert_add(const char *dir, const char *admin_conf, const char *name,
                      const struct tls_peer *is, struct errmsg *msg)
 {
-    g_autofree char *client_conf = g_build_filename(dir, "client.conf", NULL);
-    bool like_admin = is->role == ROLE_ADMIN || access(client_conf, F_OK) < 0; /* revoked */
     g_autofree char *ca = g_build_filename(dir, "ca.crt", NULL);
     g_autofree char *ca_key = g_build_filename(dir, "ca.key", NULL);
     g_autofree char *cert = g_strdup_printf("%s/%s.crt", dir, name);
@@ -109,9 +158,7 @@ int cluster_cert_add(const char *dir, const char *admin_conf, const char *name,
     int err = tls_make_cert(ca, ca_key, &who, cert, key, msg);
     if (err < 0)
         return err;
-    err = write_conf(dir, like_admin ? admin_conf : client_conf, name, "", msg);
-    if (err == 0)
-        err = durable_sync_dir(dir, msg);
+    err = cluster_cert_add_conf(dir, admin_conf, name, is->role, msg);
     if (err < 0) {
         (void)unlink(cert);
         (void)unlink(key);
@@ -199,11 +246,15 @@ int cluster_cert_retire(const char *dir, const char *name, struct errmsg *msg)
 {
     static const char *const suffixes[] = {"conf", "key",
                                            "crt"}; /* this one last: it can be repeated */
-    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+    for (size_t i = conf_is_machines(dir, name) ? 1 : 0; i < ARRAY_LEN(suffixes); i++) {
         g_autofree char *from = g_strdup_printf("%s/%s.%s", dir, name, suffixes[i]);
         g_autofree char *to = g_strdup_printf("%s.revoked", from);
         if (rename(from, to) < 0 && errno != ENOENT)
             return errmsg_set(msg, err_from_errno(errno), "rename %s: %s", from, strerror(errno));
     }
+    g_autofree char *mark = path_of(dir, name, "crt.revoked");
+    if (machine_key_node(name) && !files_exist("%s", mark)) /* for machine_key_client_conf */
+        return files_put(mark, bytes_str("Another machine has issued this certificate.\n"), 0644,
+                         msg);
     return durable_sync_dir(dir, msg);
 }

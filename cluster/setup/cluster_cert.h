@@ -25,6 +25,16 @@ bool cluster_cert_is_removed(const char *dir, uint32_t node);
  * -ERR_EXISTS, -ERR_CONFIG, -ERR_NOT_FOUND: ca.key is not there. */
 NODISCARD int cluster_cert_add(const char *dir, const char *admin_conf, const char *name,
                                const struct tls_peer *is, struct errmsg *msg);
+/* Its last step, which makes name.conf. */
+NODISCARD int cluster_cert_add_conf(const char *dir, const char *admin_conf, const char *name,
+                                    enum role role, struct errmsg *msg);
+
+/* The text of the configuration file `from`, with the certificate and key of `name` in `dir`; g_free it. */
+NODISCARD int cluster_conf_with_holder(const char *dir, const char *from, const char *name,
+                                       char **ret, struct errmsg *msg);
+/* The name of the certificate in a configuration's text, or in DIR/client.conf; g_free it. NULL: there is none. */
+char *cluster_conf_holder(const char *text);
+char *cluster_conf_mounter(const char *dir);
 
 /* Gives a holder a new key, in two steps between which the old one is revoked. The first makes
  * name.crt.next, name.key.next and *ret_conf, which is admin_conf with these. The second puts them in place,

@@ -19,6 +19,7 @@
 #include "cluster/base/net/tlsgen.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/machine.h"
+#include "cluster/setup/machine_key.h"
 
 #define NAME_MAX_BYTES 64
 
@@ -330,11 +331,21 @@ static int make_client_conf(struct maker *m, const char *file, const char *progr
     return err;
 }
 
+static int make_machine_key(struct maker *m, uint32_t node, struct errmsg *msg)
+{
+    struct tls_peer who = {.cluster = m->cluster, .role = ROLE_CLIENT};
+    g_snprintf(who.name, sizeof(who.name), MACHINE_KEY_NAME, node);
+    int err = make_cert(m, &who, who.name, msg);
+    return err < 0 ? err : make_client_conf(m, who.name, "raftfs", msg);
+}
+
 static int make_confs(struct maker *m, struct errmsg *msg)
 {
     int err = 0;
     for (unsigned i = 0; i < m->n_nodes && err == 0; i++)
         err = make_node_conf(m, &m->nodes[i], msg);
+    for (unsigned i = 0; i < m->n_nodes && err == 0 && !m->o->embedded; i++)
+        err = make_machine_key(m, m->nodes[i].id, msg);
     if (err == 0)
         err = make_client_conf(m, "admin", "raftfsctl", msg);
     if (err == 0)

@@ -8,6 +8,7 @@
  *     ca.crt ca.key                 the cluster's certificate authority
  *     nK.crt nK.key  client.crt client.key  admin.crt admin.key
  *     nK.conf  client.conf  admin.conf      for raftfsd, raftfs and raftfsctl (raftfs.conf(5))
+ *     machine-nK.crt .key .conf     for mounts on the machine of nK (machine_key.h)
  *
  * An embedded cluster (raftfs's own, all nodes on this machine) listens on Unix sockets DIR/nK.sock
  * and has no certificates. Keys have mode 0600 from their creation. client.conf is written last: if

@@ -6,6 +6,7 @@
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/machine.h"
+#include "cluster/setup/machine_key.h"
 
 static void remove_in(const char *dir, const char *name, const char *suffix)
 {
@@ -34,6 +35,8 @@ static void remove_unfinished(const struct cluster_init *o)
         remove_in(data, "identity", ".new");
         (void)remove(data);
         remove_holder(o->dir, name);
+        g_autofree char *machine = g_strdup_printf(MACHINE_KEY_NAME, o->nodes[i].id);
+        remove_holder(o->dir, machine);
     }
     remove_holder(o->dir, "client");
     remove_holder(o->dir, "admin");

@@ -7,6 +7,7 @@
 #include "cluster/base/net/addr.h"
 #include "cluster/base/identity.h"
 #include "cluster/setup/cluster_files.h"
+#include "cluster/setup/machine_key.h"
 
 /* --- hosts ------------------------------------------------------------------------------------ */
 
@@ -162,11 +163,14 @@ static char *quote_for_ssh(const char *path)
 void machine_copy_commands(const char *dir, const struct cluster_init_node *node, GString *out)
 {
     const struct addr a = tcp_address(node->address);
-    g_string_append(out, "    tar c ca.crt client.*");
+    g_autofree char *key = g_strdup_printf(MACHINE_KEY_NAME, node->id);
+    g_string_append_printf(out, "    tar c ca.crt %s.*", key);
     if (!node->disk)
         g_string_append_printf(out, " n%u", node->id);
-    g_string_append_printf(out, " n%u.* | ssh %s 'mkdir -p %s && tar x -C %s'\n", node->id, a.host,
-                           dir, dir);
+    g_string_append_printf(out,
+                           " n%u.* | ssh %s 'mkdir -p %s && cd %s && tar x && "
+                           "{ test -e client.conf || cp %s.conf client.conf; }'\n",
+                           node->id, a.host, dir, dir, key);
     if (node->disk) {
         g_autofree char *disk = quote_for_ssh(node->disk);
         g_string_append_printf(out, "    tar c n%u | ssh %s tar x -C %s\n", node->id, a.host, disk);

@@ -45,6 +45,9 @@ int cmd_bundle(struct ctl *ctl, const struct ctl_command *self, int argc, char *
             return ctl_error("bundle: %s", msg.text);
         has_admin |= role_of(dir, argv[i]) == ROLE_ADMIN;
     }
+    if (b->n_nodes > 0 && bundle_find(b, "client.key"))
+        (void)ctl_error("warning: this bundle has the shared client.key, which `node remove` does "
+                        "not revoke; see \"Machine keys\" in raftfsctl(8)");
     const char *mounter = role_of(dir, argv[1]) == ROLE_NODE ? "client" : argv[1];
     if (mount && bundle_set_mount(b, mount, mounter, &msg) < 0)
         return ctl_usage("bundle: %s", msg.text);
