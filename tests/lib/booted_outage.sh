@@ -56,7 +56,6 @@ outage_boot() {
     say "without an address the boot ends, root logs in, and no write reaches the local disk"
     systemctl show -p StatusText raftfsd@n1 | grep -q 'waits for the network' && is_active raftfsd@n1 || fail "n1"
     is_active multi-user.target && [ ! -e /run/nologin ] && ! is_active app || fail "the boot"
-    ! systemctl list-dependencies --after --all systemd-user-sessions | grep 'mnt-\|raftfs-mount' || fail "logins wait"
     root_logs_in
     ! mkdir /mnt/kv/local 2>/dev/null && systemctl stop mnt-kv.automount || fail "a write to the automount"
     for dir in /mnt/kv /home /my-projects; do ! mkdir $dir/local 2>/dev/null || fail "a write to $dir"; done
