@@ -303,6 +303,9 @@ static bool finds_room(struct fake_cluster *k, const struct msg_txn *m)
     struct arena a CLEANUP(arena_finish) = {0};
     bool deletes = false;
     uint64_t bytes = 0;
+    for (uint32_t i = 0; i < m->n_writes && k->refuses_blocks; i++)
+        if ((m->writes[i].op == KV_PUT || m->writes[i].op == KV_WRITE) && m->writes[i].key.p[2] == 'C')
+            return false;
     if (!k->full || delegation_is_used(m))
         return true;
     for (uint32_t i = 0; i < m->n_writes; i++) {

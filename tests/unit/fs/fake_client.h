@@ -51,6 +51,8 @@ void fake_disk(struct fake_cluster *k, uint64_t total, uint64_t free, uint64_t r
 void fake_full(struct fake_cluster *k, bool on);
 /* The same, and this much more. */
 void fake_nearly_full(struct fake_cluster *k, uint64_t left);
+/* Until this is false, there is no space for any write to a block, whatever is freed meanwhile. */
+void fake_refuse_blocks(struct fake_cluster *k, bool on);
 /* Some seconds pass in which c writes nothing. */
 void fake_idle(struct client *c);
 /* What is kept of c in the shard that has most of it, in bytes. */

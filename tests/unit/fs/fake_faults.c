@@ -71,6 +71,13 @@ void fake_nearly_full(struct fake_cluster *k, uint64_t left)
     pthread_mutex_unlock(&k->lock);
 }
 
+void fake_refuse_blocks(struct fake_cluster *k, bool on)
+{
+    pthread_mutex_lock(&k->lock);
+    k->refuses_blocks = on;
+    pthread_mutex_unlock(&k->lock);
+}
+
 static void fail_nth(struct client *c, unsigned n, int err, bool late)
 {
     fake_prepare(c, true);

@@ -51,7 +51,7 @@ struct fake_cluster {
     struct store *store;
     struct kv *kv;
     uint64_t index, time;
-    bool shuffle, silent, full, blocks_lost;
+    bool shuffle, silent, full, refuses_blocks, blocks_lost;
     struct bytes lost_inline; /* a key; empty: none */
     uint64_t left;            /* of room, while the disk is full */
     uint64_t disk_total, disk_free, disk_room;

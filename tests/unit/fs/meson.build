@@ -95,11 +95,13 @@ endforeach
 test('fs-guest_reconnect', executable('test_fs_guest_reconnect', 'guest/guest_reconnect.c',
   '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
   dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
-foreach name : ['guest_failover', 'guest_losses', 'guest_marks']
-  test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', 'guest/failover_t.c',
-    '../../../fs/fuse/relay/unsynced.c', '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c',
-    '../../../fs/fuse/relay/handover.c', '../../../fs/fuse/relay/handles.c', '../../../fs/fuse/relay/outcome.c',
-    '../../../fs/fuse/relay/renames.c',
-    c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
+failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
+  '../../../fs/fuse/relay/unsynced.c', '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c',
+  '../../../fs/fuse/relay/handover.c', '../../../fs/fuse/relay/handles.c', '../../../fs/fuse/relay/outcome.c',
+  '../../../fs/fuse/relay/renames.c',
+  c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
+  dependencies: guest_fixture_dep)
+foreach name : ['both_mounts', 'guest_failover', 'guest_losses', 'guest_marks', 'guest_reopen']
+  test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', link_with: failover_fixture,
     dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
 endforeach
