@@ -96,6 +96,8 @@ int op_reopen(struct op *r)
     for (unsigned i = 0; d.n > 0; i++) {
         if (i == HANDLES_MAX || !take_file(&d, &file, &at))
             return -EINVAL;
+        if (!at.dir) /* an earlier request may have searched for it already */
+            at = inode_location(r->guest, file.ino);
         if (reopen(r, &file, &at) == -EINTR) /* after any other error that file is lost */
             return -EINTR;
     }

@@ -152,7 +152,7 @@ enum guest_opcode {
      * guest_leave_in. Out: a guest_open_file for each file whose writes are all stored. */
     GUEST_LEAVE,
     /* Reopens those files under the same handles, if this node finds that the guest is allowed to.
-     * The reply is empty. */
+     * After a failover the mount describes a file itself, without a name. The reply is empty. */
     GUEST_REOPEN,
     /* In: at most GUEST_STAMPS_MAX node ids (uint64_t). Out: a guest_stamp for each. */
     GUEST_STAMPS,

@@ -290,7 +290,9 @@ struct saved_guest_handle {
     uint8_t saw_loss;                  /* the file has lost writes since it was opened */
     uint8_t failed_write, failed_sync; /* since the last write, and without a node's reply */
     uint8_t exclusive;                 /* `pid` was granted a write lock through it */
-    uint8_t padding[2];
+    /* These two are padding for 0.5.0, and are never cleared. */
+    uint8_t reopened;  /* several nodes may have it open */
+    uint8_t no_reopen; /* that has failed, or its file has lost a lock or a rewrite */
     uint32_t pid;
 };
 

@@ -63,6 +63,7 @@ static bool is_change(const uint8_t *request)
     case FUSE_RELEASE:
     case FUSE_SETLK:
     case FUSE_SETLKW:
+    case GUEST_REOPEN:
     case FUSE_IOCTL: /* no node implements these two */
     case FUSE_POLL:
         return false;

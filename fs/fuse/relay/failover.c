@@ -297,13 +297,14 @@ static void found(struct relay_nodes *n, uint32_t node, bool moved)
                   "without a name",
                   node, n->last);
     else if (n->served && (n->last != node || n->open_files))
-        log_event(LOG_WARN, "served by=n%u instead=n%u: files that were open give EIO", node,
+        log_event(LOG_WARN, "served by=n%u instead=n%u: files that were open give EIO, except to readers that have lost nothing", node,
                   n->last);
     else if (!n->served)
         log_event(LOG_INFO, "served by=n%u", node);
     g_bytes_unref(TAKE(n->open_files));
     n->served = true;
     n->node = n->last = node;
+    n->arrivals++;
     n->record->mount = __atomic_load_n(&n->mount, __ATOMIC_RELAXED);
     saved_order();
     n->record->node = node;

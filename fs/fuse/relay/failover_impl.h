@@ -29,6 +29,7 @@ struct relay_nodes {
     _Atomic bool want_callers; /* a node has said so in a guest_watch_out */
     uint64_t mount;            /* atomic */
     uint64_t asked;            /* atomic: requests of our own */
+    _Atomic uint64_t arrivals; /* how often a node was chosen */
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;

@@ -102,6 +102,7 @@ static void lose_locks(struct relay_unsynced *u, struct saved_guest_handle *h)
 {
     if (!h->locked)
         return;
+    reopen_forbid(u, h->writer.ino);
     u->lost_locks += !h->lock_lost;
     h->lock_lost = true;
     saved_order();
@@ -155,6 +156,8 @@ static void apply_sync(const struct relay_call *c, struct saved_guest_handle *h)
         lose_writes(c->u, h);
     /* After a rollback, the next write empties the file again, even if an fsync lies between. */
     const bool completes = c->head.opcode == FUSE_FSYNC && !h->saw_loss && loss == 0;
+    if (c->error == EIO && h->rewrites)
+        reopen_forbid(c->u, c->ino);
     if ((completes || c->error == EIO) && h->rewrites <= c->began)
         end_rewrite(c->u, h);
     if (c->error == EIO)
@@ -168,6 +171,11 @@ static bool is_sync(const struct relay_call *c)
     return c->head.opcode == FUSE_FLUSH || c->head.opcode == FUSE_FSYNC;
 }
 
+static bool is_probe(const struct relay_call *c)
+{
+    return c->head.opcode == FUSE_FLUSH && (c->in.flush.unused & GUEST_WANTS_STATES);
+}
+
 /* An older node may not tell again of a loss that such a write has reported. */
 static bool may_use_up_loss(const struct relay_call *c)
 {
@@ -175,10 +183,19 @@ static bool may_use_up_loss(const struct relay_call *c)
            (c->error == EIO || (c->in.write.flags & O_DSYNC));
 }
 
+/* After a return to an earlier node a reopened handle works there, too, but without its locks. */
+static bool has_left_its_locks(const struct relay_call *c, const struct saved_guest_handle *h)
+{
+    return h->reopened && h->locked <= c->began && !is_comparable(c, h) &&
+           (c->has_state || is_probe(c));
+}
+
 static void apply_reply(struct relay_call *c)
 {
     for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next) {
         struct saved_guest_handle *h = l->data;
+        if (has_left_its_locks(c, h))
+            lose_locks(c->u, h);
         if (is_comparable(c, h))
             apply_state(c, h);
         else if (h->writer.handle == c->handle && (is_sync(c) || may_use_up_loss(c)))
@@ -266,6 +283,13 @@ static int exchange(struct relay_call *c)
     else if (h && h->writer.unanswered == missed && c->error != EINTR)
         h->writer.unanswered = 0;
     return r;
+}
+
+int relay_call_repeat(struct relay_call *c)
+{
+    relay_call_finish(c);
+    relay_call_init(c, c->u, c->ask);
+    return exchange(c);
 }
 
 int relay_call_send_own(const struct relay_call *parent, uint32_t opcode, uint64_t nodeid,
@@ -466,7 +490,7 @@ int relay_call_send(struct relay_call *c)
         if (r == 0)
             r = exchange(c);
         if (r != RELAY_OTHER_EPOCH)
-            return r;
+            return r < 0 ? r : reopen_if_lost(c);
         r = probe_write_locks(c);
         if (r < 0)
             return r;

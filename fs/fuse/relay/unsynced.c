@@ -375,9 +375,10 @@ static int serve_setlk(struct relay_call *c)
     if (c->in.lk.lk.type == F_UNLCK)
         return relay_call_send(c);
     const int r = check_locks(c) ? -ERR_IO : relay_call_send(c);
-    if (r == 0 && !c->error)
-        outcome_locked(c);
-    return r;
+    if (r < 0 || c->error)
+        return r;
+    outcome_locked(c);
+    return check_locks(c);
 }
 
 static int serve(struct relay_call *c)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * unsynced_impl.h - what unsynced.c, handles.c, outcome.c and renames.c share.
+ * unsynced_impl.h - what unsynced.c, handles.c, outcome.c, reopen.c and renames.c share.
  *
  * All functions need the lock. Those that return an int may release it to ask a node, which invalidates pointers
  * to handles and files; their errors are those of relay_unsynced_ask.
@@ -30,6 +30,7 @@ struct file_handles {
     GList *handles; /* struct saved_guest_handle; never empty */
     bool unlinked;
     bool never_linked; /* made by O_TMPFILE, and no link was sent: its locks have no rival */
+    bool reopening; /* a GUEST_REOPEN of one of its handles is in flight */
 };
 
 struct relay_unsynced {
@@ -62,6 +63,7 @@ struct relay_call {
         struct fuse_write_in write;
         struct fuse_getattr_in getattr; /* a STATX begins so, too */
         struct fuse_setattr_in setattr;
+        struct fuse_flush_in flush;
         struct fuse_lk_in lk;
         struct fuse_rename2_in rename;
         struct fuse_link_in link;
@@ -114,7 +116,8 @@ static inline void relay_call_finish_p(struct relay_call *c)
 bool relay_call_pause(const struct relay_call *c); /* briefly, unlocked; false: it is cancelled */
 /* Sends the request, and marks the file if the reply tells of a loss. */
 NODISCARD int relay_call_send(struct relay_call *c);
-/* The same for a request of the mount's own, on behalf of `parent`. The caller finishes *own in any case. */
+NODISCARD int relay_call_repeat(struct relay_call *c); /* discards the reply, and asks again */
+/* relay_call_send for a request of the mount's own, on behalf of `parent`. The caller finishes *own in any case. */
 NODISCARD int relay_call_send_own(const struct relay_call *parent, uint32_t opcode, uint64_t nodeid,
                                   struct bytes in, struct relay_call *own);
 
@@ -135,6 +138,12 @@ void outcome_lose_page(const struct relay_call *c); /* the WRITE of a mapped pag
  * also reports a loss of the handle's writes that is found later. */
 void outcome_report(struct relay_unsynced *u, uint64_t handle, bool syncs, bool in_doubt);
 void outcome_on_stored(void *unsynced, uint64_t handle); /* a relay_stored_fn; it takes the lock */
+
+/* --- reopen.c --- */
+
+/* After a reply: if the call has failed on a handle that may be reopened, does that and repeats the call. */
+NODISCARD int reopen_if_lost(struct relay_call *c);
+void reopen_forbid(struct relay_unsynced *u, uint64_t ino); /* for the file's present handles */
 
 /* --- renames.c --- */
 
