@@ -47,10 +47,10 @@ struct vnode {
     /* The data version on which they and the holder of the flush slot build. Only this mount's commits
      * advance it meanwhile. */
     uint64_t base_version;
-    unsigned readers, updaters; /* open files that can read; those of them that are is_updater */
-    uint64_t writer;            /* session_pin.writer of the last write to them */
-    bool mixed;                 /* they may also hold data of other writers */
-    struct setattr *along;      /* flush slot: goes with the flush's last transaction; or NULL */
+    struct file_users users;
+    uint64_t writer;       /* session_pin.writer of the last write to them */
+    bool mixed;            /* they may also hold data of other writers */
+    struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
     struct rollback rollback;
     struct quota_hold hold; /* for the growth that its buffers will cause */
     bool aside;             /* atomic: they count as laid aside; changed with the lock */
@@ -89,7 +89,7 @@ struct write_trail {
 struct volume_file {
     struct vnode *vn;
     _Atomic int flags;
-    bool updater;           /* it counts in vnode.updaters */
+    bool updater;           /* it counts in vnode.users.updaters */
     uint64_t errors_seen;   /* vnode.lock */
     uint64_t errors_synced; /* vnode.lock: the same for fsync alone */
     int page_error;         /* vnode.lock: a page of a mapping was lost, and no fsync has said so */
@@ -181,6 +181,8 @@ int file_report_error(struct volume_file *f, int rc);
 int file_report_close(struct volume_file *f, int rc);
 /* The same for fsync and synchronous writes, which report every loss since the last of them. */
 int file_report_sync(struct volume_file *f, int rc);
+/* A write or clone through f returns `done` to its program. Returns that. */
+int64_t file_note_result(struct volume_file *f, int64_t done);
 /* The kernel could not write n bytes of a mapping through f. The program has not seen that error. */
 void file_note_lost_page(struct volume_file *f, uint64_t off, size_t n, int error);
 static inline bool file_is_lost(const struct volume_file *f) /* for good */
@@ -202,7 +204,7 @@ void file_end_piece(struct volume_file *f, uint64_t off, uint64_t seen, int64_t 
 struct marks *volume_marks(const struct volume *v);
 /* After a read up to `end`, for a flush may fail meanwhile. -EIO: it may have missed a lost write. */
 NODISCARD int vnode_check_read(struct vnode *vn, uint64_t end);
-/* marks_check_write, if a write at `off` would replace stored data. A log may go on growing. */
+/* marks_check_write for a write at `off`. */
 NODISCARD int file_check_overwrite(struct volume_file *f, uint64_t off);
 /* inode_to_attr for programs, which see at least the size that they have written. */
 void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret);
@@ -210,7 +212,7 @@ void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret
 NODISCARD int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces);
 /* Before a stat, and before an open: they wait for errors that are about to end. n: the file's row. 0 or -EINTR. */
 NODISCARD int inode_await_grace(struct volume *v, fs_ino ino);
-NODISCARD int vnode_await_usable(struct vnode *vn, const struct inode *n);
+NODISCARD int vnode_await_usable(struct vnode *vn, const struct inode *n, int flags);
 /* Increments the data version in a transaction that neither reads nor compares it. No CHANGE_COMMITTED follows, so
  * a mark would take that for another mount's change. */
 void txn_step_unread(struct volume *v, struct txn *t, fs_ino ino);

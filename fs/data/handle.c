@@ -11,7 +11,6 @@
  * report means for reads and renames of the file is in fs/saved/marks.h.
  */
 #include "fs/data/data_impl.h"
-#include "cluster/base/clock.h"
 #include "fs/saved/saved.h"
 
 #define PAGE_MIN KIB(4)
@@ -26,8 +25,7 @@ struct volume_file *file_create(struct vnode *vn, int flags)
     vn->opens++;
     pthread_mutex_unlock(&vn->v->lock);
     pthread_mutex_lock(&vn->lock);
-    vn->readers += (flags & O_ACCMODE) != O_WRONLY;
-    vn->updaters += f->updater;
+    file_users_add(&vn->users, flags);
     f->errors_seen = vn->errors;
     f->errors_synced = vn->errors - vn->unsynced;
     pthread_mutex_unlock(&vn->lock);
@@ -47,8 +45,8 @@ void file_destroy(struct volume_file *f)
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
     saved_remove(TAKE(f->record));
-    vn->readers -= (f->flags & O_ACCMODE) != O_WRONLY;
-    vn->updaters -= f->updater;
+    vn->users.readers -= (f->flags & O_ACCMODE) != O_WRONLY;
+    vn->users.updaters -= f->updater;
     bool rewriter = vn->rewriter == f;
     if (rewriter)
         vn->rewriter = NULL;
@@ -138,16 +136,22 @@ int volume_unreported_loss(struct volume_file *f, uint64_t *ret_count)
     return error;
 }
 
+int64_t file_note_result(struct volume_file *f, int64_t done)
+{
+    if (done < 0 && f->truncated && !file_is_superseded(f))
+        marks_rewrite_failed(volume_marks(f->vn->v), f->vn->ino, (int)done);
+    return done;
+}
+
 void file_note_lost_page(struct volume_file *f, uint64_t off, size_t n, int error)
 {
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
     f->page_error = error;
-    const struct saved_writes lost = {.from = off,
-                                      .size = n ? off + n : 0,
-                                      .version = vn->last.data_version + (error == -EIO),
-                                      .written_ns = clock_wall_ns()};
-    vnode_lose_writes(vn, vn->unsynced ? vn->error : error, lost);
+    if (!vn->v->data->no_marks)
+        marks_lose_page(volume_marks(vn->v), vn->ino, off, n,
+                        vn->last.data_version + (error == -EIO));
+    vnode_lose_writes(vn, vn->unsynced ? vn->error : error, (struct saved_writes){0});
     /* The kernel may have chosen the handle of any mapping, so the others report it, too. */
     f->errors_seen += f->errors_seen == vn->errors;
     vn->errors++;

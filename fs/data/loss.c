@@ -4,9 +4,6 @@
 
 #include "cluster/base/clock.h"
 
-/* The kernel releases a file some time after close(2), so the next open may arrive first. */
-#define RELEASE_WAIT_NS UINT64_C(100000000)
-
 struct marks *volume_marks(const struct volume *v)
 {
     return v->data->marks;
@@ -56,11 +53,9 @@ void vnode_lose_writes(struct vnode *vn, int error, struct saved_writes lost)
 void vnode_lose_rewrite(struct vnode *vn, int error)
 {
     struct saved_writes lost = vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY);
-    lost.from = 0;
-    lost.size = MAX(MAX(lost.size, vn->last.size), 1);
-    const bool may_be_read = vn->readers > 0;
+    lost.size = MAX(lost.size, vn->rollback.undone_size);
     if (!vn->v->data->no_marks)
-        marks_rolled_back(volume_marks(vn->v), vn->ino, may_be_read ? &lost : NULL);
+        marks_rolled_back(volume_marks(vn->v), vn->ino, lost, vn->users);
     vnode_lose_writes(vn, error, (struct saved_writes){0});
 }
 
@@ -72,7 +67,7 @@ static void expire(struct volume *v, fs_ino ino)
         return;
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
     pthread_mutex_lock(&vn->lock);
-    if (vn->updaters == 0 && marks_expire(volume_marks(v), ino))
+    if (marks_expire(volume_marks(v), ino, vn->users))
         invalidate_pages(v, ino);
     pthread_mutex_unlock(&vn->lock);
 }
@@ -106,26 +101,26 @@ void txn_step_unread(struct volume *v, struct txn *t, fs_ino ino)
 
 int inode_await_grace(struct volume *v, fs_ino ino)
 {
-    const uint64_t due_ns = marks_due_ns(volume_marks(v), ino);
+    uint64_t until_ns = 0;
     int rc = 0;
-    while (rc == 0 && due_ns && clock_mono_ns() < due_ns)
+    while (rc == 0 && marks_stat_waits(volume_marks(v), ino, &until_ns))
         rc = volume_backoff(UINT_MAX);
     return rc;
 }
 
-/* Whether only open files keep its errors from ending. */
-static bool awaits_release(struct vnode *vn)
+static bool open_waits(struct vnode *vn, int flags, uint64_t *until_ns)
 {
     expire(vn->v, vn->ino);
-    return vn->lock_lost || marks_due_ns(volume_marks(vn->v), vn->ino);
+    return marks_open_waits(volume_marks(vn->v), vn->ino, flags,
+                            vn->lock_lost ? RELEASE_WAIT_NS : 0, until_ns);
 }
 
-int vnode_await_usable(struct vnode *vn, const struct inode *n)
+int vnode_await_usable(struct vnode *vn, const struct inode *n, int flags)
 {
+    uint64_t until_ns = 0;
+    int rc = 0;
     observe(vn->v, n);
-    int rc = inode_await_grace(vn->v, vn->ino);
-    const uint64_t until_ns = clock_mono_ns() + RELEASE_WAIT_NS;
-    while (rc == 0 && awaits_release(vn) && clock_mono_ns() < until_ns)
+    while (rc == 0 && open_waits(vn, flags, &until_ns))
         rc = volume_backoff(UINT_MAX);
     return rc;
 }
@@ -141,8 +136,7 @@ int data_resume(struct volume *v)
     if (rc)
         return rc;
     pthread_mutex_lock(&v->lock);
-    losses_finish(&v->data->losses);
-    losses_init(&v->data->losses);
+    marks_resume(volume_marks(v), &v->data->losses);
     pthread_mutex_unlock(&v->lock);
     for (guint i = 0; i < all->len; i++) {
         struct vnode *vn = all->pdata[i];
@@ -151,7 +145,6 @@ int data_resume(struct volume *v)
         vnode_save(vn);
         pthread_mutex_unlock(&vn->lock);
     }
-    marks_report_all(volume_marks(v));
     return 0;
 }
 
@@ -165,20 +158,20 @@ int vnode_check_read(struct vnode *vn, uint64_t end)
 
 int file_check_overwrite(struct volume_file *f, uint64_t off)
 {
-    struct inode n;
-    int rc = marks_check_write(volume_marks(f->vn->v), f->vn->ino, f->flags);
-    return rc && vnode_known(f->vn, &n) == 0 && off >= n.size ? 0 : rc;
+    struct vnode *vn = f->vn;
+    if (!marks_has(volume_marks(vn->v), vn->ino))
+        return 0;
+    pthread_mutex_lock(&vn->lock);
+    const uint64_t size = vn->known ? vnode_size(vn, vn->last.size) : UINT64_MAX;
+    pthread_mutex_unlock(&vn->lock);
+    return marks_check_write(volume_marks(vn->v), vn->ino, f->flags, off, size);
 }
 
 void inode_show(struct volume *v, const struct inode *n, struct volume_attr *ret)
 {
     observe(v, n);
-    const uint64_t written = marks_size(volume_marks(v), n->ino);
     inode_to_attr(n, ret);
-    ret->size = MAX(ret->size, written);
-    /* tar --sparse takes a file without blocks for one hole, and does not read it. */
-    if (written)
-        ret->blocks = MAX(ret->blocks, (ret->size + 511) / 512);
+    marks_show(volume_marks(v), n->ino, &ret->size, &ret->blocks);
 }
 
 int inode_prepare_name(struct volume *v, fs_ino ino, bool replaces)

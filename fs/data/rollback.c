@@ -315,6 +315,7 @@ static int recover(struct vnode *vn, const struct buffer *contents)
     if (!r.saved.holder)
         return -ENOSPC;
     struct inode holder = r.saved.row;
+    const uint64_t undone_size = n.size;
     int rc = r.saved.session == volume_session(vn->v) ? n.data_version != r.version : -EIO;
     bool reused = rc == 0 && contents && overwrite_contents(vn->v, &holder, contents) == 0;
     if (rc == 0) /* it fails if the holder is half overwritten: that has another data version */
@@ -323,6 +324,7 @@ static int recover(struct vnode *vn, const struct buffer *contents)
         free_tail(vn, &n);
     pthread_mutex_lock(&vn->lock);
     vn->rollback.version = n.data_version;
+    vn->rollback.undone_size = undone_size;
     if (rc || reused)
         move(vn, ROLLBACK_NONE);
     pthread_mutex_unlock(&vn->lock);

@@ -66,6 +66,7 @@ struct rollback {
     enum rollback_state state;
     uint64_t version;            /* the file's data version, unless another mount has changed it */
     struct saved_contents saved; /* in SAVED and DEFERRED; else zero */
+    uint64_t undone_size;        /* of the stored new contents that the last restore has replaced */
 };
 
 /* Whether f truncates the file to 0 in order to rewrite it. If not, it may be committing a journal, and the old

@@ -263,7 +263,8 @@ static int setattr_claimed(struct vnode *vn, const struct setattr *s, struct ino
     if (rc)
         return rc;
     vnode_learn(vn, &n);
-    if ((which & VOLUME_SIZE) && !(which & VOLUME_GROW))
+    /* The program knows nothing of a repeated truncation, and expects what it had written. */
+    if ((which & VOLUME_SIZE) && !(which & VOLUME_GROW) && !s->again)
         truncate_mark(vn, n.size);
     *ret = n;
     if ((which & VOLUME_SIZE) && n.size < old.size && n.hi > FS_INODE_STRIPE &&

@@ -73,7 +73,7 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
     struct inode n;
     rc = vnode_newest(vn, &n);
     if (rc == 0)
-        rc = vnode_await_usable(vn, &n);
+        rc = vnode_await_usable(vn, &n, flags);
     if (rc)
         return rc;
     if (S_ISDIR(n.mode))
@@ -302,7 +302,7 @@ int64_t volume_write(struct volume_file *f, const void *p, size_t n, uint64_t of
     int64_t done = sync_if_due(f, write_or_append(f, p, n, off, who));
     if (!who && done < 0)
         file_note_lost_page(f, off, n, (int)done);
-    return done;
+    return who ? file_note_result(f, done) : done;
 }
 
 int64_t volume_write_piece(struct volume_file *f, const void *p, size_t n, uint64_t off,
@@ -331,5 +331,5 @@ int64_t volume_clone(struct volume_file *to, struct volume_file *from, uint64_t 
     if (vn->v->read_only || (to->flags & O_APPEND))
         return -EOPNOTSUPP;
     int64_t done = vnode_clone(vn, from->vn, off, n, session);
-    return done == -EDQUOT ? file_exceeds_quota(to) : sync_if_due(to, done);
+    return done == -EDQUOT ? file_note_result(to, file_exceeds_quota(to)) : sync_if_due(to, done);
 }

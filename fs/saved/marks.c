@@ -17,6 +17,8 @@ struct marks {
     struct saved *saved;
     pthread_mutex_t lock;
     GHashTable *records; /* a set of struct saved_mark, by inode */
+    /* A set of those records that only their last rollback keeps unconfirmed. A restart forgets it, which is safe. */
+    GHashTable *restored;
     _Atomic unsigned count;
 };
 
@@ -35,6 +37,7 @@ struct marks *marks_create(struct saved *saved)
     m->saved = saved;
     pthread_mutex_init(&m->lock, NULL);
     m->records = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    m->restored = g_hash_table_new(g_int64_hash, g_int64_equal);
     saved_inherit_set(saved, SAVED_MARK, m->records);
     recount(m);
     return m;
@@ -44,6 +47,7 @@ void marks_destroy(struct marks *m)
 {
     if (m->saved)
         g_hash_table_steal_all(m->records);
+    g_hash_table_unref(m->restored);
     g_hash_table_unref(m->records);
     pthread_mutex_destroy(&m->lock);
     g_free(m);
@@ -108,6 +112,7 @@ static void unlock_record(struct marks *m, mark *r)
     const uint64_t ino = r->ino;
 
     if (is_spent(r)) {
+        g_hash_table_remove(m->restored, &ino);
         g_hash_table_remove(m->records, &ino);
         recount(m);
     }
@@ -125,10 +130,16 @@ static struct saved_mark copy_of(struct marks *m, uint64_t ino)
     return copy;
 }
 
-static void widen(mark *r, const struct saved_writes *lost)
+/* marks_observed takes any later version for another mount's. */
+static void note_version(mark *r, const struct saved_writes *lost)
 {
     r->lost.version = MAX(r->lost.version, lost->version);
     r->lost.written_ns = MAX(r->lost.written_ns, lost->written_ns);
+}
+
+static void widen(mark *r, const struct saved_writes *lost)
+{
+    note_version(r, lost);
     r->lost.from = r->lost.size ? MIN(r->lost.from, lost->from) : lost->from;
     r->lost.size = MAX(r->lost.size, lost->size);
 }
@@ -170,6 +181,7 @@ void marks_add(struct marks *m, uint64_t ino, const struct saved_writes *lost)
     ASSERT(lost->size > 0);
     mark *r = lock_or_add(m, ino);
     const bool is_new = is_spent(r);
+    g_hash_table_remove(m->restored, &ino);
     r->confirmed = false;
     r->reported_ns = 0;
     widen(r, lost);
@@ -179,6 +191,15 @@ void marks_add(struct marks *m, uint64_t ino, const struct saved_writes *lost)
         log_event(LOG_ERROR, MARK_MESSAGE, lost->from, ino);
     else
         log_limited(LOG_ERROR, "writes lost", MARK_MESSAGE, lost->from, ino);
+}
+
+void marks_lose_page(struct marks *m, uint64_t ino, uint64_t off, uint64_t n, uint64_t version)
+{
+    const struct saved_writes lost = {
+        .from = off, .size = off + n, .version = version, .written_ns = clock_wall_ns()};
+
+    if (n)
+        marks_add(m, ino, &lost);
 }
 
 /* SQLite discards its mapped NAME-shm by a truncation to 3 bytes, which it never reads. With the
@@ -216,16 +237,33 @@ void marks_truncation_is_final(struct marks *m, uint64_t ino)
     unlock_record(m, r);
 }
 
-void marks_rolled_back(struct marks *m, uint64_t ino, const struct saved_writes *lost)
+void marks_rolled_back(struct marks *m, uint64_t ino, struct saved_writes lost,
+                       struct file_users users)
 {
     mark *r = lock_or_add(m, ino);
 
+    if (r->confirmed)
+        g_hash_table_add(m->restored, (void *)r);
+    else
+        g_hash_table_remove(m->restored, &ino);
+    note_version(r, &lost);
     r->confirmed = false;
     r->truncated = false;
-    if (lost && r->reported_ns)
+    if (users.readers && r->reported_ns)
         r->reported_ns = clock_mono_ns();
-    if (lost)
-        widen(r, lost);
+    if (users.readers)
+        widen(r, &(struct saved_writes){.size = MAX(lost.size, 1)});
+    unlock_record(m, r);
+}
+
+void marks_rewrite_failed(struct marks *m, uint64_t ino, int error)
+{
+    mark *r = error == -EDQUOT ? lock_current(m, ino) : NULL;
+
+    if (!r)
+        return;
+    if (g_hash_table_remove(m->restored, &ino))
+        report(r, true);
     unlock_record(m, r);
 }
 
@@ -302,17 +340,20 @@ static gboolean report_one(void *record, void *value UNUSED, void *arg UNUSED)
     return is_spent(record);
 }
 
-void marks_report_all(struct marks *m)
+void marks_resume(struct marks *m, struct losses *losses)
 {
+    losses_finish(losses);
+    losses_init(losses);
     pthread_mutex_lock(&m->lock);
+    g_hash_table_remove_all(m->restored);
     g_hash_table_foreach_remove(m->records, report_one, NULL);
     recount(m);
     pthread_mutex_unlock(&m->lock);
 }
 
-bool marks_expire(struct marks *m, uint64_t ino)
+bool marks_expire(struct marks *m, uint64_t ino, struct file_users users)
 {
-    mark *r = lock_current(m, ino);
+    mark *r = users.updaters ? NULL : lock_current(m, ino);
 
     if (!r)
         return false;
@@ -349,9 +390,9 @@ int marks_check_read(struct marks *m, uint64_t ino, uint64_t end)
     return r.lost.size && end > r.lost.from ? -EIO : 0;
 }
 
-int marks_check_write(struct marks *m, uint64_t ino, int flags)
+int marks_check_write(struct marks *m, uint64_t ino, int flags, uint64_t off, uint64_t size)
 {
-    return is_updater(flags) && copy_of(m, ino).sealed ? -EIO : 0;
+    return is_updater(flags) && off < size && copy_of(m, ino).sealed ? -EIO : 0;
 }
 
 int marks_check_name(struct marks *m, uint64_t ino, bool replaces)
@@ -370,6 +411,37 @@ int marks_check_name(struct marks *m, uint64_t ino, bool replaces)
 uint64_t marks_size(struct marks *m, uint64_t ino)
 {
     return copy_of(m, ino).lost.size;
+}
+
+void marks_show(struct marks *m, uint64_t ino, uint64_t *size, uint64_t *blocks)
+{
+    const uint64_t written = marks_size(m, ino);
+
+    if (!written)
+        return;
+    *size = MAX(*size, written);
+    /* tar --sparse takes a file without blocks for one hole, and does not read it. */
+    *blocks = MAX(*blocks, (*size + 511) / 512);
+}
+
+bool marks_stat_waits(struct marks *m, uint64_t ino, uint64_t *until_ns)
+{
+    if (!*until_ns)
+        *until_ns = marks_due_ns(m, ino);
+    return *until_ns && clock_mono_ns() < *until_ns;
+}
+
+bool marks_open_waits(struct marks *m, uint64_t ino, int flags, uint64_t lock_wait_ns,
+                      uint64_t *until_ns)
+{
+    const uint64_t ends_ns = flags & O_TRUNC ? 0 : marks_due_ns(m, ino);
+
+    if (!ends_ns && !lock_wait_ns)
+        return false;
+    const uint64_t time_ns = clock_mono_ns();
+    if (!*until_ns)
+        *until_ns = MAX(ends_ns, time_ns) + MAX(lock_wait_ns, RELEASE_WAIT_NS);
+    return time_ns < *until_ns;
 }
 
 uint64_t marks_due_ns(struct marks *m, uint64_t ino)

@@ -297,8 +297,10 @@ static void found(struct relay_nodes *n, uint32_t node, bool moved)
                   "without a name",
                   node, n->last);
     else if (n->served && (n->last != node || n->open_files))
-        log_event(LOG_WARN, "served by=n%u instead=n%u: files that were open give EIO, except to readers that have lost nothing", node,
-                  n->last);
+        log_event(LOG_WARN,
+                  "served by=n%u instead=n%u: files that were open give EIO, except to readers "
+                  "that have lost nothing",
+                  node, n->last);
     else if (!n->served)
         log_event(LOG_INFO, "served by=n%u", node);
     g_bytes_unref(TAKE(n->open_files));

@@ -114,6 +114,15 @@ const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino)
     return file ? file->handles : NULL;
 }
 
+struct file_users relay_file_users(const struct relay_unsynced *u, uint64_t ino)
+{
+    struct file_users users = {0};
+
+    for (const GList *l = relay_handles_of(u, ino); l; l = l->next)
+        file_users_add(&users, ((const struct saved_guest_handle *)l->data)->flags);
+    return users;
+}
+
 void relay_handles_unlinked(struct relay_unsynced *u, uint64_t ino)
 {
     struct file_handles *file = relay_file_find(u, ino);

@@ -88,12 +88,8 @@ static void lose_writes(struct relay_unsynced *u, struct saved_guest_handle *h)
 
 static void lose_rewrite(struct relay_unsynced *u, struct saved_guest_handle *h)
 {
-    const struct saved_writes lost = {.size = MAX(h->size, 1)};
-    bool may_be_read = false;
-
-    for (const GList *l = relay_handles_of(u, h->writer.ino); l; l = l->next)
-        may_be_read |= (((struct saved_guest_handle *)l->data)->flags & O_ACCMODE) != O_WRONLY;
-    marks_rolled_back(u->marks, h->writer.ino, may_be_read ? &lost : NULL);
+    marks_rolled_back(u->marks, h->writer.ino, (struct saved_writes){.size = h->size},
+                      relay_file_users(u, h->writer.ino));
     note_loss(u, h->writer.ino);
     h->writer.written = 0;
 }
@@ -149,7 +145,7 @@ static void apply_sync(const struct relay_call *c, struct saved_guest_handle *h)
     if (loss == EINTR)
         return;
     if (h->rewrites && (loss == ENOSPC || loss == EDQUOT)) /* the old contents may be back */
-        marks_rolled_back(c->u->marks, c->ino, NULL);
+        marks_rolled_back(c->u->marks, c->ino, (struct saved_writes){0}, (struct file_users){0});
     if (loss == 0)
         end_covered_writes(c, h);
     else if (loss != EBUSY)
@@ -503,7 +499,10 @@ void outcome_wrote(const struct relay_call *c)
 {
     struct saved_guest_handle *h = relay_handle_get(c);
     const struct fuse_write_in *in = &c->in.write;
+    const uint8_t *out = relay_call_result(c, sizeof(struct fuse_write_out));
 
+    if (out && (in->flags & O_APPEND) && !(in->write_flags & FUSE_WRITE_CACHE))
+        marks_appended(c->u->marks, c->ino, get_le32(out));
     /* A concurrent request may have seen a later loss, which this write may be part of. */
     if (!h->writer.written || (is_comparable(c, h) && c->state.losses < h->losses))
         adopt_state(c, h);
@@ -563,11 +562,7 @@ void outcome_doubt_rewrite(struct relay_call *c)
 
 void outcome_lose_page(const struct relay_call *c)
 {
-    const struct fuse_write_in *in = &c->in.write;
-
-    if (in->size)
-        marks_add(c->u->marks, c->ino,
-                  &(struct saved_writes){.from = in->offset, .size = in->offset + in->size});
+    marks_lose_page(c->u->marks, c->ino, c->in.write.offset, c->in.write.size, 0);
     note_loss(c->u, c->ino);
     /* The kernel may have chosen the handle of any mapping. */
     for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/fuse/relay/unsynced_impl.h"
 
-#include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
 #include "fs/fuse/base/slots.h"
 
@@ -83,12 +82,8 @@ bool relay_unsynced_may_be_locked(struct relay_unsynced *u, uint64_t handle)
 
 static void expire(struct relay_unsynced *u, uint64_t ino)
 {
-    if (!marks_due_ns(u->marks, ino))
-        return;
-    for (const GList *l = relay_handles_of(u, ino); l; l = l->next)
-        if (is_updater(((const struct saved_guest_handle *)l->data)->flags))
-            return;
-    (void)marks_expire(u->marks, ino);
+    if (marks_has(u->marks, ino))
+        (void)marks_expire(u->marks, ino, relay_file_users(u, ino));
 }
 
 static int check_locks(const struct relay_call *c)
@@ -109,13 +104,10 @@ static int await_usable(const struct relay_call *c)
 
     for (;;) {
         expire(u, c->ino);
-        const uint64_t due_ns = c->in.open.flags & O_TRUNC ? 0 : marks_due_ns(u->marks, c->ino);
         const int r = check_locks(c);
-        if (!due_ns && r == 0)
-            return 0;
-        if (!until_ns)
-            until_ns = MAX(due_ns, clock_mono_ns()) + (r ? MARK_GRACE_NS : RELEASE_WAIT_NS);
-        if (clock_mono_ns() >= until_ns)
+        /* The release of a lost lock has to reach the node, too. */
+        if (!marks_open_waits(u->marks, c->ino, (int)c->in.open.flags, r ? MARK_GRACE_NS : 0,
+                              &until_ns))
             return r;
         if (!relay_call_pause(c))
             return -ERR_CANCELED;
@@ -138,13 +130,12 @@ static void show_written_size(const struct relay_call *c)
     uint8_t *result = at ? relay_call_result(c, at + 2 * sizeof(uint64_t)) : NULL;
 
     expire(c->u, c->ino);
-    const uint64_t written = marks_size(c->u->marks, c->ino);
-    if (!result || !written)
+    if (!result)
         return;
-    uint8_t *size = result + at, *blocks = size + sizeof(uint64_t);
-    put_le64(size, MAX(get_le64(size), written));
-    /* tar --sparse takes a file without blocks for one hole, and does not read it. */
-    put_le64(blocks, MAX(get_le64(blocks), (get_le64(size) + 511) / 512));
+    uint64_t size = get_le64(result + at), blocks = get_le64(result + at + sizeof(size));
+    marks_show(c->u->marks, c->ino, &size, &blocks);
+    put_le64(result + at, size);
+    put_le64(result + at + sizeof(size), blocks);
 }
 
 /* --- requests --- */
@@ -165,13 +156,12 @@ static int serve_lookup(struct relay_call *c)
     return r;
 }
 
-/* stat(2) waits as open(2) does, or tar would find the file shorter than stat has said. */
 static int serve_getattr(struct relay_call *c)
 {
     const bool is_for_read = c->in.getattr.getattr_flags & FUSE_GETATTR_FH;
-    const uint64_t due_ns = is_for_read ? 0 : marks_due_ns(c->u->marks, c->ino);
+    uint64_t until_ns = 0;
 
-    while (due_ns && clock_mono_ns() < due_ns)
+    while (!is_for_read && marks_stat_waits(c->u->marks, c->ino, &until_ns))
         if (!relay_call_pause(c))
             return -ERR_CANCELED;
     return send_and_verify(c);
@@ -207,6 +197,15 @@ static int serve_open(struct relay_call *c)
     return 0;
 }
 
+/* A node reports a loss to the next call that changes the file through a handle. r: the result of sending that. */
+static void report_failure(const struct relay_call *c, int r, bool syncs)
+{
+    const int error = r < 0 ? err_errno(r) : c->error;
+
+    if (error == EIO || error == ENOSPC || error == EDQUOT)
+        outcome_report(c->u, c->handle, syncs, r < 0 || outcome_verify(c) < 0);
+}
+
 static int serve_setattr(struct relay_call *c)
 {
     const bool truncates = c->in.setattr.valid & FATTR_SIZE;
@@ -216,6 +215,8 @@ static int serve_setattr(struct relay_call *c)
         r = send_and_verify(c);
     if (r == 0 && !c->error && truncates)
         outcome_truncated(c, c->in.setattr.size);
+    else if (truncates)
+        report_failure(c, r, false);
     return r;
 }
 
@@ -267,10 +268,12 @@ static int serve_fsync(struct relay_call *c)
     return r < 0 || c->error == EINTR ? r : report_to_sync(c);
 }
 
-/* marks_check_write, if the write would replace data. A log may go on growing. */
+/* marks_check_write. The node is asked for the size only if that matters. */
 static int check_overwrite(const struct relay_call *c, uint64_t off)
 {
-    if (marks_check_write(c->u->marks, c->ino, relay_handle_get(c)->flags) == 0)
+    const int flags = relay_handle_get(c)->flags;
+
+    if (marks_check_write(c->u->marks, c->ino, flags, off, UINT64_MAX) == 0)
         return 0;
     const struct fuse_getattr_in in = {.getattr_flags = FUSE_GETATTR_FH, .fh = c->handle};
     struct relay_call own CLEANUP(relay_call_finish) = {0};
@@ -278,7 +281,8 @@ static int check_overwrite(const struct relay_call *c, uint64_t off)
     if (r < 0)
         return r;
     const uint8_t *attr = relay_call_result(&own, sizeof(struct fuse_attr_out));
-    return attr && off >= get_le64(attr + offset_of_size(FUSE_GETATTR)) ? 0 : -ERR_IO;
+    const uint64_t size = attr ? get_le64(attr + offset_of_size(FUSE_GETATTR)) : UINT64_MAX;
+    return marks_check_write(c->u->marks, c->ino, flags, off, size) ? -ERR_IO : 0;
 }
 
 static int send_write(struct relay_call *c)
@@ -324,9 +328,9 @@ static int serve_write(struct relay_call *c)
     const int r = send_write(c);
     if (r == 0 && !c->error) /* a program would repeat an append that is stored */
         return syncs && !(c->in.write.flags & O_APPEND) ? report_to_sync(c) : 0;
-    const int error = r < 0 ? err_errno(r) : c->error;
-    if (error == EIO || error == ENOSPC || error == EDQUOT)
-        outcome_report(c->u, c->handle, syncs, r < 0 || outcome_verify(c) < 0);
+    report_failure(c, r, syncs);
+    if (relay_handle_get(c)->rewrites)
+        marks_rewrite_failed(c->u->marks, c->ino, -c->error);
     return r;
 }
 
@@ -338,7 +342,10 @@ static int serve_fallocate(struct relay_call *c)
     int r = check_locks(c) ? -ERR_IO : 0;
     if (r == 0 && (in.mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)))
         r = check_overwrite(c, in.offset);
-    return r < 0 ? r : relay_call_send(c);
+    if (r == 0)
+        r = relay_call_send(c);
+    report_failure(c, r, false);
+    return r;
 }
 
 static int serve_flush(struct relay_call *c)
@@ -460,11 +467,8 @@ int relay_unsynced_resume(struct relay_unsynced *u, struct relay_ask *a)
     g_hash_table_foreach(u->files, append_ino, inos);
     for (guint i = 0; i < inos->len && r == 0; i++) /* some losses may not be known yet */
         r = outcome_settle(&c, g_array_index(inos, uint64_t, i), false);
-    if (r == 0) {
-        losses_finish(&u->losses);
-        losses_init(&u->losses);
-        marks_report_all(u->marks);
-    }
+    if (r == 0)
+        marks_resume(u->marks, &u->losses);
     pthread_mutex_unlock(&u->lock);
     return r;
 }

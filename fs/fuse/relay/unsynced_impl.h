@@ -14,8 +14,6 @@
 #include "fs/schema/schema.h"
 
 #define RECENT_NAMES 4096
-/* The kernel releases a file some time after close(2), so the next request may arrive first. */
-#define RELEASE_WAIT_NS UINT64_C(100000000)
 
 /* What a thread's LOOKUP has found. */
 struct recent_name {
@@ -30,7 +28,7 @@ struct file_handles {
     GList *handles; /* struct saved_guest_handle; never empty */
     bool unlinked;
     bool never_linked; /* made by O_TMPFILE, and no link was sent: its locks have no rival */
-    bool reopening; /* a GUEST_REOPEN of one of its handles is in flight */
+    bool reopening;    /* a GUEST_REOPEN of one of its handles is in flight */
 };
 
 struct relay_unsynced {
@@ -102,6 +100,7 @@ struct saved_guest_handle *relay_handle_get(const struct relay_call *c);
 void relay_handle_remove(struct relay_unsynced *u, uint64_t number);
 struct file_handles *relay_file_find(const struct relay_unsynced *u, uint64_t ino); /* or NULL */
 const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino);        /* borrowed */
+struct file_users relay_file_users(const struct relay_unsynced *u, uint64_t ino);
 /* The file has lost its last name, so its mark ends with its last handle. */
 void relay_handles_unlinked(struct relay_unsynced *u, uint64_t ino);
 

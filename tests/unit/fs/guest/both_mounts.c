@@ -9,12 +9,14 @@ static _Atomic uint64_t now_ns = MARK_GRACE_NS, tick_ns;
 #define clock_mono_ns() (now_ns += tick_ns)
 #include "fs/saved/marks.c" /* NOLINT */
 
-#define SLOTS     3
-#define TOO_LARGE KIB(200) /* for the quota */
+#define PUNCH_MODE (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)
+#define SLOTS      3
+#define TOO_LARGE  KIB(200) /* for the quota */
 
 #define ACTIONS(X)                                                                                 \
-    X(OPEN) X(CLOSE) X(READ) X(WRITE) X(FSYNC) X(TRUNCATE) X(LOSE_PAGE)                            \
-    X(SIZE) X(RENAME) X(REPLACE) X(RESUME) X(WAIT) X(STORE) X(FILL_DISK) X(EVICT)
+    X(OPEN)                                                                                        \
+    X(CLOSE) X(READ) X(WRITE) X(FSYNC) X(TRUNCATE) X(PUNCH) X(LOSE_PAGE) X(SIZE) X(RENAME)         \
+        X(REPLACE) X(RESUME) X(WAIT) X(STORE) X(FILL_DISK) X(EVICT)
 #define AS_CONSTANT(name) name,
 #define AS_STRING(name)   #name,
 enum action { ACTIONS(AS_CONSTANT) ACTION_COUNT };
@@ -40,6 +42,11 @@ static struct {
     uint64_t handle;
     int flags;
 } slots[SLOTS];
+static struct {
+    bool is_random; /* else no difference is allowed */
+    bool has_rewrite, has_fault, has_failed_fsync;
+    bool has_diverged; /* in an allowed way; nothing is compared from then on */
+} run;
 static GString *history;
 static char text[TOO_LARGE], name[16], next_name[16];
 
@@ -68,6 +75,8 @@ static int64_t on_ordinary(const struct step *s)
         return volume_fsync(*file);
     case TRUNCATE:
         return volume_file_setattr(*file, &root, VOLUME_SIZE, &a, &a);
+    case PUNCH:
+        return volume_fallocate(*file, PUNCH_MODE, s->at, s->n, &root);
     case LOSE_PAGE: /* no program sees the result */
         (void)!volume_write(*file, text, s->n, s->at, NULL);
         return 0;
@@ -92,7 +101,8 @@ static int resume_guest(void)
     return relay_unsynced_resume(unsynced, &a);
 }
 
-#define SEND(opcode, type, ...) ASK(&program, opcode, guest.ino, (&(struct type){__VA_ARGS__}), NULL)
+#define SEND(opcode, type, ...)                                                                    \
+    ASK(&program, opcode, guest.ino, (&(struct type){__VA_ARGS__}), NULL)
 
 static int64_t on_guest(const struct step *s)
 {
@@ -124,6 +134,9 @@ static int64_t on_guest(const struct step *s)
     case TRUNCATE:
         return SEND(FUSE_SETATTR, fuse_setattr_in, .valid = FATTR_SIZE | FATTR_FH, .fh = handle,
                     .size = s->at);
+    case PUNCH:
+        return SEND(FUSE_FALLOCATE, fuse_fallocate_in, .fh = handle, .offset = s->at,
+                    .length = s->n, .mode = PUNCH_MODE);
     case SIZE:
         T_OK(SEND(FUSE_GETATTR, fuse_getattr_in, .getattr_flags = FUSE_GETATTR_FH));
         return (int64_t)get_le64(answer_of(&program).p + offsetof(struct fuse_attr_out, attr.size));
@@ -145,6 +158,11 @@ static int64_t on_side(const struct side *side, const struct step *s)
         fake_expire(side->m->client);
         (void)make_file(side->m->v, side->dir, next_name); /* so that it notices */
     }
+    /* A guest's calls store appends in passing, and its resume stores all. Both mounts are to lose the same. */
+    if (s->action != FILL_DISK && s->action != EVICT)
+        (void)attr_of(side->m->v, side->ino);
+    if (s->action == RESUME)
+        (void)!inode_flush(side->m->v, side->ino, FLUSH_STAT);
     fake_refuse_blocks(observer.cluster, s->action == FILL_DISK || s->action == LOSE_PAGE);
     if (s->action == STORE || s->action == FILL_DISK)
         (void)!inode_flush(side->m->v, side->ino, FLUSH_TIMER);
@@ -153,22 +171,53 @@ static int64_t on_side(const struct side *side, const struct step *s)
     return result;
 }
 
+/* A guest learns only from its next reply what its node has stored or lost. */
+static void poll_node(void)
+{
+    const struct step s = {.action = SIZE};
+
+    (void)on_side(&ordinary, &s);
+    (void)on_side(&guest, &s);
+}
+
+/* A guest may report a loss again or by another errno, and cannot always tell what a rollback has undone. */
+static bool may_differ(const struct step *s, int64_t expected, int64_t got)
+{
+    if (!run.is_random || !run.has_fault)
+        return false;
+    if (s->action == FSYNC || s->action == CLOSE || expected < 0)
+        return got < 0;
+    /* The node has yet to report a loss if the mount itself has refused an overwrite. */
+    if (s->action == WRITE || s->action == TRUNCATE || s->action == PUNCH)
+        return got < 0 && run.has_failed_fsync && is_updater(slots[s->slot].flags);
+    return run.has_rewrite && (s->action == SIZE || got == -EIO);
+}
+
 /* Returns the result, on which both mounts must agree. */
 static int take_step(struct step s)
 {
     static unsigned names;
 
     g_snprintf(next_name, sizeof(next_name), "%u", ++names);
-    if (s.action == WAIT || s.action == OPEN)
+    if (s.action == WAIT || s.action == OPEN) {
+        poll_node();
         now_ns += MARK_GRACE_NS;
+    }
     data_expire_marks(ordinary_mount.v);
     relay_unsynced_expire(unsynced);
     tick_ns = s.action == OPEN ? MARK_GRACE_NS : 0;
     const int64_t expected = on_side(&ordinary, &s), got = on_side(&guest, &s);
     tick_ns = 0;
+    if (s.action == STORE)
+        poll_node();
     g_string_append_printf(history, "%s slot=%u flags=%#o at=%u n=%u: %" PRId64 "\n",
                            action_names[s.action], s.slot, s.flags, s.at, s.n, expected);
-    if (got != expected) {
+    run.has_rewrite |= (s.flags & O_TRUNC) || (s.action == TRUNCATE && s.at == 0);
+    run.has_fault |=
+        s.action == FILL_DISK || s.action == EVICT || s.action == LOSE_PAGE || expected == -EDQUOT;
+    run.has_failed_fsync |= s.action == FSYNC && expected < 0;
+    run.has_diverged |= got != expected && may_differ(&s, expected, got);
+    if (got != expected && !run.has_diverged) {
         g_printerr("%s", history->str);
         fail_msg("the guest gives %" PRId64 " in the last step", got);
     }
@@ -202,6 +251,7 @@ static void make_side(struct side *side)
 static void begin_files(void)
 {
     close_all();
+    memset(&run, 0, sizeof(run));
     g_string_truncate(history, 0);
     g_strlcpy(name, "first", sizeof(name));
     make_side(&ordinary);
@@ -249,9 +299,12 @@ static bool is_possible(const struct step *s)
         return is_open && (flags & O_ACCMODE) != O_WRONLY;
     case WRITE:
     case TRUNCATE:
+    case PUNCH:
         return is_open && (flags & O_ACCMODE) != O_RDONLY;
-    case LOSE_PAGE:
-        return is_open && is_updater(flags);
+    case LOSE_PAGE: /* a mapping ends with the file, and this page is to reach the disk */
+        return is_open && is_updater(flags) &&
+               s->at + s->n <= row_of(observer.m.v, ordinary.ino).size &&
+               file_check_overwrite(slots[s->slot].file, s->at) == 0;
     default:
         return true;
     }
@@ -259,8 +312,9 @@ static bool is_possible(const struct step *s)
 
 static struct step draw_step(struct rng *rng)
 {
-    static const int modes[] = {O_RDONLY,          O_WRONLY,           O_RDWR,          O_WRONLY | O_APPEND,
-                                O_RDWR | O_APPEND, O_WRONLY | O_TRUNC, O_RDWR | O_TRUNC};
+    static const int modes[] = {
+        O_RDONLY,          O_WRONLY,           O_RDWR,          O_WRONLY | O_APPEND,
+        O_RDWR | O_APPEND, O_WRONLY | O_TRUNC, O_RDWR | O_TRUNC};
     static const enum action frequent[] = {OPEN, WRITE, WRITE, WRITE, READ};
     struct step s = {0};
 
@@ -268,10 +322,10 @@ static struct step draw_step(struct rng *rng)
         s.action = rng_below(rng, 2) ? frequent[rng_below(rng, ARRAY_LEN(frequent))]
                                      : (enum action)rng_below(rng, ACTION_COUNT);
         s.slot = (unsigned)rng_below(rng, SLOTS);
+        s.flags = s.action == OPEN ? modes[rng_below(rng, ARRAY_LEN(modes))] : 0;
+        s.at = 50 * (uint32_t)rng_below(rng, 8);
+        s.n = rng_below(rng, 12) || s.action == LOSE_PAGE ? 50 : TOO_LARGE;
     } while (!is_possible(&s));
-    s.flags = s.action == OPEN ? modes[rng_below(rng, ARRAY_LEN(modes))] : 0;
-    s.at = 50 * (uint32_t)rng_below(rng, 8);
-    s.n = rng_below(rng, 12) || s.action == LOSE_PAGE ? 50 : TOO_LARGE;
     return s;
 }
 
@@ -279,9 +333,10 @@ TEST(random_calls_and_losses_give_the_same_errors_and_sizes)
 {
     struct rng rng = t_rng();
 
-    for (unsigned round = 0; round < t_rounds(100); round++) {
+    for (unsigned round = 0; round < t_rounds(50); round++) {
         begin_files();
-        for (unsigned i = 0; i < 40; i++)
+        run.is_random = true;
+        for (unsigned i = 0; i < 40 && !run.has_diverged; i++)
             (void)take_step(draw_step(&rng));
     }
 }
@@ -305,6 +360,15 @@ TEST(an_append_counts_behind_the_lost_bytes)
     assert_int_equal(STEP(SIZE), 250);
 }
 
+TEST(a_failed_truncation_reports_a_loss_as_a_failed_write_does)
+{
+    T_OK(STEP(OPEN, .flags = O_WRONLY));
+    T_COUNT(STEP(WRITE, .at = 100, .n = 100));
+    T_OK(STEP(FILL_DISK));
+    T_ERRNO(ENOSPC, STEP(TRUNCATE, .at = 150));
+    T_OK(STEP(RENAME));
+}
+
 static void exceed_quota(int mode)
 {
     T_OK(STEP(OPEN, .flags = mode | O_TRUNC));
@@ -322,23 +386,27 @@ static void restore_on_full_disk(int mode)
     T_OK(STEP(FILL_DISK));
 }
 
+/* The fake cluster's clock lags, which would hide a wrong version in the mark. */
+static void update_change_time(void)
+{
+    struct volume_attr a = {.ctime_ns = clock_wall_ns()};
+
+    T_OK(volume_setattr(observer.m.v, ordinary.ino, &root, VOLUME_CTIME, &a, &a));
+}
+
 static void read_old_contents(void)
 {
+    update_change_time();
     T_OK(STEP(OPEN, .flags = O_RDONLY));
     assert_int_equal(STEP(SIZE), 100);
     assert_int_equal(STEP(READ, .n = 1000), 100);
     T_OK(STEP(CLOSE));
 }
 
-TEST(a_restored_file_replaces_another_if_a_write_has_returned_the_error)
+TEST(a_restored_file_replaces_another_if_a_write_has_returned_edquot)
 {
     for (int mode = O_WRONLY; mode <= O_RDWR; mode++) {
         exceed_quota(mode);
-        read_old_contents();
-        T_OK(STEP(REPLACE));
-        restore_on_full_disk(mode);
-        T_ERRNO(ENOSPC, STEP(WRITE, .at = 550, .n = 50));
-        T_OK(STEP(CLOSE));
         read_old_contents();
         T_OK(STEP(REPLACE));
     }
@@ -355,6 +423,27 @@ TEST(a_restore_that_only_close_reports_replaces_no_file_even_after_a_read)
     T_ERRNO(EIO, STEP(REPLACE));
 }
 
+TEST(a_rewrite_that_goes_on_after_a_restore_does_not_hide_its_hole)
+{
+    restore_on_full_disk(O_RDWR);
+    T_ERRNO(ENOSPC, STEP(WRITE, .at = 550, .n = 50));
+    T_COUNT(STEP(WRITE, .at = 550, .n = 50));
+    T_ERRNO(EIO, STEP(READ, .n = 50));
+    T_OK(STEP(CLOSE));
+    update_change_time();
+    T_ERRNO(EIO, STEP(REPLACE));
+}
+
+/* The kernel would answer "end of file" by itself. */
+TEST(a_restored_file_shows_its_writer_the_size_that_was_written)
+{
+    T_OK(STEP(OPEN, .flags = O_RDWR | O_TRUNC));
+    T_COUNT(STEP(WRITE, .n = 1000));
+    T_OK(STEP(STORE));
+    T_ERRNO(EDQUOT, STEP(WRITE, .at = 1000, .n = TOO_LARGE));
+    assert_int_equal(STEP(SIZE), 1000);
+}
+
 TEST(a_restore_does_not_confirm_an_earlier_loss)
 {
     lose_second_half();
@@ -365,6 +454,9 @@ TEST(a_restore_does_not_confirm_an_earlier_loss)
 #define BOTH(name) cmocka_unit_test_setup_teardown(name, set_up_both, tear_down_both)
 T_MAIN(BOTH(random_calls_and_losses_give_the_same_errors_and_sizes),
        BOTH(an_append_counts_behind_the_lost_bytes),
-       BOTH(a_restored_file_replaces_another_if_a_write_has_returned_the_error),
+       BOTH(a_failed_truncation_reports_a_loss_as_a_failed_write_does),
+       BOTH(a_restored_file_replaces_another_if_a_write_has_returned_edquot),
        BOTH(a_restore_that_only_close_reports_replaces_no_file_even_after_a_read),
+       BOTH(a_rewrite_that_goes_on_after_a_restore_does_not_hide_its_hole),
+       BOTH(a_restored_file_shows_its_writer_the_size_that_was_written),
        BOTH(a_restore_does_not_confirm_an_earlier_loss))

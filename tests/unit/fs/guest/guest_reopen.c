@@ -150,4 +150,14 @@ TEST(another_lock_does_not_hide_that_loss)
 }
 
 #define READING(name) cmocka_unit_test_setup_teardown(name, set_up_reader, tear_down)
-T_MAIN(READING(a_reader_goes_on_after_each_failover_but_a_writer_does_not), READING(it_goes_on_after_its_node_has_dropped_the_silent_mount), READING(its_first_call_may_be_a_close_or_a_lock), READING(it_goes_on_if_the_next_node_fails_right_after_the_reopen), READING(a_file_that_has_left_the_subtree_is_searched_for_once), READING(a_reader_does_not_get_the_file_that_has_replaced_its_own), READING(a_reader_stays_dead_if_its_file_has_lost_a_lock), READING(a_reader_stays_dead_if_its_file_has_lost_a_write), READING(a_reader_stays_dead_if_its_file_has_lost_a_rewrite), READING(a_reopened_reader_loses_its_lock_when_the_mount_returns_to_the_first_node), READING(another_lock_does_not_hide_that_loss))
+T_MAIN(READING(a_reader_goes_on_after_each_failover_but_a_writer_does_not),
+       READING(it_goes_on_after_its_node_has_dropped_the_silent_mount),
+       READING(its_first_call_may_be_a_close_or_a_lock),
+       READING(it_goes_on_if_the_next_node_fails_right_after_the_reopen),
+       READING(a_file_that_has_left_the_subtree_is_searched_for_once),
+       READING(a_reader_does_not_get_the_file_that_has_replaced_its_own),
+       READING(a_reader_stays_dead_if_its_file_has_lost_a_lock),
+       READING(a_reader_stays_dead_if_its_file_has_lost_a_write),
+       READING(a_reader_stays_dead_if_its_file_has_lost_a_rewrite),
+       READING(a_reopened_reader_loses_its_lock_when_the_mount_returns_to_the_first_node),
+       READING(another_lock_does_not_hide_that_loss))
