@@ -1,12 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/fuse
-# Programs end with unstored files while the node hangs. A normal exit waits; in the long form until the mount lets it
+# Programs end with unstored files while two nodes hang. A normal exit waits; in the long form until the mount lets it
 # go. A killed program does not, however many files it has. Either way the data arrives, and the locks end.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
-kinds=${RAFTFS_KINDS:-plain writeback guest}
-cluster_start 1
+kinds='plain writeback guest'
+cluster_start 3
 await_level cluster
 for kind in $kinds second; do mount_kind "$kind"; done
 cat >exits.py <<'END'
@@ -14,7 +14,7 @@ import fcntl, os, resource, signal, sys, threading
 from pathlib import Path
 from callers import Program, Witnesses, await_all, new_file, start_calls, stopped
 
-node, is_long, mounts = int(sys.argv[1]), sys.argv[2] == "long", sys.argv[3:]
+nodes, is_long, mounts = [int(pid) for pid in sys.argv[1].split()], sys.argv[2] == "long", sys.argv[3:]
 MANY = 1100 if is_long else 40  # a mount has 1000 threads
 resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
 
@@ -85,7 +85,7 @@ for p in everybody:
     p.go()
     p.await_step()
 
-with stopped(node):
+with stopped(nodes[0]), stopped(nodes[1]):
     start_calls(everybody)
     for p in killed_in_exec:
         p.kill(signal.SIGKILL)
@@ -104,8 +104,9 @@ for p in exiting if is_long else ():
     log = Path(f"{p.mount}.log").read_text()
     assert all(f"-inum {os.stat(f'second/{name}').st_ino})" in log for name in p.names), f"the log lacks files of {p.dir}"
 END
+majority=$(for i in $(majority_without guest.log); do node_pid "$i"; done)
 # shellcheck disable=SC2086 # a list
-PYTHONPATH=$top/tests/lib python3 "$T/exits.py" "$(node_pid 1)" "$(by_tier short long)" $kinds || fail "an exit has gone wrong"
+PYTHONPATH=$top/tests/lib python3 "$T/exits.py" "$majority" "$(by_tier short long)" $kinds || fail "an exit has gone wrong"
 for kind in $kinds; do
     grep -q "no longer waits for a file" "$kind.log" || fail "$kind has logged no file"
     unmount "$T/$kind" || fail "unmount"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The write-back log: order, durability, bounds and loss. */
 #include <sys/xattr.h>
+#include "cluster/base/progress.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
 
 /* What has reached the cluster, without "d". Asking a mount would recall the delegations. */
@@ -326,6 +327,28 @@ TEST(a_change_waits_for_a_full_log_and_can_be_interrupted)
     pair_end(&p);
 }
 
+static void count_change(void *count)
+{
+    ++*(unsigned *)count;
+}
+
+/* A synchronous write goes on to wait for another thread, and EINTR would then be a lie. */
+TEST(a_logged_or_buffered_change_cannot_be_withdrawn)
+{
+    struct pair p = writeback_pair();
+    struct volume_file *f;
+    struct volume_attr a;
+    unsigned changes = 0;
+    progress_on_change(count_change, &changes);
+    T_OK(volume_create(p.a.v, p.ino, "f", &root, 0644, O_RDWR, &f, &a));
+    assert_int_equal(changes, 1);
+    progress_on_change(count_change, &changes);
+    assert_int_equal(volume_write(f, "x", 1, 0, &root), 1);
+    assert_int_equal(changes, 2);
+    volume_file_close(f);
+    pair_end(&p);
+}
+
 /* --- loss ------------------------------------------------------------------------------------- */
 
 static void expire(void *client)
@@ -461,6 +484,7 @@ T_MAIN(T(changes_return_before_they_are_sent_and_leave_in_one_batch),
        T(extended_attributes_are_known_to_be_absent_only_until_one_is_set),
        T(no_change_is_logged_while_the_oldest_is_too_old),
        T(a_change_waits_for_a_full_log_and_can_be_interrupted),
+       T(a_logged_or_buffered_change_cannot_be_withdrawn),
        T(a_lost_log_leaves_a_prefix_of_whole_changes),
        T(after_a_loss_all_changes_fail_and_reads_show_the_cluster),
        T(lost_contents_are_not_taken_for_those_that_another_mount_writes_next),
