@@ -26,9 +26,9 @@ PATH=$PATH:/usr/sbin:$bin/../redis/usr/bin:$top/build/redis/usr/bin
 ! runs ext4 || [ -w /dev/loop-control ] || skip "no loop devices"
 
 seed=$RAFTFS_SEED
-# The short form has no time for the slow faults.
-[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,quota,signals,shard-move,failover '')}"
-: "${RAFTFS_FAULTS:=$(by_tier 9 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
+# The short form gives each lane each of four quick faults.
+[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,signals,shard-move '')}"
+: "${RAFTFS_FAULTS:=$(by_tier 12 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
 export RAFTFS_KINDS
 say "replay: RAFTFS_SEED=$seed RAFTFS_FAULTS=$RAFTFS_FAULTS RAFTFS_MOUNTS='$RAFTFS_MOUNTS'" \
     "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' sh $0"
