@@ -1,26 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An ordinary and a guest mount get the same calls and the same losses, and give the same errors and sizes. */
+#include <stdatomic.h>
 #include "tests/unit/fs/quota/quota_t.h" /* first, for its variables would shadow `f` */
 #include "tests/unit/fs/guest/failover_t.h"
 #include "cluster/base/clock.h"
 
 /* Marks end by a clock that the test moves. While it runs, each wait ends at once. */
 static _Atomic uint64_t now_ns = MARK_GRACE_NS, tick_ns;
-#define clock_mono_ns() (now_ns += tick_ns)
+#define clock_mono_ns() atomic_fetch_add(&now_ns, tick_ns)
 #include "fs/saved/marks.c" /* NOLINT */
 
 #define PUNCH_MODE (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)
 #define SLOTS      3
 #define TOO_LARGE  KIB(200) /* for the quota */
 
-#define ACTIONS(X)                                                                                 \
-    X(OPEN)                                                                                        \
-    X(CLOSE) X(READ) X(WRITE) X(FSYNC) X(TRUNCATE) X(PUNCH) X(LOSE_PAGE) X(SIZE) X(RENAME)         \
-        X(REPLACE) X(RESUME) X(WAIT) X(STORE) X(FILL_DISK) X(EVICT)
-#define AS_CONSTANT(name) name,
-#define AS_STRING(name)   #name,
-enum action { ACTIONS(AS_CONSTANT) ACTION_COUNT };
-static const char *const action_names[] = {ACTIONS(AS_STRING)};
+enum action {
+    OPEN,
+    CLOSE,
+    READ,
+    WRITE,
+    FSYNC,
+    TRUNCATE,
+    PUNCH,
+    LOSE_PAGE,
+    SIZE,
+    RENAME,
+    REPLACE,
+    RESUME,
+    WAIT,
+    STORE,
+    FILL_DISK,
+    EVICT,
+    ACTION_COUNT
+};
+static const char *const action_names[ACTION_COUNT] = {
+    "OPEN", "CLOSE",  "READ",    "WRITE",  "FSYNC", "TRUNCATE", "PUNCH",     "LOSE_PAGE",
+    "SIZE", "RENAME", "REPLACE", "RESUME", "WAIT",  "STORE",    "FILL_DISK", "EVICT"};
 
 struct step {
     enum action action;
