@@ -64,8 +64,8 @@ TEST(secrets_are_for_their_owner_only)
 
 TEST(nothing_is_made_but_what_is_described)
 {
-    /* ca, 3 nodes, client, admin: .crt and .key each; 5 confs; 3 data directories */
-    assert_int_equal(count_entries(make_three()), 2 * 6 + 5 + 3);
+    /* ca, 3 nodes, 3 machines, client, admin: .crt and .key each; 8 confs; 3 data directories */
+    assert_int_equal(count_entries(make_three()), 2 * 9 + 8 + 3);
 }
 
 TEST(a_nodes_configuration_is_what_raftfsd_reads)
