@@ -107,6 +107,15 @@ void relay_handle_remove(struct relay_unsynced *u, uint64_t number)
     g_hash_table_remove(u->files, file);
 }
 
+void relay_handle_close_on_node(const struct relay_call *c)
+{
+    const struct fuse_release_in in = {.fh = c->handle};
+
+    pthread_mutex_unlock(&c->u->lock);
+    relay_nodes_tell(c->u->nodes, 0, FUSE_RELEASE, bytes_of(&in, sizeof(in)));
+    pthread_mutex_lock(&c->u->lock);
+}
+
 const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino)
 {
     const struct file_handles *file = relay_file_find(u, ino);

@@ -34,8 +34,8 @@ void reopen_forbid(struct relay_unsynced *u, uint64_t ino)
         ((struct saved_guest_handle *)l->data)->no_reopen = true;
 }
 
-/* The node does not say whether it has opened the file. The kernel releases no handle during a call on it, so the
- * pointers stay valid. */
+/* The node does not say whether it has opened the file. A FLUSH that a restart has answered still runs, so the kernel
+ * may release the handle meanwhile. */
 static int reopen_and_repeat(struct relay_call *c, struct saved_guest_handle *h)
 {
     const struct guest_open_file in = {
@@ -49,10 +49,15 @@ static int reopen_and_repeat(struct relay_call *c, struct saved_guest_handle *h)
     h->reopened = true;
     file->reopening = true;
     int r = relay_call_send_own(c, GUEST_REOPEN, FUSE_ROOT_ID, bytes_of(&in, sizeof(in)), &own);
-    file->reopening = false;
-    if (r == 0)
+    file = relay_file_find(c->u, in.ino);
+    if (file)
+        file->reopening = false;
+    if (!relay_handle_find(c->u, c->handle))
+        relay_handle_close_on_node(c);
+    else if (r == 0)
         r = relay_call_repeat(c);
-    if (r == 0 && c->error == EIO && arrivals == c->u->nodes->arrivals)
+    h = relay_handle_find(c->u, c->handle);
+    if (h && r == 0 && c->error == EIO && arrivals == c->u->nodes->arrivals)
         h->no_reopen = true;
     return r;
 }

@@ -167,15 +167,6 @@ static int serve_getattr(struct relay_call *c)
     return send_and_verify(c);
 }
 
-static void release_unseen(const struct relay_call *c)
-{
-    const struct fuse_release_in in = {.fh = c->handle};
-
-    pthread_mutex_unlock(&c->u->lock);
-    relay_nodes_tell(c->u->nodes, 0, FUSE_RELEASE, bytes_of(&in, sizeof(in)));
-    pthread_mutex_lock(&c->u->lock);
-}
-
 static int serve_open(struct relay_call *c)
 {
     const bool truncates = c->in.open.flags & O_TRUNC;
@@ -188,7 +179,7 @@ static int serve_open(struct relay_call *c)
     if (r == 0)
         r = await_usable(c);
     if (r < 0) {
-        release_unseen(c);
+        relay_handle_close_on_node(c);
         return r;
     }
     (void)relay_handle_get(c);

@@ -98,6 +98,8 @@ struct saved_guest_handle *relay_handle_find(const struct relay_unsynced *u, uin
 /* The handle of the call. It adds one that is new, or that version 0.4.0 has opened. */
 struct saved_guest_handle *relay_handle_get(const struct relay_call *c);
 void relay_handle_remove(struct relay_unsynced *u, uint64_t number);
+/* For the call's handle, if no RELEASE of the kernel will follow. It releases the lock meanwhile. */
+void relay_handle_close_on_node(const struct relay_call *c);
 struct file_handles *relay_file_find(const struct relay_unsynced *u, uint64_t ino); /* or NULL */
 const GList *relay_handles_of(const struct relay_unsynced *u, uint64_t ino);        /* borrowed */
 struct file_users relay_file_users(const struct relay_unsynced *u, uint64_t ino);

@@ -77,6 +77,30 @@ TEST(it_goes_on_if_the_next_node_fails_right_after_the_reopen)
     assert_int_equal(replies_left, 0);
 }
 
+static void release_all(void)
+{
+    struct kernel other_thread = program;
+
+    other_thread.out = (struct enc){0};
+    T_OK(k_release(&other_thread, f, fh));
+    T_OK(k_release(&other_thread, f, reader));
+    kernel_end(&other_thread);
+}
+
+static void release_before_next_request(void)
+{
+    before_request = release_all;
+}
+
+TEST(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node)
+{
+    fail_over_to(2);
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    before_reply = release_before_next_request;
+    T_ERRNO(EIO, k_flush(&program, f, reader, 1));
+    T_ERRNO(EIO, read_through(reader));
+}
+
 TEST(a_file_that_has_left_the_subtree_is_searched_for_once)
 {
     T_OK(volume_rename(observer.m.v, observer.home, "f", FS_ROOT, "f", 0, &root));
@@ -154,6 +178,7 @@ T_MAIN(READING(a_reader_goes_on_after_each_failover_but_a_writer_does_not),
        READING(it_goes_on_after_its_node_has_dropped_the_silent_mount),
        READING(its_first_call_may_be_a_close_or_a_lock),
        READING(it_goes_on_if_the_next_node_fails_right_after_the_reopen),
+       READING(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node),
        READING(a_file_that_has_left_the_subtree_is_searched_for_once),
        READING(a_reader_does_not_get_the_file_that_has_replaced_its_own),
        READING(a_reader_stays_dead_if_its_file_has_lost_a_lock),
