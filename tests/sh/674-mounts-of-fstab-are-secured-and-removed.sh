@@ -37,6 +37,12 @@ is_protected /mnt/kv
 is_protected /mnt/bound
 mount -a && is_safe /mnt/kv && is_safe /mnt/bound || fail "the lines: $(cat /etc/fstab)"
 
+say "a line whose path has a symbolic link is not passed over in silence"
+ln -s /mnt /srv/link && sed -i 's| /mnt/used | /srv/link/used |' /etc/fstab || fail "the link"
+raftfsctl fstab update | grep "warning: .*/srv/link is a symbolic link" || fail "no warning"
+expect_fail raftfsctl fstab remove /mnt/kv -- "/srv/link is a symbolic link"
+sed -i 's| /srv/link/used | /mnt/used |' /etc/fstab
+
 say "fstab remove keeps the lines of a busy mount, and otherwise undoes everything"
 expect_fail raftfsctl fstab remove /mnt -- "mounts no cluster"
 expect_fail env -C /mnt/kv raftfsctl fstab remove /mnt/kv -- "cannot stop"
