@@ -74,12 +74,23 @@ static bool leaver_holds(struct lockout *l, const struct known_cert *cert)
     return false;
 }
 
-/* Is it the machine key of a node that leaves, or one that its machine has kept from a former node? */
+static bool leaver_uses(struct lockout *l, const struct known_cert *cert)
+{
+    for (unsigned i = 0; i < l->cmd->removed.n; i++) {
+        struct msg_held_keys held;
+        if (reported(l, l->cmd->removed.ids[i], &held) && held.used == cert->is.who.key)
+            return true;
+    }
+    return false;
+}
+
+/* Is it the machine key of a node that leaves, or one that its machine has kept from a former node? A mere copy
+ * does not count, because an administrator's machine has those of all others. */
 static bool is_leavers_own(struct lockout *l, const struct known_cert *cert)
 {
     const uint32_t owner = machine_key_node(cert->is.who.name);
     return owner && cert->is.who.role == ROLE_CLIENT &&
-           (leaves(l, owner) || (!remains(l, owner) && leaver_holds(l, cert)));
+           (leaves(l, owner) || (!remains(l, owner) && leaver_uses(l, cert)));
 }
 
 /* The remaining nodes whose client.conf names it, as " n2 n3". */

@@ -9,7 +9,7 @@
 static uint64_t changed_ns(const char *path)
 {
     struct stat st;
-    if (stat(path, &st) < 0)
+    if (!path || stat(path, &st) < 0)
         return 0;
     return (uint64_t)st.st_ctim.tv_sec * UINT64_C(1000000000) + (uint64_t)st.st_ctim.tv_nsec;
 }
@@ -52,8 +52,11 @@ static bool scan(struct held_keys *h, const char *dir, const char *client_conf, 
     arena_reset(&h->arena);
     h->found = (struct msg_held_keys){
         .certs = arena_array(&h->arena, CERTS_PAGE, sizeof(struct client_cert))};
-    if (conf_load(client_conf, NULL, &conf) == 0 && conf_get(conf, "cert"))
-        h->found.used = add_cert(h, dir, conf_get(conf, "cert"), cluster);
+    g_free(TAKE(h->used_cert));
+    if (conf_load(client_conf, NULL, &conf) == 0 && conf_get(conf, "cert")) {
+        h->used_cert = g_canonicalize_filename(conf_get(conf, "cert"), dir);
+        h->found.used = add_cert(h, dir, h->used_cert, cluster);
+    }
     for (const char *name; (name = g_dir_read_name(d));) {
         if (g_str_equal(name, "ca.key"))
             h->found.has_ca = true;
@@ -72,7 +75,8 @@ const struct msg_held_keys *held_keys_look(struct held_keys *h, const char *conf
 {
     g_autofree char *dir = g_path_get_dirname(conf_path);
     g_autofree char *client_conf = g_build_filename(dir, "client.conf", NULL);
-    const uint64_t stamp = changed_ns(dir) + changed_ns(client_conf);
+    /* scp overwrites a file in place, which does not change the directory. */
+    const uint64_t stamp = changed_ns(dir) + changed_ns(client_conf) + changed_ns(h->used_cert);
     if (h->is_settled && stamp == h->stamp)
         return &h->found;
     if (!scan(h, dir, client_conf, cluster))
@@ -85,5 +89,6 @@ const struct msg_held_keys *held_keys_look(struct held_keys *h, const char *conf
 
 void held_keys_finish(struct held_keys *h)
 {
+    g_free(h->used_cert);
     arena_finish(&h->arena);
 }

@@ -12,11 +12,12 @@
 struct held_keys {
     struct msg_held_keys found;
     struct arena arena;
-    uint64_t stamp; /* of the files at the last look */
+    char *used_cert; /* the file that client.conf names, or NULL */
+    uint64_t stamp;  /* of the files at the last look */
     bool is_settled;
 };
 
-/* Costs two calls of stat unless the files have changed. The result is valid until the next call. NULL: the
+/* Costs three calls of stat unless the files have changed. The result is valid until the next call. NULL: the
  * directory cannot be read. */
 const struct msg_held_keys *held_keys_look(struct held_keys *h, const char *conf_path,
                                            uint64_t cluster);
