@@ -97,13 +97,18 @@ static bool has_holder(const struct bundle *b, const char *name)
     return files_exist("%s/%s.conf", b->dir, name) && files_exist("%s/%s.key", b->dir, name);
 }
 
+/* The settings are those of the client.conf here, which may have changed since the key was made. */
 static int add_machine_key(struct bundle *b, const char *name, struct errmsg *msg)
 {
     g_autofree char *conf = g_strconcat(name, ".conf", NULL);
+    g_autofree char *path = g_build_filename(b->dir, "client.conf", NULL), *current = NULL;
     int err = add_holder(b, name, msg);
+    if (err == 0 && files_exist("%s", path))
+        err = cluster_conf_with_holder(b->dir, path, name, &current, msg);
     if (err < 0)
         return err;
-    g_autofree char *text = machine_key_client_conf(b->dir, bundle_find(b, conf));
+    g_autofree char *text =
+        machine_key_client_conf(b->dir, current ? current : bundle_find(b, conf));
     add_client_conf(b, text);
     return 0;
 }
