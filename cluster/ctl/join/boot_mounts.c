@@ -58,6 +58,25 @@ static bool is_mounted(pid_t process, const char *point)
     return mount_table_read(path, &mounts, NULL) == 0 && mount_table_has_raftfs(mounts, point);
 }
 
+/* The kernel and systemd know a mount only by its real path. This sends no request to a cluster. */
+static int check_real_path(const GPtrArray *fstab, const struct mount_line *line,
+                           struct errmsg *msg)
+{
+    for (const char *end = line->target; *end;) {
+        end = strchrnul(end + 1, '/');
+        g_autofree char *path = g_strndup(line->target, (size_t)(end - line->target));
+        char byte;
+        if (readlink(path, &byte, 1) > 0)
+            return errmsg_set(msg, -ERR_CONFIG,
+                              "%s is a symbolic link: write the real path in " MOUNT_FSTAB
+                              ", and repeat the command",
+                              path);
+        if (mount_table_cluster(fstab, mount_table_find(fstab, path)))
+            break;
+    }
+    return 0;
+}
+
 /* --- securing --- */
 
 /* A node's unit has a mount namespace of its own, in which jobs run, and flags do not propagate. */
@@ -67,7 +86,7 @@ static int restrict_running(const GPtrArray *fstab, const struct mount_line *lin
     const uint64_t flags = (mount_table_allows(fstab, line, "suid") ? 0U : MOUNT_ATTR_NOSUID) |
                            (mount_table_allows(fstab, line, "dev") ? 0U : MOUNT_ATTR_NODEV);
     if (!is_mounted(getpid(), line->target))
-        return 0;
+        return check_real_path(fstab, line, msg);
     int err = mount_point_add_flags(getpid(), line->target, flags, msg);
     g_auto(GStrv) nodes = units_show("raftfsd@n*", "MainPID");
     for (char **node = nodes; *node && err == 0; node++) {
@@ -166,6 +185,8 @@ int boot_mounts_remove(const char *point, GString *report, struct errmsg *msg)
                           MOUNT_FSTAB " mounts no cluster on %s; if you have deleted the line, "
                                       "unmount it and run `chattr -i` on it",
                           point);
+    for (guint i = 0; i < s.lines->len && err == 0; i++)
+        err = check_real_path(s.fstab, s.lines->pdata[i], msg);
     if (err == 0 && units_exist()) /* it cannot stop the unit of a line that it has not read */
         err = units_run("daemon-reload", NULL, msg);
     for (guint i = s.lines->len; i-- > 0 && err == 0;)
