@@ -10,9 +10,11 @@ foreach name : ['adopt', 'closest_node', 'conf', 'delegation', 'groups', 'leader
       dependencies: [client_dep, t_dep, threads]),
     suite: ['unit', 'threads'], timeout: 120)
 endforeach
-test('client-dial',
-  executable('test_client_dial', 'dial.c',
-    link_args: '-Wl,--wrap=addr_resolve',
-    link_with: client_fixture,
-    dependencies: [client_dep, t_dep, threads]),
-  suite: ['unit', 'threads'], timeout: 120)
+foreach name, wrapped : {'dial': 'addr_resolve', 'progress': 'tcp_backlog_position'}
+  test('client-' + name,
+    executable('test_client_' + name, name + '.c',
+      link_args: '-Wl,--wrap=' + wrapped,
+      link_with: client_fixture,
+      dependencies: [client_dep, t_dep, threads]),
+    suite: ['unit', 'threads'], timeout: 120)
+endforeach
