@@ -182,7 +182,7 @@ static void note_no_reply(struct client *c, struct client_call *call)
     if (advanced_ns <= call->sent_ns)
         return;
     call->sent_ns = advanced_ns;
-    if (!(call->failed >> call->node & 1))
+    if (!((call->failed | call->answered) >> call->node & 1))
         progress_step();
 }
 
@@ -439,6 +439,7 @@ static int judge(struct client *c, struct client_call *call, uint64_t deadline_n
         return 1;
     }
     buf_unref(TAKE(call->reply));
+    call->answered |= UINT64_C(1) << call->node;
     count_retry(c);
     if (status == ERR_WRONG_GROUP)
         return try_other_group(c, call, deadline_ns, cancel);

@@ -202,6 +202,7 @@ struct client_call {
     unsigned tried;  /* nodes tried since the last back-off */
     uint64_t failed; /* bit i: node i did not answer once; no hint leads there again */
     unsigned backoff_ms, backoff_max_ms;
+    uint64_t answered; /* bit i: node i has had the request, and its answer was not final */
     bool stale_tried;  /* since the last back-off, see call_run */
     bool went_by_word; /* to a node that others said leads; once only */
     unsigned refused;  /* nodes in a row that do not talk to this program at all */
