@@ -15,10 +15,9 @@ static bool has_state_to_lose(const struct saved_guest_handle *h)
     return h->locked || h->lock_lost || h->writer.written || h->rewrites || !h->request;
 }
 
-static bool needs_reopen(const struct relay_call *c)
+bool reopen_is_allowed(const struct relay_call *c)
 {
-    const struct saved_guest_handle *h =
-        c->error == EIO ? relay_handle_find(c->u, c->handle) : NULL;
+    const struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
 
     if (!h || (h->flags & O_ACCMODE) != O_RDONLY || h->saw_loss || h->no_reopen)
         return false;
@@ -66,7 +65,7 @@ int reopen_if_lost(struct relay_call *c)
 {
     int r = 0;
 
-    while (r == 0 && needs_reopen(c))
+    while (r == 0 && c->error == EIO && reopen_is_allowed(c))
         r = reopen_and_repeat(c, relay_handle_find(c->u, c->handle));
     return r;
 }

@@ -293,6 +293,13 @@ static int send_write(struct relay_call *c)
     return r;
 }
 
+static void set_answer(struct relay_call *c, struct bytes answer)
+{
+    buf_unref(c->reply);
+    c->reply = buf_copy(answer);
+    c->answer = buf_bytes(c->reply);
+}
+
 /* The kernel is not told of a failure. It would fail the next fsync without sending it, and the mark would not learn
  * of that report. */
 static int serve_mapped_page(struct relay_call *c)
@@ -305,9 +312,7 @@ static int serve_mapped_page(struct relay_call *c)
     if (send_write(c) == 0 && !c->error)
         return 0;
     outcome_lose_page(c);
-    buf_unref(c->reply);
-    c->reply = buf_copy(bytes_of(&written, sizeof(written)));
-    c->answer = buf_bytes(c->reply);
+    set_answer(c, bytes_of(&written, sizeof(written)));
     return 0;
 }
 
@@ -337,6 +342,15 @@ static int serve_fallocate(struct relay_call *c)
         r = relay_call_send(c);
     report_failure(c, r, false);
     return r;
+}
+
+/* It has nothing to store, unlock or report. If it asked a node that hangs, not even Ctrl-C would free a shell. */
+static int serve_reader_flush(struct relay_call *c)
+{
+    const struct fuse_out_header done = {.len = sizeof(done), .unique = c->head.unique};
+
+    set_answer(c, bytes_of(&done, sizeof(done)));
+    return 0;
 }
 
 static int serve_flush(struct relay_call *c)
@@ -399,7 +413,7 @@ static int serve(struct relay_call *c)
     case FUSE_WRITE:
         return c->in.write.write_flags & FUSE_WRITE_CACHE ? serve_mapped_page(c) : serve_write(c);
     case FUSE_FLUSH:
-        return serve_flush(c);
+        return reopen_is_allowed(c) ? serve_reader_flush(c) : serve_flush(c);
     case FUSE_FSYNC:
         return serve_fsync(c);
     case FUSE_RELEASE:

@@ -142,6 +142,8 @@ void outcome_on_stored(void *unsynced, uint64_t handle); /* a relay_stored_fn; i
 
 /* --- reopen.c --- */
 
+/* Whether the call's handle is read-only, and its file neither has nor has lost a lock, an unstored write or a rewrite. */
+bool reopen_is_allowed(const struct relay_call *c);
 /* After a reply: if the call has failed on a handle that may be reopened, does that and repeats the call. */
 NODISCARD int reopen_if_lost(struct relay_call *c);
 void reopen_forbid(struct relay_unsynced *u, uint64_t ino); /* for the file's present handles */

@@ -57,6 +57,17 @@ TEST(its_first_call_may_be_a_close_or_a_lock)
     T_OK(lock(reader, F_UNLCK));
 }
 
+TEST(its_close_needs_the_node_only_to_release_a_lock)
+{
+    const uint64_t before = messages;
+
+    T_OK(k_flush(&program, f, reader, 1));
+    assert_int_equal(messages, before);
+    T_OK(lock(fh, F_WRLCK));
+    T_OK(k_flush(&program, f, reader, 1));
+    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 2, F_WRLCK));
+}
+
 static unsigned replies_left;
 
 static void count_down_to_failover(void)
@@ -97,7 +108,7 @@ TEST(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node)
     fail_over_to(2);
     T_COUNT(k_lookup(&program, TOP, "f"));
     before_reply = release_before_next_request;
-    T_ERRNO(EIO, k_flush(&program, f, reader, 1));
+    T_ERRNO(EIO, read_through(reader));
     T_ERRNO(EIO, read_through(reader));
 }
 
@@ -177,6 +188,7 @@ TEST(another_lock_does_not_hide_that_loss)
 T_MAIN(READING(a_reader_goes_on_after_each_failover_but_a_writer_does_not),
        READING(it_goes_on_after_its_node_has_dropped_the_silent_mount),
        READING(its_first_call_may_be_a_close_or_a_lock),
+       READING(its_close_needs_the_node_only_to_release_a_lock),
        READING(it_goes_on_if_the_next_node_fails_right_after_the_reopen),
        READING(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node),
        READING(a_file_that_has_left_the_subtree_is_searched_for_once),
