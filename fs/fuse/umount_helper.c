@@ -194,7 +194,9 @@ static int run_umount(int argc, char **argv)
     int status;
 
     args[0] = (char *)"umount";
-    args[1] = (char *)"--internal-only";
+    /* umount(8) has resolved the path, but does not pass -c on, which only root may give. Without it, a
+     * stat(2) of a bind mount would wait for the cluster, also at shutdown. */
+    args[1] = (char *)(getuid() == 0 && argv[1][0] == '/' ? "-ic" : "-i");
     memcpy(args + 2, argv + 1, (size_t)(argc - 1) * sizeof(*args));
     (void)signal(SIGCHLD, SIG_DFL);
     int err = posix_spawn(&pid, UMOUNT, NULL, NULL, args, environ);
