@@ -12,7 +12,7 @@ ln -s "$bin/fs/fuse/raftfs" umount.fuse.raftfs
 mounts=$T/home
 cluster_mount "$T/mnt" && mkdir mnt/home && mount --bind mnt/home home && sync home || fail "bind"
 node_end 1
-needs_cluster() { ! timeout -s KILL 1 stat home; }
+needs_cluster() { ! timeout --foreground -s KILL 1 stat home; }
 wait_for 60 needs_cluster || fail "its attributes stay cached"
 ./umount.fuse.raftfs "$T/home" >umount.log 2>&1 &
 kill_at_end $!
