@@ -81,14 +81,20 @@ static int open_volume(struct server *s, unsigned ms, struct errmsg *msg)
     return r;
 }
 
+/* At boot, services would hang on a group that is not back, and so would systemd for a bind mount. It gives
+ * the processes of each unit this variable. */
+static bool needs_every_group(const struct server *s)
+{
+    return s->options.by_mount && !s->takes_over && g_getenv("INVOCATION_ID");
+}
+
 /* -ERR_UNREACHABLE: not within this time, and msg says why. */
 static int reach_volume(struct server *s, unsigned ms, struct errmsg *msg)
 {
     struct client *c = s->daemon.client;
     int r = client_probe(c, ms, msg);
 
-    /* At boot, services would hang on a group that is not back, and so would systemd for a bind mount. */
-    if (r == 0 && s->options.by_mount && !s->takes_over && probe_shards(s, ms, msg) == -ERR_TIMEOUT)
+    if (r == 0 && needs_every_group(s) && probe_shards(s, ms, msg) == -ERR_TIMEOUT)
         return -ERR_UNREACHABLE;
     if (r == 0)
         r = open_volume(s, ms, msg);

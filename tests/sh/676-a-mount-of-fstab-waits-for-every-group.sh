@@ -12,7 +12,10 @@ cluster_mount "$T/mnt" && unmount "$T/mnt" || fail "the first mount"
 { ctl balance manual && ctl group create --gid 9 --members n3 && ctl group join 9; } >group.log 2>&1 || fail "a group on n3"
 node_end 3
 
-mount.fuse3 "$T/cluster/client.conf" "$T/mnt" -o rw,nosuid,nodev -t fuse.raftfs 2>mount.log &
+set -- mount.fuse3 "$T/cluster/client.conf" "$T/mnt" -o rw,nosuid,nodev -t fuse.raftfs
+env -u INVOCATION_ID "$@" && unmount "$T/mnt" || fail "a mount by hand needs that group"
+
+INVOCATION_ID=1 "$@" 2>mount.log &
 attempt=$!
 kill_at_end $attempt
 wait_for 30 grep -q waiting mount.log && ! is_mounted "$T/mnt" || fail "it does not wait"
