@@ -3,7 +3,7 @@
 # Tier: ci. Folders: fs/fuse
 # Signals reach programs whose calls wait for a node. One that the program survives fails no call, except that SIGINT
 # ends those without an effect. One that ends the program does so, also after a handled one. No signal ends a
-# close, so that of a reader must not wait.
+# close, so that of a reader must not wait, nor the exit of a writer that has synced.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
 kinds=${RAFTFS_KINDS:-plain writeback guest}
@@ -72,6 +72,13 @@ def reader():
     os.close(files[0])
 
 
+def synced_writer():
+    f = new_file()
+    os.write(f, b"synced")
+    os.fsync(f)
+    yield
+
+
 def add(group, name, signals, *how, effect=None, on=mounts):
     for mount in on:
         p = Program(mount, f"{name}-{signals[-1]:d}", service(*how))
@@ -92,7 +99,7 @@ for name, call in COMPLETIONS.items():
 add(patient, "stop", [signal.SIGSTOP], 0, libc.fsync, True)
 for fatal in SIGKILL, SIGUSR1, SIGQUIT:
     add(doomed, "doomed", [SIGHUP, fatal], *CHANGES["append"][:2])
-readers = [Program(mount, "reader", reader()) for mount in mounts]
+finished = [Program(mount, how.__name__, how()) for mount in mounts for how in (reader, synced_writer)]
 witnesses = Witnesses(mounts)
 everybody = either + interrupted + doomed + patient
 for p in everybody:
@@ -100,19 +107,19 @@ for p in everybody:
     p.await_step()
 
 with stopped(node):
-    start_calls(everybody + readers)
+    start_calls(everybody + finished)
     for p in everybody:
         p.kill(*(p.signals[:1] if p in doomed else p.signals))
     witnesses.outlast()
     for p in doomed:
         p.kill(p.signals[-1])
-    await_all("ended", Program.has_ended, doomed + readers)
+    await_all("ended", Program.has_ended, doomed + finished)
 for p in patient:
     p.kill(signal.SIGCONT)
 await_all("ended", Program.has_ended, everybody, 60)
 
 wrong = [p for p in doomed if p.status != -p.signals[-1]]
-wrong += [p for p in readers if p.status != 0]
+wrong += [p for p in finished if p.status != 0]
 wrong += [p for p in interrupted if p.status != errno.EINTR]
 wrong += [p for p in patient if p.status != 0 or (p.effect and not p.effect(Path(p.dir)))]
 wrong += [p for p in either if p.status != (0 if p.effect(Path(p.dir)) else errno.EINTR)]
