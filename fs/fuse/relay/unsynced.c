@@ -2,6 +2,7 @@
 #include "fs/fuse/relay/unsynced_impl.h"
 
 #include "cluster/base/rng.h"
+#include "fs/fuse/base/caller.h"
 #include "fs/fuse/base/slots.h"
 
 struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved)
@@ -58,22 +59,34 @@ struct marks *relay_unsynced_marks(const struct relay_unsynced *u)
     return u->marks;
 }
 
+static bool has_writes(const struct relay_unsynced *u, uint64_t handle)
+{
+    const struct saved_guest_handle *h = relay_handle_find(u, handle);
+
+    return h && (h->writer.written || h->rewrites);
+}
+
 bool relay_unsynced_has_writes(struct relay_unsynced *u, uint64_t handle)
 {
     pthread_mutex_lock(&u->lock);
-    const struct saved_guest_handle *h = relay_handle_find(u, handle);
-    const bool has = h && h->writer.written;
+    const bool has = has_writes(u, handle);
     pthread_mutex_unlock(&u->lock);
     return has;
+}
+
+static bool may_be_locked(const struct relay_unsynced *u, uint64_t handle)
+{
+    const struct saved_guest_handle *h = relay_handle_find(u, handle);
+    bool locked = !h || !h->request; /* version 0.4.0 has opened it */
+    for (const GList *l = h ? relay_handles_of(u, h->writer.ino) : NULL; l; l = l->next)
+        locked |= ((const struct saved_guest_handle *)l->data)->locked != 0;
+    return locked;
 }
 
 bool relay_unsynced_may_be_locked(struct relay_unsynced *u, uint64_t handle)
 {
     pthread_mutex_lock(&u->lock);
-    const struct saved_guest_handle *h = relay_handle_find(u, handle);
-    bool locked = !h || !h->request; /* version 0.4.0 has opened it */
-    for (const GList *l = h ? relay_handles_of(u, h->writer.ino) : NULL; l; l = l->next)
-        locked |= ((const struct saved_guest_handle *)l->data)->locked != 0;
+    const bool locked = may_be_locked(u, handle);
     pthread_mutex_unlock(&u->lock);
     return locked;
 }
@@ -344,8 +357,18 @@ static int serve_fallocate(struct relay_call *c)
     return r;
 }
 
-/* It has nothing to store, unlock or report. If it asked a node that hangs, not even Ctrl-C would free a shell. */
-static int serve_reader_flush(struct relay_call *c)
+/* Whether a FLUSH has nothing to store, unlock or report. Only the node knows the error that a writer's close has to
+ * report, but an exit ignores that. */
+static bool is_needless_flush(const struct relay_call *c)
+{
+    if (reopen_is_allowed(c))
+        return true;
+    return !has_writes(c->u, c->handle) && !may_be_locked(c->u, c->handle) &&
+           caller_state((pid_t)c->head.pid) == CALLER_EXITS;
+}
+
+/* If it asked a node that hangs, not even Ctrl-C would free a shell. */
+static int serve_needless_flush(struct relay_call *c)
 {
     const struct fuse_out_header done = {.len = sizeof(done), .unique = c->head.unique};
 
@@ -413,7 +436,7 @@ static int serve(struct relay_call *c)
     case FUSE_WRITE:
         return c->in.write.write_flags & FUSE_WRITE_CACHE ? serve_mapped_page(c) : serve_write(c);
     case FUSE_FLUSH:
-        return reopen_is_allowed(c) ? serve_reader_flush(c) : serve_flush(c);
+        return is_needless_flush(c) ? serve_needless_flush(c) : serve_flush(c);
     case FUSE_FSYNC:
         return serve_fsync(c);
     case FUSE_RELEASE:

@@ -24,7 +24,7 @@ void relay_unsynced_destroy(struct relay_unsynced *u);
 /* Before the first request, for each one that an earlier process has left unanswered. */
 void relay_unsynced_inherit(struct relay_unsynced *u, const struct unfinished_request *request);
 struct marks *relay_unsynced_marks(const struct relay_unsynced *u); /* borrowed */
-/* Whether writes through the handle may be unstored; whether the mount may have a lock on its file. */
+/* Whether writes or a rewrite through the handle may be unstored; whether the mount may have a lock on its file. */
 bool relay_unsynced_has_writes(struct relay_unsynced *u, uint64_t handle);
 bool relay_unsynced_may_be_locked(struct relay_unsynced *u, uint64_t handle);
 

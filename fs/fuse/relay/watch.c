@@ -32,7 +32,8 @@ static void abort_request(struct worker *w, GArray *due)
 
     if (clock_mono_ns() < w->tell_ns)
         return;
-    if (w->kind == REQUEST_FLUSHES && !w->tell_ns)
+    if (w->kind == REQUEST_FLUSHES && !w->tell_ns &&
+        relay_unsynced_has_writes(w->relay->unsynced, w->flush.handle))
         interrupt_log_file((pid_t)w->h->pid, w->flush.nodeid);
     w->tell_ns = clock_deadline(LOOK_MS);
     if (d.node && w->told++ < TOLD_MAX)

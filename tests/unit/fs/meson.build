@@ -98,7 +98,7 @@ test('fs-guest_reconnect', executable('test_fs_guest_reconnect', 'guest/guest_re
 failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
   '../../../fs/fuse/relay/unsynced.c', '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c',
   '../../../fs/fuse/relay/handover.c', '../../../fs/fuse/relay/handles.c', '../../../fs/fuse/relay/outcome.c',
-  '../../../fs/fuse/relay/renames.c', '../../../fs/fuse/relay/reopen.c',
+  '../../../fs/fuse/relay/renames.c', '../../../fs/fuse/relay/reopen.c', '../../../fs/fuse/base/caller.c',
   c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
   dependencies: guest_fixture_dep)
 foreach name : ['both_mounts', 'guest_failover', 'guest_losses', 'guest_marks', 'guest_reopen']
