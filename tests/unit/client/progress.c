@@ -69,6 +69,15 @@ TEST(a_write_that_a_node_has_refused_does_not_advance_on_its_way_there_again)
     assert_false(advances_on_its_way_to(1, 1));
 }
 
+TEST(a_write_advances_after_its_connections_have_broken)
+{
+    fake_script(x.fake, 1, HANG_UP, 0); /* of an old connection, which is no failure of the node */
+    fake_script(x.fake, 1, HANG_UP, 0);
+    fake_script(x.fake, 1, ANSWER, 0); /* the search for the leader, which also asks node 2 */
+    assert_true(advances_on_its_way_to(1, 4));
+}
+
 #define S(fn) cmocka_unit_test_setup_teardown(fn, set_up, tear_down)
 T_MAIN(S(a_write_advances_while_its_bytes_move), S(a_write_advances_on_its_way_to_a_new_leader),
+       S(a_write_advances_after_its_connections_have_broken),
        S(a_write_that_a_node_has_refused_does_not_advance_on_its_way_there_again))
