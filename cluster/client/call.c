@@ -174,7 +174,8 @@ static int check_attempt(struct client *c, struct client_call *call)
 }
 
 /* A node is not silent while a large write is still on its way there: sent again, it would never get through a slow
- * link. Bytes that the node gets a second time are no progress, or an exit could wait forever. */
+ * link. Congestion may break off some copies, but only a few count as progress, and none to a node that has refused
+ * one, or an exit could wait forever. */
 static void note_no_reply(struct client *c, struct client_call *call)
 {
     pool_check_silence(c, call);
@@ -182,7 +183,9 @@ static void note_no_reply(struct client *c, struct client_call *call)
     if (advanced_ns <= call->sent_ns)
         return;
     call->sent_ns = advanced_ns;
-    if (!((call->failed | call->answered) >> call->node & 1))
+    call->copies += !call->advanced;
+    call->advanced = true;
+    if (call->copies <= COUNTED_COPIES && !(call->answered >> call->node & 1))
         progress_step();
 }
 
@@ -200,7 +203,7 @@ static int send_once(struct client *c, struct client_call *call, uint64_t deadli
         progress_begin_change();
     call->sent_again = call->ever_sent;
     call->ever_sent = true;
-    call->overdue = false;
+    call->overdue = call->advanced = false;
     call->sent_ns = clock_mono_ns();
     call->hearsay_ns = call->sent_ns + call->patience_ms * UINT64_C(1000000);
     r = pool_send(call, deadline_first(deadline_ns, deadline_in(call->attempt_ms)), cancel);

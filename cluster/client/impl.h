@@ -41,6 +41,7 @@
     1 /* per node, before small calls share them; more were slower, also for 4 threads */
 #define IDLE_WIRES_MAX 48   /* per node; beyond it a connection is closed after use */
 #define CONNECT_MS     1000 /* that a call waits for TCP, TLS and hello of one node */
+#define COUNTED_COPIES 8    /* of a large write, whose bytes count as progress */
 #define ATTEMPT_MS     3000 /* without an answer the request is sent again under the same name */
 #define BACKOFF_MIN_MS 10
 #define BACKOFF_MAX_MS 200
@@ -135,7 +136,7 @@ struct client {
     struct wire_levels levels;
     uint64_t map_asked_ns; /* atomic, see leader_learn_shards */
     bool map_is_current;   /* the same */
-    bool level_awaited; /* atomic, see client_probe */
+    bool level_awaited;    /* atomic, see client_probe */
     uint32_t
         gids[SHARDS_MAX]; /* atomic each, by shard: the group that has it, as far as is known */
     struct client_holders holders[SHARDS_MAX];
@@ -203,6 +204,8 @@ struct client_call {
     uint64_t failed; /* bit i: node i did not answer once; no hint leads there again */
     unsigned backoff_ms, backoff_max_ms;
     uint64_t answered; /* bit i: node i has had the request, and its answer was not final */
+    unsigned copies;   /* attempts whose bytes were seen to move */
+    bool advanced;     /* the present one is among them */
     bool stale_tried;  /* since the last back-off, see call_run */
     bool went_by_word; /* to a node that others said leads; once only */
     unsigned refused;  /* nodes in a row that do not talk to this program at all */
