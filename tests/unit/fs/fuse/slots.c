@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/log.h"
 #include "fs/saved/saved.h"
 #include "tests/lib/t.h"
 
@@ -105,22 +106,41 @@ TEST(a_change_that_was_started_gets_eio)
     assert_int_equal(fate_in_next_process(), FAILED);
 }
 
-/* After EINTR, a program would make it again. */
-TEST(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait)
+static void interrupt_long_wait(void)
 {
     const struct {
         struct fuse_in_header h;
         struct fuse_interrupt_in in;
     } interrupt = {{.len = sizeof(interrupt), .opcode = FUSE_INTERRUPT}, {UNIQUE}};
+    assert_int_equal(write(kernel, &interrupt, sizeof(interrupt)), sizeof(interrupt));
+    slots_stand_by(slots, UINT64_MAX);
+}
+
+/* After EINTR, a program would make it again. */
+TEST(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait)
+{
     struct fuse_out_header out = {0};
     request(FUSE_MKDIR, 100);
     read_and_die(true, SIGKILL);
     start();
-    assert_int_equal(write(kernel, &interrupt, sizeof(interrupt)), sizeof(interrupt));
-    slots_stand_by(slots, UINT64_MAX);
+    interrupt_long_wait();
     while (out.unique != UNIQUE)
         assert_int_equal(read(kernel, &out, sizeof(out)), sizeof(out));
     assert_int_equal(out.error, -EIO);
+}
+
+TEST(a_flush_that_is_given_up_during_a_restart_logs_its_file)
+{
+    const int log = memfd_create("log", 0);
+    char text[256] = "";
+    request(FUSE_FLUSH, 100);
+    start();
+    log_to(log);
+    interrupt_long_wait();
+    log_to(STDERR_FILENO);
+    assert_true(pread(log, text, sizeof(text) - 1, 0) > 0);
+    assert_non_null(strstr(text, "-inum " G_STRINGIFY(NODE) ")"));
+    T_OK(close(log));
 }
 
 TEST(a_forget_is_not_repeated)
@@ -183,6 +203,7 @@ TEST(a_pause_waits_for_a_close_which_may_submit_a_job)
 #define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 T_MAIN(FIXED(a_change_that_was_only_read_is_served), FIXED(a_change_that_was_started_gets_eio),
        FIXED(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait),
+       FIXED(a_flush_that_is_given_up_during_a_restart_logs_its_file),
        FIXED(a_forget_is_not_repeated),
        FIXED(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills),
        FIXED(a_request_whose_thread_has_crashed_twice_gets_eio),
