@@ -457,8 +457,11 @@ void slots_stand_by(struct slots *s, uint64_t waited_ns)
         const int error = slot->overdue ? 0 : early_reply(slot, waited_ns);
         if (!error)
             continue;
-        slot->record->owes_unlock = header_of(slot->record)->opcode == FUSE_FLUSH;
-        (void)reply(s, header_of(slot->record)->unique, error);
+        const struct fuse_in_header *h = header_of(slot->record);
+        slot->record->owes_unlock = h->opcode == FUSE_FLUSH;
+        if (h->opcode == FUSE_FLUSH) /* it is not known yet which files have unstored writes */
+            interrupt_log_file((pid_t)h->pid, h->nodeid);
+        (void)reply(s, h->unique, error);
         g_queue_unlink(&s->queued, l);
         if (slot->record->owes_unlock)
             queue_overdue(s, slot);
