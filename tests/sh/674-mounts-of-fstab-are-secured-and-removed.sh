@@ -24,15 +24,17 @@ say "health notices the line of 0.5.0, and stays well"
 chattr -i /mnt/kv && sed -i 's/,nosuid,nodev//' /etc/fstab && mkdir -p /mnt/bound /mnt/used/file || fail "going back"
 printf '%s\n' '/mnt/kv/part /mnt/bound none bind,ro' '/mnt/kv/part /mnt/used none bind' '# mine' >>/etc/fstab
 mount -a && ! is_safe /mnt/bound || fail "mount"
+mkdir /mnt/unlisted && mount --bind /mnt/kv/part /mnt/unlisted && ! is_safe /mnt/unlisted || fail "bind"
 wait_for 30 notices mount-unsafe && wait_for 30 raftfsctl health || fail "$(raftfsctl health)"
 
 say "fstab update secures running mounts, and protects the empty directories below them"
 raftfsctl fstab update >update.log 2>&1 || fail "update"
-for dir in kv bound used; do is_safe /mnt/$dir || fail "$(findmnt /mnt/$dir)"; done
+for dir in kv bound used unlisted; do is_safe /mnt/$dir || fail "$(findmnt /mnt/$dir)"; done
 expect_fail touch /mnt/bound/file -- "Read-only"
 wait_for 30 is_content || fail "$(raftfsctl health)"
 same "$(grep warning update.log | grep -o '/mnt/[a-z]*')" /mnt/used "the warnings"
-umount /mnt/used /mnt/bound /mnt/kv && rmdir /mnt/used/file || fail "the local files"
+grep -q "unmount it first" update.log || fail "the advice would move the files of the cluster"
+umount /mnt/unlisted /mnt/used /mnt/bound /mnt/kv && rmdir /mnt/used/file || fail "the local files"
 is_protected /mnt/kv
 is_protected /mnt/bound
 mount -a && is_safe /mnt/kv && is_safe /mnt/bound || fail "the lines: $(cat /etc/fstab)"
@@ -47,5 +49,7 @@ say "fstab remove keeps the lines of a busy mount, and otherwise undoes everythi
 expect_fail raftfsctl fstab remove /mnt -- "mounts no cluster"
 expect_fail env -C /mnt/kv raftfsctl fstab remove /mnt/kv -- "cannot stop"
 same "$(grep -c /mnt/kv /etc/fstab)" 3 "the lines"
+mount --bind /mnt/kv/part /mnt/unlisted || fail "bind"
 raftfsctl fstab remove /mnt/kv/ >remove.log 2>&1 && rmdir /mnt/kv /mnt/bound /mnt/used || fail "remove"
 same "$(cat /etc/fstab)" "# mine" "fstab"
+grep -q "warning: .*/mnt/unlisted" remove.log && umount /mnt/unlisted || fail "the remaining bind mount is not named"

@@ -13,6 +13,7 @@ said() { grep -q "$1" remove.log || fail "node remove does not say: $1"; }
 say "a bundle needs no ca.key, is the same each time, and has no shared key"
 add 2
 add 3
+grep -q "copy machine-n3" add.log || fail "node add does not name the machine key"
 mv cluster/ca.key . && ctl bundle n2 n3 >first && mv ca.key cluster || fail "bundle"
 send server n2 n3
 cmp first bundle || fail "the bundles differ"

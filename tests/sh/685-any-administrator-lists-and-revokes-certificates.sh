@@ -22,6 +22,7 @@ say "an unlisted certificate is valid, and is listed once it has connected"
 ! is_listed laptop || fail "laptop is listed"
 has_access cluster laptop && wait_for 10 is_listed laptop || fail "laptop"
 ops cert revoke laptop && is_locked_out cluster laptop && ! is_listed laptop || fail "revoke"
+expect_fail ops cert revoke laptop -- "revoked already"
 ctl cert list | grep -q '^laptop .*(revoked)$' || fail "its issuer is not told"
 
 say "cert add registers it with its limits, and that outlives a restart"

@@ -30,7 +30,8 @@ grep -A 1 "client.key (shared): raftfsctl cert replace client" remove.log | grep
 
 say "machines change to keys of their own, and a mount keeps its open files"
 exec 3>kv/file
-for k in 1 3; do ctl cert add "machine-n$k" >cert.log || fail "cert add"; done
+for _ in new existing; do ctl cert add machine-n1 >cert.log || fail "cert add"; done
+expect_fail ctl bundle machine-n9 -- "no node or client"
 send cluster machine-n1
 send three machine-n3
 expect_restart
