@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/join/boot_mounts.h"
 
+#include <libmount/libmount.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <unistd.h>
@@ -58,6 +59,27 @@ static bool is_mounted(pid_t process, const char *point)
     return mount_table_read(path, &mounts, NULL) == 0 && mount_table_has_raftfs(mounts, point);
 }
 
+/* Appends the paths of the bind mounts that `process` sees of a cluster's line, and that fstab lacks. */
+static void find_unlisted_binds(pid_t process, const GPtrArray *fstab,
+                                const struct mount_line *line, GPtrArray *paths)
+{
+    if (mount_table_cluster(fstab, line) != line || !is_mounted(process, line->target))
+        return;
+    g_autofree char *file = g_strdup_printf("/proc/%d/mountinfo", (int)process);
+    struct libmnt_table *table = mnt_new_table_from_file(file);
+    struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_FORWARD);
+    struct libmnt_fs *origin = mnt_table_find_target(table, line->target, MNT_ITER_BACKWARD), *fs;
+    while (origin && mnt_table_next_fs(table, iter, &fs) == 0) {
+        const char *path = mnt_fs_get_target(fs);
+        if (mnt_fs_get_devno(fs) == mnt_fs_get_devno(origin) &&
+            mnt_table_find_target(table, path, MNT_ITER_BACKWARD) == fs &&
+            !mount_table_cluster(fstab, mount_table_find(fstab, path)))
+            g_ptr_array_add(paths, g_strdup(path));
+    }
+    mnt_free_iter(iter);
+    mnt_unref_table(table);
+}
+
 /* The kernel and systemd know a mount only by its real path. This sends no request to a cluster. */
 static int check_real_path(const GPtrArray *fstab, const struct mount_line *line,
                            struct errmsg *msg)
@@ -79,20 +101,32 @@ static int check_real_path(const GPtrArray *fstab, const struct mount_line *line
 
 /* --- securing --- */
 
+static int restrict_for(pid_t process, const GPtrArray *fstab, const struct mount_line *line,
+                        struct errmsg *msg)
+{
+    const uint64_t flags = (mount_table_allows(fstab, line, "suid") ? 0U : MOUNT_ATTR_NOSUID) |
+                           (mount_table_allows(fstab, line, "dev") ? 0U : MOUNT_ATTR_NODEV);
+    g_autoptr(GPtrArray) binds = g_ptr_array_new_with_free_func(g_free);
+    find_unlisted_binds(process, fstab, line, binds);
+    int err = mount_point_add_flags(process, line->target, flags, msg);
+    for (guint i = 0; i < binds->len; i++)
+        if (mount_point_add_flags(process, binds->pdata[i], flags, msg) < 0)
+            err = errmsg_prefix(msg, -ERR_IO, "its bind mount %s", (char *)binds->pdata[i]);
+    return err;
+}
+
 /* A node's unit has a mount namespace of its own, in which jobs run, and flags do not propagate. */
 static int restrict_running(const GPtrArray *fstab, const struct mount_line *line,
                             struct errmsg *msg)
 {
-    const uint64_t flags = (mount_table_allows(fstab, line, "suid") ? 0U : MOUNT_ATTR_NOSUID) |
-                           (mount_table_allows(fstab, line, "dev") ? 0U : MOUNT_ATTR_NODEV);
     if (!is_mounted(getpid(), line->target))
         return check_real_path(fstab, line, msg);
-    int err = mount_point_add_flags(getpid(), line->target, flags, msg);
+    int err = restrict_for(getpid(), fstab, line, msg);
     g_auto(GStrv) nodes = units_show("raftfsd@n*", "MainPID");
     for (char **node = nodes; *node && err == 0; node++) {
         const pid_t process = (pid_t)strtol(*node, NULL, 10);
         if (is_mounted(process, line->target))
-            err = mount_point_add_flags(process, line->target, flags, msg);
+            err = restrict_for(process, fstab, line, msg);
     }
     return err;
 }
@@ -189,8 +223,17 @@ int boot_mounts_remove(const char *point, GString *report, struct errmsg *msg)
         err = check_real_path(s.fstab, s.lines->pdata[i], msg);
     if (err == 0 && units_exist()) /* it cannot stop the unit of a line that it has not read */
         err = units_run("daemon-reload", NULL, msg);
+    g_autoptr(GPtrArray) binds = g_ptr_array_new_with_free_func(g_free);
+    for (guint i = 0; i < s.lines->len; i++)
+        find_unlisted_binds(getpid(), s.fstab, s.lines->pdata[i], binds);
     for (guint i = s.lines->len; i-- > 0 && err == 0;)
         err = unmount(((struct mount_line *)s.lines->pdata[i])->target, msg);
+    for (guint i = 0; i < binds->len; i++)
+        if (is_mounted(getpid(), binds->pdata[i]))
+            g_string_append_printf(report,
+                                   "warning: the bind mount %s is not in " MOUNT_FSTAB
+                                   ", and keeps raftfs running until you unmount it\n",
+                                   (char *)binds->pdata[i]);
     g_autoptr(GString) removed = g_string_new(NULL);
     for (guint i = 0; i < s.lines->len && err == 0; i++) {
         struct mount_line *line = s.lines->pdata[i];

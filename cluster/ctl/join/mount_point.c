@@ -60,7 +60,8 @@ int mount_point_protect(const char *path, struct errmsg *msg)
     g_autofree char *opened = g_strdup_printf("/proc/self/fd/%d", fd);
     if (!files_only(opened, (const char *const[]){NULL}))
         return errmsg_set(msg, -ERR_IO,
-                          "it has local files; move them away, and run `raftfsctl fstab update`");
+                          "it has local files; unmount it first, then move them away, and run "
+                          "`raftfsctl fstab update`");
     return set_immutable(fd, true, msg);
 }
 
