@@ -227,6 +227,14 @@ static int open_backing_device(const struct mounted *m)
     return open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 }
 
+static void advise_giving_up(pid_t pid)
+{
+    (void)fprintf(stderr,
+                  "umount: raftfs needs the cluster and a valid key to store its buffered data; to "
+                  "discard that data instead, run `kill -KILL %d`\n",
+                  (int)pid);
+}
+
 /* `ms` is negative for no limit. */
 static void await_exit(int pidfd, pid_t pid, const char *target, int ms)
 {
@@ -236,6 +244,7 @@ static void await_exit(int pidfd, pid_t pid, const char *target, int ms)
         return;
     (void)fprintf(stderr, "umount: %s: unmounted; waiting for raftfs (process %d) to finish\n",
                   target, (int)pid);
+    advise_giving_up(pid);
     (void)poll(&ended, 1, ms);
 }
 
@@ -264,7 +273,7 @@ static void *sync_main(void *arg)
 }
 
 /* False: changes are lost. */
-static bool drain_log(const char *target)
+static bool drain_log(const char *target, pid_t pid)
 {
     const struct timespec until = clock_timespec(clock_wall_ns() + SILENT_MS * UINT64_C(1000000));
     struct syncing s = {.target = target};
@@ -275,6 +284,7 @@ static bool drain_log(const char *target)
     } else if (pthread_timedjoin_np(thread, NULL, &until) != 0) {
         (void)fprintf(stderr, "umount: %s: waiting for the cluster to store the last changes\n",
                       target);
+        advise_giving_up(pid);
         (void)pthread_join(thread, NULL);
     }
     if (s.err)
@@ -299,7 +309,7 @@ int umount_helper_main(int argc, char **argv)
 
     argv[1] = target;
     bool writeback = find_daemon(&(struct mounted){m.minor + WRITEBACK_MINOR, m.owner}).pid == pid;
-    bool stored = !writeback || drain_log(argv[1]);
+    bool stored = !writeback || drain_log(argv[1], pid);
     int backing = open_backing_device(&m), status = run_umount(argc, argv);
     /* After a bind mount, or in another mount namespace, the daemon goes on serving. */
     bool serves = backing >= 0 && faccessat(backing, "read_ahead_kb", F_OK, 0) == 0;
