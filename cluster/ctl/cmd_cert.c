@@ -12,6 +12,7 @@
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/join/deploy.h"
 #include "cluster/ctl/known_certs.h"
+#include "cluster/ctl/lockout.h"
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/machine_key.h"
@@ -151,26 +152,6 @@ static void register_added(const struct ctl *ctl, const char *dir, const char *n
     }
 }
 
-static int add(const struct ctl *ctl, const char *dir, const char *name, const struct limits *l)
-{
-    struct errmsg msg;
-    struct tls_peer is;
-    int status = apply_limits(l, &is);
-    if (status != CTL_OK)
-        return status;
-    int err = cluster_cert_add(dir, ctl->conf, name, &is, &msg);
-    if (err == -ERR_EXISTS)
-        return ctl_error(
-            "%s; choose another name, or replace that certificate's key with `cert replace`",
-            msg.text);
-    if (err < 0)
-        return ctl_error("%s", msg.text);
-    printf("made %s/%s.conf, %s.crt and %s.key; %s needs these and ca.crt, at the same path\n", dir,
-           name, name, name, l->admin ? "raftfsctl" : "a mount");
-    register_added(ctl, dir, name);
-    return CTL_OK;
-}
-
 /* Has the same command made this certificate before? */
 static bool was_added(const char *dir, const char *name, const struct tls_peer *is)
 {
@@ -182,6 +163,31 @@ static bool was_added(const char *dir, const char *name, const struct tls_peer *
            was->role == is->role && was->read_only == is->read_only &&
            was->privileged == is->privileged && was->one_user == is->one_user &&
            was->uid == is->uid && was->gid == is->gid && strcmp(was->directory, is->directory) == 0;
+}
+
+static int add(const struct ctl *ctl, const char *dir, const char *name, const struct limits *l)
+{
+    struct errmsg msg;
+    struct tls_peer is;
+    int status = apply_limits(l, &is);
+    if (status != CTL_OK)
+        return status;
+    if (machine_key_node(name) && was_added(dir, name, &is)) { /* Other commands make these too. */
+        printf("using the existing %s/%s.conf; `bundle %s` and `join` make a machine use it\n", dir,
+               name, name);
+        return CTL_OK;
+    }
+    int err = cluster_cert_add(dir, ctl->conf, name, &is, &msg);
+    if (err == -ERR_EXISTS)
+        return ctl_error(
+            "%s; choose another name, or replace that certificate's key with `cert replace`",
+            msg.text);
+    if (err < 0)
+        return ctl_error("%s", msg.text);
+    printf("made %s/%s.conf, %s.crt and %s.key; %s needs these and ca.crt, at the same path\n", dir,
+           name, name, name, l->admin ? "raftfsctl" : "a mount");
+    register_added(ctl, dir, name);
+    return CTL_OK;
 }
 
 /* A repeated command could not tell half of the files from those of somebody else. */
@@ -311,8 +317,9 @@ static const struct known_cert *choose(const GArray *all, const char *which, boo
         (void)ctl_error("several certificates are named %s; `cert revoke KEY` takes their keys:%s",
                         which, keys->str);
     if (n_others == 0)
-        (void)ctl_error("no valid certificate named %s is known; `cert list` shows the names. If "
-                        "it was never registered, copy %s.crt here from its issuer or holder",
+        (void)ctl_error("no valid certificate named %s is known: it may be revoked already. "
+                        "`cert list` shows the names; for a valid one that it lacks, "
+                        "copy %s.crt here from its issuer or holder",
                         which, which);
     return n_others == 1 ? other : NULL;
 }
@@ -325,8 +332,8 @@ static const struct known_cert *tell_revoked(struct ctl *ctl, const char *verb, 
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c)
         return NULL;
-    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
-    const int err = known_certs_sync(all, c, deadline_ns, &msg);
+    const uint64_t timeout_ms = ctl->timeout_s * UINT64_C(1000);
+    const int err = known_certs_sync(all, c, clock_deadline(timeout_ms), &msg);
     if (err < 0 && err != -ERR_FORMAT)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
     const bool replaces = g_str_equal(verb, "replace");
@@ -338,8 +345,11 @@ static const struct known_cert *tell_revoked(struct ctl *ctl, const char *verb, 
     const struct known_cert *cert = choose(all, which, replaces);
     if (!cert && err < 0)
         (void)ctl_error("%s", msg.text);
-    if (cert && known_cert_revoke(c, &cert->is.who, deadline_ns, &msg) < 0)
+    g_autofree char *users = cert && !replaces ? lockout_describe_users(c, cert) : NULL;
+    if (cert && known_cert_revoke(c, &cert->is.who, clock_deadline(timeout_ms), &msg) < 0)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
+    if (users)
+        (void)fputs(users, stderr);
     return cert;
 }
 

@@ -81,7 +81,7 @@ static void advise_refresh(void)
 {
     (void)puts("A client can only start while its configuration lists a running node. To update it on\n"
                "another machine: raftfsctl cert add NAME --ssh=HOST, with the permissions that NAME has.\n"
-               "On the machine of a node, NAME is client.");
+               "On the machine of a node, NAME is the key in its client.conf, such as machine-n2.");
 }
 
 int node_tell_clients(struct node_cmd *c, uint32_t node, const char *address)

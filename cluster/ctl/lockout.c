@@ -5,12 +5,15 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/search.h"
-#include "cluster/ctl/known_certs.h"
 #include "cluster/setup/machine_key.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/session_list.h"
 
 #define REPORT_MS 5000 /* for a node that has just started to report its keys */
+
+#define MOUNT_ADVICE                                                                               \
+    "Calls on such a mount wait or fail. Unmount it, or give it a new key of the same name\n"      \
+    "with `cert add` (\"Revoked mounts\" in raftfsctl(8)).\n"
 
 struct lockout {
     struct node_cmd *cmd;
@@ -188,8 +191,8 @@ struct lockout *lockout_create(struct node_cmd *c)
     for (guint i = 0; i < l->certs->len; i++) {
         const struct known_cert *cert = KNOWN_CERT(l->certs, i);
         if (is_leavers_own(l, cert) && !nodes_using(l, cert)[0] && mounts_using(l, cert)[0])
-            printf("These mounts will end when the key %s is revoked%s:\n%s", cert->name,
-                   c->leaving ? ", unless the new node's machine uses it" : "",
+            printf("These mounts lose access when the key %s is revoked%s:\n%s" MOUNT_ADVICE,
+                   cert->name, c->leaving ? ", unless the new node's machine uses it" : "",
                    mounts_using(l, cert));
     }
     (void)fflush(stdout);
@@ -283,12 +286,37 @@ int lockout_run(struct lockout *l)
     return CTL_OK;
 }
 
+char *lockout_describe_users(struct client *client, const struct known_cert *cert)
+{
+    struct node_cmd c = {.client = client};
+    struct lockout *CLEANUP(lockout_destroy) l = g_new0(struct lockout, 1);
+    GString *text = g_string_new(NULL);
+    struct errmsg msg;
+    l->cmd = &c;
+    ask_mounts(l);
+    const char *mounts = mounts_using(l, cert);
+    if (mounts[0])
+        g_string_append_printf(text, "These mounts use a key named %s:\n%s" MOUNT_ADVICE,
+                               cert->is.who.name, mounts);
+    c.deadline_ns = clock_deadline(ASK_MS);
+    if (node_look(&c, &l->now, &msg) < 0)
+        (void)ctl_error("warning: the machines that use the key cannot be named: %s", msg.text);
+    else if (nodes_using(l, cert)[0])
+        g_string_append_printf(
+            text,
+            "client.conf on%s names the revoked key. For new mounts, give each machine its own:\n"
+            "    raftfsctl cert add machine-nK --ssh=HOST\n",
+            nodes_using(l, cert));
+    return g_string_free(text, FALSE);
+}
+
 void lockout_destroy(struct lockout *l)
 {
     if (!l)
         return;
     homes_finish(&l->now);
-    g_array_unref(l->certs);
+    if (l->certs)
+        g_array_unref(l->certs);
     session_list_finish(&l->sessions);
     arena_finish(&l->arena);
     g_free(l);

@@ -149,9 +149,9 @@ static void tell_start(const struct node_cmd *c, const struct cluster_init_node 
            node->id);
     if (!node->disk)
         printf("On another machine it needs, at the same paths: n%u.conf, n%u.crt, n%u.key, ca.crt "
-               "and "
-               "the directory n%u.\n",
-               node->id, node->id, node->id, node->id);
+               "and the directory n%u.\n"
+               "To mount there, also copy machine-n%u.*; that .conf serves as its client.conf.\n",
+               node->id, node->id, node->id, node->id, node->id);
     (void)fflush(stdout);
 }
 

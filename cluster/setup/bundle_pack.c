@@ -113,16 +113,24 @@ static int add_machine_key(struct bundle *b, const char *name, struct errmsg *ms
     return 0;
 }
 
-/* A machine needs one key for all its nodes. A node that 0.5.0 has made gets its own now, if possible. */
+/* A node that 0.5.0 has made gets its machine key now, if possible. */
+static int make_missing_key(const struct bundle *b, uint32_t node, struct errmsg *msg)
+{
+    g_autofree char *conf = g_build_filename(b->dir, "client.conf", NULL);
+    const bool can_issue = files_exist("%s/n%u.crt", b->dir, node) &&
+                           !cluster_cert_is_removed(b->dir, node) && files_exist("%s", conf) &&
+                           files_exist("%s/ca.key", b->dir) &&
+                           files_check_writable(b->dir, NULL) == 0;
+    return can_issue ? machine_key_make(b->dir, conf, node, msg) : 0;
+}
+
+/* A machine needs one key for all its nodes. */
 static int add_mount_key(struct bundle *b, uint32_t node, struct errmsg *msg)
 {
     g_autofree char *name = g_strdup_printf(MACHINE_KEY_NAME, node);
-    g_autofree char *shared = g_build_filename(b->dir, "client.conf", NULL);
     if (bundle_find(b, "client.conf"))
         return 0;
-    const bool can_issue = files_exist("%s", shared) && files_exist("%s/ca.key", b->dir) &&
-                           files_check_writable(b->dir, NULL) == 0;
-    int err = can_issue ? machine_key_make(b->dir, shared, node, msg) : 0;
+    int err = make_missing_key(b, node, msg);
     if (err < 0)
         return err;
     if (has_holder(b, name))
@@ -187,11 +195,15 @@ int bundle_pack(struct bundle *b, const char *holder, struct errmsg *msg)
     g_autofree char *conf_path = g_strdup_printf("%s/%s.conf", b->dir, holder);
     struct conf *CLEANUP(conf_free) conf = NULL;
     struct tls_cert cert;
+    const uint32_t owner = machine_key_node(holder);
+    int err = owner ? make_missing_key(b, owner, msg) : 0;
+    if (err < 0)
+        return err;
     if (strchr(holder, '/') || strcmp(holder, "ca") == 0 || !files_exist("%s", conf_path))
         return errmsg_set(msg, -ERR_NOT_FOUND,
                           "%s has no node or client named %s: `node add` and `cert add` make one",
                           b->dir, holder);
-    int err = tls_read_cert(cert_path, &cert, msg);
+    err = tls_read_cert(cert_path, &cert, msg);
     if (err == 0)
         err = bundle_pack_cluster(b, conf_path, msg);
     if (err == 0)
@@ -206,7 +218,7 @@ int bundle_pack(struct bundle *b, const char *holder, struct errmsg *msg)
         err = check_path(b, conf, "cert", holder, ".crt", msg);
     if (err == 0)
         err = check_path(b, conf, "key", holder, ".key", msg);
-    if (err == 0 && machine_key_node(holder))
+    if (err == 0 && owner)
         return add_machine_key(b, holder, msg);
     if (err == 0 && cert.who.role == ROLE_NODE)
         err = add_node(b, cert.who.node, conf, msg);
