@@ -24,15 +24,16 @@ ctl cert add client >cert.log && wait_for 60 mkdir -p kv/later || fail "the moun
 
 say "umount says how to give up data that cannot be stored"
 holder=$(mount_pid kv) server=$(server_pid kv)
-python3 -c 'import os, time
+mkfifo go
+python3 -c 'import os
 while os.write(1, b"text"):
     open("written", "w").close()
-    time.sleep(0.01)' >kv/file &
+    os.read(0, 1)' <>go >kv/file &
 writer=$!
 kill_at_end $writer
 wait_for 30 test -e written || fail "write"
 node_kill 1 # If all nodes refuse the key, the writes fail instead.
-rm written && wait_for 5 test -e written # The next write is buffered, or waits itself.
+rm written && echo >go && wait_for 5 test -e written # The next write is buffered, or waits itself.
 kill -KILL $writer
 wait $writer
 ./umount.fuse.raftfs "$T/kv" 2>umount.log &
