@@ -25,7 +25,7 @@ struct http {
     struct tls_ctx *tls; /* whom it answers; NULL: plain HTTP, on loopback */
     char *cert_file, *key_file;
     char *cert, *key, *ca; /* the texts */
-    bool (*is_revoked)(void *ctx, uint64_t key);
+    bool (*is_revoked)(void *ctx, const struct tls_peer *who);
     void *ctx;
     GArray *pages;
     struct MHD_Daemon *daemon;
@@ -163,7 +163,7 @@ static const char *look_at_certificate(struct http *h, struct MHD_Connection *c)
     refresh(h);
     const char *refused = auth_client(
         MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session, h->tls, &who);
-    if (!refused && h->is_revoked && h->is_revoked(h->ctx, who.key))
+    if (!refused && h->is_revoked && h->is_revoked(h->ctx, &who))
         refused = "this certificate was revoked";
     return refused;
 }

@@ -25,6 +25,7 @@
 #pragma once
 
 #include "cluster/base/net/addr.h"
+#include "cluster/base/net/tls.h"
 #include "cluster/base/buf.h"
 
 struct http;
@@ -32,9 +33,9 @@ struct http;
 struct http_options {
     const char *address;         /* "host:port"; port 0: the kernel chooses */
     const char *cert, *key, *ca; /* PEM files of the cluster, checked by tls_ctx_create; or NULL */
-    /* Whether a certificate was revoked, by its key (tls.h), asked at each request. NULL: this program does
+    /* Whether a certificate was revoked or its node removed, asked at each request. NULL: this program does
      * not know. Runs on the server's thread until http_destroy. */
-    bool (*is_revoked)(void *ctx, uint64_t key);
+    bool (*is_revoked)(void *ctx, const struct tls_peer *who);
     void *ctx;
 };
 

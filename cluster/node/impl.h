@@ -193,6 +193,7 @@ struct node {
     uint64_t revoked[REVOKED_MAX];
     _Atomic unsigned n_revoked;
     uint64_t revoked_seen; /* the entry of group 0 up to which revoke_follow has looked */
+    const struct removed_node *_Atomic removed_nodes; /* membership.c: only grows; in `memory` */
     struct certs *unlisted; /* cert_list.c: those that wait to be registered; NULL: none yet */
     struct node_times times;
     uint64_t again_ns; /* request.c: when the request came that is being served again; 0: none is */

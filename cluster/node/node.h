@@ -145,6 +145,8 @@ unsigned node_level(const struct node *n);
 bool node_drained(const struct node *n);
 /* The certificate with this key (base/net/tls.h) opens nothing any more (member/revoke.h). Any thread may ask. */
 bool node_revoked(const struct node *n, uint64_t key);
+/* The node with this id was removed from the cluster. Any thread may ask. */
+bool node_knows_removed(const struct node *n, uint32_t id);
 /* Who may run jobs (base/settings.h). False: the node has just started, and does not know yet. Any thread
  * may ask. */
 struct job_policy;

@@ -25,10 +25,11 @@ static void write_metrics(void *ctx, GString *out)
     quota_reporter_expose(p->quotas, &e);
 }
 
-static bool is_revoked(void *ctx, uint64_t key)
+static bool is_revoked(void *ctx, const struct tls_peer *who)
 {
     const struct web_service *p = ctx;
-    return node_revoked(p->node, key);
+    return node_revoked(p->node, who->key) ||
+           (who->role == ROLE_NODE && node_knows_removed(p->node, who->node));
 }
 
 int web_service_start(const struct daemon_conf *conf, const char *conf_path,

@@ -44,6 +44,29 @@ bool membership_was_removed(const struct node *n, uint32_t id)
     return known && known->state == NODE_REMOVED;
 }
 
+/* A copy for other threads, which may not read the state of group 0. */
+struct removed_node {
+    uint32_t id;
+    const struct removed_node *next;
+};
+
+bool node_knows_removed(const struct node *n, uint32_t id)
+{
+    for (const struct removed_node *r = n->removed_nodes; r; r = r->next)
+        if (r->id == id)
+            return true;
+    return false;
+}
+
+static void publish_removed(struct node *n, uint32_t id)
+{
+    if (node_knows_removed(n, id))
+        return;
+    struct removed_node *r = arena_alloc(&n->memory, sizeof(*r));
+    *r = (struct removed_node){id, n->removed_nodes};
+    n->removed_nodes = r;
+}
+
 const char *membership_removed_text(struct arena *a, uint32_t id)
 {
     return arena_printf(a,
@@ -78,6 +101,7 @@ static int follow_record(struct node *n, const struct kv_node *r)
     if (r->id == n->config.id)
         return r->state == NODE_REMOVED ? -ERR_REMOVED : 0;
     if (r->state == NODE_REMOVED) {
+        publish_removed(n, r->id);
         peer_remove(n, r->id);
         return 0;
     }

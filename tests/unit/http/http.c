@@ -52,9 +52,9 @@ static void count(void *ctx, GString *out)
 static int asked;
 static uint64_t revoked; /* the key of a certificate */
 
-static bool is_revoked(void *ctx, uint64_t key)
+static bool is_revoked(void *ctx, const struct tls_peer *who)
 {
-    return key == *(const uint64_t *)ctx;
+    return who->key == *(const uint64_t *)ctx;
 }
 
 static struct http *serve(const char *address)
