@@ -32,10 +32,10 @@ struct options {
     bool one_user; /* a node checks permissions, for one user */
     bool shared;   /* allow_other or allow_root */
     int writeback, trust_root, idmap;
-    int sleeps;  /* busy_poll=no */
-    int remount; /* only change the flags of what is mounted */
+    int sleeps;    /* busy_poll=no */
+    int remount;   /* only change the flags of what is mounted */
     bool by_mount; /* mount(8) has called, as for a line of fstab */
-    bool fake;   /* `mount -f`: do all but mount */
+    bool fake;     /* `mount -f`: do all but mount */
 };
 
 /* Takes ours out of args and leaves libfuse's. -ERR_CONFIG with text. Finish o in any case. */
