@@ -37,6 +37,14 @@ struct net_peer {
     struct guest_rights guest; /* for ROLE_GUEST; borrowed for the call of on_open */
     const char *text;          /* address and name, for messages */
     const struct client_cert *cert; /* msg.h; borrowed for the call of on_open; may be NULL */
+    uint64_t machine;               /* a hash of its IP address; 0: unknown */
+};
+
+/* How far the bytes of a connection have come. TLS's own bytes may be counted, too. */
+struct net_backlog {
+    size_t unsent;            /* wait in this machine */
+    size_t unacked;           /* these, and those that the other machine has not acknowledged yet */
+    uint64_t acked, received; /* since it was opened, with parts of frames */
 };
 
 struct net_conn;
@@ -56,6 +64,8 @@ struct net_ops {
     /* One encoded frame (header and body). */
     int (*send)(struct net_conn *c, struct bytes frame);
     size_t (*queued)(const struct net_conn *c);
+    /* Costs system calls. All is 0 unless it is an open TCP connection. A net may leave it NULL. */
+    struct net_backlog (*backlog)(const struct net_conn *c);
     void (*close)(struct net_conn *c); /* on_close follows later with -ERR_CANCELED */
 
     /* For detours (detour.h). A net without them leaves all three NULL. */

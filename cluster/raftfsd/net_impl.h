@@ -185,6 +185,7 @@ void stream_refused(struct uv_conn *c, int err); /* conn_die, with a log line if
 void stream_deliver(struct uv_conn *c, const struct frame *frame);
 void stream_read_later(struct uv_conn *c); /* in net_uv_deliver, whatever the poll says */
 size_t stream_queued(const struct net_conn *conn);
+struct net_backlog stream_backlog(const struct net_conn *conn);
 bool stream_is_abandoned(int fd); /* the peer has closed it, whatever is still to be read */
 void stream_handshake(struct uv_conn *c);
 void stream_read(struct uv_conn *c);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One connection's bytes: TLS or plain socket below, frames above. */
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <string.h>
 #include "cluster/base/limits.h"
 #include "cluster/base/msg.h"
+#include "cluster/base/net/tcp_stall.h"
 #include "cluster/base/proto/client_cert.h"
 #include "cluster/raftfsd/link_thread.h"
 
@@ -106,6 +108,25 @@ bool stream_is_abandoned(int fd)
     return poll(&p, 1, 0) > 0;
 }
 
+/* An IPv4 address gives the same number when a listener for both families maps it into IPv6. */
+static uint64_t machine_of(int fd)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } a = {.v6 = {0}};
+    socklen_t n = sizeof(a);
+    uint64_t halves[2];
+    if (getpeername(fd, &a.any, &n) < 0)
+        return 0;
+    if (a.any.sa_family == AF_INET)
+        return a.v4.sin_addr.s_addr;
+    memcpy(halves, &a.v6.sin6_addr, sizeof(halves));
+    return IN6_IS_ADDR_V4MAPPED(&a.v6.sin6_addr) ? a.v6.sin6_addr.s6_addr32[3]
+                                                 : halves[0] * 31 + halves[1];
+}
+
 void stream_handshake(struct uv_conn *c)
 {
     struct tls_peer who;
@@ -134,6 +155,7 @@ void stream_handshake(struct uv_conn *c)
         .guest = tls_guest_rights(&who),
         .text = c->text,
         .cert = &cert,
+        .machine = machine_of(c->fd),
     };
     conn_opened(c, &peer);
 }
@@ -254,6 +276,13 @@ size_t stream_queued(const struct net_conn *conn)
 {
     const struct uv_conn *c = (const struct uv_conn *)conn;
     return c->loan ? c->loan->unsent : c->out.n;
+}
+
+struct net_backlog stream_backlog(const struct net_conn *conn)
+{
+    const struct uv_conn *c = (const struct uv_conn *)conn;
+    return c->stage == STAGE_OPEN ? tcp_backlog(c->fd, stream_queued(conn))
+                                  : (struct net_backlog){0};
 }
 
 int stream_send(struct net_conn *conn, struct bytes frame)

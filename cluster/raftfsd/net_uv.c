@@ -271,6 +271,7 @@ static const struct net_ops uv_net_ops = {
     .dial = dial_start,
     .send = stream_send,
     .queued = stream_queued,
+    .backlog = stream_backlog,
     .close = uv_close_conn,
     .stalled = detour_stalled,
     .dial_via = detour_dial,

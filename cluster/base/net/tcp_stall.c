@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/base/net/tcp_stall.h"
 
+#include <linux/sockios.h>
 #include <linux/tcp.h> /* the tcp_info of glibc lacks the counts of bytes */
 #include <netinet/in.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #define SYN_SENT   2 /* the state; only glibc's header names it */
@@ -43,6 +45,21 @@ uint64_t tcp_backlog_position(int fd)
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0)
         return 0;
     return info.tcpi_unacked || info.tcpi_notsent_bytes ? info.tcpi_bytes_acked : 0;
+}
+
+struct net_backlog tcp_backlog(int fd, size_t queued)
+{
+    struct tcp_info info = {0};
+    socklen_t n = sizeof(info);
+    int unacked = 0;
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0 || ioctl(fd, SIOCOUTQ, &unacked) < 0)
+        return (struct net_backlog){0};
+    return (struct net_backlog){
+        .unsent = queued + info.tcpi_notsent_bytes,
+        .unacked = queued + (size_t)unacked,
+        .acked = info.tcpi_bytes_acked,
+        .received = info.tcpi_bytes_received,
+    };
 }
 
 void tcp_watch(int fd, bool on)

@@ -7,8 +7,7 @@
  */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "cluster/base/net.h"
 
 /* A connect that takes longer has lost its SYN, which TCP repeats only after a second. */
 #define TCP_CONNECT_MS 400
@@ -20,6 +19,8 @@ bool tcp_is_stalled(int fd);
 bool tcp_is_retrying(int fd);
 /* How many bytes the peer has acknowledged, if further ones wait for that; else 0. */
 uint64_t tcp_backlog_position(int fd);
+/* `queued` bytes wait in this process for the socket. All is 0 if it is not TCP. */
+struct net_backlog tcp_backlog(int fd, size_t queued);
 /* While on, an idle connection is probed every second, so that it can stall, too. Best effort. */
 void tcp_watch(int fd, bool on);
 /* Such a probe has been unanswered for TCP_CONNECT_MS. */

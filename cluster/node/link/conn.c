@@ -90,6 +90,12 @@ bool conn_is_stalled(const struct conn *c)
     return ops->stalled && !c->closing && ops->stalled(c->net);
 }
 
+struct net_backlog conn_backlog(const struct conn *c)
+{
+    const struct net_ops *ops = c->node->env.net->ops;
+    return ops->backlog && c->net && !c->closing ? ops->backlog(c->net) : (struct net_backlog){0};
+}
+
 struct conn *conn_to_self(struct node *n)
 {
     struct conn *c = conn_create(n);
@@ -117,6 +123,7 @@ int conn_send(struct conn *c, struct bytes frame)
     }
     if (c->closing || !c->net)
         return -ERR_CLOSED;
+    c->sent += frame.n;
     return c->net->net->ops->send(c->net, frame);
 }
 
@@ -200,6 +207,7 @@ static void on_open(void *ctx, struct net_conn *nc, const struct net_peer *peer,
     c->cert_node = peer->node;
     c->read_only = peer->read_only;
     c->key = peer->key;
+    c->machine = peer->machine;
     c->guest = peer->guest;
     c->guest.directory = g_strdup(peer->guest.directory);
     if (peer->cert)

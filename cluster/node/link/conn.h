@@ -38,6 +38,8 @@ struct conn {
     uint64_t serial;     /* of a member's hello, higher in each that its process sends; 0: not told */
     unsigned n_requests; /* waiting here for an answer */
     GList *link;         /* in node.conn_list */
+    uint64_t machine;    /* net_peer */
+    uint64_t sent;       /* bytes of all frames */
 
     /* Detours (reroute.h, forward.h). A probe and a forwarded connection are never greeted. */
     uint32_t via;       /* the third node that it goes through; 0: none, or not told */
@@ -58,6 +60,7 @@ struct conn *conn_dial(struct node *n, struct peer *p, enum hello_purpose purpos
 struct conn *conn_dial_via(struct node *n, struct peer *p, uint32_t via, uint64_t started);
 struct conn *conn_dial_probe(struct node *n, struct peer *p, const char *address);
 bool conn_is_stalled(const struct conn *c);             /* see net.h */
+struct net_backlog conn_backlog(const struct conn *c);  /* see net.h */
 struct conn *conn_find(struct node *n, uint64_t token); /* NULL: gone, closing or not greeted */
 
 /* The node's connection with itself, which looks like a member's link (ask.h). */
