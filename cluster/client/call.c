@@ -132,12 +132,19 @@ static int next_node(struct client *c, struct client_call *call, uint64_t deadli
     return leader_search(c, call, deadline_ns, cancel);
 }
 
-/* How long the present attempt may take, as of now. */
+static bool is_large(const struct client_call *call)
+{
+    return call->kind == CALL_LARGE || call->kind == CALL_STREAM;
+}
+
+/* How long the present attempt may be silent, as of now. */
 static unsigned attempt_limit_ms(const struct client *c, const struct client_call *call)
 {
     unsigned ms = slowness_deadline_ms(&call->slowness, call->attempt_ms);
 
     ms = slowness_deadline_ms(&c->nodes[call->node].slowness, ms);
+    if (call->expect == MSG_txn_reply && is_large(call)) /* it may be queued at its node */
+        ms = MAX(ms, SLOW_DEADLINE_MAX_MS);
     return call->urgent || pool_is_stalled(call) ? call->attempt_ms : ms;
 }
 
@@ -156,7 +163,7 @@ static void suspect_path(struct client *c, struct client_node *n)
 static int check_attempt(struct client *c, struct client_call *call)
 {
     struct client_node *n = &c->nodes[call->node];
-    uint64_t waited_ms = ms_since(call->sent_ns);
+    uint64_t waited_ms = ms_since(call->moved_ns);
 
     if (waited_ms < call->attempt_ms)
         return 0;
@@ -173,20 +180,33 @@ static int check_attempt(struct client *c, struct client_call *call)
     return -ERR_TIMEOUT;
 }
 
-/* A node is not silent while a large write is still on its way there: sent again, it would never get through a slow
- * link. Congestion may break off some copies, but only a few count as progress, and none to a node that has refused
- * one, or an exit could wait forever. */
-static void note_no_reply(struct client *c, struct client_call *call)
+/* Congestion may break off some copies of a large write, but only a few count as progress, and none to a node that has
+ * refused one, or an exit could wait forever. */
+static void count_progress(struct client_call *call)
 {
-    pool_check_silence(c, call);
-    const uint64_t advanced_ns = call->seq && call->kind == CALL_LARGE ? pool_advanced_ns(call) : 0;
-    if (advanced_ns <= call->sent_ns)
-        return;
-    call->sent_ns = advanced_ns;
     call->copies += !call->advanced;
     call->advanced = true;
     if (call->copies <= COUNTED_COPIES && !(call->answered >> call->node & 1))
         progress_step();
+}
+
+/* A node is not silent while the request or its reply is on the way, or queued behind others that are: sent again, it
+ * would never get through a slow link. */
+static void note_no_reply(struct client *c, struct client_call *call)
+{
+    pool_check_silence(c, call);
+    if (call->urgent || call->kind == CALL_WAIT)
+        return;
+    const uint64_t acked_ns = pool_advanced_ns(call);
+    const uint64_t moved_ns =
+        mux_moved_ns(&call->ticket, acked_ns, is_large(call) ? OVERTAKEN_MS : 0);
+    if (moved_ns <= call->moved_ns)
+        return;
+    if (call->seq && is_large(call) && acked_ns > call->moved_ns)
+        count_progress(call);
+    call->moved_ns = moved_ns;
+    if (!call->seq && is_large(call)) /* a reply that is arriving is good, whoever leads by now */
+        call->hearsay_ns = moved_ns + call->patience_ms * UINT64_C(1000000);
 }
 
 /* Takes a connection and sends the frame. */
@@ -204,7 +224,7 @@ static int send_once(struct client *c, struct client_call *call, uint64_t deadli
     call->sent_again = call->ever_sent;
     call->ever_sent = true;
     call->overdue = call->advanced = false;
-    call->sent_ns = clock_mono_ns();
+    call->sent_ns = call->moved_ns = clock_mono_ns();
     call->hearsay_ns = call->sent_ns + call->patience_ms * UINT64_C(1000000);
     r = pool_send(call, deadline_first(deadline_ns, deadline_in(call->attempt_ms)), cancel);
     if (r == -ERR_TIMEOUT)
@@ -273,7 +293,7 @@ static int receive_frame(struct client *c, struct client_call *call, uint64_t de
     call->reply = reply;
     __atomic_fetch_add(&c->stats.bytes_in, reply->len, __ATOMIC_RELAXED);
     if (!call->searches) /* the node may be slow only with writes */
-        slowness_replied(&c->nodes[call->node].slowness, ms_since(call->sent_ns));
+        slowness_replied(&c->nodes[call->node].slowness, ms_since(call->moved_ns));
     pool_give(c, call);
     return 0;
 }
@@ -288,15 +308,16 @@ static int receive(struct client *c, struct client_call *call, uint64_t deadline
     for (;;) {
         unsigned limit_ms = call->overdue ? attempt_limit_ms(c, call) : call->attempt_ms;
         uint64_t until_ns =
-            deadline_first(deadline_ns, call->sent_ns + limit_ms * UINT64_C(1000000));
+            deadline_first(deadline_ns, call->moved_ns + limit_ms * UINT64_C(1000000));
         uint64_t soon_ns = deadline_in(LAST_LOOK_MS);
         uint64_t look_ns = MAX(MIN(until_ns, call->hearsay_ns), soon_ns);
         int r = receive_frame(c, call, deadline_first(deadline_ns, look_ns), cancel);
         if (r != -ERR_TIMEOUT || deadline_over(deadline_ns) || check_attempt(c, call) < 0)
             return r;
-        if (deadline_over(until_ns)) /* the attempt was extended */
+        if (deadline_over(until_ns) || !deadline_over(call->hearsay_ns)) /* one was extended */
             continue;
-        bool ask = (!call->went_by_word || call->overdue) && client_known(c) > 1;
+        bool late = ms_since(call->sent_ns) >= call->attempt_ms;
+        bool ask = (!call->went_by_word || late) && client_known(c) > 1;
         r = call->spans && session_held_up(c, call) ? blank_run(c, call, until_ns, cancel) : 0;
         if (r == -ERR_TIMEOUT)
             continue;

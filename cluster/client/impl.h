@@ -43,6 +43,7 @@
 #define CONNECT_MS     1000 /* that a call waits for TCP, TLS and hello of one node */
 #define COUNTED_COPIES 8    /* of a large write, whose bytes count as progress */
 #define ATTEMPT_MS     3000 /* without an answer the request is sent again under the same name */
+#define OVERTAKEN_MS   60000 /* for so long the bytes of later calls extend a large one's attempt */
 #define BACKOFF_MIN_MS 10
 #define BACKOFF_MAX_MS 200
 #define ONCE_MS        60000 /* for the sending of a request that is not sent again */
@@ -217,7 +218,8 @@ struct client_call {
     uint32_t *opening;            /* lock; not NULL: sleeps on this word until one is open */
     int opened;                   /* lock; how that ended */
     uint64_t sent_ns, hearsay_ns; /* when it was sent; when to ask who leads */
-    bool overdue;                 /* this attempt has taken more than attempt_ms */
+    uint64_t moved_ns;            /* sent_ns, or when its bytes were last seen to move */
+    bool overdue;                 /* this attempt has been silent for attempt_ms */
     bool ever_sent;               /* it may have been executed */
     bool sent_again;              /* that may be by an attempt before the one that was answered */
 

@@ -35,6 +35,7 @@ struct mux {
     struct wire *wire;
     int kick; /* eventfd */
     unsigned dropped; /* atomic: see mux_take_dropped */
+    _Atomic uint64_t ready_ns; /* when the reader last found input, or room for queued frames */
 
     pthread_mutex_t lock;        /* guards what follows */
     int err;                     /* not 0: broken */
@@ -113,6 +114,7 @@ void mux_break(struct mux *m, int err)
 static void put_on(struct mux *m, struct ticket *t)
 {
     t->mux = m;
+    t->overtaken_ns = 0;
     t->next = NULL;
     t->prev = m->last;
     *(m->last ? &m->last->next : &m->first) = t;
@@ -141,6 +143,19 @@ bool mux_leave(struct ticket *t)
     pthread_mutex_unlock(&m->lock);
     buf_unref(TAKE(t->reply));
     return !answered;
+}
+
+uint64_t mux_moved_ns(const struct ticket *t, uint64_t acked_ns, unsigned grace_ms)
+{
+    struct mux *m = t->mux;
+    const uint64_t ready_ns = m->ready_ns;
+    uint64_t moved_ns = MAX(ready_ns, acked_ns);
+
+    pthread_mutex_lock(&m->lock);
+    if (t->overtaken_ns)
+        moved_ns = MIN(moved_ns, t->overtaken_ns + grace_ms * UINT64_C(1000000));
+    pthread_mutex_unlock(&m->lock);
+    return moved_ns;
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
@@ -287,6 +302,8 @@ static void hand_out(struct mux *m, struct answers *a, struct wakes *wakes)
             __atomic_fetch_add(&m->dropped, 1, __ATOMIC_RELAXED);
             continue;
         }
+        for (struct ticket *older = t->prev; older && !older->overtaken_ns; older = older->prev)
+            older->overtaken_ns = m->ready_ns;
         t->woken = t->asleep != NULL;
         m->awake += t->woken;
         wake_later(wakes, t);
@@ -350,6 +367,8 @@ static int read_turn(struct mux *m, struct ticket *t, uint64_t deadline_ns,
     int ready = wire_poll(m->wire, left ? POLLIN | POLLOUT : POLLIN, m->kick, deadline_ns, cancel);
     if (ready == 0)
         (void)eventfd_read(m->kick, &count);
+    if (ready > 0)
+        m->ready_ns = clock_mono_ns();
     if (ready > 0 && ready & POLLIN)
         take_in(m, wakes);
     else

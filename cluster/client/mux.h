@@ -38,6 +38,7 @@ struct ticket {
     uint32_t *asleep; /* the word that its thread sleeps on */
     bool woken;       /* that thread has an answer to fetch */
     uint32_t events;  /* such a word, for a thread without a cancel */
+    uint64_t overtaken_ns; /* when a later ticket first got its answer; or 0 */
 };
 
 /* Takes the wire, unless it fails. -ERR_... when out of descriptors. */
@@ -60,6 +61,10 @@ NODISCARD int mux_send(struct mux *m, struct ticket *t, struct bytes frame, uint
 /* 0: t->type and t->reply, and the ticket is off. -ERR_TIMEOUT, -ERR_CANCELED: may be called again.
  * Others: the connection is broken. */
 NODISCARD int mux_recv(struct ticket *t, uint64_t deadline_ns, struct client_cancel *cancel);
+/* When the connection of a ticket that is on last moved bytes that the ticket may be waiting for: when
+ * some arrived, when a full socket took more, or at acked_ns. Once a later ticket has its answer, this one
+ * may never get any, so only the next grace_ms count. 0: never. */
+uint64_t mux_moved_ns(const struct ticket *t, uint64_t acked_ns, unsigned grace_ms);
 /* Takes the ticket off, if it is on. True: its answer may still come, and is dropped then. */
 bool mux_leave(struct ticket *t);
 /* The peer has broken the rules: ends the connection for all. */

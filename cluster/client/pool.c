@@ -247,7 +247,7 @@ uint64_t pool_advanced_ns(const struct client_call *call)
     struct conn *x = call->conn;
     const uint64_t position = tcp_backlog_position(x->fd);
 
-    if (position > x->position) {
+    if (position > x->position && !tcp_is_retrying(x->fd)) {
         x->position = position;
         x->advanced_ns = clock_mono_ns();
     }
