@@ -401,6 +401,11 @@ enum listen_want {
 /* From LEVEL_6 on: txn is a TXN without writes, and is answered as one. After the read began, its client
  * still had the lease of group gid under this term (cluster/node/leased_read.h). */
 #define LEASED_READ_FIELDS(F, L) F(U32, gid) F(U64, term) F(BYTES, txn)
+/* From LEVEL_9 on (cluster/node/turn.h). READ: txn is a TXN without writes, and is answered as one. It asks for
+ * the turn of its first read's key, under a number that the client chooses. END gives that turn up, and is
+ * answered by a STATUS. */
+#define TURN_READ_FIELDS(F, L) F(U64, client) F(U64, number) F(U8, paced) F(BYTES, txn)
+#define TURN_END_FIELDS(F, L)  F(U64, client) F(U64, number) F(BYTES, key)
 /* Users' snapshots (cluster/kv/snapshot/marks.h), from LEVEL_6 on. READ: txn is a TXN without writes, and is
  * answered as one, from the keys as they were at that snapshot; NOT_FOUND: a shard has no such mark. Of a
  * scan's result, `version` is the shard's counter at the mark, and with `more` a non-empty `value` is the

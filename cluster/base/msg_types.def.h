@@ -143,6 +143,8 @@
     X(detour_list, 235, DETOUR_LIST_FIELDS)                                                        \
     X(detour_list_reply, 236, DETOUR_LIST_REPLY_FIELDS)                                            \
     X(leased_read, 160, LEASED_READ_FIELDS)                                                        \
+    X(turn_read, 163, TURN_READ_FIELDS)                                                            \
+    X(turn_end, 164, TURN_END_FIELDS)                                                              \
     X(snapshot_read, 170, SNAPSHOT_READ_FIELDS)                                                    \
     X(mark_set, 171, MARK_SET_FIELDS)                                                              \
     X(marked, 172, MARKED_FIELDS)                                                                  \

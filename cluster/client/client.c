@@ -5,6 +5,8 @@
 #include "cluster/base/progress.h"
 #include "cluster/client/impl.h"
 
+#define END_TURN_MS 500
+
 int client_create_empty(const struct client_options *o, struct client **ret)
 {
     struct client *c = g_new0(struct client, 1);
@@ -158,7 +160,7 @@ static void frame_txn(struct client *c, struct client_call *call)
     uint64_t term = leased && !call->anywhere ? listen_lease(call->group) : 0;
     struct enc txn CLEANUP(enc_finish) = {0};
 
-    if (!term && !call->txn->snapshot) {
+    if (!term && !call->txn->snapshot && !call->txn->turn.session) {
         FRAME(&call->frame, txn, call->ticket.id, &call->txn->m);
         return;
     }
@@ -166,6 +168,12 @@ static void frame_txn(struct client *c, struct client_call *call)
     if (call->txn->snapshot) {
         const struct msg_snapshot_read m = {call->txn->snapshot, enc_view(&txn)};
         FRAME(&call->frame, snapshot_read, call->ticket.id, &m);
+        return;
+    }
+    if (call->txn->turn.session) {
+        const struct txn_turn *turn = &call->txn->turn;
+        const struct msg_turn_read m = {turn->session, turn->number, turn->paced, enc_view(&txn)};
+        FRAME(&call->frame, turn_read, call->ticket.id, &m);
         return;
     }
     const struct msg_leased_read m = {call->group->gid, term, enc_view(&txn)};
@@ -281,7 +289,7 @@ static int start(struct client *c, struct txn *t, uint64_t deadline_ns,
     call->shard = shard_of_txn(&t->m);
     bool keep = t->keep && !t->m.n_writes && !t->snapshot;
     call->client = keep ? listen_session(leader_group(c, call)) : 0;
-    call->of_leader = call->client != 0;
+    call->of_leader = t->turn.session || call->client != 0;
     call->anywhere = !call->of_leader && goes_anywhere(c, &t->m);
     call->spans = spans(&t->m, call->shard);
     call->n_reads = t->m.n_reads;
@@ -465,6 +473,19 @@ int client_report_held_up(struct client *c, const struct msg_held_up *m, unsigne
     FRAME(&call->frame, held_up, call->ticket.id, m);
     int r = call_run(c, call, deadline_in(deadline_ms), cancel);
     return r < 0 ? r : -(int)call_status(call);
+}
+
+void client_end_turn(struct client *c, struct bytes key, struct txn_turn turn)
+{
+    struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_status);
+    const struct msg_turn_end m = {turn.session, turn.number, key};
+
+    call_is_small(call);
+    call->shard = get_be16(key.p);
+    call->of_leader = true;
+    call_aim(c, call);
+    FRAME(&call->frame, turn_end, call->ticket.id, &m);
+    (void)!call_run(c, call, deadline_in(END_TURN_MS), NULL);
 }
 
 int client_ask_node(struct client *c, uint32_t node, unsigned type, struct bytes body,

@@ -132,6 +132,16 @@ void client_cancel_finish(struct client_cancel *x);
 void client_cancel_fire(struct client_cancel *x);
 void client_cancel_reset(struct client_cancel *x);
 
+/* From LEVEL_9 on, a read may ask for the turn of its first key (cluster/node/turn.h). */
+struct txn_turn {
+    uint64_t session; /* that will write the key; 0: it does not ask */
+    uint64_t number;  /* unique within the session */
+    bool paced;
+};
+/* Gives up a turn that no write has ended, also if its read was interrupted. It waits for half a second
+ * at most, and ignores errors: the turn expires anyway. */
+void client_end_turn(struct client *c, struct bytes key, struct txn_turn turn);
+
 /*
  * A transaction: build, run, read the answer. Keys are copied into the txn; values are borrowed
  * until the run has ended. Zero is a valid empty txn: `struct txn t = {0};`.
@@ -151,6 +161,7 @@ struct txn {
     bool keep;                /* for a read: asks for a promise; a write always does */
     bool speculative;         /* for a read: -ERR_BUSY in place of recalling a delegation */
     bool leased;              /* for a read: it may rely on the lease, to save a round trip */
+    struct txn_turn turn;     /* for a read */
     unsigned start_ms;        /* txn_start leaves the sending to txn_wait after so long; 0: 3 s */
     struct promise promise;   /* of all units that were read, and of all rows that were put */
     struct client_call *call; /* between start and wait */

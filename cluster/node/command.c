@@ -7,6 +7,7 @@
 #include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/shard/export.h"
+#include "cluster/node/turn.h"
 #include "cluster/node/txn/lock_queue.h"
 
 static bool for_members(unsigned cmd)
@@ -63,7 +64,7 @@ static int serve_change(struct group *g, struct conn *c, uint64_t id,
         return -ERR_BUSY;
     r->gid = g->gid;
     if (prepare)
-        invalidate_prepare(g, r, part);
+        turn_prepare(g, r, part, m->wait);
     else
         invalidate_freeze(g, r, m);
     return 0;

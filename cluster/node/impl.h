@@ -57,6 +57,7 @@ struct node_counters {
     uint64_t client_requests, client_bytes_received, client_bytes_sent;
     uint64_t lock_waits, lock_refusals;   /* lock_queue.h: had to wait; were BUSY all the same */
     uint64_t delegation_recalls, delegation_revocations, delegation_evictions; /* recall.h */
+    uint64_t turns, turns_expired;        /* turn.h */
     uint64_t leased_reads;                /* leased_read.h: answered without a read point */
     uint64_t scrub_bytes;
     uint64_t sent[RAFT_REPAIR_RESP + 1];  /* raft messages, by type */

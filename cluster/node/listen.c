@@ -8,6 +8,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/turn.h"
 
 #define SECONDS_BITS  32 /* of the name of a leadership; the rest is the term */
 #define PROMISED_HEAD 16 /* bytes of a PROMISED before the reply */
@@ -272,6 +273,9 @@ static bool promise(struct group *g, const struct request *r, const struct msg_t
         !units_read(t, units))
         return false;
     size_t n = t->n_reads + units_written(t, units + t->n_reads);
+    for (size_t i = 0; i < n; i++)
+        if (turn_is_awaited(g, units[i], t->client))
+            return false;
     callbacks_applied(l->callbacks, as_of);
     if ((n == 0 && !delegation_is_take(t)) ||
         !callbacks_promise(l->callbacks, t->client, as_of, units, n))

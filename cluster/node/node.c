@@ -60,6 +60,7 @@
 #include "cluster/node/shard/export.h"
 #include "cluster/node/shard/import.h"
 #include "cluster/node/shard/write_throttle.h"
+#include "cluster/node/turn.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
@@ -86,7 +87,7 @@ static const struct replica_part *const parts[] = {
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
     &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
     &balancer_part,      &disk_reports_part, &shard_sizes_part,  &repair_throttle_part,
-    &settings_part,      NULL,
+    &settings_part,      &turn_part,         NULL,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */

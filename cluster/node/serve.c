@@ -37,6 +37,7 @@
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/node/shard/controller.h"
 #include "cluster/node/shard/export.h"
+#include "cluster/node/turn.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/wait.h"
 
@@ -56,6 +57,8 @@ struct request_kind {
 static const struct request_kind kinds[] = {
     {MSG_txn, ANYONE, false, serve_txn, read_txn},
     {MSG_leased_read, ANYONE, false, serve_leased_read},
+    {MSG_turn_read, ANYONE, false, serve_turn_read, read_turn_read},
+    {MSG_turn_end, ANYONE, false, serve_turn_end, read_turn_end},
     {MSG_snapshot_read, ANYONE, false, serve_snapshot_read, read_snapshot},
     {MSG_wait, ANYONE, false, serve_wait, read_wait},
     {MSG_listen, ANYONE, false, serve_listen, read_listen},

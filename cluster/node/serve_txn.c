@@ -19,6 +19,7 @@
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 #include "cluster/node/shard/write_throttle.h"
+#include "cluster/node/turn.h"
 #include "cluster/node/txn/lock_queue.h"
 
 /* The shard that decides where a transaction goes: the lowest that is written, which also keeps the
@@ -49,7 +50,7 @@ static int serve_write(struct group *g, struct conn *c, uint64_t id, const struc
         return -ERR_BUSY;
     r->gid = g->gid;
     r->time = &n->times.write;
-    invalidate_txn(g, r, t, body);
+    turn_txn(g, r, t, body);
     return 0;
 }
 

@@ -294,6 +294,8 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"reads", c->reads},
         {"lease_reads", c->lease_reads},
         {"leased_reads", c->leased_reads},
+        {"turns", c->turns},
+        {"turns_expired", c->turns_expired},
         {"follower_reads", c->follower_reads},
         {"cold_reads", n->prefetcher.n_started},
         {"cold_reads_pending", n->prefetcher.n_running},

@@ -2,6 +2,7 @@
 /* The volume's session, the calling thread's cancel and timeout, and the running of transactions
  * under them. */
 #include "fs/core/core_impl.h"
+#include "fs/core/turn.h"
 
 #include <poll.h>
 #include "cluster/base/clock.h"
@@ -249,6 +250,7 @@ int live_sessions(struct volume *v, GHashTable **ret)
     struct arena a CLEANUP(arena_finish) = {0};
     struct counter *sessions;
     size_t n;
+    turn_give_up();
     int rc = client_sessions(v->client, &a, &sessions, &n);
     if (rc)
         return -err_errno(rc);
@@ -326,6 +328,7 @@ int volume_start(struct volume *v, struct txn *t, uint64_t session)
     if (v->read_only && t->m.n_writes)
         return -EROFS;
     ASSERT(!txn_writes_cached(t)); /* the cache would not be updated */
+    turn_give_up();
     int rc = route_begin(v, t, true);
     if (rc != ROUTE_SEND)
         return volume_outcome(v, rc, session);
@@ -366,6 +369,7 @@ int volume_wait_to_end(struct volume *v, struct txn *t, uint64_t session)
 int volume_probe(struct volume *v, struct txn *t, unsigned ms)
 {
     struct client_cancel *cancel = thread_cancel;
+    turn_give_up();
     struct patience before = patience_begin(ms);
     int rc = route_begin(v, t, false);
     patience_end(before);
@@ -407,9 +411,12 @@ static int run_once(struct volume *v, struct txn *t, bool *missed)
 {
     struct write_through w;
     struct pending_write pending;
+    turn_before(t);
     int rc = route_begin(v, t, false);
-    if (rc != ROUTE_SEND)
+    if (rc != ROUTE_SEND) {
+        turn_after(t, false, rc);
         return rc;
+    }
     count(v, t);
     const bool asks = asks_for_outcome(v, t);
     if (asks)
@@ -428,6 +435,7 @@ static int run_once(struct volume *v, struct txn *t, bool *missed)
     route_end(v, t, rc);
     if (asks)
         pending_write_end(v, &pending);
+    turn_after(t, true, rc);
     if (rc == 0)
         hide_removed(v, t);
     return rc;
@@ -520,6 +528,7 @@ int volume_run_under(struct volume *v, struct txn *t, uint64_t session)
 
 int volume_backoff(unsigned n)
 {
+    turn_give_up();
     if (!thread_rng_seeded) {
         rng_seed_os(&thread_rng);
         thread_rng_seeded = true;

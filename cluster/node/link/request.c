@@ -52,6 +52,15 @@ bool request_keep(struct request *r, struct bytes body)
     return true;
 }
 
+void request_unwrap(struct request *r, unsigned type, struct bytes inner)
+{
+    struct buf *outer = r->body;
+    r->type = type;
+    r->body = buf_copy(inner);
+    r->node->request_bytes -= buf_bytes(outer).n - inner.n;
+    buf_unref(outer);
+}
+
 void request_answer(struct request *r, unsigned type, struct bytes body)
 {
     struct enc *e = &r->node->out;

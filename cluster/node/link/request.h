@@ -39,6 +39,8 @@ struct request *request_create(struct node *n, struct conn *c, uint64_t id, unsi
 void request_destroy(struct request *r);
 /* It has to wait: its body is copied, if that was not done. False: too much waits already. */
 NODISCARD bool request_keep(struct request *r, struct bytes body);
+/* Turns r into the request that its body contains. Views of the old body become invalid. */
+void request_unwrap(struct request *r, unsigned type, struct bytes inner);
 /* Answers with a message of `type` whose body is already encoded. */
 void request_answer(struct request *r, unsigned type, struct bytes body);
 void request_fail(struct request *r, int err, uint32_t leader, const char *detail);

@@ -43,6 +43,7 @@ struct replica_move;
 struct lock_queue;
 struct listening;
 struct recalls;
+struct turns;
 struct session_clock;
 struct checks;
 struct scrub;
@@ -159,6 +160,7 @@ struct group {
     struct lock_queue *lock_queue;
     struct listening *listening;
     struct recalls *recalls;
+    struct turns *turns;
     GQueue early; /* struct request: what came before `leading` (invalidate.h) */
     struct checks *checks;
     struct readiness *readiness;

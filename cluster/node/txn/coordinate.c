@@ -4,6 +4,7 @@
 #include "cluster/node/link/route.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/table.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/txn/coordinate_impl.h"
 #include "cluster/node/txn/lock_queue.h"
@@ -255,6 +256,7 @@ static void on_decided(void *ctx, int err, unsigned type, struct bytes body)
     }
     request_answer(a->request, MSG_txn_reply, m.reply);
     attempt_end(a);
+    group_touch(c->group); /* a turn may wait for the end of its change */
 }
 
 static void on_own_free(void *ctx, int err);

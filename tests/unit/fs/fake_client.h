@@ -108,6 +108,12 @@ struct fake_held_up fake_held_up(struct client *c, unsigned shard);
 /* Write delegations of all clients; or only the dirty ones. */
 unsigned fake_delegations(struct fake_cluster *k, bool dirty);
 
+/* Of all threads of c. When it is destroyed, each turn must have been used by a write, or given up. */
+struct fake_turns {
+    unsigned asked, used, given_up;
+};
+struct fake_turns fake_turns(const struct client *c);
+
 /* Requests of the thread that made the client. */
 unsigned fake_reads(const struct client *c);
 unsigned fake_writes(const struct client *c);

@@ -41,6 +41,9 @@ void fake_prepare_all(struct fake_cluster *k, bool direct);
 /* --- fake_snapshot.c: with the cluster's lock held --- */
 int fake_read_at(struct fake_cluster *k, struct txn *t);
 
+/* --- fake_turn.c --- */
+void fake_note_turn(struct client *c, const struct txn *t, int rc); /* after t has run */
+
 /* --- fake_client.c, fake_faults.c --- */
 struct buf *fake_apply(struct fake_cluster *k, enum kv_command cmd, struct bytes body);
 bool fake_fired(struct client_cancel *x);
@@ -84,6 +87,7 @@ struct client {
     uint64_t unanswered; /* k->lock: the write that fake_cut_off has struck */
     struct fake_outage outage;
     _Atomic unsigned ends_asked;
+    _Atomic unsigned turns_asked, turns_used, turns_given_up;
     unsigned local_shards;
     pthread_t maker; /* only what it asks is counted: the volume's own threads ask too */
     unsigned reads, writes, rounds;

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The volume on a state machine in the test's own process, behind the client's header.
-fs_fixture = static_library('fs_fixture', 'fake_client.c', 'fake_delegation.c', 'fake_faults.c', 'fake_promise.c', 'fake_sessions.c', 'fake_snapshot.c', 'volume_t.c',
+fs_fixture = static_library('fs_fixture', 'fake_client.c', 'fake_delegation.c', 'fake_faults.c', 'fake_promise.c', 'fake_sessions.c', 'fake_snapshot.c', 'fake_turn.c', 'volume_t.c',
   include_directories: root,
   dependencies: [fs_dep, client_txn_dep, kv_dep, t_dep])
 # What ThreadSanitizer looks at, by pattern of test names: the rest has one thread and is slow there.

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * turn.h - clients that read a row, and then write it under a compare, take turns.
+ *
+ * Otherwise the nearest client wins every race. A read (TURN_READ) may ask for the *turn* of its first
+ * key. The leader answers such reads in order, each after the changes of the row that are under way.
+ * From the answer until that client's write is applied or has failed, other clients' writes of the row
+ * wait. They go before the next turn. A turn also ends by TURN_END, or after TURN_MS.
+ *
+ * Turns only delay requests, so no guarantee depends on them, and a client is not told whether it has
+ * one. A read has its read point before it queues, and any later state is as linearizable.
+ *
+ * - A write that others may be waiting for passes at once: a PREPARE that holds locks elsewhere or may
+ *   not wait, an outcome, and whatever uses a delegation. So does one that finds the queue full.
+ * - A read is answered at once, without a turn, if the queue is full, the row is delegated, or the
+ *   client is read-only, has no session, or has let a turn expire in this group within TURN_BAN_MS.
+ * - After a *paced* turn, a client that was slower than the others rests, while they go on. So a distant
+ *   client occupies the row for about a quarter of the time.
+ *
+ * All this is in the leader's memory. It ends with the leadership, or when the shard leaves.
+ */
+#pragma once
+
+#include "cluster/node/link/conn.h"
+#include "cluster/node/replica/group.h"
+
+#define TURN_MS        200
+#define TURN_BAN_MS    10000
+#define TURN_QUEUE_MAX 256 /* requests that wait for one row */
+
+extern const struct replica_part turn_part;
+
+/* These stand before invalidate_txn and invalidate_prepare, and have their contracts. `wait` is that of
+ * the GROUP_COMMAND. */
+void turn_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body);
+void turn_prepare(struct group *g, struct request *r, const struct msg_txn *part, unsigned wait);
+
+/* Whether another client waits to change this row after a paced turn. A promise would only delay it. */
+bool turn_is_awaited(const struct group *g, struct bytes key, uint64_t client);
+
+/* For the table of serve.c. */
+int serve_turn_read(struct conn *c, uint64_t id, struct bytes body);
+void read_turn_read(struct group *g, struct request *r, const struct raft_read *read);
+int serve_turn_end(struct conn *c, uint64_t id, struct bytes body);
+void read_turn_end(struct group *g, struct request *r, const struct raft_read *read);

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * turn.h - a thread reads a row, and other mounts' writes of it wait until the thread has written it
+ * (cluster/node/turn.h).
+ *
+ * This only makes the write's compare likely to hold: the leader may grant no turn, and does not say so.
+ * Ask only if the next request is meant to write the row. A thread has one turn at most. It ends with
+ * that write, whatever the result. It is given up, at the price of a request, if the read fails, and
+ * before any other transaction of the thread, volume_backoff and live_sessions.
+ *
+ * Call turn_give_up before any other wait, and before returning. A turn that is left to expire delays the
+ * others by 200 ms, and this mount gets none in that group for 10 s.
+ */
+#pragma once
+
+#include "cluster/client/client.h"
+
+struct volume;
+
+enum turn_kind {
+    TURN_OF_LOCK,
+    TURN_OF_INODE, /* a distant mount gets fewer of these */
+};
+
+/* t has no writes, and its first read gets a lock row or an inode. Its next volume_run, which must follow
+ * at once, asks for the turn of that row. Does nothing below LEVEL_9, or without a session. */
+void turn_ask(struct volume *v, struct txn *t, enum turn_kind kind);
+/* Costs nothing if the thread has no turn. */
+void turn_give_up(void);
+
+/* For session.c, around each transaction. sent: it went to the cluster; rc is the client's result. */
+void turn_before(const struct txn *t);
+void turn_after(struct txn *t, bool sent, int rc);

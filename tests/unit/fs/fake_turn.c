@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns delay nobody here, so tests meet every race. But a mount must end each one that it asks for. */
+#include "cluster/base/level.h"
+#include "tests/unit/fs/fake_impl.h"
+
+static _Thread_local bool has_turn;
+
+void fake_note_turn(struct client *c, const struct txn *t, int rc)
+{
+    ASSERT(!has_turn || t->m.n_writes > 0);
+    if (t->turn.session) {
+        ASSERT(client_level(c) >= LEVEL_9);
+        has_turn = true;
+        c->turns_asked++;
+    } else if (has_turn && (rc == 0 || rc == -ERR_FAILED)) {
+        has_turn = false;
+        c->turns_used++;
+    }
+}
+
+void client_end_turn(struct client *c, struct bytes key UNUSED, struct txn_turn turn UNUSED)
+{
+    c->turns_given_up += has_turn;
+    has_turn = false;
+}
+
+struct fake_turns fake_turns(const struct client *c)
+{
+    return (struct fake_turns){c->turns_asked, c->turns_used, c->turns_given_up};
+}
