@@ -119,7 +119,8 @@ static void test_close(struct net_conn *nc)
     close_both(container_of(nc, struct test_conn, conn), -ERR_CANCELED);
 }
 
-static const struct net_ops net_ops = {test_dial, test_send, test_queued, test_close};
+static const struct net_ops net_ops = {
+    .dial = test_dial, .send = test_send, .queued = test_queued, .close = test_close};
 
 static void to_client(struct test_client *k, const struct event *e)
 {
