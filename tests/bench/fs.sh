@@ -9,6 +9,7 @@
 #
 #   variable    default                              meaning
 #   RTT_US      1000                                 round trips between any two machines, in microseconds
+#   MBIT, CLIENT                                     a limit for the links, and the machine of the mount: see fs_systems.sh
 #   SYSTEMS     null raftfs writeback moosefs ceph   see fs_systems.sh; one that is not installed is skipped
 #   WORKLOADS   small large                          small: tar cp git grep regrep rm sqlite
 #                                                    large: write read randread randwrite syncwrite

@@ -4,6 +4,7 @@
 #
 # There are four machines, each a network namespace: three servers and a client. All packets between them pass through
 # slowlan, which delays them, for not every kernel has netem. They have no route to anywhere else. The mount is $at.
+# MBIT=200 limits each machine's link to so many Mbit/s in each direction. CLIENT=1 puts the mount on the first server.
 #
 #   null         a FUSE daemon that keeps everything in memory, and uses no network
 #   raftfs       the cluster that `raftfsctl init` makes by default
@@ -20,13 +21,17 @@
 # raftfs does. MooseFS cannot.
 #
 #   lan_start RTT_US | lan_stop
+#   lan_sent                                                prints the bytes that all machines have sent
 #   system_is_installed SYSTEM
 #   system_start SYSTEM | system_remount | system_stop      after the last, $peak_kb is the mount's peak memory
+#   system_mount_on MACHINE DIR                             a further mount, at an absolute path, until system_stop
 
 at=$T/mnt
 data=$T/data
 subnet=10.77.0
-client=4
+machines=4
+client=$machines
+further_mounts=
 mkdir "$at"
 tmpfs="$tmpfs $at" # lib.sh unmounts these, whatever their type
 
@@ -39,17 +44,21 @@ on() {                        # MACHINE COMMAND...; `ip netns exec` would hide t
     nsenter --net="$on_namespace" "$@"
 }
 
+limit_sending() { # NAME; with smaller packets, or a queue would hold only a few
+    ip -n "$1" link set "$1" mtu 9000 && tc -n "$1" qdisc add dev "$1" root tbf rate "${MBIT}mbit" burst 96k latency 10ms
+}
 lan_start() {
     [ "$(id -u)" = 0 ] || skip "needs root for network namespaces"
-    nice -n -15 slowlan "$(machine '')" $client $(($1 / 2)) &
+    nice -n -15 slowlan "$(machine '')" $machines $(($1 / 2)) "${MBIT:-0}" &
     slowlan=$!
-    wait_for 5 ip link show "$(machine $client)" || fail "slowlan makes no devices"
-    for m in $(seq $client); do
+    wait_for 5 ip link show "$(machine $machines)" || fail "slowlan makes no devices"
+    for m in $(seq $machines); do
         name=$(machine "$m")
         namespaces="$namespaces $name"
         ip netns add "$name" && ip link set "$name" netns "$name" && ip -n "$name" link set lo up &&
             ip -n "$name" address add "$subnet.$m/24" dev "$name" &&
             ip -n "$name" link set "$name" mtu 65000 txqueuelen 5000 up || fail "cannot make machine $m"
+        [ "${MBIT:-0}" = 0 ] || limit_sending "$name" || fail "cannot limit the link of machine $m"
     done
 }
 lan_stop() {
@@ -58,6 +67,10 @@ lan_stop() {
     for name in $namespaces; do ip netns del "$name"; done
     namespaces=
 }
+lan_sent() {
+    for m in $(seq $machines); do ip -n "$(machine "$m")" -json -stats link show "$(machine "$m")"; done |
+        jq -s 'map(.[0].stats64.tx.bytes) | add'
+}
 
 processes() { for m; do ip netns pids "$(machine "$m")"; done; } # MACHINE...
 is_idle() { [ -z "$(processes "$@")" ]; }
@@ -65,9 +78,9 @@ is_idle() { [ -z "$(processes "$@")" ]; }
 # --- each system has KIND_servers and KIND_mount ---
 
 null_servers() { :; }
-null_mount() { on $client nullfs "$at"; }
+null_mount() { on "$client" nullfs "$at"; }
 
-raftfs_ctl() { on $client "$build/cluster/ctl/raftfsctl" -c "$data/cluster/admin.conf" "$@"; }
+raftfs_ctl() { on "$client" "$build/cluster/ctl/raftfsctl" -c "$data/cluster/admin.conf" "$@"; }
 raftfs_servers() { # [MACHINE OF THE THIRD NODE]
     third=${1:-3}
     "$build/cluster/ctl/raftfsctl" init "$data/cluster" \
@@ -83,12 +96,12 @@ raftfs_nodes() {
     for n in 1 2 3; do (on $((n == 3 ? third : n)) "$build/raftfsd" -c "$data/cluster/n$n.conf" >"$T/n$n.log" 2>&1 &); done
     wait_for 120 raftfs_ctl rebalance --dry-run # fails until the groups have their shards
 }
-raftfs_mount() { on $client "$build/fs/fuse/raftfs" -o log="$T/mounts.log" -o "conf=$data/cluster/client.conf" "$@" "$at"; }
+raftfs_mount() { on "$client" "$build/fs/fuse/raftfs" -o log="$T/mounts.log" -o "conf=$data/cluster/client.conf" "$@" "$at"; }
 
 writeback_servers() { raftfs_servers; }
 writeback_mount() { raftfs_mount -o writeback; }
 
-colocated_servers() { raftfs_servers $client && client_node=$(processes $client); }
+colocated_servers() { raftfs_servers "$client" && client_node=$(processes "$client"); }
 colocated_mount() { raftfs_mount; }
 
 image_servers() { # its configuration names the directory in which it was made
@@ -98,9 +111,9 @@ image_servers() { # its configuration names the directory in which it was made
 image_mount() { raftfs_mount; }
 
 private_servers() { :; }
-private_mount() { on $client "$build/fs/fuse/raftfs" -o "data=$data/store" "$at"; }
+private_mount() { on "$client" "$build/fs/fuse/raftfs" -o "data=$data/store" "$at"; }
 
-ceph_ctl() { on $client timeout 60 ceph -c "$data/ceph.conf" "$@"; }
+ceph_ctl() { on "$client" timeout 60 ceph -c "$data/ceph.conf" "$@"; }
 ceph_is_active() { ceph_ctl mds stat | grep -q up:active; }
 ceph_security() { # prints lines for ceph.conf
     if [ "${CEPH_SECURE:-0}" = 0 ]; then
@@ -146,14 +159,14 @@ END
     ceph_ctl osd pool create metadata 16 && ceph_ctl osd pool create data 16 && ceph_ctl fs new bench metadata data &&
         on 1 ceph-mds -c "$conf" -i a --public-addr "$subnet.1" && wait_for 30 ceph_is_active
 }
-ceph_mount() { on $client timeout 120 ceph-fuse -c "$data/ceph.conf" "$at"; }
+ceph_mount() { on "$client" timeout 120 ceph-fuse -c "$data/ceph.conf" "$at"; }
 
 moosefs_conf() { # DIR LINE...
     dir=$1
     shift
     printf '%s\n' 'WORKING_USER = root' 'WORKING_GROUP = root' 'NICE_LEVEL = 0' "DATA_PATH = $dir" "$@" >"$dir/conf"
 }
-moosefs_has_three_copies() { echo >"$at/probe" && on $client mfsfileinfo "$at/probe" | grep -q 'copy 3'; }
+moosefs_has_three_copies() { echo >"$at/probe" && on "$client" mfsfileinfo "$at/probe" | grep -q 'copy 3'; }
 moosefs_servers() {
     master=$data/master
     mkdir "$master"
@@ -168,10 +181,10 @@ moosefs_servers() {
             "CSSERV_LISTEN_PORT = $((9421 + m))" # tree.sh has all three on one machine
         on $m mfschunkserver -c "$data/$m/conf" start || return
     done
-    moosefs_mount && on $client mfssetgoal 3 "$at" && on $client mfssettrashtime 0 "$at" &&
+    moosefs_mount && on "$client" mfssetgoal 3 "$at" && on "$client" mfssettrashtime 0 "$at" &&
         wait_for 60 moosefs_has_three_copies && umount "$at"
 }
-moosefs_mount() { on $client mfsmount "$at" -H "$subnet.1" -o mfsnice=0; }
+moosefs_mount() { on "$client" mfsmount "$at" -H "$subnet.1" -o mfsnice=0; }
 
 # --- any system ---
 
@@ -198,13 +211,19 @@ system_is_installed() {
 
 system_start() {
     system_select "$1"
-    peak_kb=0 client_node=
-    mkdir "$data" && { "${kind}_servers" && "${kind}_mount"; } >"$T/start.log" 2>&1
+    peak_kb=0 client=$machines client_node=
+    mkdir "$data" && "${kind}_servers" >"$T/start.log" 2>&1 || return
+    [ "${CLIENT:-$client}" = "$client" ] || client=$CLIENT client_node=$(processes "$CLIENT")
+    "${kind}_mount" >>"$T/start.log" 2>&1
+}
+system_mount_on() {
+    further_mounts="$further_mounts $2" tmpfs="$tmpfs $2"
+    mkdir -p "$2" && (client=$1 at=$2 "${kind}_mount") >>"$T/start.log" 2>&1
 }
 
-mount_has_exited() { [ "$(processes $client)" = "$client_node" ]; }
+mount_has_exited() { [ "$(processes "$client")" = "$client_node" ]; }
 mount_peak_kb() { # [AT LEAST]
-    for pid in $(processes $client); do cat "/proc/$pid/status"; done |
+    for pid in $(processes "$client" | grep -vxF "${client_node:-}"); do cat "/proc/$pid/status"; done |
         awk -v peak="${1:-0}" '/^Name/ { name = $2 } /^VmHWM/ && name != "raftfsd" && $2 > peak { peak = $2 } END { print peak }'
 }
 system_unmount() {
@@ -216,7 +235,11 @@ system_unmount() {
 system_remount() { [ "$kind" = null ] || { system_unmount && "${kind}_mount" >>"$T/start.log" 2>&1; }; }
 
 servers_stop() {
-    processes 1 2 3 $client | xargs -r kill -KILL
-    wait_for 60 is_idle 1 2 3 $client && rm -r "$data"
+    processes 1 2 3 $machines | xargs -r kill -KILL
+    wait_for 60 is_idle 1 2 3 $machines && rm -r "$data"
 }
-system_stop() { system_unmount && servers_stop; }
+system_stop() {
+    for dir in $further_mounts; do umount "$dir" || return; done
+    further_mounts=
+    system_unmount && servers_stop
+}
