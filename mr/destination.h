@@ -35,3 +35,7 @@ NODISCARD int destination_find(struct volume *v, const struct volume_caller *who
  * holds nothing but an earlier result. Otherwise -ERR_CONFIG with msg. */
 NODISCARD int destination_check(struct volume *v, const struct volume_caller *who,
                                 const struct destination *p, bool overwrite, struct errmsg *msg);
+
+/* Whether some user who can reach /jobs could not read a result here, if it is created with this umask: 1, 0 or a
+ * negative errno. */
+NODISCARD int destination_is_closed(struct volume *v, const struct destination *p, uint32_t umask);

@@ -2,6 +2,7 @@
 #include "mr/job_acl.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 int job_acl_read(struct volume *v, fs_ino ino, const char *xattr, struct acl *ret)
@@ -11,6 +12,22 @@ int job_acl_read(struct volume *v, fs_ino ino, const char *xattr, struct acl *re
     if (n < 0 && n != -ENODATA)
         return (int)n;
     return acl_from_xattr(bytes_of(value, (size_t)MAX(n, 0)), ret);
+}
+
+int job_acl_effective(struct volume *v, fs_ino ino, struct volume_attr *ret_attr, struct acl *ret)
+{
+    struct volume_attr a;
+    struct acl acl = {0};
+    int no = volume_getattr(v, ino, &a);
+    if (no == 0 && a.has_acl)
+        no = job_acl_read(v, ino, ACL_XATTR_ACCESS, &acl);
+    if (no)
+        return no;
+    if (!acl.n)
+        acl_from_mode(a.mode, &acl);
+    *ret_attr = a;
+    *ret = acl;
+    return 0;
 }
 
 /* An empty ACL removes the present one. */
@@ -57,4 +74,71 @@ int job_acl_open_dir(struct volume *v, const struct volume_attr *dir, uint32_t m
     else
         admit_readers(&acl, spec_gid == dir->gid);
     return set(v, dir->ino, ACL_XATTR_ACCESS, &acl, who);
+}
+
+/* --- private jobs ----------------------------------------------------------------------------- */
+
+int job_acl_make_private(struct volume *v, fs_ino dir, const struct volume_caller *who)
+{
+    struct volume_attr a, now;
+    struct acl acl;
+    int no = job_acl_effective(v, dir, &a, &acl);
+    if (no)
+        return no;
+    if (!a.has_acl) {
+        a.mode &= ~(uint32_t)(S_IRGRP | S_IROTH);
+        return volume_setattr(v, dir, who, VOLUME_MODE, &a, &now);
+    }
+    for (struct acl_entry *e = acl.entries; e < acl.entries + acl.n; e++)
+        if (e->tag == ACL_GROUP_OBJ || e->tag == ACL_OTHER)
+            e->perm &= X_OK;
+    return set(v, dir, ACL_XATTR_ACCESS, &acl, who);
+}
+
+int job_acl_is_private(struct volume *v, fs_ino dir)
+{
+    struct volume_attr a;
+    struct acl acl;
+    int no = job_acl_effective(v, dir, &a, &acl);
+    for (unsigned i = 0; no == 0 && i < acl.n; i++)
+        no = acl.entries[i].perm == X_OK;
+    return no;
+}
+
+int job_acl_pass_on(struct volume *v, fs_ino job_dir, fs_ino to, bool published,
+                    const struct volume_caller *who)
+{
+    struct volume_attr a;
+    struct acl acl;
+    int no = job_acl_read(v, job_dir, ACL_XATTR_ACCESS, &acl);
+    if (no || !acl.n)
+        return no;
+    no = volume_getattr(v, to, &a);
+    if (no)
+        return no;
+    for (struct acl_entry *e = acl.entries; e < acl.entries + acl.n; e++) {
+        if (e->perm == X_OK)
+            e->perm = published ? R_OK | X_OK : 0;
+        e->perm &= (a.mode & S_IRWXU) >> 6;
+    }
+    return set(v, to, ACL_XATTR_ACCESS, &acl, who);
+}
+
+int job_acl_create(struct volume *v, fs_ino job_dir, fs_ino dir, const char *name,
+                   const struct volume_caller *who, uint32_t mode, struct volume_file **ret)
+{
+    struct volume_file *f;
+    struct volume_attr a;
+    const int closed = job_acl_is_private(v, job_dir);
+    if (closed < 0)
+        return closed;
+    int no = volume_create(v, dir, name, who, closed ? mode & S_IRWXU : mode, O_WRONLY, &f, &a);
+    if (no < 0)
+        return no;
+    no = closed ? job_acl_pass_on(v, job_dir, a.ino, false, who) : 0;
+    if (no < 0)
+        volume_file_close(f);
+    else
+        *ret = f;
+    return no;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "mr/destination.h"
+#include "mr/job_acl.h"
 #include "mr/own_snapshot.h"
 #include "mr/parallel.h"
 #include "mr/stage.h"
@@ -147,12 +148,16 @@ int ensure_dir(struct volume *v, fs_ino parent, const char *name, const struct v
     struct volume_attr attr;
     int rc = volume_lookup(v, parent, name, &attr);
     if (rc == -ENOENT) {
-        rc = volume_mkdir(v, parent, name, who, 0755, &attr);
+        const int closed = job_acl_is_private(v, parent);
+        rc = closed < 0 ? closed : volume_mkdir(v, parent, name, who, closed ? 0700 : 0755, &attr);
         if (rc == -EEXIST)
             rc = volume_lookup(v, parent, name, &attr);
     }
     if (rc == 0 && !S_ISDIR(attr.mode))
         rc = -ENOTDIR;
+    /* An earlier try may have ended after its mkdir. */
+    if (rc == 0 && (attr.mode & 0777) == 0700 && !attr.entries && attr.uid == who->uid)
+        rc = job_acl_pass_on(v, parent, attr.ino, false, who);
     if (rc == 0)
         *ret = attr.ino;
     return rc;

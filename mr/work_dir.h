@@ -15,7 +15,8 @@
 /* what: "work" or "out". */
 void hidden_dir_name(char buf[HIDDEN_NAME_MAX], const char *what, uint64_t epoch);
 
-/* Finds the directory `name` in another one, or makes it with mode 0755. 0 or a negative errno. */
+/* Finds the directory `name` in another one, or makes it with mode 0755. In the directory of a private job it
+ * is closed instead (job_acl.h). 0 or a negative errno. */
 NODISCARD int ensure_dir(struct volume *v, fs_ino parent, const char *name,
                          const struct volume_caller *who, fs_ino *ret);
 

@@ -265,6 +265,14 @@ void synth_forget(struct daemon *d, fuse_ino_t ino, uint64_t n)
 
 /* --- attributes --- */
 
+/* An overlay may check the caller's access to other files. */
+static void identify_opener(struct request *r)
+{
+    request_identify(r);
+    if (!r->groups)
+        request_groups(r);
+}
+
 /* The size that this caller would find: of a snapshot taken now. */
 static uint64_t size_now(const struct synth_name *n, const struct volume_caller *who)
 {
@@ -296,7 +304,7 @@ int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret)
 
     if (!find_inode(t, ino, &before, &name))
         return -ESTALE;
-    request_identify(r);
+    identify_opener(r);
     uint64_t size = before.readers ? name.size : size_now(&name, &r->who);
     pthread_mutex_lock(&t->lock);
     struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
@@ -352,9 +360,7 @@ int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
     if (!find_inode(h.table, ino, &s, &name))
         return -ESTALE;
     h.ops = name.overlay->ops;
-    request_identify(r);
-    if (name.node.slow && !r->groups) /* it may check the caller's access to other files */
-        request_groups(r);
+    identify_opener(r);
     struct synth_file *file;
     int err = h.ops->open(name.overlay->ctx, name.dir, name.node.id, fi->flags, &r->who, &file);
     if (err < 0)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "cluster/base/program.h"
 #include "mr/base/escape.h"
+#include "mr/job_acl.h"
 #include "mr/preview.h"
 
 #define VERB_MAX 64
@@ -173,6 +174,29 @@ static void append_preview(struct volume *v, fs_ino dir, const struct volume_cal
     escape_lines(out, bytes_of(buf, (size_t)MAX(n, 0)));
 }
 
+/* Who may not list a private job's directory sees no names or data of its input (mr/job_acl.h). */
+static int hide_private(struct synth_file *f, fs_ino dir, const struct volume_caller *who)
+{
+    struct volume_attr attr;
+    if (f->what == JOBS_PROGRESS || f->what == JOBS_WAIT || f->what == JOBS_CTL)
+        return 0;
+    int no = volume_getattr(f->o->v, dir, &attr);
+    if (no == 0)
+        no = volume_access(f->o->v, &attr, who, R_OK);
+    if (no == -EACCES)
+        no = job_acl_is_private(f->o->v, dir);
+    if (no <= 0 || f->what != JOBS_STATUS)
+        return no > 0 ? -EACCES : no;
+    g_auto(GStrv) lines = g_strsplit(f->text->str, "\n", -1);
+    g_string_truncate(f->text, 0);
+    for (char **l = lines; *l && **l; l++) {
+        bool quotes = g_str_has_prefix(*l, "warning ") || g_str_has_prefix(*l, "note ") ||
+                      g_str_has_prefix(*l, "header ");
+        g_string_append_printf(f->text, quotes ? "%.10s(private)\n" : "%s\n", *l);
+    }
+    return 0;
+}
+
 static int jobs_open(void *ctx, fs_ino dir, uint64_t id, int flags, const struct volume_caller *who,
                      struct synth_file **ret)
 {
@@ -198,6 +222,8 @@ static int jobs_open(void *ctx, fs_ino dir, uint64_t id, int flags, const struct
         no = make_end_text(f, false);
     else if (!verbs)
         no = jobs_errno(make_text(f));
+    if (no == 0 && !top)
+        no = hide_private(f, dir, who);
     if (no == 0 && id == JOBS_PLAN && g_str_has_prefix(f->text->str, "mode       check\n"))
         append_preview(o->v, dir, who, f->text);
     if (no < 0)

@@ -101,9 +101,12 @@ static int read_file(struct submit *s, fs_ino ino)
 
 /* --- the directory ---------------------------------------------------------------------------- */
 
+/* The directory may be older than the line `output`, if the spec is written in pieces. */
 static int write_files(struct submit *s, fs_ino dir)
 {
-    int no = submit_write(s, dir, "spec", s->who, 0444, bytes_of(s->text, s->n));
+    int no = s->is_private ? job_acl_make_private(s->o->v, dir, s->who) : 0;
+    if (no == 0)
+        no = submit_write(s, dir, "spec", s->who, 0444, bytes_of(s->text, s->n));
     return no < 0 || !s->preview.n ? no
                                    : submit_write(s, dir, PREVIEW_FILE, s->who, 0444, s->preview);
 }
@@ -184,7 +187,7 @@ static void submit_fill(struct submit *s, struct job_record *j)
     j->groups = arena_array(&s->arena, j->n_groups, sizeof *j->groups);
     if (j->n_groups)
         memcpy(j->groups, s->who->groups, j->n_groups * sizeof *j->groups);
-    j->umask = umask_of(s->who);
+    j->umask = s->umask;
     j->has_umask = j->umask != JOB_USUAL_UMASK && client_level(s->st.client) >= LEVEL_7;
     j->submitted_ns = clock_wall_ns();
     j->spec = bytes_of(s->text, s->n);
@@ -294,6 +297,7 @@ static int submit_spec(struct submit *s, fs_ino dir, fs_ino ino)
         no = volume_sync(s->o->v);
     if (no < 0 || s->n == 0)
         return no; /* `echo ... > f` flushes once before it writes */
+    s->umask = umask_of(s->who);
     rc = submit_check_text(s);
     if (rc == 0)
         no = submit_check_count(s);

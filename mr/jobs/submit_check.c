@@ -22,6 +22,11 @@ static int check_output(struct submit *s, const struct spec *spec)
     int rc = destination_find(s->o->v, s->who, spec->output, &s->arena, &dest, &why);
     if (rc == 0)
         rc = destination_check(s->o->v, s->who, &dest, spec->overwrite, &why);
+    const int closed = rc ? 0 : destination_is_closed(s->o->v, &dest, s->umask & s->readers);
+    s->is_private = closed > 0;
+    if (closed < 0)
+        rc = errmsg_set(&why, err_from_errno(-closed), "output: %s: %s", spec->output,
+                        strerror(-closed));
     if (rc < 0)
         errmsg_set(&s->msg, rc, "%s:%u: %s", s->file, spec->output_line, why.text);
     return rc;

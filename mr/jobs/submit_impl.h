@@ -20,6 +20,8 @@ struct submit {
     uint32_t readers; /* the r bits of its mode: they say for whom the run is readable */
     struct acl acl;   /* its access ACL: unless that is empty, it says so instead */
     uint32_t gid;     /* its group */
+    uint32_t umask;   /* the submitter's */
+    bool is_private;  /* its `output` is closed to some users (mr/job_acl.h) */
     char *text;
     size_t n;
     struct bytes preview;      /* of the input, for `mode: check`; in the arena */

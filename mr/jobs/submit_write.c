@@ -2,7 +2,6 @@
 #include "mr/jobs/submit_impl.h"
 
 #include <errno.h>
-#include <fcntl.h>
 
 const struct volume_caller submit_itself = {.capable = true};
 
@@ -10,11 +9,10 @@ int submit_write(struct submit *s, fs_ino dir, const char *name, const struct vo
                  uint32_t mode, struct bytes text)
 {
     struct volume_file *f;
-    struct volume_attr attr;
     int no = volume_unlink(s->o->v, dir, name, &submit_itself);
     if (no < 0 && no != -ENOENT)
         return no;
-    no = volume_create(s->o->v, dir, name, who, mode, O_WRONLY, &f, &attr);
+    no = job_acl_create(s->o->v, dir, dir, name, who, mode, &f);
     if (no < 0)
         return no;
     for (size_t at = 0; at < text.n && no == 0;) {

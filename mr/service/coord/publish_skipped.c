@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "mr/base/escape.h"
+#include "mr/job_acl.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/stage.h"
 #include "mr/task/taskio.h"
@@ -99,11 +100,10 @@ static int gather(struct coord *c, const struct coord_job *j, GString *places)
     };
     char name[48], mark[STAGE_MARK_MAX];
     const char *to = arena_printf(&c->arena, "%sskipped", stage_mark(mark, j->rec.epoch));
-    struct volume_attr attr;
     g_snprintf(name, sizeof name, "skipped.%" PRIu64, c->number);
     int no = volume_unlink(g.volume, g.work_dir, name, &g.who);
     if (no == 0 || no == -ENOENT)
-        no = volume_create(g.volume, g.work_dir, name, &g.who, 0644, O_WRONLY, &g.to, &attr);
+        no = job_acl_create(g.volume, j->rec.dir, g.work_dir, name, &g.who, 0644, &g.to);
     if (no < 0)
         return no;
     g.buf = g_malloc(COPY_BYTES);

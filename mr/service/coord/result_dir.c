@@ -80,7 +80,8 @@ int result_dir_set_up(const struct result_place *p, fs_ino dir)
     if (p->to->existing.ino && S_ISDIR(p->to->existing.mode))
         return take_over(p->v, &p->to->existing, dir);
     int no = has_xattr(p->v, dir, ACL_XATTR_DEFAULT);
-    return no ? MIN(no, 0) : copy_xattr(p->v, p->job_dir, dir, ACL_XATTR_ACCESS);
+    return no ? MIN(no, 0)
+              : job_acl_pass_on(p->v, p->job_dir, dir, p->to->dir != p->job_dir, &itself);
 }
 
 /* It is a sum, because the order of the extended attributes means nothing. */
@@ -130,7 +131,8 @@ int result_dir_make(const struct result_place *p, fs_ino parent, const char *nam
         return no;
     who.umask = (who.umask & 0077) | (job.mode & S_IRWXG ? 0 : S_IRWXG) |
                 (job.mode & S_IRWXO ? 0 : S_IRWXO);
-    no = volume_mkdir(p->v, parent, name, &who, 0777, ret);
+    const int closed = parent == p->job_dir ? job_acl_is_private(p->v, parent) : 0;
+    no = closed < 0 ? closed : volume_mkdir(p->v, parent, name, &who, closed ? 0700 : 0777, ret);
     return no ? no : result_dir_set_up(p, ret->ino);
 }
 
@@ -175,6 +177,8 @@ int result_dir_may_link(const struct result_place *p)
     int no = result_dir_creator(p, &creator);
     if (no == 0)
         no = creator.umask != 0022 ? 1 : passes_on(p->v, p->job_dir);
+    if (no == 0)
+        no = job_acl_is_private(p->v, p->job_dir);
     if (no == 0)
         no = p->to->existing.ino ? earlier_needs_copy(p) : passes_on(p->v, p->to->dir);
     return no < 0 ? no : !no;

@@ -33,7 +33,7 @@ NODISCARD int result_dir_set_up(const struct result_place *p, fs_ino dir);
 NODISCARD int result_dir_creator(const struct result_place *p, struct volume_caller *ret);
 
 /* 1: the result can be staged in the job's directory, with hard links, and renamed. 0: files that are created at
- * the destination differ from those in `out`, or the earlier result must not pass through the job's directory. */
+ * the destination differ from those in `out`, or one of the results must not pass through the job's directory. */
 NODISCARD int result_dir_may_link(const struct result_place *p);
 
 /* Removes the directory's own quota, if it has one. Of two directories that were to be exchanged only one may
