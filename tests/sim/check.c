@@ -300,8 +300,11 @@ void check_sent(struct sim_node *sn, unsigned to, struct bytes bytes)
         return;
     sn->traffic.frames++;
     sn->traffic.bytes += bytes.n;
-    for (uint32_t i = 0; i < m.n_messages; i++)
+    for (uint32_t i = 0; i < m.n_messages; i++) {
         check_message(sn, to, &m.messages[i]);
+        if (sn->sim->on_message)
+            sn->sim->on_message(sn, to, &m.messages[i]);
+    }
 }
 
 /* What it says that it has must cover what it has promised. */

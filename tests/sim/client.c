@@ -583,28 +583,33 @@ void client_cut_off(struct sim_client *k, uint64_t for_how_long)
     client_sleep(k, for_how_long);
 }
 
+struct sim_client *client_add(struct sim *s)
+{
+    struct sim_client *k = g_new0(struct sim_client, 1);
+    k->end = (struct net_user){ROLE_CLIENT, on_open, on_frame, on_close};
+    k->sim = s;
+    k->id = s->clients->len;
+    k->requests = g_ptr_array_new();
+    k->ops_left = s->profile.ops_per_client;
+    k->stubborn = !s->options.profile && rng_below(&s->client_rng, 3) == 0;
+    k->next_op_at = rng_below(&s->client_rng, SEC(3));
+    k->anywhere = rng_below(&s->reads_rng, 1000) < s->profile.anywhere;
+    k->keeper = keeper_create(k);
+    k->looks_left = k->keeper ? LOOKS : 0;
+    g_ptr_array_add(s->clients, k);
+    other_target(k);
+    client_later(k, rng_below(&s->client_rng, SEC(1)));
+    return k;
+}
+
 void clients_init(struct sim *s)
 {
     s->clients = g_ptr_array_new();
     unsigned objects = s->profile.histories ? s->profile.histories : workload_objects();
     s->history = history_create(objects);
     s->history->many = s->profile.groups > 0;
-    for (unsigned i = 0; i < s->profile.clients; i++) {
-        struct sim_client *k = g_new0(struct sim_client, 1);
-        k->end = (struct net_user){ROLE_CLIENT, on_open, on_frame, on_close};
-        k->sim = s;
-        k->id = i;
-        k->requests = g_ptr_array_new();
-        k->ops_left = s->profile.ops_per_client;
-        k->stubborn = !s->options.profile && rng_below(&s->client_rng, 3) == 0;
-        k->next_op_at = rng_below(&s->client_rng, SEC(3));
-        k->anywhere = rng_below(&s->reads_rng, 1000) < s->profile.anywhere;
-        k->keeper = keeper_create(k);
-        k->looks_left = k->keeper ? LOOKS : 0;
-        g_ptr_array_add(s->clients, k);
-        other_target(k);
-        client_later(k, rng_below(&s->client_rng, SEC(1)));
-    }
+    for (unsigned i = 0; i < s->profile.clients; i++)
+        client_add(s);
 }
 
 void clients_finish(struct sim *s)

@@ -15,6 +15,7 @@
 #define NO_OBJECT      UINT32_MAX
 #define ANSWERS_KEPT   64
 #define CLIENT_WAIT_MS 2000
+#define BALLAST_SHARD  (SIM_SHARDS - 1)
 
 enum request_kind { ASK_TXN, ASK_WAIT, ASK_OPEN, ASK_CLOSE, ASK_KEEPALIVE, ASK_RELEASE };
 
@@ -31,6 +32,7 @@ struct client_request {
     unsigned object; /* NO_OBJECT: no history */
     struct hist_op *hist;
     uint32_t ballast; /* bytes of a large value beside the model's world */
+    unsigned ballast_shard;
     /* A script's: puts this number, followed by zeroes up to `ballast` bytes, under `slot`. */
     uint64_t command, slot;
     bool once;       /* asked at one node, never again: an end without answer is one */
@@ -87,6 +89,7 @@ struct sim_client {
     unsigned leads[SIM_SHARDS]; /* who is said to lead its group; 0: ask the target */
     bool anywhere;              /* it asks any node for its reads */
     bool stubborn;              /* waits where it is until it is told to go */
+    uint64_t patience;          /* of all its requests; 0: drawn for each */
     GPtrArray *requests;        /* outstanding */
     uint64_t last_number, last_seq;
     unsigned ops_left;
@@ -105,6 +108,7 @@ struct sim_client {
 
 void clients_init(struct sim *s);
 void clients_finish(struct sim *s);
+struct sim_client *client_add(struct sim *s);
 /* A request that a script has made goes out at once. The client has a session. */
 void client_ask(struct sim_client *k, struct client_request *r);
 void client_dial(struct sim_client *k, unsigned node); /* nothing if it has a link */

@@ -178,6 +178,8 @@ static int op_write(struct disk_file *file, const struct iovec *iov, int n, uint
     if ((power || failed) && end > off)
         end = off + rng_below(&d->node->sim->disk_rng, end - off + 1);
     inode_write(i, iov, n, off, end);
+    if (d->rate > 0)
+        d->busy_until = MAX(d->busy_until, d->node->sim->now) + SEC(end - off) / d->rate;
     if (power)
         host_power_fails(d->node);
     return failed ? -ERR_IO : 0;
@@ -406,6 +408,8 @@ static uint64_t sync_latency(struct sim_disk *d)
         t *= 20;
     if (d->hung_until > s->now)
         t += d->hung_until - s->now;
+    if (d->busy_until > s->now)
+        t += d->busy_until - s->now;
     return t;
 }
 

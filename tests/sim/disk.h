@@ -27,6 +27,8 @@ struct sim_disk {
     GPtrArray *files;    /* struct sim_file, open or leaked by a node that died inside */
 
     uint64_t sync_time; /* mean; 0: at once */
+    uint64_t rate;      /* bytes a second; 0: no limit */
+    uint64_t busy_until; /* with what was written so far; a sync waits for that */
     uint64_t hung_until;
     bool full;
     uint64_t size; /* all of it is free unless `full`; 0: it tells no size, and has 1 GiB free */

@@ -3,6 +3,7 @@
  * The profile: each run draws which kinds of faults it has and how often. Most runs have some, few
  * have all: a bug often needs one kind to be rare.
  */
+#include "tests/sim/bulk.h"
 #include "tests/sim/healing.h"
 #include "tests/sim/side_files.h"
 #include "tests/sim/sim.h"
@@ -168,7 +169,8 @@ void fault_draw(struct sim *s)
     p->drift_ppm = rng_below(r, 3) ? 5000 : 300000;
     if (rng_below(r, 4) == 0) /* a few large ones are more log than a leader keeps in memory */
         p->big_values = rng_below(r, 3) ? KIB(20) : KIB(400);
-    draw_pace(r, p);
+    if (!(s->features & SIM_SEED_BULK)) /* one large frame would outlast a fast term */
+        draw_pace(r, p);
     draw_snapshots(r, p);
     draw_operators(r, p);
     p->crash_install = some(r, 500000);
@@ -192,6 +194,7 @@ void fault_draw(struct sim *s)
         draw_keepers(s, p);
     mounts_draw(s);
     snapshots_draw(s);
+    bulk_draw(s);
     healing_draw(s);
     pages_draw(s);
     side_files_draw(s);

@@ -537,11 +537,16 @@ void host_leave(struct sim_node *sn, uint64_t down)
 
 unsigned host_leader(struct sim *s)
 {
+    return host_leader_of(s, 0);
+}
+
+unsigned host_leader_of(struct sim *s, uint32_t gid)
+{
     unsigned leader = 0;
     raft_term term = 0;
     for (unsigned i = 0; i < s->n; i++) {
         struct raft_status st;
-        if (s->nodes[i].node && node_group_status(s->nodes[i].node, 0, &st) && st.leading &&
+        if (s->nodes[i].node && node_group_status(s->nodes[i].node, gid, &st) && st.leading &&
             st.term > term) {
             leader = i + 1;
             term = st.term;
@@ -558,6 +563,7 @@ static void begin_node(struct sim *s, unsigned id)
     sn->address = g_strdup_printf("node:%u", id);
     sn->disk = sim_disk_create(sn);
     sn->disk->sync_time = s->profile.sync_time;
+    sn->disk->rate = s->profile.disk_rate;
     sn->wall_offset = (int64_t)rng_below(&s->rng, SEC(2));
     rng_seed(&sn->rng, rng_next(&s->rng));
     g_queue_init(&sn->stalled);

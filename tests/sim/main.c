@@ -22,6 +22,8 @@
 #define WRITEBACK_COVERS 300 /* further seeds of --covers */
 #define SNAPSHOTS_ONE_IN 5
 #define SNAPSHOTS_COVERS 80   /* half of them with write-back */
+#define BULK_ONE_IN      10
+#define BULK_COVERS      10
 #define EXTRA_COVERS     2000 /* at most, while an event is missing */
 
 struct options {
@@ -60,7 +62,8 @@ static uint64_t seed_of(const struct options *o, uint64_t i)
     if (o->seed >= 0)
         return (uint64_t)o->seed + i;
     return draw_seed(SIM_SEED_BITS) | (i % WRITEBACK_ONE_IN == 1) * SIM_SEED_WRITEBACK |
-           (i % SNAPSHOTS_ONE_IN == 3) * SIM_SEED_SNAPSHOTS;
+           (i % SNAPSHOTS_ONE_IN == 3) * SIM_SEED_SNAPSHOTS |
+           (i % BULK_ONE_IN == 6) * SIM_SEED_BULK;
 }
 
 /* Every seed that once failed: lines of `seed [nodes]  # what it found`. */
@@ -198,7 +201,7 @@ static int soak(const struct options *o)
 static void run_until_covered(const struct options *o)
 {
     static const uint64_t kinds[] = {SIM_SEED_SCRUB, SIM_SEED_ARCHIVE, SIM_SEED_WRITEBACK,
-                                     SIM_SEED_SNAPSHOTS};
+                                     SIM_SEED_SNAPSHOTS, SIM_SEED_BULK};
     uint64_t first = MAX((uint64_t)o->seeds, WRITEBACK_COVERS);
     for (uint64_t i = first; i < first + EXTRA_COVERS && !count_covers(&total, false); i++)
         run(seed_of(o, i) | kinds[i % ARRAY_LEN(kinds)], (unsigned)o->nodes);
@@ -230,6 +233,8 @@ static int run_many(const struct options *o, bool counted)
         run(seed_of(o, i) | SIM_SEED_WRITEBACK, (unsigned)o->nodes);
     for (uint64_t i = 0; o->covers && i < SNAPSHOTS_COVERS; i++)
         run(seed_of(o, i) | SIM_SEED_SNAPSHOTS | i % 2 * SIM_SEED_WRITEBACK, (unsigned)o->nodes);
+    for (uint64_t i = 0; o->covers && i < BULK_COVERS; i++)
+        run(seed_of(o, i) | SIM_SEED_BULK, (unsigned)o->nodes);
     if (o->covers)
         run_until_covered(o);
     say_total(wall_seconds() - start);

@@ -5,7 +5,7 @@ endif
 # The simulated machine, for sim itself and for the scripts of tests/course.
 sim_dep = declare_dependency(
   link_with: static_library('simulator',
-    'archive.c', 'cuts.c',
+    'archive.c', 'bandwidth.c', 'bulk.c', 'cuts.c',
     'caller.c', 'check_mounts.c', 'mount.c', 'mount_history.c', 'mount_log.c', 'mount_thread.c', 'mounts.c',
     'check_snapshots.c', 'snapshot_blocks.c', 'snapshot_reader.c', 'snapshots.c',
     '../../fs/writeback/batch.c', '../../fs/writeback/evaluate.c', # pure: the rest of fs/ is not needed
@@ -32,6 +32,7 @@ test('sim-repeats', sim, args: ['--twice', '--seed', '7'], suite: 'sim', timeout
 test('sim-repeats-groups', sim, args: ['--twice', '--seed', '7696581394445'], suite: 'sim', timeout: 120)
 test('sim-repeats-writeback', sim, args: ['--twice', '--seed', '9007199254740993'], suite: 'sim', timeout: 120)
 test('sim-repeats-snapshots', sim, args: ['--twice', '--seed', '18014398509481985'], suite: 'sim', timeout: 120)
+test('sim-repeats-bulk', sim, args: ['--twice', '--seed', '36028797018963969'], suite: 'sim', timeout: 120)
 
 test('sim-difference',
   executable('difference', 'difference.c',

@@ -6,11 +6,15 @@
  * without any harm to the connection: more than TCP does, but no more than raft must bear. It
  * happens to whole frames, and to single messages of a frame: then each travels in its own.
  *
+ * On a link with a byte rate, frames first wait in their connection's flow (bandwidth.h). It halts
+ * while either direction is blocked, and once a paused receiver's socket buffer is full.
+ *
  * A detour is two connections. The third node decides with its real code; its two ends then pass frames on.
  */
 #include "cluster/base/level.h"
 #include "cluster/base/net/tcp_stall.h"
 #include "cluster/node/impl.h"
+#include "tests/sim/bandwidth.h"
 #include "tests/sim/cuts.h"
 #include "tests/sim/sim.h"
 
@@ -19,6 +23,8 @@
 #define STALL     MS(800) /* two retransmissions */
 #define PROBE     SEC(1)  /* TCP probes a node's dial at this interval, until a frame has come */
 #define NET_CHECK MS(500)
+
+#define SOCKET_BUFFER MIB(1)
 
 struct sim_net {
     struct net net;
@@ -42,6 +48,10 @@ struct sim_conn {
     size_t queued; /* bytes on their way from here */
     GQueue held;   /* struct arrival: behind a blocked link */
 
+    struct flow flow; /* struct arrival: what has not left yet */
+    uint64_t sent;    /* bytes that were ever put into it */
+    uint64_t cut_at;  /* net_cut_conn; 0: it is whole */
+
     uint64_t stalls_at;       /* since something was sent into a blocked link; 0: nothing was */
     unsigned end;             /* the place at the other end; differs from `far` on a detour */
     struct buf *request;      /* for the third node, until it is sent */
@@ -57,6 +67,7 @@ struct arrival {
     struct bytes frame; /* owned */
     int err;
     bool loose; /* keeps no order, waits for nothing */
+    uint64_t delay; /* after it has left the flow */
 };
 
 static struct sim_conn *conn_of(const struct net_conn *nc)
@@ -67,6 +78,19 @@ static struct sim_conn *conn_of(const struct net_conn *nc)
 static bool owner_alive(const struct sim_conn *c)
 {
     return c->user || (c->node->node && c->node->life == c->life);
+}
+
+static bool is_cut(const struct sim_conn *c)
+{
+    return c->cut_at || net_is_cut(c->sim, c->at, c->far);
+}
+
+static void halt_or_resume(struct sim_conn *c)
+{
+    const struct sim_node *to = c->other ? c->other->node : NULL;
+    const bool is_full =
+        to && (to->paused || to->stopped) && c->queued >= c->flow.bytes + SOCKET_BUFFER;
+    flow_halt(c->sim, &c->flow, is_full || is_cut(c));
 }
 
 /* --- delivery --------------------------------------------------------------------------------- */
@@ -133,10 +157,14 @@ static void deliver(struct sim *s, struct arrival *a)
     struct sim_conn *c = a->to;
     struct delivery d = {a, {0}};
     size_t used;
+    if (c->other && c->other->flow.is_halted)
+        halt_or_resume(c->other);
     if (c->closed || !owner_alive(c))
         return;
     if (a->kind != ARRIVE_END && (c->broken || c->closing))
         return;
+    if (a->kind == ARRIVE_END && !c->closing)
+        flow_clear(s, &c->flow);
     if (deliver_on_detour(a))
         return;
     if (a->kind == ARRIVE_FRAME) {
@@ -227,6 +255,25 @@ static void post_arrival(struct sim_conn *to, struct arrival *a, uint64_t delay)
     queue_push(&s->queue, &a->event, at);
 }
 
+static void on_sent(struct event *e)
+{
+    struct arrival *a = (struct arrival *)e;
+    post_arrival(a->to, a, a->delay);
+    halt_or_resume(a->to->other);
+}
+
+/* Behind all that the other end has sent. */
+static void transmit(struct sim_conn *to, struct arrival *a, uint64_t delay)
+{
+    struct sim_conn *from = to->other;
+    a->to = to;
+    a->delay = delay;
+    a->event.drop = arrival_drop;
+    from->queued += a->frame.n;
+    from->sent += a->frame.n;
+    flow_send(to->sim, &from->flow, &a->event, a->frame.n);
+}
+
 bool net_waits(const struct sim *s, const struct event *e)
 {
     const struct arrival *a = (const struct arrival *)e;
@@ -289,6 +336,7 @@ void net_node_gone(struct sim_node *sn, bool silently)
         if (c->node != sn || c->closed || c->life != sn->life)
             continue;
         c->closed = true;
+        flow_clear(s, &c->flow);
         g_queue_clear_full(&c->held, held_free);
         if (!c->other || c->other->closed)
             continue;
@@ -304,9 +352,10 @@ void net_block(struct sim *s, unsigned from, unsigned to, bool blocked)
         return;
     s->blocked[from][to] = blocked;
     s->blocked_since[from][to] = s->now;
-    for (guint i = 0; !blocked && i < s->conns->len; i++) {
+    for (guint i = 0; i < s->conns->len; i++) {
         struct sim_conn *c = g_ptr_array_index(s->conns, i);
-        if (c->far != from || c->at != to || c->held.length == 0)
+        halt_or_resume(c);
+        if (blocked || c->far != from || c->at != to || c->held.length == 0)
             continue;
         struct arrival *a = EVENT_NEW(struct arrival, drain_run);
         post_arrival(c, a, net_delay(s));
@@ -320,6 +369,20 @@ void net_break_between(struct sim *s, unsigned a, unsigned b)
         if (!c->closed && c->at == a && c->far == b)
             conn_break(c);
     }
+}
+
+void net_break_conn(struct net_conn *nc)
+{
+    conn_break(conn_of(nc));
+}
+
+void net_cut_conn(struct net_conn *nc)
+{
+    struct sim_conn *c = conn_of(nc);
+    ASSERT(flow_is_limited(c->sim, &c->flow));
+    c->cut_at = c->other->cut_at = c->sim->now;
+    halt_or_resume(c);
+    halt_or_resume(c->other);
 }
 
 void net_break_some(struct sim *s)
@@ -348,7 +411,8 @@ static void check_run(struct sim *s, struct event *e)
     for (guint i = 0; i < s->conns->len; i++) {
         struct sim_conn *c = g_ptr_array_index(s->conns, i);
         if (!c->closed && !c->broken &&
-            ((s->blocked[c->at][c->far] && s->now - s->blocked_since[c->at][c->far] > UNACKED) ||
+            ((c->cut_at && s->now - c->cut_at > UNACKED) ||
+             (s->blocked[c->at][c->far] && s->now - s->blocked_since[c->at][c->far] > UNACKED) ||
              (s->blocked[c->far][c->at] && s->now - s->blocked_since[c->far][c->at] > UNACKED)))
             conn_break(c);
     }
@@ -391,6 +455,11 @@ static void connect_to(struct sim_conn *c, const struct net_peer *me)
     o->other = c;
     c->other = o;
     o->peer = *me;
+    const unsigned machine = c->user ? c->user->machine : c->at;
+    c->flow = (struct flow){machine, c->far, on_sent};
+    o->flow = (struct flow){c->far, machine, on_sent};
+    c->peer.machine = 1 + c->far;
+    o->peer.machine = 1 + machine;
     uint64_t delay = net_delay(s);
     post_kind(o, ARRIVE_OPEN, 0, delay);
     post_kind(c, ARRIVE_OPEN, 0, 2 * delay);
@@ -459,8 +528,7 @@ static void post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint
     a->kind = ARRIVE_FRAME;
     a->loose = loose;
     a->frame = bytes_of(g_memdup2(frame.p, frame.n), frame.n);
-    to->other->queued += frame.n;
-    post_arrival(to, a, delay);
+    transmit(to, a, delay);
 }
 
 static unsigned frame_type(struct bytes frame)
@@ -512,6 +580,8 @@ static void send_singly(struct sim *s, struct sim_conn *to, const struct msg_raf
         const struct msg_raft_batch one = {1, &m->messages[i]};
         if (s->now < s->outage_until && m->messages[i].gid == s->outage_gid)
             continue;
+        if (s->loses && s->loses(s, &m->messages[i]))
+            continue;
         enc_reset(&e);
         FRAME(&e, raft_batch, 0, &one);
         if (s->quiet)
@@ -521,6 +591,11 @@ static void send_singly(struct sim *s, struct sim_conn *to, const struct msg_raf
     }
 }
 
+static bool picks_messages(const struct sim *s)
+{
+    return s->loses || s->now < s->outage_until;
+}
+
 static void send_messages(struct sim *s, struct sim_conn *to, struct bytes frame)
 {
     struct arena a CLEANUP(arena_finish) = {0};
@@ -528,7 +603,7 @@ static void send_messages(struct sim *s, struct sim_conn *to, struct bytes frame
     struct frame f;
     size_t used;
     ASSERT(frame_parse(frame, &f, &used) == 0 && dec_raft_batch(f.body, &a, &m) == 0);
-    if (s->now < s->outage_until || (m.n_messages > 1 && rng_below(&s->net_rng, 2) == 0)) {
+    if (picks_messages(s) || (m.n_messages > 1 && rng_below(&s->net_rng, 2) == 0)) {
         s->counters.frames_split++;
         send_singly(s, to, &m);
     } else {
@@ -557,7 +632,7 @@ static int op_send(struct net_conn *nc, struct bytes frame)
         return -ERR_BUSY;
     if (c->node && c->end > 0)
         check_sent(c->node, c->end, frame);
-    if (!net_is_cut(s, c->at, c->far))
+    if (!is_cut(c))
         c->stalls_at = 0;
     else if (!c->stalls_at)
         c->stalls_at = s->now + STALL;
@@ -567,7 +642,7 @@ static int op_send(struct net_conn *nc, struct bytes frame)
         conn_break(c);
         return 0;
     }
-    if ((!s->quiet || s->now < s->outage_until) && frame_type(frame) == MSG_raft_batch)
+    if ((!s->quiet || picks_messages(s)) && frame_type(frame) == MSG_raft_batch)
         send_messages(s, c->other, frame);
     else if (frame_type(frame) == MSG_snapshot_mark)
         post_frame(c->other, frame, false, net_delay(s) + snapshots_delay_mark(s));
@@ -581,6 +656,23 @@ static size_t op_queued(const struct net_conn *nc)
     return conn_of(nc)->queued;
 }
 
+/* With a byte rate, each byte is acknowledged as it leaves; otherwise each frame as it arrives. */
+static size_t unacked(const struct sim_conn *c)
+{
+    return flow_is_limited(c->sim, &c->flow) ? flow_unsent(c->sim, &c->flow) : c->queued;
+}
+
+static struct net_backlog op_backlog(const struct net_conn *nc)
+{
+    const struct sim_conn *c = conn_of(nc);
+    if (!c->opened || c->closed || !c->other)
+        return (struct net_backlog){0};
+    return (struct net_backlog){.unsent = flow_unsent(c->sim, &c->flow),
+                                .unacked = unacked(c),
+                                .acked = c->sent - unacked(c),
+                                .received = c->other->sent - unacked(c->other)};
+}
+
 static void op_close(struct net_conn *nc)
 {
     struct sim_conn *c = conn_of(nc);
@@ -590,8 +682,12 @@ static void op_close(struct net_conn *nc)
     if (!c->other) /* do not wait for the dial to time out */
         c->last_arrival = 0;
     post_kind(c, ARRIVE_END, -ERR_CANCELED, 0);
-    if (c->other && !c->other->closed)
-        post_kind(c->other, ARRIVE_END, -ERR_CLOSED, net_delay(c->sim));
+    if (!c->other || c->other->closed)
+        return;
+    struct arrival *end = EVENT_NEW(struct arrival, arrival_run);
+    end->kind = ARRIVE_END;
+    end->err = -ERR_CLOSED;
+    transmit(c->other, end, net_delay(c->sim));
 }
 
 /* --- detours ---------------------------------------------------------------------------------- */
@@ -604,8 +700,7 @@ static bool op_stalled(const struct net_conn *nc)
     if (c->watched && c->other && s->blocked[c->at][c->far] &&
         s->now >= lost_probe + MS(TCP_CONNECT_MS))
         return true;
-    return c->stalls_at && c->sim->now >= c->stalls_at &&
-           (!c->other || net_is_cut(c->sim, c->at, c->far));
+    return c->stalls_at && c->sim->now >= c->stalls_at && (!c->other || is_cut(c));
 }
 
 static struct net_conn *op_dial_via(struct net *net, const char *address, struct bytes request,
@@ -656,12 +751,21 @@ static bool deliver_on_detour(struct arrival *a)
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
-static const struct net_ops net_ops = {op_dial,    op_send,     op_queued, op_close,
-                                       op_stalled, op_dial_via, op_forward};
+static const struct net_ops net_ops = {
+    .dial = op_dial,
+    .send = op_send,
+    .queued = op_queued,
+    .backlog = op_backlog,
+    .close = op_close,
+    .stalled = op_stalled,
+    .dial_via = op_dial_via,
+    .forward = op_forward,
+};
 
 void net_init(struct sim *s)
 {
     client_net.ops = &net_ops;
+    bandwidth_init(s);
     s->conns = g_ptr_array_new_with_free_func(g_free);
     for (unsigned i = 0; i < SIM_NODES; i++) {
         struct sim_net *net = g_new0(struct sim_net, 1);
@@ -669,6 +773,14 @@ void net_init(struct sim *s)
         s->nodes[i].net = &net->net;
     }
     sim_post(s, EVENT_NEW(struct event, check_run), NET_CHECK);
+}
+
+void net_stop(struct sim *s)
+{
+    for (guint i = 0; i < s->conns->len; i++) {
+        struct sim_conn *c = g_ptr_array_index(s->conns, i);
+        flow_clear(s, &c->flow);
+    }
 }
 
 void net_finish(struct sim *s)
@@ -679,6 +791,7 @@ void net_finish(struct sim *s)
         buf_unref(c->request);
     }
     g_ptr_array_free(s->conns, TRUE);
+    bandwidth_finish(s);
     for (unsigned i = 0; i < SIM_NODES; i++)
         g_free(container_of(s->nodes[i].net, struct sim_net, net));
 }

@@ -2,8 +2,7 @@
 /* Requests as frames, answers as the model's. */
 #include "tests/sim/keeper.h"
 
-#define BALLAST_SHARD (SIM_SHARDS - 1)
-#define UNIT_BYTES    11
+#define UNIT_BYTES 11
 
 struct client_request *request_new(struct sim_client *k, enum request_kind kind)
 {
@@ -17,6 +16,9 @@ struct client_request *request_new(struct sim_client *k, enum request_kind kind)
     r->units = s->profile.units;
     r->patience = s->profile.fast ? MS(30) + rng_below(&s->client_rng, MS(500))
                                   : MS(300) + rng_below(&s->client_rng, SEC(3));
+    if (k->patience > 0)
+        r->patience = k->patience;
+    r->ballast_shard = BALLAST_SHARD;
     return r;
 }
 
@@ -53,7 +55,7 @@ unsigned request_shard(const struct client_request *r)
     if (r->heard)
         return own_shard(&r->own);
     if (r->ballast > 0)
-        return BALLAST_SHARD;
+        return r->ballast_shard;
     unsigned shard = shard_of(r->object, m->n_writes  ? m->writes[0].cell
                                          : m->n_reads ? m->reads[0].cell
                                                       : m->compares[0].cell);
@@ -99,11 +101,11 @@ static struct bytes end_of(struct arena *a, const struct client_request *r,
     return key_in(a, r->units, r->object, shard_of(r->object, p->cell), RANGE_END(p->cell));
 }
 
-static struct bytes ballast_key(struct arena *a, uint64_t n)
+static struct bytes ballast_key(struct arena *a, const struct client_request *r)
 {
     uint8_t *p = arena_alloc(a, 3);
-    put_be16(p, BALLAST_SHARD);
-    p[2] = (uint8_t)('a' + n % 2);
+    put_be16(p, (uint16_t)r->ballast_shard);
+    p[2] = (uint8_t)('a' + r->number % 2);
     return bytes_of(p, 3);
 }
 
@@ -187,7 +189,7 @@ static void put_txn(const struct sim_client *k, struct client_request *r, struct
         t.n_writes = 1;
         t.writes = arena_array(a, 1, sizeof(*t.writes));
         t.writes[0] = (struct kv_write){
-            .op = KV_PUT, .key = ballast_key(a, r->number), .value = bytes_of(p, r->ballast)};
+            .op = KV_PUT, .key = ballast_key(a, r), .value = bytes_of(p, r->ballast)};
     } else if (!r->heard) {
         fill_txn(a, r, &t);
     }

@@ -5,6 +5,7 @@
  */
 #include "tests/sim/client.h"
 #include "tests/sim/balancing.h"
+#include "tests/sim/bulk.h"
 #include "tests/sim/cuts.h"
 #include "tests/sim/healing.h"
 #include "tests/sim/wide.h"
@@ -69,6 +70,7 @@ struct sim *sim_create(const struct sim_options *o)
     for (unsigned i = 0; i < s->n; i++)
         host_restart_later(&s->nodes[i], rng_below(&s->rng, MS(500)));
     clients_init(s);
+    bulk_init(s);
     wide_init(s);
     operators_init(s);
     rot_init(s);
@@ -87,8 +89,10 @@ void sim_destroy(struct sim *s)
 {
     trace_watch(NULL);
     host_finish(s);
+    net_stop(s);
     queue_finish(&s->queue);
     clients_finish(s);
+    bulk_finish(s);
     wide_finish(s);
     operators_finish(s);
     arranger_finish(s);
@@ -158,6 +162,7 @@ void sim_run(const struct sim_options *o, uint64_t *ret_hash, struct sim_counter
     struct sim *s = sim_create(o);
     sim_step(s, s->profile.fault_time);
     fault_heal(s);
+    bulk_last(s);
     if (cuts_are_drawn(s))
         cuts_begin(s);
     sim_step(s, s->outage_until);

@@ -72,7 +72,10 @@
  * features are drawn, as above. */
 #define SIM_SEED_SNAPSHOTS (UINT64_C(1) << 54)
 
-#define SIM_SEED_BITS 53 /* of a fresh seed; some get one or both of the last two bits, too */
+/* With this one, and neither of the last two, writers fill slow links or disks (bulk.h). */
+#define SIM_SEED_BULK (UINT64_C(1) << 55)
+
+#define SIM_SEED_BITS 53 /* of a fresh seed; some get the higher bits, too */
 #define SIM_SHARDS    256
 #define SIM_NODES     NODES_MAX /* ever, ids are not used again */
 #define SIM_DRAWN     10 /* of them in a run without profile.grow_to */
@@ -108,6 +111,7 @@ struct profile {
     uint64_t share_bytes, hold_bytes; /* node_config's log_share_bytes and log_hold_bytes */
     unsigned archive_damage;          /* per power loss */
     uint64_t net_delay, net_jitter;
+    uint64_t link_rate, disk_rate;              /* bytes a second; 0: no limit */
     unsigned raft_drop, raft_dup, raft_reorder; /* per frame of raft, or per message in it */
     unsigned raft_late;                         /* per answer: it comes 200 .. 2,200 ms late */
     unsigned conn_break;                        /* per frame */
@@ -290,6 +294,7 @@ struct sim {
 
     /* net.c */
     GPtrArray *conns;
+    struct bandwidth *bandwidth;
     bool blocked[SIM_NODES + 1][SIM_NODES + 1]; /* from, to; 0 is the clients' place */
     uint64_t blocked_since[SIM_NODES + 1][SIM_NODES + 1];
     bool cuts_stay; /* cuts.h */
@@ -307,6 +312,7 @@ struct sim {
     struct sim_healing *healing;   /* NULL: nodes do not heal */
     struct sim_mounts *mounts;     /* NULL: there are none */
     struct sim_snapshots *snapshots; /* NULL: users take none */
+    GPtrArray *writers;              /* struct bulk_writer */
     struct history *history;
     struct bank *bank; /* wide.h; NULL: profile.wide is 0 */
     struct lists *lists;
@@ -323,6 +329,9 @@ struct sim {
 
     /* A script's: after each batch of a node's state store. */
     void (*on_batch)(struct sim_node *sn, uint64_t index, const struct store_write *w, size_t n);
+    /* A script's: a node sends this message; whether the network loses it. */
+    void (*on_message)(struct sim_node *sn, unsigned to, const struct raft_wire *m);
+    bool (*loses)(struct sim *s, const struct raft_wire *m);
     void *user;
 };
 
@@ -395,16 +404,21 @@ static inline bool host_is_gone(const struct sim_node *sn)
 /* Calls fn with node code allowed to end in env.fatal; then a round is due. False: it died. */
 bool host_enter(struct sim_node *sn, void (*fn)(struct sim_node *sn, void *arg), void *arg);
 unsigned host_leader(struct sim *s); /* that may serve, of the highest term; 0: none */
+unsigned host_leader_of(struct sim *s, uint32_t gid);
 
 /* --- net.c --- */
 
 void net_init(struct sim *s);
+void net_stop(struct sim *s); /* drops what is unsent, while events can still be posted */
 void net_finish(struct sim *s);
 /* The node has ended; the other ends learn of it now, or (power loss) maybe much later. */
 void net_node_gone(struct sim_node *sn, bool silently);
 void net_block(struct sim *s, unsigned from, unsigned to, bool blocked);
 void net_break_some(struct sim *s);
 void net_break_between(struct sim *s, unsigned a, unsigned b);
+void net_break_conn(struct net_conn *nc);
+/* This open connection alone loses all packets from now on. Its link must have a byte rate. */
+void net_cut_conn(struct net_conn *nc);
 /* One direction is enough to stop TCP. */
 static inline bool net_is_cut(const struct sim *s, unsigned a, unsigned b)
 {
@@ -422,7 +436,8 @@ struct net_user {
     void (*on_open)(struct net_user *u, struct net_conn *nc);
     void (*on_frame)(struct net_user *u, struct net_conn *nc, const struct frame *f);
     void (*on_close)(struct net_user *u, struct net_conn *nc);
-    uint64_t key; /* of its certificate */
+    uint64_t key;     /* of its certificate */
+    unsigned machine; /* whose link it uses (bandwidth.h); for faults it is at place 0 anyway */
 };
 struct net_conn *net_user_dial(struct sim *s, struct net_user *u, unsigned node); /* never NULL */
 /* Through a third node; 0: directly. started: see DETOUR_OPEN. */
