@@ -8,12 +8,16 @@
 #   net_cluster_init [N]  its cluster's files in $T/cluster, for nodes_start. N: so many nodes at first;
 #                         the other namespaces are for nodes to come
 #   net_mount DIR [CERT]  the cluster on DIR, as the client c; to be seen from everywhere
+#   net_mount_on X DIR [CERT]   the same in the namespace X
 #   net_node I            what raftfsctl calls node I: nI=ADDRESS
 #   cut_way A B           A's packets to B are lost; B's still arrive
 #   drop_way A B          the same, but A gets no error when it sends or dials
 #   cut_link X            nothing reaches X, nothing leaves it
 #   cut_off X             nothing of other nodes reaches X, nor X's them; clients reach it
 #   net_heal              all links work again
+#   net_limit MBIT        each link carries so many Mbit/s in each direction
+#   net_sent              prints the bytes that all have sent
+#   limit_device MBIT DEVICE [NAMESPACE]   limits what any device sends; needs no net_make
 
 net_tag=rf$$
 net_node() { echo "n$1=$(net_address "n$1"):7000"; }
@@ -47,11 +51,14 @@ net_cluster_init() {
     raftfsctl init "$T/cluster" $members ${groups:+--groups $groups} >"$T/init.log" || fail "raftfsctl init"
 }
 
-net_mount() {
+net_mount() { net_mount_on c "$@"; }
+net_mount_on() {
+    x=$1
+    shift
     mkdir -p "$1"
     mounts="$mounts $(realpath "$1")"
-    # ip netns exec would mount it where only c sees it.
-    nsenter --net="/run/netns/$net_tag.c" raftfs -o log="$T/mounts.log" -o conf="$T/cluster/${2:-client}.conf" "$1"
+    # ip netns exec would mount it where only X sees it.
+    nsenter --net="/run/netns/$net_tag.$x" raftfs -o log="$T/mounts.log" -o conf="$T/cluster/${2:-client}.conf" "$1"
 }
 
 cut_way() { ip -n "$net_tag.$1" route add blackhole "$(net_address "$2")/32"; }
@@ -72,3 +79,11 @@ net_heal() {
     done
     :
 }
+
+limit_device() { tc ${3:+-n "$3"} qdisc replace dev "$2" root tbf rate "${1}mbit" burst 64k latency 30ms; }
+net_limit() {
+    for x in $net_names; do
+        limit_device "$1" eth0 "$net_tag.$x" && limit_device "$1" "p$x" "$net_tag.s" || skip "cannot limit a link"
+    done
+}
+net_sent() { ip -n "$net_tag.s" -json -stats link show master br0 | jq 'map(.stats64.rx.bytes) | add'; }

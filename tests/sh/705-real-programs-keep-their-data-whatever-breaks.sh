@@ -6,6 +6,7 @@
 # only where raftfs(7) names a loss or an error.
 # See "Real programs" in tests/README.md. The servers are the installed ones, or those that run.sh has unpacked.
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/namespaces.sh"
 need_fuse
 need_git
 need_own_network
@@ -31,16 +32,19 @@ seed=$RAFTFS_SEED
 : "${RAFTFS_FAULTS:=$(by_tier 12 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
 export RAFTFS_KINDS
 say "replay: RAFTFS_SEED=$seed RAFTFS_FAULTS=$RAFTFS_FAULTS RAFTFS_MOUNTS='$RAFTFS_MOUNTS'" \
-    "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' sh $0"
+    "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' RAFTFS_MBIT=${RAFTFS_MBIT:-} sh $0"
 say "journals: $T/*/journal.log"
 
-# Gives a lane's mount a network namespace, whose link can lose packets. The nodes are at its other end.
-make_link() { # LANE SUBNET
-    far=${T##*/}.$1
-    ip netns add "$far" && namespaces="$namespaces $far" && ln -s "/run/netns/$far" "$1/network" &&
-        ip link add "$1" type veth peer name eth0 netns "$far" &&
-        ip address add "$2.1/24" dev "$1" && ip link set "$1" up &&
-        ip -n "$far" address add "$2.2/24" dev eth0 && ip -n "$far" link set eth0 up && echo "$2.2" >"$1/address"
+# Makes a network namespace, whose link to this one can lose packets. DIR gets the files `network` and `address`.
+make_link() { # DIR DEVICE SUBNET
+    far=${T##*/}.$2
+    mkdir "$1" && ip netns add "$far" && namespaces="$namespaces $far" && ln -s "/run/netns/$far" "$1/network" &&
+        ip link add "$2" type veth peer name eth0 netns "$far" &&
+        ip address add "$3.1/24" dev "$2" && ip link set "$2" up &&
+        ip -n "$far" address add "$3.2/24" dev eth0 && ip -n "$far" link set eth0 up && echo "$3.2" >"$1/address" || return
+    [ -n "${RAFTFS_MBIT:-}" ] || return 0
+    sysctl -q "net.ipv4.conf.$2.forwarding=1" && ip -n "$far" route add default via "$3.1" && ip -n "$far" link set lo up &&
+        limit_device "$RAFTFS_MBIT" "$2" && limit_device "$RAFTFS_MBIT" eth0 "$far"
 }
 
 set --
@@ -53,10 +57,18 @@ for kind in $(echo "$RAFTFS_MOUNTS" | tr , ' '); do
     [ ! -e "$lane" ] || lane=$kind$#
     set -- "$@" "$lane"
     mounts="$mounts $T/$lane-mount $T/$lane-other"
-    net=10.77.$#
-    mkdir "$lane" && make_link "$lane" "$net" || fail "make the link of $lane"
-    raftfsctl init "$T/$lane-cluster" --node "n1=$net.1:7001" --node "n2=$net.1:7002" --node "n3=$net.1:7003" >/dev/null ||
-        fail "raftfsctl init"
+    make_link "$lane" "$lane" "10.77.$#" || fail "make the link of $lane"
+    members=
+    for i in 1 2 3; do
+        address=10.77.$#.1
+        if [ -n "${RAFTFS_MBIT:-}" ]; then # each node has a link too, and this namespace is the router
+            make_link "$lane/machine$i" "lane$#n$i" "10.$((77 + i)).$#" || fail "make the link of n$i"
+            address=$(cat "$lane/machine$i/address")
+        fi
+        members="$members --node n$i=$address:700$i"
+    done
+    # shellcheck disable=SC2086 # a list
+    raftfsctl init "$T/$lane-cluster" $members >/dev/null || fail "raftfsctl init"
     for i in 1 2 3; do
         tmpfs_mount "$lane/disk$i" 1500m
         mv "$lane-cluster/n$i" "$lane/disk$i" && sed -i "s|^data .*|data $T/$lane/disk$i/n$i|" "$lane-cluster/n$i.conf" ||

@@ -27,9 +27,10 @@ def start(log, *command):
 
 
 class Cluster:
-    """Starts the cluster whose files are in the directory `name`."""
+    """Starts the cluster whose files are in the directory `name`. `networks` maps nodes to files of namespaces."""
 
-    def __init__(self, name, size):
+    def __init__(self, name, size, networks=None):
+        self.networks = networks
         self.name, self.directory, self.nodes = name, f"{HERE}/{name}", {}
         self.command = "raftfsctl", "-c", f"{self.directory}/admin.conf"
         for node in range(1, size + 1):
@@ -37,7 +38,8 @@ class Cluster:
         self.await_health()
 
     def start_node(self, node):
-        self.nodes[node] = start(f"{self.name}-n{node}", "raftfsd", "-c", f"{self.directory}/n{node}.conf")
+        enter = ("nsenter", f"--net={self.networks[node]}") if self.networks else ()
+        self.nodes[node] = start(f"{self.name}-n{node}", *enter, "raftfsd", "-c", f"{self.directory}/n{node}.conf")
 
     def log_of(self, node):
         with open(f"{HERE}/{self.name}-n{node}.log") as f:

@@ -15,11 +15,11 @@ import time
 import traceback
 
 from databases import Postgres, Redis, Sqlite
-from files import Ext4, Git, Rename
+from files import Bulk, Ext4, Git, Rename
 from program import OWNER, RIVAL, Busy, Error, Wrong, load, tell
 
 PROGRAMS = {"postgres": Postgres, **dict.fromkeys(Sqlite.MODES, Sqlite), "git": Git, "redis": Redis, "ext4": Ext4,
-            "rename": Rename}
+            "rename": Rename, "bulk": Bulk}
 
 
 def rest(program, fault):
@@ -49,7 +49,8 @@ def serve(program):
                 recovered = fault
                 tell("recovered", fault)
             errors = 0
-            rest(program, fault)
+            if program.rests:
+                rest(program, fault)
         except (Error, OSError) as e:
             tell("busy" if isinstance(e, Busy) else "error", e)
             if not is_started or "locking protocol" in str(e):  # SQLite has already tried for ten seconds

@@ -11,7 +11,7 @@ import struct
 import subprocess
 import time
 
-from program import OWNER, Error, Program, Wrong, expect, overwrite, run, sync, tell
+from program import MBIT, OWNER, Error, Program, Wrong, expect, overwrite, run, sync, tell
 
 
 def version(number):
@@ -78,6 +78,62 @@ class Rename(Script):
 
     def damage(self):
         overwrite(f"{self.directory}/file", 100, bytes(10))
+
+
+class Bulk(Script):
+    """Keeps the links full, also while a fault strikes. It verifies each version while it writes the next."""
+
+    rests = False
+    BLOCKS = min(max(MBIT // 4, 4), 64)  # about two seconds of a link
+
+    def block(self, number, index):
+        """A MiB, each of whose pages names its version and place."""
+        return b"".join(struct.pack("QII", number, index, page) * 256 for page in range(256))
+
+    def open_uncached(self):
+        try:
+            f = open(f"{self.data}/file", "rb")
+        except FileNotFoundError as e:
+            raise Wrong("the file is gone") from e
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return f
+
+    def verified_blocks(self, number):
+        """Yields the index of each block once it has read it."""
+        with self.open_uncached() as f:
+            for index in range(self.BLOCKS):
+                wanted = self.block(number, index)
+                expect(f.read(len(wanted)) == wanted, True, f"block {index} of version {number} is as it was written")
+                yield index
+            expect(f.read(1), b"", "the end of the file")
+
+    def save(self, number, indexes):
+        with open(f"{self.data}/file.new", "wb") as f:
+            for index in indexes:
+                f.write(self.block(number, index))
+                if self.is_aimed_at():
+                    tell("exposed", f"after block {index}")
+            f.flush()
+            os.fsync(f.fileno())
+        os.rename(f"{self.data}/file.new", f"{self.data}/file")
+        sync(self.data)
+
+    def create(self):
+        self.save(0, range(self.BLOCKS))
+
+    def read(self):
+        with self.open_uncached() as f:
+            return [struct.unpack("Q", f.read(8))[0]]
+
+    def commit(self, number):
+        self.save(number, self.verified_blocks(number - 1))
+        return True
+
+    def audit(self):
+        list(self.verified_blocks(self.read()[OWNER]))
+
+    def damage(self):
+        overwrite(f"{self.data}/file", 3000000, bytes(10))
 
 
 class Git(Script):

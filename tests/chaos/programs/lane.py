@@ -10,6 +10,7 @@ import time
 import cluster
 import service
 from cluster import HERE, Cluster, output_of, run
+from program import MBIT
 from report import PATIENCE, eventually, require
 
 SELF_HELP_SECONDS = 3  # for which a program must have failed, in two lives at least, before it gets the remedy
@@ -93,7 +94,8 @@ class Lane:
         self.count(self.fault, "failed")
 
     def start(self, programs):
-        self.cluster = Cluster(f"{self.name}-cluster", 3)
+        networks = {node: f"{self.home}/machine{node}/network" for node in (1, 2, 3)} if MBIT else None
+        self.cluster = Cluster(f"{self.name}-cluster", 3, networks)
         self.other = Mount(self.cluster, f"{self.name}-other", "ordinary")
         os.mkdir(self.other.top)
         self.cluster.ctl("cert", "add", "guest", "--subtree", "/tree")

@@ -16,6 +16,7 @@ from cluster import HERE, output_of
 from driver import PROGRAMS
 from injector import HARMLESS, WEIGHTS, Injector, applies, tolerated
 from lane import Lane
+from program import MBIT
 from service import DRIVER, TROUBLES
 
 
@@ -90,7 +91,9 @@ def print_table(lanes, rows, columns):
 
 
 def main(seed, faults, names):
-    programs = chosen("RAFTFS_PROGRAMS", PROGRAMS) or list(PROGRAMS)
+    programs = chosen("RAFTFS_PROGRAMS", PROGRAMS) or [name for name in PROGRAMS if name != "bulk"]
+    if MBIT and "bulk" not in programs:
+        programs.append("bulk")
     kinds = chosen("RAFTFS_KINDS", WEIGHTS) or list(collections.Counter(WEIGHTS).elements())
     failure_limit = int(os.environ.get("RAFTFS_FAILURES", 1))
     for program in programs:

@@ -9,6 +9,7 @@ import time
 
 OWNER, RIVAL = WRITERS = 0, 1
 BRANCHES = 7
+MBIT = int(os.environ.get("RAFTFS_MBIT") or 0)  # of each link; 0: no limit
 
 
 class Error(Exception):
@@ -90,6 +91,7 @@ class Program:
     """One life of a program. `data` is its directory on the mount; `home` is local, and has the ledger and the logs."""
 
     server = None  # a child process without which the program cannot go on
+    rests = True  # between faults
 
     def __init__(self, name, data, home, writer, random):
         self.name, self.data, self.home, self.writer, self.random = name, data, home, writer, random
