@@ -2,9 +2,7 @@
 /*
  * The network: connections keep the order of their frames; a loss costs the connection, as with
  * TCP. A blocked direction holds frames back, and after a time-out without acknowledgements both
- * ends give up. Besides that, messages of raft between nodes may be lost, doubled or overtaken
- * without any harm to the connection: more than TCP does, but no more than raft must bear. It
- * happens to whole frames, and to single messages of a frame: then each travels in its own.
+ * ends give up.
  *
  * On a link with a byte rate, frames first wait in their connection's flow (bandwidth.h). It halts
  * while either direction is blocked, and once a paused receiver's socket buffer is full.
@@ -14,9 +12,8 @@
 #include "cluster/base/level.h"
 #include "cluster/base/net/tcp_stall.h"
 #include "cluster/node/impl.h"
-#include "tests/sim/bandwidth.h"
 #include "tests/sim/cuts.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/net_impl.h"
 
 #define UNACKED   SEC(10) /* as net_uv.c */
 #define DIAL_WAIT SEC(3)  /* into the void */
@@ -29,33 +26,6 @@
 struct sim_net {
     struct net net;
     struct sim_node *node;
-};
-
-struct sim_conn {
-    struct net_conn conn;
-    struct sim *sim;
-    struct sim_conn *other; /* NULL: nobody answered */
-    unsigned at, far;       /* places: node id, 0 is a client */
-    struct sim_node *node;  /* whose end this is */
-    struct net_user *user;  /* or: who it belongs to */
-    uint64_t life;
-    struct net_peer peer;
-    bool dialed, opened, closed; /* closed: on_close was called, or its owner has ended */
-    bool broken;                 /* what is on its way here is lost */
-    bool closing;                /* closed by its owner, on_close is to come */
-    bool watched;                /* see PROBE */
-    uint64_t last_arrival, resumed_at;
-    size_t queued; /* bytes on their way from here */
-    GQueue held;   /* struct arrival: behind a blocked link */
-
-    struct flow flow; /* struct arrival: what has not left yet */
-    uint64_t sent;    /* bytes that were ever put into it */
-    uint64_t cut_at;  /* net_cut_conn; 0: it is whole */
-
-    uint64_t stalls_at;       /* since something was sent into a blocked link; 0: nothing was */
-    unsigned end;             /* the place at the other end; differs from `far` on a detour */
-    struct buf *request;      /* for the third node, until it is sent */
-    struct sim_conn *partner; /* at the third node */
 };
 
 enum arrival_kind { ARRIVE_OPEN, ARRIVE_FRAME, ARRIVE_END };
@@ -293,7 +263,7 @@ uint64_t net_resume_at(struct sim *s, struct event *e)
 }
 
 /* The rare long delays can outlast a fast election time-out, so they end with the faults. */
-static uint64_t net_delay(struct sim *s)
+uint64_t net_delay(struct sim *s)
 {
     const struct profile *p = &s->profile;
     const uint64_t jitter = sim_spread(&s->net_rng, p->net_jitter);
@@ -522,7 +492,7 @@ void net_user_hello(struct net_conn *nc, enum hello_purpose purpose)
     enc_finish(&e);
 }
 
-static void post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint64_t delay)
+void net_post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint64_t delay)
 {
     struct arrival *a = EVENT_NEW(struct arrival, arrival_run);
     a->kind = ARRIVE_FRAME;
@@ -534,81 +504,6 @@ static void post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint
 static unsigned frame_type(struct bytes frame)
 {
     return frame.p[6] | (unsigned)frame.p[7] << 8;
-}
-
-static bool is_answer(const struct raft_wire *w)
-{
-    return w->type == RAFT_APPEND_RESP || w->type == RAFT_HEARTBEAT_RESP ||
-           w->type == RAFT_VOTE_RESP || w->type == RAFT_PREVOTE_RESP;
-}
-
-static bool are_answers(const struct msg_raft_batch *m)
-{
-    for (uint32_t i = 0; i < m->n_messages; i++)
-        if (!is_answer(&m->messages[i]))
-            return false;
-    return true;
-}
-
-/* Messages of raft in a frame, which it must be able to lose, get twice or late. */
-static void send_raft(struct sim *s, struct sim_conn *to, struct bytes frame, bool answers)
-{
-    const struct profile *p = &s->profile;
-    struct rng *r = &s->net_rng;
-    if (rng_chance(r, p->raft_drop)) {
-        s->counters.frames_lost++;
-        return;
-    }
-    if (p->raft_late && answers && rng_chance(r, p->raft_late)) {
-        post_frame(to, frame, true, MS(200) + rng_below(r, SEC(2)));
-        return;
-    }
-    if (rng_chance(r, p->raft_dup)) {
-        s->counters.frames_doubled++;
-        post_frame(to, frame, true, net_delay(s) + rng_below(r, MS(200)));
-    }
-    bool late = rng_chance(r, p->raft_reorder);
-    s->counters.frames_late += late;
-    post_frame(to, frame, late, net_delay(s) + (late ? sim_spread(r, MS(100)) : 0));
-}
-
-/* One after another, as from a node that lets none wait for the others. */
-static void send_singly(struct sim *s, struct sim_conn *to, const struct msg_raft_batch *m)
-{
-    CLEANUP(enc_finish) struct enc e = {0};
-    for (uint32_t i = 0; i < m->n_messages; i++) {
-        const struct msg_raft_batch one = {1, &m->messages[i]};
-        if (s->now < s->outage_until && m->messages[i].gid == s->outage_gid)
-            continue;
-        if (s->loses && s->loses(s, &m->messages[i]))
-            continue;
-        enc_reset(&e);
-        FRAME(&e, raft_batch, 0, &one);
-        if (s->quiet)
-            post_frame(to, enc_view(&e), false, net_delay(s));
-        else
-            send_raft(s, to, enc_view(&e), is_answer(&m->messages[i]));
-    }
-}
-
-static bool picks_messages(const struct sim *s)
-{
-    return s->loses || s->now < s->outage_until;
-}
-
-static void send_messages(struct sim *s, struct sim_conn *to, struct bytes frame)
-{
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct msg_raft_batch m;
-    struct frame f;
-    size_t used;
-    ASSERT(frame_parse(frame, &f, &used) == 0 && dec_raft_batch(f.body, &a, &m) == 0);
-    if (picks_messages(s) || (m.n_messages > 1 && rng_below(&s->net_rng, 2) == 0)) {
-        s->counters.frames_split++;
-        send_singly(s, to, &m);
-    } else {
-        send_raft(s, to, frame, are_answers(&m));
-    }
 }
 
 static bool costs_connection(struct sim *s, const struct sim_conn *c, struct bytes frame)
@@ -642,12 +537,12 @@ static int op_send(struct net_conn *nc, struct bytes frame)
         conn_break(c);
         return 0;
     }
-    if ((!s->quiet || picks_messages(s)) && frame_type(frame) == MSG_raft_batch)
-        send_messages(s, c->other, frame);
+    if (frame_type(frame) == MSG_raft_batch)
+        net_send_raft(s, c->other, frame);
     else if (frame_type(frame) == MSG_snapshot_mark)
-        post_frame(c->other, frame, false, net_delay(s) + snapshots_delay_mark(s));
+        net_post_frame(c->other, frame, false, net_delay(s) + snapshots_delay_mark(s));
     else
-        post_frame(c->other, frame, false, net_delay(s));
+        net_post_frame(c->other, frame, false, net_delay(s));
     return 0;
 }
 
@@ -745,7 +640,7 @@ static bool deliver_on_detour(struct arrival *a)
     if (a->kind == ARRIVE_OPEN)
         post_kind(partner->other, ARRIVE_OPEN, 0, net_delay(c->sim));
     else
-        post_frame(partner->other, a->frame, false, net_delay(c->sim));
+        net_post_frame(partner->other, a->frame, false, net_delay(c->sim));
     return true;
 }
 
