@@ -134,7 +134,7 @@ static const struct raftlog *source_for(const struct raft *r, const struct progr
 /* A snapshot is only begun for somebody who is there to take it. */
 static bool has_work(const struct raft *r, const struct progress *p)
 {
-    return p->id != r->id && p->next <= raftlog_last(&r->log) && progress_may_send(p) &&
+    return p->id != r->id && p->next <= raft_relay_limit(r, p) && progress_may_send(p) &&
            !raft_thrift_withholds(r, p) &&
            (source_for(r, p) || (!r->fetches && p->since_heard < r->election_ticks));
 }
@@ -142,19 +142,32 @@ static bool has_work(const struct raft *r, const struct progress *p)
 static void send_append(struct raft *r, struct progress *p)
 {
     const struct raftlog *log = source_for(r, p);
-    uint64_t bytes;
-    size_t n =
-        raftlog_fit(log, p->next, raftlog_last(log), APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, &bytes);
+    const raft_index upto = MIN(raftlog_last(log), raft_relay_limit(r, p));
+    uint64_t bytes, most = r->relay.middle ? RELAY_BYTES_MAX : APPEND_BYTES_MAX;
+    size_t n = raftlog_fit(log, p->next, upto, MIN(most, p->window), APPEND_ENTRIES_MAX, &bytes);
     struct raft_msg m = {.type = RAFT_APPEND,
                          .to = p->id,
+                         .via = raft_relay_for(r, p),
                          .term = r->hard.term,
                          .index = p->next - 1,
                          .log_term = raftlog_term_at(log, p->next - 1),
                          .commit = r->commit,
                          .entries = raftlog_at(log, p->next),
                          .n_entries = (unsigned)n};
-    progress_sent(p, m.index + n, bytes);
+    progress_route(p, m.via);
+    progress_sent(p, m.index + n, m.entries[n - 1].term, bytes);
     raft_send(r, m);
+}
+
+void raft_ask_if_lost(struct raft *r, const struct progress *p)
+{
+    raft_send(r, (struct raft_msg){.type = RAFT_APPEND,
+                                   .to = p->id,
+                                   .via = p->via,
+                                   .term = r->hard.term,
+                                   .index = progress_last_sent(p),
+                                   .log_term = p->sent_term,
+                                   .commit = r->commit});
 }
 
 void raft_need_snapshot(struct raft *r, struct progress *p)
@@ -202,6 +215,7 @@ static struct progress *answering(struct raft *r, const struct raft_msg *m)
 
 static void acked(struct raft *r, struct progress *p, raft_index index)
 {
+    progress_adapt(p, index, r->election_ticks / 2);
     if (!progress_acked(p, index))
         return;
     if (p->state == PROGRESS_SNAPSHOT && p->match >= r->log.base)
@@ -242,7 +256,8 @@ void raft_handle_heartbeat_resp(struct raft *r, const struct raft_msg *m)
     if (m->hint > p->match) /* the acknowledgement was lost, or overtaken */
         acked(r, p, m->hint);
     /* What it says may be one heartbeat old if it was kept back. */
-    progress_heard(p, m->index, r->heartbeat_ticks * (r->beats ? 2 : 1), r->election_ticks);
+    if (progress_heard(p, m->index, r->heartbeat_ticks * (r->beats ? 2 : 1), r->election_ticks))
+        raft_ask_if_lost(r, p);
     if (m->read_round > p->read_acked) {
         p->read_acked = m->read_round;
         if (m->promise >= r->election_ticks)
@@ -310,7 +325,7 @@ void raft_handle_append(struct raft *r, const struct raft_msg *m)
         unsigned skip = (unsigned)MIN((raft_index)n, r->log.base - prev);
         if (prev + skip == r->log.base)
             ASSERT(e[skip - 1].term == r->log.base_term);
-        e += skip;
+        e = skip < n ? e + skip : NULL;
         n -= skip;
     } else if (prev > raftlog_last(&r->log) || raftlog_term_at(&r->log, prev) != m->log_term) {
         ASSERT(prev > r->commit);

@@ -180,6 +180,7 @@ void raft_become_follower(struct raft *r, raft_term term, raft_id leader)
     if (r->role == RAFT_LEADER) {
         raft_reads_drop(r);
         raft_transfer_drop(r);
+        r->relay = (struct relay){0};
         raft_backlogs_drop(r);
         g_array_set_size(r->snap_needs, 0);
     }

@@ -76,6 +76,11 @@ struct transfer {
     bool told;        /* TIMEOUT_NOW was sent */
 };
 
+/* raft_relay */
+struct relay {
+    raft_id middle, last;
+};
+
 struct raft {
     raft_id id;
     struct raft_conf conf; /* in force: the last of confs */
@@ -114,6 +119,7 @@ struct raft {
     raft_index term_start; /* leader: index of the own-term no-op */
     uint64_t uncommitted;  /* leader: payload bytes beyond commit */
     struct transfer transfer;
+    struct relay relay;
     GArray *backlogs;  /* leader: struct backlog */
     raft_index needed; /* raft_status */
 
@@ -211,6 +217,15 @@ void raft_add_entry(struct raft *r, enum raft_entry_type type, struct buf *data,
 bool raft_may_compose(const struct raft *r);
 void raft_compose(struct raft *r); /* everything that may be sent to everybody, now */
 void raft_need_snapshot(struct raft *r, struct progress *p);
+/* Sends an empty append behind those under way, on their path. The member refuses it if one was lost. */
+void raft_ask_if_lost(struct raft *r, const struct progress *p);
+
+/* relay.c: leader only */
+/* The middle member passes on only whole appends, so smaller ones reach the last one sooner. */
+#define RELAY_BYTES_MAX KIB(256)
+raft_id raft_relay_for(const struct raft *r, const struct progress *p); /* of its next append */
+/* The last entry that the member may be sent now. */
+raft_index raft_relay_limit(const struct raft *r, const struct progress *p);
 
 /* fetch.c: leader only */
 /* The member's backlog, if it holds the member's next entry; else NULL. */

@@ -14,6 +14,8 @@ static void ring_clear(struct progress *p)
 {
     p->ring_head = p->ring_n = 0;
     p->ring_bytes = 0;
+    p->asked = false;
+    p->via = RAFT_NONE;
 }
 
 static void move(struct progress *p, enum progress_state to, raft_index next)
@@ -40,6 +42,7 @@ void progress_reset(struct progress *p, raft_index next)
     p->suspect = false;
     p->had_snapshot = false;
     p->repair_number = p->repair_goal = 0;
+    p->window = WINDOW_BYTES_FIRST;
     move(p, PROGRESS_PROBE, next);
 }
 
@@ -60,22 +63,48 @@ bool progress_may_send(const struct progress *p)
     case PROGRESS_PROBE:
         return p->ring_n == 0 && !p->wait_heard;
     case PROGRESS_REPLICATE:
-        return p->ring_n < INFLIGHT_MSGS_MAX && p->ring_bytes < INFLIGHT_BYTES_MAX;
+        return p->ring_n < INFLIGHT_MSGS_MAX && p->ring_bytes < p->window;
     case PROGRESS_SNAPSHOT:
         break;
     }
     return false;
 }
 
-void progress_sent(struct progress *p, raft_index last, uint64_t bytes)
+void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t bytes)
 {
     ASSERT(progress_may_send(p) && last >= p->next);
-    p->ring[(p->ring_head + p->ring_n) % INFLIGHT_MSGS_MAX] = (struct inflight){last, bytes};
+    p->ring[(p->ring_head + p->ring_n) % INFLIGHT_MSGS_MAX] =
+        (struct inflight){last, bytes, p->ticks};
+    p->sent_term = term;
+    p->asked = false;
     p->ring_n++;
     p->ring_bytes += bytes;
     p->quiet = 0;
     if (p->state == PROGRESS_REPLICATE)
         p->next = last + 1;
+}
+
+raft_index progress_last_sent(const struct progress *p)
+{
+    return p->ring_n > 0 ? p->ring[(p->ring_head + p->ring_n - 1) % INFLIGHT_MSGS_MAX].last : 0;
+}
+
+void progress_route(struct progress *p, raft_id via)
+{
+    p->via = via;
+}
+
+void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks)
+{
+    for (unsigned i = 0; i < p->ring_n; i++) {
+        const struct inflight *a = &p->ring[(p->ring_head + i) % INFLIGHT_MSGS_MAX];
+        if (a->last > index)
+            break;
+        if (p->ticks - a->sent_at >= slow_ticks)
+            p->window -= MIN(a->bytes / 2, p->window - WINDOW_BYTES_MIN);
+        else if (p->ring_bytes >= p->window / 2)
+            p->window = MIN(p->window + a->bytes, INFLIGHT_BYTES_MAX);
+    }
 }
 
 static void ring_free(struct progress *p, raft_index upto)
@@ -116,6 +145,11 @@ bool progress_rejected(struct progress *p, raft_index rejected, raft_index hint)
 {
     if (p->state == PROGRESS_SNAPSHOT || rejected <= p->match)
         return false;
+    if (p->state == PROGRESS_PROBE && p->asked && rejected == progress_last_sent(p)) {
+        /* The probe was lost, or its refusal was. The hint may lie within it. */
+        move(p, PROGRESS_PROBE, MAX(MIN(p->next, hint + 1), p->match + 1));
+        return true;
+    }
     if (p->state == PROGRESS_PROBE && rejected != p->next - 1)
         return false;
     if (p->state == PROGRESS_REPLICATE && rejected >= p->next)
@@ -147,26 +181,26 @@ void progress_in_memory(struct progress *p)
     p->had_snapshot = false;
 }
 
-void progress_heard(struct progress *p, raft_index received, unsigned patience,
+bool progress_heard(struct progress *p, raft_index received, unsigned patience,
                     unsigned patience_idle)
 {
     raft_index known = MAX(p->match, received);
 
     if (p->state == PROGRESS_SNAPSHOT)
-        return;
+        return false;
     if (p->ring_n > 0) {
-        const struct inflight *newest =
-            &p->ring[(p->ring_head + p->ring_n - 1) % INFLIGHT_MSGS_MAX];
-        /* A probe is repeated where it was: `received` counts from the start of the term, the logs
-         * may agree far beyond it. */
-        raft_index from = p->state == PROGRESS_PROBE ? p->next : 0;
-        if (newest->last > received && p->quiet >= patience)
-            move(p, PROGRESS_PROBE, MAX(from, known + 1));
-    } else if (p->next <= known + 1) {
+        if (progress_last_sent(p) <= received || p->quiet < patience)
+            return false;
+        p->quiet = 0;
+        p->asked = true;
+        return true;
+    }
+    if (p->next <= known + 1) {
         p->wait_heard = false;
     } else if (p->state == PROGRESS_PROBE && p->quiet >= patience_idle) {
         move(p, PROGRESS_PROBE, known + 1);
     }
+    return false;
 }
 
 void progress_spare(struct progress *p, raft_index last)
@@ -213,6 +247,7 @@ void progress_snapshot_sent(struct progress *p, raft_index index, bool ok)
 void progress_tick(struct progress *p, raft_index last, unsigned election_ticks)
 {
     p->since_heard++;
+    p->ticks++;
     p->quiet++;
     p->round_ticks++;
     if (p->match < p->round_goal)

@@ -10,8 +10,11 @@
  *              the member turns out to have got far enough
  *
  *     any --progress_reset--> PROBE
- *     PROBE --acked--> REPLICATE --rejected, or an append was lost--> PROBE
+ *     PROBE --acked--> REPLICATE --rejected--> PROBE
  *     PROBE, REPLICATE --entries are gone--> SNAPSHOT --sent, failed, or resumed--> PROBE
+ *
+ * Only a refusal makes the leader send entries again: by time alone it cannot tell a lost append from
+ * one that waits on a full link.
  *
  * Invariants: match < next; in REPLICATE the inflight ring covers (match, next); match only grows
  * within a term. A leader keeps one progress for itself too: its match is what its own disk has.
@@ -26,6 +29,7 @@ enum progress_state { PROGRESS_PROBE, PROGRESS_REPLICATE, PROGRESS_SNAPSHOT };
 struct inflight {
     raft_index last; /* the last index of an append that was sent */
     uint64_t bytes;
+    unsigned sent_at; /* progress.ticks */
 };
 
 struct progress {
@@ -47,6 +51,11 @@ struct progress {
     struct inflight ring[INFLIGHT_MSGS_MAX];
     unsigned ring_head, ring_n;
     uint64_t ring_bytes;
+    raft_term sent_term;    /* of the newest entry in the ring, which may be compacted by now */
+    uint64_t window;        /* bound of ring_bytes; it follows the member's link and disk */
+    unsigned ticks;         /* wraps */
+    bool asked;             /* an empty append was sent behind the newest one */
+    raft_id via;            /* who relays the appends in the ring (relay.c); or RAFT_NONE */
     uint64_t spare_bytes;   /* so much more may be withheld from it (thrift.c); 0: nothing is */
     bool suspect;           /* says so of itself: match and rounds steer, but do not count */
     uint64_t repair_number; /* of its newest REPAIR; 0: none in this term */
@@ -61,8 +70,18 @@ void progress_doubt(struct progress *p, raft_index next, bool suspect);
 
 /* May one more append be sent now? (Whether there is anything to send is the caller's question.) */
 bool progress_may_send(const struct progress *p);
-/* An append up to `last` (>= next) was sent. */
-void progress_sent(struct progress *p, raft_index last, uint64_t bytes);
+/* An append was sent that ends with the entry `last` (>= next) of `term`. */
+void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t bytes);
+raft_index progress_last_sent(const struct progress *p); /* 0: no append is under way */
+/* Further appends go through `via`, or directly if that is RAFT_NONE. */
+void progress_route(struct progress *p, raft_id via);
+
+/* Before progress_acked: the window shrinks for each append up to `index` that took `slow_ticks` or
+ * more, and grows for the others. So a member that cannot keep up falls behind in the leader's log, and
+ * not in queues that it shares with other groups. */
+#define WINDOW_BYTES_MIN   KIB(128)
+#define WINDOW_BYTES_FIRST MIB(2)
+void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks);
 
 /* The member has everything up to `index` durably. True if match grew. */
 bool progress_acked(struct progress *p, raft_index index);
@@ -78,10 +97,11 @@ void progress_back_up(struct progress *p, raft_index next, raft_index lower);
 void progress_waits(struct progress *p);
 /* It has acknowledged an entry that the leader still has in memory. */
 void progress_in_memory(struct progress *p);
-/* It answered a heartbeat, and has received everything up to `received` (durably or not). If what
- * was sent beyond that was sent more than `patience` ticks ago it was lost: probe again. Without an
- * append under way (a snapshot was sent, and nothing came of it yet) `patience_idle` is granted. */
-void progress_heard(struct progress *p, raft_index received, unsigned patience,
+/* It answered a heartbeat, and has received everything up to `received` (durably or not). True: what
+ * was sent beyond that was sent `patience` ticks ago or more, so the caller asks with an empty append.
+ * Without an append under way (a snapshot was sent, and nothing came of it yet) it is probed again after
+ * `patience_idle`. */
+bool progress_heard(struct progress *p, raft_index received, unsigned patience,
                     unsigned patience_idle);
 
 /* thrift.c. Only a member that was sent all of the log, up to `last`, begins to be spared. That ends

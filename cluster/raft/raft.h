@@ -96,6 +96,7 @@ enum raft_msg_type {
 struct raft_msg {
     enum raft_msg_type type;
     raft_id from, to;
+    raft_id via; /* APPEND: the member that is to relay it (raft_relay); or RAFT_NONE */
     raft_term term;
     raft_index index;   /* APPEND: prev index; VOTE, TIMEOUT_NOW: last index; APPEND_RESP: match or
                            rejected prev; HEARTBEAT_RESP: received, durable or not */
@@ -200,6 +201,7 @@ struct raft_progress_view {
     raft_index match, next;
     unsigned ticks_since_heard;
     unsigned ticks_since_sent; /* an append, or the end of a snapshot */
+    raft_id via;               /* relays the appends that are under way; or RAFT_NONE */
     char state;   /* 'p'robe 'r'eplicate 's'napshot */
     bool voter;   /* of either half */
     bool suspect; /* it says so, and counts for nothing until it is repaired, but beside one
@@ -379,6 +381,12 @@ void raft_hold_back(struct raft *r, bool hold_back);
 /* A thrifty leader gives small entries to the members that it does not need for a majority up to a tick
  * later, and many at once (thrift.c). At first it is not. */
 void raft_be_thrifty(struct raft *r, bool thrifty);
+/* Leader only, until its term ends: `last` gets its entries through `middle`, which was sent them before.
+ * RAFT_NONE for both ends that. The route changes when the appends under way are acknowledged. While
+ * `middle` fails, so does `last`: the host must notice that, and abort (relay.c). */
+void raft_relay(struct raft *r, raft_id middle, raft_id last);
+/* Ends it at once. Entries that are still being relayed may be sent twice. */
+void raft_relay_abort(struct raft *r);
 
 /* Tries to become leader now, if a majority hears no leader. For tests: an operator uses
  * raft_transfer, a core alone knows when its leader is gone. */

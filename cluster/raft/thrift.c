@@ -47,5 +47,5 @@ void raft_thrift_added(struct raft *r, const struct raft_entry *e)
 
 bool raft_thrift_withholds(const struct raft *r, const struct progress *p)
 {
-    return progress_is_spared(p) && r->transfer.to == RAFT_NONE;
+    return progress_is_spared(p) && r->transfer.to == RAFT_NONE && r->relay.middle == RAFT_NONE;
 }

@@ -72,7 +72,7 @@ TEST(a_probe_is_sent_once_and_next_stays)
 {
     struct progress p = probing(8);
     assert_true(progress_may_send(&p));
-    progress_sent(&p, 10, 100);
+    progress_sent(&p, 10, 1, 100);
     assert_false(progress_may_send(&p));
     assert_int_equal(p.next, 8);
 }
@@ -80,7 +80,7 @@ TEST(a_probe_is_sent_once_and_next_stays)
 TEST(an_answered_probe_begins_replication)
 {
     struct progress p = probing(8);
-    progress_sent(&p, 10, 100);
+    progress_sent(&p, 10, 1, 100);
     assert_true(progress_acked(&p, 10));
     assert_int_equal(p.state, PROGRESS_REPLICATE);
     assert_int_equal(p.match, 10);
@@ -92,7 +92,7 @@ TEST(an_answered_probe_begins_replication)
 TEST(an_acknowledgement_before_a_probe_leaves_it_where_it_is)
 {
     struct progress p = probing(101);
-    progress_sent(&p, 110, 1000);
+    progress_sent(&p, 110, 1, 1000);
     assert_true(progress_acked(&p, 2));
     assert_int_equal(p.match, 2);
     assert_int_equal(p.state, PROGRESS_PROBE);
@@ -102,8 +102,8 @@ TEST(an_acknowledgement_before_a_probe_leaves_it_where_it_is)
 TEST(replication_runs_ahead_of_the_answers)
 {
     struct progress p = replicating(5);
-    progress_sent(&p, 7, 10);
-    progress_sent(&p, 8, 10);
+    progress_sent(&p, 7, 1, 10);
+    progress_sent(&p, 8, 1, 10);
     assert_int_equal(p.next, 9);
     assert_int_equal(p.match, 5);
     assert_true(progress_acked(&p, 7));
@@ -116,12 +116,12 @@ TEST(what_is_under_way_is_bounded_in_messages)
     struct progress p = replicating(0);
     for (raft_index i = 1; i <= INFLIGHT_MSGS_MAX; i++) {
         assert_true(progress_may_send(&p));
-        progress_sent(&p, i, 1);
+        progress_sent(&p, i, 1, 1);
     }
     assert_false(progress_may_send(&p));
     assert_true(progress_acked(&p, 1));
     assert_true(progress_may_send(&p));
-    progress_sent(&p, INFLIGHT_MSGS_MAX + 1, 1); /* the ring goes round */
+    progress_sent(&p, INFLIGHT_MSGS_MAX + 1, 1, 1); /* the ring goes round */
     assert_false(progress_may_send(&p));
     assert_true(progress_acked(&p, INFLIGHT_MSGS_MAX + 1));
     assert_int_equal(p.ring_n, 0);
@@ -131,9 +131,9 @@ TEST(what_is_under_way_is_bounded_in_messages)
 TEST(what_is_under_way_is_bounded_in_bytes)
 {
     struct progress p = replicating(0);
-    progress_sent(&p, 1, INFLIGHT_BYTES_MAX - 1);
+    progress_sent(&p, 1, 1, WINDOW_BYTES_FIRST - 1);
     assert_true(progress_may_send(&p));
-    progress_sent(&p, 2, 1);
+    progress_sent(&p, 2, 1, 1);
     assert_false(progress_may_send(&p));
     assert_true(progress_acked(&p, 1));
     assert_true(progress_may_send(&p));
@@ -151,7 +151,7 @@ TEST(an_old_acknowledgement_changes_nothing)
 TEST(a_refusal_leads_back_to_the_hint)
 {
     struct progress p = probing(20);
-    progress_sent(&p, 25, 1);
+    progress_sent(&p, 25, 1, 1);
     assert_true(progress_rejected(&p, 19, 12));
     assert_int_equal(p.state, PROGRESS_PROBE);
     assert_int_equal(p.next, 13);
@@ -161,12 +161,12 @@ TEST(a_refusal_leads_back_to_the_hint)
 TEST(a_refusal_always_leads_back_but_never_below_match)
 {
     struct progress p = probing(20);
-    progress_sent(&p, 25, 1);
+    progress_sent(&p, 25, 1, 1);
     assert_true(progress_rejected(&p, 19, 19)); /* a hint that is no help: one step */
     assert_int_equal(p.next, 19);
 
     p = replicating(9);
-    progress_sent(&p, 15, 1);
+    progress_sent(&p, 15, 1, 1);
     assert_true(progress_rejected(&p, 15, 3));
     assert_int_equal(p.next, 10);
     assert_int_equal(p.state, PROGRESS_PROBE);
@@ -177,32 +177,53 @@ TEST(an_old_refusal_is_ignored)
     struct progress p = probing(20);
     assert_false(progress_rejected(&p, 15, 3)); /* of another probe */
     p = replicating(9);
-    progress_sent(&p, 15, 1);
+    progress_sent(&p, 15, 1, 1);
     assert_false(progress_rejected(&p, 9, 3));  /* it has acknowledged that */
     assert_false(progress_rejected(&p, 40, 3)); /* never sent */
     assert_int_equal(p.state, PROGRESS_REPLICATE);
 }
 
-TEST(a_lost_append_is_probed_for_after_a_while)
+TEST(an_append_that_has_not_arrived_is_asked_for_and_not_sent_again)
 {
     struct progress p = replicating(5);
-    progress_sent(&p, 6, 1);
-    progress_sent(&p, 8, 1);
+    progress_sent(&p, 6, 1, 1);
+    progress_sent(&p, 8, 1, 1);
     pass(&p, PATIENCE - 1);
-    progress_heard(&p, 6, PATIENCE, PATIENCE_IDLE); /* it may still come */
-    assert_int_equal(p.state, PROGRESS_REPLICATE);
+    assert_false(progress_heard(&p, 6, PATIENCE, PATIENCE_IDLE)); /* it may still come */
     pass(&p, 1);
-    progress_heard(&p, 6, PATIENCE, PATIENCE_IDLE);
-    assert_int_equal(p.state, PROGRESS_PROBE);
+    assert_true(progress_heard(&p, 6, PATIENCE, PATIENCE_IDLE));
+    assert_int_equal(p.next, 9);
+    assert_true(progress_rejected(&p, 8, 6));
     assert_int_equal(p.next, 7); /* not 6: received, though not durable */
+}
+
+/* Sends a full window, which is acknowledged `ticks` later. */
+static void fill_window(struct progress *p, unsigned ticks)
+{
+    while (progress_may_send(p))
+        progress_sent(p, p->next, 1, WINDOW_BYTES_MIN);
+    pass(p, ticks);
+    progress_adapt(p, p->next - 1, PATIENCE);
+    assert_true(progress_acked(p, p->next - 1));
+}
+
+TEST(the_window_follows_the_time_that_a_member_takes)
+{
+    struct progress p = replicating(0);
+    for (unsigned i = 0; i < 8; i++)
+        fill_window(&p, PATIENCE);
+    assert_int_equal(p.window, WINDOW_BYTES_MIN);
+    for (unsigned i = 0; i < 8; i++)
+        fill_window(&p, PATIENCE - 1);
+    assert_int_equal(p.window, INFLIGHT_BYTES_MAX);
 }
 
 TEST(a_slow_disk_is_not_a_lost_append)
 {
     struct progress p = replicating(5);
-    progress_sent(&p, 8, 1);
+    progress_sent(&p, 8, 1, 1);
     pass(&p, 100);
-    progress_heard(&p, 8, PATIENCE, PATIENCE_IDLE);
+    assert_false(progress_heard(&p, 8, PATIENCE, PATIENCE_IDLE));
     assert_int_equal(p.state, PROGRESS_REPLICATE);
     assert_int_equal(p.ring_n, 1);
 }
@@ -210,9 +231,12 @@ TEST(a_slow_disk_is_not_a_lost_append)
 TEST(a_lost_probe_is_repeated_where_it_was)
 {
     struct progress p = probing(20);
-    progress_sent(&p, 25, 1);
+    progress_sent(&p, 25, 1, 1);
     pass(&p, PATIENCE);
-    progress_heard(&p, 0, PATIENCE, PATIENCE_IDLE); /* nothing of this term; the logs may agree */
+    assert_false(progress_rejected(&p, 25, 19)); /* of an earlier question */
+    assert_true(progress_heard(&p, 0, PATIENCE, PATIENCE_IDLE));
+    assert_false(progress_may_send(&p));
+    assert_true(progress_rejected(&p, 25, 19));
     assert_int_equal(p.next, 20);
     assert_true(progress_may_send(&p));
 }
@@ -286,7 +310,9 @@ T_MAIN(T(a_member_that_needed_a_whole_time_out_for_a_round_has_not_caught_up),
        T(replication_runs_ahead_of_the_answers), T(what_is_under_way_is_bounded_in_messages),
        T(what_is_under_way_is_bounded_in_bytes), T(an_old_acknowledgement_changes_nothing),
        T(a_refusal_leads_back_to_the_hint), T(a_refusal_always_leads_back_but_never_below_match),
-       T(an_old_refusal_is_ignored), T(a_lost_append_is_probed_for_after_a_while),
+       T(an_old_refusal_is_ignored),
+       T(an_append_that_has_not_arrived_is_asked_for_and_not_sent_again),
+       T(the_window_follows_the_time_that_a_member_takes),
        T(a_slow_disk_is_not_a_lost_append), T(a_lost_probe_is_repeated_where_it_was),
        T(a_snapshot_stops_appends_until_it_is_sent), T(an_acknowledged_snapshot_begins_replication),
        T(a_snapshot_that_came_to_nothing_is_noticed),

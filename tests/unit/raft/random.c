@@ -253,6 +253,10 @@ static void step(struct run *t)
     } else if (what < 972) {
         if (m->r)
             (void)group_transfer(g, m, somebody(t)->id);
+    } else if (what < 973 && g->fetches) {
+        const raft_id middle = somebody(t)->id, last = somebody(t)->id;
+        if (m->r && middle != m->id && last != m->id && middle != last)
+            raft_relay(m->r, middle, last);
     } else if (what < 980) {
         if (m->r)
             (void)(rng_chance(&t->rng, 300000) ? group_read_any : group_read)(g, m, ++t->next_ctx);
@@ -280,6 +284,8 @@ static bool heal(struct run *t)
     for (unsigned i = 0; i < g->n; i++)
         if (g->members[i].r == NULL && !g->members[i].retired)
             group_restart(g, &g->members[i]);
+        else if (g->members[i].r)
+            raft_relay_abort(g->members[i].r);
     for (unsigned round = 0; round < HEAL_ROUNDS; round++) {
         for (unsigned i = 0; i < g->n; i++)
             if (g->members[i].r && !g->lease)
