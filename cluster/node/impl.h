@@ -51,6 +51,8 @@ struct settings;
 struct node_counters {
     uint64_t rounds, log_syncs, entries_applied, reads, proposals, refused;
     uint64_t log_sync_us; /* that a write of the log takes, on average of the last ones */
+    uint64_t log_sync_bytes; /* that such a write has */
+    uint64_t writes_queued, control_frames_sent, relayed_bytes, chains_aborted; /* flow/README.md */
     uint64_t lease_reads, follower_reads; /* answered so */
     uint64_t apply_backlogs;              /* cold_apply.h: began */
     uint64_t entries_split, log_waits_expired; /* write_once.h */
@@ -131,6 +133,7 @@ struct node {
     uint64_t submitted_at;    /* tick */
     uint64_t submitted_clock; /* the same by node_clock */
     uint64_t submitted_ns;
+    uint64_t submitted_bytes;
     uint64_t log_slow_at; /* tick: a write took SLOW_LOG_MS; 0: none did */
     bool starting;        /* until the first log write is durable no group may act */
 
@@ -175,6 +178,8 @@ struct node {
 
     unsigned n_sends; /* snapshot transfers of all groups that have begun */
     size_t request_bytes;
+    size_t queued_write_bytes; /* flow/write_queue.c */
+    struct saturation *saturation; /* flow/saturation.h */
     uint64_t free_bytes;    /* on the disk when housekeeping looked, less space_taken */
     uint64_t large_reserve; /* space.c: what large stores need free, as of the same look */
     uint64_t freed_bytes;   /* removed on the nearly full disk, and not written again since */
@@ -198,6 +203,7 @@ struct node {
     struct certs *unlisted; /* cert_list.c: those that wait to be registered; NULL: none yet */
     struct node_times times;
     uint64_t again_ns; /* request.c: when the request came that is being served again; 0: none is */
+    bool again_queued; /* its request.queued */
 
     /* Ticks at which a member said that this node runs already: first in a row, and last. */
     uint64_t twin_since, twin_told;

@@ -13,6 +13,9 @@
 #include "cluster/node/balance/shard_sizes.h"
 #include "cluster/node/check.h"
 #include "cluster/node/fence.h"
+#include "cluster/node/flow/chain.h"
+#include "cluster/node/flow/saturation.h"
+#include "cluster/node/flow/write_queue.h"
 #include "cluster/node/hold.h"
 #include "cluster/node/level_raise.h"
 #include "cluster/node/link/ask.h"
@@ -87,6 +90,7 @@ static const struct replica_part *const parts[] = {
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
     &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
     &balancer_part,      &disk_reports_part, &shard_sizes_part,  &repair_throttle_part,
+    &write_queue_part,   &chain_part,
     &settings_part,      &turn_part,         NULL,
 };
 
@@ -228,6 +232,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     ballast_begin(n);
     settings_init(n);
     pace_init(n);
+    saturation_init(n);
     err = peers_init(n, msg);
     if (err == 0)
         err = make_dirs(n, msg);
@@ -267,6 +272,7 @@ void node_destroy(struct node *n)
     conns_finish(n);
     asks_finish(n);
     pace_finish(n);
+    saturation_finish(n);
     settings_finish(n);
     read_only_mounts_finish(n);
     cert_list_finish(n);
@@ -328,6 +334,7 @@ static void log_submit(struct node *n)
     n->submitted_at = n->now;
     n->submitted_clock = node_clock(n);
     n->submitted_ns = n->env.mono_ns(n->env.ctx);
+    n->submitted_bytes = wal_queued_bytes(n->wal);
     n->counters.log_syncs++;
     wal_submit(n->wal, on_log_written, n);
 }
@@ -349,6 +356,7 @@ static void count_log_time(struct node *n)
 {
     uint64_t us = (n->env.mono_ns(n->env.ctx) - n->submitted_ns) / 1000;
     n->counters.log_sync_us = (n->counters.log_sync_us * 15 + us) / 16;
+    n->counters.log_sync_bytes = (n->counters.log_sync_bytes * 15 + n->submitted_bytes) / 16;
 }
 
 /* True: a write has completed and the cores know. */
@@ -418,6 +426,7 @@ void node_round(struct node *n)
             return;
     }
     asks_deliver(n);
+    write_queues_release(n);
     GPtrArray *turn = table_turn(n);
     each(turn, group_collect);
     outboxes_send(n);
@@ -486,6 +495,7 @@ void node_tick(struct node *n)
     space_tick(n);
     leave_tick(n);
     peers_tick(n);
+    saturation_tick(n);
     clocks_tick(n);
     conns_tick(n);
     if (n->now % HOUSE_TICKS != 0)

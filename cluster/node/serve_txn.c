@@ -6,6 +6,7 @@
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
+#include "cluster/node/flow/write_queue.h"
 #include "cluster/node/invalidate.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -127,6 +128,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     }
     if (clone_write(&t) && node_level(n) < LEVEL_6)
         return -ERR_BUSY;
+    err = write_queue_admit(g, c, id, &t, body); /* before the checks that spend credit */
+    if (err != 0)
+        return err == WRITE_QUEUED ? 0 : err;
     err = inputs_check(g, &t);
     if (err < 0)
         return err == STORE_MISS ? cold_read_park_frame(g, c, id, MSG_txn, body) : err;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a node tells about itself and the cluster, to anybody, at once, from what it knows. */
 #include "cluster/node/snapshot/reclaim.h"
+#include "cluster/node/flow/saturation.h"
 #include "cluster/node/level_raise.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/lost_values.h"
@@ -31,7 +32,7 @@
 #include "cluster/node/wait.h"
 #include "cluster/store/wal/archive.h"
 
-#define COUNTERS (176 + NODES_MAX) /* room for all of them */
+#define COUNTERS (190 + NODES_MAX) /* room for all of them */
 
 int serve_locate(struct conn *c, uint64_t id, struct bytes body)
 {
@@ -273,6 +274,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     if (n->env.certificate_ends)
         n->env.certificate_ends(n->env.ctx, &own_ends, &authority_ends);
     const struct heal_figures healing = heal_figures(first);
+    const struct saturation_figures load = saturation_figures(n);
     unsigned behind = 0;
     if (first->leading)
         (void)sessions_speak(first->sessions, n->config.level_max, &behind);
@@ -288,6 +290,15 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"rounds", c->rounds},
         {"log_syncs", c->log_syncs},
         {"log_sync_us", c->log_sync_us},
+        {"log_sync_bytes", c->log_sync_bytes},
+        {"log_busy_percent", load.log_percent},
+        {"link_busy_percent", load.link_percent},
+        {"write_wait_ms", load.write_ms},
+        {"write_queue_bytes", n->queued_write_bytes},
+        {"writes_queued", c->writes_queued},
+        {"control_frames_sent", c->control_frames_sent},
+        {"relayed_bytes", c->relayed_bytes},
+        {"chains_aborted", c->chains_aborted},
         {"log_bytes", wal_bytes(n->wal)},
         {"entries_applied", c->entries_applied},
         {"proposals", c->proposals},

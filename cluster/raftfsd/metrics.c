@@ -89,6 +89,8 @@ static const struct {
      "Times that a replica fell far behind its log while waiting for reads."},
     {"request_bytes", "raftfs_request_queue_bytes", GAUGE,
      "Size of the requests that wait for a reply."},
+    {"write_queue_bytes", "raftfs_write_queue_bytes", GAUGE,
+     "Size of the large writes that wait for links or disks."},
     {"connections", "raftfs_connections", GAUGE, "Open connections, of nodes and clients."},
     {"waits", "raftfs_key_waits", GAUGE, "Requests that wait for a key to change."},
     {"waiting_for_locks", "raftfs_lock_queue_requests", GAUGE, "Requests that wait for locks."},
@@ -119,6 +121,8 @@ static const struct {
     {"log_reads_failed", "raftfs_log_read_failures_total", COUNTER,
      "Failed reads of the log for nodes that are catching up."},
     {"append_bytes_sent", "raftfs_log_sent_bytes_total", COUNTER, "Log sent to other nodes."},
+    {"relayed_bytes", "raftfs_log_relayed_bytes_total", COUNTER,
+     "Log that this node passed on for a leader whose link was full."},
     {"flushes", "raftfs_store_flushes_total", COUNTER, "Flushes of stores to disk."},
     {"garbage_bytes", "raftfs_store_garbage_bytes", GAUGE,
      "Space held by deleted and overwritten values."},
@@ -327,6 +331,9 @@ static void write_times(const struct metrics *m, struct exposition *e)
            "Time from a client's transaction to its reply.");
     expose_histogram(e, &t->read, "operation", "read", NULL);
     expose_histogram(e, &t->write, "operation", "write", NULL);
+    expose(e, "raftfs_write_queue_duration_seconds", HISTOGRAM,
+           "Time that a large write waited because links or disks were busy.");
+    expose_histogram(e, &t->write_queue, NULL);
     expose(e, "raftfs_sync_duration_seconds", HISTOGRAM,
            "Time of one log sync, which covers all writes that arrived meanwhile.");
     expose_histogram(e, host_sync_times(m->host), NULL);

@@ -8,6 +8,8 @@
 #include "cluster/survey/health/unready.h"
 #include "cluster/survey/zone_list.h"
 
+#define WRITE_WAIT_SHOWN_MS 50
+
 static void head_text(const struct survey *s, GString *out)
 {
     g_string_append_printf(out, "cluster %016" PRIx64 ": ", client_cluster(s->client));
@@ -103,6 +105,18 @@ static void up_text(const struct survey *s, const struct surveyed *a, GString *o
                                (const char *)a->answer->reply.note.p);
 }
 
+/* Only of nodes that are busy with large writes. */
+static void saturation_text(const struct status_node *n, GString *out)
+{
+    const uint64_t ms = n->reply ? status_counter(n->reply, "write_wait_ms", 0) : 0;
+    if (ms >= WRITE_WAIT_SHOWN_MS)
+        g_string_append_printf(out,
+                               "n%u: large writes wait %" PRIu64 " ms; its links are full %" PRIu64
+                               "%% of the time, its log is busy %" PRIu64 "%%\n",
+                               n->node, ms, status_counter(n->reply, "link_busy_percent", 0),
+                               status_counter(n->reply, "log_busy_percent", 0));
+}
+
 void survey_text(const struct survey *s, GString *out)
 {
     int width = (int)strlen("ADDRESS");
@@ -133,6 +147,8 @@ void survey_text(const struct survey *s, GString *out)
             g_string_append_printf(out, "%-13s %s", "unreachable", a->answer->msg.text);
         g_string_append_c(out, '\n');
     }
+    for (unsigned i = 0; i < s->n; i++)
+        saturation_text(&s->nodes[i], out);
     status_groups_text(&s->groups, out);
     balance_status_text(s->balance, &s->groups, out);
     unready_text(&s->groups, out);

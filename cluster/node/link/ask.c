@@ -23,6 +23,7 @@ struct ask {
     unsigned tries;
     unsigned silences; /* periods of RESEND_MS since `node` first got sent_id */
     bool once; /* ask_self */
+    bool bypassed; /* it was last sent on a control connection (congestion.h) */
     ask_done *done;
     void *ctx;
 };
@@ -83,14 +84,19 @@ static uint32_t choose(struct node *n, const struct ask *a)
     return leader ? leader : route_member(n, a->gid, a->tries);
 }
 
-static bool put_on_wire(struct node *n, uint32_t node, struct bytes frame)
+static bool put_on_wire(struct node *n, struct ask *a, struct bytes frame)
 {
-    if (node == n->config.id) {
+    if (a->node == n->config.id) {
         asks_to_self(n, frame);
         return true;
     }
-    const struct peer *p = peer_find(n, node);
-    return p && p->link && conn_send(p->link, frame) == 0;
+    const struct peer *p = peer_find(n, a->node);
+    if (!p || !p->link)
+        return false;
+    bool may_bypass = a->type == MSG_group_command && frame.n < CONGESTION_BYTES && !a->sent_id;
+    struct conn *control = may_bypass ? congestion_bypass(n, p) : NULL;
+    a->bypassed = control != NULL;
+    return conn_send(control ? control : p->link, frame) == 0;
 }
 
 static void send_ask(struct node *n, struct ask *a)
@@ -114,7 +120,7 @@ static void send_ask(struct node *n, struct ask *a)
     size_t at = frame_begin(&e);
     enc_raw(&e, buf_bytes(a->body).p, buf_bytes(a->body).n);
     frame_end(&e, at, a->type, id);
-    if (a->node == 0 || !put_on_wire(n, a->node, enc_view(&e))) {
+    if (a->node == 0 || !put_on_wire(n, a, enc_view(&e))) {
         route_learn(n, a->gid, 0);
         a->send_at = n->now + TICKS(SEEK_MS);
         return;
@@ -245,18 +251,28 @@ bool asks_answer(struct conn *c, unsigned type, uint64_t id, struct bytes body)
     return true;
 }
 
-void asks_link_down(struct node *n, uint32_t node)
+static void send_again(struct node *n, uint32_t node, bool only_bypassed)
 {
     GHashTableIter it;
     gpointer value;
     g_hash_table_iter_init(&it, n->asks->all);
     while (g_hash_table_iter_next(&it, NULL, &value)) {
         struct ask *a = value;
-        if (a->sent_id == 0 || a->node != node)
+        if (a->sent_id == 0 || a->node != node || (only_bypassed && !a->bypassed))
             continue;
         unsend(n->asks, a);
         a->send_at = n->now + 1;
     }
+}
+
+void asks_link_down(struct node *n, uint32_t node)
+{
+    send_again(n, node, false);
+}
+
+void asks_control_down(struct node *n, uint32_t node)
+{
+    send_again(n, node, true);
 }
 
 /* --- the node itself -------------------------------------------------------------------------- */

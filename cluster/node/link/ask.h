@@ -50,6 +50,7 @@ void ask_drop(struct node *n, uint64_t ask);
 void asks_to_self(struct node *n, struct bytes frame);
 bool asks_answer(struct conn *c, unsigned type, uint64_t id, struct bytes body);
 void asks_link_down(struct node *n, uint32_t node);
+void asks_control_down(struct node *n, uint32_t node); /* congestion.h */
 /* Handles the frames that this node has sent to itself. Not between collect and apply. */
 void asks_deliver(struct node *n);
 bool asks_have_work(const struct node *n);

@@ -61,10 +61,28 @@ static void wait_no_longer(struct node *n, struct outbox *o)
 
 /* --- frames ----------------------------------------------------------------------------------- */
 
+/* A refusal that came twice could make the leader send its entries twice. */
+static void send_control_copy(struct node *n, const struct peer *p)
+{
+    const struct outbox *o = &p->outbox;
+    const struct conn *control = congestion_bypass(n, p);
+    if (!control)
+        return;
+    struct msg_raft_batch m = {0, arena_array(&n->round, o->n_messages, sizeof(*o->messages))};
+    for (unsigned i = 0; i < o->n_messages; i++)
+        if (o->messages[i].type != RAFT_APPEND && !(o->messages[i].flags & WIRE_REJECT))
+            m.messages[m.n_messages++] = o->messages[i];
+    if (m.n_messages == 0)
+        return;
+    n->counters.control_frames_sent++;
+    CONN_ANSWER(n, control->token, raft_batch, 0, &m);
+}
+
 static void send_frame(struct node *n, struct peer *p)
 {
     struct outbox *o = &p->outbox;
     const struct msg_raft_batch m = {o->n_messages, o->messages};
+    send_control_copy(n, p);
     enc_reset(&n->out);
     FRAME(&n->out, raft_batch, 0, &m);
     if (p->link && conn_send(p->link, enc_view(&n->out)) == 0) {
@@ -102,13 +120,15 @@ void outbox_put(struct node *n, struct peer *p, uint32_t gid, const struct raft_
         return;
     }
     wire_put_raft(&w, &n->round, gid, m);
+    if (m->via)
+        wire_put_relay(&w, m, n->config.id);
     if (may_wait(m)) {
         wait_for_beat(o, &w, m->urgent);
         return;
     }
     o->messages[o->n_messages++] = w;
     o->bytes += entry_bytes(&w);
-    if (o->n_messages == MESSAGES_MAX || o->bytes > FULL_BYTES)
+    if (o->n_messages == MESSAGES_MAX || o->bytes > FULL_BYTES || m->via == n->config.id)
         send_frame(n, p);
 }
 

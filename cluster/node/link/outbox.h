@@ -30,7 +30,7 @@ struct outbox {
     bool urgent;  /* a waiting message must leave with this round */
 };
 
-/* p must have a link. */
+/* p must have a link. An append that this node relays leaves at once, so it may be put outside a round. */
 void outbox_put(struct node *n, struct peer *p, uint32_t gid, const struct raft_msg *m);
 void outbox_drop(struct peer *p); /* its link is gone */
 

@@ -248,6 +248,7 @@ void peers_tick(struct node *n)
     for (unsigned i = 0; i < n->n_peers; i++) {
         struct peer *p = n->peers[i];
         reroute_tick(n, p);
+        congestion_tick(n, p);
         bool ours = p->id > n->config.id || n->now - p->missed_at > TICKS(missed_ms);
         if (p->link || p->dialing || n->now < p->retry_at || !ours || reroute_is_connecting(p))
             continue;
@@ -445,8 +446,8 @@ void peer_closed(struct conn *c)
 
 void peer_send_raft(struct node *n, uint32_t gid, const struct raft_msg *m)
 {
-    struct peer *p = peer_find(n, m->to);
-    if (!p)
+    struct peer *p = peer_find(n, m->via ? m->via : m->to);
+    if (!p && !m->via)
         p = guest_find(n, m->to);
     if (p && p->link)
         outbox_put(n, p, gid, m);

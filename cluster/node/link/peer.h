@@ -31,6 +31,7 @@
 #pragma once
 
 #include "cluster/base/net/slowness.h"
+#include "cluster/node/link/congestion.h"
 #include "cluster/node/link/outbox.h"
 #include "cluster/node/link/reroute.h"
 
@@ -71,6 +72,7 @@ struct peer {
     struct peer_admission admission;
     struct peer_clock clock;
     struct peer_reroute path;
+    struct congestion congestion;
     struct outbox outbox; /* the messages that wait for it */
 };
 

@@ -13,6 +13,7 @@ struct request *request_create(struct node *n, struct conn *c, uint64_t id, unsi
     r->id = id;
     r->type = type;
     r->began_ns = n->again_ns ? n->again_ns : n->env.mono_ns(n->env.ctx);
+    r->queued = n->again_queued;
     if (body.n > 0)
         r->body = buf_copy(body);
     n->request_bytes += body.n;
@@ -86,10 +87,12 @@ void request_serve(struct request *r)
     unsigned type = r->type;
     uint64_t id = r->id;
     n->again_ns = r->began_ns;
+    n->again_queued = r->queued;
     request_destroy(r);
     arena_reset(&n->scratch);
     if (c)
         n->on_frame(c, type, id, buf_bytes(body));
     n->again_ns = 0;
+    n->again_queued = false;
     buf_unref(body);
 }

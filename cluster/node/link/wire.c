@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/link/wire.h"
 
-/* The bits of `flags`. */
-enum {
-    WIRE_REJECT = 1,
-    WIRE_TRANSFER = 2,
-    WIRE_SUSPECT = 8,
-    WIRE_URGENT = 16,
-    WIRE_FLAGS = WIRE_REJECT | WIRE_TRANSFER | WIRE_SUSPECT | WIRE_URGENT
-};
+#define WIRE_FLAGS (WIRE_REJECT | WIRE_TRANSFER | WIRE_SUSPECT | WIRE_URGENT)
 
 static uint8_t flags_of(const struct raft_msg *m)
 {
@@ -51,6 +44,21 @@ void wire_put_raft(struct raft_wire *ret, struct arena *a, uint32_t gid, const s
     }
 }
 
+void wire_put_relay(struct raft_wire *w, const struct raft_msg *m, raft_id self)
+{
+    const bool leads = m->from == self;
+    w->flags = leads ? WIRE_RELAY_TO : WIRE_RELAY_FROM;
+    w->hint = leads ? m->to : m->from;
+    for (uint32_t i = 0; leads && i < w->n_entries; i++)
+        w->entries[i].data = BYTES_NONE;
+}
+
+static bool is_relayed(const struct raft_wire *w)
+{
+    return (w->flags == WIRE_RELAY_TO || w->flags == WIRE_RELAY_FROM) && w->type == RAFT_APPEND &&
+           w->hint > 0 && w->hint <= UINT32_MAX;
+}
+
 static bool entry_type_known(uint8_t type)
 {
     return type == RAFT_ENTRY_NOOP || type == RAFT_ENTRY_DATA || type == RAFT_ENTRY_CONF;
@@ -59,7 +67,8 @@ static bool entry_type_known(uint8_t type)
 int wire_get_raft(const struct raft_wire *w, raft_id from, raft_id to, struct arena *a,
                   struct raft_msg *ret)
 {
-    if (w->type < RAFT_PREVOTE || w->type > RAFT_REPAIR_RESP || (w->flags & ~WIRE_FLAGS))
+    if (w->type < RAFT_PREVOTE || w->type > RAFT_REPAIR_RESP ||
+        ((w->flags & ~WIRE_FLAGS) && !is_relayed(w)))
         return -ERR_INVALID;
     for (uint32_t i = 0; i < w->n_entries; i++)
         if (!entry_type_known(w->entries[i].type))
@@ -97,6 +106,12 @@ int wire_get_raft(const struct raft_wire *w, raft_id from, raft_id to, struct ar
         .entries = entries,
         .n_entries = w->n_entries,
     };
+    if (is_relayed(w)) {
+        raft_id *end = w->flags == WIRE_RELAY_TO ? &ret->to : &ret->from;
+        ret->via = *end;
+        *end = (raft_id)w->hint;
+        ret->hint = 0;
+    }
     return 0;
 }
 

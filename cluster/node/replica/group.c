@@ -439,8 +439,8 @@ void group_step(struct group *g, const struct raft_msg *m)
     }
     if (group_is_paused(g) || g->starting)
         return;
-    if (m->type == RAFT_APPEND && m->n_entries > 0 && upkeep_must_wait(g))
-        return; /* like a lost message: the leader sends the entries again */
+    if (m->type == RAFT_APPEND && upkeep_must_wait(g))
+        return; /* Empty ones, too: their refusal would bring the entries again too early. */
     if ((m->type == RAFT_PREVOTE || m->type == RAFT_VOTE) && admission_is_pending(g->node))
         return;
     group_clock(g);

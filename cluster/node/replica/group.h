@@ -148,6 +148,8 @@ struct group {
     struct coordinator *coordinator;
     struct imports *imports;
     struct throttle *throttle;
+    struct write_queue *write_queue;
+    struct chain *chain;
     struct exports *exports;
     struct repair_throttle *repair_throttle;
     struct fence *fence;

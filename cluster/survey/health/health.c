@@ -25,6 +25,8 @@
 
 #define ROOM_PERCENT 10 /* of a disk, that should be left for data */
 #define SLOW_LOG_MS  100
+/* A large write takes its time, above all while the stores write the same data. */
+#define SLOW_BYTES_PER_MS 2000
 
 const char *health_name(enum health how)
 {
@@ -165,7 +167,7 @@ static void judge_node(const struct health_view *v, const struct status_node *n,
     if (stops || !has_finding(causes, n->node, "disk-full"))
         judge_disk(n, stops, ret);
     uint64_t log_ms = status_counter(n->reply, "log_sync_us", 0) / 1000;
-    if (log_ms >= SLOW_LOG_MS)
+    if (log_ms >= SLOW_LOG_MS + status_counter(n->reply, "log_sync_bytes", 0) / SLOW_BYTES_PER_MS)
         findings_add(ret, HEALTH_DEGRADED, "slow-disk", n->node,
                      "n%u: its disk takes %" PRIu64 " ms for a log write; check the disk", n->node,
                      log_ms);

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * chain.h - decides when a leader replicates through a chain: leader, middle follower, last follower.
+ *
+ * A leader that sends each byte to two followers gives a writer half of its link. In a chain each machine
+ * sends it once (raft_relay). But then every commit depends on the middle follower. So a group is chained
+ * only while that pays and all is well:
+ *
+ * - It has three voters and no learner, all at LEVEL_9, directly linked and up to date.
+ * - One or two sessions write in bulk. More of them keep all leaders' links busy anyway.
+ * - Both of the leader's links have lately been full at once.
+ *
+ * The chain is aborted if a follower fails or falls behind, or if the middle one takes less than it did
+ * without the chain. A fault so delays a commit by about an election timeout at most. The pause before the
+ * next chain doubles with each abort.
+ */
+#pragma once
+
+#include "cluster/node/replica/group.h"
+
+extern const struct replica_part chain_part;
+
+/* A large write of this session is about to be proposed or queued. machine: see net_peer. */
+void chain_note_writer(struct group *g, uint64_t session, uint64_t machine);

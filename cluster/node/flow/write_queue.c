@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/flow/write_queue.h"
+#include "cluster/base/net/delay_window.h"
+#include "cluster/base/proto/delegation.h"
+#include "cluster/node/flow/chain.h"
+#include "cluster/node/flow/saturation.h"
+#include "cluster/node/link/request.h"
+#include "cluster/node/part.h"
+#include "cluster/node/replica/table.h"
+
+#define WINDOW_FIRST MIB(1)
+#define WINDOW_MOST  (UNCOMMITTED_BYTES_MAX / 2)
+/* Saving a small file takes several commits, each of which waits so long. */
+#define DELAY_NS UINT64_C(50000000)
+
+struct queued_write {
+    struct request *request; /* without a body, which has a budget of its own here */
+    struct buf *body;
+    uint64_t session, seq;
+    uint64_t turn; /* how many bytes each busy session will have written by the end of this one */
+};
+
+struct large_entry {
+    raft_index index;
+    uint64_t bytes, in_flight, arrived_ns, proposed_ns;
+};
+
+struct write_queue {
+    GQueue waiting; /* struct queued_write, by turn */
+    uint64_t turn;  /* of the last one that went on */
+    GQueue entries; /* struct large_entry that are not committed, by index */
+    uint64_t in_flight;
+    struct delay_window window;
+};
+
+static uint64_t now_ns(const struct node *n)
+{
+    return n->env.mono_ns(n->env.ctx);
+}
+
+/* --- the window ------------------------------------------------------------------------------- */
+
+static void count_proposed(struct group *g, struct request *r, raft_index index)
+{
+    struct write_queue *q = g->write_queue;
+    unsigned count;
+    const uint64_t bytes = raft_entries(g->raft, index, index, UINT64_MAX, &count)->data->len;
+    if (bytes < LARGE_WRITE_BYTES)
+        return;
+    q->in_flight += bytes;
+    const struct large_entry e = {index, bytes, q->in_flight, r->began_ns, now_ns(g->node)};
+    g_queue_push_tail(&q->entries, g_memdup2(&e, sizeof(e)));
+}
+
+static void count_committed(struct group *g)
+{
+    struct write_queue *q = g->write_queue;
+    const struct large_entry *e;
+    struct raft_status s;
+    if (q->in_flight == 0)
+        return;
+    raft_get_status(g->raft, &s);
+    while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= s.commit) {
+        const uint64_t now = now_ns(g->node);
+        delay_window_sample(&q->window, e->bytes, e->in_flight, e->proposed_ns, now);
+        saturation_count_write(g->node, now - e->arrived_ns);
+        q->in_flight -= e->bytes;
+        g_free(g_queue_pop_head(&q->entries));
+    }
+}
+
+/* --- the queue -------------------------------------------------------------------------------- */
+
+/* Returns the write's request, which has its body again. */
+static struct request *dequeue(struct group *g, GList *link)
+{
+    g_autofree struct queued_write *w = link->data;
+    g_queue_delete_link(&g->write_queue->waiting, link);
+    g->node->queued_write_bytes -= w->body->len;
+    g->node->request_bytes += w->body->len;
+    w->request->body = w->body;
+    return w->request;
+}
+
+static gint by_turn(gconstpointer queued, gconstpointer added, gpointer unused)
+{
+    const struct queued_write *a = queued, *b = added;
+    return a->turn <= b->turn ? -1 : 1;
+}
+
+/* A write that was sent again removes its earlier copy, and keeps that one's turn. */
+static uint64_t take_turn(struct group *g, const struct msg_txn *t, size_t bytes)
+{
+    uint64_t turn = g->write_queue->turn;
+    for (GList *l = g->write_queue->waiting.head; l; l = l->next) {
+        const struct queued_write *w = l->data;
+        if (w->session != t->client)
+            continue;
+        turn = w->turn;
+        if (w->session != 0 && w->seq == t->seq) {
+            request_fail(dequeue(g, l), -ERR_BUSY, 0, NULL);
+            return turn;
+        }
+    }
+    return turn + bytes;
+}
+
+int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct msg_txn *t,
+                      struct bytes body)
+{
+    struct node *n = g->node;
+    struct write_queue *q = g->write_queue;
+    if (body.n < LARGE_WRITE_BYTES)
+        return 0;
+    chain_note_writer(g, t->client, c->machine);
+    /* The batches of a delegation have an order, and a recall may wait for them. */
+    if (n->again_queued || delegation_is_used(t) ||
+        (q->waiting.length == 0 && delay_window_is_open(&q->window, q->in_flight)))
+        return 0;
+    struct queued_write w = {.session = t->client, .seq = t->seq, .turn = take_turn(g, t, body.n)};
+    if (n->queued_write_bytes + body.n <= WRITE_QUEUE_BYTES_MAX)
+        w.request = request_create(n, c, id, MSG_txn, BYTES_NONE);
+    if (!w.request)
+        return -ERR_BUSY;
+    w.request->gid = g->gid;
+    w.request->queued = true;
+    w.request->time = &n->times.write_queue;
+    w.body = buf_copy(body);
+    n->queued_write_bytes += body.n;
+    n->counters.writes_queued++;
+    g_queue_insert_sorted(&q->waiting, g_memdup2(&w, sizeof(w)), by_turn, NULL);
+    return WRITE_QUEUED;
+}
+
+/* A leader whose disk is full commits nothing. Its writes go on, to be refused. */
+static bool may_release(const struct group *g)
+{
+    const struct write_queue *q = g->write_queue;
+    return q->waiting.length > 0 &&
+           (delay_window_is_open(&q->window, q->in_flight) || !group_is_leader(g));
+}
+
+static void release(struct group *g)
+{
+    struct write_queue *q = g->write_queue;
+    count_committed(g);
+    while (may_release(g)) {
+        q->turn = ((const struct queued_write *)q->waiting.head->data)->turn;
+        request_serve(dequeue(g, q->waiting.head));
+    }
+}
+
+void write_queues_release(struct node *n)
+{
+    if (n->queued_write_bytes > 0)
+        table_each(n, release);
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+static void reset(struct group *g, int err)
+{
+    struct write_queue *q = g->write_queue;
+    while (q->waiting.head)
+        request_fail(dequeue(g, q->waiting.head), err, group_hint(g), NULL);
+    g_queue_clear_full(&q->entries, g_free);
+    *q = (struct write_queue){
+        .window = {.size = WINDOW_FIRST, .most = WINDOW_MOST, .target_ns = DELAY_NS}};
+}
+
+static void drop_of_conn(struct group *g, uint64_t token)
+{
+    for (GList *l = g->write_queue->waiting.head, *next; l; l = next) {
+        next = l->next;
+        if (((const struct queued_write *)l->data)->request->token == token)
+            request_destroy(dequeue(g, l));
+    }
+}
+
+static void queue_create(struct group *g)
+{
+    g->write_queue = g_new0(struct write_queue, 1);
+    reset(g, 0);
+}
+
+static void queue_destroy(struct group *g)
+{
+    while (g->write_queue->waiting.head)
+        request_destroy(dequeue(g, g->write_queue->waiting.head));
+    reset(g, 0);
+    g_free(TAKE(g->write_queue));
+}
+
+const struct replica_part write_queue_part = {
+    .create = queue_create,
+    .destroy = queue_destroy,
+    .fail = reset,
+    .conn_gone = drop_of_conn,
+    .has_work = may_release,
+    .proposed = count_proposed,
+    .applied = count_committed,
+};

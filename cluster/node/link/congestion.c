@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/link/congestion.h"
+#include "cluster/node/link/ask.h"
+#include "cluster/node/link/peer.h"
+
+#define CONGESTED_MS 500 /* after the last sign of it; load comes in bursts */
+#define REDIAL_MS    1000
+
+static void measure(struct node *n, struct congestion *c, const struct conn *link)
+{
+    const struct net_backlog before = c->backlog;
+    const bool is_quiet = before.unacked + (link->sent - c->sent) < CONGESTION_BYTES;
+    if (!is_quiet) {
+        c->backlog = conn_backlog(link);
+        c->sent = link->sent;
+    }
+    c->delivered = c->backlog.acked - MIN(before.acked, c->backlog.acked);
+    c->is_full = MIN(before.unsent, c->backlog.unsent) >= CONGESTION_BYTES;
+    if (is_quiet || c->delivered > 0)
+        c->moved_at = n->now;
+    if (before.unacked >= c->delivered + CONGESTION_BYTES) /* they have waited for a whole tick */
+        c->congested_until = n->now + TICKS(CONGESTED_MS);
+}
+
+static bool wants_control(const struct node *n, const struct peer *p)
+{
+    const struct congestion *c = &p->congestion;
+    return n->now < c->congested_until && n->now - c->moved_at < n->config.election_ticks &&
+           p->link && p->link->token == c->link && !p->link->via;
+}
+
+static void check_control(struct node *n, struct peer *p, bool link_changed)
+{
+    struct congestion *c = &p->congestion;
+    struct conn *control = g_hash_table_lookup(n->conns, &c->control);
+    if (control && !link_changed &&
+        !(control->greeted && wants_control(n, p) && conn_is_stalled(control)))
+        return;
+    if (control)
+        conn_close(control, LOG_DEBUG, link_changed ? "its link has ended" : "it stalls");
+    asks_control_down(n, p->id);
+    c->control = 0;
+}
+
+void congestion_tick(struct node *n, struct peer *p)
+{
+    struct congestion *c = &p->congestion;
+    const uint64_t link = p->link ? p->link->token : 0;
+    if (c->control)
+        check_control(n, p, link != c->link);
+    if (link != c->link)
+        *c = (struct congestion){.link = link};
+    if (p->link)
+        measure(n, c, p->link);
+    if (c->control || n->now < c->dial_at || !wants_control(n, p))
+        return;
+    const struct conn *control = conn_dial(n, p, HELLO_BULK);
+    c->control = control ? control->token : 0;
+    c->dial_at = n->now + TICKS(REDIAL_MS);
+}
+
+struct conn *congestion_bypass(struct node *n, const struct peer *p)
+{
+    return wants_control(n, p) ? conn_find(n, p->congestion.control) : NULL;
+}

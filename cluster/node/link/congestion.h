@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * congestion.h - notices that the link to a member is full, and lets small messages pass its queue.
+ *
+ * Heartbeats that wait behind appends cause elections. So the node dials a *control connection* to a member
+ * whose link is congested. Every Raft message that may overtake appends is then sent on both. Raft tolerates
+ * the duplicates, and loses nothing if the control connection dies. To the other side it is a HELLO_BULK
+ * connection, which all releases accept.
+ *
+ * It is not used while the link delivers nothing, or is a detour. Heartbeats would else protect a leader
+ * that cannot replicate. It ends with the link. A link with little traffic costs no system call.
+ */
+#pragma once
+
+#include "cluster/node/link/conn.h"
+
+/* Less in a queue delays nobody, and a smaller request may take the control connection. */
+#define CONGESTION_BYTES KIB(16)
+
+/* Of one peer's present link. */
+struct congestion {
+    bool is_full;       /* bytes waited to be sent at both ends of the last tick */
+    uint64_t delivered; /* bytes that were acknowledged in that tick */
+
+    uint64_t link, control;                      /* tokens; 0: none */
+    struct net_backlog backlog;                  /* at the last look */
+    uint64_t sent;                               /* conn.sent, then */
+    uint64_t moved_at, congested_until, dial_at; /* ticks */
+};
+
+void congestion_tick(struct node *n, struct peer *p);
+/* The control connection, if it is to be used now; else NULL. */
+struct conn *congestion_bypass(struct node *n, const struct peer *p);
