@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Blocks of data to and from the cluster, several requests under way at once. */
+#include "cluster/base/clock.h"
 #include "fs/data/data_impl.h"
+#include "fs/data/write_window.h"
 
 /* A request for blocks of one shard. */
 struct piece {
     struct txn t;
     uint64_t off;
     size_t n;
+    uint64_t sent_ns, in_flight; /* of a write (write_window.h) */
 };
 
 /* A full write buffer goes out at once, so that a flush waits for the network only once. It may begin
@@ -224,7 +227,7 @@ bool data_put_extent(struct volume *v, struct txn *t, struct content c, const st
 /* Takes the extents from i on that fit one request, and returns the index behind them. Scattered
  * small ones share a request, as far as it can count their blocks. It ends between two blocks: if
  * the next request overtook it, a shared block would not be counted as new. */
-static unsigned fill_piece(struct content c, const struct buffer *b, unsigned i,
+static unsigned fill_piece(struct content c, const struct buffer *b, unsigned i, uint64_t most,
                            struct piece *piece, struct block_count *y)
 {
     const uint64_t end = schema_stripe_end(buffer_at(b, i)->off / FS_BLOCK);
@@ -233,7 +236,7 @@ static unsigned fill_piece(struct content c, const struct buffer *b, unsigned i,
     for (; i < buffer_count(b) && piece->t.m.n_writes < TXN_WRITES_MAX / 2; i++) {
         const struct extent *e = buffer_at(b, i);
         const uint64_t block = e->off / FS_BLOCK;
-        bool full = blocks == TXN_READS_MAX || bytes + FS_BLOCK > BLOCKS_PER_TXN * FS_BLOCK;
+        bool full = blocks == TXN_READS_MAX || bytes + FS_BLOCK > most * FS_BLOCK;
         if (block >= end || (full && block != last))
             break;
         blocks += block != last;
@@ -241,25 +244,33 @@ static unsigned fill_piece(struct content c, const struct buffer *b, unsigned i,
         bytes += e->len;
         block_count_put(y, &piece->t, c, e);
     }
+    piece->n = bytes;
     return i;
-}
-
-static int take_holes(void *arg, struct piece *piece)
-{
-    struct block_count *y = arg;
-    y->delta += block_count_holes(&piece->t, 0);
-    return 0;
 }
 
 struct block_writer {
     struct pipeline q;
     struct content content;
+    struct block_count *count;
+    struct write_window *window;
+    uint64_t in_flight; /* bytes; meaningless after an error */
 };
+
+static int take_stored(void *arg, struct piece *piece)
+{
+    struct block_writer *w = arg;
+    w->count->delta += block_count_holes(&piece->t, 0);
+    w->in_flight -= piece->n;
+    write_window_stored(w->window, piece->n, piece->in_flight, piece->sent_ns);
+    return 0;
+}
 
 struct block_writer *block_writer_create(struct volume *v, struct content c, struct block_count *y)
 {
     struct block_writer *w = g_new(struct block_writer, 1);
-    *w = (struct block_writer){pipeline_of(v, PIPELINE_MAX, take_holes, y), c};
+    *w = (struct block_writer){pipeline_of(v, PIPELINE_MAX, take_stored, w), c, y,
+                               v->data->write_window};
+    write_window_enter(w->window);
     return w;
 }
 
@@ -272,10 +283,15 @@ int block_writer_send(struct block_writer *w, const struct buffer *b, unsigned f
         i++;
     for (; i < buffer_count(b) && rc == 0; sent++) {
         struct piece *piece;
-        rc = pipeline_next(&w->q, false, &piece);
+        while (rc == 0 && w->q.count > 0 && !write_window_is_open(w->window, w->in_flight))
+            rc = block_writer_wait(w);
+        if (rc == 0)
+            rc = pipeline_next(&w->q, false, &piece);
         if (rc)
             break;
-        i = fill_piece(w->content, b, i, piece, y);
+        i = fill_piece(w->content, b, i, write_window_blocks(w->window), piece, y);
+        piece->in_flight = w->in_flight += piece->n;
+        piece->sent_ns = clock_mono_ns();
         rc = pipeline_start(&w->q, piece);
     }
     while (rc == 0 && w->q.count > sent)
@@ -297,6 +313,7 @@ void block_writer_destroy(struct block_writer *w)
 {
     /* Never given up: a request left behind could land on top of a later write. */
     (void)pipeline_end(&w->q, false, 0);
+    write_window_leave(w->window);
     g_free(w);
 }
 

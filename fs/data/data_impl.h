@@ -29,6 +29,7 @@ struct data_state {
     bool no_marks;         /* as in volume_options */
     GHashTable *inherited; /* handle -> struct volume_file, until file_inherit; or NULL */
     struct content_cache *content_cache;
+    struct write_window *write_window;
     uint64_t revalidate_alone_ns; /* until then volume_revalidate reads shard by shard */
     bool lease_alone;             /* atomic: the next large block lease asks each shard by itself */
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/data/data_impl.h"
+#include "fs/data/write_window.h"
 
 #include <time.h>
 #include "cluster/base/thread.h"
@@ -24,6 +25,7 @@ struct data_state *data_create(const struct volume_options *o)
     d->no_marks = o->no_marks;
     d->content_cache =
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
+    d->write_window = write_window_create();
     pthread_cond_init(&d->flusher_wake, NULL);
     return d;
 }
@@ -35,6 +37,7 @@ void data_destroy(struct data_state *d)
     losses_finish(&d->losses);
     marks_destroy(d->marks);
     content_cache_destroy(d->content_cache);
+    write_window_destroy(d->write_window);
     pthread_cond_destroy(&d->flusher_wake);
     g_free(d);
 }
