@@ -4,7 +4,7 @@
 #include "cluster/base/net/delay_window.h"
 #include "fs/data/data_impl.h"
 
-#define WINDOW_FIRST MIB(4)
+#define WINDOW_FIRST MIB(12)
 #define WINDOW_MOST  MIB(256)
 /* The requests in flight must keep the links busy while their thread stores the size of a buffer. */
 #define DELAY_NS   UINT64_C(300000000)

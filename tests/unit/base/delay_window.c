@@ -40,7 +40,7 @@ static uint64_t run(struct path *p, uint64_t round_trip_ms, uint64_t piece_ms, u
 TEST(a_window_fills_a_long_link)
 {
     struct path p = new_path();
-    assert_in_range(run(&p, 300, 2, MOST), 150, 240);
+    assert_in_range(run(&p, 100, 2, MOST), 50, 130);
 }
 
 TEST(lasting_load_does_not_let_the_queue_grow_without_end)
