@@ -8,6 +8,7 @@
  */
 #include "cluster/base/msg.h"
 #include "cluster/kv/layout.h"
+#include "cluster/node/link/wire.h"
 #include "cluster/node/replica/group.h"
 #include "tests/sim/sim.h"
 
@@ -265,7 +266,7 @@ static void check_message(struct sim_node *sn, unsigned to, const struct raft_wi
                   (m->type != RAFT_VOTE_RESP && m->type != RAFT_APPEND_RESP &&
                    m->type != RAFT_HEARTBEAT_RESP),
               "node %u has lost its data, and node %u hears its answers", sn->id, to);
-    if (m->type == RAFT_APPEND) {
+    if (m->type == RAFT_APPEND && m->flags != WIRE_RELAY_TO) { /* that one has no data */
         check_owner_sent(sn, m);
         check_log_append(sn, m);
     }
