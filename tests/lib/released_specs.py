@@ -31,13 +31,14 @@ BLANK_ROWS = 'skipped the blank lines of a single column, which are rows since 0
 LIMITS = 'did not apply the key disk to built-ins'
 
 # In `spec`, " / " ends a line and % is the directory of the files. `says` is in the error, or in a warning.
-Case = collections.namedtuple('Case', 'files spec want third fourth says', defaults=(None, None, None))
+Case = collections.namedtuple('Case', 'files spec want third fourth says fifth', defaults=(None,) * 4)
 
 CSV = 'format: csv / header: yes'
 NEXT = f'then: / {CSV}'
 SALES = {'a': 'city,amount\nRome,1\nOslo,2\nRome,3\n', '.names': 'city,amount\n'}
 SWAPPED = {'a': 'id,price\n1,10\n', 'b': 'price,id\n20,2\n'}
 SEMICOLONS = {'a': 'Rome;ann;1\nRome;ann;2\nOslo;bob;3\n'}
+NESTED = ''.join(f'{row}\1k\3l\5m\4n\5o\2p\n' for row in '123')
 PAIRS = 'sep: ; / map: @select 1 2 / then:'
 
 
@@ -52,6 +53,10 @@ def archive():
 
 def where(condition, rows, want, *rest, **named):
     return Case({'a': 'k\n' + rows}, f'{CSV} / where: {condition} / map: @select k', want, *rest, **named)
+
+
+def items(files, spec, want):
+    return Case(files, 'each: ' + spec, want, NEW_KEY, NEW_KEY)
 
 
 WRITTEN = [
@@ -73,7 +78,9 @@ WRITTEN = [
     Case({'a': 'x,y\nk,v\na,1\n'}, f'{CSV} / map: cat / {NEXT} / map: @select v', '1\n', None, GUESSED),
     Case({'a': '# GDP\nland,2025\nDE,4\n'}, 'format: csv / header: 2 / map: @select 2', '4\n', None, SUSPECTED, 'a row'),
     # The order of columns.
-    Case(SWAPPED, f'{CSV} / map: awk \'BEGIN {{ FS = "," }} {{ print $1 }}\'', '1\n2\n', MIXED, MIXED),
+    Case(SWAPPED, f'{CSV} / map: awk \'BEGIN {{ FS = "," }} {{ print $1 }}\'', '1\n2\n', MIXED, MIXED, 'column order'),
+    Case({'a': 'x,y\n5,0\n0,5\n', 'b': 'y,x\n7,0\n0,7\n'},
+         f'{CSV} / split: file / map: awk \'BEGIN {{ FS = "," }} {{ print $NR }}\'', '5\n5\n0\n0\n', ONE_ORDER, ONE_ORDER, 'skip-lines'),
     Case(SWAPPED, f'{CSV} / reduce: cat', '1,10\n2,20\n', MIXED, MIXED),
     Case(SWAPPED, f'{CSV} / map: case $MR_INPUT in */a) cut -d, -f1;; *) cut -d, -f2;; esac', '1\n20\n',
          ONE_ORDER, ONE_ORDER, 'skip-lines'),
@@ -113,6 +120,18 @@ WRITTEN = [
     Case({'a': '1, "a"\n'}, 'format: csv / map: @select 2', FAILS, AMBIGUOUS, says='trim: no'),
     Case({'a': 'k\t1\n', 'b': 'k\t2\n'}, 'input: %/* %/b / reduce: @join', FAILS, WRONG),
     Case({'a.gz': gzip.compress((b'x' * 999 + b'\n') * 1500)}, 'disk: 1M / tries: 1 / map: @identity', FAILS, LIMITS),
+    # Text and binary files.
+    Case({'a': NESTED}, "skip-bad: 1 / map: awk '/^2/ { exit 1 } { print substr($0, 1, 1) }'", '1\n3\n', fifth=WRONG),
+    Case({'a': NESTED[:-1]}, 'map: wc -l', '3\n', fifth=WRONG),
+    Case({'a': b'\xff\xd8\xff\xe0\0\x10JFIF\0\1'}, 'map: wc -c', '12\n', WRONG, WRONG),
+    # Items.
+    items({'a': 'x', 'b': '', 'c.gz': 'xyz'}, 'file / map: wc -c <"$1"', '1\n0\n3\n'),
+    items({'a': 'x\n', 'part-1': 'y\n'}, 'file / map: tr xy XY <"$1" >"$2"', 'Y\na: X\n'),
+    items({'a': 'x\n', 'b': 'y\n'}, 'file / skip-bad: 1 / tries: 1 / map: grep y "$1" >"$2.txt"', 'b.txt: y\n'),
+    items({'a': 'x\n', 'b': 'y\n'}, 'file / ok-exit: 0 1 / map: grep y "$1"', 'y\n'),
+    items({'a': 'x\n', 'b': 'x\n'}, 'file / map: cat "$1" / reduce: @count', 'x\t2\n'),
+    items({'a': 'a b\n$c\n'}, 'line / map: echo "<$1>"', '<a b>\n<$c>\n'),
+    items({'a': '2\n1\n'}, 'line / map: seq "$1" / then: / reduce: @count', '1\t2\n2\t1\n'),
 ]
 
 
@@ -147,8 +166,9 @@ def shuffled_columns(rng):
                             lineterminator=rng.choice(['\n', '\r\n']))
         reordered |= order != sorted(order)
         rng.shuffle(order)
-    return Case(files, f'{keys} / header: yes / split: {rng.choice(["1K", "1M", "file"])} / map: {command}', want, third, fourth,
-                'column order' if reordered and command.startswith('while') else None)
+    split = rng.choice(['1K', '1M', 'file'])
+    return Case(files, f'{keys} / header: yes / split: {split} / map: {command}', want, third, fourth,
+                'column order' if reordered and (command != by_header or split == 'file') else None)
 
 
 def printed_header(rng):
@@ -194,7 +214,9 @@ def run(mount, name, case):
     if not (job / 'wait').read_text().startswith('done'):
         return FAILS, (job / 'error').read_text('utf-8')
     warnings = [line for line in (job / 'status').read_text('utf-8').splitlines() if line.startswith('warning')]
-    return b''.join(part.read_bytes() for part in sorted(job.glob('out/part-*'))).decode(), '\n'.join(warnings)
+    parts = sorted(job.glob('out/part-*'))
+    extra = ''.join(f'{file.name}: {file.read_text()}' for file in sorted(job.glob('out/[!.]*')) if file not in parts)
+    return b''.join(part.read_bytes() for part in parts).decode() + extra, '\n'.join(warnings)
 
 
 def compare(case, outcomes, allowed):
@@ -204,7 +226,7 @@ def compare(case, outcomes, allowed):
         yield f'expected {case.want[:200]!r}, got {got[:200]!r} {said}'
     if case.says not in said if case.says else said and got != FAILS:
         yield f'expected the message {case.says!r}, got {said!r}'
-    for release, reason, (theirs, why) in zip(['8a6a4542', '0.4.0', '0.5.0'], [case.third, case.fourth, None], releases):
+    for release, reason, (theirs, why) in zip(['8a6a4542', '0.4.0', '0.5.0'], [case.third, case.fourth, case.fifth], releases):
         only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS)
         if theirs != got and reason and (theirs == FAILS or not only_refusal):
             allowed[f'{release} {reason}'].append(case.spec)

@@ -111,5 +111,9 @@ for files in 10 11; do
     night && [ ! -s mail ] || fail "cron mails: $(cat mail)"
     same "$(cd mnt && cat sums/part-* | sha256sum -c | grep -ac 'OK$')" $files "right checksums"
 done
+printf 'input: /photos/1?\neach: file\nskip-bad: 1\nmap: printenv MR_INPUT | grep 10\n' >pack.job
+night && grep -q '^skipped.* records 1' mail || fail "after a skipped item cron mails: $(cat mail)"
+printf 'input: /one\neach: file\nmap: true\n' >pack.job
+night && grep -q '^warning' mail || fail "after a warning cron mails: $(cat mail)"
 printf 'input: /one\neach: file\nmap: exit 3\n' >pack.job
 ! night && grep -q 'exit status 3 at /one/x' mail || fail "after a failure cron mails: $(cat mail)"

@@ -64,7 +64,21 @@ TEST(a_sample_of_a_stream_has_its_two_ends_however_it_arrives)
     }
 }
 
+TEST(hive_rows_with_nested_columns_are_text)
+{
+    assert_false(IS_BINARY("7\1k\2l\3m\4n\5o\6p\7q\10r\n8\1\4\5\6"));
+    assert_false(IS_BINARY("K\xf6ln\1x\4y\n"));
+    assert_false(IS_BINARY("k\5v\4l\5w\n"));
+}
+
+TEST(the_same_bytes_without_values_between_them_are_binary)
+{
+    assert_true(IS_BINARY("\1\4\2\6\5\3\1\1"));
+}
+
 T_MAIN(T(text_in_any_encoding_is_text), T(a_damaged_log_is_text),
        T(even_tiny_images_and_arrays_are_binary),
        T(utf16_with_a_complete_last_line_needs_no_newline),
-       T(a_sample_of_a_stream_has_its_two_ends_however_it_arrives))
+       T(a_sample_of_a_stream_has_its_two_ends_however_it_arrives),
+       T(hive_rows_with_nested_columns_are_text),
+       T(the_same_bytes_without_values_between_them_are_binary))

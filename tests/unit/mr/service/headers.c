@@ -162,15 +162,17 @@ TEST(a_command_gets_all_files_in_the_order_that_their_header_names)
                         "a,b\n3,30\n");
     assert_string_equal(output_of(FILES "where: a = 3\nfeed: files\nreduce: echo h; cat in/*\n"),
                         "a,b\n3,30\n");
-    assert_string_equal(warning_of(FILES "map: cat\n"), "");
     rig_end(&g);
 }
 
-TEST(a_script_that_may_choose_columns_by_the_name_of_the_file_is_warned_of_the_order)
+TEST(a_command_that_may_rely_on_the_order_of_each_file_gets_a_warning)
 {
     begin("a,b\n1,10\n", "b,a\n20,2\n", "");
     rig_put(&g, "/s", "case $MR_INPUT in */a) cut -d, -f1;; *) cut -d, -f2;; esac");
     T_CONTAINS(warning_of(FILES "files: /s\nmap: sh s\n"), "skip-lines");
+    T_CONTAINS(warning_of(FILES "map: awk -F, '{ print $NR }'\n"), "column order");
+    T_CONTAINS(warning_of(FILES "feed: files\nmap: cat in/*\n"), "column order");
+    T_CONTAINS(warning_of(FILES "split: file\nmap: echo $MR_HEADER; tac\n"), "column order");
     assert_string_equal(warning_of(FILES "map: echo $MR_HEADER; tac\n"), "");
     rig_end(&g);
 }
@@ -316,7 +318,7 @@ T_MAIN(T(a_record_with_a_number_that_a_piped_script_passes_on_is_not_taken_for_a
        T(more_names_than_can_be_compared_fail_the_job),
        T(each_side_of_a_join_has_its_own_positions), T(a_name_that_a_header_has_twice_can_move),
        T(a_command_gets_all_files_in_the_order_that_their_header_names),
-       T(a_script_that_may_choose_columns_by_the_name_of_the_file_is_warned_of_the_order),
+       T(a_command_that_may_rely_on_the_order_of_each_file_gets_a_warning),
        T(a_reordered_row_of_another_width_keeps_its_values_under_their_names),
        T(other_names_reach_a_command_as_they_are_with_one_warning),
        T(the_order_is_found_behind_many_blank_files), T(each_side_of_a_join_has_its_own_order),

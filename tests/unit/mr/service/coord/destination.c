@@ -102,6 +102,7 @@ TEST(a_job_may_read_the_output_that_it_replaces)
         expect_end(&g, "grow", "done");
     }
     assert_string_equal(rig_read(&g, "/data/res/part-00000"), "oneeee\n");
+    T_CONTAINS(rig_cat(&g, "grow", "status"), "warning   the input includes the earlier result");
     rig_end(&g);
 }
 
@@ -337,6 +338,28 @@ TEST(a_result_that_is_moved_away_at_once_is_not_delivered_again)
     expect_one_delivery("input: /second\nmap: cat\noutput: /data/res\noverwrite: yes\n", "one\n");
 }
 
+TEST(only_the_exact_name_of_a_part_passes_for_one)
+{
+    static const char *const mine[] = {
+        "part-1.wav",        "part-1",       "part-00001.wav", "part-20260901",
+        "part-00001.gz.bak", "part-r-00000", "part-00001.xz"};
+    const char *spec = "input: /second\nmap: cat\noutput: /data/res\noverwrite: yes\n";
+    struct rig g;
+    struct volume_attr res;
+    begin(&g, 1);
+    T_OK(volume_resolve(g.v, NULL, "/data/res", false, &res));
+    for (size_t i = 0; i < ARRAY_LEN(mine); i++) {
+        rig_put(&g, t_path("/data/res", mine[i]), "mine\n");
+        expect_refused(&g, "new", spec, mine[i]);
+        T_OK(volume_unlink(g.v, res.ino, mine[i], &g.who));
+    }
+    rig_put(&g, "/data/res/part-00001.gz", "");
+    rig_put(&g, "/data/res/part-99999.zst", "");
+    T_OK(rig_submit(&g, "new", spec));
+    expect_end(&g, "new", "done");
+    rig_end(&g);
+}
+
 T_MAIN(T(a_result_appears_at_its_destination_and_in_out),
        T(an_existing_destination_is_refused_before_anything_is_moved),
        T(a_job_that_reads_its_own_earlier_run_is_refused_before_anything_is_moved),
@@ -350,4 +373,5 @@ T_MAIN(T(a_result_appears_at_its_destination_and_in_out),
        T(a_coordinator_that_stands_still_at_any_step_is_taken_over),
        T(what_a_coordinator_does_late_brings_no_earlier_result_back),
        T(a_copy_under_a_quota_arrives_once_wherever_a_coordinator_stands_still),
-       T(a_result_that_is_moved_away_at_once_is_not_delivered_again))
+       T(a_result_that_is_moved_away_at_once_is_not_delivered_again),
+       T(only_the_exact_name_of_a_part_passes_for_one))

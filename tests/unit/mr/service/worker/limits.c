@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 /* --- time ------------------------------------------------------------------------------------- */
@@ -140,10 +141,37 @@ TEST(a_job_whose_result_does_not_fit_into_the_cluster_fails_and_says_so)
     rig_end(&g);
 }
 
+TEST(a_command_may_raise_its_limit_of_open_files_to_that_of_the_node)
+{
+    struct rig g;
+    struct rlimit node;
+    T_OK(getrlimit(RLIMIT_NOFILE, &node));
+    g_autofree char *want = g_strdup_printf("%ju\n%ju\n", (uintmax_t)MIN(node.rlim_max, 1024), (uintmax_t)node.rlim_max);
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "x\n");
+    T_OK(rig_submit(&g, "x", "input: /in\nmap: ulimit -n; ulimit -n $(ulimit -Hn); ulimit -n\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_string_equal(rig_output(&g, "x"), want);
+    rig_end(&g);
+}
+
+TEST(the_error_after_a_timeout_says_how_to_raise_it)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "x\n");
+    T_OK(rig_submit(&g, "x", "input: /in\neach: file\nmap: sleep 99\ntimeout: 200ms\ntries: 1\n"));
+    assert_string_equal(rig_wait(&g, "x"), "failed");
+    T_CONTAINS(rig_cat(&g, "x", "error"), "write timeout: 1m ");
+    rig_end(&g);
+}
+
 T_MAIN(T(a_task_whose_input_cannot_be_read_fails_when_its_time_is_over),
        T(a_command_that_takes_too_much_of_the_processor_hears_why_it_ends),
        T(a_command_may_reserve_more_addresses_than_it_may_use_memory),
        T(a_task_that_hangs_on_one_node_is_done_on_another_and_ended_there),
        T(a_reduce_reads_the_output_of_the_attempt_that_was_faster),
        T(a_job_that_would_fill_the_disk_fails),
-       T(a_job_whose_result_does_not_fit_into_the_cluster_fails_and_says_so))
+       T(a_job_whose_result_does_not_fit_into_the_cluster_fails_and_says_so),
+       T(a_command_may_raise_its_limit_of_open_files_to_that_of_the_node),
+       T(the_error_after_a_timeout_says_how_to_raise_it))
