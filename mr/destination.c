@@ -112,12 +112,21 @@ static int compare_hashes(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
+/* Whether any release has given this name to a part. A job has at most 100,000 tasks. */
+static bool is_part(const char *name)
+{
+    if (!g_str_has_prefix(name, "part-") || strspn(name + strlen("part-"), "0123456789") != 5)
+        return false;
+    const char *suffix = name + strlen("part-00000");
+    return !*suffix || strcmp(suffix, ".gz") == 0 || strcmp(suffix, ".zst") == 0;
+}
+
 static bool check_entry(void *arg, const char *name, fs_ino ino, uint32_t type,
                         uint64_t cookie UNUSED, const struct volume_attr *attr UNUSED)
 {
     struct scan *l = arg;
     const size_t parent = l->path->len;
-    if (!l->depth && S_ISREG(type) && g_str_has_prefix(name, "part-"))
+    if (!l->depth && S_ISREG(type) && (is_part(name) || strcmp(name, EXTRA_NEW_LIST) == 0))
         return true;
     g_string_append(l->path, name);
     const uint64_t hash = mr_hash((const uint8_t *)l->path->str, l->path->len);
