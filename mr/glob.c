@@ -23,6 +23,7 @@ struct place {
     struct walk *w;
     char *path;
     struct volume_location at; /* of a symbolic link itself */
+    bool in_output;
     unsigned n;
     uint16_t states[]; /* ascending */
 };
@@ -37,7 +38,12 @@ struct walk {
     uint64_t until_ms;
     size_t bytes; /* of the paths that are held */
     struct errmsg *msg;
+    const struct glob_request *q;
+    fs_ino output;      /* 0: it is not there */
+    uint64_t of_output; /* files that were found there */
     /* Of one pattern: */
+    bool in_output; /* the directory that is being looked into */
+    bool skipped_own;
     const char *pattern;
     char **parts;
     unsigned n_parts;
@@ -103,7 +109,7 @@ static char *join(const char *dir, const char *name)
 static struct place *make_place(struct walk *w, char *path, const struct volume_location *at)
 {
     struct place *p = g_malloc(sizeof *p + w->n_next * sizeof p->states[0]);
-    *p = (struct place){.w = w, .path = path, .at = *at, .n = w->n_next};
+    *p = (struct place){.w = w, .path = path, .at = *at, .in_output = w->in_output, .n = w->n_next};
     memcpy(p->states, w->next, w->n_next * sizeof p->states[0]);
     w->n_next = 0;
     w->bytes += place_bytes(p);
@@ -280,6 +286,7 @@ static int add_file(struct walk *w, const char *path, const struct volume_locati
     w->bytes += strlen(path);
     g_hash_table_add(w->seen, (gpointer)(uintptr_t)f.path);
     g_array_append_val(w->out, f);
+    w->of_output += w->in_output;
     return 0;
 }
 
@@ -318,13 +325,25 @@ static int follow(struct walk *w, struct place *p)
     return 0;
 }
 
+/* In raftfs-run only the path can tell, because each lookup gives a new inode. */
+static bool is_output(const struct walk *w, const struct place *p)
+{
+    return w->output && !p->at.snapshot &&
+           (p->at.attr.ino == w->output || strcmp(p->path, w->q->output) == 0);
+}
+
+static bool is_left_out(const struct walk *w, const struct place *p)
+{
+    return w->q->skips_own && (is_output(w, p) || p->at.attr.ino == w->q->job_dir);
+}
+
 /* Handles a name where the pattern ends. */
 static int add_entry(struct walk *w, const struct place *p)
 {
     if (S_ISREG(p->at.attr.mode))
         return add_file(w, p->path, &p->at);
     skip(w, g_strdup(p->path), S_ISDIR(p->at.attr.mode) ? GLOB_SKIP_DIRECTORY : GLOB_SKIP_SPECIAL);
-    if (S_ISDIR(p->at.attr.mode) && !w->deeper && !strstr(w->pattern, "**"))
+    if (S_ISDIR(p->at.attr.mode) && !w->deeper && !strstr(w->pattern, "**") && !is_left_out(w, p))
         w->deeper = g_strdup(p->path);
     return 0;
 }
@@ -419,6 +438,12 @@ static int search(struct walk *w, const struct place *dir)
 static int look_into(struct walk *w, const struct place *dir)
 {
     int rc = 0;
+    if (is_left_out(w, dir)) {
+        skip(w, g_strdup(dir->path), GLOB_SKIP_DIRECTORY);
+        w->skipped_own = true;
+        return 0;
+    }
+    w->in_output = dir->in_output || is_output(w, dir);
     if (is_end(w, dir) && !w->stars)
         rc = add_directory(w, dir);
     if (rc < 0 || dir->states[0] == w->n_parts)
@@ -483,6 +508,10 @@ static int matches_none(struct walk *w)
             w->msg, -ERR_CONFIG,
             "input: %s matches no file (paths are relative to the mount point: write %s)",
             w->pattern, below);
+    if (w->skipped_own)
+        return errmsg_set(w->msg, -ERR_CONFIG,
+                          "input: %s matches no file (an incremental job leaves out its own output)",
+                          w->pattern);
     if (w->deeper)
         return errmsg_set(
             w->msg, -ERR_CONFIG, "input: %s %s (for the files in them write %s/**)", w->pattern,
@@ -505,7 +534,7 @@ static int expand(struct walk *w, const char *pattern, const struct volume_attr 
     w->pattern = pattern;
     w->stars = strchr(pattern, '*') != NULL;
     w->matched = 0;
-    w->has_data = false;
+    w->has_data = w->in_output = w->skipped_own = false;
     g_free(TAKE(w->hint));
     g_free(TAKE(w->deeper));
     if (strlen(pattern) > PATH_MAX_)
@@ -522,11 +551,16 @@ static int expand(struct walk *w, const char *pattern, const struct volume_attr 
 /* The text of a doubt stays in w->msg, for a later pattern may remove it. */
 static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *ret_empty)
 {
-    struct volume_attr root;
+    struct volume_attr root, output;
     g_autofree char *unread = NULL; /* a directory beside nothing but empty files */
     int rc = volume_getattr(w->v, FS_ROOT, &root);
     if (rc < 0)
         return fail(w, -rc, "/");
+    rc = q->output ? volume_resolve(w->v, w->who, q->output, false, &output) : -ENOENT;
+    if (rc < 0 && rc != -ENOENT && rc != -EACCES && rc != -ENOTDIR && rc != -ELOOP &&
+        rc != -ENAMETOOLONG)
+        return fail(w, -rc, q->output);
+    w->output = rc == 0 ? output.ino : 0;
     for (guint i = 0; i < q->patterns->len; i++) {
         rc = expand(w, q->patterns->pdata[i], &root);
         if (rc < 0)
@@ -575,6 +609,7 @@ static void count_skipped(const struct walk *w, uint64_t counts[GLOB_SKIPS])
     for (guint i = 0; i < w->out->len; i++)
         counts[GLOB_SKIP_EMPTY] += g_array_index(w->out, struct glob_file, i).size == 0;
     counts[GLOB_REPEATED] = count_repeated(w->out);
+    counts[GLOB_OWN_OUTPUT] = w->of_output;
     g_hash_table_iter_init(&it, w->skipped);
     while (g_hash_table_iter_next(&it, &path, &why))
         counts[GPOINTER_TO_UINT(why)] += !g_hash_table_contains(w->seen, path);
@@ -594,6 +629,7 @@ int glob_list(const struct glob_request *q, struct glob_listing *ret, struct err
         .skipped = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL),
         .until_ms = clock_mono_ms() + q->time_ms,
         .msg = msg,
+        .q = q,
         .todo = g_ptr_array_new_with_free_func(free_place),
     };
     int rc = expand_all(&w, q, &l.skipped[GLOB_SKIP_PATTERN]);
@@ -619,11 +655,10 @@ void glob_listing_finish(struct glob_listing *l)
     arena_finish(&l->arena);
 }
 
-int glob_inputs(struct volume *v, const struct volume_caller *who, GPtrArray *patterns,
-                uint64_t time_ms, struct arena *a, GArray *ret, struct errmsg *msg)
+int glob_inputs(const struct glob_request *q, struct arena *a, GArray *ret, struct errmsg *msg)
 {
     struct glob_listing l;
-    int rc = glob_list(&(struct glob_request){v, who, patterns, time_ms}, &l, msg);
+    int rc = glob_list(q, &l, msg);
     if (rc < 0)
         return rc;
     for (guint i = 0; i < l.files->len; i++) {

@@ -39,6 +39,7 @@ enum glob_skip {
     GLOB_SKIP_PATTERN,   /* that matches no file, with `some_empty` */
     GLOB_SKIP_EMPTY,     /* a file without contents; it is listed, but gets no task */
     GLOB_REPEATED,       /* not left out: a further name of a file */
+    GLOB_OWN_OUTPUT,     /* not left out: a file in `output` */
     GLOB_SKIPS
 };
 
@@ -49,6 +50,9 @@ struct glob_request {
     uint64_t time_ms;
     bool some_empty; /* it is enough that one pattern matches a file */
     bool inexact;    /* for input_listing.h: files that keep moving are no error */
+    const char *output; /* of the job; or NULL */
+    fs_ino job_dir;     /* or 0 */
+    bool skips_own;     /* these two directories are left out, as GLOB_SKIP_DIRECTORY */
 };
 
 /* A live directory that was listed, or a path that was looked up; for input_listing.h. */
@@ -73,5 +77,5 @@ struct glob_listing {
 NODISCARD int glob_list(const struct glob_request *q, struct glob_listing *ret, struct errmsg *msg);
 void glob_listing_finish(struct glob_listing *l);
 /* The same for the files alone. *ret: of struct glob_file, paths in the arena. */
-NODISCARD int glob_inputs(struct volume *v, const struct volume_caller *who, GPtrArray *patterns,
-                          uint64_t time_ms, struct arena *a, GArray *ret, struct errmsg *msg);
+NODISCARD int glob_inputs(const struct glob_request *q, struct arena *a, GArray *ret,
+                          struct errmsg *msg);

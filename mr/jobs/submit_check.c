@@ -57,7 +57,8 @@ static void explain_brackets(struct submit *s, const struct spec *spec, struct e
         if (!strchr(name, '[') || volume_resolve(s->o->v, s->who, name, false, &a) < 0)
             continue;
         GArray *files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
-        if (glob_inputs(s->o->v, s->who, &one, LOOK_MS, &s->arena, files, NULL) == -ERR_CONFIG)
+        const struct glob_request q = {s->o->v, s->who, &one, LOOK_MS};
+        if (glob_inputs(&q, &s->arena, files, NULL) == -ERR_CONFIG)
             errmsg_set(why, -ERR_CONFIG,
                        "input: %s is a file, but as a pattern it matches no file (write [[] for [)",
                        name);
@@ -86,7 +87,13 @@ static int check_inputs(struct submit *s, const struct spec *spec)
 {
     struct errmsg why = {0};
     GArray *files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
-    int rc = glob_inputs(s->o->v, s->who, spec->inputs, LOOK_MS, &s->arena, files, &why);
+    const struct glob_request q = {s->o->v,
+                                   s->who,
+                                   spec->inputs,
+                                   LOOK_MS,
+                                   .output = spec->output,
+                                   .skips_own = spec->incremental};
+    int rc = glob_inputs(&q, &s->arena, files, &why);
     for (guint i = 0; i < files->len && rc == 0; i++)
         rc = check_own(s, g_array_index(files, struct glob_file, i).path, &why);
     if (rc == 0)

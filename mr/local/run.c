@@ -185,9 +185,9 @@ static int find_input(struct run *r)
     const struct spec *s = r->spec;
     struct errmsg why;
     unsigned line = s->input_line;
-    int rc = s->stage
-                 ? take_made(r)
-                 : glob_inputs(r->j->v, &r->who, s->inputs, SEARCH_MS, &r->arena, r->files, &why);
+    const struct glob_request q = {
+        r->j->v, &r->who, s->inputs, SEARCH_MS, .output = s->output, .skips_own = s->incremental};
+    int rc = s->stage ? take_made(r) : glob_inputs(&q, &r->arena, r->files, &why);
     if (rc < 0 && s->stage)
         return rc;
     if (rc == 0)

@@ -151,7 +151,7 @@ void fuzz_one(struct bytes in)
     struct volume_caller who = {.uid = 100};
     struct errmsg msg;
 
-    (void)!glob_inputs(NULL, &who, &list, MINUTES, &a, files, &msg);
+    (void)!glob_inputs(&(struct glob_request){NULL, &who, &list, MINUTES}, &a, files, &msg);
     g_array_free(files, TRUE);
     g_free(text);
 }

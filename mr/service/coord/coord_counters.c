@@ -7,6 +7,10 @@
 
 #define OWN_MIN 30 /* counters of the group raftfs that each stage may have in any case */
 
+#define OWN_OUTPUT_REMARK                                                                          \
+    "raftfs\twarning-output the input includes the earlier result (if that is not meant, choose "  \
+    "an output outside of the input)"
+
 static const char *const listing_names[GLOB_SKIPS] = {
     [GLOB_SKIP_HIDDEN] = SKIPPED_PREFIX "hidden",
     [GLOB_SKIP_DIRECTORY] = SKIPPED_PREFIX "directories",
@@ -15,6 +19,7 @@ static const char *const listing_names[GLOB_SKIPS] = {
     [GLOB_SKIP_PATTERN] = SKIPPED_PREFIX "empty-patterns",
     [GLOB_SKIP_EMPTY] = SKIPPED_PREFIX "empty-files",
     [GLOB_REPEATED] = "raftfs\trepeated-files",
+    [GLOB_OWN_OUTPUT] = OWN_OUTPUT_REMARK,
 };
 
 static bool is_of_listing(const struct counter *x)

@@ -96,7 +96,7 @@ NODISCARD int incremental_fail_task(struct coord *c, struct coord_job *j,
  * The other half is reserved for ordinary jobs. */
 #define INCREMENTAL_PER_USER_MAX (JOBS_AT_ONCE / 2)
 /* incremental_check.c. -ERR_CONFIG with msg: the user has too many incremental jobs, or this one
- * would read its own output, directly or through others. */
+ * would read its own output through others. */
 NODISCARD int incremental_check(struct coord *c, const struct coord_job *j, struct errmsg *msg);
 /* True if the input patterns of the spec match this path. Pure. */
 bool incremental_reads(const struct spec *s, const char *file);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Admission checks for an incremental job: the limit for each user, and cycles, in which a job
- * reads its own output, directly or through other incremental jobs, and so runs forever.
+ * reads its own output through other incremental jobs, and so runs forever.
  */
 #include "mr/service/coord/incremental.h"
 #include "mr/stage.h"
@@ -88,7 +88,8 @@ int incremental_check(struct coord *c, const struct coord_job *j, struct errmsg 
     g_ptr_array_add(todo, &own);
     for (guint i = 0; i < todo->len && rc == 0; i++) {
         const struct active_job *of = todo->pdata[i];
-        if (reads_result_of(j->spec, of))
+        /* A coordinator below that level would not leave the job's own output out of a listing. */
+        if ((i || client_level(c->state.client) < LEVEL_9) && reads_result_of(j->spec, of))
             rc = errmsg_set(msg, -ERR_CONFIG,
                             i ? "input: %s is also incremental and reads this job's output: both "
                                 "would run forever"

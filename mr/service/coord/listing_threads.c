@@ -25,6 +25,9 @@ struct search {
     struct arena arena;
     struct volume_caller who;
     GPtrArray *patterns, *side; /* the spec's, which nobody changes */
+    const char *output;         /* these three as in struct glob_request */
+    fs_ino job_dir;
+    bool skips_own;
     uint64_t split;
     bool by_lines;                /* `each: line` */
     char mark;                    /* that ends them */
@@ -55,8 +58,17 @@ bool search_error_lasts(int rc)
 
 static int list_files(struct search *x)
 {
-    const struct glob_request q = {x->base.v, &x->who,   x->patterns,
-                                   SEARCH_MS, x->update, x->before_snapshot.n > 0};
+    const struct glob_request q = {
+        .volume = x->base.v,
+        .who = &x->who,
+        .patterns = x->patterns,
+        .time_ms = SEARCH_MS,
+        .some_empty = x->update,
+        .inexact = x->before_snapshot.n > 0,
+        .output = x->output,
+        .job_dir = x->job_dir,
+        .skips_own = x->skips_own,
+    };
     int rc = listing_take(&q, &x->listing, &x->result.msg);
     if (rc < 0)
         return rc;
@@ -196,6 +208,9 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
                         .p;
     x->patterns = g_ptr_array_ref(j->spec->inputs);
     x->side = g_ptr_array_ref(j->spec->files);
+    x->output = j->spec->output ? arena_strdup(&x->arena, j->spec->output) : NULL;
+    x->job_dir = j->rec.dir;
+    x->skips_own = j->spec->incremental;
     x->split = j->spec->format.kind == FORMAT_FIXED ? 0 : j->spec->split;
     x->by_lines = j->spec->each == EACH_LINE;
     x->mark = format_mark(&j->spec->format);

@@ -44,7 +44,7 @@ static char *found_with(struct tree *t, const char *pattern, uint64_t time_ms, i
     GPtrArray *patterns = g_ptr_array_new();
     GArray *files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
     g_ptr_array_add(patterns, (gpointer)(uintptr_t)pattern);
-    int rc = glob_inputs(t->m.v, &user, patterns, time_ms, &a, files, &msg);
+    int rc = glob_inputs(&(struct glob_request){t->m.v, &user, patterns, time_ms}, &a, files, &msg);
     for (guint i = 0; i < files->len && rc == 0; i++)
         g_string_append_printf(s, "%s\n", g_array_index(files, struct glob_file, i).path);
     if (rc < 0)
