@@ -38,12 +38,15 @@ int attempt_snapshot_gone(const struct split_record *s, struct errmsg *msg)
 }
 
 bool attempt_has_pinned(const struct attempt *a, const struct split_record *s,
-                        const struct volume_attr *now)
+                        const struct volume_attr *now, bool whole)
 {
     if (now->data_version == s->data_version)
         return now->size == s->size;
     if (now->appended_since <= s->data_version && s->data_version < now->data_version)
         return now->size >= s->size;
+    /* Appends are only recorded from that level on, and not those to an empty file. */
+    if (whole && s->size && client_level(a->door->client) >= LEVEL_6)
+        return false;
     /* Truncation is only recorded from that level on. */
     return now->size > s->size && now->emptied <= s->data_version &&
            client_level(a->door->client) >= LEVEL_2;

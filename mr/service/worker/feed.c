@@ -48,13 +48,19 @@ int feed_input_error(struct feeder *f, const struct split_record *s, int no)
                       (const char *)s->path.p, strerror(no));
 }
 
+static bool is_pinned(const struct feeder *f, const struct split_record *s,
+                      const struct volume_attr *now)
+{
+    return attempt_has_pinned(f->a, s, now, f->a->spec->each == EACH_FILE || f->container);
+}
+
 /* The file must still be what was planned, and the job's user allowed to read it. */
 static int check_input(struct feeder *f, const struct split_record *s)
 {
     struct volume_attr attr;
     int rc = volume_getattr(f->volume, s->ino, &attr);
     bool removed = rc == -ENOENT || (rc == -ESTALE && !volume_snapshot(f->volume));
-    if (removed || (rc == 0 && !attempt_has_pinned(f->a, s, &attr))) {
+    if (removed || (rc == 0 && !is_pinned(f, s, &attr))) {
         f->changed = true;
         return errmsg_set(&f->msg, -ERR_FAILED,
                           "input changed: %.*s is not what it was when the job began",
@@ -256,7 +262,7 @@ static bool read_small(struct feeder *f, const struct split_record *s)
     bool near;
     if (s->start > 0 || s->end != s->size || s->size > FS_INODE_STRIPE ||
         volume_read_beginning(f->volume, s->ino, f->small, s->size, &attr, &near) < 0 ||
-        !attempt_has_pinned(f->a, s, &attr) ||
+        !is_pinned(f, s, &attr) ||
         volume_access(f->volume, &attr, &f->a->who.reads, R_OK) < 0)
         return false;
     f->attr = attr;
@@ -300,7 +306,9 @@ static int feed_container(struct feeder *f, struct volume_file *file, const stru
     struct split_record whole = *s;
     whole.start = 0;
     whole.end = s->size;
-    int rc = feed_segment_head(f, &whole);
+    int rc = is_pinned(f, s, &f->attr) ? 0 : check_input(f, s); /* Its format was not known before. */
+    if (rc == 0)
+        rc = feed_segment_head(f, &whole);
     return rc ? rc : feed_bytes(f, file, s, 0, f->a->finds_headings ? s->end : s->size);
 }
 
@@ -343,6 +351,7 @@ static int feed_segment(struct feeder *f, uint32_t i)
     if (no < 0)
         return feed_input_error(f, s, -no);
     f->volume = from.v;
+    f->container = false;
     int rc = read_small(f, s) ? feed_file(f, NULL, i) : feed_opened(f, i);
     if (rc == 0 && f->in_segment && !goes_on(f, i + 1))
         rc = feed_frame(f, TASK_SEGMENT_END, NULL, 0);
