@@ -12,7 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define FILES_MAX 1024
+#define FILES_SOFT 1024 /* select(2) takes no more; a command may raise it */
 
 static int refused(struct errmsg *msg, const char *step)
 {
@@ -29,9 +29,9 @@ static bool leave_keyring(void)
 
 int sandbox_enter(const struct sandbox *s, struct errmsg *msg)
 {
-    struct rlimit none = {0, 0}, files = {FILES_MAX, FILES_MAX}, had;
-    if (getrlimit(RLIMIT_NOFILE, &had) == 0 && had.rlim_max < FILES_MAX)
-        files = (struct rlimit){had.rlim_max, had.rlim_max};
+    struct rlimit none = {0, 0}, files = {FILES_SOFT, FILES_SOFT};
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    files.rlim_cur = MIN(files.rlim_max, FILES_SOFT);
     if (setrlimit(RLIMIT_CORE, &none) < 0 || setrlimit(RLIMIT_NOFILE, &files) < 0)
         return refused(msg, "limits");
     umask(077);
