@@ -7,6 +7,7 @@
 /* Sets of control characters, with a bit for each. */
 #define FOR_TERMINALS  UINT32_C(0x0800ff80) /* BEL to SI, and ESC */
 #define FOR_SEPARATORS UINT32_C(0xf400000e) /* ^A to ^C as in Hive, ^Z, and FS to US */
+#define FOR_NESTING    UINT32_C(0x00000070) /* ^D to ^F, in the nested columns of Hive */
 
 #define WORD_MAX 2048 /* bytes in a row that are not ASCII, in text that is not UTF-8 */
 
@@ -48,17 +49,19 @@ static struct line first_line(struct bytes b)
     const uint8_t *newline = memchr(b.p, '\n', b.n);
     struct line l = {.n = newline ? (size_t)(newline - b.p) + 1 : b.n};
     uint32_t controls = 0;
-    size_t nul_runs = 0, high = 0, highest = 0;
+    size_t nul_runs = 0, high = 0, highest = 0, printable = 0;
     for (size_t i = 0; i < l.n; i++) {
         uint8_t c = b.p[i];
         l.weight += c != 0;
         nul_runs += !c && (!i || b.p[i - 1]);
         controls |= c && c < ' ' ? UINT32_C(1) << c & ~FOR_TERMINALS : 0;
+        printable += c >= ' ';
         high = c >= 0x80 ? high + 1 : 0;
         highest = MAX(highest, high);
     }
     bool utf8 = is_utf8_between_nuls(bytes_of(b.p, l.n));
-    int rare = __builtin_popcount(controls & ~FOR_SEPARATORS);
+    bool may_nest = printable && (utf8 || memchr(b.p, '\1', l.n));
+    int rare = __builtin_popcount(controls & ~FOR_SEPARATORS & ~(may_nest ? FOR_NESTING : 0));
     l.binary = (nul_runs && controls) || rare > 1 ||
                (!utf8 && (rare || nul_runs > 2 || highest > WORD_MAX));
     l.clean = l.n > 1 && utf8 && !controls && !nul_runs;
