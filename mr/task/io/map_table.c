@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/io/map_table.h"
 
-#include "mr/base/pipeline.h"
 #include "mr/task/process/skip.h"
 
 /* --- what the reader finds -------------------------------------------------------------------- */
@@ -171,22 +170,20 @@ void map_table_finish(struct map_table *t)
     *t = (struct map_table){0};
 }
 
-/* Any script may read MR_INPUT. But engines that get files find the columns by their headers. */
-static bool may_go_by_file_name(const struct spec *s)
+/* Even a plain filter may, as for the diagonal of a matrix. */
+static bool may_need_own_order(const struct spec *s)
 {
-    const char *text = s->map.text;
-    if (!spec_runs(&s->map) || strstr(text, "MR_HEADER") || pipeline_only_filters(text))
-        return false;
-    return !s->feeds_files || s->files->len || strstr(text, "MR_INPUT");
+    return spec_runs(&s->map) &&
+           (!s->split || !strstr(s->map.text, "MR_HEADER") || strstr(s->map.text, "MR_INPUT"));
 }
 
 void map_table_count(const struct map_table *t)
 {
     struct table_stats stats = table_stats(t->reader);
-    if (stats.reordered && may_go_by_file_name(t->input->t->spec))
+    if (stats.reordered && may_need_own_order(t->input->t->spec))
         remarks_add(&t->input->t->remarks, REMARK_WARNING, "order",
-                    "all files reach the command in the column order of the first (if it chooses "
-                    "columns by MR_INPUT, replace header by skip-lines)");
+                    "all files reach the command in the column order of the first (if it needs "
+                    "each file's own order, replace header by skip-lines)");
     if (stats.blank)
         task_counter("raftfs\tskipped-blank-lines", stats.blank);
     if (stats.titles)
