@@ -57,6 +57,11 @@ void task_error_text(GString *s, struct bytes name, const struct spec *spec,
                            a->ended_ns > a->started_ns ? (double)(a->ended_ns - a->started_ns) / 1e9
                                                        : 0.0,
                            a->records_in, a->records_out, a->node);
+    if (first && g_strstr_len((const char *)a->text.p, (gssize)first, " s (timeout)"))
+        g_string_append_printf(s,
+                               "remedy:  if it needs longer, write timeout: %" PRIu64
+                               "m or more, and submit the job again\n",
+                               MAX(6 * spec->timeout_ms / 60000, 1));
     if (map) {
         g_string_append(s, "input:   ");
         escape_line(s, t->input);
