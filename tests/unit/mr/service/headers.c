@@ -172,8 +172,9 @@ TEST(a_command_that_may_rely_on_the_order_of_each_file_gets_a_warning)
     T_CONTAINS(warning_of(FILES "files: /s\nmap: sh s\n"), "skip-lines");
     T_CONTAINS(warning_of(FILES "map: awk -F, '{ print $NR }'\n"), "column order");
     T_CONTAINS(warning_of(FILES "feed: files\nmap: cat in/*\n"), "column order");
-    T_CONTAINS(warning_of(FILES "split: file\nmap: echo $MR_HEADER; tac\n"), "column order");
-    assert_string_equal(warning_of(FILES "map: echo $MR_HEADER; tac\n"), "");
+    T_CONTAINS(warning_of(FILES "map: echo $MR_HEADER; tac\n"), "column order");
+    assert_string_equal(
+        warning_of("input: /t\nformat: csv\nheader: yes\nmap: echo $MR_HEADER; tac\n"), "");
     rig_end(&g);
 }
 
