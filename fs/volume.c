@@ -145,6 +145,7 @@ static void stop_threads(struct volume *v)
     quota_stop(v);
     flushers_stop(v);
     session_recovery_stop(v->recovery);
+    waiting_stop(v->waiting);
     delegations_stop(v);
     core_drain(v);
 }
@@ -157,6 +158,7 @@ void volume_free(struct volume *v)
     data_close_inherited(v);
     session_recovery_destroy(v->recovery);
     prefetcher_destroy(v->prefetcher);
+    waiting_destroy(v->waiting);
     orphan_destroy(v->orphan);
     data_destroy(v->data);
     quota_destroy(v->quota);
@@ -170,6 +172,7 @@ struct volume *volume_new(const struct volume_options *o)
     v->data = data_create(o);
     v->quota = quota_create();
     v->orphan = orphan_create();
+    v->waiting = waiting_create();
     v->prefetcher = prefetcher_create(o->cache != NULL);
     change_subscribe(v->changes, CHANGE_COMMITTED | CHANGE_LOST, vnodes_on_change, v);
     return v;

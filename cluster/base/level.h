@@ -68,7 +68,8 @@
 #define LEVEL_8 8
 /* The results of a session that has timed out are kept, and its client may ask for them. Group 0 lists
  * the clients' certificates.
- * Mounts take turns at a row, and stamp an inode before they remove blocks beyond its size. */
+ * Mounts take turns at a row, and stamp an inode before they remove blocks beyond its size.
+ * A lock row lists its waiters. */
 #define LEVEL_9 9
 
 /* While group 0 has this record, its leader does not raise the level. Nodes of LEVEL_6 and LEVEL_7 store

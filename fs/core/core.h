@@ -78,6 +78,7 @@ struct volume {
     struct data_state *data;
     struct orphan_state *orphan;
     struct delegations *delegations; /* fs/lock; NULL if read-only */
+    struct lock_waits *waiting;      /* fs/lock */
     struct prefetcher *prefetcher;
     struct quota_state *quota;
     struct session_recovery *recovery;

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * flock and fcntl locks over all mounts: one key per inode with the list of locks, changed by
- * compare-and-set of its version. Whoever waits, waits for the key to change. A lock belongs to a
+ * compare-and-set of its version. Whoever waits is listed there too (waiters.h). A lock belongs to a
  * session; one whose session has ended does not count and is removed by whoever meets it. While one
  * mount alone locks a file, it has the list (lock_delegation.h).
  */
+#include "fs/core/turn.h"
 #include "fs/lock/lock_delegation.h"
 #include "fs/lock/lockers.h"
+#include "fs/lock/waiting.h"
 
 #define WAIT_MS   5000 /* then ended sessions are looked for again */
 #define ASK_MS    2000 /* so long a mount has to say which locks it gave out */
@@ -15,43 +17,7 @@
 #define DEADLOCK_STEPS  16 /* circles of more owners that wait for each other are not found */
 #define SQLITE_SHM_BYTE 128
 
-/* --- the key ---------------------------------------------------------------------------------- */
-
-static int take_list(const struct txn *t, struct locks *ret)
-{
-    if (t->reply.n_reads < 1)
-        return -EIO;
-    ret->version = t->reply.reads[0].version;
-    return ranges_decode(t->reply.reads[0].value, ret->list);
-}
-
-int locks_read(struct volume *v, fs_ino ino, struct locks *ret)
-{
-    struct txn t CLEANUP(txn_finish) = {0};
-    txn_get(&t, KEY(key_lock(ino)));
-    int rc = volume_run(v, &t);
-    if (rc)
-        return rc < 0 ? rc : -EIO;
-    return take_list(&t, ret);
-}
-
-/* An empty list is kept, until the inode is reclaimed: without it the key
- * would have version 0 again, and a request that was left behind would find what it compares. */
-int locks_write(struct volume *v, fs_ino ino, const struct locks *l, uint64_t session,
-                struct promise *ret_promise)
-{
-    struct txn t CLEANUP(txn_finish) = {0};
-    struct enc e CLEANUP(enc_finish) = {0};
-    struct bytes key = KEY(key_lock(ino));
-    txn_version(&t, key, l->version);
-    unsigned exists = txn_exists(&t, KEY(key_inode(ino)));
-    ranges_encode(l->list, &e);
-    txn_renew(&t, key, enc_view(&e));
-    int rc = volume_run_under(v, &t, session);
-    if (rc == 0 && ret_promise)
-        *ret_promise = t.promise;
-    return rc > 0 && t.reply.failed == exists ? -ESTALE : rc;
-}
+/* --- conflicts -------------------------------------------------------------------------------- */
 
 /* Drops locks of sessions that have ended; true if there were any. */
 static int drop_dead(struct volume *v, GArray *list, bool *ret)
@@ -73,24 +39,12 @@ static int drop_dead(struct volume *v, GArray *list, bool *ret)
     return 0;
 }
 
-/* 1: the key has changed; 0: not in this time. */
-static int wait_change(struct volume *v, fs_ino ino, uint64_t version, unsigned ms)
-{
-    struct txn t CLEANUP(txn_finish) = {0};
-    uint64_t session = volume_session(v);
-    int rc = client_wait_key(v->client, &t, KEY(key_lock(ino)), version, ms, volume_cancel());
-    if (rc == -ERR_TIMEOUT)
-        return 0;
-    rc = volume_outcome(v, rc, session);
-    return rc > 0 ? -EIO : rc ? rc : 1;
-}
-
 /* Another mount has the list of locks, and writes it down if asked. 1: look again; 0: it does not
  * answer, so any lock may be held there. */
 static int ask_for_list(struct volume *v, fs_ino ino, struct locks *l, uint64_t session)
 {
     if (!ranges_ask(l->list))
-        return wait_change(v, ino, l->version, ASK_MS);
+        return locks_await_change(v, ino, l->version, ASK_MS);
     int rc = locks_write(v, ino, l, session, NULL);
     return rc ? rc : 1;
 }
@@ -113,7 +67,7 @@ static int find_conflict(struct volume *v, fs_ino ino, struct locks *l, const st
 /* --- deadlocks -------------------------------------------------------------------------------- */
 
 /* An owner that waits for a lock through a volume of this process. Two that wait for each other's
- * fcntl locks are told so, as on Linux; over mounts the waiters are not known. */
+ * fcntl locks are told so, as on Linux; circles over several mounts are not found. */
 struct waiter {
     struct volume *v;
     fs_ino ino;
@@ -307,45 +261,173 @@ static int set_here(struct vnode *vn, const struct range *want, bool unlock, boo
     return rc ? rc : 1;
 }
 
-/* By the row. 0; 1: look again; -EAGAIN: it conflicts. */
-static int set_once(struct vnode *vn, const struct range *want, bool unlock, struct locks *l)
+enum row_source {
+    ROW_IN_TURN, /* a write is likely to follow */
+    ROW_READ,
+    ROW_KNOWN, /* it came with the wake-up */
+};
+
+/* A request to lock or unlock, over all its attempts. */
+struct change_request {
+    struct vnode *vn;
+    const struct range *want;
+    bool unlock, wait;
+    bool may_list;  /* itself as a waiter */
+    bool row_dirty; /* `row` differs from the stored one in a way that others wait for */
+    uint32_t ticket; /* 0: it has never tried to list itself */
+    GArray *ended;   /* uint64_t: sessions that it has found ended; or NULL */
+    enum row_source next; /* for the next attempt */
+    struct locks row;
+};
+
+static bool is_listed(const struct change_request *r)
 {
-    struct volume *v = vn->v;
-    const struct range *found = NULL;
-    int rc = locks_read(v, vn->ino, l);
-    if (rc == 0 && lock_delegation_is_here(vn, l, want->session))
+    return waiters_find(&r->row.waiters, r->ticket) != NULL;
+}
+
+/* Whether the request waits in the row's list if it is blocked. Otherwise it watches the whole row. */
+static bool queues(const struct change_request *r)
+{
+    return is_listed(r) ||
+           (r->may_list && r->row.waiters.n < WAITERS_MAX && !ranges_are_delegated(r->row.list));
+}
+
+/* Ended sessions may still recover their locks. So these stay unless nothing else blocks the request. */
+static void drop_ended(struct change_request *r)
+{
+    struct locks *l = &r->row;
+    GArray *rest = g_array_copy(l->list);
+    for (guint i = 0; i < r->ended->len; i++) {
+        waiters_remove_session(&l->waiters, g_array_index(r->ended, uint64_t, i));
+        ranges_remove_session(rest, g_array_index(r->ended, uint64_t, i));
+    }
+    const bool frees = ranges_conflict(l->list, r->want) && !ranges_conflict(rest, r->want);
+    g_array_unref(frees ? l->list : rest);
+    if (frees)
+        l->list = rest;
+}
+
+/* Gets the row, without the waiters and holders that are known to be gone. 0; 1: look again. */
+static int load_row(struct change_request *r)
+{
+    struct vnode *vn = r->vn;
+    struct locks *l = &r->row;
+    int rc = 0;
+    if (r->next == ROW_IN_TURN)
+        rc = locks_read_in_turn(vn->v, vn->ino, l);
+    else if (r->next == ROW_READ)
+        rc = locks_read(vn->v, vn->ino, l);
+    r->next = ROW_IN_TURN; /* if this attempt loses its compare */
+    if (rc)
+        return rc;
+    const unsigned records = l->list->len + l->waiters.n;
+    if (lock_delegation_is_here(vn, l, r->want->session))
         return 1;
-    if (rc == 0 && !unlock)
-        rc = find_conflict(v, vn->ino, l, want, &found);
-    if (rc == 0 && found)
+    waiting_strike(vn->v, &l->waiters, r->want->session);
+    if (r->ended && r->ended->len)
+        drop_ended(r);
+    r->row_dirty = l->list->len + l->waiters.n < records;
+    return 0;
+}
+
+/* 0: the lock may be taken; 1: look again; -EAGAIN: it is blocked. */
+static int check_free(struct change_request *r)
+{
+    struct locks *l = &r->row;
+    const struct range *found = ranges_conflict(l->list, r->want);
+    if (found && !queues(r)) {
+        const unsigned n_locks = l->list->len;
+        int rc = find_conflict(r->vn->v, r->vn->ino, l, r->want, &found);
+        if (rc)
+            return rc;
+        r->row_dirty |= !found && l->list->len < n_locks;
+    }
+    if (found)
         return -EAGAIN;
+    waiters_mark_due(&l->waiters, l->list);
+    return r->wait && waiters_go_first(&l->waiters, l->list, r->want, r->ticket) ? -EAGAIN : 0;
+}
+
+/* By the row. 0; 1: look again; -EAGAIN: it is blocked. */
+static int set_once(struct change_request *r)
+{
+    struct vnode *vn = r->vn;
+    const struct range *want = r->want;
+    struct locks *l = &r->row;
+    int rc = load_row(r);
+    if (rc == 0 && !r->unlock)
+        rc = check_free(r);
     if (rc)
         return rc;
     const bool was_listed = ranges_have_owner(l->list, want);
-    ranges_set(l->list, want, unlock);
-    if (was_listed && unlock)
+    ranges_set(l->list, want, r->unlock);
+    if (was_listed && r->unlock)
         locker_will_hold(vn, want, ranges_have_owner(l->list, want));
     if (l->list->len > LOCKS_MAX)
         return -ENOLCK;
-    if (lock_delegation_pays(vn, l, want->session) && !unlock)
+    if (lock_delegation_pays(vn, l, want->session) && !r->unlock)
         return lock_delegation_take(vn, l, want->session);
-    return locks_write(v, vn->ino, l, want->session, NULL);
+    waiters_remove(&l->waiters, r->ticket);
+    return locks_write(vn->v, vn->ino, l, want->session, NULL);
 }
 
-/* Somebody else has the lock: until it is time to look again, 1. */
-static int stand_aside(struct volume *v, fs_ino ino, const struct range *want, struct locks *l)
+/* A waiter that was struck takes a new ticket, because other mounts remember the old one as overdue. */
+static void add_to_waiters(struct change_request *r)
 {
+    struct waiters *all = &r->row.waiters;
+    do {
+        waiting_return_ticket(r->vn->v, r->ticket);
+        r->ticket = waiting_take_ticket(r->vn->v);
+    } while (is_listed(r));
+    all->at[all->n++] = (struct lock_waiter){.want = *r->want, .ticket = r->ticket};
+}
+
+/* Writes what a blocked request changes in the row. 0: it may wait; 1: look again. */
+static int stand_aside(struct change_request *r)
+{
+    struct volume *v = r->vn->v;
+    struct locks *l = &r->row;
     /* The lock would be nobody's; and what stands against it may be of the same ended session. */
-    if (volume_session(v) != want->session)
+    if (volume_session(v) != r->want->session)
         return -EIO;
     /* As on Linux who changes an flock lets go of the old one: two who share it and both want it
      * alone would wait for each other for ever. */
-    unsigned n = l->list->len;
-    if (want->flock)
-        ranges_set(l->list, want, true);
-    int rc = l->list->len < n ? locks_write(v, ino, l, want->session, NULL)
-                              : wait_change(v, ino, l->version, WAIT_MS);
-    return rc ? rc : 1;
+    const bool converts = r->want->flock && ranges_have_owner(l->list, r->want);
+    if (converts)
+        ranges_set(l->list, r->want, true);
+    const bool joins = queues(r) && !is_listed(r);
+    if (joins)
+        add_to_waiters(r);
+    if (!converts && !joins && !r->row_dirty)
+        return 0;
+    int rc = locks_write(v, r->vn->ino, l, r->want->session, NULL);
+    if (rc != -ENOSPC || !joins)
+        return rc;
+    r->may_list = false;
+    return 1;
+}
+
+/* These two return 1 when it is time to look again. */
+static int wait_listed(struct change_request *r)
+{
+    struct volume *v = r->vn->v;
+    if (!r->ended)
+        r->ended = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    const unsigned known = r->ended->len;
+    int rc = waiting_find_ended(v, &r->row, r->want->session, r->ended);
+    if (rc || r->ended->len > known)
+        return rc ? rc : 1;
+    rc = locks_await_due(v, r->vn->ino, r->ticket, WAITER_POLL_MS, &r->row);
+    r->next = rc == WAKEUP_WITH_ROW ? ROW_KNOWN : rc == WAKEUP_DUE ? ROW_IN_TURN : ROW_READ;
+    return rc < 0 ? rc : 1;
+}
+
+static int wait_unlisted(struct change_request *r)
+{
+    const unsigned ms = r->row.n_woken ? WAITER_POLL_MS : WAIT_MS; /* they may have to be struck */
+    int rc = locks_await_change(r->vn->v, r->vn->ino, r->row.version, ms);
+    r->next = ROW_READ;
+    return rc < 0 ? rc : 1;
 }
 
 /* *ret_holds: the owner has some lock on the file afterwards. */
@@ -353,31 +435,44 @@ static int set_lock(struct vnode *vn, const struct range *want, bool unlock, boo
                     bool *ret_holds)
 {
     struct volume *v = vn->v;
-    fs_ino ino = vn->ino;
-    struct locks l = {.list = g_array_new(FALSE, FALSE, sizeof(struct range))};
-    struct waiter me = {.v = v, .ino = ino, .want = want};
+    struct change_request r = {.vn = vn,
+                               .want = want,
+                               .unlock = unlock,
+                               .wait = wait,
+                               .may_list = wait && client_level(v->client) >= LEVEL_9,
+                               .next = unlock || wait ? ROW_IN_TURN : ROW_READ,
+                               .row.list = g_array_new(FALSE, FALSE, sizeof(struct range))};
+    struct waiter me = {.v = v, .ino = vn->ino, .want = want};
     unsigned tries = 0;
     bool waits = false;
     int rc;
     do {
         rc = set_here(vn, want, unlock, wait, ret_holds);
-        if (rc > 0 && (rc = set_once(vn, want, unlock, &l)) == 0)
-            *ret_holds = ranges_have_owner(l.list, want);
-        if (rc == -EAGAIN && wait) {
-            if (!waits)
-                waiter_add(&me);
-            waits = true;
-            rc = !want->flock && is_deadlock(&me, &l) ? -EDEADLK : stand_aside(v, ino, want, &l);
-            tries = 0;
-        }
+        if (rc > 0 && (rc = set_once(&r)) == 0)
+            *ret_holds = ranges_have_owner(r.row.list, want);
+        if (rc != -EAGAIN || !wait || (rc = stand_aside(&r)) != 0)
+            continue;
+        if (!waits)
+            waiter_add(&me);
+        waits = true;
+        if (!want->flock && is_deadlock(&me, &r.row))
+            rc = -EDEADLK;
+        else
+            rc = is_listed(&r) ? wait_listed(&r) : wait_unlisted(&r);
+        tries = 0;
     } while (rc > 0 && (rc = volume_backoff(tries++)) == 0);
+    turn_give_up();
     if (waits)
         waiter_remove(&me);
-    g_array_free(l.list, TRUE);
+    waiting_return_ticket(v, r.ticket);
+    if (rc && r.ticket)
+        waiting_withdraw(v, vn->ino);
+    g_clear_pointer(&r.ended, g_array_unref);
+    g_array_unref(r.row.list);
     return rc;
 }
 
-/* Another owner's lock, a deadlock, too many locks, no such file: then nothing was written. After
+/* Another owner's lock, a deadlock, too many locks, no such file: then no lock was written. After
  * any other error the lock may have been written, even if the answer was, say, that there is no
  * space. */
 static bool took_nothing(int rc)

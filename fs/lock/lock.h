@@ -28,6 +28,12 @@ NODISCARD int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to)
 NODISCARD int delegations_start(struct volume *v); /* -EAGAIN */
 void delegations_stop(struct volume *v); /* what cannot be returned ends with the session */
 
+/* --- waiting.c --- */
+struct lock_waits *waiting_create(void);
+void waiting_stop(
+    struct lock_waits *w); /* other mounts strike the waiters that are not withdrawn yet */
+void waiting_destroy(struct lock_waits *w);
+
 /* --- lock_list.c --- */
 struct lock_listed {
     fs_ino ino;

@@ -193,7 +193,7 @@ int lock_delegation_return(struct vnode *vn)
 
 bool lock_delegation_pays(struct vnode *vn, const struct locks *l, uint64_t session)
 {
-    bool alone = ranges_only_of(l->list, session);
+    bool alone = ranges_only_of(l->list, session) && l->waiters.n == 0;
     pthread_mutex_lock(&vn->lock);
     locks_of(vn)->alone = alone ? MIN(locks_of(vn)->alone + 1, ALONE) : MIN(locks_of(vn)->alone, 0);
     bool pays = locks_of(vn)->alone == ALONE;

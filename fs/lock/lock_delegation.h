@@ -19,13 +19,14 @@
 
 #include "fs/data/data.h"
 #include "fs/lock/lock.h"
+#include "fs/lock/lock_row.h"
 
 /* What this layer knows of one vnode; guarded by vnode.lock. Owners and the delegation hold references
  * on the vnode, so both pointers are NULL when it is freed. */
 struct vnode_locks {
     GArray *lockers; /* struct locker: owners that may hold locks through this volume; or NULL */
     uint64_t marks;  /* the last mark that one of them got */
-    int alone;       /* locks and unlocks since another mount had a lock */
+    int alone;       /* locks and unlocks since another mount had a lock, or anyone waited */
     struct lock_delegation *delegation; /* this mount grants the locks; or NULL */
 };
 
@@ -39,17 +40,6 @@ static inline struct vnode_locks *locks_of(struct vnode *vn)
 
 /* Appends the locks that processes on this mount wait for (struct lock_listed). */
 void locks_waiting(struct volume *v, GArray *ret);
-
-/* The row of a file's locks. */
-struct locks {
-    GArray *list; /* struct range */
-    uint64_t version;
-};
-NODISCARD int locks_read(struct volume *v, fs_ino ino, struct locks *ret);
-/* 0; 1: the row has changed meanwhile. A lock names its session, which may end during a wait, so it
- * is never written under the next one. ret_promise may be NULL. */
-NODISCARD int locks_write(struct volume *v, fs_ino ino, const struct locks *l, uint64_t session,
-                          struct promise *ret_promise);
 
 /* 0: *ret is the list of all locks, and vnode.lock is held until lock_delegation_close. 1: the locks are
  * not delegated to this mount. */
@@ -65,7 +55,8 @@ bool lock_delegation_is_here(struct vnode *vn, struct locks *l, uint64_t session
  * the list that the mount has. */
 void lock_delegation_resolve(struct vnode *vn, GArray *list, uint64_t session);
 
-/* After the row was read for a lock or unlock: whether to take a delegation with the next write. */
+/* After the row was read for a lock or unlock: whether to take a delegation with the next write. Never while
+ * the row lists waiters. */
 bool lock_delegation_pays(struct vnode *vn, const struct locks *l, uint64_t session);
 /* locks_write, and delegates them. */
 NODISCARD int lock_delegation_take(struct vnode *vn, struct locks *l, uint64_t session);

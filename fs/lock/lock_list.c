@@ -35,7 +35,8 @@ static const struct range *find_delegated(const GArray *list)
 static int add_row(struct volume *v, fs_ino ino, struct bytes row, GArray *ret)
 {
     g_autoptr(GArray) list = g_array_new(FALSE, FALSE, sizeof(struct range));
-    int rc = ranges_decode(row, list);
+    struct locks l = {.list = list};
+    int rc = locks_decode(row, 0, &l);
     const struct range *delegated = rc == 0 ? find_delegated(list) : NULL;
     if (delegated && !add_ours(v, ino, delegated->session, ret))
         add(ret, ino, delegated, false);
@@ -57,9 +58,9 @@ static int list_shard(struct volume *v, unsigned shard, GArray *ret)
         const struct kv_result *r = &t.reply.reads[0];
         for (uint32_t i = 0; i < r->n_pairs; i++) {
             fs_ino ino;
-            rc = key_parse_ino(r->pairs[i].key, 'L', &ino);
-            if (rc == 0)
-                rc = add_row(v, ino, r->pairs[i].value, ret);
+            const bool is_row = key_parse_ino(r->pairs[i].key, 'L', &ino) == 0;
+            rc = is_row ? add_row(v, ino, r->pairs[i].value, ret)
+                        : key_parse_wake(r->pairs[i].key, &ino);
             if (rc)
                 return rc;
             lo = key_lock(ino + 1);

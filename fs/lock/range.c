@@ -65,6 +65,12 @@ static struct range *find_delegated(const GArray *list)
     return found;
 }
 
+bool range_excludes(const struct range *a, const struct range *b)
+{
+    return a->flock == b->flock && !same_owner(a, b) && (a->write || b->write) &&
+           a->start <= b->end && b->start <= a->end;
+}
+
 const struct range *ranges_conflict(const GArray *list, const struct range *want)
 {
     const struct range *d = find_delegated(list); /* the others may be old then */
@@ -73,9 +79,7 @@ const struct range *ranges_conflict(const GArray *list, const struct range *want
     const struct range *lowest = NULL;
     for (unsigned i = 0; i < list->len; i++) {
         const struct range *r = at(list, i);
-        if (!r->delegated && r->flock == want->flock && !same_owner(r, want) &&
-            (r->write || want->write) && r->start <= want->end && want->start <= r->end &&
-            (!lowest || r->start < lowest->start))
+        if (!r->delegated && range_excludes(r, want) && (!lowest || r->start < lowest->start))
             lowest = r;
     }
     return lowest;
@@ -141,6 +145,20 @@ bool ranges_only_of(const GArray *list, uint64_t session)
     for (unsigned i = 0; i < list->len && only; i++)
         only = at(list, i)->session == session;
     return only;
+}
+
+void ranges_remove_session(GArray *list, uint64_t session)
+{
+    unsigned kept = 0;
+    for (unsigned i = 0; i < list->len; i++)
+        if (at(list, i)->session != session)
+            *at(list, kept++) = *at(list, i);
+    g_array_set_size(list, kept);
+}
+
+bool ranges_are_delegated(const GArray *list)
+{
+    return find_delegated(list) != NULL;
 }
 
 void ranges_delegate(GArray *list, uint64_t session)

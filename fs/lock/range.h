@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * range.h - the algebra of advisory locks: what conflicts, how a new lock splits and merges the
- * ones its owner has, as fcntl(2) says. Pure; the list is what an 'L' key's value holds.
+ * ones its owner has, as fcntl(2) says. Pure; the list is what an 'L' key's value begins with.
  *
  * Value: records of LOCK_RECORD bytes: le64 session, le64 owner, le64 start, le64 end (inclusive),
  * le32 pid, u8 type (F_RDLCK 0, F_WRLCK 1 as stored numbers), u8 flock, 2 bytes 0.
@@ -25,6 +25,7 @@ struct range {
 
 NODISCARD int ranges_decode(struct bytes value, GArray *ret); /* struct range; -EIO */
 void ranges_encode(const GArray *list, struct enc *e);
+bool range_excludes(const struct range *a, const struct range *b); /* neither is a delegation */
 /* Of the locks that conflict with `want`, the one with the lowest offset, for F_GETLK; NULL: none. */
 const struct range *ranges_conflict(const GArray *list, const struct range *want);
 /* Gives the owner of `set` its range: with `unlock` nothing there, else a lock of set's type. */
@@ -33,6 +34,8 @@ void ranges_set(GArray *list, const struct range *set, bool unlock);
 bool ranges_have_owner(const GArray *list, const struct range *of); /* any lock of its kind */
 /* Whether nobody else has any lock. */
 bool ranges_only_of(const GArray *list, uint64_t session);
+void ranges_remove_session(GArray *list, uint64_t session);
+bool ranges_are_delegated(const GArray *list);
 void ranges_delegate(GArray *list, uint64_t session);
 /* Takes the record of that out again. False: there is none of this session. */
 bool ranges_undelegate(GArray *list, uint64_t session);

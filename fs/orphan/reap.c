@@ -30,11 +30,28 @@ static void add_removal(struct txn *t, fs_ino ino, const struct inode *n)
 {
     txn_delete(t, KEY(key_inode(ino)));
     txn_delete(t, KEY(key_orphan(ino)));
+    txn_get_part(t, KEY(key_lock(ino)), 0, 1); /* for run_removals */
     txn_delete(t, KEY(key_lock(ino)));
     if (n)
         txn_count_inode(t, n, -1);
     for (uint32_t b = 0; n && b < BLOCKS_WITH_INODE; b++)
         txn_delete(t, KEY(key_block(ino_shard(ino), inode_content_id(n), b)));
+}
+
+/* A lock row that is not empty by now was left by a dead mount, which may have left wake keys too. That is rare, and
+ * the transaction has no room for a range of each inode. */
+static int run_removals(struct volume *v, struct txn *t)
+{
+    const int rc = volume_run(v, t);
+    for (uint32_t i = 0; rc == 0 && i < MIN(t->m.n_reads, t->reply.n_reads); i++) {
+        struct key lo, hi;
+        fs_ino ino;
+        if (t->reply.reads[i].value.n == 0 || key_parse_ino(t->m.reads[i].key, 'L', &ino))
+            continue;
+        range_wakes(ino, &lo, &hi);
+        (void)!delete_range(v, key_view(&lo), key_view(&hi), NULL);
+    }
+    return rc;
 }
 
 /* Deletes the blocks outside the inode's shard. They go first, because only the inode leads to
@@ -104,7 +121,7 @@ static int reap_unknown(struct keeper *k, const fs_ino *inos, unsigned n)
             add_removal(&t, inos[i], there);
     }
     if (t.m.n_writes)
-        rc = volume_run(k->v, &t);
+        rc = run_removals(k->v, &t);
     volume_freed(k->v);
     for (unsigned i = 0; i < n && rc == 0; i++)
         if (!later[i])
@@ -161,7 +178,7 @@ static bool reap_known(struct keeper *k, const fs_ino *inos, unsigned n)
     if (!group_answers(k, *inos))
         return false;
     unsigned before = volume_thread_patience(REAP_MS); /* a shard may have moved to another group */
-    int rc = volume_run(k->v, &t);
+    int rc = run_removals(k->v, &t);
     (void)volume_thread_patience(before);
     volume_freed(k->v);
     for (unsigned i = 0; i < n && rc == 0; i++)

@@ -263,6 +263,14 @@ struct key key_lock(fs_ino ino)
     return key_of_ino(ino, 'L');
 }
 
+struct key key_wake(fs_ino ino, uint32_t ticket)
+{
+    struct key k = key_lock(ino);
+    put_be32(k.p + k.n, ticket);
+    k.n = (uint16_t)(k.n + 4);
+    return k;
+}
+
 struct key key_orphan(fs_ino ino)
 {
     return key_of_ino(ino, 'O');
@@ -337,6 +345,13 @@ void range_xattrs(fs_ino ino, struct key *ret_lo, struct key *ret_hi)
     key_add64(ret_hi, ino + 1);
 }
 
+void range_wakes(fs_ino ino, struct key *ret_lo, struct key *ret_hi)
+{
+    *ret_lo = key_wake(ino, 0);
+    *ret_hi = key_start(ino_shard(ino), 'L');
+    key_add64(ret_hi, ino + 1);
+}
+
 void range_orphans(unsigned shard, struct key *ret_lo, struct key *ret_hi)
 {
     *ret_lo = key_start(shard, 'O');
@@ -386,6 +401,11 @@ int key_parse_ino(struct bytes key, uint8_t tag, fs_ino *ret_ino)
         return -EIO;
     *ret_ino = get_be64(key.p + 3);
     return 0;
+}
+
+int key_parse_wake(struct bytes key, fs_ino *ret_ino)
+{
+    return key.n == 15 ? key_parse_ino(bytes_of(key.p, 11), 'L', ret_ino) : -EIO;
 }
 
 int key_parse_session(struct bytes key, uint64_t *ret_session)

@@ -12,7 +12,8 @@
  *   shard 'C' content_id64 block32                 up to 64 KiB of data; what is missing at its end
  *                                                  is zeros; absent: a hole
  *   shard 'X' ino64 name                           extended attribute
- *   shard 'L' ino64                                locks (lock.c)
+ *   shard 'L' ino64                                locks and waiters (lock_row.h)
+ *   shard 'L' ino64 ticket32                       LEVEL_9: wakes a waiter; empty, or a copy of that row
  *   shard 'O' ino64                                empty: unlinked, waiting for reclaim
  *   shard 'Q' quota32                              usage of a quota in this shard (quota_rows.h)
  *   0     'V' 'Q' quota32, 'V' 'c', 'V' 'u'        quotas, and work on them (quota_rows.h)
@@ -200,6 +201,7 @@ struct key key_dentry(fs_ino dir, uint64_t hash, const char *name);
 struct key key_block(unsigned shard, fs_ino content_id, uint32_t block);
 struct key key_xattr(fs_ino ino, const char *name);
 struct key key_lock(fs_ino ino);
+struct key key_wake(fs_ino ino, uint32_t ticket);
 struct key key_orphan(fs_ino ino);
 struct key key_super(void);
 struct key key_mounts(void);
@@ -214,6 +216,7 @@ void range_dentries(fs_ino dir, uint64_t after_hash, struct key *ret_lo, struct 
 void range_blocks(unsigned shard, fs_ino content_id, uint64_t from, uint64_t to, struct key *ret_lo,
                   struct key *ret_hi); /* blocks [from, to); to UINT64_MAX: all */
 void range_xattrs(fs_ino ino, struct key *ret_lo, struct key *ret_hi);
+void range_wakes(fs_ino ino, struct key *ret_lo, struct key *ret_hi);
 void range_orphans(unsigned shard, struct key *ret_lo, struct key *ret_hi);
 void range_members(struct key *ret_lo, struct key *ret_hi);
 void range_questions(struct key *ret_lo, struct key *ret_hi);
@@ -222,6 +225,7 @@ void range_answers(uint64_t asker, struct key *ret_lo, struct key *ret_hi);
 /* Parts of keys that a scan gave; -EIO if it is not such a key. */
 NODISCARD int key_parse_dentry(struct bytes key, uint64_t *ret_hash, struct bytes *ret_name);
 NODISCARD int key_parse_block(struct bytes key, uint32_t *ret_block);
+NODISCARD int key_parse_wake(struct bytes key, fs_ino *ret_ino);
 NODISCARD int key_parse_ino(struct bytes key, uint8_t tag, fs_ino *ret_ino); /* I, L, O */
 NODISCARD int key_parse_session(struct bytes key, uint64_t *ret_session);    /* the last 8 bytes */
 #define KEY_XATTR_NAME 11 /* where an xattr key's name begins */

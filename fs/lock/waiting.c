@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/lock/waiting.h"
+
+#include "cluster/base/clock.h"
+#include "cluster/base/rng.h"
+#include "fs/core/turn.h"
+#include "fs/lock/lock.h"
+
+/* A little less than a poll, which a node times in ticks. */
+#define POLL_NS         (WAITER_POLL_MS * UINT64_C(900000))
+#define SEEN_DUE_MAX    4096
+#define WITHDRAWALS_MAX 1024
+#define WITHDRAW_MS     3000 /* for each request, since other files may be waiting */
+
+struct lock_waits {
+    pthread_mutex_t lock;
+    struct rng rng;
+    GHashTable *tickets;  /* a set: those of this mount's requests */
+    GHashTable *seen_due; /* another mount's ticket -> uint64_t: when it was first found due */
+    GHashTable *live;     /* live_sessions; or NULL */
+    uint64_t live_ns;     /* when that came */
+
+    GArray *withdrawals; /* fs_ino, oldest first */
+    pthread_cond_t wake;
+    struct core_thread withdrawer; /* started on first use */
+    bool stopping;
+};
+
+struct lock_waits *waiting_create(void)
+{
+    struct lock_waits *w = g_new0(struct lock_waits, 1);
+    pthread_mutex_init(&w->lock, NULL);
+    pthread_cond_init(&w->wake, NULL);
+    rng_seed_os(&w->rng);
+    w->tickets = g_hash_table_new(NULL, NULL);
+    w->seen_due = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    w->withdrawals = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    return w;
+}
+
+void waiting_stop(struct lock_waits *w)
+{
+    pthread_mutex_lock(&w->lock);
+    w->stopping = true;
+    pthread_cond_signal(&w->wake);
+    pthread_mutex_unlock(&w->lock);
+    core_thread_stop(&w->withdrawer);
+}
+
+void waiting_destroy(struct lock_waits *w)
+{
+    g_hash_table_unref(w->tickets);
+    g_hash_table_unref(w->seen_due);
+    g_clear_pointer(&w->live, g_hash_table_unref);
+    g_array_unref(w->withdrawals);
+    pthread_cond_destroy(&w->wake);
+    pthread_mutex_destroy(&w->lock);
+    g_free(w);
+}
+
+static bool contains(const GArray *numbers, uint64_t n)
+{
+    for (guint i = 0; i < numbers->len; i++)
+        if (g_array_index(numbers, uint64_t, i) == n)
+            return true;
+    return false;
+}
+
+/* --- tickets --- */
+
+uint32_t waiting_take_ticket(struct volume *v)
+{
+    struct lock_waits *w = v->waiting;
+    uint32_t ticket;
+    pthread_mutex_lock(&w->lock);
+    do
+        ticket = (uint32_t)rng_between(&w->rng, 1, UINT32_MAX);
+    while (!g_hash_table_add(w->tickets, GUINT_TO_POINTER(ticket)));
+    pthread_mutex_unlock(&w->lock);
+    return ticket;
+}
+
+void waiting_return_ticket(struct volume *v, uint32_t ticket)
+{
+    if (!ticket)
+        return;
+    pthread_mutex_lock(&v->waiting->lock);
+    g_hash_table_remove(v->waiting->tickets, GUINT_TO_POINTER(ticket));
+    pthread_mutex_unlock(&v->waiting->lock);
+}
+
+/* --- striking --- */
+
+/* With the lock held, for a waiter that is due. */
+static bool is_overdue(struct lock_waits *w, uint32_t ticket)
+{
+    const uint64_t now_ns = clock_mono_ns();
+    const uint64_t *since_ns = g_hash_table_lookup(w->seen_due, GUINT_TO_POINTER(ticket));
+    if (since_ns)
+        return now_ns >= *since_ns + POLL_NS;
+    if (g_hash_table_size(w->seen_due) >= SEEN_DUE_MAX) /* nearly all have long had their lock */
+        g_hash_table_remove_all(w->seen_due);
+    g_hash_table_insert(w->seen_due, GUINT_TO_POINTER(ticket), g_memdup2(&now_ns, sizeof(now_ns)));
+    return false;
+}
+
+void waiting_strike(struct volume *v, struct waiters *all, uint64_t session)
+{
+    struct lock_waits *w = v->waiting;
+    if (all->n == 0)
+        return;
+    const struct waiters before = *all;
+    pthread_mutex_lock(&w->lock);
+    for (unsigned i = 0; i < before.n; i++) {
+        const struct lock_waiter *one = &before.at[i];
+        const bool is_ours = one->want.session == session;
+        if (is_ours && !g_hash_table_contains(w->tickets, GUINT_TO_POINTER(one->ticket)))
+            waiters_remove(all, one->ticket);
+        else if (!is_ours && one->due && is_overdue(w, one->ticket))
+            waiters_remove_session(all, one->want.session);
+    }
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* --- withdrawing --- */
+
+/* Always writes the row, so that an abandoned request to list a waiter fails its compare. */
+static void withdraw(struct volume *v, fs_ino ino)
+{
+    g_autoptr(GArray) list = g_array_new(FALSE, FALSE, sizeof(struct range));
+    struct locks l = {.list = list};
+    const uint64_t session = volume_session(v);
+    for (unsigned tries = 0; volume_backoff(tries) == 0 && locks_read_in_turn(v, ino, &l) == 0;
+         tries++) {
+        waiting_strike(v, &l.waiters, session);
+        if (locks_write(v, ino, &l, session, NULL) <= 0)
+            break;
+    }
+    turn_give_up();
+}
+
+/* 0: the volume is being closed. */
+static fs_ino next_withdrawal(struct lock_waits *w)
+{
+    fs_ino ino = 0;
+    pthread_mutex_lock(&w->lock);
+    while (!w->stopping && w->withdrawals->len == 0)
+        (void)pthread_cond_wait(&w->wake, &w->lock);
+    if (!w->stopping) {
+        ino = g_array_index(w->withdrawals, fs_ino, 0);
+        g_array_remove_index(w->withdrawals, 0);
+    }
+    pthread_mutex_unlock(&w->lock);
+    return ino;
+}
+
+static void *withdrawer_main(void *volume)
+{
+    struct volume *v = volume;
+    volume_thread_cancel(&v->waiting->withdrawer.cancel);
+    (void)volume_thread_patience(WITHDRAW_MS);
+    for (fs_ino ino; (ino = next_withdrawal(v->waiting));)
+        withdraw(v, ino);
+    return NULL;
+}
+
+void waiting_withdraw(struct volume *v, fs_ino ino)
+{
+    struct lock_waits *w = v->waiting;
+    pthread_mutex_lock(&w->lock);
+    if (w->withdrawals->len < WITHDRAWALS_MAX && !contains(w->withdrawals, ino))
+        g_array_append_val(w->withdrawals, ino);
+    if (!w->stopping && !w->withdrawer.started)
+        (void)!core_thread_start(&w->withdrawer, withdrawer_main, v);
+    pthread_cond_signal(&w->wake);
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* --- ended sessions --- */
+
+/* Adds the row's other sessions that are neither in `live` (or NULL) nor in `to`. */
+static void add_missing(const struct locks *l, uint64_t own, GHashTable *live, GArray *to)
+{
+    const unsigned n_locks = l->list->len;
+    for (unsigned i = 0; i < n_locks + l->waiters.n; i++) {
+        const uint64_t session = i < n_locks ? g_array_index(l->list, struct range, i).session
+                                             : l->waiters.at[i - n_locks].want.session;
+        if (session != own && !(live && g_hash_table_contains(live, &session)) &&
+            !contains(to, session))
+            g_array_append_val(to, session);
+    }
+}
+
+/* The cached list lacks the newest sessions. So only one that was asked for after the row proves that one has ended. */
+int waiting_find_ended(struct volume *v, const struct locks *l, uint64_t session, GArray *ended)
+{
+    struct lock_waits *w = v->waiting;
+    g_autoptr(GArray) suspects = g_array_copy(ended);
+    GHashTable *live;
+    pthread_mutex_lock(&w->lock);
+    add_missing(l, session, clock_mono_ns() < w->live_ns + POLL_NS ? w->live : NULL, suspects);
+    pthread_mutex_unlock(&w->lock);
+    if (suspects->len == ended->len)
+        return 0;
+    const int rc = live_sessions(v, &live);
+    if (rc)
+        return rc == -ETIMEDOUT ? 0 : rc;
+    add_missing(l, session, live, ended);
+    pthread_mutex_lock(&w->lock);
+    g_clear_pointer(&w->live, g_hash_table_unref);
+    w->live = live;
+    w->live_ns = clock_mono_ns();
+    pthread_mutex_unlock(&w->lock);
+    return 0;
+}
