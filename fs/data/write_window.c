@@ -9,7 +9,7 @@
 /* The requests in flight must keep the links busy while their thread stores the size of a buffer. */
 #define DELAY_NS   UINT64_C(300000000)
 #define REQUESTS   24 /* that a window is cut into */
-#define BLOCKS_MIN 2
+#define BLOCKS_MIN 4  /* the nodes would write a smaller request to their disks twice */
 
 struct write_window {
     pthread_mutex_t lock;

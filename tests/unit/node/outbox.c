@@ -49,6 +49,7 @@ static struct sender *sender_create(void)
     s->link.net = &s->conn;
     s->peer.link = &s->link;
     s->peer.id = 2;
+    s->node.config.id = 1;
     s->node.peers[0] = &s->peer;
     s->node.n_peers = 1;
     return s;

@@ -158,6 +158,15 @@ TEST(a_slow_disk_is_named)
     finds(&p, "degraded\nn3: its disk takes 250 ms for a log write; check the disk\n");
 }
 
+TEST(a_disk_that_is_busy_with_large_writes_is_not_slow)
+{
+    struct play p;
+    begin(&p);
+    p.counters[2][2] = (struct counter){bytes_str("log_sync_bytes"), MIB(2)};
+    p.counters[2][3].value = 250000;
+    finds(&p, "well\n");
+}
+
 TEST(what_a_node_notes_is_a_finding)
 {
     struct play p;
@@ -292,7 +301,8 @@ T_MAIN(T(a_refused_node_is_to_be_replaced),
        T(without_a_majority_the_nodes_to_start_come_first), T(a_disk_is_named_before_it_is_full),
        T(a_full_disk_stops_writes_if_its_node_has_to_lead),
        T(a_certificate_is_named_a_month_before_its_end), T(a_slow_disk_is_named),
-       T(what_a_node_notes_is_a_finding), T(a_half_done_upgrade_is_a_finding),
+       T(a_disk_that_is_busy_with_large_writes_is_not_slow), T(what_a_node_notes_is_a_finding),
+       T(a_half_done_upgrade_is_a_finding),
        T(each_older_mount_is_named_once_with_the_way_to_upgrade_it),
        T(an_older_node_that_tells_less_is_well),
        T(a_node_that_repairs_a_page_makes_the_cluster_degraded),
